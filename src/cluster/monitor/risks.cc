@@ -170,7 +170,7 @@ void CheckAccess(const Report& report, Risks& found) {
                       TheStoresHave(open) +
                           " users switched off. Such a store is open to everybody, and anybody can "
                           "become its root.",
-                      "Switch users on there. Make new stores with `cairn store create --closed`.",
+                      "Run `cairn user close`, or switch users on there.",
                       "docs/operating/stores.md#keeping-tenants-apart"}});
   }
 }

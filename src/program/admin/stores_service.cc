@@ -310,7 +310,8 @@ class Service final : public StoresService {
 
   member::StoreAdmin::Done AnswerToCreate(UnaryCall call, bool users) {
     return AnswerTo(std::move(call), "a store is created",
-                    /*open=*/!users && host_.group().directory().enabled());
+                    /*open=*/!users && host_.group().directory().enabled() &&
+                        !host_.group().directory().closed());
   }
 
   // `event` is for the log.

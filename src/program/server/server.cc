@@ -242,19 +242,20 @@ Status ServerImpl::StartServices() {
   for (const auto& setup : config_.services) {
     if (!setup->start) continue;
     const frontend::Budget budget = BudgetOf(config_, setup->weight);
-    auto running =
-        setup->start({.env = client_env_,
-                      .loops = *loops_.source,
-                      .host = *host_,
-                      .clients = port_->front_end(),
-                      .objects = objects_,
-                      .self = dir_->identity().self,
-                      .name = dir_->identity().name,
-                      .config = config_,
-                      .budget = budget,
-                      .http = HttpForClients(config_, budget),
-                      .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); },
-                      .call_as_root = std::bind_front(&ServerImpl::CallAsRoot, this)});
+    auto running = setup->start(
+        {.env = client_env_,
+         .loops = *loops_.source,
+         .host = *host_,
+         .clients = port_->front_end(),
+         .objects = objects_,
+         .self = dir_->identity().self,
+         .name = dir_->identity().name,
+         .config = config_,
+         .budget = budget,
+         .http = HttpForClients(config_, budget),
+         .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); },
+         .call_as_root = std::bind_front(&ServerImpl::CallAsRoot, this),
+         .login_for = std::bind_front(&etcd::EtcdFrontEnd::LoginFor, &port_->front_end())});
     if (!running.ok()) return running.status();
     services_.push_back(*std::move(running));
   }

@@ -28,6 +28,9 @@ class Vitals;
 namespace cairn::audit {
 struct Details;
 }
+namespace cairn::auth {
+class Login;
+}
 namespace cairn::env {
 class Loops;
 }
@@ -38,6 +41,7 @@ namespace cairn::http {
 struct Options;
 }
 namespace cairn::member {
+class GroupMember;
 class HostView;
 struct HostOptions;
 }  // namespace cairn::member
@@ -91,6 +95,8 @@ struct Process {
   std::function<void(const std::string& path, std::string_view request, env::Time deadline,
                      std::function<void(Result<std::string>)> answer)>
       call_as_root = {};
+  // Checks passwords by the users of a group. The result must not outlive that.
+  std::function<std::shared_ptr<auth::Login>(member::GroupMember&)> login_for = {};
 };
 
 // A call of a Command. It comes through the default store, and needs its role root.

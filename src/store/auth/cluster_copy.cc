@@ -12,11 +12,15 @@ namespace {
 
 // What is left of a permission in the scope.
 std::optional<Permission> Narrow(Permission permission, const Directory::Scope& scope) {
-  const std::string& prefix = scope.prefix;
-  if (prefix.empty()) return permission;
+  const std::string& prefix = scope.key;
+  if (scope.kind == Directory::Scope::Kind::kFileSystem) {
+    const mvcc::KeyRange range{permission.key, permission.range_end};
+    if (!Intervals(std::vector{range}).Contain({scope.key, {}})) return std::nullopt;
+    return Permission{permission.access, std::string(kOwnFileSystem), {}};
+  }
   // A role for all keys below "/" was not meant for other services.
   if (!permission.key.starts_with(kRightsRoot)) return std::nullopt;
-  if (!scope.of_store) return permission;
+  if (scope.kind == Directory::Scope::Kind::kAll) return permission;
   std::string &key = permission.key, &end = permission.range_end;
   if (end.empty() ? key <= prefix : end != kOpenEnd && end <= prefix + '\0') return std::nullopt;
   if (key > prefix && !key.starts_with(prefix)) return std::nullopt;
@@ -53,7 +57,7 @@ std::string Directory::CopyFor(uint64_t origin, const Scope& scope, std::string_
   }
   for (const auto& [name, whole] : users_) {
     User user = whole;
-    if (scope.of_store) {
+    if (scope.kind != Scope::Kind::kAll) {
       std::erase_if(user.roles, [&](const std::string& role) {
         return role != kRoot && !copy.roles_.contains(role);
       });

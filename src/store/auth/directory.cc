@@ -248,10 +248,8 @@ void Directory::Disable(mvcc::WriteTxn& txn) {
 
 Status Directory::SetClosed(mvcc::WriteTxn& txn, bool closed) {
   if (closed == closed_) return OkStatus();
-  if (!enabled_) {
-    return {StatusCode::kFailedPrecondition, Reason::kAuthNotEnabled,
-            "authentication is not enabled"};
-  }
+  // As after a restore, the first login brings the secret.
+  if (Status s = Enable(txn, {}); !s.ok()) return s;
   closed_ = closed;
   closed ? txn.SetSystem(kClosedKey, {}) : txn.EraseSystem(kClosedKey);
   for (auto& [name, user] : users_) {

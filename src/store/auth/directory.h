@@ -157,7 +157,7 @@ class Directory {
   // Errors: kNoRootUser, kNoRootRole. Does nothing if it is on already and has a secret.
   Status Enable(mvcc::WriteTxn& txn, std::string_view secret);
   void Disable(mvcc::WriteTxn& txn);
-  // kAuthNotEnabled.
+  // Closing switches authentication on, and has the errors of Enable.
   Status SetClosed(mvcc::WriteTxn& txn, bool closed);
 
   // kUserEmpty, kUserExists.
@@ -194,9 +194,13 @@ class Directory {
 
   // What a group needs of the cluster's users.
   struct Scope {
-    std::string prefix;  // only permissions that begin with it, or with a part of it below /cairn/
-    // They lose the prefix, and users without any are left out.
-    bool of_store = false;
+    enum class Kind : uint8_t {
+      kAll,         // all users, and their permissions below kRightsRoot
+      kPrefix,      // those with permissions below `key`, which is cut off
+      kFileSystem,  // those with any permission that covers `key`
+    };
+    Kind kind = Kind::kAll;
+    std::string key = {};
   };
   // The body of command::Kind::kClusterUsers. `secret` signs tokens, unless the group has one.
   std::string CopyFor(uint64_t origin, const Scope& scope, std::string_view secret) const;

@@ -16,6 +16,8 @@ inline constexpr std::string_view kZooKeeperRights = "/cairn/zookeeper";
 inline std::string FileSystemRight(std::string_view name) {
   return std::string("/cairn/fs/").append(name);
 }
+// What is left of that key in the file system's own copy of the users.
+inline constexpr std::string_view kOwnFileSystem = "/";
 // These are prefixes. The key in the store, or of the object, follows.
 inline std::string StoreRights(std::string_view name) {
   return std::string("/cairn/store/").append(name) + '/';
@@ -26,6 +28,9 @@ inline std::string VolumeRights(std::string_view name) {
 inline std::string BucketRights(std::string_view name) {
   return std::string("/cairn/bucket/").append(name) + '/';
 }
+
+// Of /cairnpb.Users/SetClosed and GetClosed: the only field is true. The empty message means open.
+inline constexpr std::string_view kClosedMessage = "\x08\x01";
 
 // A named store may have users of its own. There, the names of the cluster's users begin with this.
 inline constexpr std::string_view kOfCluster = "cluster:";

@@ -56,7 +56,7 @@ enum class Kind : uint8_t {
   kRoleGrantPermission = 33,   // etcdserverpb.AuthRoleGrantPermissionRequest
   kRoleRevokePermission = 34,  // etcdserverpb.AuthRoleRevokePermissionRequest
   // These came with version::kFifth: docs/internals/users.md.
-  kSetClosed = 46,     // cairnpb.SetClosedRequest
+  kSetClosed = 46,     // a message whose field 1 is a bool
   kClusterUsers = 47,  // auth::Directory::CopyFor
   kStoreMap = 48,      // placement::MapCommand; came with version::kManyGroups
   // 96 to 101 are ZooKeeper's: src/services/zookeeper/machine/commands.h.

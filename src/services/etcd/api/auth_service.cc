@@ -11,6 +11,7 @@
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/state/appliers/auth_applier.h"
 #include "src/services/etcd/state/appliers/membership_applier.h"
+#include "src/store/auth/rights.h"
 
 namespace cairn::etcd {
 
@@ -27,7 +28,10 @@ AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor
       login_(login),
       member_(member),
       await_copies_(std::move(await_copies)) {
-  if (await_copies_) methods.HandleUnary("/cairnpb.Users/SetClosed", this, &AuthService::SetClosed);
+  if (await_copies_) {
+    methods.HandleUnary("/cairnpb.Users/GetClosed", this, &AuthService::GetClosed);
+    methods.HandleUnary("/cairnpb.Users/SetClosed", this, &AuthService::SetClosed);
+  }
   methods.HandleUnary("/etcdserverpb.Auth/Authenticate", this, &AuthService::Authenticate,
                       Methods::Needs::kLogin);
   methods.HandleUnary("/etcdserverpb.Auth/AuthStatus", this, &AuthService::AuthStatus);
@@ -117,6 +121,16 @@ void AuthService::AuthEnable(const http::CallInfo& info, std::string_view, http:
 
 void AuthService::AuthDisable(const http::CallInfo& info, std::string_view, http::UnaryCall call) {
   ChangeAsAsked<command::Kind::kAuthDisable>(info, {}, std::move(call));
+}
+
+void AuthService::GetClosed(const http::CallInfo& info, std::string_view message,
+                            http::UnaryCall call) {
+  const auto answer = [this](const CallerPtr& caller, const auto&, http::UnaryCall& held) {
+    if (Status s = callers_.MayAdminister(caller); !s.ok()) return held.Fail(s);
+    if (Status s = agreement_.Check(version::kFifth); !s.ok()) return held.Fail(s);
+    held.Reply(std::string(directory_.closed() ? auth::kClosedMessage : ""));
+  };
+  Read<etcdserverpb::AuthStatusRequest>(info, message, std::move(call), answer);
 }
 
 void AuthService::SetClosed(const http::CallInfo& info, std::string_view message,

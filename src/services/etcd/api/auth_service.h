@@ -41,6 +41,7 @@ class AuthService {
   void AuthEnable(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void AuthDisable(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
 
+  void GetClosed(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void SetClosed(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void UserAdd(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void UserChangePassword(const http::CallInfo& info, std::string_view message,

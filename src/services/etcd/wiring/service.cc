@@ -4,13 +4,14 @@
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/migration/command.h"
 #include "src/services/etcd/stores/store_command.h"
+#include "src/services/etcd/users/user_command.h"
 #include "src/services/etcd/wiring/store_kind.h"
 
 namespace cairn::etcd {
 
 frontend::Service AsService() {
   return {.flags = config::EtcdFlags(),
-          .commands = {stores::StoreCommand(), migration::MigrateCommand()}};
+          .commands = {stores::StoreCommand(), users::UserCommand(), migration::MigrateCommand()}};
 }
 
 frontend::Setup SetupOf(const config::EtcdConfig& settings) {

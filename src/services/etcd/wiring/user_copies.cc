@@ -16,12 +16,13 @@ constexpr uint8_t kUsersQuestionNotice = 140, kUsersAnswerNotice = 141;
 constexpr env::Duration kBetweenUserCopies = env::milliseconds(50);
 
 auth::Directory::Scope ScopeOf(const member::GroupMember& group) {
+  using enum auth::Directory::Scope::Kind;
   const std::string& kind = group.kind();
-  if (kind == placement::kVolumeKind) return {auth::VolumeRights(group.name()), true};
-  if (kind == placement::kEtcdKind || kind == placement::kShardedKind)
-    return {auth::StoreRights(group.name()), true};
-  // Any permission that covers a file system's key has always opened it.
-  return {kind == "file_system" ? "" : std::string(auth::kRightsRoot), false};
+  if (kind == "files") return {};
+  if (kind == "file_system") return {kFileSystem, auth::FileSystemRight(group.name())};
+  if (kind == "zookeeper") return {kPrefix, std::string(auth::kZooKeeperRights)};
+  if (kind == placement::kVolumeKind) return {kPrefix, auth::VolumeRights(group.name())};
+  return {kPrefix, auth::StoreRights(group.name())};
 }
 
 bool HasUsers(member::GroupMember& group, uint64_t revision, bool closed) {

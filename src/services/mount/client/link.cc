@@ -274,6 +274,7 @@ void GatewayLink::OnFarewell(const wire::Farewell& farewell) {
 
 void GatewayLink::OnDenial(const std::string& why) {
   const ClientOptions& options = context_.options;
+  lease_until_ = std::min(lease_until_, context_.executor.BootTime());  // no call passes meanwhile
   if (options.new_password) password_ = options.new_password();
   if (!denied_since_) denied_since_ = context_.executor.Now();
   if (context_.executor.Now() - *denied_since_ >= options.denial_patience) events_.OnDenied(why);

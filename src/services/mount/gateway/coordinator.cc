@@ -10,15 +10,13 @@
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
 #include "src/services/mount/gateway/port.h"
+#include "src/store/auth/rights.h"
 
 namespace cairn::mount {
 namespace {
 
 constexpr env::Duration kCoordinatorTick = env::milliseconds(500);
 constexpr size_t kMaxHostBytes = 255;
-
-// Permissions for this key of the default store are those for the file system.
-std::string GuardKeyOf(const std::string& name) { return "/cairn/fs/" + name; }
 
 wire::Farewell::Cause CauseOf(const Status& refusal) {
   using enum wire::Farewell::Cause;
@@ -39,7 +37,10 @@ Coordinator::Coordinator(Parts parts, const GatewayOptions& options)
 
 Coordinator::~Coordinator() {
   parts_.host.RemoveObserver(this);
-  for (auto& [group, served] : served_) served.machine.SetObserver(nullptr);
+  for (auto& [group, served] : served_) {
+    served.machine.SetObserver(nullptr);
+    served.group.directory().observers().Remove(this);
+  }
 }
 
 void Coordinator::OnOpened(member::GroupMember& group) {
@@ -48,6 +49,7 @@ void Coordinator::OnOpened(member::GroupMember& group) {
       served_.emplace(group.id(), Served{group, Machine::Of(group.kind_applier())}).first->second;
   served.machine.SetObserver(
       [this, &served](std::span<const Event> events) { OnEvents(served, events); });
+  group.directory().observers().Add(this, [this] { tick_.Soon([this] { Tick(); }); });
 }
 
 void Coordinator::OnClosing(member::GroupMember& group) {
@@ -60,6 +62,7 @@ void Coordinator::OnClosing(member::GroupMember& group) {
     return true;
   });
   served->second.machine.SetObserver(nullptr);
+  group.directory().observers().Remove(this);
   served_.erase(served);
 }
 
@@ -116,8 +119,15 @@ void Coordinator::Identify(LinkId id) {
 
 Status Coordinator::Allows(const Visitor& visitor, bool write) const {
   const auth::Directory& directory = parts_.host.group().directory();
+  // The file system's copy of the users may be the newer one.
+  if (const auto served = served_.find(visitor.group); served != served_.end()) {
+    const auth::Directory* const copy = served->second.group.directory().cluster();
+    const mvcc::KeyRange own{auth::kOwnFileSystem, {}};
+    if (copy != nullptr && copy->revision() > directory.revision())
+      return write ? copy->MayWrite(visitor.caller, own) : copy->MayRead(visitor.caller, own);
+  }
   if (!directory.enabled()) return OkStatus();
-  const std::string key = GuardKeyOf(visitor.hello.name);
+  const std::string key = auth::FileSystemRight(visitor.hello.name);
   return write ? directory.MayWrite(visitor.caller, {key, {}})
                : directory.MayRead(visitor.caller, {key, {}});
 }
@@ -136,7 +146,7 @@ void Coordinator::Attach(LinkId id) {
                       ? "the cluster has users; give --user, or a certificate with --cert"
                       : "the user " + Quoted(visitor.caller.name) +
                             " needs a role with read or readwrite on the key " +
-                            Quoted(GuardKeyOf(hello.name)));
+                            Quoted(auth::FileSystemRight(hello.name)));
   }
   const placement::StoreRecord* record = parts_.host.stores().Find(hello.name);
   if (record == nullptr || record->kind != kStoreKind) {

@@ -8,6 +8,7 @@
 
 #include "src/base/mutation.h"
 #include "src/services/mount/machine/fill.h"
+#include "src/store/auth/rights.h"
 #include "src/store/lease/entries.h"
 #include "src/store/lease/lessor.h"
 
@@ -40,8 +41,10 @@ class Machine::LongStep final : public apply::LongWork {
 };
 
 Result<std::unique_ptr<apply::KindApplier>> Machine::Open(mvcc::Store& store, lease::Lessor& lessor,
-                                                          alarm::Alarms& alarms) {
+                                                          alarm::Alarms& alarms,
+                                                          const auth::Directory* directory) {
   std::unique_ptr<Machine> machine(new Machine(store, lessor, alarms));
+  machine->directory_ = directory;
   if (Status s = machine->tables_.metadata.Load(); !s.ok()) return s;
   if (Status s = machine->tables_.snapshots.Load(); !s.ok()) return s;
   store.ExpectReadsBeforeWrites();
@@ -93,6 +96,16 @@ Result<std::string> Machine::Expire(Term term, std::string_view body) {
   return std::string();
 }
 
+// A gateway that lags may not know it yet.
+bool Machine::IsRevoked(const Session& session) const {
+  const auth::Directory* const users = directory_ != nullptr ? directory_->cluster() : nullptr;
+  if (users == nullptr) return false;
+  const auth::Caller caller{session.user};
+  const mvcc::KeyRange key{auth::kOwnFileSystem, {}};
+  return !users->MayRead(caller, key).ok() ||
+         (!session.read_only && !users->MayWrite(caller, key).ok());
+}
+
 Result<std::string> Machine::BeginStep(apply::Context& context, cmd::Step step) {
   Metadata& metadata = tables_.metadata;
   if (MUTATION("mount-session-unchecked") && !metadata.IsAlive(step.session)) {
@@ -113,6 +126,8 @@ Result<std::string> Machine::BeginStep(apply::Context& context, cmd::Step step) 
       session->second.link != step.link) {
     return Refusal(StatusCode::kAborted, "the link has ended");
   }
+  if (IsRevoked(session->second))
+    return Refusal(StatusCode::kAborted, "the user's permissions have changed");
   const uint64_t last = session->second.step;
   if (step.number <= last && !MUTATION("mount-item-applied-twice")) return std::string();
   if (step.number > last + 1) return Refusal(StatusCode::kOutOfRange, "an earlier step is missing");

@@ -13,14 +13,16 @@
 #include "src/cluster/apply/kind_applier.h"
 #include "src/services/mount/machine/commands.h"
 #include "src/services/mount/machine/step_work.h"
+#include "src/store/auth/directory.h"
 
 namespace cairn::mount {
 
 class Machine final : public apply::KindApplier {
  public:
-  // All three outlive it. DataLoss: its records are damaged.
-  static Result<std::unique_ptr<apply::KindApplier>> Open(mvcc::Store& store, lease::Lessor& lessor,
-                                                          alarm::Alarms& alarms);
+  // All outlive it. DataLoss: its records are damaged.
+  static Result<std::unique_ptr<apply::KindApplier>> Open(
+      mvcc::Store& store, lease::Lessor& lessor, alarm::Alarms& alarms,
+      const auth::Directory* directory = nullptr);
   // `machine` must come from Open.
   static Machine& Of(apply::KindApplier& machine) { return static_cast<Machine&>(machine); }
 
@@ -65,6 +67,9 @@ class Machine final : public apply::KindApplier {
   Result<std::string> Do(const cmd::Prune& prune);
   Result<std::string> Do(const cmd::Fill& fill);
 
+  bool IsRevoked(const Session& session) const;
+
+  const auth::Directory* directory_ = nullptr;
   lease::Lessor& lessor_;
   const alarm::Alarms& alarms_;
   apply::CommonApplier common_;

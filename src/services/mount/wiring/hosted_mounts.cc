@@ -159,7 +159,7 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
 void AddStoreKind(member::HostOptions& options) {
   member::StoreKind& kind = options.kinds[std::string(kStoreKind)];
   kind.make = [](const member::MachineParts& parts) {
-    return Machine::Open(parts.store, parts.lessor, parts.alarms);
+    return Machine::Open(parts.store, parts.lessor, parts.alarms, &parts.directory);
   };
   kind.adjust = member::KeepShortHistory;
 }

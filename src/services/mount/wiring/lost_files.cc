@@ -185,8 +185,10 @@ env::Routine<Status> LostPage::Drop(ClusterId cluster) {
     if (name.loss.gone_bytes > 0) wanted.insert({name.parent(), name.ino});
   }
   if (wanted.empty()) co_return OkStatus();
-  const cmd::Attach attach{
-      .cluster = cluster.value, .host = "drop-lost", .lease_seconds = kDroppingLeaseSeconds};
+  const cmd::Attach attach{.cluster = cluster.value,
+                           .user = std::string(auth::kRoot),
+                           .host = "drop-lost",
+                           .lease_seconds = kDroppingLeaseSeconds};
   const env::Future<Result<std::string>> attached;
   group_.replica().Propose(EncodeCommand(attach), Deadline(), attached.Setter());
   const Result<std::string> session = co_await attached;

@@ -80,7 +80,12 @@ class AdminServerImpl final : public AdminServer {
     if (std::ranges::count(admin_.settings.pages_off, name) > 0) {
       return Reply(call, Failure(503, name, "this page is switched off"));
     }
-    if (name == "snapshot" || name == "restore" || name == "shed_connections") {
+    constexpr std::array<std::string_view, 7> kPrivate = {
+        "connection_stat_reset", "connections", "dump", "hash", "stat_reset", "watches",
+        "watches_by_path"};
+    const bool closed = service_ != nullptr && service_->copy.machine.rights().closed();
+    if (name == "snapshot" || name == "restore" || name == "shed_connections" ||
+        (closed && std::ranges::count(kPrivate, name) > 0)) {
       if (const auto refusal = RefuseAllButSuper(name, request.metadata[0]))
         return Reply(call, *refusal);
     }

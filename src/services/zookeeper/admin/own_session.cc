@@ -43,7 +43,7 @@ std::string OwnSession::CommandFor(const std::vector<Call>& writes) const {
   Encode(RequestsCommand{.session = session_.session,
                          .owner = session_.owner,
                          .time_ms = service_.copy.clock.NowMs(),
-                         .caller = {.super = true},
+                         .caller = {.super = true, .user = service_.copy.machine.rights().Root()},
                          .frames = frames},
          &command);
   return command;

@@ -122,6 +122,11 @@ std::string AnswerWord(std::string_view word, const Admin& admin, Facts& facts) 
   }
   const figures::Question question{admin, facts};
   if (!question.server.serving && !found->always) return std::string(figures::kNotServing) + "\n";
+  // These show paths and sessions, or change something.
+  if (question.server.closed &&
+      std::string_view("cons crst dump srst wchc wchp").find(word) != word.npos)
+    return std::string(word) +
+           " is not executed because the cluster is closed; use the admin pages.\n";
   return found->answer(question);
 }
 

@@ -120,7 +120,8 @@ bool IsSuperDigest(const Options& options, std::string_view credentials) {
 
 Authentication::Authentication(const Options& options, std::string_view host, std::string subject)
     : options_(options) {
-  caller_.super = options.skip_acl || (!subject.empty() && subject == options.super_subject);
+  proven_super_ = !subject.empty() && subject == options.super_subject;
+  caller_.super = options.skip_acl || proven_super_;
   if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
   Add({"ip", std::string(host)});
   // ACLs name only IPv4 addresses, and a client of "localhost" may come over either family.
@@ -130,6 +131,16 @@ Authentication::Authentication(const Options& options, std::string_view host, st
   std::string earlier = tls::OpensslForm(subject);
   Add({"x509", std::move(subject)});
   if (!earlier.empty()) Add({"x509", std::move(earlier)});
+}
+
+auth::Caller Authentication::ProvenUser(const Rights& rights,
+                                        const std::string& common_name) const {
+  if (proven_super_) return rights.Root();
+  if (!caller_.user.name.empty() && caller_.user.since != 0) return caller_.user;
+  for (const Identity& identity : caller_.identities) {
+    if (identity.scheme == "sasl" && rights.IsUser({identity.id})) return {identity.id};
+  }
+  return {rights.IsUser({common_name}) ? common_name : ""};
 }
 
 bool Authentication::lacks_required_login() const {
@@ -156,7 +167,7 @@ bool Authentication::AddAuth(std::string_view scheme, std::string_view credentia
   }
   if (scheme != "digest") return (scheme == "ip" || scheme == "x509") && Has(scheme);
   if (options_.digest_algorithm.empty()) return false;
-  if (IsSuperDigest(options_, credentials)) caller_.super = true;
+  if (IsSuperDigest(options_, credentials)) caller_.super = proven_super_ = true;
   return Add({"digest", DigestId(options_, credentials)});
 }
 
@@ -176,7 +187,8 @@ bool Authentication::StepSasl(std::string_view token, env::Executor& executor, J
   if (!login) return false;
   reply.String(login->proof);
   if (login->user == "super") caller_.any_sasl = true;
-  if (std::ranges::count(options_.super_sasl_users, login->user) > 0) caller_.super = true;
+  if (std::ranges::count(options_.super_sasl_users, login->user) > 0)
+    caller_.super = proven_super_ = true;
   return Add({"sasl", login->user});
 }
 

@@ -7,6 +7,7 @@
 
 #include "src/env/executor.h"
 #include "src/services/zookeeper/api/options.h"
+#include "src/services/zookeeper/machine/rights.h"
 #include "src/services/zookeeper/tree/caller.h"
 #include "src/services/zookeeper/wire/jute.h"
 
@@ -33,6 +34,9 @@ class Authentication {
   Authentication(const Options& options, std::string_view host, std::string subject);
 
   const Caller& caller() const { return caller_; }
+  void SetUser(auth::Caller user) { caller_.user = std::move(user); }
+  // The user of the cluster that the client has proven, or nobody. A password comes by SetUser.
+  auth::Caller ProvenUser(const Rights& rights, const std::string& common_name) const;
   bool lacks_required_login() const;
 
   // These two return false if the client has failed. The connection must then be closed.
@@ -48,7 +52,8 @@ class Authentication {
 
   const Options& options_;
   Caller caller_;
-  std::string nonce_;  // of the open SASL challenge
+  bool proven_super_ = false;  // unlike Caller::super, not by Options::skip_acl
+  std::string nonce_;          // of the open SASL challenge
 };
 
 }  // namespace cairn::zookeeper

@@ -37,6 +37,7 @@ struct ServerFacts {
   enum class Mode : uint8_t { kStandalone, kLeader, kFollower, kObserver };
 
   bool serving = false;  // the store is open here, and has a leader
+  bool closed = false;   // the cluster refuses strangers
   Mode mode = Mode::kFollower;
   int64_t server_id = 0, leader_id = 0;        // as in `config`; 0: not known
   size_t followers = 0, synced_followers = 0;  // of a leader

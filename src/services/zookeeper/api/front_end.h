@@ -18,6 +18,9 @@
 #include "src/services/zookeeper/api/facts.h"
 #include "src/services/zookeeper/api/options.h"
 
+namespace cairn::auth {
+class Login;
+}
 namespace cairn::replica {
 class Replica;
 }
@@ -51,6 +54,7 @@ struct Copy {
   NodeId self;
   std::function<void(const Status&)> read_failed;  // the store's files may be damaged
   const membership::MajorityClock& clock;
+  std::shared_ptr<auth::Login> login = nullptr;  // null: no password proves a user of the cluster
 };
 
 class FrontEnd : public Facts {

@@ -119,6 +119,10 @@ class ItemRead : public LongRead {
   // Writes the node's data to `data`, unless that is null.
   Error Look(std::string_view path, int64_t revision, Node* node, JuteWriter* data,
              ReadAnswer& answer) {
+    if (!context_.machine.rights().MayRead(context_.caller, path)) {
+      spent_ += kSliceBytes / kSliceNodes;
+      return Error::kNoAuth;
+    }
     Error error = Error::kNoNode;
     const auto found =
         context_.reader.Read(path, {.revision = revision}, node, [&](const NodeRecord& record) {

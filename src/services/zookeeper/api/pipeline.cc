@@ -9,6 +9,8 @@
 #include "src/services/zookeeper/machine/requests_job.h"
 #include "src/services/zookeeper/tree/acl.h"
 #include "src/services/zookeeper/tree/path.h"
+#include "src/store/auth/login/login.h"
+#include "src/store/auth/rights.h"
 
 namespace cairn::zookeeper {
 namespace {
@@ -18,6 +20,8 @@ constexpr size_t kRequestsInATurn = 128;
 constexpr size_t kCommandRequests = 512, kCommandBytes = 512 << 10;
 // kazoo reports a timeout instead if the refusal comes before its start() has returned.
 constexpr env::Duration kWrongPasswordPause = env::milliseconds(250);
+// Time for a person to type `addauth`. A stranger must not keep ephemeral nodes for ever.
+constexpr env::Duration kLoginPatience = env::seconds(30), kOwnersLoginPatience = env::seconds(3);
 constexpr size_t kSmallDataBytes = 16 << 10;
 constexpr env::Duration kMemoryPatience = env::seconds(5);
 
@@ -60,12 +64,15 @@ void Pipeline::OnHeard() {
 
 void Pipeline::OnTick() {
   session_.OnTick();
+  if (!connection_.open() || !ReviewUser()) return;
+  if (service_.executor.Now() >= login_due_ && head_ != Head::kWaiting) return EndSession();
   if (!connection_.inbox().empty() || !service_.sound()) Work();
 }
 
 void Pipeline::Work() {
   if (!connection_.open() || !session_.established()) return;
   if (!service_.sound()) return connection_.Finish();
+  if (!ReviewUser()) return;
   Inbox& inbox = connection_.inbox();
   for (size_t pings = inbox.TakePings(); pings > 0; --pings) {
     WriteReply(JuteWriter(&connection_.output()), {kPingXid, connection_.facts().last_zxid});
@@ -95,6 +102,9 @@ bool Pipeline::Serve(const Request& request) {
     Authenticate(request);
   } else if (authentication_.lacks_required_login() && request.op != Op::kCloseSession) {
     Refuse(Error::kSaslRequired);
+  } else if (IsStranger() && request.op != Op::kCloseSession) {
+    answer_.error = Error::kNoAuth;
+    Reply(connection_.facts().last_zxid);
   } else if (NeedsRound(request.op)) {
     AwaitRound();
   } else if (IsWrite(request.op)) {
@@ -256,7 +266,9 @@ void Pipeline::EndRead() {
 }
 
 void Pipeline::OnEvent(const Change& change) {
-  if (!connection_.open() || !context().Allows(change.acl)) return;
+  if (!connection_.open() || !context().Allows(change.acl) ||
+      !rights().MayRead(authentication_.caller(), change.path))
+    return;
   const bool hold =
       long_read_ != nullptr || (head_ == Head::kWaiting && MUTATION("zk-event-after-reply"));
   WriteEvent(JuteWriter(hold ? &held_events_ : &connection_.output()), change.type, change.zxid,
@@ -275,6 +287,7 @@ void Pipeline::Authenticate(const Request& request) {
     r.Int();
     const std::string_view scheme = r.String(), credentials = r.String();
     if (!r.ok() || !authentication_.AddAuth(scheme, credentials)) return Refuse(Error::kAuthFailed);
+    if (scheme == "digest" && rights().closed() && service_.copy.login) return LogIn(credentials);
   } else if (!authentication_.StepSasl(r.String(), service_.executor, JuteWriter(&answer_.body))) {
     const bool required = service_.options.require_sasl ||
                           std::ranges::count(service_.options.required_schemes, "sasl") > 0;
@@ -283,7 +296,65 @@ void Pipeline::Authenticate(const Request& request) {
                                Await<>([this, error] { Refuse(error); }));
     return;
   }
+  FindUser();
   Reply(/*zxid=*/0);
+}
+
+// Any other name and password are an id for ACLs, and so no error.
+void Pipeline::LogIn(std::string_view credentials) {
+  const size_t colon = std::min(credentials.find(':'), credentials.size());
+  const auto checked = Await<Result<auth::Caller>>([this](const Result<auth::Caller>& user) {
+    if (user.status().code() == StatusCode::kUnavailable) return connection_.Close();
+    if (user.ok())
+      authentication_.SetUser({user->name.substr(auth::kOfCluster.size()), user->since});
+    FindUser();
+    Reply(/*zxid=*/0);
+  });
+  service_.copy.login->CheckPassword(
+      auth::ClusterUser(credentials.substr(0, colon)),
+      credentials.substr(std::min(colon + 1, credentials.size())),
+      [checked, &executor = service_.executor](Result<auth::Caller> result) {
+        executor.Post([checked, user = std::move(result)] { checked(user); });
+      });
+}
+
+void Pipeline::FindUser() {
+  authentication_.SetUser(rights().closed() ? authentication_.ProvenUser(
+                                                  rights(), connection_.stream().PeerCommonName())
+                                            : auth::Caller());
+  if (!IsStranger()) {
+    login_due_ = env::Time::Never();
+    return;
+  }
+  const bool owner = !service_.copy.machine.lessor().Keys(session(), 1).empty();
+  login_due_ = std::min(login_due_,
+                        service_.executor.Now() + (owner ? kOwnersLoginPatience : kLoginPatience));
+}
+
+bool Pipeline::ReviewUser() {
+  if (std::exchange(users_seen_, rights().generation()) == rights().generation()) return true;
+  if (std::exchange(served_open_, !rights().closed()) && rights().closed()) {
+    connection_.Close();  // the client comes again, and repeats its password
+  } else if (!authentication_.caller().user.name.empty() && IsStranger()) {
+    EndSession();
+  } else {
+    FindUser();
+  }
+  return connection_.open();
+}
+
+// Its locks become free, and its program learns that the session has expired.
+void Pipeline::EndSession() {
+  std::string frame, command;
+  JuteWriter w(&frame);
+  const size_t begin = w.BeginFrame();
+  w.Int(0);  // the xid
+  w.Int(static_cast<int32_t>(Op::kCloseSession));
+  w.EndFrame(begin);
+  Encode(RequestsCommand{.session = session(), .owner = session_.owner(), .frames = frame},
+         &command);
+  service_.copy.replica.Propose(command, session_.Deadline(), [](const Result<std::string>&) {});
+  connection_.Close();
 }
 
 // This runs a second time after the change, to read the new text.
@@ -292,7 +363,8 @@ void Pipeline::Reconfigure(const Request& request) {
   Node node;
   bool allowed = false;
   const auto found = service_.reader.Read(kConfigPath, {}, &node, [&](const NodeRecord& record) {
-    allowed = Permits(record.acl, authentication_.caller(), kMayWrite);
+    allowed = Permits(record.acl, authentication_.caller(), kMayWrite) &&
+              rights().MayAdminister(authentication_.caller());
     w.Buffer(record.data);
   });
   Write(w, node.ToStat());

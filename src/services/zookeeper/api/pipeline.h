@@ -58,6 +58,13 @@ class Pipeline final : public Conversation,
   bool RunSlice() override;
   void EndRead();
   void Authenticate(const Request& request);
+  void LogIn(std::string_view credentials);
+  // Follows the users of a closed cluster. False: the connection is closed.
+  bool ReviewUser();
+  void FindUser();
+  bool IsStranger() const { return !rights().Admits(authentication_.caller()); }
+  void EndSession();
+  const Rights& rights() const { return service_.copy.machine.rights(); }
   void Reconfigure(const Request& request);
   // Answers the first request with answer_.
   void Reply(int64_t zxid);
@@ -77,9 +84,12 @@ class Pipeline final : public Conversation,
   Session session_;
   WatchTable::Set watches_;
   Head head_ = Head::kNew;
-  uint64_t fresh_frames_;  // this many had arrived when the last round began
-  size_t writing_ = 0;     // frames in the command
-  bool closing_ = false;   // the last of them is closeSession
+  uint64_t fresh_frames_;     // this many had arrived when the last round began
+  size_t writing_ = 0;        // frames in the command
+  bool closing_ = false;      // the last of them is closeSession
+  uint64_t users_seen_ = 0;   // Rights::generation
+  bool served_open_ = false;  // the cluster was not closed then
+  env::Time login_due_ = env::Time::Never();
   ReadAnswer answer_;
   int64_t read_zxid_ = 0;
   std::unique_ptr<LongRead> long_read_;

@@ -16,6 +16,12 @@ ReadProgress ReadNode(const ReadContext& context, Op op, JuteReader& r, ReadTerm
   const std::string_view path = ReadPath(r);
   const bool watch = op != Op::kGetAcl && op != Op::kGetAllChildrenNumber && r.Bool();
   if (!r.ok()) return {};
+  const Rights& rights = context.machine.rights();
+  if (!rights.MayRead(context.caller, path) &&
+      !(op == Op::kExists && rights.LeadsToOwn(context.caller, path))) {
+    answer.error = Error::kNoAuth;
+    return {};
+  }
   JuteWriter w(&answer.body);
   Node node;
   bool too_large = false;

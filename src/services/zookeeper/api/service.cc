@@ -78,6 +78,7 @@ void Service::Describe(ServerFacts* facts) const {
   const Machine& machine = copy.machine;
   const raft::NodeStatus status = copy.replica.status();
   facts->serving = serving();
+  facts->closed = machine.rights().closed();
   facts->mode = ModeOf(status);
   facts->server_id = machine.ensemble().NumberOf(copy.self);
   facts->leader_id = machine.ensemble().NumberOf(status.leader);

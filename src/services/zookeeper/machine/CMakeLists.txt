@@ -1,4 +1,4 @@
 # What the commands of ZooKeeper's store do.
 cairn_library(zookeeper_machine
-  SOURCES commands.cc ensemble.cc machine.cc requests_job.cc sessions.cc state.cc
-  DEPS cairn_zookeeper_tree cairn_apply cairn_alarm cairn_lease OpenSSL::Crypto)
+  SOURCES commands.cc ensemble.cc machine.cc requests_job.cc rights.cc sessions.cc state.cc
+  DEPS cairn_zookeeper_tree cairn_apply cairn_alarm cairn_auth cairn_lease OpenSSL::Crypto)

@@ -5,7 +5,8 @@
 namespace cairn::zookeeper {
 namespace {
 
-constexpr uint8_t kSuper = 1, kTtlNodes = 2, kEnforceQuota = 4, kOnlySuperImports = 8;
+constexpr uint8_t kSuper = 1, kTtlNodes = 2, kEnforceQuota = 4, kOnlySuperImports = 8,
+                  kHasUser = 16;
 
 }  // namespace
 
@@ -38,14 +39,16 @@ bool Decode(std::string_view body, SessionCommand* command) {
 void Encode(const RequestsCommand& command, std::string* to) {
   to->clear();
   WireWriter w(to);
+  const auth::Caller& user = command.caller.user;
   w.U8(static_cast<uint8_t>(CommandKind::kRequests));
   w.U64(static_cast<uint64_t>(command.session));
   w.U64(command.owner);
   w.Varint(static_cast<uint64_t>(command.time_ms));
-  w.U8(static_cast<uint8_t>((command.caller.super ? kSuper : 0) |
-                            (command.ttl_nodes ? kTtlNodes : 0) |
-                            (command.enforce_quota ? kEnforceQuota : 0) |
-                            (command.only_super_imports ? kOnlySuperImports : 0)));
+  w.U8(static_cast<uint8_t>(
+      (command.caller.super ? kSuper : 0) | (command.ttl_nodes ? kTtlNodes : 0) |
+      (command.enforce_quota ? kEnforceQuota : 0) |
+      (command.only_super_imports ? kOnlySuperImports : 0) | (user.name.empty() ? 0 : kHasUser)));
+  if (!user.name.empty()) codec::Append(to, user.name, user.since);
   w.Varint(command.caller.identities.size());
   for (const Identity& identity : command.caller.identities) {
     w.String(identity.scheme);
@@ -64,6 +67,9 @@ bool Decode(std::string_view body, RequestsCommand* command) {
   command->ttl_nodes = (flags & kTtlNodes) != 0;
   command->enforce_quota = (flags & kEnforceQuota) != 0;
   command->only_super_imports = (flags & kOnlySuperImports) != 0;
+  auth::Caller& user = command->caller.user;
+  user.name.clear();
+  if ((flags & kHasUser) != 0) codec::Read(r, user.name, user.since);
   command->caller.identities.clear();
   for (uint64_t n = r.Varint(); n > 0 && r.ok(); --n) {
     command->caller.identities.push_back({std::string(r.String()), std::string(r.String())});

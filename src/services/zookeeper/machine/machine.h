@@ -44,6 +44,10 @@ class Machine final : public apply::KindApplier {
   // There is only one observer; null removes it.
   void SetObserver(MachineObserver* observer) { observer_ = observer; }
 
+  // Call this before the first entry. `directory` outlives the machine.
+  void SetUsers(const auth::Directory* directory) { state_.rights = Rights(directory); }
+  const Rights& rights() const { return state_.rights; }
+
   mvcc::Store& store() const { return store_; }
   const lease::Lessor& lessor() const { return lessor_; }
   bool corrupt() const { return alarms_.IsRaised(alarm::Type::kCorrupt); }

@@ -123,6 +123,11 @@ void RequestsJob::DoSingle(Op op) {
 
 Error RequestsJob::Do(const Operation& operation) {
   if (operation.op == Op::kImportNode && !imports()) return Error::kNotReadOnly;
+  const Rights& rights = state_.rights;
+  if (operation.op == Op::kCheck ? !rights.MayRead(command_.caller, operation.path)
+                                 : !rights.MayWrite(command_.caller, operation.path)) {
+    return Error::kNoAuth;
+  }
   if (terms_.no_space && !OnlyDeletesOrChecks(operation.op)) return Error::kSystemError;
   return state_.tree.Do(operation, author_);
 }
@@ -175,6 +180,7 @@ Error RequestsJob::DoImportControl(Op op) {
   const int64_t zxid = body_.Long();
   if (!body_.ok()) return Error::kMarshalling;
   if (zxid < 0 || zxid > kMaxImportedZxid) return Error::kBadArguments;
+  if (!state_.rights.MayWrite(command_.caller, kRootPath)) return Error::kNoAuth;
   if (!imports()) {
     // A client repeats the end if its reply was lost.
     if (op == Op::kImportEnd) return numbers.importer == 0 ? Error::kOk : Error::kNotReadOnly;

@@ -8,6 +8,7 @@
 
 #include "src/cluster/apply/context.h"
 #include "src/services/zookeeper/machine/ensemble.h"
+#include "src/services/zookeeper/machine/rights.h"
 #include "src/services/zookeeper/machine/sessions.h"
 #include "src/services/zookeeper/tree/tree.h"
 
@@ -32,6 +33,7 @@ class State {
   const Numbers& saved() const { return saved_; }
 
   Numbers numbers;
+  Rights rights;
   Ensemble ensemble;
   Tree tree;
   Sessions sessions;

@@ -4,6 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "src/store/auth/directory.h"
+
 namespace cairn::zookeeper {
 
 struct Identity {
@@ -17,6 +19,7 @@ struct Caller {
   bool super = false;  // passes every ACL
   // Matches every entry of the scheme sasl. Commands do not carry it: see api/sasl_super.h.
   bool any_sasl = false;
+  auth::Caller user{};  // of the cluster; nobody unless that is closed
 };
 
 }  // namespace cairn::zookeeper

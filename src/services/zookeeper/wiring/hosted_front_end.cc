@@ -74,9 +74,10 @@ void HostedFrontEndImpl::FollowStore() {
 }
 
 void HostedFrontEndImpl::Attach(member::GroupMember& group) {
-  front_end_->Attach(
-      {group.replica(), static_cast<Machine&>(group.kind_applier()), *members_, options_.self,
-       [&group](const Status& why) { group.failures().OnReadFailed(why); }, group.UseClock()});
+  front_end_->Attach({group.replica(), static_cast<Machine&>(group.kind_applier()), *members_,
+                      options_.self,
+                      [&group](const Status& why) { group.failures().OnReadFailed(why); },
+                      group.UseClock(), options_.login_for ? options_.login_for(group) : nullptr});
 }
 
 }  // namespace
@@ -86,6 +87,7 @@ void AddStoreKind(member::HostOptions& options) {
   kind.make = [](const member::MachineParts& parts) -> Result<std::unique_ptr<apply::KindApplier>> {
     auto machine = Machine::Open(parts.store, parts.lessor, parts.alarms);
     if (!machine.ok()) return machine.status();
+    (*machine)->SetUsers(&parts.directory);
     return std::unique_ptr<apply::KindApplier>(*std::move(machine));
   };
   kind.save = SavedRecord;

@@ -27,6 +27,7 @@ struct HostedFrontEndOptions {
   std::optional<std::string> advertise{};
   FrontEnd::AnswerWord words{};
   int64_t quota_bytes = -1;  // unless the store has its own; negative: no limit
+  std::function<std::shared_ptr<auth::Login>(member::GroupMember&)> login_for{};
 };
 
 class HostedFrontEnd {

@@ -55,7 +55,7 @@ class Ports final : public frontend::Running {
                      .own = {{"connections", load.connections}},
                      .shared = {{"sessions", load.sessions}}},
                     vitals);
-    vitals->set_zookeeper_open(open_);
+    vitals->set_zookeeper_open(open_ && !host_->group().directory().closed());
   }
   void AddMetrics(frontend::MetricsText* page) const override {
     const FrontEnd::Load load = front_end_->load();
@@ -71,6 +71,7 @@ class Ports final : public frontend::Running {
   Status ServePages(const ZooKeeperConfig& settings, const frontend::Process& process,
                     size_t connections);
 
+  member::HostView* host_ = nullptr;
   bool open_ = false;
   Admin admin_;
   std::unique_ptr<HostedFrontEnd> front_end_;
@@ -83,6 +84,7 @@ Status Ports::Open(const ZooKeeperConfig& settings, const frontend::Process& pro
   const size_t for_pages =
       settings.admin_urls.empty() ? 0 : std::min(kMostPageConnections, budget.connections / 2);
   member::HostView& host = process.host;
+  host_ = &host;
   open_ = IsOpen(settings, process.config.client_tls);
   admin_ = {settings.admin, settings.options, [&host] { return host.log_stats().retained_bytes; }};
   admin_.snapshot_sent = [&host, sent = process.backup_sent] {
@@ -100,7 +102,8 @@ Status Ports::Open(const ZooKeeperConfig& settings, const frontend::Process& pro
       .advertise = settings.advertise,
       .words = [this](std::string_view word,
                       Facts& facts) { return AnswerWord(word, admin_, facts); },
-      .quota_bytes = quota != 0 ? quota : frontend::kDefaultQuotaBytes};
+      .quota_bytes = quota != 0 ? quota : frontend::kDefaultQuotaBytes,
+      .login_for = process.login_for};
   for (const membership::Url& url : settings.listen_urls) {
     options.listen.push_back(config::ZooKeeperAddress(url));
   }
@@ -134,7 +137,8 @@ void WarnOfOpenPorts(const cairnpb::Report& report, monitor::Risks* risks) {
                     {cairnpb::Problem::NOTE, "zookeeper_open",
                      "ZooKeeper's port is open to everybody on " + monitor::Listed(open) +
                          ". The cluster's users do not apply there.",
-                     "Give --zookeeper-jaas-file and --zookeeper-require-sasl, or serve it only "
+                     "Run `cairn user close`. Or give --zookeeper-jaas-file and "
+                     "--zookeeper-require-sasl, or serve it only "
                      "with TLS and --client-cert-auth.",
                      "docs/using/zookeeper.md#permissions"}});
 }

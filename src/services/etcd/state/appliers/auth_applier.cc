@@ -2,6 +2,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/services/etcd/state/answer.h"
+#include "src/store/auth/rights.h"
 #include "src/store/command/command.h"
 
 namespace cairn::etcd {
@@ -78,16 +79,15 @@ Status Disable(Directory& directory, apply::Context& context, std::string_view b
   if (!body.empty()) return command::Malformed();
   if (directory.closed()) {
     return {StatusCode::kFailedPrecondition, Reason::kOther,
-            "cairn: the users guard all services; run `cairn user open` first"};
+            "the cluster is closed; run `cairn user open` first"};
   }
   directory.Disable(context.txn());
   return OkStatus();
 }
 
 Status SetClosed(Directory& directory, apply::Context& context, std::string_view body) {
-  constexpr std::string_view kClose = "\x08\x01";  // the only field is true
-  if (!body.empty() && body != kClose) return command::Malformed();
-  return directory.SetClosed(context.txn(), body == kClose);
+  if (!body.empty() && body != auth::kClosedMessage) return command::Malformed();
+  return directory.SetClosed(context.txn(), !body.empty());
 }
 
 Status TakeCopy(Directory& directory, apply::Context& context, std::string_view body) {

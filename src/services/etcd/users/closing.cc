@@ -1,0 +1,132 @@
+#include "src/services/etcd/users/closing.h"
+
+#include <algorithm>
+#include <map>
+
+#include "proto/cairn/stores.pb.h"
+#include "proto/etcd/rpc.pb.h"
+#include "src/base/invalid.h"
+#include "src/cluster/monitor/screen.h"
+#include "src/cluster/monitor/words.h"
+#include "src/services/common/strangers.h"
+#include "src/store/auth/rights.h"
+
+namespace cairn::etcd::users {
+namespace {
+
+constexpr char kSetClosedCall[] = "/cairnpb.Users/SetClosed";
+
+// By the name of its store: the right that clients will need.
+Result<std::map<std::string, std::string>> WhatIsOpen(frontend::RootClient& cluster,
+                                                      bool has_users) {
+  const Result<std::string> answer = cluster.Ask("/cairnpb.Stores/List", {});
+  if (!answer.ok()) return answer.status();
+  cairnpb::StoreList list;
+  if (!list.ParseFromString(*answer))
+    return Status(StatusCode::kInternal, "the stores cannot be read");
+  std::map<std::string, std::string> open;
+  if (!has_users) open["default"] = "store:default";
+  for (const cairnpb::Store& store : list.stores()) {
+    const std::string &kind = store.kind(), &name = store.name();
+    if (store.users() || kind == "files" || (kind == "file_system" && has_users)) continue;
+    open[name] = kind == "zookeeper"     ? "zookeeper:/"
+                 : kind == "file_system" ? "fs:" + name
+                 : kind == "volume"      ? "volume:" + name
+                                         : "store:" + name;
+  }
+  return open;
+}
+
+client::Printed WhoWouldBeRefused(frontend::RootClient& cluster, bool has_users) {
+  const auto open = WhatIsOpen(cluster, has_users);
+  if (!open.ok()) return open.status();
+  if (open->empty()) return std::string("Nothing is open now, but new stores would be.\n");
+  const Result<std::string> answer = cluster.Ask(frontend::kStrangersCall, {});
+  if (!answer.ok()) return answer.status();
+  const auto seen =
+      codec::Parse<frontend::StrangerList>(*answer).value_or(frontend::StrangerList());
+  std::vector<std::vector<std::string>> rows = {{"OPEN", "USED-BY", "CERTIFICATE", "LAST"}};
+  for (const auto& [store, right] : *open) {
+    const size_t before = rows.size();
+    for (const frontend::Stranger& each : seen.strangers) {
+      if (each.store != store) continue;
+      rows.push_back({right, monitor::Printable(each.host),
+                      each.certificate.empty() ? "-" : monitor::Printable(each.certificate),
+                      monitor::Span(each.seconds_ago) + " ago"});
+    }
+    if (rows.size() == before) rows.push_back({right, "nobody", "-", "-"});
+  }
+  return monitor::Table(rows) + "The members have watched for " + monitor::Span(seen.seconds) +
+         "." + (seen.more ? " There were more clients than these." : "") +
+         (seen.silent.empty() ? "" : " No answer came from " + monitor::Listed(seen.silent) + ".") +
+         "\n";
+}
+
+Status ShowAndAsk(const frontend::Invocation& call, UserCalls& calls, bool has_users) {
+  const client::Printed refused = WhoWouldBeRefused(calls.cluster(), has_users);
+  if (!refused.ok()) return refused.status();
+  const Result<client::Listing> users = calls.Describe(calls.users());
+  if (!users.ok()) return users.status();
+  frontend::Say(
+      *refused + (calls.users().empty() ? "" : "\n" + users->Table()) +
+      "\nAfterwards, each client needs a user with a right. Access keys, policies and the "
+      "own users of stores stay valid.");
+  return client::ConfirmAlways(call, "Close the cluster?");
+}
+
+// While users were off, anybody may have added this root.
+Status PrepareRoot(const frontend::Invocation& call, UserCalls& calls) {
+  const std::string root(auth::kRoot);
+  const bool exists = std::ranges::count(calls.users(), root) > 0;
+  if (!exists && call.On("no-password") && !call.Has("cert") &&
+      call.Variable("ETCDCTL_CERT").empty())
+    return Invalid("nobody could log in as root; give it a password, or use its certificate now");
+  if (!exists) {
+    if (Status s = calls.Add(call, root); !s.ok()) return s;
+  } else if (call.Has("new-password-file")) {
+    const Result<std::string> password = NewPassword(call, root);
+    if (!password.ok()) return password.status();
+    if (Status s = calls.Change("UserDelete", {root}); !s.ok()) return s;
+    if (Status s = calls.Change("UserAdd", {root, *password}); !s.ok()) return s;
+  }
+  return calls.Change("UserGrantRole", {root, root});
+}
+
+}  // namespace
+
+Result<bool> IsClosed(UserCalls& calls) {
+  const Result<std::string> answer = calls.cluster().Tell("/cairnpb.Users/GetClosed", {});
+  if (answer.ok()) return *answer == auth::kClosedMessage;
+  if (answer.status().code() != StatusCode::kUnimplemented) return answer.status();
+  return Status(StatusCode::kFailedPrecondition,
+                "this member is too old; upgrade all members first");
+}
+
+client::Printed CloseCluster(const frontend::Invocation& call, UserCalls& calls) {
+  // The members of a new cluster need a moment to agree on their version.
+  (void)calls.cluster().Ask("/cairnpb.Users/GetClosed", {});
+  const Result<bool> closed = IsClosed(calls);
+  if (!closed.ok()) return closed.status();
+  if (!*closed) {
+    const Result<std::string> answer = calls.cluster().Ask("/etcdserverpb.Auth/AuthStatus", {});
+    if (!answer.ok()) return answer.status();
+    etcdserverpb::AuthStatusResponse status;
+    const bool has_users = status.ParseFromString(*answer) && status.enabled();
+    if (Status s = ShowAndAsk(call, calls, has_users); !s.ok()) return s;
+    if (Status s = has_users ? OkStatus() : PrepareRoot(call, calls); !s.ok()) return s;
+  }
+  // A repetition waits until all stores have the users.
+  const auto done = calls.cluster().Tell(kSetClosedCall, std::string(auth::kClosedMessage));
+  if (!done.ok()) return done.status();
+  return std::string("the cluster is closed\n");
+}
+
+client::Printed OpenCluster(const frontend::Invocation& call, UserCalls& calls) {
+  const Status asked = client::ConfirmAlways(
+      call, "Open ZooKeeper, and all stores and volumes without users of their own, to everybody?");
+  if (!asked.ok()) return asked;
+  if (const auto done = calls.cluster().Tell(kSetClosedCall, {}); !done.ok()) return done.status();
+  return std::string("the users now guard only the default store and the file systems\n");
+}
+
+}  // namespace cairn::etcd::users

@@ -1,0 +1,84 @@
+#include "src/services/etcd/users/right.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/quoted.h"
+#include "src/store/auth/rights.h"
+
+namespace cairn::etcd::users {
+namespace {
+
+constexpr std::array<std::string_view, 3> kAccessWords = {"read", "write", "readwrite"};
+
+auth::Permission ForPrefix(auth::Access access, const std::string& prefix) {
+  const std::string all(auth::kOpenEnd);
+  std::string end = prefix.substr(0, prefix.find_last_not_of('\xff') + 1);
+  if (!end.empty()) ++end.back();
+  return {access, prefix.empty() ? all : prefix, end.empty() ? all : end};
+}
+
+std::pair<std::string, std::string> CutAt(std::string_view text, char separator) {
+  const size_t at = text.find(separator);
+  return {std::string(text.substr(0, at)), std::string(at == text.npos ? "" : text.substr(at + 1))};
+}
+
+// The likely spelling of a permission that begins with this key.
+std::string Spelling(std::string_view key) {
+  if (key == auth::kOpenEnd) return "store:default";
+  if (key == auth::kJobsRight) return "jobs";
+  if (!key.starts_with(auth::kRightsRoot)) return "store:default/" + std::string(key);
+  auto [kind, rest] = CutAt(key.substr(auth::kRightsRoot.size()), '/');
+  const bool tree = kind == "zookeeper";
+  if (rest.ends_with('/') && (tree || std::ranges::count(rest, '/') == 1)) rest.pop_back();
+  return kind + (tree ? ":/" : rest.empty() ? ":*" : ":") + rest;
+}
+
+}  // namespace
+
+Result<auth::Permission> ParseRight(std::string_view access, std::string_view what) {
+  const auto* const word = std::ranges::find(kAccessWords, access);
+  if (word == kAccessWords.end())
+    return Invalid(Quoted(access) + " is no kind of access; write read, write or readwrite");
+  auto may = static_cast<auth::Access>(word - kAccessWords.begin());
+  const auto [kind, rest] = CutAt(what, ':');
+  const bool has_keys = kind == "store" || kind == "bucket";
+  // Programs cannot write these without reading.
+  if (!has_keys && may == auth::Access::kWrite) may = auth::Access::kReadWrite;
+  if (what == "jobs") {
+    if (may == auth::Access::kRead) return Invalid("jobs have only the access write");
+    return auth::Permission{may, std::string(auth::kJobsRight), {}};
+  }
+  if (kind == "zookeeper" && (rest.empty() || rest.starts_with('/')) && !rest.ends_with('*'))
+    return ForPrefix(may,
+                     std::string(auth::kZooKeeperRights) + rest + (rest.ends_with('/') ? "" : "/"));
+  const auto [name, prefix] = CutAt(rest, '/');
+  const bool named = has_keys || ((kind == "fs" || kind == "volume") && prefix.empty());
+  if (!named || name.empty() ||
+      (rest != "*" && (name.find('*') != name.npos || prefix.ends_with('*')))) {
+    return Invalid(Quoted(what) +
+                   " is no right; write store:NAME[/PREFIX], bucket:NAME[/PREFIX], fs:NAME, "
+                   "volume:NAME, zookeeper:/PATH or jobs; only a whole NAME may be *");
+  }
+  const std::string of_kind = std::string(auth::kRightsRoot) + kind + "/";
+  if (name == "*") return ForPrefix(may, of_kind);
+  if (kind == "fs") return auth::Permission{may, auth::FileSystemRight(name), {}};
+  return ForPrefix(may,
+                   kind == "store" && name == "default" ? prefix : of_kind + name + "/" + prefix);
+}
+
+std::string DescribeRight(const auth::Permission& permission) {
+  const auto number = static_cast<size_t>(permission.access);
+  const std::string access(number < kAccessWords.size() ? kAccessWords[number] : "none");
+  const std::string what = Spelling(permission.key);
+  const Result<auth::Permission> again = ParseRight("readwrite", what);
+  if (again.ok() && again->key == permission.key && again->range_end == permission.range_end)
+    return access + " " + what;
+  if (permission.range_end.empty()) return access + " the key " + Quoted(permission.key);
+  return access + " the keys from " + Quoted(permission.key) +
+         (permission.range_end == auth::kOpenEnd ? " on" : " to " + Quoted(permission.range_end));
+}
+
+}  // namespace cairn::etcd::users

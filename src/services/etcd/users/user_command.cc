@@ -1,0 +1,212 @@
+#include "src/services/etcd/users/user_command.h"
+
+#include <algorithm>
+#include <span>
+
+#include "src/base/invalid.h"
+#include "src/cluster/monitor/words.h"
+#include "src/services/common/client/options.h"
+#include "src/services/etcd/api/errors.h"
+#include "src/services/etcd/users/closing.h"
+#include "src/services/etcd/users/right.h"
+#include "src/services/etcd/users/user_calls.h"
+
+namespace cairn::etcd::users {
+namespace {
+
+using client::Printed;
+using frontend::Invocation;
+
+constexpr std::string_view kRoleMark = "role:";
+
+bool Has(const std::vector<std::string>& names, const std::string& name) {
+  return std::ranges::count(names, name) > 0;
+}
+std::string WithoutMark(const std::string& role) {
+  return role.starts_with(kRoleMark) ? role.substr(kRoleMark.size()) : role;
+}
+// The role that has the rights of a user, or of "role:NAME".
+std::string RoleFor(const std::string& who) {
+  return who.starts_with(kRoleMark) ? WithoutMark(who) : OwnRole(who);
+}
+
+Status CheckExists(const UserCalls& calls, const std::string& who) {
+  const bool role = who.starts_with(kRoleMark);
+  if (who == "role:root" || Has(role ? calls.roles() : calls.users(), WithoutMark(who)))
+    return OkStatus();
+  return {StatusCode::kNotFound, std::string("there is no ") + (role ? "role " : "user ") +
+                                     Quoted(WithoutMark(who)) + "; see `cairn user ls`"};
+}
+
+// The operator sees what is left, also through roles. That fails if it has given up its own rights.
+Printed Row(UserCalls& calls, const std::string& who) {
+  const Result<client::Listing> listing = calls.Describe({who});
+  return listing.ok() ? listing->Table() : "done\n";
+}
+
+Printed Add(const Invocation& call, UserCalls& calls) {
+  const std::string& name = call.operands[0];
+  if (name.empty() || name.find(':') != name.npos)
+    return Invalid("a user needs a name without a colon; give a password by --new-password-file");
+  if (Has(calls.users(), name))
+    return Status(StatusCode::kAlreadyExists, "the user " + Quoted(name) + " already exists");
+  if (Status s = calls.Add(call, name); !s.ok()) return s;
+  return "added " + monitor::Printable(name) + "; it has no rights yet\n";
+}
+
+Printed List(const Invocation& call, UserCalls& calls) {
+  std::vector<std::string> names = calls.users();
+  for (const std::string& role : calls.roles()) {
+    if (!role.starts_with(OwnRole("")) && role != auth::kRoot)
+      names.push_back(std::string(kRoleMark) + role);
+  }
+  const Result<client::Listing> listing = calls.Describe(names);
+  if (!listing.ok()) return listing.status();
+  if (call.On("json")) return client::JsonList("users", listing->objects());
+  const Result<bool> closed = IsClosed(calls);
+  return listing->Table() + (!closed.ok() ? ""
+                             : *closed    ? "The cluster is closed.\n"
+                                          : "The cluster is not closed; see `cairn user close`.\n");
+}
+
+Printed SetPassword(const Invocation& call, UserCalls& calls) {
+  const std::string& name = call.operands[0];
+  if (Status s = CheckExists(calls, name); !s.ok()) return s;
+  const Result<std::string> password = NewPassword(call, name);
+  if (!password.ok()) return password.status();
+  if (Status s = calls.Change("UserChangePassword", {name, *password}); !s.ok()) return s;
+  // etcd's call says Ok for such a user, and changes nothing.
+  if (IsEtcdError(calls.Change("Authenticate", {name, *password}), Reason::kAuthFailed)) {
+    return Status(StatusCode::kFailedPrecondition,
+                  "this user was added with --no-password, and cannot get one; add it anew");
+  }
+  return std::string("changed the password; logins with the old one have ended\n");
+}
+
+Printed Remove(const Invocation& call, UserCalls& calls) {
+  const std::string& who = call.operands[0];
+  if (Status s = CheckExists(calls, who); !s.ok()) return s;
+  if (WithoutMark(who) == auth::kRoot)
+    return Status(StatusCode::kFailedPrecondition, "root cannot be removed; change its password");
+  if (Status s = client::ConfirmAlways(call, "Remove " + Quoted(who) + ", and end its access?");
+      !s.ok())
+    return s;
+  if (Has(calls.roles(), RoleFor(who))) {
+    if (Status s = calls.Change("RoleDelete", {RoleFor(who)}); !s.ok()) return s;
+  }
+  if (!who.starts_with(kRoleMark)) {
+    if (Status s = calls.Change("UserDelete", {who}); !s.ok()) return s;
+  }
+  return "removed " + monitor::Printable(who) + "\n";
+}
+
+Result<std::vector<auth::Permission>> ParseRights(std::string_view access,
+                                                  std::span<const std::string> words) {
+  std::vector<auth::Permission> permissions;
+  for (const std::string& word : words) {
+    const Result<auth::Permission> permission = ParseRight(access, word);
+    if (!permission.ok()) return permission.status();
+    permissions.push_back(*permission);
+  }
+  return permissions;
+}
+
+Status PrepareRole(UserCalls& calls, const std::string& who) {
+  const std::string role = RoleFor(who);
+  if (who.starts_with(kRoleMark)) return calls.Change("RoleAdd", {role}, Reason::kRoleExists);
+  if (Status s = CheckExists(calls, who); !s.ok()) return s;
+  const auto roles = calls.RolesOf(who);
+  if (!roles.ok() || Has(*roles, role)) return roles.status();
+  // etcdctl has removed an earlier user of this name, and left its rights behind.
+  if (const auto old = calls.PermissionsOf(role);
+      old.ok() && !old->empty() && Has(calls.roles(), role)) {
+    if (Status s = calls.Change("RoleDelete", {role}); !s.ok()) return s;
+  }
+  if (Status s = calls.Change("RoleAdd", {role}, Reason::kRoleExists); !s.ok()) return s;
+  return calls.Change("UserGrantRole", {who, role});
+}
+
+Printed Grant(const Invocation& call, UserCalls& calls) {
+  const std::string& who = call.operands[0];
+  const auto permissions = ParseRights(call.operands[1], std::span(call.operands).subspan(2));
+  if (!permissions.ok()) return permissions.status();
+  if (Status s = PrepareRole(calls, who); !s.ok()) return s;
+  for (const auth::Permission& permission : *permissions) {
+    if (Status s = calls.Grant(RoleFor(who), permission); !s.ok()) return s;
+  }
+  return Row(calls, who);
+}
+
+Printed Revoke(const Invocation& call, UserCalls& calls) {
+  const std::string& who = call.operands[0];
+  const auto permissions = ParseRights("readwrite", std::span(call.operands).subspan(1));
+  if (!permissions.ok()) return permissions.status();
+  if (Status s = CheckExists(calls, who); !s.ok()) return s;
+  std::vector<std::string> missing;
+  for (size_t i = 0; i < permissions->size(); ++i) {
+    const auth::Permission& each = (*permissions)[i];
+    Status s = calls.Change("RoleRevokePermission", {RoleFor(who), each.key, each.range_end});
+    if (IsEtcdError(s, Reason::kPermissionNotGranted) || IsEtcdError(s, Reason::kRoleNotFound)) {
+      missing.push_back(Quoted(call.operands[i + 1]));
+    } else if (!s.ok()) {
+      return s;
+    }
+  }
+  if (missing.empty()) return Row(calls, who);
+  return Status(StatusCode::kNotFound,
+                Quoted(who) + " itself was not granted " + monitor::Listed(missing) +
+                    "; `cairn user ls` shows the spelling of its rights, and its roles");
+}
+
+Printed ChangeRole(const Invocation& call, UserCalls& calls) {
+  const std::string &name = call.operands[0], role = WithoutMark(call.operands[1]);
+  if (Status s = CheckExists(calls, name); !s.ok()) return s;
+  if (Status s = CheckExists(calls, std::string(kRoleMark) + role); !s.ok()) return s;
+  const Status changed = calls.Change(call.Is("join") ? "UserGrantRole" : "UserRevokeRole",
+                                      {name, role}, Reason::kRoleNotGranted);
+  return changed.ok() ? Row(calls, name) : changed;
+}
+
+template <Printed (*Run)(const Invocation&, UserCalls&)>
+Result<int> WithUsers(const Invocation& call) {
+  const auto cluster = call.connect();
+  if (!cluster.ok()) return cluster.status();
+  UserCalls calls(**cluster);
+  if (Status s = calls.Begin(); !s.ok()) return client::Failed(s);
+  const Printed printed = Run(call, calls);
+  return client::Finish(printed.ok() && !calls.incomplete().ok() ? Printed(calls.incomplete())
+                                                                 : printed);
+}
+
+}  // namespace
+
+frontend::Command UserCommand() {
+  return {
+      "user",
+      frontend::Task::kCluster,
+      "users and their rights in all services",
+      R"(WHO is a user, or role:NAME. ACCESS is read, write or readwrite. WHAT is store:NAME[/PREFIX],
+bucket:NAME[/PREFIX], fs:NAME, volume:NAME, zookeeper:/PATH or jobs. The NAME * means all.
+
+The rights apply once the cluster is closed. With users on, this command needs the role root.
+See docs/operating/users.md.)",
+      {{"add", "NAME", "add a user", WithUsers<Add>},
+       {"ls", "", "list users and roles with their rights", WithUsers<List>},
+       {"grant", "WHO ACCESS WHAT...", "give rights; a new role is made", WithUsers<Grant>},
+       {"revoke", "WHO WHAT...", "take rights away", WithUsers<Revoke>},
+       {"join", "NAME ROLE", "give a role to a user", WithUsers<ChangeRole>},
+       {"leave", "NAME ROLE", "take it away", WithUsers<ChangeRole>},
+       {"passwd", "NAME", "set a new password", WithUsers<SetPassword>},
+       {"rm", "WHO", "remove a user with its keys, or a role", WithUsers<Remove>},
+       {"close", "", "show what is open, then refuse all strangers", WithUsers<CloseCluster>},
+       {"open", "", "undo that", WithUsers<OpenCluster>}},
+      {{"add passwd close",
+        {{"new-password-file", "FILE", "do not ask for it; for close, that of root"}}},
+       {"add close", {{"no-password", "", "only a certificate or a key proves this user"}}},
+       {"ls", {client::kJsonFlag}},
+       {"rm close open", {{"yes", "", "do not ask; scripts need this"}}},
+       client::ConnectionFlags()},
+      "cairn user add anna\ncairn user grant anna readwrite store:shop fs:home\ncairn user close"};
+}
+
+}  // namespace cairn::etcd::users
