@@ -170,6 +170,12 @@ bool AddsData(const Write& write) {
          !write.restore().pieces().empty();
 }
 
+bool NeedsFifthFormat(const Write& write) {
+  const catalogpb::AccessKey& key = write.add_access_key();
+  if (!key.user().empty() || key.keep_versions() || key.chosen() || key.initial()) return true;
+  return write.has_set_policy() || write.create_upload().has_conditions();
+}
+
 uint64_t SlicesOf(const catalogpb::Body& body) {
   auto slices = static_cast<uint64_t>(body.slices_size());
   for (const catalogpb::Range& range : body.shared()) slices += range.list().count();
@@ -205,6 +211,8 @@ bool IsWellFormed(const Write& write) {
                                         write.set_versioning() == catalogpb::SUSPENDED);
     case Write::kSetSetting:
       return IsName(write.bucket()) && IsSetting(write.set_setting());
+    case Write::kSetPolicy:
+      return IsName(write.bucket()) && write.set_policy().ByteSizeLong() <= kMaxSettingBytes;
     case Write::kSetTags:
       return names_object && AreHeaders(write.set_tags().tags());
     case Write::kPut:

@@ -27,6 +27,8 @@ std::string EncodeSweep(int64_t time);
 const catalogpb::Body* BodyOf(const catalogpb::Write& write);
 // Whether a full store refuses it. Access keys may always be added, because deleting needs one.
 bool AddsData(const catalogpb::Write& write);
+// Whether members before version::kFifth would apply it differently.
+bool NeedsFifthFormat(const catalogpb::Write& write);
 // The most slices that writing the body adds.
 uint64_t SlicesOf(const catalogpb::Body& body);
 // Roughly the number of objects and slices that the write changes. At most kMaxBatchWeight.

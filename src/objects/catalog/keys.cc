@@ -58,6 +58,7 @@ std::string Setting(uint64_t bucket, int kind) {
   return OrderedKey('O', bucket, 's', static_cast<uint8_t>(kind));
 }
 std::string ExpiryPass(uint64_t bucket) { return OrderedKey('O', bucket, 'e'); }
+std::string Policy(uint64_t bucket) { return OrderedKey('O', bucket, 'y'); }
 std::string DeferredWork(Queue queue, uint64_t position) {
   return OrderedKey('Q', queue, position);
 }

@@ -8,6 +8,8 @@
 namespace cairn::objects::catalog_keys {
 
 inline constexpr std::string_view kState = "catalog/state";  // a system record
+// System records without a value. The name of a bucket follows.
+inline constexpr std::string_view kPublic = "catalog/public/";
 
 // With an empty name, each of these is the prefix of all such keys.
 std::string AccessKey(std::string_view id);
@@ -31,6 +33,7 @@ std::string History(uint64_t bucket, std::string_view key);
 std::string Producer(uint64_t bucket, std::string_view key, std::string_view producer);
 std::string Setting(uint64_t bucket, int kind);
 std::string ExpiryPass(uint64_t bucket);
+std::string Policy(uint64_t bucket);
 // The prefix of all of these that belong to the bucket.
 std::string Contents(uint64_t bucket);
 

@@ -91,13 +91,13 @@ BegunList ListAccessKeys(mvcc::Store& store, catalogpb::ReadReply* reply) {
                         });
 }
 
-BegunList ListBuckets(mvcc::Store& store, catalogpb::AccessKey key, catalogpb::ReadReply* reply) {
+BegunList ListBuckets(mvcc::Store& store, catalogpb::AccessKey key,
+                      const auth::Directory* directory, catalogpb::ReadReply* reply) {
   const std::string prefix = catalog_keys::Bucket("");
-  auto take = [reply, key = std::move(key)](const mvcc::KeyValue& record, std::string*) {
+  auto take = [reply, directory, key = std::move(key)](const mvcc::KeyValue& record, std::string*) {
     catalogpb::Bucket bucket;
     if (!ParseRecord(record.value, &bucket)) return Verdict::kDamaged;
-    const bool owns = key.id().empty() || key.account() == bucket.account();
-    if (owns && IsGranted(key, bucket.name(), std::nullopt)) {
+    if (IsListedFor(key, directory, bucket)) {
       *reply->add_buckets() = std::move(bucket);
     }
     return Verdict::kMore;

@@ -9,6 +9,10 @@
 #include "src/objects/catalog/listing.h"
 #include "src/store/mvcc/store.h"
 
+namespace cairn::auth {
+class Directory;
+}
+
 namespace cairn::objects {
 
 // Null: the list is empty.
@@ -16,7 +20,8 @@ using BegunList = Result<std::unique_ptr<Listing>>;
 
 BegunList ListAccessKeys(mvcc::Store& store, catalogpb::ReadReply* reply);
 // Those that `key` may see; all for the operator, whose key is empty.
-BegunList ListBuckets(mvcc::Store& store, catalogpb::AccessKey key, catalogpb::ReadReply* reply);
+BegunList ListBuckets(mvcc::Store& store, catalogpb::AccessKey key,
+                      const auth::Directory* directory, catalogpb::ReadReply* reply);
 BegunList ListObjects(mvcc::Store& store, uint64_t bucket, const catalogpb::List& list,
                       catalogpb::ReadReply* reply);
 // The reply has two pages, one of objects and one of older versions. JoinVersions makes them one.

@@ -60,6 +60,7 @@ class FilesMachine final : public apply::KindApplier {
   }
 
   Ledger& ledger() { return *ledger_; }
+  const auth::Directory*& directory() { return directory_; }
 
  private:
   Result<std::string> ApplyBatch(apply::Context& context, std::string_view body) {
@@ -69,6 +70,7 @@ class FilesMachine final : public apply::KindApplier {
     if (weight > kMaxBatchWeight) return command::Malformed();
 
     CatalogRecords records = Begin(context);
+    records.directory = directory_;
     CatalogWrites writes(records, *ledger_, batch_, alarms_.IsRaised(alarm::Type::kNoSpace));
     replies_.Clear();
     for (catalogpb::Write& write : *batch_.mutable_writes()) {
@@ -102,6 +104,7 @@ class FilesMachine final : public apply::KindApplier {
   const alarm::Alarms& alarms_;
   apply::CommonApplier common_;
   const std::unique_ptr<Ledger> ledger_;
+  const auth::Directory* directory_ = nullptr;
   // Kept, so that the next entry reuses their memory.
   catalogpb::Batch batch_;
   catalogpb::BatchReply replies_;
@@ -116,6 +119,10 @@ Result<std::unique_ptr<apply::KindApplier>> NewMachine(mvcc::Store& store, lease
   store.ExpectReadsBeforeWrites();
   return std::unique_ptr<apply::KindApplier>(
       std::make_unique<FilesMachine>(store, lessor, alarms, *std::move(ledger)));
+}
+
+const auth::Directory*& DirectoryOf(apply::KindApplier& machine) {
+  return static_cast<FilesMachine&>(machine).directory();
 }
 
 Ledger& LedgerOf(apply::KindApplier& machine) {

@@ -31,35 +31,6 @@ catalogpb::Outcome JudgeConditions(const catalogpb::Conditions& conditions,
 
 }  // namespace
 
-catalogpb::Outcome Preconditions::Identify() {
-  if (caller_.is_operator()) return catalogpb::OK;
-  const bool known = records_.Find(catalog_keys::AccessKey(caller_.access_key()), &access_key) &&
-                     (caller_.key_serial() == 0 || caller_.key_serial() == access_key.serial());
-  return known ? catalogpb::OK : catalogpb::NO_SUCH_ACCESS_KEY;
-}
-
-bool IsGranted(const catalogpb::AccessKey& key, std::string_view bucket, GrantScope scope) {
-  return key.grants().empty() ||
-         std::ranges::any_of(key.grants(), [&](const catalogpb::Grant& grant) {
-           return grant.bucket() == bucket && (!scope || scope->starts_with(grant.prefix()));
-         });
-}
-
-catalogpb::Outcome Preconditions::Enter(std::string_view bucket_name, GrantScope scope, Use use) {
-  if (const catalogpb::Outcome outcome = Identify(); outcome != catalogpb::OK) return outcome;
-  if ((use == Use::kWrite && access_key.read_only()) ||
-      !IsGranted(access_key, bucket_name, scope)) {
-    return catalogpb::ACCESS_DENIED;
-  }
-  if (!records_.FindBucket(bucket_name, &bucket)) return catalogpb::NO_SUCH_BUCKET;
-  const bool owns = caller_.is_operator() || bucket.account() == access_key.account();
-  const bool expected =
-      caller_.expected_owner().empty() || caller_.expected_owner() == bucket.account();
-  if (!owns || !expected) return catalogpb::ACCESS_DENIED;
-  const bool locked = bucket.restore().running() && (use == Use::kWrite || !caller_.is_operator());
-  return locked ? catalogpb::RESTORING : catalogpb::OK;
-}
-
 bool Preconditions::FindObject(std::string_view key) {
   object_key = catalog_keys::Object(bucket.id(), key);
   exists = records_.Find(object_key, &object);
@@ -91,18 +62,6 @@ bool Preconditions::FindUpload(std::string_view key, uint64_t id) {
   return records_.Find(catalog_keys::Upload(bucket.id(), key, id), &upload);
 }
 
-// Some clients create the bucket before each upload. So a right to one prefix is enough if the
-// bucket exists.
-catalogpb::Outcome Preconditions::CreateBucket(std::string_view name) {
-  const catalogpb::Outcome outcome = Enter(name, std::nullopt, Use::kWrite);
-  if (outcome == catalogpb::NO_SUCH_BUCKET) {
-    const bool may = !caller_.is_operator() && IsGranted(access_key, name, "");
-    return may ? catalogpb::OK : catalogpb::ACCESS_DENIED;
-  }
-  const bool taken = bucket.id() != 0 && bucket.account() != access_key.account();
-  return taken ? catalogpb::ALREADY_EXISTS : outcome;
-}
-
 catalogpb::Outcome Preconditions::Replace(const catalogpb::Conditions& conditions,
                                           std::optional<uint64_t> append_at) const {
   const catalogpb::Object& present = object.object();
@@ -115,7 +74,8 @@ catalogpb::Outcome Preconditions::Replace(const catalogpb::Conditions& condition
 
 catalogpb::Outcome Preconditions::Put(const catalogpb::Write& write, uint64_t size) {
   const catalogpb::Put& put = write.put();
-  catalogpb::Outcome outcome = Enter(write.bucket(), write.key(), Use::kWrite);
+  request_tags = &put.tags();
+  catalogpb::Outcome outcome = Enter(write.bucket(), write.key(), Action::PutObject);
   if (outcome != catalogpb::OK) return outcome;
   if (!put.record().producer().empty()) {
     outcome = Sequence(write);
@@ -149,7 +109,7 @@ catalogpb::Outcome Preconditions::Sequence(const catalogpb::Write& write) {
 
 catalogpb::Outcome Preconditions::PutPart(const catalogpb::Write& write, uint64_t size) {
   const catalogpb::PutPart& put = write.put_part();
-  const catalogpb::Outcome outcome = Enter(write.bucket(), write.key(), Use::kWrite);
+  const catalogpb::Outcome outcome = Enter(write.bucket(), write.key(), Action::PutObject);
   if (outcome != catalogpb::OK) return outcome;
   if (!FindUpload(write.key(), put.upload())) return catalogpb::NO_SUCH_UPLOAD;
   if (size > kMaxObjectBytes) return catalogpb::MALFORMED;

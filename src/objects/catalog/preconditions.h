@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "proto/cairn/objects.pb.h"
+#include "src/objects/catalog/policy.h"
 #include "src/objects/catalog/records.h"
 
 namespace cairn::objects {
@@ -15,8 +16,12 @@ namespace cairn::objects {
 // A key or a prefix: all that begins with it. Nothing: any part of the bucket will do.
 using GrantScope = std::optional<std::string_view>;
 
-// It does not look at the bucket's owner, nor at `read_only`.
-bool IsGranted(const catalogpb::AccessKey& key, std::string_view bucket, GrantScope scope);
+// The users of the cluster, if it is closed.
+const auth::Directory* ClusterUsers(const CatalogRecords& records);
+// Whether a list of buckets shows it to the key. The operator's key is empty.
+bool IsListedFor(const catalogpb::AccessKey& key, const auth::Directory* directory,
+                 const catalogpb::Bucket& bucket);
+Action::Name ActionOfSetting(catalogpb::Setting::Kind kind, bool changes);
 
 // The field `version` of a message, which may be missing.
 template <class Message>
@@ -26,16 +31,22 @@ std::optional<uint64_t> VersionIn(const Message& message) {
 
 class Preconditions {
  public:
-  enum class Use : uint8_t { kRead, kWrite };
-
   // Both outlive it.
   Preconditions(CatalogRecords& records, const catalogpb::Caller& caller)
       : records_(records), caller_(caller) {}
 
   // Sets `access_key`.
   catalogpb::Outcome Identify();
-  // Identifies the caller, and sets `bucket`.
-  catalogpb::Outcome Enter(std::string_view bucket_name, GrantScope scope, Use use);
+  // After Identify.
+  bool MayUseJobs() const;
+  bool MayReadAllBuckets() const;  // of its account
+                                   // Identifies the caller, sets `bucket`, and asks May.
+  catalogpb::Outcome Enter(std::string_view bucket_name, GrantScope scope, Action::Name action,
+                           std::optional<uint64_t> version = {});
+  // After Enter, for a further action. With a `version`, GetObject means GetObjectVersion, and so on.
+  bool May(Action::Name action, GrantScope scope, std::optional<uint64_t> version = {});
+  // As Enter, to put any objects that begin with `prefix`.
+  catalogpb::Outcome EnterBelow(std::string_view bucket_name, std::string_view prefix);
   // After Enter. These set `object` and `upload`.
   bool FindObject(std::string_view key);
   // Also an older version or a delete marker. Without a `version`, the same as FindObject.
@@ -52,6 +63,9 @@ class Preconditions {
   catalogpb::Outcome Replace(const catalogpb::Conditions& conditions,
                              std::optional<uint64_t> append_at) const;
 
+  // For policies. Set it before Enter. Null: they are not known yet.
+  const TagList* request_tags = &catalogpb::SetTags::default_instance().tags();
+
   catalogpb::AccessKey access_key;
   catalogpb::Bucket bucket;
   bool exists = false;  // the object
@@ -64,11 +78,15 @@ class Preconditions {
   const catalogpb::Producer::Appended* repeated = nullptr;
 
  private:
+  bool HasOwnRight(Action::Name action, std::string_view bucket_name, GrantScope scope) const;
   catalogpb::Outcome Sequence(const catalogpb::Write& write);
   catalogpb::Outcome Quota(uint64_t added, uint64_t freed) const;
 
   CatalogRecords& records_;
   const catalogpb::Caller& caller_;
+  bool all_below_ = false;
+  catalogpb::Policy policy_;
+  uint64_t policy_bucket_ = 0;
 };
 
 }  // namespace cairn::objects

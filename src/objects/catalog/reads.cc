@@ -80,9 +80,12 @@ class CatalogRead {
         preconditions_(records_, read.has_check() ? read.check().write().caller() : read.caller()) {
   }
 
-  Result<Unfinished> Begin() {
+  Result<Unfinished> Begin(const auth::Directory* directory) {
+    records_.directory = directory;
     reply_->set_outcome(Answer());
-    reply_->set_account(preconditions_.access_key.account());
+    const catalogpb::Bucket& entered = preconditions_.bucket;
+    reply_->set_account(entered.id() != 0 ? entered.account()
+                                          : preconditions_.access_key.account());
     if (!records_.cold_key().empty()) {
       reply_->Clear();
       return Unfinished{nullptr, records_.cold_key()};
@@ -116,10 +119,14 @@ class CatalogRead {
       case Read::kListAccessKeys:
         return List(ListAccessKeys(store_, reply_));
       case Read::kListBuckets:
-        return List(ListBuckets(store_, preconditions_.access_key, reply_));
+        return List(ListBuckets(store_, preconditions_.access_key, records_.directory, reply_));
       case Read::kGetBucket:
-        reply_->add_buckets()->Swap(&preconditions_.bucket);
+        *reply_->add_buckets() = preconditions_.bucket;
         return catalogpb::OK;
+      case Read::kMay:
+        return catalogpb::OK;
+      case Read::kGetPolicy:
+        return GetPolicy();
       case Read::kGet:
         return Get(read_.get());
       case Read::kListObjects:
@@ -150,7 +157,36 @@ class CatalogRead {
     if (read_.has_list_versions()) scope = read_.list_versions().prefix();
     if (read_.has_list_objects()) scope = read_.list_objects().prefix();
     if (read_.has_list_uploads()) scope = read_.list_uploads().prefix();
-    return preconditions_.Enter(read_.bucket(), scope, Preconditions::Use::kRead);
+    if (read_.has_may()) preconditions_.request_tags = nullptr;
+    if (read_.has_may() && read_.key().empty()) scope.reset();
+    const auto version = VersionIn(read_.has_may() ? read_.may() : read_.get());
+    const Outcome outcome = preconditions_.Enter(read_.bucket(), scope, ActionOfRead(), version);
+    if (!read_.has_get() || !preconditions_.bucket.has_policy() ||
+        outcome != catalogpb::ACCESS_DENIED)
+      return outcome;
+    // The right to list is enough to learn that a key is missing.
+    const bool missing =
+        !version &&
+        preconditions_.Enter(read_.bucket(), scope, Action::ListBucket) == catalogpb::OK &&
+        !preconditions_.FindObject(read_.key());
+    return missing ? catalogpb::NO_SUCH_OBJECT : outcome;
+  }
+
+  Action::Name ActionOfRead() const {
+    if (read_.has_get_setting()) return ActionOfSetting(read_.get_setting(), false);
+    if (read_.action() != Action::Unnamed) return read_.action();
+    if (read_.has_get()) return Action::GetObject;
+    if (read_.has_get_policy()) return Action::GetBucketPolicy;
+    if (read_.has_list_parts()) return Action::ListMultipartUploadParts;
+    if (read_.has_list_uploads()) return Action::ListBucketMultipartUploads;
+    return read_.has_list_versions() ? Action::ListBucketVersions : Action::ListBucket;
+  }
+
+  Outcome GetPolicy() {
+    catalogpb::Policy policy;
+    records_.Find(catalog_keys::Policy(preconditions_.bucket.id()), &policy);
+    reply_->set_policy(policy.text());
+    return catalogpb::OK;
   }
 
   Outcome List(BegunList begun) {
@@ -190,6 +226,7 @@ class CatalogRead {
   }
 
   Outcome NotFound(const catalogpb::Get& get) {
+    if (!preconditions_.May(Action::ListBucket, read_.key())) return catalogpb::ACCESS_DENIED;
     if (get.has_version()) return catalogpb::NO_SUCH_VERSION;
     if (preconditions_.FindMarker(read_.key()))
       reply_->set_allocated_marker(preconditions_.object.release_object());
@@ -221,7 +258,10 @@ class CatalogRead {
     const std::optional<ListRange> wanted = WantedBytes(get, record);
     if (wanted && record.object().parts() > 0) AddPartChecksums(get, record.object().id());
     if (get.part_sizes()) reply_->mutable_part_sizes()->Swap(record.mutable_part_sizes());
-    reply_->mutable_tags()->Swap(record.mutable_tags());
+    if (!record.tags().empty() &&
+        preconditions_.May(Action::GetObjectTagging, read_.key(), VersionIn(get))) {
+      reply_->mutable_tags()->Swap(record.mutable_tags());
+    }
     reply_->set_allocated_object(record.release_object());
     reply_->mutable_headers()->Swap(record.mutable_headers());
     if (!wanted) return get.part() != 0 ? catalogpb::NO_SUCH_PART : catalogpb::INVALID_RANGE;
@@ -288,7 +328,7 @@ class CatalogRead {
     if (write.has_create_bucket()) return preconditions_.CreateBucket(write.bucket());
     if (!write.has_put() && !write.has_put_part()) {
       const GrantScope scope = write.key().empty() ? GrantScope() : GrantScope(write.key());
-      return preconditions_.Enter(write.bucket(), scope, Preconditions::Use::kWrite);
+      return preconditions_.Enter(write.bucket(), scope, Action::PutObject);
     }
     if (!IsWellFormed(write)) return catalogpb::MALFORMED;
     const Outcome outcome =
@@ -315,8 +355,8 @@ bool IsList(const catalogpb::Read& read) {
 }
 
 Result<Unfinished> BeginRead(mvcc::Store& store, const catalogpb::Read& read, bool waits,
-                             catalogpb::ReadReply* reply) {
-  return CatalogRead(store, read, waits, reply).Begin();
+                             catalogpb::ReadReply* reply, const auth::Directory* directory) {
+  return CatalogRead(store, read, waits, reply).Begin(directory);
 }
 
 Result<catalogpb::ReadReply> ReadAtOnce(mvcc::Store& store, const catalogpb::Read& read) {

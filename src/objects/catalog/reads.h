@@ -10,6 +10,10 @@
 #include "src/objects/catalog/listing.h"
 #include "src/store/mvcc/store.h"
 
+namespace cairn::auth {
+class Directory;
+}
+
 namespace cairn::objects {
 
 // What remains of a read. If neither is set, its reply is complete.
@@ -22,7 +26,8 @@ bool IsList(const catalogpb::Read& read);
 
 // Judges `read` and begins its answer. If it `waits` for the disk, no key is cold.
 Result<Unfinished> BeginRead(mvcc::Store& store, const catalogpb::Read& read, bool waits,
-                             catalogpb::ReadReply* reply);
+                             catalogpb::ReadReply* reply,
+                             const auth::Directory* directory = nullptr);
 
 // The same in one call, for commands of the operator and for tests.
 Result<catalogpb::ReadReply> ReadAtOnce(mvcc::Store& store, const catalogpb::Read& read);

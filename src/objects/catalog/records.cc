@@ -1,5 +1,7 @@
 #include "src/objects/catalog/records.h"
 
+#include "src/objects/catalog/policy.h"
+
 namespace cairn::objects {
 
 Status DamagedCatalog() {
@@ -61,6 +63,17 @@ void CatalogRecords::SaveBucket(const catalogpb::Bucket& bucket) {
 void CatalogRecords::DeleteBucket(std::string_view name) {
   buckets_.erase(std::string(name));
   Delete(catalog_keys::Bucket(name));
+}
+
+void CatalogRecords::SetPolicy(const catalogpb::Policy& policy, catalogpb::Bucket* bucket) {
+  if (failed()) return;
+  bucket->set_has_policy(!policy.statements().empty());
+  bucket->set_is_public(IsPublic(policy));
+  SaveBucket(*bucket);
+  const std::string key = catalog_keys::Policy(bucket->id());
+  bucket->has_policy() ? Put(key, policy) : Delete(key);
+  const std::string listed = std::string(catalog_keys::kPublic) + bucket->name();
+  bucket->is_public() ? txn_->SetSystem(listed, "") : txn_->EraseSystem(listed);
 }
 
 uint64_t CatalogRecords::NewId() {

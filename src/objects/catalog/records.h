@@ -16,6 +16,10 @@
 #include "src/objects/ledger/records.h"
 #include "src/store/mvcc/store.h"
 
+namespace cairn::auth {
+class Directory;
+}
+
 namespace cairn::objects {
 
 Status DamagedCatalog();
@@ -34,6 +38,9 @@ class CatalogRecords : private apply::Records<ProtoFormat<DamagedCatalog>> {
   // In an entry, End saves its changes.
   catalogpb::State& state();
 
+  // That of the store's group. Without it, the keys of users are refused.
+  const auth::Directory* directory = nullptr;
+
   using Records::failure;
   using Records::Note;
   const std::string& cold_key() const { return cold_key_; }
@@ -45,6 +52,7 @@ class CatalogRecords : private apply::Records<ProtoFormat<DamagedCatalog>> {
   // The sums change with each write, so End writes each bucket once.
   void SaveBucket(const catalogpb::Bucket& bucket);
   void DeleteBucket(std::string_view name);
+  void SetPolicy(const catalogpb::Policy& policy, catalogpb::Bucket* bucket);  // and saves it
   uint64_t NewId();
   void Defer(catalog_keys::Queue queue, const catalogpb::DeferredWork& work);
   Status End();

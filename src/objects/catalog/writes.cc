@@ -15,6 +15,7 @@
 #include "src/objects/catalog/lifecycle.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/restore.h"
+#include "src/store/auth/directory.h"
 
 namespace cairn::objects {
 namespace {
@@ -67,6 +68,8 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
       return SetVersioning(preconditions, write);
     case Write::kSetSetting:
       return SetSetting(preconditions, write);
+    case Write::kSetPolicy:
+      return SetPolicy(preconditions, write);
     case Write::kSetTags:
       return SetTags(preconditions, write, reply);
     case Write::kExpire:
@@ -98,17 +101,38 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
 // ---- Access keys and buckets
 
 catalogpb::Outcome CatalogWrites::AddAccessKey(catalogpb::AccessKey& key) {
+  if (!key.user().empty()) {
+    const auth::Directory* users = ClusterUsers(records_);
+    const auth::User* user = users != nullptr ? users->FindUser(key.user()) : nullptr;
+    if (user == nullptr) return catalogpb::NO_SUCH_USER;
+    key.set_user_id(user->id);
+  }
+  // Members ask at each start, and a key that was removed must not come back.
+  const bool too_late = key.initial() && records_.state().had_initial_key();
+  if (key.initial()) records_.state().set_had_initial_key(true);
+  key.clear_initial();
   catalogpb::AccessKey other;
-  if (records_.Find(catalog_keys::AccessKey(key.id()), &other) ||
-      records_.Find(catalog_keys::AccessKeyName(key.name()), &other)) {
+  if (records_.Find(catalog_keys::AccessKey(key.id()), &other)) {
+    other.clear_created();
+    other.clear_serial();
+    const bool repeated = key.chosen() && other.SerializeAsString() == key.SerializeAsString();
+    return repeated ? catalogpb::OK : catalogpb::ALREADY_EXISTS;
+  }
+  if (too_late) return catalogpb::NO_SUCH_ACCESS_KEY;
+  // A key is removed by its id or its name, so neither may be the other of another key.
+  if (records_.Find(catalog_keys::AccessKeyName(key.name()), &other) ||
+      (key.chosen() && records_.Find(catalog_keys::AccessKeyName(key.id()), &other)) ||
+      (records_.Find(catalog_keys::AccessKey(key.name()), &other) && other.chosen())) {
     return catalogpb::ALREADY_EXISTS;
   }
   catalogpb::State& state = records_.state();
   if (state.access_keys() >= kMaxAccessKeys) return catalogpb::NO_SPACE;
   state.set_access_keys(state.access_keys() + 1);
   key.set_created(now_);
-  key.set_serial(records_.NewId());
+  // Gateways cache a secret with its serial. A key that comes back unchanged must work at once.
+  key.set_serial(key.chosen() ? Checksum(key.secret()) | uint64_t{1} << 63 : records_.NewId());
   records_.Put(catalog_keys::AccessKey(key.id()), key);
+  other.Clear();
   other.set_id(key.id());
   other.set_name(key.name());
   records_.Put(catalog_keys::AccessKeyName(key.name()), other);
@@ -128,7 +152,7 @@ catalogpb::Outcome CatalogWrites::RemoveAccessKey(const std::string& id_or_name)
 }
 
 catalogpb::Outcome CatalogWrites::SetQuota(Preconditions& preconditions, const Write& write) {
-  const Outcome outcome = preconditions.Enter(write.bucket(), "", Preconditions::Use::kWrite);
+  const Outcome outcome = preconditions.Enter(write.bucket(), "", Action::PutBucketPolicy);
   if (outcome != catalogpb::OK) return outcome;
   preconditions.bucket.set_quota(write.set_quota());
   records_.SaveBucket(preconditions.bucket);
@@ -151,7 +175,7 @@ catalogpb::Outcome CatalogWrites::CreateBucket(Preconditions& preconditions, con
 }
 
 catalogpb::Outcome CatalogWrites::DeleteBucket(Preconditions& preconditions, const Write& write) {
-  const Outcome outcome = preconditions.Enter(write.bucket(), "", Preconditions::Use::kWrite);
+  const Outcome outcome = preconditions.Enter(write.bucket(), "", Action::DeleteBucket);
   if (outcome != catalogpb::OK) return outcome;
   if (preconditions.bucket.objects() + preconditions.bucket.versions() > 0)
     return catalogpb::BUCKET_NOT_EMPTY;
@@ -159,6 +183,7 @@ catalogpb::Outcome CatalogWrites::DeleteBucket(Preconditions& preconditions, con
     records_.Delete(catalog_keys::Setting(preconditions.bucket.id(), kind));
   }
   records_.Delete(catalog_keys::ExpiryPass(preconditions.bucket.id()));
+  if (preconditions.bucket.has_policy()) records_.SetPolicy({}, &preconditions.bucket);
   records_.DeleteBucket(write.bucket());
   records_.state().set_buckets(records_.state().buckets() - 1);
   catalogpb::DeferredWork work;
@@ -169,7 +194,7 @@ catalogpb::Outcome CatalogWrites::DeleteBucket(Preconditions& preconditions, con
 }
 
 catalogpb::Outcome CatalogWrites::SetVersioning(Preconditions& preconditions, const Write& write) {
-  const Outcome outcome = preconditions.Enter(write.bucket(), "", Preconditions::Use::kWrite);
+  const Outcome outcome = preconditions.Enter(write.bucket(), "", Action::PutBucketVersioning);
   if (outcome != catalogpb::OK) return outcome;
   preconditions.bucket.set_versioning(write.set_versioning());
   records_.SaveBucket(preconditions.bucket);
@@ -177,7 +202,8 @@ catalogpb::Outcome CatalogWrites::SetVersioning(Preconditions& preconditions, co
 }
 
 catalogpb::Outcome CatalogWrites::SetSetting(Preconditions& preconditions, const Write& write) {
-  const Outcome outcome = preconditions.Enter(write.bucket(), "", Preconditions::Use::kWrite);
+  const Outcome outcome =
+      preconditions.Enter(write.bucket(), "", ActionOfSetting(write.set_setting().kind(), true));
   if (outcome != catalogpb::OK) return outcome;
   const catalogpb::Setting& setting = write.set_setting();
   const std::string key = catalog_keys::Setting(preconditions.bucket.id(), setting.kind());
@@ -189,6 +215,14 @@ catalogpb::Outcome CatalogWrites::SetSetting(Preconditions& preconditions, const
   preconditions.bucket.set_expiry_due(empty ? 0 : 1);  // a pass begins at once
   records_.SaveBucket(preconditions.bucket);
   return catalogpb::OK;
+}
+
+catalogpb::Outcome CatalogWrites::SetPolicy(Preconditions& preconditions, const Write& write) {
+  const bool removes = write.set_policy().statements().empty();
+  const Outcome outcome = preconditions.Enter(
+      write.bucket(), "", removes ? Action::DeleteBucketPolicy : Action::PutBucketPolicy);
+  if (outcome == catalogpb::OK) records_.SetPolicy(write.set_policy(), &preconditions.bucket);
+  return outcome;
 }
 
 // ---- Objects
@@ -268,8 +302,9 @@ void CatalogWrites::NoteRecord(Preconditions& preconditions, const Write& write,
 
 catalogpb::Outcome CatalogWrites::Delete(Preconditions& preconditions, const Write& write,
                                          Reply* reply) {
-  const Outcome outcome =
-      preconditions.Enter(write.bucket(), std::nullopt, Preconditions::Use::kWrite);
+  Outcome outcome = preconditions.Enter(write.bucket(), std::nullopt, Action::DeleteObject);
+  if (outcome == catalogpb::ACCESS_DENIED)
+    outcome = preconditions.Enter(write.bucket(), std::nullopt, Action::DeleteObjectVersion);
   if (outcome != catalogpb::OK) return outcome;
   const uint64_t objects = preconditions.bucket.objects();
   const bool versioned = preconditions.bucket.versioning() != catalogpb::UNVERSIONED;
@@ -287,7 +322,7 @@ catalogpb::Outcome CatalogWrites::DeleteOne(Preconditions& preconditions,
                                             const catalogpb::Delete::Target& target,
                                             catalogpb::Object* version) {
   if (target.key().empty() || target.key().size() > kMaxKeyBytes) return catalogpb::MALFORMED;
-  if (!IsGranted(preconditions.access_key, preconditions.bucket.name(), target.key())) {
+  if (!preconditions.May(Action::DeleteObject, target.key(), VersionIn(target))) {
     return catalogpb::ACCESS_DENIED;
   }
   if (preconditions.FindVersion(target.key(), VersionIn(target))) {
@@ -308,8 +343,11 @@ catalogpb::Outcome CatalogWrites::DeleteOne(Preconditions& preconditions,
 
 catalogpb::Outcome CatalogWrites::SetTags(Preconditions& preconditions, Write& write,
                                           Reply* reply) {
-  const Outcome outcome =
-      preconditions.Enter(write.bucket(), write.key(), Preconditions::Use::kWrite);
+  preconditions.request_tags = &write.set_tags().tags();
+  const Outcome outcome = preconditions.Enter(
+      write.bucket(), write.key(),
+      write.set_tags().tags().empty() ? Action::DeleteObjectTagging : Action::PutObjectTagging,
+      VersionIn(write.set_tags()));
   if (outcome != catalogpb::OK) return outcome;
   catalogpb::SetTags& set = *write.mutable_set_tags();
   if (!preconditions.FindVersion(write.key(), VersionIn(set))) {
@@ -324,7 +362,7 @@ catalogpb::Outcome CatalogWrites::SetTags(Preconditions& preconditions, Write& w
 
 // Objects, tags and rules may all have changed since the page was read.
 catalogpb::Outcome CatalogWrites::Expire(Preconditions& preconditions, const Write& write) {
-  const Outcome outcome = preconditions.Enter(write.bucket(), "", Preconditions::Use::kWrite);
+  const Outcome outcome = preconditions.Enter(write.bucket(), "", Action::DeleteObjectVersion);
   if (outcome != catalogpb::OK) return outcome;
   const catalogpb::Expire& page = write.expire();
   const std::string pass_key = catalog_keys::ExpiryPass(preconditions.bucket.id());
@@ -363,10 +401,16 @@ catalogpb::Outcome CatalogWrites::Expire(Preconditions& preconditions, const Wri
 
 catalogpb::Outcome CatalogWrites::CreateUpload(Preconditions& preconditions, Write& write,
                                                Reply* reply) {
-  const Outcome outcome =
-      preconditions.Enter(write.bucket(), write.key(), Preconditions::Use::kWrite);
+  preconditions.request_tags = &write.create_upload().tags();
+  const Outcome outcome = preconditions.Enter(write.bucket(), write.key(), Action::PutObject);
   if (outcome != catalogpb::OK) return outcome;
   catalogpb::Upload& upload = preconditions.upload;
+  if (write.create_upload().has_conditions()) {
+    *upload.mutable_conditions() = write.create_upload().conditions();
+    preconditions.FindObject(write.key());
+    const Outcome now = preconditions.Replace(upload.conditions(), std::nullopt);
+    if (now != catalogpb::OK) return now;
+  }
   upload.set_id(records_.NewId());
   upload.set_key(write.key());
   upload.set_created(now_);
@@ -414,7 +458,7 @@ void CatalogWrites::EndUpload(Preconditions& preconditions, bool completed) {
 catalogpb::Outcome CatalogWrites::Complete(Preconditions& preconditions, Write& write,
                                            Reply* reply) {
   catalogpb::Complete& complete = *write.mutable_complete();
-  Outcome outcome = preconditions.Enter(write.bucket(), write.key(), Preconditions::Use::kWrite);
+  Outcome outcome = preconditions.Enter(write.bucket(), write.key(), Action::PutObject);
   if (outcome != catalogpb::OK) return outcome;
   const std::string completion_key =
       catalog_keys::Completion(preconditions.bucket.id(), complete.upload());
@@ -430,6 +474,8 @@ catalogpb::Outcome CatalogWrites::Complete(Preconditions& preconditions, Write& 
   if (preconditions.upload.version() != complete.version()) return catalogpb::CHANGED;
   preconditions.FindObject(write.key());
   outcome = preconditions.Replace(complete.conditions(), std::nullopt);
+  if (outcome == catalogpb::OK)
+    outcome = preconditions.Replace(preconditions.upload.conditions(), std::nullopt);
   if (outcome != catalogpb::OK) return outcome;
   const uint64_t size = bodies_.SizeOf(complete.body());
   if (size == 0 && complete.body().has_draft()) return catalogpb::SESSION_ENDED;
@@ -466,7 +512,7 @@ catalogpb::Outcome CatalogWrites::Complete(Preconditions& preconditions, Write& 
 
 catalogpb::Outcome CatalogWrites::Abort(Preconditions& preconditions, const Write& write) {
   const Outcome outcome =
-      preconditions.Enter(write.bucket(), write.key(), Preconditions::Use::kWrite);
+      preconditions.Enter(write.bucket(), write.key(), Action::AbortMultipartUpload);
   if (outcome != catalogpb::OK) return outcome;
   if (!preconditions.FindUpload(write.key(), write.abort_upload()))
     return catalogpb::NO_SUCH_UPLOAD;

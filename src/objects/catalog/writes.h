@@ -39,6 +39,7 @@ class CatalogWrites {
   Outcome DeleteBucket(Preconditions& preconditions, const Write& write);
   Outcome SetVersioning(Preconditions& preconditions, const Write& write);
   Outcome SetSetting(Preconditions& preconditions, const Write& write);
+  Outcome SetPolicy(Preconditions& preconditions, const Write& write);
   Outcome Put(Preconditions& preconditions, Write& write, Reply* reply);
   Outcome Delete(Preconditions& preconditions, const Write& write, Reply* reply);
   Outcome DeleteOne(Preconditions& preconditions, const catalogpb::Delete::Target& target,

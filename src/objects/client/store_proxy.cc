@@ -5,6 +5,7 @@
 
 #include "src/cluster/apply/common_commands.h"
 #include "src/cluster/membership/majority_clock.h"
+#include "src/cluster/version/versions.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/deferred_work.h"
 #include "src/objects/catalog/reads.h"
@@ -44,24 +45,27 @@ Status NoRoomOnDisks() {
           "the members' disks are nearly full; see docs/operating/capacity.md"};
 }
 
-// Empties the writes that add data, and returns their positions. The store refuses an empty write.
-std::vector<int> EmptyNewData(std::string& command) {
-  std::vector<int> emptied;
+using EmptiedWrites = std::vector<std::pair<int, catalogpb::Outcome>>;  // by position
+
+// The store refuses an empty write. Its caller then gets `outcome`.
+void EmptyWrites(std::string& command, bool (*chosen)(const catalogpb::Write&),
+                 catalogpb::Outcome outcome, EmptiedWrites* emptied) {
   catalogpb::Batch batch;
-  if (!IsBatch(command) || !batch.ParseFromString(command.substr(1))) return emptied;
+  if (!IsBatch(command) || !batch.ParseFromString(command.substr(1))) return;
   for (int i = 0; i < batch.writes_size(); ++i) {
-    if (!AddsData(batch.writes(i))) continue;
+    if (!chosen(batch.writes(i))) continue;
     batch.mutable_writes(i)->Clear();
-    emptied.push_back(i);
+    emptied->emplace_back(i, outcome);
   }
-  command = EncodeBatch(batch);
-  return emptied;
+  if (!emptied->empty()) command = EncodeBatch(batch);
 }
 
-void AnswerNoSpace(const std::vector<int>& emptied, std::string& answer) {
+void AnswerEmptied(const EmptiedWrites& emptied, std::string& answer) {
   catalogpb::BatchReply batch;
-  if (!batch.ParseFromString(answer) || emptied.back() >= batch.replies_size()) return;
-  for (const int i : emptied) batch.mutable_replies(i)->set_outcome(catalogpb::NO_SPACE);
+  if (!batch.ParseFromString(answer)) return;
+  for (const auto& [i, outcome] : emptied) {
+    if (i < batch.replies_size()) batch.mutable_replies(i)->set_outcome(outcome);
+  }
   answer = batch.SerializeAsString();
 }
 
@@ -87,6 +91,11 @@ void StoreProxy::Attach(replica::Replica& replica, mvcc::Store& store, mvcc::Sor
                         const membership::MajorityClock& clock) {
   CHECK(group_ == nullptr, "one group at a time");
   group_ = std::make_unique<Group>(replica, store, files, clock);
+}
+
+void StoreProxy::Follow(const auth::Directory& directory, const version::Versions& versions) {
+  group_->directory = &directory;
+  group_->versions = &versions;
 }
 
 void StoreProxy::SetServes(bool serves) {
@@ -184,18 +193,20 @@ Status StoreProxy::Stamp(std::string& command) const {
 }
 
 void StoreProxy::Send(Call call) {
-  std::vector<int> emptied;
+  EmptiedWrites emptied;
   if (auto* unstamped = std::get_if<StoreCall::Command>(&call->request)) {
     if (group_->replica.DisksAreFull()) [[unlikely]] {
       if (unstamped->adds_data) return End(std::move(call), NoRoomOnDisks());
-      emptied = EmptyNewData(unstamped->bytes);
+      EmptyWrites(unstamped->bytes, AddsData, catalogpb::NO_SPACE, &emptied);
     }
+    if (group_->versions != nullptr && !group_->versions->Allows(version::kFifth))
+      EmptyWrites(unstamped->bytes, NeedsFifthFormat, catalogpb::NOT_UPGRADED, &emptied);
     if (Status s = Stamp(unstamped->bytes); !s.ok()) return End(std::move(call), s);
   }
   const StoreCall& sent = *call;
   auto done = group_->lifetime.Guard([this, ticket = Park(std::move(call)),
                                       emptied = std::move(emptied)](Result<std::string> answer) {
-    if (!emptied.empty() && answer.ok()) AnswerNoSpace(emptied, *answer);
+    if (!emptied.empty() && answer.ok()) AnswerEmptied(emptied, *answer);
     End(std::move(Unpark(ticket).front()), std::move(answer));
   });
   if (const auto* command = std::get_if<StoreCall::Command>(&sent.request)) {
@@ -273,7 +284,8 @@ void StoreProxy::Answer(Call call) {
     if (!reached) return End(std::move(call), ClocksInDoubt());
     read.mutable_find_expired()->set_time(*reached);
   }
-  Result<Unfinished> rest = BeginRead(group_->store, read, call->fetches >= kMaxFetches, &reply);
+  Result<Unfinished> rest =
+      BeginRead(group_->store, read, call->fetches >= kMaxFetches, &reply, group_->directory);
   if (!rest.ok()) return End(std::move(call), rest.status());
   if (rest->listing != nullptr) return BeginList(std::move(call), std::move(rest->listing));
   if (rest->cold_key.empty()) return End(std::move(call), std::string());

@@ -55,6 +55,7 @@ class StoreProxy {
 
   void Attach(replica::Replica& replica, mvcc::Store& store, mvcc::SortedFiles* files,
               const membership::MajorityClock& clock);
+  void Follow(const auth::Directory& directory, const version::Versions& versions);
   void SetServes(bool serves);
   void Detach();
   void Take(StoreCalls calls);
@@ -76,6 +77,8 @@ class StoreProxy {
     mvcc::Store& store;
     mvcc::SortedFiles* const files;
     const membership::MajorityClock& clock;
+    const auth::Directory* directory = nullptr;
+    const version::Versions* versions = nullptr;
     bool serves = false;
     bool sweeping = false;
     // Calls that wait for the replica or for the disk, by ticket.

@@ -131,6 +131,7 @@ void HostedNode::FollowStore() {
   if (client() != nullptr) {
     store.opened = [this](member::GroupMember& group) {
       client()->Attach(group.replica(), group.store(), group.files(), group.UseClock());
+      client()->Follow(group.directory(), group.versions());
     };
     store.closing = [this] { client()->Detach(); };
   }

@@ -34,7 +34,9 @@ void HoldForBackup(member::GroupMember& group, env::Time deadline, member::Befor
 void AddStoreKind(member::HostOptions& options) {
   member::StoreKind& kind = options.kinds[std::string(kStoreName)];
   kind.make = [](const member::MachineParts& parts) {
-    return NewMachine(parts.store, parts.lessor, parts.alarms);
+    auto machine = NewMachine(parts.store, parts.lessor, parts.alarms);
+    if (machine.ok()) DirectoryOf(**machine) = &parts.directory;
+    return machine;
   };
   kind.adjust = member::KeepShortHistory;
   kind.before_save = HoldForBackup;

@@ -51,7 +51,8 @@ class Inquirer {
         records_(store, /*waits=*/true),
         preconditions_(records_, inquiry.caller()) {}
 
-  Result<jobspb::Answer> Answer() {
+  Result<jobspb::Answer> Answer(const auth::Directory* directory) {
+    records_.directory = directory;
     jobspb::Trouble trouble = AdmitToJobs(preconditions_);
     if (!IsTrouble(trouble) && !Fill()) trouble = NoSuchJob();
     if (!records_.failure().ok()) return records_.failure();
@@ -65,7 +66,7 @@ class Inquirer {
 
  private:
   bool Find(uint64_t id) {
-    return records_.Find(keys::Job(id), &job_) && MaySee(preconditions_, job_);
+    return records_.Find(keys::Job(id), &job_) && MayInspect(preconditions_, job_);
   }
 
   // False: there is no such job.
@@ -194,8 +195,9 @@ jobspb::JobInfo InfoOf(const jobspb::Job& record, const TaskTable& task_table,
 }
 
 Result<jobspb::Answer> AnswerInquiry(const jobspb::Inquiry& inquiry, const TaskTable& task_table,
-                                     const WorkerTable& worker_table, mvcc::Store& store) {
-  return Inquirer(inquiry, task_table, worker_table, store).Answer();
+                                     const WorkerTable& worker_table, mvcc::Store& store,
+                                     const auth::Directory* directory) {
+  return Inquirer(inquiry, task_table, worker_table, store).Answer(directory);
 }
 
 }  // namespace cairn::jobs

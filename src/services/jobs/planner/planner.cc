@@ -11,6 +11,7 @@
 #include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/limits.h"
 #include "src/services/jobs/records/records.h"
+#include "src/services/jobs/records/rights.h"
 
 namespace cairn::jobs {
 namespace {
@@ -67,6 +68,7 @@ void Planner::Plan() {
   if (*loads) WakeAt(now + kPauseInLongWork);
   if (!task_table_.ready()) return;
   worker_table_.Review();
+  if (now >= next_judgement_) JudgeSubmitters();
   std::erase_if(barred_, [now](const auto& bar) { return bar.second <= now; });
   for (auto& [id, job] : task_table_.live()) {
     if (!barred_.contains(id)) MoveOn(job);
@@ -153,6 +155,18 @@ jobspb::Command::Lose Planner::FindLostMaps(const PlannedJob& job) const {
   return lose;
 }
 
+// A job ends with the rights of its key.
+void Planner::JudgeSubmitters() {
+  next_judgement_ = parts_.executor.Now() + env::seconds(1);
+  objects::CatalogRecords records(parts_.store, /*waits=*/true);
+  records.directory = parts_.directory;
+  for (auto& [id, job] : task_table_.live()) {
+    const jobspb::Trouble trouble = CheckSubmitter(records, job.record);
+    if (IsTrouble(trouble) && records.failure().ok())
+      job.doom = trouble.message().substr(0, kMaxMessageBytes);
+  }
+}
+
 void Planner::Sweep() {
   jobspb::Command command;
   if (!task_table_.unclean().empty()) {
@@ -209,7 +223,7 @@ void Planner::AnswerInquiries() {
       continue;
     }
     const Result<jobspb::Answer> answer =
-        AnswerInquiry(asked.inquiry, task_table_, worker_table_, parts_.store);
+        AnswerInquiry(asked.inquiry, task_table_, worker_table_, parts_.store, parts_.directory);
     if (answer.ok()) {
       asked.answer(answer->SerializeAsString());
     } else {

@@ -13,6 +13,7 @@
 #include "src/base/lifetime.h"
 #include "src/cluster/membership/majority_clock.h"
 #include "src/env/log_limit.h"
+#include "src/objects/catalog/records.h"
 #include "src/services/jobs/planner/dispatch.h"
 #include "src/services/jobs/planner/options.h"
 #include "src/services/jobs/planner/task_table.h"
@@ -29,6 +30,7 @@ class Planner {
     // As Replica::Propose, with a deadline of some seconds. `done` runs once, in a later turn.
     std::function<void(std::string command, QueryAnswer done)> propose;
     const membership::MajorityClock& clock;
+    const auth::Directory* directory = nullptr;
   };
 
   Planner(Parts parts, const PlannerOptions& options);
@@ -57,6 +59,7 @@ class Planner {
   void Plan();
   void MoveOn(PlannedJob& job);
   jobspb::Command::Lose FindLostMaps(const PlannedJob& job) const;
+  void JudgeSubmitters();
   void Sweep();
   void Propose(uint64_t subject, jobspb::Command command);
   void AnswerBeats();
@@ -72,6 +75,7 @@ class Planner {
   // When the next command for a job may be proposed; Never while one is on its way. The job 0 stands
   // for all that have ended.
   std::map<uint64_t, env::Time> barred_;
+  env::Time next_judgement_{};
   env::TimerId timer_;
   env::Time wake_ = env::Time::Never();
   env::LogLimit errors_, failed_commands_;

@@ -45,6 +45,7 @@ class JobsMachine final : public Machine {
       return command::Malformed();
     }
     JobEntry& entry = entry_.emplace(context, objects::LedgerOf(*files_), command.time(), changes_);
+    entry.records.directory = objects::DirectoryOf(*files_);
     if (command.has_publish()) return context.Do(Publish(entry, command.publish()));
     const jobspb::Reply reply = Do(entry, command);
     entry.Finish();

@@ -89,6 +89,7 @@ class PreparingStep {
     job_.set_token(wanted.token());
     *job_.mutable_caller() = step_.caller();
     job_.set_account(preconditions_.access_key.account());
+    job_.set_user_id(preconditions_.access_key.user_id());
     job_.set_bucket(wanted.bucket());
     job_.set_prefix(wanted.prefix());
     job_.set_submitted(entry_.now);
@@ -146,7 +147,7 @@ class PreparingStep {
   // Sets the judge's object to the bytes of the source.
   catalogpb::Outcome FindSource(const jobspb::Prepare::Source& source) {
     const catalogpb::Outcome outcome =
-        preconditions_.Enter(source.bucket(), source.key(), objects::Preconditions::Use::kRead);
+        preconditions_.Enter(source.bucket(), source.key(), catalogpb::Action::GetObject);
     if (outcome != catalogpb::OK) return outcome;
     const bool same = preconditions_.FindObject(source.key()) &&
                       preconditions_.object.object().id() == source.object();

@@ -11,7 +11,13 @@ namespace cairn::jobs {
 namespace {
 
 jobspb::Trouble KeyIsGone() {
-  return TroubleOf(jobspb::Trouble::DENIED, "the access key has been removed; see `cairn key ls`");
+  return TroubleOf(jobspb::Trouble::DENIED,
+                   "the access key has been removed, or its user; see `cairn key ls`");
+}
+
+jobspb::Trouble OutputIsDenied(const jobspb::Job& job) {
+  return TroubleOf(jobspb::Trouble::DENIED, "the access key may not write to " +
+                                                Quoted(OutputOf(job)) + "; see `cairn key ls`");
 }
 
 bool HasRecordBelow(objects::CatalogRecords& records, mvcc::Store& store,
@@ -35,7 +41,13 @@ bool HasRecordBelow(objects::CatalogRecords& records, mvcc::Store& store,
 
 jobspb::Trouble AdmitToJobs(objects::Preconditions& preconditions) {
   if (preconditions.Identify() != catalogpb::OK) return KeyIsGone();
-  if (preconditions.access_key.jobs()) return {};
+  if (preconditions.MayUseJobs()) return {};
+  if (const std::string& user = preconditions.access_key.user(); !user.empty()) {
+    return TroubleOf(
+        jobspb::Trouble::DENIED,
+        "this key of " + Quoted(user) +
+            " may not use jobs; see `cairn user ls`. A key with limits also needs --jobs");
+  }
   return TroubleOf(jobspb::Trouble::DENIED,
                    "the access key " + Quoted(preconditions.access_key.name()) +
                        " may not use jobs; make one with `cairn key add NAME --jobs`");
@@ -44,6 +56,25 @@ jobspb::Trouble AdmitToJobs(objects::Preconditions& preconditions) {
 bool MaySee(const objects::Preconditions& preconditions, const jobspb::Job& job) {
   return job.account() == preconditions.access_key.account() &&
          job.state() != jobspb::Job::PREPARING && job.state() != jobspb::Job::ABANDONED;
+}
+
+bool MayInspect(const objects::Preconditions& preconditions, const jobspb::Job& job) {
+  const catalogpb::AccessKey& key = preconditions.access_key;
+  if (!MaySee(preconditions, job)) return false;
+  if (job.user_id() != key.user_id())
+    return key.user_id() != 0 && preconditions.MayReadAllBuckets();
+  const uint64_t serial = job.caller().key_serial();
+  return key.grants().empty() ||
+         (job.caller().access_key() == key.id() && (serial == 0 || serial == key.serial()));
+}
+
+jobspb::Trouble CheckSubmitter(objects::CatalogRecords& records, const jobspb::Job& job) {
+  objects::Preconditions preconditions(records, job.caller());
+  jobspb::Trouble trouble = AdmitToJobs(preconditions);
+  if (IsTrouble(trouble) ||
+      preconditions.EnterBelow(job.bucket(), job.prefix()) != catalogpb::ACCESS_DENIED)
+    return trouble;
+  return OutputIsDenied(job);
 }
 
 jobspb::Trouble NoSuchJob() {
@@ -64,17 +95,14 @@ jobspb::Trouble CheckOutput(objects::Preconditions& preconditions, objects::Cata
                             mvcc::Store& store, const jobspb::Job& job) {
   using jobspb::Trouble;
   const std::string_view prefix = job.prefix();
-  const catalogpb::Outcome outcome =
-      preconditions.Enter(job.bucket(), prefix, objects::Preconditions::Use::kWrite);
+  const catalogpb::Outcome outcome = preconditions.EnterBelow(job.bucket(), prefix);
   if (outcome == catalogpb::NO_SUCH_ACCESS_KEY) return KeyIsGone();
   if (outcome == catalogpb::NO_SUCH_BUCKET) {
     return TroubleOf(Trouble::DENIED, "there is no bucket " + Quoted(job.bucket()) +
                                           " for the output; make it first");
   }
-  if (outcome != catalogpb::OK) {
-    return TroubleOf(Trouble::DENIED, "the access key may not write to " + Quoted(OutputOf(job)) +
-                                          "; see `cairn key ls`");
-  }
+  if (outcome != catalogpb::OK) return OutputIsDenied(job);
+  if (!preconditions.MayUseJobs()) return AdmitToJobs(preconditions);
   const bool is_object =
       !prefix.empty() && preconditions.FindObject(prefix.substr(0, prefix.size() - 1));
   if (is_object ||

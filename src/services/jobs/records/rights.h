@@ -8,10 +8,14 @@
 
 namespace cairn::jobs {
 
-// Identifies the caller, whose key must have `jobs`.
+// Identifies the caller, who must have the right to use jobs.
 jobspb::Trouble AdmitToJobs(objects::Preconditions& preconditions);
 // After that. Another account's job looks like none.
 bool MaySee(const objects::Preconditions& preconditions, const jobspb::Job& job);
+// For inquiries. A job's messages and logs may quote its input, so a narrow key sees only its own.
+bool MayInspect(const objects::Preconditions& preconditions, const jobspb::Job& job);
+// Whether the job's key may still run it.
+jobspb::Trouble CheckSubmitter(objects::CatalogRecords& records, const jobspb::Job& job);
 jobspb::Trouble NoSuchJob();
 
 // For an outcome other than OK, when `path` is read.

@@ -12,10 +12,13 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
     case catalogpb::MALFORMED:
       return {kInvalidArgument, "a name, a header or a setting is longer than the store allows"};
     case catalogpb::NO_SUCH_ACCESS_KEY:
-      return {kInvalidAccessKeyId, "the access key does not exist; see `cairn key ls`"};
+      return {kInvalidAccessKeyId, "the access key or its user does not exist; see `cairn key ls`"};
     case catalogpb::ACCESS_DENIED:
       return {kAccessDenied,
-              "the access key has no right to this, or the bucket has another owner"};
+              "the access key has no right to this, by its limits, its user or account, or the "
+              "bucket's policy"};
+    case catalogpb::NOT_UPGRADED:
+      return {kNotImplemented, "this needs format version 5; upgrade every member first"};
     case catalogpb::NO_SUCH_BUCKET:
       return {kNoSuchBucket, "the bucket does not exist"};
     case catalogpb::NO_SUCH_OBJECT:

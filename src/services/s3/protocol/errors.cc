@@ -47,6 +47,7 @@ constexpr auto kErrorRows = std::to_array<ErrorRow>({
     {"KeyTooLongError", 400},
     {"MalformedACLError", 400},
     {"MalformedPOSTRequest", 400},
+    {"MalformedPolicy", 400},
     {"MalformedXML", 400},
     {"MaxMessageLengthExceeded", 400},
     {"MetadataTooLarge", 400},

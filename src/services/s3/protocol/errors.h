@@ -44,6 +44,7 @@ enum class ErrorCode : uint8_t {
   kKeyTooLongError,
   kMalformedACLError,
   kMalformedPOSTRequest,
+  kMalformedPolicy,
   kMalformedXML,
   kMaxMessageLengthExceeded,
   kMetadataTooLarge,

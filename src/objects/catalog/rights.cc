@@ -1,0 +1,217 @@
+// The part of Preconditions that judges callers. An action must be within the limits of the key, and
+// the bucket's policy must not deny it. Then the policy, or the key's user or account, must allow it.
+#include "src/store/auth/rights.h"
+
+#include <algorithm>
+#include <string>
+
+#include "src/objects/catalog/keys.h"
+#include "src/objects/catalog/preconditions.h"
+#include "src/store/auth/directory.h"
+
+namespace cairn::objects {
+namespace {
+
+Action::Name ActionOnVersion(Action::Name action) {
+  switch (action) {
+    case Action::GetObject:
+    case Action::GetObjectTagging:
+    case Action::GetObjectAcl:
+    case Action::DeleteObject:
+    case Action::PutObjectTagging:
+    case Action::DeleteObjectTagging:
+    case Action::PutObjectAcl:
+      return static_cast<Action::Name>(action + 1);
+    default:
+      return action;
+  }
+}
+
+bool IsOnPolicy(Action::Name action) {
+  return action == Action::GetBucketPolicy || action == Action::PutBucketPolicy ||
+         action == Action::DeleteBucketPolicy;
+}
+
+// Tags count, because a lifecycle rule may delete by them.
+bool CanDestroy(Action::Name action, const catalogpb::Bucket& bucket) {
+  if (action == Action::PutObject || action == Action::DeleteObject)
+    return bucket.versioning() != catalogpb::ENABLED;
+  return IsChange(action) && action != Action::AbortMultipartUpload &&
+         action != Action::PutObjectRetention && action != Action::PutObjectAcl &&
+         action != Action::CreateBucket;
+}
+
+bool IsWithinLimits(const catalogpb::AccessKey& key, Action::Name action, std::string_view bucket,
+                    GrantScope scope) {
+  if (key.read_only() && IsChange(action)) return false;
+  return key.grants().empty() ||
+         std::ranges::any_of(key.grants(), [&](const catalogpb::Grant& grant) {
+           return grant.bucket() == bucket && (!scope || scope->starts_with(grant.prefix()));
+         });
+}
+
+// Unless it asks for `changes`, any right will do: a writer needs the bucket's region too.
+bool HasRightInBucket(const auth::Directory& users, const std::string& name,
+                      std::string_view bucket, bool changes) {
+  const auth::User* user = users.FindUser(name);
+  if (user == nullptr) return false;
+  const std::string begin = auth::BucketRights(bucket), end = catalog_keys::Behind(begin);
+  const auto overlaps = [&](const auth::Permission& right) {
+    const bool writes =
+        right.access == auth::Access::kWrite || right.access == auth::Access::kReadWrite;
+    return (writes || (!changes && right.access == auth::Access::kRead)) && right.key < end &&
+           (right.key >= begin || right.range_end > begin || right.range_end == auth::kOpenEnd);
+  };
+  return std::ranges::any_of(user->roles, [&](const std::string& role_name) {
+    const auth::Role* role = users.FindRole(role_name);
+    return role_name == auth::kRoot ||
+           (role != nullptr && std::ranges::any_of(role->permissions, overlaps));
+  });
+}
+
+}  // namespace
+
+const auth::Directory* ClusterUsers(const CatalogRecords& records) {
+  return records.directory != nullptr ? records.directory->cluster() : nullptr;
+}
+
+bool IsListedFor(const catalogpb::AccessKey& key, const auth::Directory* directory,
+                 const catalogpb::Bucket& bucket) {
+  if (!IsWithinLimits(key, Action::ListBucket, bucket.name(), std::nullopt)) return false;
+  if (key.user().empty()) return key.id().empty() || key.account() == bucket.account();
+  const auth::Directory* users = directory->cluster();
+  return users != nullptr && HasRightInBucket(*users, key.user(), bucket.name(), false);
+}
+
+Action::Name ActionOfSetting(catalogpb::Setting::Kind kind, bool changes) {
+  switch (kind) {
+    case catalogpb::Setting::TAGS:
+      return changes ? Action::PutBucketTagging : Action::GetBucketTagging;
+    case catalogpb::Setting::CORS:
+      return changes ? Action::PutBucketCORS : Action::GetBucketCORS;
+    case catalogpb::Setting::LIFECYCLE:
+      return changes ? Action::PutLifecycleConfiguration : Action::GetLifecycleConfiguration;
+    case catalogpb::Setting::ENCRYPTION:
+      return changes ? Action::PutEncryptionConfiguration : Action::GetEncryptionConfiguration;
+    default:
+      return changes ? Action::PutBucketPolicy : Action::GetBucketPolicy;
+  }
+}
+
+catalogpb::Outcome Preconditions::Identify() {
+  if (caller_.is_operator()) return catalogpb::OK;
+  if (caller_.anonymous()) return catalogpb::ACCESS_DENIED;
+  bool known = records_.Find(catalog_keys::AccessKey(caller_.access_key()), &access_key) &&
+               (caller_.key_serial() == 0 || caller_.key_serial() == access_key.serial());
+  if (known && !access_key.user().empty()) {
+    const auth::Directory* users = ClusterUsers(records_);
+    const auth::User* user = users != nullptr ? users->FindUser(access_key.user()) : nullptr;
+    known = user != nullptr && user->id == access_key.user_id();
+  }
+  return known ? catalogpb::OK : catalogpb::NO_SUCH_ACCESS_KEY;
+}
+
+// A key with limits of its own gets no jobs through its user, unless it asks for them.
+bool Preconditions::MayUseJobs() const {
+  if (access_key.user().empty()) return access_key.jobs();
+  const bool limited =
+      access_key.read_only() || access_key.keep_versions() || !access_key.grants().empty();
+  return (access_key.jobs() || !limited) &&
+         ClusterUsers(records_)->MayWrite({access_key.user()}, {auth::kJobsRight, {}}).ok();
+}
+
+bool Preconditions::MayReadAllBuckets() const {
+  return access_key.grants().empty() &&
+         (access_key.user().empty() ||
+          ClusterUsers(records_)->MayAdminister({access_key.user()}).ok());
+}
+
+bool Preconditions::HasOwnRight(Action::Name action, std::string_view bucket_name,
+                                GrantScope scope) const {
+  if (caller_.anonymous()) return false;
+  // These open the way to all else, so they need all of the bucket.
+  const bool governs =
+      IsChange(action) && (IsOnPolicy(action) || action == Action::BypassGovernanceRetention);
+  if (governs) scope = "";
+  if (!IsWithinLimits(access_key, action, bucket_name, scope)) return false;
+  if (access_key.user().empty())
+    return bucket.id() == 0 || bucket.account() == access_key.account();
+
+  const auth::Directory& users = *ClusterUsers(records_);
+  if (!scope) return HasRightInBucket(users, access_key.user(), bucket_name, IsChange(action));
+  const std::string begin = auth::BucketRights(bucket_name).append(*scope);
+  const std::string end =
+      governs || all_below_ || IsOnBucket(action) ? catalog_keys::Behind(begin) : "";
+  const auth::Caller user{access_key.user()};
+  const auto reads = [&] { return users.MayRead(user, {begin, end}).ok(); };
+  const auto writes = [&] { return users.MayWrite(user, {begin, end}).ok(); };
+  if (action == Action::ListMultipartUploadParts) return writes() || reads();
+  return IsChange(action) ? writes() && (!governs || reads()) : reads();
+}
+
+bool Preconditions::May(Action::Name action, GrantScope scope, std::optional<uint64_t> version) {
+  if (caller_.is_operator()) return true;
+  if (version) action = ActionOnVersion(action);
+  if (access_key.keep_versions() && CanDestroy(action, bucket)) return false;
+  const bool own = HasOwnRight(action, bucket.name(), scope);
+  if (!bucket.has_policy() || action == Action::CreateBucket) return own;
+  // No policy locks out those who must be able to mend it.
+  if (own && IsOnPolicy(action) && MayReadAllBuckets()) return true;
+  if (!IsWithinLimits(access_key, action, bucket.name(), scope)) return false;
+  if (policy_bucket_ != bucket.id() && !records_.Find(catalog_keys::Policy(bucket.id()), &policy_))
+    return false;
+  policy_bucket_ = bucket.id();
+
+  std::optional<Preconditions> tagged;  // another one, so that `object` stays as it is
+  const auto existing_tags = [&]() -> const TagList& {
+    if (!tagged) {
+      tagged.emplace(records_, caller_).bucket.set_id(bucket.id());
+      if (scope && !IsOnBucket(action)) tagged->FindVersion(*scope, version);
+    }
+    return tagged->object.tags();
+  };
+  const PolicyAnswer answer = AskPolicy(policy_, {caller_, access_key, action, bucket.name(), scope,
+                                                  all_below_, request_tags, existing_tags});
+  return answer == PolicyAnswer::kSilent ? own : answer == PolicyAnswer::kAllows;
+}
+
+catalogpb::Outcome Preconditions::Enter(std::string_view bucket_name, GrantScope scope,
+                                        Action::Name action, std::optional<uint64_t> version) {
+  if (!caller_.anonymous()) {
+    if (const catalogpb::Outcome outcome = Identify(); outcome != catalogpb::OK) return outcome;
+  }
+  if (!records_.FindBucket(bucket_name, &bucket)) {
+    bucket.Clear();
+    return HasOwnRight(action, bucket_name, scope) ? catalogpb::NO_SUCH_BUCKET
+                                                   : catalogpb::ACCESS_DENIED;
+  }
+  const bool expected =
+      caller_.expected_owner().empty() || caller_.expected_owner() == bucket.account();
+  if (!expected || !May(action, scope, version)) return catalogpb::ACCESS_DENIED;
+  const bool locked = bucket.restore().running() && (IsChange(action) || !caller_.is_operator());
+  return locked ? catalogpb::RESTORING : catalogpb::OK;
+}
+
+catalogpb::Outcome Preconditions::EnterBelow(std::string_view bucket_name,
+                                             std::string_view prefix) {
+  all_below_ = true;
+  const catalogpb::Outcome outcome = Enter(bucket_name, prefix, Action::PutObject);
+  all_below_ = false;
+  return outcome;
+}
+
+// Some clients create the bucket before each upload. So a right to one prefix is enough if the
+// bucket exists.
+catalogpb::Outcome Preconditions::CreateBucket(std::string_view name) {
+  const catalogpb::Outcome outcome = Enter(name, std::nullopt, Action::CreateBucket);
+  if (outcome == catalogpb::NO_SUCH_BUCKET) {
+    const bool may = !caller_.is_operator() && HasOwnRight(Action::CreateBucket, name, "");
+    return may ? catalogpb::OK : catalogpb::ACCESS_DENIED;
+  }
+  const bool by_account = !caller_.anonymous() && access_key.user().empty() &&
+                          IsWithinLimits(access_key, Action::CreateBucket, name, std::nullopt);
+  const bool taken = bucket.id() != 0 && bucket.account() != access_key.account();
+  return by_account && taken ? catalogpb::ALREADY_EXISTS : outcome;
+}
+
+}  // namespace cairn::objects
