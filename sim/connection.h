@@ -34,11 +34,12 @@ class Connection final : public http::UnaryReceiver {
   // Whether it can still be used with this token.
   bool Serves(const std::string& token) const { return client_.open() && token == token_; }
 
-  // `method` is for instance "KV/Put".
+  // `method` is for instance "KV/Put", or a whole path.
   void Call(const std::string& method, const std::string& message, env::Duration timeout,
             Answered answered) {
     answered_ = std::move(answered);
-    client_.Unary(client_.AddMethod("/etcdserverpb." + method), message, this, 0, timeout);
+    const std::string path = method.starts_with('/') ? method : "/etcdserverpb." + method;
+    client_.Unary(client_.AddMethod(path), message, this, 0, timeout);
   }
   http::ClientCallId OpenStream(const std::string& method, const std::string& message,
                                 http::StreamReceiver* receiver) {

@@ -18,10 +18,10 @@ std::vector<std::string> Elements(std::string_view xml, std::string_view name) {
   return texts;
 }
 
-Caller::Caller(env::sim::Process& process)
+Caller::Caller(env::sim::Process& process, std::string_view access_key)
     : process_(process),
       signer_({.host = "cairn",
-               .access_key = std::string(kAccessKey),
+               .access_key = std::string(access_key),
                .secret = std::string(kSecret)}) {}
 
 void Caller::Call(s3::ClientRequest request, std::string_view body, const Manner& manner,

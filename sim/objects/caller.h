@@ -32,7 +32,7 @@ class Caller final : private env::StreamHandler {
     env::Duration deaf_for{};   // it does not read at first
   };
 
-  explicit Caller(env::sim::Process& process);
+  explicit Caller(env::sim::Process& process, std::string_view access_key = kAccessKey);
 
   // `answered` runs once, in a later turn.
   void Call(s3::ClientRequest request, std::string_view body, const Manner& manner,

@@ -152,8 +152,6 @@ inline constexpr MutationInfo kMutations[] = {
      "a write is judged by the member that takes it, and not again when it is applied"},
     {"old-permissions-remembered", "a member keeps a user's permissions after they have changed"},
     {"watch-after-revocation", "a watch goes on after its user lost the permission for it"},
-    {"revocation-answered-early", "a change of users is answered before all stores have it"},
-    {"new-store-begins-open", "a store of a closed cluster serves before it has the users"},
     {"token-of-deleted-user", "a token is valid for whoever has its user's name now"},
     {"token-outlives-its-life", "a token that nobody has used for its whole life is still valid"},
     {"certificate-without-its-ca", "a certificate is accepted whoever has signed it"},

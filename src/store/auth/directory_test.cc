@@ -98,6 +98,42 @@ class DirectoryTest : public ::testing::Test {
   std::unique_ptr<Directory> directory_ = std::make_unique<Directory>(h_.store());
 };
 
+TEST_F(DirectoryTest, AStoreJudgesByItsPartOfTheClustersPermissions) {
+  EnableWithRoot();
+  ASSERT_TRUE(In([&](mvcc::WriteTxn& txn) { return d().SetClosed(txn, true); }).ok());
+  ASSERT_EQ(AddUser("ann"), Reason::kNone);
+  const Directory::Scope scope{Directory::Scope::Kind::kPrefix, "/cairn/a"};
+  mvcc::StoreHarness other{2};
+  Directory store(other.store(), /*named=*/true);
+  const auto take = [&](const std::string& copy) {
+    mvcc::WriteTxn& txn = other.store().Begin(other.next());
+    EXPECT_TRUE(store.TakeCopy(txn, copy));
+    txn.Commit();
+  };
+  const std::string first = d().CopyFor(7, scope, kSecret);
+  take(first);
+  Random random(1);
+  for (int round = 0; round < 200; ++round) {
+    DeleteRole("r");
+    AddRole("r");
+    GrantRole("ann", "r");
+    const PlainRange range = PlainRange::Any(random);
+    const bool bounded = !range.end.empty() && range.end != kOpen;
+    Permit("r", Access::kRead, "/cairn/" + range.key, (bounded ? "/cairn/" : "") + range.end);
+    Permit("r", Access::kWrite, "/", kOpen);
+    take(d().CopyFor(7, scope, std::string(kSecretBytes, 'n')));
+    take(first);
+    for (const std::string& key : AllPlainKeys()) {
+      ASSERT_EQ(store.MayRead({"cluster:ann"}, {key, {}}).ok(),
+                MayRead({"ann"}, scope.key + key) == Reason::kNone);
+      ASSERT_FALSE(store.MayWrite({"cluster:ann"}, {key, {}}).ok());
+    }
+  }
+  EXPECT_FALSE(store.MayAdminister({"root"}).ok());
+  EXPECT_EQ(store.token_secret(), kSecret);
+  EXPECT_EQ(Directory(other.store()).Export(), store.Export());
+}
+
 TEST_F(DirectoryTest, RootMustBeThereBeforeAuthenticationIsOn) {
   EXPECT_EQ(d().revision(), 1u);
   EXPECT_EQ(Enable(), Reason::kNoRootUser);

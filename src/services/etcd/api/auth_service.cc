@@ -285,7 +285,8 @@ void AuthService::RoleGet(const http::CallInfo& info, std::string_view message,
                              http::UnaryCall& held) {
     const std::string& name = request.role();
     const auth::User* const user = caller != nullptr ? directory_.FindUser(caller->name) : nullptr;
-    const bool own = user != nullptr && user->HasRole(name);
+    const bool own =
+        user != nullptr && directory_.users().contains(caller->name) && user->HasRole(name);
     const Status may = own ? callers_.IsSomebody(caller) : callers_.MayAdminister(caller);
     if (!may.ok()) return held.Fail(may);
     const auth::Role* const role = directory_.FindRole(name);

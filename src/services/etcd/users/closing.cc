@@ -1,6 +1,5 @@
 #include "src/services/etcd/users/closing.h"
 
-#include <algorithm>
 #include <map>
 
 #include "proto/cairn/stores.pb.h"
@@ -17,8 +16,8 @@ namespace {
 constexpr char kSetClosedCall[] = "/cairnpb.Users/SetClosed";
 
 // By the name of its store: the right that clients will need.
-Result<std::map<std::string, std::string>> WhatIsOpen(frontend::RootClient& cluster,
-                                                      bool has_users) {
+Result<std::map<std::string, std::string>> WhatIsOpen(frontend::RootClient& cluster, bool has_users,
+                                                      std::vector<std::string>* with_own_users) {
   const Result<std::string> answer = cluster.Ask("/cairnpb.Stores/List", {});
   if (!answer.ok()) return answer.status();
   cairnpb::StoreList list;
@@ -28,6 +27,7 @@ Result<std::map<std::string, std::string>> WhatIsOpen(frontend::RootClient& clus
   if (!has_users) open["default"] = "store:default";
   for (const cairnpb::Store& store : list.stores()) {
     const std::string &kind = store.kind(), &name = store.name();
+    if (store.users()) with_own_users->push_back(name);
     if (store.users() || kind == "files" || (kind == "file_system" && has_users)) continue;
     open[name] = kind == "zookeeper"     ? "zookeeper:/"
                  : kind == "file_system" ? "fs:" + name
@@ -38,9 +38,15 @@ Result<std::map<std::string, std::string>> WhatIsOpen(frontend::RootClient& clus
 }
 
 client::Printed WhoWouldBeRefused(frontend::RootClient& cluster, bool has_users) {
-  const auto open = WhatIsOpen(cluster, has_users);
+  std::vector<std::string> guarded;
+  const auto open = WhatIsOpen(cluster, has_users, &guarded);
   if (!open.ok()) return open.status();
-  if (open->empty()) return std::string("Nothing is open now, but new stores would be.\n");
+  const std::string own =
+      guarded.empty()
+          ? ""
+          : "These have users of their own, who stay valid: " + monitor::Listed(guarded) +
+                ". Check who added them.\n";
+  if (open->empty()) return "Nothing is open now, but new stores would be.\n" + own;
   const Result<std::string> answer = cluster.Ask(frontend::kStrangersCall, {});
   if (!answer.ok()) return answer.status();
   const auto seen =
@@ -59,7 +65,7 @@ client::Printed WhoWouldBeRefused(frontend::RootClient& cluster, bool has_users)
   return monitor::Table(rows) + "The members have watched for " + monitor::Span(seen.seconds) +
          "." + (seen.more ? " There were more clients than these." : "") +
          (seen.silent.empty() ? "" : " No answer came from " + monitor::Listed(seen.silent) + ".") +
-         "\n";
+         "\n" + own;
 }
 
 Status ShowAndAsk(const frontend::Invocation& call, UserCalls& calls, bool has_users) {
@@ -67,28 +73,18 @@ Status ShowAndAsk(const frontend::Invocation& call, UserCalls& calls, bool has_u
   if (!refused.ok()) return refused.status();
   const Result<client::Listing> users = calls.Describe(calls.users());
   if (!users.ok()) return users.status();
-  frontend::Say(
-      *refused + (calls.users().empty() ? "" : "\n" + users->Table()) +
-      "\nAfterwards, each client needs a user with a right. Access keys, policies and the "
-      "own users of stores stay valid.");
+  frontend::Say(*refused + (calls.users().empty() ? "" : "\n" + users->Table()) +
+                "\nAfterwards, each client needs a user with a right. Access keys and public "
+                "buckets stay as\nthey are: see `cairn key ls` and `cairn status`.");
   return client::ConfirmAlways(call, "Close the cluster?");
 }
 
-// While users were off, anybody may have added this root.
+// While users were off, anybody may have added a root. So it is always made anew.
 Status PrepareRoot(const frontend::Invocation& call, UserCalls& calls) {
   const std::string root(auth::kRoot);
-  const bool exists = std::ranges::count(calls.users(), root) > 0;
-  if (!exists && call.On("no-password") && !call.Has("cert") &&
-      call.Variable("ETCDCTL_CERT").empty())
+  if (call.On("no-password") && !call.Has("cert") && call.Variable("ETCDCTL_CERT").empty())
     return Invalid("nobody could log in as root; give it a password, or use its certificate now");
-  if (!exists) {
-    if (Status s = calls.Add(call, root); !s.ok()) return s;
-  } else if (call.Has("new-password-file")) {
-    const Result<std::string> password = NewPassword(call, root);
-    if (!password.ok()) return password.status();
-    if (Status s = calls.Change("UserDelete", {root}); !s.ok()) return s;
-    if (Status s = calls.Change("UserAdd", {root, *password}); !s.ok()) return s;
-  }
+  if (Status s = calls.Add(call, root); !s.ok()) return s;
   return calls.Change("UserGrantRole", {root, root});
 }
 

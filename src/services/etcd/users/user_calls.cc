@@ -1,5 +1,6 @@
 #include "src/services/etcd/users/user_calls.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "proto/etcd/auth.pb.h"
@@ -11,6 +12,7 @@
 #include "src/services/common/client/options.h"
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/users/right.h"
+#include "src/store/auth/rights.h"
 
 namespace cairn::etcd::users {
 namespace {
@@ -84,7 +86,13 @@ Result<client::Listing> UserCalls::Describe(const std::vector<std::string>& name
       }
       const auto permissions = PermissionsOf(role);
       if (!permissions.ok()) return permissions.status();
-      for (const auth::Permission& each : *permissions) rights.push_back(DescribeRight(each));
+      for (const auth::Permission& each : *permissions) {
+        rights.push_back(DescribeRight(each));
+        const mvcc::KeyRange keys{each.key, each.range_end};
+        if (!each.key.starts_with(auth::kRightsRoot) &&
+            auth::Intervals(std::vector{keys}).Contain({auth::FileSystemRight("a"), {}}))
+          rights.back() += " and so fs:*";
+      }
     }
     std::erase(*its_roles, own);
     listing.Add({{monitor::Printable(name), Quoted(name)}, ListCell(*its_roles), ListCell(rights)});
@@ -122,12 +130,15 @@ Result<std::string> NewPassword(const frontend::Invocation& call, const std::str
 
 Status UserCalls::Add(const frontend::Invocation& call, const std::string& user) {
   constexpr std::string_view kNoPasswordOption = "\x08\x01";
-  if (call.On("no-password")) {
-    if (call.Has("new-password-file")) return Invalid("give --no-password or a password, not both");
-    return Change("UserAdd", {user, "", kNoPasswordOption});
+  const bool none = call.On("no-password");
+  if (none && call.Has("new-password-file"))
+    return Invalid("give --no-password or a password, not both");
+  const Result<std::string> password = none ? std::string() : NewPassword(call, user);
+  if (!password.ok()) return password.status();
+  if (std::ranges::count(users_, user) > 0) {
+    if (Status s = Change("UserDelete", {user}); !s.ok()) return s;
   }
-  const Result<std::string> password = NewPassword(call, user);
-  return password.ok() ? Change("UserAdd", {user, *password}) : password.status();
+  return Change("UserAdd", {user, *password, none ? kNoPasswordOption : ""});
 }
 
 }  // namespace cairn::etcd::users

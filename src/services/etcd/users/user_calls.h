@@ -34,7 +34,7 @@ class UserCalls {
   Status Change(std::string_view method, std::initializer_list<std::string_view> fields,
                 Reason harmless = Reason::kNone);
   Status Grant(const std::string& role, const auth::Permission& permission);
-  // With the password that the command line asks for.
+  // With the password that the command line asks for. It replaces a user of this name.
   Status Add(const frontend::Invocation& call, const std::string& user);
   // Not Ok: a change has not reached all stores.
   const Status& incomplete() const { return incomplete_; }

@@ -26,6 +26,7 @@ auth::Directory::Scope ScopeOf(const member::GroupMember& group) {
 }
 
 bool HasUsers(member::GroupMember& group, uint64_t revision, bool closed) {
+  if (group.id() == kFirstGroup) return group.directory().revision() >= revision;
   const auth::CopyMark& mark = group.directory().copy_mark();
   return mark.origin == group.cluster().id().value &&
          (mark.revision >= revision || (!closed && group.directory().cluster() == nullptr));
@@ -140,6 +141,9 @@ void UserCopies::Await(env::Time deadline, std::function<void(const Status&)> do
     if (store.is_shard()) continue;
     wait.stores[group] = store.name;
     for (const NodeId holder : store.holders) wait.copies[holder].insert(group);
+  }
+  for (const membership::Member& member : host_.group().cluster().Members()) {
+    if (!member.is_witness) wait.copies[member.id].insert(kFirstGroup);
   }
   waits_.push_back(std::move(wait));
   ask_.Soon([this] { Ask(); });

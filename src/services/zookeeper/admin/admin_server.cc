@@ -80,8 +80,9 @@ class AdminServerImpl final : public AdminServer {
     if (std::ranges::count(admin_.settings.pages_off, name) > 0) {
       return Reply(call, Failure(503, name, "this page is switched off"));
     }
-    constexpr std::array<std::string_view, 7> kPrivate = {
-        "connection_stat_reset", "connections", "dump", "hash", "stat_reset", "watches",
+    constexpr std::array<std::string_view, 9> kPrivate = {
+        "connection_stat_reset", "connections", "dump",  "hash",
+        "initial_configuration", "stat_reset",  "stats", "watches",
         "watches_by_path"};
     const bool closed = service_ != nullptr && service_->copy.machine.rights().closed();
     if (name == "snapshot" || name == "restore" || name == "shed_connections" ||

@@ -123,11 +123,7 @@ void RequestsJob::DoSingle(Op op) {
 
 Error RequestsJob::Do(const Operation& operation) {
   if (operation.op == Op::kImportNode && !imports()) return Error::kNotReadOnly;
-  const Rights& rights = state_.rights;
-  if (operation.op == Op::kCheck ? !rights.MayRead(command_.caller, operation.path)
-                                 : !rights.MayWrite(command_.caller, operation.path)) {
-    return Error::kNoAuth;
-  }
+  if (!state_.rights.MayDo(command_.caller, operation)) return Error::kNoAuth;
   if (terms_.no_space && !OnlyDeletesOrChecks(operation.op)) return Error::kSystemError;
   return state_.tree.Do(operation, author_);
 }

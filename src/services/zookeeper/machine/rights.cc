@@ -22,6 +22,14 @@ bool Rights::MayWrite(const Caller& caller, std::string_view path) const {
   return !closed() || users().MayWrite(caller.user, {KeyOf(path), {}}).ok();
 }
 
+bool Rights::MayDo(const Caller& caller, const Operation& operation) const {
+  if (!closed()) return true;
+  if (operation.op == Op::kCheck) return MayRead(caller, operation.path);
+  // With its number, /app becomes a node beside /app.
+  const std::string_view path = operation.path;
+  return MayWrite(caller, IsSequential(operation.mode) ? path.substr(0, path.rfind('/')) : path);
+}
+
 bool Rights::MayAdminister(const Caller& caller) const {
   return !closed() || users().MayAdminister(caller.user).ok();
 }

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "src/services/zookeeper/tree/caller.h"
+#include "src/services/zookeeper/tree/operation.h"
 
 namespace cairn::zookeeper {
 
@@ -24,6 +25,7 @@ class Rights {
   bool Admits(const Caller& caller) const { return !closed() || IsUser(caller.user); }
   bool MayRead(const Caller& caller, std::string_view path) const;
   bool MayWrite(const Caller& caller, std::string_view path) const;
+  bool MayDo(const Caller& caller, const Operation& operation) const;
   bool MayAdminister(const Caller& caller) const;
   // Whether a subtree of the user is below `path`. Clients ask whether such parents exist.
   bool LeadsToOwn(const Caller& caller, std::string_view path) const;

@@ -26,6 +26,11 @@ inline bool IsCreation(Op op) {
          op == Op::kCreateTtl;
 }
 
+inline bool IsSequential(CreateMode m) {
+  return m == CreateMode::kPersistentSequential || m == CreateMode::kEphemeralSequential ||
+         m == CreateMode::kTtlSequential;
+}
+
 inline bool IsAllowedInMulti(Op op) {
   return IsCreation(op) || op == Op::kDelete || op == Op::kSetData || op == Op::kCheck;
 }

@@ -22,11 +22,6 @@ bool IsEphemeral(CreateMode m) {
   return m == CreateMode::kEphemeral || m == CreateMode::kEphemeralSequential;
 }
 
-bool IsSequential(CreateMode m) {
-  return m == CreateMode::kPersistentSequential || m == CreateMode::kEphemeralSequential ||
-         m == CreateMode::kTtlSequential;
-}
-
 Error CheckMode(const Operation& o, const Author& author) {
   if (o.mode < CreateMode::kPersistent || o.mode > CreateMode::kTtlSequential) {
     return Error::kBadArguments;

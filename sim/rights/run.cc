@@ -1,0 +1,198 @@
+#include "sim/rights/run.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "sim/objects/caller.h"
+#include "sim/objects/store_run.h"
+#include "sim/rights/operator.h"
+#include "sim/rights/probes.h"
+#include "src/env/sim/loops.h"
+#include "src/objects/catalog/commands.h"
+#include "src/services/mount/wiring/hosted_mounts.h"
+#include "src/services/s3/wiring/hosted_gateway.h"
+#include "src/services/sharding/gateway/gateways.h"
+#include "src/services/sharding/order/order.h"
+#include "src/services/sharding/reshard/resharder.h"
+#include "src/services/sharding/state/root_machine.h"
+#include "src/services/volumes/wiring/store_kind.h"
+#include "src/services/zookeeper/wiring/hosted_front_end.h"
+
+namespace cairn::sim::rights {
+namespace {
+
+struct Services {
+  ~Services() { s3->node().Stop(); }
+
+  std::unique_ptr<http::Server> http;
+  std::unique_ptr<etcd::EtcdFrontEnd> stores;
+  std::unique_ptr<sharding::Order> order;
+  std::unique_ptr<sharding::Gateways> gateways;
+  std::unique_ptr<sharding::Resharder> resharder;
+  std::unique_ptr<zookeeper::HostedFrontEnd> tree;
+  std::unique_ptr<s3::HostedGateway> s3;
+  std::unique_ptr<mount::HostedMounts> mounts;
+};
+
+member::NewStore StoreOf(std::string name, std::string_view kind) {
+  member::NewStore store{.name = std::move(name), .kind = std::string(kind), .quota_bytes = -1};
+  if (kind == mount::kStoreKind) store.where.copies = placement::kEverywhere;
+  if (kind != placement::kShardedKind) return store;
+  store.origin = sharding::OriginOf(std::vector<std::string>{"m"});
+  store.shards = 2;
+  return store;
+}
+
+std::string UsersKeyCommand() {
+  catalogpb::Batch batch;
+  catalogpb::Write& write = *batch.add_writes();
+  write.mutable_caller()->set_is_operator(true);
+  catalogpb::AccessKey& key = *write.mutable_add_access_key();
+  key.set_id(kUsersKey);
+  key.set_secret(std::string(bucket::kSecret));
+  key.set_name(kUser);
+  key.set_account(kUser);
+  key.set_user(kUser);
+  return objects::EncodeBatch(batch);
+}
+
+class RightsRun final : public bucket::StoreRun {
+ public:
+  explicit RightsRun(const RunOptions& options)
+      : StoreRun(options, {env::seconds(2), env::seconds(3), env::seconds(3), 16 << 20},
+                 {"new stores", "refusals", "revocations"}) {
+    const auto adjust = [](size_t, member::MemberOptions& member) {
+      member.replica.ticks_per_heartbeat = 2;  // the ticks of so many groups would be most turns
+      member.refusal = etcd::ToEtcdError;
+      mount::AddStoreKind(member);
+      sharding::AddStoreKinds(member);
+      volumes::AddStoreKind(member);
+      zookeeper::AddStoreKind(member);
+    };
+    Extend(adjust, std::bind_front(&RightsRun::Serve, this));
+  }
+
+ private:
+  std::shared_ptr<void> Serve(size_t i, env::sim::Process& process, member::Host& host) {
+    if (!process.alive()) return nullptr;
+    const NodeId self = cluster_.id(i);
+    const auto all = std::make_shared<Services>();
+    http::Options port;
+    port.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
+    port.site_field = etcd::kStoreField;
+    all->http = http::Server::Create(process.env(), port);
+    etcd::EtcdFrontEndOptions options{
+        .self = self,
+        .speaks = {},
+        .login = {.token_life = env::seconds(100'000), .bcrypt_cost = auth::kLeastBcryptCost},
+        .api = {},
+        .json_gateway = false};
+    options.api.limits.election_timeout = options_.election;
+    all->stores = *etcd::EtcdFrontEnd::Make(process.env(), host, *all->http, options);
+    etcd::EtcdFrontEnd* const stores = all->stores.get();
+    volumes::ServeVolumes(*stores, self, {}, std::make_shared<volumes::VolumeStats>());
+    all->order = sharding::Order::Make(process, host);
+    all->gateways = sharding::Gateways::Make(process, host, *all->order, *stores);
+    all->resharder = sharding::Resharder::Make(process, host, *all->order, {.merge_bytes = 0});
+    CHECK(all->http->Listen({Connection::ClientAddress(i)}).ok());
+    all->tree = *zookeeper::HostedFrontEnd::Make(
+        process.env(), host,
+        {.self = self,
+         .listen = {TreePortOf(i)},
+         .login_for = std::bind_front(&etcd::EtcdFrontEnd::LoginFor, stores)});
+    env::sim::SimLoops loops(process);
+    all->s3 = *s3::HostedGateway::Build(
+        loops, host, {.node = NodeOptionsOf(i), .listen = {bucket::GatewayOf(i)}});
+    all->mounts = *mount::HostedMounts::Make(
+        process, host, all->s3->node(),
+        {.self = self, .listen = {MountPortOf(i)}, .urls = "http://" + MountPortOf(i).text});
+    all->mounts->coordinator()->SetPasswordCheck(
+        [stores](const auto& user, const auto& password, const auto& done) {
+          stores->first()->login().CheckPassword(
+              user, password, [done](const auto& caller) { done(caller.status()); });
+        });
+    all->s3->node().Start();
+    return all;
+  }
+
+  const placement::StoreRecord* Find(std::string_view store) {
+    return cluster_.process(0) != nullptr ? cluster_.process(0)->stores().Find(store) : nullptr;
+  }
+  void Create(const member::NewStore& store) {
+    const size_t i = random_.Below(options_.members);
+    env::sim::Process* const process = cluster_.host(i).process();
+    if (process == nullptr) return;
+    process->Post([this, i, process, store] {
+      if (cluster_.member(i) == nullptr) return;
+      cluster_.process(i)->admin().Create(store, process->Now() + env::seconds(2),
+                                          [](const auto&) {});
+    });
+  }
+  void OnClient(env::Task task) {
+    client_host_.process()->Post(std::move(task));
+    Wait(env::milliseconds(100));
+  }
+  bool AwaitOperator() {
+    return Must("the operator gets no answer", [this] { return operator_ && operator_->idle(); });
+  }
+
+  void SetUp() override {
+    if (!Must("there is no object store", [this] { return Find("files") != nullptr; })) return;
+    group_ = Find("files")->group;
+    if (!AwaitStore()) return;
+    for (const member::NewStore& store :
+         {StoreOf("shop", placement::kEtcdKind), StoreOf("big", placement::kShardedKind),
+          StoreOf("db", placement::kVolumeKind), StoreOf("home", mount::kStoreKind)}) {
+      Must("a store is not made", [&] {
+        Create(store);
+        return Find(store.name) != nullptr;
+      });
+    }
+    StartClient(client_host_, operator_, [this](env::sim::Process& process) {
+      process.OnDeath([this] { probes_.clear(); });
+      operator_.emplace(process, judge_);
+    });
+    if (!AwaitOperator()) return;
+    OnClient([this] { probes_ = StartProbes(*client_host_.process(), judge_); });
+    Must("the user's key does not work", [this] {
+      Propose(UsersKeyCommand());
+      return judge_.served.contains("calls of S3");
+    });
+  }
+
+  void UnderFaults() override {
+    for (const env::Time end = world_.now() + options_.safety_phase;
+         world_.now() < end && Wait(env::sim::Upto(random_, env::seconds(1)));) {
+      if (operator_->idle())
+        OnClient([this] {
+          if (operator_->idle()) operator_->RevokeForAWhile();
+        });
+      if (counts_["new stores"] >= 2 || !random_.Chance(0.2)) continue;
+      judge_.newest_store = "new-" + std::to_string(++counts_["new stores"]);
+      Create(StoreOf(judge_.newest_store,
+                     OneOf(random_, {placement::kEtcdKind, placement::kShardedKind})));
+    }
+  }
+
+  void AfterFaults() override {
+    if (!AwaitOperator()) return;
+    judge_.served.clear();
+    if (!Until(patience(), [this] { return judge_.served.size() == kServices; })) {
+      Stalls("liveness", fmt::format("only these work: {}", fmt::join(judge_.served, ", ")));
+      return;
+    }
+    OnClient([this] { operator_->RemoveUser(); });
+    if (AwaitOperator()) Wait(env::seconds(1));
+  }
+
+  Judge judge_{options_, violations_, counts_};
+  env::sim::Host& client_host_ = world_.AddHost("c");
+  std::optional<Operator> operator_;
+  std::vector<std::shared_ptr<void>> probes_;
+};
+
+}  // namespace
+
+RunResult RunRights(const RunOptions& options, bool log) { return RightsRun(options).Go(log); }
+
+}  // namespace cairn::sim::rights

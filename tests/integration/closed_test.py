@@ -1,0 +1,214 @@
+#!/usr/bin/env python3
+"""`cairn user`: one user in stores, volumes, file systems and ZooKeeper, from the closing to its removal."""
+
+import contextlib
+import json
+import logging
+import os
+import sqlite3
+import sys
+import unittest
+import urllib.error
+
+import mounts
+import needs
+import volumes
+from cluster import PATIENCE_S, Lines, free_ports, run_cairn, wait_for
+from contents import encoded
+from s3_cluster import STEADY_MS
+
+needs.modules("python3-kazoo", "kazoo")
+HINDRANCE = mounts.isolate()
+
+from kazoo.client import KazooClient, KazooState
+from kazoo.exceptions import KazooException, NoAuthError
+
+logging.getLogger("kazoo").setLevel(logging.CRITICAL)
+PASSWORD = "secret"
+
+
+class Site(mounts.MountCluster):
+    """All users have the same password."""
+
+    def __init__(self, size=1):
+        super().__init__(size, extra=["--bcrypt-cost=4"], election_ms=STEADY_MS)
+        self.zookeeper, self.shop = (f"127.0.0.1:{port}" for port in free_ports(2))
+        self.members[0].extra += [f"--listen-zookeeper-urls={self.zookeeper}",
+                                  f"--listen-store=shop=http://{self.shop}"]
+        self.password_file = self.folder / "password"
+        self.password_file.write_text(PASSWORD + "\n")
+        self.etcdctl_flags = [f"--user=root:{PASSWORD}"]
+
+    def cairn(self, *arguments):
+        return super().cairn(*arguments, *self.etcdctl_flags)
+
+    def user(self, line, status=0):
+        password = [f"--new-password-file={self.password_file}"] if line.startswith(("add", "close")) else []
+        done = self.cairn("user", *line.split(), *password)
+        assert done.returncode == status, done
+        return done.stdout + done.stderr
+
+    def call(self, store, path, token="", **request):
+        """The answer, or the text of a refusal."""
+        def definite():
+            try:
+                return self.members[0].post(f"/v3/{path}", request, {"cairn-store": store, "Authorization": token})
+            except urllib.error.HTTPError as error:
+                return error.code < 500 and json.load(error)["message"]
+        return wait_for(definite, f"an answer of {store}", explain=self.logs)
+
+    def token(self, store, user, password=PASSWORD):
+        answer = self.call(store, "auth/authenticate", name=user, password=password)
+        return answer["token"] if isinstance(answer, dict) else None
+
+    def puts(self, store, token, key="k"):
+        return isinstance(self.call(store, "kv/put", token, key=encoded(key)), dict)
+
+    @contextlib.contextmanager
+    def session(self, user=None):
+        client = KazooClient(self.zookeeper, timeout=40, auth_data=user and [("digest", f"{user}:{PASSWORD}")])
+        client.start(PATIENCE_S)
+        try:
+            yield client
+        finally:
+            client.stop()
+            client.close()
+
+
+def fails(call, errors):
+    try:
+        call()
+    except errors:
+        return True
+    return False
+
+
+class Closed(unittest.TestCase):
+    def test_closing_shows_what_is_open_and_then_refuses_strangers(self):
+        with Site() as site, site.session() as stranger, site.session("root") as root:
+            site.ensure_created("store", "shop")
+            site.ensure_created("store", "tenant", "--closed", f"--root-password-file={site.password_file}")
+            site.call("shop", "auth/user/add", name="eve", password=PASSWORD)
+            site.call("default", "auth/user/add", name="root", password="of eve")
+            stranger.create("/lock", ephemeral=True)
+            root.create("/kept", ephemeral=True)
+            self.assertTrue(site.puts("shop", ""))
+            self.assertRegex(site.user("close", status=1), r"(?s)store:shop +127.0.0.1.*zookeeper:/.*--yes")
+            self.assertTrue(site.puts("shop", ""))
+
+            site.user("close --yes")
+            for words in ("new", "big --sharded --split-at=m"):
+                site.ensure_created("store", *words.split(), "--no-wait")
+            for store in ("big", "new", "default", "shop", "tenant"):
+                self.assertFalse(site.puts(store, ""), store)
+                self.assertTrue(site.puts(store, site.token(store, "root")), store)
+            self.assertEqual([site.token("shop", "eve"), site.token("default", "root", "of eve")], [None, None])
+            self.assertFalse(site.puts("new", site.token("shop", "root")))
+            self.assertIn("cairn user open", site.call("default", "auth/disable", site.token("default", "root")))
+            site.call("tenant", "auth/disable", site.token("tenant", "root"))
+            self.assertFalse(site.puts("tenant", ""))
+            with site.session("root") as observer:
+                wait_for(lambda: not observer.exists("/lock"), "the stranger's session ends")
+                wait_for(lambda: not fails(lambda: root.get("/kept"), KazooException), "root's session goes on")
+
+            site.user("open --yes")
+            self.assertEqual([site.puts(store, "") for store in ("shop", "big", "default")], [True, True, False])
+
+    def test_rights_cover_prefixes_and_subtrees(self):
+        with Site() as site:
+            site.ensure_created("store", "shop")
+            for line in ("close --yes", "add anna", "add bob", "grant bob readwrite store:default",
+                         "grant role:staff write store:shop/app/ zookeeper:/apps/one", "join anna staff"):
+                site.user(line)
+            anna = site.token("shop", "anna")
+            self.assertEqual([site.puts("shop", anna, key) for key in ("app/x", "apple")], [True, False])
+            self.assertIn("permission denied", site.call("shop", "kv/range", anna, key=encoded("app/x")))
+            self.assertIsNone(site.token("shop", "bob"))
+            with site.session("root") as root, site.session("anna") as own, site.session("bob") as other:
+                root.create("/apps")
+                own.ensure_path("/apps/one/a")
+                own.create("/apps/one/", sequence=True)
+                for call in (lambda: own.create("/apps/one", sequence=True), lambda: own.create("/apps/ones"),
+                             lambda: own.get_children("/apps"), lambda: own.exists("/x"), lambda: other.get("/")):
+                    self.assertRaises(NoAuthError, call)
+            self.assertIn("was not granted", site.user("revoke anna store:shop/app/", status=1))
+            site.user("revoke role:staff store:shop/app/")
+            self.assertFalse(site.puts("shop", anna, "app/x"))
+            site.etcdctl("user", "delete", "bob")
+            site.user("add bob")
+            self.assertRegex(site.user("grant bob read fs:home"), r"bob +- +read fs:home\n")
+
+    def test_a_removal_ends_all_that_is_open(self):
+        with Site() as site, contextlib.ExitStack() as stack:
+            for words in ("store shop", "volume db", "fs home"):
+                site.ensure_created(*words.split())
+            for line in ("close --yes", "add anna", "grant anna readwrite store:* volume:db fs:home zookeeper:/"):
+                site.user(line)
+            login = "--user=anna", f"--password-file={site.password_file}"
+            done = run_cairn("volume", "link", "db", site.folder / "db", f"--endpoints={site.endpoints()}", *login,
+                             "--command-timeout=60s")
+            self.assertEqual(done.returncode, 0, done)
+            database = stack.enter_context(contextlib.closing(volumes.connect(site.folder / "db")))
+            database.executescript("create table t(a); begin; insert into t values(1)")
+            tree, states = stack.enter_context(site.session("anna")), []
+            tree.create("/lock", ephemeral=True)
+            tree.add_listener(states.append)
+            watch = stack.enter_context(Lines(
+                ["etcdctl", f"--endpoints={site.shop}", f"--user=anna:{PASSWORD}", "--dial-timeout=60s", "watch",
+                 "--rev=1", "k"], {**os.environ, "ETCDCTL_API": "3"}))
+            self.assertTrue(site.puts("shop", site.token("shop", "anna")))
+            watch.wait_for_line("PUT")
+            if HINDRANCE:
+                print(f"No file system is mounted: {HINDRANCE}", file=sys.stderr)
+            else:
+                home = site.mount("home", 0, *login)
+                mounts.shell("echo 1 > a; sync a", home.path)
+
+            site.user("rm anna --yes")
+            for statement in ("commit", "select * from t"):
+                self.assertRaises(sqlite3.DatabaseError, database.execute, statement)
+            self.assertNotEqual(watch.wait_for_end(), 0)
+            wait_for(lambda: KazooState.LOST in states, "the session expires")
+            if not HINDRANCE:
+                self.assertRaisesRegex(AssertionError, "Permission denied", mounts.shell, "echo 2 > b; sync b",
+                                       home.path)
+
+    def test_a_revocation_names_the_store_that_lacks_it(self):
+        with Site(3) as site:
+            site.ensure_created("store", "lone", "--members=m3")
+            for line in ("close --yes", "add anna", "grant anna write store:lone"):
+                site.user(line)
+            site.members[2].stop()
+            site.put_again("has", "a leader")
+            request = {"role": "user:anna"}
+            headers = {"Authorization": site.token("default", "root")}
+            with self.assertRaises(urllib.error.HTTPError) as refused:
+                site.members[0].post("/v3/auth/role/delete", request, headers)
+            self.assertIn('has not reached the store "lone"', json.load(refused.exception)["message"])
+            site.members[2].start()
+            site.wait_shown("is closed", "user", "close")
+            self.assertIsNone(site.token("lone", "anna"))
+
+    def test_a_restored_store_gets_the_users_of_today(self):
+        with Site() as site, contextlib.ExitStack() as stack:
+            site.ensure_created("store", "shop")
+            site.ensure_created("store", "big", "--sharded")
+            for line in ("close --yes", "add anna", "grant anna write store:*"):
+                site.user(line)
+            backup = site.folder / "backup.cairn"
+            site.wait_shown("", "backup", backup)
+            site.user("rm anna --yes")
+            site.ensure_created("store", "again", f"--from={backup}", "--from-store=shop")
+            self.assertIsNone(site.token("again", "anna"))
+
+            new = stack.push(Site())
+            own = [flag for flag in new.members[0].flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
+            done = run_cairn("restore", backup, *own)
+            self.assertEqual(done.returncode, 0, done)
+            new.__enter__()
+            for store in ("shop", "big"):
+                self.assertEqual([new.puts(store, token) for token in ("", new.token(store, "anna"))], [False, True])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
