@@ -1,13 +1,11 @@
 #include "src/objects/catalog/listing.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/records.h"
-#include "src/store/mvcc/codec.h"
-#include "src/store/mvcc/files/sorted_files.h"
+#include "src/store/mvcc/key_walk.h"
 
 namespace cairn::objects {
 namespace {
@@ -18,6 +16,8 @@ constexpr size_t kStepBytes = 512 << 10;
 constexpr size_t kRecordsPerSeek = 16;
 // After a seek past a prefix, the next record probably begins another.
 constexpr size_t kRecordsAfterSkip = 2;
+// Reading ahead gives up among more deleted keys. The listing may know how to jump over them.
+constexpr size_t kMovesForEachRecord = 8;
 
 }  // namespace
 
@@ -28,29 +28,25 @@ std::string_view RolledUp(std::string_view key, size_t prefix_bytes, std::string
 
 // It sees only the files, and ignores errors. The listing itself reads whatever is missing.
 void ReadAhead(mvcc::SortedFiles& files, const ListPlan& plan) {
-  const auto live = files.NewCursor(mvcc::Family::kLatest);
-  live->Seek(plan.from);
-  if (!live->Valid() || !live->key().starts_with(plan.prefix)) return;
-  const auto versions = files.NewCursor(mvcc::Family::kVersions);
-  std::string target, scratch, last;
-  mvcc::EncodeKeyStart(live->key(), &target);
-  versions->Seek(target);
-  size_t found = 0;
-  for (size_t moves = 8 * plan.count; moves > 0 && found < plan.count; --moves) {
-    if (!versions->Valid()) return;
-    const auto at = mvcc::DecodeVersionKey(versions->key(), &scratch);
-    if (!at || !at->key.starts_with(plan.prefix)) return;
-    std::string_view value;
-    const std::optional<mvcc::VersionMeta> meta = mvcc::DecodeVersion(versions->value(), &value);
-    const bool counts = at->key != last && meta && meta->live();
-    last = at->key;
-    if (counts) ++found;
-    const std::string_view group = RolledUp(last, plan.prefix.size(), plan.delimiter);
-    if (counts && !group.empty()) {
-      mvcc::EncodeKeyStart(catalog_keys::Behind(std::string(group)), &target);
-      versions->Seek(target);
+  const std::string end = catalog_keys::Behind(plan.prefix);
+  mvcc::Moves moves{.left = kMovesForEachRecord * plan.count};
+  const auto open = [&](mvcc::WalkOver over, std::string_view from) {
+    return mvcc::OpenFileKeys(files, over, INT64_MAX, from, end, &moves);
+  };
+  const auto goes_on = [&](const mvcc::FileKeys& keys) {
+    return keys.Valid() && keys.key().starts_with(plan.prefix) && moves.Take();
+  };
+  const auto latest = open(mvcc::WalkOver::kLatest, plan.from);
+  while (goes_on(*latest) && !latest->live()) latest->Next();
+  if (!goes_on(*latest)) return;
+  const auto records = open(mvcc::WalkOver::kVersions, latest->key());
+  for (size_t found = 0; found < plan.count && goes_on(*records) && records->Load();) {
+    if (records->live()) ++found;
+    const std::string_view group = RolledUp(records->key(), plan.prefix.size(), plan.delimiter);
+    if (records->live() && !group.empty()) {
+      records->SkipTo(catalog_keys::Behind(std::string(group)));
     } else {
-      versions->Next();
+      records->Next();
     }
   }
 }

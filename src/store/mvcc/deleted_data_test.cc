@@ -89,6 +89,32 @@ TEST_F(DeletedDataTest, DeletedKeysArePassedInStepsAndOnlyOnce) {
   EXPECT_EQ(List({.keys = {"b", "c"}}).steps, 1);
 }
 
+// In the second round, so many are deleted that `latest` loses them.
+TEST_F(DeletedDataTest, TheFirstWalkAfterAStartJumpsToo) {
+  DeleteAmongOthers();
+  for (const uint64_t head : {0, 19'000}) {
+    h_.Delete("c", Name("c", head));
+    h_.FlushAll();
+    h_.world().RunFor(env::seconds(5));
+    h_.Restart();
+    h_.world().RunFor(env::seconds(5));
+    const Listed listed = List({.keys = {"b", "d"}, .limit = 1});
+    EXPECT_EQ(listed.keys, std::vector{Name("c", head)});
+    EXPECT_EQ(listed.steps, 1);
+  }
+}
+
+TEST_F(DeletedDataTest, AHashReadsNoValueAfterItsRevision) {
+  Fill("k", 50, 8);
+  const int64_t revision = h_.store().revision();
+  Fill("k", 50, 20'000);
+  const uint64_t before = h_.host().disk().read_bytes();
+  const auto scan = h_.store().ScanHash(revision).value();
+  while (scan->Step(kStepKeys, SIZE_MAX).value()) {
+  }
+  EXPECT_LT(h_.host().disk().read_bytes() - before, 20'000u);
+}
+
 TEST_F(DeletedDataTest, EmptyingAQueueIsLinear) {
   constexpr uint64_t kMessages = 3000;
   Fill("q", kMessages, 8);
@@ -239,6 +265,10 @@ TEST_F(DeletedDataTest, JumpsNeverMissAKey) {
           << round;
     }
     if (random.Chance(0.05)) h_.store().Flush();
+    if (round % 50 == 49) {
+      h_.FlushAll();
+      h_.Restart();
+    }
     if (round % 300 == 299) h_.Compact(history.begin()->first);
     h_.world().RunFor(env::microseconds(random.Below(3000)));
   }

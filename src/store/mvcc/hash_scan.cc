@@ -9,18 +9,11 @@
 #include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/files/sorted_files.h"
 #include "src/store/mvcc/key_walk.h"
-#include "src/store/mvcc/tables/options.h"
 
 namespace cairn::mvcc {
 namespace {
 
 constexpr Revision kNewest{INT64_MAX, UINT32_MAX};
-
-// Whether to seek, after `steps` unwanted versions of which `stored` is the last. A large value is
-// a read of its own.
-bool ShouldSeek(int steps, std::string_view stored) {
-  return steps >= kStepsBeforeSeek || stored.size() >= tables::kLargeValueBytes;
-}
 
 Status UndecodableVersion() {
   return {StatusCode::kDataLoss, "store: an entry of the versions family cannot be decoded"};
@@ -39,7 +32,7 @@ class Piece {
         revision_(revision),
         memory_moves_{moves},
         file_moves_{moves},
-        cursor_(view.files->NewCursor(Family::kVersions)),
+        cursor_(view.files->NewCursor(Family::kVersions, SortedFiles::Reach::kStepwise)),
         file_limit_(std::min(revision, view.files_revision)) {
     for (Window* window : view.windows) {
       if (window->base_revision() >= revision) break;
@@ -82,6 +75,18 @@ class Piece {
   // These describe the current version.
   std::string_view key() const { return InMemory() ? state_->key() : at_.key; }
   Revision revision() const { return InMemory() ? version_->revision() : at_.revision; }
+  // The next two need this first. False: see status().
+  [[nodiscard]] bool Load() {
+    if (InMemory()) return true;
+    if (!cursor_->Load()) {
+      status_ = cursor_->status();
+    } else if (const auto meta = DecodeVersion(cursor_->value(), &file_value_)) {
+      file_meta_ = *meta;
+    } else {
+      status_ = UndecodableVersion();
+    }
+    return status_.ok();
+  }
   VersionMeta meta() const { return InMemory() ? version_->meta() : file_meta_; }
   std::string_view value() const { return InMemory() ? version_->value() : file_value_; }
 
@@ -98,7 +103,7 @@ class Piece {
     const std::string key(this->key());
     if (state_ != nullptr && state_->key() == key) LeaveKeyInMemory();
     const auto in_file = [&] { return file_ == File::kVersion && at_.key == key; };
-    for (int i = 0; in_file() && (i == 0 || !ShouldSeek(i, file_value_)); ++i) {
+    for (int i = 0; in_file() && i < kStepsBeforeSeek; ++i) {
       cursor_->Next();
       ReadFile();
     }
@@ -143,18 +148,20 @@ class Piece {
   void ReadFile() {
     file_ = File::kEnd;
     for (int steps = 0; cursor_->Valid(); ++steps) {
+      if (cursor_->deleted()) {  // the store itself deletes no version
+        cursor_->Next();
+        continue;
+      }
       const auto at = DecodeVersionKey(cursor_->key(), &unescaped_);
-      const auto meta = DecodeVersion(cursor_->value(), &file_value_);
-      if (!at.has_value() || !meta.has_value()) {
+      if (!at.has_value()) {
         status_ = UndecodableVersion();
         return;
       }
       at_ = *at;
-      file_meta_ = *meta;
       file_ = at->revision.main <= file_limit_ ? File::kVersion : File::kUnknown;
       if (file_ == File::kVersion || !file_moves_.Take()) return;
       file_ = File::kEnd;
-      if (!ShouldSeek(steps, file_value_)) {
+      if (steps < kStepsBeforeSeek) {
         cursor_->Next();
       } else {
         EncodeVersionKey(at->key, {file_limit_, UINT32_MAX}, &target_);
@@ -234,6 +241,7 @@ Result<bool> HashScanImpl::Step(size_t max_versions, size_t max_bytes) {
     ++versions;
     // Hidden versions do not count, because the files of different members have different ones.
     // docs/reference/formats/store.md says which are hidden.
+    if ((at.main >= compacted_ || !hidden_) && !piece.Load()) break;
     if (at.main >= compacted_ || (!hidden_ && piece.meta().live())) {
       bytes += key_.size() + piece.value().size();
       Include(key_, at, piece.meta(), piece.value());

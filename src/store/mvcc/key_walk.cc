@@ -176,6 +176,7 @@ std::unique_ptr<FileKeys> OpenFileKeys(SortedFiles& files, WalkOver over, int64_
 KeyWalk::KeyWalk(const ReadView& view, WalkOver over, int64_t revision, std::string_view from,
                  std::string_view to, size_t moves, std::unique_ptr<FileKeys> files)
     : view_(view),
+      over_(over),
       revision_(revision),
       to_(to),
       moves_{std::max(moves, Moves::kLeast)},
@@ -267,11 +268,26 @@ void KeyWalk::PassDead(std::string_view key) {
     if (dead_keys_ >= EmptyRanges::kLeastKeys) dead_to_.assign(key).push_back('\0');
     if (in_memory_ != nullptr) PassInMemory(in_memory_);
     if (in_files_) files_->Next();
+    if (in_files_ && dead_keys_ % EmptyRanges::kLeastKeys == 0) SkipByLatest();
     return;
   }
   dead_to_ = end;
   for (Source& source : memory_) source.at = source.keys->lower_bound(end);
   if ((files_->Valid() || files_->paused()) && files_->key() < end) files_->SkipTo(end);
+}
+
+// Tombstones stay in `versions` until a compaction, but `latest` loses them much sooner.
+void KeyWalk::SkipByLatest() {
+  if (over_ == WalkOver::kLatest || !view_.latest_is_right() || revision_ < view_.files_may_reach ||
+      !files_->Valid()) {
+    return;
+  }
+  auto latest = std::make_unique<LatestKeys>(*view_.files, files_->key());
+  if (!latest->Valid()) {
+    files_ = std::move(latest);  // at its end, or with its error
+  } else if (latest->key() > files_->key()) {
+    files_->SkipTo(latest->key());
+  }
 }
 
 void KeyWalk::Pause() {

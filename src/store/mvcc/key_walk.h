@@ -98,6 +98,7 @@ class KeyWalk {
   void Settle();
   void FindLive();
   void PassDead(std::string_view key);
+  void SkipByLatest();
   void Pause();
   bool TakeMemory(const Version& version);
   bool TakeFile();
@@ -106,6 +107,7 @@ class KeyWalk {
   bool Fail(Status error);
 
   const ReadView& view_;
+  const WalkOver over_;
   const int64_t revision_;
   const std::string to_;
   Moves moves_, file_moves_;

@@ -6,7 +6,7 @@
 namespace cairn::mvcc {
 namespace {
 
-// A block ends after this many keys, or after this many bytes of them, because keys may be long.
+// A block ends after this many keys, deleted or not, or after this many bytes of them, because keys may be long.
 constexpr size_t kBlockKeys = 4096;
 constexpr size_t kBlockBytes = 1 << 20;
 // This many blocks are being read or wait for the loop. It hears of them only between two turns, and
@@ -96,16 +96,16 @@ void LatestAhead::ReadBlock(SortedFiles& files, Reading& reading, Block& block) 
   block.from = reading.next;
   block.entries.reserve(kBlockKeys);
   reading.ended = true;
-  for (; cursor->Load(); cursor->Next()) {
+  for (size_t passed = 0; cursor->Load(); cursor->Next(), ++passed) {
     const std::string_view key = cursor->key();
     if (!reading.to.empty() && key >= reading.to) break;
-    if (cursor->deleted()) continue;
-    if (block.entries.size() == kBlockKeys || block.keys.size() >= kBlockBytes) {
+    if (passed == kBlockKeys || block.keys.size() >= kBlockBytes) {
       block.to = reading.next = key;
       block.complete = true;
       reading.ended = false;
       return;
     }
+    if (cursor->deleted()) continue;
     const std::optional<LatestMeta> latest = DecodeLatest(cursor->value());
     if (!latest.has_value()) return;
     block.keys += key;

@@ -1,9 +1,11 @@
 #include "src/store/mvcc/memory/warm_up.h"
 
 #include <string_view>
+#include <utility>
 
 #include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/key_walk.h"
+#include "src/store/mvcc/memory/empty_ranges.h"
 
 namespace cairn::mvcc {
 namespace {
@@ -28,6 +30,7 @@ void WarmUp::Start() {
 void WarmUp::Run() {
   timer_ = {};
   if (!keys_done_ && !AddKeys()) {
+    EndDeleted();
     keys_done_ = true;
     from_.clear();
   } else if (keys_done_ && !AddValues()) {
@@ -49,6 +52,7 @@ bool WarmUp::AddKeys() {
     if (keys->live() && view_.table->Find(key, hash) == nullptr) {
       view_.table->Insert(key, hash, view_.files_revision, {keys->mod(), keys->meta()});
     }
+    keys->live() ? EndDeleted() : NoteDeleted(key);
     if (n == kKeysInSlice || (n % 32 == 0 && executor_.NowExact() - began > kSlice)) {
       from_ = std::string(key) + '\0';
       return true;
@@ -56,6 +60,21 @@ bool WarmUp::AddKeys() {
     keys->Next();
   }
   return false;  // if the files are damaged, reads return the error
+}
+
+// During a flush, the revision of `latest` is not known.
+void WarmUp::NoteDeleted(std::string_view key) {
+  if (deleted_.revision != view_.files_may_reach) EndDeleted();
+  if (view_.files_may_reach != view_.files_revision || !view_.latest_is_right()) return;
+  if (deleted_.keys++ == 0) deleted_.first = key;
+  deleted_.last = key;
+  deleted_.revision = view_.files_revision;
+}
+
+void WarmUp::EndDeleted() {
+  const size_t keys = std::exchange(deleted_.keys, 0);
+  if (keys < EmptyRanges::kLeastKeys) return;
+  view_.empty_ranges->Learn(view_, deleted_.first, deleted_.last + '\0', deleted_.revision, keys);
 }
 
 // A version in the files is the newest of its key if the table says so.

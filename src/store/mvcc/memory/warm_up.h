@@ -1,6 +1,6 @@
 // WarmUp: fills the KeyTable and the ValueCache after a start, when both are empty. Reads and
 // writes then rarely have to ask the files. First it adds the keys, as many as fit, then the values
-// of these keys. It works in slices, with pauses between them.
+// of these keys. It works in slices, with pauses between them. On its way it tells EmptyRanges of deleted keys, so that no client has to pass them first.
 //
 // On the owner's loop.
 #pragma once
@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "src/env/executor.h"
 #include "src/store/mvcc/memory/memory_budget.h"
@@ -31,6 +32,8 @@ class WarmUp {
   // Each does one slice. False: nothing is left to do.
   bool AddKeys();
   bool AddValues();
+  void NoteDeleted(std::string_view key);
+  void EndDeleted();
 
   env::Executor& executor_;
   const ReadView& view_;
@@ -41,6 +44,12 @@ class WarmUp {
   // has no room for their keys.
   int64_t value_bytes_left_;
   std::string from_;  // keys below it are done; then, their values
+  // The deleted keys since the last live one.
+  struct {
+    std::string first, last;
+    size_t keys = 0;
+    int64_t revision = 0;
+  } deleted_;
 };
 
 }  // namespace cairn::mvcc

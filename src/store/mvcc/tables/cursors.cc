@@ -54,9 +54,10 @@ void RunCursor::NextBlock() {
 }
 
 bool RunCursor::EnterTable() {
-  const Result<std::string_view> index = tables_.front()->Index(wait_);
+  Result<SharedString> index = tables_.front()->Index(wait_);
   if (!index.ok()) return Fail(index.status());
-  index_.Reset(*index);
+  index_bytes_ = *std::move(index);
+  index_.Reset(*index_bytes_);
   return true;
 }
 

@@ -46,8 +46,9 @@ class RunCursor {
   Wait wait_;
   std::span<const std::shared_ptr<const Table>> tables_;  // from the current one on
   BlockCursor index_, block_;
-  SharedBuffer cached_;  // the current block, unless that is in `ahead_`
-  std::string ahead_;    // of the current table
+  SharedString index_bytes_;  // the cache may drop them meanwhile
+  SharedBuffer cached_;       // the current block, unless that is in `ahead_`
+  std::string ahead_;         // of the current table
   uint64_t ahead_at_ = 0;
   size_t blocks_in_a_row_ = 0;
   bool reads_all_ = false, valid_ = false;

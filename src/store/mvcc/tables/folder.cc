@@ -177,6 +177,7 @@ Status Folder::Change(absl::FunctionRef<void(Manifest&)> change) {
   Paths paths = {ManifestIn(site_.folder)};
   if (access_ == Access::kWrite) paths.push_back(ManifestCopyIn(site_.folder));
   change(next);
+  if (short_manifest_ && next.HasLongKeys()) next.omits_long_keys = true;
   if (access_ == Access::kWrite) {
     Status s = PrepareManifest(site_.system, site_.folder, paths, next);
     // A lack of room or descriptors passes, and the old manifest still counts.

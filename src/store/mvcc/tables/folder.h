@@ -45,6 +45,8 @@ class Folder {
   // Durable and visible when it returns Ok. The contents of new files must be durable before.
   Status Change(absl::FunctionRef<void(Manifest&)> change);
   Status Publish();
+  // The next change that finds long keys omits them, and so do all later ones.
+  void AllowShortManifest() { short_manifest_ = true; }
   // Reads both files of the manifest from the disk. With kWrite, it replaces them if one is damaged.
   Status VerifyManifest();
   // See SortedFiles.
@@ -63,6 +65,7 @@ class Folder {
 
   const Site site_;
   std::atomic<uint64_t> next_number_ = 1, bytes_ = 0;
+  std::atomic<bool> short_manifest_ = false;
   std::mutex changing_;  // held while the disk is written, so the loop never takes it
   Access access_;        // guarded by changing_
   mutable std::mutex mutex_;

@@ -1,19 +1,27 @@
 #include "src/store/mvcc/tables/manifest.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/base/file_fields.h"
+#include "src/store/mvcc/tables/cursors.h"
 
 namespace cairn::mvcc::tables {
 namespace {
 
 constexpr std::string_view kManifestMagic = "cairntbl";
-constexpr uint8_t kManifestFormat = 1;
+constexpr uint8_t kWithAllKeys = 1, kWithShortKeys = 2;  // formats
+constexpr size_t kMostKeyBytes = 256;                    // of a table's first and last key together
 
-void PutTable(const Table& table, WireWriter& w) {
+bool IsLong(const TableFacts& facts) {
+  return facts.first.size() + facts.last.size() > kMostKeyBytes;
+}
+
+void PutTable(const Table& table, bool omits_long_keys, WireWriter& w) {
   const TableFacts& facts = table.facts();
-  w.String(facts.first);
-  w.String(facts.last);
+  const bool omits = omits_long_keys && IsLong(facts);
+  w.String(omits ? std::string_view() : facts.first);
+  w.String(omits ? std::string_view() : facts.last);
   for (const uint64_t number :
        {facts.index.offset, facts.index.bytes, facts.filter.offset, facts.filter.bytes,
         facts.entries, facts.deletions, static_cast<uint64_t>(facts.lowest_revision),
@@ -40,8 +48,6 @@ std::shared_ptr<const Run> TakeRun(const Site& site, WireReader& r) {
                      .deletions = r.Varint(),
                      .lowest_revision = static_cast<int64_t>(r.Varint()),
                      .highest_revision = static_cast<int64_t>(r.Varint())};
-    const bool follows = run->tables.empty() || run->tables.back()->facts().last < facts.first;
-    if (!follows || facts.first > facts.last) return nullptr;
     run->tables.push_back(
         std::make_shared<const Table>(TakeFile(site, FileKind::kTable, r), std::move(facts)));
   }
@@ -51,6 +57,57 @@ std::shared_ptr<const Run> TakeRun(const Site& site, WireReader& r) {
     run->values[file.file->number()] = file;
   }
   return run->tables.empty() ? nullptr : run;
+}
+
+// The last key of an index is that of its table.
+Result<std::shared_ptr<const Table>> WithKeys(const std::shared_ptr<const Table>& table) {
+  const Run run{{table}, {}};
+  RunCursor entries(run);
+  entries.SeekIn(run.tables, "");
+  if (!entries.status().ok()) return entries.status();
+  const Result<SharedString> index = table->Index(Wait::kYes);
+  if (!index.ok()) return index.status();
+  TableFacts facts = table->facts();
+  BlockCursor blocks;
+  blocks.Reset(**index);
+  for (blocks.SeekToFirst(); blocks.Valid(); blocks.Next()) facts.last = blocks.key();
+  if (blocks.damaged() || !entries.Valid())
+    return Inconsistent(table->file()->path(), "its keys cannot be decoded");
+  facts.first = entries.key();
+  return std::make_shared<const Table>(table->file(), std::move(facts));
+}
+
+Status ReadOmittedKeys(std::shared_ptr<const Run>& run) {
+  auto whole = std::make_shared<Run>(*run);
+  for (std::shared_ptr<const Table>& table : whole->tables) {
+    if (!table->facts().last.empty()) continue;
+    auto found = WithKeys(table);
+    if (!found.ok()) return found.status();
+    table = *std::move(found);
+  }
+  run = std::move(whole);
+  return OkStatus();
+}
+
+bool IsInOrder(const Tables& tables) {
+  for (size_t i = 0; i < tables.size(); ++i) {
+    const TableFacts& facts = tables[i]->facts();
+    if (facts.first > facts.last || (i > 0 && tables[i - 1]->facts().last >= facts.first))
+      return false;
+  }
+  return true;
+}
+
+Result<Manifest> Complete(Result<Manifest> manifest, const std::string& path) {
+  if (!manifest.ok()) return manifest;
+  for (Runs& runs : manifest->families) {
+    for (std::shared_ptr<const Run>& run : runs) {
+      if (Status s = manifest->omits_long_keys ? ReadOmittedKeys(run) : OkStatus(); !s.ok())
+        return s;
+      if (!IsInOrder(run->tables)) return Damaged(path, "it contradicts itself");
+    }
+  }
+  return manifest;
 }
 
 }  // namespace
@@ -66,6 +123,15 @@ std::map<uint64_t, std::shared_ptr<const StoredFile>> Manifest::Files() const {
   return files;
 }
 
+bool Manifest::HasLongKeys() const {
+  for (const Runs& runs : families) {
+    for (const auto& run : runs) {
+      if (std::ranges::any_of(run->tables, IsLong, &Table::facts)) return true;
+    }
+  }
+  return false;
+}
+
 std::string ManifestIn(const std::string& folder) {
   return folder + "/" + std::string(kManifestName);
 }
@@ -78,12 +144,12 @@ std::string EncodeManifest(const Manifest& manifest) {
   std::string bytes;
   WireWriter w(&bytes);
   w.Bytes(kManifestMagic);
-  w.U8(kManifestFormat);
+  w.U8(manifest.omits_long_keys ? kWithShortKeys : kWithAllKeys);
   for (const Runs& runs : manifest.families) {
     w.Varint(runs.size());
     for (const auto& run : runs) {
       w.Varint(run->tables.size());
-      for (const auto& table : run->tables) PutTable(*table, w);
+      for (const auto& table : run->tables) PutTable(*table, manifest.omits_long_keys, w);
       w.Varint(run->values.size());
       for (const auto& [number, values] : run->values) {
         w.Varint(number);
@@ -103,11 +169,13 @@ Result<Manifest> ReadManifestAt(const Site& site, env::FileSystem& system,
   if (!body) return Damaged(path, "it has a wrong checksum");
   WireReader r(*body);
   if (r.Bytes(kManifestMagic.size()) != kManifestMagic) return Damaged(path, "it is no manifest");
-  if (r.U8() > kManifestFormat) {
+  const uint8_t format = r.U8();
+  if (format > kWithShortKeys) {
     return Status(StatusCode::kUnimplemented,
                   path + " was written by a later version of cairn: start that version");
   }
   Manifest manifest;
+  manifest.omits_long_keys = format == kWithShortKeys;
   for (Runs& runs : manifest.families) {
     for (uint64_t count = r.Varint(); count > 0 && r.ok(); --count) {
       runs.push_back(TakeRun(site, r));
@@ -123,10 +191,10 @@ Result<Manifest> ReadManifest(const Site& site, std::string* unused) {
   Result<Manifest> manifest = ReadManifestAt(site, site.system, first);
   const bool damaged = manifest.status().code() == StatusCode::kDataLoss;
   if (unused != nullptr) *unused = damaged ? first : second;
-  if (!damaged) return manifest;
+  if (!damaged) return Complete(std::move(manifest), first);
   Result<Manifest> copy = ReadManifestAt(site, site.system, second);
   if (copy.status().code() == StatusCode::kDataLoss) return manifest;
-  return copy;
+  return Complete(std::move(copy), second);
 }
 
 }  // namespace cairn::mvcc::tables

@@ -17,19 +17,21 @@ inline constexpr std::string_view kManifestName = "TABLES", kManifestCopyName = 
 
 struct Manifest {
   std::array<Runs, kFamilies> families;
+  bool omits_long_keys = false;  // on the disk; release 0.3 cannot read that
 
   Runs& operator[](Family family) { return families[static_cast<size_t>(family)]; }
   const Runs& operator[](Family family) const { return families[static_cast<size_t>(family)]; }
   // Tables and files of values, by their numbers.
   std::map<uint64_t, std::shared_ptr<const StoredFile>> Files() const;
+  bool HasLongKeys() const;
 };
 
 std::string ManifestIn(const std::string& folder);
 std::string ManifestCopyIn(const std::string& folder);
 std::string EncodeManifest(const Manifest& manifest);
-// Reads no other file. DataLoss: it is damaged or missing. Unimplemented: a later release wrote it.
+// Reads no other file, so omitted keys are empty. DataLoss: it is damaged or missing. Unimplemented: a later release wrote it.
 Result<Manifest> ReadManifestAt(const Site& site, env::FileSystem& system, const std::string& path);
-// The same, from the copy if need be. `unused` gets the path of the file that it is not from.
+// The same with all keys, and from the copy if need be. `unused` gets the path of the file that it is not from.
 Result<Manifest> ReadManifest(const Site& site, std::string* unused = nullptr);
 
 }  // namespace cairn::mvcc::tables

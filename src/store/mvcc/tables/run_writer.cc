@@ -10,7 +10,7 @@
 namespace cairn::mvcc::tables {
 namespace {
 
-// A search steps over half of these. The index is searched most, but also stays in memory.
+// A search steps over half of these. The index is searched most, but also takes memory.
 constexpr size_t kBlockRestartInterval = 16, kIndexRestartInterval = 4;
 // Tiny entries count as this much for the size of a table, because each needs memory for the filter.
 constexpr uint64_t kLeastEntryBytes = 64;
@@ -122,7 +122,8 @@ void RunWriter::EndTable() {
   auto table = std::make_shared<const Table>(std::move(file), std::exchange(facts_, {}));
   // Readers on the loop are spared the loading. Few of them need a filter of versions.
   status_ = table->Index(Wait::kYes).status();
-  if (status_.ok() && family_ != Family::kVersions) status_ = table->Filter(Wait::kYes).status();
+  if (status_.ok() && family_ != Family::kVersions)
+    status_ = table->MayHave(0, Wait::kYes).status();
   run_.tables.push_back(std::move(table));
 }
 

@@ -4,20 +4,38 @@
 
 #include "src/base/wire.h"
 #include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/tables/filter.h"
 
 namespace cairn::mvcc::tables {
 
 int64_t RevisionOf(std::string_view key) { return MainOfVersionKey(key).value_or(0); }
 
-Result<std::string_view> Table::Loaded::Get(const StoredFile& file, Place place, Wait wait) {
-  const std::string* known = bytes_;
-  if (known != nullptr) return std::string_view(*known);
+Result<SharedString> Table::Load(IndexCache::Slot& slot, Place place, Wait wait) const {
   // It is too large for a loop, even if the page cache has it.
   if (wait == Wait::kNo) return Status(StatusCode::kUnavailable, {});
-  auto read = std::make_unique<std::string>();
-  if (Status s = file.Read(place, wait, read.get()); !s.ok()) return s;
-  if (bytes_.compare_exchange_strong(known, read.get())) known = read.release();
-  return std::string_view(*known);
+  auto read = std::make_shared<std::string>();
+  if (Status s = file_->Read(place, wait, read.get()); !s.ok()) return s;
+  slot.Fill(read);
+  return SharedString(std::move(read));
+}
+
+Result<SharedString> Table::Index(Wait wait) const {
+  if (SharedString index = index_.Find()) return index;
+  return Load(index_, facts_.index, wait);
+}
+
+// Without the filter, a question costs one block. So a filter displaces others only after the
+// blocks have cost several times as much as reading it will.
+Result<bool> Table::MayHave(uint64_t hash, Wait wait) const {
+  constexpr uint64_t kFilterBytesForEachQuestion = 512;
+  if (const SharedString filter = filter_.Find()) return MayContain(*filter, hash);
+  const uint64_t bytes = facts_.filter.bytes;
+  if (!file_->indexes().HasRoom(bytes) && ++unfiltered_ <= bytes / kFilterBytesForEachQuestion)
+    return true;
+  const Result<SharedString> filter = Load(filter_, facts_.filter, wait);
+  if (!filter.ok()) return filter.status();
+  unfiltered_ = 0;
+  return MayContain(**filter, hash);
 }
 
 std::span<const std::shared_ptr<const Table>> TablesFrom(

@@ -18,7 +18,7 @@
 
 namespace cairn::mvcc::tables {
 
-// The manifest has these facts, so a table is not read before it is needed.
+// The manifest has these facts, except long keys. So a table is not read before it is needed.
 struct TableFacts {
   std::string first, last;  // keys
   Place index, filter;
@@ -36,25 +36,18 @@ class Table {
 
   const std::shared_ptr<const StoredFile>& file() const { return file_; }
   const TableFacts& facts() const { return facts_; }
-  // Each is read at its first use, and then stays in memory.
-  Result<std::string_view> Index(Wait wait) const { return index_.Get(*file_, facts_.index, wait); }
-  Result<std::string_view> Filter(Wait wait) const {
-    return filter_.Get(*file_, facts_.filter, wait);
-  }
+  // Both come through the IndexCache.
+  Result<SharedString> Index(Wait wait) const;
+  // False: no key has this FilterHash. While memory is short, it may say yes without the filter.
+  Result<bool> MayHave(uint64_t hash, Wait wait) const;
 
  private:
-  class Loaded {
-   public:
-    ~Loaded() { delete bytes_; }
-    Result<std::string_view> Get(const StoredFile& file, Place place, Wait wait);
-
-   private:
-    std::atomic<const std::string*> bytes_ = nullptr;  // no lock, so that the loop never waits
-  };
+  Result<SharedString> Load(IndexCache::Slot& slot, Place place, Wait wait) const;
 
   const std::shared_ptr<const StoredFile> file_;
   const TableFacts facts_;
-  mutable Loaded index_, filter_;
+  mutable IndexCache::Slot index_{file_->indexes()}, filter_{file_->indexes()};
+  mutable std::atomic<uint64_t> unfiltered_ = 0;  // questions since the filter was last read
 };
 
 using Tables = std::vector<std::shared_ptr<const Table>>;  // in the order of their keys

@@ -7,7 +7,6 @@
 
 #include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/tables/cursors.h"
-#include "src/store/mvcc/tables/filter.h"
 #include "src/store/mvcc/tables/merges.h"
 
 namespace cairn::mvcc::tables {
@@ -34,9 +33,9 @@ Result<bool> LookUp(const Runs& runs, Family family, std::string_view key, Wait 
       continue;
     }
     if (!by_revision) {
-      const Result<std::string_view> filter = table.Filter(wait);
-      if (!filter.ok()) return filter.status();
-      if (!MayContain(*filter, hash)) continue;
+      const Result<bool> may_have = table.MayHave(hash, wait);
+      if (!may_have.ok()) return may_have.status();
+      if (!*may_have) continue;
     }
     RunCursor cursor(*run, wait);
     cursor.SeekIn(from, key);
@@ -95,9 +94,9 @@ class FamilyCursor final : public SortedFiles::Cursor {
 
  private:
   bool MayHave(const Table& table, uint64_t hash) {
-    const Result<std::string_view> filter = table.Filter(Wait::kYes);
-    if (!filter.ok()) status_ = filter.status();
-    return filter.ok() && MayContain(*filter, hash);
+    const Result<bool> may_have = table.MayHave(hash, Wait::kYes);
+    if (!may_have.ok()) status_ = may_have.status();
+    return may_have.ok() && *may_have;
   }
   void Settle() {
     const bool stepwise = reach_ == SortedFiles::Reach::kStepwise;
@@ -259,6 +258,7 @@ class TableFiles final : public SortedFiles {
     return RoomBytesIn(folder_->site().system, folder_->site().folder);
   }
   bool SurvivesLackOfRoom() override { return folder_->failure().ok(); }
+  void AllowShortManifest() override { folder_->AllowShortManifest(); }
 
  private:
   std::string ManifestPath() const { return ManifestIn(folder_->site().folder); }

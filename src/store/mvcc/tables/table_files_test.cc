@@ -56,6 +56,54 @@ TEST_F(TableFilesTest, LargeValuesAreWrittenOnce) {
   EXPECT_LT(Paths(".table").size(), 12u);
 }
 
+TEST_F(TableFilesTest, IndexesAndFiltersStayWithinTheirMemory) {
+  constexpr size_t kLimit = 4000;
+  Options options = SmallOptions(64 << 10);
+  options.commons = NewCommons(0, 8, kLimit);
+  const IndexCache& cache = options.commons->indexes;
+  files_ = tables::Open(machine_.system(), kTestSet, options).value();
+  auto batch = files_->NewBatch();
+  for (int key = 0; key < 20'000; key += 2) batch->Put(Family::kLatest, Key(key, 1), "v");
+  ASSERT_TRUE(std::exchange(batch, nullptr)->Commit().ok());
+  // The gets take the cursor's index out of the cache.
+  auto cursor = files_->NewCursor(Family::kLatest);
+  cursor->Seek("");
+  std::string value;
+  for (int i = 0; i < 3000; ++i, cursor->Next()) {
+    const int key = i * 7919 % 20'000;
+    ASSERT_EQ(files_->Get(Family::kLatest, Key(key, 1), &value).value(), key % 2 == 0);
+    ASSERT_EQ(cursor->key(), Key(2 * i, 1));
+    ASSERT_LE(cache.bytes(), kLimit);
+  }
+  EXPECT_GT(cache.bytes(), 0u);
+  cursor.reset();
+  files_.reset();
+  EXPECT_EQ(cache.bytes(), 0u);
+}
+
+TEST_F(TableFilesTest, TheManifestOmitsLongKeysOnceThatIsAllowed) {
+  Open(64 << 10);
+  Put(0, 20, 1, "short keys");
+  prefix_.assign(10'000, 'k');
+  Put(0, 20, 2, "v");
+  EXPECT_GT(machine_.BytesOf("TABLES"), 20'000u) << "release 0.3 must be able to read it";
+  files_->AllowShortManifest();
+  for (int64_t revision = 3; revision < 9; ++revision) {
+    Put(0, 20, revision, "v");
+    EXPECT_LT(machine_.BytesOf("TABLES"), 100 * Paths(".table").size());
+    const Contents before = ReadContents(*files_).value();
+    files_.reset();
+    machine_.Restart(env::sim::CrashKind::kPower);
+    Open(64 << 10);
+    std::string value;
+    for (const auto& entry : before[0])
+      ASSERT_TRUE(files_->Get(Family::kVersions, entry.first, &value).value());
+    ASSERT_TRUE(FinishMerges(*files_).ok());
+    EXPECT_TRUE(ReadContents(*files_).value() == before);
+    EXPECT_TRUE(files_->Verify().ok());
+  }
+}
+
 TEST_F(TableFilesTest, OnlyAThoroughRemovalRewritesAFileForAFewDeadValues) {
   Open(64 << 10);
   Put(0, 50, 1, std::string(1000, 'v'));
