@@ -63,6 +63,7 @@ Status Host::Start() {
   }
   if (Status s = groups_->Start(*std::move(first)); !s.ok()) return s;
   LookAtStores();
+  if (options_.speaks.Contains(version::kFifth)) AwaitShortManifests();
   return OkStatus();
 }
 
@@ -112,11 +113,38 @@ Status Host::Listen(const membership::Cluster& cluster) {
     return membership::EncodeIntroduction(membership::Introduce(group().cluster(), begun));
   };
   options_.free_ports();
-  auto transport = transport::Transport::Create(env_, std::move(options), this);
+  bridges_ = bridge::Bridges::Make(env_.executor, env_.network, bridge::PortKind::kPeer);
+  if (options_.speaks.Contains(version::kFifth))
+    bridges_->Follow([this] { return BridgeRoutes(); });
+  auto transport = transport::Transport::Create({env_.executor, env_.files, *bridges_},
+                                                std::move(options), this);
   if (!transport.ok()) return transport.status();
   transport_ = std::move(transport).value();
   if (options_.interpose) interposed_ = options_.interpose(*transport_);
   return OkStatus();
+}
+
+// Older programs would warn of each probe. But a member that has agreed on nothing yet may need a
+// bridge to get there.
+bridge::Routes Host::BridgeRoutes() {
+  GroupMember* first = Find(kFirstGroup);
+  if (first == nullptr) return {};
+  const version::Version agreed = first->versions().agreed();
+  if (agreed > version::kFirst && agreed < version::kFifth) return {};
+  std::vector<env::Address> all;
+  for (const auto& [id, addresses] : peer_addresses_->peers()) {
+    const auto member = first->cluster().Find(id);
+    if (member && !member->is_witness) all.insert(all.end(), addresses.begin(), addresses.end());
+  }
+  return {.thirds = all, .targets = all};
+}
+
+bool Host::IsBridged(NodeId peer) const {
+  const auto found = peer_addresses_->peers().find(peer);
+  return found != peer_addresses_->peers().end() &&
+         std::ranges::any_of(found->second, [this](const env::Address& address) {
+           return bridges_->IsBridged(address);
+         });
 }
 
 void Host::StartParts() {
@@ -228,6 +256,7 @@ void Host::RemoveObserver(GroupObserver* observer) { std::erase(observers_, obse
 void Host::OnOpened(GroupMember& opened) {
   opened.SetClock(clock_.get());
   if (opened.files() != nullptr) {
+    if (short_manifests_) opened.files()->AllowShortManifest();
     scrubber_->Add(opened.id(), opened.store(), *opened.files(),
                    [&opened](const Status& why) { opened.failures().OnFailure(why); });
   }
@@ -276,6 +305,18 @@ void Host::LookAtStores() {
   if (followed_ < group().versions().agreed()) look_at_members_.Request();
   controller_->Look();
   spread_->Look();
+}
+
+void Host::AwaitShortManifests() {
+  GroupMember* first = Find(kFirstGroup);
+  short_manifests_ = first != nullptr && first->versions().agreed() >= version::kFifth;
+  if (!short_manifests_) {
+    scope_.Schedule(scope_.Now() + env::seconds(1), [this] { AwaitShortManifests(); });
+    return;
+  }
+  for (GroupMember* open : OpenGroups()) {
+    if (open->files() != nullptr) open->files()->AllowShortManifest();
+  }
 }
 
 // ---- Membership ----

@@ -86,11 +86,9 @@ const Contact* Contacts::Find(NodeId id) const {
 
 void Contacts::Describe(cairnpb::Vitals* own) const {
   for (const auto& [id, contact] : contacts_) {
-    if (contact.reached) {
-      own->add_reaches(id.value);
-    } else if (contact.settled()) {
-      own->add_misses(id.value);
-    }
+    if (contact.reached) own->add_reaches(id.value);
+    // A bridge must not hide the broken link.
+    if (contact.reached ? contact.link.bridged : contact.settled()) own->add_misses(id.value);
   }
 }
 

@@ -26,6 +26,12 @@ constexpr size_t kMostPipes = 512;
 
 bool IsSecure(const env::Address& address) { return address.text.starts_with(tls::kPrefix); }
 
+// Empty for a unix socket.
+std::string HostOf(std::string_view address) {
+  if (address.starts_with(tls::kPrefix)) address.remove_prefix(tls::kPrefix.size());
+  return address.starts_with("unix:") ? "" : std::string(address.substr(0, address.rfind(':')));
+}
+
 bool Has(const std::vector<env::Address>& all, const env::Address& address) {
   return std::ranges::find(all, address) != all.end();
 }
@@ -59,7 +65,7 @@ class BridgesImpl final : public Bridges {
                                                 AcceptHandler accept) override {
     return direct_.Listen(
         address, [this, pass = std::move(accept)](std::unique_ptr<env::Stream> stream) mutable {
-          pass(std::make_unique<Accepted>(std::move(stream), kind_,
+          pass(std::make_unique<Accepted>(std::move(stream), kind_, accepted_,
                                           std::bind_front(&BridgesImpl::Join, this)));
         });
   }
@@ -135,10 +141,20 @@ class BridgesImpl final : public Bridges {
     int silent_ticks_ = 0;
   };
 
+  // No record has the ports of workers, but each keeps a connection to some member.
+  bool LeadsTo(const env::Address& target) const {
+    const std::vector<env::Address> known = routes_().targets;
+    if (Has(known, target)) return true;
+    const std::string host = HostOf(target.text);
+    return kind_ == PortKind::kData && !known.empty() && !host.empty() &&
+           std::ranges::any_of(
+               accepted_, [&](const Accepted* each) { return HostOf(each->PeerName()) == host; });
+  }
+
   // A caller without TLS must not borrow this member's certificate.
   void Join(std::unique_ptr<Socket> from, const env::Address& target) {
     pipes_.remove_if([](const Pipe& pipe) { return pipe.closed(); });
-    if (!routes_ || pipes_.size() >= kMostPipes || !Has(routes_().targets, target)) return;
+    if (!routes_ || pipes_.size() >= kMostPipes || !LeadsTo(target)) return;
     if (IsSecure(target) && !from->stream().IsEncrypted()) return;
     pipes_.emplace_back(std::move(from), direct_.Connect(target), kind_, held_bytes_);
     TickLater();
@@ -234,6 +250,7 @@ class BridgesImpl final : public Bridges {
   const PortKind kind_;
   std::function<Routes()> routes_;
   std::map<std::string, Way> ways_;
+  std::list<Accepted*> accepted_;
   size_t held_bytes_ = 0;
   std::list<Pipe> pipes_;
   env::TimerId timer_;

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <cstddef>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -75,13 +76,21 @@ class Wrapped : public env::Stream, protected env::StreamHandler {
 class Accepted final : public Wrapped {
  public:
   using Asked = absl::AnyInvocable<void(std::unique_ptr<Socket>, const env::Address& target)>;
-  Accepted(std::unique_ptr<env::Stream> stream, PortKind kind, Asked asked)
-      : Wrapped(std::move(stream), kind), asked_(std::move(asked)) {}
+  // It is in `all` while it exists.
+  Accepted(std::unique_ptr<env::Stream> stream, PortKind kind, std::list<Accepted*>& all,
+           Asked asked)
+      : Wrapped(std::move(stream), kind),
+        all_(all),
+        place_(all.insert(all.end(), this)),
+        asked_(std::move(asked)) {}
+  ~Accepted() override { all_.erase(place_); }
 
  private:
   void OnData(std::string_view bytes) override;
   void OnClosed(const Status& why) override;
 
+  std::list<Accepted*>& all_;
+  const std::list<Accepted*>::iterator place_;
   Asked asked_;
   bool answered_ = false;
 };

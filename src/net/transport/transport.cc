@@ -234,7 +234,9 @@ class TransportImpl final : public Transport, private Incoming::Owner {
 
   void OnIncomingBroken(Incoming& from, const Status& why) override {
     if (from.peer() == kNobody) {
-      if (!from.introduced()) LogIncoming(Log::kStranger, from, why.message());
+      // Cancelled: the network has taken the connection for itself.
+      if (!from.introduced() && why.code() != StatusCode::kCancelled)
+        LogIncoming(Log::kStranger, from, why.message());
       Bury(TakePending(from));
       return;
     }

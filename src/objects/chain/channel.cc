@@ -22,7 +22,7 @@ Status OtherKey(const std::string& peer) {
 }  // namespace
 
 Channel::Channel(Port& port, Handler& handler, const env::Address& address)
-    : Channel(port, handler, port.network.Connect(address), address.text, FrameType::kChallenge) {}
+    : Channel(port, handler, port.bridges->Connect(address), address.text, FrameType::kChallenge) {}
 
 Channel::Channel(Port& port, Handler& handler, std::unique_ptr<env::Stream> accepted)
     : Channel(port, handler, std::move(accepted), "", FrameType::kHello) {

@@ -160,7 +160,7 @@ class DataNode::Server::Visitor final : private Channel::Handler {
 };
 
 Result<env::Address> DataNode::Server::Listen(const env::Address& address) {
-  auto listener = port_.network.Listen(
+  auto listener = port_.bridges->Listen(
       address, [this](std::unique_ptr<env::Stream> stream) { Accept(std::move(stream)); });
   if (!listener.ok()) return listener.status();
   return listeners_.emplace_back(*std::move(listener))->BoundTo();

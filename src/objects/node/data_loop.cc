@@ -96,6 +96,11 @@ void DataLoop::SetKey(PortKey key) {
   });
 }
 
+void DataLoop::SetRoutes(bridge::Routes routes) {
+  loop_->env().executor.Post(
+      [this, now = std::move(routes)] { port_->bridges->Follow([now] { return now; }); });
+}
+
 void DataLoop::Tick() {
   env::Executor& executor = port_->executor;
   executor.Schedule(executor.Now() + env::seconds(1), [this] { Tick(); });

@@ -36,6 +36,7 @@ class DataLoop {
   void Stop() { loop_->Stop(); }
   // The disks open for the key's store.
   void SetKey(PortKey key);
+  void SetRoutes(bridge::Routes routes);
 
  private:
   Status ServeDisks();

@@ -81,6 +81,7 @@ class HostedNode final : public Node {
   void Propose(std::string_view command, Manager::Applied done);
   void Submit(const pb::LedgerCommand& command, std::function<void(const Status&)> done);
   void RefuseTwins();
+  void FollowRoutes();
   void StartLedger();
   Status StartManager();
   bool IsMember(std::string_view name);
@@ -95,6 +96,7 @@ class HostedNode final : public Node {
   PortKey key_;
   DiskList disks_;
   PortCounters counters_;
+  bridge::Routes routes_;
   uint64_t disk_lists_ = 0;  // how many have come
   uint64_t registered_ = 0;  // the last of them that the store knows; 0: none of this store
   std::string twin_;         // why the store refuses them
@@ -166,11 +168,26 @@ void HostedNode::Look() {
     if (Status s = StartManager(); !s.ok() && errors_.Allow(env_.executor.Now()))
       log::Error("this member cannot repair or free the bytes of objects", {{"error", s}});
   }
+  FollowRoutes();
   const bool awaits_clocks = serving_->group.UseClock().awaits_answers();
   if (awaits_clocks) LookAfter(kProposalRetry);
   SetReady(!awaits_clocks && (options_.disks.empty() || registered_ > 0));
   if (disks_.store_id == key_.store) Register();
   RefuseTwins();
+}
+
+// Only members are trusted to carry the connections of others.
+void HostedNode::FollowRoutes() {
+  if (!serving_->group.versions().Allows(version::kFifth)) return;
+  bridge::Routes routes;
+  for (const pb::NodeRecord& node : ReadNodes(serving_->group.store())) {
+    routes.targets.push_back({node.address()});
+    if (!node.standalone() && node.name() != options_.name && IsMember(node.name()))
+      routes.thirds.push_back({node.address()});
+  }
+  if (routes == routes_) return;
+  routes_ = routes;
+  if (data_) data_->SetRoutes(std::move(routes));
 }
 
 void HostedNode::LookAfter(env::Duration pause) {
@@ -227,6 +244,7 @@ Status HostedNode::StartManager() {
   member::GroupMember& group = serving_->group;
   Port& port = serving_->port.emplace(
       Port{env_.executor, network_ ? *network_ : env_.network, options_.port, key_});
+  port.bridges->Follow([this] { return routes_; });
   serving_->nodes = NewNodeClient(port);
   const auto catch_up = [this, &group](absl::AnyInvocable<void(Status)> done) {
     group.replica().ReadIndex(env_.executor.Now() + kProposalPatience,

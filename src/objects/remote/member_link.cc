@@ -48,6 +48,7 @@ Result<Contact> ContactOf(const Result<Caller::Reply>& reply, const std::string&
 MemberLink::MemberLink(Port& port, const Token& token, env::Duration timeout,
                        absl::AnyInvocable<void(Contact)> on_visit)
     : executor_(port.executor),
+      bridges_(*port.bridges),
       name_(token.name),
       first_(token.members),
       timeout_ticks_(static_cast<uint64_t>(timeout / kTick) + 1),
@@ -110,6 +111,9 @@ void MemberLink::OnVisited(const std::string& address, const Result<Caller::Repl
   const auto member = members_.find(address);
   if (member == members_.end()) return;
   Result<Contact> contact = ContactOf(reply, name_);
+  // It would take the bridge's host for this one's.
+  if (bridges_.IsBridged({address}))
+    contact = Status(StatusCode::kUnavailable, "the link to it is broken");
   member->second.visiting = false;
   member->second.error = contact.status();
   if (!contact.ok()) {
@@ -125,6 +129,7 @@ void MemberLink::OnVisited(const std::string& address, const Result<Caller::Repl
   }
   if (address != current_) return;
   Learn(contact->members);
+  bridges_.Follow([members = contact->members] { return bridge::Routes{.thirds = members}; });
   on_visit_(*std::move(contact));
 }
 

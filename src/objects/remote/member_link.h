@@ -56,6 +56,7 @@ class MemberLink {
                const Result<Caller::Reply>& reply);
 
   env::Executor& executor_;
+  bridge::Bridges& bridges_;
   const std::string name_;
   const std::vector<env::Address> first_;  // the token's, which are never forgotten
   const uint64_t timeout_ticks_;

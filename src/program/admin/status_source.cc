@@ -116,7 +116,8 @@ monitor::Observation StatusSource::operator()() const {
   seen.voters = node.conf.voters;
   seen.voters_outgoing = node.conf.voters_outgoing;
   for (const transport::PeerStats& peer : host.transport().stats()) {
-    seen.links.push_back({peer.peer, std::nullopt, peer.round_trip, peer.last_error});
+    seen.links.push_back(
+        {peer.peer, std::nullopt, peer.round_trip, peer.last_error, host.IsBridged(peer.peer)});
     if (peer.connected) seen.links.back().connected_since = peer.connected_since;
   }
   for (const alarm::Alarm& alarm : group.alarms().Get(alarm::Type::kNone)) {

@@ -110,16 +110,6 @@ void Callee::OnClosing(GroupId group) {
   groups_.erase(group);
 }
 
-void Callee::NoteCutOff(GroupId group) {
-  if (Group* const copy = Find(group))
-    copy->cut_off_until = executor_.Now() + 2 * copy->member->options().replica.election_timeout;
-}
-
-bool Callee::Serves(const Group& group) const {
-  return group.member->serves() &&
-         (group.member->replica().leader() != kNobody || executor_.Now() >= group.cut_off_until);
-}
-
 void Callee::Handle(GroupId group, CallKind kind, CallHandler handler) {
   groups_.at(group).calls.at(kind) = std::move(handler);
 }
@@ -139,7 +129,7 @@ void Callee::Take(Incoming& link, relay::Record kind, uint64_t call, WireReader&
   const bool to_leader = body.Varint() != 0;
   const auto timeout_ms = static_cast<uint32_t>(body.Varint());
   if (!body.ok()) return link.Break();
-  if (group == nullptr || !(to_leader ? Leads(*group->member, self_) : Serves(*group)))
+  if (group == nullptr || !(to_leader ? Leads(*group->member, self_) : group->member->serves()))
     return link.Write(record::kDeclined, call);
   const Request request{
       link.peer(), body.rest(),
@@ -176,9 +166,9 @@ void Callee::SayWhere(CallLink& link, GroupId id) {
   if (group == nullptr) return;
   member::GroupMember& copy = *group->member;
   const uint64_t term = Leads(copy, self_) ? copy.replica().term().value : 0;
-  if (term == 0 && !Serves(*group)) return;
+  if (term == 0 && !copy.serves()) return;
   link.Write(record::kHere, id.value,
-             relay::Head().Varint(term).Varint(Serves(*group) ? 1 : 0).view());
+             relay::Head().Varint(term).Varint(copy.serves() ? 1 : 0).view());
 }
 
 }  // namespace cairn::sharding

@@ -33,8 +33,6 @@ class Callee {
 
   void OnOpened(member::GroupMember& group);
   void OnClosing(GroupId group);
-  // The group has a leader, but this copy does not hear it. Callers should use another for a while.
-  void NoteCutOff(GroupId group);
   void Handle(GroupId group, CallKind kind, CallHandler handler);
   void HandleStream(GroupId group, CallKind kind, StreamHandler handler);
 
@@ -49,11 +47,9 @@ class Callee {
     std::array<CallHandler, 128> calls;
     std::map<CallKind, StreamHandler> streams;
     std::list<Served> served;
-    env::Time cut_off_until;
   };
 
   Group* Find(GroupId group);
-  bool Serves(const Group& group) const;
   void Take(Incoming& link, relay::Record kind, uint64_t call, WireReader& body);
   void Accept(Group& group, StreamHandler& handler, CallLink& link, uint64_t call,
               const Request& request);

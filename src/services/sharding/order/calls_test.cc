@@ -67,10 +67,6 @@ class CallsTest : public ::testing::Test, public ClusterHarness {
   size_t Who(Place place, size_t i = kAskingMember) {
     return std::stoul(*Wait(Ask({shard_, kWho, place}, i)));
   }
-  void Sever(size_t a, size_t b) {
-    world_.network().Block(*hosts_[a], *hosts_[b]);
-    world_.network().Block(*hosts_[b], *hosts_[a]);
-  }
   void Open(Reader& reader) {
     On(kAskingMember, [&] {
       reader.stream = orders_[kAskingMember]->calls().Open({shard_, kFlood, Place::kLeader}, "",
@@ -126,41 +122,6 @@ TEST_F(CallsTest, OnlyARepeatableCallIsRepeatedAfterItsLeaderFallsSilent) {
   EXPECT_NE(Who(Place::kLeader), leader);
   EXPECT_TRUE(Wait(once).status().outcome_unknown());
   EXPECT_EQ(held_.size(), 3u);
-}
-
-TEST_F(CallsTest, GoAroundABrokenLinkAndComeBackWithoutALoss) {
-  const size_t leader = Who(Place::kLeader);
-  Sever(kAskingMember, leader);
-  ASSERT_TRUE(Wait(Ask({shard_, kWho, Place::kLeader, /*repeatable=*/true})).ok());
-  const auto lasting = Ask({shard_, kHold}, kAskingMember, seconds(60));
-  // Frames are always on their way, so a direct one could overtake them.
-  world_.network().options().latency_min = env::milliseconds(20);
-  world_.network().options().latency_max = env::milliseconds(21);
-  world_.network().HealAll();
-  std::vector<Later<std::string>> calls;
-  for (int i = 0; i < 800; ++i) {
-    calls.push_back(Ask({shard_, kWho}));
-    world_.RunFor(env::milliseconds(5));
-  }
-  for (const auto& call : calls) ASSERT_TRUE(Wait(call).ok());
-  for (const size_t step : {1, 2}) Sever(kAskingMember, (leader + step) % 3);
-  ASSERT_EQ(held_.size(), 1u);
-  On(leader, [&] { held_[0].Send("direct"); });
-  EXPECT_TRUE(Wait(lasting).ok());
-}
-
-TEST_F(CallsTest, LeaveACopyThatDoesNotHearItsLeader) {
-  const size_t leader = Who(Place::kLeader), cut = (leader + 1) % 3;
-  ASSERT_EQ(Who(Place::kCopy, cut), cut);
-  Sever(cut, leader);
-  std::optional<Status> closed;
-  On(cut, [&] {
-    orders_[cut]->FindShard(shard_)->Close(1, env::Time::Never(),
-                                           [&](const Status& status) { closed = status; });
-  });
-  ASSERT_TRUE(Until([&] { return closed.has_value(); }));
-  EXPECT_EQ(RefusalOf(*closed), Refusal::kStale);
-  EXPECT_NE(Who(Place::kCopy, cut), cut);
 }
 
 TEST_F(CallsTest, AStreamPausesWhileItIsHeldAndEndsWithEitherSide) {

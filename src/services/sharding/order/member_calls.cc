@@ -14,11 +14,6 @@ MemberCalls::MemberCalls(env::Executor& executor, member::HostView& host)
                  for (const transport::Frame& frame : std::exchange(own_frames_, {}))
                    links_.OnFrame(self_, frame.kind, frame.head);
                }),
-      bypass_(executor, host,
-              [this](NodeId from, uint8_t kind, std::string_view payload) {
-                if (kind == kCallsFrame || kind == kCallsFrame + 1)
-                  links_.OnFrame(from, kind, payload);
-              }),
       links_(executor, *this, kCallsFrame, *this),
       caller_(executor, host, links_),
       callee_(executor, host) {
@@ -40,8 +35,8 @@ std::unique_ptr<Stream> MemberCalls::Open(const Target& target, std::string_view
   return stream;
 }
 
-bool MemberCalls::Send(NodeId to, transport::Channel, transport::Frame frame) {
-  if (to != self_) return bypass_.Send(to, std::move(frame));
+bool MemberCalls::Send(NodeId to, transport::Channel channel, transport::Frame frame) {
+  if (to != self_) return host_.sender().Send(to, channel, std::move(frame));
   own_frames_.push_back(std::move(frame));
   deliver_.Request();
   return true;

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "src/net/relay/links.h"
-#include "src/services/sharding/order/bypass.h"
 #include "src/services/sharding/order/callee.h"
 #include "src/services/sharding/order/caller.h"
 
@@ -38,8 +37,6 @@ class MemberCalls final : public Calls, private relay::Links::Maker, private tra
   }
   NodeId LeaderOf(GroupId group) override { return caller_.LeaderOf(group); }
 
-  void NoteCutOff(GroupId group) { callee_.NoteCutOff(group); }
-
   // As in member::GroupObserver.
   void OnOpened(member::GroupMember& group) { callee_.OnOpened(group); }
   void OnClosing(GroupId group) { callee_.OnClosing(group); }
@@ -61,7 +58,6 @@ class MemberCalls final : public Calls, private relay::Links::Maker, private tra
   const NodeId self_;
   std::vector<transport::Frame> own_frames_;
   env::TurnTask deliver_;
-  Bypass bypass_;
   relay::Links links_;
   Caller caller_;
   Callee callee_;

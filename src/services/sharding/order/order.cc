@@ -41,10 +41,9 @@ class OpenRoot final : public RootCopy {
 
 class OpenShard final : public ShardCopy {
  public:
-  OpenShard(member::GroupMember& group, ShardedStore& store, MemberCalls& calls, NodeId self)
+  OpenShard(member::GroupMember& group, ShardedStore& store, Calls& calls, NodeId self)
       : group_(group),
         store_(store),
-        calls_(calls),
         executor_(group.env().executor),
         machine_(static_cast<ShardMachine&>(group.kind_applier())),
         leader_(group, machine_, calls, self),
@@ -87,10 +86,7 @@ class OpenShard final : public ShardCopy {
   void Look() {
     executor_.Cancel(timer_);
     for (Behind& each : std::exchange(behind_, {})) {
-      if (group_.replica().leader() == kNobody) {  // although a leader has answered
-        calls_.NoteCutOff(group_.id());
-        each.done(Refuse(Refusal::kStale));
-      } else if (group_.store().applied().index >= each.index) {
+      if (group_.store().applied().index >= each.index) {
         group_.applier().BetweenEntries(
             lifetime_.Guard([done = std::move(each.done)]() mutable { done(OkStatus()); }));
       } else if (each.deadline <= executor_.Now()) {
@@ -105,7 +101,6 @@ class OpenShard final : public ShardCopy {
 
   member::GroupMember& group_;
   ShardedStore& store_;
-  MemberCalls& calls_;
   env::Executor& executor_;
   ShardMachine& machine_;
   ShardLeader leader_;
