@@ -127,8 +127,12 @@ class KeysRun final : public Simulation {
     trial_ = TryLeadership(world_, cluster_, options_, world_.random().Fork(),
                            [this](Duration time, Condition done) { return Until(time, done); });
     if (!trial_.failure.empty()) return Stalls("leadership", trial_.failure);
+    if (!BreakLink()) return false;
+    clients_.ResetProgress();
+    if (!Must("a client gets no more answers", [&] { return clients_.AllMadeProgress(1); }))
+      return false;
     clients_.Stop();
-    return ComeToRest() && ReadAndWatchEverything();
+    return ComeToRest() && ReadAndWatchEverything() && MendLink();
   }
 
   bool ComeToRest() {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdio>
 
 #include "src/base/log.h"
@@ -49,7 +50,7 @@ RunResult Simulation::Go(bool log) {
   }
   if (violations_.empty()) {
     nemesis_->Heal();
-    AfterFaults();
+    if (MendLink()) AfterFaults();
   }
   CheckHistory();
   RunResult result = Report();
@@ -141,6 +142,57 @@ void Simulation::BlockFor(env::sim::Host& from, env::sim::Host& to, env::Duratio
 void Simulation::ResetConnections(env::sim::Host& host) {
   for (size_t i = 0; i < options_.members; ++i)
     world_.network().ResetBetween(host, cluster_.host(i));
+}
+
+bool Simulation::BreakLink() {
+  Random random(options_.seed ^ 0x6c696e6b);
+  if (!random.Chance(0.25) || options_.rolling_upgrade) return true;
+  std::vector<size_t> voters;
+  const auto all_run = [&] {
+    voters = cluster_.Voters();
+    return cluster_.Leader() && cluster_.AgreedOnVersion() &&
+           std::ranges::all_of(voters, [this](size_t i) { return cluster_.member(i) != nullptr; });
+  };
+  if (!Must("a voter does not return", all_run)) return false;
+  if (voters.size() < 3 || cluster_.version() < version::kFifth) return true;
+  const size_t first = random.Below(voters.size());
+  const size_t a = voters[first], b = voters[(first + 1) % voters.size()];
+  broken_link_ = {a, b};
+  ++counts_["broken links"];
+  const auto goes_around = [this](size_t from, size_t to) {
+    // The end of an earlier fault may have opened it.
+    world_.network().Block(cluster_.host(from), cluster_.host(to));
+    member::Host* host = cluster_.process(from);
+    return host != nullptr && host->IsBridged(cluster_.id(to)) &&
+           std::ranges::any_of(host->peer_stats(), [&](const transport::PeerStats& peer) {
+             return peer.peer == cluster_.id(to) && peer.connected;
+           });
+  };
+  const auto bridged = [&] {
+    const bool there = goes_around(a, b), back = goes_around(b, a);
+    return (there && back) || cluster_.Voters() != voters;
+  };
+  bridged();
+  // Silence takes six seconds to show, which would make the run much longer.
+  world_.network().ResetBetween(cluster_.host(a), cluster_.host(b));
+  if (!Must("no bridge leads around a broken link", bridged)) return false;
+  return cluster_.Voters() == voters || MendLink();
+}
+
+bool Simulation::MendLink() {
+  if (const auto link = std::exchange(broken_link_, std::nullopt)) {
+    world_.network().Unblock(cluster_.host(link->first), cluster_.host(link->second));
+    world_.network().Unblock(cluster_.host(link->second), cluster_.host(link->first));
+  }
+  const auto all_direct = [this] {
+    for (size_t from = 0; from < cluster_.size(); ++from) {
+      for (size_t to = 0; cluster_.process(from) != nullptr && to < cluster_.size(); ++to) {
+        if (cluster_.process(from)->IsBridged(cluster_.id(to))) return false;
+      }
+    }
+    return true;
+  };
+  return all_direct() || Must("a bridge outlasts its broken link", all_direct);
 }
 
 void Simulation::SetWallClocks(env::Duration offset) {

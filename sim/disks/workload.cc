@@ -169,7 +169,7 @@ class DisksRun final : public bucket::StoreRun {
   }
 
   void AfterFaults() override {
-    if (RestPhase() && ClonePhase()) ReadPhase();
+    if (BreakLink() && RestPhase() && MendLink() && ClonePhase()) ReadPhase();
   }
 
   void Look(const Records& records) {

@@ -48,6 +48,14 @@ void Workers::Heal() {
   }
 }
 
+void Workers::BreakLink() {
+  if (machines_.size() < 2) return;
+  ++shared_.counts["broken links of workers"];
+  env::sim::Host& other = random_.Chance(0.6) ? machines_[1].host : *world_.hosts().front();
+  world_.network().Block(machines_[0].host, other);
+  world_.network().Block(other, machines_[0].host);
+}
+
 std::string Workers::Leftover() {
   for (Machine& machine : machines_) {
     for (const std::string& path : machine.host.disk().Paths()) {

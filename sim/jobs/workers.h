@@ -29,6 +29,8 @@ class Workers {
   // The faults begin too, if the run has any.
   void Start(const objects::RemoteOptions& remote);
   void Heal();
+  // For good, between a worker and another one or a member.
+  void BreakLink();
   // Returns the path of a file left on any worker, or "".
   std::string Leftover();
 

@@ -133,6 +133,11 @@ class JobsRun final : public bucket::StoreRun {
 
   bool ProgressPhase() {
     workers_.Heal();
+    if (options_.seed % 3 == 0) {
+      workers_.BreakLink();
+    } else if (!BreakLink()) {
+      return false;
+    }
     for (std::optional<Submitter>& user : submitters_) user->Stop();
     const auto busy = [this] {
       return std::ranges::find_if(submitters_, [](const auto& user) { return !user->idle(); });

@@ -352,7 +352,9 @@ class MountRun final : public bucket::StoreRun {
   }
 
   void AfterFaults() override {
-    if (ProgressPhase() && SurveyPhase() && LoseRevocation() && ReadAllSnapshots()) RestPhase();
+    if (BreakLink() && ProgressPhase() && SurveyPhase() && MendLink() && LoseRevocation() &&
+        ReadAllSnapshots())
+      RestPhase();
   }
 
   // A mount adds to the counts when it ends.

@@ -24,6 +24,7 @@ class PairRun final : public Simulation {
  private:
   void SetUp() override {
     copies_.Heal();
+    if (!BreakLink()) return;
     if (!Must("there is no first primary", [this] { return copies_.Level(); })) return;
     const PairClient::Options client{settings_.copies, options_.think_time_max,
                                      options_.request_timeout};

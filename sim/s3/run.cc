@@ -127,7 +127,7 @@ class S3Run final : public StoreRun {
   }
 
   void AfterFaults() override {
-    if (!ProgressPhase() || !QuittingPhase()) return;
+    if (!BreakLink() || !ProgressPhase() || !QuittingPhase()) return;
     history_.Check(violations_);
     if (violations_.empty()) AwaitRest(std::bind_front(&S3Run::EndBackup, this));
   }

@@ -343,19 +343,13 @@ class ShardedRun final : public Simulation {
                 [&] { return AllShards(has_none); });
   }
 
-  // The leaders of the root and of a shard lose their link for good. All groups keep a majority.
+  // The leaders of the root and of a shard lose their link for good.
   bool BrokenLinkTrial() {
-    // Without pre-votes, the two may depose each other for ever.
-    if (!options_.pre_vote || random_.Chance(0.5)) return true;
+    if (random_.Chance(0.5)) return true;
     const std::optional<size_t> a = LeaderOf(kRootGroup),
                                 b = LeaderOf(
                                     list_.shards[random_.Below(list_.shards.size())].group);
-    const auto has_third = [&](sharding::Copy& copy) {
-      return std::ranges::any_of(copy.group().record().holders, [&](NodeId holder) {
-        return holder != cluster_.id(*a) && holder != cluster_.id(*b);
-      });
-    };
-    if (!a || !b || a == b || !has_third(*Root()) || !AllShards(has_third)) return true;
+    if (!a || !b || a == b) return true;
     ++counts_["broken links"];
     crowd_.calm = false;
     world_.network().Block(cluster_.host(*a), cluster_.host(*b));

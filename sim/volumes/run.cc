@@ -293,8 +293,8 @@ class VolumesRun final : public Simulation {
   }
 
   void AfterFaults() override {
-    if (Heal() && UploadTrial() && AllWrite() && LockTrial() && LagTrial() && LateWriteTrial() &&
-        TurnTrial())
+    if (Heal() && BreakLink() && UploadTrial() && AllWrite() && MendLink() && LockTrial() &&
+        LagTrial() && LateWriteTrial() && TurnTrial())
       PinTrial();
   }
 

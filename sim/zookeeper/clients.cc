@@ -83,10 +83,11 @@ void Clients::Cut(const env::sim::Host& host) {
 void Clients::Heal() {
   faults_ = false;
   world_.network().HealAll();
-  for (Machine& machine : machines_) {
-    machine.rounds = 0;
-    Revive(machine);
-  }
+  for (Machine& machine : machines_) Revive(machine);
+}
+
+void Clients::ResetProgress() {
+  for (Machine& machine : machines_) machine.rounds = 0;
 }
 
 void Clients::KillAll() {

@@ -26,6 +26,7 @@ class Clients {
   void StartWithFaults();
   // Ends the faults, and forgets the progress so far.
   void Heal();
+  void ResetProgress();
   // Their sessions are left to expire.
   void KillAll();
   // One for each member.

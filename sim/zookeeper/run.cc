@@ -81,6 +81,8 @@ class ZooKeeperRun final : public Simulation {
 
   bool Recover() {
     clients_.Heal();
+    if (!BreakLink()) return false;
+    clients_.ResetProgress();
     const auto working = [this] { return clients_.Stuck().empty(); };
     if (!Until(patience(), working))
       return Stalls("liveness", clients_.Stuck() + " makes no progress");
