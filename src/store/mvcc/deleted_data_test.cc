@@ -104,6 +104,17 @@ TEST_F(DeletedDataTest, TheFirstWalkAfterAStartJumpsToo) {
   }
 }
 
+TEST_F(DeletedDataTest, AFewKeysAmongManyDeletedOnesAreCountedOnce) {
+  Fill("b", 4000, 8);
+  for (uint64_t i = 0; i < 4000; i += 20) h_.Delete(Name("b", i + 1), Name("b", i + 20));
+  const RangeSpec spec{.keys = {"b", "c"}, .count_only = true};
+  EXPECT_GT(List(spec).steps, 50);
+  h_.world().RunFor(env::seconds(1));
+  const auto scan = h_.store().Scan(spec).value();
+  EXPECT_EQ(Finish(*scan).steps, 1);
+  EXPECT_EQ(scan->summary().count, 200);
+}
+
 TEST_F(DeletedDataTest, AHashReadsNoValueAfterItsRevision) {
   Fill("k", 50, 8);
   const int64_t revision = h_.store().revision();

@@ -102,11 +102,13 @@ class RangeScanImpl final : public RangeScan {
     }
     const std::string_view to = part_ != nullptr ? std::string_view(part_->from) : to_;
     KeyWalk walk(view_, ForCounting(), revision_, from_, to, max_keys);
+    const size_t walked_before = walked_;
     for (; walk.Valid(); walk.Next()) {
       ++summary_.count;
       ++walked_;
       if (!spec_.count_only && !summary_.more) summary_.more = walk.Passes(spec_);
     }
+    if (walk.paused()) walked_ = walked_before + max_keys;  // deleted keys cost as much
     Status s = GoOn(walk);
     if (!s.ok() || !done_) return s;
     if (part_ != nullptr) {
