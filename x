@@ -14,7 +14,7 @@ BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libabsl-dev libboost1.81-dev|libboost-dev(>=1.75) libcli11-dev libcrypt-dev libfmt-dev libgmock-dev libgtest-dev
   libjemalloc-dev libnghttp2-dev libprotobuf-dev librocksdb-dev libssl-dev libxxhash-dev libyaml-cpp-dev
   libbz2-dev libexpat1-dev libsnappy-dev libsqlite3-dev libzstd-dev zlib1g-dev protobuf-compiler
-  libfuse3-dev liblz4-dev"
+  libfuse3-dev libisal2 liblz4-dev"
 # Clients for users and for the integration tests. Workers need bubblewrap, and mounts fuse3.
 CLIENT_PACKAGES="etcd-client bubblewrap fuse3"
 # The linker of test programs.

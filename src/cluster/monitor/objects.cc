@@ -102,6 +102,20 @@ void CheckCopiesOfObjects(const Objects& objects, Findings& found) {
 
 }  // namespace
 
+std::string CodingLine(const Objects& objects) {
+  if (!objects.has_may_fail()) return "erasure coding needs format version 5";
+  const Objects::Tolerance& may = objects.may_fail();
+  std::string line = Counted(may.disks(), "disk", "disks") + ", " +
+                     Counted(may.machines(), "machine", "machines") + " or " +
+                     Counted(may.zones(), "zone", "zones") + " may fail; coding " +
+                     objects.coding();
+  if (objects.coding() != "off" && objects.coding() != objects.scheme())
+    line += " (" + (objects.scheme().empty() ? "no stripe fits" : objects.scheme()) + ")";
+  if (objects.scheme().empty() && objects.coded_extents() == 0) return line;
+  return line + ", " + Grouped(objects.coded_extents()) + " of " +
+         Counted(objects.extents(), "extent", "extents") + " coded";
+}
+
 void CheckObjects(const cairnpb::Report& report, Findings& found) {
   const auto check = [&](const auto& machine) {
     for (const std::string& disk : machine.unusable_disks()) {

@@ -7,5 +7,7 @@
 namespace cairn::monitor {
 
 void CheckObjects(const cairnpb::Report& report, Findings& found);
+// What may fail, and how far erasure coding is.
+std::string CodingLine(const cairnpb::Objects& objects);
 
 }  // namespace cairn::monitor

@@ -9,6 +9,7 @@
 
 #include "src/base/text.h"
 #include "src/cluster/monitor/background.h"
+#include "src/cluster/monitor/objects.h"
 #include "src/cluster/monitor/words.h"
 
 namespace cairn::monitor {
@@ -202,11 +203,13 @@ std::string ObjectsLine(const cairnpb::Objects& objects, int64_t now_ms) {
         "a scrub is at " + std::to_string(static_cast<int>(100 * objects.scrub_progress())) + "%";
   return Paragraph("Objects",
                    Size(objects.bytes()) + ", trash " + Size(objects.trash_bytes()) + held + "; " +
-                       Counted(objects.wanted_copies(), "copy", "copies") + " of each byte, " +
+                       Counted(objects.wanted_copies(), "copy", "copies") +
+                       (objects.coded_extents() > 0 ? " of each new byte, " : " of each byte, ") +
                        Counted(objects.missing_copies(), "copy", "copies") + " missing" + moving) +
          Paragraph("", Grouped(working) + " of " + Counted(objects.disks_size(), "disk", "disks") +
                            " in use, with " + Size(free) + " free of " + Size(total) + "; " +
-                           scrub);
+                           scrub) +
+         (objects.has_may_fail() ? Paragraph("", CodingLine(objects)) : "");
 }
 
 std::string JobsLine(const cairnpb::Jobs& jobs) {

@@ -9,6 +9,7 @@
 #include "src/objects/chain/filler.h"
 #include "src/objects/manager/audit.h"
 #include "src/objects/manager/passes.h"
+#include "src/objects/stripe.h"
 
 namespace cairn::objects {
 namespace {
@@ -59,7 +60,8 @@ env::Routine<Status> Refill::Run() {
   if (!status.ok()) co_return status;
   if (!extent) co_return request_.last() ? OkStatus() : RefillDisturbed();
   for (const pb::Copy& copy : extent->copies()) {
-    if (copy.state() == pb::Copy::PENDING) copy_ = copy;
+    if (copy.state() == pb::Copy::PENDING && !copy.recodes() && !IsFragment(copy.generation()))
+      copy_ = copy;
   }
   if (request_.number() == 0) status = co_await Begin(*extent);
   if (!status.ok()) co_return status;

@@ -10,6 +10,7 @@
 #include "src/library/node/timer.h"
 #include "src/objects/chain/ticker.h"
 #include "src/objects/disk/blocks.h"
+#include "src/objects/stripe.h"
 
 namespace cairn::objects {
 namespace {
@@ -70,6 +71,10 @@ class ChainReader::Read {
   void Plan(const std::vector<Slice>& slices, SliceCursor& cursor, uint32_t max_blocks) {
     blocks_.begin = (slices[cursor.slice].offset + cursor.offset) / kBlockDataBytes;
     blocks_.end = blocks_.begin;
+    // A read of one fragment needs no copy in memory.
+    if (const Locator::ChainPtr chain = reader_.locator_.Find(extent_);
+        chain && HasFragments(*chain))
+      max_blocks = std::min(max_blocks, EndOfUnit(blocks_.begin) - blocks_.begin);
     const uint32_t base = blocks_.begin * kBlockDataBytes;
     const uint32_t most = max_blocks * kBlockDataBytes;
     uint32_t total = 0;
@@ -96,6 +101,7 @@ class ChainReader::Read {
     if (!lifetime_) lifetime_.emplace();
     reader_.locator_.Locate(extent_, lifetime_->Guard([this](Result<Locator::ChainPtr> chain) {
       located_ = true;
+      if (chain.ok() && !loss_.ok() && (*chain)->places == tried_->places) return Finish(loss_);
       if (chain.ok()) return Fetch(*std::move(chain));
       if (chain.status().code() != StatusCode::kNotFound) return OnFailed(chain.status());
       Finish(Status(StatusCode::kDataLoss, "the bytes have been freed"));
@@ -103,6 +109,8 @@ class ChainReader::Read {
   }
 
   void Fetch(Locator::ChainPtr chain) {
+    tried_ = chain;
+    loss_ = OkStatus();
     fetch_ = reader_.fetcher_.Start(std::move(chain), blocks_, [this](Result<SharedBytes> bytes) {
       fetch_.reset();
       if (bytes.ok()) return Finish(std::move(bytes));
@@ -112,8 +120,11 @@ class ChainReader::Read {
 
   void OnFailed(const Status& why) {
     reader_.locator_.Forget(extent_);
-    if (!located_) return Locate();
-    if (why.code() == StatusCode::kDataLoss) return Finish(why);
+    // A conversion takes all places away at once. So a loss counts only if they are still the same.
+    const bool lost = why.code() == StatusCode::kDataLoss;
+    if (lost && (tried_ == nullptr || !loss_.ok())) return Finish(why);
+    if (lost && located_) loss_ = why;
+    if (lost || !located_) return Locate();
     if (reader_.port_.executor.Now() - began_ >= reader_.port_.options.give_up_after) {
       return Finish(Status(StatusCode::kUnavailable, why.message()));
     }
@@ -134,6 +145,8 @@ class ChainReader::Read {
   absl::InlinedVector<Part, 2> parts_;
   Budget::Loan loan_;
   bool located_ = false;  // the places are not from the cache
+  Locator::ChainPtr tried_;
+  Status loss_;  // that those places have shown
   std::shared_ptr<Fetcher::Fetch> fetch_;
   std::optional<Result<SharedBytes>> result_;
   node::Timer timer_;
@@ -223,7 +236,7 @@ ChainReader::ChainReader(Port& port, LedgerClient& ledger, ServedDisks* local)
     : port_(port),
       memory_(port, port.options.memory_bytes / 4),
       locator_(port.executor, ledger),
-      fetcher_(port, local,
+      fetcher_(port, local, &memory_,
                [this](CopyId copy, DiskId disk) { locator_.ReportDamage(copy, disk); }) {}
 
 std::unique_ptr<Download> ChainReader::Begin(std::vector<Slice> slices) {

@@ -10,6 +10,7 @@
 #include "src/library/node/timer.h"
 #include "src/objects/chain/served_disk.h"
 #include "src/objects/disk/blocks.h"
+#include "src/objects/disk/fragment_blocks.h"
 
 namespace cairn::objects {
 namespace {
@@ -21,13 +22,15 @@ constexpr uint32_t kSmallReadBlocks = 8;
 
 }  // namespace
 
-class Fetcher::Fetch : public std::enable_shared_from_this<Fetch> {
+class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_this<FileFetch> {
  public:
-  Fetch(Fetcher& fetcher, std::shared_ptr<const Chain> chain, BlockRange blocks, OnBlocks done)
+  FileFetch(Fetcher& fetcher, std::shared_ptr<const Chain> chain, BlockRange blocks, OnBlocks done,
+            bool urgent)
       : fetcher_(fetcher),
         port_(fetcher.port_),
         chain_(std::move(chain)),
         blocks_(blocks),
+        yields_(fetcher.for_repair() && !urgent),
         done_(std::move(done)),
         timer_(port_.executor) {}
 
@@ -52,6 +55,7 @@ class Fetcher::Fetch : public std::enable_shared_from_this<Fetch> {
   };
 
   uint32_t count() const { return blocks_.end - blocks_.begin; }
+  CopyId file() const { return {chain_->extent, chain_->places[0].generation}; }
 
   ServedDisk* LocalDisk(const Place& place) const {
     return fetcher_.local_ != nullptr ? fetcher_.local_->Find(place.disk) : nullptr;
@@ -82,10 +86,10 @@ class Fetcher::Fetch : public std::enable_shared_from_this<Fetch> {
       if (const auto self = weak.lock()) self->OnAnswer(index, std::move(bytes));
     };
     if (ServedDisk* disk = LocalDisk(place)) {
-      return disk->Read(copy, blocks_, fetcher_.for_repair(), std::move(done));
+      return disk->Read(copy, blocks_, yields_, std::move(done));
     }
     fetcher_.caller_.Call(place.address, {place.disk, count() > kSmallReadBlocks}, FrameType::kRead,
-                          EncodeFields(place.disk, copy, blocks_, fetcher_.for_repair()),
+                          EncodeFields(place.disk, copy, blocks_, yields_),
                           [done = std::move(done)](Result<Caller::Reply> reply) {
                             if (!reply.ok()) return done(reply.status());
                             done(std::move(reply->blocks));
@@ -101,7 +105,7 @@ class Fetcher::Fetch : public std::enable_shared_from_this<Fetch> {
       NoteFailure(place, bytes.status());
     } else if (bytes->size() != BytesOf(count())) {
       NoteFailure(place, {StatusCode::kInternal, "a data node's answer has the wrong size"});
-    } else if (VerifyBlocks(chain_->extent, blocks_.begin, bytes->view())) {
+    } else if (VerifyStoredBlocks(file(), blocks_.begin, bytes->view())) {
       fetcher_.usual_latency_ += (port_.executor.Now() - began_ - fetcher_.usual_latency_) / 16;
       for (size_t i = 0; i < index; ++i) {
         if (sources_[i].awaited) fetcher_.Shun(sources_[i].place->disk);
@@ -134,14 +138,15 @@ class Fetcher::Fetch : public std::enable_shared_from_this<Fetch> {
     for (uint32_t i = 0; i < BlocksIn(bytes.size()); ++i) {
       const std::string_view block = bytes.substr(BytesOf(i), kBlockBytes);
       const uint32_t index = first + i - blocks_.begin;
-      if (kept_[index] || !VerifyBlocks(chain_->extent, first + i, block)) continue;
+      if (kept_[index] || !VerifyStoredBlocks(file(), first + i, block)) continue;
       std::memcpy(patchwork_.memory.data() + BytesOf(index), block.data(), block.size());
       kept_[index] = true;
     }
   }
 
   void GiveUp() {
-    if (some_may_be_readable_ && count() > 1) return FetchBlockByBlock();
+    // The other fragments are the quicker way.
+    if (some_may_be_readable_ && count() > 1 && !HasFragments(*chain_)) return FetchBlockByBlock();
     if (!unanswered_.ok()) return Finish(Status(StatusCode::kUnavailable, unanswered_.message()));
     Finish(Status(StatusCode::kDataLoss, "no copy of the extent " +
                                              std::to_string(chain_->extent.number) +
@@ -153,11 +158,12 @@ class Fetcher::Fetch : public std::enable_shared_from_this<Fetch> {
     if (kept_.count() == count()) return Finish(std::move(patchwork_.bytes));
     uint32_t block = blocks_.begin;
     while (kept_[block - blocks_.begin]) ++block;
-    single_ = fetcher_.Start(chain_, {block, block + 1}, [this, block](Result<SharedBytes> bytes) {
+    const auto done = [this, block](Result<SharedBytes> bytes) {
       if (!bytes.ok()) return Finish(std::move(bytes));
       KeepGoodBlocks(block, bytes->view());
       FetchBlockByBlock();
-    });
+    };
+    single_ = fetcher_.FromFiles(chain_, {block, block + 1}, done, !yields_);
   }
 
   // It may destroy this object.
@@ -170,6 +176,7 @@ class Fetcher::Fetch : public std::enable_shared_from_this<Fetch> {
   Port& port_;
   const std::shared_ptr<const Chain> chain_;
   const BlockRange blocks_;
+  const bool yields_;  // to clients
   OnBlocks done_;
   node::Timer timer_;
   env::Time began_;
@@ -182,14 +189,19 @@ class Fetcher::Fetch : public std::enable_shared_from_this<Fetch> {
   std::shared_ptr<Fetch> single_;
 };
 
-Fetcher::Fetcher(Port& port, ServedDisks* local, OnDamage on_damage)
-    : port_(port), local_(local), on_damage_(std::move(on_damage)), caller_(port) {}
+Fetcher::Fetcher(Port& port, ServedDisks* local, Budget* memory, OnDamage on_damage)
+    : port_(port),
+      local_(local),
+      memory_(memory),
+      on_damage_(std::move(on_damage)),
+      caller_(port) {}
 
-Fetcher::Fetcher(Port& port, ServedDisks* local) : Fetcher(port, local, nullptr) {}
+Fetcher::Fetcher(Port& port, ServedDisks* local) : Fetcher(port, local, nullptr, nullptr) {}
 
-std::shared_ptr<Fetcher::Fetch> Fetcher::Start(std::shared_ptr<const Chain> chain,
-                                               BlockRange blocks, OnBlocks done) {
-  auto fetch = std::make_shared<Fetch>(*this, std::move(chain), blocks, std::move(done));
+std::shared_ptr<Fetcher::Fetch> Fetcher::FromFiles(std::shared_ptr<const Chain> chain,
+                                                   BlockRange blocks, OnBlocks done, bool urgent) {
+  auto fetch =
+      std::make_shared<FileFetch>(*this, std::move(chain), blocks, std::move(done), urgent);
   fetch->Begin();
   return fetch;
 }

@@ -1,9 +1,11 @@
 #include "src/objects/chain/node_client.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/objects/chain/caller.h"
 #include "src/objects/chain/frames.h"
+#include "src/objects/stripe.h"
 
 namespace cairn::objects {
 namespace {
@@ -38,9 +40,18 @@ class PortNodeClient final : public NodeClient {
 
   void Pull(ExtentId extent, const Place& to, std::vector<Place> from, std::vector<BlockRange> live,
             PullManner manner, Confirm done) override {
-    Order(to, FrameType::kPull,
-          EncodeFields(to.disk, CopyId{extent, to.generation}, from, live, manner.partial),
-          std::move(done));
+    const std::string fields =
+        EncodeFields(to.disk, CopyId{extent, to.generation}, from, live, manner.partial);
+    const auto is_fragment = [](const Place& place) { return IsFragment(place.generation); };
+    const bool coded = is_fragment(to) || std::ranges::any_of(from, is_fragment);
+    if (!coded && !manner.urgent) return Order(to, FrameType::kPull, fields, std::move(done));
+    Order(to, FrameType::kRebuild, fields + EncodeFields(manner.urgent),
+          [this, to, fields, coded, done = std::move(done)](const Status& status) mutable {
+            if (status.code() != StatusCode::kUnimplemented) return done(status);
+            if (!coded) return Order(to, FrameType::kPull, fields, std::move(done));
+            done({status.code(),
+                  "the data node at " + to.address.text + " knows no stripes; upgrade it"});
+          });
   }
 
   void Verify(ExtentId extent, const Place& place, std::vector<BlockRange> live,

@@ -1,10 +1,12 @@
 #include "src/objects/chain/puller.h"
 
 #include <algorithm>
+#include <bit>
 #include <numeric>
 #include <utility>
 
 #include "src/objects/chain/ticker.h"
+#include "src/objects/stripe.h"
 
 namespace cairn::objects {
 namespace {
@@ -18,21 +20,26 @@ Status CopyWasDeleted() { return {StatusCode::kAborted, "the copy was deleted"};
 
 }  // namespace
 
-void Puller::Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live, bool partial,
-                  Disk::OnStatus done) {
+void Puller::Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live,
+                  PullManner manner, Disk::OnStatus done) {
   if (std::ranges::count(deleted_, copy) > 0) return done(CopyWasDeleted());
   auto sources = std::make_shared<const Chain>(Chain{copy.extent, std::move(from)});
   if (const auto same = std::ranges::find(orders_, copy, &Order::copy); same != orders_.end()) {
     // Dead blocks never come back to life, so the earlier order covers this one.
     same->sources = std::move(sources);
-    same->partial |= partial;
+    same->manner = {same->manner.partial || manner.partial, manner.urgent};
     std::exchange(same->done, std::move(done))({StatusCode::kAborted, "the order was repeated"});
     return;
   }
   if (orders_.size() >= kMaxPulls) return done({StatusCode::kUnavailable, "too many pulls wait"});
   std::erase_if(live, [](const BlockRange& range) { return range.begin == range.end; });
-  orders_.push_back(
-      {copy, std::move(sources), {live.begin(), live.end()}, partial, std::move(done)});
+  const std::vector<BlockRange> blocks = ColumnsOf(Fragment::Of(copy.generation).scheme, live);
+  orders_.push_back({copy,
+                     std::move(sources),
+                     std::move(live),
+                     {blocks.begin(), blocks.end()},
+                     manner,
+                     std::move(done)});
   if (orders_.size() == 1) Begin();
 }
 
@@ -56,10 +63,17 @@ void Puller::Cancel(CopyId copy, const Status& why) {
   orders_.erase(order);
 }
 
+bool Puller::IsUrgent() const {
+  return std::ranges::any_of(orders_, [](const Order& order) { return order.manner.urgent; });
+}
+
 void Puller::Begin() {
   Budget& memory = disk_.pull_memory();
   run_.step_blocks = std::clamp(BlocksIn(memory.limit() / kPullSteps), 8u, kMaxFrameBlocks);
-  run_.memory = memory.Take(kPullSteps * BytesOf(run_.step_blocks));
+  // A step of a fragment may read k others.
+  const Scheme scheme = Fragment::Of(orders_.front().copy.generation).scheme;
+  if (scheme.coded()) run_.step_blocks = std::min(std::bit_floor(run_.step_blocks), kUnitBlocks);
+  run_.memory = memory.Take(kPullSteps * BytesOf(run_.step_blocks) * scheme.data);
   run_.writer = disk_.disk().Receive(orders_.front().copy,
                                      [this](const Result<uint32_t>& end) { OnWritten(end); });
   Watch();
@@ -79,18 +93,21 @@ void Puller::Advance() {
     run_.publishing = true;
     return run_.writer->Publish();
   }
-  const size_t steps = disk_.pacer().in_demand() ? 1 : kPullSteps;
+  const Fetcher::Target target{order.copy.generation, order.live, IsUrgent()};
+  const size_t steps = disk_.pacer().in_demand() && !target.urgent ? 1 : kPullSteps;
   while (!order.missing.empty() && run_.fetching.size() + run_.unwritten.size() < steps) {
     BlockRange& rest = order.missing.front();
-    const BlockRange blocks{rest.begin, std::min(rest.end, rest.begin + run_.step_blocks)};
+    BlockRange blocks{rest.begin, std::min(rest.end, rest.begin + run_.step_blocks)};
+    if (IsFragment(target.generation)) blocks.end = std::min(blocks.end, EndOfUnit(blocks.begin));
     rest.begin = blocks.end;
     if (rest.begin == rest.end) order.missing.pop_front();
     run_.step_began = port_.executor.Now();
     Step& step = run_.fetching.emplace_back(Step{blocks});
-    step.fetch = fetcher_.Start(order.sources, blocks, [this, &step](Result<SharedBytes> bytes) {
-      step.bytes.emplace(std::move(bytes));
-      AppendFetched();
-    });
+    step.fetch =
+        fetcher_.StartFor(target, order.sources, blocks, [this, &step](Result<SharedBytes> bytes) {
+          step.bytes.emplace(std::move(bytes));
+          AppendFetched();
+        });
   }
 }
 
@@ -99,7 +116,7 @@ void Puller::AppendFetched() {
     Step& step = run_.fetching.front();
     const Status status = step.bytes->status();
     if (!status.ok()) {
-      const bool goes_on = orders_.front().partial && status.code() == StatusCode::kDataLoss;
+      const bool goes_on = orders_.front().manner.partial && status.code() == StatusCode::kDataLoss;
       return goes_on ? Narrow() : End(status);
     }
     port_.counters.pulled_bytes += (*step.bytes)->size();
@@ -133,6 +150,7 @@ void Puller::OnWritten(const Result<uint32_t>& end) {
   if (*end == CopyWriter::kPublished) return End(OkStatus());
   Watch();
   while (!run_.unwritten.empty() && run_.unwritten.front() <= *end) run_.unwritten.pop_front();
+  if (IsUrgent()) return Advance();
   disk_.pacer().Charge(run_.step_began);
   const env::Duration rest = disk_.pacer().Pause();
   if (rest == env::Duration(0)) return Advance();

@@ -24,7 +24,7 @@ class Puller {
 
   // See NodeClient::Pull. A repeated order takes over from the earlier one, and the work goes on.
   // `done` may run inside a call of this class, and must not call it.
-  void Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live, bool partial,
+  void Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live, PullManner manner,
             Disk::OnStatus done);
   // It goes ahead of a pull into the same copy, whose sources lack blocks.
   void Fill(const FillCall& call, Filler::Answer done);
@@ -34,8 +34,9 @@ class Puller {
   struct Order {
     CopyId copy;
     std::shared_ptr<const Chain> sources;
+    std::vector<BlockRange> live;
     std::deque<BlockRange> missing;  // not yet asked for
-    bool partial = false;
+    PullManner manner;
     Disk::OnStatus done;
   };
   struct Step {
@@ -56,6 +57,8 @@ class Puller {
   };
 
   void Cancel(CopyId copy, const Status& why);
+  // An urgent order also hurries those that it waits for.
+  bool IsUrgent() const;
   void Begin();
   void Advance();
   void AppendFetched();

@@ -45,7 +45,8 @@ bool ServedCalls::OnCall(const FrameHead& head, std::string_view fields) {
     case FrameType::kDelete:
       return OnDelete(head.call, fields);
     case FrameType::kPull:
-      return OnPull(head.call, fields);
+    case FrameType::kRebuild:
+      return OnPull(head.call, head.type, fields);
     case FrameType::kVerify:
       return OnVerify(head.call, fields);
     case FrameType::kFill:
@@ -203,19 +204,21 @@ bool ServedCalls::OnDelete(uint32_t call, std::string_view fields) {
   return true;
 }
 
-bool ServedCalls::OnPull(uint32_t call, std::string_view fields) {
+bool ServedCalls::OnPull(uint32_t call, FrameType type, std::string_view fields) {
   DiskId id;
   CopyId copy;
   std::vector<Place> from;
   std::vector<BlockRange> live;
-  bool partial = false;
-  if (!DecodeFields(fields, &id, &copy, &from, &live, &partial)) return false;
+  PullManner manner;
+  const auto decode = [&](auto*... more) {
+    return DecodeFields(fields, &id, &copy, &from, &live, &manner.partial, more...);
+  };
+  if (!(type == FrameType::kPull ? decode() : decode(&manner.urgent))) return false;
   if (!AreInOrder(live) || from.size() > kMaxSources) {
     Answer(call, {StatusCode::kInvalidArgument,
                   "a pull has at most 64 sources, and its ranges are in order"});
   } else if (ServedDisk* disk = Admit(call, id)) {
-    pullers_.at(&disk->disk())
-        ->Pull(copy, std::move(from), std::move(live), partial, Settler(call));
+    pullers_.at(&disk->disk())->Pull(copy, std::move(from), std::move(live), manner, Settler(call));
   }
   return true;
 }

@@ -46,7 +46,7 @@ class ServedCalls {
   bool OnList(uint32_t call, std::string_view fields);
   bool OnPunch(uint32_t call, std::string_view fields);
   bool OnDelete(uint32_t call, std::string_view fields);
-  bool OnPull(uint32_t call, std::string_view fields);
+  bool OnPull(uint32_t call, FrameType type, std::string_view fields);
   bool OnVerify(uint32_t call, std::string_view fields);
   bool OnFill(uint32_t call, std::string_view fields);
   void HandOn(const FrameHead& head, std::string_view fields);

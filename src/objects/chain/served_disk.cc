@@ -92,8 +92,8 @@ Status ServedDisk::Begin(CopyId copy, Appender& appender) {
 
 void ServedDisk::Append(CopyId copy, uint32_t first, SharedBytes blocks) {
   const env::Time now = port_.executor.Now();
-  pacer_.NoteClient();
   const uint32_t count = BlocksIn(blocks.size());
+  pacer_.BeginClient(count);
   writes_.Add(count, now);
   Writing& writing = writing_.at(copy);
   writing.appended += count;
@@ -111,6 +111,7 @@ void ServedDisk::OnProgress(CopyId copy, const Result<uint32_t>& end) {
   Appender* const appender = writing.appender;
   const uint32_t settled = end.ok() ? *end : writing.appended;
   writes_.Finish(settled - writing.synced, port_.executor.Now());
+  pacer_.EndClient(settled - writing.synced);
   ++syncs_;
   writing.synced = settled;
   if (!end.ok() || (appender == nullptr && settled == writing.appended)) writing_.erase(copy);
@@ -127,7 +128,6 @@ Status ServedDisk::Read(CopyId copy, BlockRange blocks, bool for_repair,
       BeginRead(copy, blocks, /*for_repair=*/true, std::move(done));
     });
   } else {
-    pacer_.NoteClient();
     BeginRead(copy, blocks, /*for_repair=*/false, std::move(done));
   }
   return OkStatus();
@@ -144,10 +144,11 @@ void ServedDisk::BeginRead(CopyId copy, BlockRange blocks, bool for_repair,
   const env::Time began = port_.executor.Now();
   const uint32_t count = blocks.end - blocks.begin;
   reads_.Add(count, began);
+  if (!for_repair) pacer_.BeginClient(count);
   auto finish = [this, count, began, for_repair,
                  done = std::move(done)](Result<SharedBytes> bytes) mutable {
     reads_.Finish(count, port_.executor.Now());
-    if (for_repair) pacer_.Charge(began);
+    for_repair ? pacer_.Charge(began) : pacer_.EndClient(count);
     done(std::move(bytes));
   };
   disk_.Read(copy, blocks, lifetime_.Guard(std::move(finish)));

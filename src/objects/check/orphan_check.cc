@@ -6,6 +6,7 @@
 
 #include "src/objects/chain/node_client.h"
 #include "src/objects/ledger/ledger.h"
+#include "src/objects/ledger/stripes.h"
 #include "src/store/alarm/alarms.h"
 
 namespace cairn::objects {
@@ -31,8 +32,10 @@ Result<bool> IsOrphan(const ManagerContext& context, DiskId disk, CopyId file) {
     return copy.state() == pb::Copy::GOOD && FindDisk(nodes, copy.disk()).surveyed();
   };
   const auto certain = static_cast<uint32_t>(absl::c_count_if(extent.copies(), is_certain));
-  return absl::c_none_of(extent.copies(), names_it) && file.generation <= extent.generation() &&
-         FindDisk(nodes, disk.value).surveyed() && certain >= WantedCopies(nodes);
+  return absl::c_none_of(extent.copies(), names_it) &&
+         SerialOf(file.generation) <= extent.generation() &&
+         FindDisk(nodes, disk.value).surveyed() &&
+         certain >= (extent.has_stripe() ? SchemeOf(extent).width() : WantedCopies(nodes));
 }
 
 // Returns false if the disk has not answered.

@@ -14,11 +14,6 @@ namespace {
 static_assert(kBlockBytes % env::kDirectAlignment == 0);
 static_assert(kBlockBytes - kBlockDataBytes == sizeof(uint64_t));
 
-uint64_t SeedOfBlock(ExtentId extent, uint32_t block) {
-  const std::array words{extent.number, extent.random};
-  return Checksum({reinterpret_cast<const char*>(words.data()), sizeof words}) + block;
-}
-
 // Calls `visit` with the position and size of each run of data in the blocks.
 template <class Visit>
 void ForEachDataRun(size_t blocks_bytes, size_t offset, size_t length, Visit visit) {
@@ -32,6 +27,11 @@ void ForEachDataRun(size_t blocks_bytes, size_t offset, size_t length, Visit vis
 }
 
 }  // namespace
+
+uint64_t SeedOfBlock(ExtentId extent, uint32_t block) {
+  const std::array words{extent.number, extent.random};
+  return Checksum({reinterpret_cast<const char*>(words.data()), sizeof words}) + block;
+}
 
 BlockBuffer AllocateBlocks(uint32_t count) {
   const size_t size = size_t{count} * kBlockBytes;

@@ -32,6 +32,9 @@ struct BlockBuffer {
 };
 BlockBuffer AllocateBlocks(uint32_t count);
 
+// Of its checksum.
+uint64_t SeedOfBlock(ExtentId extent, uint32_t block);
+
 // Below, `blocks` are whole blocks. `offset` counts bytes of data from the first of them.
 
 // Copies `data` into the blocks, around the places of the checksums. It must fit.

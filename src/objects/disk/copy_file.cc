@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "src/base/mutation.h"
-#include "src/objects/disk/blocks.h"
+#include "src/objects/disk/fragment_blocks.h"
 
 namespace cairn::objects {
 
@@ -47,7 +47,7 @@ Status CopyFile::CreatePart(bool replace) {
 
 Status CopyFile::Write(std::span<const Run> runs) {
   for (const Run& run : runs) {
-    if (VerifyBlocks(copy_.extent, run.first, run.blocks.view())) continue;
+    if (VerifyStoredBlocks(copy_, run.first, run.blocks.view())) continue;
     return {StatusCode::kDataLoss, "a block for " + folder_.PathOf(copy_) + " arrived damaged"};
   }
   std::vector<std::string_view> pieces;

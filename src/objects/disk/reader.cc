@@ -3,6 +3,7 @@
 #include "src/base/mutation.h"
 #include "src/objects/block_ranges.h"
 #include "src/objects/disk/blocks.h"
+#include "src/objects/disk/fragment_blocks.h"
 
 namespace cairn::objects {
 namespace {
@@ -11,8 +12,8 @@ constexpr size_t kReadLanes = 16;
 // Up to here, a copy from the page cache costs the loop less than the way to a worker and back.
 constexpr uint32_t kBlocksReadOnLoop = 32;
 
-// Adds the bad ones of `blocks` to `bad`.
-Status FindBadBlocks(env::BulkFile& file, ExtentId extent, BlockRange blocks,
+// Adds the bad ones of `blocks` to `bad`, and the fillers as NodeClient::Verify says.
+Status FindBadBlocks(env::BulkFile& file, CopyId copy, BlockRange blocks,
                      std::vector<BlockRange>* bad) {
   const uint32_t count = blocks.end - blocks.begin;
   const BlockBuffer buffer = AllocateBlocks(count);
@@ -21,16 +22,21 @@ Status FindBadBlocks(env::BulkFile& file, ExtentId extent, BlockRange blocks,
   if (!read.ok() && code != StatusCode::kInternal && code != StatusCode::kDataLoss) {
     return read.status();
   }
+  const Fragment fragment = Fragment::Of(copy.generation);
   for (uint32_t i = 0; i < count; ++i) {
     const BlockRange one{blocks.begin + i, blocks.begin + i + 1};
     const size_t at = size_t{i} * kBlockBytes;
+    const std::string_view block = buffer.bytes.view().substr(at, kBlockBytes);
     if (!read.ok() && count > 1) {
       // One bad sector fails a whole read.
-      if (Status s = FindBadBlocks(file, extent, one, bad); !s.ok()) return s;
+      if (Status s = FindBadBlocks(file, copy, one, bad); !s.ok()) return s;
     } else if (!read.ok() || *read < at + kBlockBytes ||
-               !(VerifyBlocks(extent, one.begin, buffer.bytes.view().substr(at, kBlockBytes)) ||
+               !(VerifyStoredBlocks(copy, one.begin, block) ||
                  MUTATION("objects-scrub-only-reads"))) {
       AppendRange(one, bad);
+    } else if (fragment.scheme.coded() &&
+               HasFiller(copy.extent, fragment.scheme.BlockAt(fragment.index, one.begin), block)) {
+      AppendRange({one.begin + kExtentBlocks, one.end + kExtentBlocks}, bad);
     }
   }
   return OkStatus();
@@ -44,7 +50,7 @@ Result<std::vector<BlockRange>> FindBadBlocks(const DiskFolder& folder, CopyId c
   if (!file.ok()) return file.status();
   std::vector<BlockRange> bad;
   for (const BlockRange range : blocks) {
-    if (Status s = FindBadBlocks(**file, copy.extent, range, &bad); !s.ok()) return s;
+    if (Status s = FindBadBlocks(**file, copy, range, &bad); !s.ok()) return s;
   }
   return bad;
 }

@@ -3,12 +3,17 @@
 #include <absl/algorithm/container.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
 namespace {
+
+// With a conversion's files, a record still has fewer than a pull may name.
+constexpr int kMostCopiesBeforeRecode = 40;
 
 pb::Copy* FindCopy(pb::ExtentRecord* record, uint64_t disk, uint32_t generation) {
   for (pb::Copy& copy : *record->mutable_copies()) {
@@ -33,7 +38,7 @@ void AddCopy(pb::ExtentRecord* record, uint64_t disk, uint32_t generation, pb::C
   copy->set_disk(disk);
   copy->set_generation(generation);
   copy->set_state(state);
-  record->set_generation(std::max(record->generation(), generation));
+  record->set_generation(std::max(record->generation(), SerialOf(generation)));
 }
 
 template <class Predicate>
@@ -42,9 +47,16 @@ void EraseCopies(pb::ExtentRecord* record, Predicate erased) {
   copies.erase(std::remove_if(copies.begin(), copies.end(), erased), copies.end());
 }
 
-// For a whole copy on a disk that is up. One that adds nothing does not count, and so goes the way
+// For a complete file on a disk that is up. One that adds nothing does not count, and so goes the way
 // of a damaged one. Otherwise it would stay for ever, or stand in for another machine's copy.
 void Admit(const pb::ExtentRecord& record, const NodeRecords& nodes, pb::Copy* copy) {
+  if (record.has_stripe()) {
+    const bool twice = absl::c_any_of(record.copies(), [&](const pb::Copy& other) {
+      return other.state() == pb::Copy::GOOD &&
+             (other.disk() == copy->disk() || FragmentOf(other) == FragmentOf(*copy));
+    });
+    return copy->set_state(twice ? pb::Copy::DAMAGED : pb::Copy::GOOD);
+  }
   const pb::NodeRecord* node = FindDisk(nodes, copy->disk()).node;
   bool surplus = GoodCopies(record) >= kMaxCopies;
   uint32_t beside = 0;
@@ -65,18 +77,53 @@ bool MaybeMarkDamaged(pb::Copy* copy) {
   return true;
 }
 
+// A fragment's generation has room for about a million.
+bool HasSerialsLeft(const pb::ExtentRecord& record) {
+  return record.generation() + 1 < 1u << kSerialBits;
+}
+
+// It stays readable until the collector has seen that the good ones are enough.
+void MakeStray(pb::Copy* copy) {
+  copy->set_state(pb::Copy::DAMAGED);
+  copy->set_stray(IsFragment(copy->generation()));
+  copy->set_recodes(false);
+}
+
+void AbandonRecode(pb::ExtentRecord* record) {
+  for (pb::Copy& copy : *record->mutable_copies()) {
+    if (IsRecoding(copy)) MakeStray(&copy);
+  }
+}
+
+// None of its present files counts any more.
+void ChangeScheme(uint32_t scheme, uint32_t fragment_blocks, pb::ExtentRecord* record) {
+  for (pb::Copy& copy : *record->mutable_copies()) {
+    if (copy.state() != pb::Copy::DROPPED) MakeStray(&copy);
+  }
+  record->clear_stripe();
+  if (scheme != 0) record->mutable_stripe()->set_scheme(scheme);
+  record->set_fragment_blocks(fragment_blocks);
+}
+
 }  // namespace
 
 ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
   Indexed indexed;
-  if (!IsDead(record)) indexed.good = std::min(GoodCopies(record), kMaxCopies);
+  if (!IsDead(record)) {
+    const uint32_t good = GoodCopies(record);
+    indexed.stripe = record.stripe();
+    indexed.good = record.has_stripe() && good > 0 ? kMaxCopies : std::min(good, kMaxCopies);
+    if (good < (record.has_stripe() ? SchemeOf(record).parity + 1 : kMaxCopies))
+      indexed.weak = good;
+  }
   indexed.disks.reserve(record.copies_size());
   for (const pb::Copy& copy : record.copies()) {
     indexed.disks.push_back(copy.disk());
     indexed.moving |= IsMove(copy);
+    indexed.recoding |= IsRecoding(copy);
     if (IsKept(copy) && record.live_blocks() > 0) indexed.keepers.push_back(copy.disk());
   }
-  indexed.blocks = record.live_blocks();
+  indexed.blocks = BlocksOfEachCopy(record);
   absl::c_sort(indexed.disks);
   indexed.disks.erase(std::unique(indexed.disks.begin(), indexed.disks.end()), indexed.disks.end());
   for (const uint64_t disk : indexed.disks) {
@@ -167,12 +214,13 @@ void ExtentTable::RemoveReference(uint64_t extent) {
 void ExtentTable::Damage(const Command::Damage& damage) {
   const pb::ExtentRecord* found = Find(damage.extent());
   if (found == nullptr || found->random() != damage.random()) return;
+  if (IsFragment(damage.generation()) && !damage.of_fragment()) return;
   Entry* entry = Change(damage.extent());
   pb::Copy* copy = FindCopy(&entry->record, damage.disk(), damage.generation());
   if (!MaybeMarkDamaged(copy)) return;
   nodes_.AddFault(damage.disk());
   txn_.ChangeState().set_bad_blocks(txn_.state().bad_blocks() + damage.blocks());
-  entry->collect = GoodCopies(entry->record) >= WantedCopies(nodes_.all());
+  entry->collect = HasAllCopies(entry->record, nodes_.all());
 }
 
 void ExtentTable::NoteLoss(const Command::Loss& loss) {
@@ -209,37 +257,46 @@ void ExtentTable::SurveyFiles(uint64_t disk, const Command::Survey::Item& item, 
     record.clear_lost();
     pb::Copy* copy = FindCopy(&record, disk, generation);
     if (copy == nullptr) {
+      if (MUTATION("objects-restore-ignores-fragments") && IsFragment(generation)) continue;
       // Nobody knows which blocks this file has, but those with a right checksum are right.
       AddCopy(&record, disk, generation, pb::Copy::DAMAGED);
+      MakeStray(&*record.mutable_copies()->rbegin());
     } else if (copy->state() == pb::Copy::AWAY) {
       Admit(record, nodes_.all(), copy);
     }
   }
-  entry->collect = record.owed() || GoodCopies(record) < static_cast<size_t>(record.copies_size());
+  const auto is_good = [](const pb::Copy& copy) { return copy.state() == pb::Copy::GOOD; };
+  entry->collect = record.owed() || !absl::c_all_of(record.copies(), is_good);
 }
 
 Result<uint32_t> ExtentTable::BeginCopy(const Command::BeginCopy& begin) {
   if (begin.replaces() != 0) return BeginMove(begin);
   const pb::ExtentRecord* found = Find(begin.extent());
+  const Fragment fragment = Fragment::Of(begin.fragment());
   const auto is_good_there = [&](const pb::Copy& copy) {
-    return copy.disk() == begin.disk() && copy.state() == pb::Copy::GOOD;
+    return copy.state() == pb::Copy::GOOD && FragmentOf(copy).scheme == fragment.scheme &&
+           (copy.disk() == begin.disk() ||
+            (fragment.scheme.coded() && FragmentOf(copy) == fragment));
   };
   if (found == nullptr || !found->sealed() || IsDead(*found) ||
-      !FindDisk(nodes_.all(), begin.disk()).surveyed() ||
-      GoodCopies(*found) >= WantedCopies(nodes_.all()) ||
+      !FindDisk(nodes_.all(), begin.disk()).surveyed() || HasAllCopies(*found, nodes_.all()) ||
+      fragment.scheme != (GoodCopies(*found) > 0 ? SchemeOf(*found) : Scheme()) ||
+      (fragment.scheme.coded() && !HasSerialsLeft(*found)) ||
       absl::c_any_of(found->copies(), is_good_there)) {
     return CopyNotNeeded();
   }
   Entry* entry = Change(begin.extent());
+  AbandonRecode(&entry->record);
   for (pb::Copy& copy : *entry->record.mutable_copies()) {
     if (copy.state() != pb::Copy::PENDING) continue;  // there is at most one
     copy.set_replaces(0);
-    if (copy.disk() == begin.disk()) return copy.generation();
+    if (copy.disk() == begin.disk() && FragmentOf(copy) == fragment) return copy.generation();
     copy.set_state(pb::Copy::DROPPED);
     entry->collect = true;
   }
-  AddCopy(&entry->record, begin.disk(), entry->record.generation() + 1, pb::Copy::PENDING);
-  return entry->record.generation();
+  const uint32_t generation = fragment.bits() + entry->record.generation() + 1;
+  AddCopy(&entry->record, begin.disk(), generation, pb::Copy::PENDING);
+  return generation;
 }
 
 // A move never makes a copy count less: the old one is given up only when the new one is good.
@@ -258,22 +315,23 @@ Result<uint32_t> ExtentTable::BeginMove(const Command::BeginCopy& begin) {
   const FoundDisk to = FindDisk(nodes_.all(), begin.disk());
   const auto is_pending = [](const pb::Copy& copy) { return copy.state() == pb::Copy::PENDING; };
   if (!to.surveyed() || to.disk->drain() != pb::DiskRecord::NONE ||
-      FindGoodCopy(&record, begin.disk()) != nullptr ||
-      GoodCopies(record) < WantedCopies(nodes_.all()) ||
+      FindGoodCopy(&record, begin.disk()) != nullptr || !HasAllCopies(record, nodes_.all()) ||
+      (record.has_stripe() && !HasSerialsLeft(record)) ||
       absl::c_any_of(record.copies(), is_pending)) {
     return CopyNotNeeded();
   }
   entry->changed = true;
   if (MUTATION("objects-move-drops-first")) old->set_state(pb::Copy::DROPPED);
-  AddCopy(&record, begin.disk(), record.generation() + 1, pb::Copy::PENDING);
+  const uint32_t generation = FragmentOf(*old).bits() + record.generation() + 1;
+  AddCopy(&record, begin.disk(), generation, pb::Copy::PENDING);
   record.mutable_copies()->rbegin()->set_replaces(begin.replaces());
-  return record.generation();
+  return generation;
 }
 
 void ExtentTable::EndCopy(const Command::EndCopy& end) {
   Entry* entry = Load(end.extent());
   pb::Copy* copy = entry ? FindCopy(&entry->record, end.disk(), end.generation()) : nullptr;
-  if (copy == nullptr || copy->state() != pb::Copy::PENDING) return;
+  if (copy == nullptr || copy->state() != pb::Copy::PENDING || copy->recodes()) return;
   if (end.cancels() && !IsMove(*copy)) return;  // a repair has taken it over
   entry->changed = true;
   if (end.lacks_blocks()) return copy->set_partial(true);
@@ -283,6 +341,11 @@ void ExtentTable::EndCopy(const Command::EndCopy& end) {
   if (end.cancels()) return copy->set_state(pb::Copy::DROPPED);
   entry->record.clear_lost();
   if (copy->partial()) return copy->set_state(pb::Copy::DAMAGED);
+  if (FragmentOf(*copy).scheme != SchemeOf(entry->record)) {
+    // A whole copy takes over from a stripe, unless that has come back meanwhile.
+    if (GoodCopies(entry->record) > 0) return MakeStray(copy);
+    ChangeScheme(0, 0, &entry->record);
+  }
   pb::LedgerState& state = txn_.ChangeState();
   replaced != 0 ? state.set_moved_copies(state.moved_copies() + 1)
                 : state.set_repaired_copies(state.repaired_copies() + 1);
@@ -293,9 +356,69 @@ void ExtentTable::EndCopy(const Command::EndCopy& end) {
   if (old != nullptr) old->set_state(pb::Copy::DAMAGED);
   Admit(record, nodes_.all(), copy);
   // Another copy may have gone meanwhile.
-  if (old != nullptr && GoodCopies(record) < WantedCopies(nodes_.all())) {
+  if (old != nullptr && !HasAllCopies(record, nodes_.all())) {
     Admit(record, nodes_.all(), old);
   }
+}
+
+Status ExtentTable::BeginRecode(Command::Recode recode, Entry* entry, pb::LedgerReply* reply) {
+  pb::ExtentRecord& record = entry->record;
+  const Scheme scheme = Scheme::Of(recode.scheme());
+  const std::set<uint64_t> disks(recode.disks().begin(), recode.disks().end());
+  const size_t count = scheme.coded() ? scheme.width() : WantedCopies(nodes_.all());
+  const auto is_pending = [](const pb::Copy& copy) { return copy.state() == pb::Copy::PENDING; };
+  const auto takes = [&](uint64_t disk) { return FindDisk(nodes_.all(), disk).surveyed(); };
+  // A stripe that goes back may wait for a repair that can never end.
+  const bool busy = scheme.coded()
+                        ? absl::c_any_of(record.copies(), is_pending) || !HasSerialsLeft(record)
+                        : absl::c_any_of(record.copies(), IsRecoding);
+  if (busy || record.session() != 0 || GoodCopies(record) == 0 ||
+      scheme.coded() == record.has_stripe() || disks.size() != count ||
+      static_cast<size_t>(recode.disks_size()) != count || !absl::c_all_of(disks, takes) ||
+      record.copies_size() > kMostCopiesBeforeRecode) {
+    return CopyNotNeeded();
+  }
+  entry->changed = true;
+  for (pb::Copy& copy : *record.mutable_copies()) {
+    if (is_pending(copy) || MUTATION("objects-recode-drops-first"))
+      copy.set_state(pb::Copy::DROPPED);
+  }
+  recode.set_generation(record.generation() + 1);
+  for (uint32_t i = 0; i < count; ++i) {
+    AddCopy(&record, recode.disks(static_cast<int>(i)), GenerationIn(recode, i), pb::Copy::PENDING);
+    record.mutable_copies()->rbegin()->set_recodes(true);
+  }
+  reply->set_generation(recode.generation());
+  return OkStatus();
+}
+
+// As in a move, the old files count until all new ones do.
+Status ExtentTable::Recode(const Command::Recode& recode, pb::LedgerReply* reply) {
+  Entry* entry = Load(recode.extent());
+  if (entry == nullptr) return CopyNotNeeded();
+  if (recode.step() == Command::Recode::BEGIN) return BeginRecode(recode, entry, reply);
+  std::vector<pb::Copy*> made;
+  for (pb::Copy& copy : *entry->record.mutable_copies()) {
+    if (IsRecoding(copy) && SerialOf(copy.generation()) == recode.generation())
+      made.push_back(&copy);
+  }
+  if (made.empty()) return OkStatus();
+  entry->changed = entry->collect = true;
+  AbandonRecode(&entry->record);
+  const auto is_there = [&](const pb::Copy* copy) {
+    return FindDisk(nodes_.all(), copy->disk()).surveyed();
+  };
+  if (recode.step() == Command::Recode::FAIL) {
+    for (pb::Copy* copy : made) copy->set_state(pb::Copy::DROPPED);
+  } else if (recode.step() == Command::Recode::END && std::ssize(made) == recode.disks_size() &&
+             absl::c_all_of(made, is_there)) {
+    ChangeScheme(FragmentOf(*made[0]).scheme.code(), recode.fragment_blocks(), &entry->record);
+    for (pb::Copy* copy : made) {
+      copy->set_stray(false);
+      Admit(entry->record, nodes_.all(), copy);
+    }
+  }
+  return OkStatus();
 }
 
 void ExtentTable::Collected(const Command::Collected::Item& item) {
@@ -314,6 +437,7 @@ void ExtentTable::Collected(const Command::Collected::Item& item) {
   });
   if (record.queued() != item.queued()) return;
   record.set_live_blocks(std::min(item.live_blocks(), kExtentBlocks));
+  if (record.has_stripe()) record.set_fragment_blocks(item.fragment_blocks());
 
   bool owed = false, again = false, vouched = true;
   for (const pb::Copy& copy : record.copies()) {
@@ -339,13 +463,14 @@ void ExtentTable::Collected(const Command::Collected::Item& item) {
 }
 
 bool ExtentTable::DropSurplus(pb::ExtentRecord* record) {
-  const bool enough = GoodCopies(*record) >= WantedCopies(nodes_.all());
+  const bool enough = HasAllCopies(*record, nodes_.all());
   bool dropped = false;
   for (pb::Copy& copy : *record->mutable_copies()) {
     if (copy.state() == pb::Copy::GOOD || copy.state() == pb::Copy::DROPPED) continue;
-    if (IsMove(copy)) continue;
+    if (IsMove(copy) || IsRecoding(copy)) continue;
     const bool replaced = absl::c_any_of(record->copies(), [&](const pb::Copy& other) {
-      return other.disk() == copy.disk() && other.state() == pb::Copy::GOOD;
+      return other.disk() == copy.disk() && other.state() == pb::Copy::GOOD &&
+             FragmentOf(other) == FragmentOf(copy);
     });
     if (!enough && !replaced) continue;
     copy.set_state(pb::Copy::DROPPED);
@@ -362,6 +487,7 @@ void ExtentTable::Save() {
     if (IsDead(record)) {
       for (pb::Copy& copy : *record.mutable_copies()) copy.set_state(pb::Copy::DROPPED);
     }
+    if (record.has_stripe()) *record.mutable_stripe() = MeasureStripe(record, nodes_.all());
     if (entry.collect && (record.session() == 0 || MUTATION("objects-free-while-held"))) {
       record.set_queued(record.queued() + 1);
       record.set_waiting(true);
@@ -377,6 +503,14 @@ void ExtentTable::Save() {
   entries_.clear();
 }
 
+void ExtentTable::CountStripe(const pb::Stripe& stripe, bool adding) {
+  auto& all = *txn_.ChangeState().mutable_stripes();
+  const auto found = absl::c_find_if(all, [&](const pb::Stripe& s) { return AreAlike(s, stripe); });
+  pb::Stripe& alike = found != all.end() ? *found : (*all.Add() = stripe);
+  alike.set_extents(adding ? alike.extents() + 1 : alike.extents() - 1);
+  if (alike.extents() == 0) all.erase(found);
+}
+
 void ExtentTable::Reindex(uint64_t extent, const Indexed& from, const Indexed& to) {
   for (const bool adding : {false, true}) {
     const Indexed& side = adding ? to : from;
@@ -385,7 +519,13 @@ void ExtentTable::Reindex(uint64_t extent, const Indexed& from, const Indexed& t
     if (side.good != other.good && side.good != Indexed::kDead) {
       uint64_t& count = (*txn_.ChangeState().mutable_extents())[static_cast<int>(side.good)];
       count = moved(count);
-      if (side.good < kMaxCopies) txn_.Mark(LedgerKey::Weak(side.good, extent), adding);
+    }
+    if (side.weak != other.weak && side.weak != Indexed::kDead)
+      txn_.Mark(LedgerKey::Weak(side.weak, extent), adding);
+    if (side.stripe.scheme() != 0 && !AreAlike(side.stripe, other.stripe))
+      CountStripe(side.stripe, adding);
+    if (side.recoding && !other.recoding) {
+      txn_.ChangeState().set_recoding_extents(moved(txn_.state().recoding_extents()));
     }
     if (side.waiting && !other.waiting) {
       txn_.ChangeState().set_queued_extents(moved(txn_.state().queued_extents()));

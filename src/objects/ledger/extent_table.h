@@ -33,6 +33,7 @@ class ExtentTable {
   // Returns the generation of the pending copy, or 0 if a move needs none.
   Result<uint32_t> BeginCopy(const Command::BeginCopy& begin);
   void EndCopy(const Command::EndCopy& end);
+  Status Recode(const Command::Recode& recode, pb::LedgerReply* reply);
   void Collected(const Command::Collected::Item& item);
 
   // At the end of an entry, before NodeTable::Save.
@@ -43,10 +44,13 @@ class ExtentTable {
   struct Indexed {
     static constexpr uint32_t kDead = UINT32_MAX;
     uint32_t good = kDead;          // at most kMaxCopies
+    uint32_t weak = kDead;          // its good copies, if the repair should look at it
     std::vector<uint64_t> disks;    // sorted, each once
     std::vector<uint64_t> dropped;  // those of them that have only dropped copies
     bool waiting = false;
     bool moving = false;
+    bool recoding = false;
+    pb::Stripe stripe;
     std::vector<uint64_t> keepers;  // the disks of the copies that count
     uint32_t blocks = 0;
   };
@@ -64,6 +68,8 @@ class ExtentTable {
   Entry* ChangeNamed(uint64_t extent);
   void SurveyFiles(uint64_t disk, const Command::Survey::Item& item, Entry* entry);
   Result<uint32_t> BeginMove(const Command::BeginCopy& begin);
+  Status BeginRecode(Command::Recode recode, Entry* entry, pb::LedgerReply* reply);
+  void CountStripe(const pb::Stripe& stripe, bool adding);
   bool DropSurplus(pb::ExtentRecord* record);
   void Reindex(uint64_t extent, const Indexed& from, const Indexed& to);
 

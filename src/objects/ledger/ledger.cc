@@ -12,6 +12,7 @@
 #include "src/objects/ledger/records.h"
 #include "src/objects/ledger/segment_table.h"
 #include "src/objects/ledger/session_table.h"
+#include "src/objects/stripe.h"
 #include "src/store/lease/entries.h"
 
 namespace cairn::objects {
@@ -51,6 +52,7 @@ struct Ledger::Parts {
     state.set_secret(start.secret());
     state.set_cluster(start.cluster());
     state.set_awaits_machines(start.awaits_machines());
+    if (start.has_coding()) *state.mutable_coding() = start.coding();
     return OkStatus();
   }
 
@@ -100,6 +102,7 @@ struct Ledger::Parts {
     if (command.has_disclaim()) return segments.Disclaim(command.disclaim());
     if (command.has_reclaim()) return segments.Reclaim(command.reclaim());
     if (command.has_purge()) return Purge(command.purge());
+    if (command.has_recode()) return extents.Recode(command.recode(), reply);
     if (command.has_open_session()) {
       const Result<SessionId> session = sessions.Open(command.open_session().ttl_seconds());
       if (session.ok()) reply->set_session(session->value);
@@ -144,6 +147,8 @@ struct Ledger::Parts {
       txn.ChangeState().set_awaits_machines(false);
     } else if (command.has_refuse_twins()) {
       txn.ChangeState().set_refuses_twins(true);
+    } else if (command.has_coding()) {
+      *txn.ChangeState().mutable_coding() = command.coding();
     } else if (command.has_saved()) {
       lists.Saved(command.saved());
     } else {
@@ -259,6 +264,7 @@ pb::LedgerCommand DamageCommand(CopyId copy, DiskId disk) {
   damage.set_random(copy.extent.random);
   damage.set_disk(disk.value);
   damage.set_generation(copy.generation);
+  damage.set_of_fragment(IsFragment(copy.generation));
   return command;
 }
 

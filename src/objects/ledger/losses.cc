@@ -7,6 +7,7 @@
 
 #include "src/base/proto.h"
 #include "src/objects/ledger/records.h"
+#include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
 
@@ -51,15 +52,14 @@ Status Losses::Load(ExtentId id) {
     return OkStatus();
   may_appear_ = MayStillAppear(extent, nodes_);
   on_lost_disk_ = false;
-  bool answers = false;
   for (const pb::Copy& copy : ReadableCopies(extent)) {
     const FoundDisk at = FindDisk(nodes_, copy.disk());
-    answers |= at.up();
     on_lost_disk_ |= at.disk != nullptr && at.disk->state() == pb::DiskRecord::LOST;
   }
-  if (!answers) absent_.push_back({0, kExtentBlocks});
-  for (int i = 0; answers && i + 1 < extent.lost_size(); i += 2)
+  for (int i = 0; i + 1 < extent.lost_size(); i += 2)
     absent_.push_back({extent.lost(i), extent.lost(i + 1)});
+  for (const BlockRange range : BlocksWithout(BlocksOutOfReach(extent, nodes_), absent_))
+    absent_.push_back(range);
   return OkStatus();
 }
 

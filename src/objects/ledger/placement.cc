@@ -10,6 +10,7 @@
 
 #include "src/base/mutation.h"
 #include "src/base/random.h"
+#include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
 namespace {
@@ -31,22 +32,22 @@ bool IsBeside(const std::vector<FoundDisk>& disks, FoundDisk one, bool by_disk) 
   });
 }
 
-// Adds a disk with room that is beside no other, if possible in a further zone. The chance of each
+// Adds a disk with room that is beside no other, in a zone with the fewest. The chance of each
 // is its share of the free space.
 bool AddDisk(const NodeRecords& nodes, DiskFilter allowed, Random& random,
-             std::vector<FoundDisk>* taken) {
+             std::vector<FoundDisk>* taken, bool of_stripe = false) {
   FoundDisk best;
-  bool best_is_apart = false;
+  ptrdiff_t fewest = PTRDIFF_MAX;
   uint64_t weights = 0;
-  const bool by_disk = CopiesOnAMachine(nodes) > 1;
+  const bool by_disk = of_stripe ? CountMachines(nodes) == 1 : CopiesOnAMachine(nodes) > 1;
   for (const pb::NodeRecord& node : nodes) {
-    const bool apart =
-        absl::c_none_of(*taken, [&](FoundDisk disk) { return disk.node->zone() == node.zone(); });
+    const ptrdiff_t in_zone =
+        absl::c_count_if(*taken, [&](FoundDisk disk) { return disk.node->zone() == node.zone(); });
     for (const pb::DiskRecord& disk : node.disks()) {
       const FoundDisk found{&node, &disk};
-      if (!found.up() || disk.full() || !allowed(found) || (best_is_apart && !apart)) continue;
+      if (!found.up() || disk.full() || !allowed(found) || in_zone > fewest) continue;
       if (IsOrderedOut(disk) || IsBeside(*taken, found, by_disk)) continue;
-      if (std::exchange(best_is_apart, apart) != apart) weights = 0;
+      if (std::exchange(fewest, in_zone) != in_zone) weights = 0;
       const uint64_t weight = 1 + (disk.free_bytes() >> 20);
       weights += weight;
       if (random.Below(weights) < weight) best = found;
@@ -86,17 +87,26 @@ bool IsAboveShare(std::string_view name, const NodeRecords& nodes) {
   return own_blocks > share + kOwnSlackBlocks;
 }
 
+// A stripe with fewer than k good fragments is repaired by whole copies. Those can take each block
+// from any file, and from a backup.
+bool HasUsableStripe(const pb::ExtentRecord& extent) {
+  return extent.has_stripe() && GoodCopies(extent) > 0;
+}
+
+bool IsGoodOrExpected(const pb::Copy& copy, FoundDisk found) {
+  if (found.disk == nullptr) return false;
+  const bool expected =
+      found.up() || (found.disk->state() == pb::DiskRecord::AWAY && IsSound(found));
+  return copy.state() == pb::Copy::GOOD || (copy.state() == pb::Copy::AWAY && expected);
+}
+
 // The disks of the good copies, and of those that are expected back.
 std::vector<FoundDisk> CountingDisks(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
   std::vector<FoundDisk> disks;
+  if (extent.has_stripe() && !HasUsableStripe(extent)) return disks;
   for (const pb::Copy& copy : extent.copies()) {
     const FoundDisk found = FindDisk(nodes, copy.disk());
-    if (found.disk == nullptr) continue;
-    const bool expected =
-        found.up() || (found.disk->state() == pb::DiskRecord::AWAY && IsSound(found));
-    if (copy.state() == pb::Copy::GOOD || (copy.state() == pb::Copy::AWAY && expected)) {
-      disks.push_back(found);
-    }
+    if (IsGoodOrExpected(copy, found)) disks.push_back(found);
   }
   return disks;
 }
@@ -107,6 +117,7 @@ std::vector<FoundDisk> KeepingDisks(const pb::ExtentRecord& extent, const NodeRe
   const bool by_disk = CopiesOnAMachine(nodes) > 1;
   for (const pb::Copy& copy : extent.copies()) {
     const FoundDisk found = FindDisk(nodes, copy.disk());
+    if (IsFragment(copy.generation())) continue;
     if (copy.state() == pb::Copy::DAMAGED && found.up() && !IsBeside(disks, found, by_disk)) {
       disks.push_back(found);
     }
@@ -125,10 +136,10 @@ std::optional<uint64_t> ChooseTarget(const pb::ExtentRecord& extent, const NodeR
   const auto sound = [](FoundDisk found) { return found.surveyed() && IsSound(found); };
   const auto any = [](FoundDisk found) { return found.surveyed(); };
   Random random(extent.random());
-  if (!AddDisk(nodes, begun, random, &taken) && !AddDisk(nodes, sound, random, &taken) &&
-      !AddDisk(nodes, any, random, &taken)) {
-    return std::nullopt;
-  }
+  const auto add = [&](DiskFilter allowed) {
+    return AddDisk(nodes, allowed, random, &taken, HasUsableStripe(extent));
+  };
+  if (!add(begun) && !add(sound) && !add(any)) return std::nullopt;
   return taken.back().disk->id();
 }
 
@@ -196,8 +207,13 @@ uint32_t PlanDiskCopies(const pb::NodeRecord& started, const pb::LedgerState& st
 }
 
 uint32_t GoodCopies(const pb::ExtentRecord& extent) {
-  return static_cast<uint32_t>(absl::c_count_if(
+  const auto good = static_cast<uint32_t>(absl::c_count_if(
       extent.copies(), [](const pb::Copy& copy) { return copy.state() == pb::Copy::GOOD; }));
+  return good - std::min(good, SchemeOf(extent).data - 1);
+}
+
+uint32_t WantedCopiesOf(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  return extent.has_stripe() ? SchemeOf(extent).parity + 1 : WantedCopies(nodes);
 }
 
 bool CanSpare(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk) {
@@ -206,7 +222,7 @@ bool CanSpare(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t
     return copy.state() == pb::Copy::GOOD && copy.disk() != disk && found.up() &&
            !IsOrderedOut(*found.disk);
   });
-  return static_cast<uint32_t>(others) >= WantedCopies(nodes);
+  return !extent.has_stripe() && static_cast<uint32_t>(others) >= WantedCopies(nodes);
 }
 
 uint64_t MissingCopies(const pb::LedgerState& state, const NodeRecords& nodes) {
@@ -214,6 +230,10 @@ uint64_t MissingCopies(const pb::LedgerState& state, const NodeRecords& nodes) {
   uint64_t missing = 0;
   for (int good = 0; good < std::min(wanted, state.extents_size()); ++good) {
     missing += state.extents(good) * (wanted - good);
+  }
+  for (const pb::Stripe& stripe : state.stripes()) {
+    if (stripe.disks() > 0)
+      missing += stripe.extents() * (Scheme::Of(stripe.scheme()).parity + 1 - stripe.disks());
   }
   return missing;
 }
@@ -279,13 +299,19 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
 std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
   const bool empty = extent.session() != 0 ? extent.blocks() == 0 : extent.references() == 0;
   const uint32_t good = GoodCopies(extent), wanted = WantedCopies(nodes);
-  if (!extent.sealed() || empty || good >= wanted) return std::nullopt;
+  if (!extent.sealed() || empty || HasAllCopies(extent, nodes)) return std::nullopt;
   std::vector<FoundDisk> counting = CountingDisks(extent, nodes);
+  if (HasUsableStripe(extent)) {
+    if (good > 1 && counting.size() >= SchemeOf(extent).width()) return std::nullopt;
+    return ChooseTarget(extent, nodes, std::move(counting));
+  }
   if (good > 1 && counting.size() >= wanted) return std::nullopt;
-  const bool has_source = absl::c_any_of(ReadableCopies(extent), [&](const pb::Copy& copy) {
-    return FindDisk(nodes, copy.disk()).up();
-  });
-  if (!has_source) return std::nullopt;
+  // Too few fragments are worth copying only when no other can return.
+  const std::vector<pb::Copy> sources = ReadableCopies(extent);
+  const auto is_up = [&](const pb::Copy& copy) { return FindDisk(nodes, copy.disk()).up(); };
+  if (sources.empty() ||
+      (!absl::c_all_of(sources, is_up) && !BlocksOutOfReach(extent, nodes).empty()))
+    return std::nullopt;
   // Machines without any copy come first, because even a partial one helps there.
   if (std::vector<FoundDisk> keeping = KeepingDisks(extent, nodes); keeping.size() < wanted) {
     if (const auto target = ChooseTarget(extent, nodes, std::move(keeping))) return target;
@@ -293,9 +319,33 @@ std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRec
   return ChooseTarget(extent, nodes, std::move(counting));
 }
 
+uint32_t FragmentToRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  if (!HasUsableStripe(extent)) return 0;
+  std::vector<int> presence(SchemeOf(extent).width());
+  for (const pb::Copy& copy : extent.copies()) {
+    if (!IsGoodOrExpected(copy, FindDisk(nodes, copy.disk()))) continue;
+    int& of_index = presence[FragmentOf(copy).index];
+    of_index = std::max(of_index, copy.state() == pb::Copy::GOOD ? 2 : 1);
+  }
+  const auto index = static_cast<uint32_t>(absl::c_min_element(presence) - presence.begin());
+  return Fragment{SchemeOf(extent), index}.bits();
+}
+
+std::vector<uint64_t> SpreadDisks(uint32_t count, uint64_t seed, const NodeRecords& nodes) {
+  const auto sound = [](FoundDisk found) { return found.surveyed() && IsSound(found); };
+  Random random(seed);
+  std::vector<FoundDisk> taken;
+  std::vector<uint64_t> disks;
+  while (disks.size() < count) {
+    if (!AddDisk(nodes, sound, random, &taken, /*of_stripe=*/true)) return {};
+    disks.push_back(taken.back().disk->id());
+  }
+  return disks;
+}
+
 bool WantsPartialCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk) {
   const std::vector<FoundDisk> keeping = KeepingDisks(extent, nodes);
-  return keeping.size() < WantedCopies(nodes) &&
+  return !HasUsableStripe(extent) && keeping.size() < WantedCopies(nodes) &&
          !IsBeside(keeping, FindDisk(nodes, disk), CopiesOnAMachine(nodes) > 1);
 }
 

@@ -1,6 +1,6 @@
 # What the leader of the store `files` does for the disks.
 cairn_library(objects_manager
-  SOURCES audit.cc collector.cc context.cc copier.cc figures.cc janitor.cc manager.cc move_plan.cc mover.cc
+  SOURCES audit.cc coder.cc collector.cc context.cc copier.cc figures.cc janitor.cc manager.cc move_plan.cc mover.cc
     repairer.cc scrubber.cc surveyor.cc watcher.cc
   DEPS cairn_background cairn_majority_clock cairn_objects_ledger cairn_alarm cairn_env)
 

@@ -9,6 +9,7 @@
 #include "src/objects/block_ranges.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/ledger/ledger.h"
+#include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
 namespace {
@@ -22,8 +23,27 @@ bool IsSameCopy(const pb::Copy& a, const pb::Copy& b) {
 
 struct AskedCopy {
   pb::Copy copy;
-  std::optional<std::vector<BlockRange>> bad;  // not set: no answer
+  std::optional<FileState> file;  // not set: no answer
 };
+
+FileState StateOfFile(uint32_t generation, const std::vector<BlockRange>& answer) {
+  FileState file{generation};
+  for (const BlockRange range : answer) {
+    range.begin < kExtentBlocks
+        ? file.bad.push_back(range)
+        : file.fillers.push_back({range.begin - kExtentBlocks, range.end - kExtentBlocks});
+  }
+  return file;
+}
+
+std::vector<BlockRange> LostBlocksOf(const std::vector<BlockRange>& live,
+                                     const std::vector<AskedCopy>& asked) {
+  std::vector<FileState> files;
+  for (const AskedCopy& one : asked) {
+    if (one.file) files.push_back(*one.file);
+  }
+  return UnreadableBlocks(live, files);
+}
 
 env::Routine<std::vector<AskedCopy>> VerifyCopies(const ManagerContext& context, uint64_t number,
                                                   const pb::ExtentRecord& extent,
@@ -36,15 +56,15 @@ env::Routine<std::vector<AskedCopy>> VerifyCopies(const ManagerContext& context,
     asked.push_back({copy, std::nullopt});
     const auto answer = answers.emplace_back().Setter();
     if (FindDisk(context.nodes(), copy.disk()).up()) {
-      context.parts.nodes.Verify({number, extent.random()}, PlaceOf(copy, context.nodes()), blocks,
-                                 answer);
+      context.parts.nodes.Verify({number, extent.random()}, PlaceOf(copy, context.nodes()),
+                                 ColumnsOf(FragmentOf(copy).scheme, blocks), answer);
     } else {
       answer(Status(StatusCode::kUnavailable, "its disk is away"));
     }
   }
   for (size_t i = 0; i < asked.size(); ++i) {
-    Result<std::vector<BlockRange>> bad = co_await answers[i];
-    if (bad.ok()) asked[i].bad = *std::move(bad);
+    const Result<std::vector<BlockRange>> bad = co_await answers[i];
+    if (bad.ok()) asked[i].file = StateOfFile(asked[i].copy.generation(), *bad);
   }
   co_return asked;
 }
@@ -55,11 +75,11 @@ std::vector<pb::LedgerCommand> FindDamage(uint64_t number, const pb::ExtentRecor
                                           const std::vector<AskedCopy>& asked,
                                           AuditOutcome* outcome) {
   std::vector<pb::LedgerCommand> reports;
-  outcome->lost = live;
+  outcome->lost = LostBlocksOf(live, asked);
   for (const AskedCopy& one : asked) {
-    if (!one.bad) continue;
-    const std::vector<BlockRange> bad = CommonBlocks(*one.bad, live);
-    outcome->lost = CommonBlocks(outcome->lost, bad);
+    if (!one.file) continue;
+    const std::vector<BlockRange> bad =
+        CommonBlocks(one.file->bad, ColumnsOf(FragmentOf(one.copy).scheme, live));
     const auto counts = [&](const pb::Copy& copy) {
       return IsSameCopy(copy, one.copy) && copy.state() == pb::Copy::GOOD;
     };
@@ -96,13 +116,14 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
 
     const std::vector<AskedCopy> asked =
         co_await VerifyCopies(context, number, *extent, *live, depth);
-    bool answered = false, damage = false;
+    bool damage = false;
     for (const AskedCopy& one : asked) {
-      (one.bad ? answered : outcome.unanswered) = true;
-      if (one.bad) outcome.read_blocks += CountBlocks(*live);
-      damage |= one.bad && !one.bad->empty();
+      outcome.unanswered |= !one.file;
+      if (one.file)
+        outcome.read_blocks += CountBlocks(ColumnsOf(FragmentOf(one.copy).scheme, *live));
+      damage |= one.file && !one.file->bad.empty();
     }
-    if (!damage && (answered || depth == AuditDepth::kGoodCopies)) break;
+    if (!damage && (depth == AuditDepth::kGoodCopies || LostBlocksOf(*live, asked).empty())) break;
     if (depth == AuditDepth::kLastBlock) {
       depth = AuditDepth::kAllCopies;
       continue;

@@ -6,6 +6,7 @@
 #include "src/base/mutation.h"
 #include "src/objects/block_ranges.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
@@ -14,9 +15,11 @@ namespace {
 constexpr size_t kCollectedAtOnce = 16;
 
 // This includes what a failed chain wrote beyond the seal.
-std::vector<BlockRange> DeadBlocks(const std::vector<BlockRange>& live) {
+std::vector<BlockRange> DeadBlocks(Scheme scheme, const std::vector<BlockRange>& live) {
   const BlockRange all{0, kExtentBlocks};
-  return BlocksWithout({&all, 1}, live);
+  if (MUTATION("objects-half-live-column-punched"))
+    return ColumnsOf(scheme, BlocksWithout({&all, 1}, live));
+  return BlocksWithout({&all, 1}, ColumnsOf(scheme, live));
 }
 
 bool IsDropped(const pb::Copy& copy) { return copy.state() == pb::Copy::DROPPED; }
@@ -42,13 +45,15 @@ env::Routine<Collected> FreeDeadBlocks(const ManagerContext& context, uint64_t n
     if (IsDropped(copy)) {
       context.parts.nodes.Delete(id, place, orders.back().done.Setter());
     } else {
-      context.parts.nodes.Punch(id, place, DeadBlocks(live), orders.back().done.Setter());
+      context.parts.nodes.Punch(id, place, DeadBlocks(FragmentOf(copy).scheme, live),
+                                orders.back().done.Setter());
     }
   }
   pb::LedgerCommand::Collected::Item item;
   item.set_extent(number);
   item.set_queued(extent.queued());
   item.set_live_blocks(CountBlocks(live));
+  if (extent.has_stripe()) item.set_fragment_blocks(CountBlocks(ColumnsOf(SchemeOf(extent), live)));
   bool failed = false;
   for (const Order& order : orders) {
     const Status status = co_await order.done;

@@ -5,15 +5,20 @@
 
 #include "src/base/mutation.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
-namespace {
 
-// In the order in which they are asked. The good ones share the load, but a failing disk is spared.
-std::vector<Place> SourcesOf(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+// The good ones share the load, but a failing disk is spared.
+std::vector<Place> SourcesOf(const pb::ExtentRecord& extent, uint32_t generation,
+                             const NodeRecords& nodes) {
   std::vector<pb::Copy> copies = ReadableCopies(extent);
-  std::erase_if(copies, [&](const pb::Copy& copy) { return !FindDisk(nodes, copy.disk()).up(); });
+  std::erase_if(copies, [&](const pb::Copy& copy) {
+    // Another stripe of the extent has other fillers, and so other parity.
+    const bool foreign = copy.stray() || FragmentOf(copy).scheme != SchemeOf(extent);
+    return !FindDisk(nodes, copy.disk()).up() || (IsFragment(generation) && foreign);
+  });
   const auto others = absl::c_stable_partition(copies, [&](const pb::Copy& copy) {
     return copy.state() == pb::Copy::GOOD &&
            FindDisk(nodes, copy.disk()).disk->drain() != pb::DiskRecord::FAILING;
@@ -27,11 +32,13 @@ std::vector<Place> SourcesOf(const pb::ExtentRecord& extent, const NodeRecords& 
   return sources;
 }
 
+namespace {
+
 env::Routine<Status> PullCopy(ManagerContext& context, uint64_t number, const pb::Copy& copy,
                               std::vector<BlockRange> live) {
   const std::optional<pb::ExtentRecord> extent = context.FindExtent(number);
   if (!extent || IsDead(*extent)) co_return OkStatus();
-  std::vector<Place> sources = SourcesOf(*extent, context.nodes());
+  std::vector<Place> sources = SourcesOf(*extent, copy.generation(), context.nodes());
   if (sources.empty()) co_return Status(StatusCode::kUnavailable, "no copy is up");
   // The record says so before the pull begins. So a copy with holes never counts as good.
   const bool partial = absl::c_any_of(extent->copies(), [&](const pb::Copy& recorded) {
@@ -39,11 +46,12 @@ env::Routine<Status> PullCopy(ManagerContext& context, uint64_t number, const pb
            recorded.partial();
   });
   const bool moves = copy.replaces() != 0;
-  const bool wants_rest =
-      !partial && !moves && WantsPartialCopy(*extent, context.nodes(), copy.disk());
+  const bool wants_rest = !partial && !moves && !IsFragment(copy.generation()) &&
+                          WantsPartialCopy(*extent, context.nodes(), copy.disk());
+  const PullManner manner{.partial = partial, .urgent = !moves && GoodCopies(*extent) <= 1};
   const env::Future<Status> pull;
   context.parts.nodes.Pull({number, extent->random()}, PlaceOf(copy, context.nodes()),
-                           std::move(sources), std::move(live), {partial}, pull.Setter());
+                           std::move(sources), std::move(live), manner, pull.Setter());
   const Status pulled = co_await pull;
   const bool lacks_blocks = wants_rest && pulled.code() == StatusCode::kDataLoss;
   const bool ignored = MUTATION("objects-failed-move-counts") && moves;
@@ -64,6 +72,8 @@ env::Routine<Status> CopyExtent(ManagerContext& context, uint64_t number, uint64
   command.mutable_begin_copy()->set_extent(number);
   command.mutable_begin_copy()->set_disk(disk);
   command.mutable_begin_copy()->set_replaces(replaces);
+  if (const auto before = context.FindExtent(number); before && replaces == 0)
+    command.mutable_begin_copy()->set_fragment(FragmentToRepair(*before, context.nodes()));
   pb::LedgerReply reply;
   const Status begun = co_await context.Propose(command, &reply);
   const std::optional<pb::ExtentRecord> extent = context.FindExtent(number);

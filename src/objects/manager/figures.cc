@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "src/objects/ledger/placement.h"
+#include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
 
@@ -32,6 +32,10 @@ Figures ReadFigures(const mvcc::Store& store, ClusterId cluster) {
   figures.repaired_copies = state.repaired_copies();
   figures.bad_blocks = state.bad_blocks();
   figures.scrub = state.scrub();
+  figures.coding = state.coding();
+  figures.stripes.assign(state.stripes().begin(), state.stripes().end());
+  figures.recoding_extents = state.recoding_extents();
+  figures.weakest = FindWeakest(state, figures.nodes);
   figures.frozen = state.store_id() != 0 && IsFrozen(state, cluster);
   return figures;
 }

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "src/objects/manager/coder.h"
 #include "src/objects/manager/mover.h"
 #include "src/objects/manager/passes.h"
 #include "src/objects/manager/watcher.h"
@@ -24,6 +25,7 @@ class LeaderJobs {
   void FollowDisks() {
     watcher_.FollowNodes();
     mover_.NoteChanges();
+    coder_.NoteChanges();
     // Each node has one survey at a time, so that a slow node delays no other.
     std::map<uint64_t, Survey> wanted;
     for (const pb::NodeRecord& node : context_.nodes()) {
@@ -64,6 +66,7 @@ class LeaderJobs {
   background::Job repair_{runner_, "repair copies", "copies",
                           std::bind_front(RepairCopies, std::ref(context_), &repairs_)};
   Mover mover_{context_, runner_, repairs_};
+  Coder coder_{context_, runner_, repairs_};
   background::Job scrub_{runner_, "scrub copies", "extents",
                          std::bind_front(ScrubCopies, std::ref(context_))};
 };

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "src/base/mutation.h"
+#include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
 namespace {
@@ -17,7 +18,7 @@ constexpr double kImbalance = 1.1;
 }  // namespace
 
 MovePlan::MovePlan(const NodeRecords& nodes, const Moves& running)
-    : wanted_(WantedCopies(nodes)), by_disk_(CopiesOnAMachine(nodes) > 1) {
+    : wanted_(WantedCopies(nodes)), by_disk_(CountMachines(nodes) == 1) {
   std::map<std::string_view, size_t> zones;
   std::set<size_t> taking_nodes, taking_zones;
   for (size_t node = 0; node < nodes.size(); ++node) {
@@ -82,20 +83,25 @@ MovePlan::Holders MovePlan::HoldersOf(const pb::ExtentRecord& extent) const {
     if (found == index_.end()) return {};
     holders.push_back(&slots_[found->second]);
   }
-  if (holders.size() < wanted_) return {};
+  if (holders.size() < (extent.has_stripe() ? SchemeOf(extent).width() : wanted_)) return {};
   absl::c_sort(holders, std::greater<>());
   return holders;
 }
 
-const MovePlan::Slot* MovePlan::Successor(const Holders& holders, const Slot& from, bool apart,
+const MovePlan::Slot* MovePlan::Successor(const Holders& holders, const Slot& from, size_t in_zone,
                                           bool idle) const {
   for (const Slot& to : slots_) {
     if (!to.takes || &to == &from || (idle && to.incoming >= kMovesToADisk)) continue;
     const auto clashes = [&](const Slot* other) {
       const bool beside = by_disk_ ? other == &to : other->node == to.node;
-      return other != &from && (beside || (apart && other->zone == to.zone));
+      return other != &from && beside;
     };
-    if (absl::c_none_of(holders, clashes)) return &to;
+    const auto is_near = [&](const Slot* other) {
+      return other != &from && other->zone == to.zone;
+    };
+    if (absl::c_none_of(holders, clashes) &&
+        static_cast<size_t>(absl::c_count_if(holders, is_near)) <= in_zone)
+      return &to;
   }
   return nullptr;
 }
@@ -107,11 +113,12 @@ std::optional<Move> MovePlan::Drain(const pb::ExtentRecord& extent) const {
     const auto stay = absl::c_count_if(holders, [&](const Slot* other) {
       return other != from && other->drain != pb::DiskRecord::ORDERED;
     });
-    if (static_cast<uint32_t>(stay) >= wanted_) return Move{from->id, 0, extent.live_blocks()};
-    for (const bool apart : {true, false}) {
+    if (!extent.has_stripe() && static_cast<uint32_t>(stay) >= wanted_)
+      return Move{from->id, 0, extent.live_blocks()};
+    for (size_t in_zone = 0; in_zone < holders.size(); ++in_zone) {
       for (const bool idle : {true, false}) {
-        const Slot* to = Successor(holders, *from, apart, idle);
-        if (to != nullptr) return Move{from->id, to->id, extent.live_blocks()};
+        const Slot* to = Successor(holders, *from, in_zone, idle);
+        if (to != nullptr) return Move{from->id, to->id, BlocksOfEachCopy(extent)};
       }
     }
   }
@@ -120,17 +127,20 @@ std::optional<Move> MovePlan::Drain(const pb::ExtentRecord& extent) const {
 
 std::optional<Move> MovePlan::Improve(const pb::ExtentRecord& extent) const {
   const Holders holders = HoldersOf(extent);
-  const auto is_crowded = [&](const Slot* one) {
-    return absl::c_any_of(holders, [&](const Slot* h) { return h != one && h->zone == one->zone; });
+  const auto others_in_zone = [&](const Slot* one) {
+    return static_cast<size_t>(
+        absl::c_count_if(holders, [&](const Slot* h) { return h != one && h->zone == one->zone; }));
   };
-  const uint32_t blocks = extent.live_blocks();
+  const uint32_t blocks = BlocksOfEachCopy(extent);
   for (const Slot* from : holders) {
-    const Slot* to = is_crowded(from) ? Successor(holders, *from, /*apart=*/true, false) : nullptr;
+    const size_t others = others_in_zone(from);
+    const Slot* to = others > 0 ? Successor(holders, *from, others - 1, /*idle=*/false) : nullptr;
     if (to != nullptr) return Move{from->id, to->id, blocks};
   }
   for (const Slot* from : holders) {
-    const bool apart = !is_crowded(from) && !MUTATION("objects-balance-ignores-zones");
-    const Slot* to = Successor(holders, *from, apart, /*idle=*/false);
+    const size_t in_zone =
+        MUTATION("objects-balance-ignores-zones") ? holders.size() : others_in_zone(from);
+    const Slot* to = Successor(holders, *from, in_zone, /*idle=*/false);
     if (to == nullptr || blocks == 0 || from->fill() <= kImbalance * to->fill()) continue;
     // The target must not end up the fuller one, or the copy would move back.
     if ((to->blocks + blocks) / to->capacity <= (from->blocks - blocks) / from->capacity ||

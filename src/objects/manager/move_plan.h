@@ -55,11 +55,11 @@ class MovePlan {
 
   // The disks of the good copies, the fullest first. Empty: none of them may move now.
   Holders HoldersOf(const pb::ExtentRecord& extent) const;
-  // The emptiest disk that could stand in for `from`. `apart`: in a zone that no other holder has.
-  const Slot* Successor(const Holders& holders, const Slot& from, bool apart, bool idle) const;
+  // The emptiest disk that could stand in for `from`. Its zone has at most `in_zone` other holders.
+  const Slot* Successor(const Holders& holders, const Slot& from, size_t in_zone, bool idle) const;
 
   uint32_t wanted_;
-  bool by_disk_;                     // the only machine has several copies
+  bool by_disk_;                     // there is only one machine
   size_t machines_ = 0, zones_ = 0;  // with a disk that takes copies
   bool drains_ = false, calm_ = true;
   std::vector<Slot> slots_;  // the disks that are up, the emptiest first

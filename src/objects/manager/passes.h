@@ -25,6 +25,9 @@ env::Routine<Status> CollectGarbage(ManagerContext& context, background::Job& jo
 // pending.
 env::Routine<Status> CopyExtent(ManagerContext& context, uint64_t number, uint64_t disk,
                                 uint64_t replaces);
+// For a pull into a file of that generation, in the order in which they are asked.
+std::vector<Place> SourcesOf(const pb::ExtentRecord& extent, uint32_t generation,
+                             const NodeRecords& nodes);
 
 // repairer.cc: makes the copies that are missing, for the weakest extents first.
 using Repairs = env::RoutineSet<uint64_t>;  // by extent

@@ -3,6 +3,7 @@
 
 #include "src/objects/manager/audit.h"
 #include "src/objects/manager/passes.h"
+#include "src/objects/stripe.h"
 
 namespace cairn::objects {
 namespace {
@@ -12,8 +13,18 @@ constexpr size_t kPlannedAtOnce = 64;
 // How many extents have fewer good copies than that.
 uint64_t CountWeaker(const pb::LedgerState& state, uint32_t good) {
   uint64_t count = 0;
-  for (uint32_t fewer = 0; fewer < good; ++fewer) count += state.extents(static_cast<int>(fewer));
+  for (uint32_t fewer = 0; fewer < std::min(good, kMaxCopies); ++fewer)
+    count += state.extents(static_cast<int>(fewer));
+  for (const pb::Stripe& stripe : state.stripes())
+    count += stripe.disks() < good ? stripe.extents() : 0;
   return count;
+}
+
+uint32_t MostWantedCopies(const ManagerContext& context) {
+  uint32_t most = WantedCopies(context.nodes());
+  for (const pb::Stripe& stripe : context.state().stripes())
+    most = std::max(most, Scheme::Of(stripe.scheme()).parity + 1);
+  return most;
 }
 
 env::Routine<> RepairExtent(ManagerContext& context, uint64_t number, background::Job& job) {
@@ -35,7 +46,7 @@ env::Routine<> RepairExtent(ManagerContext& context, uint64_t number, background
 
 env::Routine<Status> RepairCopies(ManagerContext& context, Repairs* repairs, background::Job& job) {
   if (MissingCopies(context.state(), context.nodes()) == 0) co_return OkStatus();
-  for (uint32_t good = 0; good < WantedCopies(context.nodes());) {
+  for (uint32_t good = 0; good < MostWantedCopies(context);) {
     const uint64_t weaker = CountWeaker(context.state(), good);
     background::Pages weak =
         context.Keys(LedgerKey::Weak(good, 0), LedgerKey::Weak(good + 1, 0), kPlannedAtOnce);

@@ -7,6 +7,7 @@
 
 #include "src/base/mutation.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
@@ -18,7 +19,7 @@ constexpr uint64_t kNoEnd = UINT64_MAX;
 // Once there are several machines, only the first good copy of each counts.
 bool IsSecondOnItsMachine(const pb::ExtentRecord& extent, const pb::Copy& copy,
                           const NodeRecords& nodes) {
-  if (MUTATION("objects-one-machine-counts-thrice")) return false;
+  if (extent.has_stripe() || MUTATION("objects-one-machine-counts-thrice")) return false;
   const pb::NodeRecord* node = FindDisk(nodes, copy.disk()).node;
   const auto first = absl::c_find_if(extent.copies(), [&](const pb::Copy& other) {
     return other.state() == pb::Copy::GOOD && FindDisk(nodes, other.disk()).node == node;
@@ -38,6 +39,8 @@ std::optional<pb::LedgerCommand::Survey::Item> CompareCopies(uint64_t number,
   const bool up = disk.state() == pb::DiskRecord::UP;
   pb::LedgerCommand::Survey::Item item;
   bool differs = up && extent.owed();
+  // The disk may be in another zone or machine now.
+  differs |= extent.has_stripe() && !AreAlike(extent.stripe(), MeasureStripe(extent, nodes));
   std::vector<uint32_t> known;
   for (const pb::Copy& copy : extent.copies()) {
     if (copy.disk() != disk.id()) continue;

@@ -13,7 +13,7 @@
 #include "src/objects/chain/node_client.h"
 #include "src/objects/check/checks.h"
 #include "src/objects/ledger/ledger.h"
-#include "src/objects/ledger/placement.h"
+#include "src/objects/ledger/stripes.h"
 #include "src/objects/node/data_loop.h"
 #include "src/objects/node/store_kind.h"
 
@@ -232,6 +232,9 @@ void HostedNode::StartLedger() {
   member::GroupMember* first = host_.Find(kFirstGroup);
   const bool alone = first != nullptr && first->cluster().Members().size() == 1;
   command.mutable_start()->set_awaits_machines(!alone);
+  // A store from an earlier release codes nothing until its operator says so.
+  if (first != nullptr && first->versions().Allows(version::kFifth))
+    *command.mutable_start()->mutable_coding() = UsualCoding();
   Submit(command, [](const Status&) {});
 }
 

@@ -155,6 +155,11 @@ function objectFacts(objects, now) {
   return [
     fact("Objects", size(objects.bytes), `in ${counted(objects.extents, "extent")}`),
     fact("Free on the disks", size(free), `copies of each byte: ${number(objects.wanted_copies)}`),
+    ...(objects.may_fail ? [
+      fact("May fail", counted(objects.may_fail.disks, "disk"),
+        `or ${counted(objects.may_fail.machines, "machine")}, or ${counted(objects.may_fail.zones, "zone")}`),
+      fact("Erasure coding", objects.scheme || "none", `${counted(objects.coded_extents, "extent")} coded`),
+    ] : []),
     fact("Trash", size(objects.trash_bytes), `backups hold ${size(objects.backup_bytes)}`),
     fact("Missing copies", number(objects.missing_copies), `${number(objects.repaired_copies)} repaired so far`,
       objects.missing_copies > 0),

@@ -1,6 +1,7 @@
 #include "src/services/s3/wiring/disk_command.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -9,11 +10,14 @@
 #include "proto/cairn/disks.pb.h"
 #include "src/base/invalid.h"
 #include "src/cluster/monitor/json.h"
+#include "src/cluster/monitor/objects.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/file.h"
 #include "src/env/posix/real_env.h"
+#include "src/objects/ledger/stripes.h"
 #include "src/objects/remote/token.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::s3 {
 namespace {
@@ -185,6 +189,28 @@ Status ConfirmDrop(RootClient& cluster, const Invocation& call, uint64_t lost) {
   return {StatusCode::kAborted, "the disks have changed meanwhile; run this again"};
 }
 
+Result<objects::pb::Coding> CodingOf(const Invocation& call) {
+  const std::string& text = call.operands[0];
+  objects::Scheme scheme;
+  const size_t plus = text.find('+');
+  const bool is_scheme = plus != std::string::npos &&
+                         absl::SimpleAtoi(text.substr(0, plus), &scheme.data) &&
+                         absl::SimpleAtoi(text.substr(plus + 1), &scheme.parity) && scheme.coded();
+  if (!is_scheme && text != "auto" && text != "off") {
+    return Invalid(Quoted(text) +
+                   " is no scheme; give auto, off, or K+M such as 4+2, with K from 2 to 12, and M "
+                   "from 1 to 4 and at most K");
+  }
+  objects::pb::Coding coding = objects::UsualCoding();
+  coding.set_on(text != "off");
+  coding.set_scheme(scheme.code());
+  if (!call.Has("after")) return coding;
+  const auto after = config::ParseDuration(call.Get("after"));
+  if (!after || after->count() < 0) return Invalid("--after needs a time such as 0s, 30m or 24h");
+  coding.set_after_ms(static_cast<uint64_t>(*after / env::milliseconds(1)));
+  return coding;
+}
+
 }  // namespace
 
 Printed ListDisks(RootClient& cluster, const Invocation& call) {
@@ -259,6 +285,19 @@ Printed ListNodes(RootClient& cluster, const Invocation& call) {
                node.zone(), client::CountCell(disks)});
   }
   return ShowChosen(call, nodes.objects(), nodes.Table());
+}
+
+Printed ShowOrSetCoding(RootClient& cluster, const Invocation& call) {
+  if (!call.operands.empty()) {
+    const Result<objects::pb::Coding> coding = CodingOf(call);
+    if (!coding.ok()) return coding.status();
+    if (auto set = cluster.Ask(calls::kCoding, coding->SerializeAsString()); !set.ok()) return set;
+  } else if (call.Has("after")) {
+    return Invalid("--after needs a scheme, such as auto");
+  }
+  const Result<cairnpb::Objects> figures = AskForFigures(cluster);
+  if (!figures.ok()) return figures.status();
+  return monitor::CodingLine(*figures) + "\n";
 }
 
 Printed CheckObjects(RootClient& cluster, const Invocation& call) {

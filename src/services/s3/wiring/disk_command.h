@@ -13,6 +13,7 @@ Printed RemoveDisks(RootClient& cluster, const Invocation& call);
 Printed AddNode(RootClient& cluster, const Invocation& call);
 Printed ListNodes(RootClient& cluster, const Invocation& call);
 
+Printed ShowOrSetCoding(RootClient& cluster, const Invocation& call);
 Printed DropLost(RootClient& cluster, const Invocation& call);
 Printed CheckObjects(RootClient& cluster, const Invocation& call);
 

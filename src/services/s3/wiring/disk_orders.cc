@@ -7,7 +7,7 @@
 #include "src/base/quoted.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/file.h"
-#include "src/objects/ledger/placement.h"
+#include "src/objects/ledger/stripes.h"
 
 namespace cairn::s3 {
 namespace {
@@ -56,6 +56,13 @@ Status MayDrain(const objects::Figures& figures, const std::vector<uint64_t>& ch
   }
   if (!changes) return OkStatus();
   if (!stays) return NotNow("no other disk is up; add one first");
+  for (const objects::pb::Stripe& stripe : figures.stripes) {
+    const objects::Scheme scheme = objects::Scheme::Of(stripe.scheme());
+    if (fewer_copies || scheme.width() <= objects::WidestStripe(after)) continue;
+    return NotNow("stripes of " + scheme.name() +
+                  " would no longer fit, and become copies, which need more room; add a disk or a "
+                  "machine first, or give --fewer-copies");
+  }
   const uint32_t wanted = objects::WantedCopies(after);
   if (wanted < figures.wanted_copies) {
     // The flag is for losing a machine. The only one may give up a disk.

@@ -348,6 +348,8 @@ frontend::Command ObjectsCommand() {
 docs/using/s3.md. With users on, the others need the role root of the default store. See
 docs/operating/objects.md and disks.md.)",
           {{"check", "", "read all copies; fail if an object has lost bytes", AsRoot<CheckObjects>},
+           {"coding", "[SCHEME]", "show erasure coding, or set it: auto, off, or 4+2, say",
+            AsRoot<ShowOrSetCoding>},
            {"drop-lost", "", "delete the objects and files that have lost bytes", AsRoot<DropLost>},
            {"append", "s3://BUCKET/KEY", "append each line of stdin exactly once", AppendLines},
            {"resume", "", "free bytes again after a restore or a recovery", AsRoot<ResumeFreeing>},
@@ -357,10 +359,11 @@ docs/operating/objects.md and disks.md.)",
           {{"check",
             {{"quick", "", "read only the end of copies that count as good"},
              {"delete-orphans", "", "delete the files that no record names"}}},
+           {"coding", {{"after", "DURATION", "how long new bytes keep their copies; default: 1h"}}},
            {"drop-lost", {{"dry-run", "", "only name them"}}},
            {"append", {kEndpointUrlFlag}},
            {"drop-lost release", {{"yes", "", "do not ask; scripts need this for drop-lost"}}},
-           client::ConnectionFlags("check drop-lost resume release disarm")},
+           client::ConnectionFlags("check coding drop-lost resume release disarm")},
           "tail -F app.log | cairn objects append s3://logs/app"};
 }
 

@@ -9,6 +9,7 @@
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/reads.h"
 #include "src/objects/check/checks.h"
+#include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/figures.h"
 #include "src/objects/node/store_kind.h"
 #include "src/objects/remote/token.h"
@@ -45,6 +46,7 @@ std::vector<frontend::RootCall> OperatorCalls::All() {
           call(calls::kFigures, &OperatorCalls::Figures),
           call(calls::kResume, &OperatorCalls::Resume),
           call(calls::kRelease, &OperatorCalls::Release),
+          call(calls::kCoding, &OperatorCalls::SetCoding),
           call(calls::kDrain, &OperatorCalls::Drain),
           call(calls::kRemoveDisks, &OperatorCalls::RemoveDisks),
           call(calls::kCheck, &OperatorCalls::Check),
@@ -122,6 +124,30 @@ void OperatorCalls::Release(member::GroupMember& files, const Call& call) {
   objects::pb::LedgerCommand command;
   command.mutable_hold()->set_id(state.holds(0).id());
   ProposeAndRepeat(files, objects::EncodeCommand(command), &OperatorCalls::Release, call);
+}
+
+void OperatorCalls::SetCoding(member::GroupMember& files, const Call& call) {
+  constexpr uint64_t kLongestWaitMs = uint64_t{366} * 24 * 3'600'000;
+  objects::pb::LedgerCommand command;
+  objects::pb::Coding& coding = *command.mutable_coding();
+  if (!coding.ParseFromString(call.request)) return call.answer(MalformedCall());
+  if (coding.after_ms() > kLongestWaitMs)
+    return call.answer(Invalid("--after must be at most a year"));
+  // A new cluster agrees on its version within a moment.
+  if (!files.versions().Allows(version::kFifth)) {
+    return call.answer(Status(StatusCode::kUnavailable,
+                              "erasure coding needs format version 5; upgrade all members"));
+  }
+  const objects::Scheme scheme = objects::Scheme::Of(coding.scheme());
+  if (scheme.coded() &&
+      objects::ChooseScheme(coding, objects::ReadNodes(files.store())) != scheme) {
+    return call.answer(Status(
+        StatusCode::kFailedPrecondition,
+        scheme.name() + " needs " + std::to_string(scheme.width()) +
+            " machines, of which at most " + std::to_string(scheme.parity) +
+            " count in each zone, or as many disks on the only machine; see `cairn disk ls`"));
+  }
+  ProposeToLedger(files, objects::EncodeCommand(command), {}, call);
 }
 
 void OperatorCalls::Drain(member::GroupMember& files, const Call& call) {

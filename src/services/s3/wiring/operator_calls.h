@@ -43,6 +43,7 @@ class OperatorCalls {
   void Release(member::GroupMember& files, const Call& call);
   void ProposeAndRepeat(member::GroupMember& files, const std::string& command, Handler handler,
                         const Call& call);
+  void SetCoding(member::GroupMember& files, const Call& call);
   void Drain(member::GroupMember& files, const Call& call);
   void RemoveDisks(member::GroupMember& files, const Call& call);
   void Order(member::GroupMember& files, const Call& call, bool removes);

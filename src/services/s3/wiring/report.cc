@@ -9,7 +9,7 @@
 #include "src/cluster/monitor/service_rows.h"
 #include "src/cluster/monitor/words.h"
 #include "src/objects/ledger/node_table.h"
-#include "src/objects/ledger/placement.h"
+#include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/figures.h"
 #include "src/store/mvcc/store.h"
 
@@ -48,6 +48,20 @@ void AddTwins(objects::FoundDisk holder, cairnpb::Objects* report) {
     if (node.address().empty()) node.set_address(monitor::Printable(twin.address()));
     node.add_unusable_disks(monitor::Printable(twin.path() + ": " + objects::TwinAdvice(holder)));
   }
+}
+
+void AddCoding(const objects::Figures& figures, cairnpb::Objects* report) {
+  const objects::Scheme chosen = objects::Scheme::Of(figures.coding.scheme());
+  const objects::Scheme used = objects::ChooseScheme(figures.coding, figures.nodes);
+  report->set_coding(!figures.coding.on() ? "off" : chosen.coded() ? chosen.name() : "auto");
+  if (used.coded()) report->set_scheme(used.name());
+  for (const objects::pb::Stripe& stripe : figures.stripes)
+    report->set_coded_extents(report->coded_extents() + stripe.extents());
+  report->set_recoding_extents(figures.recoding_extents);
+  cairnpb::Objects::Tolerance& may_fail = *report->mutable_may_fail();
+  may_fail.set_disks(std::max(figures.weakest.disks(), 1u) - 1);
+  may_fail.set_machines(std::max(figures.weakest.machines(), 1u) - 1);
+  may_fail.set_zones(std::max(figures.weakest.zones(), 1u) - 1);
 }
 
 double AsMetric(uint64_t number) { return static_cast<double>(number); }
@@ -98,6 +112,7 @@ cairnpb::Objects ReportOf(const mvcc::Store& files, ClusterId cluster) {
   report.set_moved_copies(figures.moved_copies);
   report.set_repaired_copies(figures.repaired_copies);
   report.set_bad_blocks(figures.bad_blocks);
+  AddCoding(figures, &report);
   if (figures.scrub.ended_ms() > 0) report.set_scrub_ended_ms(figures.scrub.ended_ms());
   if (figures.scrub.next() != 0) {
     const uint64_t read = figures.scrub.extents();
@@ -187,6 +202,10 @@ void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* pa
   };
   gauge("bytes", "Bytes of objects and open uploads", objects.bytes());
   gauge("extents", "Extents that are in use", objects.extents());
+  gauge("coded_extents", "Extents that are kept as stripes", objects.coded_extents());
+  gauge("disks_may_fail", "Further disks that all bytes would outlast", objects.may_fail().disks());
+  gauge("machines_may_fail", "Likewise for machines", objects.may_fail().machines());
+  gauge("zones_may_fail", "Likewise for zones", objects.may_fail().zones());
   gauge("wanted_copies", "Copies that each byte should have", objects.wanted_copies());
   gauge("missing_copies", "Copies of extents that are away, damaged or not made",
         objects.missing_copies());

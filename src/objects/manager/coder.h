@@ -1,0 +1,45 @@
+// Coder: converts extents from copies to stripes. It converts them back if they are mostly dead, or
+// if they no longer fit the machines.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/objects/manager/passes.h"
+
+namespace cairn::objects {
+
+class Coder {
+ public:
+  Coder(ManagerContext& context, background::Runner& runner, const Repairs& repairs);
+  // Call it at each tick.
+  void NoteChanges();
+
+ private:
+  using Recode = pb::LedgerCommand::Recode;
+
+  env::Duration age() const;
+  bool MayCode(uint64_t number, const pb::ExtentRecord& extent) const;
+  bool ShouldUncode(const pb::ExtentRecord& extent) const;
+  env::Routine<Status> Pass();
+  env::Routine<> Perform(uint64_t number, pb::ExtentRecord extent);
+  env::Routine<Status> Convert(uint64_t number, const pb::ExtentRecord& extent);
+  env::Routine<Status> MakeFiles(const Recode& recode, const pb::ExtentRecord& extent,
+                                 const std::vector<BlockRange>& live);
+
+  ManagerContext& context_;
+  const Repairs& repairs_;
+  // As of the last tick.
+  uint32_t scheme_ = 0, widest_ = 0;
+  std::string situation_;
+  // The ledger has no times. So a leader notes when it saw which number.
+  std::deque<std::pair<uint64_t, env::Time>> young_;
+  uint64_t old_up_to_ = 0;
+  env::RoutineSet<uint64_t> running_;
+  background::Job job_;
+};
+
+}  // namespace cairn::objects
