@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "sim/log.h"
 #include "src/base/log.h"
 
 namespace cairn::sim {
-namespace {
 
 void SetLog(const env::sim::World& world, bool print) {
   if (!print) {
@@ -25,8 +25,6 @@ void SetLog(const env::sim::World& world, bool print) {
       },
       log::Level::kDebug);
 }
-
-}  // namespace
 
 Simulation::Simulation(const RunOptions& options, Rules rules)
     : options_(options),

@@ -5,9 +5,13 @@ disks, and both sync before they answer. But MinIO writes each byte only twice, 
 
 One cluster of each system serves all shapes of a round. PUTs are measured from rest to rest, so that their costs
 include the work that they leave behind.
+
+In the shapes `coded-*`, each system is one process with six folders and 4+2. The cost of Cairn's PUTs includes their
+later conversion to stripes.
 """
 
 import argparse
+import contextlib
 import functools
 import os
 import pathlib
@@ -15,6 +19,7 @@ import re
 import secrets
 import shutil
 import subprocess
+import time
 from typing import Sequence
 
 from . import goals, report, shapes, steady
@@ -35,8 +40,12 @@ LOADS = {"put-4k": ("s3-fill", SMALL, 64), "get-4k": ("s3-get", SMALL, 64), "get
          "list": ("s3-list", SMALL, 1), "put-4k-lone": ("s3-put", SMALL, 1), "put-4m": ("s3-fill", LARGE, 4),
          "get-4m": ("s3-get", LARGE, 4)}
 FILLS = {SMALL: "put-4k", LARGE: "put-4m"}
+CODED = ("coded-put-4m", "coded-get-4m", "coded-get-4m-lost")
+CODING_PATIENCE_S = 90
 GOALS = [("put-4k", "cpu_us_per_op", 1 / 8), ("put-4k-lone", "p50_us", 1.5), ("get-4k", "cpu_us_per_op", 1 / 5),
-         ("put-4m", "cpu_us_per_op", 1.0), ("put-4m", "mb_per_s", 2 / 3), ("get-4m", "cpu_us_per_op", 0.8)]
+         ("put-4m", "cpu_us_per_op", 1.0), ("put-4m", "mb_per_s", 2 / 3), ("get-4m", "cpu_us_per_op", 0.8),
+         ("coded-put-4m", "disk_per_byte", 1.55 / 1.5), ("coded-put-4m", "cpu_us_per_op", 0.7),
+         ("coded-get-4m", "cpu_us_per_op", 0.7)]
 MINIO_SETTINGS = ["MINIO_STORAGE_CLASS_STANDARD=EC:2", "MINIO_SITE_REGION=us-east-1",
                   "MINIO_CI_CD=1",  # lets its folders share a disk
                   "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off",
@@ -71,6 +80,8 @@ class Gateway(Member):
 
 
 class Store(Cluster):
+    FOLDERS = 4
+
     def make_member(self, number: int, size: int, *flags: str) -> Member:
         last_port = int(self.addresses[-1][1].split(":")[1])
         address = f"127.0.0.1:{free_ports(size, last_port + 1)[number]}"
@@ -100,9 +111,42 @@ class Store(Cluster):
         secret, address = secrets.token_hex(20), self.members[0].client
         command = ["env", f"HOME={self.folder}", "MINIO_ROOT_USER=bench", f"MINIO_ROOT_PASSWORD={secret}",
                    *MINIO_SETTINGS, *self.system.command, "server", "--quiet", f"--certs-dir={self.folder}/certs",
-                   f"--address={address}", f"{self.folder}/{{1...4}}"]
+                   f"--address={address}", f"{self.folder}/{{1...{self.FOLDERS}}}"]
         self.members = [Gateway(THEIRS, command, address, "", self.folder)]
         return f"bench:{secret}"
+
+
+class CodedStore(Store):
+    SIZE, FOLDERS = 1, 6
+
+    def make_member(self, number: int, size: int, *flags: str) -> Member:
+        return super().make_member(number, size, *(f"--disk={self.folder}/{n + 1}" for n in range(self.FOLDERS)))
+
+    def restart(self, lose_disk: bool = False) -> None:
+        self.members[0].kill()
+        if lose_disk:
+            shutil.rmtree(self.folder / "1")
+            (self.folder / "1").touch()  # so that no new disk is made there
+        Cluster.start(self)
+
+    def convert(self, size: int) -> float:
+        """Returns the seconds of CPU that it takes to code that many bytes."""
+        self.restart()  # its open extents are then released sooner
+        before, deadline = self.usage(), time.monotonic() + CODING_PATIENCE_S
+        command = [self.system.command[0], "objects", "coding", "4+2", "--after=0s"]
+        subprocess.run([*command, f"--endpoints={self.addresses[0][0]}"], capture_output=True, check=True,
+                       timeout=START_TIMEOUT_S, env={"PATH": os.environ["PATH"]})
+        while True:
+            self.settle()
+            if self.disk_bytes() < 1.55 * size or time.monotonic() > deadline:
+                return (self.usage() - before).cpu_seconds
+
+    def disk_bytes(self) -> int:
+        total = 0
+        for path in self.folder.glob("[1-9]/**/*"):
+            with contextlib.suppress(FileNotFoundError):
+                total += path.stat().st_blocks * 512 if path.is_file() else 0
+        return total
 
 
 def objects_of(options: argparse.Namespace, size: int) -> int:
@@ -143,12 +187,31 @@ def measure(context: Context, wanted: Sequence[str]) -> Outcomes:
                 yield shape, outcome
 
 
+def measure_coded(context: Context, wanted: Sequence[str]) -> Outcomes:
+    objects = objects_of(context.options, LARGE)
+    with CodedStore(context.system, context.options.disk, context.options.ports) as store:
+        put = measure_one(context, store, "put-4m")
+        if context.system.name == OURS:
+            put["cpu_us_per_op"] += store.convert(objects * LARGE) * 1e6 / objects
+        put["disk_per_byte"] = store.disk_bytes() / (objects * LARGE)
+        get = measure_one(context, store, "get-4m")
+        store.restart(lose_disk=True)
+        for shape, figures in zip(CODED, (put, get, measure_one(context, store, "get-4m"))):
+            if shape in wanted:
+                yield shape, figures
+
+
+def coded_seconds(options: argparse.Namespace, _: Sequence[str]) -> float:
+    return float(30 + options.large_mb / 50 + 2 * (options.seconds + options.warmup))
+
+
 def seconds(options: argparse.Namespace, wanted: Sequence[str]) -> float:
     fills = {"put-4k": 6 + options.keys / 400, "put-4m": 6 + options.large_mb / 100}
     return float(sum(fills.get(shape, options.seconds + options.warmup) for shape in with_fills(wanted)))
 
 
-GROUPS = [shapes.Group(tuple(LOADS), measure, seconds, True, True)]
+GROUPS = [shapes.Group(tuple(LOADS), measure, seconds, True, True),
+          shapes.Group(CODED, measure_coded, coded_seconds, True, True)]
 
 TABLE = Table("s3", peer="MinIO", headline="PUTs of 4 KiB a second", rows=[
     Row("**PUTs of 4 KiB a second**", "put-4k", "rate"),
@@ -164,6 +227,11 @@ TABLE = Table("s3", peer="MinIO", headline="PUTs of 4 KiB a second", rows=[
     Row("**GETs of 4 MiB, MB/s**", "get-4m", "mb_per_s"),
     Row("CPU for each, ms", "get-4m", "cpu_us_per_op", MS),
     Row("**a list of 100,000 keys, s**", "list", "list_s"),
+    Row("**4+2 on one machine: bytes on disk for each byte**", "coded-put-4m", "disk_per_byte"),
+    Row("CPU for a PUT of 4 MiB and its coding, ms", "coded-put-4m", "cpu_us_per_op", MS),
+    Row("CPU for a GET of 4 MiB, ms", "coded-get-4m", "cpu_us_per_op", MS),
+    Row("GETs, MB/s", "coded-get-4m", "mb_per_s"),
+    Row("GETs with a lost disk, MB/s", "coded-get-4m-lost", "mb_per_s"),
 ])
 
 
@@ -171,6 +239,6 @@ def prepare(options: argparse.Namespace) -> Prepared:
     return shapes.chosen(options.shapes, GROUPS), beside(options, THEIRS, minio)
 
 
-MODE = Mode("s3", f"compare with MinIO, in the shapes {', '.join(LOADS)}; status 1 if a goal is missed", DEFAULTS,
-            prepare, functools.partial(goals.judge, GOALS, "MinIO"), goals.table, pair=(THEIRS, OURS),
+MODE = Mode("s3", f"compare with MinIO, in the shapes {', '.join([*LOADS, *CODED])}; status 1 if a goal is missed",
+            DEFAULTS, prepare, functools.partial(goals.judge, GOALS, "MinIO"), goals.table, pair=(THEIRS, OURS),
             shows_medians=True, versions=versions, tables=[TABLE])

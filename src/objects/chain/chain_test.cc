@@ -311,6 +311,11 @@ class ChainTest : public testing::Test {
     if (status.ok()) places = {place};
     return status;
   }
+  // As a client that writes without a pause.
+  void KeepBusy(size_t i) {
+    for (const env::Time end = world_->now() + seconds(1); world_->now() < end;)
+      (void)Write(i, "a client");
+  }
   Result<NodeReport> Report(size_t i) {
     return Call<Result<NodeReport>>(gateway_, [&](auto done) {
       members_[gateway_]->client->Report(records_.disks[i].address, done);
@@ -797,9 +802,10 @@ TEST_F(ChainTest, APullLeavesTimeForClientsAndEndsWithItsCopy) {
   const std::string bytes = Bytes(4 * kMiB);
   const ExtentId extent = Write(0, bytes)[0].extent;
   const std::vector<Place> from = records_.extents.at(extent).chain.places;
+  PullManner manner;
   const auto pull = [&](uint32_t generation, auto done) {
     members_[0]->client->Pull(extent, {DiskOf(3), generation, records_.disks[3].address}, from,
-                              {{0, 1024}}, {}, done);
+                              {{0, 1024}}, manner, done);
   };
   const auto time_of = [&](uint32_t generation) {
     const env::Time began = world_->now();
@@ -807,16 +813,23 @@ TEST_F(ChainTest, APullLeavesTimeForClientsAndEndsWithItsCopy) {
     return world_->now() - began;
   };
   const env::Duration alone = time_of(2);
-  (void)Write(3, "a client");
-  EXPECT_GT(time_of(3), alone * 3 / 2);
+  for (int i = 0; i < 4; ++i) {
+    world_->RunFor(milliseconds(500));
+    (void)Write(3, "a rare client");
+  }
+  EXPECT_LT(time_of(3), alone * 3 / 2);
+  KeepBusy(3);
+  EXPECT_GT(time_of(4), alone * 2);
+  manner.urgent = true;
+  EXPECT_LT(time_of(5), alone * 3 / 2);
   const auto pull_and_delete = [&](auto done) {
-    pull(4, done);
-    members_[0]->client->Delete(extent, {DiskOf(3), 4, records_.disks[3].address},
+    pull(6, done);
+    members_[0]->client->Delete(extent, {DiskOf(3), 6, records_.disks[3].address},
                                 [](const Status&) {});
   };
   EXPECT_EQ(Call<Status>(0, pull_and_delete).code(), StatusCode::kAborted);
-  EXPECT_EQ(Call<Status>(0, [&](auto done) { pull(4, done); }).code(), StatusCode::kAborted);
-  EXPECT_EQ(List(3, {extent, 3}).size(), 1u) << "only the client's extent";
+  EXPECT_EQ(Call<Status>(0, [&](auto done) { pull(6, done); }).code(), StatusCode::kAborted);
+  EXPECT_EQ(List(3, {extent, 5}).size(), 1u) << "only the client's extent";
 }
 
 TEST_F(ChainTest, AVerificationNamesEachBadBlockAndLeavesTimeForClients) {
@@ -840,7 +853,7 @@ TEST_F(ChainTest, AVerificationNamesEachBadBlockAndLeavesTimeForClients) {
   };
   world_->RunFor(seconds(2));
   const env::Duration alone = duration();
-  (void)Write(0, "a client");
+  KeepBusy(0);
   EXPECT_GT(duration(), alone * 3 / 2);
 }
 

@@ -1,4 +1,5 @@
 cairn_library(objects_disk
   SOURCES blocks.cc copy_file.cc disk.cc folder.cc fragment_blocks.cc reader.cc reed_solomon.cc
   DEPS cairn_env ${CMAKE_DL_LIBS})
-cairn_test(objects_disk_test SOURCES blocks_test.cc disk_test.cc DEPS cairn_objects_disk cairn_env_sim)
+cairn_test(objects_disk_test SOURCES blocks_test.cc disk_test.cc fragment_blocks_test.cc
+  DEPS cairn_objects_disk cairn_env_sim)

@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+"""Erasure coding on real disks and machines (docs/operating/erasure-coding.md)."""
+
+import random
+import shutil
+import unittest
+
+from cluster import run_cairn, wait_for
+from data_nodes import GrowingCluster, flip
+from s3_cluster import STEADY_MS
+
+# It fills an extent, which its writer then releases at once.
+BODY = random.Random(1).randbytes(65 << 20)
+
+
+def fragments(disks):
+    return sorted((path for disk in disks for path in disk.glob("extents/*-42??????")), key=lambda path: path.name)
+
+
+class Coding(unittest.TestCase):
+    def code(self, cluster, disks):
+        """Returns the fragments of one extent, once its copies are gone."""
+        self.assertIn("coding 4+2", cluster.must("objects", "coding", "4+2", "--after=0s"))
+        cluster.wait_objects(lambda figures: figures["coded_extents"], "an extent is coded")
+
+        def stripe():
+            for first in fragments(disks):
+                files = [path for disk in disks for path in disk.glob(f"extents/{first.name[:34]}*")]
+                if len(files) == 6 and set(files) <= set(fragments(disks)):
+                    return sorted(files, key=lambda path: path.name)
+            return None
+        return wait_for(stripe, "its copies are deleted", explain=cluster.logs)
+
+    def fill(self, cluster):
+        cluster.client().put("bucket").ok()
+        cluster.client().put("bucket/large", BODY).ok()
+
+    def read(self, cluster):
+        self.assertTrue(cluster.client().read("bucket/large") == BODY)
+
+    def test_six_machines_outlast_two(self):
+        with GrowingCluster(1, election_ms=STEADY_MS) as cluster:
+            self.assertIn("coding auto (no stripe fits)", cluster.must("objects", "coding"))
+            self.assertIn("needs 6 machines", cluster.must("objects", "coding", "4+2", status=1))
+            self.assertIn("is no scheme", cluster.must("objects", "coding", "2+3", status=2))
+            nodes = {node.disks[0]: node for node in (cluster.add_node(f"d{i}") for i in range(5))}
+            self.fill(cluster)
+            stripe = self.code(cluster, [cluster.members[0].disk, *nodes])
+            self.assertLess(sum(path.stat().st_blocks * 512 for path in stripe), 1.55 * (64 << 20))
+            cluster.wait_status("2 disks, 2 machines or 2 zones may fail")
+            self.assertIn("would no longer fit", cluster.must("disk", "drain", "d0", status=1))
+
+            lost = [path.parents[1] for path in stripe if path.parents[1] in nodes][:2]
+            for disk in lost:
+                nodes[disk].kill()
+                shutil.rmtree(disk)
+            self.read(cluster)
+            cluster.wait_status("0 disks, 0 machines or 0 zones may fail")
+            for disk in lost:
+                nodes[disk].start()
+            cluster.wait_copies()
+            self.assertTrue(all(fragments([disk]) for disk in lost))
+            self.assertIn("no object has lost bytes", cluster.must("objects", "check"))
+
+    def test_one_machine_with_backups(self):
+        cluster = GrowingCluster(1, election_ms=STEADY_MS)
+        member, disks = cluster.members[0], [cluster.folder / f"disk{i}" for i in range(6)]
+        member.extra += [f"--disk={disk}" for disk in disks]
+        file, repository = cluster.folder / "backup.cairn", f"--repository={cluster.folder}/repository"
+        with cluster:
+            cluster.wait_objects(lambda figures: len(figures["disks"]) == 6 and figures["wanted_copies"] == 3,
+                                 "all disks are known")
+            self.fill(cluster)
+            cluster.must("backup", file)
+            stripe = self.code(cluster, disks)
+            cluster.wait_status("2 disks, 0 machines or 0 zones may fail")
+            for path in stripe[:2]:
+                flip(path, [9])
+            cluster.must("backup", repository)
+
+            # Three fragments lack a column, so only the backup has it.
+            cluster.must("objects", "check")
+            cluster.wait_copies()
+            for path in self.code(cluster, disks)[:3]:
+                flip(path, [9])
+            self.assertIn("s3://bucket/large", cluster.must("objects", "check", status=1))
+            cluster.must("repository", "refill", repository)
+            self.read(cluster)
+            cluster.wait_copies()
+            self.code(cluster, disks)
+
+            # These records know only copies that are long gone.
+            member.kill()
+            shutil.rmtree(member.data_dir)
+            own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
+            self.assertEqual(run_cairn("restore", file, *own).returncode, 0)
+            member.start()
+            cluster.wait_whole()
+            self.read(cluster)
+
+
+if __name__ == "__main__":
+    unittest.main()
