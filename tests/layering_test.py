@@ -18,7 +18,7 @@ LAYERS = {
                    "< datadir",
     "src/objects": ". < disk ledger < chain catalog < client manager < backup check remote < node",
     "src/services": "common < etcd s3 zookeeper < jobs mount primary sharding volumes < backup",
-    "src/services/backup": "repository < transfer < wiring",
+    "src/services/backup": "repository < import transfer < wiring",
     "src/services/etcd": "bolt state < backup < api restore < client config json < migration stores users < . < wiring",
     "src/services/jobs": "spec < core < programs records < local planner sandbox worker < api < wiring",
     "src/services/mount": "tree < wire < client machine < cleaner fuse gateway < wiring",

@@ -16,7 +16,7 @@ IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common
                         "src/services/etcd/migration/", "src/services/etcd/stores/", "src/services/jobs/local/",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
                         "src/services/mount/fuse/", "src/services/volumes/sqlite/",
-                        "src/services/backup/repository/s3_place.cc")
+                        "src/services/backup/repository/s3_client.cc")
 # The second one is the kernel's side of a mount. The simulator has a model in its place.
 SYSTEM_USERS = ("src/env/posix/", "src/services/mount/fuse/")
 
@@ -69,6 +69,7 @@ SYSTEM_ALLOWED = {
     "src/program/logging/log_sink.cc":
         ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
     "src/services/backup/repository/pool.h": ({"mutex"}, "a backup blocks on a few threads, off the member's loops"),
+    "src/services/backup/import/pass.cc": ({"future", "mutex"}, "see pool.h"),
     "src/services/backup/transfer/block_saver.h": ({"future"}, "see pool.h"),
     "src/services/backup/transfer/cluster.cc": ({"thread"}, "see pool.h"),
     "src/services/backup/transfer/cluster.h": ({"mutex"}, "see pool.h"),

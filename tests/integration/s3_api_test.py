@@ -73,9 +73,9 @@ class Buckets(S3Case):
         for name in ("policy", "encryption", "replication", "website"):
             self.expect("501 NotImplemented", self.s3.put(self.bucket, b"<a/>", query={name: ""}), name)
         for name in ("retention", "legal-hold"):
-            self.expect("501 NotImplemented", self.s3.put(path, b"<a/>", query={name: ""}), name)
+            self.expect("400 MalformedXML", self.s3.put(path, b"<a/>", query={name: ""}), name)
         for name, value, outcome in (("x-amz-server-side-encryption", "AES256", "501 NotImplemented"),
-                                     ("x-amz-object-lock-mode", "COMPLIANCE", "501 NotImplemented"),
+                                     ("x-amz-object-lock-mode", "COMPLIANCE", "400 InvalidArgument"),
                                      ("x-cairn-other", "true", "501 NotImplemented"),
                                      ("x-amz-acl", "public-read", "400 AccessControlListNotSupported"),
                                      ("x-amz-storage-class", "GLACIER", "400 InvalidStorageClass"),

@@ -32,6 +32,7 @@ class CatalogHarness : public LedgerHarness {
   catalogpb::BatchReply DoAll(const std::vector<catalogpb::Write>& writes) {
     catalogpb::Batch batch;
     batch.set_time(now);
+    batch.set_reached(reached);
     batch.set_session(session.value);
     for (const catalogpb::Write& write : writes) *batch.add_writes() = write;
     catalogpb::BatchReply reply;
@@ -184,6 +185,7 @@ class CatalogHarness : public LedgerHarness {
   }
 
   int64_t now = 1'000'000;
+  int64_t reached = 0;
   const SessionId session = OpenSession();
 
  private:

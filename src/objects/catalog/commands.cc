@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "src/objects/catalog/limits.h"
+#include "src/objects/catalog/locks.h"
 #include "src/objects/catalog/restore.h"
 #include "src/objects/ledger/ledger.h"
 
@@ -97,6 +98,14 @@ bool IsSetting(const catalogpb::Setting& setting) {
          setting.ByteSizeLong() <= kMaxSettingBytes;
 }
 
+bool IsImport(const Write& write) {
+  const catalogpb::Origin& origin = write.origin();
+  return IsKey(write.caller().import_source()) && origin.time() >= 0 &&
+         origin.time() < int64_t{1} << 60 && origin.etag().size() <= kMaxNameBytes &&
+         origin.version().size() <= kMaxNameBytes && !write.put().has_append_at() &&
+         !write.put().has_record() && !write.complete().has_part_checksums();
+}
+
 bool IsRestoredPiece(const catalogpb::Restore::Piece& piece) {
   constexpr int64_t kMostNumber = int64_t{1} << 60;
   const catalogpb::ObjectRecord& record = piece.record();
@@ -139,9 +148,10 @@ bool IsBatch(std::string_view command) {
 }
 
 // Of two values for one field, protobuf takes the later.
-void SetBatchTime(int64_t time, std::string* command) {
+void SetBatchTime(int64_t time, int64_t reached, std::string* command) {
   catalogpb::Batch later;
   later.set_time(time);
+  later.set_reached(reached);
   later.AppendToString(command);
 }
 
@@ -171,6 +181,8 @@ bool AddsData(const Write& write) {
 }
 
 bool NeedsFifthFormat(const Write& write) {
+  if (write.has_lock() || write.has_set_lock_rule() || !write.caller().import_source().empty())
+    return true;
   const catalogpb::AccessKey& key = write.add_access_key();
   if (!key.user().empty() || key.keep_versions() || key.chosen() || key.initial()) return true;
   return write.has_set_policy() || write.create_upload().has_conditions();
@@ -194,6 +206,8 @@ size_t WeightOf(const Write& write) {
 }
 
 bool IsWellFormed(const Write& write) {
+  const bool imports = write.has_origin() || !write.caller().import_source().empty();
+  if (!IsLock(write.lock()) || (imports && !IsImport(write))) return false;
   const bool names_object = IsName(write.bucket()) && IsKey(write.key());
   switch (write.op_case()) {
     case Write::kAddAccessKey:
@@ -213,6 +227,10 @@ bool IsWellFormed(const Write& write) {
       return IsName(write.bucket()) && IsSetting(write.set_setting());
     case Write::kSetPolicy:
       return IsName(write.bucket()) && write.set_policy().ByteSizeLong() <= kMaxSettingBytes;
+    case Write::kSetLockRule:
+      return IsName(write.bucket()) && IsLockRule(write.set_lock_rule());
+    case Write::kSetLock:
+      return names_object && write.lock().has_mode() != write.lock().has_legal_hold();
     case Write::kSetTags:
       return names_object && AreHeaders(write.set_tags().tags());
     case Write::kPut:
@@ -235,8 +253,6 @@ bool IsWellFormed(const Write& write) {
       return IsStage(write.stage());
     case Write::kRestore:
       return IsName(write.bucket()) && IsRestore(write.restore());
-    case Write::kSetLockRule:
-    case Write::kSetLock:
     case Write::OP_NOT_SET:
       break;
   }

@@ -19,7 +19,7 @@ inline constexpr command::Kind kCatalogSweep{113};
 std::string EncodeBatch(const catalogpb::Batch& batch);
 bool IsBatch(std::string_view command);
 // These two take an encoded batch.
-void SetBatchTime(int64_t time, std::string* command);
+void SetBatchTime(int64_t time, int64_t reached, std::string* command);
 bool HasExpiry(std::string_view command);
 std::string EncodeSweep(int64_t time);
 

@@ -48,6 +48,9 @@ std::string Versions(uint64_t bucket, std::string_view prefix) {
 std::string Version(uint64_t bucket, std::string_view key, uint64_t id) {
   return Escaped(bucket, 'v', key, kKeyEnd, ~id);
 }
+std::string ImportedVersion(uint64_t bucket, std::string_view key, uint64_t version) {
+  return OrderedKey('O', bucket, 'a', version, key);
+}
 std::string History(uint64_t bucket, std::string_view key) {
   return OrderedKey('O', bucket, 'h', key);
 }

@@ -29,6 +29,7 @@ std::string PartChecksums(uint64_t bucket, uint64_t object);
 std::string Versions(uint64_t bucket, std::string_view prefix);
 // Those of one key come newest first.
 std::string Version(uint64_t bucket, std::string_view key, uint64_t id);
+std::string ImportedVersion(uint64_t bucket, std::string_view key, uint64_t version);
 std::string History(uint64_t bucket, std::string_view key);
 std::string Producer(uint64_t bucket, std::string_view key, std::string_view producer);
 std::string Setting(uint64_t bucket, int kind);

@@ -7,6 +7,7 @@
 
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/limits.h"
+#include "src/objects/catalog/locks.h"
 #include "src/objects/catalog/records.h"
 
 namespace cairn::objects {
@@ -148,6 +149,7 @@ bool Lifecycle::EndsObject(std::string_view key, const catalogpb::ObjectRecord& 
 bool Lifecycle::EndsVersion(const catalogpb::ObjectRecord& version, uint32_t newer,
                             int64_t now) const {
   const catalogpb::Object& object = version.object();
+  if (Protects(object.lock(), {.reached = now})) return false;
   return std::ranges::any_of(setting_.lifecycle(), [&](const catalogpb::LifecycleRule& rule) {
     if (!RuleCovers(rule, version.key(), version)) return false;
     if (object.superseded() != 0) {
@@ -187,7 +189,7 @@ std::optional<catalogpb::Expiry> ExpiryOf(CatalogRecords& records, const catalog
 // A pass that a wrong clock has put far ahead must not be waited for.
 bool IsPassDue(const catalogpb::Bucket& bucket, int64_t now) {
   const int64_t due = bucket.expiry_due();
-  return due != 0 && (due <= now || due - 2 * kDayMillis > now);
+  return due != 0 && !IsFilling(bucket) && (due <= now || due - 2 * kDayMillis > now);
 }
 
 BegunList ListExpired(mvcc::Store& store, CatalogRecords& records, const catalogpb::Bucket& bucket,

@@ -41,10 +41,17 @@ bool Preconditions::FindObject(std::string_view key) {
 bool Preconditions::FindVersion(std::string_view key, std::optional<uint64_t> version) {
   FindObject(key);
   if (!version || (exists && VersionOf(object.object()) == *version)) return exists;
-  catalogpb::History history;
-  if (*version == 0) records_.Find(catalog_keys::History(bucket.id(), key), &history);
-  object_key =
-      catalog_keys::Version(bucket.id(), key, *version != 0 ? *version : history.null_version());
+  uint64_t id = *version;
+  if (id == 0) {
+    catalogpb::History history;
+    records_.Find(catalog_keys::History(bucket.id(), key), &history);
+    id = history.null_version();
+  } else if (id >= kImportedBit) {
+    catalogpb::Object index;
+    records_.Find(catalog_keys::ImportedVersion(bucket.id(), key, id), &index);
+    id = index.id();
+  }
+  object_key = catalog_keys::Version(bucket.id(), key, id);
   exists = records_.Find(object_key, &object) && VersionOf(object.object()) == *version;
   if (!exists) object.Clear();
   return exists;
@@ -60,6 +67,21 @@ bool Preconditions::FindMarker(std::string_view key) {
 
 bool Preconditions::FindUpload(std::string_view key, uint64_t id) {
   return records_.Find(catalog_keys::Upload(bucket.id(), key, id), &upload);
+}
+
+catalogpb::Outcome Preconditions::NewVersion(const catalogpb::Write& write, std::string_view key) {
+  if (write.has_lock() && !bucket.has_lock()) return catalogpb::NO_OBJECT_LOCK;
+  if ((write.lock().has_mode() && !May(Action::PutObjectRetention, key)) ||
+      (write.lock().legal_hold() && !May(Action::PutObjectLegalHold, key))) {
+    return catalogpb::ACCESS_DENIED;
+  }
+  const std::string& version = write.origin().version();
+  if (version.empty()) return catalogpb::OK;
+  catalogpb::Object index;
+  const bool repeats = records_.Find(
+      catalog_keys::ImportedVersion(bucket.id(), key, ImportedVersionOf(version)), &index);
+  return repeats || bucket.versioning() == catalogpb::UNVERSIONED ? catalogpb::PRECONDITION_FAILED
+                                                                  : catalogpb::OK;
 }
 
 catalogpb::Outcome Preconditions::Replace(const catalogpb::Conditions& conditions,
@@ -83,6 +105,8 @@ catalogpb::Outcome Preconditions::Put(const catalogpb::Write& write, uint64_t si
   }
   const bool appends = put.has_append_at() || put.has_record();
   if (appends && bucket.versioning() != catalogpb::UNVERSIONED) return catalogpb::VERSIONED;
+  outcome = NewVersion(write, write.key());
+  if (outcome != catalogpb::OK) return outcome;
   FindObject(write.key());
   outcome = Replace(put.conditions(),
                     put.has_append_at() ? std::optional(put.append_at()) : std::nullopt);

@@ -59,6 +59,8 @@ class Preconditions {
   catalogpb::Outcome CreateBucket(std::string_view name);
   catalogpb::Outcome Put(const catalogpb::Write& write, uint64_t size);
   catalogpb::Outcome PutPart(const catalogpb::Write& write, uint64_t size);
+  // After Enter: whether the bucket takes the lock and the origin of a new version.
+  catalogpb::Outcome NewVersion(const catalogpb::Write& write, std::string_view key);
   // After Enter and FindObject.
   catalogpb::Outcome Replace(const catalogpb::Conditions& conditions,
                              std::optional<uint64_t> append_at) const;

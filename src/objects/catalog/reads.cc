@@ -210,10 +210,12 @@ class CatalogRead {
     const uint64_t bucket = preconditions_.bucket.id();
     if (!IsVersioned()) return List(ListObjects(store_, bucket, list, reply_));
     uint64_t after_id = list.after_version();
-    // If the version null is gone, its place is unknown. Repeating versions is better than a gap.
-    if (list.has_after_version() && after_id == 0) {
-      after_id = preconditions_.FindVersion(list.after(), 0) ? preconditions_.object.object().id()
-                                                             : UINT64_MAX;
+    // If the version null or an imported one is gone, its place is unknown.
+    // Repeating versions is better than a gap.
+    if (list.has_after_version() && (after_id == 0 || after_id >= kImportedBit)) {
+      after_id = preconditions_.FindVersion(list.after(), after_id)
+                     ? preconditions_.object.object().id()
+                     : UINT64_MAX;
     }
     return List(ListVersions(store_, bucket, list, after_id, reply_));
   }
@@ -246,6 +248,7 @@ class CatalogRead {
 
   Outcome Get(const catalogpb::Get& get) {
     IsVersioned();
+    reply_->set_object_lock(preconditions_.bucket.has_lock());
     if (!preconditions_.FindVersion(read_.key(), VersionIn(get))) return NotFound(get);
     catalogpb::ObjectRecord& record = preconditions_.object;
     if (record.object().delete_marker()) {

@@ -62,6 +62,7 @@ class RestoreStep {
     bucket_.set_account(saved.account());
     bucket_.set_quota(saved.quota());
     bucket_.set_versioning(saved.versioning());
+    if (saved.has_lock()) *bucket_.mutable_lock() = saved.lock();
     catalogpb::RestoreState& state = *bucket_.mutable_restore();
     state.set_running(true);
     state.set_source(saved.restore().source());
@@ -122,7 +123,7 @@ class RestoreStep {
   // With `hides_older`, a delete marker keeps an older version from passing for the object.
   void GiveUp(bool hides_older) {
     const catalogpb::ObjectRecord record = Latest();
-    KeyVersions(records_, ledger_, bucket_, bucket_.restore().key(), 0).Remove(record);
+    KeyVersions(records_, ledger_, bucket_, bucket_.restore().key(), 0).Remove(record, {});
     catalogpb::ObjectRecord older, marker;
     if (!hides_older || !records_.Find(ObjectKey(), &older)) return;
     catalogpb::Object& object = *marker.mutable_object();

@@ -153,6 +153,9 @@ bool Preconditions::May(Action::Name action, GrantScope scope, std::optional<uin
   if (caller_.is_operator()) return true;
   if (version) action = ActionOnVersion(action);
   if (access_key.keep_versions() && CanDestroy(action, bucket)) return false;
+  // The policy that an import brings along must not stop it.
+  if (!caller_.import_source().empty() && bucket.imported().running())
+    return HasOwnRight(Action::PutBucketPolicy, bucket.name(), "");
   const bool own = HasOwnRight(action, bucket.name(), scope);
   if (!bucket.has_policy() || action == Action::CreateBucket) return own;
   // No policy locks out those who must be able to mend it.
@@ -188,6 +191,13 @@ catalogpb::Outcome Preconditions::Enter(std::string_view bucket_name, GrantScope
   const bool expected =
       caller_.expected_owner().empty() || caller_.expected_owner() == bucket.account();
   if (!expected || !May(action, scope, version)) return catalogpb::ACCESS_DENIED;
+  const catalogpb::ImportState& imported = bucket.imported();
+  if (!caller_.import_source().empty()) {
+    if (!imported.running() || imported.source() != caller_.import_source())
+      return catalogpb::NOT_IMPORTING;
+  } else if (imported.running() && IsChange(action) && !caller_.is_operator()) {
+    return catalogpb::IMPORTING;
+  }
   const bool locked = bucket.restore().running() && (IsChange(action) || !caller_.is_operator());
   return locked ? catalogpb::RESTORING : catalogpb::OK;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "src/base/checksum.h"
 #include "src/base/mutation.h"
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/records.h"
@@ -10,14 +11,30 @@
 
 namespace cairn::objects {
 
+uint64_t ImportedVersionOf(std::string_view text) { return Checksum(text) | kImportedBit; }
+
+void KeyVersions::SetOrigin(const catalogpb::Origin& origin) {
+  origin_ = &origin;
+  now_ = origin.time();
+  if (versioned())
+    versioning_ = origin.version().empty() ? catalogpb::SUSPENDED : catalogpb::ENABLED;
+}
+
 void KeyVersions::Publish(catalogpb::ObjectRecord* present, catalogpb::ObjectRecord& record) {
   LoadHistory();
   MakeWay(present);
   catalogpb::Object& object = *record.mutable_object();
   object.set_size(record.data().size() + record.list().bytes());
-  object.set_modified(now_);
+  Stamp(object);
+  if (origin_ == nullptr) {
+    ApplyLockRule(bucket_.lock(), &object);
+  } else {
+    object.set_etag(origin_->etag());
+    // A large object travels in parts, even if it had none.
+    if (!object.etag().ends_with("-" + std::to_string(record.part_sizes_size())))
+      record.clear_part_sizes();
+  }
   object.set_parts(static_cast<uint32_t>(record.part_sizes_size()));
-  object.set_has_version(bucket_.versioning() == catalogpb::ENABLED);
   records_.Put(catalog_keys::Object(bucket_.id(), key_), record);
   bucket_.set_objects(bucket_.objects() + 1);
   bucket_.set_bytes(bucket_.bytes() + object.size());
@@ -32,15 +49,15 @@ catalogpb::Object KeyVersions::Delete(catalogpb::ObjectRecord* present) {
   catalogpb::ObjectRecord marker;
   catalogpb::Object& object = *marker.mutable_object();
   object.set_id(records_.NewId());
-  object.set_modified(now_);
-  object.set_has_version(bucket_.versioning() == catalogpb::ENABLED);
+  Stamp(object);
   object.set_delete_marker(true);
   Link(marker);
   SaveHistory();
   return object;
 }
 
-void KeyVersions::Remove(const catalogpb::ObjectRecord& version) {
+bool KeyVersions::Remove(const catalogpb::ObjectRecord& version, Unlock unlock) {
+  if (!IsFilling(bucket_) && Protects(version.object().lock(), unlock)) return false;
   LoadHistory();
   Free(version);
   if (version.key().empty()) {
@@ -51,14 +68,14 @@ void KeyVersions::Remove(const catalogpb::ObjectRecord& version) {
   }
   if (version.object().superseded() == 0 && !MUTATION("objects-version-not-promoted")) Promote();
   SaveHistory();
+  return true;
 }
 
 void KeyVersions::Restore(catalogpb::ObjectRecord* present, catalogpb::ObjectRecord& record) {
   LoadHistory();
-  const catalogpb::Versioning versioning = bucket_.versioning();
-  bucket_.set_versioning(catalogpb::ENABLED);
+  versioning_ = catalogpb::ENABLED;
   MakeWay(present);
-  bucket_.set_versioning(versioning);
+  IndexImported(record.object());
   if (record.object().delete_marker()) {
     if (present != nullptr) records_.Delete(catalog_keys::Object(bucket_.id(), key_));
     Link(record);
@@ -70,12 +87,27 @@ void KeyVersions::Restore(catalogpb::ObjectRecord* present, catalogpb::ObjectRec
   SaveHistory();
 }
 
+void KeyVersions::Stamp(catalogpb::Object& object) {
+  object.set_modified(now_);
+  object.set_has_version(versioning_ == catalogpb::ENABLED);
+  if (origin_ == nullptr) return;
+  object.set_imported_version(origin_->version());
+  IndexImported(object);
+}
+
+void KeyVersions::IndexImported(const catalogpb::Object& object) {
+  if (object.imported_version().empty()) return;
+  catalogpb::Object index;
+  index.set_id(object.id());
+  records_.Put(catalog_keys::ImportedVersion(bucket_.id(), key_, VersionOf(object)), index);
+}
+
 // A new latest version is coming.
 void KeyVersions::MakeWay(catalogpb::ObjectRecord* present) {
   const int64_t superseded = std::max<int64_t>(now_, 1);
   if (present != nullptr) {
     bucket_.set_objects(bucket_.objects() - 1);
-    if (Survives(present->object(), bucket_)) {
+    if (present->object().has_version() || versioning_ == catalogpb::ENABLED) {
       if (MUTATION("objects-version-loses-bytes")) Free(*present);
       present->mutable_object()->set_superseded(superseded);
       Link(*present);
@@ -87,7 +119,7 @@ void KeyVersions::MakeWay(catalogpb::ObjectRecord* present) {
     marker.mutable_object()->set_superseded(superseded);
     Save(marker);
   }
-  if (bucket_.versioning() == catalogpb::SUSPENDED && history_.null_version() != 0) {
+  if (versioning_ == catalogpb::SUSPENDED && history_.null_version() != 0) {
     const catalogpb::ObjectRecord replaced = Load(history_.null_version());
     Free(replaced);
     Unlink(replaced);
@@ -110,6 +142,9 @@ void KeyVersions::Free(const catalogpb::ObjectRecord& record) {
   if (record.list().count() > 0) ledger_.Drop(record.list());
   if (record.object().parts() > 0) {
     records_.Delete(catalog_keys::PartChecksums(bucket_.id(), record.object().id()));
+  }
+  if (!record.object().imported_version().empty()) {
+    records_.Delete(catalog_keys::ImportedVersion(bucket_.id(), key_, VersionOf(record.object())));
   }
   bucket_.set_bytes(bucket_.bytes() - record.object().size());
 }

@@ -9,13 +9,19 @@
 #include <string_view>
 
 #include "proto/cairn/objects.pb.h"
+#include "src/objects/catalog/locks.h"
 
 namespace cairn::objects {
 
 class CatalogRecords;
 class Ledger;
 
+// An imported version goes by a hash of its text. No id has this bit.
+inline constexpr uint64_t kImportedBit = uint64_t{1} << 63;
+uint64_t ImportedVersionOf(std::string_view text);
+
 inline uint64_t VersionOf(const catalogpb::Object& object) {
+  if (!object.imported_version().empty()) return ImportedVersionOf(object.imported_version());
   return object.has_version() ? object.id() : 0;
 }
 
@@ -32,18 +38,23 @@ class KeyVersions {
               std::string_view key, int64_t now)
       : records_(records), ledger_(ledger), bucket_(bucket), key_(key), now_(now) {}
 
+  // What Publish or Delete makes is a version of another store. `origin` outlives this.
+  void SetOrigin(const catalogpb::Origin& origin);
   // `record` becomes the key's object. It has its id and hashes, and gets size, time and version.
   void Publish(catalogpb::ObjectRecord* present, catalogpb::ObjectRecord& record);
   // Afterwards the key has no object. Returns the delete marker, if the bucket makes one.
   catalogpb::Object Delete(catalogpb::ObjectRecord* present);
   // Ends the object, an older version or a marker for good. If it was the latest, the next one is.
-  void Remove(const catalogpb::ObjectRecord& version);
+  // False: a lock protects it, and nothing has changed.
+  bool Remove(const catalogpb::ObjectRecord& version, Unlock unlock);
   // A saved object or marker becomes the latest version as it is, and all others stay.
   void Restore(catalogpb::ObjectRecord* present, catalogpb::ObjectRecord& record);
 
  private:
   bool versioned() const { return bucket_.versioning() != catalogpb::UNVERSIONED; }
   void MakeWay(catalogpb::ObjectRecord* present);
+  void Stamp(catalogpb::Object& object);
+  void IndexImported(const catalogpb::Object& object);
   void Promote();
   void Free(const catalogpb::ObjectRecord& record);
   void Link(catalogpb::ObjectRecord& record);
@@ -57,7 +68,9 @@ class KeyVersions {
   Ledger& ledger_;
   catalogpb::Bucket& bucket_;
   const std::string_view key_;
-  const int64_t now_;
+  int64_t now_;
+  catalogpb::Versioning versioning_ = bucket_.versioning();  // for this change
+  const catalogpb::Origin* origin_ = nullptr;
   catalogpb::History history_;
 };
 

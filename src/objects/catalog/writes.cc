@@ -70,6 +70,10 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
       return SetSetting(preconditions, write);
     case Write::kSetPolicy:
       return SetPolicy(preconditions, write);
+    case Write::kSetLockRule:
+      return SetLockRule(preconditions, write);
+    case Write::kSetLock:
+      return SetLock(preconditions, write);
     case Write::kSetTags:
       return SetTags(preconditions, write, reply);
     case Write::kExpire:
@@ -90,8 +94,6 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
       return bodies_.Stage(write.stage(), reply);
     case Write::kRestore:
       return ApplyRestore(records_, ledger_, bodies_.session(), now_, write);
-    case Write::kSetLockRule:
-    case Write::kSetLock:
     case Write::OP_NOT_SET:
       break;
   }
@@ -161,7 +163,16 @@ catalogpb::Outcome CatalogWrites::SetQuota(Preconditions& preconditions, const W
 
 catalogpb::Outcome CatalogWrites::CreateBucket(Preconditions& preconditions, const Write& write) {
   const Outcome outcome = preconditions.CreateBucket(write.bucket());
-  if (outcome != catalogpb::OK || preconditions.bucket.id() != 0) return outcome;
+  if (outcome != catalogpb::OK) return outcome;
+  catalogpb::Bucket& bucket = preconditions.bucket;
+  if (write.origin().ends()) {
+    if (bucket.id() == 0) return catalogpb::NO_SUCH_BUCKET;
+    bucket.mutable_imported()->clear_running();
+    records_.SaveBucket(bucket);
+    return catalogpb::OK;
+  }
+  if (bucket.id() != 0)
+    return write.has_lock() && !bucket.has_lock() ? catalogpb::NO_OBJECT_LOCK : catalogpb::OK;
   if (full_) return catalogpb::NO_SPACE;
   catalogpb::State& state = records_.state();
   if (state.buckets() >= kMaxBuckets) return catalogpb::TOO_MANY_BUCKETS;
@@ -169,7 +180,15 @@ catalogpb::Outcome CatalogWrites::CreateBucket(Preconditions& preconditions, con
   preconditions.bucket.set_id(records_.NewId());
   preconditions.bucket.set_name(write.bucket());
   preconditions.bucket.set_account(preconditions.access_key.account());
-  preconditions.bucket.set_created(now_);
+  bucket.set_created(write.has_origin() ? write.origin().time() : now_);
+  if (write.has_lock()) {
+    bucket.mutable_lock();
+    bucket.set_versioning(catalogpb::ENABLED);
+  }
+  if (!write.caller().import_source().empty()) {
+    bucket.mutable_imported()->set_source(write.caller().import_source());
+    bucket.mutable_imported()->set_running(true);
+  }
   records_.SaveBucket(preconditions.bucket);
   return catalogpb::OK;
 }
@@ -196,6 +215,8 @@ catalogpb::Outcome CatalogWrites::DeleteBucket(Preconditions& preconditions, con
 catalogpb::Outcome CatalogWrites::SetVersioning(Preconditions& preconditions, const Write& write) {
   const Outcome outcome = preconditions.Enter(write.bucket(), "", Action::PutBucketVersioning);
   if (outcome != catalogpb::OK) return outcome;
+  if (preconditions.bucket.has_lock() && write.set_versioning() != catalogpb::ENABLED)
+    return catalogpb::LOCK_NEEDS_VERSIONS;
   preconditions.bucket.set_versioning(write.set_versioning());
   records_.SaveBucket(preconditions.bucket);
   return catalogpb::OK;
@@ -225,15 +246,59 @@ catalogpb::Outcome CatalogWrites::SetPolicy(Preconditions& preconditions, const 
   return outcome;
 }
 
-// ---- Objects
+// ---- Locks
 
-KeyVersions CatalogWrites::VersionsOf(Preconditions& preconditions, std::string_view key) {
-  return {records_, ledger_, preconditions.bucket, key, now_};
+catalogpb::Outcome CatalogWrites::SetLockRule(Preconditions& preconditions, const Write& write) {
+  const Outcome outcome =
+      preconditions.Enter(write.bucket(), "", Action::PutBucketObjectLockConfiguration);
+  if (outcome != catalogpb::OK) return outcome;
+  if (preconditions.bucket.versioning() != catalogpb::ENABLED)
+    return catalogpb::LOCK_NEEDS_VERSIONS;
+  *preconditions.bucket.mutable_lock() = write.set_lock_rule();
+  records_.SaveBucket(preconditions.bucket);
+  return catalogpb::OK;
 }
 
-void CatalogWrites::Publish(Preconditions& preconditions, std::string_view key,
+catalogpb::Outcome CatalogWrites::SetLock(Preconditions& preconditions, const Write& write) {
+  const Action::Name action =
+      write.lock().has_mode() ? Action::PutObjectRetention : Action::PutObjectLegalHold;
+  const Outcome outcome =
+      preconditions.Enter(write.bucket(), write.key(), action, VersionIn(write.set_lock()));
+  if (outcome != catalogpb::OK) return outcome;
+  if (!preconditions.bucket.has_lock()) return catalogpb::NO_OBJECT_LOCK;
+  if (!preconditions.FindVersion(write.key(), VersionIn(write.set_lock()))) {
+    return write.set_lock().has_version() ? catalogpb::NO_SUCH_VERSION : catalogpb::NO_SUCH_OBJECT;
+  }
+  catalogpb::Object& object = *preconditions.object.mutable_object();
+  if (object.delete_marker()) return catalogpb::IS_DELETE_MARKER;
+  const Unlock unlock = IsFilling(preconditions.bucket)
+                            ? Unlock{.reached = INT64_MAX}
+                            : UnlockOf(preconditions, write, write.key());
+  if (!ChangeLock(write.lock(), unlock, object.mutable_lock())) return catalogpb::LOCKED;
+  records_.Put(preconditions.object_key, preconditions.object);
+  return catalogpb::OK;
+}
+
+Unlock CatalogWrites::UnlockOf(Preconditions& preconditions, const Write& write,
+                               std::string_view key) const {
+  return {reached_,
+          write.bypass_governance() && preconditions.May(Action::BypassGovernanceRetention, key,
+                                                         VersionOf(preconditions.object.object()))};
+}
+
+// ---- Objects
+
+KeyVersions CatalogWrites::VersionsOf(Preconditions& preconditions, const Write& write,
+                                      std::string_view key) {
+  KeyVersions versions(records_, ledger_, preconditions.bucket, key, now_);
+  if (write.has_origin()) versions.SetOrigin(write.origin());
+  return versions;
+}
+
+void CatalogWrites::Publish(Preconditions& preconditions, const Write& write,
                             catalogpb::ObjectRecord& record, Reply* reply) {
-  VersionsOf(preconditions, key).Publish(PresentOf(preconditions), record);
+  const std::string& key = write.key();
+  VersionsOf(preconditions, write, key).Publish(PresentOf(preconditions), record);
   if (auto expiry = ExpiryOf(records_, preconditions.bucket, key, record)) {
     *reply->mutable_expiry() = *std::move(expiry);
   }
@@ -272,10 +337,11 @@ catalogpb::Outcome CatalogWrites::Put(Preconditions& preconditions, Write& write
     record.mutable_object()->set_id(records_.NewId());
     record.mutable_headers()->Swap(put.mutable_headers());
     record.mutable_tags()->Swap(put.mutable_tags());
+    if (write.has_lock()) *record.mutable_object()->mutable_lock() = write.lock();
   }
   if (!put.body().data().empty()) record.set_data(std::move(*put.mutable_body()->mutable_data()));
   MoveHashes(put, record.mutable_object());
-  Publish(preconditions, write.key(), record, reply);
+  Publish(preconditions, write, record, reply);
   NoteRecord(preconditions, write, hash, *reply);
   records_.SaveBucket(preconditions.bucket);
   return catalogpb::OK;
@@ -310,7 +376,7 @@ catalogpb::Outcome CatalogWrites::Delete(Preconditions& preconditions, const Wri
   const bool versioned = preconditions.bucket.versioning() != catalogpb::UNVERSIONED;
   for (const catalogpb::Delete::Target& target : write.delete_objects().targets()) {
     catalogpb::Object version;
-    reply->add_deleted(DeleteOne(preconditions, target, &version));
+    reply->add_deleted(DeleteOne(preconditions, write, target, &version));
     if (versioned) reply->add_versions()->Swap(&version);
   }
   if (versioned || preconditions.bucket.objects() != objects)
@@ -318,7 +384,7 @@ catalogpb::Outcome CatalogWrites::Delete(Preconditions& preconditions, const Wri
   return catalogpb::OK;
 }
 
-catalogpb::Outcome CatalogWrites::DeleteOne(Preconditions& preconditions,
+catalogpb::Outcome CatalogWrites::DeleteOne(Preconditions& preconditions, const Write& write,
                                             const catalogpb::Delete::Target& target,
                                             catalogpb::Object* version) {
   if (target.key().empty() || target.key().size() > kMaxKeyBytes) return catalogpb::MALFORMED;
@@ -332,13 +398,15 @@ catalogpb::Outcome CatalogWrites::DeleteOne(Preconditions& preconditions,
     const bool hidden = !target.has_version() && preconditions.FindMarker(target.key());
     return hidden ? preconditions.Replace(target.conditions(), std::nullopt) : catalogpb::OK;
   }
+  KeyVersions versions = VersionsOf(preconditions, write, target.key());
   if (target.has_version()) {
     *version = preconditions.object.object();
-    VersionsOf(preconditions, target.key()).Remove(preconditions.object);
-  } else {
-    *version = VersionsOf(preconditions, target.key()).Delete(PresentOf(preconditions));
+    const Unlock unlock = UnlockOf(preconditions, write, target.key());
+    return versions.Remove(preconditions.object, unlock) ? catalogpb::OK : catalogpb::LOCKED;
   }
-  return catalogpb::OK;
+  const Outcome taken = preconditions.NewVersion(write, target.key());
+  if (taken == catalogpb::OK) *version = versions.Delete(PresentOf(preconditions));
+  return taken;
 }
 
 catalogpb::Outcome CatalogWrites::SetTags(Preconditions& preconditions, Write& write,
@@ -381,12 +449,12 @@ catalogpb::Outcome CatalogWrites::Expire(Preconditions& preconditions, const Wri
     } else if (records_.Find(catalog_keys::Version(preconditions.bucket.id(), key, target.id()),
                              &preconditions.object)) {
       if (rules.EndsVersion(preconditions.object, target.newer(), now_)) {
-        VersionsOf(preconditions, key).Remove(preconditions.object);
+        VersionsOf(preconditions, write, key).Remove(preconditions.object, {.reached = reached_});
       }
     } else if (preconditions.FindObject(key) &&
                (rules.EndsObject(key, preconditions.object, now_) ||
                 MUTATION("objects-expiry-not-judged-again"))) {
-      VersionsOf(preconditions, key).Delete(&preconditions.object);
+      VersionsOf(preconditions, write, key).Delete(&preconditions.object);
     }
   }
   pass.set_from(page.next());
@@ -404,6 +472,8 @@ catalogpb::Outcome CatalogWrites::CreateUpload(Preconditions& preconditions, Wri
   preconditions.request_tags = &write.create_upload().tags();
   const Outcome outcome = preconditions.Enter(write.bucket(), write.key(), Action::PutObject);
   if (outcome != catalogpb::OK) return outcome;
+  if (const Outcome taken = preconditions.NewVersion(write, write.key()); taken != catalogpb::OK)
+    return taken;
   catalogpb::Upload& upload = preconditions.upload;
   if (write.create_upload().has_conditions()) {
     *upload.mutable_conditions() = write.create_upload().conditions();
@@ -411,6 +481,7 @@ catalogpb::Outcome CatalogWrites::CreateUpload(Preconditions& preconditions, Wri
     const Outcome now = preconditions.Replace(upload.conditions(), std::nullopt);
     if (now != catalogpb::OK) return now;
   }
+  if (write.has_lock()) *upload.mutable_lock() = write.lock();
   upload.set_id(records_.NewId());
   upload.set_key(write.key());
   upload.set_created(now_);
@@ -476,6 +547,7 @@ catalogpb::Outcome CatalogWrites::Complete(Preconditions& preconditions, Write& 
   outcome = preconditions.Replace(complete.conditions(), std::nullopt);
   if (outcome == catalogpb::OK)
     outcome = preconditions.Replace(preconditions.upload.conditions(), std::nullopt);
+  if (outcome == catalogpb::OK) outcome = preconditions.NewVersion(write, write.key());
   if (outcome != catalogpb::OK) return outcome;
   const uint64_t size = bodies_.SizeOf(complete.body());
   if (size == 0 && complete.body().has_draft()) return catalogpb::SESSION_ENDED;
@@ -496,9 +568,12 @@ catalogpb::Outcome CatalogWrites::Complete(Preconditions& preconditions, Write& 
                  complete.part_checksums());
   }
   record.mutable_tags()->Swap(preconditions.upload.mutable_tags());
+  if (preconditions.upload.has_lock())
+    *record.mutable_object()->mutable_lock() = preconditions.upload.lock();
+  if (write.has_lock()) record.mutable_object()->mutable_lock()->MergeFrom(write.lock());
   record.mutable_part_sizes()->Swap(complete.mutable_sizes());
   MoveHashes(complete, record.mutable_object());
-  Publish(preconditions, write.key(), record, reply);
+  Publish(preconditions, write, record, reply);
   EndUpload(preconditions, /*completed=*/size == preconditions.upload.bytes());
   records_.SaveBucket(preconditions.bucket);
 

@@ -2,6 +2,7 @@
 // change, because a transaction cannot be undone.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string_view>
 
@@ -22,6 +23,7 @@ class CatalogWrites {
         ledger_(ledger),
         bodies_(ledger, SessionId(batch.session())),
         now_(batch.time()),
+        reached_(std::max<int64_t>(batch.reached(), 0)),
         full_(full) {}
 
   // It moves parts out of `write`.
@@ -42,20 +44,23 @@ class CatalogWrites {
   Outcome SetPolicy(Preconditions& preconditions, const Write& write);
   Outcome Put(Preconditions& preconditions, Write& write, Reply* reply);
   Outcome Delete(Preconditions& preconditions, const Write& write, Reply* reply);
-  Outcome DeleteOne(Preconditions& preconditions, const catalogpb::Delete::Target& target,
-                    catalogpb::Object* version);
+  Outcome DeleteOne(Preconditions& preconditions, const Write& write,
+                    const catalogpb::Delete::Target& target, catalogpb::Object* version);
   Outcome SetTags(Preconditions& preconditions, Write& write, Reply* reply);
+  Outcome SetLockRule(Preconditions& preconditions, const Write& write);
+  Outcome SetLock(Preconditions& preconditions, const Write& write);
   Outcome Expire(Preconditions& preconditions, const Write& write);
   Outcome CreateUpload(Preconditions& preconditions, Write& write, Reply* reply);
   Outcome PutPart(Preconditions& preconditions, Write& write, Reply* reply);
   Outcome Complete(Preconditions& preconditions, Write& write, Reply* reply);
   Outcome Abort(Preconditions& preconditions, const Write& write);
 
+  Unlock UnlockOf(Preconditions& preconditions, const Write& write, std::string_view key) const;
   void NoteRecord(Preconditions& preconditions, const Write& write, uint64_t hash,
                   const Reply& reply);
   // These change the sums in preconditions.bucket, which the caller saves.
-  KeyVersions VersionsOf(Preconditions& preconditions, std::string_view key);
-  void Publish(Preconditions& preconditions, std::string_view key, catalogpb::ObjectRecord& record,
+  KeyVersions VersionsOf(Preconditions& preconditions, const Write& write, std::string_view key);
+  void Publish(Preconditions& preconditions, const Write& write, catalogpb::ObjectRecord& record,
                Reply* reply);
   void EndUpload(Preconditions& preconditions, bool completed);
 
@@ -63,6 +68,7 @@ class CatalogWrites {
   Ledger& ledger_;
   Bodies bodies_;
   const int64_t now_;
+  const int64_t reached_;
   const bool full_;
 };
 

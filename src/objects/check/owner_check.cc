@@ -50,7 +50,9 @@ void Describe(const mvcc::KeyValue& kv, HarmedObject* object) {
   } else if (kv.key[kKindAt] == 'v' && ParseRecord(kv.value, &record)) {
     object->set_key(record.key());
     object->set_detail(
-        record.object().has_version()
+        !record.object().imported_version().empty()
+            ? "version " + record.object().imported_version()
+        : record.object().has_version()
             ? absl::StrCat("version v", absl::Hex(record.object().id(), absl::kZeroPad16))
             : "version null");
   } else if (ParseRecord(kv.value, &part)) {
@@ -241,16 +243,18 @@ env::Routine<Status> OwnerCheck::Report(const Owner& owner) {
   catalogpb::Write write;
   write.mutable_caller()->set_is_operator(true);
   write.set_bucket(object->bucket());
+  const bool locked =
+      Protects(record.object().lock(), {.reached = context_.parts.clock.ReachedMs().value_or(0)});
   if (is_part) {
     status = co_await PlanAbort(owner, &write);
     if (!write.has_abort_upload()) co_return status;
     object->set_key(write.key());
-  } else {
+  } else if (!locked) {
     status = PlanDelete(context_.parts.store, object->key(), record.object(), &write);
   }
   object->set_bytes(owner.recorded.gone_bytes);
   if (!is_part && !write.has_delete_objects()) {
-    object->set_detail("enable versioning to drop it");
+    object->set_detail(locked ? "it is locked" : "enable versioning to drop it");
     *report_->add_harmed() = *std::move(object);
     co_return status;
   }
@@ -279,6 +283,7 @@ env::Routine<Status> OwnerCheck::PlanAbort(const Owner& owner, catalogpb::Write*
 env::Routine<Status> OwnerCheck::DropPlanned() {
   if (doomed_.empty()) co_return OkStatus();
   planned_.set_time(context_.parts.clock.NowMs());
+  planned_.set_reached(context_.parts.clock.ReachedMs().value_or(0));
   const env::Future<Result<std::string>> applied;
   context_.parts.propose(EncodeBatch(planned_), applied.Setter());
   const Result<std::string> bytes = co_await applied;

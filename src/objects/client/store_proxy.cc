@@ -187,8 +187,9 @@ void StoreProxy::Start(StoreCalls calls) {
 // It replaces the writer's time, because that may be a worker with any clock.
 Status StoreProxy::Stamp(std::string& command) const {
   if (!IsBatch(command)) return OkStatus();
-  if (!group_->clock.ReachedMs() && HasExpiry(command)) return ClocksInDoubt();
-  SetBatchTime(group_->clock.NowMs(), &command);
+  const std::optional<int64_t> reached = group_->clock.ReachedMs();
+  if (!reached && HasExpiry(command)) return ClocksInDoubt();
+  SetBatchTime(group_->clock.NowMs(), reached.value_or(0), &command);
   return OkStatus();
 }
 

@@ -8,8 +8,11 @@
 
 #include "proto/cairn/stores.pb.h"
 #include "src/base/invalid.h"
+#include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/objects/node/removal.h"
+#include "src/objects/node/store_kind.h"
 #include "src/program/admin/balancer.h"
 #include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/restore/seeder.h"
@@ -238,7 +241,13 @@ class Service final : public StoresService {
 
   void Remove(const StoreRequest& request, env::Time deadline, UnaryCall call) {
     if (RefusesShard(request, call)) return;
-    host_.admin().Remove(request.name(), deadline, AnswerTo(call, "a store is removed"));
+    const auto remove = [=, this](const Status& allowed) {
+      if (!allowed.ok()) return Refuse(call, allowed);
+      host_.admin().Remove(request.name(), deadline, AnswerTo(call, "a store is removed"));
+    };
+    if (request.name() != objects::kStoreName) return remove(OkStatus());
+    objects::CheckRemovable(host_, std::min(deadline, executor_.Now() + kListPatience),
+                            lifetime_.Guard(remove));
   }
 
   void Move(const StoreRequest& request, env::Time deadline, UnaryCall call) {
@@ -343,6 +352,7 @@ class Service final : public StoresService {
   const Options options_;
   Seeder seeder_;
   Balancer balancer_;
+  Lifetime lifetime_;
 };
 
 }  // namespace

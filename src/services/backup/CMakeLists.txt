@@ -4,10 +4,12 @@ cairn_library(backup
   SOURCES repository/cipher.cc repository/folder_place.cc repository/packs.cc repository/repository.cc
     repository/s3_place.cc repository/tree.cc repository/upkeep.cc repository/windows.cc transfer/block_saver.cc
     transfer/cluster.cc transfer/refill.cc transfer/save.cc transfer/saved.cc transfer/schedule.cc
-    transfer/store_fetcher.cc
+    transfer/store_fetcher.cc repository/s3_client.cc
   DEPS cairn_archive cairn_blocks_proto cairn_monitor cairn_retention cairn_s3_link absl::str_format absl::time ${ZSTD})
+cairn_library(s3_import SOURCES import/import_command.cc import/pass.cc import/side.cc import/version_copy.cc
+  DEPS cairn_backup cairn_client cairn_service)
 cairn_library(backup_service
   SOURCES wiring/access.cc wiring/backup_flags.cc wiring/member_job.cc wiring/own_cluster.cc wiring/service.cc
-  DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_service)
+  DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_s3_import cairn_service)
 
 cairn_test(backup_test SOURCES backup_test.cc DEPS cairn_backup_service)

@@ -3,20 +3,12 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/env/posix/real_env.h"
 #include "src/services/backup/repository/place.h"
-#include "src/services/backup/repository/pool.h"
-#include "src/services/s3/link/gateway_link.h"
-#include "src/services/s3/protocol/encoding.h"
+#include "src/services/backup/repository/s3_client.h"
 #include "src/services/s3/protocol/xml.h"
 
 namespace cairn::backup {
 namespace {
-
-struct S3Connection {
-  env::posix::RealEnv real;
-  std::unique_ptr<s3::GatewayLink> link;
-};
 
 std::optional<Status> JudgeS3Answer(const s3::ClientAnswer& answer) {
   const auto is = [&](const char* code) { return answer.body.find(code) != std::string::npos; };
@@ -33,21 +25,18 @@ std::optional<Status> JudgeS3Answer(const s3::ClientAnswer& answer) {
 
 class Bucket final : public Place {
  public:
-  Bucket(std::string bucket, std::string prefix, Pool<S3Connection>::Make connect)
-      : bucket_(std::move(bucket)), prefix_(std::move(prefix)), pool_(std::move(connect)) {}
-
-  Status CheckSettings() {
-    return pool_.With([](S3Connection&) { return OkStatus(); });
-  }
+  Bucket(std::string bucket, std::string prefix, std::unique_ptr<S3Client> client)
+      : bucket_(std::move(bucket)), prefix_(std::move(prefix)), client_(std::move(client)) {}
 
   Status Put(const std::string& name, std::string_view bytes) override {
-    return Call({"PUT", PathOf(name)}, bytes).status();
+    return client_->Call({"PUT", PathOf(name)}, bytes).status();
   }
 
   Status PutIfAbsent(const std::string& name, std::string_view bytes) override {
     // Some stores ignore the condition, and some refuse it.
     if (Status s = Get(name, 0, 1).status(); s.code() != StatusCode::kNotFound) return s;
-    const Status put = Call({"PUT", PathOf(name), {}, {{"if-none-match", "*"}}}, bytes).status();
+    const Status put =
+        client_->Call({"PUT", PathOf(name), {}, {{"if-none-match", "*"}}}, bytes).status();
     if (put.code() == StatusCode::kUnimplemented) return Put(name, bytes);
     return put.code() == StatusCode::kAlreadyExists ? OkStatus() : put;
   }
@@ -55,7 +44,7 @@ class Bucket final : public Place {
   Result<std::string> Get(const std::string& name, uint64_t offset, uint64_t length) override {
     const std::string range =
         "bytes=" + std::to_string(offset) + "-" + std::to_string(offset + length - 1);
-    auto answer = Call({"GET", PathOf(name), {}, {{"range", range}}});
+    auto answer = client_->Call({"GET", PathOf(name), {}, {{"range", range}}});
     if (answer.status().code() == StatusCode::kOutOfRange) return std::string();
     if (!answer.ok()) return answer.status();
     if (answer->status == 206) return std::move(answer->body);
@@ -68,7 +57,7 @@ class Bucket final : public Place {
     for (std::string token;;) {
       s3::ClientRequest request{"GET", "/" + bucket_, {{"list-type", "2"}, {"prefix", prefix}}};
       if (!token.empty()) request.query.emplace_back("continuation-token", token);
-      const auto answer = Call(std::move(request));
+      const auto answer = client_->Call(std::move(request));
       if (!answer.ok()) return answer.status();
       s3::XmlElement page;
       if (s3::ParseXml(answer->body, "ListBucketResult", &page)) break;
@@ -84,28 +73,15 @@ class Bucket final : public Place {
   }
 
   Status Remove(const std::string& name) override {
-    const Status removed = Call({"DELETE", PathOf(name)}).status();
+    const Status removed = client_->Call({"DELETE", PathOf(name)}).status();
     return removed.code() == StatusCode::kNotFound ? OkStatus() : removed;
   }
 
  private:
   std::string PathOf(const std::string& name) const { return "/" + bucket_ + "/" + prefix_ + name; }
 
-  Result<s3::ClientAnswer> Call(s3::ClientRequest request, std::string_view bytes = "") {
-    const s3::RequestBody body{bytes.size(), s3::Hash(s3::Algorithm::kSha256, bytes),
-                               [bytes](uint64_t offset) -> Result<std::string> {
-                                 return std::string(bytes.substr(offset, 256 << 10));
-                               }};
-    // A bucket with object lock takes nothing without it.
-    if (!bytes.empty()) {
-      request.headers.emplace_back("content-md5",
-                                   s3::Base64(s3::Hash(s3::Algorithm::kMd5, bytes).view()));
-    }
-    return pool_.With([&](S3Connection& to) { return to.link->Call(request, body); });
-  }
-
   const std::string bucket_, prefix_;
-  Pool<S3Connection> pool_;
+  const std::unique_ptr<S3Client> client_;
 };
 
 }  // namespace
@@ -136,21 +112,10 @@ Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::st
                                    .judge = JudgeS3Answer,
                                    .foreign = true};
   if (has_host) options.endpoints = std::string(parts[0]) + "//" + std::string(parts[1]);
-  auto connect = [options,
-                  all = std::move(variables)]() mutable -> Result<std::unique_ptr<S3Connection>> {
-    auto made = std::make_unique<S3Connection>();
-    // Short turns, because nothing wakes the loop when the caller gives up.
-    options.run_turn = [loop = &made->real.loop()](env::Duration wait) {
-      loop->RunTurn(std::min<env::Duration>(wait, env::milliseconds(100)));
-    };
-    auto link = s3::GatewayLink::Make(made->real.env(), all, options);
-    if (!link.ok()) return link.status();
-    made->link = *std::move(link);
-    return made;
-  };
-  auto place = std::make_unique<Bucket>(std::string(parts[bucket]), prefix, std::move(connect));
-  if (Status s = place->CheckSettings(); !s.ok()) return s;
-  return std::unique_ptr<Place>(std::move(place));
+  auto client = S3Client::Make(std::move(variables), std::move(options));
+  if (!client.ok()) return client.status();
+  return std::unique_ptr<Place>(
+      std::make_unique<Bucket>(std::string(parts[bucket]), prefix, *std::move(client)));
 }
 
 }  // namespace cairn::backup

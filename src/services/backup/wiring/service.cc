@@ -6,6 +6,7 @@
 
 #include "src/base/log.h"
 #include "src/cluster/monitor/risks.h"
+#include "src/services/backup/import/import_command.h"
 #include "src/services/backup/transfer/refill.h"
 #include "src/services/backup/wiring/backup_flags.h"
 #include "src/services/backup/wiring/member_job.h"
@@ -185,7 +186,9 @@ Result<frontend::Setup> ConfigureBackups(const config::FlagValues& values, confi
 }  // namespace
 
 frontend::Service AsService() {
-  return {.flags = config::BackupFlags(), .configure = ConfigureBackups};
+  return {.flags = config::BackupFlags(),
+          .commands = {ImportS3Command()},
+          .configure = ConfigureBackups};
 }
 
 }  // namespace cairn::backup

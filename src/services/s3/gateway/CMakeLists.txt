@@ -1,7 +1,7 @@
 # S3's operations.
 cairn_library(s3_gateway
   SOURCES acl.cc buckets.cc call.cc conditions.cc copy.cc cors.cc delete.cc document.cc expirer.cc gateway.cc get.cc
-    hash_queue.cc lifecycle.cc lists.cc multipart.cc object_reader.cc operations.cc outcomes.cc pace.cc page.cc
+    hash_queue.cc lifecycle.cc lists.cc locks.cc multipart.cc object_reader.cc operations.cc outcomes.cc pace.cc page.cc
     post.cc put.cc records.cc settings.cc tags.cc transfers.cc
   DEPS cairn_background cairn_s3_form cairn_s3_protocol cairn_objects_client cairn_http absl::flat_hash_map)
 

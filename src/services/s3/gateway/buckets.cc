@@ -6,6 +6,7 @@
 #include "src/services/s3/gateway/document.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/protocol/import.h"
 #include "src/services/s3/protocol/times.h"
 
 namespace cairn::s3 {
@@ -94,8 +95,13 @@ env::Routine<> CreateBucket(Call& call) {
 }
 
 env::Routine<> HeadBucket(Call& call) {
-  co_await ReadBucket(call);
-  call.Reply(200, call.Fields().Add("x-amz-bucket-region", call.context().region()));
+  const catalogpb::ReadReply reply = co_await ReadBucket(call);
+  http::AnswerFields& fields = call.Fields().Add("x-amz-bucket-region", call.context().region());
+  if (const auto& imported = reply.buckets(0).imported(); !imported.source().empty()) {
+    fields.Add(kImportSource, imported.source());
+    fields.Add(kImportFinished, imported.running() ? "false" : "true");
+  }
+  call.Reply(200, fields);
 }
 
 env::Routine<> DeleteBucket(Call& call) {

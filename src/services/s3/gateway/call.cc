@@ -5,8 +5,10 @@
 #include "src/objects/catalog/limits.h"
 #include "src/objects/client/session.h"
 #include "src/services/s3/gateway/cors.h"
+#include "src/services/s3/gateway/locks.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/protocol/import.h"
 
 namespace cairn::s3 {
 namespace {
@@ -139,13 +141,40 @@ MaybeError Call::Verify(const KnownSecret& known) {
 
 bool Call::Choose() {
   Operation chosen{};
-  if (auto error = Dispatch(request_, &chosen)) {
+  MaybeError error = Dispatch(request_, &chosen);
+  if (!error) error = ReadExtras();
+  if (error) {
     Fail(*error);
     return false;
   }
   operation_ = static_cast<size_t>(chosen);
   expected_owner_ = request_.Header("x-amz-expected-bucket-owner").value_or("");
   return true;
+}
+
+MaybeError Call::ReadExtras() {
+  bool any = false;
+  request_.ForEachHeader([&any](std::string_view name, std::string_view) {
+    any |= name.starts_with("x-amz-object-lock-") || name.starts_with("x-amz-bucket-") ||
+           name.starts_with("x-amz-bypass-") || name.starts_with(kImportSource);
+    return MaybeError();
+  });
+  if (!any) return std::nullopt;
+  extras_ = std::make_unique<catalogpb::Write>();
+  if (auto error = ReadImportHeaders(request_, extras_.get())) return error;
+  return ReadLockHeaders(request_, context_.executor.UnixNanos() / 1'000'000, extras_.get());
+}
+
+catalogpb::Read Call::NewRead() const {
+  auto read = Addressed<catalogpb::Read>();
+  if (extras_) read.mutable_caller()->MergeFrom(extras_->caller());
+  return read;
+}
+
+catalogpb::Write Call::NewWrite() const {
+  auto write = Addressed<catalogpb::Write>();
+  if (extras_) write.MergeFrom(*extras_);
+  return write;
 }
 
 void Call::OnUpload(std::string_view piece, bool last) {

@@ -80,8 +80,8 @@ class Call final : public http::AnswerMaker {
   // ---- The store. If it does not answer, the call fails, and `then` does not run.
 
   // With the request's caller, bucket and key.
-  catalogpb::Read NewRead() const { return Addressed<catalogpb::Read>(); }
-  catalogpb::Write NewWrite() const { return Addressed<catalogpb::Write>(); }
+  catalogpb::Read NewRead() const;
+  catalogpb::Write NewWrite() const;
   // `then` gets the reply, whatever its outcome.
   template <class Then>
   void TryRead(catalogpb::Read read, Then then) {
@@ -156,6 +156,7 @@ class Call final : public http::AnswerMaker {
   void FetchSecret(env::Task then);
   MaybeError Verify(const KnownSecret& known);
   bool Choose();
+  MaybeError ReadExtras();
   void Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> upload,
               objects::Done<catalogpb::WriteReply> done);
   void Log(std::string_view message, const Error& error);
@@ -169,6 +170,7 @@ class Call final : public http::AnswerMaker {
   uint64_t key_serial_ = 0;
   Payload payload_;
   NamedValues cors_fields_;
+  std::unique_ptr<catalogpb::Write> extras_;  // from the headers of locks and imports, if any
   std::string_view expected_owner_;
   size_t operation_ = kOperations;
   bool ended_ = false;

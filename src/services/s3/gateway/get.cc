@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/services/s3/gateway/conditions.h"
+#include "src/services/s3/gateway/locks.h"
 #include "src/services/s3/gateway/object_reader.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
@@ -73,6 +74,7 @@ http::AnswerFields& FieldsOfFound(Call& call, const catalogpb::ReadReply& found,
   http::AnswerFields& fields = VersionFields(call, found).Add("Accept-Ranges", "bytes");
   AddStoredHeaders(request, found.headers(), fields);
   AddExpiryField(found.expiry(), fields);
+  AddLockFields(object.lock(), fields);
   if (!found.tags().empty()) {
     fields.Add("x-amz-tagging-count", static_cast<uint64_t>(found.tags_size()));
   }

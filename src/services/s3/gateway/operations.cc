@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "src/services/s3/gateway/locks.h"
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/limits.h"
@@ -21,6 +22,12 @@ void RunOperation(Call& call) {
     case kGetBucketSetting:        return call.Run(GetBucketSetting(call));
     case kGetBucketVersioning:     return call.Run(GetBucketVersioning(call));
     case kPutBucketVersioning:     return call.Run(PutBucketVersioning(call));
+    case kGetObjectLockConfiguration: return call.Run(GetLockRule(call));
+    case kPutObjectLockConfiguration: return call.Run(PutLockRule(call));
+    case kGetObjectRetention:
+    case kGetObjectLegalHold:      return call.Run(GetLock(call));
+    case kPutObjectRetention:
+    case kPutObjectLegalHold:      return call.Run(PutLock(call));
     case kGetBucketTagging:        return call.Run(GetSetting(call, Setting::TAGS));
     case kPutBucketTagging:        return call.Run(PutSetting(call, Setting::TAGS));
     case kDeleteBucketTagging:     return call.Run(DeleteSetting(call, Setting::TAGS));

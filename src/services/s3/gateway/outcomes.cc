@@ -36,6 +36,18 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
     case catalogpb::RESTORING:
       return {kOperationAborted,
               "the bucket is being restored, and is not whole yet; see `cairn bucket ls`"};
+    case catalogpb::LOCKED:
+      return {kAccessDenied,
+              "object lock protects this version; HEAD shows its retention and legal hold"};
+    case catalogpb::NO_OBJECT_LOCK:
+      return {kInvalidRequest,
+              "the bucket has no object lock; turn it on with PutObjectLockConfiguration"};
+    case catalogpb::LOCK_NEEDS_VERSIONS:
+      return {kInvalidBucketState, "object lock needs versioning, which must then stay enabled"};
+    case catalogpb::IMPORTING:
+      return {kOperationAborted, "the bucket takes writes after `cairn import-s3 finish`"};
+    case catalogpb::NOT_IMPORTING:
+      return {kInvalidBucketState, "the bucket has no unfinished import from this source"};
     case catalogpb::NO_SUCH_UPLOAD:
       return {kNoSuchUpload, "the key has no such upload; it may have been completed or aborted"};
     case catalogpb::NO_SUCH_PART:

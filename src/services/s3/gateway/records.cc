@@ -5,6 +5,7 @@
 
 #include "src/objects/catalog/versions.h"
 #include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/import.h"
 #include "src/services/s3/protocol/times.h"
 
 namespace cairn::s3 {
@@ -31,10 +32,12 @@ uint64_t UploadIdOfText(std::string_view text) {
 std::string VersionText(uint64_t version) { return version == 0 ? "null" : "v" + IdText(version); }
 
 std::string VersionText(const catalogpb::Object& object) {
+  if (!object.imported_version().empty()) return object.imported_version();
   return VersionText(objects::VersionOf(object));
 }
 
 std::optional<uint64_t> VersionOfText(std::string_view text) {
+  if (IsImportedVersion(text)) return objects::ImportedVersionOf(text);
   uint64_t id = 0;
   if (!text.empty()) std::from_chars(text.data() + 1, text.data() + text.size(), id, 16);
   return VersionText(id) == text ? std::optional(id) : std::nullopt;
@@ -71,6 +74,27 @@ MaybeError StoreHeaders(const Request& request, StoredHeaders* headers) {
     header->set_name(std::move(name));
     header->set_value(std::move(value));
   }
+  return std::nullopt;
+}
+
+MaybeError ReadImportHeaders(const Request& request, catalogpb::Write* write) {
+  const auto header = [&](const char* name) {
+    return std::string(request.Header(name).value_or(""));
+  };
+  const std::string source = header(kImportSource), time = header(kImportTime),
+                    version = header(kImportVersion), etag = header(kImportEtag);
+  const bool ends = header(kImportFinished) == "true";
+  write->mutable_caller()->set_import_source(source);
+  if (time.empty() && version.empty() && etag.empty() && !ends) return std::nullopt;
+  const auto millis = ParseXmlMillis(time);
+  if (source.empty() || (!millis && !ends) || (!version.empty() && !IsImportedVersion(version))) {
+    return Error{ErrorCode::kInvalidArgument, "these headers are only for `cairn import-s3`"};
+  }
+  catalogpb::Origin& origin = *write->mutable_origin();
+  origin.set_time(millis.value_or(0));
+  origin.set_etag(etag);
+  origin.set_version(version);
+  origin.set_ends(ends);
   return std::nullopt;
 }
 

@@ -33,6 +33,8 @@ std::string_view BareEtag(std::string_view text);
 using StoredHeaders = google::protobuf::RepeatedPtrField<catalogpb::Header>;
 MaybeError StoreHeaders(const Request& request, StoredHeaders* headers);
 
+MaybeError ReadImportHeaders(const Request& request, catalogpb::Write* write);
+
 void SetChecksum(Algorithm algorithm, const Digest& value, catalogpb::Checksum* checksum);
 std::optional<Algorithm> AlgorithmOf(const catalogpb::Checksum& checksum);
 std::string_view ChecksumType(const catalogpb::Checksum& checksum);

@@ -154,7 +154,7 @@ Result<ClientAnswer> GatewayLink::Exchange(ClientRequest request, const RequestB
                                      dialer_->env().executor.UnixNanos() / 1'000'000'000);
   body_ = &body;
   read_ = 0;
-  reader_ = AnswerReader();
+  reader_ = AnswerReader(request.method == "HEAD");
   failure_ = OkStatus();
   moved_ = Now();
   if (stream_ == nullptr) {

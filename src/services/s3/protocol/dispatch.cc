@@ -4,6 +4,7 @@
 #include <array>
 
 #include "src/base/quoted.h"
+#include "src/services/s3/protocol/import.h"
 #include "src/services/s3/protocol/names.h"
 
 namespace cairn::s3 {
@@ -52,6 +53,12 @@ constexpr std::array<OperationRow, kOperations> kOperationRows = {{
     {"PostObject", "POST", Resource::kBucket},
     {"GetBucketVersioning", "GET", Resource::kBucket, "versioning"},
     {"PutBucketVersioning", "PUT", Resource::kBucket, "versioning"},
+    {"GetObjectLockConfiguration", "GET", Resource::kBucket, "object-lock"},
+    {"PutObjectLockConfiguration", "PUT", Resource::kBucket, "object-lock"},
+    {"GetObjectRetention", "GET", Resource::kObject, "retention"},
+    {"PutObjectRetention", "PUT", Resource::kObject, "retention"},
+    {"GetObjectLegalHold", "GET", Resource::kObject, "legal-hold"},
+    {"PutObjectLegalHold", "PUT", Resource::kObject, "legal-hold"},
     {"GetBucketTagging", "GET", Resource::kBucket, "tagging"},
     {"PutBucketTagging", "PUT", Resource::kBucket, "tagging"},
     {"DeleteBucketTagging", "DELETE", Resource::kBucket, "tagging"},
@@ -75,7 +82,6 @@ constexpr auto kSettingRows = std::to_array<SettingRow>({
     {"encryption", ErrorCode::kServerSideEncryptionConfigurationNotFoundError},
     {"logging", std::nullopt, "BucketLoggingStatus"},
     {"notification", std::nullopt, "NotificationConfiguration"},
-    {"object-lock", ErrorCode::kObjectLockConfigurationNotFoundError},
     {"ownershipControls", ErrorCode::kOwnershipControlsNotFoundError},
     {"policy", ErrorCode::kNoSuchBucketPolicy},
     {"website", ErrorCode::kNoSuchWebsiteConfiguration},
@@ -85,10 +91,10 @@ constexpr auto kSettingRows = std::to_array<SettingRow>({
 // clang-format off
 constexpr auto kUnservedSubResources = std::to_array<std::string_view>({
     "abac", "accelerate", "analytics", "annotation", "annotationName", "append",
-    "events", "intelligent-tiering", "inventory", "legal-hold", "metadataAnnotationTable",
+    "events", "intelligent-tiering", "inventory", "metadataAnnotationTable",
     "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable", "metadataTable",
     "metrics", "policyStatus", "publicAccessBlock", "renameObject", "replication", "requestPayment",
-    "restore", "retention", "select", "session", "torrent"});
+    "restore", "select", "session", "torrent"});
 // clang-format on
 
 // A header that begins like this is refused, unless it is empty or has the harmless value.
@@ -106,8 +112,6 @@ constexpr auto kUnservedHeaders = std::to_array<UnservedHeader>({
      ErrorCode::kInvalidStorageClass},
     {"x-amz-server-side-encryption", "the server does not encrypt objects"},
     {"x-amz-copy-source-server-side-encryption", "the server does not encrypt objects"},
-    {"x-amz-object-lock-", "objects have no locks"},
-    {"x-amz-bucket-object-lock-enabled", "objects have no locks", "false"},
     {"x-amz-website-redirect-location", "buckets are not websites"},
     {"x-amz-rename-source", "copy the object, and delete the old one"},
 });
@@ -126,26 +130,43 @@ struct WriteHeader {
 
 constexpr uint64_t kObjectMakers =
     SetOf(Operation::kPutObject, Operation::kCopyObject, Operation::kCompleteMultipartUpload);
+constexpr uint64_t kLockTakers = SetOf(Operation::kPutObject, Operation::kPostObject,
+                                       Operation::kCopyObject, Operation::kCreateMultipartUpload);
+// Some clients repeat an upload's lock in these.
+constexpr uint64_t kUploadSteps =
+    SetOf(Operation::kUploadPart, Operation::kUploadPartCopy, Operation::kCompleteMultipartUpload);
+constexpr uint64_t kOriginTakers =
+    SetOf(Operation::kPutObject, Operation::kCompleteMultipartUpload, Operation::kDeleteObject);
 constexpr auto kWriteHeaders = std::to_array<WriteHeader>({
     {"content-range", SetOf()},
     {"if-match", kObjectMakers | SetOf(Operation::kDeleteObject)},
     {"if-none-match", kObjectMakers},
     {"if-unmodified-since", SetOf()},
+    {"x-amz-bucket-object-lock-enabled", SetOf(Operation::kCreateBucket)},
     {"x-amz-copy-source", SetOf(Operation::kCopyObject, Operation::kUploadPartCopy)},
     {"x-amz-copy-source-range", SetOf(Operation::kUploadPartCopy)},
     {"x-amz-if-match-initiated-time", SetOf(Operation::kAbortMultipartUpload)},
     {"x-amz-if-match-last-modified-time", SetOf(Operation::kDeleteObject)},
     {"x-amz-if-match-size", SetOf(Operation::kDeleteObject)},
+    {"x-amz-object-lock-legal-hold", kLockTakers | kUploadSteps},
+    {"x-amz-object-lock-mode", kLockTakers | kUploadSteps},
+    {"x-amz-object-lock-retain-until-date", kLockTakers | kUploadSteps},
     {"x-amz-tagging",
      SetOf(Operation::kPutObject, Operation::kCopyObject, Operation::kCreateMultipartUpload)},
     {"x-amz-write-offset-bytes", SetOf(Operation::kPutObject)},
     {"x-cairn-append", SetOf(Operation::kPutObject)},
+    {kImportSource, ~uint64_t{0}},
+    {kImportEtag, kOriginTakers},
+    {kImportFinished, SetOf(Operation::kCreateBucket)},
+    {kImportTime, kOriginTakers | SetOf(Operation::kCreateBucket)},
+    {kImportVersion, kOriginTakers},
     {"x-cairn-producer", SetOf(Operation::kPutObject)},
     {"x-cairn-sequence", SetOf(Operation::kPutObject)},
 });
 constexpr uint64_t kVersionChangers =
     SetOf(Operation::kDeleteObject, Operation::kPutObjectAcl, Operation::kPutObjectTagging,
-          Operation::kDeleteObjectTagging);
+          Operation::kDeleteObjectTagging, Operation::kPutObjectRetention,
+          Operation::kPutObjectLegalHold);
 
 bool IsSetting(std::string_view name) {
   return std::ranges::count(kSettingRows, name, &SettingRow::sub_resource) > 0;
@@ -219,7 +240,7 @@ MaybeError Refine(const Request& request, bool writes, Operation* operation) {
 
 MaybeError CheckServed(std::string_view name, std::string_view value) {
   if (!name.starts_with("x-") || value.empty()) return {};
-  if (name.starts_with("x-cairn-") &&
+  if ((name.starts_with("x-cairn-") || name.starts_with("x-amz-object-lock-")) &&
       std::ranges::count(kWriteHeaders, name, &WriteHeader::name) == 0) {
     return Error{ErrorCode::kNotImplemented, "the header " + std::string(name) + " is not known"};
   }

@@ -43,6 +43,12 @@ enum class Operation : uint8_t {
   kPostObject,
   kGetBucketVersioning,
   kPutBucketVersioning,
+  kGetObjectLockConfiguration,
+  kPutObjectLockConfiguration,
+  kGetObjectRetention,
+  kPutObjectRetention,
+  kGetObjectLegalHold,
+  kPutObjectLegalHold,
   kGetBucketTagging,
   kPutBucketTagging,
   kDeleteBucketTagging,
@@ -59,7 +65,7 @@ inline constexpr size_t kOperations = static_cast<size_t>(Operation::kGetBucketS
 std::string_view NameOf(Operation operation);  // such as "PutObject"
 
 // After Ok, the request has no sub-resource and no header that would have to be ignored. So these
-// are refused here: encryption, locks, grants, ACLs but "private", storage classes but STANDARD and
+// are refused here: encryption, grants, ACLs but "private", storage classes but STANDARD and
 // redirects. So are an offset, tags, a copy source, a version or a condition on a write that does not
 // take it. The name for CreateBucket is valid.
 //

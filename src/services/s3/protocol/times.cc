@@ -1,6 +1,7 @@
 #include "src/services/s3/protocol/times.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/time/time.h>
 
 #include <algorithm>
 #include <array>
@@ -120,6 +121,13 @@ std::optional<int64_t> ParseXmlTime(std::string_view text) {
     rest.remove_prefix(std::min(rest.find_first_not_of("0123456789", 1), rest.size()));
   }
   return rest == "Z" ? ReadTime(text.substr(0, kLayout.size()), kLayout) : std::nullopt;
+}
+
+std::optional<int64_t> ParseXmlMillis(std::string_view text) {
+  absl::Time time;
+  if (!absl::ParseTime(absl::RFC3339_full, std::string(text), &time, nullptr)) return std::nullopt;
+  const int64_t millis = absl::ToUnixMillis(time);
+  return millis >= 0 && millis / 1000 <= kLastSecond ? std::optional(millis) : std::nullopt;
 }
 
 std::optional<int64_t> ParseAmzTime(std::string_view text) {

@@ -16,5 +16,7 @@ std::string AmzTime(int64_t seconds);       // 20260102T030405Z
 std::optional<int64_t> ParseHttpTime(std::string_view text);
 std::optional<int64_t> ParseXmlTime(std::string_view text);  // the fraction may be missing
 std::optional<int64_t> ParseAmzTime(std::string_view text);
+// Milliseconds, from 1970 to the year 9999. It also takes a zone such as +01:00.
+std::optional<int64_t> ParseXmlMillis(std::string_view text);
 
 }  // namespace cairn::s3

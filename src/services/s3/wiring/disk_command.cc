@@ -339,8 +339,9 @@ Printed DropLost(RootClient& cluster, const Invocation& call) {
   }
   if (dry) return std::string();
   if (const uint64_t left = (*counts)[Harmed::LOST]) {
-    return Status(StatusCode::kAborted,
-                  ObjectsOrFiles(left) + " could not be dropped now; run this again");
+    return Status(StatusCode::kAborted, ObjectsOrFiles(left) +
+                                            " could not be dropped now; run this again, for locked "
+                                            "ones when their locks have ended");
   }
   const Result<cairnpb::Objects> after = AskForFigures(cluster);
   if (!after.ok() || after->extents_without_good_copy() == 0) return std::string();

@@ -13,6 +13,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
 #include "src/objects/catalog/limits.h"
+#include "src/objects/catalog/locks.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/config/values.h"
 #include "src/services/common/saved_cluster.h"
@@ -145,9 +146,9 @@ Printed ListBuckets(RootClient& cluster, const Invocation& call) {
   const auto reply =
       ParsedReply<catalogpb::ReadReply>(cluster.Ask(calls::kRead, read.SerializeAsString()));
   if (!reply.ok()) return reply.status();
-  const auto restoring = [](const catalogpb::Bucket& bucket) { return bucket.restore().running(); };
   std::vector<std::string> columns{"BUCKET", "ACCOUNT", "CREATED", "OBJECTS", "DATA", "QUOTA"};
-  const bool with_state = call.On("json") || std::ranges::any_of(reply->buckets(), restoring);
+  const bool with_state =
+      call.On("json") || std::ranges::any_of(reply->buckets(), objects::IsFilling);
   if (with_state) columns.emplace_back("STATE");
   client::Listing buckets(std::move(columns));
   for (const catalogpb::Bucket& bucket : reply->buckets()) {
@@ -159,7 +160,8 @@ Printed ListBuckets(RootClient& cluster, const Invocation& call) {
         client::CountCell(bucket.objects()),
         client::SizeCell(bucket.bytes() + bucket.upload_bytes()),
         client::QuotaCell(bucket.quota())};
-    if (with_state) cells.emplace_back(restoring(bucket) ? "restoring" : "ok");
+    const char* filling = bucket.restore().running() ? "restoring" : "importing";
+    if (with_state) cells.emplace_back(objects::IsFilling(bucket) ? filling : "ok");
     buckets.Add(cells);
   }
   return ShowChosen(call, buckets.objects(), buckets.Table());

@@ -1,0 +1,356 @@
+// The import removes what the source lacks. That is safe because the target lets it write only to
+// buckets that it has made, and lets nobody else write there until it is finished.
+#include "src/services/backup/import/import_command.h"
+
+#include <absl/strings/str_replace.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/cluster/monitor/words.h"
+#include "src/services/backup/import/pass.h"
+#include "src/services/common/client/output.h"
+#include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/import.h"
+#include "src/services/s3/protocol/times.h"
+
+namespace cairn::backup {
+namespace {
+
+constexpr std::array<const char*, 5> kImportedSettings = {"tagging", "cors", "lifecycle",
+                                                          "encryption", "policy"};
+constexpr int kMostCatchUps = 5, kMostComparisons = 2;
+constexpr uint64_t kMostImportThreads = 64;
+
+using BucketTimes = std::map<std::string, int64_t>;
+
+Result<BucketTimes> BucketsOf(S3Client& store) {
+  const auto list = XmlOf(store.Call({"GET", "/"}), "ListAllMyBucketsResult");
+  if (!list.ok()) return list.status();
+  BucketTimes times;
+  if (const s3::XmlElement* buckets = list->Child("Buckets")) {
+    for (const s3::XmlElement& bucket : buckets->children) {
+      times.emplace(bucket.TextOf("Name").value_or(""),
+                    s3::ParseXmlMillis(bucket.TextOf("CreationDate").value_or("")).value_or(0));
+    }
+  }
+  return times;
+}
+
+std::string VersionsAndSize(uint64_t versions, uint64_t bytes) {
+  return monitor::Counted(versions, "version", "versions") + " with " + monitor::Size(bytes);
+}
+
+void TellOfBucket(const std::string& bucket, const std::string& text) {
+  frontend::Complain(monitor::Printable(bucket + ": " + text), 0);
+}
+
+class S3Import {
+ public:
+  explicit S3Import(const frontend::Invocation& call) : call_(call) {}
+
+  Status ReadFlags() {
+    url_ = call_.operands[0];
+    while (url_.ends_with('/')) url_.pop_back();
+    if ((!url_.starts_with("http://") && !url_.starts_with("https://")) ||
+        std::ranges::count(url_, '/') != 2 || url_.find_first_of("@,") != std::string::npos) {
+      return Invalid("give the source as http://HOST:PORT or https://HOST, and buckets after it");
+    }
+    // Everybody who may see the bucket gets this, so it is not the address itself.
+    id_ = s3::Hex(s3::Hash(s3::Algorithm::kMd5, url_).view());
+    options_.empties = call_.Is("rm");
+    options_.threads = s3::ParseNumber(call_.Get("parallel")).value_or(0);
+    if (options_.threads < 1 || options_.threads > kMostImportThreads)
+      return Invalid("--parallel must be a number from 1 to 64");
+    const std::string skipped = Join(call_.All("skip"), ",");
+    for (const std::string_view name : SplitList(skipped)) {
+      if (std::find(kImportedSettings.begin(), kImportedSettings.end(), name) ==
+          kImportedSettings.end()) {
+        return Invalid("--skip takes tagging, cors, lifecycle, encryption and policy");
+      }
+      skipped_.emplace(name);
+    }
+    options_.may_decrypt = skipped_.contains("encryption");
+    return OkStatus();
+  }
+
+  Status Run() {
+    if (Status s = Connect(); !s.ok()) return s;
+    if (Status s = ChooseBuckets(); !s.ok()) return s;
+    if (!copies()) return GiveUp();
+    std::vector<std::string> unequal;
+    for (const std::string& bucket : buckets_) {
+      const Status imported = Import(bucket);
+      if (imported.ok()) continue;
+      if (imported.code() == StatusCode::kUnavailable) return imported;
+      TellOfBucket(bucket, imported.message());
+      unequal.push_back(bucket);
+    }
+    if (!unequal.empty()) {
+      return Invalid("not equal yet: " + monitor::Listed(unequal) +
+                     "; the same command goes on from here");
+    }
+    if (call_.Is("finish")) return OpenAll();
+    if (!buckets_.empty()) {
+      frontend::Say(
+          "The copies are read-only. Stop the writers of the source, and run this again "
+          "as `cairn import-s3 finish`.");
+    }
+    return OkStatus();
+  }
+
+ private:
+  enum class State : uint8_t { kMissing, kRunning, kFinished, kOther };
+
+  bool copies() const { return !call_.Is("keep") && !call_.Is("rm"); }
+  Side TargetOf(const std::string& bucket) const {
+    return {*target_, bucket, {{s3::kImportSource, id_}}};
+  }
+
+  Status Connect() {
+    s3::GatewayLink::Options link{
+        .run_turn = nullptr,
+        .gives_up = [] { return false; },
+        .note = [](const std::string& text) { frontend::Complain(text, 0); },
+        .endpoints = Join(call_.All("endpoint-url"), ","),
+        .judge = JudgeImportAnswer};
+    auto target = S3Client::Make({call_.environment.begin(), call_.environment.end()}, link);
+    if (!target.ok()) return target.status();
+    target_ = *std::move(target);
+    if (!copies()) return OkStatus();
+    constexpr std::string_view kPrefix = "SOURCE_";
+    std::vector<std::string> variables;
+    for (const std::string& variable : call_.environment) {
+      if (variable.starts_with(kPrefix)) variables.push_back(variable.substr(kPrefix.size()));
+    }
+    link.endpoints = url_;
+    link.foreign = true;
+    auto source = S3Client::Make(std::move(variables), link);
+    if (!source.ok()) {
+      return Invalid(absl::StrReplaceAll(
+          source.status().message(), {{"AWS_ENDPOINT_URL", "the URL"}, {"AWS_", "SOURCE_AWS_"}}));
+    }
+    source_ = *std::move(source);
+    return OkStatus();
+  }
+
+  Result<State> StateOf(const std::string& bucket) const {
+    // With our header, no policy of the bucket is in the way.
+    auto head = target_->Call(TargetOf(bucket).For("HEAD", "", {}));
+    if (head.status().code() == StatusCode::kFailedPrecondition)
+      head = target_->Call({"HEAD", "/" + bucket});
+    if (head.status().code() == StatusCode::kNotFound) return State::kMissing;
+    if (head.status().code() == StatusCode::kFailedPrecondition) return State::kOther;
+    if (!head.ok()) return head.status();
+    if (head->Header(s3::kImportSource) != id_) return State::kOther;
+    return head->Header(s3::kImportFinished) == "true" ? State::kFinished : State::kRunning;
+  }
+
+  Status ChooseBuckets() {
+    const Result<BucketTimes> here = BucketsOf(*target_);
+    if (!here.ok()) return here.status();
+    if (!target_->Call({"GET", "/_cairn/health"}).ok())
+      return Invalid("--endpoint-url or AWS_ENDPOINT_URL must be a gateway of Cairn");
+    const Result<BucketTimes> there = copies() ? BucketsOf(*source_) : BucketTimes();
+    if (!there.ok()) return there.status();
+    created_ = *there;
+    std::set<std::string> names(call_.operands.begin() + 1, call_.operands.end());
+    const bool all = names.empty();
+    for (const auto& [name, time] : all ? *here : BucketTimes()) names.insert(name);
+    for (const auto& [name, time] : all ? *there : BucketTimes()) names.insert(name);
+    for (const std::string& name : names) {
+      const Result<State> state = StateOf(name);
+      if (!state.ok()) return state.status();
+      if (*state == State::kFinished) {
+        frontend::Say(name + ": its import is finished already, so it stays as it is");
+      } else if (*state == State::kRunning || created_.contains(name)) {
+        buckets_.push_back(name);
+      } else if (!all) {
+        return Invalid(
+            (copies() ? "the source has no bucket " : "this source has no import into ") +
+            Quoted(name));
+      }
+    }
+    if (buckets_.empty()) frontend::Say("no bucket of " + url_ + " is left to import");
+    return OkStatus();
+  }
+
+  Status Create(const Side& target) const {
+    if (!created_.contains(target.bucket))
+      return Invalid("the source no longer has it; use `cairn import-s3 rm` or `keep` for it");
+    s3::ClientRequest create = target.For("PUT", "", {});
+    create.headers.emplace_back(s3::kImportTime, s3::XmlTime(created_.at(target.bucket)));
+    const Status made = target_->Call(std::move(create)).status();
+    if (!made.message().ends_with("(InvalidBucketState)")) return made;
+    return Invalid("it exists here, and does not come from " + url_ +
+                   "; remove it, or name the other buckets");
+  }
+
+  Status CopySetting(const Side& source, const Side& target, const std::string& name) const {
+    const Result<std::string> document = source.Setting(name), present = target.Setting(name);
+    if (!document.ok()) return document.status();
+    if (!present.ok() || *present == *document) return present.status();
+    const char* method = document->empty() ? "DELETE" : "PUT";
+    return target_->Call(target.For(method, "", {{name, ""}}), *document).status();
+  }
+
+  Status CopySettings(Side& source, const Side& target) const {
+    const Result<std::string> versioning = source.Setting("versioning");
+    if (!versioning.ok()) return versioning.status();
+    s3::XmlElement root;
+    if (!versioning->empty() && s3::ParseXml(*versioning, "VersioningConfiguration", &root))
+      return Invalid("the source does not tell its versioning as S3 does");
+    source.versioned = !root.TextOf("Status").value_or("").empty();
+    if (source.versioned) {
+      const auto set = target_->Call(
+          target.For("PUT", "", {{"versioning", ""}}),
+          s3::XmlWriter("VersioningConfiguration").Text("Status", *root.TextOf("Status")).Finish());
+      if (!set.ok()) return set.status();
+      if (Status s = CopySetting(source, target, "object-lock"); !s.ok()) return s;
+    } else if (const auto present = target.Setting("versioning"); !present.ok()) {
+      return present.status();
+    } else if (present->find("<Status>") != std::string::npos) {
+      return Invalid("the source has made it anew; use `cairn import-s3 rm` or `keep` for it");
+    }
+    for (const std::string name : kImportedSettings) {
+      const Status s = skipped_.contains(name) ? OkStatus() : CopySetting(source, target, name);
+      if (!s.ok()) return {s.code(), s.message() + "; --skip=" + name + " leaves this setting out"};
+    }
+    return OkStatus();
+  }
+
+  static void NameWhatIsLeftOut(const Side& source) {
+    const auto tell = [&](const char* setting, const char* sign, const std::string& what) {
+      const Result<std::string> document = source.Setting(setting);
+      if (document.ok() && document->find(sign) != std::string::npos)
+        TellOfBucket(source.bucket, "its " + what + " are left out, because Cairn has none");
+    };
+    tell("notification", "<Event>", "notifications");
+    tell("replication", "<Rule>", "rules for replication");
+    tell("versioning", "<Exclude", "exceptions from versioning");
+  }
+
+  Result<PassCounts> Pass(const Side& source, const Side& target, const std::string& doing) {
+    options_.on_progress = [&](const PassCounts& counts) {
+      TellOfBucket(target.bucket, doing + "; looked at " +
+                                      VersionsAndSize(counts.versions, counts.bytes) + ", copied " +
+                                      VersionsAndSize(counts.copied, counts.copied_bytes));
+    };
+    options_.on_failure = [&](const std::string& key, const Status& why) {
+      TellOfBucket(target.bucket + "/" + key, why.message());
+    };
+    Result<PassCounts> counts = RunImportPass(source, target, options_);
+    if (counts.ok() && counts->copied > 0) options_.on_progress(*counts);
+    if (!counts.ok() || counts->failed == 0) return counts;
+    return Invalid(monitor::Counted(counts->failed, "key has", "keys have") + " failed");
+  }
+
+  Status Import(const std::string& bucket) {
+    using Depth = PassOptions::Depth;
+    Side source{*source_, bucket};
+    const Side target = TargetOf(bucket);
+    if (Status s = Create(target); !s.ok()) return s;
+    if (Status s = CopySettings(source, target); !s.ok()) return s;
+    NameWhatIsLeftOut(source);
+    options_.depth = Depth::kLists;
+    uint64_t behind = UINT64_MAX;
+    for (int i = 0; i < kMostCatchUps && behind > 0; ++i) {
+      const Result<PassCounts> counts = Pass(source, target, i == 0 ? "copying" : "catching up");
+      if (!counts.ok()) return counts.status();
+      if (counts->differing >= std::exchange(behind, counts->differing)) break;
+    }
+    options_.depth = call_.On("compare-bytes") ? Depth::kBytes : Depth::kDetails;
+    for (int i = 1;; ++i) {
+      if (Status s = CopySettings(source, target); !s.ok()) return s;
+      const Result<PassCounts> counts = Pass(source, target, "comparing");
+      if (!counts.ok()) return counts.status();
+      if (counts->differing == 0) {
+        frontend::Say(bucket + ": equal, " + VersionsAndSize(counts->versions, counts->bytes));
+        return OkStatus();
+      }
+      if (i < kMostComparisons) continue;
+      return Invalid("the source still changes: the last pass found " +
+                     monitor::Counted(counts->differing, "changed key", "changed keys") +
+                     ", such as " + Quoted(counts->example));
+    }
+  }
+
+  Status OpenAll() const {
+    for (const std::string& bucket : buckets_) {
+      s3::ClientRequest request = TargetOf(bucket).For("PUT", "", {});
+      request.headers.emplace_back(s3::kImportFinished, "true");
+      if (const Status s = target_->Call(std::move(request)).status(); !s.ok()) {
+        // The answer to an earlier attempt may have been lost.
+        const Result<State> state = StateOf(bucket);
+        if (!state.ok() || *state != State::kFinished) return s;
+      }
+      frontend::Say(bucket + ": finished, and open for writes");
+    }
+    return OkStatus();
+  }
+
+  Status GiveUp() {
+    if (buckets_.empty()) return OkStatus();
+    const std::string question =
+        (options_.empties ? "Remove the copies of " : "End the import, without a comparison, of ") +
+        monitor::Listed(buckets_) + "?";
+    if (Status s = client::ConfirmAlways(call_, question); !s.ok()) return s;
+    if (!options_.empties) return OpenAll();
+    for (const std::string& bucket : buckets_) {
+      const Side target = TargetOf(bucket);
+      if (Status s = Pass(target, target, "removing").status(); !s.ok()) return s;
+      if (Status s = target_->Call(target.For("DELETE", "", {})).status(); !s.ok()) return s;
+      frontend::Say(bucket + ": removed");
+    }
+    return OkStatus();
+  }
+
+  const frontend::Invocation& call_;
+  std::string url_, id_;  // of the source
+  std::set<std::string> skipped_;
+  PassOptions options_;
+  std::unique_ptr<S3Client> source_, target_;
+  BucketTimes created_;  // all buckets of the source
+  std::vector<std::string> buckets_;
+};
+
+Result<int> RunS3Import(const frontend::Invocation& call) {
+  S3Import work(call);
+  if (Status s = work.ReadFlags(); !s.ok()) return s;
+  const Status done = work.Run();
+  return done.ok() ? 0 : frontend::Complain(done.message(), frontend::kFailed);
+}
+
+}  // namespace
+
+frontend::Command ImportS3Command() {
+  constexpr std::string_view kOperands = "URL [BUCKET...]";
+  return {
+      "import-s3",
+      frontend::Task::kObjects,
+      "copy the buckets of a running MinIO or other S3 store",
+      R"(It keeps versions, times, ETags, tags, locks, policies and rules, and only reads the source.
+Run it again to go on, or to catch up. The copies are read-only until `finish`.
+
+It needs the variables that `cairn key create` prints. The source's key is in
+SOURCE_AWS_ACCESS_KEY_ID and SOURCE_AWS_SECRET_ACCESS_KEY. See docs/operating/minio.md.)",
+      {{"", kOperands, "copy all buckets, or these, and compare", RunS3Import},
+       {"finish", kOperands, "the same; if all are equal, allow writes", RunS3Import},
+       {"keep", kOperands, "allow writes without asking the source", RunS3Import},
+       {"rm", kOperands, "remove the copies of an unfinished import", RunS3Import}},
+      {{"",
+        {{"endpoint-url", "URLS", "S3's gateways, with commas; default: AWS_ENDPOINT_URL"},
+         {"parallel", "N", "how many keys are copied at once", "8"},
+         {"compare-bytes", "", "at the end, read all bytes again on both sides"},
+         {"skip", "LIST", "leave out a bucket's tagging, cors, lifecycle, encryption or policy"}}},
+       {"keep rm", {{"yes", "", "do not ask; scripts need this"}}}},
+      "cairn import-s3 http://127.0.0.1:9100 photos --endpoint-url=http://127.0.0.1:9000",
+      "0 if it is done, and all buckets were equal. 1 if not, also while the source changes. 2 if "
+      "the command line is wrong."};
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,235 @@
+#include "src/services/backup/import/pass.h"
+
+#include <algorithm>
+#include <chrono>
+#include <future>
+#include <mutex>
+
+#include "src/services/backup/import/version_copy.h"
+#include "src/services/s3/protocol/encoding.h"
+
+namespace cairn::backup {
+namespace {
+
+constexpr std::chrono::seconds kBetweenImportLines{5};
+constexpr uint64_t kMostOutagesInARow = 8;
+
+struct KeyWork {
+  std::string key;                             // empty: none is left
+  std::vector<ListedVersion> wanted, present;  // the oldest first
+  bool differs = false;
+};
+
+bool IsCopyOf(const ListedVersion& copy, const ListedVersion& version) {
+  return copy.id == version.IdAtTarget() && copy.time == version.time &&
+         copy.etag == version.etag && copy.size == version.size && copy.marker == version.marker;
+}
+
+// Those of copies that failed or were killed.
+Status AbortUploads(const Side& target) {
+  for (;;) {
+    const auto open = XmlOf(
+        target.client.Call(target.For("GET", "", {{"uploads", ""}, {"encoding-type", "url"}})),
+        "ListMultipartUploadsResult");
+    if (!open.ok() || open->Child("Upload") == nullptr) return open.status();
+    for (const s3::XmlElement& upload : open->children) {
+      const auto key = s3::PercentDecoded(upload.TextOf("Key").value_or(""), s3::UrlPart::kPath);
+      if (upload.name != "Upload" || !key) continue;
+      const std::string id(upload.TextOf("UploadId").value_or(""));
+      const Status s = target.client.Call(target.For("DELETE", *key, {{"uploadId", id}})).status();
+      if (!s.ok() && s.code() != StatusCode::kNotFound) return s;
+    }
+  }
+}
+
+class ImportPass {
+ public:
+  ImportPass(const Side& source, const Side& target, const PassOptions& options)
+      : source_(source), target_(target), options_(options) {}
+
+  Result<PassCounts> Run() {
+    std::vector<std::future<void>> workers(options_.threads);
+    for (auto& worker : workers) worker = std::async(std::launch::async, [this] { Work(); });
+    for (const auto& worker : workers) {
+      while (worker.wait_for(kBetweenImportLines) != std::future_status::ready) {
+        const std::lock_guard lock(counting_);
+        options_.on_progress(counts_);
+      }
+    }
+    if (!stopped_.ok()) return stopped_;
+    return counts_;
+  }
+
+ private:
+  void Work() {
+    for (;;) {
+      KeyWork work;
+      const Status listed = Next(&work);
+      if (listed.ok() && work.key.empty()) return;
+      const Status done = listed.ok() ? Mirror(work) : listed;
+      const std::lock_guard lock(counting_);
+      outages_ = done.code() == StatusCode::kUnavailable ? outages_ + 1 : 0;
+      const bool full = done.code() == StatusCode::kResourceExhausted;
+      if (!listed.ok() || full || outages_ >= kMostOutagesInARow) stopped_ = done;
+      if (!stopped_.ok()) return;
+      counts_.versions += work.wanted.size();
+      for (const ListedVersion& version : work.wanted) counts_.bytes += version.size;
+      if (!done.ok() && done.code() != StatusCode::kNotFound &&
+          done.code() != StatusCode::kAlreadyExists) {
+        ++counts_.failed;
+        options_.on_failure(work.key, done);
+      } else if (work.differs || !done.ok()) {
+        ++counts_.differing;
+        counts_.example = work.key;
+      }
+    }
+  }
+
+  // A list that has failed may have lost its place, so nobody goes on with it.
+  Status Next(KeyWork* work) {
+    const std::lock_guard lock(listing_);
+    if (listed_.ok()) listed_ = JoinLists(work);
+    return listed_;
+  }
+
+  Status JoinLists(KeyWork* work) {
+    const Result<std::string> here = present_.Peek();
+    const Result<std::string> there = options_.empties ? std::string() : wanted_.Peek();
+    if (!here.ok() || !there.ok()) return here.ok() ? there.status() : here.status();
+    work->key = there->empty() || (!here->empty() && *here < *there) ? *here : *there;
+    if (work->key.empty()) return OkStatus();
+    // A source may list some keys too late, for example those that end in a slash.
+    auto present = work->key > highest_ ? present_.Take(work->key)
+                                        : KeyLister(target_, work->key).Take(work->key);
+    if (!present.ok()) return present.status();
+    work->present = *std::move(present);
+    highest_ = std::max(highest_, work->key);
+    if (work->key != *there) return OkStatus();
+    auto wanted = wanted_.Take(work->key);
+    if (!wanted.ok()) return wanted.status();
+    work->wanted = *std::move(wanted);
+    return work->wanted[0].marker || std::exchange(has_rights_, true)
+               ? OkStatus()
+               : CheckRights(work->wanted[0]);
+  }
+
+  // Without these rights, a HEAD just leaves out tags and locks.
+  Status CheckRights(const ListedVersion& version) const {
+    for (const std::string name : {"tagging", "retention", "legal-hold"}) {
+      const Status s = source_.client.Call(source_.For("GET", version, {{name, ""}})).status();
+      if (s.message().ends_with("(AccessDenied)"))
+        return {s.code(), "the source's access key may not read the " + name + " of objects"};
+      if (!source_.versioned) break;
+    }
+    return OkStatus();
+  }
+
+  // Versions can only be added at the end. So all after the first missing one are copied again.
+  Status Mirror(KeyWork& work) {
+    if (work.wanted.empty() && !options_.empties) {
+      const Status there = source_.Head(work.present.back()).status();
+      if (there.ok() || there.code() == StatusCode::kAlreadyExists) return OkStatus();
+      if (there.code() == StatusCode::kUnavailable) return there;
+    }
+    auto next = work.wanted.begin();
+    for (const ListedVersion& copy : work.present) {
+      if (next != work.wanted.end() && IsCopyOf(copy, *next)) {
+        const Result<bool> stays = Compare(*next, copy, &work.differs);
+        if (!stays.ok()) return stays.status();
+        if (*stays) {
+          ++next;
+          continue;
+        }
+      }
+      work.differs = true;
+      // One version null replaces the other, so readers see no gap.
+      const auto is_null = [](const ListedVersion& version) { return version.id.empty(); };
+      if (is_null(copy) && std::any_of(next, work.wanted.end(), is_null)) continue;
+      if (Status s = target_.client.Call(target_.For("DELETE", copy)).status(); !s.ok()) return s;
+    }
+    for (; next != work.wanted.end(); ++next) {
+      work.differs = true;
+      if (Status s = Copy(*next); !s.ok()) return s;
+    }
+    return OkStatus();
+  }
+
+  Status Copy(const ListedVersion& version) {
+    Result<VersionDetails> details = version.marker ? VersionDetails() : source_.Describe(version);
+    if (!details.ok()) return details.status();
+    if (options_.may_decrypt) details->encrypted = false;
+    const Status copied = CopyVersion(source_, target_, version, *details, [this](uint64_t bytes) {
+      const std::lock_guard lock(counting_);
+      counts_.copied_bytes += bytes;
+    });
+    const std::lock_guard lock(counting_);
+    if (copied.ok()) ++counts_.copied;
+    return copied;
+  }
+
+  // Mends tags and locks. False: it must be copied again.
+  Result<bool> Compare(const ListedVersion& version, const ListedVersion& copy, bool* differs) {
+    if (options_.depth == PassOptions::Depth::kLists || version.marker) return true;
+    const auto wanted = source_.Describe(version), present = target_.Describe(copy);
+    if (!wanted.ok() || !present.ok()) return wanted.ok() ? present.status() : wanted.status();
+    if (wanted->headers != present->headers) return false;
+    if (options_.depth == PassOptions::Depth::kBytes) {
+      const auto there = source_.Md5(version), here = target_.Md5(copy);
+      if (!there.ok() || !here.ok()) return there.ok() ? here.status() : there.status();
+      if (*there != *here) return false;
+    }
+    for (const auto& [name, document] : Corrections(*wanted, *present)) {
+      *differs = true;
+      const auto put = target_.client.Call(target_.For("PUT", copy, {{name, ""}}), document);
+      if (!put.ok()) return put.status();
+    }
+    return true;
+  }
+
+  static s3::NamedValues Corrections(const VersionDetails& wanted, const VersionDetails& present) {
+    s3::NamedValues documents;
+    if (wanted.tags != present.tags) {
+      s3::XmlWriter xml("Tagging");
+      xml.Open("TagSet");
+      for (const auto& [name, value] : wanted.tags)
+        xml.Open("Tag").Text("Key", name).Text("Value", value).Close();
+      documents.emplace_back("tagging", xml.Finish());
+    }
+    if (wanted.mode != present.mode || wanted.until != present.until) {
+      s3::XmlWriter xml("Retention");
+      xml.Text("Mode", wanted.mode).Text("RetainUntilDate", wanted.until);
+      documents.emplace_back("retention", xml.Finish());
+    }
+    if (wanted.legal_hold != present.legal_hold &&
+        !(wanted.legal_hold.empty() && present.legal_hold == "OFF")) {
+      s3::XmlWriter xml("LegalHold");
+      xml.Text("Status", wanted.legal_hold == "ON" ? "ON" : "OFF");
+      documents.emplace_back("legal-hold", xml.Finish());
+    }
+    return documents;
+  }
+
+  const Side &source_, &target_;
+  const PassOptions& options_;
+
+  std::mutex listing_;
+  KeyLister wanted_{source_}, present_{target_};
+  std::string highest_;  // of the keys so far
+  bool has_rights_ = false;
+  Status listed_;
+
+  std::mutex counting_;
+  PassCounts counts_;
+  uint64_t outages_ = 0;
+  Status stopped_;
+};
+
+}  // namespace
+
+Result<PassCounts> RunImportPass(const Side& source, const Side& target,
+                                 const PassOptions& options) {
+  if (Status s = AbortUploads(target); !s.ok()) return s;
+  return ImportPass(source, target, options).Run();
+}
+
+}  // namespace cairn::backup

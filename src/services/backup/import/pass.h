@@ -1,0 +1,37 @@
+// A pass lists both sides of a bucket, and makes each key at the target like that at the source.
+//
+// It keeps nothing, so after a kill the next pass does what is left. A pass that finds no difference
+// is the comparison.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "src/services/backup/import/side.h"
+
+namespace cairn::backup {
+
+struct PassCounts {
+  uint64_t versions = 0, bytes = 0;  // at the source
+  uint64_t copied = 0, copied_bytes = 0;
+  uint64_t differing = 0, failed = 0;  // keys
+  std::string example;                 // of a differing key
+};
+
+struct PassOptions {
+  enum class Depth : uint8_t { kLists, kDetails, kBytes };
+  Depth depth = Depth::kLists;  // of the comparison
+  bool empties = false;         // the source counts as empty, and is not asked
+  bool may_decrypt = false;
+  uint64_t threads = 1;
+  // Never two at once.
+  std::function<void(const PassCounts&)> on_progress;
+  std::function<void(const std::string& key, const Status&)> on_failure;
+};
+
+// A key that fails does not end it.
+Result<PassCounts> RunImportPass(const Side& source, const Side& target,
+                                 const PassOptions& options);
+
+}  // namespace cairn::backup
