@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "src/base/audit.h"
 #include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/env/log_limit.h"
@@ -175,6 +176,12 @@ class SecureListener final : public env::Listener {
   }
 
   void Warn(std::string_view message, const std::string& from, const Refusal& refusal) {
+    audit::Write(audit::Kind::kRefusal, {.service = "tls",
+                                         .call = "Handshake",
+                                         .certificate = refusal.subject,
+                                         .peer = from,
+                                         .target = inner_->BoundTo().text,
+                                         .error = refusal.reason});
     env::LogLimit& limit = message == kWrongSource ? source_limit_ : certificate_limit_;
     if (const auto left_out = limit.Allow(shared_.executor.Now())) {
       log::Warn(message, {{"remote-addr", from},

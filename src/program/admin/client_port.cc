@@ -8,6 +8,7 @@
 #include "proto/cairn/monitor.pb.h"
 #include "src/base/log.h"
 #include "src/cluster/monitor/page_files.h"
+#include "src/services/etcd/api/calls/call_audit.h"
 
 namespace cairn::admin {
 namespace {
@@ -38,6 +39,20 @@ etcd::Limits WithMemory(etcd::Limits limits, const frontend::Budget& budget) {
   limits.answer_bytes = budget.answer_bytes;
   limits.watch_bytes = budget.watch_bytes;
   return limits;
+}
+
+void ServeRootCall(const frontend::RootCall& root_call, std::string_view request,
+                   env::Time deadline, http::UnaryCall call) {
+  const auto describe = audit::Wants(audit::Kind::kChange) ? root_call.describe : nullptr;
+  // Its client may leave before the answer.
+  if (describe != nullptr) etcd::AuditDetails(call.ref(), describe(request, {}));
+  auto reply = [call, describe, kept = std::string(describe != nullptr ? request : "")](
+                   Result<std::string> answer) mutable {
+    if (!answer.ok()) return call.Fail(answer.status());
+    if (describe != nullptr) etcd::AuditDetails(call.ref(), describe(kept, *answer));
+    call.ReplyToWrite(*std::move(answer));
+  };
+  root_call.handler(request, deadline, std::move(reply));
 }
 
 }  // namespace
@@ -104,15 +119,8 @@ Status ClientPort::ServeMetrics(const http::Options& options) {
 void ClientPort::Serve(std::vector<frontend::RootCall> calls) {
   front_end_->ExtendFirst([calls = std::move(calls)](etcd::StoreApi& api) {
     for (const frontend::RootCall& root_call : calls) {
-      api.services().HandleForRoot(
-          root_call.path, /*reads=*/false,
-          [handler = root_call.handler](std::string_view request, env::Time deadline,
-                                        http::UnaryCall call) {
-            handler(request, deadline, [call](Result<std::string> answer) mutable {
-              if (!answer.ok()) return call.Fail(answer.status());
-              call.ReplyToWrite(*std::move(answer));
-            });
-          });
+      api.services().HandleForRoot(root_call.path, /*reads=*/false,
+                                   std::bind_front(ServeRootCall, root_call));
     }
   });
 }

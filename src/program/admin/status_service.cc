@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "src/base/audit.h"
 #include "src/base/quoted.h"
 #include "src/cluster/monitor/json.h"
 #include "src/cluster/monitor/monitor.h"
@@ -253,9 +254,17 @@ class FrontEnd final : public StatusService {
   void Answer(const StatusAccess::Credentials& credentials, HttpCall call,
               std::function<std::string(const auth::Caller&)> make) {
     access_->Admit(credentials,
-                   [call, make = std::move(make)](const Result<auth::Caller>& caller) mutable {
+                   [call, user = credentials.user, peer = std::string(credentials.peer),
+                    make = std::move(make)](const Result<auth::Caller>& caller) mutable {
                      if (caller.ok()) return call.Reply(200, kJson, make(*caller) + "\n");
                      const bool refused = caller.status().code() == StatusCode::kUnauthenticated;
+                     if (refused) {
+                       audit::Write(audit::Kind::kRefusal, {.service = "cairn",
+                                                            .call = "StatusPage",
+                                                            .user = user,
+                                                            .peer = peer,
+                                                            .error = caller.status().message()});
+                     }
                      ReplyError(refused ? 401 : 503, caller.status().message(), call);
                    });
   }

@@ -41,6 +41,7 @@
 #include "src/program/cli/services.h"
 #include "src/program/config/data_dir.h"
 #include "src/program/config/descriptors.h"
+#include "src/program/logging/audit_log.h"
 #include "src/program/logging/log_sink.h"
 #include "src/program/offline/lone_member.h"
 #include "src/program/offline/offline.h"
@@ -161,7 +162,9 @@ class Life {
       log::Write(config_.log.milestones(), "received signal; shutting down", {{"signal", signal}});
       End(0);
     });
-    Begin();
+    auto audit_log = logging::AuditLog::Open(config_.log, clock, names_);
+    failure_ = audit_log.status();
+    failure_.ok() ? Begin() : log::Error("cannot open the audit log", {{"error", failure_}});
     if (failure_.ok()) loop().Run();
     joining_.reset();
     old_members_.reset();
@@ -170,6 +173,7 @@ class Life {
     probes_.reset();
     server_.reset();
     lookout_.reset();
+    if (audit_log.ok()) audit_log->reset();
     if (failure_.ok()) log::Info("stopped");
     // The sink uses the loop's clock, which ends with this object.
     log::SetSink(nullptr, log::Level::kWarn);
@@ -462,7 +466,18 @@ int Restore(const config::Config& config, const RestoreFlags& flags) {
                                   .bump_revision = flags.bump_revision,
                                   .identity = NewIdentity(config, real.env().executor.random()),
                                   .folder = NewFolder(config)};
+  logging::LogNames names;
+  names.SetSelf(kNobody, config.name);
+  const auto audit_log = logging::AuditLog::Open(
+      config.log, [&real] { return real.loop().UnixNanos(); }, names);
+  if (!audit_log.ok()) return Complain(audit_log.status().message(), kBadCommandLine);
   const Result<std::string> told = RunRestore(real, std::move(options), flags);
+  audit::Write(audit::Kind::kChange, {.service = "process",
+                                      .call = "Restore",
+                                      .user = "uid:" + std::to_string(::getuid()),
+                                      .target = config.data_dir,
+                                      .key = flags.backup,
+                                      .error = told.status().message()});
   if (!told.ok()) return Complain(told.status().message(), kCannotStart);
   std::fputs(told->c_str(), stdout);
   return 0;

@@ -52,6 +52,7 @@ file of `cairn backup` from the standard input. See docs/operating/backup.md.)",
           "raise the revision by N, so that it does not go back for programs that know later ones",
           "0"},
          {"mark-compacted", "", "make those read everything again; it goes with --bump-revision"},
+         {"audit-log", "DIR", "note the restore in the audit log of this folder"},
          {"initial-memory-map-size", "N", "", "0"}}},
        frontend::RepositoryFlags(""),
        frontend::MemberFlags()},
@@ -141,6 +142,7 @@ Result<RestoreFlags> ReadRestoreFlags(const frontend::Invocation& call,
   auto made = ReadMemberFlags(frontend::MemberWords(call), look_up);
   if (!made.ok()) return made.status();
   *config = *std::move(made);
+  config->log.audit_folder = call.Get("audit-log");
   return flags;
 }
 

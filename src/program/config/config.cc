@@ -252,6 +252,18 @@ void ReadSnapshots(const FlagValues& values, Reader* reader, Config* config) {
   read("snapshot-catchup-entries", &config->snapshot_catchup_entries);
 }
 
+void ReadAuditLog(Reader* reader, LogConfig* config) {
+  config->audit_folder = reader->Text("audit-log");
+  config->audit_access = reader->Bool("audit-log-data");
+  const int64_t bytes = ParseSize(reader->Text("audit-log-size")).value_or(0);
+  if (bytes < 1'000'000) reader->RefuseValue("audit-log-size", " is no size of 1MB or more");
+  config->audit_bytes = static_cast<uint64_t>(bytes);
+  if (config->audit_folder == "stdout" || config->audit_folder == "stderr")
+    reader->RefuseValue("audit-log", " is no folder; give one, such as /var/log/cairn");
+  if (config->audit_access && config->audit_folder.empty())
+    reader->Refuse("audit-log-data", " needs --audit-log=FOLDER");
+}
+
 void ReadLog(const FlagValues& values, Reader* reader, Config* config) {
   const std::string level = reader->Word("log-level");
   if (level == "debug") {
@@ -286,6 +298,7 @@ void ReadLog(const FlagValues& values, Reader* reader, Config* config) {
     reader->Refuse("log-outputs", " is empty; give stderr, stdout or paths of files");
   }
   config->log.outputs.assign(outputs.begin(), outputs.end());
+  ReadAuditLog(reader, &config->log);
   if (!reader->Bool("enable-log-rotation")) return;
   config->log.rotation = ReadLogRotation(values.Get("log-rotation-config-json"), &config->warnings);
   if (outputs.size() == outputs.count("stderr") + outputs.count("stdout")) {

@@ -17,6 +17,11 @@ constexpr std::string_view kNoProxy = "there is no proxy mode";
 constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"advertise-client-urls", kList, "http://localhost:2379", kMember,
      "where clients reach this member, comma-separated"},
+    {"audit-log", kPath, "", kLog,
+     "folder for the audit log: who changed something, or was refused"},
+    {"audit-log-data", kBool, "false", kLog, "the audit log also has each access to data"},
+    {"audit-log-size", kText, "256MiB", kLog,
+     "the most that the audit log keeps of each kind of line"},
     {"auto-compaction-mode", kText, "periodic", kData,
      "periodic or revision; whether the retention is a time or a number of revisions"},
     {"auto-compaction-retention", kText, "0", kData,

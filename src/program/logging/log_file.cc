@@ -49,11 +49,12 @@ bool IsRotatedName(const fs::path& log, const std::string& name) {
 }  // namespace
 
 Result<std::unique_ptr<LogFile>> LogFile::Open(const std::string& path,
-                                               std::optional<config::LogRotation> rotation) {
-  const int fd = OpenToAppend(path, 0666);
+                                               std::optional<config::LogRotation> rotation,
+                                               const std::string& flag, unsigned mode) {
+  const int fd = OpenToAppend(path, mode);
   if (fd < 0) {
     return Status(StatusCode::kInvalidArgument,
-                  "--log-outputs: cannot write to " + Quoted(path) + ": " + std::strerror(errno));
+                  flag + ": cannot write to " + Quoted(path) + ": " + std::strerror(errno));
   }
   return std::unique_ptr<LogFile>(new LogFile(path, rotation, fd));
 }

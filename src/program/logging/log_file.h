@@ -21,7 +21,9 @@ class LogFile {
  public:
   // Only a regular file is ever moved or opened again. A link such as /dev/stderr is left alone.
   static Result<std::unique_ptr<LogFile>> Open(const std::string& path,
-                                               std::optional<config::LogRotation> rotation);
+                                               std::optional<config::LogRotation> rotation,
+                                               const std::string& flag = "--log-outputs",
+                                               unsigned mode = 0666);
   LogFile(const LogFile&) = delete;
   LogFile& operator=(const LogFile&) = delete;
   ~LogFile();

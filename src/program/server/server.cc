@@ -7,7 +7,9 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/audit.h"
 #include "src/base/log.h"
+#include "src/base/quoted.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/member/host.h"
 #include "src/cluster/member/reserve_file.h"
@@ -19,6 +21,7 @@
 #include "src/program/admin/lookout.h"
 #include "src/program/admin/status_service.h"
 #include "src/program/admin/stores_service.h"
+#include "src/program/admin/strangers_service.h"
 #include "src/program/config/data_dir.h"
 #include "src/program/config/descriptors.h"
 #include "src/program/config/memory.h"
@@ -186,6 +189,12 @@ Status ServerImpl::Start() {
                                {"member-id", dir_->identity().self},
                                {"cluster-id", dir_->identity().cluster},
                                {"applied-index", host_->group().store().applied().index}});
+  audit::Write(
+      audit::Kind::kChange,
+      {.service = "process",
+       .call = "Start",
+       .request = "{\"cluster-id\":" + Quoted(log::Hex(dir_->identity().cluster.value)) +
+                  ",\"audit-log-data\":" + (config_.log.audit_access ? "true}" : "false}")});
   // Also after a snapshot or a repair, so that the log says when the member serves again.
   port_->front_end().ExtendFirst([this](etcd::StoreApi&) {
     if (stopping_) return;
@@ -259,6 +268,7 @@ Status ServerImpl::StartServices() {
     if (!running.ok()) return running.status();
     services_.push_back(*std::move(running));
   }
+  services_.push_back(admin::ServeStrangers(*host_, port_->front_end()));
   if (objects_.node) objects_.node->Start();
   return OkStatus();
 }
@@ -293,6 +303,8 @@ void ServerImpl::CallAsRoot(const std::string& path, std::string_view request, e
   if (call == root_calls_.end() || port_->front_end().first() == nullptr ||
       !host_->group().serves())
     return answer(Status(StatusCode::kUnavailable, "this member does not serve"));
+  if (path == "/cairnpb.Backup/Done")
+    audit::Write(audit::Kind::kChange, {.service = "process", .call = "Backup/Done"});
   call->handler(request, deadline, std::move(answer));
 }
 

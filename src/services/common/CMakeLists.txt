@@ -1,6 +1,6 @@
 # What front ends share.
 cairn_library(frontend
-  SOURCES catch_up.cc freshness.cc metrics_text.cc process_stats.cc quota.cc sliced_work.cc
+  SOURCES catch_up.cc freshness.cc metrics_text.cc process_stats.cc quota.cc sliced_work.cc strangers.cc
   DEPS cairn_alarm cairn_mvcc cairn_replica cairn_env cairn_base)
 
 # The interface of a service.
@@ -14,5 +14,5 @@ cairn_library(boost_json SOURCES boost_json.cc)
 
 cairn_test(command_test SOURCES command_test.cc DEPS cairn_client)
 cairn_test(frontend_test
-  SOURCES sliced_work_test.cc
+  SOURCES sliced_work_test.cc strangers_test.cc
   DEPS cairn_frontend cairn_env_sim)

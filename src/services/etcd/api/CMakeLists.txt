@@ -10,7 +10,7 @@ cairn_library(etcd_api
     locks/inner_call.cc locks/lock_claims.cc locks/lock_service.cc maintenance/backup_service.cc
     maintenance/defragmentation.cc maintenance/hash_queue.cc maintenance/maintenance_service.cc
     watch/fragment_reader.cc watch/waiting_watches.cc watch/watch_output.cc watch/watch_responses.cc
-    watch/watch_service.cc
+    watch/watch_service.cc calls/call_audit.cc
   DEPS cairn_auth_login cairn_etcd_backup cairn_etcd_errors cairn_etcd_state cairn_frontend
     cairn_transport cairn_wal cairn_http cairn_proto)
 target_compile_definitions(cairn_etcd_api PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")

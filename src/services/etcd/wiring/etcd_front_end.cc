@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "src/services/etcd/api/calls/call_audit.h"
 #include "src/services/etcd/wiring/store_metrics.h"
 #include "src/services/etcd/wiring/user_copies.h"
 
@@ -24,6 +25,22 @@ std::string RealmOf(const member::GroupMember& group) {
   return group.id() == kFirstGroup
              ? ""
              : group.name() + "." + std::to_string(group.record().began_in().value);
+}
+
+void AuditCallsOf(StoreApi& api) {
+  const Callers& callers = api.services().callers();
+  const auto identify = [&](const http::CallInfo& info) -> AuditedStore::Who {
+    const Result<CallerPtr> caller = callers.Of(info);
+    if (!caller.ok()) return {};
+    return {*caller != nullptr ? (*caller)->name : "",
+            callers.enabled() ? callers.MayAdminister(*caller).ok() : api.caught_up()};
+  };
+  AuditCalls(
+      api.site(),
+      {.name = api.group().name(),
+       .part = api.fronted() ? AuditedStore::Part::kRoot : AuditedStore::Part::kWhole,
+       .is_open = [&](const http::CallInfo&) { return !callers.enabled() && api.caught_up(); },
+       .identify = identify});
 }
 
 }  // namespace
@@ -159,6 +176,7 @@ void EtcdFrontEnd::OnOpened(member::GroupMember& group) {
   if (!placement::HasEtcdApi(group.kind()) && !fronted_.contains(group.kind())) return;
   StoreApi& api =
       apis_.try_emplace(group.id(), group, LoginFor(group), SurroundingsOf(group)).first->second;
+  AuditCallsOf(api);
   if (api.fronted()) return fronted_.at(group.kind()).extend(api);
   for (const auto& extend : extensions_of_all_) extend(api);
   if (group.id() != kFirstGroup) return;

@@ -70,6 +70,7 @@ StoreApi::StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> logi
 }
 
 StoreApi::~StoreApi() {
+  site_.SetObserver(nullptr);
   site_.Close(EtcdError(Reason::kStopped));
   group_.replica_observers().Remove(this);
   group_.store().observers().flush.Remove(this);

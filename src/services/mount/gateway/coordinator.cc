@@ -4,11 +4,13 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/audit.h"
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/member/host_view.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
+#include "src/services/common/strangers.h"
 #include "src/services/mount/gateway/port.h"
 #include "src/store/auth/rights.h"
 
@@ -197,6 +199,9 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
                    Tenant{visitor.group, head.floor});
   parts_.port.Call(&PortSide::SetInlining, id, served.inlining);
   served.links[session] = id;
+  Audit(id, "Mount");
+  if (visitor.caller.name.empty())
+    frontend::Strangers::Note(visitor.hello.name, visitor.peer, visitor.certificate);
   Presence& presence = served.presences[session];
   if (visitor.hello.session != session) presence.OnBegun(parts_.executor.Now());
   visitor.link = std::make_unique<SessionLink>(
@@ -212,6 +217,7 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
 }
 
 void Coordinator::Refuse(LinkId id, wire::Farewell::Cause cause, std::string message) {
+  if (cause == wire::Farewell::Cause::kDenied) Audit(id, "Mount", {}, message);
   visitors_.erase(id);
   parts_.port.Call(&PortSide::End, id, wire::Farewell{cause, std::move(message)});
 }
@@ -222,14 +228,19 @@ SessionLink* Coordinator::FindLink(LinkId id) {
 }
 
 void Coordinator::Serve(LinkId link, wire::Frame request, bool stuck) {
+  const auto* const list = std::get_if<wire::List>(&request);
+  if (list != nullptr && audit::Wants(audit::Kind::kAccess))
+    Audit(link, "List", std::to_string(list->directory.value));
   if (SessionLink* found = FindLink(link)) found->Serve(request, stuck);
 }
 
 void Coordinator::Submit(LinkId link, op::Batch batch, size_t weight) {
+  if (audit::Wants(audit::Kind::kAccess)) AuditItems(link, batch);
   if (SessionLink* found = FindLink(link)) found->Submit(std::move(batch), weight);
 }
 
 void Coordinator::Locate(LinkId link, wire::Read read, bool fresh) {
+  if (audit::Wants(audit::Kind::kAccess)) Audit(link, "Read", std::to_string(read.ino.value));
   if (SessionLink* found = FindLink(link)) found->Locate(read, fresh);
 }
 
@@ -301,6 +312,8 @@ void Coordinator::Tick() {
   for (auto& [group, served] : served_) UpdateSpace(served);
   for (auto& [id, visitor] : visitors_) {
     if (visitor.link == nullptr) continue;
+    if (visitor.caller.name.empty())
+      frontend::Strangers::Note(visitor.hello.name, visitor.peer, visitor.certificate);
     visitor.link->Tick();
     if (Allows(visitor, false).ok() && (visitor.read_only || Allows(visitor, true).ok())) continue;
     visitor.link->End(wire::Farewell::Cause::kElsewhere, "the user's permissions have changed");

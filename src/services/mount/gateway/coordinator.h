@@ -77,6 +77,10 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
     bool full = false;
   };
 
+  void Audit(LinkId id, std::string_view call, std::string_view key = {},
+             std::string_view refusal = {}) const;
+  void AuditItems(LinkId id, const op::Batch& batch) const;
+
   void OnOpened(member::GroupMember& group) override;
   void OnClosing(member::GroupMember& group) override;
   void OnStoresChanged() override;

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/audit.h"
 #include "src/base/quoted.h"
 #include "src/base/text.h"
 #include "src/cluster/member/store_handle.h"
@@ -28,6 +29,31 @@ namespace {
 
 constexpr env::Duration kDiscoveryTimeout = env::seconds(3);
 
+audit::Details DescribeOperation(std::string_view request, std::string_view answer) {
+  // By OperatorRequest::Verb. Those without a name change nothing.
+  constexpr auto kVerbs =
+      std::to_array<std::string_view>({"", "create", "", "", "quota", "evict", "", "disarm", "rm",
+                                       "snapshot", "", "snapshot rm", "schedule"});
+  const auto asked = codec::Parse<OperatorRequest>(request).value_or(OperatorRequest());
+  const auto index = static_cast<size_t>(asked.verb);
+  const std::string_view verb = index < kVerbs.size() ? kVerbs[index] : "other";
+  return {!verb.empty(),
+          "{\"verb\":" + Quoted(verb) + ",\"name\":" + Quoted(asked.name) + ",\"number\":" +
+              std::to_string(asked.number) + ",\"text\":" + Quoted(asked.text) + '}',
+          codec::Parse<OperatorAnswer>(answer).value_or(OperatorAnswer()).refusal};
+}
+
+// Only the first of its many calls counts as the change.
+audit::Details DescribeFill(std::string_view request, std::string_view answer) {
+  const auto fragment = codec::Parse<FillFragment>(request).value_or(FillFragment());
+  uint8_t index = 0;
+  FillBegin begin;
+  if (fragment.offset != 0 || !codec::Decode(fragment.bytes, index, begin) || index != 0)
+    return {.changes = false};
+  return {true, "{\"name\":" + Quoted(begin.name) + ",\"from\":" + Quoted(begin.from) + '}',
+          codec::Parse<FillAnswer>(answer).value_or(FillAnswer()).refusal};
+}
+
 class RunningMounts final : public frontend::Running {
  public:
   RunningMounts(const frontend::Process& process, std::unique_ptr<HostedMounts> hosted)
@@ -45,8 +71,8 @@ class RunningMounts final : public frontend::Running {
   void Describe(cairnpb::Vitals* vitals) const override;
   void AddMetrics(frontend::MetricsText* page) const override;
   std::vector<frontend::RootCall> RootCalls() override {
-    return {{kOperatorCall, std::bind_front(&OperatorCalls::Operate, &calls_)},
-            {kFillCall, std::bind_front(&FillCalls::Serve, &fills_)},
+    return {{kOperatorCall, std::bind_front(&OperatorCalls::Operate, &calls_), DescribeOperation},
+            {kFillCall, std::bind_front(&FillCalls::Serve, &fills_), DescribeFill},
             lost_files_.AsCall()};
   }
 

@@ -1,7 +1,9 @@
 #include "src/services/s3/gateway/call.h"
 
+#include "src/base/audit.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/base/quoted.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/client/session.h"
 #include "src/services/s3/gateway/cors.h"
@@ -45,6 +47,10 @@ Call::~Call() {
 }
 
 void Call::Start(const http::RawRequest& raw) {
+  if (audit::Wants(audit::Kind::kRefusal)) {
+    audited_.peer = raw.peer;
+    audited_.method = raw.method;
+  }
   if (auto error = ParseRequest(raw, context_.options.domain, &request_)) return Fail(*error);
   if (request_.bucket == "_cairn" && FindOwnPath() == nullptr) return AnswerUnsigned();
   if (raw.method != "OPTIONS" && !request_.Header("origin")) return Begin();
@@ -135,6 +141,8 @@ void Call::FetchSecret(env::Task then) {
 
 MaybeError Call::Verify(const KnownSecret& known) {
   key_serial_ = known.serial;
+  // An unknown id is not logged, because it may be a secret in the wrong place.
+  if (audit::Wants(audit::Kind::kRefusal)) audited_.access_key = credentials_.access_key;
   const int64_t now = context_.executor.UnixNanos() / 1'000'000'000;
   return context_.verifier.Verify(request_, credentials_, known.secret, now, &payload_);
 }
@@ -148,6 +156,8 @@ bool Call::Choose() {
     return false;
   }
   operation_ = static_cast<size_t>(chosen);
+  if (chosen == Operation::kCopyObject || chosen == Operation::kUploadPartCopy)
+    audited_.source = request_.Header("x-amz-copy-source").value_or("");
   expected_owner_ = request_.Header("x-amz-expected-bucket-owner").value_or("");
   return true;
 }
@@ -234,6 +244,7 @@ void Call::Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> uploa
           Commit(std::move(write), std::move(upload), std::move(done));
         }));
   }
+  audited_.proposed = true;
   if (!upload) return context_.client.Write(std::move(write), std::move(done));
   // The callback cannot own it, because the client may outlive Extents.
   auto& committing = context_.committing;
@@ -262,6 +273,7 @@ void Call::ReplyXml(XmlWriter& xml, http::AnswerFields& fields) {
 }
 
 void Call::Fail(const Error& error, http::AnswerFields& fields) {
+  audited_.error = NameOf(error.code);
   if (error.code == ErrorCode::kInternalError) Log("an S3 request has failed", error);
   Reply(HttpStatusOf(error.code), fields.Add("Content-Type", "application/xml"),
         ErrorDocument(error, request_.raw_path, id_));
@@ -277,6 +289,7 @@ void Call::Fail(catalogpb::Outcome outcome) {
 void Call::End(int status) {
   CHECK(!ended_, "a call is answered once");
   ended_ = true;
+  Audit(request_.key, status, audited_.error);
   --context_.totals.requests_in_flight;
   GatewayStats::Operation& counts = context_.counts[operation_];
   ++counts.answers[status];
@@ -291,6 +304,33 @@ void Call::End(int status) {
     return;  // another service may hold its answers on purpose, so their time says nothing
   }
   counts.time.Observe(context_.executor.Now() - began_);
+}
+
+void Call::Audit(std::string_view key, int status, std::string_view error) const {
+  if (!audit::Wants(audit::Kind::kRefusal)) return;
+  const OwnPath* const own = request_.bucket == "_cairn" ? FindOwnPath() : nullptr;
+  if (request_.bucket == "_cairn" && own == nullptr) return;
+  const std::string_view name = operation_ < kOperations ? NameOf(operation()) : audited_.method;
+  const bool of_bucket = request_.key.empty() && name != "DeleteObjects" && name != "PostObject";
+  const bool changes = own != nullptr
+                           ? name != "GET"
+                           : audited_.proposed && (of_bucket || name == "PutObjectRetention" ||
+                                                   name == "PutObjectLegalHold");
+  // It may have taken effect without a good answer. But no stranger may cause such a line.
+  const bool counts = status < 300 || (audited_.proposed && !audited_.access_key.empty());
+  audit::Kind kind = changes && counts ? audit::Kind::kChange : audit::Kind::kAccess;
+  if (status == 403) kind = audit::Kind::kRefusal;
+  if (!audit::Wants(kind)) return;
+  audit::Write(
+      kind,
+      {.service = own != nullptr ? std::string_view(own->name) : "s3",
+       .call = name,
+       .access_key = audited_.access_key,
+       .peer = audited_.peer,
+       .target = own != nullptr ? std::string_view() : request_.bucket,
+       .key = key,
+       .request = audited_.source.empty() ? "" : "{\"source\":" + Quoted(audited_.source) + '}',
+       .error = status >= 400 && error.empty() ? std::to_string(status) : std::string(error)});
 }
 
 void Call::Break(const Error& why) {

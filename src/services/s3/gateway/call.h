@@ -120,6 +120,8 @@ class Call final : public http::AnswerMaker {
   void End(int status);
   // It cannot be completed.
   void Break(const Error& why);
+  // Tells the audit log of `key`. The end of the call does so for the request's own.
+  void Audit(std::string_view key, int status, std::string_view error) const;
 
  private:
   template <class Message>
@@ -174,6 +176,12 @@ class Call final : public http::AnswerMaker {
   std::string_view expected_owner_;
   size_t operation_ = kOperations;
   bool ended_ = false;
+  // For the audit log. These are copies, because a call that is broken off has no views.
+  struct {
+    std::string peer, method, access_key, source;
+    std::string_view error;  // a constant
+    bool proposed = false;
+  } audited_;
   Transfers::Ticket ticket_;
   std::unique_ptr<Progress> progress_;
   std::optional<env::Routine<>> routine_;

@@ -119,6 +119,8 @@ env::Routine<> DeleteObjects(Call& call) {
       const catalogpb::Outcome outcome = reply.deleted(next++);
       if (outcome != catalogpb::OK) error = ErrorOfOutcome(outcome);
     }
+    call.Audit(deletion.key, error ? HttpStatusOf(error->code) : 200,
+               error ? NameOf(error->code) : "");
     if (!error && quiet) continue;
     xml.Open(error ? "Error" : "Deleted").Text("Key", deletion.key);
     if (deletion.version) xml.Text("VersionId", *deletion.version);

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/audit.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/page_files.h"
@@ -90,6 +91,12 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
   return options;
 }
 
+audit::Details DescribeWrite(std::string_view, std::string_view answer) {
+  catalogpb::WriteReply reply;
+  if (!reply.ParseFromString(std::string(answer)) || reply.outcome() == catalogpb::OK) return {};
+  return {.error = catalogpb::Outcome_Name(reply.outcome())};
+}
+
 class RunningS3 final : public frontend::Running {
  public:
   RunningS3(const frontend::Process& process, std::unique_ptr<HostedGateway> hosted,
@@ -128,6 +135,7 @@ class RunningS3 final : public frontend::Running {
   }
   std::vector<frontend::RootCall> RootCalls() override {
     std::vector<frontend::RootCall> all = calls_.All();
+    std::ranges::find(all, calls::kWrite, &frontend::RootCall::path)->describe = DescribeWrite;
     auto& resume = std::ranges::find(all, calls::kResume, &frontend::RootCall::path)->handler;
     resume = [this, then = resume](std::string_view request, env::Time deadline,
                                    const frontend::RootCall::Answer& answer) {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/services/etcd/api/calls/call_audit.h"
 #include "src/services/sharding/gateway/job.h"
 #include "src/services/sharding/gateway/kv_calls.h"
 #include "src/services/sharding/gateway/root_calls.h"
@@ -39,10 +40,19 @@ Gateway::Gateway(env::Executor& executor, etcd::EtcdFrontEnd& front_end, Calls& 
                ? OkStatus()
                : etcd::EtcdError(Reason::kTooManyRequests);
   });
+  const auto is_open = [suffix = "@" + name_](const http::CallInfo& info) {
+    return etcd::Callers::TokenOf(info).empty() && !info.common_name.ends_with(suffix);
+  };
+  const auto identify = [this](const http::CallInfo& info) {
+    const etcd::CallerPtr caller = identities_.Last(info);
+    return etcd::AuditedStore::Who{caller != nullptr ? caller->name : ""};
+  };
+  etcd::AuditCalls(clients_, {name_, etcd::AuditedStore::Part::kGateway, is_open, identify});
   clients_.SetServing(true);
 }
 
 Gateway::~Gateway() {
+  clients_.SetObserver(nullptr);
   clients_.Close(etcd::NoSuchStore(name_));
   while (!context_.jobs.empty()) std::shared_ptr(context_.jobs.back())->Over();
   context_.slices->Close();

@@ -47,6 +47,13 @@ std::optional<Identity> Identities::Find(const http::CallInfo& info) const {
   return found->second.identity;
 }
 
+etcd::CallerPtr Identities::Last(const http::CallInfo& info) const {
+  const std::string_view token = etcd::Callers::TokenOf(info);
+  const auto& known = known_[!token.empty()];
+  const auto found = known.find(token.empty() ? info.common_name : token);
+  return found != known.end() ? found->second.identity.caller : nullptr;
+}
+
 void Identities::Ask(const http::CallInfo& info, Done done) {
   const std::string_view token = etcd::Callers::TokenOf(info);
   const std::string proof(token.empty() ? info.common_name : token);

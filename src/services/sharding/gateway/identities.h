@@ -44,6 +44,8 @@ class Identities {
 
   // Nothing: the root must be asked.
   std::optional<Identity> Find(const http::CallInfo& info) const;
+  // Who it was at the last answer, however old; or null. This is only good for the audit log.
+  etcd::CallerPtr Last(const http::CallInfo& info) const;
   // `done` runs in a later step, with etcd's error if the token is not valid.
   void Ask(const http::CallInfo& info, Done done);
 

@@ -41,6 +41,7 @@ class MergedWatch final : public Work {
   // Since when it has found no shard to go on with. Never: it works.
   env::Time stuck_since() const { return stuck_since_; }
   bool live() const { return opening_ == 0 && !inner_.empty(); }
+  const std::string& key() const { return spec_.key; }
   int64_t start() const { return spec_.start; }
   // The client has been given everything below this.
   int64_t next() const { return next_; }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/services/etcd/api/calls/call_audit.h"
 #include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/watch/watch_responses.h"
@@ -110,6 +111,7 @@ class WatchCall final : public StreamJob {
     Identify([this, own = watch.get()](const Result<Identity>& identity) {
       if (identity.ok()) return own->merged->Open(identity->caller);
       if (MayPass(identity.status())) return End(identity.status());
+      etcd::AuditStep(call().ref(), {}, own->merged->key(), identity.status());
       own->refusal = etcd::CancelReasonOf(identity.status());
       turn_.Request();
     });
@@ -135,6 +137,8 @@ class WatchCall final : public StreamJob {
       return true;
     }
     Watch& watch = *request.create;
+    if (watch.refusal.empty() && (watch.merged->begun() != 0 || !watch.merged->failure().ok()))
+      etcd::AuditStep(call().ref(), {}, watch.merged->key(), watch.merged->failure());
     if (watch.refusal.empty() && !watch.merged->failure().ok())
       watch.refusal = etcd::CancelReasonOf(etcd::ToEtcdError(watch.merged->failure()));
     if (watch.refusal.empty() && watch.merged->begun() == 0) return false;
@@ -179,8 +183,10 @@ class WatchCall final : public StreamJob {
   // May destroy the watch.
   void Deliver(Watch& watch) {
     MergedWatch& merged = *watch.merged;
-    if (!merged.failure().ok())
+    if (!merged.failure().ok()) {
+      etcd::AuditStep(call().ref(), {}, merged.key(), merged.failure());
       return EndWatch(watch.id, etcd::CancelReasonOf(etcd::ToEtcdError(merged.failure())));
+    }
     if (merged.compacted() != 0) return EndWatch(watch.id, {}, merged.compacted());
     int64_t reached = 0;
     for (std::vector<std::string> events;; events.clear()) {

@@ -6,6 +6,7 @@
 #include <boost/json/parse.hpp>
 #include <utility>
 
+#include "src/base/audit.h"
 #include "src/base/text.h"
 #include "src/services/zookeeper/admin/json.h"
 #include "src/services/zookeeper/admin/restore.h"
@@ -85,10 +86,18 @@ class AdminServerImpl final : public AdminServer {
         "initial_configuration", "stat_reset",  "stats", "watches",
         "watches_by_path"};
     const bool closed = service_ != nullptr && service_->copy.machine.rights().closed();
-    if (name == "snapshot" || name == "restore" || name == "shed_connections" ||
-        (closed && std::ranges::count(kPrivate, name) > 0)) {
-      if (const auto refusal = RefuseAllButSuper(name, request.metadata[0]))
-        return Reply(call, *refusal);
+    const bool changes = name == "snapshot" || name == "restore" || name == "shed_connections";
+    if (changes || (closed && std::ranges::count(kPrivate, name) > 0)) {
+      const audit::Kind kind = changes ? audit::Kind::kChange : audit::Kind::kAccess;
+      const auto refusal = RefuseAllButSuper(name, request.metadata[0]);
+      audit::Write(refusal ? audit::Kind::kRefusal : kind,
+                   {.service = "zookeeper",
+                    .call = name,
+                    .user = refusal ? "" : "super",
+                    .certificate = request.common_name,
+                    .peer = request.peer,
+                    .error = refusal ? "only the super user may do this" : ""});
+      if (refusal) return Reply(call, *refusal);
     }
     const bool readable =
         service_ != nullptr && service_->sound() && service_->copy.machine.started();

@@ -5,6 +5,8 @@
 
 #include "src/base/mutation.h"
 #include "src/replication/replica/replica.h"
+#include "src/services/common/strangers.h"
+#include "src/services/zookeeper/api/request_audit.h"
 #include "src/services/zookeeper/api/sasl_super.h"
 #include "src/services/zookeeper/machine/requests_job.h"
 #include "src/services/zookeeper/tree/acl.h"
@@ -58,6 +60,7 @@ auto Pipeline::Await(Then then) {
 }
 
 void Pipeline::OnHeard() {
+  if (!rights().closed()) frontend::Strangers::Note(kStoreName, connection_.peer(), certificate_);
   session_.OnHeard();
   Work();
 }
@@ -124,8 +127,11 @@ bool Pipeline::Serve(const Request& request) {
 
 void Pipeline::Reply(int64_t zxid) {
   const int32_t xid = ReadRequest(connection_.inbox().front()).xid;
+  const size_t begin = connection_.output().size();
   WriteReply(JuteWriter(&connection_.output()),
              {xid, zxid, std::exchange(answer_.error, Error::kOk)}, answer_.body);
+  AuditReplies(connection_, authentication_.caller(),
+               std::string_view(connection_.output()).substr(begin));
   Recycle(answer_.body);
   if (zxid != 0) connection_.facts().last_zxid = zxid;
   connection_.Answered(1);
@@ -192,6 +198,7 @@ bool Pipeline::ProposeWrites() {
 // This runs right after the entry, so its events are in the output, and no later ones.
 void Pipeline::OnWritten(const Result<std::string>& replies) {
   if (!replies.ok()) return connection_.Fail();
+  AuditReplies(connection_, authentication_.caller(), *replies);
   connection_.output().append(*replies);
   connection_.facts().last_zxid = service_.copy.machine.zxid();
   size_t answered = 0;  // the others go into the next command
@@ -308,6 +315,8 @@ void Pipeline::LogIn(std::string_view credentials) {
     if (user.ok())
       authentication_.SetUser({user->name.substr(auth::kOfCluster.size()), user->since});
     FindUser();
+    if (IsStranger())
+      AuditRequest(connection_, authentication_.caller(), {.op = Op::kAuth}, Error::kAuthFailed);
     Reply(/*zxid=*/0);
   });
   service_.copy.login->CheckPassword(

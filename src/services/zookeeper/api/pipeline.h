@@ -83,6 +83,7 @@ class Pipeline final : public Conversation,
   Authentication authentication_;
   Session session_;
   WatchTable::Set watches_;
+  const std::string certificate_ = connection_.stream().PeerCommonName();
   Head head_ = Head::kNew;
   uint64_t fresh_frames_;     // this many had arrived when the last round began
   size_t writing_ = 0;        // frames in the command

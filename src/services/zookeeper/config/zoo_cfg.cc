@@ -40,7 +40,7 @@ constexpr auto kZooCfgFlags = std::to_array<KeyAndText>({
 // Keys whose loss somebody would notice, unless they are false. Each gets a warning of its own.
 constexpr auto kZooCfgLosses = std::to_array<KeyAndText>({
     {"allowSaslFailedClients", "a client whose login fails is always disconnected"},
-    {"audit.enable", "there is no audit log"},
+    {"audit.enable", "use --audit-log=FOLDER with --audit-log-data"},
     {"kerberos.removeHostFromPrincipal", "a SASL id is always the user's whole name"},
     {"kerberos.removeRealmFromPrincipal", "a SASL id is always the user's whole name"},
     {"letAnySaslUserDoX", "an ACL of the scheme sasl admits only the user that it names"},

@@ -6,6 +6,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/mutation.h"
+#include "src/services/etcd/api/calls/call_audit.h"
 #include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/api/calls/stream_caller.h"
@@ -88,6 +89,7 @@ class WatchService::Stream final : public http::StreamHandler,
     if (!Parse(message, &request)) return End(MalformedRequest());
     if (request.has_create_request()) {
       const Status may = MayCreate(request.create_request());
+      if (may.ok() || finally) AuditStep(call_.ref(), {}, request.create_request().key(), may);
       if (may.ok()) return Create(request.create_request());
       if (!finally) return service().waiting_.Reconsider(number_, message);
       Refuse(CancelReasonOf(may));
@@ -132,7 +134,9 @@ class WatchService::Stream final : public http::StreamHandler,
     for (const int64_t id : ids) {
       const mvcc::WatchFilter filter = hub_.FilterOf(id_, id);
       const Status may = callers.MayRead(caller_.Earlier(), {filter.key, filter.range_end});
-      if (!may.ok()) EndWatch(id, CancelReasonOf(may));
+      if (may.ok()) continue;
+      AuditStep(call_.ref(), {}, filter.key, may);
+      EndWatch(id, CancelReasonOf(may));
       if (left_) break;
     }
     return ids.size();

@@ -1,0 +1,209 @@
+#include "src/program/logging/audit_log.h"
+
+#include <absl/strings/escaping.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <condition_variable>
+#include <cstring>
+#include <map>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include "src/base/text.h"
+#include "src/program/logging/log_file.h"
+#include "src/program/logging/log_line.h"
+
+namespace cairn::logging {
+namespace {
+
+using audit::Kind;
+
+// By Kind.
+constexpr std::array<const char*, 3> kAuditKinds = {"change", "refusal", "access"};
+constexpr std::array<const char*, 3> kAuditFiles = {"/changes.log", "/refusals.log", "/access.log"};
+
+constexpr uint32_t kFilesOfAKind = 8;
+constexpr uint64_t kMostRefusalBytes = 32 << 20;
+constexpr size_t kAuditBufferBytes = 4 << 20, kAuditPieceBytes = 64 << 10;
+constexpr size_t kMostFieldBytes = 1024, kMostRequestBytes = 16 << 10;
+// One address cannot use up the lines of the others.
+constexpr int64_t kRefusalWindowNanos = 10'000'000'000;
+constexpr size_t kRefusalsOfAHost = 100, kRefusalsOfAll = 1000;
+constexpr std::chrono::milliseconds kBetweenWrites(10), kBetweenCounts(1000);
+
+void AddAuditField(const std::string& name, std::string_view value, std::string* line) {
+  if (value.empty()) return;
+  size_t size = std::min(value.size(), kMostFieldBytes);
+  for (int i = 0; i < 3 && size < value.size() && (value[size] & 0xc0) == 0x80; ++i) --size;
+  const std::string kept(value.substr(0, size));
+  *line += ",\"" + name + "\":" + Quoted(kept);
+  if (!IsUtf8(kept)) *line += ",\"" + name + "-hex\":\"" + absl::BytesToHexString(kept) + '"';
+  if (size < value.size()) *line += ",\"" + name + "-bytes\":" + std::to_string(value.size());
+}
+
+class AuditFiles final : public AuditLog {
+ public:
+  AuditFiles(UnixClock clock, const LogNames& names) : clock_(std::move(clock)), names_(names) {}
+  ~AuditFiles() override {
+    if (!thread_.joinable()) return;
+    audit::logs_access = false;
+    audit::sink = nullptr;
+    {
+      const std::lock_guard lock(mutex_);
+      ends_ = true;
+    }
+    wake_.notify_one();
+    thread_.join();
+  }
+
+  Status Start(const config::LogConfig& config) {
+    ::mkdir(config.audit_folder.c_str(), 0700);
+    for (size_t kind = 0; kind < lanes_.size(); ++kind) {
+      if (static_cast<Kind>(kind) == Kind::kAccess && !config.audit_access) continue;
+      uint64_t bytes = config.audit_bytes;
+      if (static_cast<Kind>(kind) == Kind::kRefusal) bytes = std::min(bytes, kMostRefusalBytes);
+      auto file = LogFile::Open(config.audit_folder + kAuditFiles[kind],
+                                config::LogRotation{bytes / kFilesOfAKind, 0, kFilesOfAKind - 1},
+                                "--audit-log", 0640);
+      if (!file.ok()) return file.status();
+      lanes_[kind].file = *std::move(file);
+      // It may be a link to a pipe.
+      ::fcntl(lanes_[kind].file->fd(), F_SETFL, O_APPEND | O_NONBLOCK);
+    }
+    thread_ = std::thread([this] { Run(); });
+    audit::sink = this;
+    audit::logs_access = config.audit_access;
+    return OkStatus();
+  }
+
+  void Write(Kind kind, const audit::Event& event) override {
+    Lane& lane = lanes_[static_cast<size_t>(kind)];
+    const std::lock_guard lock(mutex_);
+    std::string& lines = lane.waiting;
+    if (lines.size() >= kAuditBufferBytes || (kind == Kind::kRefusal && !Admits(event.peer))) {
+      ++lane.left_out;
+      return;
+    }
+    lines += BeginLine(static_cast<size_t>(kind));
+    AddAuditField("service", event.service, &lines);
+    AddAuditField("call", event.call, &lines);
+    AddAuditField("user", event.user, &lines);
+    AddAuditField("access-key", event.access_key, &lines);
+    AddAuditField("certificate", event.certificate, &lines);
+    AddAuditField("peer", event.peer, &lines);
+    AddAuditField("target", event.target, &lines);
+    AddAuditField("key", event.key, &lines);
+    if (event.request.size() > kMostRequestBytes) {
+      AddAuditField("request-text", event.request, &lines);
+    } else if (!event.request.empty()) {
+      lines.append(",\"request\":").append(event.request);
+    }
+    AddAuditField("error", event.error, &lines);
+    lines += "}\n";
+    if (!std::exchange(due_, true)) wake_.notify_one();
+  }
+
+ private:
+  struct Lane {
+    std::string waiting;
+    uint64_t left_out = 0;
+    // Only the thread uses these.
+    std::unique_ptr<LogFile> file;
+    std::string taken;
+    bool fails = false, within_line = false;
+  };
+
+  std::string BeginLine(size_t kind) const {
+    return "{\"ts\":\"" + Timestamp(clock_(), 6) + "\",\"member\":" + Quoted(names_.self().name) +
+           ",\"kind\":\"" + kAuditKinds[kind] + '"';
+  }
+
+  bool Admits(std::string_view peer) {
+    if (const int64_t now = clock_() / kRefusalWindowNanos; std::exchange(window_, now) != now) {
+      refusals_ = 0;
+      refusals_of_.clear();
+    }
+    if (refusals_ == kRefusalsOfAll) return false;
+    if (++refusals_of_[std::string(peer.substr(0, peer.rfind(':')))] > kRefusalsOfAHost)
+      return false;
+    ++refusals_;
+    return true;
+  }
+
+  void Run() {
+    std::unique_lock lock(mutex_);
+    for (bool last = false; !last;) {
+      wake_.wait_for(lock, kBetweenCounts, [this] { return due_ || ends_; });
+      due_ = false;
+      last = ends_;
+      for (size_t kind = 0; kind < lanes_.size(); ++kind) {
+        Lane& lane = lanes_[kind];
+        if (lane.taken.empty() || last) {
+          lane.taken += std::exchange(lane.waiting, {});
+          if (const uint64_t count = std::exchange(lane.left_out, 0); count > 0)
+            lane.taken += BeginLine(kind) + ",\"left-out\":" + std::to_string(count) + "}\n";
+        }
+        if (lane.taken.empty()) continue;
+        lock.unlock();
+        const Status status = Flush(lane, static_cast<Kind>(kind) == Kind::kChange);
+        if (!std::exchange(lane.fails, !status.ok()) && lane.fails) {
+          log::Error("cannot write the audit log; lines wait in memory, and may be lost",
+                     {{"file", kAuditFiles[kind] + 1}, {"error", status}});
+        }
+        lock.lock();
+      }
+      wake_.wait_for(lock, kBetweenWrites, [this] { return ends_; });
+    }
+  }
+
+  // Whatever cannot be written stays for the next try.
+  Status Flush(Lane& lane, bool precious) const {
+    Status status;
+    std::string_view rest = lane.taken;
+    while (!rest.empty() && status.ok()) {
+      const size_t size = rest.find('\n', std::min(kAuditPieceBytes, rest.size() - 1)) + 1;
+      if (!lane.within_line) status = lane.file->Prepare(size, clock_());
+      if (!status.ok() && !precious) break;  // the file would grow without a limit
+      const ssize_t written = ::write(lane.file->fd(), rest.data(), size);
+      if (written <= 0) {
+        status = {StatusCode::kUnavailable, std::strerror(errno)};
+        break;
+      }
+      lane.within_line = rest[static_cast<size_t>(written) - 1] != '\n';
+      rest.remove_prefix(static_cast<size_t>(written));
+      if (precious) ::fdatasync(lane.file->fd());
+    }
+    lane.taken.erase(0, lane.taken.size() - rest.size());
+    return status;
+  }
+
+  const UnixClock clock_;
+  const LogNames& names_;
+  std::mutex mutex_;  // never held while a file is used
+  std::condition_variable wake_;
+  std::array<Lane, kAuditKinds.size()> lanes_;
+  int64_t window_ = 0;
+  size_t refusals_ = 0;
+  std::map<std::string, size_t> refusals_of_;
+  bool due_ = false, ends_ = false;
+  std::thread thread_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<AuditLog>> AuditLog::Open(const config::LogConfig& config, UnixClock clock,
+                                                 const LogNames& names) {
+  if (config.audit_folder.empty()) return std::unique_ptr<AuditLog>();
+  auto files = std::make_unique<AuditFiles>(std::move(clock), names);
+  if (Status s = files->Start(config); !s.ok()) return s;
+  return std::unique_ptr<AuditLog>(std::move(files));
+}
+
+}  // namespace cairn::logging

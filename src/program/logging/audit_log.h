@@ -1,0 +1,21 @@
+// The files of the audit log. Each kind of line has its own buffer, file and rotation, so a flood of
+// one kind pushes out no other. A thread writes them, and nobody waits for it.
+#pragma once
+
+#include <memory>
+
+#include "src/base/audit.h"
+#include "src/program/logging/log_sink.h"
+
+namespace cairn::logging {
+
+// While it lives, it is audit::sink. Its destructor writes what still waits.
+class AuditLog : public audit::Sink {
+ public:
+  // Null if `config` asks for none. `names` outlives it.
+  static Result<std::unique_ptr<AuditLog>> Open(const config::LogConfig& config, UnixClock clock,
+                                                const LogNames& names);
+  virtual ~AuditLog() = default;
+};
+
+}  // namespace cairn::logging
