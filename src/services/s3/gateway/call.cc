@@ -133,7 +133,8 @@ void Call::FetchSecret(env::Task then) {
     const catalogpb::AccessKey& key = reply.access_keys(0);
     // A removed key stays here until somebody uses it.
     if (context_.secrets.size() > size_t{objects::kMaxAccessKeys}) context_.secrets.clear();
-    const KnownSecret& known = context_.secrets[key.id()] = {key.secret(), key.serial()};
+    const KnownSecret& known =
+        context_.secrets[key.id()] = {key.secret(), key.serial(), key.user()};
     if (auto error = Verify(known)) return Fail(*error);
     then();
   });
@@ -142,7 +143,10 @@ void Call::FetchSecret(env::Task then) {
 MaybeError Call::Verify(const KnownSecret& known) {
   key_serial_ = known.serial;
   // An unknown id is not logged, because it may be a secret in the wrong place.
-  if (audit::Wants(audit::Kind::kRefusal)) audited_.access_key = credentials_.access_key;
+  if (audit::Wants(audit::Kind::kRefusal)) {
+    audited_.access_key = credentials_.access_key;
+    audited_.user = known.user;
+  }
   const int64_t now = context_.executor.UnixNanos() / 1'000'000'000;
   return context_.verifier.Verify(request_, credentials_, known.secret, now, &payload_);
 }
@@ -325,6 +329,7 @@ void Call::Audit(std::string_view key, int status, std::string_view error) const
       kind,
       {.service = own != nullptr ? std::string_view(own->name) : "s3",
        .call = name,
+       .user = audited_.user,
        .access_key = audited_.access_key,
        .peer = audited_.peer,
        .target = own != nullptr ? std::string_view() : request_.bucket,

@@ -23,6 +23,7 @@ namespace cairn::s3 {
 struct KnownSecret {
   std::string secret;
   uint64_t serial = 0;
+  std::string user = {};  // for the audit log
 };
 
 struct GatewayContext {

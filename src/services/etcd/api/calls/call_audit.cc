@@ -78,7 +78,9 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
     {"Monitor/GetReport"},
     {"Mount/Gateways"},
     {"Mount/LostFiles", HasAnyOf<1>, "diskspb.LostFilesRequest"},
+    {"Objects/ChangeTokens", nullptr, "cairn.objects.pb.TokenChange"},
     {"Objects/Check", HasAnyOf<4, 5>, "diskspb.CheckRequest"},
+    {"Objects/Coding", nullptr, "cairn.objects.pb.Coding"},
     {"Objects/Drain", nullptr, "diskspb.Choice"},
     {"Objects/Figures"},
     {"Objects/Read"},
@@ -97,7 +99,8 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
 // Of all texts and lists in a request, only these are shown. So a new field cannot leak a secret.
 constexpr auto kShownFields = std::to_array<std::string_view>(
     {"account", "backup", "bucket", "grants", "id", "key", "keys", "members", "name", "node",
-     "path", "peerURLs", "prefix", "range_end", "remove_access_key", "role", "user", "version"});
+     "path", "peerURLs", "prefix", "range_end", "remove_access_key", "revoke", "role", "user",
+     "version"});
 
 std::string JsonOfRequest(const protobuf::Message& message);
 
