@@ -28,6 +28,7 @@ class Workers:
             # The cluster may be a new one.
             token = self.data.resolve() / f"{name}.token"
             token.unlink(missing_ok=True)
+            cairn("node", "revoke", name, "--yes", f"--endpoints={endpoint}")
             added = cairn("node", "add", name, f"--token={token}", f"--endpoints={endpoint}")
             if added.returncode != 0:
                 return f"no token could be made: {added.stderr.strip()}"

@@ -5,7 +5,7 @@
 namespace cairn::sim::fleet {
 
 void Machines::Add(env::sim::Host& host, objects::StandaloneOptions options, std::string identity) {
-  options.token.name = host.name();
+  CHECK(options.token.name == host.name());
   Start(machines_.emplace_back(Machine{host, std::move(options), std::move(identity)}));
 }
 

@@ -130,23 +130,22 @@ class DisksRun final : public bucket::StoreRun {
     }
   }
 
-  void AddMachine(const Records& records, std::string identity = "") {
+  void AddMachine(std::string identity = "") {
     const size_t number = world_.hosts().size();
     objects::StandaloneOptions options{.zone = ZoneOf(number),
                                        .disks = {"/a", "/b"},
                                        .mounts_folder = "/data/mounts",
                                        .open_files = 4,
                                        .port = NodeOptionsOf(0).port};
-    options.token.key = {cluster_id_, records.state.store_id(), records.state.secret()};
-    for (size_t i = 0; i < options_.members; ++i) {
-      options.token.members.push_back(NodeOptionsOf(i).listen.front());
-    }
+    options.token = tokens_.at(machines_.size());
     machines_.Add(world_.AddHost("m" + std::to_string(number)), std::move(options),
                   std::move(identity));
   }
 
   void SetUp() override {
-    if (!AwaitStore()) return;
+    // The machines come after the clients. The last one is a clone.
+    if (!AwaitStore() || !AwaitTokens(world_.hosts().size() + options_.clients, kDataNodes + 1))
+      return;
     for (size_t n = 0; n < options_.clients; ++n) {
       std::optional<Keeper>& keeper = keepers_.emplace_back();
       env::sim::Host& host = world_.AddHost("c" + std::to_string(n));
@@ -236,7 +235,7 @@ class DisksRun final : public bucket::StoreRun {
 
   void Operate(const Records& records) {
     if (machines_.size() < kDataNodes && (machines_.size() == 0 || random_.Chance(0.15))) {
-      AddMachine(records);
+      AddMachine();
     }
     if (!random_.Chance(0.15)) return;
     const uint64_t id =
@@ -290,7 +289,7 @@ class DisksRun final : public bucket::StoreRun {
     const auto rests = [&](const Records& records) {
       Look(records);
       if (std::exchange(moved, records.state.moved_copies()) != moved) last_move = world_.now();
-      if (settings_.one_machine && machines_.size() < kDataNodes) AddMachine(records);
+      if (settings_.one_machine && machines_.size() < kDataNodes) AddMachine();
       why = EndBackup(records);
       if (why.empty()) why = inspector_.Unfinished(records);
       if (why.empty()) why = inspector_.Unrepaired(records);
@@ -310,7 +309,7 @@ class DisksRun final : public bucket::StoreRun {
       WireReader reader(identity);
       reader.Bytes(12);                  // the magic and the version
       if (reader.U64() != id) continue;  // it has just been emptied
-      AddMachine(records, std::move(identity));
+      AddMachine(std::move(identity));
       return id;
     }
     return 0;

@@ -12,7 +12,9 @@ Workers::Workers(env::sim::World& world, Shared& shared, const WorkerSettings& s
                  std::function<env::sim::Host*()> leader)
     : world_(world), shared_(shared), settings_(settings), leader_(std::move(leader)) {}
 
-void Workers::Start(const objects::RemoteOptions& remote) {
+void Workers::Start(const objects::RemoteOptions& remote,
+                    const std::vector<objects::Token>& tokens) {
+  tokens_ = tokens;
   remote_ = remote;
   for (size_t i = 0; i < settings_.count; ++i) {
     machines_.emplace_back(world_.AddHost("w" + std::to_string(i)));
@@ -26,7 +28,7 @@ void Workers::Launch(size_t i) {
   Machine& machine = machines_[i];
   env::sim::Process& started = machine.host.Start([this, i](env::sim::Process& process) {
     objects::RemoteOptions remote = remote_;
-    remote.token.name = "m" + std::to_string(i);  // as if it were on that member's machine
+    remote.token = tokens_[i];
     machines_[i].process.emplace(
         process, shared_, remote, settings_.slots,
         WorkerProcess::Tap{[this, i] { OnStep(i); }, std::bind_front(&Workers::OnVerdict, this)});

@@ -27,7 +27,8 @@ class Workers {
           std::function<env::sim::Host*()> leader);
 
   // The faults begin too, if the run has any.
-  void Start(const objects::RemoteOptions& remote);
+  void Start(const objects::RemoteOptions& remote, const std::vector<objects::Token>& tokens);
+  size_t count() const { return settings_.count; }
   void Heal();
   // For good, between a worker and another one or a member.
   void BreakLink();
@@ -58,6 +59,7 @@ class Workers {
   const std::function<env::sim::Host*()> leader_;
   Random random_ = world_.random().Fork();
   objects::RemoteOptions remote_;
+  std::vector<objects::Token> tokens_;
   std::deque<Machine> machines_;
   bool faulty_ = false;
   // The attempts whose success was accepted, by job, stage, task and round.

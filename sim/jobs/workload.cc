@@ -99,16 +99,10 @@ class JobsRun final : public bucket::StoreRun {
 
   bool StartWorkers() {
     const objects::NodeOptions member = NodeOptionsOf(0);
-    objects::RemoteOptions remote{.port = member.port, .session = member.session};
-    for (size_t i = 0; i < options_.members; ++i) {
-      remote.token.members.push_back(NodeOptionsOf(i).listen.front());
-    }
-    const auto start = [&](const bucket::Records& records) {
-      remote.token.key = {cluster_id_, records.state.store_id(), records.state.secret()};
-      workers_.Start(remote);
-      return true;
-    };
-    return UntilRecords(patience(), start) || Stalls("liveness", "no member has all records");
+    // With a member's name, a worker seems to be on that member's machine.
+    if (!AwaitTokens(0, workers_.count())) return false;
+    workers_.Start({.port = member.port, .session = member.session}, tokens_);
+    return true;
   }
 
   void SetUp() override {

@@ -8,6 +8,7 @@
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/reads.h"
 #include "src/objects/node/store_kind.h"
+#include "src/objects/remote/ownership.h"
 
 namespace cairn::sim::bucket {
 namespace {
@@ -150,6 +151,32 @@ bool StoreRun::AwaitStore(const catalogpb::AccessKey& key) {
   };
   return UntilRecords(patience(), ready) ||
          Stalls("liveness", "the store or a disk does not come up");
+}
+
+bool StoreRun::AwaitTokens(size_t first, size_t count) {
+  const auto made = [&](const Records&) {
+    const pb::Tokens all = objects::ReadTokens(store().store());
+    tokens_.clear();
+    for (size_t n = first; n < first + count; ++n) {
+      objects::Token token{"m" + std::to_string(n), {}, {}};
+      const auto found = std::ranges::find(all.tokens(), token.name, &pb::TokenRecord::name);
+      if (found == all.tokens().end() && store().versions().Allows(version::kFifth)) {
+        pb::LedgerCommand command;
+        command.mutable_tokens()->set_members_secret("of the members");
+        command.mutable_tokens()->mutable_add()->set_name(token.name);
+        command.mutable_tokens()->mutable_add()->set_cluster(cluster_id_.value);
+        Propose(objects::EncodeCommand(command));
+        continue;
+      }
+      token.key = objects::KeyOfToken(store().store(), cluster_id_,
+                                      found == all.tokens().end() ? 0 : found->id());
+      for (size_t i = 0; i < options_.members; ++i)
+        token.members.push_back(NodeOptionsOf(i).listen.front());
+      tokens_.push_back(std::move(token));
+    }
+    return tokens_.size() == count;
+  };
+  return UntilRecords(patience(), made) || Stalls("liveness", "no tokens are made");
 }
 
 bool StoreRun::AwaitRest(absl::FunctionRef<void(const Records&)> look) {

@@ -9,10 +9,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "sim/objects/inspector.h"
 #include "sim/simulation.h"
 #include "src/objects/node/node.h"
+#include "src/objects/remote/token.h"
 
 namespace cairn::sim::bucket {
 
@@ -44,6 +46,8 @@ class StoreRun : public Simulation {
 
   // Waits for the members' disks, the bucket and `key`, which gets its id and secret here.
   bool AwaitStore(const catalogpb::AccessKey& key = {});
+  // Has tokens made for the names "m<first>" and those after it.
+  bool AwaitTokens(size_t first, size_t count);
   // Waits until garbage collection and repair have ended. `look` runs before each check.
   bool AwaitRest(absl::FunctionRef<void(const Records&)> look);
 
@@ -58,6 +62,7 @@ class StoreRun : public Simulation {
   Inspector inspector_{world_, violations_, counts_};
   GroupId group_ = kFirstGroup;  // that of the store, once it is made
   ClusterId cluster_id_;
+  std::vector<objects::Token> tokens_;
   size_t current_ = 0;  // the member whose records were read last
 
  private:

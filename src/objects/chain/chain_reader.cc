@@ -92,6 +92,16 @@ class ChainReader::Read {
     }
   }
 
+  std::shared_ptr<void> Start(Locator::ChainPtr chain, Fetcher::OnBlocks done) {
+    if (!reader_.input_.is_needed())
+      return reader_.fetcher_.Start(std::move(chain), blocks_, std::move(done));
+    InputRead read{extent_, blocks_};
+    const uint32_t base = blocks_.begin * kBlockDataBytes;
+    for (const Part& part : parts_)
+      read.wanted.push_back({base + part.offset, base + part.offset + part.length});
+    return reader_.input_.Start(*chain, std::move(read), std::move(done));
+  }
+
   void Try() {
     if (Locator::ChainPtr chain = reader_.locator_.Find(extent_)) return Fetch(std::move(chain));
     Locate();
@@ -111,7 +121,7 @@ class ChainReader::Read {
   void Fetch(Locator::ChainPtr chain) {
     tried_ = chain;
     loss_ = OkStatus();
-    fetch_ = reader_.fetcher_.Start(std::move(chain), blocks_, [this](Result<SharedBytes> bytes) {
+    fetch_ = Start(std::move(chain), [this](Result<SharedBytes> bytes) {
       fetch_.reset();
       if (bytes.ok()) return Finish(std::move(bytes));
       OnFailed(bytes.status());
@@ -147,7 +157,7 @@ class ChainReader::Read {
   bool located_ = false;  // the places are not from the cache
   Locator::ChainPtr tried_;
   Status loss_;  // that those places have shown
-  std::shared_ptr<Fetcher::Fetch> fetch_;
+  std::shared_ptr<void> fetch_;
   std::optional<Result<SharedBytes>> result_;
   node::Timer timer_;
   std::optional<Lifetime> lifetime_;  // most reads need none

@@ -11,6 +11,7 @@
 #include "src/objects/chain/budget.h"
 #include "src/objects/chain/extents.h"
 #include "src/objects/chain/fetcher.h"
+#include "src/objects/chain/input_reads.h"
 #include "src/objects/chain/locator.h"
 
 namespace cairn::objects {
@@ -33,6 +34,7 @@ class ChainReader {
   Budget memory_;
   Locator locator_;
   Fetcher fetcher_;
+  InputClient input_{port_};
   std::list<SliceDownload*> downloads_;
   env::Time next_reclaim_;
 };

@@ -1,7 +1,10 @@
 #include "src/objects/chain/channel.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "src/objects/chain/authority.h"
+#include "src/objects/chain/roster.h"
 #include "src/store/auth/login/digest.h"
 
 namespace cairn::objects {
@@ -9,6 +12,7 @@ namespace {
 
 // Only a peer that asks without reading the answers gets this far.
 constexpr size_t kMaxUnsentTextBytes = 16 << 20;
+constexpr size_t kSignatureBytes = 16;
 
 Status BadFrame(const std::string& peer) {
   return {StatusCode::kInvalidArgument, peer + " does not follow the data port's protocol"};
@@ -19,6 +23,17 @@ Status OtherKey(const std::string& peer) {
           peer + " belongs to another cluster or store, or has another secret"};
 }
 
+Status TokenHasEnded(const std::string& peer) {
+  return {StatusCode::kUnauthenticated, peer + " has a token that was revoked or retired"};
+}
+
+// Release 0.3.0 sends only the random bytes, and takes a longer nonce as it is.
+uint64_t IdInNonce(std::string_view nonce) {
+  uint64_t id = 0;
+  return nonce.size() > kNonceBytes && DecodeFields(nonce.substr(kNonceBytes), &id) ? id
+                                                                                    : kOldTokenId;
+}
+
 }  // namespace
 
 Channel::Channel(Port& port, Handler& handler, const env::Address& address)
@@ -26,7 +41,7 @@ Channel::Channel(Port& port, Handler& handler, const env::Address& address)
 
 Channel::Channel(Port& port, Handler& handler, std::unique_ptr<env::Stream> accepted)
     : Channel(port, handler, std::move(accepted), "", FrameType::kHello) {
-  peer_ = stream_->PeerName();
+  who_.address = stream_->PeerName();
 }
 
 Channel::Channel(Port& port, Handler& handler, std::unique_ptr<env::Stream> stream,
@@ -34,7 +49,8 @@ Channel::Channel(Port& port, Handler& handler, std::unique_ptr<env::Stream> stre
     : port_(port),
       handler_(handler),
       stream_(std::move(stream)),
-      peer_(std::move(peer)),
+      is_client_(expected == FrameType::kChallenge),
+      who_{std::move(peer)},
       expected_(expected),
       flush_(port.executor, [this] { Flush(); }) {
   stream_->Start(this);
@@ -43,6 +59,7 @@ Channel::Channel(Port& port, Handler& handler, std::unique_ptr<env::Stream> stre
 void Channel::Close() {
   stream_.reset();
   output_.Clear();
+  early_.clear();
 }
 
 void Channel::End(const Status& why) {
@@ -53,10 +70,11 @@ void Channel::End(const Status& why) {
 void Channel::OnClosed(const Status& why) {
   // A client leaves without a word if it dislikes the server's proof.
   if (why.ok() && expected_ == FrameType::kProof) {
+    if (proved_.secret.empty()) return End(TokenHasEnded(peer()));
     return End({StatusCode::kUnauthenticated,
-                peer_ + " left without a proof; it may belong to another cluster or store"});
+                peer() + " left without a proof; it may belong to another cluster or store"});
   }
-  End({StatusCode::kUnavailable, why.ok() ? peer_ + " closed the connection" : why.message()});
+  End({StatusCode::kUnavailable, why.ok() ? peer() + " closed the connection" : why.message()});
 }
 
 // ---- Handshake ----
@@ -64,7 +82,7 @@ void Channel::OnClosed(const Status& why) {
 std::string Channel::NewNonce() {
   std::string nonce(kNonceBytes, '\0');
   port_.executor.FillSecret(nonce);
-  return nonce;
+  return OwnId(port_) == kOldTokenId ? nonce : nonce + EncodeFields(OwnId(port_));
 }
 
 void Channel::Greet(FrameType type, std::string_view fields) {
@@ -78,36 +96,111 @@ void Channel::OnConnected() {
 }
 
 Status Channel::Shake(std::string_view fields) {
-  const PortKey& key = port_.key;
-  if (key.secret.empty()) return {StatusCode::kUnavailable, "the data port has no secret yet"};
-  const auto proof_of = [&](Prover who) { return Proof(key, who, client_nonce_, server_nonce_); };
-  uint32_t version = 0;
-  std::string proof;
-  if (expected_ == FrameType::kHello) {
-    if (!DecodeFields(fields, &version, &client_nonce_)) return BadFrame(peer_);
-    server_nonce_ = NewNonce();
-    if (version == kPortVersion) proof = proof_of(Prover::kServer);
-    Greet(FrameType::kChallenge, EncodeFields(kPortVersion, server_nonce_, proof));
-    expected_ = FrameType::kProof;
+  if (port_.key.secret.empty())
+    return {StatusCode::kUnavailable, "the data port has no secret yet"};
+  if (expected_ == FrameType::kProof) {
+    std::string proof;
+    if (!DecodeFields(fields, &proof)) return BadFrame(peer());
+    if (proved_.secret.empty()) return TokenHasEnded(peer());
+    if (!auth::SameSecret(proof, Proof(proved_, Prover::kClient, client_nonce_, server_nonce_)))
+      return OtherKey(peer());
+    Trust();
     return OkStatus();
   }
-  if (expected_ == FrameType::kChallenge) {
-    if (!DecodeFields(fields, &version, &server_nonce_, &proof)) return BadFrame(peer_);
-    if (version != kPortVersion) {
-      return {StatusCode::kUnauthenticated,
-              peer_ + " speaks version " + std::to_string(version) + " of the data port"};
-    }
-    if (!auth::SameSecret(proof, proof_of(Prover::kServer))) return OtherKey(peer_);
-    Greet(FrameType::kProof, EncodeFields(proof_of(Prover::kClient)));
-  } else {
-    if (!DecodeFields(fields, &proof)) return BadFrame(peer_);
-    if (!auth::SameSecret(proof, proof_of(Prover::kClient))) return OtherKey(peer_);
+  const bool decoded = is_client_
+                           ? DecodeFields(fields, &peer_version_, &server_nonce_, &server_proof_)
+                           : DecodeFields(fields, &peer_version_, &client_nonce_);
+  if (!decoded) return BadFrame(peer());
+  peer_id_ = IdInNonce(is_client_ ? server_nonce_ : client_nonce_);
+  const auto go_on = [this] { return is_client_ ? Prove() : Challenge(); };
+  // A client need not know its server's kind.
+  if (port_.authority == nullptr || !MayBeNewer(port_, peer_id_) ||
+      (is_client_ && !SecretWith(port_, peer_id_).empty())) {
+    return go_on();
   }
-  expected_ = FrameType{};
-  proved_.cluster = key.cluster;
-  proved_.store = key.store;
-  handler_.OnTrusted();
+  Pause();
+  port_.authority->AwaitRoster(lifetime_.Guard([this, go_on](const Status& renewed) {
+    if (closed()) return;
+    const Status status =
+        renewed.ok() ? go_on() : Status(StatusCode::kUnavailable, renewed.message());
+    status.ok() ? Resume() : End(status);
+  }));
   return OkStatus();
+}
+
+void Channel::ChooseSecret() {
+  if (IdInNonce(is_client_ ? client_nonce_ : server_nonce_) == kOldTokenId) peer_id_ = kOldTokenId;
+  checked_roster_ = RosterVersion(port_);
+  proved_ = {port_.key.cluster, port_.key.store,
+             Identify(port_, peer_id_, &who_) ? SecretWith(port_, peer_id_) : ""};
+}
+
+Status Channel::Challenge() {
+  server_nonce_ = NewNonce();
+  ChooseSecret();
+  if (peer_version_ == kPortVersion && !proved_.secret.empty())
+    server_proof_ = Proof(proved_, Prover::kServer, client_nonce_, server_nonce_);
+  Greet(FrameType::kChallenge, EncodeFields(kPortVersion, server_nonce_, server_proof_));
+  expected_ = FrameType::kProof;
+  return OkStatus();
+}
+
+Status Channel::Prove() {
+  if (peer_version_ != kPortVersion) {
+    return {StatusCode::kUnauthenticated,
+            peer() + " speaks version " + std::to_string(peer_version_) + " of the data port"};
+  }
+  if (server_proof_.empty()) {
+    return {StatusCode::kUnauthenticated,
+            peer() + " refuses this token: it was revoked or retired, or is from before a restore"};
+  }
+  ChooseSecret();
+  if (proved_.secret.empty() ||
+      !auth::SameSecret(server_proof_,
+                        Proof(proved_, Prover::kServer, client_nonce_, server_nonce_)))
+    return OtherKey(peer());
+  const auto is_for_store = [](const EarlyFrame& frame) {
+    return frame.type >= FrameType::kVisit && frame.type <= FrameType::kPermit;
+  };
+  if (who_.token != 0 && std::ranges::any_of(early_, is_for_store))
+    return {StatusCode::kUnavailable, peer() + " is not a member"};
+  Greet(FrameType::kProof,
+        EncodeFields(Proof(proved_, Prover::kClient, client_nonce_, server_nonce_)));
+  Trust();
+  return OkStatus();
+}
+
+void Channel::Trust() {
+  expected_ = FrameType{};
+  if (peer_id_ != kOldTokenId) {
+    signing_key_ =
+        auth::View(auth::HmacSha256(proved_.secret, "cairn calls" + client_nonce_ + server_nonce_));
+  }
+  for (EarlyFrame& frame : std::exchange(early_, {}))
+    Send(frame.type, frame.call, frame.fields, std::move(frame.blocks), std::move(frame.loan));
+  handler_.OnTrusted();
+}
+
+// Before anything passes in either direction.
+Status Channel::CheckPeer() {
+  if (proved_.cluster != port_.key.cluster || proved_.store != port_.key.store)
+    return OtherKey(peer());
+  if (std::exchange(checked_roster_, RosterVersion(port_)) == RosterVersion(port_) ||
+      Identify(port_, peer_id_, &who_))
+    return OkStatus();
+  return TokenHasEnded(peer());
+}
+
+// A node that is called could pass the handshake on to a third, even with TLS. Without signatures, it
+// would then have its caller's rights there. Appends need none, since Open names the disk.
+bool Channel::IsSigned(FrameType type) const {
+  return !signing_key_.empty() && type != FrameType::kMore && type != FrameType::kAppend;
+}
+
+std::string Channel::NextSignature(FrameType type, uint32_t call, std::string_view fields) {
+  const auth::Digest digest = auth::HmacSha256(
+      signing_key_, EncodeFields(++signed_, static_cast<uint32_t>(type), call).append(fields));
+  return {digest.data(), kSignatureBytes};
 }
 
 // ---- Input ----
@@ -160,7 +253,7 @@ bool Channel::ReadFields(std::string_view& bytes) {
           : head_.field_bytes <= kMaxHandshakeBytes && head_.blocks == 0 && head_.type == expected_;
   if (allowed && !framing::Gather(frame_, kFrameHeadBytes + head_.field_bytes, bytes)) return false;
   if (allowed && HasRightChecksum(frame_)) return true;
-  End(BadFrame(peer_));
+  End(BadFrame(peer()));
   return false;
 }
 
@@ -179,10 +272,8 @@ void Channel::Dispatch() {
   Status status;
   if (!trusted()) {
     status = Shake(fields);
-  } else if (proved_.cluster != port_.key.cluster || proved_.store != port_.key.store) {
-    status = OtherKey(peer_);
-  } else if (!Deliver(fields)) {
-    status = BadFrame(peer_);
+  } else if (status = CheckPeer(); status.ok() && !Deliver(fields)) {
+    status = BadFrame(peer());
   }
   const bool was_large = frame_.size() > kBlockBytes;
   frame_.clear();
@@ -196,10 +287,16 @@ bool Channel::Deliver(std::string_view fields) {
     joined_.append(fields);
     return head_.blocks == 0 && joined_.size() <= kMaxMessageBytes;
   }
-  if (joined_.empty()) return handler_.OnFrame(head_, fields, std::move(blocks_.bytes));
   std::string whole;
   whole.swap(joined_);
-  return handler_.OnFrame(head_, whole.append(fields), std::move(blocks_.bytes));
+  if (!whole.empty()) fields = whole.append(fields);
+  if (!is_client_ && IsSigned(head_.type)) {
+    const std::string_view signature =
+        fields.substr(fields.size() - std::min(fields.size(), kSignatureBytes));
+    fields.remove_suffix(signature.size());
+    if (!auth::SameSecret(signature, NextSignature(head_.type, head_.call, fields))) return false;
+  }
+  return handler_.OnFrame(head_, fields, std::move(blocks_.bytes));
 }
 
 // ---- Output ----
@@ -207,6 +304,11 @@ bool Channel::Deliver(std::string_view fields) {
 void Channel::Send(FrameType type, uint32_t call, std::string_view fields, SharedBytes blocks,
                    Budget::Loan loan) {
   if (closed()) return;
+  if (!trusted())
+    return early_.push_back({type, call, std::string(fields), std::move(blocks), std::move(loan)});
+  std::string whole;
+  if (is_client_ && IsSigned(type))
+    fields = whole.append(fields).append(NextSignature(type, call, fields));
   for (; fields.size() > kMaxFieldBytes; fields.remove_prefix(kMaxFieldBytes))
     Send(FrameType::kMore, call, fields.substr(0, kMaxFieldBytes));
   const uint32_t count = BlocksIn(blocks.size());
@@ -222,8 +324,9 @@ void Channel::OnWritable() {
 
 void Channel::Flush() {
   if (closed()) return;
+  if (Status s = trusted() ? CheckPeer() : OkStatus(); !s.ok()) return End(s);
   if (output_.text_bytes() > kMaxUnsentTextBytes) {
-    return End({StatusCode::kUnavailable, peer_ + " does not read"});
+    return End({StatusCode::kUnavailable, peer() + " does not read"});
   }
   const size_t before = greeting_.size() + output_.bytes(), blocks_before = output_.data_bytes();
   if (const std::string_view greeting = greeting_; writable_ && !greeting.empty()) {

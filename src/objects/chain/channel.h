@@ -1,5 +1,5 @@
 // Channel: one connection of the data port. It does the handshake, and passes frames on only after
-// the peer has proved that it has the key. Never destroy it inside one of its events; Close it.
+// the peer has proved who it is, and while its token works. Never destroy it inside one of its events; Close it.
 #pragma once
 
 #include <cstddef>
@@ -8,8 +8,10 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "src/base/bytes.h"
+#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/env/network.h"
 #include "src/net/framing/framing.h"
@@ -49,6 +51,8 @@ class Channel final : private env::StreamHandler {
   // has taken the blocks.
   void Send(FrameType type, uint32_t call, std::string_view fields, SharedBytes blocks = {},
             Budget::Loan loan = {});
+  // Inside OnFrame: later frames wait until Resume.
+  void Pause() { paused_ = true; }
   void Resume();
   // Drops all that still comes. The peer can then read what was sent, which a reset might destroy.
   void IgnoreInput();
@@ -65,9 +69,19 @@ class Channel final : private env::StreamHandler {
   // Whether any byte has moved in this direction since the last call.
   bool TakeReceived() { return std::exchange(received_, false); }
   bool TakeSent() { return std::exchange(sent_, false); }
-  const std::string& peer() const { return peer_; }
+  const std::string& peer() const { return who_.address; }
+  // Until it is trusted, this is a mere claim.
+  const Peer& who() const { return who_; }
 
  private:
+  struct EarlyFrame {
+    FrameType type;
+    uint32_t call;
+    std::string fields;
+    SharedBytes blocks;
+    Budget::Loan loan;
+  };
+
   Channel(Port& port, Handler& handler, std::unique_ptr<env::Stream> stream, std::string peer,
           FrameType expected);
 
@@ -83,6 +97,13 @@ class Channel final : private env::StreamHandler {
   void Dispatch();
   bool Deliver(std::string_view fields);
   Status Shake(std::string_view fields);
+  Status Challenge();
+  Status Prove();
+  void ChooseSecret();
+  void Trust();
+  Status CheckPeer();
+  bool IsSigned(FrameType type) const;
+  std::string NextSignature(FrameType type, uint32_t call, std::string_view fields);
   std::string NewNonce();
   void Greet(FrameType type, std::string_view fields);
   void Flush();
@@ -91,12 +112,19 @@ class Channel final : private env::StreamHandler {
   Port& port_;
   Handler& handler_;
   std::unique_ptr<env::Stream> stream_;
-  std::string peer_;
+  const bool is_client_;
+  Peer who_;
 
   FrameType expected_;  // the next frame of the handshake
   std::string client_nonce_;
   std::string server_nonce_;
-  PortKey proved_;  // without the secret
+  std::string server_proof_;
+  uint32_t peer_version_ = 0;
+  uint64_t peer_id_ = 0;
+  PortKey proved_;               // with the secret of these two ends; empty: they have none
+  uint64_t checked_roster_ = 0;  // its version
+  std::string signing_key_;      // of the client's frames; empty with an old token
+  uint64_t signed_ = 0;
 
   std::string frame_;   // the head and the fields, as far as they have come
   std::string joined_;  // the fields of the More frames before it
@@ -109,11 +137,13 @@ class Channel final : private env::StreamHandler {
   bool received_ = false;
   std::string unread_;
 
-  std::string greeting_;  // frames of the handshake, which go first
+  std::string greeting_;           // frames of the handshake, which go first
+  std::vector<EarlyFrame> early_;  // they are signed after it
   framing::Outbox<Budget::Loan> output_;
   bool writable_ = true;
   bool sent_ = false;
   env::TurnTask flush_;
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::objects

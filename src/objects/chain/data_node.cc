@@ -7,9 +7,13 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/audit.h"
 #include "src/base/log.h"
 #include "src/env/log_limit.h"
+#include "src/objects/chain/access.h"
 #include "src/objects/chain/channel.h"
+#include "src/objects/chain/input_reads.h"
+#include "src/objects/chain/roster.h"
 #include "src/objects/chain/served_calls.h"
 #include "src/objects/chain/served_chain.h"
 #include "src/objects/chain/ticker.h"
@@ -19,6 +23,7 @@ namespace {
 
 // Connections without a proof. The oldest makes way, so idle ones cannot lock members out.
 constexpr size_t kMaxStrangers = 512;
+constexpr size_t kMaxAwaitingPermits = 4096;  // calls of one connection
 
 }  // namespace
 
@@ -46,6 +51,7 @@ class DataNode::Server {
   Port& port_;
   ServedDisks disks_;
   Fetcher fetcher_;
+  InputServer inputs_{port_, disks_};
   Pullers pullers_;
   CallHandlers handlers_;
   std::map<uint64_t, std::unique_ptr<Visitor>> visitors_;
@@ -108,17 +114,86 @@ class DataNode::Server::Visitor final : private Channel::Handler {
       return head.type == FrameType::kAppend && chain_->OnAppend(fields, std::move(blocks));
     }
     if (!blocks.empty()) return false;
-    if (!calls_ && head.type == FrameType::kOpen) return OnOpen(fields);
+    const Deed deed(Deed::kFrame, head.type);
+    const Access access = Judge(head.type);
+    if (!calls_ && head.type == FrameType::kOpen && access != Access::kNo)
+      return OnOpen(fields, access);
     if (!calls_) calls_.emplace(server_.disks_, server_.pullers_, server_.handlers_, channel_);
     ticker_.Start();
-    return calls_->OnCall(head, fields);
+    if (access == Access::kNo) {
+      Answer(head.call, {Deny(channel_.who(), deed)});
+      return head.type >= FrameType::kPing;
+    }
+    const bool reads = head.type == FrameType::kRead || head.type == FrameType::kReadInput;
+    // A service checks its own calls.
+    if (access == Access::kYes || !reads) return calls_->OnCall(head, fields);
+    if (permitted_.size() >= kMaxAwaitingPermits) return false;
+    if (head.type == FrameType::kReadInput) {
+      InputRead read;
+      if (!DecodeFields(fields, &read)) return false;
+      permitted_.Start(++last_permitted_, ReadInput(head.call, std::move(read)));
+    } else {
+      permitted_.Start(++last_permitted_, ReadCopy(head, std::string(fields)));
+    }
+    return true;
   }
 
-  bool OnOpen(std::string_view fields) {
+  Access Judge(FrameType type) const {
+    // See InputClient::is_needed. The worker has their secret anyway.
+    if (type == FrameType::kRead && channel_.who().kind == PeerKind::kWorker &&
+        OldTokensWork(server_.port_))
+      return Access::kYes;
+    return AccessOf(channel_.who(), {Deed::kFrame, type});
+  }
+
+  void Answer(uint32_t call, CallAnswer answer) {
+    channel_.Send(FrameType::kAnswer, call, EncodeFields(answer.status), std::move(answer.blocks),
+                  std::move(answer.loan));
+  }
+
+  // NOLINTBEGIN(performance-unnecessary-value-param): these routines outlast the frame
+  env::Routine<> ReadInput(uint32_t call, InputRead read) {
+    CallAnswer answer = co_await server_.inputs_.Serve(channel_.who(), read);
+    Answer(call, std::move(answer));
+  }
+
+  env::Routine<> ReadCopy(FrameHead head, std::string fields) {
+    WireReader in(fields);
+    in.U64();  // the disk
+    const PermitRequest request{channel_.who().token, PermitRequest::kCopy, {in.U64(), in.U64()}};
+    const Authority::Granted permit = co_await server_.port_.authority->Obtain(request, false);
+    if (channel_.closed()) co_return;
+    if (!permit.ok()) co_return Answer(head.call, {permit.status()});
+    if (!calls_->OnCall(head, fields)) Refuse(" sent a malformed read");
+  }
+
+  // The places are checked too, since this node connects to them in its own name.
+  env::Routine<> OpenOwn(ExtentId extent, std::vector<Place> places) {
+    const PermitRequest request{channel_.who().token, PermitRequest::kAppend, extent};
+    const Authority::Granted permit = co_await server_.port_.authority->Obtain(request, true);
+    if (channel_.closed()) co_return;
+    for (const Place& place : places) {
+      if (permit.ok() && std::ranges::count((*permit)->places, place) > 0) continue;
+      const Status why =
+          permit.ok() ? Deny(channel_.who(), {Deed::kFrame, FrameType::kOpen}) : permit.status();
+      channel_.Send(FrameType::kBroken, 0, EncodeFields(place.disk, why));
+      co_return channel_.IgnoreInput();
+    }
+    chain_.emplace(server_.port_, server_.disks_, channel_, extent, places);
+    channel_.Resume();
+  }
+  // NOLINTEND(performance-unnecessary-value-param)
+
+  bool OnOpen(std::string_view fields, Access access) {
     ExtentId extent;
     std::vector<Place> places;
     if (!DecodeFields(fields, &extent, &places)) return false;
     if (places.empty() || places.size() > kMaxChainLength) return false;
+    if (access == Access::kOwn) {
+      channel_.Pause();
+      permitted_.Start(++last_permitted_, OpenOwn(extent, std::move(places)));
+      return true;
+    }
     chain_.emplace(server_.port_, server_.disks_, channel_, extent, places);
     return true;
   }
@@ -127,6 +202,14 @@ class DataNode::Server::Visitor final : private Channel::Handler {
 
   void OnEnd(const Status& why) override {
     if (why.code() != StatusCode::kUnavailable) server_.Refused(why);
+    if (why.code() == StatusCode::kUnauthenticated) {
+      const Peer& who = channel_.who();
+      audit::Write(audit::Kind::kRefusal, {.service = "data",
+                                           .call = "Hello",
+                                           .user = who.name,
+                                           .peer = who.address,
+                                           .error = why.message()});
+    }
     Dismiss();
   }
 
@@ -143,7 +226,7 @@ class DataNode::Server::Visitor final : private Channel::Handler {
       return false;
     }
     const bool has_work = chain_ ? chain_->Tick(starved_ticks_) : calls_ && calls_->has_work();
-    return has_work || channel_.mid_frame() || channel_.has_unsent();
+    return has_work || !permitted_.empty() || channel_.mid_frame() || channel_.has_unsent();
   }
 
   Server& server_;
@@ -151,6 +234,8 @@ class DataNode::Server::Visitor final : private Channel::Handler {
   Channel channel_;
   std::optional<ServedChain> chain_;
   std::optional<ServedCalls> calls_;
+  env::RoutineSet<uint64_t> permitted_;  // the calls that need a permit
+  uint64_t last_permitted_ = 0;
   Ticker ticker_;
   node::Timer idle_;
   bool used_ = false;

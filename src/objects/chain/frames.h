@@ -52,6 +52,7 @@ enum class FrameType : uint16_t {
   kAskLeader = 35,
   kInspect = 36,
   kPermit = 37,
+  kReadInput = 38,  // the port's own
   // The port's own. A node of 0.3.0 answers it with Unimplemented, and keeps the connection.
   kRebuild = 47,
   // Services take numbers from 48 on.

@@ -70,7 +70,7 @@ void ServedCalls::HandOn(const FrameHead& head, std::string_view fields) {
     channel_.Send(FrameType::kAnswer, call, EncodeFields(OkStatus()).append(answer.fields),
                   std::move(answer.blocks), std::move(answer.loan));
   };
-  handler->second(Peer{channel_.peer()}, fields, lifetime_.Guard(respond));
+  handler->second(channel_.who(), fields, lifetime_.Guard(respond));
 }
 
 void ServedCalls::Answer(uint32_t call, const Status& status, std::string_view result) {

@@ -12,6 +12,7 @@
 #include "src/objects/ledger/records.h"
 #include "src/objects/ledger/segment_table.h"
 #include "src/objects/ledger/session_table.h"
+#include "src/objects/ledger/tokens.h"
 #include "src/objects/stripe.h"
 #include "src/store/lease/entries.h"
 
@@ -41,8 +42,8 @@ bool ParseNodes(const mvcc::Store& store, NodeRecords* nodes) {
 }  // namespace
 
 struct Ledger::Parts {
-  Parts(pb::LedgerState state, NodeRecords records, lease::Lessor& leases)
-      : lessor(leases), txn(std::move(state)), nodes(txn, std::move(records)) {}
+  Parts(pb::LedgerState state, NodeRecords records, lease::Lessor& leases, const mvcc::Store& files)
+      : store(files), lessor(leases), txn(std::move(state)), nodes(txn, std::move(records)) {}
 
   Status Start(const LedgerCommand::Start& start) {
     if (start.store_id() == 0 || start.secret().empty()) return command::Malformed();
@@ -53,6 +54,8 @@ struct Ledger::Parts {
     state.set_cluster(start.cluster());
     state.set_awaits_machines(start.awaits_machines());
     if (start.has_coding()) *state.mutable_coding() = start.coding();
+    pb::LedgerReply ignored;
+    if (start.has_tokens()) (void)ChangeTokens(store, txn, start.tokens(), &ignored);
     return OkStatus();
   }
 
@@ -97,6 +100,7 @@ struct Ledger::Parts {
     if (txn.state().store_id() == 0) return Precondition("the ledger has not started");
     if (command.has_register_node()) return nodes.Register(command.register_node());
     if (command.has_create_extent()) return CreateExtent(command.create_extent(), reply);
+    if (command.has_tokens()) return ChangeTokens(store, txn, command.tokens(), reply);
     if (command.has_pin()) return sessions.Pin(command.pin());
     if (command.has_claim()) return segments.Claim(command.claim(), reply);
     if (command.has_disclaim()) return segments.Disclaim(command.disclaim());
@@ -104,7 +108,7 @@ struct Ledger::Parts {
     if (command.has_purge()) return Purge(command.purge());
     if (command.has_recode()) return extents.Recode(command.recode(), reply);
     if (command.has_open_session()) {
-      const Result<SessionId> session = sessions.Open(command.open_session().ttl_seconds());
+      const Result<SessionId> session = sessions.Open(command.open_session());
       if (session.ok()) reply->set_session(session->value);
       return session.status();
     }
@@ -157,6 +161,7 @@ struct Ledger::Parts {
     return true;
   }
 
+  const mvcc::Store& store;
   lease::Lessor& lessor;
   LedgerTxn txn;
   NodeTable nodes;
@@ -171,7 +176,7 @@ Result<std::unique_ptr<Ledger>> Ledger::Open(mvcc::Store& store, lease::Lessor& 
   NodeRecords nodes;
   if (!ParseState(store, &state) || !ParseNodes(store, &nodes)) return DamagedLedger();
   return std::unique_ptr<Ledger>(
-      new Ledger(std::make_unique<Parts>(std::move(state), std::move(nodes), lessor)));
+      new Ledger(std::make_unique<Parts>(std::move(state), std::move(nodes), lessor, store)));
 }
 
 Ledger::Ledger(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}

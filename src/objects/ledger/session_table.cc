@@ -16,11 +16,14 @@ Status NotHeld() {
 
 }  // namespace
 
-Result<SessionId> SessionTable::Open(uint32_t ttl_seconds) {
+Result<SessionId> SessionTable::Open(const Command::OpenSession& request) {
+  const uint32_t ttl_seconds = request.ttl_seconds();
   if (ttl_seconds == 0) return command::Malformed();
   const SessionId session(txn_.NextId());
   txn_.Note(lessor_.Grant(txn_.raw(), static_cast<int64_t>(session.value), ttl_seconds));
-  txn_.Put(LedgerKey::Session(session.value), pb::SessionRecord());
+  pb::SessionRecord record;
+  record.set_token(request.token());
+  txn_.Put(LedgerKey::Session(session.value), record);
   return session;
 }
 

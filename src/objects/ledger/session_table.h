@@ -21,7 +21,7 @@ class SessionTable {
   SessionTable(LedgerTxn& txn, lease::Lessor& lessor, ExtentTable& extents, ListTable& lists)
       : txn_(txn), lessor_(lessor), extents_(extents), lists_(lists) {}
 
-  Result<SessionId> Open(uint32_t ttl_seconds);
+  Result<SessionId> Open(const pb::LedgerCommand::OpenSession& request);
   void Close(SessionId session);
   // Returns the extent's number.
   Result<uint64_t> CreateExtent(const Command::CreateExtent& request);

@@ -5,7 +5,9 @@
 
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/objects/chain/authority.h"
 #include "src/objects/chain/new_extents.h"
+#include "src/objects/chain/roster.h"
 #include "src/objects/remote/store_calls.h"
 
 namespace cairn::objects {
@@ -31,7 +33,8 @@ Status DataLoop::Build() {
   port_.emplace(Port{env.executor, network_ ? *network_ : env.network, options_.port});
   if (Status s = options_.disks.empty() ? OkStatus() : ServeDisks(); !s.ok()) return s;
   client_ = Client::Create(env.executor, main_, options_.client);
-  if (data_node_) ServeStore(*data_node_, *client_, options_.session.never_alone);
+  if (data_node_)
+    authority_ = ServeStore(*port_, *data_node_, *client_, options_.session.never_alone);
   if (!options_.writes) return OkStatus();
   SessionOptions session = options_.session;
   session.node = options_.name;
@@ -89,8 +92,10 @@ void DataLoop::Start() {
   loop_->Start();
 }
 
-void DataLoop::SetKey(PortKey key) {
-  loop_->env().executor.Post([this, key = std::move(key)] {
+void DataLoop::SetKey(PortKey key, std::shared_ptr<const Roster> roster) {
+  loop_->env().executor.Post([this, key = std::move(key), roster = std::move(roster)] {
+    if (port_->key.store == key.store) return AdoptRoster(*port_, roster);
+    port_->roster = roster;
     port_->key = key;
     if (disks_) disks_->SetStore(key.store);
   });

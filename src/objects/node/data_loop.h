@@ -35,7 +35,7 @@ class DataLoop {
   void Start();
   void Stop() { loop_->Stop(); }
   // The disks open for the key's store.
-  void SetKey(PortKey key);
+  void SetKey(PortKey key, std::shared_ptr<const Roster> roster);
   void SetRoutes(bridge::Routes routes);
 
  private:
@@ -55,6 +55,7 @@ class DataLoop {
   std::optional<DataNode> data_node_;
   std::optional<OwnDisks> disks_;
   std::unique_ptr<Client> client_;
+  std::unique_ptr<Authority> authority_;
   std::unique_ptr<Session> session_;
   std::unique_ptr<Extents> extents_;
 };

@@ -11,11 +11,13 @@
 #include "src/net/tls/network.h"
 #include "src/objects/backup/block_calls.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/chain/roster.h"
 #include "src/objects/check/checks.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/node/data_loop.h"
 #include "src/objects/node/store_kind.h"
+#include "src/objects/remote/ownership.h"
 
 namespace cairn::objects {
 namespace {
@@ -82,6 +84,7 @@ class HostedNode final : public Node {
   void Submit(const pb::LedgerCommand& command, std::function<void(const Status&)> done);
   void RefuseTwins();
   void FollowRoutes();
+  void FollowRoster();
   void StartLedger();
   Status StartManager();
   bool IsMember(std::string_view name);
@@ -94,6 +97,7 @@ class HostedNode final : public Node {
   const ClusterId cluster_;
   const NodeOptions options_;
   PortKey key_;
+  std::shared_ptr<const Roster> roster_;
   DiskList disks_;
   PortCounters counters_;
   bridge::Routes routes_;
@@ -163,12 +167,14 @@ void HostedNode::Look() {
     if (state.store_id() != key_.store) {
       key_ = {cluster_, state.store_id(), state.secret()};
       registered_ = 0;
-      if (data_) data_->SetKey(key_);
+      roster_ = ReadRoster(serving_->group.store(), cluster_, 0);
+      if (data_) data_->SetKey(key_, roster_);
     }
     if (Status s = StartManager(); !s.ok() && errors_.Allow(env_.executor.Now()))
       log::Error("this member cannot repair or free the bytes of objects", {{"error", s}});
   }
   FollowRoutes();
+  FollowRoster();
   const bool awaits_clocks = serving_->group.UseClock().awaits_answers();
   if (awaits_clocks) LookAfter(kProposalRetry);
   SetReady(!awaits_clocks && (options_.disks.empty() || registered_ > 0));
@@ -188,6 +194,14 @@ void HostedNode::FollowRoutes() {
   if (routes == routes_) return;
   routes_ = routes;
   if (data_) data_->SetRoutes(std::move(routes));
+}
+
+void HostedNode::FollowRoster() {
+  if (auto newer = ReadRoster(serving_->group.store(), cluster_, roster_ ? roster_->version : 0)) {
+    roster_ = std::move(newer);
+    if (data_) data_->SetKey(key_, roster_);
+  }
+  if (serving_->port) serving_->port->roster = roster_;
 }
 
 void HostedNode::LookAfter(env::Duration pause) {
@@ -227,7 +241,12 @@ void HostedNode::StartLedger() {
   env_.executor.FillSecret(secret);
   pb::LedgerCommand command;
   command.mutable_start()->set_store_id(env_.executor.random().Next() | 1);
-  command.mutable_start()->set_secret(std::move(secret));
+  command.mutable_start()->set_secret(secret);
+  if (serving_->group.versions().Allows(version::kFifth)) {
+    env_.executor.FillSecret(secret);
+    command.mutable_start()->mutable_tokens()->set_members_secret(secret);
+    command.mutable_start()->mutable_tokens()->set_retire_old(true);
+  }
   command.mutable_start()->set_cluster(cluster_.value);
   member::GroupMember* first = host_.Find(kFirstGroup);
   const bool alone = first != nullptr && first->cluster().Members().size() == 1;

@@ -5,27 +5,35 @@
 
 #include "src/objects/client/inspections.h"
 #include "src/objects/node/own_disks.h"
-#include "src/objects/remote/member_link.h"
 
 namespace cairn::objects {
 namespace {
 
 constexpr env::Duration kBetweenDiskChecks = env::seconds(1);
 
+RemoteOptions RemoteOptionsOf(const StandaloneOptions& options) {
+  RemoteOptions remote{.token = options.token,
+                       .use = options.writes ? PeerKind::kGateway : PeerKind::kDataNode,
+                       .port = options.port,
+                       .on_contact = options.on_contact};
+  if (!options.disks.empty()) remote.session.node = options.token.name;
+  return remote;
+}
+
 class LinkedStandaloneNode final : public StandaloneNode {
  public:
   LinkedStandaloneNode(const env::Env& env, StandaloneOptions options)
       : env_(env),
         options_(std::move(options)),
-        port_{env.executor, env.network, options_.port, options_.token.key},
-        link_(port_, options_.token, ClientOptions().timeout,
-              [this](Contact now) { OnVisit(std::move(now)); }),
-        server_(port_),
+        remote_(Remote::Make(env, RemoteOptionsOf(options_))),
         timer_(env.executor) {}
 
-  DataNode& server() override { return server_; }
-  bool joined() const override { return registered_ > 0; }
-  Status status() const override { return link_.has_member() ? refusal_ : link_.status(); }
+  DataNode& server() override { return remote_->server(); }
+  Writer writer() override { return remote_->writer(); }
+  bool joined() const override {
+    return options_.disks.empty() ? !remote_->contact().members.empty() : registered_ > 0;
+  }
+  Status status() const override { return remote_->status().ok() ? refusal_ : remote_->status(); }
 
   void Begin(env::Address address) override {
     address_ = std::move(address);
@@ -37,22 +45,16 @@ class LinkedStandaloneNode final : public StandaloneNode {
                        .log_path = "",
                        .open_files = options_.open_files});
     }
-    disks_.emplace(env_, server_, std::move(disks), [this](DiskList list) {
+    disks_.emplace(env_, server(), std::move(disks), [this](DiskList list) {
       list_ = std::move(list);
       ++lists_;
       Look();
     });
-    disks_->SetStore(port_.key.store);
+    disks_->SetStore(options_.token.key.store);
     Tick();
   }
 
  private:
-  void OnVisit(Contact now) {
-    if (now == contact_) return;
-    contact_ = std::move(now);
-    if (options_.on_contact) options_.on_contact(contact_);
-  }
-
   void Tick() {
     timer_.After(kBetweenDiskChecks, [this] {
       disks_->Check();
@@ -64,13 +66,14 @@ class LinkedStandaloneNode final : public StandaloneNode {
   // The record may also be wrong because a command of an earlier start was applied late, or because
   // the node was removed while it was cut off.
   void Look() {
-    if (lists_ == 0 || !link_.has_member() || std::exchange(calling_, true)) return;
+    if (lists_ == 0 || !remote_->client().serves() || std::exchange(calling_, true)) return;
     if (registered_ != lists_) return Register();
-    link_.Call(FrameType::kInspect, EncodeInspection(Inspection::kDataNodes),
-               [this](const Result<std::string>& ports) {
-                 if (ports.ok() && !list_.open.empty() && !IsAmong(*ports)) return Register();
-                 calling_ = false;
-               });
+    remote_->client().Inspect(EncodeInspection(Inspection::kDataNodes),
+                              [this](const Result<std::string>& ports) {
+                                if (ports.ok() && !list_.open.empty() && !IsAmong(*ports))
+                                  return Register();
+                                calling_ = false;
+                              });
   }
 
   bool IsAmong(std::string_view ports) const {
@@ -90,20 +93,19 @@ class LinkedStandaloneNode final : public StandaloneNode {
     node.set_standalone(true);
     for (const pb::DiskRecord& disk : list_.open) *node.add_disks() = disk;
     for (const std::string& disk : list_.unusable) node.add_unusable(disk);
-    link_.Call(FrameType::kPropose, EncodeCommand(command),
-               [this, list = lists_](const Result<std::string>& applied) {
-                 calling_ = false;
-                 if (applied.ok()) registered_ = list;
-                 const StatusCode code = applied.status().code();
-                 const bool refused =
-                     code == StatusCode::kAlreadyExists || code == StatusCode::kFailedPrecondition;
-                 refusal_ = refused ? applied.status() : OkStatus();
-               });
+    remote_->client().Propose(
+        EncodeCommand(command), [this, list = lists_](const Result<std::string>& applied) {
+          calling_ = false;
+          if (applied.ok()) registered_ = list;
+          const StatusCode code = applied.status().code();
+          const bool refused =
+              code == StatusCode::kAlreadyExists || code == StatusCode::kFailedPrecondition;
+          refusal_ = refused ? applied.status() : OkStatus();
+        });
   }
 
   const env::Env env_;
   const StandaloneOptions options_;
-  Contact contact_;
   env::Address address_;
   DiskList list_;
   uint64_t lists_ = 0;       // how many have come
@@ -111,9 +113,7 @@ class LinkedStandaloneNode final : public StandaloneNode {
   bool calling_ = false;
   Status refusal_;
   // Each uses only those above it.
-  Port port_;
-  MemberLink link_;
-  DataNode server_;
+  const std::unique_ptr<Remote> remote_;
   std::optional<OwnDisks> disks_;
   node::Timer timer_;
 };

@@ -21,6 +21,7 @@ struct StandaloneOptions {
   std::string mounts_folder{};
   size_t open_files = 64;
   PortOptions port{};
+  bool writes = false;  // it has a gateway, and may then have no disks
   // Runs at the first contact with a member, and whenever that changes.
   std::function<void(const Contact&)> on_contact{};
 };
@@ -35,6 +36,8 @@ class StandaloneNode {
   // the disks opened. So a token that the cluster refuses claims no empty disk.
   virtual DataNode& server() = 0;
   virtual void Begin(env::Address address) = 0;
+  // Only with `writes`. Destroy what was built on it before this node.
+  virtual Writer writer() = 0;
   // The store has known its disks at least once.
   virtual bool joined() const = 0;
   // As Remote::status. AlreadyExists: another machine has its name. FailedPrecondition: another has

@@ -6,6 +6,8 @@
 #include "src/base/log.h"
 #include "src/base/text.h"
 #include "src/net/tls/network.h"
+#include "src/objects/chain/roster.h"
+#include "src/objects/ledger/ledger.h"
 #include "src/objects/remote/store_calls.h"
 
 namespace cairn::objects {
@@ -24,13 +26,15 @@ std::string HostOfAddress(std::string_view address) {
   return std::string(address.substr(0, colon));
 }
 
-Result<Contact> ContactOf(const Result<Caller::Reply>& reply, const std::string& own_name) {
-  const Result<std::string> answer = reply.ok() ? DecodeOutcome(reply->fields) : reply.status();
+// The port gets the roster, if the answer has one.
+Result<Contact> TakeVisit(const Result<std::string>& answer, const std::string& own_name,
+                          Port& port) {
   if (!answer.ok()) return answer.status();
   WireReader in(*answer);
   Contact contact;
   contact.own_host = HostOfAddress(in.String());
   contact.never_alone = in.U8() != 0;
+  if (port.key.token != kOldTokenId) AdoptRoster(port, DecodeRoster(in.String(), port.key));
   while (!in.rest().empty()) {
     const std::string_view name = in.String();
     const std::string_view address = in.String();
@@ -45,9 +49,11 @@ Result<Contact> ContactOf(const Result<Caller::Reply>& reply, const std::string&
 
 }  // namespace
 
-MemberLink::MemberLink(Port& port, const Token& token, env::Duration timeout,
+MemberLink::MemberLink(Port& port, const Token& token, PeerKind use, env::Duration timeout,
                        absl::AnyInvocable<void(Contact)> on_visit)
-    : executor_(port.executor),
+    : Authority(port.executor),
+      port_(port),
+      use_(use),
       bridges_(*port.bridges),
       name_(token.name),
       first_(token.members),
@@ -58,9 +64,36 @@ MemberLink::MemberLink(Port& port, const Token& token, env::Duration timeout,
         Tick();
         return true;
       }) {
+  if (token.key.token != kOldTokenId) port_.authority = this;
   Learn({});
-  Search(1);
+  if (use == PeerKind::kGateway) {
+    // The leader would answer first, and get all gateways. So each gives another member a tick's lead.
+    const auto chosen =
+        std::next(members_.begin(), static_cast<ptrdiff_t>(token.key.token % members_.size()));
+    Visit(chosen->first, chosen->second);
+  } else {
+    Search(1);
+  }
   ticker_.Start();
+}
+
+void MemberLink::ReportDamage(CopyId copy, DiskId disk) {
+  Call(FrameType::kPropose, EncodeCommand(DamageCommand(copy, disk)), [](const auto&) {});
+}
+
+void MemberLink::RenewRoster(Confirm done) {
+  Call(FrameType::kVisit, VisitFields(),
+       [this, done = std::move(done)](const Result<std::string>& answer) mutable {
+         done(TakeVisit(answer, name_, port_).status());
+       });
+}
+
+void MemberLink::Request(PermitRequest request, Done<std::string> done) {
+  Call(FrameType::kPermit, EncodeFields(request), std::move(done));
+}
+
+std::string MemberLink::VisitFields() const {
+  return port_.key.token == kOldTokenId ? "" : EncodeFields(use_, RosterVersion(port_));
 }
 
 Status MemberLink::status() const {
@@ -103,14 +136,15 @@ void MemberLink::Search(uint64_t pause) {
 void MemberLink::Visit(const std::string& address, Member& member) {
   member.visiting = true;
   member.visited = ticks_;
-  caller_.Call({address}, {}, FrameType::kVisit, {},
+  caller_.Call({address}, {}, FrameType::kVisit, VisitFields(),
                [this, address](const Result<Caller::Reply>& reply) { OnVisited(address, reply); });
 }
 
 void MemberLink::OnVisited(const std::string& address, const Result<Caller::Reply>& reply) {
   const auto member = members_.find(address);
   if (member == members_.end()) return;
-  Result<Contact> contact = ContactOf(reply, name_);
+  Result<Contact> contact =
+      TakeVisit(reply.ok() ? DecodeOutcome(reply->fields) : reply.status(), name_, port_);
   // It would take the bridge's host for this one's.
   if (bridges_.IsBridged({address}))
     contact = Status(StatusCode::kUnavailable, "the link to it is broken");
@@ -158,7 +192,7 @@ void MemberLink::Leave(const Status& why) {
 // ---- Calls
 
 void MemberLink::Refuse(Status why, Done<std::string> done) {
-  executor_.Post(
+  port_.executor.Post(
       lifetime_.Guard([why = std::move(why), done = std::move(done)]() mutable { done(why); }));
 }
 

@@ -10,16 +10,18 @@
 #include <vector>
 
 #include "src/base/lifetime.h"
+#include "src/objects/chain/authority.h"
 #include "src/objects/chain/caller.h"
 #include "src/objects/chain/ticker.h"
 #include "src/objects/remote/remote.h"
 
 namespace cairn::objects {
 
-class MemberLink {
+// With a token of its own, it is also the port's authority.
+class MemberLink final : public Authority {
  public:
   // `on_visit` gets each answer to a visit. A call ends after `timeout` at the latest.
-  MemberLink(Port& port, const Token& token, env::Duration timeout,
+  MemberLink(Port& port, const Token& token, PeerKind use, env::Duration timeout,
              absl::AnyInvocable<void(Contact)> on_visit);
 
   void Call(FrameType type, std::string request, Done<std::string> done);
@@ -27,6 +29,7 @@ class MemberLink {
   void Refuse(Status why, Done<std::string> done);
   bool has_member() const { return !current_.empty(); }
   Status status() const;
+  void ReportDamage(CopyId copy, DiskId disk) override;
 
  private:
   struct Member {
@@ -43,6 +46,9 @@ class MemberLink {
     bool sent = false;  // a member may be working on it
   };
 
+  void RenewRoster(Confirm done) override;
+  void Request(PermitRequest request, Done<std::string> done) override;
+  std::string VisitFields() const;
   void Tick();
   void ExpireCalls();
   // Visits the members whose last visit is this many ticks ago.
@@ -55,7 +61,8 @@ class MemberLink {
   void OnReply(uint64_t number, uint32_t attempt, const std::string& address,
                const Result<Caller::Reply>& reply);
 
-  env::Executor& executor_;
+  Port& port_;
+  const PeerKind use_;
   bridge::Bridges& bridges_;
   const std::string name_;
   const std::vector<env::Address> first_;  // the token's, which are never forgotten

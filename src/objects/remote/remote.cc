@@ -54,17 +54,24 @@ class LinkedRemote final : public Remote {
   LinkedRemote(const env::Env& env, RemoteOptions options)
       : env_(env),
         on_contact_(std::move(options.on_contact)),
+        node_(options.session.node),
         port_{env.executor, env.network, options.port, options.token.key},
-        link_(port_, options.token, options.client.timeout,
+        link_(port_, options.token, options.use, options.client.timeout,
               [this](Contact now) { OnVisit(std::move(now)); }),
         client_(env.executor, options.client, link_),
-        session_(Session::Make(env.executor, client_, std::move(options.session))),
-        extents_(NewExtents(port_, *session_, nullptr)) {
+        server_(port_) {
+    if (options.use == PeerKind::kDataNode) return;
+    session_ = Session::Make(env.executor, client_, std::move(options.session));
+    extents_ = NewExtents(port_, *session_, &server_);
     session_->SetExtents(extents_.get());
   }
-  ~LinkedRemote() override { session_->SetExtents(nullptr); }
+  ~LinkedRemote() override {
+    if (session_) session_->SetExtents(nullptr);
+  }
 
   Writer writer() override { return {env_, client_, *session_, *extents_}; }
+  Client& client() override { return client_; }
+  DataNode& server() override { return server_; }
   Port& port() override { return port_; }
   const Contact& contact() const override { return contact_; }
   Status status() const override { return link_.status(); }
@@ -73,18 +80,21 @@ class LinkedRemote final : public Remote {
   void OnVisit(Contact now) {
     if (now == contact_) return;
     contact_ = std::move(now);
-    session_->SetPlacement(contact_.near, contact_.never_alone);
+    if (session_)
+      session_->SetPlacement(node_.empty() ? contact_.near : node_, contact_.never_alone);
     if (on_contact_) on_contact_(contact_);
   }
 
   const env::Env env_;
   const std::function<void(const Contact&)> on_contact_;
+  const std::string node_;
   Contact contact_;
   Port port_;
   MemberLink link_;
   RemoteClient client_;
-  const std::unique_ptr<Session> session_;
-  const std::unique_ptr<Extents> extents_;
+  DataNode server_;
+  std::unique_ptr<Session> session_;
+  std::unique_ptr<Extents> extents_;
 };
 
 }  // namespace

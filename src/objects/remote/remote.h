@@ -14,8 +14,8 @@
 //
 //   - A request or an answer has at most 8 MiB. An error keeps only the reasons in store_calls.cc.
 //
-// To serve calls of its own with the same authentication, a process makes a DataNode without disks
-// on port(), and uses DataNode::Serve. A Caller on port() makes such calls.
+// To serve calls of its own with the same authentication, a process uses server().Serve.
+// A Caller on port() makes such calls.
 #pragma once
 
 #include <functional>
@@ -30,6 +30,8 @@
 #include "src/objects/remote/token.h"
 
 namespace cairn::objects {
+
+class DataNode;
 
 // The cluster, as a member has described it.
 struct Contact {
@@ -46,9 +48,10 @@ struct Contact {
 
 struct RemoteOptions {
   Token token{};
+  PeerKind use = PeerKind::kWorker;
   PortOptions port{};
   ClientOptions client{.max_open_requests = 2048, .max_open_bytes = 4 << 20};
-  SessionOptions session{};  // `node` and `never_alone` follow the Contact
+  SessionOptions session{};  // `never_alone` follows the Contact, and so does an empty `node`
   // Runs at the first contact, and when it changes. It must not destroy the Remote. May be null.
   std::function<void(const Contact&)> on_contact{};
 };
@@ -60,13 +63,17 @@ class Remote {
   static std::unique_ptr<Remote> Make(const env::Env& env, RemoteOptions options);
   virtual ~Remote() = default;
 
+  // Not for a data node, which has no session.
   virtual Writer writer() = 0;
+  virtual Client& client() = 0;
+  // At first it has no disks, and does not listen.
+  virtual DataNode& server() = 0;
   // It has the token's key.
   virtual Port& port() = 0;
   // The last one. Empty until a member has answered.
   virtual const Contact& contact() const = 0;
   // Ok while it has a member. Otherwise the message says what is wrong with each. Unauthenticated:
-  // all of them have another key.
+  // all of them refuse the token.
   virtual Status status() const = 0;
 };
 

@@ -8,15 +8,25 @@
 #include <string>
 #include <vector>
 
+#include "src/objects/catalog/commands.h"
+#include "src/objects/chain/access.h"
 #include "src/objects/chain/caller.h"
+#include "src/objects/chain/chain_link.h"
 #include "src/objects/chain/data_node.h"
+#include "src/objects/chain/input_reads.h"
+#include "src/objects/chain/roster.h"
 #include "src/objects/client/inspections.h"
+#include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/slices.h"
 #include "src/objects/node/node_harness.h"
+#include "src/objects/remote/ownership.h"
 #include "src/objects/remote/store_calls.h"
+#include "src/store/lease/query.h"
 
 namespace cairn::objects::remote_test {
 namespace {
+
+constexpr StatusCode kDenied = StatusCode::kPermissionDenied;
 
 // The external client is on the host "w". Its token names only m0.
 class RemoteTest : public testing::Test, public NodesBase {
@@ -27,19 +37,39 @@ class RemoteTest : public testing::Test, public NodesBase {
     End();
   }
 
-  Token NewToken() {
-    const pb::LedgerState state = ReadLedgerState(StoreOf(0)->store());
-    return {"w",
-            {cluster_, state.store_id(), state.secret()},
-            {{ReadNodes(StoreOf(0)->store()).at(0).address()}}};
+  pb::LedgerReply Change(const pb::TokenChange& change) {
+    pb::LedgerCommand command;
+    (*command.mutable_tokens() = change).set_members_secret("of the members");
+    std::optional<Result<std::string>> reply;
+    env::sim::Process& process = *hosts_[0]->process();
+    process.Post([&] {
+      StoreOf(0)->replica().Propose(EncodeCommand(command), process.Now() + env::seconds(5),
+                                    [&](const Result<std::string>& given) { reply = given; });
+    });
+    CHECK(Until([&] { return reply.has_value(); }));
+    return DecodeLedgerReply(*reply).value();
   }
-  void StartExternalClient(Token token) {
-    outside_.Start([this, token = std::move(token)](env::sim::Process& process) {
+  Token NewToken(pb::TokenRecord::Use use = pb::TokenRecord::GATEWAY) {
+    pb::TokenChange change;
+    change.mutable_add()->set_name("w");
+    change.mutable_add()->set_use(use);
+    change.mutable_add()->set_cluster(cluster_.value);
+    return TokenWith(Change(change).token());
+  }
+  Token TokenWith(uint64_t id) {
+    const mvcc::Store& store = StoreOf(0)->store();
+    return {"w", KeyOfToken(store, cluster_, id), {{ReadNodes(store).at(0).address()}}};
+  }
+  void StartExternalClient(Token token, PeerKind use = PeerKind::kGateway) {
+    if (remote_ != nullptr) outside_.Kill(env::sim::CrashKind::kProcess);
+    world_.RunFor(env::milliseconds(100));
+    outside_.Start([this, use, token = std::move(token)](env::sim::Process& process) {
       process.OnDeath([this] {
         kept_.clear();
+        caller_.reset();
         remote_.reset();
       });
-      remote_ = Remote::Make(process.env(), {.token = token});
+      remote_ = Remote::Make(process.env(), {.token = token, .use = use});
     });
     world_.RunFor(env::seconds(1));
   }
@@ -72,41 +102,103 @@ class RemoteTest : public testing::Test, public NodesBase {
   }
   void WriteOutside(catalogpb::Write write) {
     write.set_bucket("bucket");
-    write.mutable_caller()->set_is_operator(write.has_add_access_key());
     write.mutable_caller()->set_access_key("id");
     const auto reply = Outside<catalogpb::WriteReply>(
         [&](const Writer& writer, auto done) { writer.client.Write(write, std::move(done)); });
     ASSERT_TRUE(reply.ok()) << reply.status();
     ASSERT_EQ(reply->outcome(), catalogpb::OK);
   }
+  Slice UploadOutside(const std::string& bytes) {
+    const auto slices = Outside<std::vector<Slice>>([&](const Writer& writer, auto done) {
+      const std::shared_ptr<Upload> upload = writer.extents.BeginUpload(bytes.size());
+      kept_.push_back(upload);
+      upload->Write(bytes, nullptr);
+      upload->Finish(std::move(done));
+    });
+    return slices.value().at(0);
+  }
+  // Returns the object's list.
+  pb::SliceList PutOutside(const std::string& name, const Slice& slice) {
+    catalogpb::Write write;
+    catalogpb::AccessKey& key = *write.mutable_add_access_key();
+    key.set_id("id");
+    key.set_secret("secret");
+    key.set_name("name");
+    key.set_account("account");
+    CHECK(Write(0, write).ok());
+    write.set_create_bucket(true);
+    WriteOutside(write);
+    write.set_key(name);
+    SetSlice(slice, write.mutable_put()->mutable_body()->add_slices());
+    WriteOutside(write);
+    catalogpb::Read read;
+    read.mutable_caller()->set_access_key("id");
+    read.set_bucket("bucket");
+    read.set_key(name);
+    read.mutable_get();
+    const auto found = Outside<catalogpb::ReadReply>(
+        [&](const Writer& writer, auto done) { writer.client.Read(read, std::move(done)); });
+    return found->range().list();
+  }
+  // Each member's connection stays open from call to call.
+  Result<Caller::Reply> CallMember(size_t i, FrameType type, const std::string& fields) {
+    std::optional<Result<Caller::Reply>> reply;
+    outside_.process()->Post([&] {
+      if (!caller_) caller_.emplace(remote_->port());
+      caller_->Call({"m" + std::to_string(i) + ":2390"}, {}, type, fields,
+                    [&](Result<Caller::Reply> given) { reply = std::move(given); });
+    });
+    CHECK(Until([&] { return reply.has_value(); }));
+    return *std::move(reply);
+  }
+  StatusCode CodeOf(FrameType type, const std::string& fields, size_t member = 0) {
+    const Result<Caller::Reply> reply = CallMember(member, type, fields);
+    const bool of_store = reply.ok() && type >= FrameType::kVisit && type <= FrameType::kPermit;
+    return of_store ? DecodeOutcome(reply->fields).status().code() : reply.status().code();
+  }
+  StatusCode CodeOf(const pb::LedgerCommand& command) {
+    return CodeOf(FrameType::kPropose, EncodeCommand(command));
+  }
+  // Why m0 breaks a chain of its own disk.
+  StatusCode CodeOfOpen(ExtentId extent) {
+    struct Events final : ChainLink::Events {
+      void OnDurable(uint32_t) override {}
+      void OnBroken(DiskId, const Status& why) override { code = why.code(); }
+      StatusCode code = StatusCode::kOk;
+    };
+    const auto events = std::make_shared<Events>();
+    kept_.push_back(events);
+    const Place place = PlaceOnFirst(extent);
+    outside_.process()->Post([&] {
+      kept_.emplace_back(ConnectChain(remote_->port(), extent, {&place, 1}, *events));
+    });
+    world_.RunFor(env::milliseconds(500));
+    return events->code;
+  }
+  Place PlaceOnFirst(ExtentId extent) {
+    pb::ExtentRecord record;
+    CHECK(ReadRecord(StoreOf(0)->store(), LedgerKey::Extent(extent.number), &record).value());
+    const NodeRecords nodes = ReadNodes(StoreOf(0)->store());
+    return PlaceOf(*std::ranges::find(record.copies(), nodes[0].disks(0).id(), &pb::Copy::disk),
+                   nodes);
+  }
+  std::string FirstBlockOf(ExtentId extent) {
+    const Place place = PlaceOnFirst(extent);
+    return EncodeFields(place.disk, CopyId{extent, place.generation}, BlockRange{0, 1}, false);
+  }
 
   env::sim::Host& outside_ = world_.AddHost("w");
   std::unique_ptr<Remote> remote_;
-  std::vector<std::shared_ptr<void>> kept_;  // until the external client dies
+  // Until the external client dies.
+  std::optional<Caller> caller_;
+  std::vector<std::shared_ptr<void>> kept_;
 };
 
 TEST_F(RemoteTest, OneExternalClientWritesAnObjectAndAnotherReadsItsBytes) {
   StartAll();
-  catalogpb::Write write;
-  catalogpb::AccessKey& key = *write.mutable_add_access_key();
-  key.set_id("id");
-  key.set_secret("secret");
-  key.set_name("name");
-  key.set_account("account");
-  WriteOutside(write);
-  write.set_create_bucket(true);
-  WriteOutside(write);
   const std::string bytes(3000, 'x');
-  const auto slices = Outside<std::vector<Slice>>([&](const Writer& writer, auto done) {
-    const std::shared_ptr<Upload> upload = writer.extents.BeginUpload(bytes.size());
-    kept_.push_back(upload);
-    upload->Write(bytes, nullptr);
-    upload->Finish(std::move(done));
-  });
-  ASSERT_TRUE(slices.ok()) << slices.status();
-  write.set_key("key");
-  SetSlice(slices->at(0), write.mutable_put()->mutable_body()->add_slices());
-  WriteOutside(write);
+  const Slice slice = UploadOutside(bytes);
+  PutOutside("key", slice);
 
   outside_.Kill(env::sim::CrashKind::kProcess);
   world_.RunFor(env::seconds(30));
@@ -115,7 +207,7 @@ TEST_F(RemoteTest, OneExternalClientWritesAnObjectAndAnotherReadsItsBytes) {
   StartExternalClient(token);
   EXPECT_EQ(remote_->contact().near, "m2");
   const auto read = Outside<std::vector<SharedBytes>>([&](const Writer& writer, auto done) {
-    const std::shared_ptr<Download> download = writer.extents.BeginDownload(*slices);
+    const std::shared_ptr<Download> download = writer.extents.BeginDownload({slice});
     kept_.push_back(download);
     download->Next(std::move(done));
   });
@@ -185,11 +277,11 @@ TEST_F(RemoteTest, ATokenOutlastsARestartOfAllMembersOnAnyFreePort) {
   StartAll();
   for (size_t i = 0; i < kMembers; ++i) Kill(i);
   world_.RunFor(env::milliseconds(10));
-  const Status refused = ProposeOutside(ResumeCommand(cluster_)).status();
+  const Status refused = ProposeOutside(EncodeCommand(DamageCommand({}, {}))).status();
   EXPECT_EQ(refused.code(), StatusCode::kUnavailable);
   EXPECT_FALSE(refused.outcome_unknown()) << "it has reached nobody";
   ASSERT_TRUE(StartNodes());
-  EXPECT_TRUE(ProposeOutside(ResumeCommand(cluster_)).ok());
+  EXPECT_TRUE(ProposeOutside(EncodeCommand(DamageCommand({}, {}))).ok());
 }
 
 TEST_F(RemoteTest, AnotherSecretOpensNothing) {
@@ -204,12 +296,12 @@ TEST_F(RemoteTest, AnotherSecretOpensNothing) {
 TEST_F(RemoteTest, BadRequestsAreRefusedAndTheLinkStays) {
   StartAll();
   const std::string alarm = alarm::RaiseCommand({alarm::Type::kCorrupt, NodeId(1)});
-  EXPECT_EQ(ProposeOutside(alarm).status(), command::Unknown());
-  EXPECT_EQ(ProposeOutside("").status(), command::Unknown());
+  EXPECT_EQ(ProposeOutside(alarm).status().code(), kDenied);
+  EXPECT_EQ(ProposeOutside("").status().code(), kDenied);
   EXPECT_EQ(ProposeOutside(std::string(kMaxMessageBytes + 1, 'h')).status().reason(),
             Reason::kRequestTooLarge);
-  for (const std::string& question : {std::string(), EncodeInspection(Inspection::kLocate),
-                                      EncodeInspection(Inspection::kReview) + "short"}) {
+  for (const std::string& question :
+       {EncodeInspection(Inspection::kLocate), EncodeInspection(Inspection::kReview) + "short"}) {
     const auto answer = Outside<std::string>(
         [&](const Writer& writer, auto done) { writer.client.Inspect(question, std::move(done)); });
     EXPECT_EQ(answer.status(), command::Malformed());
@@ -219,7 +311,8 @@ TEST_F(RemoteTest, BadRequestsAreRefusedAndTheLinkStays) {
 
 TEST_F(RemoteTest, AnExternalClientServesItsOwnCallsAlsoLongOnes) {
   constexpr FrameType kEcho{48}, kOther{49};
-  StartAll();
+  ASSERT_TRUE(StartNodes());
+  StartExternalClient(NewToken(pb::TokenRecord::WORKER), PeerKind::kWorker);
   std::string sent(2 * kMaxFieldBytes + 5, '\0');
   world_.random().Fill(sent);
   const auto call = [&](FrameType type) {
@@ -234,7 +327,163 @@ TEST_F(RemoteTest, AnExternalClientServesItsOwnCallsAlsoLongOnes) {
     });
   };
   EXPECT_TRUE(call(kEcho)->fields == sent);
-  EXPECT_EQ(call(kOther).status().code(), StatusCode::kUnimplemented);
+  EXPECT_EQ(call(kOther).status().code(), kDenied);
+  EXPECT_EQ(call(FrameType::kPing).status(), OkStatus());
+  EXPECT_EQ(CodeOf(kEcho, ""), StatusCode::kUnimplemented);
+}
+
+// All numbers are tried, so this also covers those without a row.
+TEST_F(RemoteTest, EachKindIsRefusedAllThatTheTableDenies) {
+  ASSERT_TRUE(StartNodes());
+  for (const PeerKind kind : {PeerKind::kDataNode, PeerKind::kWorker, PeerKind::kGateway}) {
+    StartExternalClient(NewToken(static_cast<pb::TokenRecord::Use>(kind)), kind);
+    const auto expect = [&](Deed deed, FrameType type, const std::string& fields) {
+      if (AccessOf({.kind = kind}, deed) != Access::kNo) return;
+      EXPECT_EQ(CodeOf(type, fields), kDenied)
+          << NameOfKind(kind) << " " << int{deed.layer} << " " << deed.number;
+    };
+    for (uint8_t n = 0; n < 128; ++n) {
+      const FrameType type{n};
+      if (type >= FrameType::kPing && type != FrameType::kMore) expect({Deed::kFrame, n}, type, "");
+      expect({Deed::kCommand, n}, FrameType::kPropose, EncodeFields(n));
+      expect({Deed::kQuery, n}, FrameType::kAskLeader, EncodeFields(n));
+      expect({Deed::kInspection, n}, FrameType::kInspect, EncodeFields(n));
+      expect({Deed::kPermit, n}, FrameType::kPermit, EncodeFields(uint64_t{1}, n, ExtentId()));
+      // The field with that number, as an empty message and as a 0.
+      for (const uint32_t wire_type : {2, 0}) {
+        if (n > 0)
+          expect({Deed::kLedger, n}, FrameType::kPropose,
+                 codec::Encode(kLedgerCommand, n * 8U + wire_type, 0U));
+      }
+    }
+    catalogpb::Read read;
+    read.mutable_caller()->set_is_operator(true);
+    read.set_list_access_keys(true);
+    EXPECT_EQ(CodeOf(FrameType::kCatalogRead, read.SerializeAsString()), kDenied);
+    catalogpb::Batch batch;
+    *batch.add_writes()->mutable_caller() = read.caller();
+    EXPECT_EQ(CodeOf(FrameType::kPropose, EncodeBatch(batch)), kDenied);
+    read.clear_caller();
+    read.set_get_access_key(true);
+    expect({Deed::kCatalog, Deed::kForClient}, FrameType::kCatalogRead, read.SerializeAsString());
+    EXPECT_EQ(remote_->status(), OkStatus());
+  }
+}
+
+TEST_F(RemoteTest, ARevokedTokenLosesItsOpenConnections) {
+  StartAll();
+  const std::string block = FirstBlockOf(UploadOutside("bytes").extent);
+  const std::string ports = EncodeInspection(Inspection::kPorts);
+  EXPECT_EQ(CodeOf(FrameType::kRead, block), StatusCode::kOk);
+  EXPECT_EQ(CodeOf(FrameType::kInspect, ports, 2), StatusCode::kOk);
+  const Token next = NewToken();
+  pb::TokenChange change;
+  change.set_revoke("w");
+  change.set_revoke_id(remote_->port().key.token);
+  Change(change);
+  EXPECT_NE(CodeOf(FrameType::kInspect, ports, 2), StatusCode::kOk);
+  world_.RunFor(env::seconds(2));
+  EXPECT_NE(CodeOf(FrameType::kRead, block), StatusCode::kOk);
+  EXPECT_EQ(remote_->status().code(), StatusCode::kUnauthenticated);
+
+  Token edited = next;
+  edited.key.secret = remote_->port().key.secret;
+  for (const Token& token : {edited, TokenWith(kOldTokenId), next}) {
+    StartExternalClient(token);
+    EXPECT_EQ(remote_->status().ok(), token.key.secret == next.key.secret);
+  }
+}
+
+TEST_F(RemoteTest, OldTokensWorkUntilTheyAreRetired) {
+  for (size_t i = 0; i < kMembers; ++i) StartNode(i, version::kObjects);
+  ASSERT_TRUE(Until([&] { return StoreOf(0) && StoreOf(1) && StoreOf(2); }));
+  const Token own = NewToken(pb::TokenRecord::WORKER);
+  StartExternalClient(TokenWith(kOldTokenId), PeerKind::kWorker);
+  const std::string block = FirstBlockOf(UploadOutside("bytes").extent);
+  EXPECT_EQ(CodeOf(FrameType::kRead, block), StatusCode::kOk);
+  pb::LedgerCommand command;
+  command.mutable_tokens()->set_retire_old(true);
+  EXPECT_EQ(CodeOf(command), kDenied);
+  Change(command.tokens());
+  world_.RunFor(env::seconds(2));
+  EXPECT_NE(CodeOf(FrameType::kRead, block), StatusCode::kOk);
+  EXPECT_EQ(remote_->status().code(), StatusCode::kUnauthenticated);
+  StartExternalClient(own, PeerKind::kWorker);
+  EXPECT_EQ(UploadOutside("bytes").length, 5U);
+}
+
+TEST_F(RemoteTest, ADataNodeReachesNothingOfOtherDisks) {
+  StartAll();
+  const ExtentId extent = UploadOutside("bytes").extent;
+  const Token token = NewToken(pb::TokenRecord::UNUSED);
+  StartExternalClient(token, PeerKind::kDataNode);
+  EXPECT_EQ(CodeOf(FrameType::kRead, FirstBlockOf(extent)), kDenied);
+  EXPECT_EQ(CodeOfOpen(extent), kDenied);
+  const Place place = PlaceOnFirst(extent);
+  EXPECT_EQ(CodeOf(DamageCommand({extent, place.generation}, place.disk)), kDenied);
+  pb::LedgerCommand command;
+  pb::NodeRecord& node = *command.mutable_register_node() = ReadNodes(StoreOf(0)->store())[0];
+  EXPECT_EQ(CodeOf(command), kDenied);
+  node.set_standalone(true);
+  EXPECT_EQ(CodeOf(command), StatusCode::kAlreadyExists);
+  node.set_name("w");
+  EXPECT_EQ(CodeOf(command), StatusCode::kFailedPrecondition);
+  for (const PeerKind other : {PeerKind::kWorker, PeerKind::kGateway}) {
+    StartExternalClient(token, other);
+    EXPECT_EQ(remote_->status().code(), StatusCode::kUnauthenticated);
+  }
+}
+
+TEST_F(RemoteTest, AWorkerGetsOnlyItsInputOfASharedBlock) {
+  StartAll();
+  const ExtentId extent = UploadOutside("inputother").extent;
+  const pb::SliceList input = PutOutside("input", {extent, 0, 5});
+  const pb::SliceList other = PutOutside("other", {extent, 5, 5});
+  const auto lists = std::make_shared<std::vector<uint64_t>>(1, input.id());
+  for (size_t i = 0; i < kMembers; ++i) {
+    StoreOf(i)->SetQueryHandler(kWorkerQuery, [lists](Term, std::string_view, auto answer) {
+      answer(codec::Encode(*lists));
+    });
+  }
+  StartExternalClient(NewToken(pb::TokenRecord::WORKER), PeerKind::kWorker);
+  const auto read = [&](DataRange wanted) {
+    const auto reply =
+        CallMember(0, FrameType::kReadInput, EncodeFields(InputRead{extent, {0, 1}, {wanted}}));
+    if (reply.ok()) return std::string(reply->blocks.view().substr(0, 10));
+    return reply.status().code() == kDenied ? "denied" : reply.status().message();
+  };
+  EXPECT_EQ(read({0, 5}), "input" + std::string(5, '\0'));
+  EXPECT_EQ(read({0, 6}), "denied");
+  EXPECT_EQ(CodeOf(FrameType::kRead, FirstBlockOf(extent)), kDenied);
+  catalogpb::Read slices;
+  *slices.mutable_get_slices()->mutable_list() = other;
+  EXPECT_EQ(CodeOf(FrameType::kCatalogRead, slices.SerializeAsString()), kDenied);
+  lists->push_back(other.id());
+  EXPECT_EQ(read({0, 10}), "inputother") << "a new task need not wait for the old permit's end";
+  lists->clear();
+  world_.RunFor(env::seconds(5));
+  EXPECT_EQ(read({0, 5}), "denied");
+  EXPECT_EQ(CodeOf(FrameType::kInspect, EncodeInspection(Inspection::kLocate, {&extent, 1})),
+            StatusCode::kUnavailable);
+}
+
+TEST_F(RemoteTest, AWorkerWritesOnlyInItsOwnSession) {
+  StartAll();
+  const ExtentId extent = UploadOutside("bytes").extent;
+  const uint64_t session = remote_->writer().session.id().value;
+  StartExternalClient(NewToken(pb::TokenRecord::WORKER), PeerKind::kWorker);
+  EXPECT_NE(UploadOutside("its own").extent, extent);
+  EXPECT_EQ(CodeOfOpen(extent), kDenied);
+  pb::LedgerCommand command;
+  command.mutable_create_extent()->set_session(session);
+  EXPECT_EQ(CodeOf(command), kDenied);
+  command.mutable_seal()->set_session(session);
+  EXPECT_EQ(CodeOf(command), kDenied);
+  command.mutable_release()->set_session(session);
+  EXPECT_EQ(CodeOf(command), kDenied);
+  EXPECT_EQ(CodeOf(DamageCommand({extent, 1}, PlaceOnFirst(extent).disk)), kDenied);
+  const lease::Query query{command::QueryKind::kKeepAlive, static_cast<int64_t>(session)};
+  EXPECT_EQ(CodeOf(FrameType::kAskLeader, lease::Encode(query)), kDenied);
 }
 
 TEST(Outcome, KeepsWhatCallersDecideBy) {
@@ -248,7 +497,7 @@ TEST(Outcome, KeepsWhatCallersDecideBy) {
 
 TEST(TokenFile, SurvivesAnEditorButNotTheLossOfItsEnd) {
   const Token token{"w-1",
-                    {ClusterId(0xab), 7, std::string(kPortSecretBytes, '\xf0')},
+                    {ClusterId(0xab), 7, std::string(kPortSecretBytes, '\xf0'), 12},
                     {{"tls:[::1]:1"}, {"b:2"}}};
   const std::string text = FormatToken(token);
   std::string edited = "\xEF\xBB\xBF";

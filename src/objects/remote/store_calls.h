@@ -2,6 +2,7 @@
 // (docs/reference/formats/data-port.md#the-store). This is the member's end, and their encoding.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -9,12 +10,14 @@
 
 namespace cairn::objects {
 
+class Authority;
 class Client;
 class DataNode;
+struct Port;
 
-// Both are on the same loop. `client` must exist in each turn in which `node` does. `never_alone` is
-// as in SessionOptions.
-void ServeStore(DataNode& node, Client& client, bool never_alone);
+// All are on the same loop. The result is the port's authority. It and `client` must exist in each turn
+// in which `node` does. `never_alone` is as in SessionOptions.
+std::unique_ptr<Authority> ServeStore(Port& port, DataNode& node, Client& client, bool never_alone);
 
 // The result of such a call. An error in it comes from the store, not from the connection.
 std::string EncodeOutcome(const Result<std::string>& outcome);

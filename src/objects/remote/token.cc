@@ -20,9 +20,9 @@ constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 constexpr std::string_view kLastTokenField = "secret";
 constexpr size_t kSecretDigits = 2 * kPortSecretBytes;
 
-bool ParseHexId(std::string_view text, uint64_t* id) {
+bool ParseTokenId(std::string_view text, uint64_t* id, int base = 16) {
   const char* end = text.data() + text.size();
-  const std::from_chars_result read = std::from_chars(text.data(), end, *id, 16);
+  const std::from_chars_result read = std::from_chars(text.data(), end, *id, base);
   return read.ec == std::errc() && read.ptr == end;
 }
 
@@ -44,12 +44,12 @@ std::string FormatToken(const Token& token) {
   std::vector<std::string> members;
   members.reserve(token.members.size());
   for (const env::Address& address : token.members) members.push_back(address.text);
-  return "# A token of Cairn. It opens all objects and access keys of its cluster. Keep it "
-         "secret.\n"
+  return "# A token of Cairn. Keep it secret.\n"
          "name: " +
          token.name + "\nmembers: " + Join(members, ",") +
          "\ncluster: " + log::Hex(token.key.cluster.value) +
          "\nstore: " + log::Hex(token.key.store) +
+         (token.key.token == 0 ? "" : "\nid: " + std::to_string(token.key.token)) +
          "\nsecret: " + absl::BytesToHexString(token.key.secret) + "\n";
 }
 
@@ -70,8 +70,10 @@ Result<Token> ParseToken(std::string_view text) {
   for (const std::string_view address : SplitList(fields["members"]))
     token.members.push_back({std::string(address)});
   if (token.members.empty()) return BadTokenField("members");
-  if (!ParseHexId(fields["cluster"], &token.key.cluster.value)) return BadTokenField("cluster");
-  if (!ParseHexId(fields["store"], &token.key.store)) return BadTokenField("store");
+  if (!ParseTokenId(fields["cluster"], &token.key.cluster.value)) return BadTokenField("cluster");
+  if (!ParseTokenId(fields["store"], &token.key.store)) return BadTokenField("store");
+  if (fields.contains("id") && !ParseTokenId(fields["id"], &token.key.token, 10))
+    return BadTokenField("id");
   token.key.secret = FromHex(fields[kLastTokenField]).value_or("");
   if (2 * token.key.secret.size() != kSecretDigits) return BadTokenField(kLastTokenField);
   return token;

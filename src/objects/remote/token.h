@@ -1,5 +1,5 @@
-// Token: all that a process outside the members needs to reach the store `files`. It has the data
-// port's secret, so it opens that whole store, and every extent. `cairn node add` writes one.
+// Token: all that a process outside the members needs to reach the store `files`. `cairn node add`
+// writes one, and chain/access.cc says what it opens.
 #pragma once
 
 #include <string>
@@ -12,7 +12,7 @@
 namespace cairn::objects {
 
 struct Token {
-  std::string name;  // of its holder; it proves nothing
+  std::string name;  // of its holder
   PortKey key;
   std::vector<env::Address> members;  // their data ports, when the token was made
 };

@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "src/objects/ledger/tokens.h"
+#include "src/services/jobs/planner/worker_rights.h"
 #include "src/services/jobs/records/jobs_harness.h"
 
 namespace cairn::jobs {
@@ -323,6 +325,66 @@ TEST_F(Planning, NothingStaysForEver) {
   Pass(env::seconds(7));
   EXPECT_EQ(JobsRecords(), 1u);
   EXPECT_EQ(Purge(), 1000u);
+}
+
+class Rights : public Planning {
+ protected:
+  using Query = objects::WorkerQuery;
+
+  Result<std::string> AskFor(uint64_t token, Query::About about, const std::string& body) {
+    const auto answer = std::make_shared<std::optional<Result<std::string>>>();
+    rights_.OnQuery(*planner_, codec::Encode(objects::kWorkerQuery, Query{about, token, "w", body}),
+                    [answer](Result<std::string> given) { *answer = std::move(given); });
+    while (!answer->has_value()) Pass();
+    return **answer;
+  }
+  bool Denies(uint64_t token, Query::About about, const std::string& body) {
+    return AskFor(token, about, body).status().code() == StatusCode::kPermissionDenied;
+  }
+  jobspb::Beat FirstBeat(uint64_t token) {
+    objects::pb::LedgerCommand command;
+    command.mutable_tokens()->set_members_secret("secret");
+    CHECK(Apply(objects::EncodeCommand(command)).ok());
+    command.mutable_open_session()->set_ttl_seconds(100);
+    command.mutable_open_session()->set_token(token);
+    jobspb::Beat beat;
+    beat.set_session(objects::DecodeLedgerReply(Apply(objects::EncodeCommand(command)))->session());
+    beat.set_slots(1);
+    return beat;
+  }
+
+  WorkerRights rights_;
+};
+
+TEST_F(Rights, AWorkerHasOnlyTheTasksThatItWasGiven) {
+  jobspb::Beat beat = FirstBeat(1), other = FirstBeat(2);
+  Pass(options_.grace);
+  const uint64_t job = Submit(1, 0);
+  const jobspb::Assignment given =
+      DecodeOrders(AskFor(1, Query::kQuery, EncodeBeat(beat)))->start(0);
+  EXPECT_EQ(*AskFor(2, Query::kInputs, ""), codec::Encode(std::vector<uint64_t>()));
+  EXPECT_TRUE(Denies(2, Query::kQuery, EncodeBeat(beat))) << "another's session";
+  *other.add_running()->mutable_attempt() = given.attempt();
+  EXPECT_TRUE(Denies(2, Query::kQuery, EncodeBeat(other))) << "another's attempt";
+
+  NewLeader();
+  *beat.add_running()->mutable_attempt() = given.attempt();
+  EXPECT_TRUE(AskFor(1, Query::kQuery, EncodeBeat(beat)).ok());
+  EXPECT_EQ(*AskFor(1, Query::kInputs, ""),
+            codec::Encode(std::vector{given.content().range().list().id()}));
+  EXPECT_TRUE(Denies(1, Query::kMapOutput, codec::Encode(job, 0U))) << "it has no reduce";
+
+  jobspb::Report report = Success(given.attempt());
+  EXPECT_TRUE(Denies(1, Query::kCommand, EncodeReport(report, now))) << "another's session";
+  report.set_session(beat.session());
+  jobspb::Report::Part& part = *report.mutable_success()->add_parts();
+  for (const std::string name : {"part-00001", "other", "part-00000/x", "part-00000.gz"}) {
+    part.set_name(name);
+    EXPECT_EQ(AskFor(1, Query::kCommand, EncodeReport(report, now)).ok(), name.ends_with(".gz"));
+  }
+  report.mutable_attempt()->mutable_task()->set_job(job + 1);
+  EXPECT_TRUE(Denies(1, Query::kCommand, EncodeReport(report, now)));
+  EXPECT_TRUE(Denies(1, Query::kCommand, EncodeJobsCommand(Submission(1, 0, "more"), now)));
 }
 
 }  // namespace planner_test

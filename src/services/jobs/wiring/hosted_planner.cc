@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "src/cluster/member/host_view.h"
+#include "src/objects/ledger/tokens.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/jobs/planner/planner.h"
+#include "src/services/jobs/planner/worker_rights.h"
 #include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/machine.h"
 
@@ -43,6 +45,11 @@ class HostedPlanner::Copy {
         if (planner_) planner_->OnQuery(query, std::move(answer));
       });
     }
+    group_.SetQueryHandler(objects::kWorkerQuery,
+                           [this](Term, std::string_view query, QueryAnswer answer) {
+                             Follow();
+                             if (planner_) rights_.OnQuery(*planner_, query, std::move(answer));
+                           });
     group_.replica_observers().Add(this, [this] { Follow(); });
     Follow();
   }
@@ -50,7 +57,7 @@ class HostedPlanner::Copy {
   Copy& operator=(const Copy&) = delete;
   ~Copy() {
     group_.replica_observers().Remove(this);
-    for (const command::QueryKind kind : {kBeatQuery, kInquiryQuery}) {
+    for (const command::QueryKind kind : {kBeatQuery, kInquiryQuery, objects::kWorkerQuery}) {
       group_.SetQueryHandler(kind, nullptr);
     }
     machine().SetObserver(nullptr);
@@ -81,6 +88,7 @@ class HostedPlanner::Copy {
   const NodeId self_;
   const PlannerOptions options_;
   Term term_;
+  WorkerRights rights_;
   std::optional<Planner> planner_;
 };
 

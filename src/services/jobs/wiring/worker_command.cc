@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <csignal>
 #include <memory>
-#include <optional>
 #include <utility>
 
 #include "src/base/invalid.h"
@@ -106,7 +105,7 @@ class WorkerProcess {
 
   Status Begin(const objects::Contact& contact) {
     const Result<env::Address> address =
-        external_client_.Listen(server_.emplace(remote_->port()), contact.own_host);
+        external_client_.Listen(remote_->server(), contact.own_host);
     if (!address.ok()) return address.status();
     advertised_ = *address;
     WorkerOptions options{.name = token_.name,
@@ -124,7 +123,8 @@ class WorkerProcess {
       return MakeSandboxedPrograms(sandbox_, files(), setup);
     };
     options.remove_tree = RemoveProgramsFolder;
-    auto worker = Worker::Make(remote_->writer(), remote_->port(), *server_, std::move(options));
+    auto worker =
+        Worker::Make(remote_->writer(), remote_->port(), remote_->server(), std::move(options));
     if (!worker.ok()) return worker.status();
     worker_ = *std::move(worker);
     return OkStatus();
@@ -147,7 +147,6 @@ class WorkerProcess {
   env::posix::RealEnv real_;
   s3::ExternalClient external_client_{real_.env(), flags_.port, token_, flags_.scratch};
   std::unique_ptr<objects::Remote> remote_;
-  std::optional<objects::DataNode> server_;
   std::unique_ptr<Worker> worker_;
   node::Timer watch_{real_.loop()};
 };

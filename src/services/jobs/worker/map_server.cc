@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/objects/chain/access.h"
+#include "src/objects/chain/authority.h"
 #include "src/objects/disk/blocks.h"
 #include "src/services/jobs/worker/context.h"
 
@@ -32,26 +34,36 @@ objects::CallAnswer ReadForFetch(env::FileSystem& files, const KeptMapFile& kept
 // The node has no disks, so the share of the port's memory for their reads is free.
 MapServer::MapServer(objects::Port& port, objects::DataNode& node, env::FileSystem& files,
                      env::Worker& thread, Finder find)
-    : node_(node),
+    : port_(port),
+      node_(node),
       files_(files),
       thread_(thread),
       find_(std::move(find)),
       memory_(port, port.options.memory_bytes / 4) {
   node_.Serve(kFetchFrame,
-              [this](const objects::Peer&, std::string_view fields, objects::Respond respond) {
-                OnCall(fields, std::move(respond));
+              [this](const objects::Peer& peer, std::string_view fields, objects::Respond respond) {
+                calls_.Start(++last_call_, OnCall(peer, std::string(fields), std::move(respond)));
               });
 }
 
-void MapServer::OnCall(std::string_view fields, objects::Respond respond) {
+// NOLINTNEXTLINE(performance-unnecessary-value-param): it outlasts the frame
+env::Routine<> MapServer::OnCall(objects::Peer peer, std::string fields, objects::Respond respond) {
   uint64_t job = 0, attempt = 0, checksum = 0, skip = 0;
   uint32_t reducer = 0;
   if (!objects::DecodeFields(fields, &job, &attempt, &checksum, &reducer, &skip)) {
-    return respond({Status(StatusCode::kInvalidArgument, "the fetch is malformed")});
+    co_return respond({Status(StatusCode::kInvalidArgument, "the fetch is malformed")});
+  }
+  if (AccessOf(peer, {objects::Deed::kFrame, kFetchFrame}) != objects::Access::kYes) {
+    const objects::PermitRequest request{
+        peer.token, objects::PermitRequest::kMapOutput, {job, reducer}};
+    const objects::Authority::Granted permit = co_await port_.authority->Obtain(request, false);
+    // Another code would make the reducer give the file up.
+    if (!permit.ok())
+      co_return respond({Status(StatusCode::kUnavailable, permit.status().message())});
   }
   const KeptMapFile* file = find_(job, attempt);
   if (file == nullptr || file->checksum != checksum || reducer >= file->reducers) {
-    return respond({Status(StatusCode::kNotFound, "its worker no longer has the map file")});
+    co_return respond({Status(StatusCode::kNotFound, "its worker no longer has the map file")});
   }
   waiting_.push_back({*file, reducer, skip, std::move(respond)});
   AwaitMemory();

@@ -4,8 +4,9 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <string_view>
+#include <string>
 
+#include "src/env/routine.h"
 #include "src/objects/chain/budget.h"
 #include "src/objects/chain/data_node.h"
 #include "src/services/jobs/worker/map_file.h"
@@ -32,10 +33,11 @@ class MapServer {
     objects::Respond respond;
   };
 
-  void OnCall(std::string_view fields, objects::Respond respond);
+  env::Routine<> OnCall(objects::Peer peer, std::string fields, objects::Respond respond);
   void AwaitMemory();
   void Read(Fetch fetch, objects::Budget::Loan loan);
 
+  objects::Port& port_;
   objects::DataNode& node_;
   env::FileSystem& files_;
   env::Worker& thread_;
@@ -43,6 +45,8 @@ class MapServer {
   objects::Budget memory_;
   std::deque<Fetch> waiting_;  // the node bounds their number
   objects::Budget::Ticket ticket_;
+  env::RoutineSet<uint64_t> calls_;
+  uint64_t last_call_ = 0;
 };
 
 }  // namespace cairn::jobs

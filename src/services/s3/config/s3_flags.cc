@@ -85,9 +85,10 @@ void ReadGatewayTls(const Urls& urls, const Common& member, Reader* reader, S3Co
   own.protocols = {"http/1.1"};
   const auto secure = std::ranges::find_if(urls, &Url::tls);
   if (secure != urls.end() && !own.CanListen()) {
-    reader->Refuse("listen-s3-urls", ": " + Quoted(secure->text) +
-                                         " asks for TLS, which needs --s3-cert-file and "
-                                         "--s3-key-file, or --cert-file and --key-file");
+    reader->Refuse("listen-s3-urls",
+                   ": " + Quoted(secure->text) +
+                       " asks for TLS, which needs --s3-cert-file and "
+                       "--s3-key-file, or on a member --cert-file and --key-file");
   }
 }
 
@@ -215,6 +216,14 @@ std::string ReadZone(Reader* reader) {
   if (zone.size() > 63 || std::ranges::any_of(zone, is_control))
     reader->RefuseValue("zone", ": give a name of up to 63 bytes, such as rack-1");
   return zone;
+}
+
+S3Config ReadLoneGateway(const FlagValues& values, Reader* reader) {
+  Common nobody;
+  S3Config s3;
+  ReadGateway(values, &nobody, reader, &s3);
+  for (const std::string& warning : nobody.warnings) log::Warn(warning);
+  return s3;
 }
 
 Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_disk) {

@@ -38,6 +38,8 @@ FlagSet S3Flags();
 // These two are also for `cairn data-node`. The disks are in their normal form, and each is there once.
 std::vector<std::string> ReadDiskPaths(const FlagValues& values);
 std::string ReadZone(Reader* reader);
+// Likewise: only the flags of the gateway.
+S3Config ReadLoneGateway(const FlagValues& values, Reader* reader);
 
 // InvalidArgument has one line that says what to do. Adds to the warnings of `member`.
 // With `needs_disk`, the member gets the default disk even without a gateway.

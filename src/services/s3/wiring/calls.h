@@ -26,5 +26,9 @@ inline constexpr char kLostFiles[] = "/cairnpb.Mount/LostFiles";
 inline constexpr char kDisarm[] = "/cairnpb.Objects/Disarm";
 // The request is a node's name, and the answer the text of its token.
 inline constexpr char kToken[] = "/cairnpb.Objects/Token";
+// The answer is an objects::pb::Tokens without its secret. Those from before a restore have no `cluster`.
+inline constexpr char kTokens[] = "/cairnpb.Objects/Tokens";
+// An objects::pb::TokenChange. It may be repeated. With `add`, the answer is the text of the token.
+inline constexpr char kChangeTokens[] = "/cairnpb.Objects/ChangeTokens";
 
 }  // namespace cairn::s3::calls

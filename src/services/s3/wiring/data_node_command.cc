@@ -5,11 +5,13 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/monitor/page_files.h"
 #include "src/env/posix/limits.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
 #include "src/library/node/timer.h"
+#include "src/net/tls/network.h"
 #include "src/objects/node/standalone_node.h"
 #include "src/services/common/config/flag_reader.h"
 #include "src/services/s3/config/s3_flags.h"
@@ -18,12 +20,18 @@
 namespace cairn::s3 {
 namespace {
 
+constexpr env::Duration kGatewayGrace = env::seconds(5);
+
 struct DataNodeFlags {
   std::string token;  // its file
   std::string data_dir;
   std::string zone;
   std::vector<std::string> disks;
   ExternalClientFlags port;
+  config::S3Config s3;  // of its gateway
+  std::vector<OwnPath> own_paths;
+
+  bool has_gateway() const { return !s3.listen.empty(); }
 };
 
 class DataNodeProcess {
@@ -37,7 +45,8 @@ class DataNodeProcess {
     // This must come before any thread starts.
     const env::posix::SignalWatcher signals(real_.loop(), {SIGTERM, SIGINT}, [this](int signal) {
       log::Info("received signal; shutting down", {{"signal", signal}});
-      real_.loop().Stop();
+      if (gateway_ == nullptr || std::exchange(stopping_, true)) return real_.loop().Stop();
+      gateway_->Shutdown(kGatewayGrace, [this] { real_.loop().Stop(); });
     });
     if (Status s = external_client_.Open(); !s.ok()) return s;
     node_ = objects::StandaloneNode::Make(external_client_.env(), Options());
@@ -48,24 +57,54 @@ class DataNodeProcess {
 
  private:
   objects::StandaloneOptions Options() {
-    const uint64_t files = env::posix::RaiseOpenFileLimit();
     objects::StandaloneOptions options{
         .token = external_client_.token(),
         .zone = flags_.zone,
         .disks = flags_.disks,
         .mounts_folder = flags_.data_dir + "/disks",
-        .open_files = std::clamp<size_t>(files / 8 / flags_.disks.size(), 4, 256),
+        .open_files =
+            std::clamp<size_t>(files_ / 8 / std::max<size_t>(flags_.disks.size(), 1), 4, 256),
+        .writes = flags_.has_gateway(),
         .on_contact = [this](const objects::Contact& contact) { OnContact(contact); }};
-    // It uses only the half for its disks, since it has no clients.
-    options.port.memory_bytes = std::min<uint64_t>(env::posix::MemoryLimit() / 2, 512 << 20);
+    // Without clients, it uses only the half for its disks.
+    options.port.memory_bytes = flags_.has_gateway() ? memory_ / 5 * 3 : memory_;
     // A chain needs a connection from its predecessor, one to its successor, and a file.
-    options.port.max_connections = std::clamp<size_t>(files / 4, 8, 16384);
+    options.port.max_connections =
+        std::clamp<size_t>(files_ / (flags_.has_gateway() ? 8 : 4), 8, 16384);
+    options.port.max_own_extents =
+        std::min(options.port.max_own_extents, options.port.max_connections / 4);
     return options;
+  }
+
+  // After the node has joined. Before, its writer might take a cloned disk for the original.
+  Status OpenGateway() {
+    auto network = tls::Wrap(real_.env(), flags_.s3.tls);
+    if (!network.ok()) return network.status();
+    clients_ = *std::move(network);
+    GatewayOptions options;
+    options.region = flags_.s3.region;
+    options.domain = flags_.s3.domain;
+    options.max_connections = std::clamp<size_t>(files_ / 4, 8, 16384);
+    options.memory_bytes = memory_ / 5 * 2;
+    // It does not know how long the members keep the trash.
+    options.pin_after = env::seconds(5);
+    options.own_paths = flags_.own_paths;
+    options.page_file = monitor::PageFile;
+    const objects::Writer writer = node_->writer();
+    gateway_ = Gateway::Create({writer.env.executor, writer.env.files, *clients_}, writer.client,
+                               writer.session, writer.extents, options);
+    for (const env::Address& address : flags_.s3.listen) {
+      const Result<env::Address> bound = gateway_->Listen(address);
+      if (!bound.ok())
+        return {bound.status().code(), bound.status().message() + "; see --listen-s3-urls"};
+      log::Info("serving S3's clients", {{"address", bound->text}});
+    }
+    return OkStatus();
   }
 
   void OnContact(const objects::Contact& contact) {
     external_client_.NoteMembers(contact.members);
-    if (!address_.text.empty()) return;
+    if (!address_.text.empty() || flags_.disks.empty()) return;
     const Result<env::Address> address = external_client_.Listen(node_->server(), contact.own_host);
     if (!address.ok()) return Fail(address.status());
     address_ = *address;
@@ -78,6 +117,7 @@ class DataNodeProcess {
       if (Status s = external_client_.Judge(node_->status(), node_->joined()); !s.ok())
         return Fail(s);
       if (!node_->joined() || std::exchange(ready_, true)) return;
+      if (Status s = flags_.has_gateway() ? OpenGateway() : OkStatus(); !s.ok()) return Fail(s);
       log::Info("the data node has joined its cluster",
                 {{"name", external_client_.token().name}, {"address", address_.text}});
       env::posix::TellSupervisorReady();
@@ -90,13 +130,17 @@ class DataNodeProcess {
   }
 
   const DataNodeFlags flags_;
+  const uint64_t files_ = env::posix::RaiseOpenFileLimit();
+  const uint64_t memory_ = std::min<uint64_t>(env::posix::MemoryLimit() / 2, 512 << 20);
   env::Address address_;
   Status failure_;
-  bool ready_ = false;
+  bool ready_ = false, stopping_ = false;
   // Each uses only those above it.
   env::posix::RealEnv real_;
   ExternalClient external_client_;
   std::unique_ptr<objects::StandaloneNode> node_;
+  std::unique_ptr<env::Network> clients_;
+  std::unique_ptr<Gateway> gateway_;
   node::Timer watch_{real_.loop()};
 };
 
@@ -104,6 +148,8 @@ Status RunDataNode(DataNodeFlags flags) {
   env::posix::PosixFileSystem files;
   Result<objects::Token> token = ReadToken(files, flags.token);
   if (!token.ok()) return token.status();
+  if (flags.has_gateway() && token->key.token == 0)
+    return Invalid("a gateway needs a token from `cairn node add NAME --for=gateway`");
   flags.data_dir =
       env::posix::RealPath(flags.data_dir.empty() ? token->name + ".data-node" : flags.data_dir);
   for (const std::string& disk : flags.disks) {
@@ -119,13 +165,20 @@ Status RunDataNode(DataNodeFlags flags) {
   return DataNodeProcess(std::move(flags), *std::move(token)).Run();
 }
 
-Result<int> RunDataNodeCommand(const frontend::Invocation& call) {
+Result<int> RunDataNodeCommand(const std::vector<OwnPath>& own_paths,
+                               const frontend::Invocation& call) {
   DataNodeFlags flags;
   const Status read = ReadAsSettings(call, [&](config::Reader& reader, const auto& values) {
-    flags = {reader.Text("token"), reader.Text("data-dir"), config::ReadZone(&reader),
+    flags = {reader.Text("token"),
+             reader.Text("data-dir"),
+             config::ReadZone(&reader),
              config::ReadDiskPaths(values),
-             ReadExternalClientFlags(reader, "listen-data-urls", "advertise-data-url")};
-    if (flags.token.empty() || flags.disks.empty()) reader.Fail("--token or --disk is empty");
+             ReadExternalClientFlags(reader, "listen-data-urls", "advertise-data-url"),
+             config::ReadLoneGateway(values, &reader),
+             own_paths};
+    if (flags.token.empty()) reader.Fail("--token is empty");
+    if (!flags.has_gateway() && flags.disks.empty())
+      reader.Fail("--disk is missing; only a gateway needs none");
   });
   if (!read.ok()) return read;
   std::signal(SIGPIPE, SIG_IGN);
@@ -136,27 +189,41 @@ Result<int> RunDataNodeCommand(const frontend::Invocation& call) {
 
 }  // namespace
 
-frontend::Command DataNodeCommand() {
-  return {"data-node",
-          frontend::Task::kObjects,
-          "keep bytes of objects on a machine that is no member",
-          "Its disks get their share by themselves. SIGTERM or Ctrl-C stops it. See "
-          "docs/operating/disks.md.",
-          {{"", "--token=FILE --disk=DIR", "", RunDataNodeCommand}},
-          {{"",
-            {{"token", "FILE", "the file from `cairn node create`; it has this node's name"},
-             {"disk", "DIR...", "an empty folder for the bytes; give it once for each disk"},
-             {"zone", "NAME", "machines that may fail together; default: this node's name"},
-             {"data-dir", "DIR", "for a few notes, outside the disks; default: NAME.data-node"},
-             {"listen-data-urls", "URL",
-              "its data port; default: the address by which it reaches the members, with any free "
-              "port"},
-             {"advertise-data-url", "URL", "where others reach it; default: where it listens"}},
-            "",
-            /*lenient=*/true},
-           PeerTlsFlags()},
-          "cairn data-node --token=d1.token --disk=/mnt/disk1 --disk=/mnt/disk2",
-          "0 after a signal. 1 if it cannot start. 2 if a flag is wrong."};
+frontend::Command DataNodeCommand(std::vector<OwnPath> own_paths) {
+  // A verb is a plain function, and a program has one list of services.
+  static const std::vector<OwnPath> kOwnPaths = std::move(own_paths);
+  const auto run = [](const frontend::Invocation& call) {
+    return RunDataNodeCommand(kOwnPaths, call);
+  };
+  return {
+      "data-node",
+      frontend::Task::kObjects,
+      "keep bytes of objects on a machine that is no member",
+      "Its disks get their share by themselves. SIGTERM or Ctrl-C stops it. See "
+      "docs/operating/disks.md.",
+      {{"", "--token=FILE", "", run}},
+      {{"",
+        {{"token", "FILE", "the file from `cairn node create`; it has this node's name"},
+         {"disk", "DIR...", "an empty folder for the bytes; give it once for each disk"},
+         {"zone", "NAME", "machines that may fail together; default: this node's name"},
+         {"data-dir", "DIR", "for a few notes, outside the disks; default: NAME.data-node"},
+         {"listen-data-urls", "URL",
+          "its data port; default: the address by which it reaches the members, with any free "
+          "port"},
+         {"advertise-data-url", "URL", "where others reach it; default: where it listens"}},
+        "",
+        /*lenient=*/true},
+       {"",
+        {{"listen-s3-urls", "URLS", "where to listen for S3's clients; --disk is then optional"},
+         {"s3-cert-file", "FILE", "the certificate for them"},
+         {"s3-key-file", "FILE", "the key of that"},
+         {"s3-domain", "DOMAIN", "also serve BUCKET.DOMAIN/KEY"},
+         {"s3-region", "NAME", "the only region that signatures may name; default: any"}},
+        "With a token for a gateway",
+        /*lenient=*/true},
+       PeerTlsFlags()},
+      "cairn data-node --token=d1.token --disk=/mnt/disk1 --disk=/mnt/disk2",
+      "0 after a signal. 1 if it cannot start. 2 if a flag is wrong."};
 }
 
 }  // namespace cairn::s3

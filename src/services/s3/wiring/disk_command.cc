@@ -16,7 +16,6 @@
 #include "src/env/file.h"
 #include "src/env/posix/real_env.h"
 #include "src/objects/ledger/stripes.h"
-#include "src/objects/remote/token.h"
 #include "src/services/common/config/values.h"
 
 namespace cairn::s3 {
@@ -250,28 +249,6 @@ Printed RemoveDisks(RootClient& cluster, const Invocation& call) {
       Change<cairnpb::Objects>(cluster, calls::kRemoveDisks, choice->SerializeAsString());
   if (!chosen.ok()) return chosen.status();
   return EachDisk(*chosen, "removed ", "");
-}
-
-Printed AddNode(RootClient& cluster, const Invocation& call) {
-  const std::string& name = call.operands[0];
-  if (Status s = objects::CheckNodeName(name); !s.ok()) return s;
-  const std::string path = call.Has("token") ? call.Get("token") : name + ".token";
-  const Result<std::string> token = cluster.Ask(calls::kToken, name);
-  if (!token.ok()) return token;
-  env::posix::PosixFileSystem files;
-  const auto file = files.Open(path, env::OpenMode::kCreateNew);
-  if (!file.ok()) {
-    return Status(StatusCode::kFailedPrecondition,
-                  file.status().message() + "; name a new file with --token");
-  }
-  Status written = (*file)->WriteAt(0, *token);
-  if (written.ok()) written = (*file)->Sync();
-  if (!written.ok()) {
-    (void)files.Remove(path);
-    return written;
-  }
-  return "wrote " + path + " for `cairn data-node` or `cairn worker`\n" +
-         "Keep it secret. It opens all objects and access keys, and cannot be revoked.\n";
 }
 
 Printed ListNodes(RootClient& cluster, const Invocation& call) {

@@ -10,7 +10,6 @@ Printed ListDisks(RootClient& cluster, const Invocation& call);
 Printed DrainDisks(RootClient& cluster, const Invocation& call);
 Printed RemoveDisks(RootClient& cluster, const Invocation& call);
 
-Printed AddNode(RootClient& cluster, const Invocation& call);
 Printed ListNodes(RootClient& cluster, const Invocation& call);
 
 Printed ShowOrSetCoding(RootClient& cluster, const Invocation& call);

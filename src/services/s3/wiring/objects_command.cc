@@ -23,6 +23,7 @@
 #include "src/services/s3/wiring/data_node_command.h"
 #include "src/services/s3/wiring/disk_command.h"
 #include "src/services/s3/wiring/restore_command.h"
+#include "src/services/s3/wiring/token_command.h"
 
 namespace cairn::s3 {
 namespace {
@@ -327,17 +328,26 @@ frontend::Command NodeCommand() {
           frontend::Task::kObjects,
           "machines with disks, and tokens for data nodes and workers",
           R"(With users on, this needs the role root of the default store. See
-docs/operating/disks.md and workers.md.
+docs/operating/tokens.md and disks.md.
 
-All tokens of a cluster have the same secret. It opens all objects and access keys. The cluster
-keeps no list of tokens, and cannot revoke one.)",
+Each token has its own secret, and opens only what its kind of process needs.)",
           {{"create|add", "NAME", "write a token for a data node or a worker", AsRoot<AddNode>},
            {"ls", "", "list the machines with disks, and their data ports", AsRoot<ListNodes>},
            {"status", "NAME", "show one machine", AsRoot<ListNodes>},
-           {"rm", "NAME", "forget all disks of one that has stopped", AsRoot<RemoveDisks>}},
-          {{"create", {{"token", "FILE", "a new file for the token; default: NAME.token"}}},
-           {"ls status", {client::kJsonFlag}},
-           {"rm", {client::kYesFlag, kLastCopyFlag}},
+           {"rm", "NAME", "end its tokens, and forget its disks, which must have stopped",
+            AsRoot<RemoveNode>},
+           {"tokens", "", "list the tokens", AsRoot<ListTokens>},
+           {"revoke", "NAME [ID]", "end its tokens, or one of them; its disks stay",
+            AsRoot<RevokeTokens>},
+           {"retire-old-tokens", "", "end all tokens of release 0.3.0", AsRoot<RetireOldTokens>}},
+          {{"create",
+            {{"token", "FILE", "a new file for the token; default: NAME.token"},
+             {"for", "KIND",
+              "data-node, worker or gateway; default: whichever of the first two uses it first"}}},
+           {"ls status tokens", {client::kJsonFlag}},
+           {"rm revoke retire-old-tokens", {client::kYesFlag}},
+           {"rm retire-old-tokens",
+            {{"force", "", "even if that loses disks which may have the last copy of some bytes"}}},
            client::ConnectionFlags()},
           "cairn node create d1 --token=d1.token"};
 }
@@ -371,9 +381,13 @@ docs/operating/objects.md and disks.md.)",
 
 }  // namespace
 
-std::vector<frontend::Command> ObjectsCommands() {
-  return {KeyCommand(),  BucketCommand(),   DiskCommand(),
-          NodeCommand(), DataNodeCommand(), ObjectsCommand()};
+std::vector<frontend::Command> ObjectsCommands(std::vector<OwnPath> own_paths) {
+  return {KeyCommand(),
+          BucketCommand(),
+          DiskCommand(),
+          NodeCommand(),
+          DataNodeCommand(std::move(own_paths)),
+          ObjectsCommand()};
 }
 
 }  // namespace cairn::s3

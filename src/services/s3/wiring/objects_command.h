@@ -4,9 +4,10 @@
 #include <vector>
 
 #include "src/services/common/command.h"
+#include "src/services/s3/gateway/gateway.h"
 
 namespace cairn::s3 {
 
-std::vector<frontend::Command> ObjectsCommands();
+std::vector<frontend::Command> ObjectsCommands(std::vector<OwnPath> own_paths);
 
 }  // namespace cairn::s3

@@ -12,6 +12,7 @@
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/figures.h"
 #include "src/objects/node/store_kind.h"
+#include "src/objects/remote/ownership.h"
 #include "src/objects/remote/token.h"
 #include "src/services/s3/wiring/calls.h"
 #include "src/services/s3/wiring/disk_orders.h"
@@ -51,6 +52,8 @@ std::vector<frontend::RootCall> OperatorCalls::All() {
           call(calls::kRemoveDisks, &OperatorCalls::RemoveDisks),
           call(calls::kCheck, &OperatorCalls::Check),
           call(calls::kDisarm, &OperatorCalls::Disarm),
+          call(calls::kTokens, &OperatorCalls::ListTokens),
+          call(calls::kChangeTokens, &OperatorCalls::ChangeTokens),
           call(calls::kToken, &OperatorCalls::MakeToken)};
 }
 
@@ -202,16 +205,55 @@ void OperatorCalls::ProposeAndRepeat(member::GroupMember& files, const std::stri
 
 void OperatorCalls::MakeToken(member::GroupMember& files, const Call& call) {
   if (Status s = objects::CheckNodeName(call.request); !s.ok()) return call.answer(s);
-  const objects::pb::LedgerState state = objects::ReadLedgerState(files.store());
-  objects::Token token{call.request, {cluster_, state.store_id(), state.secret()}, {}};
-  for (const objects::pb::NodeRecord& node : objects::ReadNodes(files.store())) {
-    if (!node.standalone()) token.members.push_back({node.address()});
+  objects::pb::TokenChange change;
+  change.mutable_add()->set_name(call.request);
+  ChangeTokens(files, {change.SerializeAsString(), call.deadline, call.answer});
+}
+
+void OperatorCalls::ListTokens(member::GroupMember& files, const Call& call) {
+  objects::pb::Tokens all = objects::ReadTokens(files.store());
+  all.clear_members_secret();
+  for (objects::pb::TokenRecord& token : *all.mutable_tokens()) {
+    if (token.cluster() != cluster_.value) token.clear_cluster();
   }
-  if (token.members.empty()) {
-    return call.answer(
-        Status(StatusCode::kUnavailable, "no member has a disk for objects; see `cairn disk ls`"));
+  call.answer(all.SerializeAsString());
+}
+
+void OperatorCalls::ChangeTokens(member::GroupMember& files, const Call& call) {
+  objects::pb::LedgerCommand command;
+  objects::pb::TokenChange& change = *command.mutable_tokens();
+  if (!change.ParseFromString(call.request)) return call.answer(MalformedCall());
+  objects::Token token{change.add().name(), objects::KeyOfToken(files.store(), cluster_, 0), {}};
+  if (change.has_add()) {
+    if (Status s = objects::CheckNodeName(token.name); !s.ok()) return call.answer(s);
+    for (const objects::pb::NodeRecord& node : objects::ReadNodes(files.store())) {
+      if (!node.standalone()) token.members.push_back({node.address()});
+    }
+    if (token.members.empty()) {
+      return call.answer(Status(StatusCode::kUnavailable,
+                                "no member has a disk for objects; see `cairn disk ls`"));
+    }
+    change.mutable_add()->set_cluster(cluster_.value);
+    change.mutable_add()->set_created_ms(files.UseClock().NowMs());
   }
-  call.answer(objects::FormatToken(token));
+  // A restored cluster has such records before it has agreed on their version.
+  const bool has_records = objects::ReadLedgerState(files.store()).tokens_version() > 0;
+  if (Status s = files.versions().Check(version::kFifth); !s.ok() && !has_records) {
+    const bool old_will_do =
+        change.has_add() && change.add().use() == objects::pb::TokenRecord::UNUSED;
+    return old_will_do ? call.answer(objects::FormatToken(token)) : call.answer(s);
+  }
+  change.mutable_members_secret()->resize(objects::kPortSecretBytes);
+  executor_.FillSecret(*change.mutable_members_secret());
+  auto done = [this, token, answer = call.answer](const Result<std::string>& applied) mutable {
+    const Result<objects::pb::LedgerReply> reply = objects::DecodeLedgerReply(applied);
+    if (!reply.ok() || reply->token() == 0) return answer(applied);
+    if (node_.store() == nullptr) return answer(NotServing());
+    token.key = objects::KeyOfToken(node_.store()->store(), cluster_, reply->token());
+    answer(objects::FormatToken(token));
+  };
+  files.replica().Propose(objects::EncodeCommand(command), call.deadline,
+                          lifetime_.Guard(std::move(done)));
 }
 
 void OperatorCalls::ProposeToLedger(member::GroupMember& files, const std::string& command,

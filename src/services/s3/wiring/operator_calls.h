@@ -50,6 +50,8 @@ class OperatorCalls {
   void Check(member::GroupMember& files, const Call& call);
   void Disarm(member::GroupMember& files, const Call& call);
   void MakeToken(member::GroupMember& files, const Call& call);
+  void ListTokens(member::GroupMember& files, const Call& call);
+  void ChangeTokens(member::GroupMember& files, const Call& call);
   void ProposeToLedger(member::GroupMember& files, const std::string& command,
                        const cairnpb::Objects& before, const Call& call);
 

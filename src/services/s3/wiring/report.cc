@@ -10,6 +10,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/objects/ledger/node_table.h"
 #include "src/objects/ledger/stripes.h"
+#include "src/objects/ledger/tokens.h"
 #include "src/objects/manager/figures.h"
 #include "src/store/mvcc/store.h"
 
@@ -64,6 +65,36 @@ void AddCoding(const objects::Figures& figures, cairnpb::Objects* report) {
   may_fail.set_zones(std::max(figures.weakest.zones(), 1u) - 1);
 }
 
+void AddTokens(const objects::pb::Tokens& all, ClusterId cluster, cairnpb::Objects* report) {
+  report->set_old_tokens(!all.old_retired());
+  for (const objects::pb::TokenRecord& token : all.tokens()) {
+    const auto& named = report->outdated_tokens();
+    if (token.cluster() != cluster.value && named.size() < 8 &&
+        std::ranges::count(named, token.name()) == 0)
+      report->add_outdated_tokens(token.name());
+  }
+}
+
+void AddRisksOfTokens(const cairnpb::Objects& objects, monitor::Risks* risks) {
+  if (objects.old_tokens()) {
+    risks->push_back({"tokens of 0.3.0 still work",
+                      "tokens",
+                      {cairnpb::Problem::NOTE, "old_tokens",
+                       "Tokens of release 0.3.0 still work. They open all objects and files.",
+                       "Start each data node and worker with a new token. Then run:",
+                       "docs/operating/tokens.md#tokens-of-030", "cairn node retire-old-tokens"}});
+  }
+  if (objects.outdated_tokens().empty()) return;
+  const std::vector names(objects.outdated_tokens().begin(), objects.outdated_tokens().end());
+  risks->push_back(
+      {"nodes need new tokens",
+       "tokens",
+       {cairnpb::Problem::NOTE, "outdated_tokens",
+        "Since a restore or a recovery, the tokens of " + monitor::Listed(names) + " do not work.",
+        "Make new ones with `cairn node add`, or end them with `cairn node revoke`.",
+        "docs/operating/tokens.md#after-a-restore"}});
+}
+
 double AsMetric(uint64_t number) { return static_cast<double>(number); }
 
 }  // namespace
@@ -97,6 +128,7 @@ cairnpb::Objects ReportOf(const mvcc::Store& files, ClusterId cluster) {
   for (const objects::pb::NodeRecord& node : figures.nodes) {
     for (const objects::pb::DiskRecord& disk : node.disks()) AddTwins({&node, &disk}, &report);
   }
+  AddTokens(objects::ReadTokens(files), cluster, &report);
   // A long list leaves the first page by page, and the second at its end.
   report.set_bytes(figures.named_bytes - std::min(figures.named_bytes, figures.trash_bytes));
   report.set_extents(figures.extents);
@@ -149,6 +181,7 @@ void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
           "Anybody who reaches etcd's port can make an access key for S3, and run jobs with it.",
           "Switch users on in the default store.", "docs/operating/objects.md#access-keys"}});
   }
+  AddRisksOfTokens(report.objects(), risks);
   if (report.objects().frozen()) {
     risks->push_back({"the bytes of deleted objects are not freed",
                       "objects",

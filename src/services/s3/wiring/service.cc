@@ -122,8 +122,10 @@ class RunningS3 final : public frontend::Running {
     }
     hosted_->node().AddReports(&jobs);
     monitor::AddBackground(jobs, vitals);
-    if (member::GroupMember* files = hosted_->node().store())
+    if (member::GroupMember* files = hosted_->node().store()) {
       *vitals->mutable_objects() = ReportOf(files->store(), cluster_);
+      if (!files->versions().Allows(version::kFifth)) vitals->mutable_objects()->clear_old_tokens();
+    }
     for (const std::string& disk : hosted_->node().unusable_disks())
       vitals->add_unusable_disks(monitor::Printable(disk));
   }
@@ -225,10 +227,11 @@ frontend::Service AsService(std::vector<OwnPath> own_paths) {
       .after_going_back =
           "Start the members with their old --disk. No bytes of objects are freed until you run\n"
           "`cairn objects resume`. See docs/operating/objects.md#backups\n"
+          "Data nodes and workers need new tokens from `cairn node add`.\n"
           "If those disks are gone, see docs/operating/disks.md#lost-bytes\n",
       .recover_command = [] { return objects::ResumeCommand(ClusterId()); }};
   return {.flags = config::S3Flags(),
-          .commands = ObjectsCommands(),
+          .commands = ObjectsCommands(own_paths),
           .outside_data = {bytes},
           .configure = std::bind_front(ConfigureS3, std::move(own_paths))};
 }
