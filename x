@@ -78,7 +78,7 @@ usage: ./x COMMAND
                      500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes
   endurance --sqlite random SQL on a volume while programs and members fail; 2 GiB imported and scanned
   witness [options]  1,000 faults in real clusters of two machines and a witness (./x witness --help)
-  engines [options]  pyarrow, Polars, Dask, Delta Lake and Iceberg on S3; needs micromamba (./x engines --help)
+  engines [options]  engines of tables, mc, s5cmd and Terraform on S3; needs micromamba (./x engines --help)
   fmt                format all sources
   lint [--all]       format, layers, file lengths, scripts, clang-tidy (on changed .cc files; --all: on all)
   ci [--all]         lint and test --all, then the tests of changed folders with sanitizers (--all: of all folders)

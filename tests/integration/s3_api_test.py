@@ -70,7 +70,7 @@ class Buckets(S3Case):
     def test_what_is_not_served_never_seems_to_succeed(self):
         path = self.path("k")
         self.s3.put(path, b"old").ok()
-        for name in ("policy", "encryption", "replication", "website"):
+        for name in ("encryption", "replication", "website"):
             self.expect("501 NotImplemented", self.s3.put(self.bucket, b"<a/>", query={name: ""}), name)
         for name in ("retention", "legal-hold"):
             self.expect("400 MalformedXML", self.s3.put(path, b"<a/>", query={name: ""}), name)
@@ -259,7 +259,7 @@ class BadUploads(S3Case):
             self.expect("403 RequestTimeTooSkewed", self.s3.put(self.object, b"new", skew_s=skew_s))
         for outcome, name, value in (("403 AccessDenied", "x-amz-meta-unsigned", "1"),
                                      ("400 AuthorizationHeaderMalformed", "authorization", "AWS4-HMAC-SHA256 a=b"),
-                                     ("400 InvalidRequest", "authorization", f"AWS {key.id}:c2lnbmF0dXJl")):
+                                     ("403 SignatureDoesNotMatch", "authorization", f"AWS {key.id}:c2lnbmF0dXJl")):
             request = self.s3.sign("PUT", self.object, b"new")
             request.headers[name] = value
             self.expect(outcome, self.s3.send(request))

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Runs the manual's examples for engines of tables, plain and over TLS. A member is killed during each.
+It also tries mc, s5cmd and Terraform's AWS provider.
 
-The first run installs the engines from conda-forge into build/engines, with micromamba. That takes about 3 GB.
+The first run installs the engines from conda-forge into build/engines, with micromamba. That takes about 4 GB.
 """
 
 import argparse
@@ -14,12 +15,15 @@ from cluster import PATIENCE_S, ROOT
 from s3_cluster import S3Cluster, aws_environment
 from s3_deaths import Deaths
 from s3_manual import example
+from s3_tools import Tools
 
 # pyiceberg needs an older Python than deltalake.
 PACKAGES = {"tables": ["pyarrow", "polars", "dask-core", "pandas", "s3fs>=2025", "deltalake"],
-            "iceberg": ["python=3.13", "pyiceberg", "pyarrow", "sqlalchemy"]}
+            "iceberg": ["python=3.13", "pyiceberg", "pyarrow", "sqlalchemy"],
+            "tools": ["minio-client", "s5cmd", "opentofu", "terraform-provider-aws"]}
 # By their headings in the manual. Each example prints the sum of 1, 2 and 3.
 ENGINES = {"pyarrow": "tables", "Polars": "tables", "Dask": "tables", "Delta Lake": "tables", "Iceberg": "iceberg"}
+TOOLS = {"mc": Tools.mc, "s5cmd": Tools.s5cmd, "Terraform": Tools.terraform}
 RACERS, COMMITS = 4, 5
 # These follow the lines of the example that come before its first write.
 RACER = """
@@ -31,7 +35,7 @@ print(*DeltaTable("s3://tables/delta", storage_options=options).to_pyarrow_table
 """
 
 
-def python_of(name):
+def folder_of(name):
     """Installs the environment if need be."""
     folder = ROOT / "build/engines" / name
     stamp, wanted = folder / "installed", " ".join(PACKAGES[name])
@@ -42,7 +46,7 @@ def python_of(name):
         subprocess.run(["micromamba", "create", "--quiet", "--yes", "--prefix", folder, "--override-channels",
                         "--channel", "conda-forge", *PACKAGES[name]], check=True)
         stamp.write_text(wanted)
-    return folder / "bin/python"
+    return folder
 
 
 def run(cluster, engine, script):
@@ -51,7 +55,8 @@ def run(cluster, engine, script):
     if cluster.tls:
         script = script.replace("http://", "https://")
         environment["SSL_CERT_FILE"] = environment["AWS_CA_BUNDLE"] = cluster.authority.path("ca.pem")
-    done = subprocess.run([python_of(ENGINES[engine]), "-c", script], cwd=cluster.folder, env=environment,
+    python = folder_of(ENGINES[engine]) / "bin/python"
+    done = subprocess.run([python, "-c", script], cwd=cluster.folder, env=environment,
                           stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     assert done.returncode == 0, f"{engine} has failed:\n{script}\n{done.stdout}{done.stderr}"
     return done.stdout.split()
@@ -85,17 +90,20 @@ def races(cluster):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", choices=ENGINES)
+    parser.add_argument("--only", choices=[*ENGINES, *TOOLS])
     parser.add_argument("--install", action="store_true", help="install the engines, and run nothing")
     options = parser.parse_args()
     sys.stdout.reconfigure(line_buffering=True)
-    engines = [options.only] if options.only else list(ENGINES)
-    for engine in engines:
-        python_of(ENGINES[engine])
+    engines, tools = ([name for name in names if options.only in (None, name)] for names in (ENGINES, TOOLS))
+    for name in engines + tools:
+        folder_of(ENGINES.get(name, "tools"))
     for tls in () if options.install else (False, True):
         print("over TLS" if tls else "plain")
         with S3Cluster(tls=tls) as cluster:
             cluster.client().put("tables").ok()
+            for tool in tools:
+                TOOLS[tool](Tools(cluster, folder_of("tools")))
+                print(f"  {tool} works")
             deaths = Deaths(cluster, after_bytes=2000)
             for engine in engines:
                 with deaths.next() as address:

@@ -8,7 +8,7 @@ PAGE = ROOT / "docs/using/s3.md"
 ADDRESS = "127.0.0.1:9000"
 
 
-def example(heading, address=ADDRESS):
+def example(heading, address=ADDRESS, page=PAGE.name):
     """The first block of code below a heading."""
-    section = PAGE.read_text(encoding="utf-8").split(f"# {heading}\n")[1]
+    section = PAGE.with_name(page).read_text(encoding="utf-8").split(f"# {heading}\n")[1]
     return re.search(r"^```\w*\n(.*?)^```", section, re.MULTILINE | re.DOTALL)[1].replace(ADDRESS, address)

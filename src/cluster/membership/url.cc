@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "src/cluster/membership/ip_address.h"
 #include "src/net/tls/network.h"
 
 namespace cairn::membership {
@@ -201,6 +202,34 @@ bool SamePlaces(const std::vector<std::string>& a, const std::vector<std::string
     });
   };
   return all_in(ours, theirs) && all_in(theirs, ours);
+}
+
+std::string IpAddressBytes(std::string_view text) {
+  if (text.starts_with('[')) {
+    text = text.substr(1, text.find(']') - 1);
+  } else if (text.find(':') == text.rfind(':')) {
+    text = text.substr(0, text.find(':'));
+  }
+  boost::system::error_code error;
+  const auto address =
+      boost::asio::ip::make_address(std::string(text.substr(0, text.find('%'))), error);
+  if (error) return {};
+  const auto as_text = [](const auto& bytes) { return std::string(bytes.begin(), bytes.end()); };
+  if (address.is_v4()) return as_text(address.to_v4().to_bytes());
+  return as_text(address.to_v6().to_bytes()).substr(address.to_v6().is_v4_mapped() ? 12 : 0);
+}
+
+std::string IpNetworkBytes(std::string_view text) {
+  const size_t slash = text.find('/');
+  const std::string address = IpAddressBytes(text.substr(0, slash));
+  size_t bits = 8 * address.size();
+  if (slash != std::string_view::npos) {
+    const char* end = text.data() + text.size();
+    const auto read = std::from_chars(text.data() + slash + 1, end, bits);
+    if (read.ec != std::errc() || read.ptr != end) return {};
+  }
+  if (address.empty() || bits > 8 * address.size()) return {};
+  return address + static_cast<char>(bits);
 }
 
 }  // namespace cairn::membership

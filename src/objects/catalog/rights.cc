@@ -130,8 +130,7 @@ bool Preconditions::HasOwnRight(Action::Name action, std::string_view bucket_nam
                                 GrantScope scope) const {
   if (caller_.anonymous()) return false;
   // These open the way to all else, so they need all of the bucket.
-  const bool governs =
-      IsChange(action) && (IsOnPolicy(action) || action == Action::BypassGovernanceRetention);
+  const bool governs = IsOnPolicy(action) || action == Action::BypassGovernanceRetention;
   if (governs) scope = "";
   if (!IsWithinLimits(access_key, action, bucket_name, scope)) return false;
   if (access_key.user().empty())
@@ -146,7 +145,8 @@ bool Preconditions::HasOwnRight(Action::Name action, std::string_view bucket_nam
   const auto reads = [&] { return users.MayRead(user, {begin, end}).ok(); };
   const auto writes = [&] { return users.MayWrite(user, {begin, end}).ok(); };
   if (action == Action::ListMultipartUploadParts) return writes() || reads();
-  return IsChange(action) ? writes() && (!governs || reads()) : reads();
+  if (governs) return writes() && reads();
+  return IsChange(action) ? writes() : reads();
 }
 
 bool Preconditions::May(Action::Name action, GrantScope scope, std::optional<uint64_t> version) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/membership/ip_address.h"
 #include "src/env/bulk_file.h"
 #include "src/services/common/config/flag_reader.h"
 
@@ -33,10 +34,14 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
      "how long a disk may be away before its copies are made again"},
     {"s3-cert-file", kPath, "", kOwn, "the certificate for S3's clients (default: --cert-file)"},
     {"s3-domain", kText, "", kOwn, "also serve BUCKET.DOMAIN/KEY"},
+    {"s3-initial-key", kText, "", kOwn, "the id of an access key to make at the first start"},
+    {"s3-initial-secret-file", kPath, "", kOwn, "its first line is the secret of --s3-initial-key"},
     {"s3-key-file", kPath, "", kOwn, "the key of --s3-cert-file"},
     {"s3-lifecycle-day", kDuration, "24h", kOwn,
      "for tests only: how long a day of lifecycle rules lasts"},
     {"s3-region", kText, "", kOwn, "the only region that signatures may name (default: any)"},
+    {"s3-trusted-proxies", kList, "", kOwn,
+     "addresses or networks whose X-Forwarded-For and X-Forwarded-Proto count in policies"},
     {"scrub-interval", kDuration, "336h", kOwn,
      "how often all bytes of objects are read and checked; 0: never"},
     {"zone", kText, "", kOwn,
@@ -100,7 +105,11 @@ void ReadGateway(const FlagValues& values, Common* member, Reader* reader, S3Con
   s3->domain = absl::AsciiStrToLower(ReadName("s3-domain", "s3.example.com", reader));
   s3->region = ReadName("s3-region", "us-east-1", reader);
   ReadGatewayTls(urls, *member, reader, s3);
-  for (const std::string_view flag : {"s3-cert-file", "s3-domain", "s3-region"}) {
+  for (const std::string& proxy : values.GetList("s3-trusted-proxies")) {
+    if (s3->trusted_proxies.emplace_back(membership::IpNetworkBytes(proxy)).empty())
+      reader->RefuseValue("s3-trusted-proxies", ": give addresses, or networks such as 10.0.0.0/8");
+  }
+  for (const std::string_view flag : {"s3-cert-file", "s3-domain", "s3-initial-key", "s3-region"}) {
     if (urls.empty() && values.Given(flag))
       member->warnings.push_back(values.Shown(flag) + " has no effect without --listen-s3-urls");
   }
@@ -242,6 +251,33 @@ Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_dis
   s3.scrub_interval = reader.NotNegative("scrub-interval");
   if (!reader.status().ok()) return reader.status();
   return s3;
+}
+
+Status CheckChosenKey(std::string_view id, std::string_view secret) {
+  const auto in_id = [](char c) {
+    return absl::ascii_isalnum(c) || c == '.' || c == '_' || c == '-' || c == '@';
+  };
+  if (id.size() < 3 || id.size() > 128 || !std::ranges::all_of(id, in_id))
+    return Invalid("the id of a key needs 3 to 128 of A-Z, a-z, 0-9 and ._-@");
+  const auto is_control = [](unsigned char c) { return absl::ascii_iscntrl(c); };
+  if (secret.size() < 8 || secret.size() > 128 || std::ranges::any_of(secret, is_control))
+    return Invalid("the secret of a key needs 8 to 128 printable bytes, in the file's first line");
+  return OkStatus();
+}
+
+Status ReadInitialKey(const FlagValues& values, TextOfFile text_of, S3Config* s3) {
+  std::vector<std::string> warnings;
+  Reader reader(values, &warnings);
+  s3->initial_key = reader.Text("s3-initial-key");
+  const std::string path = reader.Text("s3-initial-secret-file");
+  if (s3->initial_key.empty() != path.empty())
+    return Invalid("--s3-initial-key and --s3-initial-secret-file go together");
+  if (path.empty()) return OkStatus();
+  const Result<std::string> text = text_of(path);
+  if (!text.ok()) return Invalid("--s3-initial-secret-file: " + text.status().message());
+  s3->initial_secret = text->substr(0, text->find_first_of("\r\n"));
+  const Status fits = CheckChosenKey(s3->initial_key, s3->initial_secret);
+  return fits.ok() ? fits : Invalid("--s3-initial-key: " + fits.message());
 }
 
 std::string PlaceDefaultDisk(env::FileSystem& files, const std::string& data_dir) {

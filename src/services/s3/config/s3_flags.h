@@ -18,6 +18,8 @@ struct S3Config {
   std::string url;                   // of the first address
   tls::Settings tls;                 // of the gateway
   std::string domain, region;
+  std::vector<std::string> trusted_proxies;  // as from IpNetworkBytes
+  std::string initial_key, initial_secret;
   env::Duration lifecycle_day{0};
 
   std::vector<std::string> disks;              // not empty if there is a gateway
@@ -44,6 +46,10 @@ S3Config ReadLoneGateway(const FlagValues& values, Reader* reader);
 // InvalidArgument has one line that says what to do. Adds to the warnings of `member`.
 // With `needs_disk`, the member gets the default disk even without a gateway.
 Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_disk = false);
+
+// For an access key that the operator chooses.
+Status CheckChosenKey(std::string_view id, std::string_view secret);
+Status ReadInitialKey(const FlagValues& values, TextOfFile text_of, S3Config* s3);
 
 // The default disk is beside the data directory. If that directory is a volume, all around it may be
 // gone at the next start. A new disk is then inside it.

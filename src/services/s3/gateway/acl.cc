@@ -29,7 +29,7 @@ MaybeError CheckPolicy(std::string_view document, std::string_view account) {
   }
   if (IsPrivate(policy, account)) return std::nullopt;
   return Error{ErrorCode::kAccessControlListNotSupported,
-               "the only ACL is \"private\"; give rights with `cairn key add` instead"};
+               "the only ACL is \"private\"; give rights with a bucket policy instead"};
 }
 
 }  // namespace
@@ -55,14 +55,12 @@ env::Routine<> PutAcl(Call& call) {
     return MaybeError();
   };
   co_await ReadDocument(call, keep);
-  catalogpb::Read read;
-  (*read.mutable_check()->mutable_write() = call.NewWrite()).mutable_set_tags();
-  const catalogpb::ReadReply reply = co_await call.Read(std::move(read));
+  const auto find = call.operation() == Operation::kPutObjectAcl ? ReadHead : ReadBucket;
+  const catalogpb::ReadReply reply = co_await find(call);
   // Dispatch has refused any other value of the header.
   if (!document.empty() || !call.request().Header("x-amz-acl")) {
     if (auto error = CheckPolicy(document, reply.account())) co_return call.Fail(*error);
   }
-  if (call.operation() == Operation::kPutObjectAcl) co_await ReadHead(call);
   call.Reply(200);
 }
 

@@ -6,18 +6,21 @@
 #include "src/services/s3/gateway/document.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/import.h"
 #include "src/services/s3/protocol/times.h"
 
 namespace cairn::s3 {
 namespace {
 
-MaybeError CheckLocation(std::string_view document, std::string_view region) {
+MaybeError ReadNewBucket(std::string_view document, std::string_view region, StoredHeaders* tags) {
   if (document.empty()) return std::nullopt;
   XmlElement root;
   if (auto error = ParseXml(document, "CreateBucketConfiguration", &root)) return error;
-  if (root.Child("Tags") != nullptr) {
-    return Error{ErrorCode::kNotImplemented, "make the bucket first, and then set its tags"};
+  if (const XmlElement* written = root.Child("Tags")) {
+    for (const XmlElement& tag : written->children) {
+      if (auto error = ReadTag(tag, tags)) return error;
+    }
   }
   const std::string_view wanted = root.TextOf("LocationConstraint").value_or("");
   if (region.empty() || wanted.empty() || wanted == region || wanted == "us-east-1") {
@@ -84,13 +87,20 @@ env::Routine<> ListBuckets(Call& call) {
 }
 
 env::Routine<> CreateBucket(Call& call) {
-  const auto check = [&call](std::string_view document) {
-    return CheckLocation(document, call.context().options.region);
+  StoredHeaders tags;
+  const auto check = [&](std::string_view document) {
+    return ReadNewBucket(document, call.context().options.region, &tags);
   };
   co_await ReadDocument(call, check);
   catalogpb::Write write = call.NewWrite();
   write.set_create_bucket(true);
   co_await call.Write(std::move(write));
+  // If this fails, the client repeats both.
+  if (!tags.empty()) {
+    catalogpb::Write tagging = call.NewWrite();
+    tagging.mutable_set_setting()->mutable_tags()->Swap(&tags);
+    co_await call.Write(std::move(tagging));
+  }
   call.Reply(200, call.Fields().Add("Location", "/" + call.request().bucket));
 }
 

@@ -10,6 +10,7 @@
 #include "src/services/s3/gateway/locks.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/gateway/rights.h"
 #include "src/services/s3/protocol/import.h"
 
 namespace cairn::s3 {
@@ -65,10 +66,15 @@ void Call::Begin() {
     operation_ = static_cast<size_t>(Operation::kPostObject);
     return PostObject(*this);
   }
-  if (auto error = ReadCredentials(request_, &credentials_)) return Fail(*error);
+  DescribeCaller(request_, context_.options, &caller_);
+  if (auto error = ReadCredentials(request_, &credentials_)) {
+    const bool for_bucket = !request_.bucket.empty() && request_.bucket != "_cairn";
+    return credentials_.form == Credentials::Form::kNone && for_bucket ? BeginAnonymous()
+                                                                       : Fail(*error);
+  }
   Authenticate([this] {
     if (request_.bucket != "_cairn") {
-      if (Choose()) RunOperation(*this);
+      if (Choose()) ScreenCall(*this, /*anonymous=*/false, [this] { RunOperation(*this); });
       return;
     }
     // Other services propose by themselves, without Commit.
@@ -77,16 +83,34 @@ void Call::Begin() {
   });
 }
 
+void Call::BeginAnonymous() {
+  const bool reads = request_.raw.method == "GET" || request_.raw.method == "HEAD";
+  if (reads && request_.bucket == "minio" && !request_.bucket_in_host) {
+    const std::string& path = request_.key;
+    if (path == "health/live") return Reply(200);
+    if (path == "health/ready" || path == "health/cluster" || path == "health/cluster/read")
+      return AnswerHealth();
+  }
+  caller_.set_anonymous(true);
+  if (auto error = ReadUnsignedPayload(request_, &payload_)) return Fail(*error);
+  if (Choose()) ScreenCall(*this, /*anonymous=*/true, [this] { RunOperation(*this); });
+}
+
 void Call::AcceptForm(std::string key, NamedValues fields, env::Task then) {
+  request_.link_headers = std::move(fields);
+  // Only the form's fields say what is stored, but a proxy's headers still say who calls.
+  std::vector<http::Field> others(request_.raw.fields.begin(), request_.raw.fields.end());
+  std::erase_if(others, [](const http::Field& field) { return field.name.starts_with("x-amz-"); });
+  request_.raw.fields = others;
+  DescribeCaller(request_, context_.options, &caller_);
   request_.raw.fields = {};
   request_.raw.length.reset();
   request_.raw.chunked = true;
-  request_.link_headers = std::move(fields);
   if (auto error = ReadFormCredentials(request_, &credentials_)) return Fail(*error);
   Authenticate([this, key = std::move(key), then = std::move(then)]() mutable {
     if (!Choose()) return;
     request_.key = std::move(key);
-    then();
+    ScreenCall(*this, /*anonymous=*/false, std::move(then));
   });
 }
 
@@ -114,7 +138,12 @@ void Call::AnswerUnsigned() {
   if (request_.raw.method != "GET" && request_.raw.method != "HEAD") {
     return Fail(ErrorCode::kMethodNotAllowed, "/_cairn/health takes GET and HEAD");
   }
-  if (!context_.client.serves() || context_.session.id() == objects::SessionId{}) {
+  AnswerHealth();
+}
+
+void Call::AnswerHealth() {
+  if (!context_.client.serves() || context_.awaits_initial_key ||
+      context_.session.id() == objects::SessionId{}) {
     return Fail(ErrorCode::kServiceUnavailable,
                 "the store \"files\" does not serve on this member, or has no leader");
   }
@@ -141,7 +170,8 @@ void Call::FetchSecret(env::Task then) {
 }
 
 MaybeError Call::Verify(const KnownSecret& known) {
-  key_serial_ = known.serial;
+  caller_.set_access_key(std::string(credentials_.access_key));
+  caller_.set_key_serial(known.serial);
   // An unknown id is not logged, because it may be a secret in the wrong place.
   if (audit::Wants(audit::Kind::kRefusal)) {
     audited_.access_key = credentials_.access_key;
@@ -162,7 +192,11 @@ bool Call::Choose() {
   operation_ = static_cast<size_t>(chosen);
   if (chosen == Operation::kCopyObject || chosen == Operation::kUploadPartCopy)
     audited_.source = request_.Header("x-amz-copy-source").value_or("");
-  expected_owner_ = request_.Header("x-amz-expected-bucket-owner").value_or("");
+  action_ = ActionOf(chosen);
+  caller_.set_continues_upload(action_ == catalogpb::Action::PutObject &&
+                               request_.Query("uploadId"));
+  if (const auto owner = request_.Header("x-amz-expected-bucket-owner"))
+    caller_.set_expected_owner(std::string(*owner));
   return true;
 }
 
@@ -284,6 +318,13 @@ void Call::Fail(const Error& error, http::AnswerFields& fields) {
 }
 
 void Call::Fail(catalogpb::Outcome outcome) {
+  if (outcome == catalogpb::ACCESS_DENIED && caller_.anonymous()) {
+    return Fail(ErrorCode::kAccessDenied, "the request has no signature, and no policy allows it");
+  }
+  if (outcome == catalogpb::NO_SUCH_ACCESS_KEY && context_.awaits_initial_key) {
+    return Fail(ErrorCode::kServiceUnavailable,
+                "the initial access key is not made yet; try again");
+  }
   if (outcome == catalogpb::NO_SUCH_ACCESS_KEY) {
     context_.secrets.erase(std::string(credentials_.access_key));
   }

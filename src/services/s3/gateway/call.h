@@ -127,11 +127,8 @@ class Call final : public http::AnswerMaker {
   template <class Message>
   Message Addressed() const {
     Message message;
-    message.mutable_caller()->set_access_key(std::string(credentials_.access_key));
-    message.mutable_caller()->set_key_serial(key_serial_);
-    if (!expected_owner_.empty()) {
-      message.mutable_caller()->set_expected_owner(std::string(expected_owner_));
-    }
+    *message.mutable_caller() = caller_;
+    if constexpr (std::is_same_v<Message, catalogpb::Read>) message.set_action(action_);
     message.set_bucket(request_.bucket);
     message.set_key(request_.key);
     return message;
@@ -153,7 +150,9 @@ class Call final : public http::AnswerMaker {
 
   const OwnPath* FindOwnPath() const;
   void AnswerUnsigned();
+  void AnswerHealth();
   void Begin();
+  void BeginAnonymous();
   void Authenticate(env::Task then);
   void FetchSecret(env::Task then);
   MaybeError Verify(const KnownSecret& known);
@@ -169,11 +168,11 @@ class Call final : public http::AnswerMaker {
   const std::string id_;
   Request request_;
   Credentials credentials_;
-  uint64_t key_serial_ = 0;
+  catalogpb::Caller caller_;
+  catalogpb::Action::Name action_ = catalogpb::Action::Unnamed;
   Payload payload_;
   NamedValues cors_fields_;
   std::unique_ptr<catalogpb::Write> extras_;  // from the headers of locks and imports, if any
-  std::string_view expected_owner_;
   size_t operation_ = kOperations;
   bool ended_ = false;
   // For the audit log. These are copies, because a call that is broken off has no views.

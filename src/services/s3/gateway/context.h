@@ -37,6 +37,7 @@ struct GatewayContext {
   // store judges the key again with each read and write.
   absl::flat_hash_map<std::string, KnownSecret> secrets = {};
   Verifier verifier{options.region};
+  bool awaits_initial_key = !options.initial_key.empty();
   http::AnswerFields fields = {};  // kept for its memory
   Transfers transfers{executor, options.memory_bytes, options.patience};
   HashWorkers hash_workers{executor, options.hash_workers};

@@ -193,6 +193,8 @@ MaybeError OrderCopy(const Call& call, CopyOrder* order) {
     return error;
   }
   order->source = call.NewRead();
+  order->source.set_action(catalogpb::Action::GetObject);
+  order->source.mutable_caller()->clear_continues_upload();
   order->source.mutable_caller()->set_expected_owner(
       std::string(request.Header("x-amz-source-expected-bucket-owner").value_or("")));
   order->source.set_bucket(std::move(source.bucket));

@@ -8,6 +8,7 @@
 #include "src/services/s3/gateway/call.h"
 #include "src/services/s3/gateway/context.h"
 #include "src/services/s3/gateway/expirer.h"
+#include "src/services/s3/gateway/rights.h"
 #include "src/services/s3/protocol/limits.h"
 
 namespace cairn::s3 {
@@ -38,6 +39,9 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
       context_.counts[i].name = NameOf(static_cast<Operation>(i));
     }
     context_.counts[kOperations].name = "Other";
+    if (context_.awaits_initial_key) {
+      env.executor.Post(context_.lifetime.Guard([this] { initial_key_.Start(); }));
+    }
   }
 
   Result<env::Address> Listen(const env::Address& address) override {
@@ -75,6 +79,7 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
   }
 
   GatewayContext context_;
+  env::Routine<> initial_key_ = AddInitialKey(context_);
   background::Runner runner_;
   background::Job expire_;
   const std::unique_ptr<http::Server> server_;  // owns the calls, so it goes first

@@ -9,6 +9,7 @@
 #include "src/services/s3/gateway/object_reader.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/gateway/rights.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/ranges.h"
@@ -101,16 +102,21 @@ http::AnswerFields& FieldsOfFound(Call& call, const catalogpb::ReadReply& found,
 class ObjectSender final : public Progress {
  public:
   ObjectSender(Call& call, catalogpb::ReadReply found, bool partial)
-      : call_(call), found_(std::move(found)), partial_(partial), reader_(call.context(), found_) {}
+      : call_(call), found_(std::move(found)), partial_(partial), reader_(call.context(), found_) {
+    if (found_.length() <= kSmallBodyBytes) return;
+    rights_.emplace(call, [this](catalogpb::Outcome outcome) {
+      begun_ ? call_.Break(ErrorOfOutcome(outcome)) : call_.Fail(outcome);
+    });
+  }
 
   // Extents counts the pieces against its memory until it is asked for more.
   void OnDrained() override {
     if (std::exchange(awaits_client_, false)) Pull();
   }
 
-  // Only this object ends the call, and never while it pulls. So there is no need for a guard.
   void Pull() {
     reader_.Next([this](const Result<ObjectReader::Pieces>& pieces) {
+      if (call_.ended()) return;
       if (pieces.ok()) return Send(*pieces);
       const Error error = ErrorOfBytes(pieces.status());
       begun_ ? call_.Break(error) : call_.Fail(error);
@@ -134,6 +140,7 @@ class ObjectSender final : public Progress {
   const catalogpb::ReadReply found_;
   const bool partial_;
   ObjectReader reader_;
+  std::optional<RightsWatch> rights_;
   bool begun_ = false;
   bool awaits_client_ = false;
 };

@@ -257,6 +257,9 @@ env::Routine<> CreateMultipartUpload(Call& call) {
   catalogpb::Checksum checksum;
   if (auto error = ChooseUploadChecksum(request, &checksum)) co_return call.Fail(*error);
   *create.mutable_checksum() = checksum;
+  if (request.Header("if-match") || request.Header("if-none-match")) {
+    ReadWriteConditions(request, create.mutable_conditions());
+  }
   const catalogpb::WriteReply reply = co_await call.Write(std::move(write));
   http::AnswerFields& fields = call.Fields();
   if (const auto algorithm = AlgorithmOf(checksum)) {

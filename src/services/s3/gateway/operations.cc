@@ -4,6 +4,7 @@
 
 #include "src/services/s3/gateway/locks.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/gateway/rights.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/limits.h"
 
@@ -37,6 +38,10 @@ void RunOperation(Call& call) {
     case kGetBucketLifecycle:      return call.Run(GetSetting(call, Setting::LIFECYCLE));
     case kPutBucketLifecycle:      return call.Run(PutSetting(call, Setting::LIFECYCLE));
     case kDeleteBucketLifecycle:   return call.Run(DeleteSetting(call, Setting::LIFECYCLE));
+    case kGetBucketPolicy:         return call.Run(GetBucketPolicy(call));
+    case kPutBucketPolicy:
+    case kDeleteBucketPolicy:      return call.Run(ChangeBucketPolicy(call));
+    case kGetBucketPolicyStatus:   return call.Run(GetBucketPolicyStatus(call));
     case kGetBucketAcl:
     case kGetObjectAcl:            return call.Run(GetAcl(call));
     case kPutBucketAcl:

@@ -70,7 +70,7 @@ TEST_F(Operations, Buckets) {
       {{"GET /box?versioning"}, 200, {"VersioningConfiguration", "!Status"}},
       {{"GET /box?policy"}, 404, {"NoSuchBucketPolicy"}},
       {{"GET /none?policy"}, 404, {"<Code>NoSuchBucket<"}},
-      {{"PUT /box?policy"}, 501},
+      {{"PUT /box?website"}, 501},
       {{"GET /box?acl"}, 200, {"FULL_CONTROL", "<ID>team<"}},
       {{"PUT /box?acl", {{"x-amz-acl", "private"}}}},
       {{"PUT /box?acl", {}, acl("team")}},

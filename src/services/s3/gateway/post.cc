@@ -20,9 +20,7 @@ namespace cairn::s3 {
 namespace {
 
 MaybeError DescribeForm(const Request& request, catalogpb::Put* put) {
-  if (request.Header("acl").value_or("private") != "private") {
-    return Error{ErrorCode::kAccessControlListNotSupported, "the only ACL is private"};
-  }
+  if (auto error = CheckCannedAcl(request.Header("acl").value_or("private"))) return error;
   if (const std::string_view tagging = request.Header("tagging").value_or(""); !tagging.empty()) {
     XmlElement root;
     if (auto error = ParseXml(tagging, "Tagging", &root)) return error;

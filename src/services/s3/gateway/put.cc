@@ -19,6 +19,7 @@
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/pace.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/gateway/rights.h"
 #include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/body.h"
 #include "src/services/s3/protocol/encoding.h"
@@ -137,6 +138,8 @@ class ObjectReceiver final : public Progress {
       if (!small()) {
         queue_.emplace(call_.context().hash_workers, call_.Guard([this] { Advance(); }));
         pace_.emplace(call_.context().executor, call_.ticket(), [this] { return Settle(); });
+        if (!recipient_)
+          rights_.emplace(call_, [this](catalogpb::Outcome outcome) { call_.Fail(outcome); });
       }
       on_ready_ ? on_ready_() : call_.exchange().ReadBody();
     });
@@ -238,6 +241,7 @@ class ObjectReceiver final : public Progress {
   }
 
   void Commit() {
+    rights_.reset();  // from here on, only the write's outcome may answer
     if (recipient_) return recipient_({head_, std::move(body())});
     if (is_part()) return CommitPart();
     // Only an append may be tried again.
@@ -307,6 +311,7 @@ class ObjectReceiver final : public Progress {
   std::shared_ptr<PutHashes> hashes_;
   std::optional<HashQueue> queue_;     // unless the body is small
   std::optional<Pace> pace_;           // likewise
+  std::optional<RightsWatch> rights_;  // likewise
   std::vector<SharedBytes> unhashed_;  // not in the queue yet
   size_t unhashed_bytes_ = 0;
   BodyDigests digests_;

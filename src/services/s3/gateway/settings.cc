@@ -47,7 +47,11 @@ env::Routine<> GetSetting(Call& call, catalogpb::Setting::Kind kind) {
   }
   XmlWriter xml(form.root);
   form.write(reply.setting(), xml);
-  call.ReplyXml(xml);
+  http::AnswerFields& fields = call.Fields();
+  // Terraform waits for this default, although there are no transitions.
+  if (kind == catalogpb::Setting::LIFECYCLE)
+    fields.Add("x-amz-transition-default-minimum-object-size", "all_storage_classes_128K");
+  call.ReplyXml(xml, fields);
 }
 
 env::Routine<> PutSetting(Call& call, catalogpb::Setting::Kind kind) {

@@ -27,11 +27,6 @@ MaybeError CheckAlgorithm(std::string_view algorithm, const Credentials& credent
     return Error{ErrorCode::kNotImplemented,
                  "signatures of version 4A are not served; use version 4"};
   }
-  if (algorithm == "AWS") {
-    return Error{
-        ErrorCode::kInvalidRequest,
-        "signatures of version 2 are served only in links; use version 4, AWS4-HMAC-SHA256"};
-  }
   return MalformedCredentials(credentials, "the signature's algorithm must be AWS4-HMAC-SHA256");
 }
 
@@ -70,8 +65,16 @@ MaybeError FinishVersion4(std::string_view credential, Credentials* credentials)
   return {};
 }
 
-MaybeError ReadAuthorization(const Request& request, std::string_view text,
-                             Credentials* credentials) {
+MaybeError ReadHeaderOfVersion2(std::string_view text, Credentials* credentials) {
+  credentials->form = Credentials::Form::kHeaderV2;
+  credentials->access_key = TakeUntil(':', text);
+  credentials->signature = text;
+  if (!credentials->access_key.empty() && !text.empty()) return {};
+  return Error{ErrorCode::kInvalidArgument, "a signature of version 2 must be AWS KEY:SIGNATURE"};
+}
+
+MaybeError ReadSignatureHeader(std::string_view text, Credentials* credentials) {
+  if (text.starts_with("AWS ")) return ReadHeaderOfVersion2(text.substr(4), credentials);
   if (MaybeError error = CheckAlgorithm(TakeUntil(' ', text), *credentials)) return error;
   std::string_view credential;
   while (!text.empty()) {
@@ -81,7 +84,12 @@ MaybeError ReadAuthorization(const Request& request, std::string_view text,
     if (name == "SignedHeaders") credentials->signed_headers = value;
     if (name == "Signature") credentials->signature = value;
   }
-  if (MaybeError error = FinishVersion4(credential, credentials)) return error;
+  return FinishVersion4(credential, credentials);
+}
+
+MaybeError ReadAuthorization(const Request& request, std::string_view text,
+                             Credentials* credentials) {
+  if (MaybeError error = ReadSignatureHeader(text, credentials)) return error;
   const std::string_view date =
       request.Header("x-amz-date").value_or(request.Header("date").value_or(""));
   std::optional<int64_t> time = ParseAmzTime(date);
@@ -142,6 +150,7 @@ MaybeError ReadCredentials(const Request& request, Credentials* credentials) {
   if (!header.empty()) return ReadAuthorization(request, header, credentials);
   if (link) return ReadLink(request, credentials);
   if (link_of_2) return ReadLinkOfVersion2(request, credentials);
+  credentials->form = Credentials::Form::kNone;
   return Error{ErrorCode::kAccessDenied, "the request has no signature"};
 }
 
@@ -149,7 +158,7 @@ MaybeError ReadFormCredentials(const Request& request, Credentials* credentials)
   const auto field = [&](std::string_view name) { return request.Header(name).value_or(""); };
   *credentials = {};
   if (field("policy").empty()) {
-    return Error{ErrorCode::kAccessDenied, "the form has no policy; there is no anonymous access"};
+    return Error{ErrorCode::kAccessDenied, "the form has no policy; forms must be signed"};
   }
   if (field("x-amz-credential").empty()) {
     credentials->form = Credentials::Form::kPolicyV2;

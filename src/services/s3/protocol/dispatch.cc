@@ -65,6 +65,10 @@ constexpr std::array<OperationRow, kOperations> kOperationRows = {{
     {"GetBucketCors", "GET", Resource::kBucket, "cors"},
     {"PutBucketCors", "PUT", Resource::kBucket, "cors"},
     {"DeleteBucketCors", "DELETE", Resource::kBucket, "cors"},
+    {"GetBucketPolicy", "GET", Resource::kBucket, "policy"},
+    {"PutBucketPolicy", "PUT", Resource::kBucket, "policy"},
+    {"DeleteBucketPolicy", "DELETE", Resource::kBucket, "policy"},
+    {"GetBucketPolicyStatus", "GET", Resource::kBucket, "policyStatus"},
     {"GetBucketLifecycleConfiguration", "GET", Resource::kBucket, "lifecycle"},
     {"PutBucketLifecycleConfiguration", "PUT", Resource::kBucket, "lifecycle"},
     {"DeleteBucketLifecycle", "DELETE", Resource::kBucket, "lifecycle"},
@@ -83,7 +87,6 @@ constexpr auto kSettingRows = std::to_array<SettingRow>({
     {"logging", std::nullopt, "BucketLoggingStatus"},
     {"notification", std::nullopt, "NotificationConfiguration"},
     {"ownershipControls", ErrorCode::kOwnershipControlsNotFoundError},
-    {"policy", ErrorCode::kNoSuchBucketPolicy},
     {"website", ErrorCode::kNoSuchWebsiteConfiguration},
 });
 
@@ -93,7 +96,7 @@ constexpr auto kUnservedSubResources = std::to_array<std::string_view>({
     "abac", "accelerate", "analytics", "annotation", "annotationName", "append",
     "events", "intelligent-tiering", "inventory", "metadataAnnotationTable",
     "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable", "metadataTable",
-    "metrics", "policyStatus", "publicAccessBlock", "renameObject", "replication", "requestPayment",
+    "metrics", "publicAccessBlock", "renameObject", "replication", "requestPayment",
     "restore", "select", "session", "torrent"});
 // clang-format on
 
@@ -106,8 +109,8 @@ struct UnservedHeader {
 };
 
 constexpr auto kUnservedHeaders = std::to_array<UnservedHeader>({
-    {"x-amz-acl", "the only ACL is private", "private", ErrorCode::kAccessControlListNotSupported},
-    {"x-amz-grant-", "the only ACL is private", "", ErrorCode::kAccessControlListNotSupported},
+    {"x-amz-grant-", "give rights with a bucket policy", "",
+     ErrorCode::kAccessControlListNotSupported},
     {"x-amz-storage-class", "the only class is STANDARD", "STANDARD",
      ErrorCode::kInvalidStorageClass},
     {"x-amz-server-side-encryption", "the server does not encrypt objects"},
@@ -129,7 +132,8 @@ struct WriteHeader {
 };
 
 constexpr uint64_t kObjectMakers =
-    SetOf(Operation::kPutObject, Operation::kCopyObject, Operation::kCompleteMultipartUpload);
+    SetOf(Operation::kPutObject, Operation::kCopyObject, Operation::kCreateMultipartUpload,
+          Operation::kCompleteMultipartUpload);
 constexpr uint64_t kLockTakers = SetOf(Operation::kPutObject, Operation::kPostObject,
                                        Operation::kCopyObject, Operation::kCreateMultipartUpload);
 // Some clients repeat an upload's lock in these.
@@ -240,6 +244,7 @@ MaybeError Refine(const Request& request, bool writes, Operation* operation) {
 
 MaybeError CheckServed(std::string_view name, std::string_view value) {
   if (!name.starts_with("x-") || value.empty()) return {};
+  if (name == "x-amz-acl") return CheckCannedAcl(value);
   if ((name.starts_with("x-cairn-") || name.starts_with("x-amz-object-lock-")) &&
       std::ranges::count(kWriteHeaders, name, &WriteHeader::name) == 0) {
     return Error{ErrorCode::kNotImplemented, "the header " + std::string(name) + " is not known"};
@@ -289,6 +294,15 @@ MaybeError Dispatch(const Request& request, Operation* operation) {
     const bool idle = !writes || (name == "x-amz-tagging" && value.empty());
     return idle ? MaybeError() : CheckObeyed(name, *operation);
   });
+}
+
+// The bucket's owner owns all its objects, so the two ACLs for it add nothing.
+MaybeError CheckCannedAcl(std::string_view acl) {
+  if (acl == "private" || acl == "bucket-owner-full-control" || acl == "bucket-owner-read" ||
+      acl == "public-read")
+    return {};
+  return Error{ErrorCode::kAccessControlListNotSupported,
+               "the ACL " + Quoted(acl) + " is not served; give rights with a bucket policy"};
 }
 
 MaybeError UnsetSetting(const Request& request, std::string_view* element) {

@@ -55,6 +55,10 @@ enum class Operation : uint8_t {
   kGetBucketCors,
   kPutBucketCors,
   kDeleteBucketCors,
+  kGetBucketPolicy,
+  kPutBucketPolicy,
+  kDeleteBucketPolicy,
+  kGetBucketPolicyStatus,
   kGetBucketLifecycle,
   kPutBucketLifecycle,
   kDeleteBucketLifecycle,
@@ -65,14 +69,17 @@ inline constexpr size_t kOperations = static_cast<size_t>(Operation::kGetBucketS
 std::string_view NameOf(Operation operation);  // such as "PutObject"
 
 // After Ok, the request has no sub-resource and no header that would have to be ignored. So these
-// are refused here: encryption, grants, ACLs but "private", storage classes but STANDARD and
+// are refused here: encryption, grants, most ACLs, storage classes but STANDARD and
 // redirects. So are an offset, tags, a copy source, a version or a condition on a write that does not
 // take it. The name for CreateBucket is valid.
 //
 // The caller checks the values of the operation's own parameters, and x-amz-expected-bucket-owner.
 MaybeError Dispatch(const Request& request, Operation* operation);
 
-// For kGetBucketSetting (policy, website, ...), once the bucket is known to exist.
+// For a canned ACL. The caller must check that a policy grants what "public-read" asks for.
+MaybeError CheckCannedAcl(std::string_view acl);
+
+// For kGetBucketSetting (logging, website, ...), once the bucket is known to exist.
 // Returns the error, or else gives the name of the empty element that is the answer.
 MaybeError UnsetSetting(const Request& request, std::string_view* element);
 

@@ -107,6 +107,10 @@ TEST(Dispatch, FindsEveryOperation) {
       {"GET /b?cors", "GetBucketCors"},
       {"PUT /b?cors", "PutBucketCors"},
       {"DELETE /b?cors", "DeleteBucketCors"},
+      {"GET /b?policy", "GetBucketPolicy"},
+      {"PUT /b?policy", "PutBucketPolicy"},
+      {"DELETE /b?policy", "DeleteBucketPolicy"},
+      {"GET /b?policyStatus", "GetBucketPolicyStatus"},
       {"GET /b?lifecycle", "GetBucketLifecycleConfiguration"},
       {"PUT /b?lifecycle", "PutBucketLifecycleConfiguration"},
       {"DELETE /b?lifecycle", "DeleteBucketLifecycle"},
@@ -120,13 +124,13 @@ TEST(Dispatch, FindsEveryOperation) {
 
 TEST(Dispatch, WhatIsNotServedNeverBecomesAnotherOperation) {
   for (const char* request :
-       {"DELETE /b?policy", "GET /b?replication", "PUT /b/k?renameObject", "HEAD /b?acl",
+       {"DELETE /b?website", "GET /b?replication", "PUT /b/k?renameObject", "HEAD /b?acl",
         "PUT /b/k?acl&uploadId=u", "POST /b/k?uploadId=u&x-amz-tagging=a%3Db",
         "POST /b/k?uploads\nx-cairn-append: true",
         "PUT /b/k\nx-amz-server-side-encryption-customer-key: k",
         "PUT /b/k\nx-amz-object-lock-other: COMPLIANCE", "PUT /b/k\nx-cairn-other: true",
         "PUT /b/k\nx-amz-bucket-object-lock-enabled: true", "PUT /b/k\ncontent-range: x",
-        "DELETE /b/k\nif-none-match: *", "POST /b/k?uploads\nif-match: e",
+        "DELETE /b/k\nif-none-match: *", "PUT /b/k?tagging\nif-match: e",
         "PUT /b/k\nx-amz-copy-source: b/j\nx-amz-write-offset-bytes: 1",
         "PUT /b/k\nx-amz-copy-source: b/j\nx-amz-copy-source-range: bytes=0-1"}) {
     EXPECT_EQ(Chosen(request), "NotImplemented") << request;
@@ -136,7 +140,7 @@ TEST(Dispatch, WhatIsNotServedNeverBecomesAnotherOperation) {
         "GET /b?list-type=3", "PUT /b/k?versionId=1"}) {
     EXPECT_EQ(Chosen(request), "InvalidArgument") << request;
   }
-  EXPECT_EQ(Chosen("PUT /b/k\nx-amz-acl: public-read"), "AccessControlListNotSupported");
+  EXPECT_EQ(Chosen("PUT /b/k\nx-amz-acl: public-read-write"), "AccessControlListNotSupported");
   EXPECT_EQ(Chosen("PUT /b/k\nx-amz-grant-read: id=1"), "AccessControlListNotSupported");
   EXPECT_EQ(Chosen("PUT /b/k\nx-amz-storage-class: GLACIER"), "InvalidStorageClass");
   EXPECT_EQ(Chosen("PUT /b"), "InvalidBucketName");
@@ -152,10 +156,10 @@ TEST(Dispatch, NoSecondValueIsIgnored) {
 }
 
 TEST(Dispatch, SettingsThatNoBucketHas) {
-  Message policy("GET /b?policy"), logging("GET /b?logging");
-  ASSERT_FALSE(policy.Parse() || logging.Parse());
+  Message website("GET /b?website"), logging("GET /b?logging");
+  ASSERT_FALSE(website.Parse() || logging.Parse());
   std::string_view element;
-  EXPECT_EQ(Outcome(UnsetSetting(policy.request, &element)), "NoSuchBucketPolicy");
+  EXPECT_EQ(Outcome(UnsetSetting(website.request, &element)), "NoSuchWebsiteConfiguration");
   EXPECT_EQ(Outcome(UnsetSetting(logging.request, &element)), "Ok");
   EXPECT_EQ(element, "BucketLoggingStatus");
 }

@@ -125,7 +125,8 @@ MaybeError ParseCopySource(std::string_view text, CopySource* source) {
     source->version = text.substr(version + kVersion.size());
     text = text.substr(0, version);
   }
-  const std::string path = PercentDecoded(text, UrlPart::kPath).value_or("");
+  // A + is a blank here, as at Amazon. s5cmd relies on that.
+  const std::string path = PercentDecoded(text, UrlPart::kQuery).value_or("");
   SplitBucketAndKey(std::string_view(path).substr(path.starts_with('/') ? 1 : 0), &source->bucket,
                     &source->key);
   if (source->bucket.empty() || source->key.empty()) {

@@ -27,7 +27,7 @@ constexpr auto kSignedByVersion2 = std::to_array<std::string_view>({
     "requestPayment", "response-cache-control", "response-content-disposition",
     "response-content-encoding", "response-content-language", "response-content-type",
     "response-expires", "restore", "select", "select-type", "tagging", "torrent", "uploadId",
-    "uploads", "versionId", "versioning", "versions", "website"});
+    "uploads", "versionId", "versioning", "versions", "website", "encryption", "legal-hold", "retention"});
 // clang-format on
 
 constexpr std::string_view kWrongSignature =
@@ -35,7 +35,8 @@ constexpr std::string_view kWrongSignature =
     "the method, the path or a signed header such as Host";
 
 MaybeError CheckTime(const Credentials& credentials, int64_t now) {
-  if (credentials.form == Credentials::Form::kHeader) {
+  if (credentials.form == Credentials::Form::kHeader ||
+      credentials.form == Credentials::Form::kHeaderV2) {
     if (std::abs(credentials.signed_at - now) <= kMaxSkewSeconds) return {};
     return Error{
         ErrorCode::kRequestTimeTooSkewed,
@@ -90,8 +91,10 @@ MaybeError ReadPayloadHash(std::string_view text, Payload* payload) {
 
 std::string StringToSignOfVersion2(const Request& request, std::string_view path_end) {
   std::string text(request.raw.method);
-  for (const auto& line :
-       {request.Header("content-md5"), request.Header("content-type"), request.Query("Expires")}) {
+  std::optional<std::string_view> time = request.Query("Expires");
+  if (!request.Header("authorization").value_or("").empty())
+    time = request.Header("x-amz-date") ? std::nullopt : request.Header("date");
+  for (const auto& line : {request.Header("content-md5"), request.Header("content-type"), time}) {
     text.append("\n").append(line.value_or(""));
   }
   std::map<std::string_view, std::string> headers;
@@ -121,8 +124,10 @@ std::string StringToSignOfVersion2(const Request& request, std::string_view path
 
 MaybeError VerifyVersion2(const Request& request, const Credentials& credentials,
                           std::string_view secret, Payload* payload) {
-  if (request.Header("x-cairn-append")) {
-    return Error{ErrorCode::kAccessDenied, "x-cairn-append needs a signature of version 4"};
+  for (const http::Field& header : request.raw.fields) {
+    if (!header.name.starts_with("x-cairn-")) continue;
+    return Error{ErrorCode::kAccessDenied,
+                 std::string(header.name) + " needs a signature of version 4"};
   }
   const Hmac key(Algorithm::kSha1, secret);
   const auto matches = [&](std::string_view path_end) {
@@ -136,14 +141,18 @@ MaybeError VerifyVersion2(const Request& request, const Credentials& credentials
                  std::string(kWrongSignature),
                  {{"StringToSign", StringToSignOfVersion2(request, "")}}};
   }
+  return ReadUnsignedPayload(request, payload);
+}
+
+}  // namespace
+
+MaybeError ReadUnsignedPayload(const Request& request, Payload* payload) {
   const std::string_view hash = request.Header(kPayloadHeader).value_or(kUnsignedPayload);
   if (hash == kSignedChunksPayload || hash == kSignedTrailerPayload) {
     return Error{ErrorCode::kInvalidRequest, "signed chunks need a signature of version 4"};
   }
   return ReadPayloadHash(hash, payload);
 }
-
-}  // namespace
 
 ChunkSigner::ChunkSigner(const Hmac& key, std::string_view time, std::string_view scope,
                          const Digest& seed)
@@ -217,7 +226,8 @@ MaybeError Verifier::Verify(const Request& request, const Credentials& credentia
     return VerifyPolicy(request, credentials, secret);
   }
   if (MaybeError error = CheckTime(credentials, now)) return error;
-  if (credentials.form == Credentials::Form::kQueryV2) {
+  if (credentials.form == Credentials::Form::kQueryV2 ||
+      credentials.form == Credentials::Form::kHeaderV2) {
     return VerifyVersion2(request, credentials, secret, payload);
   }
   const std::string time = AmzTime(credentials.signed_at);

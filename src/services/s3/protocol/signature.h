@@ -1,4 +1,4 @@
-// Checks signatures: version 4 in the header, and versions 4 and 2 in the query or in a form.
+// Checks signatures: versions 4 and 2, in the header, in the query or in a form.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -17,7 +17,7 @@ namespace cairn::s3 {
 
 // What a request claims. The views point into the Request, which must not move meanwhile.
 struct Credentials {
-  enum class Form : uint8_t { kHeader, kQuery, kQueryV2, kPolicy, kPolicyV2 };
+  enum class Form : uint8_t { kNone, kHeader, kHeaderV2, kQuery, kQueryV2, kPolicy, kPolicyV2 };
 
   Form form = Form::kHeader;
   std::string_view access_key = {};
@@ -28,7 +28,7 @@ struct Credentials {
   int64_t expires_at = 0;  // of a link
 };
 
-// Checks only the form. A request without a signature gets AccessDenied.
+// Checks only the form. A request without a signature gets AccessDenied, and Form::kNone.
 MaybeError ReadCredentials(const Request& request, Credentials* credentials);
 // The same for a form, whose fields are the request's link_headers.
 MaybeError ReadFormCredentials(const Request& request, Credentials* credentials);
@@ -56,6 +56,9 @@ struct Payload {
   bool trailer = false;
   std::optional<ChunkSigner> signer = {};  // if the chunks are signed
 };
+
+// For a request with no signature, or one of version 2.
+MaybeError ReadUnsignedPayload(const Request& request, Payload* payload);
 
 // Keeps the signing keys of recent days, so a request costs one hash and one HMAC. For one thread.
 class Verifier {

@@ -1,5 +1,7 @@
 #include "src/services/s3/wiring/objects_command.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 #include <absl/time/time.h>
 
 #include <algorithm>
@@ -12,11 +14,13 @@
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
+#include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/locks.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/config/values.h"
 #include "src/services/common/saved_cluster.h"
+#include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/link/append_command.h"
 #include "src/services/s3/link/gateway_link.h"
 #include "src/services/s3/protocol/names.h"
@@ -76,30 +80,62 @@ Status ReadGrants(const Invocation& call, catalogpb::AccessKey* key) {
                  " pairs");
 }
 
+Status ChooseIdAndSecret(const Invocation& call, catalogpb::AccessKey* key) {
+  // Neither needs quotes in a shell, or escapes in a URL.
+  env::posix::RealEnv real;
+  key->set_id(DrawText(real.loop(), 20, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"));
+  key->set_secret(DrawText(real.loop(), 40, "abcdefghijklmnopqrstuvwxyz234567"));
+  const std::string id = call.Get("id"), path = call.Get("secret-file");
+  key->set_chosen(!id.empty() || !path.empty());
+  if (!id.empty()) key->set_id(id);
+  if (!path.empty()) {
+    const Result<std::string> secret = client::ReadPassword(path);
+    if (!secret.ok()) return Invalid("--secret-file: " + secret.status().message());
+    key->set_secret(*secret);
+  }
+  return config::CheckChosenKey(key->id(), key->secret());
+}
+
+std::string SecretForShell(const std::string& secret) {
+  if (std::ranges::all_of(secret, [](char c) { return absl::ascii_isalnum(c); })) return secret;
+  return "'" + absl::StrReplaceAll(secret, {{"'", "'\\''"}}) + "'";
+}
+
+std::string PowersOf(const catalogpb::AccessKey& key) {
+  if (!key.user().empty() && key.user_id() == 0) return "nothing";
+  return std::string(key.read_only() ? "read" : "write") + (key.jobs() ? ",jobs" : "") +
+         (key.keep_versions() ? ",keep-versions" : "");
+}
+
 Printed AddKey(RootClient& cluster, const Invocation& call) {
-  catalogpb::Write write;
-  catalogpb::AccessKey& key = *write.mutable_add_access_key();
+  catalogpb::AccessKey key;
   key.set_name(call.operands[0]);
   key.set_account(call.Get("account"));
   key.set_read_only(call.On("read-only"));
   key.set_jobs(call.On("jobs"));
-  for (const Status& s : {CheckOwnName("the name", key.name()),
-                          CheckOwnName("--account", key.account()), ReadGrants(call, &key)}) {
+  key.set_keep_versions(call.On("keep-versions"));
+  key.set_user(call.Get("for"));
+  for (const Status& s :
+       {CheckOwnName("the name", key.name()), CheckOwnName("--account", key.account()),
+        ReadGrants(call, &key), ChooseIdAndSecret(call, &key)}) {
     if (!s.ok()) return s;
   }
-  // Neither needs quotes in a shell, or escapes in a URL.
-  env::posix::RealEnv real;
-  key.set_id(DrawText(real.loop(), 20, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"));
-  key.set_secret(DrawText(real.loop(), 40, "abcdefghijklmnopqrstuvwxyz234567"));
+  catalogpb::Write write;
+  *write.mutable_add_access_key() = key;
+  if (objects::NeedsFifthFormat(write))
+    write.set_allocated_fifth_key(write.release_add_access_key());
   const Status added = WriteAsOperator(
       cluster, write,
-      {{catalogpb::ALREADY_EXISTS, "the key " + Quoted(key.name()) +
-                                       " exists already; choose another name, or remove it first"},
+      {{catalogpb::ALREADY_EXISTS,
+        "the key " + Quoted(key.name()) +
+            " exists already, or its id does; choose another, or remove it first"},
+       {catalogpb::NO_SUCH_USER, "--for needs a closed cluster with the user " +
+                                     Quoted(key.user()) + "; see `cairn user ls`"},
        {catalogpb::MALFORMED, "a bucket's name or a prefix is too long"},
        {catalogpb::NO_SPACE, "there are too many keys, or the store `files` is full"}});
   if (!added.ok()) return added;
-  return "export AWS_ACCESS_KEY_ID=" + key.id() + "\nexport AWS_SECRET_ACCESS_KEY=" + key.secret() +
-         "\n";
+  return "export AWS_ACCESS_KEY_ID=" + key.id() +
+         "\nexport AWS_SECRET_ACCESS_KEY=" + SecretForShell(key.secret()) + "\n";
 }
 
 std::string DayOf(int64_t unix_ms) {
@@ -115,15 +151,22 @@ Printed ListKeys(RootClient& cluster, const Invocation& call) {
   std::vector<catalogpb::AccessKey> sorted(reply->access_keys().begin(),
                                            reply->access_keys().end());
   std::ranges::sort(sorted, {}, &catalogpb::AccessKey::name);
-  client::Listing keys({"NAME", "ID", "ACCOUNT", "CREATED", "MAY", "WHERE"});
+  std::vector<std::string> columns{"NAME", "ID", "ACCOUNT", "CREATED", "MAY", "WHERE"};
+  const bool with_user = call.On("json") || std::ranges::any_of(sorted, [](const auto& key) {
+                           return !key.user().empty();
+                         });
+  if (with_user) columns.emplace_back("USER");
+  client::Listing keys(std::move(columns));
   for (const catalogpb::AccessKey& key : sorted) {
     if (!IsChosen(call, 0, key.name()) && !IsChosen(call, 0, key.id())) continue;
     std::vector<std::string> places;
     for (const catalogpb::Grant& grant : key.grants())
       places.push_back(grant.bucket() + "/" + grant.prefix() + "*");
-    keys.Add({key.name(), key.id(), key.account(), DayOf(key.created()),
-              std::string(key.read_only() ? "read" : "write") + (key.jobs() ? ",jobs" : ""),
-              places.empty() ? "*" : Join(places, ",")});
+    std::vector<client::Listing::Cell> cells{
+        key.name(),           key.id(),      key.account(),
+        DayOf(key.created()), PowersOf(key), places.empty() ? "*" : Join(places, ",")};
+    if (with_user) cells.emplace_back(key.user());
+    keys.Add(cells);
   }
   return ShowChosen(call, keys.objects(), keys.Table());
 }
@@ -266,7 +309,11 @@ frontend::Command KeyCommand() {
            {"rm", "NAME", "remove a key; its buckets stay", AsRoot<RemoveKey>}},
           {{"create",
             {{"account", "NAME", "who owns its buckets", "default"},
+             {"for", "USER", "it has this user's rights, and ends with the user"},
+             {"id", "ID", "its id, instead of a random one"},
+             {"secret-file", "FILE", "take its secret from the first line; it may be a pipe"},
              {"read-only", "", "it may not write"},
+             {"keep-versions", "", "it writes only where versions are kept, and removes none"},
              {"jobs", "", "it may run jobs, and so programs on the workers"},
              {"buckets", "NAMES", "only these buckets, with commas"},
              {"prefixes", "LIST", "only objects that begin so, in each of those buckets"}}},

@@ -91,8 +91,14 @@ void OperatorCalls::Read(member::GroupMember& files, const Call& call) {
   if (!read.ParseFromString(call.request) || !(read.list_access_keys() || read.list_buckets()))
     return call.answer(MalformedCall());
   read.mutable_caller()->set_is_operator(true);
-  const Result<catalogpb::ReadReply> reply = objects::ReadAtOnce(files.store(), read);
+  Result<catalogpb::ReadReply> reply = objects::ReadAtOnce(files.store(), read);
   if (!reply.ok()) return call.answer(reply.status());
+  const auth::Directory* users = files.directory().cluster();
+  for (catalogpb::AccessKey& key : *reply->mutable_access_keys()) {
+    const auth::User* user = users != nullptr ? users->FindUser(key.user()) : nullptr;
+    if (user == nullptr || user->id != key.user_id()) key.clear_user_id();
+    key.clear_serial();  // it may follow from the secret
+  }
   call.answer(reply->SerializeAsString());
 }
 
@@ -101,10 +107,15 @@ void OperatorCalls::Write(member::GroupMember& files, const Call& call) {
   catalogpb::Batch batch;
   batch.set_time(executor_.UnixNanos() / 1'000'000);
   Write& write = *batch.add_writes();
-  if (!write.ParseFromString(call.request) ||
+  const bool parsed = write.ParseFromString(call.request);
+  if (write.has_fifth_key()) write.set_allocated_add_access_key(write.release_fifth_key());
+  if (!parsed ||
       (write.op_case() != Write::kAddAccessKey && write.op_case() != Write::kRemoveAccessKey &&
        write.op_case() != Write::kSetQuota)) {
     return call.answer(MalformedCall());
+  }
+  if (objects::NeedsFifthFormat(write)) {
+    if (Status s = files.versions().Check(version::kFifth); !s.ok()) return call.answer(s);
   }
   write.mutable_caller()->set_is_operator(true);
   files.replica().Propose(objects::EncodeBatch(batch), call.deadline,

@@ -1,5 +1,7 @@
 #include "src/services/s3/wiring/report.h"
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 #include <chrono>
 #include <functional>
@@ -8,6 +10,7 @@
 #include "src/base/log.h"
 #include "src/cluster/monitor/service_rows.h"
 #include "src/cluster/monitor/words.h"
+#include "src/objects/catalog/keys.h"
 #include "src/objects/ledger/node_table.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/ledger/tokens.h"
@@ -95,6 +98,16 @@ void AddRisksOfTokens(const cairnpb::Objects& objects, monitor::Risks* risks) {
         "docs/operating/tokens.md#after-a-restore"}});
 }
 
+void AddPublicBuckets(const mvcc::Store& files, cairnpb::Objects* report) {
+  using objects::catalog_keys::kPublic;
+  constexpr int kMostNamed = 50;
+  files.VisitSystem(kPublic, [report](std::string_view key, std::string_view) {
+    report->set_public_bucket_count(report->public_bucket_count() + 1);
+    if (report->public_buckets_size() < kMostNamed)
+      report->add_public_buckets(std::string(key.substr(kPublic.size())));
+  });
+}
+
 double AsMetric(uint64_t number) { return static_cast<double>(number); }
 
 }  // namespace
@@ -140,6 +153,7 @@ cairnpb::Objects ReportOf(const mvcc::Store& files, ClusterId cluster) {
   report.set_backup_bytes(figures.backup_bytes);
   if (figures.backup_until_ms > 0) report.set_backup_until_ms(figures.backup_until_ms);
   report.set_frozen(figures.frozen);
+  AddPublicBuckets(files, &report);
   report.set_moving_copies(figures.moving_copies);
   report.set_moved_copies(figures.moved_copies);
   report.set_repaired_copies(figures.repaired_copies);
@@ -182,6 +196,17 @@ void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
           "Switch users on in the default store.", "docs/operating/objects.md#access-keys"}});
   }
   AddRisksOfTokens(report.objects(), risks);
+  if (const auto& named = report.objects().public_buckets(); !named.empty()) {
+    const int more = static_cast<int>(report.objects().public_bucket_count()) - named.size();
+    const std::string names =
+        absl::StrJoin(named, ", ") + (more > 0 ? " and " + std::to_string(more) + " more" : "");
+    risks->push_back(
+        {"buckets are public",
+         "buckets",
+         {cairnpb::Problem::NOTE, "buckets_public", "These buckets are public: " + names + ".",
+          "If one should not be, change or delete its policy.",
+          "docs/using/s3-policies.md#public-buckets"}});
+  }
   if (report.objects().frozen()) {
     risks->push_back({"the bytes of deleted objects are not freed",
                       "objects",

@@ -314,6 +314,9 @@ Printed RestoreBucket(RootClient& cluster, const Invocation& call) {
       frontend::Say(
           "The lifecycle rules are disabled, so that they delete nothing that came back.");
   }
+  if (saved->bucket().has_policy())
+    frontend::Say(
+        "The bucket had a policy. The new one has none, because rights may have changed.");
   const std::string made = "made the bucket " + name + " in the account " + Quoted(account);
   if (restore.lost() == 0) return made + ": " + RestoreSummary(*saved) + "\n";
   return Status(StatusCode::kDataLoss,

@@ -83,6 +83,9 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
   GatewayOptions& gateway = options.gateway;
   gateway.region = s3.region;
   gateway.domain = s3.domain;
+  gateway.trusted_proxies = s3.trusted_proxies;
+  gateway.initial_key = s3.initial_key;
+  gateway.initial_secret = s3.initial_secret;
   gateway.page_file = monitor::PageFile;
   gateway.lifecycle_day = s3.lifecycle_day;
   gateway.max_connections = ConnectionsOfEach(process.budget);
@@ -200,10 +203,11 @@ Result<std::unique_ptr<frontend::Running>> StartS3(const S3Config& s3,
 }
 
 Result<frontend::Setup> ConfigureS3(const std::vector<OwnPath>& own_paths,
-                                    const config::FlagValues& values, config::TextOfFile,
+                                    const config::FlagValues& values, config::TextOfFile text_of,
                                     config::Common* member) {
-  const auto s3 = config::ReadS3(values, member, member->writes_objects);
+  auto s3 = config::ReadS3(values, member, member->writes_objects);
   if (!s3.ok()) return s3.status();
+  if (Status s = config::ReadInitialKey(values, text_of, &*s3); !s.ok()) return s;
   frontend::Setup setup{.add_store_kinds = objects::AddStoreKind,
                         .add_risks = AddRisksOfObjects,
                         .start = std::bind_front(StartS3, *s3, own_paths)};

@@ -1,0 +1,44 @@
+// The gateway's part in rights. It only describes a request; the store judges it.
+#pragma once
+
+#include "src/services/s3/gateway/call.h"
+
+namespace cairn::s3 {
+
+// Unnamed if the operation has no bucket, or is not one of S3.
+catalogpb::Action::Name ActionOf(Operation operation);
+// Adds what the conditions of policies may ask about.
+void DescribeCaller(const Request& request, const GatewayOptions& options,
+                    catalogpb::Caller* caller);
+// Runs `then`, mostly at once. But a stranger's write must not reach the disks or the log unless a
+// policy may allow it. And the ACL public-read is taken only where it is true already.
+void ScreenCall(Call& call, bool anonymous, env::Task then);
+
+env::Routine<> GetBucketPolicy(Call& call);
+env::Routine<> ChangeBucketPolicy(Call& call);  // put and delete
+env::Routine<> GetBucketPolicyStatus(Call& call);
+
+// Ends a long transfer whose caller loses the right to it.
+class RightsWatch {
+ public:
+  using OnLost = absl::AnyInvocable<void(catalogpb::Outcome)>;
+
+  RightsWatch(Call& call, OnLost on_lost);
+  RightsWatch(const RightsWatch&) = delete;
+  RightsWatch& operator=(const RightsWatch&) = delete;
+  ~RightsWatch() { executor_.Cancel(timer_); }
+
+ private:
+  void AskLater();
+
+  Call& call_;
+  env::Executor& executor_;
+  OnLost on_lost_;
+  env::TimerId timer_;
+  Lifetime lifetime_;
+};
+
+// Offers GatewayOptions::initial_key to the store, until that has decided.
+env::Routine<> AddInitialKey(GatewayContext& context);
+
+}  // namespace cairn::s3
