@@ -153,7 +153,8 @@ class CatalogRead {
     if (read_.has_get_access_key() || read_.has_list_buckets()) return preconditions_.Identify();
     GrantScope scope = read_.key();
     if (read_.has_find_expired() && !read_.caller().is_operator()) return catalogpb::ACCESS_DENIED;
-    if (read_.has_get_bucket() || read_.has_get_setting()) scope.reset();
+    if ((read_.has_get_bucket() && !IsChange(read_.action())) || read_.has_get_setting())
+      scope.reset();
     if (read_.has_list_versions()) scope = read_.list_versions().prefix();
     if (read_.has_list_objects()) scope = read_.list_objects().prefix();
     if (read_.has_list_uploads()) scope = read_.list_uploads().prefix();

@@ -29,7 +29,7 @@ Action::Name ActionOnVersion(Action::Name action) {
 
 bool IsOnPolicy(Action::Name action) {
   return action == Action::GetBucketPolicy || action == Action::PutBucketPolicy ||
-         action == Action::DeleteBucketPolicy;
+         action == Action::DeleteBucketPolicy || action == Action::GetBucketPolicyStatus;
 }
 
 // Tags count, because a lifecycle rule may delete by them.

@@ -109,7 +109,7 @@ void ReadGateway(const FlagValues& values, Common* member, Reader* reader, S3Con
     if (s3->trusted_proxies.emplace_back(membership::IpNetworkBytes(proxy)).empty())
       reader->RefuseValue("s3-trusted-proxies", ": give addresses, or networks such as 10.0.0.0/8");
   }
-  for (const std::string_view flag : {"s3-cert-file", "s3-domain", "s3-initial-key", "s3-region"}) {
+  for (const std::string_view flag : {"s3-cert-file", "s3-domain", "s3-region"}) {
     if (urls.empty() && values.Given(flag))
       member->warnings.push_back(values.Shown(flag) + " has no effect without --listen-s3-urls");
   }
@@ -239,6 +239,8 @@ Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_dis
   Reader reader(values, &member->warnings);
   S3Config s3;
   ReadGateway(values, member, &reader, &s3);
+  if (s3.listen.empty() && !reader.Text("s3-initial-key").empty())
+    member->warnings.emplace_back("--s3-initial-key has no effect without --listen-s3-urls");
   ReadDisks(values, needs_disk || !s3.listen.empty(), member, &reader, &s3);
   ReadDataPort(values, member, &reader, &s3);
   s3.trash_time = reader.NotNegative("objects-trash-time");

@@ -38,7 +38,7 @@ TEST(Address, OfACopysSource) {
     const MaybeError error = ParseCopySource(text, &source);
     return error ? std::string(Outcome(error)) : source.bucket + "|" + source.key + source.version;
   };
-  EXPECT_EQ(of("/b/c++%20file%25231"), "b|c++ file%231");
+  EXPECT_EQ(of("/b/c%2B%2B+file%25231"), "b|c++ file%231");
   EXPECT_EQ(of("b%2F/k%3FversionId=1?versionId=null"), "b|/k?versionId=1null");
   for (const char* bad : {"", "/b", "b/", "b/%"}) EXPECT_EQ(of(bad), "InvalidArgument");
 }

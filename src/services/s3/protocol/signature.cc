@@ -27,7 +27,9 @@ constexpr auto kSignedByVersion2 = std::to_array<std::string_view>({
     "requestPayment", "response-cache-control", "response-content-disposition",
     "response-content-encoding", "response-content-language", "response-content-type",
     "response-expires", "restore", "select", "select-type", "tagging", "torrent", "uploadId",
-    "uploads", "versionId", "versioning", "versions", "website", "encryption", "legal-hold", "retention"});
+    "uploads", "versionId", "versioning", "versions", "website",
+    // Amazon leaves these out, but a link for a put must not also set a lock.
+    "encryption", "legal-hold", "retention"});
 // clang-format on
 
 constexpr std::string_view kWrongSignature =

@@ -84,6 +84,7 @@ class DataNodeProcess {
     GatewayOptions options;
     options.region = flags_.s3.region;
     options.domain = flags_.s3.domain;
+    options.trusted_proxies = flags_.s3.trusted_proxies;
     options.max_connections = std::clamp<size_t>(files_ / 4, 8, 16384);
     options.memory_bytes = memory_ / 5 * 2;
     // It does not know how long the members keep the trash.
@@ -218,6 +219,7 @@ frontend::Command DataNodeCommand(std::vector<OwnPath> own_paths) {
          {"s3-cert-file", "FILE", "the certificate for them"},
          {"s3-key-file", "FILE", "the key of that"},
          {"s3-domain", "DOMAIN", "also serve BUCKET.DOMAIN/KEY"},
+         {"s3-trusted-proxies", "LIST", "networks whose X-Forwarded-For counts in policies"},
          {"s3-region", "NAME", "the only region that signatures may name; default: any"}},
         "With a token for a gateway",
         /*lenient=*/true},
