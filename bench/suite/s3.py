@@ -90,7 +90,7 @@ class Store(Cluster):
 
     def start(self) -> None:
         """Also gives the generator an access key."""
-        if self.system.name == OURS:
+        if self.system.name != THEIRS:
             super().start()
             user = self.add_key()
         else:

@@ -201,11 +201,13 @@ std::string ObjectsLine(const cairnpb::Objects& objects, int64_t now_ms) {
   if (objects.has_scrub_progress())
     scrub =
         "a scrub is at " + std::to_string(static_cast<int>(100 * objects.scrub_progress())) + "%";
-  return Paragraph("Objects",
-                   Size(objects.bytes()) + ", trash " + Size(objects.trash_bytes()) + held + "; " +
-                       Counted(objects.wanted_copies(), "copy", "copies") +
-                       (objects.coded_extents() > 0 ? " of each new byte, " : " of each byte, ") +
-                       Counted(objects.missing_copies(), "copy", "copies") + " missing" + moving) +
+  return Paragraph(
+             "Objects",
+             Size(objects.bytes()) + ", trash " + Size(objects.trash_bytes()) + held + "; " +
+                 Counted(objects.wanted_copies(), "copy", "copies") +
+                 (objects.coded_extents() > 0 ? " of each new byte, " : " of each byte, ") +
+                 Counted(objects.missing_copies(), "copy", "copies") + " missing" + moving +
+                 (objects.master_key().empty() ? "" : "; master key " + objects.master_key())) +
          Paragraph("", Grouped(working) + " of " + Counted(objects.disks_size(), "disk", "disks") +
                            " in use, with " + Size(free) + " free of " + Size(total) + "; " +
                            scrub) +

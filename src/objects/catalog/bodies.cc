@@ -14,6 +14,10 @@ Handle HandleOf(const catalogpb::Draft& draft) {
 
 }  // namespace
 
+bool IsEncrypted(const Ledger& ledger, std::string_view data, const pb::SliceList& list) {
+  return ledger.is_encrypted() && data.empty() && (list.count() == 0 || list.encrypted());
+}
+
 uint64_t Bodies::SizeOf(const catalogpb::Body& body) {
   uint64_t size = body.data().size();
   for (const pb::Slice& slice : body.slices()) size += slice.length();
@@ -26,6 +30,8 @@ uint64_t Bodies::SizeOf(const catalogpb::Body& body) {
 }
 
 catalogpb::Outcome Bodies::Fill(const catalogpb::Body& body, pb::SliceList* list) {
+  // The writer has not yet noticed that the first key has ended its session.
+  if (!body.data().empty() && ledger_.is_encrypted()) return catalogpb::SESSION_ENDED;
   if (body.has_draft()) {
     Result<pb::SliceList> draft = ledger_.FindDraft(HandleOf(body.draft()));
     if (!draft.ok() || draft->count() == 0) return catalogpb::SESSION_ENDED;

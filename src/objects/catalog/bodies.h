@@ -12,6 +12,9 @@
 
 namespace cairn::objects {
 
+// Whether a record that is written now with these bytes has no plain one.
+bool IsEncrypted(const Ledger& ledger, std::string_view data, const pb::SliceList& list);
+
 // The bodies are well-formed.
 class Bodies {
  public:

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/objects/catalog/bodies.h"
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/records.h"
@@ -70,6 +71,7 @@ class RestoreStep {
     state.set_step(step_.id());
     records_.SaveBucket(bucket_);
     for (catalogpb::Setting& setting : *step_.mutable_settings()) {
+      if (setting.encrypted() && !ledger_.is_encrypted()) continue;
       // Objects keep their times, so a rule could delete them at once.
       for (catalogpb::LifecycleRule& rule : *setting.mutable_lifecycle()) rule.set_enabled(false);
       records_.Put(catalog_keys::Setting(bucket_.id(), setting.kind()), setting);
@@ -158,6 +160,8 @@ class RestoreStep {
       if (rest.length == 0) ++next_slice_;
     }
     record->mutable_object()->set_size(record->data().size() + record->list().bytes());
+    record->mutable_object()->set_encrypted(!record->object().delete_marker() &&
+                                            IsEncrypted(ledger_, record->data(), record->list()));
   }
 
   std::string ObjectKey() const {

@@ -5,6 +5,7 @@
 
 #include "src/base/checksum.h"
 #include "src/base/mutation.h"
+#include "src/objects/catalog/bodies.h"
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/records.h"
 #include "src/objects/ledger/ledger.h"
@@ -25,6 +26,7 @@ void KeyVersions::Publish(catalogpb::ObjectRecord* present, catalogpb::ObjectRec
   MakeWay(present);
   catalogpb::Object& object = *record.mutable_object();
   object.set_size(record.data().size() + record.list().bytes());
+  object.set_encrypted(IsEncrypted(ledger_, record.data(), record.list()));
   Stamp(object);
   if (origin_ == nullptr) {
     ApplyLockRule(bucket_.lock(), &object);

@@ -230,7 +230,7 @@ catalogpb::Outcome CatalogWrites::SetSetting(Preconditions& preconditions, const
   const std::string key = catalog_keys::Setting(preconditions.bucket.id(), setting.kind());
   const bool empty =
       setting.tags().empty() && setting.cors().empty() && setting.lifecycle().empty();
-  empty ? records_.Delete(key) : records_.Put(key, setting);
+  empty && !setting.encrypted() ? records_.Delete(key) : records_.Put(key, setting);
   if (setting.kind() != catalogpb::Setting::LIFECYCLE) return catalogpb::OK;
   records_.Delete(catalog_keys::ExpiryPass(preconditions.bucket.id()));
   preconditions.bucket.set_expiry_due(empty ? 0 : 1);  // a pass begins at once
@@ -490,6 +490,7 @@ catalogpb::Outcome CatalogWrites::CreateUpload(Preconditions& preconditions, Wri
   upload.mutable_tags()->Swap(write.mutable_create_upload()->mutable_tags());
   records_.Put(catalog_keys::Upload(preconditions.bucket.id(), write.key(), upload.id()), upload);
   reply->set_upload(upload.id());
+  if (ledger_.is_encrypted()) reply->mutable_object()->set_encrypted(true);
   return catalogpb::OK;
 }
 
@@ -516,6 +517,7 @@ catalogpb::Outcome CatalogWrites::PutPart(Preconditions& preconditions, Write& w
   preconditions.bucket.set_upload_bytes(preconditions.bucket.upload_bytes() + added - freed);
   records_.SaveBucket(preconditions.bucket);
   reply->set_modified(now_);
+  if (IsEncrypted(ledger_, {}, part.list())) reply->mutable_object()->set_encrypted(true);
   return catalogpb::OK;
 }
 

@@ -9,6 +9,7 @@
 #include "src/base/lifetime.h"
 #include "src/library/node/timer.h"
 #include "src/objects/chain/ticker.h"
+#include "src/objects/cipher/key_stream.h"
 #include "src/objects/disk/blocks.h"
 #include "src/objects/stripe.h"
 
@@ -123,9 +124,16 @@ class ChainReader::Read {
     loss_ = OkStatus();
     fetch_ = Start(std::move(chain), [this](Result<SharedBytes> bytes) {
       fetch_.reset();
-      if (bytes.ok()) return Finish(std::move(bytes));
+      if (bytes.ok()) return Finish(Decrypted(*std::move(bytes)));
       OnFailed(bytes.status());
     });
+  }
+
+  SharedBytes Decrypted(SharedBytes stored) const {
+    if (tried_->key.empty()) return stored;
+    const BlockBuffer plain = AllocateBlocks(BlocksIn(stored.size()));
+    ApplyKeyStream(tried_->key, BytesOf(blocks_.begin), stored.view(), plain.memory.data());
+    return plain.bytes;
   }
 
   void OnFailed(const Status& why) {
@@ -135,6 +143,7 @@ class ChainReader::Read {
     if (lost && (tried_ == nullptr || !loss_.ok())) return Finish(why);
     if (lost && located_) loss_ = why;
     if (lost || !located_) return Locate();
+    if (why.code() == StatusCode::kPermissionDenied) return Finish(why);
     if (reader_.port_.executor.Now() - began_ >= reader_.port_.options.give_up_after) {
       return Finish(Status(StatusCode::kUnavailable, why.message()));
     }

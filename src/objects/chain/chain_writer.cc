@@ -18,6 +18,7 @@ constexpr uint32_t kTriesOnFullDisks = 3;
 ChainWriter::ChainWriter(Port& port, LedgerClient& ledger, ServedDisks* local,
                          absl::AnyInvocable<void(const Chain&)> on_chain)
     : port_(port),
+      ledger_(ledger),
       memory_(port, port.options.memory_bytes / 4),
       supply_(port, ledger, local,
               [this, on_chain = std::move(on_chain)](const Chain* chain) mutable {
@@ -113,6 +114,7 @@ bool ChainWriter::Send(Sender& sender, Lack& lack) {
 }
 
 Status ChainWriter::Verdict(const Piece& piece) const {
+  if (Status s = ledger_.CheckKeys(); !s.ok()) return s;
   if (piece.delayed_since == env::Time::Never()) return OkStatus();
   const Status& last = supply_.last_failure();
   if (piece.failures >= kTriesOnFullDisks && last.code() == StatusCode::kResourceExhausted) {

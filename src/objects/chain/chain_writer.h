@@ -55,6 +55,7 @@ class ChainWriter final : private BufferedUpload::Owner {
   bool Tick();
 
   Port& port_;
+  const LedgerClient& ledger_;
   Budget memory_;
   ExtentSupply supply_;
   std::map<uint64_t, Sender> senders_;

@@ -295,6 +295,10 @@ Result<env::Address> DataNode::Listen(const env::Address& address) {
   return server_->Listen(address);
 }
 
+CallHandler DataNode::TakeHandler(FrameType type) {
+  return std::exchange(server_->handlers()[type], nullptr);
+}
+
 void DataNode::Serve(FrameType type, CallHandler handler) {
   CHECK(type >= FrameType::kVisit, "the lower types are the port's own");
   server_->handlers()[type] = std::move(handler);

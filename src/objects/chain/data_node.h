@@ -30,6 +30,8 @@ class DataNode {
   // Passes the calls of this type, which is 32 or more, to `handler`. Null removes it. Without one
   // they are Unimplemented. A connection has at most 4,096 open calls; more are Unavailable.
   void Serve(FrameType type, CallHandler handler);
+  // Removes it, so that another can wrap it.
+  CallHandler TakeHandler(FrameType type);
 
   // How this loop's Extents reaches the disks without a socket.
   ServedDisks& disks();

@@ -6,6 +6,7 @@
 #include "src/objects/chain/buffered_upload.h"
 #include "src/objects/chain/served_disk.h"
 #include "src/objects/chain/ticker.h"
+#include "src/objects/cipher/key_stream.h"
 #include "src/objects/disk/blocks.h"
 
 namespace cairn::objects {
@@ -60,8 +61,12 @@ SharedBytes OpenExtent::Pack(const std::vector<std::shared_ptr<Piece>>& pieces) 
     offset += piece->length;
   }
   if (length % kBlockDataBytes != 0) PadBlock(buffer.memory, length);
-  StampBlocks(chain_.extent, appended_, buffer.memory);
-  return buffer.bytes;
+  // The pieces stay plain, because they may still be hashed, or be sent to another extent.
+  const BlockBuffer sent = chain_.key.empty() ? buffer : AllocateBlocks(count);
+  if (!chain_.key.empty())
+    ApplyKeyStream(chain_.key, BytesOf(appended_), buffer.bytes.view(), sent.memory.data());
+  StampBlocks(chain_.extent, appended_, sent.memory);
+  return sent.bytes;
 }
 
 void OpenExtent::Append(std::vector<std::shared_ptr<Piece>> pieces) {

@@ -3,6 +3,8 @@
 #include <vector>
 
 #include "src/base/wire.h"
+#include "src/objects/cipher/keys.h"
+#include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/records.h"
@@ -21,6 +23,7 @@ Result<std::string> LookUpExtent(mvcc::Store& store, ExtentId extent) {
     return Status(StatusCode::kNotFound, "the extent was freed");
   }
   pb::LedgerReply reply;
+  reply.set_key(DataKeyOf(ReadWrappedKeys(store), extent.number));
   DescribeChain(record, ReadNodes(store), &reply);
   return reply.SerializeAsString();
 }
@@ -69,6 +72,7 @@ Result<std::string> AnswerInspection(mvcc::Store& store, std::string_view questi
     extents.push_back({in.U64(), in.U64()});
   if (!in.done()) return command::Malformed();
   if (kind == Inspection::kLocate && extents.size() == 1) return LookUpExtent(store, extents[0]);
+  if (kind == Inspection::kKeys) return store.System(kLedgerKeysRecord).value_or("");
   if (kind == Inspection::kReview) return ReviewExtents(store, extents);
   if (kind == Inspection::kPorts) return ListPorts(store, /*standalone=*/false);
   if (kind == Inspection::kDataNodes) return ListPorts(store, /*standalone=*/true);

@@ -7,8 +7,10 @@
 
 #include "src/base/lifetime.h"
 #include "src/base/log.h"
+#include "src/objects/cipher/key_stream.h"
 #include "src/objects/client/client.h"
 #include "src/objects/client/inspections.h"
+#include "src/objects/client/keyring.h"
 #include "src/store/lease/query.h"
 
 namespace cairn::objects {
@@ -44,6 +46,9 @@ class StoreSession final : public Session {
     options_.never_alone = never_alone;
   }
   SessionId id() const override { return id_; }
+  bool is_plain() const override { return has_opened_ && !keyring_.is_encrypted(); }
+  Keyring* keyring() override { return keyring_.is_encrypted() ? &keyring_ : nullptr; }
+  Status CheckKeys() const override { return keyring_.status(); }
 
   std::unique_ptr<Held> Hold() override {
     if (id_ == SessionId()) return nullptr;
@@ -103,13 +108,13 @@ class StoreSession final : public Session {
   }
 
   void Locate(ExtentId extent, Done<Chain> done) override {
-    client_.Inspect(
-        EncodeInspection(Inspection::kLocate, {&extent, 1}),
-        lifetime_.Guard([extent, done = std::move(done)](const Result<std::string>& bytes) mutable {
-          const Result<pb::LedgerReply> reply = DecodeLedgerReply(bytes);
-          if (!reply.ok()) return done(reply.status());
-          done(ChainOfReply(extent, *reply));
-        }));
+    client_.Inspect(EncodeInspection(Inspection::kLocate, {&extent, 1}),
+                    lifetime_.Guard([this, extent, done = std::move(done)](
+                                        const Result<std::string>& bytes) mutable {
+                      const Result<pb::LedgerReply> reply = DecodeLedgerReply(bytes);
+                      if (!reply.ok()) return done(reply.status());
+                      done(ChainWithKey(extent, *reply));
+                    }));
   }
 
   void ReportDamage(CopyId copy, DiskId disk) override {
@@ -167,9 +172,12 @@ class StoreSession final : public Session {
   void Open() {
     pb::LedgerCommand command;
     command.mutable_open_session()->set_ttl_seconds(static_cast<uint32_t>(options_.ttl.count()));
+    command.mutable_open_session()->set_knows_encryption(true);
     Propose(command, [this](const Result<pb::LedgerReply>& reply) {
       if (reply.ok()) {
         id_ = SessionId(reply->session());
+        has_opened_ = true;
+        keyring_.OnSession(id_, reply->keys());
       } else {
         After(options_.retry, [this] { Open(); });
       }
@@ -183,13 +191,24 @@ class StoreSession final : public Session {
     });
   }
 
+  Result<Chain> ChainWithKey(ExtentId extent, const pb::LedgerReply& reply) {
+    Chain chain = ChainOfReply(extent, reply);
+    chain.key = reply.extent_key();
+    if (reply.key() == 0 || chain.key.size() == kCipherKeyBytes) return chain;
+    if (Status s = keyring_.Need(reply.key()); !s.ok()) return s;
+    chain.key = keyring_.keys().Derive(reply.key(), extent);
+    return chain;
+  }
+
   Result<Chain> OnCreated(Handle handle, uint64_t random, const Result<pb::LedgerReply>& reply) {
     if (handle.session != id_) return NoSession();
     if (reply.ok()) {
       const ExtentId extent{reply->extent(), random};
       handles_[extent] = handle.number;
       open_.insert(extent);
-      return ChainOfReply(extent, *reply);
+      Result<Chain> chain = ChainWithKey(extent, *reply);
+      if (!chain.ok()) Release(extent);
+      return chain;
     }
     const Status status = reply.status();
     if (status.outcome_unknown()) After(options_.retry, [this, handle] { ReleaseHandle(handle); });
@@ -209,6 +228,7 @@ class StoreSession final : public Session {
     After(options_.keep_alive, [this] {
       KeepAlive();
       Review();
+      if (keyring_.is_encrypted()) keyring_.Refresh();
       ScheduleTick();
     });
   }
@@ -248,6 +268,8 @@ class StoreSession final : public Session {
   env::Executor& executor_;
   Client& client_;
   SessionOptions options_;
+  Keyring keyring_{client_, options_};
+  bool has_opened_ = false;
   Extents* extents_ = nullptr;
   SessionId id_;  // 0 while Open is tried
   uint64_t last_handle_ = 0;

@@ -1,12 +1,15 @@
 #include "src/objects/ledger/ledger.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "src/base/mutation.h"
 #include "src/cluster/apply/common_commands.h"
 #include "src/cluster/apply/context.h"
+#include "src/objects/cipher/keys.h"
 #include "src/objects/ledger/extent_table.h"
+#include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/list_table.h"
 #include "src/objects/ledger/node_table.h"
 #include "src/objects/ledger/records.h"
@@ -73,7 +76,36 @@ struct Ledger::Parts {
     const Result<uint64_t> extent = sessions.CreateExtent(request);
     if (!extent.ok()) return extent.status();
     reply->set_extent(*extent);
+    reply->set_key(DataKeyOf(ReadWrappedKeys(store), *extent));
     DescribeChain(*extents.Find(*extent), nodes.all(), reply);
+    return OkStatus();
+  }
+
+  bool is_encrypted() const { return txn.state().encrypted_from() != 0; }
+
+  Status OpenSession(const LedgerCommand::OpenSession& request, pb::LedgerReply* reply) {
+    if (is_encrypted() && !request.knows_encryption())
+      return Precondition("the store is encrypted; upgrade this program");
+    const Result<SessionId> session = sessions.Open(request);
+    if (session.ok()) reply->set_session(session->value);
+    if (is_encrypted()) *reply->mutable_keys() = ReadWrappedKeys(store);
+    return session.status();
+  }
+
+  // The first key ends all sessions. So no plain extent gets another slice, and each writer learns
+  // of the keys with its next session.
+  Status AddKey(const pb::WrappedKeys& next) {
+    const bool first = !is_encrypted();
+    if (Status s = ApplyAddKey(store, txn, next); !s.ok() || !first) return s;
+    std::vector<int64_t> ids = lessor.Ids();
+    std::ranges::sort(ids);
+    for (const int64_t id : ids) sessions.Close(SessionId(id));
+    return OkStatus();
+  }
+
+  Status NoteHolder(const pb::KeyHolder& holder) {
+    if (is_encrypted() && lessor.Find(static_cast<int64_t>(holder.session())))
+      txn.raw().SetSystem(KeyHolderRecord(SessionId(holder.session())), holder.SerializeAsString());
     return OkStatus();
   }
 
@@ -107,11 +139,9 @@ struct Ledger::Parts {
     if (command.has_reclaim()) return segments.Reclaim(command.reclaim());
     if (command.has_purge()) return Purge(command.purge());
     if (command.has_recode()) return extents.Recode(command.recode(), reply);
-    if (command.has_open_session()) {
-      const Result<SessionId> session = sessions.Open(command.open_session());
-      if (session.ok()) reply->set_session(session->value);
-      return session.status();
-    }
+    if (command.has_open_session()) return OpenSession(command.open_session(), reply);
+    if (command.has_add_key()) return AddKey(command.add_key());
+    if (command.has_note_holder()) return NoteHolder(command.note_holder());
     if (command.has_begin_copy()) {
       const Result<uint32_t> generation = extents.BeginCopy(command.begin_copy());
       if (generation.ok()) reply->set_generation(*generation);
@@ -175,6 +205,11 @@ Result<std::unique_ptr<Ledger>> Ledger::Open(mvcc::Store& store, lease::Lessor& 
   pb::LedgerState state;
   NodeRecords nodes;
   if (!ParseState(store, &state) || !ParseNodes(store, &nodes)) return DamagedLedger();
+  pb::WrappedKeys keys;
+  if (!ParseRecord(store.System(kLedgerKeysRecord).value_or(""), &keys) ||
+      keys.keys().empty() != (state.encrypted_from() == 0)) {
+    return DamagedLedger();
+  }
   return std::unique_ptr<Ledger>(
       new Ledger(std::make_unique<Parts>(std::move(state), std::move(nodes), lessor, store)));
 }
@@ -202,6 +237,8 @@ Status Ledger::End() {
   parts_->nodes.Save();
   return parts_->txn.End();
 }
+
+bool Ledger::is_encrypted() const { return parts_->is_encrypted(); }
 
 Status Ledger::MayName(SessionId session, std::span<const Slice> slices) {
   return parts_->sessions.MayName(session, slices);

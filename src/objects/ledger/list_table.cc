@@ -132,6 +132,7 @@ void ListTable::Add(std::span<const Slice> slices, pb::SliceList* to) {
   if (slices.empty()) return;
   const bool fresh = to->id() == 0;
   if (fresh) to->set_id(txn_.NextId());
+  if (fresh) to->set_encrypted(txn_.state().encrypted_from() != 0);
   if (to->count() + slices.size() > kInlineSlices) {
     AddToPages(slices, to);
   } else {
@@ -143,6 +144,7 @@ void ListTable::Add(std::span<const Slice> slices, pb::SliceList* to) {
     reference.set_length(slice.length);
     txn_.Put(LedgerKey::Reference(slice.extent.number, to->id(), to->count()), reference, fresh);
     extents_.AddReference(slice.extent.number);
+    if (slice.extent.number < txn_.state().encrypted_from()) to->set_encrypted(false);
     to->set_count(to->count() + 1);
     to->set_bytes(to->bytes() + slice.length);
     txn_.ChangeState().set_named_bytes(txn_.state().named_bytes() + slice.length);

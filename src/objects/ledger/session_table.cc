@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "src/base/mutation.h"
+#include "src/objects/ledger/key_table.h"
 
 namespace cairn::objects {
 namespace {
@@ -31,6 +32,7 @@ void SessionTable::Close(SessionId session) {
   if (!IsAlive(session)) return;
   txn_.Note(lessor_.Remove(txn_.raw(), static_cast<int64_t>(session.value)).status());
   txn_.Delete(LedgerKey::Session(session.value));
+  if (txn_.state().encrypted_from() != 0) txn_.raw().EraseSystem(KeyHolderRecord(session));
   txn_.ChangeState().set_ended_sessions(txn_.state().ended_sessions() + 1);
 }
 

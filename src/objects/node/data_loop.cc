@@ -8,6 +8,7 @@
 #include "src/objects/chain/authority.h"
 #include "src/objects/chain/new_extents.h"
 #include "src/objects/chain/roster.h"
+#include "src/objects/remote/extent_keys.h"
 #include "src/objects/remote/store_calls.h"
 
 namespace cairn::objects {
@@ -35,12 +36,16 @@ Status DataLoop::Build() {
   client_ = Client::Create(env.executor, main_, options_.client);
   if (data_node_)
     authority_ = ServeStore(*port_, *data_node_, *client_, options_.session.never_alone);
-  if (!options_.writes) return OkStatus();
-  SessionOptions session = options_.session;
-  session.node = options_.name;
-  session_ = Session::Make(env.executor, *client_, std::move(session));
-  extents_ = NewExtents(*port_, *session_, data_node_ ? &*data_node_ : nullptr);
-  session_->SetExtents(extents_.get());
+  if (options_.writes || !options_.session.master_key_file.empty()) {
+    SessionOptions session = options_.session;
+    session.node = options_.name;
+    session.name = options_.name;
+    session.files = &env.files;
+    session_ = Session::Make(env.executor, *client_, std::move(session));
+    extents_ = NewExtents(*port_, *session_, data_node_ ? &*data_node_ : nullptr);
+    session_->SetExtents(extents_.get());
+  }
+  if (data_node_) ServeExtentKeys(*data_node_, session_.get());
   return OkStatus();
 }
 

@@ -13,6 +13,7 @@
 #include "src/objects/chain/node_client.h"
 #include "src/objects/chain/roster.h"
 #include "src/objects/check/checks.h"
+#include "src/objects/cipher/keys.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/node/data_loop.h"
@@ -53,6 +54,8 @@ class HostedNode final : public Node {
   std::vector<std::string> unusable_disks() const override {
     std::vector<std::string> all = disks_.unusable;
     if (!twin_.empty()) all.push_back(twin_);
+    if (serving_ && !unencrypted_.empty() && AwaitsEncryption())
+      all.push_back("--master-key-file: no disk is used until encryption begins; " + unencrypted_);
     return all;
   }
   const PortCounters& counters() const override { return counters_; }
@@ -86,6 +89,8 @@ class HostedNode final : public Node {
   void FollowRoutes();
   void FollowRoster();
   void StartLedger();
+  bool AwaitsEncryption() const;
+  void StartEncryption();
   Status StartManager();
   bool IsMember(std::string_view name);
   void Register();
@@ -96,6 +101,7 @@ class HostedNode final : public Node {
   member::HostView& host_;
   const ClusterId cluster_;
   const NodeOptions options_;
+  const env::Time began_ = env_.executor.Now();
   PortKey key_;
   std::shared_ptr<const Roster> roster_;
   DiskList disks_;
@@ -104,6 +110,7 @@ class HostedNode final : public Node {
   uint64_t disk_lists_ = 0;  // how many have come
   uint64_t registered_ = 0;  // the last of them that the store knows; 0: none of this store
   std::string twin_;         // why the store refuses them
+  std::string unencrypted_;  // why encryption cannot begin
   bool ready_ = false;
   env::TimerId timer_;
   env::LogLimit errors_;
@@ -175,6 +182,7 @@ void HostedNode::Look() {
   }
   FollowRoutes();
   FollowRoster();
+  if (AwaitsEncryption()) return StartEncryption();
   const bool awaits_clocks = serving_->group.UseClock().awaits_answers();
   if (awaits_clocks) LookAfter(kProposalRetry);
   SetReady(!awaits_clocks && (options_.disks.empty() || registered_ > 0));
@@ -254,6 +262,31 @@ void HostedNode::StartLedger() {
   // A store from an earlier release codes nothing until its operator says so.
   if (first != nullptr && first->versions().Allows(version::kFifth))
     *command.mutable_start()->mutable_coding() = UsualCoding();
+  Submit(command, [](const Status&) {});
+}
+
+// A member with a master key takes no client before this ends, so it never stores a plain byte.
+bool HostedNode::AwaitsEncryption() const {
+  return !options_.session.master_key_file.empty() &&
+         ReadLedgerState(serving_->group.store()).encrypted_from() == 0;
+}
+
+void HostedNode::StartEncryption() {
+  const Status allowed = serving_->group.versions().Check(version::kFifth);
+  const Result<pb::WrappedKeys> keys =
+      allowed.ok() ? AddDataKey({}, ReadMasterKeys(env_.files, options_.session.master_key_file),
+                                env_.executor)
+                   : allowed;
+  if (!keys.ok()) {
+    // The members of a new cluster need a moment to agree on their version.
+    if (env_.executor.Now() >= began_ + kProposalPatience) unencrypted_ = keys.status().message();
+    if (!unencrypted_.empty() && errors_.Allow(env_.executor.Now()))
+      log::Warn("this member serves no objects until it can encrypt them",
+                {{"reason", keys.status()}});
+    return LookAfter(kProposalRetry);
+  }
+  pb::LedgerCommand command;
+  *command.mutable_add_key() = *keys;
   Submit(command, [](const Status&) {});
 }
 

@@ -9,6 +9,7 @@
 #include "src/env/posix/pipe.h"
 #include "src/program/cli/root_client.h"
 #include "src/services/backup/repository/pool.h"
+#include "src/services/backup/transfer/decrypted.h"
 #include "src/services/backup/transfer/saved.h"
 
 namespace cairn::cli {
@@ -107,7 +108,9 @@ Result<std::unique_ptr<backup::Cluster>> ReachCluster(const frontend::Invocation
   return std::unique_ptr<backup::Cluster>(std::move(cluster));
 }
 
-Result<std::shared_ptr<frontend::SavedCluster>> OpenBackup(const frontend::Invocation& call) {
+namespace {
+
+Result<std::shared_ptr<frontend::SavedCluster>> OpenAsSaved(const frontend::Invocation& call) {
   if (Status s = CheckRepositoryFlags(call); !s.ok()) return s;
   if (call.Has("from")) {
     if (call.Has("repository")) return Invalid("give --from or --repository, not both");
@@ -123,6 +126,23 @@ Result<std::shared_ptr<frontend::SavedCluster>> OpenBackup(const frontend::Invoc
   Result<backup::Manifest> manifest = (*repository)->Choose(call.Get("backup"));
   if (!manifest.ok()) return manifest.status();
   return backup::SavedInRepository(*std::move(repository), *std::move(manifest));
+}
+
+// A command without the flag reads only records.
+bool ReadsSavedBytes(const frontend::Command& command) {
+  return std::ranges::any_of(command.flags, [](const frontend::FlagGroup& group) {
+    return std::ranges::count(group.flags, frontend::kSavedMasterKeyFlag.names,
+                              &frontend::Flag::names) > 0;
+  });
+}
+
+}  // namespace
+
+Result<std::shared_ptr<frontend::SavedCluster>> OpenBackup(const frontend::Invocation& call) {
+  auto saved = OpenAsSaved(call);
+  if (!saved.ok() || *saved == nullptr || !ReadsSavedBytes(*call.command)) return saved;
+  return backup::Decrypted(*saved, call.Get("master-key-file"), RealFiles(),
+                           call.Variable("TMPDIR"));
 }
 
 }  // namespace cairn::cli

@@ -24,6 +24,17 @@ std::string PathOfCopy(const std::string& folder, const Spec& spec, size_t index
   return absl::StrCat(folder, "/", index, "/", StaysInFolder(last) ? last : item.name);
 }
 
+// They may quote the input, and the store keeps them in plain. The log is encrypted.
+void MoveMessagesToLog(TaskResult& result, std::string& log) {
+  for (const std::string& warning : result.warnings)
+    absl::StrAppend(&log, "cairn: ", warning, "\n");
+  if (!result.warnings.empty())
+    result.warnings = {"a task has warnings; `cairn job log` shows them"};
+  if (result.status.ok()) return;
+  absl::StrAppend(&log, "cairn: ", result.status.message(), "\n");
+  result.status = {result.status.code(), "`cairn job log` shows the cause"};
+}
+
 // The attempt does not fail for that.
 void NoteLostLog(const TaskIdentity& task, const Status& why) {
   log::Warn("the stderr of an attempt is lost", {{"task", TaskName(task)}, {"error", why}});
@@ -49,7 +60,7 @@ WorkerAttempt::WorkerAttempt(WorkerContext& context, env::Worker& thread,
                 .input_file = assignment_.path(),
                 .input_start = assignment_.offset(),
                 .input_length = assignment_.length()},
-      files_(context.writer.env.files, context.disk),
+      files_(context.files, context.disk),
       tools_{context, thread, files_} {
   *report_.mutable_attempt() = assignment_.attempt();
   report_.set_session(session);
@@ -219,11 +230,14 @@ env::Future<Status> WorkerAttempt::MakeItsPrograms() {
 
 env::Future<WorkerAttempt::Outcome> WorkerAttempt::RunTask() {
   std::vector<ReduceInput> inputs = is_map() ? std::vector<ReduceInput>() : shuffle_->inputs();
-  return tools_.Run(
-      [this, inputs = std::move(inputs)]() mutable { return RunTaskOnThread(std::move(inputs)); });
+  const bool encrypted = !tools_.context.writer.session.is_plain();
+  return tools_.Run([this, encrypted, inputs = std::move(inputs)]() mutable {
+    return RunTaskOnThread(std::move(inputs), encrypted);
+  });
 }
 
-WorkerAttempt::Outcome WorkerAttempt::RunTaskOnThread(std::vector<ReduceInput> inputs) {
+WorkerAttempt::Outcome WorkerAttempt::RunTaskOnThread(std::vector<ReduceInput> inputs,
+                                                      bool encrypted) {
   struct NoPrograms final : Programs {
     Result<std::unique_ptr<Program>> Start(Role, const Progress&) override {
       return Status(StatusCode::kInternal, "the task has no program");
@@ -240,9 +254,10 @@ WorkerAttempt::Outcome WorkerAttempt::RunTaskOnThread(std::vector<ReduceInput> i
     result.status = MapFileOf(result).WriteIndex(files_, result.ranges);
   }
   outcome.machine_failed = files_.troubled();
-  if (programs_ == nullptr || result.damaged_input) return outcome;
+  if (result.damaged_input) return outcome;
 
-  const std::string text = programs_->Stderr();
+  std::string text = programs_ != nullptr ? programs_->Stderr() : "";
+  if (encrypted) MoveMessagesToLog(result, text);
   const SharedBytes tail = SharedBytes::Copy(
       std::string_view(text).substr(text.size() - std::min(text.size(), kMaxLogBytes)));
   if (tail.empty()) return outcome;

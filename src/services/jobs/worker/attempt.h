@@ -70,7 +70,7 @@ class WorkerAttempt {
   env::Routine<Status> GetInput();
   env::Future<Status> MakeItsPrograms();
   env::Future<Outcome> RunTask();
-  Outcome RunTaskOnThread(std::vector<ReduceInput> inputs);
+  Outcome RunTaskOnThread(std::vector<ReduceInput> inputs, bool encrypted);
   KeptMapFile MapFileOf(const TaskResult& result) const;
   std::vector<Output> Succeed(const TaskResult& result);
   void FailTask(const Outcome& outcome);

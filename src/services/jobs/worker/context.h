@@ -15,6 +15,7 @@
 #include "src/env/routine.h"
 #include "src/objects/chain/caller.h"
 #include "src/objects/client/writer.h"
+#include "src/services/jobs/worker/encrypted_files.h"
 #include "src/services/jobs/worker/scratch.h"
 #include "src/services/jobs/worker/worker.h"
 
@@ -27,6 +28,7 @@ struct WorkerContext {
   const WorkerOptions options;  // `remove_tree` is set
   const std::string root;       // has the folders of jobs and attempts
   objects::Caller caller;
+  EncryptedFiles files{writer.env.files, root};
   DiskBudget disk{writer.env.files, root, options.disk_bytes, options.free_bytes};
   // Reads map files for other workers, and removes those that are no longer needed.
   std::unique_ptr<env::Worker> keeper = executor.NewWorker("map-files", env::Priority::kOrdinary);

@@ -90,7 +90,7 @@ env::Routine<Status> DownloadContent(const AttemptTools& tools, const jobspb::Co
 env::Routine<Status> UploadFile(const AttemptTools& tools, const std::string& path, uint64_t bytes,
                                 UploadedFile& file) {
   const WorkerContext& context = tools.context;
-  if (bytes <= objects::kMaxInlineBytes) {
+  if (bytes <= (context.writer.session.is_plain() ? objects::kMaxInlineBytes : 0)) {
     const auto step = std::make_shared<UploadStep>();
     const Status read = co_await ReadStep(tools, path, 0, bytes, step);
     file.body.set_data(step->buffer);

@@ -26,7 +26,7 @@ class BeatingWorker final : public Worker {
       : lock_(std::move(lock)),
         context_{writer.env.executor, writer, options, ScratchRootOf(options),
                  objects::Caller(port)},
-        server_(port, server, writer.env.files, *context_.keeper,
+        server_(port, server, context_.files, *context_.keeper,
                 std::bind_front(&BeatingWorker::FindMapFile, this)),
         review_(context_.executor, [this] { Review(); }) {
     slots_.reserve(options.slots);
@@ -77,6 +77,7 @@ class BeatingWorker final : public Worker {
     const uint64_t session = context_.writer.session.id().value;
     if (std::exchange(session_, session) == session) return false;
     Forget();
+    if (context_.writer.session.keyring() != nullptr) context_.files.Begin(context_.executor);
     return true;
   }
 

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/objects/client/keyring.h"
+#include "src/services/mount/machine/encrypted.h"
 #include "src/services/mount/tree/record_fields.h"
 
 namespace cairn::mount {
@@ -11,6 +13,8 @@ namespace {
 // A batch ends with the item that passes one of these, so its entry stays below 1.5 MiB.
 constexpr size_t kBatchFieldBytes = 128 << 10;
 constexpr size_t kInlineBatchBytes = 128 << 10;
+
+constexpr uint32_t kKeyStreamBytes = 1 << 30;  // so that no offset overflows
 
 constexpr env::Duration kStuckAfter = env::seconds(5);
 // By then the ledger knows that the disks are full, and the coordinator says so.
@@ -84,9 +88,13 @@ bool Intake::Begin(Draft& draft) {
   const bool small = inlining_ == Inlining::kSmall && uploads_ == 0 &&
                      draft.data_bytes <= port_.options.inline_batch_bytes;
   const bool forced = MustInline() && draft.data_bytes <= kInlineBatchBytes + kMaxWriteBytes;
-  if (draft.data_bytes == 0 || small || forced) {
+  const objects::Keyring* keyring = port_.writer.session.keyring();
+  const bool allowed =
+      keyring != nullptr ? keyring->status().ok() : port_.writer.session.is_plain();
+  if (draft.data_bytes == 0 || (allowed && (small || forced))) {
     draft.batch.inline_data.reserve(draft.data_bytes);
     for (const SharedBytes& piece : draft.data) draft.batch.inline_data.append(piece.view());
+    if (keyring != nullptr && draft.data_bytes > 0) Encrypt(*keyring, draft.batch.inline_data);
     draft.ready = true;
   } else {
     if (uploads_ == port_.options.max_uploads) return false;
@@ -103,6 +111,19 @@ bool Intake::Begin(Draft& draft) {
   }
   draft.data = {};
   return true;
+}
+
+// A link's batches follow each other in one key stream, so the record of a growing file can grow.
+void Intake::Encrypt(const objects::Keyring& keyring, std::string& inline_data) {
+  const uint64_t key = keyring.keys().newest();
+  if (cipher_place_.extent.number != key || cipher_place_.offset >= kKeyStreamBytes) {
+    std::string random(sizeof(uint64_t), '\0');
+    port_.writer.env.executor.FillSecret(random);
+    cipher_place_ = {{key, WireReader(random).U64()}};
+  }
+  keyring.keys().Apply(cipher_place_, &inline_data);
+  inline_data.insert(0, CipherHead(cipher_place_));
+  cipher_place_ = CipherPlace(inline_data, inline_data.size());
 }
 
 void Intake::OnWritten(Draft& draft, Result<std::vector<NewSegment>> segments) {

@@ -64,6 +64,7 @@ class Intake {
   void Advance();
   // Returns false if it has to wait.
   bool Begin(Draft& draft);
+  void Encrypt(const objects::Keyring& keyring, std::string& inline_data);
   void OnWritten(Draft& draft, Result<std::vector<NewSegment>> segments);
 
   PortCommons& port_;
@@ -74,6 +75,7 @@ class Intake {
   Inlining inlining_ = Inlining::kSmall;
   std::deque<Draft> drafts_;
   size_t uploads_ = 0;
+  objects::Slice cipher_place_;  // of the next inline byte
   size_t held_bytes_ = 0;
   std::string encoded_;  // a member only to avoid allocations
   env::TurnTask advance_;

@@ -120,6 +120,8 @@ void MountPort::OnGreeting(LinkId id, wire::Frame frame) {
                             connection->channel.stream().PeerCommonName(),
                             connection->channel.stream().PeerName());
   links_[id].control = std::move(connection);
+  if (const Status keys = commons_.writer.session.CheckKeys(); !keys.ok())
+    return End(id, {wire::Farewell::Cause::kElsewhere, keys.message()});
   if (2 * links_.size() > commons_.options.max_connections) {
     End(id, {wire::Farewell::Cause::kElsewhere, "the member has too many mounts"});
   }
@@ -187,6 +189,8 @@ void MountPort::SetInlining(LinkId link, Inlining inlining) {
 }
 
 void MountPort::Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) {
+  if (const Status keys = commons_.writer.session.CheckKeys(); !keys.ok())
+    return End(link, {wire::Farewell::Cause::kElsewhere, keys.message()});
   if (Link* found = Find(link)) found->reads->Fetch(call, std::move(sources));
 }
 

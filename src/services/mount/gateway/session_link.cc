@@ -197,7 +197,7 @@ void SessionLink::Do(const wire::Confirmed& confirmed) {
 
 void SessionLink::Submit(op::Batch batch, size_t weight) {
   parts_.stats.items += batch.items.size();
-  parts_.stats.inline_bytes += batch.inline_data.size();
+  parts_.stats.inline_bytes += batch.inline_data.size() - batch.cipher_head().size();
   for (const Item& item : batch.items) parts_.stats.written_bytes += DataBytes(item);
   Queue(batches_, {std::move(batch), weight});
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/objects/client/client.h"
+#include "src/objects/client/keyring.h"
 #include "src/objects/client/session.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/slices.h"
@@ -15,6 +16,8 @@ namespace {
 
 constexpr int kClaimTries = 3;
 constexpr env::Duration kBetweenClaims = env::milliseconds(50);
+constexpr int kKeyTries = 200;
+constexpr env::Duration kBetweenKeyTries = env::milliseconds(50);
 
 void AddZeros(size_t length, std::vector<SharedBytes>* to) {
   static constexpr std::array<char, 32 << 10> kZeros{};
@@ -73,7 +76,10 @@ void SegmentWrite::OnClaimed(const Result<std::string>& reply, int tries_left) {
 }
 
 SourceRead::SourceRead(const objects::Writer& writer, std::vector<Source> sources, Done done)
-    : sources_(std::move(sources)), done_(std::move(done)), soon_(writer.env.executor) {
+    : session_(writer.session),
+      sources_(std::move(sources)),
+      done_(std::move(done)),
+      soon_(writer.env.executor) {
   std::vector<objects::Slice> slices;
   for (const Source& source : sources_) {
     if (const auto* slice = std::get_if<objects::Slice>(&source)) slices.push_back(*slice);
@@ -95,7 +101,26 @@ void SourceRead::Pull() {
   });
 }
 
+Status SourceRead::Decrypt() {
+  for (Source& source : sources_) {
+    auto* encrypted = std::get_if<EncryptedBytes>(&source);
+    if (encrypted == nullptr) continue;
+    objects::Keyring* keyring = session_.keyring();
+    if (keyring == nullptr)
+      return {StatusCode::kUnavailable, "the store `files` has given no keys"};
+    if (Status s = keyring->Need(encrypted->place.extent.number); !s.ok()) return s;
+    keyring->keys().Apply(encrypted->place, &encrypted->bytes);
+    source = SharedBytes::Copy(encrypted->bytes);
+  }
+  return OkStatus();
+}
+
 void SourceRead::Finish() {
+  if (const Status plain = Decrypt(); !plain.ok()) {
+    if (plain.code() == StatusCode::kUnavailable && ++key_tries_ < kKeyTries)
+      return soon_.After(kBetweenKeyTries, [this] { Finish(); });
+    return std::exchange(done_, nullptr)(plain);
+  }
   std::vector<SharedBytes> all;
   all.reserve(downloaded_.size() + sources_.size());
   auto next = downloaded_.begin();

@@ -46,9 +46,12 @@ class SourceRead {
 
  private:
   void Pull();
+  Status Decrypt();
   void Finish();
 
-  const std::vector<Source> sources_;
+  objects::Session& session_;
+  std::vector<Source> sources_;
+  int key_tries_ = 0;
   Done done_;
   std::unique_ptr<objects::Download> download_;
   std::vector<SharedBytes> downloaded_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "src/services/mount/machine/encrypted.h"
 #include "src/services/mount/machine/fill.h"
 #include "src/services/mount/machine/stored.h"
 
@@ -16,6 +17,13 @@ void Fields(auto&, Is<Renew> auto&) {}
 void Fields(auto&, Is<Goodbye> auto&) {}
 void Fields(auto& io, Is<Take> auto& v) { io(v.id); }
 void Fields(auto& io, Is<Flushed> auto& v) { io(v.number); }
+
+std::string_view Batch::cipher_head() const {
+  uint64_t bytes = kCipherHeadBytes;
+  for (const Item& item : items) bytes += DataBytes(item);
+  return std::string_view(inline_data)
+      .substr(0, inline_data.size() == bytes ? kCipherHeadBytes : 0);
+}
 }  // namespace op
 
 namespace cmd {
@@ -61,7 +69,7 @@ struct Soundness {
   bool operator()(const op::Batch& batch) const {
     uint64_t bytes = 0;
     for (const Item& item : batch.items) bytes += DataBytes(item);
-    return batch.segments.empty() ? batch.inline_data.size() == bytes
+    return batch.segments.empty() ? batch.inline_data.size() == batch.cipher_head().size() + bytes
                                   : batch.inline_data.empty() && HoldExactly(batch.segments, bytes);
   }
   bool operator()(const op::LockRequest& request) const {
@@ -83,7 +91,10 @@ struct Soundness {
   bool operator()(const cmd::Fill& fill) const {
     uint64_t bytes = 0, inline_bytes = 0;
     for (const cmd::Fill::Range& range : fill.ranges) bytes += range.length;
-    for (const cmd::Fill::Range& range : fill.inline_ranges) inline_bytes += range.length;
+    for (const cmd::Fill::Range& range : fill.inline_ranges) {
+      if (!range.cipher_head.empty() && range.cipher_head.size() != kCipherHeadBytes) return false;
+      inline_bytes += range.length;
+    }
     return HoldExactly(fill.segments, bytes) && fill.inline_data.size() == inline_bytes &&
            (fill.cluster == 0) == (fill.life == 0);
   }

@@ -37,6 +37,9 @@ struct Batch {
   std::vector<Item> items{};
   std::vector<NewSegment> segments{};
   std::string inline_data{};
+
+  // The front of `inline_data` that belongs to no write: see encrypted.h. Empty: it is plain.
+  std::string_view cipher_head() const;
 };
 struct LockRequest {
   LockId id{};
@@ -175,6 +178,7 @@ struct Fill {
     Ino ino{};
     uint64_t offset = 0;
     uint32_t length = 0;
+    std::string cipher_head{};  // of an inline range that is encrypted
   };
   uint64_t number = 0;   // from 1
   std::string cursor{};  // where the next one goes on in the Origin

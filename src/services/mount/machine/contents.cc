@@ -4,6 +4,7 @@
 #include <string>
 
 #include "src/base/mutation.h"
+#include "src/services/mount/machine/encrypted.h"
 
 namespace cairn::mount {
 namespace {
@@ -59,6 +60,9 @@ Piece Contents::TakeFromSegments(uint32_t start, uint32_t max) {
 Piece Contents::TakeInline(const Draft& draft, uint32_t start, uint32_t length) {
   const std::string_view bytes = inline_data_.substr(0, length);
   inline_data_.remove_prefix(length);
+  std::string head = cipher_head_;
+  if (!head.empty()) cipher_head_ = CipherHead(CipherPlace(head, kCipherHeadBytes + length));
+  const uint64_t mark = head.empty() ? 0 : kEncryptedSource;
   const auto key_of = [&](uint64_t number) {
     return KeyOf(Table::kInlineData, draft.ino.value, draft.index, number);
   };
@@ -67,14 +71,17 @@ Piece Contents::TakeInline(const Draft& draft, uint32_t start, uint32_t length) 
     std::string inline_data;
     if (!before.empty() && before[0].inlined && before[0].offset + length < kGrowingInlineBytes &&
         metadata_.Get(key_of(before[0].source), &inline_data) &&
-        inline_data.size() == before[0].offset + 1) {
+        inline_data.size() == before[0].offset + 1 &&
+        (before[0].source & kEncryptedSource) == mark &&
+        (head.empty() || CipherPlace(inline_data, inline_data.size()) == CipherPlace(head))) {
       metadata_.Put(key_of(before[0].source), inline_data.append(bytes));
       return {start, length, true, before[0].source, before[0].offset + 1};
     }
   }
-  const uint64_t number = ++metadata_.head().last_number;
-  metadata_.Put(key_of(number), bytes, /*fresh=*/true);
-  return {start, length, true, number, 0};
+  const uint64_t number = ++metadata_.head().last_number | mark;
+  metadata_.Put(key_of(number), mark == 0 ? bytes : std::string_view(head.append(bytes)),
+                /*fresh=*/true);
+  return {start, length, true, number, mark == 0 ? 0 : kCipherHeadBytes};
 }
 
 void Contents::Write(Ino ino, uint64_t offset, uint32_t length) {

@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -31,6 +32,8 @@ class Contents {
   // Write and Move take their bytes from these, in order, until EndPayload. False: a segment is not
   // above the floor, so it may have been given back. Nothing has begun then.
   bool BeginPayload(std::span<const NewSegment> segments, std::string_view inline_data);
+  // The next inline data is encrypted, unless `head` is empty.
+  void SetCipherHead(std::string_view head) { cipher_head_ = head; }
   void EndPayload();
   void Write(Ino ino, uint64_t offset, uint32_t length);
   void Move(const cmd::Relocate::Moves& moves);
@@ -78,6 +81,7 @@ class Contents {
   size_t payload_at_ = 0;
   uint32_t payload_offset_ = 0;
   std::string_view inline_data_;
+  std::string cipher_head_;               // for its first byte
   std::map<uint64_t, Segment> segments_;  // changed, not written yet, and not in Counts::held_bytes
   std::map<std::pair<Ino, uint64_t>, Draft> drafts_;
 };

@@ -74,8 +74,10 @@ void AddCopiedName(MachineTables& tables, const cmd::Fill::Name& name) {
 void AddCopiedBytes(Contents& contents, std::span<const cmd::Fill::Range> ranges,
                     std::span<const NewSegment> segments, std::string_view inline_data) {
   CHECK(contents.BeginPayload(segments, inline_data), "the floor is 0 until the file system opens");
-  for (const cmd::Fill::Range& range : ranges)
+  for (const cmd::Fill::Range& range : ranges) {
+    contents.SetCipherHead(range.cipher_head);
     contents.Write(range.ino, range.offset, range.length);
+  }
   contents.EndPayload();
 }
 

@@ -10,7 +10,7 @@ namespace cairn::mount {
 
 namespace cmd {
 void Fields(auto& io, Is<Fill::Name> auto& v) { io(v.parent, v.name, v.ino, v.inode, v.xattrs); }
-void Fields(auto& io, Is<Fill::Range> auto& v) { io(v.ino, v.offset, v.length); }
+void Fields(auto& io, Is<Fill::Range> auto& v) { io(v.ino, v.offset, v.length, v.cipher_head); }
 void Fields(auto& io, Is<Fill> auto& v) {
   io(v.number, v.cursor, v.names, v.ranges, v.segments, v.inline_ranges, v.inline_data, v.cluster,
      v.life);

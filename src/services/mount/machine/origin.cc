@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "src/base/quoted.h"
+#include "src/services/mount/machine/encrypted.h"
 
 namespace cairn::mount {
 namespace {
@@ -180,6 +181,8 @@ Status Origin::AddPiece(std::string_view chunk, const Piece& piece, cmd::Fill& t
   NewSegment* last = to.segments.empty() ? nullptr : &to.segments.back();
   if (piece.inlined) {
     to.inline_data.append(data, piece.offset, piece.length);
+    if ((piece.source & kEncryptedSource) != 0)
+      to.inline_ranges.back().cipher_head = CipherHead(CipherPlace(data, piece.offset));
   } else if (last != nullptr && last->number == piece.source &&
              last->slice.offset + last->slice.length == offset) {
     last->slice.length += piece.length;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "src/services/mount/machine/encrypted.h"
 #include "src/services/mount/machine/view.h"
 
 namespace cairn::mount {
@@ -19,7 +20,10 @@ Status AddSources(mvcc::Store& store, Ino ino, uint64_t chunk, std::span<const P
                       : ReadRecord(store, KeyOf(Table::kSegments, piece.source), &segment);
     if (!found.ok()) return found.status();
     if (end > (piece.inlined ? inline_data.size() : segment.slice.length)) return DamagedRecord();
-    if (piece.inlined) {
+    if (piece.inlined && (piece.source & kEncryptedSource) != 0) {
+      to->emplace_back(EncryptedBytes{CipherPlace(inline_data, piece.offset),
+                                      inline_data.substr(piece.offset, piece.length)});
+    } else if (piece.inlined) {
       to->emplace_back(
           SharedBytes::Copy(std::string_view(inline_data).substr(piece.offset, piece.length)));
     } else {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 #include <variant>
 #include <vector>
 
@@ -14,8 +15,12 @@ namespace cairn::mount {
 struct Zeros {
   uint32_t length = 0;
 };
+struct EncryptedBytes {
+  objects::Slice place{};  // for objects::DataKeys::Apply
+  std::string bytes{};
+};
 // Some bytes in a row. It refers to nothing in the file system's store, so any loop can read it.
-using Source = std::variant<Zeros, SharedBytes, objects::Slice>;
+using Source = std::variant<Zeros, SharedBytes, objects::Slice, EncryptedBytes>;
 
 // Appends one source for each piece.
 Status AddSources(mvcc::Store& store, Ino ino, uint64_t chunk, std::span<const Piece> pieces,

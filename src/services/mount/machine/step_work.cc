@@ -33,7 +33,9 @@ bool StepWork::Do(const op::Batch& batch) {
   if (!item_) {
     const uint64_t applied = tables_.metadata.sessions().at(step_.session).applied;
     if (batch.first != applied + 1 && !MUTATION("mount-item-applied-twice")) return true;
-    if (!tables_.contents.BeginPayload(batch.segments, batch.inline_data)) {
+    const std::string_view head = batch.cipher_head(), data = batch.inline_data;
+    tables_.contents.SetCipherHead(head);
+    if (!tables_.contents.BeginPayload(batch.segments, data.substr(head.size()))) {
       tables_.metadata.events().push_back({Event::Kind::kTooLate, step_.session});
       return true;
     }

@@ -17,6 +17,7 @@
 #include "src/env/posix/real_env.h"
 #include "src/services/common/client/output.h"
 #include "src/services/common/saved_cluster.h"
+#include "src/services/mount/machine/encrypted.h"
 #include "src/services/mount/wiring/fill_calls.h"
 
 namespace cairn::mount {
@@ -205,6 +206,17 @@ Status ReadSavedPart(frontend::SavedCluster& backup, const Origin& origin, const
     if (!bytes.ok()) return bytes.status();
     step.bytes += *bytes;
   }
+  // Inline data goes to the disks too, because this cluster may have other keys than the saved one.
+  const std::string inline_data = std::exchange(step.part.inline_data, {});
+  WireReader rest(inline_data);
+  for (const cmd::Fill::Range& range : std::exchange(step.part.inline_ranges, {})) {
+    std::string bytes(rest.Bytes(range.length));
+    if (!range.cipher_head.empty()) {
+      if (Status s = backup.Decrypt(CipherPlace(range.cipher_head), &bytes); !s.ok()) return s;
+    }
+    step.part.ranges.push_back({range.ino, range.offset, range.length});
+    step.bytes += bytes;
+  }
   return OkStatus();
 }
 
@@ -251,8 +263,8 @@ client::Printed RestoreFs(const frontend::Invocation& call, FillBegin begin, Fil
 }  // namespace
 
 bool NamesBackup(const frontend::Invocation& call) {
-  const auto flags = {"from",    "repository", "backup",   "encryption-key-file",
-                      "from-fs", "path",       "skip-lost"};
+  const auto flags = {"from",    "repository", "backup",    "encryption-key-file",
+                      "from-fs", "path",       "skip-lost", "master-key-file"};
   return std::ranges::any_of(flags, [&](const char* flag) { return call.Has(flag); });
 }
 

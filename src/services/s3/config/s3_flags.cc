@@ -29,6 +29,8 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
      "the data port, where other members use the disks (default: the peer address, with any free "
      "port)"},
     {"listen-s3-urls", kList, "", kOwn, "where to listen for S3's clients, comma-separated"},
+    {"master-key-file", kPath, "", kOwn,
+     "encrypt the bytes of objects and files from now on; `openssl rand -hex 32` makes the key"},
     {"objects-trash-time", kDuration, "2m", kOwn, "how long the bytes of a deleted object stay"},
     {"repair-after", kDuration, "10m", kOwn,
      "how long a disk may be away before its copies are made again"},
@@ -249,6 +251,7 @@ Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_dis
       (s3.lifecycle_day < env::milliseconds(100) || s3.lifecycle_day > env::seconds(24 * 3600))) {
     return Invalid("--s3-lifecycle-day must be from 100ms to 24h");
   }
+  s3.master_key_file = reader.Text("master-key-file");
   s3.repair_after = reader.NotNegative("repair-after");
   s3.scrub_interval = reader.NotNegative("scrub-interval");
   if (!reader.status().ok()) return reader.status();

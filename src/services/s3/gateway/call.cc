@@ -7,6 +7,7 @@
 #include "src/objects/catalog/limits.h"
 #include "src/objects/client/session.h"
 #include "src/services/s3/gateway/cors.h"
+#include "src/services/s3/gateway/encryption.h"
 #include "src/services/s3/gateway/locks.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
@@ -147,6 +148,8 @@ void Call::AnswerHealth() {
     return Fail(ErrorCode::kServiceUnavailable,
                 "the store \"files\" does not serve on this member, or has no leader");
   }
+  if (!context_.session.CheckKeys().ok())
+    return Fail(ErrorCode::kServiceUnavailable, "this gateway lacks the master key; see its log");
   Reply(200, Fields().Add("Content-Type", "text/plain"), "ok\n");
 }
 
@@ -185,6 +188,7 @@ bool Call::Choose() {
   Operation chosen{};
   MaybeError error = Dispatch(request_, &chosen);
   if (!error) error = ReadExtras();
+  if (!error) error = CheckEncryption(request_, chosen, context_.session);
   if (error) {
     Fail(*error);
     return false;

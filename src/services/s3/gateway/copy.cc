@@ -1,5 +1,6 @@
 // CopyObject and UploadPartCopy. The target shares the slices of the source, so no byte is written
 // again. The bytes are only read if the target needs a hash that the source does not have.
+// The exception is a plain source in an encrypted store.
 #include <memory>
 #include <optional>
 #include <string>
@@ -8,6 +9,7 @@
 
 #include "src/objects/ledger/slices.h"
 #include "src/services/s3/gateway/conditions.h"
+#include "src/services/s3/gateway/encryption.h"
 #include "src/services/s3/gateway/object_reader.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
@@ -129,6 +131,30 @@ catalogpb::Write WriteOfCopy(const CopyOrder& order, const catalogpb::ReadReply&
   return write;
 }
 
+// Writes the bytes of `found` anew, and adds their slices to `body`.
+env::Routine<Status> Rewrite(GatewayContext& context, const catalogpb::ReadReply& found,
+                             objects::Upload& upload, catalogpb::Body& body) {
+  ObjectReader reader(context, found);
+  while (!reader.at_end() && upload.status().ok()) {
+    const Result<ObjectReader::Pieces> read = co_await reader.Next();
+    if (!read.ok()) co_return read.status();
+    for (const SharedBytes& piece : *read) {
+      while (!upload.HasRoom()) {
+        const env::Future<> room;
+        upload.AwaitRoom(room.Setter());
+        co_await room;
+      }
+      upload.Write(piece.view(), nullptr);
+    }
+  }
+  const env::Future<Result<std::vector<objects::Slice>>> synced;
+  upload.Finish(synced.Setter());
+  const Result<std::vector<objects::Slice>> slices = co_await synced;
+  if (!slices.ok()) co_return slices.status();
+  for (const objects::Slice& slice : *slices) objects::SetSlice(slice, body.add_slices());
+  co_return OkStatus();
+}
+
 void AnswerCopied(Call& call, const catalogpb::ReadReply& found, const CopyHashes& hashes,
                   const catalogpb::WriteReply& reply) {
   const bool part = call.operation() == Operation::kUploadPartCopy;
@@ -138,6 +164,7 @@ void AnswerCopied(Call& call, const catalogpb::ReadReply& found, const CopyHashe
   part ? AddChecksumValue(hashes.checksum, {}, xml) : AddChecksumValueAndType(reply.object(), xml);
   http::AnswerFields& fields = call.Fields();
   AddVersionFields(reply.object(), false, fields);
+  AddEncryptionField(reply.object(), fields);
   AddExpiryField(reply.expiry(), fields);
   if (found.versioned()) fields.Add("x-amz-copy-source-version-id", VersionText(found.object()));
   call.ReplyXml(xml, fields);
@@ -174,7 +201,7 @@ MaybeError OrderObjectCopy(const Request& request, CopyOrder* order) {
   order->onto_itself = order->source.bucket() == request.bucket &&
                        order->source.key() == request.key && !order->source.get().has_version();
   if (order->onto_itself && !order->replaces_headers && !order->replaces_tags &&
-      !order->algorithm) {
+      !order->algorithm && !request.Header(kEncryptionHeader)) {
     return Error{ErrorCode::kInvalidRequest,
                  "a copy of an object onto itself needs x-amz-metadata-directive: REPLACE"};
   }
@@ -220,7 +247,7 @@ env::Routine<> CopyObject(Call& call) {
   if (order.is_part()) {
     order.algorithm = AlgorithmOf(target.upload().checksum()).value_or(Algorithm::kCrc64nvme);
   }
-  // Without an algorithm, no byte is ever read.
+  // Without an algorithm, no byte is ever hashed.
   const env::Future<> admitted;
   call.Admit(order.algorithm ? kStreamBytes : 0, admitted.Setter());
   co_await admitted;
@@ -236,17 +263,22 @@ env::Routine<> CopyObject(Call& call) {
       if (!hashed.ok()) co_return call.Fail(ErrorOfBytes(hashed));
     }
     catalogpb::Write write = WriteOfCopy(order, found, hashes);
-    // The source's record may hold its first bytes. That of a part cannot, so they go to the disks.
+    catalogpb::Body& body = *(order.is_part() ? write.mutable_put_part()->mutable_body()
+                                              : write.mutable_put()->mutable_body());
+    catalogpb::ReadReply unshared;
+    if (!call.context().session.is_plain() && !found.object().encrypted()) {
+      unshared = found;
+      body.Clear();
+    } else if (order.is_part()) {
+      // The source's record may hold its first bytes. That of a part cannot.
+      unshared.set_data(found.data());
+      unshared.set_length(found.data().size());
+    }
     std::shared_ptr<objects::Upload> upload;
-    if (order.is_part() && !found.data().empty()) {
-      upload = call.context().extents.BeginUpload(found.data().size());
-      upload->Write(found.data(), nullptr);
-      const env::Future<Result<std::vector<objects::Slice>>> synced;
-      upload->Finish(synced.Setter());
-      const Result<std::vector<objects::Slice>> slices = co_await synced;
-      if (!slices.ok()) co_return call.Fail(ErrorOfBytes(slices.status()));
-      catalogpb::Body& body = *write.mutable_put_part()->mutable_body();
-      for (const objects::Slice& slice : *slices) objects::SetSlice(slice, body.add_slices());
+    if (unshared.length() > 0) {
+      upload = call.context().extents.BeginUpload(unshared.length());
+      const Status written = co_await Rewrite(call.context(), unshared, *upload, body);
+      if (!written.ok()) co_return call.Fail(ErrorOfBytes(written));
     }
     const catalogpb::WriteReply reply = co_await call.TryWrite(std::move(write), upload);
     const bool raced = reply.outcome() == catalogpb::CHANGED ||

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/services/s3/gateway/conditions.h"
+#include "src/services/s3/gateway/encryption.h"
 #include "src/services/s3/gateway/locks.h"
 #include "src/services/s3/gateway/object_reader.h"
 #include "src/services/s3/gateway/operations.h"
@@ -60,6 +61,7 @@ void AddStoredHeaders(const Request& request, const StoredHeaders& stored,
 http::AnswerFields& VersionFields(Call& call, const catalogpb::ReadReply& found) {
   http::AnswerFields& fields = call.Fields().Add("ETag", QuotedEtag(found.object().etag()));
   AddVersionFields(found.object(), found.versioned(), fields);
+  AddEncryptionField(found.object(), fields);
   return fields.Add("Last-Modified", HttpTime(found.object().modified() / 1000));
 }
 

@@ -9,6 +9,7 @@
 #include "src/base/text.h"
 #include "src/services/s3/gateway/conditions.h"
 #include "src/services/s3/gateway/document.h"
+#include "src/services/s3/gateway/encryption.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/gateway/settings.h"
@@ -235,6 +236,7 @@ void AnswerCompleted(Call& call, const catalogpb::Object& object, const catalogp
   AddChecksumValueAndType(object, xml);
   http::AnswerFields& fields = call.Fields();
   AddVersionFields(object, false, fields);
+  AddEncryptionField(object, fields);
   AddExpiryField(expiry, fields);
   call.ReplyXml(xml, fields);
 }
@@ -262,6 +264,7 @@ env::Routine<> CreateMultipartUpload(Call& call) {
   }
   const catalogpb::WriteReply reply = co_await call.Write(std::move(write));
   http::AnswerFields& fields = call.Fields();
+  AddEncryptionField(reply.object(), fields);
   if (const auto algorithm = AlgorithmOf(checksum)) {
     fields.Add("x-amz-checksum-algorithm", KindOf(*algorithm).name)
         .Add("x-amz-checksum-type", ChecksumType(checksum));

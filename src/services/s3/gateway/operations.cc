@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "src/services/s3/gateway/encryption.h"
 #include "src/services/s3/gateway/locks.h"
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/gateway/rights.h"
@@ -32,6 +33,9 @@ void RunOperation(Call& call) {
     case kGetBucketTagging:        return call.Run(GetSetting(call, Setting::TAGS));
     case kPutBucketTagging:        return call.Run(PutSetting(call, Setting::TAGS));
     case kDeleteBucketTagging:     return call.Run(DeleteSetting(call, Setting::TAGS));
+    case kGetBucketEncryption:     return call.Run(GetBucketEncryption(call));
+    case kPutBucketEncryption:     return call.Run(PutBucketEncryption(call));
+    case kDeleteBucketEncryption:  return call.Run(DeleteBucketEncryption(call));
     case kGetBucketCors:           return call.Run(GetSetting(call, Setting::CORS));
     case kPutBucketCors:           return call.Run(PutSetting(call, Setting::CORS));
     case kDeleteBucketCors:        return call.Run(DeleteSetting(call, Setting::CORS));

@@ -103,6 +103,8 @@ Error ErrorOfBytes(const Status& status) {
     case StatusCode::kUnavailable:
     case StatusCode::kDeadlineExceeded:
       return {kServiceUnavailable, "the disks cannot be reached: " + status.message()};
+    case StatusCode::kPermissionDenied:
+      return {kServiceUnavailable, "this gateway cannot serve it: " + status.message()};
     case StatusCode::kNotFound:
       return {kServiceUnavailable, "the object was deleted meanwhile: " + status.message()};
     default:

@@ -14,8 +14,10 @@
 #include <vector>
 
 #include "src/objects/catalog/limits.h"
+#include "src/objects/client/session.h"
 #include "src/objects/ledger/slices.h"
 #include "src/services/s3/gateway/conditions.h"
+#include "src/services/s3/gateway/encryption.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/pace.h"
 #include "src/services/s3/gateway/records.h"
@@ -176,7 +178,7 @@ class ObjectReceiver final : public Progress {
       hashes_->Update(content);
       const bool begins_object =
           !is_part() && write_.put().append_at() == 0 && !write_.put().has_record();
-      if (begins_object && *stored_bytes() <= objects::kMaxInlineBytes) {
+      if (may_inline_ && begins_object && *stored_bytes() <= objects::kMaxInlineBytes) {
         body().mutable_data()->append(content);
         return;
       }
@@ -267,6 +269,7 @@ class ObjectReceiver final : public Progress {
       if (is_record) return call_.Reply(200, fields.Add("x-cairn-offset", reply.offset()));
       AddChecksumFields(object, fields.Add("ETag", QuotedEtag(object.etag())));
       AddVersionFields(object, false, fields);
+      AddEncryptionField(object, fields);
       AddExpiryField(reply.expiry(), fields);
       on_stored_ ? on_stored_(object, fields) : call_.Reply(200, fields);
     });
@@ -290,8 +293,9 @@ class ObjectReceiver final : public Progress {
     SetChecksum(plan_.algorithm, digests_.checksum, part.mutable_checksum());
     call_.TryWrite(std::move(write_), upload_, [this](const catalogpb::WriteReply& reply) {
       if (reply.outcome() != catalogpb::OK) return call_.Fail(reply.outcome());
-      call_.Reply(200, call_.Fields()
-                           .Add("ETag", QuotedEtag(Hex(digests_.md5.view())))
+      http::AnswerFields& fields = call_.Fields();
+      AddEncryptionField(reply.object(), fields);
+      call_.Reply(200, fields.Add("ETag", QuotedEtag(Hex(digests_.md5.view())))
                            .Add(KindOf(plan_.algorithm).header, Base64(digests_.checksum.view())));
     });
   }
@@ -302,6 +306,7 @@ class ObjectReceiver final : public Progress {
   BodyDecoder decoder_;
   catalogpb::Object present_;  // what an append adds to; its id is 0 if there is none
   std::optional<Algorithm> continued_crc_;
+  const bool may_inline_ = call_.context().session.is_plain();
   size_t head_bytes_ = 0;
   std::string head_;
   OnBodyReceived recipient_;

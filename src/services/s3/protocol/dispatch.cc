@@ -62,6 +62,9 @@ constexpr std::array<OperationRow, kOperations> kOperationRows = {{
     {"GetBucketTagging", "GET", Resource::kBucket, "tagging"},
     {"PutBucketTagging", "PUT", Resource::kBucket, "tagging"},
     {"DeleteBucketTagging", "DELETE", Resource::kBucket, "tagging"},
+    {"GetBucketEncryption", "GET", Resource::kBucket, "encryption"},
+    {"PutBucketEncryption", "PUT", Resource::kBucket, "encryption"},
+    {"DeleteBucketEncryption", "DELETE", Resource::kBucket, "encryption"},
     {"GetBucketCors", "GET", Resource::kBucket, "cors"},
     {"PutBucketCors", "PUT", Resource::kBucket, "cors"},
     {"DeleteBucketCors", "DELETE", Resource::kBucket, "cors"},
@@ -83,7 +86,6 @@ struct SettingRow {
 };
 
 constexpr auto kSettingRows = std::to_array<SettingRow>({
-    {"encryption", ErrorCode::kServerSideEncryptionConfigurationNotFoundError},
     {"logging", std::nullopt, "BucketLoggingStatus"},
     {"notification", std::nullopt, "NotificationConfiguration"},
     {"ownershipControls", ErrorCode::kOwnershipControlsNotFoundError},
@@ -113,8 +115,8 @@ constexpr auto kUnservedHeaders = std::to_array<UnservedHeader>({
      ErrorCode::kAccessControlListNotSupported},
     {"x-amz-storage-class", "the only class is STANDARD", "STANDARD",
      ErrorCode::kInvalidStorageClass},
-    {"x-amz-server-side-encryption", "the server does not encrypt objects"},
-    {"x-amz-copy-source-server-side-encryption", "the server does not encrypt objects"},
+    {"x-amz-server-side-encryption-", "the server encrypts only with its own keys", "false"},
+    {"x-amz-copy-source-server-side-encryption", "the server encrypts only with its own keys"},
     {"x-amz-website-redirect-location", "buckets are not websites"},
     {"x-amz-rename-source", "copy the object, and delete the old one"},
 });
@@ -257,6 +259,20 @@ MaybeError CheckServed(std::string_view name, std::string_view value) {
   return {};
 }
 
+MaybeError CheckEncryptionHeader(const Request& request, bool writes) {
+  const std::string_view method = request.Header(kEncryptionHeader).value_or("");
+  if (method.empty()) return {};
+  const std::string name(kEncryptionHeader);
+  const bool kms = method.starts_with("aws:kms");
+  if (!writes) return Error{ErrorCode::kInvalidArgument, "only writes take the header " + name};
+  if (request.Header(name + "-customer-algorithm") ||
+      (!kms && request.Header(name + "-aws-kms-key-id")))
+    return Error{ErrorCode::kInvalidArgument, "the headers name two kinds of encryption"};
+  if (method == "AES256") return {};
+  return Error{kms ? ErrorCode::kNotImplemented : ErrorCode::kInvalidArgument,
+               name + " can only be AES256"};
+}
+
 // Only the first of these would be read. And a signature does not tell "a,b" from "a" and "b".
 MaybeError CheckSingle(const Request& request, std::string_view name, std::string_view value) {
   const bool single = name.starts_with("x-amz-")
@@ -283,6 +299,7 @@ MaybeError Dispatch(const Request& request, Operation* operation) {
   const bool writes = request.raw.method != "GET" && request.raw.method != "HEAD";
   if (MaybeError error = FindOperation(request, operation)) return error;
   if (MaybeError error = Refine(request, writes, operation)) return error;
+  if (MaybeError error = CheckEncryptionHeader(request, writes)) return error;
   if (writes && request.Query("versionId") && (kVersionChangers & SetOf(*operation)) == 0) {
     return Error{ErrorCode::kInvalidArgument,
                  std::string(NameOf(*operation)) + " takes no versionId"};

@@ -52,6 +52,9 @@ enum class Operation : uint8_t {
   kGetBucketTagging,
   kPutBucketTagging,
   kDeleteBucketTagging,
+  kGetBucketEncryption,
+  kPutBucketEncryption,
+  kDeleteBucketEncryption,
   kGetBucketCors,
   kPutBucketCors,
   kDeleteBucketCors,
@@ -66,10 +69,13 @@ enum class Operation : uint8_t {
 };
 inline constexpr size_t kOperations = static_cast<size_t>(Operation::kGetBucketSetting) + 1;
 
+// After Dispatch, its value can only be empty or AES256.
+inline constexpr std::string_view kEncryptionHeader = "x-amz-server-side-encryption";
+
 std::string_view NameOf(Operation operation);  // such as "PutObject"
 
 // After Ok, the request has no sub-resource and no header that would have to be ignored. So these
-// are refused here: encryption, grants, most ACLs, storage classes but STANDARD and
+// are refused here: SSE-C, KMS, grants, most ACLs, storage classes but STANDARD and
 // redirects. So are an offset, tags, a copy source, a version or a condition on a write that does not
 // take it. The name for CreateBucket is valid.
 //

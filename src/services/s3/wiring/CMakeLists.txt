@@ -7,7 +7,7 @@ cairn_library(s3_external_client SOURCES external_client.cc DEPS cairn_objects_r
 # The service, as the process sees it.
 cairn_library(s3_service
   SOURCES data_node_command.cc disk_command.cc disk_orders.cc objects_command.cc operator_calls.cc report.cc service.cc
-    restore_call.cc restore_command.cc saved_bucket.cc token_command.cc
+    restore_call.cc restore_command.cc saved_bucket.cc token_command.cc master_key.cc
   DEPS cairn_s3_config cairn_s3_link cairn_s3_external_client cairn_s3_wiring cairn_client cairn_frontend cairn_monitor
     cairn_archive cairn_service absl::time)
 

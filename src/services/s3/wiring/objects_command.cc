@@ -26,6 +26,7 @@
 #include "src/services/s3/protocol/names.h"
 #include "src/services/s3/wiring/data_node_command.h"
 #include "src/services/s3/wiring/disk_command.h"
+#include "src/services/s3/wiring/master_key.h"
 #include "src/services/s3/wiring/restore_command.h"
 #include "src/services/s3/wiring/token_command.h"
 
@@ -263,6 +264,17 @@ Printed ReleaseHolds(RootClient& cluster, const Invocation& call) {
       "no backup holds the bytes of deleted objects and files now; make a new backup\n");
 }
 
+// Members read their files every two seconds.
+Printed RotateMasterKey(RootClient& cluster, const Invocation&) {
+  env::posix::RealEnv real;
+  for (const env::Time until = real.loop().NowExact() + env::seconds(4);;) {
+    Printed line = cluster.Ask(kRotateKeyCall, "");
+    if (line.status().code() != StatusCode::kFailedPrecondition || real.loop().NowExact() >= until)
+      return line;
+    real.loop().RunTurn(env::milliseconds(200));
+  }
+}
+
 Printed DisarmFiles(RootClient& cluster, const Invocation&) {
   if (const auto done = cluster.Ask(calls::kDisarm, ""); !done.ok()) return done.status();
   return std::string("the store `files` has no alarm now\n");
@@ -341,6 +353,7 @@ from a backup, which needs no key. See docs/operating/objects.md.)",
        {"create",
         {{"from", "FILE", "fill it from a file of this cluster's `cairn backup`"},
          {"from-bucket", "NAME", "the bucket to take from the backup; default: the new one's name"},
+         frontend::kSavedMasterKeyFlag,
          {"prefix", "TEXT", "take only the keys that begin so"},
          {"account", "NAME", "who owns it; default: the account in the backup"}}},
        frontend::RepositoryFlags("create"),
@@ -411,6 +424,8 @@ docs/operating/objects.md and disks.md.)",
             AsRoot<ShowOrSetCoding>},
            {"drop-lost", "", "delete the objects and files that have lost bytes", AsRoot<DropLost>},
            {"append", "s3://BUCKET/KEY", "append each line of stdin exactly once", AppendLines},
+           {"rotate-key", "", "change to the last key in the members' --master-key-file",
+            AsRoot<RotateMasterKey>},
            {"resume", "", "free bytes again after a restore or a recovery", AsRoot<ResumeFreeing>},
            {"release", "", "free the deleted bytes that backups hold; those backups then lack them",
             AsRoot<ReleaseHolds>},
@@ -422,7 +437,7 @@ docs/operating/objects.md and disks.md.)",
            {"drop-lost", {{"dry-run", "", "only name them"}}},
            {"append", {kEndpointUrlFlag}},
            {"drop-lost release", {{"yes", "", "do not ask; scripts need this for drop-lost"}}},
-           client::ConnectionFlags("check coding drop-lost resume release disarm")},
+           client::ConnectionFlags("check coding drop-lost rotate-key resume release disarm")},
           "tail -F app.log | cairn objects append s3://logs/app"};
 }
 

@@ -11,6 +11,7 @@
 #include "src/cluster/monitor/service_rows.h"
 #include "src/cluster/monitor/words.h"
 #include "src/objects/catalog/keys.h"
+#include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/node_table.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/ledger/tokens.h"
@@ -108,6 +109,14 @@ void AddPublicBuckets(const mvcc::Store& files, cairnpb::Objects* report) {
   });
 }
 
+void AddEncryption(const mvcc::Store& files, cairnpb::Objects* report) {
+  const objects::pb::WrappedKeys keys = objects::ReadWrappedKeys(files);
+  if (keys.keys().empty()) return;
+  report->set_master_key(log::Hex(keys.master()));
+  for (const std::string& name : objects::WritersLacking(files, keys.master()))
+    report->add_lacking_key(monitor::Printable(name));
+}
+
 double AsMetric(uint64_t number) { return static_cast<double>(number); }
 
 }  // namespace
@@ -154,6 +163,7 @@ cairnpb::Objects ReportOf(const mvcc::Store& files, ClusterId cluster) {
   if (figures.backup_until_ms > 0) report.set_backup_until_ms(figures.backup_until_ms);
   report.set_frozen(figures.frozen);
   AddPublicBuckets(files, &report);
+  AddEncryption(files, &report);
   report.set_moving_copies(figures.moving_copies);
   report.set_moved_copies(figures.moved_copies);
   report.set_repaired_copies(figures.repaired_copies);
@@ -206,6 +216,16 @@ void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
          {cairnpb::Problem::NOTE, "buckets_public", "These buckets are public: " + names + ".",
           "If one should not be, change or delete its policy.",
           "docs/using/s3-policies.md#public-buckets"}});
+  }
+  if (const auto& names = report.objects().lacking_key(); !names.empty()) {
+    risks->push_back(
+        {"some members lack the master key",
+         "master key",
+         {cairnpb::Problem::WARNING, "objects_key_missing",
+          "The master key " + report.objects().master_key() + " is missing on " +
+              monitor::Listed(std::vector<std::string>(names.begin(), names.end())) + ".",
+          "Add it to --master-key-file there. Objects and files cannot be used without it.",
+          "docs/operating/encryption.md#a-missing-key"}});
   }
   if (report.objects().frozen()) {
     risks->push_back({"the bytes of deleted objects are not freed",

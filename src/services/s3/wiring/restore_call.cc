@@ -6,11 +6,31 @@
 #include <vector>
 
 #include "src/base/invalid.h"
+#include "src/base/wire.h"
 #include "src/cluster/member/group_member.h"
 #include "src/objects/ledger/slices.h"
 #include "src/services/s3/wiring/calls.h"
 
 namespace cairn::s3 {
+namespace {
+
+// An encrypted store keeps no bytes in records. The first piece may go on with the version that an
+// earlier step has begun. If `state` is not the one before this step, the step is not applied.
+void MoveDataToBody(const catalogpb::RestoreState& state, catalogpb::Restore& step) {
+  std::string bytes;
+  WireReader given(step.body().data());
+  for (catalogpb::Restore::Piece& piece : *step.mutable_pieces()) {
+    catalogpb::ObjectRecord& record = *piece.mutable_record();
+    std::string data = std::exchange(*record.mutable_data(), {});
+    const bool begun = state.lacking() > 0 && &piece == &step.pieces(0);
+    if (begun || piece.lost()) data.clear();
+    bytes.append(data).append(given.Bytes(piece.length()));
+    piece.set_length(piece.length() + static_cast<uint32_t>(data.size()));
+  }
+  step.mutable_body()->set_data(bytes.append(given.rest()));
+}
+
+}  // namespace
 
 frontend::RootCall RestoreCall::AsRootCall() {
   return {calls::kRestore,
@@ -50,6 +70,19 @@ env::Routine<> RestoreCall::Run(uint64_t number, catalogpb::Write write) {
 
 env::Routine<Result<catalogpb::WriteReply>> RestoreCall::Write(catalogpb::Write& write) {
   const objects::Writer writer = node_.writer();
+  if (!writer.session.is_plain() && !write.restore().pieces().empty()) {
+    catalogpb::Read read;
+    *read.mutable_caller() = write.caller();
+    read.set_bucket(write.bucket());
+    read.set_get_bucket(true);
+    const env::Future<Result<catalogpb::ReadReply>> answered;
+    writer.client.Read(std::move(read), answered.Setter());
+    const Result<catalogpb::ReadReply> found = co_await answered;
+    if (!found.ok()) co_return found.status();
+    MoveDataToBody(
+        found->buckets().empty() ? catalogpb::RestoreState() : found->buckets(0).restore(),
+        *write.mutable_restore());
+  }
   catalogpb::Body& body = *write.mutable_restore()->mutable_body();
   const std::string bytes = std::move(*body.mutable_data());
   body.Clear();
@@ -60,6 +93,8 @@ env::Routine<Result<catalogpb::WriteReply>> RestoreCall::Write(catalogpb::Write&
     const env::Future<Result<std::vector<objects::Slice>>> finished;
     upload->Finish(finished.Setter());
     const Result<std::vector<objects::Slice>> slices = co_await finished;
+    if (const Status keys = writer.session.CheckKeys(); !keys.ok())
+      co_return Status(StatusCode::kUnavailable, keys.message());
     if (!slices.ok()) co_return slices.status();
     for (const objects::Slice& slice : *slices) objects::SetSlice(slice, body.add_slices());
   }

@@ -18,6 +18,7 @@
 #include "src/objects/backup/block_calls.h"
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
+#include "src/services/s3/wiring/master_key.h"
 #include "src/services/s3/wiring/objects_command.h"
 #include "src/services/s3/wiring/operator_calls.h"
 #include "src/services/s3/wiring/report.h"
@@ -55,6 +56,7 @@ objects::NodeOptions NodeOptionsOf(const S3Config& s3, const frontend::Process& 
   node.wrap = [settings = s3.data_tls, limits = TlsLimitsOf(budget)](const env::Env& env) {
     return tls::Wrap(env, settings, limits);
   };
+  node.session.master_key_file = s3.master_key_file;
   node.manager.trash_time = s3.trash_time;
   node.manager.repair_after = s3.repair_after;
   node.manager.scrub_interval = s3.scrub_interval;
@@ -110,6 +112,7 @@ class RunningS3 final : public frontend::Running {
         hosted_(std::move(hosted)),
         calls_(process.env.executor, process.host, hosted_->node()),
         resume_checks_(process.objects.resume_checks),
+        rotation_(process.env, hosted_->node(), s3.master_key_file),
         restore_(process.env.executor, hosted_->node(),
                  hosted_->has_gateway() || process.config.writes_objects) {}
 
@@ -154,6 +157,7 @@ class RunningS3 final : public frontend::Running {
       all.push_back({std::string("/cairnpb.Blocks/") + name,
                      std::bind_front(&RunningS3::ServeBlocks, this, kind)});
     }
+    all.push_back(rotation_.AsRootCall());
     all.push_back(restore_.AsRootCall());
     return all;
   }
@@ -178,6 +182,7 @@ class RunningS3 final : public frontend::Running {
   const std::unique_ptr<HostedGateway> hosted_;
   OperatorCalls calls_;
   const std::vector<std::function<Status()>>& resume_checks_;
+  KeyRotation rotation_;
   RestoreCall restore_;
 };
 
@@ -194,6 +199,7 @@ Result<std::unique_ptr<frontend::Running>> StartS3(const S3Config& s3,
         process.env.files, real_path(process.config.data_dir), real_path(disk));
     if (!place.ok()) return place;
   }
+  if (Status s = CheckMasterKeyFile(process, options.node); !s.ok()) return s;
   options.gateway.own_paths = own_paths;
   auto hosted = HostedGateway::Build(process.loops, process.host, std::move(options));
   if (!hosted.ok()) return hosted.status();
