@@ -16,7 +16,7 @@ LAYERS = {
     "src/store": "command mvcc < alarm auth lease",
     "src/cluster": "background membership < version monitor < placement < apply archive leader witness < member "
                    "< datadir",
-    "src/objects": ". < cipher disk ledger < chain catalog < client manager < backup check remote < node",
+    "src/objects": ". < cipher < disk ledger < chain catalog < client manager < backup check remote < node",
     "src/services": "common < etcd s3 zookeeper < jobs mount primary sharding volumes < backup",
     "src/services/backup": "repository < import transfer < wiring",
     "src/services/etcd": "bolt state < backup < api restore < client config json < migration stores users < . < wiring",

@@ -17,6 +17,9 @@ using env::milliseconds;
 using env::seconds;
 
 constexpr env::Duration kLookInterval = milliseconds(150);
+constexpr char kMasterKeyFile[] = "/master.key";
+
+bool EncryptsObjects(const RunOptions& options) { return options.seed % 4 == 3; }
 
 std::string SetUpCommand(catalogpb::AccessKey key) {
   catalogpb::Batch batch;
@@ -74,7 +77,14 @@ void StoreRun::Extend(decltype(Cluster::Extension::adjust) adjust,
     member::GroupMember* copy = cluster_.member(i, group_);
     return copy != nullptr && copy->whole();
   };
-  cluster_.SetExtension({with_store, std::move(attach), whole});
+  const auto with_key = [this, serve = std::move(attach)](size_t i, env::sim::Process& process,
+                                                          member::Host& host) {
+    env::FileSystem& files = process.env().files;
+    if (EncryptsObjects(options_) && process.alive() && !files.Exists(kMasterKeyFile))
+      static_cast<void>(env::ReplaceFile(files, kMasterKeyFile, std::string(64, 'a')));
+    return serve(i, process, host);
+  };
+  cluster_.SetExtension({with_store, with_key, whole});
 }
 
 objects::NodeOptions StoreRun::NodeOptionsOf(size_t i) const {
@@ -90,6 +100,7 @@ objects::NodeOptions StoreRun::NodeOptionsOf(size_t i) const {
   o.port.seal_after = store_settings_.seal_after;
   o.port.stall = std::max<env::Duration>(milliseconds(300), options_.election);
   o.session.ttl = kSessionTtl;
+  if (EncryptsObjects(options_)) o.session.master_key_file = kMasterKeyFile;
   o.session.keep_alive = milliseconds(400);
   o.manager = {.trash_time = store_settings_.trash_time,
                .repair_after = store_settings_.repair_after,

@@ -10,8 +10,8 @@ import subprocess
 import unittest
 
 import mounts
-from cluster import BINARY, PATIENCE_S, run_cairn, wait_for
-from data_nodes import GrowingCluster
+from cluster import BINARY, PATIENCE_S, free_ports, run_cairn, wait_for
+from data_nodes import DataNode, GrowingCluster
 from jobs_workers import JobsCluster
 from mounts import MountCluster
 from s3_client import MIB, etag_of
@@ -65,6 +65,16 @@ class Site(JobsCluster, GrowingCluster, MountCluster):
                         counts[path] = count
         return counts
 
+    def add_gateway(self):
+        node = DataNode("g1", self.folder, (), [])
+        node.s3 = f"127.0.0.1:{free_ports(1)[0]}"
+        node.extra.append(f"--listen-s3-urls={self.url(node)}")
+        self.nodes.append(node)
+        self.must("node", "add", node.name, "--for=gateway", f"--token={node.token}")
+        node.start()
+        wait_for(lambda: self.serves(node), "the gateway serves", explain=self.logs)
+        return self.client(node)
+
     def start_again(self, *members):
         self.restart(*members)
         self.wait_whole()
@@ -105,7 +115,6 @@ class EncryptionTest(unittest.TestCase):
 
     def test_no_machine_has_a_marker_of_an_object_and_a_member_without_the_key_only_refuses(self):
         with Site(size=3) as site:
-            site.add_node("d1")
             s3 = site.client()
             s3.put("bucket").ok()
             bodies = self.fill_bucket(s3)
@@ -115,6 +124,9 @@ class EncryptionTest(unittest.TestCase):
                              bodies["bucket/parts"][4087:8201])
 
             keyless.terminate()
+            # The open extents have its disk, so these bytes are sent again under another key.
+            bodies["bucket/resent"] = marked(MIB)
+            wait_for(lambda: s3.put("bucket/resent", bodies["bucket/resent"]).status == 200, "a put succeeds")
             keyless.key_file.write_text(secrets.token_hex(32))
             shutil.rmtree(keyless.disk)
             keyless.start()
@@ -125,6 +137,10 @@ class EncryptionTest(unittest.TestCase):
                 self.assertEqual(refused.status, 503)
                 self.assertIn(b"has only other keys", refused.body)
             site.wait_copies()
+            outside = site.add_gateway()
+            self.expect_object(outside, "bucket/parts", bodies["bucket/parts"])
+            bodies["bucket/outside"] = SECRET
+            self.expect_encrypted(outside.put("bucket/outside", SECRET, headers=AES))
             keyless.key_file.write_text(site.master)
             site.wait_serving()
             for path, body in bodies.items():
@@ -168,6 +184,26 @@ class EncryptionTest(unittest.TestCase):
                               "-D", "mapreduce.map.maxattempts=1")
             told = site.job("log", failed.stderr.split("`cairn job log ")[-1].split("`")[0])
             self.assertIn(SECRET.decode(), told.stdout, failed.stderr + told.stderr)
+            self.assertEqual(site.found(SECRET), {})
+
+    def test_parity_is_made_without_the_key(self):
+        site = Site()
+        member, body = site.members[0], marked(9 * MIB)
+        disks = [site.folder / f"disk{number}" for number in range(6)]
+        member.extra += [f"--disk={disk}" for disk in disks]
+        with site:
+            site.client().put("bucket").ok()
+            site.client().put("bucket/large", body).ok()
+            member.key_file.write_text(secrets.token_hex(32))
+            site.restart(member)
+            site.wait_lacking(member)
+            site.must("objects", "coding", "4+2", "--after=0s")
+            site.wait_objects(lambda objects: objects["coded_extents"], "an extent is coded")
+            member.kill()
+            shutil.rmtree(disks[0])
+            member.key_file.write_text(site.master)
+            site.start_again(member)
+            self.expect_object(site.client(), "bucket/large", body)
             self.assertEqual(site.found(SECRET), {})
 
     @unittest.skipIf(HINDRANCE, HINDRANCE)

@@ -181,6 +181,7 @@ bool AddsData(const Write& write) {
 }
 
 bool NeedsFifthFormat(const Write& write) {
+  if (write.set_setting().kind() == catalogpb::Setting::ENCRYPTION) return true;
   if (write.has_lock() || write.has_set_lock_rule() || !write.caller().import_source().empty())
     return true;
   const catalogpb::AccessKey& key = write.add_access_key();

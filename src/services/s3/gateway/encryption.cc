@@ -4,7 +4,6 @@
 
 #include "src/objects/client/session.h"
 #include "src/services/s3/gateway/document.h"
-#include "src/services/s3/gateway/operations.h"
 
 namespace cairn::s3 {
 namespace {
@@ -62,15 +61,6 @@ env::Routine<> PutBucketEncryption(Call& call) {
   write.mutable_set_setting()->set_encrypted(true);
   co_await call.Write(std::move(write));
   call.Reply(200);
-}
-
-env::Routine<> DeleteBucketEncryption(Call& call) {
-  catalogpb::Read read = call.NewRead();
-  read.set_get_setting(catalogpb::Setting::ENCRYPTION);
-  const catalogpb::ReadReply reply = co_await call.Read(std::move(read));
-  // Without the setting, some members may be too old to know its kind.
-  if (!reply.setting().encrypted()) co_return call.Reply(204);
-  co_await DeleteSetting(call, catalogpb::Setting::ENCRYPTION);
 }
 
 }  // namespace cairn::s3

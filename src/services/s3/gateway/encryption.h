@@ -12,6 +12,5 @@ void AddEncryptionField(const catalogpb::Object& object, http::AnswerFields& fie
 
 env::Routine<> GetBucketEncryption(Call& call);
 env::Routine<> PutBucketEncryption(Call& call);
-env::Routine<> DeleteBucketEncryption(Call& call);
 
 }  // namespace cairn::s3

@@ -35,7 +35,7 @@ void RunOperation(Call& call) {
     case kDeleteBucketTagging:     return call.Run(DeleteSetting(call, Setting::TAGS));
     case kGetBucketEncryption:     return call.Run(GetBucketEncryption(call));
     case kPutBucketEncryption:     return call.Run(PutBucketEncryption(call));
-    case kDeleteBucketEncryption:  return call.Run(DeleteBucketEncryption(call));
+    case kDeleteBucketEncryption:  return call.Run(DeleteSetting(call, Setting::ENCRYPTION));
     case kGetBucketCors:           return call.Run(GetSetting(call, Setting::CORS));
     case kPutBucketCors:           return call.Run(PutSetting(call, Setting::CORS));
     case kDeleteBucketCors:        return call.Run(DeleteSetting(call, Setting::CORS));
