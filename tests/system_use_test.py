@@ -59,7 +59,8 @@ SYSTEM_ALLOWED = {
          "the process itself: limit of open files, environment, names of signals"),
     "src/program/config/memory.cc": ({"unistd.h"}, "how much memory the machine has"),
     "src/program/logging/audit_log.cc":
-        ({"condition_variable", "fcntl.h", "mutex", "sys/stat.h", "thread", "unistd.h"}, "no loop waits for its disk"),
+        ({"condition_variable", "csignal", "fcntl.h", "mutex", "sys/stat.h", "thread", "unistd.h"},
+         "no loop waits for its disk"),
     "src/program/logging/log_file.cc":
         ({"fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "any thread may rotate the log"),
     "src/program/logging/log_line.cc": ({"ctime"}, "takes a time given to it apart, reads no clock"),

@@ -89,7 +89,7 @@ class Audit(unittest.TestCase):
         self.expect("refusals", "GET", service="jobs", access_key=cluster.key.id)
 
         cluster.zookeeper(Caller(certificate="root"), 7, jute("/", 1, 31, "digest", "ann:hash-secret", -1))
-        self.expect("changes", "setAcl", user="root", request={"acl": ["digest:ann:31"]})
+        self.expect("tenant-changes", "setAcl", user="root", request={"acl": ["digest:ann:31"]})
         cluster.etcdctl("member", "remove", "abc", check=False)
         self.assertIn("error", self.expect("changes", "Cluster/MemberRemove", user="root", request={"ID": "abc"}))
         cluster.must("backup", str(cluster.folder / "backup"))
@@ -102,7 +102,7 @@ class Audit(unittest.TestCase):
                          {"permType": "READ", "key": "/cairn/store/shop/other", "range_end": "/cairn/store/shop/othes"})
         self.assertEqual(self.expect("changes", "Objects/Write")["request"]["add_access_key"]["name"], "test")
         self.assertEqual(self.expect("changes", "Mount/Operate")["request"]["verb"], "create")
-        self.expect("changes", "CreateBucket", target="data", access_key=cluster.key.id)
+        self.expect("tenant-changes", "CreateBucket", target="data", access_key=cluster.key.id)
         self.assertEqual({line.get("certificate") for line in self.lines("changes") if line["service"] == "etcd"},
                          {"root"})
         self.assertEqual(self.lines("access"), [])

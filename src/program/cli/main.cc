@@ -459,6 +459,10 @@ offline::OfflineFolder NewFolder(const config::Config& config) {
   return folder;
 }
 
+int64_t UnixNow() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::nanoseconds(1);
+}
+
 int Restore(const config::Config& config, const RestoreFlags& flags) {
   env::posix::RealEnv real;
   datadir::RestoreOptions options{.backup = flags.backup,
@@ -468,8 +472,7 @@ int Restore(const config::Config& config, const RestoreFlags& flags) {
                                   .folder = NewFolder(config)};
   logging::LogNames names;
   names.SetSelf(kNobody, config.name);
-  const auto audit_log = logging::AuditLog::Open(
-      config.log, [&real] { return real.loop().UnixNanos(); }, names);
+  const auto audit_log = logging::AuditLog::Open(config.log, UnixNow, names);
   if (!audit_log.ok()) return Complain(audit_log.status().message(), kBadCommandLine);
   const Result<std::string> told = RunRestore(real, std::move(options), flags);
   audit::Write(audit::Kind::kChange, {.service = "process",
@@ -505,6 +508,14 @@ int RunVerb(frontend::Invocation call) {
     return std::unique_ptr<frontend::RootClient>(*std::move(cluster));
   };
   call.open_backup = [&call] { return OpenBackup(call); };
+  // For a data node.
+  logging::LogNames names;
+  const auto audit_log = logging::AuditLog::Open({.outputs = {},
+                                                  .audit_folder = call.Get("audit-log"),
+                                                  .audit_access = call.On("audit-log-data"),
+                                                  .audit_bytes = 256 << 20},
+                                                 UnixNow, names);
+  if (!audit_log.ok()) return Complain(audit_log.status().message(), kBadCommandLine);
   const Result<int> status = call.verb->run(call);
   if (status.ok()) return *status;
   const Status mistake = WithHelp(status.status(), *call.command);

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <chrono>
 #include <condition_variable>
+#include <csignal>
 #include <cstring>
 #include <map>
 #include <mutex>
@@ -25,9 +26,11 @@ namespace {
 
 using audit::Kind;
 
-// By Kind.
-constexpr std::array<const char*, 3> kAuditKinds = {"change", "refusal", "access"};
-constexpr std::array<const char*, 3> kAuditFiles = {"/changes.log", "/refusals.log", "/access.log"};
+// The lanes: one for each Kind, and one for the changes that others than the cluster's root can make.
+constexpr size_t kTenantsLane = 3;
+constexpr std::array kAuditKinds = {"change", "refusal", "access", "change"};
+constexpr std::array kAuditFiles = {"/changes.log", "/refusals.log", "/access.log",
+                                    "/tenant-changes.log"};
 
 constexpr uint32_t kFilesOfAKind = 8;
 constexpr uint64_t kMostRefusalBytes = 32 << 20;
@@ -37,6 +40,12 @@ constexpr size_t kMostFieldBytes = 1024, kMostRequestBytes = 16 << 10;
 constexpr int64_t kRefusalWindowNanos = 10'000'000'000;
 constexpr size_t kRefusalsOfAHost = 100, kRefusalsOfAll = 1000;
 constexpr std::chrono::milliseconds kBetweenWrites(10), kBetweenCounts(1000);
+
+size_t LaneOf(Kind kind, const audit::Event& event) {
+  const bool of_cluster = event.service == "process" || event.call == "reconfig" ||
+                          (event.service != "s3" && event.target == "default");
+  return kind == Kind::kChange && !of_cluster ? kTenantsLane : static_cast<size_t>(kind);
+}
 
 void AddAuditField(const std::string& name, std::string_view value, std::string* line) {
   if (value.empty()) return;
@@ -77,14 +86,19 @@ class AuditFiles final : public AuditLog {
       // It may be a link to a pipe.
       ::fcntl(lanes_[kind].file->fd(), F_SETFL, O_APPEND | O_NONBLOCK);
     }
+    // Signals belong to the threads that wait for them.
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
     thread_ = std::thread([this] { Run(); });
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
     audit::sink = this;
     audit::logs_access = config.audit_access;
     return OkStatus();
   }
 
   void Write(Kind kind, const audit::Event& event) override {
-    Lane& lane = lanes_[static_cast<size_t>(kind)];
+    Lane& lane = lanes_[LaneOf(kind, event)];
     const std::lock_guard lock(mutex_);
     std::string& lines = lane.waiting;
     if (lines.size() >= kAuditBufferBytes || (kind == Kind::kRefusal && !Admits(event.peer))) {
@@ -152,7 +166,8 @@ class AuditFiles final : public AuditLog {
         }
         if (lane.taken.empty()) continue;
         lock.unlock();
-        const Status status = Flush(lane, static_cast<Kind>(kind) == Kind::kChange);
+        const Status status =
+            Flush(lane, kind == kTenantsLane || static_cast<Kind>(kind) == Kind::kChange);
         if (!std::exchange(lane.fails, !status.ok()) && lane.fails) {
           log::Error("cannot write the audit log; lines wait in memory, and may be lost",
                      {{"file", kAuditFiles[kind] + 1}, {"error", status}});

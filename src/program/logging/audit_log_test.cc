@@ -46,8 +46,10 @@ class Audit : public ::testing::Test {
 
 TEST_F(Audit, TextStaysText) {
   auto files = Open();
-  audit::Write(Kind::kChange, {.service = "s", .call = "c", .user = "jö\"}\n{", .key = "\xff"});
-  audit::Write(Kind::kChange, {.service = "s", .call = "c", .key = std::string(1023, 'k') + "ö"});
+  audit::Write(Kind::kChange,
+               {.service = "process", .call = "c", .user = "jö\"}\n{", .key = "\xff"});
+  audit::Write(Kind::kChange,
+               {.service = "process", .call = "c", .key = std::string(1023, 'k') + "ö"});
   audit::Write(Kind::kAccess, {.service = "s", .call = "c"});
   files.reset();
   const std::string first = R"("user":"jö\"}\n{","key":"\ufffd","key-hex":"ff"})";
@@ -71,9 +73,9 @@ TEST_F(Audit, OneAddressDoesNotHideTheRefusalsOfAnother) {
 
 TEST_F(Audit, ALongFloodNeitherFillsTheDiskNorPushesOutChanges) {
   auto files = Open();
-  audit::Write(Kind::kChange, {.service = "s", .call = "before"});
+  audit::Write(Kind::kChange, {.service = "process", .call = "before"});
   for (; seconds_ < 10'000; ++seconds_) Refuse("one:1");
-  audit::Write(Kind::kChange, {.service = "s", .call = "after"});
+  audit::Write(Kind::kChange, {.service = "process", .call = "after"});
   files.reset();
   uintmax_t bytes = 0;
   for (const auto& file : fs::directory_iterator(folder_)) bytes += file.file_size();
@@ -86,7 +88,7 @@ TEST_F(Audit, AFileThatTakesNothingHoldsUpNoOther) {
   fs::create_symlink("/dev/full", folder_ / "refusals.log");
   auto files = Open();
   for (; seconds_ < 10'000; ++seconds_) Refuse("one:1");
-  audit::Write(Kind::kChange, {.service = "s", .call = "kept"});
+  audit::Write(Kind::kChange, {.service = "process", .call = "kept"});
   files.reset();
   EXPECT_THAT(Lines("changes.log"), ElementsAre(HasSubstr("kept")));
 }

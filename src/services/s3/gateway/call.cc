@@ -5,6 +5,7 @@
 #include "src/base/mutation.h"
 #include "src/base/quoted.h"
 #include "src/objects/catalog/limits.h"
+#include "src/objects/catalog/policy.h"
 #include "src/objects/client/session.h"
 #include "src/services/s3/gateway/cors.h"
 #include "src/services/s3/gateway/encryption.h"
@@ -194,8 +195,12 @@ bool Call::Choose() {
     return false;
   }
   operation_ = static_cast<size_t>(chosen);
-  if (chosen == Operation::kCopyObject || chosen == Operation::kUploadPartCopy)
-    audited_.source = request_.Header("x-amz-copy-source").value_or("");
+  if (audit::Wants(audit::Kind::kRefusal)) {
+    if (const auto source = request_.Header("x-amz-copy-source"))
+      audited_.request = "{\"source\":" + Quoted(*source) + '}';
+    if (const auto id = request_.Query("versionId"))
+      audited_.request = "{\"version\":" + Quoted(*id) + '}';
+  }
   action_ = ActionOf(chosen);
   caller_.set_continues_upload(action_ == catalogpb::Action::PutObject &&
                                request_.Query("uploadId"));
@@ -286,7 +291,15 @@ void Call::Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> uploa
           Commit(std::move(write), std::move(upload), std::move(done));
         }));
   }
-  audited_.proposed = true;
+  if (audit::Wants(audit::Kind::kChange)) {
+    audited_.changes = (request_.key.empty() && operation() != Operation::kDeleteObjects) ||
+                       operation() == Operation::kPutObjectLegalHold ||
+                       request_.Header("x-amz-bypass-governance-retention").has_value();
+    // The policy itself may have a secret, in a condition.
+    if (write.has_set_policy())
+      audited_.request =
+          objects::IsPublic(write.set_policy()) ? R"({"public":true})" : R"({"public":false})";
+  }
   if (!upload) return context_.client.Write(std::move(write), std::move(done));
   // The callback cannot own it, because the client may outlive Extents.
   auto& committing = context_.committing;
@@ -360,31 +373,27 @@ void Call::Audit(std::string_view key, int status, std::string_view error) const
   const OwnPath* const own = request_.bucket == "_cairn" ? FindOwnPath() : nullptr;
   if (request_.bucket == "_cairn" && own == nullptr) return;
   const std::string_view name = operation_ < kOperations ? NameOf(operation()) : audited_.method;
-  const bool of_bucket = request_.key.empty() && name != "DeleteObjects" && name != "PostObject";
-  const bool changes = own != nullptr
-                           ? name != "GET"
-                           : audited_.proposed && (of_bucket || name == "PutObjectRetention" ||
-                                                   name == "PutObjectLegalHold");
+  const bool changes = own != nullptr ? name != "GET" : audited_.changes;
   // It may have taken effect without a good answer. But no stranger may cause such a line.
-  const bool counts = status < 300 || (audited_.proposed && !audited_.access_key.empty());
+  const bool counts = status < 300 || (status >= kBrokenOff && !audited_.access_key.empty());
   audit::Kind kind = changes && counts ? audit::Kind::kChange : audit::Kind::kAccess;
   if (status == 403) kind = audit::Kind::kRefusal;
   if (!audit::Wants(kind)) return;
-  audit::Write(
-      kind,
-      {.service = own != nullptr ? std::string_view(own->name) : "s3",
-       .call = name,
-       .user = audited_.user,
-       .access_key = audited_.access_key,
-       .peer = audited_.peer,
-       .target = own != nullptr ? std::string_view() : request_.bucket,
-       .key = key,
-       .request = audited_.source.empty() ? "" : "{\"source\":" + Quoted(audited_.source) + '}',
-       .error = status >= 400 && error.empty() ? std::to_string(status) : std::string(error)});
+  audit::Write(kind, {.service = own != nullptr ? std::string_view(own->name) : "s3",
+                      .call = name,
+                      .user = audited_.user,
+                      .access_key = audited_.access_key,
+                      .peer = audited_.peer,
+                      .target = own != nullptr ? std::string_view() : request_.bucket,
+                      .key = key,
+                      .request = audited_.request,
+                      .error = status >= 400 && error.empty() ? std::to_string(status)
+                                                              : std::string(error)});
 }
 
 void Call::Break(const Error& why) {
   Log("an S3 download is broken off", why);
+  if (HttpStatusOf(why.code) == 403) Audit(request_.key, 403, NameOf(why.code));
   End(kBrokenOff);
   exchange_.Break();
 }

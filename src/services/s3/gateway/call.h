@@ -177,9 +177,9 @@ class Call final : public http::AnswerMaker {
   bool ended_ = false;
   // For the audit log. These are copies, because a call that is broken off has no views.
   struct {
-    std::string peer, method, user, access_key, source;
+    std::string peer, method, user, access_key, request;
     std::string_view error;  // a constant
-    bool proposed = false;
+    bool changes = false;
   } audited_;
   Transfers::Ticket ticket_;
   std::unique_ptr<Progress> progress_;

@@ -211,6 +211,8 @@ frontend::Command DataNodeCommand(std::vector<OwnPath> own_paths) {
          {"listen-data-urls", "URL",
           "its data port; default: the address by which it reaches the members, with any free "
           "port"},
+         {"audit-log", "DIR", "folder for the audit log of its data port and its gateway"},
+         {"audit-log-data", "", "that log also has each access of S3's clients to data"},
          {"advertise-data-url", "URL", "where others reach it; default: where it listens"}},
         "",
         /*lenient=*/true},
