@@ -3,6 +3,7 @@
 
 #include "fuzz/target.h"
 #include "src/base/check.h"
+#include "src/services/sharding/state/conversion.h"
 #include "src/services/sharding/state/feed.h"
 #include "src/services/sharding/state/footprint.h"
 #include "src/services/sharding/state/import.h"
@@ -38,6 +39,7 @@ void ReadInput(std::string_view input) {
     CHECK(Encode(DecodeVote(Encode(*vote)).value()) == Encode(*vote));
   RoundTrip(input, codec::Parse<ShardList>);
   RoundTrip(input, codec::Parse<Opening>);
+  RoundTrip(input, codec::Parse<Adoption>);
   RoundTrip(input, codec::Parse<Imported>);
   if (const auto commit = DecodeCommit(input))
     CHECK(DecodeCommit(CommitCommand(*commit).substr(1)));

@@ -133,6 +133,9 @@ class Replay {
         call.kind == Kind::kOther) {
       return;
     }
+    // In a plain store, only changes of keys have revisions.
+    if (call.revision <= history_.last_plain && !IsWrite(call.kind) && call.kind != Kind::kRange)
+      return;
     const bool writes = HasRevision(call);
     const bool stale =
         call.kind == Kind::kRange && Parsed<pb::RangeRequest>(call.request).serializable();

@@ -9,6 +9,7 @@
 
 #include "proto/etcd/kv.pb.h"
 #include "src/base/status.h"
+#include "src/base/types.h"
 #include "src/env/time.h"
 
 namespace cairn::sim::shard {
@@ -22,6 +23,9 @@ inline const std::string kGuardedBegin = "k4", kKeysEnd = "l";
 
 // The changes of one revision, by key. A deletion has the version 0.
 using Changes = std::map<std::string, mvccpb::KeyValue>;
+
+// The root, or the plain store that becomes the first shard.
+inline constexpr GroupId kStoreGroup{2};
 
 struct Call {
   enum class Kind : uint8_t {
@@ -64,6 +68,7 @@ struct History {
     Changes changes;
   };
   std::map<int64_t, Revision> applied;
+  int64_t last_plain = 0;        // the last revision before the store became sharded
   std::map<size_t, Call> calls;  // a backup counts as a Range
   std::map<size_t, Watched> watches;
 

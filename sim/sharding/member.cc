@@ -53,7 +53,6 @@ Member::Member(env::sim::Process& process, member::Host& host, NodeId self, Crow
   order_ = sharding::Order::Make(process, host);
   gateways_ = sharding::Gateways::Make(process, host, *order_, *front_end_);
   resharder_ = sharding::Resharder::Make(process, host, *order_, reshard);
-  order_->ExtendShards([this](sharding::ShardCopy& shard) { Observe(shard); });
   CHECK(http_->Listen({Connection::ClientAddress(process.host().index())}).ok());
   host.AddObserver(this);
 }
@@ -76,18 +75,23 @@ std::optional<std::map<int64_t, Changes>> Member::ChangesFrom(mvcc::Store& store
   return found;
 }
 
-void Member::Observe(sharding::ShardCopy& shard) {
-  mvcc::Store& store = shard.group().store();
-  store.observers().commit.Add(this, [this, &shard, &store, last = store.revision()]() mutable {
-    const int64_t from = std::exchange(last, store.revision()) + 1;
-    if (shard.machine().phase() == Phase::kImporting || !process_.alive()) return;
-    // Only a compaction makes this fail, and that changes no key.
-    for (auto& [revision, changes] :
-         ChangesFrom(store, from).value_or(std::map<int64_t, Changes>())) {
-      const History::Revision first{process_.world().now(), {}};
-      crowd_.history.applied.try_emplace(revision, first).first->second.changes.merge(changes);
-    }
-  });
+void Member::OnOpened(member::GroupMember& group) {
+  const auto* const machine = dynamic_cast<sharding::ShardMachine*>(&group.kind_applier());
+  if (machine == nullptr) return;
+  mvcc::Store& store = group.store();
+  store.observers().commit.Add(
+      this, [this, machine, id = group.id(), &store, last = store.revision()]() mutable {
+        const int64_t from = std::exchange(last, store.revision()) + 1;
+        if ((machine->phase() == Phase::kImporting && id != kStoreGroup) || !process_.alive())
+          return;
+        if (machine->plain()) crowd_.history.last_plain = std::max(crowd_.history.last_plain, last);
+        // Only a compaction makes this fail, and that changes no key.
+        for (auto& [revision, changes] :
+             ChangesFrom(store, from).value_or(std::map<int64_t, Changes>())) {
+          const History::Revision first{process_.world().now(), {}};
+          crowd_.history.applied.try_emplace(revision, first).first->second.changes.merge(changes);
+        }
+      });
 }
 
 bool Member::Audit(GroupId group) {

@@ -29,9 +29,8 @@ class Member final : private member::GroupObserver {
   bool Audit(GroupId group);
 
  private:
-  void OnOpened(member::GroupMember&) override {}
+  void OnOpened(member::GroupMember& group) override;
   void OnClosing(member::GroupMember& group) override;
-  void Observe(sharding::ShardCopy& shard);
   // Nothing: the files cannot be read.
   std::optional<std::map<int64_t, Changes>> ChangesFrom(mvcc::Store& store, int64_t revision);
   void ReadBackup(const std::string& folder, Call call);

@@ -22,7 +22,6 @@ using env::sim::CrashKind;
 using env::sim::Process;
 using ReshardRequest = sharding::Resharder::ReshardRequest;
 
-constexpr GroupId kRootGroup{2};
 constexpr env::Duration kLookEvery = env::milliseconds(50);
 constexpr size_t kMostShards = 5;
 
@@ -93,8 +92,8 @@ class ShardedRun final : public Simulation {
   }
   // These two are null without a leader.
   sharding::RootCopy* Root() {
-    const std::optional<size_t> i = LeaderOf(kRootGroup);
-    return i ? MemberAt(*i)->order().FindRoot(kRootGroup) : nullptr;
+    const std::optional<size_t> i = LeaderOf(root_);
+    return i ? MemberAt(*i)->order().FindRoot(root_) : nullptr;
   }
   sharding::ShardCopy* Shard(GroupId group) {
     const std::optional<size_t> i = LeaderOf(group);
@@ -126,12 +125,22 @@ class ShardedRun final : public Simulation {
     }
     if (!random_.Chance(0.3)) return;
     On(AnyMember(),
-       [reshard = *reshard_request_](Member& member, member::Host&, env::Time deadline) {
-         member.resharder().Ask(kRootGroup, reshard, deadline, [](const auto&) {});
+       [this, reshard = *reshard_request_](Member& member, member::Host&, env::Time deadline) {
+         member.resharder().Ask(root_, reshard, deadline, [](const auto&) {});
        });
   }
 
   // ---- The operator
+
+  bool IsSharded() const { return !list_.shards.empty(); }
+
+  void MakeSharded() {
+    On(AnyMember(), [this](Member&, member::Host& host, env::Time deadline) {
+      if (host.stores().last_group() != kStoreGroup) return;
+      crowd_.hurry_until = world_.now() + kLookEvery;
+      host.admin().MakeSharded(std::string(kStoreName), deadline, [](const auto&) {});
+    });
+  }
 
   void Reshape(bool merge) {
     const size_t shards = list_.shards.size();
@@ -145,7 +154,7 @@ class ShardedRun final : public Simulation {
       where.members.push_back(cluster_.id((first + i) % options_.members));
     }
     const GroupId group =
-        random_.Chance(0.25) ? kRootGroup : list_.shards[random_.Below(list_.shards.size())].group;
+        random_.Chance(0.25) ? root_ : list_.shards[random_.Below(list_.shards.size())].group;
     On(AnyMember(), [this, where, group](Member&, member::Host& host, env::Time deadline) {
       const placement::StoreRecord* const store = host.stores().Find(group);
       if (store == nullptr) return;
@@ -156,8 +165,8 @@ class ShardedRun final : public Simulation {
   }
 
   void BackUp() {
-    On(cluster_.AnyMember(random_, kRootGroup),
-       [](Member& member, member::Host&, env::Time) { member.BackUp(kRootGroup); });
+    On(cluster_.AnyMember(random_, root_),
+       [this](Member& member, member::Host&, env::Time) { member.BackUp(root_); });
   }
 
   bool AtRest() {
@@ -184,14 +193,14 @@ class ShardedRun final : public Simulation {
     // The seal follows the import, and should meet transactions.
     if (kind == sharding::kImport) crowd_.hurry_until = world_.now() + 2 * kLookEvery;
     if (kind == sharding::kPrepare && random_.Chance(0.1)) HoldBack();
-    if (!random_.Chance(rare ? 0.1 : settings_.aim)) return;
+    if (!random_.Chance(kind == sharding::kConvert ? 0.5 : rare ? 0.1 : settings_.aim)) return;
     const env::Duration delay = env::sim::Upto(random_, 4 * options_.world.network.latency_max);
     world_.After(random_.Chance(0.5) ? env::Duration(0) : delay, [this, group] { Strike(group); });
   }
 
   // Commits, tickets and items come late, but not so late that a leader changes.
   void HoldBack() {
-    const std::optional<size_t> root = LeaderOf(kRootGroup);
+    const std::optional<size_t> root = LeaderOf(root_);
     if (!root || world_.now() < next_hold_) return;
     env::sim::Host *from = &cluster_.host(*root), *to = &cluster_.host(AnyMember());
     if (from == to) return;
@@ -204,7 +213,7 @@ class ShardedRun final : public Simulation {
   void Strike(GroupId group) {
     const std::optional<size_t> victim = random_.Chance(0.3)
                                              ? clients_[random_.Below(clients_.size())].gateway()
-                                             : LeaderOf(random_.Chance(0.7) ? group : kRootGroup);
+                                             : LeaderOf(random_.Chance(0.7) ? group : root_);
     if (!aims_ || !victim || world_.now() < next_strike_) return;
     env::sim::Host& host = cluster_.host(*victim);
     if (host.process() == nullptr || host.process()->paused()) return;
@@ -231,16 +240,17 @@ class ShardedRun final : public Simulation {
   // ---- Phases
 
   void SetUp() override {
-    const member::NewStore store{.name = std::string(kStoreName),
-                                 .kind = std::string(placement::kShardedKind),
-                                 .quota_bytes = -1,
-                                 .origin = sharding::OriginOf(settings_.split_at),
-                                 .shards = static_cast<uint32_t>(settings_.split_at.size() + 1)};
+    member::NewStore store{.name = std::string(kStoreName),
+                           .kind = std::string(placement::kShardedKind),
+                           .quota_bytes = -1,
+                           .origin = sharding::OriginOf(settings_.split_at),
+                           .shards = static_cast<uint32_t>(settings_.split_at.size() + 1)};
+    if (begins_plain_) store = {.name = std::string(kStoreName), .quota_bytes = -1};
     if (!Must("the store does not come up", [&] {
           On(AnyMember(), [store](Member&, member::Host& host, env::Time deadline) {
             host.admin().Create(store, deadline, [](const auto&) {});
           });
-          return !list_.shards.empty();
+          return begins_plain_ ? LeaderOf(kStoreGroup).has_value() : IsSharded();
         })) {
       return;
     }
@@ -264,6 +274,11 @@ class ShardedRun final : public Simulation {
   void UnderFaults() override {
     aims_ = options_.AnyFault();
     Until(options_.safety_phase, [this] {
+      if (!IsSharded()) {
+        if (settings_.sharded == Settings::Sharded::kUnderFaults && random_.Chance(0.05))
+          MakeSharded();
+        return false;
+      }
       const size_t shards = list_.shards.size();
       if (!reshard_request_ && random_.Chance(0.05))
         Reshape(shards >= kMostShards || (shards > 2 && random_.Chance(0.5)));
@@ -285,8 +300,9 @@ class ShardedRun final : public Simulation {
     // Links between members come back after a pause, and the last compactions may be on their way.
     const env::Time settled = world_.now() + 4 * options_.election + seconds(1);
     return Must("a replacement or a move does not come to an end", [&] {
-      return world_.now() >= settled && cluster_.CaughtUp() && AtRest() &&
-             AllShards([](auto& shard) { return shard.group().serves(); });
+      if (world_.now() < settled || !cluster_.CaughtUp()) return false;
+      if (!IsSharded()) return Root() == nullptr;
+      return AtRest() && AllShards([](auto& shard) { return shard.group().serves(); });
     });
   }
 
@@ -300,7 +316,12 @@ class ShardedRun final : public Simulation {
         return counts_[count] > before && AtRest();
       });
     };
-    return until_more("splits", [this] { Reshape(false); }) &&
+    const auto sharded = [this] {
+      if (!IsSharded()) MakeSharded();
+      return IsSharded();
+    };
+    return (IsSharded() || Must("a plain store does not become sharded", sharded)) &&
+           until_more("splits", [this] { Reshape(false); }) &&
            until_more("moves", [this] { Move(); }) &&
            until_more("merges", [this] { Reshape(true); }) &&
            until_more("backups", [this] { BackUp(); });
@@ -333,9 +354,8 @@ class ShardedRun final : public Simulation {
     const sharding::Shard shard = list_.Owner(kBankBegin);
     const std::string prepare =
         sharding::PrepareCommand({}, {.user = settings_.users ? "root" : ""}, txn, shard.bounds);
-    On(AnyMember(), [shard, prepare](Member& member, member::Host&, env::Time deadline) {
-      member.order().FindStore(kRootGroup)->Write(shard.group, prepare, deadline, [](const auto&) {
-      });
+    On(AnyMember(), [this, shard, prepare](Member& member, member::Host&, env::Time deadline) {
+      member.order().FindStore(root_)->Write(shard.group, prepare, deadline, [](const auto&) {});
     });
     const auto has_none = [](sharding::ShardCopy& each) { return each.machine().parts() == 0; };
     return Must("a part is not stored", [&] { return !AllShards(has_none); }) &&
@@ -346,7 +366,7 @@ class ShardedRun final : public Simulation {
   // The leaders of the root and of a shard lose their link for good.
   bool BrokenLinkTrial() {
     if (random_.Chance(0.5)) return true;
-    const std::optional<size_t> a = LeaderOf(kRootGroup),
+    const std::optional<size_t> a = LeaderOf(root_),
                                 b = LeaderOf(
                                     list_.shards[random_.Below(list_.shards.size())].group);
     if (!a || !b || a == b) return true;
@@ -363,6 +383,8 @@ class ShardedRun final : public Simulation {
   }
 
   const Settings settings_;
+  const bool begins_plain_ = settings_.sharded != Settings::Sharded::kAtOnce;
+  const GroupId root_{kStoreGroup.value + (begins_plain_ ? 1 : 0)};
   History history_;
   Crowd crowd_{options_, history_, violations_, counts_, settings_.weights};
   std::map<size_t, std::weak_ptr<Member>> members_;

@@ -16,6 +16,9 @@ struct Settings {
   size_t piece_bytes = 0;         // these two as in ReshardOptions
   uint64_t bulk_bytes = 0;
   double aim = 0;  // the chance of a fault at a frequent step of the protocol
+  // When the store becomes sharded. Until then it is a plain one.
+  enum class Sharded : uint8_t { kAtOnce, kUnderFaults, kAfterFaults };
+  Sharded sharded = Sharded::kAtOnce;
 };
 
 // A key at which a shard may begin.

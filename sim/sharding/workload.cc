@@ -27,6 +27,7 @@ constexpr base::MutationInfo kMutations[] = {
     {"shard-item-of-any-term", "a root's entry counts in another term than its revision's"},
     {"shard-new-shard-skips-item", "a new shard misses the items between the seal and the switch"},
     {"shard-no-horizon", "the part of a dead gateway stays"},
+    {"shard-old-lease-ends-nowhere", "a new leader of the root takes an old lease for unused"},
     {"shard-prepare-passes-lock", "a part is stored although it conflicts with another"},
     {"shard-read-at-newest", "a read over shards takes each at its newest revision"},
     {"shard-read-skips-feed", "a shard closes before it has its items"},
@@ -36,6 +37,7 @@ constexpr base::MutationInfo kMutations[] = {
     {"shard-release-when-unknown", "a gateway releases its parts while the commit may still come"},
     {"shard-request-id-not-held", "a part does not hold its request id"},
     {"shard-revision-of-any-term", "a shard's command counts in another term than its ticket's"},
+    {"shard-root-adopts-no-leases", "a plain store loses its leases when it becomes sharded"},
     {"shard-root-reuses-numbers", "a new leader of the root counts on from its last entry"},
     {"shard-root-unconfirmed", "a deposed leader of the root hands out revisions"},
     {"shard-sealed-closes", "a sealed shard closes"},
@@ -51,6 +53,7 @@ constexpr base::MutationInfo kMutations[] = {
 
 Settings SettingsOf(const RunOptions& options) {
   Random random(options.seed ^ 0x7368617264);
+  using enum Settings::Sharded;
   std::set<std::string> borders;
   for (uint64_t n = random.Below(4); n > 0; --n) borders.insert(AnyBorder(random));
   // Some bugs show only while a shard is quiet, so a run may lack most kinds of write.
@@ -65,7 +68,10 @@ Settings SettingsOf(const RunOptions& options) {
                       weight(1), 3},
           .piece_bytes = OneOf<size_t>(random, {least_piece, 2000, 20000}),
           .bulk_bytes = OneOf<uint64_t>(random, {0, 1 << 30}),
-          .aim = OneOf(random, {0.002, 0.01})};
+          .aim = OneOf(random, {0.002, 0.01}),
+          .sharded = random.Chance(0.6)
+                         ? kAtOnce
+                         : OneOf(random, {kUnderFaults, kUnderFaults, kAfterFaults})};
 }
 
 void Adapt(RunOptions* o) {
@@ -99,8 +105,9 @@ void Adapt(RunOptions* o) {
 
 std::string Describe(const RunOptions& options) {
   const Settings s = SettingsOf(options);
-  return fmt::format("split at {}, weights {}, pieces of {} bytes{}", s.split_at, s.weights,
-                     s.piece_bytes, s.users ? ", users" : "");
+  return fmt::format("split at {}, weights {}, pieces of {} bytes{}{}", s.split_at, s.weights,
+                     s.piece_bytes, s.users ? ", users" : "",
+                     s.sharded == Settings::Sharded::kAtOnce ? "" : ", plain at first");
 }
 
 RunResult RunSeed(const RunOptions& options, bool log) {

@@ -16,11 +16,12 @@ class ShardedCluster(Cluster):
     """Once it is entered, each member's `client` is the address of the store. So all methods of Cluster use that.
 
     `secure`: with TLS and the users of secure.py. The certificate "own" is that of the store's user root.
-    `create`: more flags for `cairn store create`."""
+    `create`: more flags for `cairn store create`. If `split_at` is None, the store is a plain one."""
 
     def __init__(self, split_at, size=3, extra=(), secure=False, create=(), **options):
         super().__init__(size, ["--bcrypt-cost=4", *extra], **options)
-        self.split_at, self.create_flags = set(split_at), create
+        self.split_at = set(split_at or ())
+        self.create_flags = [*create, *([] if split_at is None else ["--sharded"])]
         self.admin_flags = []
         if secure:
             self.authority = Authority(self.folder / "certificates")
@@ -45,7 +46,7 @@ class ShardedCluster(Cluster):
             keys = [f"--split-at={','.join(sorted(self.split_at))}"] if self.split_at else []
 
             def exists():
-                result = self.cairn("store", "create", STORE, "--sharded", *keys, *self.create_flags)
+                result = self.cairn("store", "create", STORE, *keys, *self.create_flags)
                 return result.returncode == 0 or "exists" in result.stderr
             wait_for(exists, "the store is created", explain=self.logs)
             self.store("balance", STORE, "off")

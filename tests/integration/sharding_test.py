@@ -259,10 +259,12 @@ class Sharding(unittest.TestCase):
 
 
 class Sizes(unittest.TestCase):
+    SPLIT_AT = ["limits/5", "list/5", "ops/5"]
+
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(ShardedCluster(
-            ["list/5", "ops/5"], size=1, election_ms=4000, extra=["--max-txn-ops=32768"]))
+            cls.SPLIT_AT, size=1, election_ms=4000, extra=["--max-txn-ops=32768"]))
         cls.m = load_messages(pathlib.Path(cls.cluster.folder))
         cls.call = Client(cls.cluster.members[0], cls.m)
         cls.addClassCleanup(cls.call.channel.close)
@@ -291,6 +293,33 @@ class Sizes(unittest.TestCase):
             self.assertEqual(([kv.key for kv in answer.kvs], answer.count), (expected, len(expected)))
             self.assertTrue(all(kv.value == kv.key * 170_000 for kv in answer.kvs[:-1]))
             self.assertEqual(answer.kvs[-1].mod_revision, max(r for r in written if r <= answer.header.revision))
+        everything = {"key": b"list/", "range_end": b"list0"}
+        for key in (keys[19], keys[-1]):
+            call("Put", key=key, value=key * 170_000)
+        by_value = call("Range", **everything, sort_target="VALUE", sort_order="DESCEND", keys_only=True)
+        self.assertEqual([kv.key for kv in by_value.kvs], keys[::-1])
+        # Without an order, etcd sorts only the first keys.
+        by_age = call("Range", **everything, sort_target="MOD", limit=150, keys_only=True)
+        self.assertEqual(([kv.key for kv in by_age.kvs], by_age.count, by_age.more),
+                         (keys[:19] + keys[20:151], 200, True))
+        self.refused("RESOURCE_EXHAUSTED", "Txn", success=[{"request_range": everything}])
+        self.assertEqual(len(call("DeleteRange", key=b"list/4", range_end=b"list/6", prev_kv=True).prev_kvs), 40)
+
+    def refused(self, text, method, **fields):
+        with self.assertRaisesRegex(grpc.RpcError, text):
+            self.call(method, **fields)
+
+    def test_limits_of_requests(self):
+        call, keys = self.call, (b"limits/1", b"limits/9")
+        call("Txn", success=[call.put_op(key, b"v" * 780_000) for key in keys])
+        self.refused("request is too large", "Txn", success=[call.put_op(key, b"v" * 790_000) for key in keys])
+        self.refused("too many operations", "Txn", success=[call.put_op(b"%d" % i) for i in range(32_769)])
+        self.refused("duplicate key", "Txn", success=[call.put_op(key) for key in keys * 2])
+        self.assertEqual([kv.version for kv in call("Range", key=b"limits/", range_end=b"limits0").kvs], [1, 1])
+
+
+class SizesOfAPlainStore(Sizes):
+    SPLIT_AT = None
 
 
 class Removal(unittest.TestCase):

@@ -96,7 +96,8 @@ Status Opener::Load(GroupState& state) const {
   state.kind_applier = *std::move(made);
   state.applier.emplace(*state.store, state.cluster, *state.kind_applier, host_.self,
                         options_.apply_slice_keys, state.group);
-  if (record_.kind != placement::kEtcdKind && record_.kind != placement::kShardedKind)
+  if (record_.kind != placement::kEtcdKind && record_.kind != placement::kShardedKind &&
+      !record_.is_shard())
     state.applier->KeepUsersIn(&state.directory);
   state.applier->SetMostAnswerBytes(options_.apply_answer_bytes);
   return OkStatus();

@@ -43,7 +43,7 @@ class PlacementTest : public ::testing::Test {
   Placement Choose(uint32_t copies, const Placement& present = {}) {
     Random random(1);
     const version::Versions versions(store_.store(), speaks_);
-    return Planner(records_.Read(), cluster_, versions, reachable_, random)
+    return Planner(records_.Read(), cluster_, versions, reachable_, random, zone_of_)
         .Choose(copies, present.members);
   }
 
@@ -52,6 +52,7 @@ class PlacementTest : public ::testing::Test {
   membership::Cluster cluster_{ClusterId(7), store_.store(), {}};
   MapRecords records_{store_.store()};
   std::set<uint64_t> down_;
+  ZoneOf zone_of_;
   const std::function<bool(NodeId)> reachable_ = [this](NodeId id) {
     return !down_.contains(id.value);
   };
@@ -63,6 +64,28 @@ TEST_F(PlacementTest, ThePlannerPrefersPresentThenReachableThenEmptyMembers) {
   EXPECT_EQ(Choose(3), On({2, 3, 5}));
   EXPECT_EQ(Choose(2, On({1})), On({1, 5}));
   EXPECT_EQ(Choose(kEverywhere), On({1, 2, 3, 4, 5}));
+}
+
+TEST_F(PlacementTest, ZonesCountMoreThanEmptyMembers) {
+  zone_of_ = [](NodeId id) { return id.value > 2 ? "shared" : ""; };
+  EXPECT_EQ(Choose(3, On({4})), On({1, 2, 4}));
+  EXPECT_EQ(Choose(4, On({4})), On({1, 2, 4, 5}));
+}
+
+TEST_F(PlacementTest, ARootTakesThePlaceOfAPlainStoreOnce) {
+  ASSERT_TRUE(Apply(SetQuota{kGroup, 99}).ok());
+  const uint64_t generation = Apply(Move{kGroup, 0, On({4})})->generation;
+  EXPECT_FALSE(Apply(MakeSharded{kGroup}).ok());
+  ASSERT_TRUE(Apply(Settle{kGroup, generation}).ok());
+  const StoreRecord root = *Apply(MakeSharded{kGroup});
+  EXPECT_EQ(root.began_in(), kGroup);
+  EXPECT_EQ(root.first, On({4}));
+  EXPECT_EQ(root.quota_bytes, 99);
+  EXPECT_TRUE(Apply(MakeSharded{kGroup}).ok() && Apply(MakeSharded{root.group}).ok());
+  const StoreMap map = records_.Read();
+  EXPECT_EQ(map.all().size(), 2u);
+  EXPECT_EQ(*map.Find("a"), root);
+  EXPECT_EQ(map.Find("a.0")->owner, root.group);
 }
 
 TEST_F(PlacementTest, StepsOfAnEarlierMoveAreRefused) {

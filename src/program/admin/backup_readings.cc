@@ -6,6 +6,7 @@
 #include "src/base/fields.h"
 #include "src/base/log.h"
 #include "src/cluster/archive/state.h"
+#include "src/services/sharding/state/conversion.h"
 
 namespace cairn::admin {
 namespace {
@@ -164,6 +165,11 @@ void BackupReadings::ProposeAfterSave(const member::AfterSave& after) {
 
 void BackupReadings::OnReady(uint64_t id, BackupPiece piece) {
   ProposeAfterSave(std::exchange(readings_.at(id).after, {}));
+  // The state is fixed by now. That of a shard would not be the plain store that was asked for.
+  member::GroupMember* const group = host_.Find(readings_.at(id).group);
+  if (readings_.at(id).given == 0 && group != nullptr &&
+      group->store().System(sharding::kShardRecord))
+    piece = BackupPieceOf(BackupPiece::FAILED, "the store has just become sharded; try again");
   piece.set_stamp(readings_.at(id).stamp);
   readings_.at(id).ready = std::move(piece);
   Give(id);

@@ -30,7 +30,7 @@ class Scales {
     for (const cairnpb::Member& member : report.members()) {
       if (member.state() != cairnpb::Member::OK) return false;
       if (member.role() == cairnpb::Member::LEADER || member.role() == cairnpb::Member::FOLLOWER)
-        members_[member.name()].room = RoomOf(member);
+        members_[member.name()] = {.room = RoomOf(member), .zone = member.machine().zone()};
     }
     for (const cairnpb::Store& store : report.stores()) {
       const bool in_trouble = store.state() != cairnpb::Store::OK && store.alarms().empty();
@@ -61,6 +61,7 @@ class Scales {
     double weight = 0;
     int leads = 0;
     uint64_t room = 0;
+    std::string zone;
   };
 
   static double WeightOf(const cairnpb::Store::Copy& copy) {
@@ -77,14 +78,26 @@ class Scales {
     }
   }
 
+  // The copies of `group` in this zone, without `copy`.
+  ptrdiff_t OthersIn(const std::string& zone, const cairnpb::Store& group,
+                     const cairnpb::Store::Copy& copy) const {
+    if (zone.empty()) return 0;
+    return std::ranges::count_if(group.copies(), [&](const cairnpb::Store::Copy& other) {
+      const auto member = members_.find(other.member());
+      return &other != &copy && member != members_.end() && member->second.zone == zone;
+    });
+  }
+
   void Consider(const cairnpb::Store& group, const cairnpb::Store::Copy& copy,
                 const std::string& to) {
     const Burden &giver = members_.at(copy.member()), &taker = members_.at(to);
     const bool uneven = giver.weight > (1 + kTolerance) * mean_ ||
                         (giver.weight > mean_ && taker.weight < (1 - kTolerance) * mean_);
-    if (!uneven) return;
     const auto there = std::ranges::find(group.copies(), to, &cairnpb::Store::Copy::member);
     const bool leader = there != group.copies().end();
+    const ptrdiff_t spread =
+        leader ? 0 : OthersIn(giver.zone, group, copy) - OthersIn(taker.zone, group, copy);
+    if (spread < 0 || (spread == 0 && !uneven)) return;
     // Merges of its files need as much again.
     if (!leader && taker.room / 2 <= static_cast<uint64_t>(copy.data_bytes())) return;
     const double moved = leader ? (copy.load() - there->load()) / kLoadOfAUnit : WeightOf(copy);
@@ -92,8 +105,8 @@ class Scales {
     if (leader && (copy.member() != group.leader() || taker.leads >= giver.leads || moved < 1))
       return;
     const double gap = giver.weight - taker.weight;
-    if (gap < 1.5 * moved) return;  // with a margin, because loads waver
-    const std::tuple rank(giver.weight, leader, std::min(moved, gap - moved), gap);
+    if (spread == 0 && gap < 1.5 * moved) return;  // with a margin, because loads waver
+    const std::tuple rank(spread, giver.weight, leader, std::min(moved, gap - moved), gap);
     if (best_ && rank <= rank_) return;
     best_ = {GroupId(group.id()), copy.member(), to, leader};
     rank_ = rank;
@@ -103,7 +116,7 @@ class Scales {
   double mean_ = 0;
   std::vector<const cairnpb::Store*> movable_;
   std::optional<BalanceStep> best_;
-  std::tuple<double, bool, double, double> rank_;
+  std::tuple<ptrdiff_t, double, bool, double, double> rank_;
 };
 
 }  // namespace

@@ -21,6 +21,7 @@ struct BalanceStep {
 };
 
 // The best step for the heaviest member that has one. It moves a balanced store, or a part of one.
+// A step that spreads copies over more zones comes first, and no step does the reverse.
 // There is none while a member or a store is not well, or something is being copied.
 std::optional<BalanceStep> NextBalanceStep(const cairnpb::Report& report);
 

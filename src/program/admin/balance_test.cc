@@ -50,6 +50,15 @@ class BalanceTest : public ::testing::Test {
   cairnpb::Report report_;
 };
 
+TEST_F(BalanceTest, CopiesSpreadOverZonesAndStayThere) {
+  AddMembers("abcde");
+  for (int i = 0; i < 3; ++i) report_.mutable_members(i)->mutable_machine()->set_zone("one");
+  for (int i = 0; i < 6; ++i) AddStore("abc");
+  std::map<std::string, int> counts = Settle();
+  EXPECT_EQ(counts["d"], 6);
+  EXPECT_EQ(counts["e"], 6);
+}
+
 TEST_F(BalanceTest, ANewMemberGetsItsShareAlsoInALargeCluster) {
   AddMembers("abcdefghij");
   for (int i = 0; i < 10; ++i) {

@@ -119,6 +119,7 @@ class FrontEnd final : public StatusService {
     host.SetNoticeObserver([this](NodeId from, uint8_t kind, std::string_view payload) {
       if (kind == transport::kVitalsNotice) OnVitals(from, payload);
     });
+    host.admin().SetZones(std::bind_front(&FrontEnd::ZoneOf, this));
     // A leader may come and go between two ticks.
     etcd_.replica_observers().Add(this, [this] { look_.Request(); });
     etcd_.ExtendFirst([this](etcd::StoreApi& api) { Serve(api); });
@@ -128,6 +129,7 @@ class FrontEnd final : public StatusService {
   ~FrontEnd() override {
     executor_.Cancel(timer_);
     host_.SetNoticeObserver(nullptr);
+    host_.admin().SetZones(nullptr);
     etcd_.replica_observers().Remove(this);
   }
 
@@ -148,6 +150,19 @@ class FrontEnd final : public StatusService {
   void OnClusterBackupSent() override { backups_.NoteCluster(host_.stores()); }
 
  private:
+  std::string ZoneOf(NodeId member) {
+    if (member != host_.self()) {
+      const monitor::Contact* const contact = monitor_.contacts().Find(member);
+      return contact != nullptr && contact->vitals ? contact->vitals->machine().zone() : "";
+    }
+    if (!own_zone_) {
+      cairnpb::Vitals own;
+      for (const auto& service : services_) service->Describe(&own);
+      own_zone_ = own.machine().zone();
+    }
+    return *own_zone_;
+  }
+
   void OnVitals(NodeId from, std::string_view bytes) {
     monitor_.OnVitals(from, bytes, executor_.Now(), executor_.UnixNanos() / 1'000'000);
     const monitor::Contact* const contact = monitor_.contacts().Find(from);
@@ -279,6 +294,7 @@ class FrontEnd final : public StatusService {
   std::optional<StatusAccess> access_;
   env::TurnTask look_;
   env::TimerId timer_;
+  std::optional<std::string> own_zone_;
 };
 
 }  // namespace

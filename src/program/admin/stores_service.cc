@@ -50,6 +50,7 @@ class Service final : public StoresService {
       Handle(api, "Move", &Service::Move);
       Handle(api, "SetQuota", &Service::SetQuota);
       Handle(api, "SetBalanced", &Service::SetBalanced);
+      Handle(api, "Shard", &Service::Shard);
       Handle(api, "Upload", &Service::Upload);
     });
   }
@@ -272,6 +273,15 @@ class Service final : public StoresService {
                                 });
     }
     AnswerTo(call, "a store begins to move")(store);
+  }
+
+  void Shard(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    if (RefusesShard(request, call)) return;
+    if (!host_.group().versions().Allows(version::kFifth) &&
+        Postpone(deadline, call, [=, this] { Shard(request, deadline, call); })) {
+      return;
+    }
+    host_.admin().MakeSharded(request.name(), deadline, AnswerTo(call, "a store becomes sharded"));
   }
 
   void SetBalanced(const StoreRequest& request, env::Time deadline, UnaryCall call) {

@@ -9,6 +9,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/command_tag.h"
+#include "src/services/sharding/state/conversion.h"
 
 namespace cairn::offline {
 namespace {
@@ -99,7 +100,15 @@ class ShardedPlanner {
       return {s.code(), "the sharded store " + root.name + " cannot be read: " + s.message() +
                             std::string(kCorrectOrSkip)};
     }
-    if (!rebuild.hopeless.empty()) {
+    if (!rebuild.hopeless.empty() && root.began_in() != root.group &&
+        rebuild.copies.contains(root.began_in())) {
+      replaced_.insert(root.group);
+      plain_again_.insert(root.began_in());
+      plan_->sharded_kept += "  " + root.name + ": it becomes a plain store again, because " +
+                             rebuild.hopeless +
+                             "\n    Writes to shards that have replaced its first one are LOST, "
+                             "and their revisions are used again.\n";
+    } else if (!rebuild.hopeless.empty()) {
       plan_->sharded_lost += "  " + root.name + ": it is sharded, and " + rebuild.hopeless +
                              "; take another survivor, or create the store from a backup\n";
     } else if (const uint64_t room = Room(); rebuild.room > room) {
@@ -115,6 +124,15 @@ class ShardedPlanner {
     return OkStatus();
   }
 
+  // The record of any group. A first shard may become the plain store that it was.
+  placement::StoreRecord RecordOf(placement::StoreRecord store) const {
+    if (!plain_again_.contains(store.group)) return store;
+    const placement::StoreRecord& root = *map_.Find(std::exchange(store.owner, {}));
+    store.name = root.name;
+    store.kind = placement::kEtcdKind;
+    store.quota_bytes = root.quota_bytes;
+    return store;
+  }
   // For any group of a store that is planned.
   bool Keeps(const placement::StoreRecord& store) const { return kept_.contains(RootOf(store)); }
   bool Replaces(const placement::StoreRecord& store) const {
@@ -206,7 +224,7 @@ class ShardedPlanner {
   StoresPlan* const plan_;
   GroupId last_group_;
   std::set<GroupId> kept_, replaced_;  // roots
-  std::set<GroupId> spared_;
+  std::set<GroupId> spared_, plain_again_;
   uint64_t promised_ = 0;  // room for the stores that are replaced
 };
 
@@ -262,8 +280,8 @@ Result<StoresPlan> PlanStores(env::Env env, const OfflineFolder& folder,
     for (const placement::StoreRecord& store : rebuilt.records) plan.catalog.map.Add(store);
   }
   for (const auto& [group, before] : map.all()) {
-    if (sharded.Replaces(before)) continue;
-    placement::StoreRecord store = before;
+    placement::StoreRecord store = sharded.RecordOf(before);
+    if (sharded.Replaces(store)) continue;
     const bool may_go_on = !IsOfShardedStore(store) || sharded.Keeps(store);
     if (const auto log = may_go_on ? PlanCopy(store, found) : std::nullopt) {
       plan.kept[group] = *log;
@@ -341,11 +359,14 @@ void AppendToStores(wal::Wal& log, const StoresPlan& plan, const Inspection& fou
   const SharedBytes change =
       raft::conf_change::Encode({alone, {{raft::ConfChangeKind::kAddVoter, self}}, {}});
   BytesArena arena(0);
+  // A plain store may have been frozen for a root that is lost. Otherwise this does nothing.
+  std::map<std::string, std::string> commands = plan.commands;
+  commands.emplace(placement::kEtcdKind, sharding::ThawCommand());
   for (const auto& [group, next] : plan.kept) {
     std::vector<raft::Entry> entries = {
         {next.term, next.keep.Next(), raft::EntryType::kConfChange, change}};
-    const auto command = plan.commands.find(plan.catalog.map.Find(group)->kind);
-    if (command != plan.commands.end()) {
+    const auto command = commands.find(plan.catalog.map.Find(group)->kind);
+    if (command != commands.end()) {
       entries.push_back({next.term, entries.back().index.Next(), raft::EntryType::kNormal,
                          replica::TagCommand(arena, {}, command->second)});
     }

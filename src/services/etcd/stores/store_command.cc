@@ -161,6 +161,7 @@ class StoreRun {
     cairnpb::StoreRequest request = flags_.request;
     request.set_name(name);
     if (verb == "create") return Create(call, std::move(request));
+    if (verb == "shard") return Shard(request);
     if (verb == "split" || verb == "merge") {
       if (Status s = Reshard(verb == "split" ? "Split" : "Merge", request); !s.ok()) return s;
       Show((verb == "split" ? "split " : "merged ") + name + "\n");
@@ -182,6 +183,32 @@ class StoreRun {
     if (verb == "balance")
       Show("balancing of " + name + (request.balanced() ? " is on\n" : " is off\n"));
     return OkStatus();
+  }
+
+  Status Shard(const cairnpb::StoreRequest& request) {
+    const std::string& name = request.name();
+    Status begun = Call<StoreChanged>("Shard", request).status();
+    if (begun.code() == StatusCode::kUnimplemented)
+      return {begun.code(), "this member is too old for that; upgrade all members first"};
+    if (!begun.ok()) return begun;
+    const env::Time until = loop_.Now() + 2 * dialer_.options().command_timeout;
+    for (; !HasShards(name); Pause()) {
+      if (loop_.Now() < until) continue;
+      return {StatusCode::kUnavailable,
+              name +
+                  " has no shard yet, and its clients wait. It goes on by itself once most of its "
+                  "members work; see `cairn store status " +
+                  name + "`"};
+    }
+    Show(name + " is sharded\n");
+    if (request.keys().empty()) AwaitReports();
+    return request.keys().empty() ? OkStatus() : Reshard("Split", request);
+  }
+
+  bool HasShards(const std::string& name) {
+    const Result<StoreList> list = List(name);
+    return list.ok() && !list->stores().empty() && !list->stores(0).shards().empty() &&
+           list->stores(0).shards(0).range().role() != Store::Range::UNKNOWN;
   }
 
   // The calls may be repeated, so they go to another member if one fails.
@@ -473,6 +500,7 @@ the role root of the default store. See docs/operating/stores.md and shards.md.
        {"status", "NAME...", "show stores or shards with their copies", RunStore},
        {"move", "NAME...", "move stores or shards to other members; clients go on", RunStore},
        {"quota", "NAME SIZE", "set the room for data, as --quota does", RunStore},
+       {"shard", "NAME [KEY...]", "make a plain store sharded for good; clients go on", RunStore},
        {"split", "NAME [KEY...]", "begin shards at the keys, or halve a shard (shop.3)", RunStore},
        {"merge", "NAME [KEY...]", "undo that, or join a shard with the next one", RunStore},
        {"balance", "NAME on|off", "let the cluster move, split and merge it", RunStore},

@@ -68,8 +68,8 @@ Status TakeOperands(StoreFlags* flags) {
     if (Status s = ReadQuota(words.back(), &flags->request); !s.ok()) return s;
   } else if (flags->verb == "balance") {
     flags->request.set_balanced(words.back() == "on");
-  } else if (IsAmong(flags->verb, "split merge")) {
-    if ((words.size() == 1) != IsShardName(words.front()))
+  } else if (IsAmong(flags->verb, "shard split merge")) {
+    if (flags->verb != "shard" && (words.size() == 1) != IsShardName(words.front()))
       return Invalid("give a store and keys, or a shard such as shop.3");
     for (size_t i = 1; i < words.size(); ++i) flags->request.add_keys(words[i]);
   } else {

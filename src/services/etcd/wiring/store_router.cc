@@ -198,6 +198,15 @@ void StoreRouter::ServeHttp(const http::HttpRequest& request, http::HttpCall cal
     return sites_.ServeHttp(plain, call);
   }
   if (request.path == "/health" || request.path.starts_with("/readyz")) {
+    const placement::StoreRecord* const store = host_.stores().Find(request.site);
+    StoreApi* const root = store != nullptr ? Find(store->group) : nullptr;
+    http::Site* const front = sites_.Find(request.site);
+    if (root != nullptr && front != nullptr && root->fronted() && root->serves()) {
+      // A root's own checks know the alarms. It gets the store's name for this request.
+      root->site().SetServing(true);
+      sites_.ServeHttp(request, call);
+      return front->SetServing(true);
+    }
     if (IsGet(request, call)) call.Attach(std::make_unique<HealthByDetour>(http_, request, call));
     return;
   }

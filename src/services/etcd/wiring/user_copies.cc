@@ -97,7 +97,8 @@ void UserCopies::SendAll() {
   bool pending = false;
   for (auto& [id, sending] : sending_) {
     member::GroupMember* const group = host_.Find(id);
-    if (group == nullptr || HasUsers(*group, users.revision(), users.closed())) {
+    if (group == nullptr || group->record().is_shard() ||
+        HasUsers(*group, users.revision(), users.closed())) {
       sending.stale_since = env::Time::Never();
       continue;
     }
@@ -187,6 +188,11 @@ void UserCopies::Ask() {
   const placement::StoreMap& map = host_.stores();
   const env::Time now = executor_.Now();
   for (auto wait = waits_.begin(); wait != waits_.end();) {
+    // A store that has become sharded meanwhile gets them through its root.
+    for (const auto& [root, store] : map.all()) {
+      if (store.began_in() != root && wait->stores.erase(store.began_in()) > 0)
+        wait->stores[root] = store.name;
+    }
     Note(host_.self(), wait->revision, GroupsThatHave(wait->revision, wait->closed));
     std::erase_if(wait->stores, [&](const auto& store) {
       return store.first <= map.last_group() && map.Find(store.first) == nullptr;

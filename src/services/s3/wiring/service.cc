@@ -109,6 +109,7 @@ class RunningS3 final : public frontend::Running {
       : cluster_(process.host.group().cluster().id()),
         has_disks_(!s3.disks.empty()),
         url_(s3.url),
+        zone_(monitor::Printable(s3.zone)),
         hosted_(std::move(hosted)),
         calls_(process.env.executor, process.host, hosted_->node()),
         resume_checks_(process.objects.resume_checks),
@@ -121,6 +122,7 @@ class RunningS3 final : public frontend::Running {
   }
   void Describe(cairnpb::Vitals* vitals) const override {
     vitals->set_s3_url(url_);
+    vitals->mutable_machine()->set_zone(zone_);
     background::JobReports jobs;
     if (hosted_->has_gateway()) {
       AddGatewayRow(hosted_->stats(), vitals);
@@ -178,7 +180,7 @@ class RunningS3 final : public frontend::Running {
 
   const ClusterId cluster_;
   const bool has_disks_;
-  const std::string url_;
+  const std::string url_, zone_;
   const std::unique_ptr<HostedGateway> hosted_;
   OperatorCalls calls_;
   const std::vector<std::function<Status()>>& resume_checks_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/lifetime.h"
+#include "src/services/sharding/gateway/converter.h"
 #include "src/services/sharding/gateway/gateway.h"
 #include "src/services/sharding/gateway/shard_reads.h"
 #include "src/services/sharding/gateway/shard_watches.h"
@@ -58,6 +59,8 @@ class AllGateways final : public Gateways, private member::GroupObserver {
                                     for (const auto& [root, gateway] : gateways_)
                                       gateway->EndStreams();
                                   }});
+    order.ExtendRoots(lifetime_.Guard(
+        [this](RootCopy& root) { AdoptPlainStore(root, host_, order_.calls(), front_end_); }));
     host.AddObserver(this);
   }
   ~AllGateways() override {
@@ -86,6 +89,7 @@ class AllGateways final : public Gateways, private member::GroupObserver {
         std::make_unique<ShardServices>(shard, order_.calls(), front_end_, self_, WayToRoot(root));
     services->writes.SetQuota(front_end_.QuotaOf(root));
     shard.Keep(HandleOf(shards_, group));
+    YieldToRoot(shard, host_, order_.calls(), front_end_);
   }
 
   // No `done` runs once all copies of the result are gone.
@@ -109,7 +113,7 @@ class AllGateways final : public Gateways, private member::GroupObserver {
     };
   }
 
-  void OnOpened(member::GroupMember&) override {}
+  void OnOpened(member::GroupMember& group) override { BarWhenFrozen(group, front_end_); }
   void OnClosing(member::GroupMember&) override {}
   void OnStoresChanged() override {
     for (const auto& [group, services] : shards_) {

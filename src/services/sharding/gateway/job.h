@@ -106,6 +106,7 @@ class StreamJob : public Job {
                                                    http::StreamCall call, Arguments... arguments) {
     return HandlerOf(Make<T>(context, info, call, std::move(arguments)...));
   }
+  static std::unique_ptr<http::StreamHandler> HandlerOf(const std::shared_ptr<StreamJob>& job);
 
   virtual void OnRequest(std::string_view message) = 0;
   virtual void OnHalfClose() {}
@@ -121,8 +122,6 @@ class StreamJob : public Job {
   const http::StreamCall& call() const { return call_; }
 
  private:
-  static std::unique_ptr<http::StreamHandler> HandlerOf(const std::shared_ptr<StreamJob>& job);
-
   const etcd::CallOrigin origin_;
   http::StreamCall call_;
 };

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 
+#include "src/services/sharding/order/sharded_store.h"
 #include "src/services/sharding/state/shards.h"
 
 namespace cairn::sharding {
@@ -19,8 +20,16 @@ class OwnWrites {
     if (in_shard_.size() > 2 * list.shards.size())
       std::erase_if(in_shard_, [&](const auto& each) { return list.Find(each.first) == nullptr; });
   }
-  // For an entry of the root that all shards get as an item.
+  // For an entry of the root that any shard may get as an item.
   void NoteInAll(int64_t revision) { in_all_ = std::max(in_all_, revision); }
+
+  // A later Now tells which shards have none. They may never reach that revision.
+  void Narrow(const Now& now) {
+    if (in_all_ == 0 || now.revision < in_all_) return;
+    for (size_t i = 0; i < now.items.size(); ++i)
+      Note(*now.list, now.list->shards[i].group, std::min(now.items[i], in_all_));
+    in_all_ = 0;
+  }
 
   int64_t NewestIn(GroupId shard) const {
     const auto found = in_shard_.find(shard);

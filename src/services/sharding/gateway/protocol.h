@@ -27,6 +27,9 @@ inline constexpr CallKind kLeaseRightCall = 21;
 inline constexpr CallKind kLeaseKeysCall = 22;
 inline constexpr CallKind kSizeCall = 23;
 inline constexpr CallKind kRemoveHiddenCall = 24;
+// While a plain store becomes sharded: to the root's leader, and to a copy of that store.
+inline constexpr CallKind kDrainedCall = 25;
+inline constexpr CallKind kAdoptCall = 26;
 
 // Whether a call that has had no effect may succeed if it is made again, perhaps at other shards.
 bool MayPass(const Status& status);
@@ -60,6 +63,8 @@ void Fields(auto& io, Is<ReadHead> auto& v) { io(v.item, v.judged, v.caller.name
 // Appends a ReadHead. `caller` may be null.
 void AppendReadHead(int64_t item, bool judged, const auth::Caller* caller, std::string* to);
 
+// One more field of a scan's RangeRequest: this many shards sort at once, and share the memory.
+inline constexpr uint32_t kSortersField = 100;
 void AppendRangeRequest(const etcd::RangeRequest& request, std::string* to);
 
 // The parts of a RangeResponse, or of a piece of one.

@@ -10,13 +10,6 @@
 namespace cairn::sharding {
 namespace {
 
-Status NoMemoryToMerge() {
-  return {
-      StatusCode::kResourceExhausted,
-      "cairn: a sharded store sorts the keys of several shards in memory, and these do not fit; "
-      "ask for fewer keys with limit, or for key order"};
-}
-
 bool Passes(const etcd::RangeRequest& request, const mvcc::KeyValue& kv) {
   const auto within = [](int64_t revision, int64_t least, int64_t most) {
     return (least == 0 || revision >= least) && (most == 0 || revision <= most);
@@ -57,6 +50,10 @@ class RangeRead::Source final : public Stream::Receiver {
   bool probes = false;  // it has only been asked whether it has a key that passes the filters
   bool more = false;
   int64_t count = 0;
+  // In a merge: the piece that is being read, and its next key.
+  std::string current;
+  ProtoReader reader{std::string_view()};
+  mvcc::KeyValue first;
 
  private:
   void OnMessage(std::string_view message) override {
@@ -82,20 +79,20 @@ RangeRead::RangeRead(Context& context, Spec spec, Sink sink, Done done)
       share_(context.budgets.answers) {
   const etcd::RangeRequest& request = spec_.request;
   asked_.limit = std::max<int64_t>(request.limit, 0);
-  if (spec_.segments.size() > 1 && !request.count_only) {
-    sorts_ = request.sort_target != etcd::SortTarget::kKey;
-    if (!sorts_) cut_ = asked_.limit;
-    if (!sorts_ && request.sort_order == etcd::SortOrder::kDescend)
-      std::ranges::reverse(spec_.segments);
-    if (request.sort_target == etcd::SortTarget::kValue) asked_.keys_only = false;
+  if (spec_.segments.size() < 2 || request.count_only) return;
+  if (request.sort_target == etcd::SortTarget::kKey) {
+    cut_ = asked_.limit;
+    if (request.sort_order == etcd::SortOrder::kDescend) std::ranges::reverse(spec_.segments);
+  } else if (request.sort_order == etcd::SortOrder::kNone && !etcd::IsFiltered(request) &&
+             asked_.limit > 0 && asked_.limit < INT64_MAX) {
     // Without an explicit order, etcd reads one key more than the limit, and sorts only those.
-    if (sorts_ && request.sort_order == etcd::SortOrder::kNone && !etcd::IsFiltered(request)) {
-      asked_.sort_target = etcd::SortTarget::kKey;
-      cut_ = asked_.limit = asked_.limit > 0 && asked_.limit < INT64_MAX ? asked_.limit + 1 : 0;
-    }
+    mode_ = Mode::kFindingEnd;
+    asked_.sort_target = etcd::SortTarget::kKey;
+    asked_.keys_only = true;
+    cut_ = ++asked_.limit;
+  } else {
+    PlanMerge();
   }
-  for (const Segment& segment : spec_.segments)
-    sources_.push_back(std::make_unique<Source>(*this, segment));
 }
 
 RangeRead::~RangeRead() = default;
@@ -103,13 +100,19 @@ RangeRead::~RangeRead() = default;
 std::shared_ptr<RangeRead> RangeRead::Start(Context& context, Spec spec, Sink sink, Done done) {
   auto read =
       std::make_shared<RangeRead>(context, std::move(spec), std::move(sink), std::move(done));
-  for (const std::unique_ptr<Source>& source : read->sources_) {
-    source->counts = read->cut_ > 0 && source != read->sources_.front();
-    read->Ask(*source, read->asked_.limit, source->counts || read->asked_.count_only);
-  }
-  if (read->sources_.empty() || read->sources_.front()->done)
-    context.executor.AtTurnEnd(read->Then<&RangeRead::Advance>(read.get()));
+  read->AskAll();
   return read;
+}
+
+void RangeRead::AskAll() {
+  for (const Segment& segment : spec_.segments) {
+    Source& source = *sources_.emplace_back(std::make_unique<Source>(*this, segment));
+    if (mode_ == Mode::kMerging) awaited_.push_back(&source);
+    source.counts = cut_ > 0 && sources_.size() > 1;
+    Ask(source, asked_.limit, source.counts || asked_.count_only);
+  }
+  if (sources_.empty() || sources_.front()->done)
+    context().executor.AtTurnEnd(Then<&RangeRead::Advance>(this));
 }
 
 void RangeRead::Ask(Source& source, int64_t limit, bool count_only) {
@@ -135,6 +138,7 @@ void RangeRead::Ask(Source& source, int64_t limit, bool count_only) {
   AppendReadHead(segment.item, spec_.judged, spec_.caller.get(), &bytes);
   AppendRangeRequest(request, &bytes);
   if (!segment.range_end.empty()) {
+    if (mode_ == Mode::kMerging) ProtoWriter(&bytes).Varint(kSortersField, spec_.segments.size());
     // A slow client may make this question come long after the first one.
     const env::Time deadline =
         head_ == 0 ? spec_.deadline : Time() + context().limits.request_timeout;
@@ -160,7 +164,8 @@ void RangeRead::OnResponse(Source& source, std::string_view response) {
   if (parts.keys == 0 || source.probes) return;
   share_.Add(parts.fields.size());
   source.pieces.push_back({std::string(parts.fields), parts.keys});
-  if (source.stream != nullptr && (paused_ || &source != sources_[head_].get()))
+  if (source.stream != nullptr &&
+      (paused_ || mode_ == Mode::kMerging || &source != sources_[head_].get()))
     source.stream->Hold(true);
 }
 
@@ -170,14 +175,15 @@ void RangeRead::Resume() {
 }
 
 void RangeRead::Advance() {
-  if (done_ == nullptr || paused_) return;
+  if (done_ == nullptr || paused_ || resting_) return;
+  if (mode_ == Mode::kMerging) return Merge();
   for (; head_ < sources_.size(); ++head_) {
     Source& source = *sources_[head_];
     do {
       if (!Drain(source) || !source.done) return;
     } while (!Settle(source));
   }
-  sorts_ ? GiveSorted() : End(OkStatus());
+  last_key_.empty() ? End(OkStatus()) : MergeUpToLastKey();
 }
 
 bool RangeRead::Drain(Source& source) {
@@ -185,14 +191,12 @@ bool RangeRead::Drain(Source& source) {
     Source::Piece piece = std::move(source.pieces.front());
     source.pieces.erase(source.pieces.begin());
     taken_ += piece.keys;
-    if (sorts_) {
-      Index(std::move(piece.fields));
-      if (!share_.over_budget()) continue;
-      End(NoMemoryToMerge());
+    share_.Release(piece.fields.size());
+    if (mode_ == Mode::kFindingEnd) {
+      last_key_ = ReadKeyValue(BytesField(piece.fields, 2)).key;
+    } else if (!Give(piece.fields)) {
       return false;
     }
-    share_.Release(piece.fields.size());
-    if (!Give(piece.fields)) return false;
   }
   if (source.stream != nullptr && !source.done) source.stream->Hold(false);
   return true;
@@ -232,33 +236,78 @@ bool RangeRead::Before(const mvcc::KeyValue& a, const mvcc::KeyValue& b) const {
   return std::is_gt(order) == (spec_.request.sort_order == etcd::SortOrder::kDescend);
 }
 
-void RangeRead::Index(std::string fields) {
-  const auto after = [this](const auto& a, const auto& b) { return Before(b, a); };
-  for (ProtoReader reader(kept_.emplace_back(std::move(fields))); reader.Next();) {
-    heap_.push_back(ReadKeyValue(reader.bytes()));
-    std::push_heap(heap_.begin(), heap_.end(), after);
-    share_.Add(2 * sizeof(mvcc::KeyValue));
-  }
+void RangeRead::PlanMerge() {
+  mode_ = Mode::kMerging;
+  asked_ = spec_.request;
+  asked_.limit = std::max<int64_t>(asked_.limit, 0);
+  if (asked_.sort_order == etcd::SortOrder::kNone) asked_.sort_order = etcd::SortOrder::kAscend;
+  if (asked_.sort_target == etcd::SortTarget::kValue) asked_.keys_only = false;
 }
 
-// Gives one piece in each turn.
-void RangeRead::GiveSorted() {
-  constexpr int kKeysAtOnce = 512;
-  const auto after = [this](const auto& a, const auto& b) { return Before(b, a); };
-  const int64_t limit = spec_.request.limit > 0 ? spec_.request.limit : INT64_MAX;
-  std::string fields;
-  for (int i = 0; i < kKeysAtOnce && fields.size() < etcd::Pieces::kPieceBytes; ++i, ++given_) {
-    if (heap_.empty() || given_ == limit) break;
-    std::pop_heap(heap_.begin(), heap_.end(), after);
-    if (spec_.request.keys_only) heap_.back().value = {};
-    etcd::AppendKeyValue(2, heap_.back(), &fields);
-    heap_.pop_back();
+void RangeRead::MergeUpToLastKey() {
+  sources_.clear();
+  head_ = 0;
+  cut_ = 0;
+  std::erase_if(spec_.segments, [this](const Segment& each) { return each.key > last_key_; });
+  if (Segment& last = spec_.segments.back(); !last.range_end.empty())
+    last.range_end = last_key_ + '\0';
+  spec_.deadline = Time() + context().limits.request_timeout;
+  PlanMerge();
+  AskAll();
+}
+
+bool RangeRead::TakeKey(Source& source) {
+  while (!source.reader.Next()) {
+    if (source.pieces.empty()) return false;
+    share_.Release(source.current.size());
+    source.current = std::move(source.pieces.front().fields);
+    source.reader = ProtoReader(source.current);
+    source.pieces.erase(source.pieces.begin());
+    if (source.pieces.empty() && source.stream != nullptr && !source.done)
+      source.stream->Hold(false);
   }
-  if (!fields.empty() && !Give(fields)) return;
-  if (!heap_.empty() && given_ < limit)
-    return context().executor.Post(Then<&RangeRead::Advance>(this));
-  totals_.more = totals_.more || !heap_.empty();
-  End(OkStatus());
+  source.first = ReadKeyValue(source.reader.bytes());
+  return true;
+}
+
+// Gives one piece at a time. It reads on beyond the limit, because a source's count comes last.
+void RangeRead::Merge() {
+  constexpr int kStepsAtOnce = 1024;
+  const auto after = [this](const Source* a, const Source* b) {
+    return Before(b->first, a->first);
+  };
+  std::string fields;
+  bool waits = false;
+  for (int i = 0; i < kStepsAtOnce && fields.size() < etcd::Pieces::kPieceBytes; ++i) {
+    if (awaited_.empty()) {
+      if (heap_.empty()) break;
+      std::pop_heap(heap_.begin(), heap_.end(), after);
+      mvcc::KeyValue& kv = awaited_.emplace_back(heap_.back())->first;
+      heap_.pop_back();
+      if (spec_.request.keys_only) kv.value = {};
+      const bool beyond = asked_.limit > 0 && ++given_ > asked_.limit;
+      totals_.more = totals_.more || beyond;
+      if (!beyond) etcd::AppendKeyValue(2, kv, &fields);
+    }
+    Source& source = *awaited_.back();
+    if (TakeKey(source)) {
+      heap_.push_back(&source);
+      std::push_heap(heap_.begin(), heap_.end(), after);
+    } else {
+      waits = !source.done;
+      if (waits) break;
+      totals_.more = totals_.more || source.more;
+      if (last_key_.empty()) totals_.count += source.count;
+    }
+    awaited_.pop_back();
+  }
+  if ((!fields.empty() && !Give(fields)) || waits) return;
+  if (awaited_.empty() && heap_.empty()) return End(OkStatus());
+  resting_ = true;
+  context().executor.Post(Guard([this] {
+    resting_ = false;
+    Advance();
+  }));
 }
 
 void RangeRead::End(const Status& status) {

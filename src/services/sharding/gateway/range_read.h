@@ -3,13 +3,12 @@
 //
 // In key order, keys pass through as they come. With a limit, only the first place sends keys at once.
 // The others count theirs, and are asked again while keys are missing. In any other order, each place
-// sends its first keys, and they are merged in memory.
+// sorts its own keys, and they are merged as they come.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -60,7 +59,9 @@ class RangeRead final : public Work {
 
  private:
   class Source;
+  enum class Mode : uint8_t { kInKeyOrder, kFindingEnd, kMerging };
 
+  void AskAll();
   void Ask(Source& source, int64_t limit, bool count_only);
   void OnResponse(Source& source, std::string_view response);
   void Advance();
@@ -69,15 +70,18 @@ class RangeRead final : public Work {
   bool Settle(Source& source);
   bool Give(std::string_view fields);
   bool Before(const mvcc::KeyValue& a, const mvcc::KeyValue& b) const;
-  void Index(std::string fields);
-  void GiveSorted();
+  void PlanMerge();
+  void MergeUpToLastKey();
+  // False: the source has none now.
+  bool TakeKey(Source& source);
+  void Merge();
   void End(const Status& status);
 
   Spec spec_;
   Sink sink_;
   Done done_;                 // null: it has ended
   etcd::RangeRequest asked_;  // the request for the shards
-  bool sorts_ = false;
+  Mode mode_ = Mode::kInKeyOrder;
   int64_t cut_ = 0;  // keys to take from the sources in their order; 0: all
   std::vector<std::unique_ptr<Source>> sources_;
   size_t head_ = 0;    // the source whose keys are next
@@ -85,9 +89,10 @@ class RangeRead final : public Work {
   bool paused_ = false;
   Totals totals_;
   etcd::BudgetShare share_;
-  std::deque<std::string> kept_;      // the bytes of heap_
-  std::vector<mvcc::KeyValue> heap_;  // keys that are still to be given
-  int64_t given_ = 0;                 // of those
+  std::string last_key_;                 // not empty: only the keys up to this one are sorted
+  std::vector<Source*> heap_, awaited_;  // those whose next key is known, and the others
+  int64_t given_ = 0;
+  bool resting_ = false;  // until the next turn
 };
 
 }  // namespace cairn::sharding

@@ -65,6 +65,7 @@ class RangeCall final : public CallJob, public PacedRead::Client {
   }
   void OnNow(const Result<Now>& now) {
     if (!now.ok()) return TryAgain(now.status());
+    if (now->list == context().store.list()) context().own_writes.Narrow(*now);
     future_ = request_.revision > now->revision;
     if (Wanted()) Read(*now);
   }

@@ -184,6 +184,7 @@ class RootCall final : public CallJob {
     Round::Question question{kLeaseKeysCall, identity().caller,
                              Time() + context().limits.request_timeout};
     question.body = codec::Encode(lease(), codec::Rest(after));
+    question.leases = {lease()};
     Ask(std::move(question), &RootCall::OnKeys);
   }
   void OnKeys(const Result<Round::Answers>& answers) {

@@ -16,17 +16,26 @@ Round::Question Round::MayWriteKeysOf(const std::vector<int64_t>& leases, etcd::
                                       env::Time deadline) {
   Question question{.kind = kLeaseRightCall, .caller = std::move(caller), .deadline = deadline};
   question.body = codec::Encode(codec::Fixed(LeaseRight::kWriteKeys), codec::Rest(leases));
+  question.leases = leases;
   return question;
 }
 
-void Round::Try() { context().store.AskNow(question_.deadline, Then<&Round::OnNow>(this)); }
+void Round::Try() {
+  ShardedStore& store = context().store;
+  if (question_.leases.empty()) return store.AskNow(question_.deadline, Then<&Round::OnNow>(this));
+  store.AskAboutLeases(question_.leases, question_.deadline, Then<&Round::OnNow>(this));
+}
 
 void Round::OnNow(const Result<Now>& now) {
   if (!now.ok()) return TryAgain(now.status());
   answers_.now = *now;
   answers_.shards = question_.shards ? question_.shards(*now->list) : now->list->shards;
+  std::erase_if(answers_.shards, [&](const Shard& shard) {
+    return now->lease_shards && !std::ranges::binary_search(*now->lease_shards, shard.group);
+  });
   awaited_ = answers_.shards.size();
   answers_.replies.assign(awaited_, {});
+  if (awaited_ == 0) return done_(std::move(answers_));
   for (size_t i = 0; i < answers_.shards.size(); ++i) {
     const Shard& shard = answers_.shards[i];
     std::string request;

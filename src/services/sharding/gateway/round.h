@@ -28,6 +28,7 @@ class Round final : public Work {
     // If these two are empty, all shards get `body`.
     absl::AnyInvocable<std::vector<Shard>(const ShardList&)> shards = {};
     absl::AnyInvocable<std::string(const Now&, const Shard&)> body_for = {};
+    std::vector<int64_t> leases = {};  // not empty: shards without keys of these may be left out
   };
   using Done = absl::AnyInvocable<void(Result<Answers>)>;
 

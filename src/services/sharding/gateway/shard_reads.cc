@@ -17,6 +17,8 @@ namespace {
 
 constexpr size_t kScanPieceBytes = 64 << 10;
 constexpr size_t kScanUnreadBytes = 512 << 10;
+// A smaller part of an index would need too many passes.
+constexpr int64_t kMostSorters = 32;
 constexpr size_t kLeaseKeysPageBytes = 64 << 10;
 
 // Sends a range in the messages of etcd's RangeStream, as fast as the gateway takes them.
@@ -42,8 +44,13 @@ class ScanServer final : public StreamServer, private frontend::SlicedWork {
     const Result<int64_t> revision = parts_.Resolve(head_, range.revision);
     if (!revision.ok()) return revision.status();
     range.revision = *revision;
-    auto opened = etcd::RangeAnswer::Open(parts_.store, parts_.executor, range, {},
-                                          etcd::RangeLimits(), parts_.budgets.answers);
+    key_ = range.key;
+    etcd::RangeLimits limits;
+    limits.index_bytes = std::min(limits.index_bytes, parts_.budgets.answers->limit / 2) /
+                         static_cast<size_t>(std::clamp<int64_t>(
+                             NumberField(request_, kSortersField), 1, kMostSorters));
+    auto opened = etcd::RangeAnswer::Open(parts_.store, parts_.executor, range, {}, limits,
+                                          parts_.budgets.answers);
     if (!opened.ok()) return parts_.failures.Report(opened.status());
     answer_ = *std::move(opened);
     return OkStatus();
@@ -53,6 +60,7 @@ class ScanServer final : public StreamServer, private frontend::SlicedWork {
     etcd::TimeSlice slice(parts_.executor, frontend::SliceQueue::kSlice);
     std::string message;
     const Result<bool> last = answer_->NextMessage(slice, kScanPieceBytes, &message);
+    parts_.copy.reads().Note(key_, message.size());
     if (!message.empty()) stream_.Send(message);
     if (last.ok() && !*last) return stream_.unread_bytes() < kScanUnreadBytes;
     End(last.ok() ? OkStatus() : parts_.failures.Report(last.status()));
@@ -74,6 +82,7 @@ class ScanServer final : public StreamServer, private frontend::SlicedWork {
   Stream& stream_;
   ReadHead head_;
   std::string request_;
+  std::string_view key_;  // in request_
   std::unique_ptr<etcd::RangeAnswer> answer_;
   bool over_ = false;
   Lifetime lifetime_;
@@ -209,6 +218,7 @@ void ShardReads::Get(CallPtr call) {
     return;
   }
   if (!read.ok()) return call->reply.Fail(parts_.failures.Report(read));
+  parts_.copy.reads().Note(range.key, answer_.size());
   call->reply.Send(answer_);
 }
 

@@ -40,6 +40,21 @@ class WatchCall final : public StreamJob {
         turn_(context.executor, [this] { Proceed(); }) {}
   ~WatchCall() override { context().executor.Cancel(notify_timer_); }
 
+  // Goes on with the watches of a plain store that has become this one. The client hears nothing.
+  void Resume(WireReader state) {
+    next_id_ = static_cast<int64_t>(state.Varint());
+    const bool progress = state.U8() != 0;
+    for (WireReader watches(state.String()); !watches.done() && !over();) {
+      etcdserverpb::WatchCreateRequest request;
+      if (!etcd::Parse(watches.String(), &request) || request.start_revision() <= 0)
+        return End(etcd::MalformedRequest());
+      Create(request);
+      requests_.back().resumed = true;
+    }
+    if (progress) requests_.emplace_back();
+    turn_.Request();
+  }
+
   void OnRequest(std::string_view message) override {
     etcdserverpb::WatchRequest request;
     if (!etcd::Parse(message, &request)) return End(etcd::MalformedRequest());
@@ -79,6 +94,7 @@ class WatchCall final : public StreamJob {
   struct Request {
     std::shared_ptr<Watch> create = {};
     std::optional<int64_t> cancel = {};
+    bool resumed = false;  // the client knows this watch already
     bool progress() const { return create == nullptr && !cancel; }
   };
 
@@ -145,16 +161,18 @@ class WatchCall final : public StreamJob {
     if (watch.refusal.empty() && watch.id != 0 && watches_.contains(watch.id))
       watch.refusal = etcd::EtcdError(Reason::kWatchExists).message();
     if (!watch.refusal.empty()) {
-      Say(told_,
-          {.watch_id = -1, .created = true, .canceled = true, .cancel_reason = watch.refusal});
+      Say(told_, {.watch_id = request.resumed ? watch.id : -1,
+                  .created = !request.resumed,
+                  .canceled = true,
+                  .cancel_reason = watch.refusal});
       return true;
     }
-    if (watch.id == 0) {
+    if (watch.id == 0 && !request.resumed) {
       while (watches_.contains(next_id_)) ++next_id_;
       watch.id = next_id_++;
     }
     watch.announced = true;
-    Say(watch.merged->begun(), {.watch_id = watch.id, .created = true});
+    if (!request.resumed) Say(watch.merged->begun(), {.watch_id = watch.id, .created = true});
     if (watch.notifies && notify_timer_ == env::TimerId()) NotifyLater();
     due_.insert(watch.id);
     watches_.emplace(watch.id, std::move(request.create));
@@ -356,7 +374,9 @@ class WatchCall final : public StreamJob {
 
 std::unique_ptr<http::StreamHandler> TakeWatch(Context& context, const http::CallInfo& info,
                                                http::StreamCall call) {
-  return StreamJob::Open<WatchCall>(context, info, call);
+  const auto job = Job::Make<WatchCall>(context, info, call);
+  if (!info.resumed.empty()) job->Resume(etcd::Resumed(info.resumed).rest);
+  return StreamJob::HandlerOf(job);
 }
 
 }  // namespace cairn::sharding

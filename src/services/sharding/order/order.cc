@@ -63,6 +63,7 @@ class OpenShard final : public ShardCopy {
   void Keep(std::shared_ptr<void> object) override { kept_.Add(std::move(object)); }
   ShardMachine& machine() override { return machine_; }
   Gate& gate() override { return leader_; }
+  ReadTally& reads() override { return reads_; }
 
   void Close(int64_t item, env::Time deadline,
              absl::AnyInvocable<void(const Status&)> done) override {
@@ -106,6 +107,7 @@ class OpenShard final : public ShardCopy {
   ShardLeader leader_;
   etcd::RequestExpiry request_expiry_;  // a root gets its own with etcd's API
   std::vector<Behind> behind_;
+  ReadTally reads_;
   env::TurnTask look_;
   env::TimerId timer_;
   Lifetime lifetime_;
@@ -172,9 +174,12 @@ class MemberOrder final : public Order, private member::GroupObserver {
 
  private:
   void OnOpened(member::GroupMember& group) override {
-    const bool is_root = group.kind() == placement::kShardedKind;
-    if (!is_root && group.kind() != placement::kShardKind) return;
+    if (group.kind() != placement::kShardedKind && group.kind() != placement::kShardKind) return;
     FollowMap();
+    Open(group);
+  }
+  void Open(member::GroupMember& group) {
+    const bool is_root = group.kind() == placement::kShardedKind;
     StoreClient* const store = stores_.Find(is_root ? group.id() : group.record().owner);
     if (store == nullptr) return;  // it has just been removed
     calls_.OnOpened(group);
@@ -191,6 +196,13 @@ class MemberOrder final : public Order, private member::GroupObserver {
   void OnStoresChanged() override {
     calls_.OnStoresChanged();
     FollowMap();
+    // A plain store stays open when it becomes a shard.
+    for (const auto& [root, store] : stores_.all) {
+      const placement::StoreRecord* const record = host_.stores().Find(root);
+      member::GroupMember* const first = record ? host_.Find(record->began_in()) : nullptr;
+      if (first != nullptr && first->record().is_shard() && shards_.Find(first->id()) == nullptr)
+        Open(*first);
+    }
   }
 
   void Close(GroupId group) {
@@ -242,7 +254,11 @@ std::unique_ptr<Order> Order::Make(env::Executor& executor, member::HostView& ho
 }
 
 void AddStoreKinds(member::HostOptions& options) {
-  member::StoreKind kind = options.kinds.at(std::string(placement::kEtcdKind));
+  member::StoreKind& plain = options.kinds.at(std::string(placement::kEtcdKind));
+  plain.make = [first = plain.make](const member::MachineParts& parts) {
+    return parts.group == kFirstGroup ? first(parts) : MakeMachine<ShardMachine>(parts);
+  };
+  member::StoreKind kind = plain;
   kind.make = MakeMachine<RootMachine>;
   options.kinds[std::string(placement::kShardedKind)] = kind;
   kind.make = MakeMachine<ShardMachine>;

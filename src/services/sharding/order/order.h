@@ -21,6 +21,7 @@
 #include "src/env/executor.h"
 #include "src/services/sharding/order/calls.h"
 #include "src/services/sharding/order/gate.h"
+#include "src/services/sharding/order/read_tally.h"
 #include "src/services/sharding/order/sequencer.h"
 #include "src/services/sharding/order/sharded_store.h"
 
@@ -56,6 +57,7 @@ class ShardCopy : public Copy {
  public:
   virtual ShardMachine& machine() = 0;
   virtual Gate& gate() = 0;
+  virtual ReadTally& reads() = 0;
   // ShardedStore::Close, and then a wait until this copy has applied the index. `done` runs between
   // entries. It is dropped if the group closes.
   virtual void Close(int64_t item, env::Time deadline,
@@ -81,7 +83,8 @@ class Order {
   virtual void ExtendShards(std::function<void(ShardCopy&)> extend) = 0;
 };
 
-// Adds placement::kShardedKind and kShardKind. `options` must have etcd's kind already.
+// Adds placement::kShardedKind and kShardKind. `options` must have etcd's kind already, whose named
+// stores can then become shards.
 void AddStoreKinds(member::HostOptions& options);
 
 }  // namespace cairn::sharding

@@ -163,6 +163,20 @@ TEST_F(OrderTest, ALeaseEndsInAllShardsAtOneRevisionAndThenNothingIsWritten) {
   EXPECT_EQ(entries(), before);
 }
 
+TEST_F(OrderTest, ALeaseCostsOnlyTheShardsThatKnowIt) {
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_id(7);
+  grant.set_ttl(2);
+  ASSERT_TRUE(Commit(Command(Kind::kLeaseGrant, grant)).ok());
+  ASSERT_TRUE(Wait(BeginPut("a", 7)).ok());
+  const Result<Now> now = Await<Now>(kGateway, [&](env::Time by, const auto& done) {
+    store().AskAboutLeases(std::vector<int64_t>{7}, by, done);
+  });
+  EXPECT_EQ(now->lease_shards, std::vector{GroupOf("a")});
+  ASSERT_TRUE(Until([&] { return !Leading("a").group().lessor().Find(7); }));
+  EXPECT_EQ(root().feeds().Newest(GroupOf("z")), now->ItemOf(GroupOf("z")));
+}
+
 TEST_F(OrderTest, TheOlderPartWaitsAndTheYoungerYields) {
   ASSERT_TRUE(Wait(Prepare(20, "a")).ok());
   EXPECT_EQ(RefusalOf(Wait(Prepare(30, "a")).status()), Refusal::kYield);

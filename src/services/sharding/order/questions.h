@@ -47,16 +47,19 @@ void Fields(auto& io, Is<Ticket> auto& v) {
   io(v.first, v.item, v.root_index, v.leases, codec::Rest(v.items));
 }
 
-// The question for now is the version of the asker's list, as a varint.
+// The question for now is the version of the asker's list, and then any leases, as varints.
 struct NowAnswer {
   int64_t revision = 0;
   int64_t users_changed = 0;
   int64_t compacted = 0;
   std::string_view list;  // empty: the asker has it
   std::vector<int64_t> items;
+  bool knows_leases = false;  // only `lease_shards` may have keys of the leases
+  std::vector<GroupId> lease_shards = {};
 };
 void Fields(auto& io, Is<NowAnswer> auto& v) {
   io(v.revision, v.users_changed, v.compacted, v.list, v.items);
+  io.Tail(v.knows_leases, v.knows_leases, v.lease_shards);
   io.SkipRest();
 }
 

@@ -102,12 +102,15 @@ int64_t RootLeader::Draw(int64_t count) {
 // The reply also proves that all entries of earlier terms are applied.
 void RootLeader::Reserve() {
   if (lead_->reserving || lead_->last - lead_->next >= kBlockRevisions / 2) return;
+  // The revisions must lie above those of the plain store.
+  if (machine_.list().shards.empty() && group_.record().began_in() != group_.id()) return;
   lead_->reserving = true;
   const auto reserved = [this, term = lead_->term](const Result<std::string>& reply) {
     if (!InTerm(term)) return;
     lead_->reserving = false;
     const std::optional<Block> block = reply.ok() ? codec::Parse<Block>(*reply) : std::nullopt;
     if (!block) return;
+    if (lead_->next == 0) lead_->began = group_.store().applied().index;
     if (block->first != lead_->last + 1) {
       lead_->next =
           MUTATION("shard-root-reuses-numbers") ? group_.store().revision() + 1 : block->first;
@@ -131,19 +134,56 @@ void RootLeader::Propose(std::string_view command, env::Time deadline, Done done
     const std::optional<Commit> commit = DecodeCommit(command.substr(1));
     if (commit) lead_->horizon.NoteCommit(commit->prepared);
   }
+  std::vector<int64_t> leases = LeasesToEnd(command);
+  std::string narrowed;
+  if (const auto shards = ShardsWith(leases); shards && group_.versions().Allows(version::kFifth))
+    command = narrowed = EndLeasesCommand(*shards, command);
   const Term term = lead_->term;
   const int64_t revision = Draw(1);
   EncodeStamped({term, revision}, command, &stamped_);
   lead_->unsettled.push_back(revision);
-  replica_.Propose(
-      stamped_, env::Time::Never(),
-      [this, term, revision, done = std::move(done)](Result<std::string> reply) mutable {
-        if (lead_ && lead_->term == term) {
-          lead_->unsettled.erase(std::ranges::find(lead_->unsettled, revision));
-          look_.Request();
-        }
-        done(std::move(reply));
-      });
+  replica_.Propose(stamped_, env::Time::Never(),
+                   [this, term, revision, leases = std::move(leases),
+                    done = std::move(done)](Result<std::string> reply) mutable {
+                     if (lead_ && lead_->term == term) {
+                       lead_->unsettled.erase(std::ranges::find(lead_->unsettled, revision));
+                       if (reply.ok()) ForgetEnded(leases);
+                       look_.Request();
+                     }
+                     done(std::move(reply));
+                   });
+}
+
+// ---- Which shards know a lease
+
+std::optional<std::vector<GroupId>> RootLeader::ShardsWith(std::span<const int64_t> leases) {
+  if (leases.empty()) return std::nullopt;
+  absl::btree_set<GroupId> shards;
+  for (const int64_t id : leases) {
+    if (!group_.lessor().IsAbsent(id, lead_->began) && !MUTATION("shard-old-lease-ends-nowhere"))
+      return std::nullopt;
+    for (auto at = lead_->learnt.lower_bound({id, GroupId()});
+         at != lead_->learnt.end() && at->first == id; ++at) {
+      if (!IsListed(at->second)) return std::nullopt;  // its successors have the keys
+      shards.insert(at->second);
+    }
+  }
+  for (const TicketQuestion* asked : lead_->learning) {
+    const auto named = [asked](int64_t id) {
+      return std::ranges::binary_search(asked->leases, id);
+    };
+    if (std::ranges::any_of(leases, named)) shards.insert(asked->shard);
+  }
+  return std::vector(shards.begin(), shards.end());
+}
+
+void RootLeader::ForgetEnded(std::span<const int64_t> leases) {
+  auto& learnt = lead_->learnt;
+  for (const int64_t id : leases) {
+    if (group_.lessor().Find(id)) continue;
+    learnt.erase(learnt.lower_bound({id, GroupId()}),
+                 learnt.upper_bound({id, GroupId(UINT64_MAX)}));
+  }
 }
 
 // ---- Questions
@@ -164,13 +204,15 @@ void RootLeader::TakeTicket(const Request& request, Reply reply) {
   const int64_t first = Draw(asked->count);
   lead_->questions.push_back(
       {std::move(reply), first, std::move(asked), group_.store().applied().index});
+  lead_->learning.push_back(&*lead_->questions.back().ticket);
 }
 
 void RootLeader::TakeNow(const Request& request, Reply reply) {
   if (!CanDraw(0) || machine_.list().shards.empty()) return reply.Decline();
-  const auto version = static_cast<int64_t>(WireReader(request.body).Varint());
-  lead_->questions.push_back(
-      {.reply = std::move(reply), .below = lead_->next, .list_version = version});
+  Question question{.reply = std::move(reply), .below = lead_->next};
+  if (!codec::Decode(request.body, question.list_version, codec::Rest(question.leases)))
+    return question.reply.Fail(command::Malformed());
+  lead_->questions.push_back(std::move(question));
   look_.Request();
 }
 
@@ -185,7 +227,9 @@ void RootLeader::Look() {
     question.ticket ? AnswerTicket(question) : AnswerNow(question);
     lead_->questions.pop_front();
   }
-  if (std::exchange(feeds_changed_, false)) AnswerListeners();
+  if (!std::exchange(feeds_changed_, false)) return;
+  AnswerListeners();
+  Reserve();
 }
 
 // One round at a time, so that a busy store needs no more of them than a quiet one.
@@ -219,11 +263,13 @@ bool RootLeader::IsListed(GroupId shard) {
 
 void RootLeader::AnswerTicket(Question& question) {
   TicketQuestion& asked = *question.ticket;
+  lead_->learning.pop_front();
   if (!IsListed(asked.shard)) return question.reply.Fail(Refuse(Refusal::kMoved));
   const Feeds& feeds = machine_.feeds();
   std::vector<std::string> items;
   const bool all = feeds.Commands(asked.shard, asked.after, question.below, kMostItemBytes, &items);
   std::erase_if(asked.leases, [this](int64_t id) { return !group_.lessor().Find(id); });
+  for (const int64_t id : asked.leases) lead_->learnt.emplace(id, asked.shard);
   const Ticket ticket{all ? question.below : 0,
                       feeds.LastUpTo(asked.shard, question.below - 1),
                       question.root_index,
@@ -244,6 +290,10 @@ void RootLeader::AnswerNow(Question& question) {
   answer.items.reserve(list.shards.size());
   for (const Shard& shard : list.shards)
     answer.items.push_back(machine_.feeds().Newest(shard.group));
+  if (auto shards = ShardsWith(question.leases)) {
+    answer.knows_leases = true;
+    answer.lease_shards = *std::move(shards);
+  }
   question.reply.Send(codec::Encode(answer));
 }
 

@@ -4,6 +4,8 @@
 // confirmed this leader since then, and all entries with lower revisions are settled.
 #pragma once
 
+#include <absl/container/btree_set.h>
+
 #include <deque>
 #include <map>
 #include <optional>
@@ -37,7 +39,9 @@ class RootLeader final : public Sequencer, private leader::DutyLog {
     int64_t below = 0;  // its first revision; for now, the next one
     std::optional<TicketQuestion> ticket = {};
     LogIndex root_index = {};
-    int64_t list_version = 0;  // of a question for now
+    // Of a question for now:
+    int64_t list_version = 0;
+    std::vector<int64_t> leases = {};
   };
   struct Listener {
     Reply reply;
@@ -53,10 +57,14 @@ class RootLeader final : public Sequencer, private leader::DutyLog {
     bool reserving = false, confirming = false, creating = false;
     std::deque<int64_t> unsettled = {};  // the revisions of its entries that are not applied yet
     std::deque<Question> questions = {};
-    size_t confirmed = 0;  // of these
+    size_t confirmed = 0;                             // of these
+    std::deque<const TicketQuestion*> learning = {};  // those of them that are for tickets
     std::map<GroupId, Listener> listeners = {};
     std::map<GroupId, ShardReport> reports = {};
     Horizon horizon = {};
+    // A shard learns a lease only from a ticket. So this is complete for those granted after `began`.
+    LogIndex began = {};
+    absl::btree_set<std::pair<int64_t, GroupId>> learnt = {};
   };
 
   void ProposeDuty(std::string_view command, env::Time deadline, Done done) override;
@@ -76,6 +84,10 @@ class RootLeader final : public Sequencer, private leader::DutyLog {
   void AnswerNow(Question& question);
   void AnswerListeners();
   bool IsListed(GroupId shard);
+  // The shards that know one of the leases, or may learn it from an open question; sorted. Nothing:
+  // any may know them.
+  std::optional<std::vector<GroupId>> ShardsWith(std::span<const int64_t> leases);
+  void ForgetEnded(std::span<const int64_t> leases);
 
   void Tick();
   void CreateShards();

@@ -10,6 +10,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,6 +32,8 @@ struct Now {
   int64_t compacted = 0;                  // likewise
   std::shared_ptr<const ShardList> list;  // not empty
   std::vector<int64_t> items;             // for each shard of the list: its last item so far
+  // After AskAboutLeases: the shards that may have keys of them, sorted. Nothing: all may.
+  std::optional<std::vector<GroupId>> lease_shards = {};
 
   // 0: the shard is not in the list.
   int64_t ItemOf(GroupId shard) const;
@@ -53,6 +57,9 @@ class ShardedStore {
 
   // All questions of a turn share one call. It waits until a new store has shards.
   virtual void AskNow(env::Time deadline, NowDone done) = 0;
+  // The same in a call of its own, which also sets Now::lease_shards.
+  virtual void AskAboutLeases(std::span<const int64_t> leases, env::Time deadline,
+                              NowDone done) = 0;
   // Gate::Close at the shard's leader. All of a turn for one shard share one call.
   virtual void Close(GroupId shard, int64_t item, env::Time deadline, Closed done) = 0;
   // Gate::Submit at the shard's leader.

@@ -41,6 +41,13 @@ void StoreClient::AskNow(env::Time deadline, NowDone done) {
   send_.Request();
 }
 
+void StoreClient::AskAboutLeases(std::span<const int64_t> leases, env::Time deadline,
+                                 NowDone done) {
+  Shared<NowDone> asked{{}, deadline};
+  asked.askers.push_back(std::move(done));
+  SendNow(std::move(asked), leases);
+}
+
 void StoreClient::Close(GroupId shard, int64_t item, env::Time deadline, Closed done) {
   Shared<Closed>& close = closes_[shard];
   close.askers.push_back(std::move(done));
@@ -60,15 +67,17 @@ void StoreClient::Send() {
     calls_.Call({shard, kCloseCall, Place::kLeader, /*repeatable=*/true}, codec::Encode(close.item),
                 close.deadline, lifetime_.Guard(std::move(closed)));
   }
-  if (now_.askers.empty()) return;
-  Shared<NowDone> asked = std::exchange(now_, {});
+  if (!now_.askers.empty()) SendNow(std::exchange(now_, {}), {});
+}
+
+void StoreClient::SendNow(Shared<NowDone> asked, std::span<const int64_t> leases) {
   auto answered = [this, known = list_, askers = std::move(asked.askers)](
                       const Result<std::string_view>& answer) mutable {
     const Result<Now> now = NowOf(answer, std::move(known));
     for (NowDone& done : askers) done(now);
   };
   calls_.Call({root_, kNowCall, Place::kLeader, /*repeatable=*/true},
-              codec::Encode(list_ ? list_->version : -1), asked.deadline,
+              codec::Encode(list_ ? list_->version : -1, codec::Rest(leases)), asked.deadline,
               lifetime_.Guard(std::move(answered)));
 }
 
@@ -83,8 +92,12 @@ Result<Now> StoreClient::NowOf(const Result<std::string_view>& answer,
   if (!now || !known || known->shards.empty() || known->shards.size() != now->items.size())
     return Status(StatusCode::kInternal, "the answer of the store's root is malformed");
   if (!list_ || known->version > list_->version) list_ = known;
-  return Now{now->revision, now->users_changed, now->compacted, std::move(known),
-             std::move(now->items)};
+  return Now{now->revision,
+             now->users_changed,
+             now->compacted,
+             std::move(known),
+             std::move(now->items),
+             now->knows_leases ? std::optional(std::move(now->lease_shards)) : std::nullopt};
 }
 
 }  // namespace cairn::sharding

@@ -34,6 +34,7 @@ class StoreClient final : public ShardedStore {
   const std::string& name() const override { return name_; }
   const std::shared_ptr<const ShardList>& list() const override { return list_; }
   void AskNow(env::Time deadline, NowDone done) override;
+  void AskAboutLeases(std::span<const int64_t> leases, env::Time deadline, NowDone done) override;
   void Close(GroupId shard, int64_t item, env::Time deadline, Closed done) override;
   void Write(GroupId shard, std::string_view command, env::Time deadline,
              Calls::Done done) override;
@@ -52,6 +53,7 @@ class StoreClient final : public ShardedStore {
   };
 
   void Send();
+  void SendNow(Shared<NowDone> asked, std::span<const int64_t> leases);
   Result<Now> NowOf(const Result<std::string_view>& answer, std::shared_ptr<const ShardList> known);
 
   Calls& calls_;

@@ -15,9 +15,9 @@ constexpr double kMostSecondsForAnEntry = 250e-6;
 
 }  // namespace
 
-LoadMeter::LoadMeter(env::Executor& executor, member::HostView& host,
+LoadMeter::LoadMeter(env::Executor& executor, member::HostView& host, Order& order,
                      std::function<double()> busy_seconds)
-    : executor_(executor), host_(host), busy_seconds_(std::move(busy_seconds)) {
+    : executor_(executor), host_(host), order_(order), busy_seconds_(std::move(busy_seconds)) {
   Tick();
 }
 
@@ -41,11 +41,15 @@ void LoadMeter::Measure() {
   for (member::GroupMember* group : host_.OpenGroups()) {
     const uint64_t applied = group->store().applied().index.value;
     const auto before = groups_.find(group->id());
-    now[group->id()] = {applied, LoadOf(group->id())};
-    if (before == groups_.end() || applied < before->second.applied) continue;
+    ShardCopy* const shard = order_.FindShard(group->id());
+    const uint64_t reads = shard != nullptr ? shard->reads().work() : 0;
+    now[group->id()] = {applied, reads, LoadOf(group->id())};
+    if (before == groups_.end() || applied < before->second.applied || reads < before->second.reads)
+      continue;
     const bool leads = group->replica().leader() == host_.self();
     all += entries[group->id()] =
-        static_cast<double>(applied - before->second.applied) * (leads ? 2 : 1);
+        static_cast<double>(applied - before->second.applied) * (leads ? 2 : 1) +
+        static_cast<double>(reads - before->second.reads);
   }
   double each = kMostSecondsForAnEntry;
   if (busy_seconds_) {

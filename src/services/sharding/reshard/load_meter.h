@@ -1,7 +1,7 @@
 // LoadMeter: the share of this member's main loop that each of its groups takes.
 //
 // Timing each group would slow every request down. So the loop's busy time is divided by the groups'
-// entries, and a leader's count twice. Reads do not count.
+// entries, of which a leader's count twice, and by the reads of shards.
 #pragma once
 
 #include <cstdint>
@@ -11,20 +11,18 @@
 #include "src/base/lifetime.h"
 #include "src/base/types.h"
 #include "src/env/executor.h"
-
-namespace cairn::member {
-class HostView;
-}
+#include "src/services/sharding/order/order.h"
 
 namespace cairn::sharding::reshard {
 
 class LoadMeter {
  public:
   // The references outlive it. `busy_seconds` is as in ReshardOptions.
-  LoadMeter(env::Executor& executor, member::HostView& host, std::function<double()> busy_seconds);
+  LoadMeter(env::Executor& executor, member::HostView& host, Order& order,
+            std::function<double()> busy_seconds);
 
   struct Use {
-    uint64_t applied = 0;
+    uint64_t applied = 0, reads = 0;
     double load = 0;  // from 0 to 1, over the last few seconds
   };
   // Empty while the cluster has neither a sharded store nor a balanced one.
@@ -37,6 +35,7 @@ class LoadMeter {
 
   env::Executor& executor_;
   member::HostView& host_;
+  Order& order_;
   const std::function<double()> busy_seconds_;
   std::map<GroupId, Use> groups_;
   env::Time measured_;

@@ -72,7 +72,7 @@ struct AskSample {
 
   struct Answer {
     uint64_t bytes = 0, keys = 0, load_permille = 0;
-    // These two only if it is hot: the key that divides its writes, or why there is none.
+    // These two only if it is hot: the key that divides its requests, or why there is none.
     std::string divide, why;
   };
 };
@@ -128,6 +128,15 @@ struct AskToStop {
   using Answer = AskRest::Answer;
 };
 void Fields(auto& io, Is<AskToStop> auto& v) { io(v.shard, v.why); }
+
+// To a shard's leader, which does not see the reads at other copies.
+struct TellSample {
+  static constexpr CallKind kKind = 72;
+  AskSample::Answer sample;
+
+  using Answer = AskRest::Answer;
+};
+void Fields(auto& io, Is<TellSample> auto& v) { io(v.sample); }
 
 std::string Pack(const auto& message) { return codec::Encode(message); }
 

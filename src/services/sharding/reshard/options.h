@@ -21,7 +21,7 @@ struct ReshardOptions {
   uint64_t spare_bytes = 1 << 30;
   double spare_share = 0.1;
 
-  // A load is the share of its leader's main loop that a shard takes.
+  // A load is the share of a member's main loop that a shard's busiest copy takes.
   uint64_t split_bytes = 1 << 30;
   double split_load = 0.25;
   // Both of these are for two shards together.

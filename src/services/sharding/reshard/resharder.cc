@@ -65,10 +65,10 @@ class MemberResharder final : public Resharder {
       : host_(host),
         calls_(order.calls()),
         options_(std::move(options)),
-        meter_(executor, host, options_.busy_seconds) {
+        meter_(executor, host, order, options_.busy_seconds) {
     order.ExtendShards([this](ShardCopy& shard) {
       shard.Keep(std::make_shared<Exporter>(shard, calls_, options_));
-      shard.Keep(std::make_shared<Sampler>(shard, calls_, meter_, options_));
+      shard.Keep(std::make_shared<Sampler>(shard, calls_, host_.self(), meter_, options_));
       GuardRoom(shard, calls_, OwnName(), options_);
     });
     order.ExtendRoots([this](RootCopy& root) { Extend(root); });
@@ -103,8 +103,8 @@ class MemberResharder final : public Resharder {
     for (const auto& [group, use] : meter_.groups()) {
       const placement::StoreRecord* const store = host_.stores().Find(group);
       if (store == nullptr) continue;
-      page->Gauge("cairn_copy_load", "The share of the main loop that this copy's writes take",
-                  use.load, {{"store", store->name}});
+      page->Gauge("cairn_copy_load", "The share of the main loop that this copy takes", use.load,
+                  {{"store", store->name}});
     }
     page->Counter("cairn_reshards_total", "Splits and merges that this member has begun",
                   static_cast<double>(stats_.begun));
@@ -144,7 +144,8 @@ class MemberResharder final : public Resharder {
     if (store == nullptr)
       return answer(Status(StatusCode::kNotFound, "there is no store " + Quoted(request.name())));
     if (!store->is_shard() && store->kind != placement::kShardedKind)
-      return answer(Invalid(Quoted(store->name) + " is not sharded; see docs/operating/shards.md"));
+      return answer(
+          Invalid(Quoted(store->name) + " is not sharded; `cairn store shard` changes that"));
     if (store->is_shard() != request.keys().empty())
       return answer(Invalid("give a store and keys, or a shard without keys"));
     ReshardRequest ask{merge, {request.keys().begin(), request.keys().end()}};

@@ -326,6 +326,22 @@ TEST_F(ReshardTest, CopiesAndBackupsStopBeforeADiskIsFull) {
   EXPECT_EQ(made.value_or(OkStatus()).code(), StatusCode::kResourceExhausted);
 }
 
+TEST_F(ReshardTest, ReadsAtAFollowerSplitAShard) {
+  options_ = {.split_load = 0.01, .look_every = 1};
+  Create();
+  const GroupId group = root().list().shards.front().group;
+  for (int round = 0; root().list().shards.size() < 2; ++round) {
+    ASSERT_LT(round, 200);
+    const size_t leader = LeaderOf(group);
+    for (size_t i = 0; i < orders_.size(); ++i) {
+      ShardCopy* const copy = i == leader ? nullptr : orders_[i]->FindShard(group);
+      for (int n = 0; copy != nullptr && n < 20; ++n) copy->reads().Note(n % 2 == 0 ? "a" : "z", 0);
+    }
+    world_.RunFor(env::milliseconds(50));
+  }
+  EXPECT_NE(root().list().Owner("a"), root().list().Owner("z"));
+}
+
 TEST_F(ReshardTest, AHotShardIsSplitAndQuietOnesAreMerged) {
   options_ = {.split_load = 0.01, .merge_load = 0.002, .look_every = 1, .merge_after = 3};
   Create();

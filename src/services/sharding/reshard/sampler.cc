@@ -20,30 +20,71 @@ Status TooFewKeys() {
 
 }  // namespace
 
-Sampler::Sampler(ShardCopy& copy, Calls& calls, const LoadMeter& meter,
+Sampler::Sampler(ShardCopy& copy, Calls& calls, NodeId self, const LoadMeter& meter,
                  const ReshardOptions& options)
     : copy_(copy),
+      calls_(calls),
+      self_(self),
       store_(copy.group().store()),
       executor_(copy.group().env().executor),
       meter_(meter),
-      options_(options) {
+      options_(options),
+      between_looks_(options.look_every * copy.group().options().replica.election_timeout) {
   Handle(calls, copy.group().id(), this, &Sampler::OnSample);
   Handle(calls, copy.group().id(), this, &Sampler::OnMiddle);
+  Handle(calls, copy.group().id(), this, &Sampler::OnTold);
+  TellLater();
 }
 
 void Sampler::OnSample(const AskSample&, env::Time, Reply reply) {
+  Sample([this, to = std::move(reply)](const AskSample::Answer& own) mutable {
+    const bool hotter =
+        executor_.Now() < hottest_until_ && hottest_.load_permille > own.load_permille;
+    hottest_.bytes = own.bytes;
+    hottest_.keys = own.keys;
+    to.Send(Pack(hotter ? hottest_ : own));
+  });
+}
+
+void Sampler::OnTold(const TellSample& told, env::Time, Reply reply) {
+  // The last one may end before that copy tells again.
+  if (told.sample.load_permille >= hottest_.load_permille ||
+      executor_.Now() + between_looks_ / 2 >= hottest_until_) {
+    hottest_ = told.sample;
+    hottest_until_ = executor_.Now() + 2 * between_looks_;
+  }
+  reply.Send({});
+}
+
+void Sampler::TellLater() {
+  executor_.Schedule(executor_.Now() + between_looks_, [this, before = copy_.reads().work()] {
+    TellLater();
+    if (copy_.reads().work() == before || copy_.group().replica().leader() == self_) return;
+    Sample([this](const AskSample::Answer& sample) {
+      Call(calls_, copy_.group().id(), Place::kLeader, TellSample{sample},
+           executor_.Now() + between_looks_, [](const auto&) {});
+    });
+  });
+}
+
+void Sampler::Sample(absl::AnyInvocable<void(const AskSample::Answer&)> done) {
   const mvcc::StoreStats stats = store_.stats();
   const double load = meter_.LoadOf(copy_.group().id());
   AskSample::Answer sample;
   sample.bytes = static_cast<uint64_t>(frontend::DataBytes(stats));
   sample.keys = static_cast<uint64_t>(stats.keys);
   sample.load_permille = static_cast<uint64_t>(std::floor(load * 1000));
-  if (load < options_.split_load) return reply.Send(Pack(sample));
-  executor_.Schedule(executor_.Now() + kSampleTime,
-                     [this, sample, after = stats.revision, to = std::move(reply)]() mutable {
-                       Divide(KeysWrittenAfter(after), &sample);
-                       to.Send(Pack(sample));
-                     });
+  if (load < options_.split_load) return done(sample);
+  copy_.reads().BeginSample(kSampleBytes);
+  executor_.Schedule(executor_.Now() + kSampleTime, [this, sample, after = stats.revision,
+                                                     then = std::move(done)]() mutable {
+    // Each half gets its half of the reads and of the writes.
+    std::vector<std::string> keys = copy_.reads().EndSample();
+    const std::vector<std::string> written = KeysWrittenAfter(after);
+    keys.insert(keys.begin() + std::ssize(keys) / 2, written.begin(), written.end());
+    Divide(std::move(keys), &sample);
+    then(sample);
+  });
 }
 
 // These are still in memory. After an error there are just fewer.

@@ -15,20 +15,29 @@ namespace cairn::sharding::reshard {
 class Sampler {
  public:
   // All outlive it.
-  Sampler(ShardCopy& copy, Calls& calls, const LoadMeter& meter, const ReshardOptions& options);
+  Sampler(ShardCopy& copy, Calls& calls, NodeId self, const LoadMeter& meter,
+          const ReshardOptions& options);
 
  private:
   void OnSample(const AskSample& ask, env::Time deadline, Reply reply);
+  void OnTold(const TellSample& told, env::Time deadline, Reply reply);
+  void TellLater();
+  void Sample(absl::AnyInvocable<void(const AskSample::Answer&)> done);
   std::vector<std::string> KeysWrittenAfter(int64_t revision);
   void OnMiddle(const AskMiddle& ask, env::Time deadline, Reply reply);
   void Walk();
   void EndWalk(const Result<std::string>& answer);
 
   ShardCopy& copy_;
+  Calls& calls_;
+  const NodeId self_;
   mvcc::Store& store_;
   env::Executor& executor_;
   const LoadMeter& meter_;
   const ReshardOptions& options_;
+  const env::Duration between_looks_;
+  AskSample::Answer hottest_;  // of those that copies have told lately
+  env::Time hottest_until_;
   // The search for the middle key.
   std::unique_ptr<mvcc::RangeScan> scan_;
   int64_t to_pass_ = 0;

@@ -18,14 +18,14 @@ Status NotSplit(std::string why) { return {StatusCode::kFailedPrecondition, std:
 
 void Divide(std::vector<std::string> keys, AskSample::Answer* sample) {
   if (keys.size() < kLeastSample) {
-    sample->why = "few of its writes change a key";
+    sample->why = "few of its requests read or change a key";
     return;
   }
   const std::span earlier = std::span(keys).first(keys.size() / 2);
   const std::span later = std::span(keys).subspan(earlier.size());
   std::ranges::sort(earlier);
   const std::string& median = earlier[earlier.size() / 2];
-  // The median's own writes can go to either half.
+  // The median's own requests can go to either half.
   size_t least = later.size();
   for (const std::string& key : {median, median + '\0'}) {
     const auto below = static_cast<size_t>(
@@ -37,8 +37,8 @@ void Divide(std::vector<std::string> keys, AskSample::Answer* sample) {
   }
   if (!sample->divide.empty()) return;
   sample->why = static_cast<size_t>(std::ranges::count(later, median)) * 2 > later.size()
-                    ? "one key gets most of its writes"
-                    : "its writes wander through the keys, as with keys that grow at one end";
+                    ? "one key gets most of its requests"
+                    : "its requests wander through the keys, as with keys that grow at one end";
 }
 
 std::optional<ReshardRequest> Shape::Look(std::span<const Seen> shards, const Cluster& cluster) {

@@ -14,7 +14,7 @@
 
 namespace cairn::sharding::reshard {
 
-// Sets `divide` or `why`, from the keys of a shard's latest writes in their order. The key is taken
+// Sets `divide` or `why`, from the keys of a shard's latest requests in their order. The key is taken
 // from the earlier half of them, and must also divide the later half.
 void Divide(std::vector<std::string> keys, AskSample::Answer* sample);
 

@@ -8,6 +8,7 @@
 #include "src/services/etcd/state/requests.h"
 #include "src/services/sharding/state/coding.h"
 #include "src/services/sharding/state/parts.h"
+#include "src/store/lease/entries.h"
 
 namespace cairn::sharding {
 namespace {
@@ -92,6 +93,18 @@ void LeasesOf(std::string_view command, std::vector<int64_t>* to) {
   }
 }
 
+std::vector<int64_t> LeasesToEnd(std::string_view command) {
+  const std::optional<etcd::GuardedCommand> inner = etcd::DecodeCommand(command);
+  if (inner && inner->kind == command::Kind::kLeaseExpire)
+    return lease::DecodeExpire(inner->body).value_or(lease::Expire()).ids;
+  if (!inner || inner->kind != command::Kind::kLeaseRevoke) return {};
+  int64_t id = 0;
+  for (ProtoReader reader(inner->body); reader.Next();) {
+    if (reader.key() == ProtoKey(1, ProtoType::kVarint)) id = reader.int64();
+  }
+  return {id};
+}
+
 bool RootNeedsStamp(std::string_view command) {
   const std::optional<etcd::GuardedCommand> inner = etcd::DecodeCommand(command);
   if (!inner.has_value()) return false;
@@ -109,6 +122,10 @@ std::string TrimCommand(std::span<const Position> positions) {
 }
 
 std::string HorizonCommand(int64_t revision) { return coding::Command(kHorizon, revision); }
+
+std::string EndLeasesCommand(std::span<const GroupId> shards, std::string_view command) {
+  return coding::Command(kEndLeases, shards, codec::Rest(command));
+}
 
 std::string CreateCommand(std::span<const Shard> shards) {
   return coding::Command(kCreate, shards);

@@ -31,7 +31,7 @@
 
 namespace cairn::sharding {
 
-// The numbers 80 to 95 are for queries.
+// The numbers 81 to 95 are free.
 inline constexpr command::Kind kStamped{65};
 inline constexpr command::Kind kItem{66};
 inline constexpr command::Kind kPrepare{67};
@@ -46,6 +46,9 @@ inline constexpr command::Kind kCreate{75};
 inline constexpr command::Kind kReplace{76};
 inline constexpr command::Kind kReplaceStep{77};
 inline constexpr command::Kind kRetire{78};
+// These came with version::kFifth.
+inline constexpr command::Kind kConvert{79};  // conversion.h
+inline constexpr command::Kind kEndLeases{80};
 
 // ---- Refusals
 
@@ -90,6 +93,8 @@ std::optional<Stamped> DecodeStamped(std::string_view body);
 
 // Appends the leases that the puts of a shard's command name, on all branches.
 void LeasesOf(std::string_view command, std::vector<int64_t>* to);
+// The leases that a revoke or an expiry names. Other commands name none.
+std::vector<int64_t> LeasesToEnd(std::string_view command);
 // Whether the root takes this command only with a stamp.
 bool RootNeedsStamp(std::string_view command);
 
@@ -114,6 +119,10 @@ std::string TrimCommand(std::span<const Position> positions);
 // Shards drop the parts that were prepared below `revision`, and the root refuses their commits.
 // Changes of users, alarms and compactions do the same with their own revision.
 std::string HorizonCommand(int64_t revision);
+
+// Wraps a revoke or an expiry whose leases only these shards have learnt. The others get no item,
+// unless one of these is sealed or replaced.
+std::string EndLeasesCommand(std::span<const GroupId> shards, std::string_view command);
 
 // Gives a new store its shards, which together own all keys. Does nothing if it has shards. Their
 // first item opens them, with their bounds and the root's users, alarms and compacted revision.

@@ -28,6 +28,14 @@ auto FirstItemAbove(const Items& items, int64_t revision) {
 
 }  // namespace
 
+Opening OpeningOf(std::vector<Shard> shards, const mvcc::Store& store,
+                  const auth::Directory& directory, const alarm::Alarms& alarms) {
+  Opening opening{std::move(shards), store.compacted_revision(), directory.Export(), {}};
+  for (const alarm::Alarm& alarm : alarms.Get(alarm::Type::kNone))
+    opening.alarms.push_back(alarm::RaiseCommand(alarm));
+  return opening;
+}
+
 Status Feeds::Load(mvcc::Store& store) {
   bool sound = true;
   store.VisitSystem(kFeedPrefix, [&](std::string_view, std::string_view record) {

@@ -16,6 +16,8 @@
 #include "src/base/status.h"
 #include "src/base/types.h"
 #include "src/services/sharding/state/shards.h"
+#include "src/store/alarm/alarms.h"
+#include "src/store/auth/directory.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::sharding {
@@ -43,6 +45,10 @@ struct Opening {
 void Fields(auto& io, Is<Opening> auto& v) {
   io(v.shards, v.compacted, v.users, codec::Rest(v.alarms));
 }
+
+// With the settings that a group has now.
+Opening OpeningOf(std::vector<Shard> shards, const mvcc::Store& store,
+                  const auth::Directory& directory, const alarm::Alarms& alarms);
 
 class Feeds {
  public:

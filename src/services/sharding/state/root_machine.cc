@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "src/base/mutation.h"
-#include "src/base/proto.h"
 #include "src/cluster/apply/after_work.h"
+#include "src/cluster/apply/common_commands.h"
 #include "src/services/etcd/state/request_records.h"
 #include "src/services/sharding/state/coding.h"
+#include "src/services/sharding/state/conversion.h"
 #include "src/services/sharding/state/parts.h"
-#include "src/store/lease/entries.h"
 
 namespace cairn::sharding {
 namespace {
@@ -61,12 +61,12 @@ class RootMachineImpl final : public RootMachine {
  private:
   Result<std::string> Reserve(apply::Context& context, std::string_view body);
   Status Trim(apply::Context& context, std::string_view body);
+  Status Adopt(apply::Context& context, std::string_view body);
   // From here on, the entry's revision is its stamp's.
   Result<std::string> ApplyStamped(apply::Context& context, std::string_view body);
   Result<std::string> ApplyOfEtcd(apply::Context& context, std::string_view command);
-  std::vector<int64_t> LeasesEndedBy(const etcd::GuardedCommand& command) const;
   void Announce(apply::Context& context, const etcd::GuardedCommand& command,
-                std::span<const int64_t> ended);
+                std::vector<int64_t> ended);
   Result<std::string> ApplyCommit(apply::Context& context, std::string_view body);
   bool VotesStillHold(const Commit& commit) const;
   void RaiseHorizon(apply::Context& context, int64_t revision);
@@ -80,15 +80,16 @@ class RootMachineImpl final : public RootMachine {
   void SaveMarks(mvcc::WriteTxn& txn) const;
   void SaveShards(mvcc::WriteTxn& txn) const;
 
-  const lease::Lessor& lessor_;
-  const alarm::Alarms& alarms_;
-  const auth::Directory& directory_;
+  lease::Lessor& lessor_;
+  alarm::Alarms& alarms_;
+  auth::Directory& directory_;
   int64_t reserved_ = 0, horizon_ = 0, users_changed_ = 0;
   int64_t lease_ended_ = 0;  // the revision of the last item that has ended one
   ShardList list_;
   std::vector<Replacement> replacements_;
   GroupId last_group_;
   Feeds feeds_;
+  std::optional<std::vector<GroupId>> lease_shards_;  // of this entry, if it is an EndLeasesCommand
   mvcc::ObserverList<> observers_;
   bool news_ = false;  // for the observers
 };
@@ -123,9 +124,10 @@ void RootMachineImpl::SaveShards(mvcc::WriteTxn& txn) const {
 
 Result<std::string> RootMachineImpl::Apply(apply::Context& context, command::Kind kind,
                                            std::string_view body) {
-  news_ = kind == kStamped || kind == kReserve || kind == kTrim;
+  news_ = kind == kStamped || kind == kReserve || kind == kTrim || kind == kConvert;
   if (kind == kStamped) return ApplyStamped(context, body);
   if (kind == kReserve) return Reserve(context, body);
+  if (kind == kConvert) return apply::EmptyReply(Adopt(context, body));
   if (kind == kTrim) return apply::EmptyReply(Trim(context, body));
   const std::optional<etcd::GuardedCommand> inner = etcd::DecodeCommand(kind, body);
   if (!inner.has_value()) return command::Malformed();
@@ -155,6 +157,31 @@ Status RootMachineImpl::Trim(apply::Context& context, std::string_view body) {
   return OkStatus();
 }
 
+Status RootMachineImpl::Adopt(apply::Context& context, std::string_view body) {
+  const std::optional<Adoption> piece = codec::Parse<Adoption>(body);
+  if (!piece.has_value() || piece->revision < 0 || piece->revision == INT64_MAX)
+    return command::Malformed();
+  if (!list_.shards.empty()) return OkStatus();
+  mvcc::WriteTxn& txn = context.txn();
+  if (!requests().Import(txn, piece->requests)) return command::Malformed();
+  for (const Adoption::Lease& lease : piece->leases) {
+    if (lessor_.Grant(txn, lease.id, lease.ttl).ok() && lease.remaining > 0)
+      lessor_.Checkpoint(txn, lease.id, lease.remaining);
+  }
+  if (piece->revision == 0) return OkStatus();
+  const Opening& opening = piece->opening;
+  if (!OwnAllKeys(opening.shards) || !directory_.Replace(&txn, opening.users))
+    return command::Malformed();
+  for (const std::string_view alarm : opening.alarms) {
+    if (!alarm.empty()) static_cast<void>(apply::ApplyAlarm(context, alarms_, alarm.substr(1)));
+  }
+  txn.SkipTo(piece->revision + 1);
+  static_cast<void>(txn.Compact(opening.compacted));  // fails if nothing is compacted
+  if (Status s = Create(context, opening.shards); !s.ok()) return s;
+  SaveShards(txn);
+  return OkStatus();
+}
+
 // ---- Stamped commands
 
 Result<std::string> RootMachineImpl::ApplyStamped(apply::Context& context, std::string_view body) {
@@ -168,6 +195,15 @@ Result<std::string> RootMachineImpl::ApplyStamped(apply::Context& context, std::
   context.txn().SkipTo(stamp.revision);
   const command::Kind kind = coding::KindOf(command);
   if (kind == kCommit) return ApplyCommit(context, command.substr(1));
+  lease_shards_.reset();
+  if (kind == kEndLeases) {
+    std::vector<GroupId>& shards = lease_shards_.emplace();
+    std::string_view inner;
+    if (!codec::Decode(command.substr(1), shards, codec::Rest(inner)) ||
+        std::ranges::adjacent_find(shards, std::greater_equal()) != shards.end())
+      return command::Malformed();
+    return ApplyOfEtcd(context, inner);
+  }
   if (kind == kHorizon) {
     int64_t revision = 0;
     if (!codec::Decode(command.substr(1), revision)) return command::Malformed();
@@ -212,7 +248,8 @@ Result<std::string> RootMachineImpl::ApplyOfEtcd(apply::Context& context,
     const auto found = requests().Find(inner->guard);
     repeated = found.ok() && found->has_value();
   }
-  std::vector<int64_t> ended = LeasesEndedBy(*inner);
+  std::vector<int64_t> ended = LeasesToEnd(command);
+  std::erase_if(ended, [this](int64_t id) { return !lessor_.Find(id); });
   Result<std::string> reply = Machine::Apply(context, coding::KindOf(command), command.substr(1));
   if (!announced || repeated) return reply;
   return apply::AfterWork(context, std::move(reply),
@@ -223,25 +260,19 @@ Result<std::string> RootMachineImpl::ApplyOfEtcd(apply::Context& context,
                           });
 }
 
-std::vector<int64_t> RootMachineImpl::LeasesEndedBy(const etcd::GuardedCommand& command) const {
-  if (command.kind == command::Kind::kLeaseRevoke) {
-    int64_t id = 0;
-    for (ProtoReader reader(command.body); reader.Next();) {
-      if (reader.key() == ProtoKey(1, ProtoType::kVarint)) id = reader.int64();
-    }
-    return {id};
-  }
-  if (command.kind != command::Kind::kLeaseExpire) return {};
-  lease::Expire expire = lease::DecodeExpire(command.body).value_or(lease::Expire());
-  std::erase_if(expire.ids, [&](int64_t id) { return lessor_.IsAbsent(id, expire.decided_at); });
-  return std::move(expire.ids);
-}
-
 void RootMachineImpl::Announce(apply::Context& context, const etcd::GuardedCommand& command,
-                               std::span<const int64_t> ended) {
+                               std::vector<int64_t> ended) {
   if (command.kind == command::Kind::kLeaseRevoke || command.kind == command::Kind::kLeaseExpire) {
+    // An expiry spares a lease that was granted again meanwhile.
+    std::erase_if(ended, [this](int64_t id) { return lessor_.Find(id).has_value(); });
     if (ended.empty()) return;
-    PushToAll(context, Item::Kind::kLeasesEnd, codec::Encode(ended));
+    const auto flows = [this](GroupId shard) { return feeds_.Flows(shard); };
+    if (lease_shards_ && std::ranges::all_of(*lease_shards_, flows)) {
+      feeds_.Push(context.txn(), *lease_shards_, context.revision(), Item::Kind::kLeasesEnd,
+                  codec::Encode(ended));
+    } else {
+      PushToAll(context, Item::Kind::kLeasesEnd, codec::Encode(ended));
+    }
     lease_ended_ = context.revision();
   } else {
     std::string body;
@@ -301,10 +332,7 @@ bool RootMachineImpl::TakeGroups(std::span<const Shard> shards) {
 }
 
 void RootMachineImpl::OpenFeeds(apply::Context& context, const std::vector<Shard>& shards) {
-  Opening opening{shards, context.store().compacted_revision(), directory_.Export(), {}};
-  for (const alarm::Alarm& alarm : alarms_.Get(alarm::Type::kNone)) {
-    opening.alarms.push_back(alarm::RaiseCommand(alarm));
-  }
+  const Opening opening = OpeningOf(shards, context.store(), directory_, alarms_);
   for (const Shard& shard : shards) feeds_.Add(context.txn(), shard.group);
   feeds_.Push(context.txn(), GroupsOf(shards), context.revision(), Item::Kind::kOpen,
               codec::Encode(opening));

@@ -13,6 +13,7 @@
 #include "src/services/etcd/state/request_records.h"
 #include "src/services/etcd/state/txn/txn_run.h"
 #include "src/services/sharding/state/coding.h"
+#include "src/services/sharding/state/conversion.h"
 #include "src/services/sharding/state/feed.h"
 #include "src/services/sharding/state/import_applier.h"
 #include "src/services/sharding/state/stored_parts.h"
@@ -22,7 +23,8 @@
 namespace cairn::sharding {
 namespace {
 
-constexpr std::string_view kShardRecord = "shard";
+// In seconds, for the leases whose time only a lost root knew.
+constexpr int64_t kThawedLeaseTtl = 60;
 
 // Ends a chain of appliers that only judges.
 class Accepting final : public apply::CommandApplier {
@@ -113,6 +115,7 @@ class ShardMachineImpl final : public ShardMachine {
   }
 
   Phase phase() const override { return phase_; }
+  bool plain() const override { return plain_; }
   const Bounds& bounds() const override { return bounds_; }
   int64_t item() const override { return item_; }
   size_t parts() const override { return parts_.size(); }
@@ -132,6 +135,8 @@ class ShardMachineImpl final : public ShardMachine {
   // The part of an item that may take long, and the rest, which is done in its last slice.
   Result<std::string> BeginItem(apply::Context& context, const Item& item);
   void EndItem(apply::Context& context, const Item& item);
+  void Save(mvcc::WriteTxn& txn);
+  Status Convert(apply::Context& context, std::string_view body);
   void Open(apply::Context& context, std::string_view body);
   void Follow(apply::Context& context, std::string_view command);
 
@@ -142,6 +147,7 @@ class ShardMachineImpl final : public ShardMachine {
   etcd::GuardApplier judge_;  // of parts
   etcd::AuthApplier users_;
   ImportApplier import_;
+  bool plain_ = true;
   Phase phase_ = Phase::kImporting;
   Bounds bounds_;
   int64_t item_ = 0;
@@ -158,6 +164,7 @@ Status ShardMachineImpl::Load(mvcc::Store& store) {
   if (const std::optional<std::string> record = store.System(kShardRecord)) {
     if (!codec::Decode(*record, codec::Fixed(phase_), item_, bounds_))
       return coding::Damaged("the shard");
+    plain_ = false;
   }
   if (Status s = import_.Load(store); !s.ok()) return s;
   return parts_.Load(store);
@@ -165,10 +172,12 @@ Status ShardMachineImpl::Load(mvcc::Store& store) {
 
 Result<std::string> ShardMachineImpl::Apply(apply::Context& context, command::Kind kind,
                                             std::string_view body) {
+  if (plain_ && kind < kStamped) return Machine::Apply(context, kind, body);
   DropLateTxn();
   if (kind == kStamped) return ApplyStamped(context, body);
   if (kind == kItem) return ApplyItem(context, body);
   if (kind == kRelease) return ApplyRelease(context, body);
+  if (kind == kConvert) return apply::EmptyReply(Convert(context, body));
   if (kind == command::Kind::kAlarm || kind == etcd::kForgetRequests) {
     return Machine::Apply(context, kind, body);
   }
@@ -181,6 +190,7 @@ Result<std::string> ShardMachineImpl::Apply(apply::Context& context, command::Ki
 }
 
 void ShardMachineImpl::Expect(command::Kind kind, std::string_view body) {
+  if (plain_) return Machine::Expect(kind, body);
   const std::optional<Stamped> stamped = kind == kStamped ? DecodeStamped(body) : std::nullopt;
   if (!stamped.has_value()) return;
   std::string_view command = stamped->command;
@@ -189,6 +199,26 @@ void ShardMachineImpl::Expect(command::Kind kind, std::string_view body) {
     if (prepare.has_value()) command = prepare->command;
   }
   Machine::Expect(coding::KindOf(command), command.substr(1));
+}
+
+Status ShardMachineImpl::Convert(apply::Context& context, std::string_view body) {
+  bool freeze = false;
+  if (!codec::Decode(body, freeze)) return command::Malformed();
+  if (freeze != plain_) return OkStatus();
+  mvcc::WriteTxn& txn = context.txn();
+  if (freeze) {
+    Save(txn);
+    return OkStatus();
+  }
+  for (const int64_t id : item_ != 0 ? lessor_.Ids() : std::vector<int64_t>()) {
+    if (lessor_.Find(id)->ttl == lease::kMaxTtl) lessor_.Checkpoint(txn, id, kThawedLeaseTtl);
+  }
+  parts_.EraseBelow(txn, INT64_MAX);
+  txn.EraseSystem(kShardRecord);
+  phase_ = Phase::kImporting;
+  item_ = 0;
+  plain_ = news_ = true;
+  return OkStatus();
 }
 
 // ---- Commands with a ticket
@@ -320,6 +350,11 @@ void ShardMachineImpl::EndItem(apply::Context& context, const Item& item) {
   }
   phase_ = item.kind == Item::Kind::kSeal ? Phase::kSealed : Phase::kOpen;
   item_ = item.revision;
+  Save(txn);
+}
+
+void ShardMachineImpl::Save(mvcc::WriteTxn& txn) {
+  plain_ = false;
   news_ = true;
   record_.clear();
   codec::Append(&record_, codec::Fixed(phase_), item_, bounds_);

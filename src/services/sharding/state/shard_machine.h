@@ -39,6 +39,9 @@ class ShardMachine : public etcd::Machine {
 
   // While a long entry is applied, these show the state before it.
   virtual Phase phase() const = 0;
+  // It is neither frozen nor open, and so applies etcd's commands as a plain store does. Each named
+  // store has this machine, so that its log means the same before and after it becomes a shard.
+  virtual bool plain() const = 0;
   virtual const Bounds& bounds() const = 0;  // unless it is importing
   virtual int64_t item() const = 0;          // the revision of the last one applied; at first 0
   virtual size_t parts() const = 0;
@@ -48,7 +51,7 @@ class ShardMachine : public etcd::Machine {
   // Refusal::kBlocked or kYield if a stored part is in the way of this command, else kNone. So a
   // gate can save the entry. It should ask only if there are parts.
   virtual Refusal Obstacle(const Footprint& command) const = 0;
-  // They run after each entry that was an item or an import, or ended a part, before its reply.
+  // They run after each entry that was an item, an import, a freeze or a thaw, or ended a part, before its reply.
   virtual mvcc::ObserverList<>& observers() = 0;
 
  protected:

@@ -1,0 +1,221 @@
+#include "src/services/sharding/gateway/converter.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/base/mutation.h"
+#include "src/cluster/background/proposal.h"
+#include "src/services/etcd/state/request_records.h"
+#include "src/services/sharding/gateway/protocol.h"
+#include "src/services/sharding/state/conversion.h"
+#include "src/services/sharding/state/root_machine.h"
+#include "src/services/sharding/state/shard_machine.h"
+
+namespace cairn::sharding {
+namespace {
+
+constexpr env::Duration kBetweenConversionLooks = env::milliseconds(5);
+// In election timeouts. New calls wait meanwhile, and must not time out.
+constexpr int kDrainPatience = 2;
+// Of one piece, about.
+constexpr size_t kAdoptedLeases = 8192, kAdoptedRequestBytes = 1 << 20;
+
+// Where the next piece begins. That is the same on all frozen copies.
+struct AdoptionPlace {
+  uint64_t table = 0;    // of the lessor
+  uint64_t request = 0;  // as in etcd::RequestRecords::Export
+};
+
+class FormerStore final : private leader::DutyLog {
+ public:
+  // `api` is null if the group was opened as a shard.
+  FormerStore(ShardCopy& shard, Calls& calls, etcd::StoreApi* api)
+      : shard_(shard), group_(shard.group()), calls_(calls), api_(api) {
+    group_.TimeLeases(false);  // keep-alives wait for the root from now on
+    group_.SetDutyLog(this);
+    calls.Handle(group_.id(), kAdoptCall, std::bind_front(&FormerStore::OnAdopt, this));
+    drain_.Start();
+  }
+  FormerStore(const FormerStore&) = delete;
+  FormerStore& operator=(const FormerStore&) = delete;
+  ~FormerStore() { group_.SetDutyLog(nullptr); }
+
+ private:
+  // Only the root compacts from now on.
+  void ProposeDuty(std::string_view, env::Time, replica::Replica::ProposeDone) override {}
+  int64_t newest_revision() const override { return 0; }
+
+  // It tells the root again and again, because that may get a new leader.
+  env::Routine<> Drain() {
+    env::Executor& executor = group_.env().executor;
+    const env::Duration timeout = group_.options().replica.election_timeout;
+    while (shard_.machine().phase() == ShardMachine::Phase::kImporting) {
+      co_await env::Sleep(executor, kBetweenConversionLooks);
+      if (api_ != nullptr && api_->HandOver()) continue;
+      const env::Future<Status> told;
+      calls_.Call({shard_.store().root(), kDrainedCall, Place::kLeader, /*repeatable=*/true}, {},
+                  executor.Now() + timeout, background::StatusSetter(told));
+      const Status status = co_await told;
+      if (!status.ok()) continue;
+      co_await env::Sleep(executor, timeout / 4);
+    }
+  }
+
+  // A repeated freeze shows that this copy is recent.
+  void OnAdopt(const Request& request, Reply reply) {
+    AdoptionPlace at;
+    if (!codec::Decode(request.body, at.table, at.request)) return reply.Fail(command::Malformed());
+    group_.replica().Propose(
+        FreezeCommand(), request.deadline,
+        [this, at, to = std::move(reply)](const Result<std::string>& frozen) mutable {
+          frozen.ok() ? to.Send(PieceAt(at)) : to.Decline();
+        });
+  }
+
+  std::string PieceAt(AdoptionPlace at) const {
+    Adoption piece;
+    for (; at.table < lease::Lessor::kShards && piece.leases.size() < kAdoptedLeases; ++at.table) {
+      if (MUTATION("shard-root-adopts-no-leases")) continue;
+      group_.lessor().VisitShard(at.table, [&piece](int64_t id, const lease::Lessor::Lease& lease) {
+        piece.leases.push_back({id, lease.ttl, lease.remaining});
+      });
+    }
+    std::ranges::sort(piece.leases, {}, &Adoption::Lease::id);  // the tables' order is random
+    const etcd::RequestRecords& requests = shard_.machine().requests();
+    const auto without_key = [](std::string_view key) { return key.empty(); };
+    at.request = requests.Export(at.request, without_key, kAdoptedRequestBytes, &piece.requests);
+    if (at.table == lease::Lessor::kShards && at.request >= requests.last()) {
+      piece.revision = group_.store().revision();
+      piece.opening =
+          OpeningOf({Shard{group_.id(), {}}}, group_.store(), group_.directory(), group_.alarms());
+    }
+    return codec::Encode(at.table, at.request) + AdoptCommand(piece);
+  }
+
+  ShardCopy& shard_;
+  member::GroupMember& group_;
+  Calls& calls_;
+  etcd::StoreApi* const api_;
+  env::Routine<> drain_ = Drain();
+};
+
+class NewRoot {
+ public:
+  NewRoot(RootCopy& root, member::HostView& host, Calls& calls, etcd::EtcdFrontEnd& front_end)
+      : root_(root),
+        group_(root.group()),
+        executor_(group_.env().executor),
+        host_(host),
+        calls_(calls),
+        front_end_(front_end),
+        plain_(group_.record().began_in()),
+        timeout_(group_.options().replica.election_timeout) {
+    calls.Handle(group_.id(), kDrainedCall, [this](const Request& request, Reply reply) {
+      drained_.insert(request.from);
+      reply.Send({});
+    });
+    run_.Start();
+  }
+
+ private:
+  bool adopted() const { return !root_.machine().list().shards.empty(); }
+  bool leads() const { return group_.replica().leader() == host_.self(); }
+
+  env::Routine<> Run() {
+    if (adopted()) co_return;
+    etcd::StoreApi& api = *front_end_.Find(group_.id());
+    api.SetBarred(true);
+    group_.TimeLeases(false);
+    const env::Time until = executor_.Now() + kDrainPatience * timeout_;
+    for (bool goes_on = false; !adopted();) {
+      if (!goes_on) {
+        const env::Duration pause =
+            executor_.Now() < until ? kBetweenConversionLooks : timeout_ / 10;
+        co_await env::Sleep(executor_, pause);
+      }
+      goes_on = leads() && (executor_.Now() >= until || AllHaveDrained());
+      if (goes_on) {
+        goes_on = co_await AdoptPiece();
+      }
+    }
+    co_await env::NextTurn(executor_);
+    if (etcd::StoreApi* const former = front_end_.Find(plain_))
+      api.login().ImportTokens(former->login().ExportTokens());
+    group_.TimeLeases(true);
+    api.SetBarred(false);
+  }
+
+  bool AllHaveDrained() const {
+    const placement::StoreRecord* const plain = host_.stores().Find(plain_);
+    const auto is_awaited = [&](NodeId member) {
+      return plain != nullptr && plain->IsHolder(member) && !drained_.contains(member);
+    };
+    return !is_awaited(host_.self()) &&
+           std::ranges::none_of(host_.peer_stats(), [&](const transport::PeerStats& peer) {
+             return peer.connected && is_awaited(peer.peer);
+           });
+  }
+
+  // False: it must be tried again.
+  env::Routine<bool> AdoptPiece() {
+    const env::Future<std::string> asked;
+    calls_.Call({plain_, kAdoptCall, Place::kCopy, /*repeatable=*/true},
+                codec::Encode(at_.table, at_.request), executor_.Now() + 5 * timeout_,
+                [set = asked.Setter()](const Result<std::string_view>& answer) {
+                  set(answer.ok() ? *answer : std::string_view());
+                });
+    const std::string answer = co_await asked;
+    AdoptionPlace next;
+    std::string_view command;
+    if (!codec::Decode(answer, next.table, next.request, codec::Rest(command))) co_return false;
+    const env::Time deadline = executor_.Now() + 5 * timeout_;
+    const Status taken = co_await background::Propose(group_.replica(), command, deadline);
+    if (taken.ok()) at_ = next;
+    if (adopted()) log::Info("a plain store has become a sharded one", {{"store", group_.name()}});
+    co_return taken.ok();
+  }
+
+  RootCopy& root_;
+  member::GroupMember& group_;
+  env::Executor& executor_;
+  member::HostView& host_;
+  Calls& calls_;
+  etcd::EtcdFrontEnd& front_end_;
+  const GroupId plain_;
+  const env::Duration timeout_;  // of an election
+  std::set<NodeId> drained_;
+  AdoptionPlace at_;
+  env::Routine<> run_ = Run();
+};
+
+}  // namespace
+
+// A read that waits may be answered in the same turn, after other shards have taken the keys over.
+void BarWhenFrozen(member::GroupMember& group, etcd::EtcdFrontEnd& front_end) {
+  if (group.id() == kFirstGroup || group.kind() != placement::kEtcdKind) return;
+  auto& machine = static_cast<ShardMachine&>(group.kind_applier());
+  etcd::StoreApi* const api = front_end.Find(group.id());
+  const auto follow = [&group, &machine, api] {
+    group.TimeLeases(machine.plain() && !group.record().is_shard());
+    api->SetBarred(!machine.plain());
+  };
+  machine.observers().Add(api, follow);
+  follow();
+}
+
+void YieldToRoot(ShardCopy& shard, member::HostView& host, Calls& calls,
+                 etcd::EtcdFrontEnd& front_end) {
+  const placement::StoreRecord* const root = host.stores().Find(shard.store().root());
+  if (root == nullptr || root->began_in() != shard.group().id()) return;
+  shard.Keep(std::make_shared<FormerStore>(shard, calls, front_end.Find(shard.group().id())));
+}
+
+void AdoptPlainStore(RootCopy& root, member::HostView& host, Calls& calls,
+                     etcd::EtcdFrontEnd& front_end) {
+  if (root.group().record().began_in() != root.group().id())
+    root.Keep(std::make_shared<NewRoot>(root, host, calls, front_end));
+}
+
+}  // namespace cairn::sharding
