@@ -6,6 +6,7 @@ import collections
 import contextlib
 import http.client
 import json
+import queue
 import socket
 import struct
 
@@ -96,7 +97,7 @@ class ClosedCluster(S3Cluster):
 
     def sign(self, name, **options):
         self.authority.sign(name, **options)
-        self.contexts[name] = self.authority.ssl_context(name)
+        self.contexts[name] = self.authority.ssl_context(name, ("http/1.1", "cairn-mount"))
 
     def cairn(self, *arguments):
         return super().cairn(*arguments, *self.etcdctl_flags)
@@ -148,12 +149,18 @@ class ClosedCluster(S3Cluster):
             self.channels[key] = grpc.secure_channel(self.member.client, grpc.ssl_channel_credentials(
                 *((self.authority.folder / name).read_bytes() for name in files)), [("grpc.enable_http_proxy", 0)])
         metadata = [("cairn-store", store), *([("token", caller.tokens[store])] if caller.tokens else [])]
-        call = self.channels[key].unary_stream(path)(as_proto(request), PATIENCE_S, metadata)
+        requests = queue.SimpleQueue()
+        if path.endswith("/Session"):  # it would end with the last request
+            requests.put(as_proto(request))
+            call = self.channels[key].stream_stream(path)(iter(requests.get, None), PATIENCE_S, metadata)
+        else:
+            call = self.channels[key].unary_stream(path)(as_proto(request), PATIENCE_S, metadata)
         try:
             return next(call), None
         except grpc.RpcError as error:
             return None, f"{error.code().name} {error.details()}"
         finally:
+            requests.put(None)
             call.cancel()
 
     def grpc(self, caller, path, request, store="default"):

@@ -29,7 +29,7 @@ LEVELS = re.findall(r"^\| (\w+) \|[^|]*\|$", SECTIONS["Callers"], re.M)[1:]
 CALLERS = dict(re.findall(r"^\| (\w+) \| (\w+) \|.*\|$", SECTIONS["Callers"], re.M)[1:])
 STORES = ("default", "shop", "shards", "ledger")
 # These do for a refusal if root gets the same. Error -119: no import is running.
-NOT_OFFERED = re.compile(r"UNIMPLEMENTED|is not a volume|has no hash|error -119")
+NOT_OFFERED = re.compile(r"UNIMPLEMENTED|is (not )?a volume|has no hash|only be changed through|error -119")
 
 KEY, LEASE, NAME, MEMBER = {"1 key": b"a/key"}, {"1 ID": 7}, {"1 name": "nobody"}, {"1 ID": 1}
 LEADER = {"1 leader": {"1 name": b"a/vote", "2 key": b"a/vote/1", "3 rev": 1, "4 lease": 8}}
@@ -42,7 +42,7 @@ REQUESTS = {
     "Leader": {"1 name": b"a/vote"}, "Observe": {"1 name": b"a/vote"},
     **dict.fromkeys(("UserAdd", "UserChangePassword"), {"1 name": "spare", "2 password": "spare"}),
     **dict.fromkeys(("UserGet", "UserDelete"), {"1 name": "spare"}),
-    "UserGrantRole": {"1 user": "root", "2 role": "none"}, "UserRevokeRole": {"1 name": "root", "2 role": "none"},
+    "UserGrantRole": {"1 user": "spare", "2 role": "none"}, "UserRevokeRole": {"1 name": "spare", "2 role": "none"},
     "RoleAdd": NAME, "RoleGrantPermission": {**NAME, "2 perm": {"2 key": b"k"}},
     "MemberRemove": MEMBER, "MemberPromote": MEMBER, "Alarm": {"1 action": 2, "2 memberID": 1, "3 alarm": 1},
     "SetClosed": {"1 closed": 1}, "Compact": {"1 revision": 10**9}}
@@ -187,6 +187,11 @@ class Rights(unittest.TestCase):
         if call in ("Election/Observe", "Election/Campaign", "Lock/Lock"):
             as_root("Lease/LeaseGrant", {"1 TTL": 3600, "2 ID": 8})
             as_root("Election/Campaign", REQUESTS["Campaign"])
+        if call.startswith("Auth/User"):
+            as_root("Auth/UserAdd", {"1 name": "spare", "3 options": {"1 no_password": 1}})
+        taken = [f"http://{self.cluster.member.peer}"]
+        if call in ("Cluster/MemberAdd", "Cluster/MemberUpdate"):
+            return {"1 peerURLs": taken} if call.endswith("Add") else {**MEMBER, "2 peerURLs": taken}
         return {} if call.startswith("Health/") else REQUESTS.get(call.partition("/")[2], {})
 
     def test_grpc(self):
@@ -196,8 +201,11 @@ class Rights(unittest.TestCase):
             return self.cluster.grpc(caller, self.paths[call], self.request(call, store), store)
         for store in STORES:
             levels = {"default": {"idle": "user"}, "ledger": {"neighbour": "anybody"}}.get(store, {})
+            # A volume can have no lease and no leader that these could name.
+            moot = ("Lease/LeaseKeepAlive", "Lease/LeaseRevoke", "Election/Observe") if store == "ledger" else ()
             with self.subTest(store):
-                self.walk("gRPC", self.paths, functools.partial(make, store), **levels)
+                self.walk("gRPC", self.paths, functools.partial(make, store),
+                          [call for call in self.paths if call not in moot], **levels)
 
     def test_json_gateway(self):
         paths = {f"{service}/{method}": path for service, method, path in
@@ -291,7 +299,7 @@ class Rights(unittest.TestCase):
         answer = client.send(request)
         if answer.status == 403 or b"AccessDenied" in answer.body:
             return REFUSED
-        return {200: OK, 503: "UNAVAILABLE"}.get(answer.status, repr(answer))
+        return {200: OK, 503: "UNAVAILABLE"}.get(answer.status, f"{answer.status} {answer.body[:200]}")
 
     def test_s3(self):
         rows = declared("src/services/s3/protocol/dispatch.cc",

@@ -248,20 +248,21 @@ class AuditNote final : public http::CallNote {
     if (store == nullptr || !who.user.empty()) return;
     std::array<std::string, kMetadataNames.size()> metadata;
     metadata[kToken] = texts.token;
-    who.user = store
-                   ->identify({.path = texts.path,
-                               .peer = texts.peer,
-                               .common_name = texts.certificate,
-                               .metadata = metadata})
-                   .user;
+    who = store->identify({.path = texts.path,
+                           .peer = texts.peer,
+                           .common_name = texts.certificate,
+                           .metadata = metadata});
   }
 
   void Tell(std::string_view step, std::string_view key, const Status& status) {
     const bool unknown = !status.ok() && IsRefusedLogin(ToEtcdError(status));
+    // etcd also says this to a certificate that names no user.
+    const bool not_found = !status.ok() && IsEtcdError(status, Reason::kUserNotFound);
+    if (not_found) Identify(Read());
     audit::Kind kind = details.changes ? audit::Kind::kChange : audit::Kind::kAccess;
     // A stranger can make a change fail in many ways, and none may count among the changes.
     if (unknown || status.code() == StatusCode::kPermissionDenied ||
-        (details.changes && !status.ok() && !who.may_administer)) {
+        ((details.changes || not_found) && !status.ok() && !who.may_administer)) {
       kind = audit::Kind::kRefusal;
     }
     if (!audit::Wants(kind)) return;
