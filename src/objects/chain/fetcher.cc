@@ -37,10 +37,12 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
   void Begin() {
     began_ = port_.executor.Now();
     const std::vector<Place>& places = chain_->places;
-    const size_t first = fetcher_.for_repair() ? 0 : chain_->extent.random;
+    // A later file of a fragment may be of another stripe.
+    const bool in_order = fetcher_.for_repair() || HasFragments(*chain_);
+    const size_t first = in_order ? 0 : chain_->extent.random;
     for (size_t i = 0; i < places.size(); ++i) {
       const Place& place = places[(first % places.size() + i) % places.size()];
-      const bool preferred = !fetcher_.for_repair() && LocalDisk(place) != nullptr;
+      const bool preferred = !in_order && LocalDisk(place) != nullptr;
       const Source source{&place, fetcher_.IsShunned(place.disk) ? 2 : preferred ? 0 : 1, false};
       sources_.insert(std::ranges::upper_bound(sources_, source.rank, {}, &Source::rank), source);
     }

@@ -291,7 +291,9 @@ Result<uint32_t> ExtentTable::BeginCopy(const Command::BeginCopy& begin) {
     if (copy.state() != pb::Copy::PENDING) continue;  // there is at most one
     copy.set_replaces(0);
     if (copy.disk() == begin.disk() && FragmentOf(copy) == fragment) return copy.generation();
-    copy.set_state(pb::Copy::DROPPED);
+    // Restored records may not know that a fragment was finished, and it may now be the k-th.
+    const bool may_help = IsFragment(copy.generation()) && !fragment.scheme.coded();
+    may_help ? MakeStray(&copy) : copy.set_state(pb::Copy::DROPPED);
     entry->collect = true;
   }
   const uint32_t generation = fragment.bits() + entry->record.generation() + 1;
@@ -368,10 +370,14 @@ Status ExtentTable::BeginRecode(Command::Recode recode, Entry* entry, pb::Ledger
   const size_t count = scheme.coded() ? scheme.width() : WantedCopies(nodes_.all());
   const auto is_pending = [](const pb::Copy& copy) { return copy.state() == pb::Copy::PENDING; };
   const auto takes = [&](uint64_t disk) { return FindDisk(nodes_.all(), disk).surveyed(); };
-  // A stripe that goes back may wait for a repair that can never end.
-  const bool busy = scheme.coded()
-                        ? absl::c_any_of(record.copies(), is_pending) || !HasSerialsLeft(record)
-                        : absl::c_any_of(record.copies(), IsRecoding);
+  // Readers could mix the fragments of an earlier attempt with the new ones. The way back does not
+  // wait for a repair, which may never end.
+  const auto hinders = [&](const pb::Copy& copy) {
+    if (!scheme.coded()) return IsRecoding(copy);
+    return is_pending(copy) || (copy.stray() && copy.state() != pb::Copy::DROPPED);
+  };
+  const bool busy =
+      absl::c_any_of(record.copies(), hinders) || (scheme.coded() && !HasSerialsLeft(record));
   if (busy || record.session() != 0 || GoodCopies(record) == 0 ||
       scheme.coded() == record.has_stripe() || disks.size() != count ||
       static_cast<size_t>(recode.disks_size()) != count || !absl::c_all_of(disks, takes) ||

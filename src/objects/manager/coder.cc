@@ -4,7 +4,10 @@
 #include <absl/strings/str_cat.h>
 
 #include <algorithm>
+#include <map>
 #include <optional>
+#include <span>
+#include <string_view>
 
 #include "src/objects/chain/node_client.h"
 #include "src/objects/ledger/stripes.h"
@@ -23,6 +26,27 @@ constexpr int kRestPerCodingPass = 9;
 bool SavesEnough(Scheme scheme, const std::vector<BlockRange>& live) {
   return 5 * scheme.width() * CountBlocks(ColumnsOf(scheme, live)) <=
          4 * kMaxCopies * CountBlocks(live);
+}
+
+// While a zone is away or full, the others could get more fragments than may be lost.
+bool OutlastsAZone(Scheme scheme, const std::vector<uint64_t>& disks, const NodeRecords& nodes) {
+  std::map<std::string_view, uint32_t> zones;
+  for (const pb::NodeRecord& node : nodes) {
+    if (absl::c_any_of(node.disks(), Stays)) zones[node.zone()] = 0;
+  }
+  return zones.size() == 1 || absl::c_all_of(disks, [&](uint64_t disk) {
+           return ++zones[FindDisk(nodes, disk).node->zone()] <= scheme.parity;
+         });
+}
+
+// Stripes that grow into copies leave the last tenth of each disk to clients.
+bool HasRoomForCopies(const pb::ExtentRecord& extent, const std::vector<uint64_t>& disks,
+                      const NodeRecords& nodes) {
+  const size_t now = size_t{SchemeOf(extent).width()} * extent.fragment_blocks();
+  return disks.size() * extent.live_blocks() <= now || absl::c_all_of(disks, [&](uint64_t id) {
+           const pb::DiskRecord& disk = *FindDisk(nodes, id).disk;
+           return 10 * disk.blocks() < 9 * CapacityOf(disk);
+         });
 }
 
 // Has each of `to` pull its file, and then read it past the page cache.
@@ -99,6 +123,7 @@ env::Routine<Status> Coder::Pass() {
   if (!RecordsLosses(context_.state()) || (idle && context_.state().recoding_extents() == 0))
     co_return OkStatus();
   const env::Time began = context_.now();
+  const std::string situation = situation_;
   bool uncodes = false;
   background::Pages extents =
       context_.Keys(LedgerKey::Extent(0), LedgerKey::Extent(UINT64_MAX), kCodingPage);
@@ -121,7 +146,7 @@ env::Routine<Status> Coder::Pass() {
   const env::Duration rest =
       std::min<env::Duration>(age() / kAgeSamples, uncodes ? env::seconds(5) : kLongestCodingRest);
   const env::Duration longest = std::min(kLongestCodingRest, context_.options.repair_after);
-  job_.PauseFor(job_.done() > 0
+  job_.PauseFor(job_.done() > 0 || situation != situation_
                     ? env::Duration(0)
                     : rest + std::min(kRestPerCodingPass * (context_.now() - began), longest));
   co_return extents.status();
@@ -145,9 +170,14 @@ env::Routine<Status> Coder::Convert(uint64_t number, const pb::ExtentRecord& ext
   const Scheme scheme = Scheme::Of(extent.has_stripe() ? 0 : scheme_);
   const uint32_t count = scheme.coded() ? scheme.width() : WantedCopies(context_.nodes());
   const uint64_t seed = extent.random() + extent.generation() + 1;
-  for (const uint64_t disk : SpreadDisks(count, seed, context_.nodes())) recode.add_disks(disk);
-  if (recode.disks().empty())
-    co_return OkStatus();  // the status names the disks that are away or full
+  const std::vector<uint64_t> disks = SpreadDisks(count, seed, context_.nodes());
+  // The status names the disks that are away or full.
+  if (disks.empty() || (scheme.coded() && !OutlastsAZone(scheme, disks, context_.nodes())))
+    co_return OkStatus();
+  if (!scheme.coded() && !HasRoomForCopies(extent, disks, context_.nodes()))
+    co_return Status(StatusCode::kResourceExhausted,
+                     "its copies would fill the disks; add a machine");
+  for (const uint64_t disk : disks) recode.add_disks(disk);
   // All fragments get this one list, so they agree on the fillers.
   const Result<std::vector<BlockRange>> live = co_await context_.ReadLiveBlocks(number);
   if (!live.ok() || live->empty() || (scheme.coded() && !SavesEnough(scheme, *live)))
