@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Erasure coding on real disks and machines (docs/operating/erasure-coding.md)."""
 
+import contextlib
 import random
 import shutil
 import unittest
@@ -32,8 +33,16 @@ class Coding(unittest.TestCase):
         return wait_for(stripe, "its copies are deleted", explain=cluster.logs)
 
     def fill(self, cluster):
+        """After a stall, most of the bytes may be in an extent that is still open. So it writes more then."""
         cluster.client().put("bucket").ok()
-        cluster.client().put("bucket/large", BODY).ok()
+        for suffix in ("", "-2", "-3"):
+            cluster.client().put(f"bucket/large{suffix}", BODY).ok()
+            with contextlib.suppress(FileNotFoundError):
+                if any(path.stat().st_size > 63.9 * (1 << 20) for path in cluster.folder.glob("*/extents/*")):
+                    break
+
+    def wait_replaced(self, cluster, files):
+        wait_for(lambda: not any(path.exists() for path in files), "bad files are replaced", explain=cluster.logs)
 
     def read(self, cluster):
         self.assertTrue(cluster.client().read("bucket/large") == BODY)
@@ -80,13 +89,14 @@ class Coding(unittest.TestCase):
 
             # Three fragments lack a column, so only the backup has it.
             cluster.must("objects", "check")
-            cluster.wait_copies()
-            for path in self.code(cluster, disks)[:3]:
+            self.wait_replaced(cluster, stripe[:2])
+            stripe = self.code(cluster, disks)
+            for path in stripe[:3]:
                 flip(path, [9])
             self.assertIn("s3://bucket/large", cluster.must("objects", "check", status=1))
             cluster.must("repository", "refill", repository)
             self.read(cluster)
-            cluster.wait_copies()
+            self.wait_replaced(cluster, stripe)
             self.code(cluster, disks)
 
             # These records know only copies that are long gone.
