@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Runs the manual's examples for engines of tables, plain and over TLS. A member is killed during each.
-It also tries mc, s5cmd and Terraform's AWS provider.
+It also tries mc, s5cmd and Terraform's AWS provider, and an import from MinIO.
 
 The first run installs the engines from conda-forge into build/engines, with micromamba. That takes about 4 GB.
 """
@@ -15,11 +15,13 @@ from cluster import PATIENCE_S, ROOT
 from s3_cluster import S3Cluster, aws_environment
 from s3_deaths import Deaths
 from s3_manual import example
+from s3_minio import import_from_minio
 from s3_tools import Tools
 
 # pyiceberg needs an older Python than deltalake.
 PACKAGES = {"tables": ["pyarrow", "polars", "dask-core", "pandas", "s3fs>=2025", "deltalake"],
             "iceberg": ["python=3.13", "pyiceberg", "pyarrow", "sqlalchemy"],
+            "minio": ["minio-server"],
             "tools": ["minio-client", "s5cmd", "opentofu", "terraform-provider-aws"]}
 # By their headings in the manual. Each example prints the sum of 1, 2 and 3.
 ENGINES = {"pyarrow": "tables", "Polars": "tables", "Dask": "tables", "Delta Lake": "tables", "Iceberg": "iceberg"}
@@ -90,14 +92,18 @@ def races(cluster):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", choices=[*ENGINES, *TOOLS])
+    parser.add_argument("--only", choices=[*ENGINES, *TOOLS, "MinIO"])
     parser.add_argument("--install", action="store_true", help="install the engines, and run nothing")
     options = parser.parse_args()
     sys.stdout.reconfigure(line_buffering=True)
     engines, tools = ([name for name in names if options.only in (None, name)] for names in (ENGINES, TOOLS))
     for name in engines + tools:
         folder_of(ENGINES.get(name, "tools"))
-    for tls in () if options.install else (False, True):
+    if options.only in (None, "MinIO"):
+        program = folder_of("minio") / "bin/minio"
+        if not options.install:
+            import_from_minio(program)
+    for tls in () if options.install or not engines + tools else (False, True):
         print("over TLS" if tls else "plain")
         with S3Cluster(tls=tls) as cluster:
             cluster.client().put("tables").ok()

@@ -40,6 +40,11 @@ class Import(unittest.TestCase):
         self.expect(0, "logs: equal", url, "logs", "--compare-bytes")
         self.assertEqual(here.head("logs/k").headers["etag"], there.head("logs/k").headers["etag"])
 
+        there.delete("logs/k").ok()
+        there.delete("logs").ok()
+        self.expect(1, "no longer has it", url, "logs")
+        there.put("logs").ok()
+        self.expect(1, "has made it anew", url, "logs")
         self.source.members[0].kill()
         self.expect(0, "logs: finished", "keep", url, "logs", "--yes")
         self.expect(0, "trial: removed", "rm", url, "--yes")

@@ -178,7 +178,8 @@ def import_through_kills(source, cluster):
             for word in (b"partNumber=2", b"PUT /versions/many/200 "):
                 with Tripwire(target.address, word) as proxy, subprocess.Popen(
                         [BINARY, "import-s3", url, f"--endpoint-url=http://127.0.0.1:{proxy.server_address[1]}"],
-                        env=environment_of(cluster, source.key), stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as run:
+                        env=environment_of(cluster, source.key), stdout=subprocess.PIPE,
+                        stderr=subprocess.STDOUT) as run:
                     while not proxy.tripped.wait(0.1) and run.poll() is None:
                         pass
                     run.kill()

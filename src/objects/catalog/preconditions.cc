@@ -71,8 +71,10 @@ bool Preconditions::FindUpload(std::string_view key, uint64_t id) {
 
 catalogpb::Outcome Preconditions::NewVersion(const catalogpb::Write& write, std::string_view key) {
   if (write.has_lock() && !bucket.has_lock()) return catalogpb::NO_OBJECT_LOCK;
+  const bool changes_hold =
+      write.lock().has_legal_hold() && write.lock().legal_hold() != upload.lock().legal_hold();
   if ((write.lock().has_mode() && !May(Action::PutObjectRetention, key)) ||
-      (write.lock().legal_hold() && !May(Action::PutObjectLegalHold, key))) {
+      (changes_hold && !May(Action::PutObjectLegalHold, key))) {
     return catalogpb::ACCESS_DENIED;
   }
   const std::string& version = write.origin().version();

@@ -266,6 +266,13 @@ class CatalogRead {
         preconditions_.May(Action::GetObjectTagging, read_.key(), VersionIn(get))) {
       reply_->mutable_tags()->Swap(record.mutable_tags());
     }
+    if (record.object().has_lock()) {
+      catalogpb::Lock& lock = *record.mutable_object()->mutable_lock();
+      if (!preconditions_.May(Action::GetObjectRetention, read_.key(), VersionIn(get)))
+        lock.clear_mode();
+      if (!preconditions_.May(Action::GetObjectLegalHold, read_.key(), VersionIn(get)))
+        lock.clear_legal_hold();
+    }
     reply_->set_allocated_object(record.release_object());
     reply_->mutable_headers()->Swap(record.mutable_headers());
     if (!wanted) return get.part() != 0 ? catalogpb::NO_SUCH_PART : catalogpb::INVALID_RANGE;

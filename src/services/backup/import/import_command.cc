@@ -23,7 +23,7 @@ namespace {
 
 constexpr std::array<const char*, 5> kImportedSettings = {"tagging", "cors", "lifecycle",
                                                           "encryption", "policy"};
-constexpr int kMostCatchUps = 5, kMostComparisons = 2;
+constexpr int kMostCatchUps = 5, kMostComparisons = 2, kMostSampledKeys = 100;
 constexpr uint64_t kMostImportThreads = 64;
 
 using BucketTimes = std::map<std::string, int64_t>;
@@ -47,6 +47,10 @@ std::string VersionsAndSize(uint64_t versions, uint64_t bytes) {
 
 void TellOfBucket(const std::string& bucket, const std::string& text) {
   frontend::Complain(monitor::Printable(bucket + ": " + text), 0);
+}
+
+Status BucketIsNew() {
+  return Invalid("the source has made it anew; use `cairn import-s3 rm` or `keep` for it");
 }
 
 class S3Import {
@@ -158,6 +162,7 @@ class S3Import {
     const Result<BucketTimes> there = copies() ? BucketsOf(*source_) : BucketTimes();
     if (!there.ok()) return there.status();
     created_ = *there;
+    copy_created_ = *here;
     std::set<std::string> names(call_.operands.begin() + 1, call_.operands.end());
     const bool all = names.empty();
     for (const auto& [name, time] : all ? *here : BucketTimes()) names.insert(name);
@@ -190,6 +195,25 @@ class S3Import {
                    "; remove it, or name the other buckets");
   }
 
+  // A source that has lost its disks must not empty the copy. Some stores change a bucket's date with
+  // its settings, so the date alone proves nothing.
+  Status CheckIsSameBucket(const Side& source, const Side& target) const {
+    const auto copy = copy_created_.find(target.bucket);
+    if (copy == copy_created_.end() || copy->second == created_.at(target.bucket))
+      return OkStatus();
+    KeyLister here(target);
+    const Side latest{source.client, source.bucket, {}, /*versioned=*/false};
+    for (int tried = 0; tried < kMostSampledKeys; ++tried) {
+      const Result<std::string> key = here.Peek();
+      if (!key.ok() || (key->empty() && tried == 0)) return key.status();
+      if (key->empty()) break;
+      const auto kept = here.Take(*key), there = KeyLister(latest, *key).Take(*key);
+      if (!kept.ok() || !there.ok()) return kept.ok() ? there.status() : kept.status();
+      if (!there->empty() && there->back().time == kept->back().time) return OkStatus();
+    }
+    return BucketIsNew();
+  }
+
   Status CopySetting(const Side& source, const Side& target, const std::string& name) const {
     const Result<std::string> document = source.Setting(name), present = target.Setting(name);
     if (!document.ok()) return document.status();
@@ -214,7 +238,7 @@ class S3Import {
     } else if (const auto present = target.Setting("versioning"); !present.ok()) {
       return present.status();
     } else if (present->find("<Status>") != std::string::npos) {
-      return Invalid("the source has made it anew; use `cairn import-s3 rm` or `keep` for it");
+      return BucketIsNew();
     }
     for (const std::string name : kImportedSettings) {
       const Status s = skipped_.contains(name) ? OkStatus() : CopySetting(source, target, name);
@@ -254,6 +278,7 @@ class S3Import {
     Side source{*source_, bucket};
     const Side target = TargetOf(bucket);
     if (Status s = Create(target); !s.ok()) return s;
+    if (Status s = CheckIsSameBucket(source, target); !s.ok()) return s;
     if (Status s = CopySettings(source, target); !s.ok()) return s;
     NameWhatIsLeftOut(source);
     options_.depth = Depth::kLists;
@@ -315,6 +340,7 @@ class S3Import {
   PassOptions options_;
   std::unique_ptr<S3Client> source_, target_;
   BucketTimes created_;  // all buckets of the source
+  BucketTimes copy_created_;
   std::vector<std::string> buckets_;
 };
 
