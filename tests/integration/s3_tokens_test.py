@@ -1,16 +1,45 @@
 #!/usr/bin/env python3
 """Tokens, and gateways on data nodes (docs/operating/tokens.md). remote_test.cc tries what each kind may call."""
 
+import ctypes
+import hmac
 import json
 import random
+import re
+import socket
+import struct
 import unittest
 
-from cluster import free_ports, run_cairn, wait_for
+from cluster import PATIENCE_S, free_ports, run_cairn, wait_for
 from data_nodes import DataNode, GrowingCluster, blocks_on, names_of
 from jobs_workers import JobsCluster
 from s3_client import MIB
 
 REFUSED = "refuses this token"
+XXH3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
+XXH3.argtypes, XXH3.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_uint64
+HELLO, PROOF, PING = 1, 3, 10
+
+
+def ping(token_file, count):
+    """Whether a member answers a first call that is signed with this count (docs/reference/formats/data-port.md)."""
+    token = dict(re.findall(r"(?m)^(\w+): (.*)", token_file.read_text()))
+    secret, nonce = bytes.fromhex(token["secret"]), random.randbytes(32) + struct.pack("<Q", int(token["id"]))
+    with socket.create_connection(token["members"].split(":"), PATIENCE_S) as link, link.makefile("rb") as answers:
+        def send(kind, fields):
+            frame = struct.pack("<IIHH", len(fields), 0, 0, kind) + fields
+            link.sendall(struct.pack("<I", XXH3(frame, len(frame)) & 0xffffffff) + frame)
+
+        def string(data):
+            return bytes([len(data)]) + data
+        send(HELLO, struct.pack("<I", 1) + string(nonce))
+        other = answers.read(16 + 4 + 41 + 33)[21:61]
+        ids = struct.pack("<IQQ", 1, int(token["cluster"], 16), int(token["store"], 16))
+        proved = string(b"cairn data client") + ids + string(nonce) + string(other)
+        send(PROOF, string(hmac.digest(secret, proved, "sha256")))
+        key = hmac.digest(secret, b"cairn calls" + nonce + other, "sha256")
+        send(PING, hmac.digest(key, struct.pack("<QII", count, PING, 0), "sha256")[:16])
+        return answers.read(1) != b""
 
 
 class Fleet(GrowingCluster, JobsCluster):
@@ -64,6 +93,7 @@ class Tokens(unittest.TestCase):
         with Fleet(size=1, workers=0) as cluster:
             node, folder = cluster.add_node("d1"), cluster.folder
             self.assertNotIn("0.3.0", cluster.must("node", "tokens"))
+            self.assertEqual([ping(node.token, count) for count in (1, 2)], [True, False])
             self.assertIn("--for takes", cluster.must("node", "add", "d2", "--for=member", status=2))
             cluster.must("node", "add", "d2", f"--token={node.token}", status=1)
             old = [f"--token={node.token}", f"--data-dir={folder / 'other'}"]

@@ -84,7 +84,8 @@ void AddRisksOfTokens(const cairnpb::Objects& objects, monitor::Risks* risks) {
     risks->push_back({"tokens of 0.3.0 still work",
                       "tokens",
                       {cairnpb::Problem::NOTE, "old_tokens",
-                       "Tokens of release 0.3.0 still work. They open all objects and files.",
+                       "Tokens of release 0.3.0 still work. Their secret opens the bytes of all "
+                       "objects and files, and each node learns it.",
                        "Start each data node and worker with a new token. Then run:",
                        "docs/operating/tokens.md#tokens-of-030", "cairn node retire-old-tokens"}});
   }

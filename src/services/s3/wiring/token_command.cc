@@ -30,9 +30,9 @@ Result<Tokens> AskForTokens(RootClient& cluster) {
 }
 
 std::string NoteOnOldTokens(const Tokens& all) {
-  return all.old_retired()
-             ? ""
-             : "Tokens of 0.3.0 still work; see docs/operating/tokens.md#tokens-of-030\n";
+  return all.old_retired() ? ""
+                           : "Tokens of 0.3.0 still work, and each node has learnt their secret.\n"
+                             "See docs/operating/tokens.md#tokens-of-030\n";
 }
 
 Printed EndTokens(RootClient& cluster, const Tokens& all, const std::string& name, uint64_t id) {
