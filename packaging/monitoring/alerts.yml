@@ -164,6 +164,40 @@ groups:
           summary: "The disk {{ $labels.path }} of {{ $labels.member }} has little room for objects."
           description: Delete objects, or add a disk; see docs/operating/objects.md.
 
+      - alert: CairnServiceFails
+        expr: |
+          rate(cairn_service_failures_total{job=~".*cairn.*"}[5m])
+          > 0.05 * rate(cairn_service_requests_total{job=~".*cairn.*"}[5m])
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 5% of the requests for {{ $labels.service }} fail at {{ $labels.instance }}."
+          description: Run cairn status, and read that member's log; see docs/operating/status.md.
+
+      - alert: CairnMountsWait
+        expr: min by (job, store) (cairn_fs_waited_locks{job=~".*cairn.*"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mounts of {{ $labels.store }} have waited for each other's locks for 30 minutes."
+          description: cairn fs status shows the sessions; see docs/operating/file-systems.md.
+
+      - alert: CairnVolumeCommitStuck
+        expr: min by (job, store) (cairn_volume_uploading{job=~".*cairn.*"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Large commits have kept other writers out of {{ $labels.store }} for 30 minutes."
+          description: Find the program that writes; see docs/operating/volumes.md.
+
+      - alert: CairnJobsWithoutWorkers
+        expr: cairn_jobs_running{job=~".*cairn.*"} > 0 and cairn_jobs_slots{job=~".*cairn.*"} == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Jobs of {{ $labels.job }} wait, and no worker runs."
+          description: Start a worker; see docs/operating/workers.md.
+
       - alert: CairnSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*cairn.*"}[5m])) > 0.25
         for: 10m

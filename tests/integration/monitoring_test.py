@@ -123,8 +123,12 @@ class Metrics(unittest.TestCase):
         authority.sign("member")
         member.extra += authority.server_flags("member")[:2]
         member.extra.append(f"--disk={cluster.folder}/disk")
+        member.extra += [f"--listen-{service}127.0.0.1:{port}" for service, port in
+                         zip(("s3-urls=http://", "mount-urls=http://", "zookeeper-urls="), free_ports(3))]
         with cluster:
             cluster.create_store("shop")
+            cluster.ensure_created("volume", "db")
+            cluster.ensure_created("fs", "home")
             wait_for(lambda: "cairn_objects_disk_up" in member.get("/metrics")[1], "the disk", explain=cluster.logs)
             wait_for(lambda: "cairn_copy_keys" in member.get("/metrics")[1], "the store is open", explain=cluster.logs)
 
@@ -134,10 +138,10 @@ class Metrics(unittest.TestCase):
             # Alarms have a metric only while they are on.
             wait_for(lambda: raised("NOSPACE") and raised("CORRUPT"), "the alarms", explain=cluster.logs)
             # Some come with the reports of the other members.
-            wait_for(lambda: not self.missing(member), "all are there", explain=lambda: self.missing(member))
+            wait_for(lambda: not self.missing(cluster), "all are there", explain=lambda: self.missing(cluster))
 
-    def missing(self, member):
-        page, wanted = member.get("/metrics")[1], []
+    def missing(self, cluster):
+        page, wanted = "\n".join(member.get("/metrics")[1] for member in cluster.members), []
         queries = [target["expr"] for panel in BOARD["panels"] for target in panel.get("targets", [])]
         queries += [variable["query"] for variable in BOARD["templating"]["list"]]
         for text in (ALERTS, "\n".join(queries)):

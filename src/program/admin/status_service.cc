@@ -145,11 +145,25 @@ class FrontEnd final : public StatusService {
     lookout_.AddMetrics(page);
     AddClocksAndBackups(monitor_.Look(), page);
     for (const auto& service : services_) service->AddMetrics(page);
+    AddServiceCalls(page);
   }
   void OnStoreBackupSent(GroupId store) override { backups_.NoteStore(store, host_.stores()); }
   void OnClusterBackupSent() override { backups_.NoteCluster(host_.stores()); }
 
  private:
+  void AddServiceCalls(frontend::MetricsText* page) const {
+    cairnpb::Vitals own;
+    for (const auto& service : services_) service->Describe(&own);
+    const auto counter = [&](const char* name, const char* help, auto value) {
+      for (const auto& [service, calls] : own.work().requests())
+        page->Counter(name, help, static_cast<double>((calls.*value)()), {{"service", service}});
+    };
+    counter("cairn_service_requests_total", "Requests that have ended", &cairnpb::Calls::count);
+    counter("cairn_service_failures_total", "Those that failed by the cluster's fault",
+            &cairnpb::Calls::failed);
+    counter("cairn_service_seconds_total", "The time that they took", &cairnpb::Calls::seconds);
+  }
+
   std::string ZoneOf(NodeId member) {
     if (member != host_.self()) {
       const monitor::Contact* const contact = monitor_.contacts().Find(member);
