@@ -6,6 +6,7 @@ the members share the disk and the network. Quotas stall processes, so latencies
 
 import argparse
 import contextlib
+import http.client
 import json
 import os
 import statistics
@@ -28,6 +29,7 @@ from .stores import Line, Verdict, flag, put_into_each, table
 DEFAULTS = {"systems": "cairn", "rounds": 3, "seconds": 3.0, "warmup": 1.0, "keys": 180_000}
 NINE, THREE, TRANSFERS = "sharded-nine", "sharded-three", "sharded-transfers"
 LATENCY, RELAY, GROWTH = "sharded-latency", "sharded-relay", "sharded-growth"
+TENFOLD = "sharded-tenfold"
 PERIOD_US = 20_000
 # The same clients for every store, on all members.
 CLIENTS = ["--connections=18", "--streams=256"]
@@ -36,6 +38,8 @@ LONE = ["--connections=1", "--streams=1"]
 # So that a short run includes flushes and merges, as many for each put in all stores.
 FLUSHES = "--snapshot-count=30000"
 GROWTH_S = 180
+TENFOLD_LOADS = {"put": ["put", *CLIENTS], "read": ["range", *CLIENTS], "lone put": ["put", *LONE],
+                 "transfer": ["transfer", "--connections=18", "--streams=32"], "lease": []}
 
 
 class NineMembers(Cluster):
@@ -184,6 +188,34 @@ def measure_relay(context: Context) -> Figures:
     return {**figures, "extra_us": figures["relayed_cpu_us"] - figures["direct_cpu_us"]}
 
 
+def use_leases(context: Context, cluster: Cluster, name: str) -> int:
+    """Grants a lease, puts one key and revokes it, again and again. Returns how often."""
+    lease, until = 0, time.monotonic() + context.options.seconds
+    with contextlib.closing(http.client.HTTPConnection(cluster.members[0].client, timeout=60)) as connection:
+        while time.monotonic() < until:
+            lease += 1
+            for path, request in (("lease/grant", {"ID": lease, "TTL": 60}),
+                                  ("kv/put", {"key": "YQ==", "lease": lease}), ("lease/revoke", {"ID": lease})):
+                connection.request("POST", f"/v3/{path}", json.dumps(request), {"cairn-store": name})
+                answer = json.load(connection.getresponse())
+                if "header" not in answer:
+                    raise ShapeFailed(f"{path}: {answer}")
+    return lease
+
+
+def measure_tenfold(context: Context) -> Figures:
+    """The CPU of all members for a request, with 3 and with 30 shards. It includes the heartbeats of all groups."""
+    figures: Figures = {}
+    for shards in (3, 30):
+        with context.cluster() as cluster:
+            flags = create(context, cluster, "shop", shards)
+            for name, load in TENFOLD_LOADS.items():
+                before = sum(member.cpu_seconds() for member in cluster.members)
+                done = context.load(cluster, [*load, *flags])["ops"] if load else use_leases(context, cluster, "shop")
+                figures[f"{name} {shards}"] = 1e6 * (sum(m.cpu_seconds() for m in cluster.members) - before) / done
+    return {**figures, **{name: figures[f"{name} 30"] / figures[f"{name} 3"] for name in TENFOLD_LOADS}}
+
+
 def measure_growth(context: Context) -> Figures:
     """The balancer splits one shard under load. Then the store is measured beside one that was split by hand."""
     with started(context, NineMembers) as capped:
@@ -200,7 +232,8 @@ def measure_growth(context: Context) -> Figures:
 
 SHAPES: dict[str, Callable[[Context], Figures]] = {
     NINE: lambda context: measure_puts(context, NineMembers), THREE: lambda context: measure_puts(context, Cluster),
-    TRANSFERS: measure_transfers, LATENCY: measure_latency, RELAY: measure_relay, GROWTH: measure_growth}
+    TRANSFERS: measure_transfers, LATENCY: measure_latency, RELAY: measure_relay, TENFOLD: measure_tenfold,
+    GROWTH: measure_growth}
 
 
 def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
@@ -210,18 +243,18 @@ def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
 
 def seconds_of(options: argparse.Namespace, shapes: Sequence[str]) -> float:
     each = options.warmup + options.rounds * options.seconds
-    return float(8 + {TRANSFERS: 3 * each, LATENCY: 6 * options.seconds, GROWTH: GROWTH_S + 2 * each}.get(
-        shapes[0], 2 * each))
+    return float(8 + {TRANSFERS: 3 * each, LATENCY: 6 * options.seconds, TENFOLD: 10 * options.seconds,
+                      GROWTH: GROWTH_S + 2 * each}.get(shapes[0], 2 * each))
 
 
 NINE_RATIO = Line(NINE, "ratio", "  ratio", least=1.5)
 LINES = [
     Line(NINE, "plain_rate", "puts/s: a plain store on 3 members"),
     Line(NINE, "sharded_rate", "  9 shards on 9 members"),
-    NINE_RATIO, replace(NINE_RATIO, what="", least=2, aim=True),
+    NINE_RATIO, replace(NINE_RATIO, what="", least=2.5, aim=True),
     Line(NINE, "plain_cpu_us", "CPU of all members for a put, us: plain"),
     Line(NINE, "sharded_cpu_us", "  sharded"),
-    Line(THREE, "ratio", "3 shards on 3 members: share of plain", least=0.6, aim=True),
+    Line(THREE, "ratio", "3 shards on 3 members: share of plain", least=0.9, aim=True),
     Line(TRANSFERS, "sharded_rate", "transfers/s over two shards"),
     Line(TRANSFERS, "of_plain", "  divided by a plain store's", least=0.2, aim=True),
     Line(TRANSFERS, "of_etcd", "  divided by etcd's", least=2, aim=True),
@@ -233,6 +266,9 @@ LINES = [
                    Line(LATENCY, f"{name}_ratio", "  divided by a plain store's", most=most, aim=True))),
     Line(RELAY, "direct_cpu_us", "CPU for a put in a plain store, us"),
     Line(RELAY, "extra_us", "  more if it is passed on"),
+    *(line for name in TENFOLD_LOADS
+      for line in (Line(TENFOLD, f"{name} 3", f"CPU for a {name} with 3 shards, us"),
+                   Line(TENFOLD, name, "  with 30, divided by that", most=2))),
     Line(GROWTH, "ratio", "grown in 3 min, divided by split by hand", least=0.9, aim=True),
     Line(GROWTH, "longest_ms", "  the longest put meanwhile, ms", most=300, aim=True),
 ]
@@ -266,5 +302,5 @@ TABLES = [
 ]
 
 MODE = Mode("sharded", f"sharded stores with equal CPU quotas, in the shapes {', '.join(SHAPES)} (the last only by "
-            "name); status 1 if nine members miss 1.5 times the puts of three", DEFAULTS, prepare, judge, table,
-            tables=TABLES)
+            "name); status 1 if nine members miss 1.5 times the puts of three, or if ten times the shards take over "
+            "twice the CPU", DEFAULTS, prepare, judge, table, tables=TABLES)
