@@ -8,6 +8,7 @@
 #include "src/base/random.h"
 #include "src/services/etcd/state/request_records.h"
 #include "src/services/sharding/state/coding.h"
+#include "src/services/sharding/state/conversion.h"
 #include "src/services/sharding/state/import.h"
 #include "src/services/sharding/state/machines_harness.h"
 #include "src/store/command/compaction.h"
@@ -110,6 +111,33 @@ class Machines : public ::testing::Test {
   MachinesHarness h_{kTwo};
   std::vector<Vote> votes_;
 };
+
+TEST(ConversionTest, EachStepOutlastsARestartAndMayBeRepeated) {
+  GroupHarness<ShardMachine> plain(kLow);
+  GroupHarness<RootMachine> root(kHigh);
+  ASSERT_TRUE(plain.Apply(Put("key: 'a'")).ok());
+  Adoption first, last;
+  first.leases.push_back({7, 9, 4});
+  last.revision = plain.store().revision();
+  last.opening.shards.push_back({kLow, {}});
+  last.opening.users = plain.directory().Export();
+  for (const Adoption& piece : {first, first, last, last}) {
+    ASSERT_TRUE(plain.Apply(FreezeCommand()).ok());
+    plain.Restart();
+    EXPECT_FALSE(plain.Apply(Put("key: 'late'")).ok());
+    ASSERT_TRUE(root.Apply(AdoptCommand(piece)).ok());
+    root.Restart();
+  }
+  EXPECT_EQ(root.lessor().Find(7)->remaining, 4);
+  EXPECT_EQ(root.machine().feeds().Newest(kLow), last.revision + 1);
+  first.leases.front().id = 8;
+  ASSERT_TRUE(root.Apply(AdoptCommand(first)).ok());
+  EXPECT_FALSE(root.lessor().Find(8)) << "a late piece must not bring a lease back";
+
+  ASSERT_TRUE(plain.Apply(ThawCommand()).ok());
+  plain.Restart();
+  EXPECT_TRUE(plain.Apply(Put("key: 'b'")).ok());
+}
 
 TEST_F(Machines, AWriteTakesItsTicketOnlyInItsTermAfterItsItemsAndForItsOwnKeys) {
   const std::string put = Put("key: 'a' value: '1'");
