@@ -188,12 +188,13 @@ class EncryptionTest(unittest.TestCase):
 
     def test_parity_is_made_without_the_key(self):
         site = Site()
-        member, body = site.members[0], marked(9 * MIB)
+        member, body = site.members[0], marked(MIB) * 65  # it fills an extent
         disks = [site.folder / f"disk{number}" for number in range(6)]
         member.extra += [f"--disk={disk}" for disk in disks]
         with site:
             site.client().put("bucket").ok()
             site.client().put("bucket/large", body).ok()
+            self.expect_object(site.client(), "bucket/large", body)
             member.key_file.write_text(secrets.token_hex(32))
             site.restart(member)
             site.wait_lacking(member)
