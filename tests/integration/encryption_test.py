@@ -149,9 +149,12 @@ class EncryptionTest(unittest.TestCase):
             new = secrets.token_hex(32)
             for member in site.members[:2]:
                 member.key_file.write_text(f"{site.master}\n{new}\n")
-            self.assertRegex(site.must("objects", "rotate-key", status=1), f"add the new key .*{keyless.name}")
+            wait_for(lambda: "differs on m1 and m2" in run_cairn(
+                "objects", "rotate-key", f"--endpoints={keyless.client}").stderr, "the rotation is refused")
             keyless.key_file.write_text(f"{site.master}\n{new}\n")
             site.wait_shown("the master key is", "objects", "rotate-key")
+            self.expect_encrypted(outside.put("bucket/later", marked(MIB)))
+            self.expect_object(other, "bucket/later", marked(MIB))
             self.assertEqual(site.found(SECRET), {})
             self.assertEqual(set(site.found(site.master.encode())), {member.key_file for member in site.members})
             self.assertEqual(site.found(bytes.fromhex(site.master)), {})
@@ -290,8 +293,9 @@ class EncryptionTest(unittest.TestCase):
 
             member.key_file.write_text(f"{site.master}\n{new}\n")
             with subprocess.Popen([BINARY, "objects", "rotate-key", f"--endpoints={member.client}"],
-                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as rotation:
                 site.start_again(member)
+                rotation.kill()
             site.wait_shown("the master key is", "objects", "rotate-key")
             s3.put("bucket/second", body).ok()
             member.key_file.write_text(new)

@@ -22,7 +22,7 @@ pb::WrappedKeys ReadWrappedKeys(const mvcc::Store& store) {
 }
 
 // After a restart, a writer's earlier session lasts for a while.
-std::vector<std::string> WritersLacking(const mvcc::Store& store, uint64_t master) {
+std::vector<std::string> WritersLacking(const mvcc::Store& store, uint64_t master, bool as_last) {
   std::map<std::string, pb::KeyHolder> latest;
   store.VisitSystem(kKeyHolderPrefix, [&](std::string_view, std::string_view value) {
     pb::KeyHolder holder;
@@ -31,7 +31,9 @@ std::vector<std::string> WritersLacking(const mvcc::Store& store, uint64_t maste
   });
   std::vector<std::string> names;
   for (const auto& [name, holder] : latest) {
-    if (!absl::c_linear_search(holder.masters(), master)) names.push_back(name);
+    if (!absl::c_linear_search(holder.masters(), master) ||
+        (as_last && *holder.masters().rbegin() != master))
+      names.push_back(name);
   }
   return names;
 }

@@ -15,8 +15,10 @@ inline constexpr std::string_view kLedgerKeysRecord = "ledger/keys";
 
 // Without keys if the store is not encrypted.
 pb::WrappedKeys ReadWrappedKeys(const mvcc::Store& store);
-// The names of the writers whose files lack this master key, sorted.
-std::vector<std::string> WritersLacking(const mvcc::Store& store, uint64_t master);
+// The names of the writers whose files lack this master key, sorted. With `as_last`, it must be
+// their last one.
+std::vector<std::string> WritersLacking(const mvcc::Store& store, uint64_t master,
+                                        bool as_last = false);
 
 // Unavailable: `next` was made from another record than the present one.
 Status ApplyAddKey(const mvcc::Store& store, LedgerTxn& txn, pb::WrappedKeys next);

@@ -52,14 +52,18 @@ void KeyRotation::Rotate(member::GroupMember& files, env::Time deadline,
   // Another member may have the key.
   if (!next.ok()) return answer(Status(StatusCode::kUnavailable, next.status().message()));
   const std::string id = log::Hex(next->master());
-  if (next->master() == present.master())
-    return answer("the master key is " + id +
-                  " already; for another, add a line to --master-key-file\n");
-  if (const auto names = objects::WritersLacking(files.store(), next->master()); !names.empty()) {
-    return answer(Status(StatusCode::kFailedPrecondition,
-                         "add the new key " + id + " to the --master-key-file of " +
-                             monitor::Printable(monitor::Listed(names)) + " first"));
+  // This comes first. Only this member may lack the new key, and then the rotation is not done.
+  const auto others = objects::WritersLacking(files.store(), next->master(), /*as_last=*/true);
+  if (!others.empty()) {
+    return answer(
+        Status(StatusCode::kFailedPrecondition,
+               "--master-key-file must end with the same key on all members, but differs on " +
+                   monitor::Printable(monitor::Listed(others))));
   }
+  if (next->master() == present.master())
+    return answer(Status(
+        StatusCode::kAlreadyExists,
+        "the master key is " + id + " already; for another, add a line to --master-key-file"));
   objects::pb::LedgerCommand command;
   *command.mutable_add_key() = *next;
   const std::string line = "the master key is now " + id + "; earlier backups still need " +

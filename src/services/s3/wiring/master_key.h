@@ -11,7 +11,7 @@
 namespace cairn::s3 {
 
 // The request is empty, and the answer a line for the operator. It may be repeated.
-// FailedPrecondition: some members do not have the new key.
+// FailedPrecondition: the members' files differ. AlreadyExists: their last key is in use.
 inline constexpr char kRotateKeyCall[] = "/cairnpb.Objects/RotateKey";
 
 // Ok without a file.
