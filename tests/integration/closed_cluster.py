@@ -6,6 +6,7 @@ import collections
 import contextlib
 import http.client
 import json
+import os
 import queue
 import socket
 import struct
@@ -82,13 +83,15 @@ class ClosedCluster(S3Cluster):
         self.sign("root")
         self.etcdctl_flags = self.authority.etcdctl_flags("root")
         self.member = self.members[0]
+        (self.folder / "master.key").write_text(os.urandom(32).hex(), encoding="utf-8")
         for member in self.members:
             member.client_scheme, member.ssl_context = "https", self.contexts["root"]
             member.zookeeper, member.pages, member.mounts = free_ports(3)
             member.extra += [*self.authority.server_flags("client"), f"--audit-log={self.folder / member.name}.audit",
                              f"--listen-zookeeper-urls=tls://127.0.0.1:{member.zookeeper}",
                              f"--listen-zookeeper-admin-urls=http://127.0.0.1:{member.pages}",
-                             f"--listen-mount-urls=https://127.0.0.1:{member.mounts}"]
+                             f"--listen-mount-urls=https://127.0.0.1:{member.mounts}",
+                             f"--master-key-file={self.folder}/master.key"]
 
     def end(self):
         for channel in self.channels.values():
