@@ -2,6 +2,7 @@
 """The audit log of all services, and who has used an open cluster lately."""
 
 import json
+import types
 import unittest
 
 import needs
@@ -9,7 +10,7 @@ import needs
 needs.modules("python3-grpcio", "grpc")
 
 from closed_cluster import OK, REFUSED, Caller, ClosedCluster, MountLink, jute
-from cluster import run_cairn, wait_for
+from cluster import BINARY, Lines, free_ports, run_cairn, wait_for
 from s3_client import Key, b64
 
 PUT, WATCH = "/etcdserverpb.KV/Put", "/etcdserverpb.Watch/Watch"
@@ -68,13 +69,18 @@ class Audit(unittest.TestCase):
         cluster.member = cluster.members[1]  # commands go to the other one, which alone has the store shop
         self.use_all(APP, OK)
         cluster.add_user("app", "read", "store:shop/other")
-        shown = cluster.close()
+        # Without --yes, it only shows.
+        shown = wait_for(lambda: "No answer" not in (text := cluster.cairn("user", "close").stdout) and text, "a list")
         for used in ("store:default", "store:shop", "store:shards", "volume:ledger", "fs:home", "zookeeper:/"):
             self.assertRegex(shown, rf"{used} +127\.0\.0\.1 +app ")
 
+        cluster.close()
         self.use_all(APP, REFUSED)
         self.expect_all("refusals")
         self.expect("refusals", "Volume/Session", target="ledger", user="cluster:app")
+        cluster.sign("unknown")
+        cluster.grpc(Caller(certificate="unknown"), "/cairnpb.Blocks/Read", {})
+        self.expect("refusals", "Blocks/Read", certificate="unknown")
         cluster.log_in("app", "default", "wrong-secret")
         self.expect("refusals", "Auth/Authenticate", user="app")
         token = cluster.log_in("app", "default")
@@ -123,6 +129,19 @@ class Audit(unittest.TestCase):
         cluster.client().delete_keys("data", ["one"]).ok()
         for call in ("PutObject", "DeleteObjects"):
             self.expect("access", call, target="data", key="one", access_key=cluster.key.id)
+
+        token, address = cluster.folder / "token", f"127.0.0.1:{free_ports(1)[0]}"
+        cluster.must("node", "add", "g1", "--for=gateway", f"--token={token}")
+        self.assertEqual(self.expect("changes", "Objects/ChangeTokens")["request"]["add"]["name"], "g1")
+        with Lines([BINARY, "data-node", f"--token={token}", f"--data-dir={cluster.folder}/g1", "--audit-log-data",
+                    f"--listen-s3-urls=http://{address}", f"--audit-log={cluster.folder}/g1.audit"], {}) as node:
+            wait_for(lambda: cluster.serves(types.SimpleNamespace(s3=address)), "g1", explain=lambda: str(node.lines))
+            cluster.client(key=cluster.add_key("app", "--for=app"), address=address).get("data/one")
+            self.expect("refusals", "GetObject", user="app", member="")
+            cluster.must("node", "revoke", "g1", "--yes")
+            wait_for(lambda: any(line.get("service") == "data" for line in self.lines("refusals")), "g1 is refused")
+            node.process.terminate()
+            self.assertEqual(node.wait_for_end(), 0)
         self.expect_no_secrets()
 
 

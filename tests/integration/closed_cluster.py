@@ -8,6 +8,7 @@ import http.client
 import json
 import os
 import queue
+import select
 import socket
 import struct
 
@@ -137,6 +138,8 @@ class ClosedCluster(S3Cluster):
         headers = {"cairn-store": store, **({"authorization": caller.tokens[store]} if caller.tokens else {})}
         link = self.channels.setdefault((self.member.name, caller.certificate, "http"), http.client.HTTPSConnection(
             self.member.client, timeout=PATIENCE_S, context=self.contexts[caller.certificate]))
+        if link.sock and select.select([link.sock], [], [], 0)[0]:
+            link.close()  # the member has closed it
         link.request(*(("GET", path, None) if request is None else ("POST", path, json.dumps(request))), headers)
         with link.getresponse() as answer:
             line = answer.readline() if answer.chunked else answer.read()

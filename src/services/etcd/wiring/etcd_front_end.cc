@@ -35,12 +35,11 @@ void AuditCallsOf(StoreApi& api) {
     return {*caller != nullptr ? (*caller)->name : "",
             callers.enabled() ? callers.MayAdminister(*caller).ok() : api.caught_up()};
   };
-  AuditCalls(
-      api.site(),
-      {.name = api.group().name(),
-       .part = api.fronted() ? AuditedStore::Part::kRoot : AuditedStore::Part::kWhole,
-       .is_open = [&](const http::CallInfo&) { return !callers.enabled() && api.caught_up(); },
-       .identify = identify});
+  AuditCalls(api.site(),
+             {.name = api.group().name(),
+              .part = api.fronted() ? AuditedStore::Part::kRoot : AuditedStore::Part::kWhole,
+              .is_open = [&](const http::CallInfo&) { return !callers.enabled(); },
+              .identify = identify});
 }
 
 }  // namespace

@@ -227,11 +227,16 @@ class AuditNote final : public http::CallNote {
   void Step(std::string_view step, std::string_view key, const Status& status) {
     // When the user is removed later, the token no longer tells who it was.
     if (status.ok() && !std::exchange(stepped_, true)) Identify(Read());
+    if (of_stranger && status.ok()) {
+      const Texts texts = Read();
+      frontend::Strangers::Note(texts.store, texts.peer, texts.certificate);
+    }
     Tell(step, key, status);
   }
 
   audit::Details details{.changes = false};
   AuditedStore::Who who;
+  bool of_stranger = false;  // each step counts as a use
 
  private:
   struct Texts {
@@ -255,6 +260,7 @@ class AuditNote final : public http::CallNote {
   }
 
   void Tell(std::string_view step, std::string_view key, const Status& status) {
+    if (!audit::Wants(audit::Kind::kRefusal)) return;
     const bool unknown = !status.ok() && IsRefusedLogin(ToEtcdError(status));
     // etcd also says this to a certificate that names no user.
     const bool not_found = !status.ok() && IsEtcdError(status, Reason::kUserNotFound);
@@ -312,7 +318,8 @@ void ObserveCall(const std::shared_ptr<const AuditedStore>& store, const http::C
   const bool data = keys || info.path.starts_with("/v3") || call == "Volume/Session";
   const bool open = data && store->is_open(info);
   if (open) frontend::Strangers::Note(store->name, info.peer, info.common_name);
-  if (!audit::Wants(audit::Kind::kRefusal) || ref.session() == nullptr) return;
+  const bool lasts = open && call == "Volume/Session";
+  if (!(lasts || audit::Wants(audit::Kind::kRefusal)) || ref.session() == nullptr) return;
   if (!data) {
     if (call.starts_with("Health/") || call == "Root/Identify") return;
     return ref.session()->SetNote(ref, NoteOfOperator(store, info, call, message));
@@ -323,6 +330,7 @@ void ObserveCall(const std::shared_ptr<const AuditedStore>& store, const http::C
   std::string more;
   auto note = std::make_unique<AuditNote>(store, info, KeyOfCall(call, message, &more));
   note->details.request = std::move(more);
+  note->of_stranger = lasts;
   if (!info.resumed.empty()) note->who = store->identify(info);
   ref.session()->SetNote(ref, std::move(note));
 }
