@@ -88,7 +88,9 @@ Result<std::string> Side::Setting(const std::string& name) const {
 
 Result<s3::ClientAnswer> Side::Head(const ListedVersion& version, s3::NamedValues query) const {
   s3::ClientRequest request = For("HEAD", version, std::move(query));
-  if (!version.etag.empty()) request.headers.emplace_back("if-match", '"' + version.etag + '"');
+  // For an encrypted folder, MinIO's HEAD has another ETag than its list.
+  if (version.size > 0 && !version.etag.empty())
+    request.headers.emplace_back("if-match", '"' + version.etag + '"');
   return client.Call(std::move(request));
 }
 
