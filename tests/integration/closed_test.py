@@ -178,7 +178,7 @@ class Closed(unittest.TestCase):
             site.ensure_created("store", "lone", "--members=m3")
             for line in ("close --yes", "add anna", "grant anna write store:lone"):
                 site.user(line)
-            site.members[2].stop()
+            site.members[2].terminate()
             site.put_again("has", "a leader")
             request = {"role": "user:anna"}
             headers = {"Authorization": site.token("default", "root")}
