@@ -1,7 +1,6 @@
 #include "src/objects/chain/puller.h"
 
 #include <algorithm>
-#include <bit>
 #include <numeric>
 #include <utility>
 
@@ -15,6 +14,9 @@ constexpr size_t kMaxPulls = 256;
 constexpr size_t kDeletesRemembered = 1024;
 // On an idle disk, this many are being read, sent or written at once.
 constexpr size_t kPullSteps = 4;
+
+// A step of a fragment is a unit, and may read k others.
+size_t StepsAtOnce(CopyId copy) { return IsFragment(copy.generation) ? 2 : kPullSteps; }
 
 Status CopyWasDeleted() { return {StatusCode::kAborted, "the copy was deleted"}; }
 
@@ -70,10 +72,10 @@ bool Puller::IsUrgent() const {
 void Puller::Begin() {
   Budget& memory = disk_.pull_memory();
   run_.step_blocks = std::clamp(BlocksIn(memory.limit() / kPullSteps), 8u, kMaxFrameBlocks);
-  // A step of a fragment may read k others.
   const Scheme scheme = Fragment::Of(orders_.front().copy.generation).scheme;
-  if (scheme.coded()) run_.step_blocks = std::min(std::bit_floor(run_.step_blocks), kUnitBlocks);
-  run_.memory = memory.Take(kPullSteps * BytesOf(run_.step_blocks) * scheme.data);
+  if (scheme.coded()) run_.step_blocks = kUnitBlocks;
+  run_.memory =
+      memory.Take(StepsAtOnce(orders_.front().copy) * BytesOf(run_.step_blocks) * scheme.data);
   run_.writer = disk_.disk().Receive(orders_.front().copy,
                                      [this](const Result<uint32_t>& end) { OnWritten(end); });
   Watch();
@@ -94,7 +96,7 @@ void Puller::Advance() {
     return run_.writer->Publish();
   }
   const Fetcher::Target target{order.copy.generation, order.live, IsUrgent()};
-  const size_t steps = disk_.pacer().in_demand() && !target.urgent ? 1 : kPullSteps;
+  const size_t steps = disk_.pacer().in_demand() && !target.urgent ? 1 : StepsAtOnce(order.copy);
   while (!order.missing.empty() && run_.fetching.size() + run_.unwritten.size() < steps) {
     BlockRange& rest = order.missing.front();
     BlockRange blocks{rest.begin, std::min(rest.end, rest.begin + run_.step_blocks)};

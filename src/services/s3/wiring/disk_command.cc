@@ -268,7 +268,12 @@ Printed ShowOrSetCoding(RootClient& cluster, const Invocation& call) {
   if (!call.operands.empty()) {
     const Result<objects::pb::Coding> coding = CodingOf(call);
     if (!coding.ok()) return coding.status();
-    if (auto set = cluster.Ask(calls::kCoding, coding->SerializeAsString()); !set.ok()) return set;
+    // Ask would also repeat a refusal until the command's time is over.
+    const std::string request = coding->SerializeAsString();
+    if (const auto found = AskForFigures(cluster); !found.ok()) return found.status();
+    Status set = cluster.Tell(calls::kCoding, request).status();
+    if (set.code() == StatusCode::kUnavailable) set = cluster.Ask(calls::kCoding, request).status();
+    if (!set.ok()) return set;
   } else if (call.Has("after")) {
     return Invalid("--after needs a scheme, such as auto");
   }
