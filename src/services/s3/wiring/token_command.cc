@@ -24,9 +24,11 @@ constexpr std::array<std::string_view, TokenRecord::Use_ARRAYSIZE> kTokenUses = 
     "unused", "data-node", "worker", "gateway"};
 
 Result<Tokens> AskForTokens(RootClient& cluster) {
-  const Result<std::string> bytes = cluster.Ask(calls::kTokens, "");
-  if (bytes.status().code() == StatusCode::kUnimplemented) return Tokens();  // a member of 0.3.0
-  return ParsedReply<Tokens>(bytes);
+  // A member of 0.3.0 lacks the call, and Ask would wait for a newer one.
+  if (const auto found = cluster.Ask(calls::kFigures, ""); !found.ok()) return found.status();
+  const Result<std::string> bytes = cluster.Tell(calls::kTokens, "");
+  if (bytes.status().code() == StatusCode::kUnimplemented) return Tokens();
+  return ParsedReply<Tokens>(bytes.ok() ? bytes : cluster.Ask(calls::kTokens, ""));
 }
 
 std::string NoteOnOldTokens(const Tokens& all) {
