@@ -120,7 +120,7 @@ class Users(S3Case):
         hers, accounts = (re.search(r"job_\w+", run(key, "out").stdout)[0] for key in (cleo, self.cluster.key))
         narrow = self.key("narrow", "--jobs", f"--buckets={self.bucket}", "--prefixes=out/")
         for key, job in ((narrow, accounts), (cleo, accounts), (self.user("dora", "write jobs").key, hers)):
-            for verb in ("status", "logs", "kill"):
+            for verb in ("status", "log", "kill"):
                 self.assertIn("no such job", self.cluster.job(verb, job, key=key).stderr)
         self.assertIn(hers, self.cluster.job("ls", key=cleo).stdout)
         self.root("user", "rm", "cleo", "--yes")
