@@ -60,7 +60,7 @@ class BrokenLink(unittest.TestCase):
             links.cut(leader, far)
 
             def status(member):
-                return run_cairn("status", f"--endpoints={member.endpoint()}").stdout
+                return run_cairn("status", f"--endpoints={member.endpoint()}").stdout.partition("\nLatest")[0]
 
             def tells_the_truth(member):
                 text = status(member)
