@@ -148,8 +148,11 @@ class RightsRun final : public bucket::StoreRun {
         return Find(store.name) != nullptr;
       });
     }
-    StartClient(client_host_, operator_, [this](env::sim::Process& process) {
-      process.OnDeath([this] { probes_.clear(); });
+    client_host_.Start([this](env::sim::Process& process) {
+      process.OnDeath([this] {
+        probes_.clear();
+        operator_.reset();
+      });
       operator_.emplace(process, judge_);
     });
     if (!AwaitOperator()) return;
