@@ -106,6 +106,20 @@ class Conversion(unittest.TestCase):
             self.assertEqual(call("Range", key=b"leased").count, 0)
             self.assertEqual(cluster.store("shard", STORE), "shop is sharded\n")
 
+    def test_a_closed_cluster_keeps_its_tokens_and_stays_closed(self):
+        with ShardedCluster(None, size=1) as cluster:
+            password = cluster.folder / "password"
+            password.write_text("root")
+            closed = cluster.cairn("user", "close", "--yes", f"--new-password-file={password}")
+            self.assertEqual(closed.returncode, 0, closed)
+            cluster.admin_flags.append("--user=root:root")
+            call, = self.connect(cluster, "root")
+            cluster.store("shard", STORE)
+            call("Put", key=b"k")
+            call.metadata.clear()
+            with self.assertRaisesRegex(grpc.RpcError, "user name is empty"):
+                call("Range", key=b"k")
+
     def test_a_survivor_without_the_root_gets_the_plain_store_back(self):
         with Cluster(2) as cluster, contextlib.closing(sharding_bank.Client(cluster.members[:1], "shop")) as shop:
             survivor = cluster.members[0]

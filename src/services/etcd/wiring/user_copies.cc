@@ -116,6 +116,11 @@ void UserCopies::SendAll() {
 void UserCopies::Send(member::GroupMember& group) {
   std::string secret(auth::kSecretBytes, '\0'), command;
   executor_.FillSecret(secret);
+  // A root keeps the tokens of the plain store that it has adopted.
+  const auth::Directory& own = group.directory();
+  const uint64_t distance = group.id().value - group.record().began_in().value;
+  if (own.cluster() != nullptr && own.copy_mark().origin + distance == group.cluster().id().value)
+    secret = own.cluster()->token_secret();
   const auth::Directory& users = host_.group().directory();
   command::Encode(command::Kind::kClusterUsers,
                   users.CopyFor(group.cluster().id().value, ScopeOf(group), secret), &command);

@@ -209,6 +209,8 @@ void RootLeader::TakeTicket(const Request& request, Reply reply) {
 
 void RootLeader::TakeNow(const Request& request, Reply reply) {
   if (!CanDraw(0) || machine_.list().shards.empty()) return reply.Decline();
+  // It may have adopted a store that had not got the cluster's users yet.
+  if (!group_.serves() && group_.LacksUsers()) return reply.Decline();
   Question question{.reply = std::move(reply), .below = lead_->next};
   if (!codec::Decode(request.body, question.list_version, codec::Rest(question.leases)))
     return question.reply.Fail(command::Malformed());
