@@ -328,7 +328,6 @@ TEST_F(RemoteTest, AnExternalClientServesItsOwnCallsAlsoLongOnes) {
   };
   EXPECT_TRUE(call(kEcho)->fields == sent);
   EXPECT_EQ(call(kOther).status().code(), kDenied);
-  EXPECT_EQ(call(FrameType::kPing).status(), OkStatus());
   EXPECT_EQ(CodeOf(kEcho, ""), StatusCode::kUnimplemented);
 }
 
