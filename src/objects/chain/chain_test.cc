@@ -20,6 +20,7 @@
 #include "src/objects/chain/served_disk.h"
 #include "src/objects/disk/blocks.h"
 #include "src/objects/disk/disk.h"
+#include "src/objects/stripe.h"
 
 namespace cairn::objects::chain_test {
 
@@ -783,6 +784,33 @@ TEST_F(ChainTest, APullMakesAGoodCopyFromDamagedOnes) {
   const uint32_t from = 20 * kBlockDataBytes;
   EXPECT_TRUE(Reads(gateway_, {{extent, 0, 40'000}, {extent, from, 14 * from}},
                     bytes.substr(0, 40'000) + bytes.substr(from)));
+}
+
+TEST_F(ChainTest, AStripeWaitsForNoDeadMachineAndGivesNoFiller) {
+  Begin(3);
+  const std::string bytes = Bytes(200 * kBlockDataBytes);
+  const ExtentId extent = Write(0, bytes)[0].extent;
+  std::vector<Place>& places = records_.extents.at(extent).chain.places;
+  std::vector<Place> fragments = records_.disks;
+  for (uint32_t i = 0; i < 3; ++i) {
+    fragments[i].generation = Fragment{{2, 1}, i}.bits() + 2;
+    const auto pull = [&](auto done) {
+      members_[gateway_]->client->Pull(extent, fragments[i], places, {{1, 200}}, {}, done);
+    };
+    ASSERT_EQ(Call<Status>(gateway_, pull), OkStatus());
+  }
+  places = fragments;
+  const Slices live{{extent, kBlockDataBytes, 199 * kBlockDataBytes}};
+  EXPECT_TRUE(Reads(gateway_, live, bytes.substr(kBlockDataBytes)));
+  EXPECT_EQ(End(BeginGet(gateway_, {{extent, 0, 5}})).code(), StatusCode::kDataLoss);
+  EXPECT_TRUE(records_.damaged.empty());
+
+  for (const size_t i : {0, 1}) Host(i).Kill(CrashKind::kPower);
+  world_->RunFor(milliseconds(1));
+  Start(1);
+  const env::Time began = world_->now();
+  EXPECT_TRUE(Reads(gateway_, live, bytes.substr(kBlockDataBytes)));
+  EXPECT_LT(world_->now() - began, seconds(2));
 }
 
 TEST_F(ChainTest, APartialPullTakesAllThatIsLeft) {

@@ -75,12 +75,15 @@ class Fetcher::StripeFetch final : public Fetch {
   }
 
  private:
+  static constexpr env::Duration kAskAgainWithin = env::milliseconds(2500);
+
   // The files with the same content.
   struct Source {
     uint32_t index = 0;
     std::vector<Place> places = {};
     std::shared_ptr<Fetch> fetch = nullptr;  // while it is awaited
     bool slow = false;
+    bool asked_again = false;
     Budget::Loan memory = {};
   };
 
@@ -186,11 +189,16 @@ class Fetcher::StripeFetch final : public Fetch {
     const auto files = std::make_shared<Chain>();
     files->extent = chain_->extent;
     files->places = source->places;
-    const auto done = [this, source, given, wake](Result<SharedBytes> bytes) {
+    const auto done = [this, source, columns, given, wake](Result<SharedBytes> bytes) {
       source->fetch.reset();
       if (bytes.ok()) {
         (*given)[source->index] = *std::move(bytes);
       } else if (bytes.status().code() != StatusCode::kDataLoss) {
+        // A machine that has restarted resets its old connection. Without its fragment, this read
+        // might wait for dead ones.
+        const bool early = fetcher_.port_.executor.Now() - made_ < kAskAgainWithin;
+        if (early && !std::exchange(source->asked_again, true))
+          return Ask(source, columns, given, wake);
         silence_ = bytes.status();
         for (const Place& place : source->places) {
           if (source->places.size() == 1 || fetcher_.IsShunned(place.disk))
@@ -205,6 +213,7 @@ class Fetcher::StripeFetch final : public Fetch {
   Fetcher& fetcher_;
   const std::shared_ptr<const Chain> chain_;
   const bool urgent_;
+  const env::Time made_ = fetcher_.port_.executor.Now();
   OnBlocks done_;
   bool began_ = false;
   node::Timer soon_;
