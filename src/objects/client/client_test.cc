@@ -9,10 +9,12 @@
 #include <vector>
 
 #include "src/cluster/membership/majority_clock.h"
+#include "src/cluster/version/versions.h"
 #include "src/env/sim/loops.h"
 #include "src/objects/catalog/catalog_harness.h"
 #include "src/objects/client/session.h"
 #include "src/replication/replica/replica_harness.h"
+#include "src/store/auth/directory.h"
 
 namespace cairn::objects::client_test {
 namespace {
@@ -203,6 +205,25 @@ TEST_F(ClientTest, FullDisksRefuseOnlyWhatAddsData) {
       [this](Done<std::string> done) { client_->ProposeNewData("any", std::move(done)); });
   EXPECT_EQ(Await(job).status().reason(), Reason::kNoSpace);
   EXPECT_EQ(replica_->commands, 1);
+}
+
+TEST_F(ClientTest, APolicyWaitsUntilAllMembersKnowIt) {
+  Start();
+  const auth::Directory directory;
+  const version::Versions versions(store(), {version::kFirst, version::kFifth});
+  client_->Follow(directory, versions);
+  catalogpb::Write write = CreateBucket("b");
+  catalogpb::Policy::Statement& statement = *write.mutable_set_policy()->add_statements();
+  statement.set_deny(true);
+  statement.set_everybody(true);
+  statement.add_actions("*");
+  statement.add_resources("*");
+  const auto policy = Send(write);
+  const auto put = Send(Put("k", "v"));
+  EXPECT_EQ(Await(policy)->outcome(), catalogpb::NOT_UPGRADED);
+  EXPECT_EQ(Await(put)->outcome(), catalogpb::OK);
+  EXPECT_EQ(Try(write), catalogpb::OK);
+  EXPECT_EQ(Try(Put("k", "v")), catalogpb::ACCESS_DENIED);
 }
 
 TEST_F(ClientTest, AHeavyTurnTakesSeveralCommands) {

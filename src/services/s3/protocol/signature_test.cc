@@ -83,7 +83,7 @@ TEST_F(Signatures, EachFaultHasItsError) {
             "AuthorizationHeaderMalformed");
   EXPECT_EQ(with("/s3/", "/sts/"), "AuthorizationHeaderMalformed");
   EXPECT_EQ(with("/20130524/", "/20130523/"), "AuthorizationHeaderMalformed");
-  EXPECT_EQ(with("AWS4-HMAC-SHA256", "AWS"), "InvalidRequest");
+  EXPECT_EQ(with("AWS4-HMAC-SHA256", "AWS"), "InvalidArgument");
   EXPECT_EQ(with("AWS4-HMAC", "AWS4-ECDSA-P256"), "NotImplemented");
   EXPECT_EQ(with("x-amz-content-sha256:", "other:"), "InvalidRequest");
   EXPECT_EQ(with("range:", "x-amz-security-token:"), "ExpiredToken");
