@@ -471,7 +471,7 @@ cmd_bench() {
   build release cairn cairn-load cairn-http-echo cairn-sqlite
   case "$*" in *--page* | *--shapes*library* | *--shapes?all*) build release cairn-node-bench ;; esac
   # Other builds of Python often cannot load SQLite's extensions.
-  case " $* " in *" --sqlite "* | *" --page"*) exec /usr/bin/python3 -B bench/compare.py "$@" ;; esac
+  case " $* " in *" --sqlite "* | *" --closed "* | *" --page"*) exec /usr/bin/python3 -B bench/compare.py "$@" ;; esac
   exec python3 -B bench/compare.py "$@"
 }
 

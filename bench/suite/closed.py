@@ -56,7 +56,7 @@ class Services(Cluster):
         self.link = self.folder / "ledger.db"
         settings = "cacert: cert.pem\n"
         if self.system.users:
-            password = self.folder / "password"
+            password = self.folder / "ledger.db.password"
             password.touch(0o600)
             password.write_text("secret", encoding="utf-8")
             self.cairn("user", "add", "ann", f"--new-password-file={password}")
@@ -64,7 +64,7 @@ class Services(Cluster):
             self.cairn("user", "close", "--yes", f"--new-password-file={password}")
             added = self.cairn("key", "add", "bench", "--for=ann", "--user=root:secret")
             self.client_flags.append("--user=ann:secret")
-            settings += "user: ann\npassword-file: password\n"
+            settings += "user: ann\npassword-file: ledger.db.password\n"
         else:
             added = self.cairn("key", "add", "bench")
         self.key = ":".join(re.findall(r"^export AWS_\w+=(\S+)$", added, re.MULTILINE))
@@ -112,7 +112,7 @@ def prepare(options: argparse.Namespace) -> Prepared:
     if not set(wanted) <= set(SHAPES):
         raise ValueError(f"--closed has the shapes {', '.join(SHAPES)}")
     command = [str(options.cairn.resolve()), "server"]
-    plan = [(Group((shape,), functools.partial(measure, {}), lambda o, _: o.seconds + 1, True, False), [shape])
+    plan = [(Group((shape,), functools.partial(measure, {}), lambda o, _: float(o.seconds), True, False), [shape])
             for shape in wanted]
     return plan, [System(OPEN, command, tls=True), System(OURS, command, tls=True, users=True)]
 
