@@ -150,7 +150,8 @@ class EncryptionTest(unittest.TestCase):
             for member in site.members[:2]:
                 member.key_file.write_text(f"{site.master}\n{new}\n")
             wait_for(lambda: "differs on m1 and m2" in run_cairn(
-                "objects", "rotate-key", f"--endpoints={keyless.client}").stderr, "the rotation is refused")
+                "objects", "rotate-key", f"--endpoints={keyless.client}", "--command-timeout=1s").stderr,
+                "the rotation is refused")
             keyless.key_file.write_text(f"{site.master}\n{new}\n")
             site.wait_shown("the master key is", "objects", "rotate-key")
             self.expect_encrypted(outside.put("bucket/later", marked(MIB)))
@@ -206,7 +207,8 @@ class EncryptionTest(unittest.TestCase):
             member.kill()
             shutil.rmtree(disks[0])
             member.key_file.write_text(site.master)
-            site.start_again(member)
+            member.start()
+            site.wait_serving()
             self.expect_object(site.client(), "bucket/large", body)
             self.assertEqual(site.found(SECRET), {})
 

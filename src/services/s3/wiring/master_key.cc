@@ -27,22 +27,25 @@ Status CheckMasterKeyFile(const frontend::Process& process, const objects::NodeO
 }
 
 frontend::RootCall KeyRotation::AsRootCall() {
-  return {kRotateKeyCall,
-          [this](std::string_view, env::Time deadline, const frontend::RootCall::Answer& answer) {
-            const Status away(StatusCode::kUnavailable,
-                              "its copy of the store `files` does not serve; see `cairn status`");
-            if (node_.store() == nullptr) return answer(away);
-            const auto on_fresh = [this, deadline, answer, away](const Status& fresh) {
-              if (!fresh.ok() || node_.store() == nullptr) return answer(away);
-              Rotate(*node_.store(), deadline, answer);
-            };
-            node_.store()->replica().ReadIndex(deadline, lifetime_.Guard(on_fresh));
+  return {kRotateKeyCall, [this](std::string_view, env::Time deadline, const Answer& answer) {
+            Begin(deadline, answer, /*has_waited=*/false);
           }};
 }
 
+void KeyRotation::Begin(env::Time deadline, const Answer& answer, bool has_waited) {
+  const Status away(StatusCode::kUnavailable,
+                    "its copy of the store `files` does not serve; see `cairn status`");
+  if (node_.store() == nullptr) return answer(away);
+  const auto on_fresh = [=, this](const Status& fresh) {
+    if (!fresh.ok() || node_.store() == nullptr) return answer(away);
+    Rotate(*node_.store(), deadline, answer, has_waited);
+  };
+  node_.store()->replica().ReadIndex(deadline, lifetime_.Guard(on_fresh));
+}
+
 // It is one command, so after a crash either key is in use, and all files have both.
-void KeyRotation::Rotate(member::GroupMember& files, env::Time deadline,
-                         const frontend::RootCall::Answer& answer) {
+void KeyRotation::Rotate(member::GroupMember& files, env::Time deadline, const Answer& answer,
+                         bool has_waited) {
   const objects::pb::WrappedKeys present = objects::ReadWrappedKeys(files.store());
   if (present.keys().empty())
     return answer(Status(StatusCode::kNotFound,
@@ -60,10 +63,16 @@ void KeyRotation::Rotate(member::GroupMember& files, env::Time deadline,
                "--master-key-file must end with the same key on all members, but differs on " +
                    monitor::Printable(monitor::Listed(others))));
   }
-  if (next->master() == present.master())
-    return answer(Status(
-        StatusCode::kAlreadyExists,
-        "the master key is " + id + " already; for another, add a line to --master-key-file"));
+  if (next->master() == present.master()) {
+    if (has_waited)
+      return answer("the master key is " + id +
+                    " already; for another, add a line to --master-key-file\n");
+    // The others read their files every two seconds, and may not have told of a new key yet.
+    constexpr env::Duration kNewsTime = env::milliseconds(2500);
+    const auto again = [=, this] { Begin(deadline + kNewsTime, answer, /*has_waited=*/true); };
+    env_.executor.Schedule(env_.executor.Now() + kNewsTime, lifetime_.Guard(again));
+    return;
+  }
   objects::pb::LedgerCommand command;
   *command.mutable_add_key() = *next;
   const std::string line = "the master key is now " + id + "; earlier backups still need " +

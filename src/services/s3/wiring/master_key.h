@@ -11,7 +11,6 @@
 namespace cairn::s3 {
 
 // The request is empty, and the answer a line for the operator. It may be repeated.
-// FailedPrecondition: the members' files differ. AlreadyExists: their last key is in use.
 inline constexpr char kRotateKeyCall[] = "/cairnpb.Objects/RotateKey";
 
 // Ok without a file.
@@ -26,8 +25,11 @@ class KeyRotation {
   frontend::RootCall AsRootCall();
 
  private:
-  void Rotate(member::GroupMember& files, env::Time deadline,
-              const frontend::RootCall::Answer& answer);
+  using Answer = frontend::RootCall::Answer;
+
+  void Begin(env::Time deadline, const Answer& answer, bool has_waited);
+  void Rotate(member::GroupMember& files, env::Time deadline, const Answer& answer,
+              bool has_waited);
 
   const env::Env env_;
   objects::Node& node_;

@@ -264,17 +264,8 @@ Printed ReleaseHolds(RootClient& cluster, const Invocation& call) {
       "no backup holds the bytes of deleted objects and files now; make a new backup\n");
 }
 
-// Members read their files every two seconds, so an earlier answer may not know of the new key.
 Printed RotateMasterKey(RootClient& cluster, const Invocation&) {
-  env::posix::RealEnv real;
-  for (const env::Time until = real.loop().NowExact() + env::seconds(3);;) {
-    Printed line = cluster.Ask(kRotateKeyCall, "");
-    const bool done = line.status().code() == StatusCode::kAlreadyExists;
-    if (!done && line.status().code() != StatusCode::kFailedPrecondition) return line;
-    if (real.loop().NowExact() >= until)
-      return done ? Printed(line.status().message() + "\n") : line;
-    real.loop().RunTurn(env::milliseconds(200));
-  }
+  return cluster.Ask(kRotateKeyCall, "");
 }
 
 Printed DisarmFiles(RootClient& cluster, const Invocation&) {
