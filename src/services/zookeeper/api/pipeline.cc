@@ -348,6 +348,10 @@ bool Pipeline::ReviewUser() {
     EndSession();
   } else {
     FindUser();
+    // Its password may be that of a user by now.
+    const std::vector<Identity>& ids = authentication_.caller().identities;
+    if (IsStranger() && std::ranges::count(ids, "digest", &Identity::scheme) > 0)
+      connection_.Close();
   }
   return connection_.open();
 }
