@@ -24,7 +24,8 @@ size_t GroupChecks::NumberOf(NodeId id) const {
 }
 
 void GroupChecks::OnOpened(size_t i, member::GroupMember& member, wal::Wal& wal) {
-  if (member.name() != store_)
+  // A plain store may become the shard 0.
+  if (member.name() != store_ && member.name() != placement::ShardName(store_, 0))
     violations_.Report("copies", "its group is also that of " + member.name());
   Copy& copy = copies_[i];
   copy.member = &member;
