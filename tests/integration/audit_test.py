@@ -87,6 +87,7 @@ class Audit(unittest.TestCase):
         cluster.http(Caller(tokens={"default": token}), "/v3/auth/user/add", {"name": "evil", "password": "a-secret"})
         self.expect("refusals", "Auth/UserAdd", user="app", request={"name": "evil"})
         cluster.grpc(Caller(), "/etcdserverpb.Auth/UserAdd", {"1 name": b"\xff"})  # it cannot even be parsed
+        self.assertEqual(cluster.grpc(APP, "/etcdserverpb.Maintenance/Alarm", {"1 action": 0}), OK)  # no change
         cluster.zookeeper(Caller("app", "wrong-secret"), 11, b"")
         self.expect("refusals", "auth", user="digest:app")
         cluster.client(key=Key(cluster.key.secret, cluster.key.id)).get("data/swapped")

@@ -47,6 +47,15 @@ bool HasAnyOf(std::string_view message) {
   return false;
 }
 
+// Any user may list the alarms, and no spelling of that request may count as a change.
+bool ChangesAlarms(std::string_view message) {
+  int32_t action = 0;
+  for (ProtoReader r(message); r.Next();) {
+    if (r.key() == ProtoKey(1, ProtoType::kVarint)) action = r.int32();
+  }
+  return action != 0;
+}
+
 bool OnlyReads(std::string_view) { return false; }
 
 struct AuditRule {
@@ -70,7 +79,7 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
     {"Blocks/Read"},
     {"Blocks/Refill", HasAnyOf<5>},  // an extent's last piece
     {"Cluster/MemberList"},
-    {"Maintenance/Alarm", HasAnyOf<1>},
+    {"Maintenance/Alarm", ChangesAlarms},
     {"Maintenance/Downgrade", HasAnyOf<1>},
     {"Maintenance/Hash"},
     {"Maintenance/HashKV"},
