@@ -184,10 +184,11 @@ class EncryptionTest(unittest.TestCase):
             small = ("run", "-input", "s3://bucket/in/small", "-numReduceTasks", "0", "-output")
             self.assertEqual(site.job(*small, "s3://bucket/tiny", "-mapper", "cat").returncode, 0)
             self.assertEqual(self.expect_encrypted(s3.get("bucket/tiny/part-00000")).body.split(), [SECRET])
-            failed = site.job(*small, "s3://bucket/failed", "-mapper", "sh -c 'cat >&2; exit 7'",
-                              "-D", "mapreduce.map.maxattempts=1")
-            told = site.job("log", failed.stderr.split("`cairn job log ")[-1].split("`")[0])
-            self.assertIn(SECRET.decode(), told.stdout, failed.stderr + told.stderr)
+            for mapper in ("sh -c 'cat >&2; exit 7'", "cat"):
+                failed = site.job(*run, "s3://bucket/failed", "-mapper", mapper, "-reducer", "aggregate",
+                                  "-D", "mapreduce.map.maxattempts=1", "-D", "mapreduce.reduce.maxattempts=1")
+                told = site.job("log", failed.stderr.split("`cairn job log ")[-1].split("`")[0])
+                self.assertIn(SECRET.decode(), told.stdout, failed.stderr + told.stderr)
             self.assertEqual(site.found(SECRET), {})
 
     def test_parity_is_made_without_the_key(self):

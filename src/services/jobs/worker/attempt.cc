@@ -24,15 +24,21 @@ std::string PathOfCopy(const std::string& folder, const Spec& spec, size_t index
   return absl::StrCat(folder, "/", index, "/", StaysInFolder(last) ? last : item.name);
 }
 
-// They may quote the input, and the store keeps them in plain. The log is encrypted.
+// The store keeps messages in plain, but the log is encrypted. After these words, a message of
+// piped_child.cc or aggregate.cc may quote the input.
+std::string MoveQuoteToLog(const std::string& message, std::string& log) {
+  size_t quote = std::string::npos;
+  for (const char* words : {"Its stderr ends with", "the mapper wrote ", "the sum for "})
+    quote = std::min(quote, message.find(words));
+  if (quote == std::string::npos) return message;
+  absl::StrAppend(&log, "cairn: ", message, "\n");
+  return message.substr(0, quote) + "`cairn job log` shows more.";
+}
+
 void MoveMessagesToLog(TaskResult& result, std::string& log) {
-  for (const std::string& warning : result.warnings)
-    absl::StrAppend(&log, "cairn: ", warning, "\n");
-  if (!result.warnings.empty())
-    result.warnings = {"a task has warnings; `cairn job log` shows them"};
+  for (std::string& warning : result.warnings) warning = MoveQuoteToLog(warning, log);
   if (result.status.ok()) return;
-  absl::StrAppend(&log, "cairn: ", result.status.message(), "\n");
-  result.status = {result.status.code(), "`cairn job log` shows the cause"};
+  result.status = {result.status.code(), MoveQuoteToLog(result.status.message(), log)};
 }
 
 // The attempt does not fail for that.
