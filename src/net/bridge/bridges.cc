@@ -141,22 +141,24 @@ class BridgesImpl final : public Bridges {
     int silent_ticks_ = 0;
   };
 
-  // No record has the ports of workers, but each keeps a connection to some member.
-  bool LeadsTo(const env::Address& target) const {
+  // A peer port knows only the machines of the members' data ports. No record has the ports of
+  // workers, but each keeps a connection to some member.
+  bool LeadsTo(PortKind kind, const env::Address& target) const {
     const std::vector<env::Address> known = routes_().targets;
-    if (Has(known, target)) return true;
+    if (Has(known, target)) return kind == kind_;
     const std::string host = HostOf(target.text);
-    return kind_ == PortKind::kData && !known.empty() && !host.empty() &&
-           std::ranges::any_of(
-               accepted_, [&](const Accepted* each) { return HostOf(each->PeerName()) == host; });
+    if (kind != PortKind::kData || known.empty() || host.empty()) return false;
+    const auto is_there = [&host](const std::string& address) { return HostOf(address) == host; };
+    return kind_ == PortKind::kPeer ? std::ranges::any_of(known, is_there, &env::Address::text)
+                                    : std::ranges::any_of(accepted_, is_there, &Accepted::PeerName);
   }
 
   // A caller without TLS must not borrow this member's certificate.
-  void Join(std::unique_ptr<Socket> from, const env::Address& target) {
+  void Join(std::unique_ptr<Socket> from, PortKind kind, const env::Address& target) {
     pipes_.remove_if([](const Pipe& pipe) { return pipe.closed(); });
-    if (!routes_ || pipes_.size() >= kMostPipes || !LeadsTo(target)) return;
+    if (!routes_ || pipes_.size() >= kMostPipes || !LeadsTo(kind, target)) return;
     if (IsSecure(target) && !from->stream().IsEncrypted()) return;
-    pipes_.emplace_back(std::move(from), direct_.Connect(target), kind_, held_bytes_);
+    pipes_.emplace_back(std::move(from), direct_.Connect(target), kind, held_bytes_);
     TickLater();
   }
 

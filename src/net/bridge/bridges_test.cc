@@ -157,6 +157,15 @@ TEST_F(BridgesTest, LeadOnlyToKnownPortsOfTheSameKind) {
   EXPECT_EQ(refused.got, "");
 }
 
+TEST_F(BridgesTest, APeerPortLeadsToTheDataPortOfAMember) {
+  for (const size_t i : {kCaller, kTarget}) {
+    Kill(i);
+    Start(i, PortKind::kData);
+  }
+  nodes_[kThird]->bridges->Follow([] { return Routes{.targets = {env::Address{"m2:2380"}}}; });
+  EXPECT_EQ(DialAround().got, "hello");
+}
+
 TEST_F(BridgesTest, OtherBytesReachTheOwnerAlsoIfTheyBeginAlike) {
   for (size_t alike = 0; alike < 8; ++alike) {
     const std::string bytes = Request("").substr(0, alike) + "other";

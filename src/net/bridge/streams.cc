@@ -58,16 +58,18 @@ void Accepted::OnData(std::string_view bytes) {
   const size_t length =
       kMagicBytes + 1 +
       (first_.size() > kMagicBytes ? static_cast<uint8_t>(first_[kMagicBytes]) : 0);
-  if (!RequestMagic(kind_).starts_with(std::string_view(first_).substr(0, kMagicBytes)) ||
-      first_.size() > length) {
+  // A member without disks has no data port, so its peer port leads to those of others.
+  const std::string_view magic = std::string_view(first_).substr(0, kMagicBytes);
+  const PortKind kind = RequestMagic(PortKind::kData).starts_with(magic) ? PortKind::kData : kind_;
+  if (!RequestMagic(kind).starts_with(magic) || first_.size() > length) {
     passing_ = true;
     return handler_->OnData(std::exchange(first_, {}));
   }
   if (first_.size() < length) return;
   const env::Address target{first_.substr(kMagicBytes + 1)};
-  answered_ = target.text.empty();
+  answered_ = target.text.empty() && kind == kind_;
   if (answered_) return socket_->Send(AnswerMagic(kind_));
-  asked_(std::move(socket_), target);
+  asked_(std::move(socket_), kind, target);
   handler_->OnClosed(NotForOwner());
 }
 

@@ -75,7 +75,8 @@ class Wrapped : public env::Stream, protected env::StreamHandler {
 // or a request for a bridge, it ends with Cancelled.
 class Accepted final : public Wrapped {
  public:
-  using Asked = absl::AnyInvocable<void(std::unique_ptr<Socket>, const env::Address& target)>;
+  using Asked =
+      absl::AnyInvocable<void(std::unique_ptr<Socket>, PortKind, const env::Address& target)>;
   // It is in `all` while it exists.
   Accepted(std::unique_ptr<env::Stream> stream, PortKind kind, std::list<Accepted*>& all,
            Asked asked)

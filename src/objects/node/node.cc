@@ -7,6 +7,7 @@
 #include "src/base/log.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/member/service_store.h"
+#include "src/cluster/membership/addresses.h"
 #include "src/cluster/membership/url.h"
 #include "src/net/tls/network.h"
 #include "src/objects/backup/block_calls.h"
@@ -193,11 +194,20 @@ void HostedNode::Look() {
 // Only members are trusted to carry the connections of others.
 void HostedNode::FollowRoutes() {
   if (!serving_->group.versions().Allows(version::kFifth)) return;
+  member::GroupMember* first = host_.Find(kFirstGroup);
+  if (first == nullptr) return;
+  const NodeRecords nodes = ReadNodes(serving_->group.store());
   bridge::Routes routes;
-  for (const pb::NodeRecord& node : ReadNodes(serving_->group.store())) {
-    routes.targets.push_back({node.address()});
-    if (!node.standalone() && node.name() != options_.name && IsMember(node.name()))
-      routes.thirds.push_back({node.address()});
+  for (const pb::NodeRecord& node : nodes) routes.targets.push_back({node.address()});
+  for (const membership::Member& third : first->cluster().Members()) {
+    if (third.id == options_.self || third.is_witness) continue;
+    const auto node = std::ranges::find(nodes, third.name, &pb::NodeRecord::name);
+    if (node != nodes.end() && !node->standalone()) {
+      routes.thirds.push_back({node->address()});
+    } else {
+      for (env::Address& peer_port : membership::AddressesOf(third.peer_urls))
+        routes.thirds.push_back(std::move(peer_port));
+    }
   }
   if (routes == routes_) return;
   routes_ = routes;

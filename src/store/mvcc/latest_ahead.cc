@@ -6,7 +6,8 @@
 namespace cairn::mvcc {
 namespace {
 
-// A block ends after this many keys, deleted or not, or after this many bytes of them, because keys may be long.
+// A block ends after this many keys, deleted or not, or after this many bytes of them,
+// because keys may be long.
 constexpr size_t kBlockKeys = 4096;
 constexpr size_t kBlockBytes = 1 << 20;
 // This many blocks are being read or wait for the loop. It hears of them only between two turns, and

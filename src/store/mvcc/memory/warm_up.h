@@ -1,6 +1,7 @@
 // WarmUp: fills the KeyTable and the ValueCache after a start, when both are empty. Reads and
 // writes then rarely have to ask the files. First it adds the keys, as many as fit, then the values
-// of these keys. It works in slices, with pauses between them. On its way it tells EmptyRanges of deleted keys, so that no client has to pass them first.
+// of these keys. It works in slices, with pauses between them. On its way it tells EmptyRanges of
+// deleted keys, so that no client has to pass them first.
 //
 // On the owner's loop.
 #pragma once

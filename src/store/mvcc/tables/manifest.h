@@ -29,9 +29,11 @@ struct Manifest {
 std::string ManifestIn(const std::string& folder);
 std::string ManifestCopyIn(const std::string& folder);
 std::string EncodeManifest(const Manifest& manifest);
-// Reads no other file, so omitted keys are empty. DataLoss: it is damaged or missing. Unimplemented: a later release wrote it.
+// Reads no other file, so omitted keys are empty. DataLoss: it is damaged or missing.
+// Unimplemented: a later release wrote it.
 Result<Manifest> ReadManifestAt(const Site& site, env::FileSystem& system, const std::string& path);
-// The same with all keys, and from the copy if need be. `unused` gets the path of the file that it is not from.
+// The same with all keys, and from the copy if need be. `unused` gets the path of the file
+// that it is not from.
 Result<Manifest> ReadManifest(const Site& site, std::string* unused = nullptr);
 
 }  // namespace cairn::mvcc::tables
