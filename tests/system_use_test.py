@@ -13,7 +13,8 @@ from sources import check_all, includes_of, is_test
 # Only the code that starts a process or a node chooses an implementation of src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
 IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common/client/",
-                        "src/services/etcd/migration/", "src/services/etcd/stores/", "src/services/jobs/local/",
+                        "src/services/etcd/migration/", "src/services/etcd/stores/", "src/services/etcd/users/",
+                        "src/services/jobs/local/",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
                         "src/services/mount/fuse/", "src/services/volumes/sqlite/",
                         "src/services/backup/repository/s3_client.cc")
