@@ -119,6 +119,7 @@ void UserCopies::Send(member::GroupMember& group) {
   // A root keeps the tokens of the plain store that it has adopted.
   const auth::Directory& own = group.directory();
   const uint64_t distance = group.id().value - group.record().began_in().value;
+  if (distance != 0 && group.store().revision() == 1) return;  // it has not got that far
   if (own.cluster() != nullptr && own.copy_mark().origin + distance == group.cluster().id().value)
     secret = own.cluster()->token_secret();
   const auth::Directory& users = host_.group().directory();
