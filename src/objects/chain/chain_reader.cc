@@ -131,9 +131,10 @@ class ChainReader::Read {
 
   SharedBytes Decrypted(SharedBytes stored) const {
     if (tried_->key.empty()) return stored;
-    const BlockBuffer plain = AllocateBlocks(BlocksIn(stored.size()));
-    ApplyKeyStream(tried_->key, BytesOf(blocks_.begin), stored.view(), plain.memory.data());
-    return plain.bytes;
+    // Each fetch has a buffer of its own, and a second one would cost more than the cipher.
+    ApplyKeyStream(tried_->key, BytesOf(blocks_.begin), stored.view(),
+                   const_cast<char*>(stored.data()));
+    return stored;
   }
 
   void OnFailed(const Status& why) {
