@@ -276,6 +276,8 @@ Result<StoresPlan> PlanStores(env::Env env, const OfflineFolder& folder,
     if (Status s = sharded.Plan(store, skip_sharded); !s.ok()) return s;
   }
   plan.catalog.map = {map.version() + unapplied + 1, sharded.last_group()};
+  // The stores may open before the default store has applied its log.
+  plan.catalog.map.SetClosed(applied.closed() || map.closed());
   for (const RebuildPlan& rebuilt : plan.rebuilt) {
     for (const placement::StoreRecord& store : rebuilt.records) plan.catalog.map.Add(store);
   }
