@@ -5,7 +5,9 @@ import contextlib
 import json
 import logging
 import os
+import socket
 import sqlite3
+import struct
 import sys
 import unittest
 import urllib.error
@@ -22,6 +24,8 @@ HINDRANCE = mounts.isolate()
 
 from kazoo.client import KazooClient, KazooState
 from kazoo.exceptions import KazooException, NoAuthError
+from kazoo.protocol.serialization import Auth, Connect, Create, Exists, Ping
+from kazoo.security import OPEN_ACL_UNSAFE
 
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)
 PASSWORD = "secret"
@@ -75,6 +79,26 @@ class Site(mounts.MountCluster):
             client.close()
 
 
+class BareSession(contextlib.ExitStack):
+    """A connection to ZooKeeper that sends nothing by itself."""
+
+    def __init__(self, site, number=0, password=bytes(16)):
+        super().__init__()
+        self.link = self.enter_context(socket.create_connection(tuple(site.zookeeper.split(":")), PATIENCE_S))
+        self.replies = self.enter_context(self.link.makefile("rb"))
+        reply, _ = Connect.deserialize(self.exchange(Connect(0, 0, 40_000, number, password, False).serialize()), 0)
+        self.identity = reply.session_id, reply.passwd
+
+    def exchange(self, frame):
+        self.link.sendall(struct.pack(">i", len(frame)) + frame)
+        return self.replies.read(int.from_bytes(self.replies.read(4), "big"))
+
+    def passes(self, xid, request):
+        with contextlib.suppress(ConnectionError):
+            return self.exchange(struct.pack(">ii", xid, request.type) + request.serialize())[12:16] == bytes(4)
+        return False
+
+
 def fails(call, errors):
     try:
         call()
@@ -108,7 +132,8 @@ class Closed(unittest.TestCase):
             site.call("tenant", "auth/disable", site.token("tenant", "root"))
             self.assertFalse(site.puts("tenant", ""))
             with site.session("root") as observer:
-                wait_for(lambda: not observer.exists("/lock"), "the stranger's session ends")
+                wait_for(lambda: fails(lambda: stranger.get("/"), KazooException) and not observer.exists("/lock"),
+                         "the stranger's session ends")
                 wait_for(lambda: not fails(lambda: root.get("/kept"), KazooException), "root's session goes on")
 
             site.user("open --yes")
@@ -137,6 +162,19 @@ class Closed(unittest.TestCase):
             site.etcdctl("user", "delete", "bob")
             site.user("add bob")
             self.assertRegex(site.user("grant bob read fs:home"), r"bob +- +read fs:home\n")
+
+    def test_a_login_that_is_delayed_keeps_the_locks(self):
+        login = -4, Auth(0, "digest", f"root:{PASSWORD}")
+
+        def owner_again(path):
+            with BareSession(site) as first:
+                self.assertTrue(first.passes(*login) and first.passes(1, Create(path, b"", OPEN_ACL_UNSAFE, 1)))
+                return BareSession(site, *first.identity)
+        with Site() as site:
+            site.user("close --yes")
+            with site.session("root") as root, owner_again("/kept") as silent, owner_again("/lost") as stranger:
+                wait_for(lambda: not stranger.passes(-2, Ping()) and not root.exists("/lost"), "the time is over")
+                self.assertTrue(silent.passes(*login) and silent.passes(2, Exists("/kept", None)))
 
     def test_a_removal_ends_all_that_is_open(self):
         with Site() as site, contextlib.ExitStack() as stack:
@@ -208,6 +246,23 @@ class Closed(unittest.TestCase):
             new.__enter__()
             for store in ("shop", "big"):
                 self.assertEqual([new.puts(store, token) for token in ("", new.token(store, "anna"))], [False, True])
+
+    def test_a_recovered_store_waits_for_the_users(self):
+        with Site(2) as site:
+            survivor = site.members[0]
+            site.ensure_created("store", "big", "--sharded")
+            puts = [{"request_put": {"key": encoded(str(n)), "value": encoded("x" * 1000)}} for n in range(128)]
+            for _ in range(60):  # so that the survivor applies the closing late
+                site.call("default", "kv/txn", success=puts)
+            site.user("close --yes")
+            site.kill()
+            done = run_cairn("recover", f"--data-dir={survivor.data_dir}", "--yes")
+            self.assertEqual(done.returncode, 0, done)
+            del site.members[1:]
+            survivor.initial_cluster = ""
+            survivor.start()
+            wait_for(lambda: not fails(lambda: self.assertFalse(site.puts("big", "")), OSError), "it listens")
+            self.assertTrue(site.puts("big", site.token("big", "root")))
 
 
 if __name__ == "__main__":

@@ -68,7 +68,6 @@ void Pipeline::OnHeard() {
 void Pipeline::OnTick() {
   session_.OnTick();
   if (!connection_.open() || !ReviewUser()) return;
-  if (service_.executor.Now() >= login_due_ && head_ != Head::kWaiting) return EndSession();
   if (!connection_.inbox().empty() || !service_.sound()) Work();
 }
 
@@ -95,13 +94,19 @@ void Pipeline::Work() {
 }
 
 bool Pipeline::Serve(const Request& request) {
+  const bool logs_in = request.op == Op::kAuth || request.op == Op::kSasl;
+  // Silence proves nothing. A login may be on its way, and that client still relies on its locks.
+  if (!logs_in && login_due_ != env::Time::Never() && service_.executor.Now() >= login_due_) {
+    EndSession();
+    return false;
+  }
   if (request.op == Op::kPing) {  // answered when it arrived
     connection_.inbox().Pop(1);
     return true;
   }
   connection_.facts().last_op = request.op;
   connection_.facts().last_xid = request.xid;
-  if (request.op == Op::kAuth || request.op == Op::kSasl) {
+  if (logs_in) {
     Authenticate(request);
   } else if (authentication_.lacks_required_login() && request.op != Op::kCloseSession) {
     Refuse(Error::kSaslRequired);
