@@ -135,8 +135,10 @@ class StoreServer final : public Authority {
   env::Routine<> Serve(Handler handler, Peer peer, std::string fields, Done<std::string> done) {
     const env::Future<Status> renewed = Renew();
     env::Routine<Bytes> work = (this->*handler)(peer, fields);
-    // These change nothing, so they can share the renewal's ReadIndex.
-    if (handler == &StoreServer::Read || handler == &StoreServer::Inspect) work.Start();
+    // These change no record, so only their answers wait. A late beat would lose a worker its tasks.
+    if (handler == &StoreServer::Read || handler == &StoreServer::Inspect ||
+        handler == &StoreServer::AskLeader)
+      work.Start();
     const Status status = co_await renewed;
     if (!status.ok()) co_return done(status);
     if (peer.kind != PeerKind::kMember && !Identify(port_, peer.token, &peer))
