@@ -203,6 +203,7 @@ class Replay {
     const auto applied = history_.applied.find(revision);
     const Changes none;
     const Changes& changes = applied == history_.applied.end() ? none : applied->second.changes;
+    if (revision == 1 && writer == nullptr && changes.empty()) return;  // a read of the empty store
     model_.MoveTo(revision - 1);
     if (writer == nullptr && !changes.empty()) {
       writer = DoUnknown(revision, applied->second);
