@@ -248,7 +248,8 @@ void RootLeader::Confirm() {
         lead_->confirming = false;
         if (!read.ok()) return;
         lead_->confirmed += count;
-        lead_->horizon.NoteRound(executor_.Now() - began,
+        // A question also waits for the round that is under way: on average for half of it.
+        lead_->horizon.NoteRound((executor_.Now() - began) * 3 / 2,
                                  election_timeout_ / kTicksInElectionTimeout);
       });
 }
