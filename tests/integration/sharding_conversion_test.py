@@ -5,13 +5,17 @@ no call, and so hides no error. The simulator has the crashes."""
 import concurrent.futures
 import contextlib
 import itertools
+import os
+import shutil
+import subprocess
 import threading
 import unittest
 import uuid
 
 import needs
 import sharding_bank
-from cluster import Cluster, run_cairn, wait_for
+from cluster import BINARY, PATIENCE_S, Cluster, run_cairn, wait_for
+from cluster_backup_test import restore
 from contents import encoded
 from differential_test import load_messages
 from sharded import STORE, ShardedCluster
@@ -141,6 +145,32 @@ class Conversion(unittest.TestCase):
             shop.close()
             shop.call("kv/put", key=encoded("b"), value=encoded("again"))
             store(cluster, "shard", "shop", "m")
+            self.assertEqual(values(shop), {"a": "plain", "b": "again", "z": "sharded"})
+
+    def test_a_backup_that_has_begun_keeps_the_store(self):
+        with Cluster(1) as cluster, contextlib.closing(sharding_bank.Client(cluster.members, "shop")) as shop:
+            member, archive = cluster.members[0], cluster.folder / "archive"
+            store(cluster, "create", "shop")
+            shop.call("kv/put", key=encoded("a"), value=encoded("plain"))
+            for key in "abcd":  # the default store fills the pipe, so the backup waits there
+                member.post("/v3/kv/put", {"key": encoded(key), "value": encoded(os.urandom(400_000).hex())})
+            with subprocess.Popen([BINARY, "backup", "-", f"--endpoints={member.client}", "--command-timeout=60s"],
+                                  stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as backup:
+                first = backup.stdout.read(1)
+                store(cluster, "shard", "shop", "m")
+                shop.call("kv/put", key=encoded("z"), value=encoded("sharded"))
+                rest, told = backup.communicate(timeout=PATIENCE_S)
+            self.assertIn(b"saved 2 stores", told)
+            archive.write_bytes(first + rest)
+            cluster.kill()
+            shop.close()
+            shutil.rmtree(member.data_dir)
+            restored = restore(member, archive)
+            self.assertEqual(restored.returncode, 0, restored)
+            member.start()
+            cluster.wait_healthy()
+            cluster.wait_shown("shop", "store", "status", "shop")
+            shop.call("kv/put", key=encoded("b"), value=encoded("again"))
             self.assertEqual(values(shop), {"a": "plain", "b": "again", "z": "sharded"})
 
     def test_new_shards_are_in_different_zones(self):

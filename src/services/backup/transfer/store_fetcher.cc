@@ -6,6 +6,7 @@
 
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
+#include "src/cluster/placement/store_map.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/backup/repository/cipher.h"
 
@@ -18,6 +19,27 @@ using cairnpb::BackupPlan;
 // In timeouts: how long a store's copies are tried, and how long one may take for a piece.
 constexpr int kStorePatience = 2, kPiecePatience = 12;
 constexpr env::Duration kBetweenAttempts = env::milliseconds(250);
+
+// A plain store that becomes sharded gets another group.
+bool IsSameStore(const cairnpb::BackupStore& planned, const cairnpb::BackupStore& now) {
+  return now.group() == planned.group() ||
+         (now.name() == planned.name() && planned.kind() == placement::kEtcdKind &&
+          now.kind() == placement::kShardedKind);
+}
+
+// Describes a store as the plan does, because the backup's head knows no later groups.
+class PlannedSink final : public PieceSink {
+ public:
+  PlannedSink(const cairnpb::BackupStore& store, PieceSink& sink) : store_(store), sink_(sink) {}
+  Status Begin(const cairnpb::BackupStore&) override { return sink_.Begin(store_); }
+  Status Add(std::string_view piece) override { return sink_.Add(piece); }
+  Status Undo(const std::string& why) override { return sink_.Undo(why); }
+  Status Tick() override { return sink_.Tick(); }
+
+ private:
+  const cairnpb::BackupStore& store_;
+  PieceSink& sink_;
+};
 
 }  // namespace
 
@@ -41,6 +63,7 @@ void StoreFetcher::NoteDone() {
 Result<FetchedStore> StoreFetcher::Fetch(const BackupPlan& plan, int place, PieceSink& sink,
                                          const std::string& unless) {
   BackupPlan::Source source = plan.sources(place);
+  PlannedSink planned(plan.sources(place).store(), sink);
   label_ = "[" + std::to_string(place + 1) + "/" + std::to_string(plan.sources_size()) + "] " +
            source.store().name() + ": ";
   const std::string failure = "the store " + Quoted(source.store().name()) + " cannot be saved: ";
@@ -51,7 +74,7 @@ Result<FetchedStore> StoreFetcher::Fetch(const BackupPlan& plan, int place, Piec
                           [&](const auto& h) { return !failed_.contains(h.id()); });
     std::vector<std::string> errors;
     for (const BackupPlan::Holder& holder : holders) {
-      const Result<FetchedStore> got = FetchFrom(source.store(), holder, sink, unless);
+      const Result<FetchedStore> got = FetchFrom(source.store(), holder, planned, unless);
       if (!got.ok()) return Status(got.status().code(), failure + got.status().message());
       if (got->outcome != FetchedStore::kUnreadable) return got;
       failed_.insert(holder.id());
@@ -60,8 +83,8 @@ Result<FetchedStore> StoreFetcher::Fetch(const BackupPlan& plan, int place, Piec
     const bool last_round = cluster_.Now() >= until;
     cluster_.Pause(kBetweenAttempts);
     if (const Result<BackupPlan> now = Plan(); now.ok()) {
-      const auto found = std::ranges::find(now->sources(), source.store().group(),
-                                           [](const auto& s) { return s.store().group(); });
+      const auto found = std::ranges::find_if(
+          now->sources(), [&](const auto& s) { return IsSameStore(source.store(), s.store()); });
       if (found == now->sources().end()) {
         cluster_.Report(label_ + "it has just been removed");
         return FetchedStore{FetchedStore::kRemoved};
