@@ -47,6 +47,21 @@ class Coding(unittest.TestCase):
     def read(self, cluster):
         self.assertTrue(cluster.client().read("bucket/large") == BODY)
 
+    def drop_nothing_without(self, cluster, disks):
+        """Runs the stopped member without these disks. The records do not know their fragments."""
+        member = cluster.members[0]
+        flags = member.extra
+        member.extra = [flag for flag in flags if flag not in [f"--disk={disk}" for disk in disks]]
+        member.start()
+        for disk in disks:
+            cluster.wait_disk(disk, lambda figures: figures["state"] == "away", "is away")
+        cluster.wait_objects(lambda figures: not figures["counting"], "the other disks have shown their files")
+        cluster.must("objects", "resume")
+        told = cluster.cairn("objects", "drop-lost", "--yes")
+        self.assertNotRegex(told.stdout, "(lost|dropped)\t")
+        member.kill()
+        member.extra = flags
+
     def test_six_machines_outlast_two(self):
         with GrowingCluster(1, election_ms=STEADY_MS) as cluster:
             self.assertIn("coding auto (no stripe fits)", cluster.must("objects", "coding"))
@@ -81,6 +96,7 @@ class Coding(unittest.TestCase):
                                  "all disks are known")
             self.fill(cluster)
             cluster.must("backup", file)
+            saved = list(cluster.folder.glob("disk*/extents/*"))
             stripe = self.code(cluster, disks)
             cluster.wait_status("2 disks, 0 machines or 0 zones may fail")
             for path in stripe[:2]:
@@ -104,6 +120,8 @@ class Coding(unittest.TestCase):
             shutil.rmtree(member.data_dir)
             own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
             self.assertEqual(run_cairn("restore", file, *own).returncode, 0)
+            named = {path.parents[1] for path in saved if path.name[:34] == stripe[0].name[:34]}
+            self.drop_nothing_without(cluster, [disk for disk in disks if disk not in named])
             member.start()
             cluster.wait_whole()
             self.read(cluster)

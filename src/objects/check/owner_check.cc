@@ -190,11 +190,13 @@ Result<size_t> OwnerCheck::Compare(Owner& owner) {
       owner.harmed[HarmedObject::UNREFERENCED] += slice.length;
     } else if (const uint64_t lost =
                    loss != losses_.end() ? BytesIn(slice, loss->second.lost) : 0) {
-      owner.harmed[loss->second.unanswered ? HarmedObject::UNREACHABLE : HarmedObject::LOST] +=
-          lost;
-      if (drops_ && !loss->second.unanswered) {
-        if (Status s = Losses(context_.parts.store).Add(slice, &owner.recorded); !s.ok()) return s;
+      Loss recorded;
+      if (!loss->second.unanswered) {
+        if (Status s = Losses(context_.parts.store).Add(slice, &recorded); !s.ok()) return s;
       }
+      const bool may_return = loss->second.unanswered || recorded.lost_bytes > recorded.gone_bytes;
+      owner.harmed[may_return ? HarmedObject::UNREACHABLE : HarmedObject::LOST] += lost;
+      if (drops_) owner.recorded.gone_bytes += recorded.gone_bytes;
     }
     ++owner.slices;
     owner.bytes += slice.length;

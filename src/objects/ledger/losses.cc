@@ -10,6 +10,23 @@
 #include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
+namespace {
+
+// Restored records may be older than a stripe. They learn of a fragment only when its disk is up.
+bool MayHaveUnseenFragments(const mvcc::Store& store, const pb::ExtentRecord& extent,
+                            const NodeRecords& nodes) {
+  const auto has_silent_disk = [](const pb::NodeRecord& node) {
+    return absl::c_any_of(node.disks(), [](const pb::DiskRecord& disk) {
+      return disk.state() == pb::DiskRecord::AWAY || disk.state() == pb::DiskRecord::LOST;
+    });
+  };
+  const auto is_fragment = [](const pb::Copy& copy) { return IsFragment(copy.generation()); };
+  return absl::c_any_of(nodes, has_silent_disk) &&
+         (absl::c_any_of(extent.copies(), is_fragment) ||
+          ChooseScheme(ReadLedgerState(store).coding(), nodes).coded());
+}
+
+}  // namespace
 
 bool MayHaveLosses(const mvcc::Store& store) {
   const std::string state = store.System(kLedgerStateRecord).value_or("");
@@ -51,7 +68,7 @@ Status Losses::Load(ExtentId id) {
   if (!*found || extent.random() != id.random || IsDead(extent) || GoodCopies(extent) > 0)
     return OkStatus();
   may_appear_ = MayStillAppear(extent, nodes_);
-  on_lost_disk_ = false;
+  on_lost_disk_ = MayHaveUnseenFragments(store_, extent, nodes_);
   for (const pb::Copy& copy : ReadableCopies(extent)) {
     const FoundDisk at = FindDisk(nodes_, copy.disk());
     on_lost_disk_ |= at.disk != nullptr && at.disk->state() == pb::DiskRecord::LOST;
