@@ -9,7 +9,7 @@ import needs
 
 needs.modules("python3-grpcio", "grpc")
 
-from closed_cluster import OK, REFUSED, Caller, ClosedCluster, MountLink, jute
+from closed_cluster import OK, REFUSED, Caller, ClosedCluster, MountLink, definite, jute
 from cluster import BINARY, Lines, free_ports, run_cairn, wait_for
 from s3_client import Key, b64
 
@@ -79,7 +79,7 @@ class Audit(unittest.TestCase):
         self.expect_all("refusals")
         self.expect("refusals", "Volume/Session", target="ledger", user="cluster:app")
         cluster.sign("unknown")
-        cluster.grpc(Caller(certificate="unknown"), "/cairnpb.Blocks/Read", {})
+        definite(cluster.grpc, Caller(certificate="unknown"), "/cairnpb.Blocks/Read", {})
         self.expect("refusals", "Blocks/Read", certificate="unknown")
         cluster.log_in("app", "default", "wrong-secret")
         self.expect("refusals", "Auth/Authenticate", user="app")
@@ -87,15 +87,15 @@ class Audit(unittest.TestCase):
         cluster.http(Caller(tokens={"default": token}), "/v3/auth/user/add", {"name": "evil", "password": "a-secret"})
         self.expect("refusals", "Auth/UserAdd", user="app", request={"name": "evil"})
         cluster.grpc(Caller(), "/etcdserverpb.Auth/UserAdd", {"1 name": b"\xff"})  # it cannot even be parsed
-        self.assertEqual(cluster.grpc(APP, "/etcdserverpb.Maintenance/Alarm", {"1 action": 0}), OK)  # no change
-        cluster.zookeeper(Caller("app", "wrong-secret"), 11, b"")
+        self.assertEqual(definite(cluster.grpc, APP, "/etcdserverpb.Maintenance/Alarm", {"1 action": 0}), OK)  # a read
+        definite(cluster.zookeeper, Caller("app", "wrong-secret"), 11, b"")
         self.expect("refusals", "auth", user="digest:app")
         cluster.client(key=Key(cluster.key.secret, cluster.key.id)).get("data/swapped")
         self.expect("refusals", "GET", target="data", key="swapped", error="InvalidAccessKeyId")
         cluster.client().get("_cairn/jobs")
         self.expect("refusals", "GET", service="jobs", access_key=cluster.key.id)
 
-        cluster.zookeeper(Caller(certificate="root"), 7, jute("/", 1, 31, "digest", "ann:hash-secret", -1))
+        definite(cluster.zookeeper, Caller(certificate="root"), 7, jute("/", 1, 31, "digest", "ann:hash-secret", -1))
         self.expect("tenant-changes", "setAcl", user="root", request={"acl": ["digest:ann:31"]})
         cluster.etcdctl("member", "remove", "abc", check=False)
         self.assertIn("error", self.expect("changes", "Cluster/MemberRemove", user="root", request={"ID": "abc"}))

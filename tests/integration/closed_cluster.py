@@ -10,18 +10,21 @@ import os
 import queue
 import select
 import socket
+import ssl
 import struct
 
 import grpc
 
 from certificates import Authority
-from cluster import PATIENCE_S, free_ports
+from cluster import PATIENCE_S, free_ports, wait_for
 from s3_client import b64
 from s3_cluster import STEADY_MS, S3Cluster
 
 OK, REFUSED = "ok", "refused"
-REFUSALS = ("permission denied", "user name is empty", "invalid auth token", "too many invalid tokens", "needs a login",
-            "user name not found", "for no user of this store")
+REFUSALS = ("permission denied", "user name is empty", "invalid auth token", "needs a login", "user name not found",
+            "for no user of this store")
+# A valid token gets this too, if the member has stalled while it checked an invalid one.
+THROTTLED = "too many invalid tokens"
 # Every client needs a certificate, and that of "client" has no name. `tokens` are by store.
 Caller = collections.namedtuple("Caller", "user password certificate tokens key", defaults=("", "", "client", {}, None))
 
@@ -60,7 +63,15 @@ def jute(*values):
 
 def outcome_of(answer, error=None):
     """A watch has its refusal in a good answer."""
+    if THROTTLED in f"{answer} {error}":
+        return f"UNAVAILABLE {THROTTLED}"
     return REFUSED if any(text in f"{answer} {error}" for text in REFUSALS) else error or OK
+
+
+def definite(call, *arguments):
+    """The first outcome of call(*arguments) that does not ask for another try."""
+    return wait_for(lambda: "UNAVAILABLE" not in (outcome := call(*arguments)) and outcome,
+                    f"an answer to {arguments}", explain=lambda: call(*arguments))
 
 
 def read_exactly(connection, size):
@@ -107,7 +118,7 @@ class ClosedCluster(S3Cluster):
         return super().cairn(*arguments, *self.etcdctl_flags)
 
     def must(self, *arguments):
-        done = self.cairn(*arguments)
+        done = self.change_users(*arguments[1:]) if arguments[0] == "user" else self.cairn(*arguments)
         assert done.returncode == 0, f"{done}\n{self.logs()}"
         return done.stdout
 
@@ -125,8 +136,11 @@ class ClosedCluster(S3Cluster):
 
     def log_in(self, user, store, password=None):
         """The token, or None."""
-        request = {"name": user, "password": password or f"{user}-secret"}
-        return json.loads(self.http(Caller(), "/v3/auth/authenticate", request, store)[1]).get("token")
+        def answer():
+            request = {"name": user, "password": password or f"{user}-secret"}
+            status, text = self.http(Caller(), "/v3/auth/authenticate", request, store)
+            return status < 500 and json.loads(text)
+        return wait_for(answer, f"{store} answers a login", explain=self.logs).get("token")
 
     def connect(self, caller, port):
         connection = socket.create_connection(("127.0.0.1", port), PATIENCE_S)
@@ -184,14 +198,14 @@ class ClosedCluster(S3Cluster):
         def exchange(frame):
             connection.sendall(jute(len(frame), frame))
             return read_exactly(connection, struct.unpack(">i", read_exactly(connection, 4))[0])
-        with self.connect(caller, self.member.zookeeper) as connection:
-            try:
+        try:
+            with self.connect(caller, self.member.zookeeper) as connection:
                 exchange(jute(bytes(12), 40_000, bytes(8), 16, bytes(17)))
                 if caller.user:
                     exchange(jute(-4, 100, 0, "digest", f"{caller.user}:{caller.password}"))
                 reply = exchange(jute(1, op, body))
-            except (EOFError, ConnectionError):
-                return "UNAVAILABLE"
+        except (EOFError, ConnectionError, ssl.SSLError) as broken:
+            return f"UNAVAILABLE {broken!r}"
         in_multi = op in (14, 22) and reply[16:21] == jute(-1, b"\0")
         error, = struct.unpack_from(">i", reply, 25 if in_multi else 12)
         return {0: OK, -102: REFUSED}.get(error, f"error {error}")

@@ -48,7 +48,7 @@ class Site(mounts.MountCluster):
 
     def user(self, line, status=0):
         password = [f"--new-password-file={self.password_file}"] if line.startswith(("add", "close")) else []
-        done = self.cairn("user", *line.split(), *password)
+        done = self.change_users(*line.split(), *password)
         assert done.returncode == status, done
         return done.stdout + done.stderr
 
@@ -208,8 +208,10 @@ class Closed(unittest.TestCase):
             self.assertNotEqual(watch.wait_for_end(), 0)
             wait_for(lambda: KazooState.LOST in states, "the session expires")
             if not HINDRANCE:
-                self.assertRaisesRegex(AssertionError, "Permission denied", mounts.shell, "echo 2 > b; sync b",
-                                       home.path)
+                # If the mount has not heard of it yet, it takes the first write, and the sync gets EIO.
+                first, second = (f"cd {home.path.name}; echo 2 > {name}; sync {name}" for name in "bc")
+                self.assertRaises(AssertionError, mounts.shell, first, site.folder)
+                self.assertRaisesRegex(AssertionError, "Permission denied", mounts.shell, second, site.folder)
 
     def test_a_revocation_names_the_store_that_lacks_it(self):
         with Site(3) as site:
@@ -217,12 +219,13 @@ class Closed(unittest.TestCase):
             for line in ("close --yes", "add anna", "grant anna write store:lone"):
                 site.user(line)
             site.members[2].terminate()
-            site.put_again("has", "a leader")
-            request = {"role": "user:anna"}
-            headers = {"Authorization": site.token("default", "root")}
-            with self.assertRaises(urllib.error.HTTPError) as refused:
-                site.members[0].post("/v3/auth/role/delete", request, headers)
-            self.assertIn('has not reached the store "lone"', json.load(refused.exception)["message"])
+
+            def refusal():
+                done = site.etcdctl("role", "delete", "user:anna", "--command-timeout=2s", check=False)
+                self.assertNotEqual(done.returncode, 0, done)
+                return done.stderr
+            # Other stores may lack a leader for a while.
+            wait_for(lambda: 'has not reached the store "lone";' in refusal(), "it names the store", explain=refusal)
             site.members[2].start()
             site.wait_shown("is closed", "user", "close")
             self.assertIsNone(site.token("lone", "anna"))

@@ -259,6 +259,14 @@ class Cluster(local_cluster.Cluster):
         endpoints = ",".join(m.endpoint() for m in self.running())
         return run_cairn(*arguments, f"--endpoints={endpoints}", "--command-timeout=60s")
 
+    def change_users(self, *arguments):
+        """Runs `cairn user`. The command leaves it to its caller to try again after an election or a stall."""
+        def definite():
+            result = self.cairn("user", *arguments)
+            passing = any(text in result.stderr for text in (*PASSING, "has not reached the store"))
+            return None if result.returncode != 0 and passing else result
+        return wait_for(definite, f"a definite answer to {arguments[:3]}", explain=self.logs)
+
     def wait_shown(self, pattern, *arguments, status=0):
         """Waits until a command of cairn prints the pattern. Figures and states come from the members' reports, which
         are a moment late."""

@@ -14,7 +14,7 @@ from cluster import BINARY, PATIENCE_S, free_ports, run_cairn, wait_for
 from data_nodes import DataNode, GrowingCluster
 from jobs_workers import JobsCluster
 from mounts import MountCluster
-from s3_client import MIB, etag_of
+from s3_client import BROKEN, MIB, etag_of
 from s3_cluster import STEADY_MS
 
 HINDRANCE = mounts.isolate()
@@ -45,7 +45,8 @@ class Site(JobsCluster, GrowingCluster, MountCluster):
     """Each member has a `key_file` of its own. `master` is the first key."""
 
     def __init__(self, size=1, workers=0, encrypted=True):
-        super().__init__(size, workers, **({"election_ms": STEADY_MS} if size > 1 else {}))
+        super().__init__(size, workers, worker_flags=["--lost-after=60s"],  # a stall must not restart a task
+                         **({"election_ms": STEADY_MS} if size > 1 else {}))
         self.master = secrets.token_hex(32)
         for member in self.members:
             member.key_file = self.folder / f"{member.name}.key"
@@ -92,6 +93,15 @@ class EncryptionTest(unittest.TestCase):
     def expect_object(self, s3, path, body, encrypted=True):
         self.assertTrue(self.expect_encrypted(s3.get(path), encrypted).body == body, path)
 
+    def expect_refused(self, s3, path, reason):
+        """A gateway that has just started may have another reason at first."""
+        def says_why():
+            with contextlib.suppress(*BROKEN):
+                answers = s3.get(path), s3.put(path, SECRET)
+                self.assertEqual([answer.status for answer in answers], [503, 503], answers)
+                return all(reason in answer.body for answer in answers)
+        wait_for(says_why, f"it says {reason}", explain=lambda: str(s3.get(path)))
+
     def expect_files(self, mount, files):
         for name, body in files.items():
             self.assertTrue((mount / name).read_bytes() == body, name)
@@ -133,9 +143,7 @@ class EncryptionTest(unittest.TestCase):
             site.wait_lacking(keyless)
             site.wait_status(f"The master key \\w+ is missing on {keyless.name}")
             self.assertFalse(site.serves(keyless))
-            for refused in (other.get("bucket/30"), other.put("bucket/30", SECRET)):
-                self.assertEqual(refused.status, 503)
-                self.assertIn(b"has only other keys", refused.body)
+            self.expect_refused(other, "bucket/30", b"has only other keys")
             site.wait_copies()
             outside = site.add_gateway()
             self.expect_object(outside, "bucket/parts", bodies["bucket/parts"])
@@ -321,8 +329,7 @@ class EncryptionTest(unittest.TestCase):
             member.start()
             wait_for(lambda: not (member.data_dir / "member/refill").exists(), "the bytes are back", explain=site.logs)
             site.wait_lacking(member)
-            for refused in (s3.get("bucket/first"), s3.put("bucket/no", SECRET)):
-                self.assertIn(b"--master-key-file is not given", refused.body)
+            self.expect_refused(s3, "bucket/first", b"--master-key-file is not given")
             member.key_file.write_text(f"{site.master}\n{new}\n")
             member.extra.append(member.key_flag)
             site.start_again(member)

@@ -19,8 +19,9 @@ import needs
 
 needs.modules("python3-grpcio", "grpc")
 
-from closed_cluster import OK, REFUSED, Caller, ClosedCluster, MountLink, as_json, as_proto, jute, outcome_of, sized
-from cluster import PATIENCE_S, ROOT, wait_for
+from closed_cluster import (OK, REFUSED, Caller, ClosedCluster, MountLink, as_json, as_proto, definite, jute,
+                            outcome_of, sized)
+from cluster import PATIENCE_S, ROOT
 from s3_client import Key, Signer, b64
 
 PAGE = "docs/reference/rights.md"
@@ -160,15 +161,12 @@ class Rights(unittest.TestCase):
 
     def walk(self, section, calls, make, only=None, **levels):
         """make(caller, call) gives the outcome. `levels`: of the callers that have another one here."""
-        def definite(caller, call):
-            return wait_for(lambda: "UNAVAILABLE" not in (outcome := make(caller, call)) and outcome,
-                            f"an answer to {call}", explain=lambda: make(caller, call))
         table = {call: level for level, cell in re.findall(r"^\| (\w+) \|(.*)", SECTIONS[section], re.M)
                  for call in re.findall("`(.*?)`", cell)}
         self.assertEqual(set(calls), set(table), f"these calls differ between the program and {PAGE}")
         wrong = []
         for call in table if only is None else only:
-            outcomes = {name: definite(self.callers[name], call) for name in CALLERS}
+            outcomes = {name: definite(make, self.callers[name], call) for name in CALLERS}
             for name, outcome in outcomes.items():
                 may = LEVELS.index(levels.get(name, CALLERS[name])) >= LEVELS.index(table[call])
                 absent = NOT_OFFERED.search(outcome) and outcome == outcomes["root"]
@@ -180,7 +178,7 @@ class Rights(unittest.TestCase):
     def request(self, call, store):
         """Makes what it names first."""
         def as_root(name, request):
-            self.cluster.grpc(self.root, self.paths[name], request, store)
+            definite(self.cluster.grpc, self.root, self.paths[name], request, store)
         if call.startswith("Lease/"):
             as_root("Lease/LeaseGrant", {"1 TTL": 3600, "2 ID": 7})
             as_root("KV/Put", {"1 key": b"a/leased", "3 lease": 7})
@@ -267,11 +265,11 @@ class Rights(unittest.TestCase):
         ops = {name: int(number) for name, number in
                declared("src/services/zookeeper/wire/protocol.h", r"k(\w+) = (-?\d+)", "enum class Op ", "}")}
         ops["Check"] = ops["Multi"]  # it exists only within one
-        wait_for(lambda: self.cluster.zookeeper(self.root, 1, jute("/a", "", ACL, 0)) != "UNAVAILABLE", "/a is made")
+        definite(self.cluster.zookeeper, self.root, 1, jute("/a", "", ACL, 0))
         self.walk("ZooKeeper", set(ops) - {"Error"},
                   lambda caller, op: self.cluster.zookeeper(caller, ops[op], ZOOKEEPER.get(op, jute("/a", 1))))
         # Its name would be /a0000000001.
-        self.assertEqual(self.cluster.zookeeper(self.callers["writer"], 1, jute("/a", "", ACL, 2)), REFUSED)
+        self.assertEqual(definite(self.cluster.zookeeper, self.callers["writer"], 1, jute("/a", "", ACL, 2)), REFUSED)
 
     def test_zookeepers_words(self):
         def make(caller, word):

@@ -82,8 +82,8 @@ class Coding(unittest.TestCase):
             cluster.wait_status("0 disks, 0 machines or 0 zones may fail")
             for disk in lost:
                 nodes[disk].start()
+            wait_for(lambda: all(fragments([disk]) for disk in lost), "fragments are rebuilt", explain=cluster.logs)
             cluster.wait_copies()
-            self.assertTrue(all(fragments([disk]) for disk in lost))
             self.assertIn("no object has lost bytes", cluster.must("objects", "check"))
 
     def test_one_machine_with_backups(self):

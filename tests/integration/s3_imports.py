@@ -130,8 +130,9 @@ def fill(s3):
 
 
 def churn(s3, stop):
-    draw = random.Random(2)
-    while not stop.wait(0.005):
+    """It slows down, so that even a slow import leaves less than 1 MiB for the last pass."""
+    draw, pauses = random.Random(2), itertools.count(0.005, 0.0001)
+    while not stop.wait(next(pauses)):
         bucket = draw.choice(BUCKETS)
         path = f"{bucket}/busy/{draw.randrange(8)}"
         answer = (s3.delete(path) if draw.random() < 0.3 else put(s3, path, draw.randbytes(draw.randrange(5000)))).ok()

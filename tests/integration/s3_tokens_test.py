@@ -51,6 +51,9 @@ class Fleet(GrowingCluster, JobsCluster):
         self.nodes.append(node)
         self.must("node", "add", name, "--for=gateway", f"--token={node.token}")
         node.start()
+        wait_for(lambda: self.serves(node), f"{name} serves S3", explain=self.logs)
+        for path in node.disks:
+            self.wait_disk(path, lambda disk: disk["state"] == "ok", "is in use")
         return node
 
     def tokens(self):

@@ -52,11 +52,12 @@ class Users(S3Case):
         cls.cluster = cls.enterClassContext(JobsCluster(workers=1, election_ms=STEADY_MS, extra=["--bcrypt-cost=4"]))
         password = cls.cluster.folder / "password"
         password.write_text("secret")
-        closed = cls.cluster.cairn("user", "close", "--yes", f"--new-password-file={password}")
+        closed = cls.cluster.change_users("close", "--yes", f"--new-password-file={password}", "--user=root:secret")
         assert closed.returncode == 0, closed.stderr
 
-    def root(self, *arguments):
-        done = self.cluster.cairn(*arguments, "--user=root:secret")
+    def root(self, command, *arguments):
+        arguments += ("--user=root:secret",)
+        done = self.cluster.change_users(*arguments) if command == "user" else self.cluster.cairn(command, *arguments)
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 

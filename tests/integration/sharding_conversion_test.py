@@ -69,7 +69,7 @@ class Conversion(unittest.TestCase):
 
     def test_clients_go_on_and_lose_nothing(self):
         with concurrent.futures.ThreadPoolExecutor(1) as threads, \
-                ShardedCluster(None, size=4, election_ms=2000, create=["--members=m1,m2,m3"]) as cluster:
+                ShardedCluster(None, size=4, election_ms=4000, create=["--members=m1,m2,m3"]) as cluster:
             for command in ("user add root:root", "user grant-role root root", "user add ann:ann", "role add some",
                             "role grant-permission some readwrite a x", "user grant-role ann some", "put old 1",
                             "put old 2", "put old 3", "compact 3", "auth enable"):
@@ -114,9 +114,9 @@ class Conversion(unittest.TestCase):
         with ShardedCluster(None, size=1) as cluster:
             password = cluster.folder / "password"
             password.write_text("root")
-            closed = cluster.cairn("user", "close", "--yes", f"--new-password-file={password}")
-            self.assertEqual(closed.returncode, 0, closed)
             cluster.admin_flags.append("--user=root:root")
+            closed = cluster.change_users("close", "--yes", f"--new-password-file={password}")
+            self.assertEqual(closed.returncode, 0, closed)
             call, = self.connect(cluster, "root")
             cluster.store("shard", STORE)
             call("Put", key=b"k")

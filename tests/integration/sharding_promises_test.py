@@ -10,12 +10,13 @@ import locks_test
 import needs
 import quota_test
 from cluster import wait_for
+from s3_cluster import STEADY_MS
 from sharded import ShardedCluster
 
 needs.program("curl", "curl")
 needs.modules("python3-etcd3gw python3-grpcio python3-protobuf", "etcd3gw", "grpc", "google.protobuf")
 
-SHARDED = functools.partial(ShardedCluster, ["c", "full/2", "m", "s"])
+SHARDED = functools.partial(ShardedCluster, ["c", "full/2", "m", "s"], election_ms=STEADY_MS)
 
 
 def setUpModule():
