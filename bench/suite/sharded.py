@@ -38,8 +38,9 @@ LONE = ["--connections=1", "--streams=1"]
 # So that a short run includes flushes and merges, as many for each put in all stores.
 FLUSHES = "--snapshot-count=30000"
 GROWTH_S = 180
-TENFOLD_LOADS = {"put": ["put", *CLIENTS], "read": ["range", *CLIENTS], "lone put": ["put", *LONE],
-                 "transfer": ["transfer", "--connections=18", "--streams=32"], "lease": []}
+TENFOLD_LOADS: dict[str, list[str]] = {
+    "put": ["put", *CLIENTS], "read": ["range", *CLIENTS], "lone put": ["put", *LONE],
+    "transfer": ["transfer", "--connections=18", "--streams=32"], "lease": []}
 
 
 class NineMembers(Cluster):
