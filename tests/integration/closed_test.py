@@ -16,7 +16,7 @@ import mounts
 import needs
 import volumes
 from cluster import PATIENCE_S, Lines, free_ports, run_cairn, wait_for
-from contents import encoded
+from contents import EVERYTHING, encoded
 from s3_cluster import STEADY_MS
 
 needs.modules("python3-kazoo", "kazoo")
@@ -254,9 +254,13 @@ class Closed(unittest.TestCase):
         with Site(2) as site:
             survivor = site.members[0]
             site.ensure_created("store", "big", "--sharded")
-            puts = [{"request_put": {"key": encoded(str(n)), "value": encoded("x" * 1000)}} for n in range(128)]
-            for _ in range(60):  # so that the survivor applies the closing late
-                site.call("default", "kv/txn", success=puts)
+            # A log that is short, but slow to apply. So the survivor learns late of the closing.
+            for batch in range(8):
+                site.call("default", "kv/txn",
+                          success=[{"request_put": {"key": encoded(f"{batch}/{n}")}} for n in range(128)])
+            scans = [{**EVERYTHING, "target": "VERSION", "result": "GREATER", "version": 0}] * 100
+            for _ in range(20):
+                site.call("default", "kv/txn", compare=scans, success=[{"request_put": {"key": encoded("k")}}])
             site.user("close --yes")
             site.kill()
             done = run_cairn("recover", f"--data-dir={survivor.data_dir}", "--yes")
