@@ -133,9 +133,15 @@ class StoreServer final : public Authority {
   // The renewal is linearizable, so no call succeeds that begins after its token has ended.
   // NOLINTNEXTLINE(performance-unnecessary-value-param): it outlasts the frame
   env::Routine<> Serve(Handler handler, Peer peer, std::string fields, Done<std::string> done) {
-    const env::Future<Status> renewed = Renew();
     env::Routine<Bytes> work = (this->*handler)(peer, fields);
-    // These change no record, so only their answers wait. A late beat would lose a worker its tasks.
+    // The leader checks the token of a beat. So a member that lags loses its workers no tasks.
+    if (handler == &StoreServer::AskLeader && peer.kind == PeerKind::kWorker &&
+        !lease::DecodeQuery(fields)) {
+      Bytes orders = co_await work;
+      co_return done(std::move(orders));
+    }
+    const env::Future<Status> renewed = Renew();
+    // These change no record, so only their answers wait.
     if (handler == &StoreServer::Read || handler == &StoreServer::Inspect ||
         handler == &StoreServer::AskLeader)
       work.Start();

@@ -344,6 +344,7 @@ class Rights : public Planning {
   jobspb::Beat FirstBeat(uint64_t token) {
     objects::pb::LedgerCommand command;
     command.mutable_tokens()->set_members_secret("secret");
+    command.mutable_tokens()->mutable_add()->set_name("w");
     CHECK(Apply(objects::EncodeCommand(command)).ok());
     command.mutable_open_session()->set_ttl_seconds(100);
     command.mutable_open_session()->set_token(token);
@@ -385,6 +386,11 @@ TEST_F(Rights, AWorkerHasOnlyTheTasksThatItWasGiven) {
   report.mutable_attempt()->mutable_task()->set_job(job + 1);
   EXPECT_TRUE(Denies(1, Query::kCommand, EncodeReport(report, now)));
   EXPECT_TRUE(Denies(1, Query::kCommand, EncodeJobsCommand(Submission(1, 0, "more"), now)));
+
+  objects::pb::LedgerCommand command;
+  command.mutable_tokens()->set_revoke("w");
+  ASSERT_TRUE(Apply(objects::EncodeCommand(command)).ok());
+  EXPECT_TRUE(Denies(1, Query::kQuery, EncodeBeat(beat)));
 }
 
 }  // namespace planner_test

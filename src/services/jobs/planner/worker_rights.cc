@@ -1,10 +1,12 @@
 #include "src/services/jobs/planner/worker_rights.h"
 
+#include <algorithm>
 #include <charconv>
 #include <set>
 #include <utility>
 #include <vector>
 
+#include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/tokens.h"
 #include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/records.h"
@@ -137,11 +139,13 @@ Result<std::string> AnswerFromTasks(const Planner& planner, const WorkerQuery& q
 }  // namespace
 
 void WorkerRights::OnQuery(Planner& planner, std::string_view bytes, QueryAnswer answer) {
-  if (secret_.empty()) secret_ = objects::ReadTokens(planner.store()).members_secret();
+  const uint64_t version = objects::ReadLedgerState(planner.store()).tokens_version();
+  if (std::exchange(version_, version) != version) tokens_ = objects::ReadTokens(planner.store());
   WorkerQuery query;
-  if (secret_.empty() || !codec::Decode(bytes.substr(1), query))
-    return answer(command::Malformed());
-  const AttemptSigner signer{secret_, query.token};
+  if (!codec::Decode(bytes.substr(1), query)) return answer(command::Malformed());
+  if (std::ranges::count(tokens_.tokens(), query.token, &objects::pb::TokenRecord::id) == 0)
+    return answer(NotItsTask());
+  const AttemptSigner signer{tokens_.members_secret(), query.token};
   if (query.about == WorkerQuery::kQuery)
     return PassBeat(planner, signer, query, std::move(answer));
   answer(query.about == WorkerQuery::kCommand ? CheckOwnReport(planner.store(), signer, query)

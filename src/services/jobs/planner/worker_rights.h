@@ -4,7 +4,7 @@
 // and nobody can claim a task that it was not given.
 #pragma once
 
-#include <string>
+#include <cstdint>
 #include <string_view>
 
 #include "src/services/jobs/planner/planner.h"
@@ -18,7 +18,8 @@ class WorkerRights {
   void OnQuery(Planner& planner, std::string_view bytes, QueryAnswer answer);
 
  private:
-  std::string secret_;  // the members', which never changes
+  objects::pb::Tokens tokens_;
+  uint64_t version_ = 0;  // of those
 };
 
 }  // namespace cairn::jobs
