@@ -394,7 +394,7 @@ cmd_races() {
   # shellcheck disable=SC2046,SC2086
   packages $CLIENT_PACKAGES $(test_packages $scripts)
   case "$scripts" in *node_etcd3_test.py* | *_clients_test.py*) node_client ;; esac
-  case "$scripts" in *volumes_*) build release cairn-sqlite ;; esac
+  case "$scripts" in *volumes_* | *closed_* | *audit_*) build release cairn-sqlite ;; esac
   build tsan cairn
   reports=$PWD/build/tsan/races
   rm -rf "$reports"

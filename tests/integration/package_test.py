@@ -58,7 +58,7 @@ def read(cluster, key):
 
 @functools.cache
 def flags_by_command():
-    commands = set(re.findall(r"^  ([a-z][a-z-]*)", run_cairn("help").stdout, re.MULTILINE)) - {"help", "version"}
+    commands = set(re.findall(r"^  ([a-z][\w-]*)", run_cairn("help").stdout, re.MULTILINE)) - {"help", "version"}
     assert {"server", "restore"} <= commands
     return {name: set(re.findall(r"^  (--[a-z0-9-]+)", run_cairn("help", name).stdout.split("without effect:")[0],
                                  re.MULTILINE)) for name in commands}

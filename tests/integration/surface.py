@@ -252,7 +252,7 @@ def commands():
 def usages():
     """The verbs and flags of each command of cairn but the server, from its help."""
     found = {}
-    for command in sorted(set(re.findall(r"^  ([a-z][a-z-]*)", run_cairn("help").stdout, re.MULTILINE)) - {"server"}):
+    for command in sorted(set(re.findall(r"^  ([a-z][\w-]*)", run_cairn("help").stdout, re.MULTILINE)) - {"server"}):
         told = run_cairn("help", command).stdout
         verbs = re.findall(rf"^(?:usage:| +) cairn {command} ([a-z|]+)(?: |$)", told, re.MULTILINE)
         # A line may begin with several flags, each with the name of its value.

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::string_view kManifestMagic = "cairntbl";
 constexpr uint8_t kWithAllKeys = 1, kWithShortKeys = 2;  // formats
-constexpr size_t kMostKeyBytes = 256;                    // of a table's first and last key together
+constexpr size_t kMostKeyBytes = 4096;                   // of a table's first and last key together
 
 bool IsLong(const TableFacts& facts) {
   return facts.first.size() + facts.last.size() > kMostKeyBytes;
