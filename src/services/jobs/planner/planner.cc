@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/objects/ledger/tokens.h"
 #include "src/services/jobs/planner/inquiries.h"
 #include "src/services/jobs/planner/orders.h"
 #include "src/services/jobs/records/calls.h"
@@ -22,6 +23,16 @@ constexpr env::Duration kPauseInLongWork = env::milliseconds(1);
 
 int64_t MillisOf(env::Duration duration) {
   return std::chrono::duration_cast<env::milliseconds>(duration).count();
+}
+
+// An overloaded store applies nothing, and beats wait for that. Dropping their workers would repeat
+// maps, whose reports overload it again. Sessions are kept alive even then, so they tell who is gone.
+void ExcuseLateBeats(mvcc::Store& store, env::Time now, env::Duration hold, WorkerTable& table) {
+  if (!store.overloaded()) return;
+  for (auto& [session, worker] : table.workers()) {
+    if (worker.answer || now - worker.heard < hold) continue;
+    if (objects::CheckSessionOwner(store, session, worker.beat.token()).ok()) worker.heard = now;
+  }
 }
 
 }  // namespace
@@ -67,6 +78,7 @@ void Planner::Plan() {
   }
   if (*loads) WakeAt(now + kPauseInLongWork);
   if (!task_table_.ready()) return;
+  ExcuseLateBeats(parts_.store, now, options_.hold, worker_table_);
   worker_table_.Review();
   if (now >= next_judgement_) JudgeSubmitters();
   std::erase_if(barred_, [now](const auto& bar) { return bar.second <= now; });
