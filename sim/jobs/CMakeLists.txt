@@ -4,3 +4,6 @@ cairn_library(sim_jobs
 cairn_plug_in(cairn-sim cairn_sim_jobs)
 
 cairn_seeds(jobs 3 30 --jobs)
+# The leader's store is overloaded, and the beats of its workers wait.
+add_test(NAME sim_jobs_overloaded_leader COMMAND cairn-sim --jobs --seed 39 --quiet)
+set_tests_properties(sim_jobs_overloaded_leader PROPERTIES LABELS sim)
