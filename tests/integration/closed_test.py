@@ -159,6 +159,8 @@ class Closed(unittest.TestCase):
             self.assertIn("was not granted", site.user("revoke anna store:shop/app/", status=1))
             site.user("revoke role:staff store:shop/app/")
             self.assertFalse(site.puts("shop", anna, "app/x"))
+            self.assertEqual(json.loads(site.user("status anna --json"))["users"],
+                             [{"name": "anna", "roles": ["staff"], "rights": ["readwrite zookeeper:/apps/one"]}])
             site.etcdctl("user", "delete", "bob")
             site.user("add bob")
             self.assertRegex(site.user("grant bob read fs:home"), r"bob +- +read fs:home\n")

@@ -60,6 +60,10 @@ Printed List(const Invocation& call, UserCalls& calls) {
     if (!role.starts_with(OwnRole("")) && role != auth::kRoot)
       names.push_back(std::string(kRoleMark) + role);
   }
+  if (call.Is("status")) names = call.operands;
+  for (const std::string& who : call.operands) {
+    if (Status s = CheckExists(calls, who); !s.ok()) return s;
+  }
   const Result<client::Listing> listing = calls.Describe(names);
   if (!listing.ok()) return listing.status();
   if (call.On("json")) return client::JsonList("users", listing->objects());
@@ -192,6 +196,7 @@ The rights apply once the cluster is closed. With users on, this command needs t
 See docs/operating/users.md.)",
       {{"add", "NAME", "add a user", WithUsers<Add>},
        {"ls", "", "list users and roles with their rights", WithUsers<List>},
+       {"status", "WHO...", "show only these", WithUsers<List>},
        {"grant", "WHO ACCESS WHAT...", "give rights; a new role is made", WithUsers<Grant>},
        {"revoke", "WHO WHAT...", "take rights away", WithUsers<Revoke>},
        {"join", "NAME ROLE", "give a role to a user", WithUsers<ChangeRole>},
@@ -203,7 +208,7 @@ See docs/operating/users.md.)",
       {{"add passwd close",
         {{"new-password-file", "FILE", "do not ask for it; for close, that of root"}}},
        {"add close", {{"no-password", "", "only a certificate or a key proves this user"}}},
-       {"ls", {client::kJsonFlag}},
+       {"ls status", {client::kJsonFlag}},
        {"rm close open", {{"yes", "", "do not ask; scripts need this"}}},
        client::ConnectionFlags()},
       "cairn user add anna\ncairn user grant anna readwrite store:shop fs:home\ncairn user close"};
