@@ -30,13 +30,15 @@ KnownCounts RangeCounts::KnownFor(const RangeSpec& spec, int64_t revision) const
 }
 
 void RangeCounts::Learn(std::string_view from, std::string_view to) {
-  if (learning_.has_value()) return;  // the next scan that counts there asks again
+  hurries_ = learning_.has_value();
+  if (hurries_) return;  // the next scan that counts there asks again
   learning_ = {std::string(from), std::string(to)};
   LearnSoon();
 }
 
 void RangeCounts::LearnSoon() {
-  timer_ = executor_.Schedule(executor_.Now() + kPause, [this] { LearnPiece(); });
+  const env::Duration pause = hurries_ && !applied_.open() ? env::microseconds(1) : kPause;
+  timer_ = executor_.Schedule(executor_.Now() + pause, [this] { LearnPiece(); });
 }
 
 // A piece is counted in one task of the loop, so its count is that of the newest revision.

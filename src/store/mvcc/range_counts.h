@@ -54,6 +54,7 @@ class RangeCounts {
   PageCounts pages_;
   std::optional<Range> learning_;  // what is being counted for counts_
   env::TimerId timer_;             // the next piece of it
+  bool hurries_ = false;  // scans count again meanwhile, which costs more than the pauses save
   const KnownCounts::OnLongCount on_long_count_ = [this](std::string_view from,
                                                          std::string_view to) { Learn(from, to); };
   const KnownCounts::OnPage on_page_ = [this](int64_t revision, std::string_view from,
