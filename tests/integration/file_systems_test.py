@@ -165,7 +165,9 @@ class Space(Case):
             gateway.start()
             cluster.wait_healthy()
             a = cluster.mount("home")
-            save(a / "small", b"synced")
+            # A gateway's first small write goes to the disks, while it does not know whether they are encrypted.
+            for _ in range(2):
+                save(a / "small", b"synced")
             wait_for(lambda: gateway.metric("cairn_fs_copied_bytes_total") and gauge(cluster, "stashed_bytes") == 0,
                      "the small file has left the store", explain=cluster.logs)
             self.assertEqual((a / "small").read_bytes(), b"synced")
