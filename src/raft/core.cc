@@ -75,6 +75,7 @@ NodeStatus RawNode::Core::status() const {
   s.data_copies = DataCopies();
   s.one_copy_ticks = one_copy_ticks;
   s.noted = noted;
+  s.log = {log.base(), log.last_index(), log.runs()};
   if (const auto* l = std::get_if<Leader>(&role)) {
     s.uncommitted_bytes = l->uncommitted_bytes;
     s.lease_valid = LeaseHolds(*l);

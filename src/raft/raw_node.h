@@ -321,6 +321,7 @@ struct NodeStatus {
   uint32_t data_copies = 0;
   uint64_t one_copy_ticks = 0;  // how long it has led with a witness and no second copy
   EntryId noted = {};           // on a witness: the last entry that it knows of
+  LogShape log = {};
 };
 
 class RawNode {
