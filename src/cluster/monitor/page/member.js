@@ -39,6 +39,7 @@ async function call(method, path, authorization = kept[KEY]) {
   return body;
 }
 
+export const get = (path) => call("GET", path);
 export const report = () => call("GET", "report");
 export const history = (afterMs) => call("GET", `history?after=${afterMs}`);
 export const hasSession = () => KEY in kept;
