@@ -54,6 +54,7 @@ class Node;
 
 namespace cairn::frontend {
 
+class ConsoleCalls;
 class MetricsText;
 
 struct Budget {
@@ -124,6 +125,8 @@ class Running {
   // Adds to /metrics.
   virtual void AddMetrics(MetricsText* /*page*/) const {}
   virtual std::vector<RootCall> RootCalls() { return {}; }
+  // What its pages in the console ask for: see console.h.
+  virtual void AddConsoleCalls(ConsoleCalls& /*calls*/) {}
 };
 
 // A service with checked settings. Every member has one of each service, also if it opens no port
