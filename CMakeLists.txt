@@ -92,7 +92,7 @@ list(PREPEND folders proto)
 # Another project's tests are its own.
 if(PROJECT_IS_TOP_LEVEL)
   enable_testing()
-  list(APPEND folders sim tests bench fuzz examples/queue_service)
+  list(APPEND folders sim tests tools bench fuzz examples/queue_service)
 endif()
 foreach(folder ${folders})
   add_subdirectory(${folder})

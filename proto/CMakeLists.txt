@@ -49,3 +49,5 @@ cairn_messages(cairn_jobs_proto proto/cairn/jobs.proto)
 target_link_libraries(cairn_jobs_proto PUBLIC cairn_objects_proto)
 
 cairn_messages(cairn_blocks_proto proto/cairn/blocks.proto)
+
+cairn_messages(cairn_raft_proto proto/cairn/raft.proto)

@@ -10,10 +10,10 @@ add_custom_command(
 
 # The report of the cluster, for `cairn status` and the status page.
 cairn_library(monitor
-  SOURCES background.cc contacts.cc diagnosis.cc history.cc journal.cc json.cc monitor.cc objects.cc risk_log.cc
+  SOURCES background.cc contacts.cc diagnosis.cc history.cc journal.cc json.cc logs.cc monitor.cc objects.cc risk_log.cc
     risks.cc screen.cc service_rows.cc shards.cc stores.cc survey.cc words.cc
-  DEPS cairn_base cairn_proto absl::strings)
+  DEPS cairn_base cairn_proto cairn_raft_proto absl::strings)
 target_sources(cairn_monitor PRIVATE ${embedded})
 
-cairn_test(monitor_test SOURCES background_test.cc monitor_test.cc objects_test.cc risks_test.cc stores_test.cc
+cairn_test(monitor_test SOURCES background_test.cc logs_test.cc monitor_test.cc objects_test.cc risks_test.cc stores_test.cc
   DEPS cairn_monitor)

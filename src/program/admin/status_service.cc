@@ -16,6 +16,7 @@
 #include "src/cluster/monitor/shards.h"
 #include "src/cluster/monitor/stores.h"
 #include "src/net/transport/notice.h"
+#include "src/program/admin/raft_view.h"
 #include "src/program/admin/status_access.h"
 #include "src/program/admin/status_source.h"
 #include "src/services/etcd/api/calls/message.h"
@@ -102,6 +103,7 @@ class FrontEnd final : public StatusService {
         etcd_(port.front_end()),
         lookout_(lookout),
         backups_(env, env::ParentOf(dir.store_dir()) + "/last-backups"),
+        raft_(env, host),
         monitor_(
             StatusSource{executor_, host, services, port, config, lookout, backups_,
                          dir.identity().name, executor_.Now()},
@@ -226,6 +228,8 @@ class FrontEnd final : public StatusService {
     http::Routes& http = api.site();
     http.HandleUnary(std::string(monitor::kReportMethod),
                      std::bind_front(&FrontEnd::GetReport, this));
+    http.HandleUnary(std::string(monitor::kLogsMethod), std::bind_front(&FrontEnd::GetLogs, this));
+    http.HandleHttp("/status/raft", std::bind_front(&FrontEnd::ServeLogs, this));
     http.HandleHttp("/status", ServePage);
     http.HandleHttp(std::string(kFolder), ServeFile);
     http.HandleHttp("/status/report", std::bind_front(&FrontEnd::ServeReport, this));
@@ -242,6 +246,37 @@ class FrontEnd final : public StatusService {
                      if (!caller.ok()) return call.Fail(caller.status());
                      call.Reply(Brief().SerializeAsString());
                    });
+  }
+
+  void GetLogs(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
+    cairnpb::LogsRequest request;
+    if (!etcd::Parse(message, &request)) return call.Fail(etcd::MalformedRequest());
+    access_->Admit({request.user(), request.password(), etcd::Callers::TokenOf(info),
+                    info.common_name, info.peer},
+                   [this, call, request](const Result<auth::Caller>& caller) mutable {
+                     if (!caller.ok()) return call.Fail(caller.status());
+                     raft_.Gather(request, [call](const Result<cairnpb::Logs>& logs) mutable {
+                       logs.ok() ? call.Reply(logs->SerializeAsString()) : call.Fail(logs.status());
+                     });
+                   });
+  }
+
+  void ServeLogs(const HttpRequest& request, HttpCall call) {
+    if (!etcd::IsGet(request, call)) return;
+    constexpr std::string_view kStore = "store=";
+    cairnpb::LogsRequest asked;
+    if (request.query.starts_with(kStore)) {
+      asked.set_store(std::string(request.query.substr(kStore.size())));
+    } else if (!request.query.empty()) {
+      return ReplyError(400, "the only parameter is store=NAME", call);
+    }
+    const auto reply = [call](const Result<cairnpb::Logs>& logs) mutable {
+      if (logs.ok()) return call.Reply(200, kJson, monitor::ToJson(*logs) + "\n");
+      const bool unknown = logs.status().code() == StatusCode::kNotFound;
+      ReplyError(unknown ? 404 : 503, logs.status().message(), call);
+    };
+    Admit(CredentialsOf(request), call,
+          [this, asked, reply](const auth::Caller&) { raft_.Gather(asked, reply); });
   }
 
   void ServeReport(const HttpRequest& request, HttpCall call) {
@@ -282,10 +317,17 @@ class FrontEnd final : public StatusService {
   // Answers with the JSON that `make` returns, if the credentials suffice.
   void Answer(const StatusAccess::Credentials& credentials, HttpCall call,
               std::function<std::string(const auth::Caller&)> make) {
+    Admit(credentials, call, [call, make = std::move(make)](const auth::Caller& caller) mutable {
+      call.Reply(200, kJson, make(caller) + "\n");
+    });
+  }
+
+  void Admit(const StatusAccess::Credentials& credentials, HttpCall call,
+             std::function<void(const auth::Caller&)> then) {
     access_->Admit(credentials,
                    [call, user = credentials.user, peer = std::string(credentials.peer),
-                    make = std::move(make)](const Result<auth::Caller>& caller) mutable {
-                     if (caller.ok()) return call.Reply(200, kJson, make(*caller) + "\n");
+                    then = std::move(then)](const Result<auth::Caller>& caller) mutable {
+                     if (caller.ok()) return then(*caller);
                      const bool refused = caller.status().code() == StatusCode::kUnauthenticated;
                      if (refused) {
                        audit::Write(audit::Kind::kRefusal, {.service = "cairn",
@@ -304,6 +346,7 @@ class FrontEnd final : public StatusService {
   etcd::EtcdFrontEnd& etcd_;
   const Lookout& lookout_;
   BackupTimes backups_;
+  RaftView raft_;
   Monitor monitor_;
   std::optional<StatusAccess> access_;
   env::TurnTask look_;

@@ -2,7 +2,7 @@ cairn_library(cli SOURCES backup_command.cc backup_output.cc backup_sources.cc c
   offline_flags.cc repository_command.cc restore_command.cc root_client.cc services.cc
   DEPS cairn_config cairn_etcd_client cairn_etcd_restore cairn_new_member cairn_offline cairn_services)
 target_compile_definitions(cairn_cli PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")
-cairn_library(status_command SOURCES status_command.cc DEPS cairn_etcd_client cairn_monitor)
+cairn_library(status_command SOURCES inquiry.cc raft_command.cc status_command.cc DEPS cairn_etcd_client cairn_monitor)
 target_link_libraries(cairn_cli PUBLIC cairn_status_command)
 cairn_test(cli_test SOURCES command_line_test.cc flags_test.cc DEPS cairn_cli cairn_env_posix)
 

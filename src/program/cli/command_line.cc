@@ -9,6 +9,7 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/program/cli/backup_command.h"
+#include "src/program/cli/raft_command.h"
 #include "src/program/cli/repository_command.h"
 #include "src/program/cli/services.h"
 #include "src/program/cli/status_command.h"
@@ -318,10 +319,10 @@ Result<Request> ReadCall(Result<frontend::Invocation> call, const membership::Lo
 
 std::span<const frontend::Command> AllCommands() {
   static const std::vector<frontend::Command> kCommands = [] {
-    std::vector<frontend::Command> all = {ServerCommand(),  WitnessCommand(), ConfigCommand(),
-                                          StatusCommand(),  BackupCommand(),  RepositoryCommand(),
-                                          RestoreCommand(), VerifyCommand(),  RecoverCommand(),
-                                          HelpCommand(),    VersionCommand()};
+    std::vector<frontend::Command> all = {ServerCommand(),     WitnessCommand(), ConfigCommand(),
+                                          StatusCommand(),     RaftCommand(),    BackupCommand(),
+                                          RepositoryCommand(), RestoreCommand(), VerifyCommand(),
+                                          RecoverCommand(),    HelpCommand(),    VersionCommand()};
     for (const frontend::Service& service : AllServices())
       all.insert(all.end(), service.commands.begin(), service.commands.end());
     return all;

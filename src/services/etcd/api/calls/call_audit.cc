@@ -85,6 +85,7 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
     {"Maintenance/HashKV"},
     {"Maintenance/Status"},
     {"Monitor/GetReport"},
+    {"Raft/GetLogs"},
     {"Mount/Gateways"},
     {"Mount/LostFiles", HasAnyOf<1>, "diskspb.LostFilesRequest"},
     {"Objects/ChangeTokens", nullptr, "cairn.objects.pb.TokenChange"},
@@ -308,7 +309,7 @@ std::unique_ptr<AuditNote> NoteOfOperator(const std::shared_ptr<const AuditedSto
   const auto found = std::ranges::find(kAuditRules, call, &AuditRule::call);
   const AuditRule rule = found != kAuditRules.end() ? *found : AuditRule{call, nullptr};
   auto note = std::make_unique<AuditNote>(store, info, "");
-  if (call == "Auth/Authenticate" || call == "Monitor/GetReport")
+  if (call == "Auth/Authenticate" || call == "Monitor/GetReport" || call == "Raft/GetLogs")
     note->who.user = BytesIn(message, 1).substr(0, kMostNotedBytes);
   if (rule.changes != nullptr && !rule.changes(message)) return note;
   note->details.changes = true;

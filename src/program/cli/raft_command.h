@@ -1,0 +1,10 @@
+// `cairn raft`: shows the logs of a store's members side by side.
+#pragma once
+
+#include "src/services/common/command.h"
+
+namespace cairn::cli {
+
+frontend::Command RaftCommand();
+
+}  // namespace cairn::cli
