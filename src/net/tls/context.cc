@@ -134,11 +134,12 @@ Status Context::LoadCertificate(const FileContents& files) {
 
 Status Context::LoadAuthorities(const FileContents& files, env::FileSystem& system) {
   SSL_CTX* ssl = ssl_.get();
-  if (role_ == Role::kAccepts ? !settings_.AsksForCertificates() : settings_.self_signed) {
+  if (role_ == Role::kAccepts ? !settings_.ChecksCertificates() : settings_.self_signed) {
     SSL_CTX_set_verify(ssl, SSL_VERIFY_NONE, nullptr);
     return OkStatus();
   }
-  SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  const int demand = settings_.cert_optional ? 0 : SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+  SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | demand, nullptr);
   if (settings_.ca_file.empty()) {
     authorities_ = Authorities(system);
     return OkStatus();

@@ -27,6 +27,7 @@ struct Settings {
   // Signs the certificates of the other side. Empty: the system's authorities do.
   std::string ca_file;            // --trusted-ca-file
   bool client_cert_auth = false;  // --client-cert-auth; a ca_file implies it, as in etcd
+  bool cert_optional = false;     // --client-cert-optional; not for peers
   std::string crl_file;           // --client-crl-file
   // At most one of these lists is used. Empty: any name.
   std::vector<std::string> allowed_common_names;    // --peer-cert-allowed-cn
@@ -43,8 +44,9 @@ struct Settings {
   std::vector<std::string> protocols;      // for ALPN, the preferred one first
 
   bool CanListen() const { return !cert_file.empty(); }
+  bool ChecksCertificates() const { return client_cert_auth || !ca_file.empty(); }
   // Whether those who connect here must show a certificate.
-  bool AsksForCertificates() const { return client_cert_auth || !ca_file.empty(); }
+  bool AsksForCertificates() const { return ChecksCertificates() && !cert_optional; }
 
   // The names of flags, for messages: "--peer-cert-file" for "cert-file" on the network of the peers.
   std::string Flag(std::string_view name) const {

@@ -216,6 +216,9 @@ class Life {
 
   // Reads the certificates.
   Status OpenNetworks() {
+    for (const auto& setup : config_.services) {
+      if (setup->prepare) setup->prepare(real_.env());
+    }
     const tls::Limits limits = TlsLimits(1);
     auto network = tls::Wrap(real_.env(), config_.client_tls, limits);
     if (!network.ok()) return network.status();

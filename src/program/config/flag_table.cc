@@ -38,6 +38,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
      "a client's certificate must be for one of these host names"},
     {"client-cert-auth", kBool, "false", kClientTls,
      "clients must show a certificate; --trusted-ca-file implies it"},
+    {"client-cert-optional", kBool, "false", kClientTls,
+     "clients without a certificate may connect all the same, to log in with a password"},
     {"client-crl-file", kPath, "", kClientTls,
      "revoked certificates of clients, in PEM or DER format"},
     {"config-file", kPath, "", kMember,

@@ -81,6 +81,7 @@ Result<tls::Settings> ReadNetwork(const FlagValues& values, bool peers, const Co
   settings.key_file = flags.Text("key-file");
   settings.ca_file = flags.Text("trusted-ca-file");
   settings.client_cert_auth = flags.Bool("client-cert-auth");
+  settings.cert_optional = !peers && flags.Bool("client-cert-optional");
   settings.crl_file = values.Get(peers ? "peer-crl-file" : "client-crl-file");
   settings.allowed_host_names =
       values.GetList(peers ? "peer-cert-allowed-hostname" : "client-cert-allowed-hostname");
@@ -137,7 +138,7 @@ Status ReadVersions(const FlagValues& values, tls::Settings* settings) {
 
 // Lists and names only restrict certificates that are shown.
 void WarnOfMissingCertificates(const tls::Settings& settings, Config* config) {
-  if (settings.AsksForCertificates()) return;
+  if (settings.ChecksCertificates()) return;
   const std::string flag = !settings.allowed_common_names.empty() ? "--peer-cert-allowed-cn"
                            : !settings.allowed_host_names.empty() ? settings.HostNamesFlag()
                            : !settings.crl_file.empty()           ? settings.CrlFlag()

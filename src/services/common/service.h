@@ -142,6 +142,8 @@ struct Setup {
   std::function<void(member::HostOptions&)> add_store_kinds = [](member::HostOptions&) {};
   // Adds its warnings about the whole cluster, for the status and the log. May be null.
   void (*add_risks)(const cairnpb::Report&, std::vector<monitor::Risk>*) = nullptr;
+  // Runs before the process reads its certificates. May be null.
+  std::function<void(const env::Env&)> prepare = {};
   // Opens its ports. An error says what to do. Null: it has nothing to do on this member.
   std::function<Result<std::unique_ptr<Running>>(const Process&)> start = {};
 };
