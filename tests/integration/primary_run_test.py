@@ -9,6 +9,7 @@ import pty
 import select
 import signal
 import subprocess
+import time
 import unittest
 import urllib.error
 
@@ -85,6 +86,7 @@ class Run(unittest.TestCase):
         for arguments, status, text in ((["run", "--lock", "a", "true"], 2, '" -- "'),
                                         (["run", "--", "true"], 2, "--lock NAME"),
                                         (self.arguments(["true"], "--ttl=soon"), 2, "such as 10s"),
+                                        (self.arguments(["true"], "--health-retries=2"), 2, "needs --health-cmd"),
                                         (self.arguments(["no-such-program"]), 127, "no program"),
                                         (self.arguments(["/etc/passwd"]), 126, "Permission denied"),
                                         (self.arguments(["true"], "--store=absent"), 125, "absent")):
@@ -142,6 +144,56 @@ class Run(unittest.TestCase):
                 saved.touch()
             self.assertEqual(holder.wait(), 128 + signal.SIGTERM)
             self.assertIn(told, holder.log_text())
+
+    def test_a_standby_takes_over_from_an_unhealthy_command(self):
+        sick, count = self.cluster.folder / "sick", self.cluster.folder / "checks"
+        count.touch()
+        # Until then, only every second check fails. Each leaves a child behind.
+        check = f"sleep 600 & echo >> {count}; [ ! -e {sick} ] && [ $(($(wc -l < {count}) % 2)) = 0 ]"
+        holder = self.daemon("holder", f"--health-cmd={check}", "--health-interval=200ms", "--health-retries=8",
+                             "--health-start-period=1h")
+        holder.wait_for("started")
+        standby = self.daemon("standby")
+        wait_for(lambda: count.stat().st_size > 18, "more checks have failed than may fail in a row")
+        self.assertLess(len(children_of(holder.process.pid)), 12)
+        self.assertNotIn("started", standby.log_text())
+        sick.touch()
+        self.assertEqual(holder.wait(), 69)
+        self.assertIn("health check keeps failing", holder.log_text())
+        standby.wait_for("started")
+        self.assertNotIn("OVERLAP", standby.log_text())
+
+    def test_a_check_that_hangs_ends_a_command_that_hangs(self):
+        done = run_cairn(*self.arguments(["sh", "-c", "kill -STOP $$"], "--health-cmd=sleep 600", "--stop-timeout=10ms",
+                                         "--health-interval=100ms", "--health-start-period=10ms"))
+        self.assertEqual(done.returncode, 69, done)
+        self.assertIn("did not end in time", done.stderr)
+
+    def test_it_says_that_a_daemon_has_left(self):
+        for flags, status in ([], 0), (["--health-cmd=true"], 69):
+            done = run_cairn(*self.arguments(["setsid", "--fork", "sleep", "600"], *flags))
+            self.assertEqual(done.returncode, status, done)
+            self.assertIn("it has left `cairn run`", done.stderr)
+
+    def test_once_in_each_period(self):
+        def runs(period, lock, machines):
+            started = [self.machine(f"{lock}{n}", ["sh", "-c", "exit 7"], f"--once-per={period}", lock=lock)
+                       for n in range(machines)]
+            statuses = [machine.wait() for machine in started]
+            self.assertLessEqual(set(statuses), {0, 7})
+            return statuses.count(7)
+        self.cluster.etcdctl("put", "daily.once/99999964800", "from a clock that is far ahead")
+        first_day = time.time() // 86400
+        count = runs("24h", "daily", 5) + runs("24h", "daily", 1)
+        self.assertIn(count, (1, 1 + time.time() // 86400 - first_day))
+        self.assertEqual(runs("1s", "often", 1), 1)
+        wait_for(lambda: runs("1s", "often", 1), "it runs in the next period")
+
+    def test_an_ordinary_key_is_not_taken_for_a_holder(self):
+        self.cluster.etcdctl("put", "app/config", "secret")
+        waiting = self.machine("waiting", ["true"], lock="app")
+        waiting.wait_for('the ordinary key "app/config"')
+        self.assertNotIn("secret", waiting.log_text())
 
     def test_the_command_has_the_terminal(self):
         script = "trap 'echo interrupted; exit 4' INT; read line; echo got $line; while :; do sleep 0.1; done"

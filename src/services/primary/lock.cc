@@ -65,7 +65,8 @@ void Lock::OnRead(Result<pb::TxnResponse> answer) {
   ahead_.clear();
   for (const mvccpb::KeyValue& kv : keys) {
     if (kv.create_revision() >= created_) continue;
-    ahead_[kv.create_revision()] = {kv.key(), kv.value().empty() ? kv.key() : kv.value()};
+    ahead_[kv.create_revision()] = {kv.key(), kv.value().empty() ? kv.key() : kv.value(),
+                                    kv.lease() != 0};
   }
   if (!held_) revision_ = answer->header().revision();
 
@@ -93,8 +94,12 @@ void Lock::OnDeleted(const pb::WatchResponse& response) {
 void Lock::Decide() {
   if (held_ || created_ == 0) return;
   if (!ahead_.empty()) {
-    const Claim& first = ahead_.begin()->second;
+    const Rival& first = ahead_.begin()->second;
     if (std::exchange(awaited_, first.key) == first.key) return;
+    if (!first.leased) {
+      return tell_("waiting for the lock " + Quoted(name_) + ", which the ordinary key " +
+                   Quoted(first.key) + " blocks until it is deleted; choose another name");
+    }
     return tell_("waiting for the lock " + Quoted(name_) + ", which " +
                  Quoted(first.holder.substr(0, 200)) + " holds");
   }

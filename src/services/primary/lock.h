@@ -55,11 +55,12 @@ class Lock {
   std::string key_;
   int64_t created_ = 0;  // the revision of our key; 0 until it is known
   // The older keys, each with the name of its holder, as they were at `revision_`.
-  struct Claim {
+  struct Rival {
     std::string key;
     std::string holder;
+    bool leased = true;
   };
-  std::map<int64_t, Claim> ahead_;
+  std::map<int64_t, Rival> ahead_;
   int64_t revision_ = 0;  // stays the same from `held` on
   std::string awaited_;   // the key that was last told of
   bool held_ = false;

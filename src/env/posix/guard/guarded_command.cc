@@ -110,6 +110,15 @@ void GuardedCommand::Start(const std::vector<std::string>& variables, GuardDeadl
   Send({.kind = GuardOrder::Kind::kStart, .deadline = deadline}, tail);
 }
 
+void GuardedCommand::CheckHealth(Loop& loop, HealthCheck::Options options,
+                                 const std::function<void(std::string why)>& failed) {
+  options.probe.descriptors = {{STDERR_FILENO, STDERR_FILENO}};
+  health_.emplace(loop, std::move(options), guard_, [this, failed](std::string why) {
+    Send({.kind = GuardOrder::Kind::kSignal, .signal = SIGTERM});
+    failed(std::move(why));
+  });
+}
+
 void GuardedCommand::Kill() {
   ::shutdown(socket_.get(), SHUT_WR);
   if (guard_ != 0) ::kill(guard_, SIGCONT);
@@ -133,6 +142,10 @@ void GuardedCommand::OnSignal() {
     if (ends) events_.interrupted(signal);
     return;
   }
+  if (signal == SIGTERM || signal == SIGINT) {
+    asked_to_stop_ = true;
+    health_.reset();
+  }
   // The terminal sends the signals of its keys to the whole group, so the command has got them.
   const bool typed = at_terminal_ && info.ssi_code == SI_KERNEL &&
                      (signal == SIGINT || signal == SIGQUIT || signal == SIGWINCH);
@@ -154,6 +167,7 @@ void GuardedCommand::OnReport() {
 
 // Returns how many processes the guard has left.
 int GuardedCommand::Reap() {
+  health_.reset();
   int status = 0;
   ::waitpid(std::exchange(guard_, 0), &status, 0);
   return status == 0 ? 0 : KillChildren(inherited_children_);

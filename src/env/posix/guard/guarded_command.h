@@ -13,6 +13,7 @@
 #include "src/env/posix/descriptor.h"
 #include "src/env/posix/fd_watch.h"
 #include "src/env/posix/guard/guard.h"
+#include "src/env/posix/guard/health_check.h"
 
 namespace cairn::env::posix {
 
@@ -38,6 +39,11 @@ class GuardedCommand {
   // `variables` are NAME=VALUE, and replace those of the same name.
   void Start(const std::vector<std::string>& variables, GuardDeadline deadline);
   void Extend(GuardDeadline deadline) { Send({.deadline = deadline}); }
+  // After Start. The checks end when the command is asked to stop. Before `failed`, it gets SIGTERM.
+  void CheckHealth(Loop& loop, HealthCheck::Options options,
+                   const std::function<void(std::string why)>& failed);
+  // Whether SIGTERM or SIGINT was passed on.
+  bool asked_to_stop() const { return asked_to_stop_; }
   // `ended` follows.
   void Kill();
 
@@ -52,11 +58,13 @@ class GuardedCommand {
   std::vector<int> inherited_children_;  // from before the exec of this process
   bool at_terminal_ = false;             // then the command is in our process group
   bool started_ = false;
+  bool asked_to_stop_ = false;
   int guard_ = 0;  // its pid; 0 once it is reaped
   Descriptor socket_;
   Descriptor signals_;
   std::optional<FdWatch> socket_watch_;
   std::optional<FdWatch> signal_watch_;
+  std::optional<HealthCheck> health_;
 };
 
 }  // namespace cairn::env::posix

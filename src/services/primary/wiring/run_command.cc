@@ -1,4 +1,6 @@
 // `cairn run` (docs/using/run.md).
+#include <absl/strings/numbers.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <memory>
@@ -11,6 +13,7 @@
 #include "src/env/posix/guard/guarded_command.h"
 #include "src/env/posix/guard/names.h"
 #include "src/env/posix/real_env.h"
+#include "src/services/primary/claim.h"
 #include "src/services/primary/lock.h"
 #include "src/services/primary/wiring/arguments.h"
 #include "src/services/primary/wiring/service.h"
@@ -18,18 +21,27 @@
 namespace cairn::primary {
 namespace {
 
-constexpr int kLockLost = 75;  // EX_TEMPFAIL
+constexpr int kUnhealthy = 69;  // EX_UNAVAILABLE
+constexpr int kLockLost = 75;   // EX_TEMPFAIL
 constexpr int kRunFailed = 125;
 constexpr size_t kMaxLockNameBytes = 1024;
+// A period's key outlasts it by this much, for machines whose clocks are behind.
+constexpr env::Duration kClaimOutlasts = std::chrono::hours(24);
+
+struct RunOptions {
+  env::Duration stop_timeout{0};
+  env::seconds period{0};  // 0: it always runs
+  std::optional<env::posix::HealthCheck::Options> health;
+};
 
 class LockedRun {
  public:
-  LockedRun(Arguments arguments, std::string name)
-      : arguments_(std::move(arguments)), name_(std::move(name)) {}
+  LockedRun(Arguments arguments, std::string name, RunOptions options)
+      : arguments_(std::move(arguments)), name_(std::move(name)), options_(std::move(options)) {}
 
-  int Run(env::posix::ChildOptions command, env::Duration stop_timeout) {
+  int Run(env::posix::ChildOptions command) {
     auto guarded = env::posix::GuardedCommand::Prepare(
-        real_.loop(), std::move(command), stop_timeout,
+        real_.loop(), std::move(command), options_.stop_timeout,
         {.interrupted = [this](int signal) { Leave(128 + signal); },
          .ended = [this](const env::posix::GuardReport& report) { OnEnded(report); }});
     if (!guarded.ok()) return frontend::Complain(guarded.status().message(), kRunFailed);
@@ -39,15 +51,36 @@ class LockedRun {
       return frontend::Complain(dialer.status().message(), frontend::kBadCommandLine);
     dialer_ = *std::move(dialer);
     store_.emplace(*dialer_, arguments_.lease_time, TellUser);
-    lock_.emplace(*store_, name_, env::posix::ProcessName(), arguments_.lease_time, TellUser,
-                  Lock::Events{.held = [this] { Start(); },
-                               .renewed = [this] { command_->Extend(Deadline()); },
-                               .failed = [this](const Status& why) { OnLockFailed(why); }});
+    options_.period.count() > 0 ? ClaimPeriod() : AskForLock();
     real_.loop().Run();
     return *status_;
   }
 
  private:
+  // By this machine's clock, as cron goes by that. Each period has its own key, so a clock that is
+  // far ahead keeps nobody from running today.
+  void ClaimPeriod() {
+    const int64_t now = real_.loop().UnixNanos() / 1'000'000'000;
+    const std::string key = name_ + ".once/" + std::to_string(now - now % options_.period.count());
+    const auto done = [this, key](const Result<bool>& first) {
+      if (!first.ok()) {
+        return Leave(frontend::Complain(
+            "cannot write the key " + Quoted(key) + ": " + first.status().message(), kRunFailed));
+      }
+      if (*first) return AskForLock();
+      // Cron sends mail for any output, so this is silent.
+      Leave(0);
+    };
+    claim_.emplace(*store_, key, env::posix::ProcessName(), options_.period + kClaimOutlasts, done);
+  }
+
+  void AskForLock() {
+    lock_.emplace(*store_, name_, env::posix::ProcessName(), arguments_.lease_time, TellUser,
+                  Lock::Events{.held = [this] { Start(); },
+                               .renewed = [this] { command_->Extend(Deadline()); },
+                               .failed = [this](const Status& why) { OnLockFailed(why); }});
+  }
+
   // The last tenth of the lease is for processes to die, and for clocks that differ in speed.
   env::posix::GuardDeadline Deadline() const {
     const Lease& lease = lock_->lease();
@@ -60,6 +93,13 @@ class LockedRun {
         {"CAIRN_FENCE=" + FenceText(lock_->key(), lock_->token()), "ETCD_LOCK_KEY=" + lock_->key(),
          "ETCD_LOCK_REV=" + std::to_string(lock_->token())},
         Deadline());
+    if (!options_.health) return;
+    env::posix::Loop& loop = real_.loop();
+    command_->CheckHealth(loop, *options_.health, [this, &loop](const std::string& why) {
+      unhealthy_ = true;
+      loop.Schedule(loop.NowExact() + options_.stop_timeout, [this] { command_->Kill(); });
+      TellUser("stopping the command, because its health check keeps failing: it " + why);
+    });
   }
 
   void OnLockFailed(const Status& why) {
@@ -74,6 +114,7 @@ class LockedRun {
   void OnEnded(const env::posix::GuardReport& report) {
     using Cause = env::posix::GuardReport::Cause;
     if (status_) return;
+    if (unhealthy_) return Leave(kUnhealthy);
     if (report.cause == Cause::kNotStarted) {
       return Leave(frontend::Complain(
           report.message.data(), report.exec_error == ENOENT ? kNoSuchProgram : kCannotExecute));
@@ -84,11 +125,15 @@ class LockedRun {
             "killed the processes that the command has left behind, because they did not end "
             "within --stop-timeout");
       } else if (report.left_behind > 0) {
-        TellUser(
-            "stopped the processes that the command has left behind. A daemon must stay in the "
-            "foreground");
+        TellUser("stopped the processes that the command has left behind");
       }
-      return Leave(report.exit.ShellStatus());
+      if (report.left_behind == 0 || !report.exit.ok() || command_->asked_to_stop())
+        return Leave(report.exit.ShellStatus());
+      // Only a health check tells us that it was no script with a stray child.
+      return Leave(frontend::Complain(
+          "if that was a daemon, it has left `cairn run`, and no longer runs. A daemon must stay "
+          "in the foreground, as with nginx -g 'daemon off;'",
+          options_.health ? kUnhealthy : 0));
     }
     if (!started_) return Leave(frontend::Complain("the guard process was killed", kRunFailed));
     if (loss_.empty()) {
@@ -103,8 +148,9 @@ class LockedRun {
   // No process of the command runs. If the cluster does not answer, the lease ends by itself.
   void Leave(int status) {
     env::posix::Loop& loop = real_.loop();
-    if (status_) return loop.Stop();
-    status_ = status;
+    const bool again = status_.has_value();
+    if (!again) status_ = status;
+    if (again || !lock_) return loop.Stop();
     const env::Duration wait = std::min(arguments_.lease_time, arguments_.cluster.command_timeout);
     loop.Schedule(loop.NowExact() + wait, [&loop] { loop.Stop(); });
     lock_->Release([&loop] { loop.Stop(); });
@@ -112,23 +158,54 @@ class LockedRun {
 
   const Arguments arguments_;
   const std::string name_;
+  const RunOptions options_;
   env::posix::RealEnv real_;
   std::unique_ptr<env::posix::GuardedCommand> command_;
   std::unique_ptr<client::Dialer> dialer_;
   std::optional<Store> store_;
+  std::optional<Claim> claim_;
   std::optional<Lock> lock_;
+  bool unhealthy_ = false;
   bool started_ = false;
   std::string loss_;  // why the lock was lost
   std::optional<int> status_;
 };
+
+Result<RunOptions> ReadRunOptions(const frontend::Invocation& call) {
+  Status wrong;
+  const auto read = [&](std::string_view flag) {
+    const Result<env::Duration> time = ReadTime(call, flag);
+    if (!time.ok()) wrong = time.status();
+    return time.ok() ? *time : env::Duration(0);
+  };
+  RunOptions options;
+  options.stop_timeout = read("stop-timeout");
+  if (call.Has("once-per")) options.period = std::chrono::ceil<env::seconds>(read("once-per"));
+  env::posix::HealthCheck::Options health{
+      {}, read("health-interval"), read("health-start-period"), 0};
+  if (!wrong.ok()) return wrong;
+  if (!absl::SimpleAtoi(call.Get("health-retries"), &health.retries) || health.retries < 1)
+    return Invalid("--health-retries needs a number from 1 on");
+  if (call.Has("health-cmd")) {
+    health.probe.program = "/bin/sh";
+    health.probe.argv = {"sh", "-c", call.Get("health-cmd")};
+    health.probe.environment.assign(call.environment.begin(), call.environment.end());
+    options.health = std::move(health);
+    return options;
+  }
+  for (const frontend::Invocation::Given& flag : call.flags) {
+    if (flag.name.starts_with("health-")) return Invalid(flag.Word() + " needs --health-cmd");
+  }
+  return options;
+}
 
 Result<int> RunWithLock(const frontend::Invocation& invocation) {
   Result<Arguments> arguments = ReadArguments(invocation);
   if (!arguments.ok()) return arguments.status();
   const std::string lock = invocation.Get("lock");
   if (lock.size() > kMaxLockNameBytes) return Invalid("the name of a lock has at most 1024 bytes");
-  const Result<env::Duration> stop_timeout = ReadTime(invocation, "stop-timeout");
-  if (!stop_timeout.ok()) return stop_timeout.status();
+  Result<RunOptions> options = ReadRunOptions(invocation);
+  if (!options.ok()) return options.status();
   // A standby must not find this out only when it is needed.
   const auto program =
       env::posix::FindExecutable(invocation.program.front(), arguments->search_path);
@@ -137,7 +214,7 @@ Result<int> RunWithLock(const frontend::Invocation& invocation) {
   command.program = *program;
   command.argv = invocation.program;
   command.environment.assign(invocation.environment.begin(), invocation.environment.end());
-  return LockedRun(*std::move(arguments), lock).Run(std::move(command), *stop_timeout);
+  return LockedRun(*std::move(arguments), lock, *std::move(options)).Run(std::move(command));
 }
 
 }  // namespace
@@ -161,15 +238,22 @@ ETCD_LOCK_REV. See docs/using/run.md.)",
           "not answer for 80% of this",
           "10s"},
          {"stop-timeout", "TIME",
-          "how long processes that outlive the command have between SIGTERM and SIGKILL, while "
-          "the lock is kept",
+          "the time between SIGTERM and SIGKILL for an unhealthy command, and for processes that "
+          "outlive a command",
           "10s"},
+         {"once-per", "TIME",
+          "do nothing if any machine has come first in this period, such as 1h"},
+         {"health-cmd", "COMMAND", "a line for sh; if it keeps failing, a standby takes over"},
+         {"health-interval", "TIME", "how often that runs, and how long it may take", "10s"},
+         {"health-retries", "N", "how many failures in a row stop the command", "3"},
+         {"health-start-period", "TIME", "how long failures before the first success do not count",
+          "1m"},
          kStoreFlag}},
        client::ConnectionFlags()},
       "cairn run --lock=cron --endpoints=m1:2379,m2:2379,m3:2379 -- cron -f",
       R"(the command's, or 128 plus the signal that ended it. 75 if it was killed because the
 lock could not be kept. 125 if the cluster refuses the lock. 126 or 127 if the command cannot be
-started or found. 2 if a flag is wrong.)"};
+started or found. 69 if it was unhealthy. 0 if its period was taken. 2 if a flag is wrong.)"};
 }
 
 }  // namespace cairn::primary
