@@ -17,6 +17,7 @@ IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common
                         "src/services/jobs/local/",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
                         "src/services/mount/fuse/", "src/services/volumes/sqlite/",
+                        "src/services/volumes/wiring/local_database.cc",
                         "src/services/backup/repository/s3_client.cc")
 # The second one is the kernel's side of a mount. The simulator has a model in its place.
 SYSTEM_USERS = ("src/env/posix/", "src/services/mount/fuse/")
@@ -102,6 +103,8 @@ SYSTEM_ALLOWED = {
         ({"dirent.h", "fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "see child_programs.cc"),
     "src/services/jobs/programs/stderr_log.h": ({"mutex"}, "is written by a task's thread, and read by others"),
     "src/services/jobs/wiring/cluster_command.cc": ({"csignal"}, "the process itself: names of signals"),
+    "src/services/volumes/wiring/local_database.cc":
+        ({"fcntl.h", "sys/stat.h", "unistd.h"}, "the user's own database, its owner and its mode"),
     "src/store/mvcc/tables/commons.h": ({"mutex"}, "the loop and several workers use the tables"),
     "src/store/mvcc/tables/folder.h": ({"mutex"}, "see commons.h"),
     "src/store/mvcc/tables/merges.h": ({"mutex"}, "see commons.h"),

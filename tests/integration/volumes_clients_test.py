@@ -24,6 +24,7 @@ from volumes import LIBRARY, one, shell, stats
 
 needs.modules("python3-django", "django")
 needs.program("sqlite3", "sqlite3")
+needs.program("php-cli php-sqlite3", "php")
 
 ROWS = "with n(i) as (values(1) union all select i + 1 from n where i < {}) insert into t select randomblob({}) from n"
 NUMBERS = itertools.count()
@@ -125,7 +126,7 @@ class Programs(OnVolume):
         needed = set(re.findall(r"NEEDED\s+(\w+)", run("objdump", "--private-headers", LIBRARY)))
         self.assertLessEqual(needed, {"libc", "libm", "ld"})
         self.assertEqual(run("nm", "--dynamic", "--defined-only", "--just-symbols", LIBRARY).split(),
-                         ["sqlite3_extension_init", "sqlite3_open", "sqlite3_open16", "sqlite3_open_v2"])
+                         ["dlsym", "sqlite3_extension_init", "sqlite3_open", "sqlite3_open16", "sqlite3_open_v2"])
 
     def test_django(self):
         def manage(*arguments):
@@ -139,6 +140,41 @@ class Programs(OnVolume):
                                 "client.force_login(User.objects.create_superuser('ann'))\n"
                                 "print(client.post('/admin/auth/group/add/', {'name': 'cooks'}).status_code)"), "302")
         self.assertEqual(shell(self.link, "select name from auth_group", "pragma integrity_check"), "cooks\nok")
+
+    def test_php(self):
+        told = run("php", "-r", '(new PDO("sqlite:$argv[1]"))->exec("create table t(x); insert into t values(7)");'
+                   'echo (new SQLite3($argv[1]))->querySingle("select x from t");', self.link)
+        self.assertEqual((told, shell(self.link, "select x from t")), ("7", "7"))
+
+    def test_ctypes(self):
+        run(sys.executable, "-Bc", "import ctypes, sys\n"
+            "sqlite, db = ctypes.CDLL('libsqlite3.so.0'), ctypes.c_void_p()\n"
+            "assert sqlite.sqlite3_config(3) == 0, 'SQLite was started too early'\n"
+            "assert sqlite.sqlite3_open(sys.argv[1].encode(), ctypes.byref(db)) == 0\n"
+            "assert sqlite.sqlite3_exec(db, b'create table t as select 7', None, None, None) == 0", self.link)
+        self.assertEqual(shell(self.link, "select * from t"), "7")
+
+    def test_dlsym_still_knows_its_caller(self):
+        # ctypes calls through libffi, which only its own scope has. Our library would not find it.
+        self.assertEqual(python("import ctypes\n"
+                                "dlsym = ctypes.CDLL(None).dlsym\n"
+                                "print(dlsym(None, b'ffi_call') != 0, dlsym(None, b'absent'))"), "True 0")
+
+    def test_after_sqlite3_shutdown(self):
+        python("import ctypes\n"
+               "sqlite3.connect(sys.argv[1]).close()\n"
+               "assert ctypes.CDLL('libsqlite3.so.0').sqlite3_shutdown() == 0\n"
+               "sqlite3.connect(sys.argv[1]).execute('create table t as select 7')", self.link)
+        self.assertEqual(shell(self.link, "select * from t"), "7")
+
+    def test_node_sqlite(self):
+        if tuple(map(int, run("node", "-p", "process.versions.node").split("."))) < (22, 13):
+            self.skipTest("node:sqlite needs Node 22.13")
+        run("node", "-r", LIBRARY.with_name("cairn-sqlite.cjs"), "--input-type=module", "-e",
+            "import { DatabaseSync } from 'node:sqlite';"
+            "new DatabaseSync(process.argv[1]).exec('create table t as select 7');", self.link,
+            environment={"PATH": os.environ["PATH"]})
+        self.assertEqual(shell(self.link, "select * from t"), "7")
 
     def test_better_sqlite3(self):
         better_sqlite3.build()
@@ -433,6 +469,58 @@ class Copies(OnVolume):
         for _ in range(2):
             self.assertRegex(outcome(old, "select * from old"), "^SQLITE_IOERR")
         self.assertEqual(one(self.connect(link), "select x from new"), 1)
+
+
+class Import(OnVolume):
+    def run_import(self, *words):
+        return run_cairn("volume", "import", *map(str, words), "--command-timeout=60s",
+                         "--endpoints=" + ",".join(member.client for member in CLUSTER.members))
+
+    def test_a_crashed_database_moves_in_with_its_journal(self):
+        for mode, journal, page_size in ("wal", "-wal", 512), ("delete", "-journal", 16384):
+            file = self.folder / f"{mode}.db"
+            python("db = sqlite3.connect(sys.argv[1])\ndb.executescript(sys.argv[2])\nos._exit(0)", file,
+                   f"pragma page_size={page_size}; pragma journal_mode={mode}; pragma wal_autocheckpoint=0; "
+                   f"pragma user_version=5; create table t(x); {ROWS.format(1000, 900)}; "
+                   "pragma cache_size=1; begin; update t set x = zeroblob(900)")
+            self.assertGreater(os.path.getsize(f"{file}{journal}"), 500_000)
+            file.chmod(0o664)
+            owner = os.geteuid() or 1234
+            os.chown(file, owner, -1)
+            done = self.run_import(file)
+            self.assertEqual(done.returncode, 0, done)
+            self.assertEqual(sorted(path.name for path in self.folder.glob(f"{mode}*")),
+                             [file.name, f"{file.name}-cairn", f"{file.name}.imported"])
+            self.assertEqual((file.stat().st_uid, file.stat().st_mode & 0o777), (owner, 0o664))
+            for each in file, self.new_link(mode), f"{file}.imported":
+                self.assertEqual(shell(each, "select count(distinct x) from t", "pragma user_version",
+                                       "pragma integrity_check"), "1000\n5\nok")
+            self.assertIn("already a link file", self.run_import(file).stderr)
+
+    def test_it_overwrites_nothing_and_can_be_repeated(self):
+        def refused(text):
+            before, done = file.read_bytes(), self.run_import(file, "shop")
+            self.assertEqual((done.returncode, file.read_bytes()), (1, before), done)
+            self.assertIn(text, done.stderr)
+        file, old = self.folder / "a.db", self.folder / "a.db.imported"
+        file.write_text("a letter")
+        refused("not a database")
+        file.unlink()
+        shell(file, "create table t as select 7 x")
+        with contextlib.closing(sqlite3.connect(file)):
+            refused("stop it first")
+        shell(self.link, "create table t as select 8 x")
+        refused("holds another database")
+        self.assertEqual(shell(self.link, "select x from t"), "8")
+        old.touch()
+        refused("move it away")
+        old.unlink()
+        # As a crash before the last step leaves it.
+        shell(file, f".backup '{self.link}'")
+        old.hardlink_to(file)
+        done = self.run_import(file, "shop")
+        self.assertEqual(done.returncode, 0, done)
+        self.assertEqual(shell(file, ".vfsname", "select x from t"), "cairn\n7")
 
 
 class Links(OnVolume):

@@ -4,6 +4,7 @@ cairn_library(volumes_sqlite
   SOURCES database.cc entry_points.cc host.cc journal.cc scratch.cc vfs.cc waiting_session.cc
   DEPS cairn_volumes_session cairn_volumes_link cairn_env_guest cairn_tls)
 cairn_position_independent(cairn_volumes_sqlite)
+target_compile_options(cairn_volumes_sqlite PRIVATE -O2)  # our dlsym needs a tail call
 target_include_directories(cairn_volumes_sqlite SYSTEM PRIVATE ${SQLITE_INCLUDE})
 target_compile_definitions(cairn_volumes_sqlite PRIVATE CAIRN_FAILED_CHECK="${failed_check}")
 

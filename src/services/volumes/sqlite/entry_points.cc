@@ -1,16 +1,32 @@
 // All that libcairn-sqlite.so exports: the start of the extension, and for LD_PRELOAD the three
-// functions that open a database.
+// functions that open a database, and dlsym.
 #include <dlfcn.h>
 
+#include <atomic>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 
 #include "src/services/volumes/sqlite/vfs.h"
 
 namespace cairn::volumes {
 namespace {
 
-// Finds functions in the SQLite that a caller would get without us.
+// Wrappers of malloc come here before any constructor has run, so it takes no lock.
+auto SystemDlsym() {
+  static std::atomic<void*> found;
+  if (found == nullptr) found = ::dlvsym(RTLD_NEXT, "dlsym", "GLIBC_2.34");
+  return reinterpret_cast<void* (*)(void*, const char*) noexcept>(found.load());
+}
+
+// The volatile prevents a jump at its end, because RTLD_NEXT must count from this library.
+template <class Function>
+Function* FindIn(void* module, const char* name) {
+  void* volatile found = SystemDlsym()(module, name);
+  return reinterpret_cast<Function*>(found);
+}
+
+// The SQLite that a caller would get without us.
 class CallersSqlite {
  public:
   // A module that was loaded with dlopen, such as Python's, may be the only one that sees its SQLite.
@@ -29,10 +45,7 @@ class CallersSqlite {
     if (module_ != nullptr) ::dlclose(module_);
   }
 
-  template <class Function>
-  Function* Find(const char* name) const {
-    return reinterpret_cast<Function*>(::dlsym(module_ != nullptr ? module_ : RTLD_NEXT, name));
-  }
+  void* handle() const { return module_ != nullptr ? module_ : RTLD_NEXT; }
 
  private:
   void* module_ = nullptr;
@@ -45,13 +58,23 @@ int StartByItself(sqlite3*, char**, const sqlite3_api_routines* api) {
 }
 
 // SQLite gives the table of its functions only to an extension, when it opens a database.
-void InstallIn(const CallersSqlite& sqlite) {
-  const auto find = sqlite.Find<decltype(sqlite3_vfs_find)>("sqlite3_vfs_find");
-  if (find == nullptr || find("cairn") != nullptr) return;
-  const auto extend = sqlite.Find<decltype(sqlite3_auto_extension)>("sqlite3_auto_extension");
-  const auto open = sqlite.Find<decltype(sqlite3_open_v2)>("sqlite3_open_v2");
-  const auto close = sqlite.Find<decltype(sqlite3_close)>("sqlite3_close");
+void InstallIn(void* module) {
+  const auto find = FindIn<decltype(sqlite3_vfs_find)>(module, "sqlite3_vfs_find");
+  if (find == nullptr) return;
+  if (sqlite3_vfs* const ours = find("cairn")) {
+    // After sqlite3_shutdown, SQLite makes its own VFS the default again.
+    if (find(nullptr) != find("unix")) return;
+    const auto add = FindIn<decltype(sqlite3_vfs_register)>(module, "sqlite3_vfs_register");
+    if (add != nullptr) add(ours, /*makeDflt=*/1);
+    return;
+  }
+  const auto extend = FindIn<decltype(sqlite3_auto_extension)>(module, "sqlite3_auto_extension");
+  const auto open = FindIn<decltype(sqlite3_open_v2)>(module, "sqlite3_open_v2");
+  const auto close = FindIn<decltype(sqlite3_close)>(module, "sqlite3_close");
   if (extend == nullptr || open == nullptr || close == nullptr) return;
+  // We keep pointers into this SQLite, but Apache unloads PHP's modules at each reload.
+  if (Dl_info info; ::dladdr(reinterpret_cast<void*>(find), &info) != 0)
+    ::dlopen(info.dli_fname, RTLD_LAZY | RTLD_NOLOAD);
   // It stays registered, because another thread may be here too. Once is enough to be known.
   extend(reinterpret_cast<void (*)()>(StartByItself));
   sqlite3* database = nullptr;
@@ -63,13 +86,19 @@ template <class Name, class... More>
 int OpenForCaller(const void* caller, const char* function, Name name, sqlite3** database,
                   More... more) {
   const CallersSqlite sqlite(caller);
-  const auto open = sqlite.Find<int(Name, sqlite3**, More...)>(function);
+  const auto open = FindIn<int(Name, sqlite3**, More...)>(sqlite.handle(), function);
   if (open == nullptr) {
     *database = nullptr;
     return SQLITE_CANTOPEN;
   }
-  InstallIn(sqlite);
+  InstallIn(sqlite.handle());
   return open(name, database, more...);
+}
+
+// Two kinds of caller never reach our sqlite3_open. ctypes and its like look it up in SQLite's own
+// handle. PHP loads modules with RTLD_DEEPBIND, and then looks up their get_module.
+[[gnu::noinline]] void NoticeLookup(void* module, std::string_view name) noexcept {
+  if (name.starts_with("sqlite3_open") || name == "get_module") InstallIn(module);
 }
 
 }  // namespace
@@ -93,6 +122,12 @@ int sqlite3_extension_init(sqlite3*, char** error, const sqlite3_api_routines* a
   if (failure == nullptr) return SQLITE_OK_LOAD_PERMANENTLY;
   *error = api->mprintf("cairn: %s", failure);
   return SQLITE_ERROR;
+}
+
+// It must end in a jump, because glibc takes the meaning of RTLD_NEXT from the return address.
+void* dlsym(void* handle, const char* name) noexcept {
+  if (handle != RTLD_DEFAULT && handle != RTLD_NEXT) cairn::volumes::NoticeLookup(handle, name);
+  return cairn::volumes::SystemDlsym()(handle, name);
 }
 
 int sqlite3_open(const char* filename, sqlite3** ppDb) {

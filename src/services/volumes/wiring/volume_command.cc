@@ -24,6 +24,7 @@
 #include "src/services/volumes/api/keep.h"
 #include "src/services/volumes/format/messages.h"
 #include "src/services/volumes/session/link.h"
+#include "src/services/volumes/wiring/local_database.h"
 
 namespace cairn::volumes {
 namespace {
@@ -36,6 +37,7 @@ struct VolumeFlags {
   env::Duration keep{0};  // 0: unchanged
   env::Duration max_stale{0};
   std::optional<int64_t> at;
+  bool imports = false;  // then the link file is not in its place yet
 };
 
 Result<env::Duration> ReadLength(const std::string& text) {
@@ -50,6 +52,7 @@ Result<env::Duration> ReadLength(const std::string& text) {
 Result<VolumeFlags> ReadVolumeFlags(const frontend::Invocation& call) {
   VolumeFlags flags;
   flags.link = call.Get("link");
+  flags.imports = call.Is("import");
   const bool sets_keep = call.Is("keep") && call.operands.size() > 1;
   if (sets_keep || call.Has("keep")) {
     const Result<env::Duration> keep = ReadLength(sets_keep ? call.operands[1] : call.Get("keep"));
@@ -89,7 +92,9 @@ Status CheckPlaceOfLink(env::FileSystem& files, const std::string& path) {
   const Result<size_t> size = (*file)->ReadAt(0, text);
   if (!size.ok()) return size.status();
   if (*size == 0 || IsLink(text.substr(0, *size))) return OkStatus();
-  return Invalid(Quoted(path) + " exists and is not a link file; move it away first");
+  return Invalid(
+      Quoted(path) +
+      " exists and is not a link file; move it away first, or use `cairn volume import`");
 }
 
 std::string LengthInWords(uint64_t ms) {
@@ -171,7 +176,9 @@ class VolumeClient {
     }
     if (Status s = env::ReplaceFile(files, MarkerOf(path), kMarkerText); !s.ok()) return s;
     if (Status s = env::ReplaceFile(files, path, *text); !s.ok()) return s;
-    frontend::Say("wrote the link file " + path + (own_file ? ", and its password beside it" : ""));
+    if (!flags.imports)
+      frontend::Say("wrote the link file " + path +
+                    (own_file ? ", and its password beside it" : ""));
     if (own_file && IsFile(options_.password_file)) {
       frontend::Complain("the link file will not follow changes of " +
                              Quoted(options_.password_file) +
@@ -382,6 +389,40 @@ Result<int> AsStore(const frontend::Invocation& call, const VolumeFlags& flags,
   });
 }
 
+Result<int> ImportFile(const frontend::Invocation& call, const VolumeFlags& flags,
+                       const client::Options& options) {
+  const std::string& given = call.operands[0];
+  const std::string file_name = given.substr(given.rfind('/') + 1);
+  const std::string name =
+      call.operands.size() > 1 ? call.operands[1] : file_name.substr(0, file_name.find('.'));
+  if (Status s = placement::CheckName(name); !s.ok())
+    return Invalid(s.message() + "; use `cairn volume import FILE NAME`");
+  env::posix::RealEnv real;
+  const std::string path = env::posix::RealPath(given);
+  if (CheckPlaceOfLink(real.env().files, path).ok())
+    return Invalid(Quoted(given) + " is missing, empty or already a link file");
+  LocalDatabase database(path);
+  if (Status s = database.Lock(); !s.ok()) return SayOutcome(s);
+  VolumeClient volume(real, options, name);
+  Status status = volume.Check(flags);
+  if (status.code() == StatusCode::kNotFound) {
+    frontend::Invocation create = call;
+    create.verb = &call.command->verbs.front();
+    create.operands = {name};
+    if (Result<int> made = AsStore(create, flags, options); !made.ok() || *made != 0) return made;
+    status = OkStatus();
+  }
+  client::Options of_cluster = options;
+  of_cluster.user.clear();
+  if (status.ok()) status = volume.WriteLink(database.new_link(), flags, of_cluster);
+  if (status.ok()) status = database.CopyAndCompare();
+  if (status.ok()) status = database.Swap();
+  if (!status.ok()) return SayOutcome(status);
+  return SayOutcome(given + " is now a link file of the volume " + name +
+                    (options.user.empty() ? "" : ", with the password of " + options.user) +
+                    "; the old database is " + database.old_file());
+}
+
 template <auto Run>
 Result<int> WithVolumeFlags(const frontend::Invocation& call) {
   const Result<VolumeFlags> flags = ReadVolumeFlags(call);
@@ -409,16 +450,17 @@ frontend::Command VolumeCommand() {
       frontend::Task::kData,
       "volumes: SQLite databases in a cluster",
       R"(A volume holds one SQLite database. Programs open a link file, a short text, in place of
-the database, and need libcairn-sqlite.so for that. To import one, run sqlite3 OLD '.backup LINK'.
-See docs/operating/volumes.md.
+the database, and need libcairn-sqlite.so for that. See docs/operating/volumes.md.
 
-`link`, `keep` and `user` log in to the volume itself. The others need the role root of the default
-store. A link file gets a copy of the password beside it, unless --password-file names the volume
-and its endpoints.)",
+`link`, `import`, `keep` and `user` log in to the volume itself. The others need the role root of the
+default store, and so does an `import` that makes its volume. A link file gets a copy of the password
+beside it, unless --password-file names the volume and its endpoints.)",
       {{"create", "NAME...", "make volumes", as_store},
        {"ls", "", "list all volumes", as_store},
        {"status", "NAME...", "show volumes with their copies", as_store},
        {"link", "NAME FILE", "write a link file", own},
+       {"import", "FILE [NAME]", "move a database in, and leave a link file",
+        WithVolumeFlags<ImportFile>},
        {"keep", "NAME [TIME]", "show or set the length of the history", own},
        {"user", "NAME USER read|write|none", "add a user, change its right, or remove it", own},
        {"move", "NAME...", "move volumes to other members; programs go on", as_store},

@@ -1,0 +1,183 @@
+#include "src/services/volumes/wiring/local_database.h"
+
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <sqlite3.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+
+#include "src/base/quoted.h"
+#include "src/env/posix/descriptor.h"
+#include "src/env/posix/error.h"
+#include "src/env/posix/file.h"
+#include "src/services/volumes/session/link.h"
+
+namespace cairn::volumes {
+namespace {
+
+void* SystemSqlite() {
+  static void* const library = ::dlopen("libsqlite3.so.0", RTLD_NOW);
+  return library;
+}
+#define CAIRN_SQLITE(name) \
+  reinterpret_cast<decltype(&sqlite3_##name)>(::dlsym(SystemSqlite(), "sqlite3_" #name))
+
+Status CannotImport(const std::string& why) { return {StatusCode::kFailedPrecondition, why}; }
+
+Result<LocalDatabase::Connection> OpenAndRun(const std::string& path, const char* vfs,
+                                             const char* sql) {
+  sqlite3* raw = nullptr;
+  int code = CAIRN_SQLITE(open_v2)(path.c_str(), &raw, SQLITE_OPEN_READWRITE, vfs);
+  LocalDatabase::Connection connection(raw, CAIRN_SQLITE(close));
+  if (code == SQLITE_OK) code = CAIRN_SQLITE(exec)(raw, sql, nullptr, nullptr, nullptr);
+  if (code != SQLITE_OK) return CannotImport(Quoted(path) + ": " + CAIRN_SQLITE(errmsg)(raw));
+  return connection;
+}
+
+Status LoadLibraries() {
+  if (SystemSqlite() == nullptr) return CannotImport("install SQLite's library, libsqlite3.so.0");
+  ::setenv("CAIRN_SQLITE_LOG", "1", /*replace=*/1);  // only there are the reasons of errors
+  std::string library = "libcairn-sqlite.so";
+  const std::string beside = env::ParentOf(env::posix::RealPath("/proc/self/exe")) + "/" + library;
+  if (env::posix::PosixFileSystem().Exists(beside)) library = beside;
+  const auto loader = OpenAndRun(":memory:", nullptr, "");
+  if (!loader.ok()) return loader.status();
+  CAIRN_SQLITE(enable_load_extension)(loader->get(), 1);
+  if (CAIRN_SQLITE(load_extension)(loader->get(), library.c_str(), nullptr, nullptr) == SQLITE_OK)
+    return OkStatus();
+  return CannotImport("cannot load " + library + "; install it, or put it beside this program");
+}
+
+// An idle program holds no lock, but it would go on reading the old file. The kernel grants a lease
+// only on a file that nobody else has open. Where it grants none, SQLite's lock must do.
+Status CheckNobodyUses(const std::string& path) {
+  const env::posix::Descriptor file(::open(path.c_str(), O_RDWR | O_CLOEXEC));
+  if (!file.is_open()) return env::posix::FileError("open", path, errno);
+  if (::fcntl(file.get(), F_SETLEASE, F_WRLCK) == 0 || errno != EAGAIN) return OkStatus();
+  return CannotImport("a program has " + Quoted(path) + " open; stop it first");
+}
+
+// The bytes of a connection's database, past SQLite's cache.
+class RawDatabase {
+ public:
+  explicit RawDatabase(const LocalDatabase::Connection& connection) {
+    CAIRN_SQLITE(file_control)(connection.get(), "main", SQLITE_FCNTL_FILE_POINTER, &file_);
+  }
+  int64_t size() const {
+    sqlite3_int64 bytes = -1;
+    file_->pMethods->xFileSize(file_, &bytes);
+    return bytes;
+  }
+  bool Read(int64_t at, std::string& to) const {
+    return file_->pMethods->xRead(file_, to.data(), static_cast<int>(to.size()), at) == SQLITE_OK;
+  }
+
+ private:
+  sqlite3_file* file_ = nullptr;
+};
+
+int64_t NumberOf(const LocalDatabase::Connection& connection, const char* sql) {
+  int64_t number = 0;
+  const auto keep = [](void* to, int, char** values, char**) {
+    *static_cast<int64_t*>(to) = std::atoll(values[0]);
+    return 0;
+  };
+  CAIRN_SQLITE(exec)(connection.get(), sql, keep, &number, nullptr);
+  return number;
+}
+
+}  // namespace
+
+LocalDatabase::~LocalDatabase() {
+  env::posix::PosixFileSystem files;
+  if (local_ != nullptr) static_cast<void>(env::RemoveTree(files, folder()));
+}
+
+Status LocalDatabase::Lock() {
+  if (Status s = LoadLibraries(); !s.ok()) return s;
+  if (Status s = CheckNobodyUses(path_); !s.ok()) return s;
+  // The same file has both names after a crash within Swap.
+  struct stat ours {
+  }, old{};
+  if (::lstat(old_file().c_str(), &old) == 0 &&
+      (::stat(path_.c_str(), &ours) != 0 || ours.st_ino != old.st_ino))
+    return CannotImport(Quoted(old_file()) + " exists; move it away first");
+  auto local = OpenAndRun(
+      path_, "unix",
+      "pragma locking_mode=exclusive; begin exclusive; commit; pragma wal_checkpoint(truncate)");
+  if (!local.ok()) return local.status();
+  local_ = *std::move(local);
+  env::posix::PosixFileSystem files;
+  if (Status s = env::RemoveTree(files, folder()); !s.ok()) return s;
+  return files.CreateDirectories(folder());
+}
+
+Status LocalDatabase::CopyAndCompare() {
+  // The commit of an import that was killed keeps the volume's lock for a while.
+  const auto volume = OpenAndRun(new_link(), "cairn", "pragma busy_timeout=60000");
+  if (!volume.ok()) return volume.status();
+  sqlite3_backup* const copy =
+      CAIRN_SQLITE(backup_init)(volume->get(), "main", local_.get(), "main");
+  // The first step only takes the lock, so a volume that is empty now is so at the commit.
+  int code = copy != nullptr ? CAIRN_SQLITE(backup_step)(copy, 0) : SQLITE_NOMEM;
+  if (code == SQLITE_OK && RawDatabase(*volume).size() == 0)
+    code = CAIRN_SQLITE(backup_step)(copy, -1);
+  CAIRN_SQLITE(backup_finish)(copy);
+  if (code != SQLITE_OK && code != SQLITE_DONE)
+    return CannotImport(std::string("cannot write the volume: ") + CAIRN_SQLITE(errstr)(code));
+  // While the first connection is open, this one gets no cache of it.
+  const auto reader = OpenAndRun(new_link(), "cairn", "begin; pragma schema_version");
+  return reader.ok() ? Compare(*reader) : reader.status();
+}
+
+Status LocalDatabase::Compare(const Connection& volume) {
+  constexpr int64_t kHeaderBytes = 100;  // with counters that a copy changes
+  constexpr int64_t kStepBytes = 64 << 10;
+  const RawDatabase here(local_), there(volume);
+  const int64_t size = NumberOf(local_, "pragma page_count") * NumberOf(local_, "pragma page_size");
+  bool equal = size > 0 && there.size() == size;
+  for (const char* field : {"pragma user_version", "pragma application_id"})
+    equal = equal && NumberOf(local_, field) == NumberOf(volume, field);
+  for (int64_t at = kHeaderBytes; equal && at < size; at += kStepBytes) {
+    std::string ours(std::min(kStepBytes, size - at), '\0'), theirs = ours;
+    if (!here.Read(at, ours)) return CannotImport("cannot read " + Quoted(path_));
+    if (!there.Read(at, theirs)) return CannotImport("cannot read the volume back");
+    equal = ours == theirs;
+  }
+  if (equal) return OkStatus();
+  return CannotImport(
+      "the volume holds another database; choose a new one with `cairn volume import FILE NAME`");
+}
+
+Status LocalDatabase::Swap() {
+  env::posix::PosixFileSystem files;
+  struct stat old {};
+  if (::stat(path_.c_str(), &old) != 0) return env::posix::FileError("look at", path_, errno);
+  if (Status s = files.Exists(old_file()) ? OkStatus() : files.Link(path_, old_file()); !s.ok())
+    return s;
+  // They are spent. But SQLite would play one that a crash brings back over the link file.
+  for (const char* journal : {"-journal", "-wal", "-shm"}) {
+    if (Status s = env::RemoveTree(files, path_ + journal); !s.ok()) return s;
+  }
+  // Only those who could write the database get the password.
+  const mode_t secret = (old.st_mode & S_IWGRP) != 0 ? 0640 : 0600, plain = old.st_mode & 0666;
+  const std::pair<std::string, mode_t> moves[] = {
+      {OwnPasswordFile(""), secret}, {"", plain}, {MarkerOf(""), plain}};
+  for (const auto& [suffix, mode] : moves) {
+    const std::string from = new_link() + suffix;
+    if (Status s = files.SyncDirectory(env::ParentOf(path_)); !s.ok()) return s;
+    if (!files.Exists(from)) continue;
+    if (::chmod(from.c_str(), mode) != 0 || ::lchown(from.c_str(), old.st_uid, old.st_gid) != 0)
+      return env::posix::FileError("give the database's owner to", from, errno);
+    if (Status s = files.Rename(from, path_ + suffix); !s.ok()) return s;
+  }
+  return files.SyncDirectory(env::ParentOf(path_));
+}
+
+#undef CAIRN_SQLITE
+
+}  // namespace cairn::volumes

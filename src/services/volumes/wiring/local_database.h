@@ -1,0 +1,46 @@
+// LocalDatabase: a file of SQLite that moves into a volume. It loads the system's SQLite, which alone
+// may play a journal, and libcairn-sqlite.so, so it uses the link file as the program will.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "src/base/status.h"
+
+struct sqlite3;
+
+namespace cairn::volumes {
+
+class LocalDatabase {
+ public:
+  using Connection = std::shared_ptr<sqlite3>;
+
+  // `path` is absolute, and no symbolic link.
+  explicit LocalDatabase(std::string path) : path_(std::move(path)) {}
+  LocalDatabase(const LocalDatabase&) = delete;
+  LocalDatabase& operator=(const LocalDatabase&) = delete;
+  ~LocalDatabase();
+
+  // Shuts other programs out until this object ends, and plays the journal or the WAL into the file.
+  // Do not open the file meanwhile: closing it would drop the lock.
+  Status Lock();
+  // Where the caller then writes the link file. It has the database's name, in a new folder.
+  std::string new_link() const { return folder() + path_.substr(path_.rfind('/')); }
+  // Fills an empty volume in one commit. Then reads the volume back, which must equal the file.
+  Status CopyAndCompare();
+  // Puts the link file in the database's place, with its owner and mode. After a crash the name has
+  // one of the two.
+  Status Swap();
+  std::string old_file() const { return path_ + ".imported"; }
+
+ private:
+  std::string folder() const { return path_ + "-cairn-import"; }
+  Status Compare(const Connection& volume);
+
+  const std::string path_;
+  Connection local_;  // once it is locked
+};
+
+}  // namespace cairn::volumes
