@@ -47,7 +47,8 @@ usage: ./x COMMAND
 
   run [options]      start three members here, with all services, and show their state; Ctrl-C stops them
   run --zookeeper    the same, but fail if ZooKeeper's ports are in use
-  run --restart m1   start a killed member again, from another terminal
+  run --kill m1      kill a member, from another terminal; also --pause, --cut and more (./x run --help)
+  run --restart m1   start a killed member again
   build [PRESET]     build everything: release (default), debug, asan, tsan, clang or mutations
   package            make Debian packages, the portable binary and a container recipe, in build/packages
   test               unit tests, seeds of every simulator, and real members of all services that are killed
@@ -250,7 +251,9 @@ run_ctest() {
 
 cmd_run() {
   case " $* " in
-    *" -h "* | *" --help "* | *" --restart"*) packages python3 ;;
+    *" -h "* | *" --help "* | *" --res"* | *" --kill"* | *" --pause"* | *" --heal"* | *" --lead"* | *" --cut"*)
+      packages python3
+      ;;
     *)
       # Wrong options and busy ports are refused before anything is installed or compiled.
       ! command -v python3 >/dev/null 2>&1 || python3 -B tools/run_cluster.py --check "$@"

@@ -9,7 +9,7 @@ import shlex
 import typing
 
 
-OURS = re.compile(r"m\d(\.log|\.restart|\.objects|\.token|\.worker|\.worker\.log)?|run\.lock|s3\.env")
+OURS = re.compile(r"m\d(\.cut|\.log|\.restart|\.objects|\.token|\.worker|\.worker\.log)?|run\.lock|s3\.env")
 
 
 class CannotRun(Exception):

@@ -1,6 +1,8 @@
 """Finds the process that listens on a TCP port of this machine. It reads /proc, because a minimal Debian has neither
 `ss` nor `lsof`."""
 
+import collections.abc
+import contextlib
 import dataclasses
 import os
 import pathlib
@@ -23,17 +25,29 @@ class Listener:
         return f"process {self.pid} ({pathlib.Path(self.command[0]).name})" if self.command else f"process {self.pid}"
 
 
-def find_listener(port: int) -> Listener | None:
-    """None if no process listens on this port, on any address."""
+def listening_sockets() -> collections.abc.Iterator[tuple[int, str, int]]:
+    """The port, inode and user of each."""
     for table in ("tcp", "tcp6"):
         try:
             lines = (PROC / "net" / table).read_text().splitlines()[1:]
         except OSError:
             continue
         for fields in map(str.split, lines):
-            if fields[3] == LISTEN and int(fields[1].rpartition(":")[2], 16) == port:
-                return owner_of_socket(inode=fields[9], uid=int(fields[7]))
-    return None
+            if fields[3] == LISTEN:
+                yield int(fields[1].rpartition(":")[2], 16), fields[9], int(fields[7])
+
+
+def find_listener(port: int) -> Listener | None:
+    """None if no process listens on this port, on any address."""
+    return next((owner_of_socket(inode, uid) for at, inode, uid in listening_sockets() if at == port), None)
+
+
+def ports_of(pid: int) -> set[int]:
+    files = set()
+    for entry in (PROC / str(pid) / "fd").glob("*"):
+        with contextlib.suppress(OSError):  # it was closed meanwhile
+            files.add(os.readlink(entry))
+    return {port for port, inode, _ in listening_sockets() if f"socket:[{inode}]" in files}
 
 
 def owner_of_socket(inode: str, uid: int) -> Listener:

@@ -4,9 +4,12 @@
 import argparse
 import collections.abc
 import concurrent.futures
+import contextlib
 import ctypes
 import dataclasses
 import functools
+import itertools
+import json
 import os
 import pathlib
 import re
@@ -19,8 +22,9 @@ import threading
 import time
 
 import local_cluster
+import run_faults
 from cluster_folder import CannotRun, ClusterFolder
-from listener import Listener, find_listener
+from listener import Listener, find_listener, ports_of
 from local_cluster import can_bind
 from run_workers import Workers
 
@@ -30,6 +34,7 @@ ZOOKEEPER_PORTS = [2181, 22181, 32181]
 S3_PORTS = [9000, 9001, 9002]
 MOUNT_PORTS = [9400, 9401, 9402]
 NAMES = ["m1", "m2", "m3"]
+WORKERS = [f"{name}.worker" for name in NAMES]
 DEFAULT_DATA = pathlib.Path("data")
 START_TIMEOUT_S = 60.0
 STOP_TIMEOUT_S = 15.0
@@ -68,6 +73,8 @@ class Member(local_cluster.Member):
         self.binary = binary
         self.ports = [CLIENT_PORTS[index], PEER_PORTS[index]]
         self.disk = data / f"{self.name}.objects"
+        self.cuts = run_faults.Cuts(data / f"{self.name}.cut")
+        self.environment = self.cuts.environment(binary.resolve())
         self.zookeeper = self.s3 = ""
         if zookeeper:
             self.open_zookeeper()
@@ -119,6 +126,11 @@ class Member(local_cluster.Member):
     def started_by_hand(self, listener: Listener) -> bool:
         """Whether this process is the member, and not another program."""
         return f"--data-dir={self.data_dir}" in listener.command
+
+    def post(self, path: str, **request: str) -> bytes:
+        with local_cluster.opener(None).open(self.client_url() + path, json.dumps(request).encode(),
+                                             self.http_timeout_s) as answer:
+            return bytes(answer.read())
 
     def ask(self) -> State | None:
         """None if it does not answer."""
@@ -223,6 +235,9 @@ class Supervisor:
     def restart_as_asked(self) -> None:
         """Handles the requests of `./x run --restart`."""
         for member in self.members:
+            if (request := self.folder.request_for(WORKERS[member.index])).exists():
+                self.workers.restart(member.name, end_with_parent)
+                request.unlink()
             request = self.folder.request_for(member.name)
             if not request.exists():
                 continue
@@ -248,7 +263,7 @@ class Supervisor:
         for member in self.members:
             state = up.get(member)
             if state is None:
-                health = "DOWN"
+                health = "PAUSED" if member.running() and member.is_paused() else "DOWN"
             elif not state.healthy:
                 health = "UNHEALTHY"
             else:
@@ -257,6 +272,9 @@ class Supervisor:
             lags.append("-" if state is None or committed is None else str(committed - state.applied))
         if leader is None:
             parts.append("no leader")
+        if cuts := [f"{a.name}>{b.name}" for a in self.members for b in self.members
+                    if a.cuts.has(PEER_PORTS[b.index])]:
+            parts.append("cut " + " ".join(cuts))
         if rate is not None:
             parts.append(f"{rate:,.0f} writes/s")
         if up:
@@ -288,6 +306,7 @@ class Supervisor:
         own = [m for m in members if m.running()]
         for member in own:
             member.process.terminate()
+            member.resume()
         deadline = time.monotonic() + STOP_TIMEOUT_S
         clean = True
         for member in own:
@@ -461,7 +480,7 @@ Status page: http://{members[1].client}/   Metrics: http://{victim.client}/metri
 {zookeeper if victim.zookeeper else ""}{services}
 In another terminal, kill {victim.name} and start it again. The cluster goes on meanwhile:
   kill -9 {victim.process.pid}
-  {restart_command(victim.name, data)}
+  {restart_command(victim.name, data)}     # --help has more faults
 
 {client}Talk to the cluster from another terminal with etcdctl:
   export ETCDCTL_API=3
@@ -488,6 +507,7 @@ def run(members: list[Member], folder: ClusterFolder, screen: Screen) -> int:
     supervisor = Supervisor(members, folder, screen, stopping)
     try:
         for member in members:
+            member.cuts.clear()
             member.start()
         up = supervisor.wait_until_healthy()
         if up:
@@ -504,12 +524,23 @@ def run(members: list[Member], folder: ClusterFolder, screen: Screen) -> int:
     return 0 if clean else 1
 
 
-def restart(member: Member, folder: ClusterFolder, screen: Screen) -> int:
-    """Asks the `./x run` in the other terminal to restart the member. Ctrl-C there still stops all members."""
-    if folder.taken_by() is None:
-        raise CannotRun(f"No cluster runs in {folder.path}/. ./x run starts all its members.")
-    request = folder.request_for(member.name)
-    request.touch()
+def restart(names: list[str], members: list[Member], folder: ClusterFolder, screen: Screen) -> None:
+    """Asks the `./x run` in the other terminal to do it. Ctrl-C there still stops all members."""
+    for name in names:
+        folder.request_for(name).touch()
+    for name in names:
+        request = folder.request_for(name)
+        if name in NAMES:
+            await_restart(members[NAMES.index(name)], request, screen)
+            continue
+        local_cluster.wait_for(lambda: not request.exists(), f"the start of {name}", RESTART_TIMEOUT_S,
+                               failure=CannotRun)
+        if run_faults.find_process(folder, name) is None:
+            raise CannotRun(f"{name} does not run. The terminal of ./x run says why.")
+        screen.say(f"{name} runs again")
+
+
+def await_restart(member: Member, request: pathlib.Path, screen: Screen) -> None:
     started = time.monotonic()
     state = None
     while time.monotonic() < started + RESTART_TIMEOUT_S:
@@ -518,10 +549,62 @@ def restart(member: Member, folder: ClusterFolder, screen: Screen) -> int:
         if state is not None and (state.healthy or time.monotonic() > started + LEADER_TIMEOUT_S):
             but = "" if state.healthy else f", but is not healthy yet: {state.reason}"
             screen.say(f"{member.name} runs again{but}")
-            return 0
+            return
         time.sleep(0.1)
     request.unlink(missing_ok=True)
     raise CannotRun(f"{member.name} does not answer. The terminal of ./x run and {member.log} say more.")
+
+
+def cut(links: list[tuple[Member, Member]], folder: ClusterFolder) -> None:
+    """A member sends Raft's messages only on connections that it has dialled. So each direction can be cut alone."""
+    if not links:
+        raise CannotRun("--cut-from and --cut-to need two different members.")
+    ports = {}
+    for member in set(itertools.chain(*links)):
+        ports[member] = {PEER_PORTS[member.index]}
+        if member.listener() is not None:
+            pid = run_faults.require_process(folder, member.name)
+            run_faults.require_library(pid, member.name)
+            ports[member] |= ports_of(pid) - set(CLIENT_PORTS)  # its data port is any free one
+    for source, target in links:
+        source.cuts.add(ports[target])
+
+
+def lead(heir: Member, members: list[Member]) -> None:
+    def leads(member: Member) -> bool:
+        return member.metrics().get("etcd_server_is_leader") == 1
+
+    def handed_over() -> bool:
+        if leads(heir):
+            return heir.healthy()
+        for leader in filter(leads, members):
+            with contextlib.suppress(OSError):
+                target = json.loads(heir.post("/v3/maintenance/status"))["header"]["member_id"]
+                leader.post("/v3/maintenance/transfer-leadership", targetID=target)
+        return False
+    local_cluster.wait_for(handed_over, f"The lead of {heir.name}", RESTART_TIMEOUT_S, failure=CannotRun,
+                           explain=lambda: "It must run and reach a majority, and users must be off.")
+
+
+def intervene(options: argparse.Namespace, members: list[Member], folder: ClusterFolder, screen: Screen) -> None:
+    """Does what the options ask for, in the order of the help."""
+    if folder.taken_by() is None:
+        raise CannotRun(f"No cluster runs in {folder.path}/. ./x run starts all its members.")
+    run_faults.send_signal(folder, options.kill, signal.SIGKILL)
+    run_faults.send_signal(folder, options.pause, signal.SIGSTOP)
+    run_faults.send_signal(folder, options.resume, signal.SIGCONT)
+    if options.heal:
+        for member in members:
+            member.cuts.clear()
+    restart(options.restart, members, folder, screen)
+    if options.lead:
+        lead(members[NAMES.index(options.lead)], members)
+    links = [(a, b) for a in members for b in members if a is not b]
+    if options.cut:
+        cut([(a, b) for a, b in links if options.cut in (a.name, b.name)], folder)
+    if options.cut_from or options.cut_to:
+        cut([(a, b) for a, b in links if options.cut_from in (None, a.name) and options.cut_to in (None, b.name)],
+            folder)
 
 
 def parse(arguments: collections.abc.Sequence[str] | None = None) -> argparse.Namespace:
@@ -530,15 +613,30 @@ def parse(arguments: collections.abc.Sequence[str] | None = None) -> argparse.Na
                         help="the cairn to run, such as one of another build (default: %(default)s)")
     parser.add_argument("--data", metavar="FOLDER", type=pathlib.Path, default=DEFAULT_DATA,
                         help="where the members keep their data and logs (default: %(default)s)")
-    parser.add_argument("--restart", metavar="MEMBER", choices=NAMES,
-                        help="start a killed member (m1, m2 or m3) again while ./x run goes on in another terminal; "
-                             "a member that runs is stopped first")
     parser.add_argument("--zookeeper", action="store_true",
                         help="do not start without ZooKeeper's protocol; otherwise it is off if one of its ports is in "
                              "use: " + ", ".join(map(str, ZOOKEEPER_PORTS)))
     # For ./x run, which only compiles if the members can then start.
     parser.add_argument("--check", action="store_true", help=argparse.SUPPRESS)
-    return parser.parse_args(arguments)
+    group = parser.add_argument_group("while ./x run goes on in another terminal",
+                                      "A MEMBER is m1, m2 or m3. A NAME may also be a worker, such as m1.worker. "
+                                      "Several options take effect in this order.")
+    names = functools.partial(group.add_argument, metavar="NAME", nargs="+", action="extend", default=[],
+                              choices=NAMES + WORKERS)
+    member = functools.partial(group.add_argument, metavar="MEMBER", choices=NAMES)
+    actions = [
+        names("--kill", help="end them with SIGKILL"),
+        names("--pause", help="stop them with SIGSTOP"),
+        names("--resume", help="let them go on"),
+        group.add_argument("--heal", action="store_true", help="end all cuts"),
+        names("--restart", help="start them again; one that runs is stopped first"),
+        member("--lead", help="make it the leader of the default store"),
+        member("--cut", help="drop all traffic between it and the other members; clients still reach it"),
+        member("--cut-from", help="drop only what it sends"),
+        member("--cut-to", help="drop only what is sent to it; with --cut-from, only on that one link")]
+    options = parser.parse_args(arguments)
+    options.intervenes = any(getattr(options, action.dest) for action in actions)
+    return options
 
 
 def main() -> int:
@@ -550,8 +648,9 @@ def main() -> int:
     if options.check:
         refuse_if_busy(members, folder)
         return 0
-    if options.restart:
-        return restart(members[NAMES.index(options.restart)], folder, screen)
+    if options.intervenes:
+        intervene(options, members, folder, screen)
+        return 0
     return run(members, folder, screen)
 
 

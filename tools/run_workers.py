@@ -32,7 +32,7 @@ class Workers:
             added = cairn("node", "add", name, f"--token={token}", f"--endpoints={endpoint}")
             if added.returncode != 0:
                 return f"no token could be made: {added.stderr.strip()}"
-            command = [self.binary, "worker", f"--token={token}", f"--scratch={token.with_suffix('.worker')}",
+            command = [self.binary, "worker", f"--token={token}", f"--scratch={token.with_suffix('.worker').resolve()}",
                        f"--slots={slots}"]
             worker = Process(name, command, self.data / f"{name}.worker.log")
             worker.spawn(command, preexec_fn=prepare)
@@ -41,13 +41,21 @@ class Workers:
 
     def newly_ended(self) -> list[str]:
         """A line for each worker that has ended since the last call."""
-        ended = [worker for worker in self.processes if not worker.running()]
+        ended = [worker for worker in self.processes if worker.started is not None and not worker.running()]
         for worker in ended:
-            self.processes.remove(worker)
+            worker.started = None
         return [f"The worker beside {worker.name} has ended. {worker.log} may say why." for worker in ended]
 
-    def stop(self) -> None:
+    def restart(self, name: str, prepare: collections.abc.Callable[[], None]) -> None:
+        self.stop(name)
         for worker in self.processes:
+            if worker.name == name:
+                worker.spawn(worker.command, preexec_fn=prepare)
+
+    def stop(self, name: str | None = None) -> None:
+        running = [worker for worker in self.processes if worker.running() and name in (None, worker.name)]
+        for worker in running:
             worker.process.terminate()
-        for worker in self.processes:
+            worker.resume()
+        for worker in running:
             worker.wait_or_kill(STOP_TIMEOUT_S)
