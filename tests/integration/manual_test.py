@@ -3,7 +3,7 @@
 
     manual_test.py [--show] [PAGE...]
 
-- All blocks that begin with ```sh are typed, into one bash for each page. Other blocks are left alone.
+- All blocks that begin with ```bash are typed, into one bash for each page. Other blocks are left alone.
 - A line that ends with `./x run` starts the cluster. A page without one begins with PRELUDE.
 - Each command must succeed, unless the comment on its line begins with `fails`.
 - Text in double quotes in that comment must be in its output.
@@ -35,13 +35,13 @@ needs.program("iproute2", "ip")
 needs.program("sqlite3", "sqlite3")
 needs.file("zookeeper", "/usr/share/zookeeper/bin/zkCli.sh")
 
-PRELUDE = """```sh
+PRELUDE = """```bash
 ./x run
 export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379
 . data/s3.env
 ```
 """
-BLOCK = re.compile(r"^```(sh|text)\n(.*?)^```", re.MULTILINE | re.DOTALL)
+BLOCK = re.compile(r"^```(bash|text)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 START = re.compile(r"^((?:\w+=\S+ )*\./x run)(?: +# .*)?$", re.MULTILINE)
 IN_BACKGROUND = (r"\1 >run.log 2>&1 & disown; "
                  r"until grep -qs 'Talk to the cluster' run.log || ! kill -0 $!; do sleep 0.1; done; kill -0 $!")
@@ -135,7 +135,7 @@ class Manual(unittest.TestCase):
             self.skipTest(why_not)
 
     def test_wrong_examples_are_found(self):
-        right = '```sh\nx="a\n12 b c"\nfalse  # fails\necho "$x"  # "12"\n```\n```text\na\n7 ... c\n```'
+        right = '```bash\nx="a\n12 b c"\nfalse  # fails\necho "$x"  # "12"\n```\n```text\na\n7 ... c\n```'
         with new_terminal() as terminal:
             terminal.follow(right)
             for old, new in (("  # fails", "; true"), ("false", "true"), ('"12"', '"1"'), ("... c", "c"),
@@ -145,9 +145,9 @@ class Manual(unittest.TestCase):
 
     def test_pages(self):
         texts = {page: page.read_text(encoding="utf-8") for page in options.pages}
-        typed = {page: "".join(block for kind, block in BLOCK.findall(text) if kind == "sh")
+        typed = {page: "".join(block for kind, block in BLOCK.findall(text) if kind == "bash")
                  for page, text in texts.items()}
-        self.assertTrue(any(typed.values()), "no page has a block that begins with ```sh")
+        self.assertTrue(any(typed.values()), "no page has a block that begins with ```bash")
         for page in filter(typed.get, texts):
             with self.subTest(page.name), new_terminal() as terminal:
                 try:
