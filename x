@@ -65,6 +65,8 @@ usage: ./x COMMAND
   endurance          clients that want more memory than a member has (./x endurance --help); as root
   endurance --backup total loss with MinIO and Cairn as targets, 200 kills, and 10 GB beside restic
   endurance --bank   a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
+  endurance --containers
+                     the Helm chart and the compose file, with new addresses; needs micromamba; 5 minutes; as root
   endurance --disks  disks that rot, fill, hang, come and go, and a simulated month of 100 disks; as root
   endurance --append 16 producers append a million lines to one object, while members are killed
   endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
@@ -514,6 +516,13 @@ cmd_endurance() {
     packages e2fsprogs mount
     build release cairn objects_manager_test
     exec python3 -B tests/integration/s3_disks_endurance.py "$@"
+  fi
+  if [ "${1:-}" = --containers ]; then
+    shift
+    # shellcheck disable=SC2046,SC2086
+    packages $CLIENT_PACKAGES iproute2 openssl $(test_packages tests/integration/services_test.py)
+    build release cairn cairn-sqlite
+    exec python3 -B tests/integration/containers.py "$@"
   fi
   if [ "${1:-}" = --kubernetes ]; then
     shift

@@ -3,6 +3,11 @@
 # Any base with a shell and glibc 2.36 or later will do.
 ARG BASE=debian:12-slim
 FROM ${BASE}
+# Erasure coding is slow without ISA-L. Backups to S3 need the authorities.
+RUN if command -v apt-get; then \
+      apt-get update && apt-get install -y --no-install-recommends ca-certificates libisal2 && \
+      rm -rf /var/lib/apt/lists/*; \
+    fi
 COPY cairn /usr/bin/cairn
 COPY copyright /usr/share/doc/cairn/copyright
 RUN install -d -o 2379 -g 2379 -m 700 /var/lib/cairn

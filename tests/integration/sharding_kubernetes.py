@@ -28,14 +28,15 @@ KEYS = ["/registry/configmaps/green/", "/registry/configmaps/green/w1-5", "/regi
         "/registry/configmaps/blue/w0-3", "/registry/events/", "/registry/namespaces/green", "/registry/pods"]
 
 
-def installed_server():
+def installed(packages):
+    """`packages` are by the names of their programs. Returns the folder of those."""
     folder = ROOT / "build/kubernetes"
-    if not (folder / "bin/kube-apiserver").exists():
+    if missing := [package for program, package in packages.items() if not (folder / "bin" / program).exists()]:
         if shutil.which("micromamba") is None:
-            sys.exit("micromamba is missing. kube-apiserver is not in Debian, so it comes from conda-forge")
-        subprocess.run(["micromamba", "create", "--quiet", "--yes", "--prefix", folder, "--override-channels",
-                        "--channel", "conda-forge", "kubernetes-server"], check=True)
-    return folder / "bin/kube-apiserver"
+            sys.exit("micromamba is missing. Kubernetes is not in Debian, so it comes from conda-forge")
+        subprocess.run(["micromamba", "install" if folder.exists() else "create", "--quiet", "--yes",
+                        "--prefix", folder, "--override-channels", "--channel", "conda-forge", *missing], check=True)
+    return folder / "bin"
 
 
 class ApiServer(Process):
@@ -173,7 +174,7 @@ def main():
     parser.add_argument("--seconds", type=int, default=25, help="of load, in each of the two runs")
     parser.add_argument("--server", type=pathlib.Path, help="a kube-apiserver that you have")
     options = parser.parse_args()
-    program = options.server or installed_server()
+    program = options.server or installed({"kube-apiserver": "kubernetes-server"}) / "kube-apiserver"
     subprocess.run([program, "--version"], check=True)
     for cached in (True, False):
         run(program, cached, options.seconds)

@@ -1,0 +1,84 @@
+{{- define "cairn.labels" -}}
+app.kubernetes.io/name: cairn
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "cairn.memberLabels" -}}
+{{ include "cairn.labels" . }}
+app.kubernetes.io/component: member
+{{- end }}
+
+{{/* A pod's address changes at each start, but its name in this domain stays. */}}
+{{- define "cairn.domain" -}}
+{{ .Release.Name }}-pods.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "cairn.scheme" -}}
+{{ if .Values.tlsSecret }}https{{ else }}http{{ end }}
+{{- end }}
+
+{{- define "cairn.clientPorts" -}}
+client: 2379
+{{- range $name, $port := dict "zookeeper" 2181 "s3" 9000 "mount" 9400 }}
+{{- if get $.Values.services $name }}
+{{ $name }}: {{ $port }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "cairn.peerTls" -}}
+- --peer-cert-file=/tls/tls.crt
+- --peer-key-file=/tls/tls.key
+- --peer-trusted-ca-file=/tls/ca.crt
+{{- end }}
+
+{{/* What members and workers share. It ends with the list of volumes. */}}
+{{- define "cairn.pod" -}}
+automountServiceAccountToken: false
+# A Service named etcd would set variables that look like flags.
+enableServiceLinks: false
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 2379
+  runAsGroup: 2379
+  fsGroup: 2379
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+volumes:
+  - {name: tmp, emptyDir: {}}
+  {{- with .Values.tlsSecret }}
+  - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+  {{- end }}
+{{- end }}
+
+{{/* Likewise. It ends with the list of mounts. */}}
+{{- define "cairn.container" -}}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+env:
+  - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+  - {name: TMPDIR, value: /tmp}
+  # For commands under `kubectl exec`.
+  - {name: ETCDCTL_ENDPOINTS, value: "{{ include "cairn.scheme" . }}://$(POD).{{ include "cairn.domain" . }}:2379"}
+  {{- if .Values.tlsSecret }}
+  - {name: ETCDCTL_CACERT, value: /tls/ca.crt}
+  {{- end }}
+volumeMounts:
+  - {name: tmp, mountPath: /tmp}
+  {{- if .Values.tlsSecret }}
+  - {name: tls, mountPath: /tls, readOnly: true}
+  {{- end }}
+{{- end }}
+
+{{- define "cairn.claim" -}}
+accessModes: [ReadWriteOnce]
+resources: {requests: {storage: {{ quote .size }}}}
+{{- with .storageClass }}
+storageClassName: {{ quote . }}
+{{- end }}
+{{- end }}

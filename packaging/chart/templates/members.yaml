@@ -1,0 +1,125 @@
+{{- $scheme := include "cairn.scheme" . }}
+{{- $domain := include "cairn.domain" . }}
+{{- $self := printf "%s://$(POD).%s" $scheme $domain }}
+{{- $disks := until (int .Values.disks.count) }}
+{{- $cluster := list }}
+{{- range until (int .Values.members) }}
+{{- $pod := printf "%s-%d" $.Release.Name . }}
+{{- $cluster = append $cluster (printf "%s=%s://%s.%s:2380" $pod $scheme $pod $domain) }}
+{{- end }}
+{{- if not $cluster }}{{ fail "members must be 1 or more" }}{{ end }}
+{{- if and (not $disks) (or .Values.services.s3 .Values.services.mount) }}
+{{- fail "services.s3 and services.mount need a disks.count of 1 or more" }}
+{{- end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "cairn.memberLabels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.members }}
+  serviceName: {{ .Release.Name }}-pods
+  # No member is ready before a majority runs.
+  podManagementPolicy: Parallel
+  # The probe is about the default store. This gives the others time before an update stops the next member.
+  minReadySeconds: 15
+  selector:
+    matchLabels: {{- include "cairn.memberLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "cairn.memberLabels" . | nindent 8 }}
+    spec:
+      {{- include "cairn.pod" . | nindent 6 }}
+      {{- if .Values.spreadBy }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: {{ .Values.spreadBy }}
+              labelSelector:
+                matchLabels: {{- include "cairn.memberLabels" . | nindent 18 }}
+      {{- end }}
+      containers:
+        - name: member
+          image: {{ required "set image to the one that you have built" .Values.image | quote }}
+          resources: {{ toJson .Values.resources }}
+          {{- include "cairn.container" . | nindent 10 }}
+            - {name: data, mountPath: /var/lib/cairn}
+            {{- range $disks }}
+            - {name: disk-{{ . }}, mountPath: /disks/{{ . }}}
+            {{- end }}
+          args:
+            - server
+            - --name=$(POD)
+            - --data-dir=/var/lib/cairn/data
+            - --initial-cluster={{ join "," $cluster }}
+            - --initial-cluster-state={{ .Values.clusterState }}
+            - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
+            - --initial-advertise-peer-urls={{ $self }}:2380
+            - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
+            - --advertise-client-urls={{ $self }}:2379
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- range $disks }}
+            - --disk=/disks/{{ . }}/objects
+            {{- end }}
+            {{- if $disks }}
+            - --listen-data-urls={{ $scheme }}://0.0.0.0:2382
+            {{- end }}
+            {{- if .Values.services.zookeeper }}
+            - --listen-zookeeper-urls={{ if .Values.tlsSecret }}tls://{{ end }}0.0.0.0:2181
+            - --advertise-zookeeper-url=$(POD).{{ $domain }}:2181
+            {{- end }}
+            {{- if .Values.services.s3 }}
+            - --listen-s3-urls={{ $scheme }}://0.0.0.0:9000
+            {{- end }}
+            {{- if .Values.services.mount }}
+            - --listen-mount-urls={{ $scheme }}://0.0.0.0:9400
+            {{- end }}
+            {{- if .Values.tlsSecret }}
+            - --cert-file=/tls/tls.crt
+            - --key-file=/tls/tls.key
+            {{- include "cairn.peerTls" . | nindent 12 }}
+            - --peer-client-cert-auth
+            # A new pod dials before DNS has its address. So its certificate's name counts instead.
+            - --peer-skip-client-san-verification=true
+            - --peer-cert-allowed-hostname=$(POD).{{ $domain }}
+            {{- end }}
+            {{- range .Values.flags }}
+            - {{ quote . }}
+            {{- end }}
+          ports:
+            - {name: metrics, containerPort: 2381}
+            {{- range $name, $port := include "cairn.clientPorts" . | fromYaml }}
+            - {name: {{ $name }}, containerPort: {{ $port }}}
+            {{- end }}
+          # A restart helps neither a member that repairs its data nor one without a majority.
+          livenessProbe:
+            httpGet: {path: "/livez?exclude=serializable_read", port: metrics}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # An upgrade may convert the data first.
+          startupProbe:
+            httpGet: {path: "/livez?exclude=serializable_read", port: metrics}
+            periodSeconds: 2
+            failureThreshold: 1800
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 5
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec: {{- include "cairn.claim" .Values.data | nindent 8 }}
+    {{- range $disks }}
+    - metadata: {name: disk-{{ . }}}
+      spec: {{- include "cairn.claim" $.Values.disks | nindent 8 }}
+    {{- end }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "cairn.memberLabels" . | nindent 4 }}
+spec:
+  # Also with five members, because a named store has three copies.
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "cairn.memberLabels" . | nindent 6 }}
