@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/text.h"
+#include "src/cluster/monitor/causes.h"
 #include "src/cluster/monitor/finding.h"
 #include "src/cluster/monitor/objects.h"
 #include "src/cluster/monitor/risks.h"
@@ -327,6 +328,7 @@ void Diagnose(const Risks& risks, Report* report) {
   CheckRisks(*report, risks, found);
   report->set_health(Report::HEALTHY);
   for (const Finding& finding : found) Add(finding, report);
+  FindCauses(report);
   report->set_summary(Summary(*report));
 }
 

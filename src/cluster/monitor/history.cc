@@ -162,17 +162,28 @@ cairnpb::Load History::SumLoad() const {
   return load;
 }
 
-std::map<std::string, History::Requests> History::SumRequests() const {
-  std::map<std::string, Requests> sums;
+void History::SampleServices() {
+  struct Sum {
+    double per_second = 0, failed_per_second = 0;
+    Calls calls;
+  };
+  std::map<std::string, Sum> sums;
   for (const auto& [id, gathered] : gathered_) {
     if (gathered.work.seconds() <= 0) continue;
     for (const auto& [service, calls] : gathered.work.requests()) {
-      Requests& sum = sums[service];
+      Sum& sum = sums[service];
       sum.per_second += static_cast<double>(calls.count()) / gathered.work.seconds();
+      sum.failed_per_second += static_cast<double>(calls.failed()) / gathered.work.seconds();
       Add(calls, 1, &sum.calls);
     }
   }
-  return sums;
+  for (const auto& [name, sum] : sums) {
+    cairnpb::Sample::OfService& service = *latest_.add_services();
+    service.set_name(name);
+    service.set_requests_per_second(static_cast<float>(sum.per_second));
+    service.set_failed_per_second(static_cast<float>(sum.failed_per_second));
+    if (sum.calls.count() > 0) service.set_request_ms(MeanMs(sum.calls));
+  }
 }
 
 void History::TakeSample(const cairnpb::Report& report) {
@@ -181,7 +192,9 @@ void History::TakeSample(const cairnpb::Report& report) {
   latest_.set_health(worst_);
   latest_.set_keys(report.keys());
   *latest_.mutable_load() = SumLoad();
-  requests_ = SumRequests();
+  SampleServices();
+  for (const cairnpb::Jobs::Worker& worker : report.jobs().workers())
+    latest_.set_busy_slots(latest_.busy_slots() + worker.busy_slots());
   for (const cairnpb::Member& member : report.members()) {
     const Gathered& gathered = gathered_.at(member.id());
     cairnpb::Sample::OfMember* to = latest_.add_members();
@@ -201,10 +214,11 @@ void History::TakeSample(const cairnpb::Report& report) {
 void History::Describe(cairnpb::Report* report) const {
   if (latest_.has_load()) *report->mutable_load() = latest_.load();
   for (cairnpb::Service& service : *report->mutable_services()) {
-    const auto found = requests_.find(service.name());
-    if (found == requests_.end()) continue;
-    service.set_requests_per_second(static_cast<float>(found->second.per_second));
-    if (found->second.calls.count() > 0) service.set_request_ms(MeanMs(found->second.calls));
+    for (const cairnpb::Sample::OfService& sampled : latest_.services()) {
+      if (sampled.name() != service.name()) continue;
+      service.set_requests_per_second(sampled.requests_per_second());
+      if (sampled.has_request_ms()) service.set_request_ms(sampled.request_ms());
+    }
   }
   for (cairnpb::Member& member : *report->mutable_members()) {
     if (member.has_unreached_seconds()) continue;

@@ -42,11 +42,6 @@ class History {
     uint64_t highest_lag = 0;
   };
 
-  struct Requests {
-    double per_second = 0;
-    cairnpb::Calls calls;
-  };
-
   // Requests of one service that have failed on one member, with short gaps between them.
   struct Failures {
     uint64_t count = 0;
@@ -57,12 +52,11 @@ class History {
 
   void AgeFailures(const cairnpb::Report& report);
   cairnpb::Load SumLoad() const;
-  std::map<std::string, Requests> SumRequests() const;
+  void SampleServices();
   void TakeSample(const cairnpb::Report& report);
 
   std::deque<Kept> samples_;
   cairnpb::Sample latest_;
-  std::map<std::string, Requests> requests_;                          // of that sample, by service
   std::map<std::pair<std::string, std::string>, Failures> failures_;  // by id and service
   std::map<uint64_t, std::string> leaders_;  // of the named stores at the last tick, by group
   uint64_t term_ = 0;                        // of the default store, likewise

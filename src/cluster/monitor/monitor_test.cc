@@ -104,7 +104,8 @@ class MonitorTest : public testing::Test {
     return text;
   }
   int64_t Samples(int64_t after_ms) {
-    return std::ranges::count(monitors_.at(2).history().Json(after_ms), '[') - 1;
+    return std::ranges::count(monitors_.at(2).history().Json(after_ms), '[') /
+           2;  // each has two lists
   }
 
   Observation shared_;

@@ -1,5 +1,5 @@
 // The files in the folders `page` of the monitor and of the services. Their names must differ. The
-// build puts them into the program (embed.cmake).
+// build puts them into the program (embed.cmake), and the manual too, by paths like docs/README.md.
 #pragma once
 
 #include <string_view>

@@ -309,16 +309,20 @@ std::string ToDo(const Problem& problem) {
 
 std::string Problems(const Report& report, bool colour) {
   std::string out;
-  for (int i = 0; i < report.problems_size(); ++i) {
-    const Problem& problem = report.problems(i);
+  std::vector<Problem> own(report.problems().begin(), report.problems().end());
+  std::erase_if(own, [](const Problem& problem) { return !problem.cause().empty(); });
+  for (auto next = own.begin(); next != own.end();) {
+    const Problem& problem = *next++;
     const std::string_view paint = problem.severity() == Problem::CRITICAL  ? kRed
                                    : problem.severity() == Problem::WARNING ? kYellow
                                                                             : kBold;
     out += PaintedParagraph(Problem::Severity_Name(problem.severity()), colour ? paint : kPlain,
                             problem.what());
-    const bool shared =
-        i + 1 < report.problems_size() && ToDo(report.problems(i + 1)) == ToDo(problem);
-    if (!shared) out += ToDo(problem);
+    const bool last = std::ranges::count(next, own.end(), problem.code(), &Problem::code) == 0;
+    for (const Problem& effect : report.problems()) {
+      if (last && effect.cause() == problem.code()) out += Paragraph("  so", effect.what());
+    }
+    if (next == own.end() || ToDo(*next) != ToDo(problem)) out += ToDo(problem);
   }
   return out.empty() ? out : "\n" + out;
 }

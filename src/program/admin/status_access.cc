@@ -23,9 +23,8 @@ std::string HashOf(std::string_view session) {
 }  // namespace
 
 void StatusAccess::Admit(const Credentials& credentials, Done done) {
-  if (Status s = knows_users_(); !s.ok()) return done(s);
-  if (!directory_.enabled()) return done(auth::Caller());
-  if (credentials.user.empty()) return done(Identify(credentials));
+  if (credentials.user.empty() || !directory_.enabled() || !knows_users_().ok())
+    return done(AdmitAtOnce(credentials));
   const auth::User* user = directory_.FindUser(credentials.user);
   const auth::Caller caller{credentials.user, user == nullptr ? 0 : user->since};
   login_.LogIn(credentials.user, credentials.password,
@@ -38,7 +37,9 @@ void StatusAccess::Admit(const Credentials& credentials, Done done) {
                });
 }
 
-Result<auth::Caller> StatusAccess::Identify(const Credentials& credentials) {
+Result<auth::Caller> StatusAccess::AdmitAtOnce(const Credentials& credentials) {
+  if (Status s = knows_users_(); !s.ok()) return s;
+  if (!directory_.enabled()) return auth::Caller();
   if (credentials.token.starts_with(kSessionPrefix)) {
     const auto found = sessions_.find(HashOf(credentials.token));
     if (found == sessions_.end() || executor_.Now() - found->second.used > kSessionLife) {

@@ -2,7 +2,8 @@
 //
 // The report matters most without a majority, when no ordinary login is possible. So passwords are
 // judged by what this member knows, which may be outdated. Therefore such a login never yields a
-// token. The page gets a *session* instead, which opens nothing but this member's report.
+// token. The page gets a *session* instead, which counts only at this member. Beyond the report, the
+// Console judges its user again with a majority.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -44,6 +45,8 @@ class StatusAccess {
 
   // `done` may run inside this call.
   void Admit(const Credentials& credentials, Done done);
+  // The same, but it ignores a password.
+  Result<auth::Caller> AdmitAtOnce(const Credentials& credentials);
 
   // A session ends with its user, with that user's password, and when it is not used for an hour.
   std::string OpenSession(const auth::Caller& caller);
@@ -55,7 +58,6 @@ class StatusAccess {
     env::Time used;
   };
 
-  Result<auth::Caller> Identify(const Credentials& credentials);
   Result<auth::Caller> Judge(const auth::Caller& caller) const;
 
   env::Executor& executor_;

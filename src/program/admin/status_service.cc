@@ -3,6 +3,7 @@
 #include <absl/strings/escaping.h>
 #include <absl/strings/numbers.h>
 
+#include <algorithm>
 #include <functional>
 #include <optional>
 #include <string_view>
@@ -16,10 +17,12 @@
 #include "src/cluster/monitor/shards.h"
 #include "src/cluster/monitor/stores.h"
 #include "src/net/transport/notice.h"
+#include "src/program/admin/console.h"
 #include "src/program/admin/raft_view.h"
 #include "src/program/admin/status_access.h"
 #include "src/program/admin/status_source.h"
 #include "src/services/etcd/api/calls/message.h"
+#include "src/services/etcd/wiring/console_calls.h"
 
 namespace cairn::admin {
 namespace {
@@ -32,8 +35,16 @@ constexpr std::string_view kJson = "application/json";
 constexpr std::string_view kHtml = "text/html; charset=utf-8";
 constexpr std::string_view kFolder = "/status/";
 
-void ReplyError(int status, std::string_view why, HttpCall& call) {
-  call.Reply(status, kJson, "{\"error\":" + Quoted(why) + "}\n");
+void RefuseStatus(const Status& why, std::string_view user, std::string_view peer, HttpCall& call) {
+  const bool refused = why.code() == StatusCode::kUnauthenticated;
+  if (refused) {
+    audit::Write(audit::Kind::kRefusal, {.service = "cairn",
+                                         .call = "StatusPage",
+                                         .user = user,
+                                         .peer = peer,
+                                         .error = why.message()});
+  }
+  ReplyError(refused ? 401 : 503, why.message(), call);
 }
 
 void ServePage(const HttpRequest& request, HttpCall call) {
@@ -52,7 +63,8 @@ void ServeFile(const HttpRequest& request, HttpCall call) {
   if (file.empty()) return ReplyError(404, "not found", call);
   const std::string_view type = name.ends_with(".js")    ? "text/javascript; charset=utf-8"
                                 : name.ends_with(".css") ? "text/css; charset=utf-8"
-                                                         : "image/svg+xml";
+                                : name.ends_with(".svg") ? "image/svg+xml"
+                                                         : "text/plain; charset=utf-8";
   call.Reply(200, type, std::string(file));
 }
 
@@ -102,6 +114,7 @@ class FrontEnd final : public StatusService {
         services_(services),
         etcd_(port.front_end()),
         lookout_(lookout),
+        console_(host, std::ranges::all_of(config.listen_client_urls, &membership::Url::tls)),
         backups_(env, env::ParentOf(dir.store_dir()) + "/last-backups"),
         raft_(env, host),
         monitor_(
@@ -118,6 +131,8 @@ class FrontEnd final : public StatusService {
         look_(executor_, [this] {
           if (etcd_.first() != nullptr) monitor_.Look();
         }) {
+    etcd::AddKeyCalls(etcd_.http(), console_.calls());
+    for (const auto& service : services) service->AddConsoleCalls(console_.calls());
     host.SetNoticeObserver([this](NodeId from, uint8_t kind, std::string_view payload) {
       if (kind == transport::kVitalsNotice) OnVitals(from, payload);
     });
@@ -187,10 +202,10 @@ class FrontEnd final : public StatusService {
   }
 
   // The page asks every second.
-  cairnpb::Report Brief() {
+  cairnpb::Report Brief(bool all_stores = false) {
     constexpr int kMostStores = 20;
     cairnpb::Report report = monitor_.Look();
-    while (report.stores_size() > kMostStores) report.mutable_stores()->RemoveLast();
+    while (!all_stores && report.stores_size() > kMostStores) report.mutable_stores()->RemoveLast();
     monitor::HideKeysOfShards(&report);
     return report;
   }
@@ -234,6 +249,7 @@ class FrontEnd final : public StatusService {
     http.HandleHttp(std::string(kFolder), ServeFile);
     http.HandleHttp("/status/report", std::bind_front(&FrontEnd::ServeReport, this));
     http.HandleHttp("/status/history", std::bind_front(&FrontEnd::ServeHistory, this));
+    http.HandleHttp(std::string(Console::kFolder), std::bind_front(&FrontEnd::ServeCall, this));
     http.HandleHttp("/status/session", std::bind_front(&FrontEnd::ServeSession, this));
   }
 
@@ -282,7 +298,9 @@ class FrontEnd final : public StatusService {
   void ServeReport(const HttpRequest& request, HttpCall call) {
     if (!etcd::IsGet(request, call)) return;
     Answer(CredentialsOf(request), call,
-           [this](const auth::Caller&) { return monitor::ToJson(Brief()); });
+           [this, all = request.query == "stores=all"](const auth::Caller&) {
+             return monitor::ToJson(Brief(all));
+           });
   }
 
   void ServeHistory(const HttpRequest& request, HttpCall call) {
@@ -297,6 +315,12 @@ class FrontEnd final : public StatusService {
     }
     Answer(CredentialsOf(request), call,
            [this, after_ms](const auth::Caller&) { return monitor_.history().Json(after_ms); });
+  }
+
+  void ServeCall(const HttpRequest& request, HttpCall call) {
+    const Result<auth::Caller> caller = access_->AdmitAtOnce(CredentialsOf(request));
+    if (!caller.ok()) return RefuseStatus(caller.status(), "", request.peer, call);
+    console_.Serve(request, *caller, call);
   }
 
   void ServeSession(const HttpRequest& request, HttpCall call) {
@@ -328,15 +352,7 @@ class FrontEnd final : public StatusService {
                    [call, user = credentials.user, peer = std::string(credentials.peer),
                     then = std::move(then)](const Result<auth::Caller>& caller) mutable {
                      if (caller.ok()) return then(*caller);
-                     const bool refused = caller.status().code() == StatusCode::kUnauthenticated;
-                     if (refused) {
-                       audit::Write(audit::Kind::kRefusal, {.service = "cairn",
-                                                            .call = "StatusPage",
-                                                            .user = user,
-                                                            .peer = peer,
-                                                            .error = caller.status().message()});
-                     }
-                     ReplyError(refused ? 401 : 503, caller.status().message(), call);
+                     RefuseStatus(caller.status(), user, peer, call);
                    });
   }
 
@@ -345,6 +361,7 @@ class FrontEnd final : public StatusService {
   const std::span<const std::unique_ptr<frontend::Running>> services_;
   etcd::EtcdFrontEnd& etcd_;
   const Lookout& lookout_;
+  Console console_;
   BackupTimes backups_;
   RaftView raft_;
   Monitor monitor_;

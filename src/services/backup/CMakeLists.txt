@@ -11,6 +11,8 @@ cairn_library(s3_import SOURCES import/import_command.cc import/pass.cc import/s
   DEPS cairn_backup cairn_client cairn_service)
 cairn_library(backup_service
   SOURCES wiring/access.cc wiring/backup_flags.cc wiring/member_job.cc wiring/own_cluster.cc wiring/service.cc
-  DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_s3_import cairn_service)
+    wiring/console_calls.cc
+  DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_s3_import cairn_service
+    cairn_console)
 
 cairn_test(backup_test SOURCES backup_test.cc DEPS cairn_backup_service)

@@ -6,6 +6,7 @@ cairn_library(frontend
 # The interface of a service.
 add_subdirectory(config)
 cairn_library(service SOURCES command.cc help.cc DEPS cairn_settings cairn_membership)
+cairn_library(console SOURCES console.cc DEPS cairn_service_store absl::strings)
 cairn_library(retention SOURCES retention.cc DEPS cairn_base)
 cairn_library(new_member SOURCES new_member.cc DEPS cairn_datadir cairn_service)
 add_subdirectory(client)

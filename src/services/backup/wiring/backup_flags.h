@@ -11,6 +11,13 @@
 namespace cairn::config {
 
 struct BackupConfig {
+  backup::Access PresentAccess(env::FileSystem& files) const {
+    backup::Access present = access;
+    const Result<std::string> text = env::ReadWholeFile(files, credentials_file);
+    if (text.ok()) present.variables = backup::VariablesIn(*text);
+    return present;
+  }
+
   backup::Access access;
   std::string credentials_file;  // it is read again after a failure, because keys change
   backup::Schedule::Options schedule;

@@ -9,6 +9,7 @@
 #include "src/services/backup/import/import_command.h"
 #include "src/services/backup/transfer/refill.h"
 #include "src/services/backup/wiring/backup_flags.h"
+#include "src/services/backup/wiring/console_calls.h"
 #include "src/services/backup/wiring/member_job.h"
 #include "src/services/common/metrics_text.h"
 
@@ -93,6 +94,9 @@ class Scheduling {
   }
 
   // On the main loop.
+  void AddConsoleCalls(frontend::ConsoleCalls& calls) const {
+    AddBackupCalls(files_, config_, calls);
+  }
   void AddMetrics(frontend::MetricsText* page) const {
     page->Gauge("cairn_backup_interval_seconds", "The value of --backup-every; 0: no schedule",
                 static_cast<double>(config_.schedule.every_seconds));
@@ -107,9 +111,7 @@ class Scheduling {
  private:
   // It makes a repository only once, because one that is gone may be on a disk that is not mounted.
   Status Open(Cluster& cluster) {
-    Access access = config_.access;
-    const Result<std::string> text = env::ReadWholeFile(files_, config_.credentials_file);
-    if (text.ok()) access.variables = VariablesIn(*text);
+    const Access access = config_.PresentAccess(files_);
     const Result<std::string> noted = env::ReadWholeFile(files_, note_);
     const bool known = noted.ok() && *noted == access.place;
     auto opened =
@@ -149,6 +151,9 @@ class MemberBackups final : public frontend::Running {
   }
   void Describe(cairnpb::Vitals* vitals) const override {
     for (const MemberJob& job : jobs_) job.Describe(vitals);
+  }
+  void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
+    scheduling_.AddConsoleCalls(calls);
   }
   void AddMetrics(frontend::MetricsText* page) const override { scheduling_.AddMetrics(page); }
 

@@ -14,6 +14,7 @@
 #include "src/services/jobs/planner/inquiries.h"
 #include "src/services/jobs/planner/planner.h"
 #include "src/services/jobs/records/records.h"
+#include "src/services/jobs/wiring/console_calls.h"
 #include "src/services/jobs/wiring/hosted_planner.h"
 
 namespace cairn::jobs {
@@ -130,6 +131,7 @@ class RunningJobs final : public frontend::Running {
       *vitals->mutable_jobs() = std::move(shown);
   }
 
+  void AddConsoleCalls(frontend::ConsoleCalls& calls) override { AddJobCalls(calls); }
   void AddMetrics(frontend::MetricsText* page) const override {
     const Planner* planner = hosted_.planner();
     if (planner == nullptr) return;

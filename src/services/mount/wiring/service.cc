@@ -17,6 +17,7 @@
 #include "src/services/etcd/wiring/etcd_front_end.h"
 #include "src/services/mount/fuse/mount_command.h"
 #include "src/services/mount/wire/discovery.h"
+#include "src/services/mount/wiring/console_calls.h"
 #include "src/services/mount/wiring/fill_calls.h"
 #include "src/services/mount/wiring/fs_command.h"
 #include "src/services/mount/wiring/hosted_mounts.h"
@@ -69,6 +70,9 @@ class RunningMounts final : public frontend::Running {
 
   void Stop(env::Duration, env::Task done) override { hosted_->Shutdown(std::move(done)); }
   void Describe(cairnpb::Vitals* vitals) const override;
+  void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
+    AddFileSystemCalls({kOperatorCall, std::bind_front(&OperatorCalls::Operate, &calls_)}, calls);
+  }
   void AddMetrics(frontend::MetricsText* page) const override;
   std::vector<frontend::RootCall> RootCalls() override {
     return {{kOperatorCall, std::bind_front(&OperatorCalls::Operate, &calls_), DescribeOperation},

@@ -8,7 +8,9 @@ cairn_library(s3_external_client SOURCES external_client.cc DEPS cairn_objects_r
 cairn_library(s3_service
   SOURCES data_node_command.cc disk_command.cc disk_orders.cc objects_command.cc operator_calls.cc report.cc service.cc
     restore_call.cc restore_command.cc saved_bucket.cc token_command.cc master_key.cc
+    console_calls.cc
   DEPS cairn_s3_config cairn_s3_link cairn_s3_external_client cairn_s3_wiring cairn_client cairn_frontend cairn_monitor
-    cairn_archive cairn_service absl::time)
+    cairn_archive cairn_service absl::time
+    cairn_console cairn_auth_credentials)
 
 cairn_test(s3_wiring_test SOURCES operator_calls_test.cc DEPS cairn_s3_service cairn_etcd_kind cairn_env_sim)

@@ -17,6 +17,7 @@
 #include "src/net/tls/network.h"
 #include "src/objects/backup/block_calls.h"
 #include "src/services/s3/config/s3_flags.h"
+#include "src/services/s3/wiring/console_calls.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
 #include "src/services/s3/wiring/master_key.h"
 #include "src/services/s3/wiring/objects_command.h"
@@ -109,6 +110,7 @@ class RunningS3 final : public frontend::Running {
       : cluster_(process.host.group().cluster().id()),
         has_disks_(!s3.disks.empty()),
         url_(s3.url),
+        region_(s3.region),
         zone_(monitor::Printable(s3.zone)),
         hosted_(std::move(hosted)),
         calls_(process.env.executor, process.host, hosted_->node()),
@@ -136,6 +138,9 @@ class RunningS3 final : public frontend::Running {
     }
     for (const std::string& disk : hosted_->node().unusable_disks())
       vitals->add_unusable_disks(monitor::Printable(disk));
+  }
+  void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
+    if (hosted_->has_gateway()) AddObjectCalls(hosted_->node(), region_, calls);
   }
   void AddMetrics(frontend::MetricsText* page) const override {
     if (hosted_->has_gateway()) AddGatewayMetrics(hosted_->stats(), page);
@@ -180,7 +185,7 @@ class RunningS3 final : public frontend::Running {
 
   const ClusterId cluster_;
   const bool has_disks_;
-  const std::string url_, zone_;
+  const std::string url_, region_, zone_;
   const std::unique_ptr<HostedGateway> hosted_;
   OperatorCalls calls_;
   const std::vector<std::function<Status()>>& resume_checks_;

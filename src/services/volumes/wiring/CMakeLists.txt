@@ -4,4 +4,6 @@ cairn_library(volumes_wiring SOURCES store_kind.cc DEPS cairn_volumes_api cairn_
 # The service, as the process sees it.
 cairn_library(volumes_service
   SOURCES local_database.cc service.cc volume_command.cc
-  DEPS cairn_volumes_link cairn_volumes_wiring cairn_etcd_service ${CMAKE_DL_LIBS})
+    console_calls.cc
+  DEPS cairn_volumes_link cairn_volumes_wiring cairn_etcd_service ${CMAKE_DL_LIBS}
+    cairn_console)

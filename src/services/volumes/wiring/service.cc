@@ -8,6 +8,7 @@
 #include "src/cluster/monitor/service_rows.h"
 #include "src/services/common/metrics_text.h"
 #include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/volumes/wiring/console_calls.h"
 #include "src/services/volumes/wiring/store_kind.h"
 #include "src/services/volumes/wiring/volume_command.h"
 
@@ -41,6 +42,7 @@ class RunningVolumes final : public frontend::Running {
                     vitals);
   }
 
+  void AddConsoleCalls(frontend::ConsoleCalls& calls) override { AddVolumeCalls(calls); }
   void AddMetrics(frontend::MetricsText* page) const override {
     if (count() == 0) return;
     const auto counter = [page](const char* name, const char* help, uint64_t value) {

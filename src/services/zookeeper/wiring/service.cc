@@ -16,6 +16,7 @@
 #include "src/services/zookeeper/admin/admin_server.h"
 #include "src/services/zookeeper/config/zoo_cfg.h"
 #include "src/services/zookeeper/machine/machine.h"
+#include "src/services/zookeeper/wiring/console_calls.h"
 #include "src/services/zookeeper/wiring/hosted_front_end.h"
 #include "src/services/zookeeper/wiring/import_command.h"
 
@@ -56,6 +57,9 @@ class Ports final : public frontend::Running {
                      .shared = {{"sessions", load.sessions}}},
                     vitals);
     vitals->set_zookeeper_open(open_ && !host_->group().directory().closed());
+  }
+  void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
+    AddNodeCalls(admin_.options.skip_acl, calls);
   }
   void AddMetrics(frontend::MetricsText* page) const override {
     const FrontEnd::Load load = front_end_->load();

@@ -1,0 +1,82 @@
+#include "src/services/backup/wiring/console_calls.h"
+
+#include <atomic>
+#include <memory>
+#include <utility>
+#include <vector>
+
+namespace cairn::backup {
+namespace {
+
+// It has a thread of its own, because a backup may keep the schedule's busy for hours.
+class BackupLister {
+ public:
+  BackupLister(env::Executor& executor, env::FileSystem& files, config::BackupConfig config)
+      : executor_(executor), files_(files), config_(std::move(config)) {}
+  ~BackupLister() { stops_ = true; }
+
+  frontend::ConsoleAnswer Call(const frontend::ConsoleRequest& request) {
+    if (!request.root) co_return frontend::NoRight("list the backups: only root has");
+    if (config_.access.place.empty()) co_return frontend::JsonObject().End();
+    const env::Future<Result<std::string>> listed;
+    waiting_.emplace_back(listed.Setter());
+    if (waiting_.size() == 1) Begin();
+    co_return co_await listed;
+  }
+
+ private:
+  void Begin() {
+    if (worker_ == nullptr) worker_ = executor_.NewWorker("backup-list", env::Priority::kOrdinary);
+    worker_->Run([this] { listed_ = List(); },
+                 [this] {
+                   for (const auto& done : std::exchange(waiting_, {})) done(listed_);
+                 });
+  }
+
+  Result<std::string> List() const {
+    constexpr size_t kNewest = 50;
+    const auto repository = config_.PresentAccess(files_).Open(files_, Repository::Mode::kOpen,
+                                                               [this] { return stops_.load(); });
+    if (!repository.ok()) return repository.status();
+    const Result<Contents> contents = (*repository)->List();
+    if (!contents.ok()) return contents.status();
+    std::vector<std::string> rows;
+    for (const auto& [id, stages] : *contents) {
+      if (rows.size() == kNewest) break;
+      const Result<Manifest> backup = (*repository)->Read(id, stages);
+      frontend::JsonObject row;
+      row.Text("name", NameIn(*contents, id));
+      row.Text("state", !stages.finished() ? "unfinished"
+                        : !backup.ok()     ? "damaged"
+                        : backup->whole()  ? "whole"
+                                           : "has_gaps");
+      if (backup.ok()) {
+        row.Number("time_ms", backup->unix_seconds * 1000).Text("by", backup->scheduled_by);
+        row.Number("bytes", backup->bytes).Number("added_bytes", backup->added_bytes);
+      }
+      rows.push_back(row.End());
+    }
+    frontend::JsonObject json;
+    json.Text("place", config_.access.place)
+        .Number("every_seconds", config_.schedule.every_seconds);
+    return json.List("backups", rows).Number("more", contents->size() - rows.size()).End();
+  }
+
+  env::Executor& executor_;
+  env::FileSystem& files_;
+  const config::BackupConfig config_;
+  std::vector<std::function<void(const Result<std::string>&)>> waiting_;
+  Result<std::string> listed_ = std::string();
+  std::atomic<bool> stops_ = false;
+  std::unique_ptr<env::Worker> worker_;
+};
+
+}  // namespace
+
+void AddBackupCalls(env::FileSystem& files, const config::BackupConfig& config,
+                    frontend::ConsoleCalls& calls) {
+  const auto lister = std::make_shared<BackupLister>(calls.host.executor(), files, config);
+  calls.AddRead("backups", std::bind_front(&BackupLister::Call, lister));
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,12 @@
+// The console's call for the backups in this member's repository.
+#pragma once
+
+#include "src/services/backup/wiring/backup_flags.h"
+#include "src/services/common/console.h"
+
+namespace cairn::backup {
+
+void AddBackupCalls(env::FileSystem& files, const config::BackupConfig& config,
+                    frontend::ConsoleCalls& calls);
+
+}  // namespace cairn::backup

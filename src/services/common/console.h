@@ -1,0 +1,90 @@
+// What a service's pages in the console ask the member (docs/internals/console.md). The process
+// finds out who calls, and writes the audit log. The service judges the rights.
+#pragma once
+
+#include <concepts>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/base/text.h"
+#include "src/cluster/member/store_handle.h"
+#include "src/env/routine.h"
+#include "src/store/auth/directory.h"
+
+namespace cairn::objects {
+class Node;
+}
+
+namespace cairn::frontend {
+
+struct ConsoleRequest {
+  // Takes the parameters of a form's body. False: it is malformed.
+  bool Parse(std::string_view form);
+  // Empty or 0 if it is missing. The audit log gets `target` and `key`.
+  std::string Get(std::string_view name) const;
+  uint64_t Number(std::string_view name) const;
+  // The user as named stores know it. Nobody unless the cluster is closed.
+  auth::Caller InStores() const;
+
+  auth::Caller user;     // nobody while users are off
+  uint64_t user_id = 0;  // not 0: the cluster is closed
+  bool root = false;     // everybody, while users are off
+  std::string peer;
+  bool tls = false;
+  env::Time deadline;
+  std::map<std::string, std::string, std::less<>> parameters;
+};
+
+// Gives JSON, and ends by about the deadline.
+using ConsoleAnswer = env::Routine<Result<std::string>>;
+
+class ConsoleCalls {
+ public:
+  // It runs on the main loop. It and the request outlive the routine.
+  using Handler = std::function<ConsoleAnswer(const ConsoleRequest&)>;
+  struct Call {
+    Handler handler;
+    bool changes;
+  };
+
+  explicit ConsoleCalls(member::HostView& its_host) : host(its_host) {}
+  void AddRead(const char* name, Handler handler) { all[name] = {std::move(handler), false}; }
+  void AddChange(const char* name, Handler handler) { all[name] = {std::move(handler), true}; }
+
+  member::HostView& host;
+  objects::Node* objects = nullptr;  // set by S3's service, if this member has a gateway
+  std::map<std::string, Call, std::less<>> all;
+};
+
+Status NoRight(std::string_view what);
+
+// StoreHandle::Read for the store with this name and kind.
+ConsoleAnswer ReadStore(member::HostView& host, std::string name, std::string_view kind,
+                        env::Time deadline,
+                        std::function<Result<std::string>(member::GroupMember&)> read);
+
+class JsonObject {
+ public:
+  JsonObject& Raw(std::string_view name, std::string_view json);
+  JsonObject& Text(std::string_view name, std::string_view text) { return Raw(name, Quoted(text)); }
+  JsonObject& Bytes(std::string_view name, std::string_view bytes);  // in base64
+  JsonObject& Bool(std::string_view name, bool on) { return Raw(name, on ? "true" : "false"); }
+  // JavaScript rounds above 2^53, so give ids as text.
+  JsonObject& Number(std::string_view name, std::integral auto number) {
+    return Raw(name, std::to_string(number));
+  }
+  JsonObject& List(std::string_view name, const std::vector<std::string>& jsons) {
+    return Raw(name, '[' + Join(jsons, ",") + ']');
+  }
+  std::string End() const { return text_ + '}'; }
+
+ private:
+  std::string text_ = "{";
+};
+
+}  // namespace cairn::frontend

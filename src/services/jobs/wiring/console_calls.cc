@@ -1,0 +1,94 @@
+#include "src/services/jobs/wiring/console_calls.h"
+
+#include <utility>
+#include <vector>
+
+#include "src/cluster/monitor/json.h"
+#include "src/objects/client/range_reader.h"
+#include "src/services/jobs/records/calls.h"
+#include "src/services/jobs/records/records.h"
+#include "src/services/s3/wiring/console_calls.h"
+
+namespace cairn::jobs {
+namespace {
+
+Status StatusForConsole(const jobspb::Trouble& trouble) {
+  return {trouble.kind() == jobspb::Trouble::DENIED        ? StatusCode::kPermissionDenied
+          : trouble.kind() == jobspb::Trouble::UNAVAILABLE ? StatusCode::kUnavailable
+                                                           : StatusCode::kNotFound,
+          trouble.message()};
+}
+
+env::Routine<Result<jobspb::Answer>> InquireFor(s3::ConsoleVisit& visit, jobspb::Inquiry& inquiry) {
+  if (visit.request.root) {
+    inquiry.mutable_caller()->set_is_operator(true);
+  } else {
+    *inquiry.mutable_caller() = visit.caller;
+  }
+  inquiry.set_job(visit.request.Get("target"));
+  const env::Future<Result<std::string>> answered;
+  visit.writer.client.AskLeader(EncodeInquiry(inquiry), answered.Setter());
+  const Result<std::string> bytes = co_await answered;
+  Result<jobspb::Answer> answer = DecodeAnswer(bytes);
+  if (answer.ok() && IsTrouble(answer->trouble())) co_return StatusForConsole(answer->trouble());
+  co_return answer;
+}
+
+// All jobs, or the target with its details.
+frontend::ConsoleAnswer JobsAsJson(s3::ConsoleVisit& visit) {
+  jobspb::Inquiry inquiry;
+  visit.request.Get("target").empty() ? inquiry.set_list(true) : inquiry.set_wait(false);
+  const Result<jobspb::Answer> answer = co_await InquireFor(visit, inquiry);
+  if (!answer.ok()) co_return answer.status();
+  std::vector<std::string> rows;
+  for (const jobspb::JobInfo& job : answer->jobs()) rows.push_back(monitor::ToJson(job));
+  co_return frontend::JsonObject().List("jobs", rows).End();
+}
+
+frontend::ConsoleAnswer TasksAsJson(s3::ConsoleVisit& visit) {
+  constexpr uint32_t kPage = 200;
+  jobspb::Inquiry inquiry;
+  inquiry.mutable_tasks()->set_first(static_cast<uint32_t>(visit.request.Number("first")));
+  inquiry.mutable_tasks()->set_limit(kPage);
+  const Result<jobspb::Answer> answer = co_await InquireFor(visit, inquiry);
+  if (!answer.ok()) co_return answer.status();
+  std::vector<std::string> rows;
+  for (const jobspb::TaskInfo& task : answer->tasks()) {
+    std::vector<std::string> ids;
+    for (const auto& attempt : task.attempts()) ids.push_back(Quoted(std::to_string(attempt.id())));
+    rows.push_back(
+        frontend::JsonObject().Raw("task", monitor::ToJson(task)).List("ids", ids).End());
+  }
+  co_return frontend::JsonObject().List("tasks", rows).End();
+}
+
+frontend::ConsoleAnswer LogAsJson(s3::ConsoleVisit& visit) {
+  jobspb::Inquiry inquiry;
+  inquiry.mutable_log()->set_task(static_cast<uint32_t>(visit.request.Number("task")));
+  inquiry.mutable_log()->set_attempt(visit.request.Number("attempt"));
+  const Result<jobspb::Answer> answer = co_await InquireFor(visit, inquiry);
+  if (!answer.ok()) co_return answer.status();
+  if (!answer->log().has_range()) co_return Quoted(answer->log().data());
+  const catalogpb::ReadReply found = PartOfContent(answer->log(), 0, SizeOfContent(answer->log()));
+  objects::RangeReader reader(visit.writer.client, visit.writer.extents, found);
+  std::string text;
+  while (!reader.at_end()) {
+    const env::Future<Result<objects::RangeReader::Pieces>> read;
+    reader.Next(read.Setter());
+    const auto pieces = co_await read;
+    if (!pieces.ok()) co_return pieces.status();
+    for (const SharedBytes& piece : *pieces) text.append(piece.view());
+  }
+  co_return Quoted(text);
+}
+
+}  // namespace
+
+void AddJobCalls(frontend::ConsoleCalls& calls) {
+  if (calls.objects == nullptr) return;
+  calls.AddRead("jobs", s3::OnDataLoop(calls, JobsAsJson));
+  calls.AddRead("jobs/tasks", s3::OnDataLoop(calls, TasksAsJson));
+  calls.AddRead("jobs/log", s3::OnDataLoop(calls, LogAsJson));
+}
+
+}  // namespace cairn::jobs

@@ -1,0 +1,271 @@
+#include "src/services/s3/wiring/console_calls.h"
+
+#include <absl/strings/escaping.h>
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "src/base/invalid.h"
+#include "src/cluster/membership/ip_address.h"
+#include "src/objects/node/node.h"
+#include "src/services/s3/gateway/outcomes.h"
+#include "src/services/s3/gateway/records.h"
+#include "src/services/s3/protocol/client.h"
+#include "src/services/s3/protocol/encoding.h"
+#include "src/store/auth/login/digest.h"
+
+namespace cairn::s3 {
+namespace {
+
+using frontend::ConsoleAnswer;
+using frontend::JsonObject;
+
+constexpr uint32_t kConsoleRows = 200;
+
+Status StatusOfOutcome(catalogpb::Outcome outcome) {
+  switch (outcome) {
+    case catalogpb::OK:
+      return OkStatus();
+    case catalogpb::ACCESS_DENIED:
+      return frontend::NoRight("do this here");
+    case catalogpb::NO_SUCH_ACCESS_KEY:
+      return {StatusCode::kNotFound, "the console's access key has ended; try again"};
+    case catalogpb::PRECONDITION_FAILED:
+      return {StatusCode::kAborted, "the object has changed meanwhile; load the page again"};
+    default:
+      return {StatusCode::kFailedPrecondition, ErrorOfOutcome(outcome).message};
+  }
+}
+
+env::Routine<Result<catalogpb::ReadReply>> ReadCatalog(ConsoleVisit& visit, catalogpb::Read& read) {
+  *read.mutable_caller() = visit.caller;
+  read.set_bucket(visit.request.Get("target"));
+  const env::Future<Result<catalogpb::ReadReply>> answered;
+  visit.writer.client.Read(read, answered.Setter());
+  Result<catalogpb::ReadReply> reply = co_await answered;
+  if (reply.ok() && reply->outcome() != catalogpb::OK) co_return StatusOfOutcome(reply->outcome());
+  co_return reply;
+}
+
+// Goes on with the key of the user, or else with that of `account`.
+env::Routine<Status> TakeConsoleKey(ConsoleVisit& visit, const std::string& account) {
+  const frontend::ConsoleRequest& request = visit.request;
+  catalogpb::Write write;
+  write.mutable_caller()->set_is_operator(true);
+  catalogpb::AccessKey& key = *write.mutable_add_access_key();
+  key.set_account(account);
+  if (request.user_id != 0) key.set_user(request.user.name);
+  const auth::Digest owner =
+      auth::HmacSha256(std::to_string(request.user_id), account + key.user());
+  key.set_id("console~" + absl::BytesToHexString({owner.data(), 6}));
+  key.set_name(key.id());
+  visit.caller.clear_is_operator();
+  visit.caller.set_access_key(key.id());
+  catalogpb::Read read;
+  read.set_get_access_key(true);
+  Result<catalogpb::ReadReply> found = co_await ReadCatalog(visit, read);
+  if (found.status().code() == StatusCode::kNotFound) {
+    std::string secret(auth::kSecretBytes, '\0');
+    visit.writer.env.executor.FillSecret(secret);
+    key.set_secret(absl::BytesToHexString(secret));
+    const env::Future<Result<catalogpb::WriteReply>> applied;
+    visit.writer.client.Write(write, applied.Setter());
+    const Result<catalogpb::WriteReply> added = co_await applied;
+    if (!added.ok()) co_return added.status();
+    if (added->outcome() != catalogpb::OK && added->outcome() != catalogpb::ALREADY_EXISTS)
+      co_return StatusOfOutcome(added->outcome());
+    found = co_await ReadCatalog(visit, read);
+  }
+  if (!found.ok()) co_return found.status();
+  const catalogpb::AccessKey& stored = found->access_keys(0);
+  if (stored.user() != key.user() || stored.account() != account)
+    co_return Invalid("the console's key has another owner; run `cairn key rm " + key.id() + "`");
+  visit.caller.set_key_serial(stored.serial());
+  visit.secret = stored.secret();
+  co_return OkStatus();
+}
+
+// The operator cannot sign, and would pass a policy that forbids deletes.
+env::Routine<Status> ActAsOwner(ConsoleVisit& visit) {
+  if (!visit.caller.is_operator()) co_return OkStatus();
+  catalogpb::Read read;
+  read.set_get_bucket(true);
+  const Result<catalogpb::ReadReply> reply = co_await ReadCatalog(visit, read);
+  if (!reply.ok()) co_return reply.status();
+  co_return co_await TakeConsoleKey(visit, reply->buckets(0).account());
+}
+
+class DataLoopHandler {
+ public:
+  DataLoopHandler(frontend::ConsoleCalls& calls, std::function<ConsoleAnswer(ConsoleVisit&)> serve)
+      : main_(calls.host.executor()), writer_(calls.objects->writer()), serve_(std::move(serve)) {}
+
+  ConsoleAnswer Call(const frontend::ConsoleRequest& request) {
+    if (!request.root && request.user_id == 0)
+      co_return frontend::NoRight("see this: until `cairn user close`, only root has");
+    const env::Future<Result<std::string>> answered;
+    Post(request, answered.Setter());
+    co_return co_await answered;
+  }
+
+ private:
+  using Back = std::function<void(Result<std::string>)>;
+
+  // The data loop stops before this object ends.
+  void Post(const frontend::ConsoleRequest& request, const Back& back) {
+    writer_.env.executor.Post([this, request, back] {
+      running_.Start(++last_number_, Run({request, writer_}, back));
+    });
+  }
+  env::Routine<> Run(ConsoleVisit visit, Back back) {
+    Result<std::string> answer = co_await Serve(visit);
+    main_.Post([back, made = std::move(answer)] { back(made); });
+  }
+  ConsoleAnswer Serve(ConsoleVisit& visit) {
+    visit.caller.set_is_operator(visit.request.root);
+    visit.caller.set_address(membership::IpAddressBytes(visit.request.peer));
+    visit.caller.set_tls(visit.request.tls);
+    if (visit.request.user_id != 0) {
+      const std::string account = "default";
+      const Status taken = co_await TakeConsoleKey(visit, account);
+      if (!taken.ok()) co_return taken;
+    }
+    co_return co_await serve_(visit);
+  }
+
+  env::Executor& main_;
+  const objects::Writer writer_;
+  const std::function<ConsoleAnswer(ConsoleVisit&)> serve_;
+  uint64_t last_number_ = 0;
+  env::RoutineSet<uint64_t> running_;
+};
+
+// The buckets whose names have the text `filter`, or the one that is the target.
+ConsoleAnswer ShowBuckets(ConsoleVisit& visit) {
+  catalogpb::Read read;
+  visit.request.Get("target").empty() ? read.set_list_buckets(true) : read.set_get_bucket(true);
+  const Result<catalogpb::ReadReply> reply = co_await ReadCatalog(visit, read);
+  if (!reply.ok()) co_return reply.status();
+  const std::string filter = visit.request.Get("filter"), after = visit.request.Get("after");
+  std::vector<std::string> rows;
+  size_t left = 0;
+  for (const catalogpb::Bucket& bucket : reply->buckets()) {
+    if (bucket.name() <= after || bucket.name().find(filter) == std::string::npos) continue;
+    if (++left > kConsoleRows) continue;
+    JsonObject row;
+    row.Text("name", bucket.name()).Text("account", bucket.account());
+    row.Number("created_ms", bucket.created()).Number("quota_bytes", bucket.quota());
+    row.Number("objects", bucket.objects()).Number("versions", bucket.versions());
+    row.Number("bytes", bucket.bytes()).Bool("public", bucket.is_public());
+    row.Text("versioning", Versioning_Name(bucket.versioning())).Bool("lock", bucket.has_lock());
+    rows.push_back(row.End());
+  }
+  co_return JsonObject().List("buckets", rows).Number("more", left - rows.size()).End();
+}
+
+// One page of the prefix `key`: of its objects, or of all their versions.
+ConsoleAnswer ShowObjects(ConsoleVisit& visit) {
+  const frontend::ConsoleRequest& request = visit.request;
+  catalogpb::Read read;
+  catalogpb::List& list = request.Number("versions") != 0 ? *read.mutable_list_versions()
+                                                          : *read.mutable_list_objects();
+  list.set_prefix(request.Get("key"));
+  list.set_delimiter("/");
+  list.set_limit(kConsoleRows);
+  list.set_after(request.Get("after"));
+  if (const auto version = VersionOfText(request.Get("after_version")))
+    list.set_after_version(*version);
+  catalogpb::Header& fact = *visit.caller.add_facts();
+  fact.set_name("s3:delimiter");
+  fact.set_value(list.delimiter());
+  const Result<catalogpb::ReadReply> reply = co_await ReadCatalog(visit, read);
+  if (!reply.ok()) co_return reply.status();
+  std::vector<std::string> folders, rows;
+  for (const std::string& prefix : reply->prefixes()) folders.push_back(Quoted(prefix));
+  for (const catalogpb::Listed& listed : reply->objects()) {
+    const catalogpb::Object& object = listed.object();
+    JsonObject row;
+    row.Text("key", listed.key()).Text("version", VersionText(object)).Text("etag", object.etag());
+    row.Number("bytes", object.size()).Number("time_ms", object.modified());
+    row.Bool("latest", object.superseded() == 0).Bool("marker", object.delete_marker());
+    rows.push_back(row.End());
+  }
+  JsonObject page;
+  if (reply->truncated()) page.Text("next", reply->next());
+  co_return page.List("folders", folders).List("objects", rows).End();
+}
+
+Status ChooseVersion(const frontend::ConsoleRequest& request, auto* message) {
+  if (request.Get("version").empty()) return OkStatus();
+  const std::optional<uint64_t> version = VersionOfText(request.Get("version"));
+  if (!version) return Invalid("the version id does not come from here");
+  message->set_version(*version);
+  return OkStatus();
+}
+
+// The path and query of a download from the gateway at `host`.
+ConsoleAnswer SignLink(const std::string& region, ConsoleVisit& visit) {
+  constexpr uint64_t kMostSeconds = uint64_t{7} * 24 * 3600;
+  const frontend::ConsoleRequest& request = visit.request;
+  const uint64_t seconds = request.Number("seconds");
+  if (seconds == 0 || seconds > kMostSeconds) co_return Invalid("a link lasts for up to 7 days");
+  catalogpb::Read read;
+  read.set_key(request.Get("key"));
+  read.mutable_get()->set_head(true);
+  if (Status s = ChooseVersion(request, read.mutable_get()); !s.ok()) co_return s;
+  const Status acts = co_await ActAsOwner(visit);
+  if (!acts.ok()) co_return acts;
+  const Result<catalogpb::ReadReply> found = co_await ReadCatalog(visit, read);
+  if (!found.ok()) co_return found.status();
+  const std::string file = read.key().substr(read.key().rfind('/') + 1);
+  ClientRequest link;
+  link.path = '/' + read.bucket() + '/' + read.key();
+  link.query.emplace_back("response-content-disposition",
+                          "attachment; filename*=UTF-8''" + PercentEncoded(file, UrlPart::kPath));
+  if (read.get().has_version()) link.query.emplace_back("versionId", request.Get("version"));
+  Signer signer({request.Get("host"), visit.caller.access_key(), visit.secret, region});
+  const int64_t now = visit.writer.env.executor.UnixNanos() / 1'000'000'000;
+  co_return Quoted(signer.Presign(std::move(link), now, static_cast<int64_t>(seconds)));
+}
+
+// With `etag`, it deletes only what the user has seen.
+ConsoleAnswer DeleteShownObject(ConsoleVisit& visit) {
+  const frontend::ConsoleRequest& request = visit.request;
+  catalogpb::Write write;
+  write.set_bucket(request.Get("target"));
+  catalogpb::Delete::Target& target = *write.mutable_delete_objects()->add_targets();
+  target.set_key(request.Get("key"));
+  if (!request.Get("etag").empty()) target.mutable_conditions()->add_if_match(request.Get("etag"));
+  if (Status s = ChooseVersion(request, &target); !s.ok()) co_return s;
+  const Status acts = co_await ActAsOwner(visit);
+  if (!acts.ok()) co_return acts;
+  *write.mutable_caller() = visit.caller;
+  const env::Future<Result<catalogpb::WriteReply>> applied;
+  visit.writer.client.Write(std::move(write), applied.Setter());
+  const Result<catalogpb::WriteReply> reply = co_await applied;
+  if (!reply.ok()) co_return reply.status();
+  const Status done =
+      StatusOfOutcome(reply->outcome() == catalogpb::OK ? reply->deleted(0) : reply->outcome());
+  if (!done.ok()) co_return done;
+  co_return JsonObject().End();
+}
+
+}  // namespace
+
+frontend::ConsoleCalls::Handler OnDataLoop(frontend::ConsoleCalls& calls,
+                                           std::function<ConsoleAnswer(ConsoleVisit&)> serve) {
+  return std::bind_front(&DataLoopHandler::Call,
+                         std::make_shared<DataLoopHandler>(calls, std::move(serve)));
+}
+
+void AddObjectCalls(objects::Node& node, const std::string& region, frontend::ConsoleCalls& calls) {
+  calls.objects = &node;
+  const auto sign = std::bind_front(SignLink, region.empty() ? "us-east-1" : region);
+  calls.AddRead("buckets", OnDataLoop(calls, ShowBuckets));
+  calls.AddRead("objects", OnDataLoop(calls, ShowObjects));
+  calls.AddChange("objects/link", OnDataLoop(calls, sign));
+  calls.AddChange("objects/delete", OnDataLoop(calls, DeleteShownObject));
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,28 @@
+// The console's calls for buckets and objects. The catalog knows callers by their access keys. So
+// each user gets one at first use, whose secret stays with the members.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "src/objects/client/writer.h"
+#include "src/services/common/console.h"
+
+namespace cairn::s3 {
+
+// One call, on the data loop.
+struct ConsoleVisit {
+  frontend::ConsoleRequest request;
+  objects::Writer writer;
+  catalogpb::Caller caller = {};  // root is the operator, unless the cluster is closed
+  std::string secret = {};
+};
+
+// `calls.objects` must be set.
+frontend::ConsoleCalls::Handler OnDataLoop(
+    frontend::ConsoleCalls& calls, std::function<frontend::ConsoleAnswer(ConsoleVisit&)> serve);
+
+// `node` has a writer.
+void AddObjectCalls(objects::Node& node, const std::string& region, frontend::ConsoleCalls& calls);
+
+}  // namespace cairn::s3

@@ -1,0 +1,27 @@
+#include "src/services/volumes/wiring/console_calls.h"
+
+#include "src/services/volumes/wiring/store_kind.h"
+
+namespace cairn::volumes {
+namespace {
+
+Result<std::string> VolumeAsJson(const frontend::ConsoleRequest& request,
+                                 member::GroupMember& group) {
+  if (!request.root && !group.directory().CheckCaller(request.InStores()).ok())
+    return frontend::NoRight("use this volume");
+  const Machine& volume = MachineOf(group);
+  frontend::JsonObject json;
+  json.Number("bytes", volume.head().size).Number("commit_ms", volume.head().time_ms);
+  return json.Number("keep_ms", volume.keep_ms()).End();
+}
+
+}  // namespace
+
+void AddVolumeCalls(frontend::ConsoleCalls& calls) {
+  calls.AddRead("volume", [&host = calls.host](const frontend::ConsoleRequest& request) {
+    return frontend::ReadStore(host, request.Get("target"), placement::kVolumeKind,
+                               request.deadline, std::bind_front(VolumeAsJson, request));
+  });
+}
+
+}  // namespace cairn::volumes
