@@ -2,7 +2,7 @@
 set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc json.cc jwt.cc log.cc peer.cc protobuf.cc
   tables.cc)
 set(libraries cairn_alarm cairn_auth_credentials cairn_bolt cairn_boost_json cairn_env_sim cairn_http cairn_lease
-  cairn_proto cairn_transport cairn_wal)
+  cairn_proto cairn_transport cairn_wal PkgConfig::NGHTTP2)
 # For fuzz_test, which links whole libraries where cairn-fuzz has cairn_fuzzed_files.
 set(whole_libraries cairn_archive cairn_config cairn_etcd_config cairn_etcd_json cairn_etcd_restore)
 

@@ -4,6 +4,7 @@
 #include "fuzz/target.h"
 #include "src/net/http/client/client.h"
 #include "src/net/http/exchange.h"
+#include "src/net/http/frames/test_hpack.h"
 #include "src/net/http/server.h"
 #include "src/net/http/test_http2.h"
 
@@ -290,7 +291,33 @@ std::vector<std::string> Http2Seeds() {
   return seeds;
 }
 
-const bool kAdded = fuzz::AddTarget("http1", {ReadHttp1, Http1Seeds}) &&
+// The target hpack: header blocks, each after a byte with its length.
+void ReadHpack(std::string_view input) {
+  h2::HpackDecoder ours;
+  testing::OtherHpack other;
+  while (!input.empty()) {
+    const uint8_t size = fuzz::TakeByte(input);
+    const std::string_view block = input.substr(0, size);
+    input.remove_prefix(block.size());
+    const auto fields = testing::DecodeAll(ours, block);
+    CHECK(fields == other.Decode(block));
+    if (!fields) return;
+  }
+}
+
+std::vector<std::string> HpackSeeds() {
+  testing::OtherHpack other;
+  std::string seed;
+  for (const uint32_t limit : {4096u, 300u, 300u, 0u}) {
+    other.SetTableLimit(limit);
+    const std::string block = other.Encode(testing::GrpcFields("/t/Echo", {{"token", "secret"}}));
+    seed += fuzz::WithByte(static_cast<uint8_t>(block.size()), block);
+  }
+  return {seed};
+}
+
+const bool kAdded = fuzz::AddTarget("hpack", {ReadHpack, HpackSeeds}) &&
+                    fuzz::AddTarget("http1", {ReadHttp1, Http1Seeds}) &&
                     fuzz::AddTarget("http2", {ReadHttp2, Http2Seeds});
 
 }  // namespace cairn::http::http_target

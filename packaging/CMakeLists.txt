@@ -24,7 +24,7 @@ while(pending)
     list(APPEND pending ${libraries})
   endforeach()
 endwhile()
-foreach(name jemalloc_pic rocksdb protobuf yaml-cpp nghttp2 expat ssl crypto crypt snappy lz4 zstd bz2 z)
+foreach(name jemalloc_pic rocksdb protobuf yaml-cpp expat ssl crypto crypt snappy lz4 zstd bz2 z)
   list(APPEND archives -l:lib${name}.a)
 endforeach()
 

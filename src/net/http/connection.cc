@@ -12,7 +12,6 @@
 namespace cairn::http {
 namespace {
 
-constexpr std::string_view kHttp2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 // How much to request from a session at a time, and how much a connection may write in one turn.
 constexpr size_t kFillBytes = 128 << 10;
 constexpr size_t kTurnBytes = 512 << 10;
@@ -33,7 +32,7 @@ ServerContext::ServerContext(const env::Env& e, const Options& o)
       options(o),
       call_timers(e.executor, env::milliseconds(10)),
       connection_timers(e.executor, env::milliseconds(500)),
-      http2(std::make_unique<Http2Shared>(o)) {}
+      http2(std::make_unique<Http2Shared>()) {}
 
 ServerContext::~ServerContext() = default;
 
@@ -125,15 +124,16 @@ void Connection::Detect(std::string_view bytes) {
     bytes = joined;
   }
   if (bytes.front() == kTlsHandshake) WarnOfTls();
-  const size_t known = std::min(bytes.size(), kHttp2Preface.size());
-  if (bytes.substr(0, known) != kHttp2Preface.substr(0, known)) {
+  const size_t known = std::min(bytes.size(), h2::kPreface.size());
+  if (bytes.substr(0, known) != h2::kPreface.substr(0, known)) {
     session_ = server_.exchanges != nullptr ? NewExchangeSession(*this)
                                             : std::make_unique<Http1Session>(*this);
-  } else if (known < kHttp2Preface.size()) {
+  } else if (known < h2::kPreface.size()) {
     preface_ = bytes;
     return;
   } else if (server_.options.http2) {
-    session_ = NewHttp2Session(*this);
+    session_ = std::make_unique<Http2Session>(*this);
+    bytes.remove_prefix(known);
   } else {
     return Close();
   }

@@ -39,7 +39,7 @@ std::optional<env::Duration> ParseGrpcTimeout(std::string_view text);
 // The shortest text for a time that is not less than `timeout`.
 std::string FormatGrpcTimeout(env::Duration timeout);
 
-// nghttp2 sends no trailers of more than 64 KiB, so the client would never hear of the error.
+// Many clients take no trailers of more than 64 KiB, and would never hear of the error.
 inline constexpr size_t kMaxGrpcMessageBytes = 60 << 10;
 // Percent-encodes '%' and everything except printable ASCII. A text that then exceeds the maximum
 // is cut between two characters (UTF-8).

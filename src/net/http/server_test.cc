@@ -511,7 +511,7 @@ TEST_F(ServerTest, WhatEndsBeforeItsHeadersAreWholeIsNotCounted) {
   auto raw = Raw();
   const std::string block = Block(GrpcFields("/t.T/Echo"));
   raw->Send(Hello() + Frame(kHeaders, 0, 1, block));  // more headers follow
-  ASSERT_TRUE(Until([&] { return server_->stats().streams == 1; }));
+  ASSERT_TRUE(Until([&] { return server_->stats().budget_used >= block.size(); }));
   raw->Close();
   ASSERT_TRUE(Until([&] { return server_->stats().connections == 0; }));
   for (const MethodStats& m : server_->method_stats()) {

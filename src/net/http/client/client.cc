@@ -13,7 +13,6 @@ namespace {
 // after half is used.
 constexpr uint32_t kAnswerWindow = 16 << 20;
 constexpr uint32_t kAllAnswersWindow = 1 << 30;
-constexpr int64_t kMaxWindow = 0x7fffffff;
 constexpr size_t kKeptBufferBytes = 64 << 10;
 
 void AppendWithPrefix(std::string_view message, std::string& to) {
@@ -184,9 +183,10 @@ void GrpcClient::StartCall(uint32_t index, std::string_view message) {
   by_stream_.emplace(call.stream, index);
   std::string timeout;
   if (call.timeout > env::Duration(0)) timeout = FormatGrpcTimeout(call.timeout);
-  const size_t block = writer_.Headers(
-      call.stream, [&](std::string& to) { encoder_.Append(call.method.index, timeout, to); });
-  CHECK_LE(block, max_frame_);
+  std::string& out = writer_.Output();
+  const size_t begin = h2::BeginHeaders(out);
+  encoder_.Append(call.method.index, timeout, out);
+  h2::EndHeaders(begin, call.stream, /*end_stream=*/false, out);
   if (call.unary != nullptr && call.unsent.empty()) {
     const size_t size = kGrpcPrefixBytes + message.size();
     const auto need = static_cast<int64_t>(size);
@@ -250,8 +250,9 @@ void GrpcClient::SendData(Call& call) {
     if (rest == 0 && !call.ended) break;
     const size_t size = rest == 0 ? 0 : std::min({rest, max_frame_, static_cast<size_t>(window)});
     const bool last = size == rest;
-    writer_.Data(call.stream, std::string_view(call.unsent).substr(call.unsent_begin, size),
-                 last && call.ended);
+    h2::AppendFrame(h2::Type::kData, last && call.ended ? h2::kEndStream : 0, call.stream,
+                    std::string_view(call.unsent).substr(call.unsent_begin, size),
+                    writer_.Output());
     call.unsent_begin += size;
     connection_window_ -= static_cast<int64_t>(size);
     call.send_window -= static_cast<int64_t>(size);
@@ -282,13 +283,14 @@ void GrpcClient::OnWritable() {
 
 void GrpcClient::OnData(std::string_view bytes) {
   ++signs_of_life_;
-  if (closed() || reader_.Read(bytes)) return;
+  if (closed() || reader_.Read(bytes) == h2::Error::kNone) return;
   Fail(Status(StatusCode::kInternal, "the server's HTTP/2 is malformed"));
 }
 
-void GrpcClient::OnReset(uint32_t stream, uint32_t error) {
+h2::Error GrpcClient::OnReset(uint32_t stream, uint32_t error) {
   const uint32_t index = CallOf(stream);
   if (index != kNoCall) EndCall(index, StatusOfReset(error));
+  return h2::Error::kNone;
 }
 
 uint32_t GrpcClient::CallOf(uint32_t stream) {
@@ -300,12 +302,12 @@ uint32_t GrpcClient::CallOf(uint32_t stream) {
   return last_call_;
 }
 
-void GrpcClient::OnDataFrame(uint32_t stream, std::string_view data, uint32_t counted,
-                             bool end_stream) {
+h2::Error GrpcClient::OnDataFrame(uint32_t stream, std::string_view data, size_t counted,
+                                  bool end_stream) {
   received_ += counted;
   if (received_ >= kAllAnswersWindow / 2) writer_.WindowUpdate(0, std::exchange(received_, 0));
   const uint32_t index = CallOf(stream);
-  if (index == kNoCall) return;  // cancelled earlier
+  if (index == kNoCall) return h2::Error::kNone;  // cancelled earlier
   Call& call = calls_[index];
   call.received += counted;
   if (call.received >= kAnswerWindow / 2 && !end_stream) {
@@ -314,12 +316,12 @@ void GrpcClient::OnDataFrame(uint32_t stream, std::string_view data, uint32_t co
   const ClientCallId id = IdOf(index);
   if (call.unary != nullptr) {
     call.in.append(data);
-    if (!CheckMessage(index, call.in)) return;
+    if (!CheckMessage(index, call.in)) return h2::Error::kNone;
   } else if (call.in.empty()) {
     DeliverMessages(index, data);  // without a copy
   } else {
     call.in.append(data);
-    if (!CheckMessage(index, call.in)) return;
+    if (!CheckMessage(index, call.in)) return h2::Error::kNone;
     if (HoldsMessage(call.in)) {
       const std::string joined = std::exchange(call.in, {});
       DeliverMessages(index, joined);
@@ -329,6 +331,7 @@ void GrpcClient::OnDataFrame(uint32_t stream, std::string_view data, uint32_t co
     EndCall(index, Status::OutcomeUnknown(StatusCode::kInternal,
                                           "the server ended the stream without a status"));
   }
+  return h2::Error::kNone;
 }
 
 bool GrpcClient::CheckMessage(uint32_t index, std::string_view in) {
@@ -363,19 +366,21 @@ void GrpcClient::DeliverMessages(uint32_t index, std::string_view data) {
   }
 }
 
-bool GrpcClient::OnHeaderBlock(uint32_t stream, std::string_view block, bool end_stream) {
+h2::Error GrpcClient::OnHeaderBlock(uint32_t stream, std::string_view block, bool end_stream) {
+  if (stream >= next_stream_) return h2::Error::kProtocol;
   // Decode it for a cancelled call too, to keep the HPACK table correct.
   const ResponseHeaders* headers = decoder_.Decode(block);
-  if (headers == nullptr) return false;
+  if (headers == nullptr) return h2::Error::kCompression;
   const uint32_t index = CallOf(stream);
-  if (index == kNoCall) return true;
+  if (index == kNoCall) return h2::Error::kNone;
   Call& call = calls_[index];
   if (end_stream) {
     FinishCall(index, *headers);
-    return true;
+    return h2::Error::kNone;
   }
-  if (headers->http_status >= 100 && headers->http_status < 200) return true;
-  if (std::exchange(call.headers_seen, true)) return false;  // trailers must end the stream
+  if (headers->http_status >= 100 && headers->http_status < 200) return h2::Error::kNone;
+  if (std::exchange(call.headers_seen, true))
+    return h2::Error::kProtocol;  // trailers must end the stream
   if (headers->http_status != 200 || !headers->grpc || headers->compressed) {
     const Status status =
         headers->http_status != 200
@@ -386,7 +391,7 @@ bool GrpcClient::OnHeaderBlock(uint32_t stream, std::string_view block, bool end
     writer_.Cancel(stream);
     EndCall(index, status);
   }
-  return true;
+  return h2::Error::kNone;
 }
 
 void GrpcClient::FinishCall(uint32_t index, const ResponseHeaders& headers) {
@@ -441,50 +446,55 @@ void GrpcClient::EndCall(uint32_t index, const Status& status) {
     calls_[index].in.swap(message);
 }
 
-bool GrpcClient::OnSetting(Setting id, uint32_t value) {
-  switch (id) {
-    case Setting::kHeaderTableSize:
+void GrpcClient::OnSetting(h2::Setting setting, uint32_t value) {
+  switch (setting) {
+    case h2::Setting::kHeaderTableSize:
       encoder_.SetTableLimit(value);
-      return true;
-    case Setting::kMaxConcurrentStreams:
+      break;
+    case h2::Setting::kMaxConcurrentStreams:
       max_streams_ = value;
-      return true;
-    case Setting::kInitialWindowSize:
-      if (value > kMaxWindow) return false;
+      break;
+    case h2::Setting::kInitialWindowSize:
       for (Call& call : calls_) {
         if (call.stream != 0) call.send_window += int64_t{value} - initial_window_;
       }
       initial_window_ = value;
-      return true;
-    case Setting::kMaxFrameSize:
-      if (value < kDefaultMaxFrame || value > 0xffffff) return false;
+      break;
+    case h2::Setting::kMaxFrameSize:
       max_frame_ = std::min<size_t>(value, 64 << 10);
-      return true;
+      break;
     default:
-      return true;
+      break;
   }
 }
 
-void GrpcClient::OnEndOfSettings() {
-  writer_.SettingsAck();
+h2::Error GrpcClient::OnEndOfSettings(bool ack) {
+  if (ack) return h2::Error::kNone;
+  h2::AppendFrame(h2::Type::kSettings, h2::kAck, 0, {}, writer_.Output());
   SendBlocked();
   StartWaiting();
+  return h2::Error::kNone;
 }
 
-bool GrpcClient::OnWindowUpdate(uint32_t stream, uint32_t bytes) {
+h2::Error GrpcClient::OnPing(std::string_view payload, bool ack) {
+  if (!ack) h2::AppendFrame(h2::Type::kPing, h2::kAck, 0, payload, writer_.Output());
+  return h2::Error::kNone;
+}
+
+h2::Error GrpcClient::OnWindowUpdate(uint32_t stream, uint32_t bytes) {
   if (stream == 0) {
     connection_window_ += bytes;
-    if (connection_window_ > kMaxWindow) return false;
+    if (connection_window_ > h2::kMaxWindow) return h2::Error::kFlowControl;
     SendBlocked();
-    return true;
+    return h2::Error::kNone;
   }
   const uint32_t index = CallOf(stream);
-  if (index == kNoCall) return true;
+  if (index == kNoCall) return h2::Error::kNone;
   Call& call = calls_[index];
   call.send_window += bytes;
-  if (call.send_window > kMaxWindow) return false;
+  if (call.send_window > h2::kMaxWindow) return h2::Error::kFlowControl;
   if (call.blocked) SendBlocked();
-  return true;
+  return h2::Error::kNone;
 }
 
 void GrpcClient::OnGoaway(uint32_t last_stream, uint32_t error, std::string_view text) {

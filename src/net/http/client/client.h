@@ -67,7 +67,7 @@ class StreamReceiver {
   virtual void OnDone(const Status& status) = 0;
 };
 
-class GrpcClient final : private env::StreamHandler, private ClientFrameReader::Listener {
+class GrpcClient final : private env::StreamHandler, private h2::FrameReader::Listener {
  public:
   using ClosedHandler = absl::AnyInvocable<void(const Status& why)>;
 
@@ -117,8 +117,8 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
     ClientMethod method;
     env::Duration timeout{0};
     int64_t send_window = 0;
-    uint32_t received = 0;  // not yet credited
-    bool ended = false;     // END_STREAM is sent, or follows `unsent`
+    size_t received = 0;  // not yet credited
+    bool ended = false;   // END_STREAM is sent, or follows `unsent`
     bool headers_seen = false;
     bool live = false;
     bool blocked = false;  // is in blocked_
@@ -148,18 +148,15 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
   void SendData(Call& call);
   void SendBlocked();
 
-  bool WasOpened(uint32_t stream) const override {
-    return stream % 2 == 1 && stream < next_stream_;
-  }
-  void OnDataFrame(uint32_t stream, std::string_view data, uint32_t counted,
-                   bool end_stream) override;
-  bool OnHeaderBlock(uint32_t stream, std::string_view block, bool end_stream) override;
-  void OnReset(uint32_t stream, uint32_t error) override;
-  bool OnSetting(Setting id, uint32_t value) override;
-  void OnEndOfSettings() override;
-  void OnPing(std::string_view payload) override { writer_.PingAck(payload); }
+  h2::Error OnDataFrame(uint32_t stream, std::string_view data, size_t counted,
+                        bool end_stream) override;
+  h2::Error OnHeaderBlock(uint32_t stream, std::string_view block, bool end_stream) override;
+  h2::Error OnReset(uint32_t stream, uint32_t error) override;
+  void OnSetting(h2::Setting setting, uint32_t value) override;
+  h2::Error OnEndOfSettings(bool ack) override;
+  h2::Error OnPing(std::string_view payload, bool ack) override;
   void OnGoaway(uint32_t last_stream, uint32_t error, std::string_view text) override;
-  bool OnWindowUpdate(uint32_t stream, uint32_t bytes) override;
+  h2::Error OnWindowUpdate(uint32_t stream, uint32_t bytes) override;
   // Passes on the complete messages at the start of `data` and keeps the rest.
   void DeliverMessages(uint32_t index, std::string_view data);
   // False if the message is invalid and the call was therefore ended.
@@ -180,7 +177,7 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
   RequestHeaderEncoder encoder_;
   ResponseHeaderDecoder decoder_;
   ClientFrameWriter writer_;
-  ClientFrameReader reader_{*this};
+  h2::FrameReader reader_{*this, /*max_continuations=*/16};
 
   std::vector<Call> calls_;
   std::vector<uint32_t> free_calls_;
@@ -195,10 +192,10 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
   uint32_t next_stream_ = 1;
 
   uint32_t max_streams_ = 100;  // until the peer's SETTINGS arrive
-  int64_t initial_window_ = kDefaultWindow;
-  int64_t connection_window_ = kDefaultWindow;
-  size_t max_frame_ = kDefaultMaxFrame;
-  uint32_t received_ = 0;  // on the connection, not yet credited
+  int64_t initial_window_ = h2::kDefaultWindow;
+  int64_t connection_window_ = h2::kDefaultWindow;
+  size_t max_frame_ = h2::kMaxFrame;
+  size_t received_ = 0;  // on the connection, not yet credited
 
   TimingWheel timers_;
   Lifetime lifetime_;

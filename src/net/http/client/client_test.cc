@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "src/base/random.h"
+#include "src/net/http/frames/test_hpack.h"
 #include "src/net/http/test_server.h"
 
 namespace cairn::http::testing::client_test {
@@ -14,35 +15,10 @@ using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-Fields InflateAll(nghttp2_hd_inflater* inflater, std::string_view block) {
-  Fields fields;
-  const auto* p = reinterpret_cast<const uint8_t*>(block.data());
-  size_t left = block.size();
-  for (;;) {
-    nghttp2_nv nv;
-    int flags = 0;
-    const ssize_t n = nghttp2_hd_inflate_hd2(inflater, &nv, &flags, p, left, 1);
-    EXPECT_GE(n, 0);
-    if (n < 0) return fields;
-    p += n;
-    left -= static_cast<size_t>(n);
-    if ((flags & NGHTTP2_HD_INFLATE_EMIT) != 0) {
-      fields.emplace_back(std::string(reinterpret_cast<char*>(nv.name), nv.namelen),
-                          std::string(reinterpret_cast<char*>(nv.value), nv.valuelen));
-    }
-    if ((flags & NGHTTP2_HD_INFLATE_FINAL) != 0) {
-      nghttp2_hd_inflate_end_headers(inflater);
-      return fields;
-    }
-    if (left == 0 && (flags & NGHTTP2_HD_INFLATE_EMIT) == 0) return fields;
-  }
-}
-
 // nghttp2 decodes what the encoder writes, for many methods and different limits of the table.
 TEST(RequestHeaderEncoder, BlocksInflateToTheirFields) {
   for (const uint32_t limit : {4096u, 4095u, 100u, 0u}) {
-    nghttp2_hd_inflater* inflater = nullptr;
-    ASSERT_EQ(nghttp2_hd_inflate_new(&inflater), 0);
+    OtherHpack other;
     RequestHeaderEncoder encoder("host:1", {{"te", "trailers"}, {"token", std::string(300, 't')}});
     std::vector<uint32_t> paths;
     paths.reserve(100);
@@ -52,7 +28,7 @@ TEST(RequestHeaderEncoder, BlocksInflateToTheirFields) {
     for (int i = 0; i < 1000; ++i) {
       if (i == 200 && limit < 4096) {
         encoder.SetTableLimit(limit);
-        nghttp2_hd_inflate_change_table_size(inflater, limit);
+        other.SetTableLimit(limit);
       }
       const size_t n = random.Below(i < 500 ? 5 : paths.size());
       const std::string timeout = random.Chance(0.2) ? "5S" : "";
@@ -62,20 +38,18 @@ TEST(RequestHeaderEncoder, BlocksInflateToTheirFields) {
                          {":authority", "host:1"}, {":path", "/service/Method" + std::to_string(n)},
                          {"te", "trailers"},       {"token", std::string(300, 't')}};
       if (!timeout.empty()) expected.emplace_back("grpc-timeout", "5S");
-      ASSERT_EQ(InflateAll(inflater, block), expected) << "limit " << limit << " round " << i;
+      ASSERT_EQ(other.Decode(block), expected) << "limit " << limit << " round " << i;
     }
     std::string again;
     encoder.Append(paths[0], "", again);
     if (limit == 4096) {
       EXPECT_LE(again.size(), 11u);
     }
-    nghttp2_hd_inflate_del(inflater);
   }
 }
 
-TEST(ResponseHeaderDecoder, KnownBlocksFollowTheTable) {
-  nghttp2_hd_deflater* deflater = nullptr;
-  ASSERT_EQ(nghttp2_hd_deflate_new(&deflater, 4096), 0);
+TEST(ResponseHeaderDecoder, FollowsTheTable) {
+  OtherHpack other;
   ResponseHeaderDecoder decoder;
   Random random(9);
   for (int i = 0; i < 2000; ++i) {
@@ -90,17 +64,7 @@ TEST(ResponseHeaderDecoder, KnownBlocksFollowTheTable) {
       if (random.Chance(0.3))
         fields.emplace_back("grpc-message", "m" + std::to_string(random.Below(200)));
     }
-    std::vector<nghttp2_nv> nv;
-    for (auto& [name, value] : fields) {
-      nv.push_back({reinterpret_cast<uint8_t*>(name.data()),
-                    reinterpret_cast<uint8_t*>(value.data()), name.size(), value.size(),
-                    NGHTTP2_NV_FLAG_NONE});
-    }
-    uint8_t buffer[512];
-    const ssize_t n = nghttp2_hd_deflate_hd(deflater, buffer, sizeof buffer, nv.data(), nv.size());
-    ASSERT_GT(n, 0);
-    const ResponseHeaders* h =
-        decoder.Decode({reinterpret_cast<char*>(buffer), static_cast<size_t>(n)});
+    const ResponseHeaders* h = decoder.Decode(other.Encode(fields));
     ASSERT_NE(h, nullptr);
     if (trailers) {
       EXPECT_TRUE(h->has_status);
@@ -112,7 +76,6 @@ TEST(ResponseHeaderDecoder, KnownBlocksFollowTheTable) {
       EXPECT_FALSE(h->has_status);
     }
   }
-  nghttp2_hd_deflate_del(deflater);
 }
 
 // A server that keeps its last connection and reads the client's frames.
@@ -299,7 +262,7 @@ TEST_F(ClientTest, MalformedServersAreLeft) {
                       [&](const Status& why) { closed = why; });
     client.Unary(client.AddMethod("/t.T/M"), "x", &result, 0);
     ASSERT_TRUE(env::posix::TurnUntil(world.loop(), [&] { return server.stream != nullptr; }));
-    server.Send(bytes);
+    server.Send(Frame(kSettings, 0, 0) + bytes);
     ASSERT_TRUE(env::posix::TurnUntil(world.loop(), [&] { return result.replies > 0; }))
         << ::testing::PrintToString(bytes);
     EXPECT_FALSE(result.status.ok());
@@ -373,11 +336,9 @@ TEST_F(ClientTest, AuthorityIsThePeersAddressUnlessGiven) {
                                    ClientOptions{}, [](const Status&) {});
   client_->OpenStream(client_->AddMethod("/t.T/M"), &stream_);
   ASSERT_TRUE(Until([&] { return server_.frames.Find(kHeaders, 1) != nullptr; }));
-  nghttp2_hd_inflater* inflater = nullptr;
-  ASSERT_EQ(nghttp2_hd_inflate_new(&inflater), 0);
-  EXPECT_THAT(InflateAll(inflater, server_.frames.Find(kHeaders, 1)->payload),
+  OtherHpack other;
+  EXPECT_THAT(other.Decode(server_.frames.Find(kHeaders, 1)->payload).value(),
               Contains(std::pair<std::string, std::string>(":authority", server_.address().text)));
-  nghttp2_hd_inflate_del(inflater);
 }
 
 TEST(ClientConnect, NobodyListens) {

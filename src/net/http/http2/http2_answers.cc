@@ -45,7 +45,7 @@ size_t Http2Answers::SendPiece(Http2Stream& stream, std::string&& piece) {
     ++stream.method->stats.messages_sent;
     Finish(stream, OkStatus());
   } else {
-    output_.Resume(stream);
+    wire_.Schedule(stream);
   }
   return stream.out.queue.bytes();
 }
@@ -79,7 +79,7 @@ void Http2Answers::Finish(Http2Stream& stream, const Status& status) {
   wire_.ForgivePings();
   CountHandled(stream, status.code());
   if (!stream.out.headers_sent && stream.out.queue.bytes() == 0) {
-    output_.SubmitTrailersOnly(stream);
+    wire_.Schedule(stream);  // only trailers
   } else {
     output_.PushGrpc(stream);
   }
@@ -90,7 +90,7 @@ void Http2Answers::Abort(Http2Stream& stream, const Status& status) {
   CountHandled(stream, status.code());
   stream.Disarm();
   MarkAnswered(stream);
-  wire_.Reset(stream.id(), NGHTTP2_CANCEL);
+  wire_.Reset(stream, h2::Error::kCancel);
 }
 
 void Http2Answers::HttpReply(Http2Stream& stream, int status, std::string_view type,
@@ -103,13 +103,13 @@ void Http2Answers::HttpReply(Http2Stream& stream, int status, std::string_view t
     return;
   }
   MarkAnswered(stream);
-  output_.SubmitHttpHeaders(stream, status, type, length, body_follows);
+  output_.SubmitHttpHeaders(stream, status, type, length);
 }
 
 void Http2Answers::HttpBegin(Http2Stream& stream, int status, std::string_view type) {
   if (stream.out.headers_sent) return;
   if (stream.head.verb == "HEAD") MarkAnswered(stream);
-  output_.SubmitHttpHeaders(stream, status, type, -1, !stream.answered());
+  output_.SubmitHttpHeaders(stream, status, type, -1);
 }
 
 size_t Http2Answers::HttpSend(Http2Stream& stream, std::string&& piece) {
@@ -117,22 +117,22 @@ size_t Http2Answers::HttpSend(Http2Stream& stream, std::string&& piece) {
   if (!output_.Queue(stream, std::move(piece), /*raw=*/true)) {
     // A status can no longer follow, so the client sees the stream break off.
     MarkAnswered(stream);
-    wire_.Reset(stream.id(), NGHTTP2_ENHANCE_YOUR_CALM);
+    wire_.Reset(stream, h2::Error::kEnhanceYourCalm);
     return 0;
   }
-  output_.Resume(stream);
+  wire_.Schedule(stream);
   return stream.out.queue.bytes();
 }
 
 void Http2Answers::HttpEnd(Http2Stream& stream) {
   if (!stream.out.headers_sent) return;
   MarkAnswered(stream);
-  output_.Resume(stream);
+  wire_.Schedule(stream);
 }
 
 void Http2Answers::HttpBreak(Http2Stream& stream) {
   MarkAnswered(stream);
-  wire_.Reset(stream.id(), NGHTTP2_INTERNAL_ERROR);
+  wire_.Reset(stream, h2::Error::kInternal);
 }
 
 void Http2Answers::FailCall(Http2Stream& stream, const Status& status) {
@@ -154,17 +154,17 @@ void Http2Answers::FailHttp(Http2Stream& stream, int status, std::string_view te
 }
 
 void Http2Answers::RejectMalformed(Http2Stream& stream) {
+  wire_.Reset(stream, h2::Error::kProtocol);
   if (stream.answered()) return;
   DropData(stream);
   CountHandled(stream, StatusCode::kInternal);
   stream.answer.cancel_due = true;
   MarkAnswered(stream);
-  wire_.Reset(stream.id(), NGHTTP2_PROTOCOL_ERROR);
 }
 
 void Http2Answers::RefuseStream(Http2Stream& stream) {
   stream.answer.complete = true;
-  wire_.Reset(stream.id(), NGHTTP2_REFUSED_STREAM);
+  wire_.Reset(stream, h2::Error::kRefusedStream);
 }
 
 void Http2Answers::OnClosed(Http2Stream& stream) {
@@ -179,7 +179,7 @@ void Http2Answers::SimpleHttpAnswer(Http2Stream& stream, int status, std::string
   const auto length = static_cast<int64_t>(text.size());
   if (body_follows) output_.QueueAnyway(stream, std::string(text), /*raw=*/true);
   MarkAnswered(stream);
-  output_.SubmitHttpHeaders(stream, status, "text/plain; charset=utf-8", length, body_follows);
+  output_.SubmitHttpHeaders(stream, status, "text/plain; charset=utf-8", length);
 }
 
 void Http2Answers::DropData(Http2Stream& stream) {

@@ -67,19 +67,18 @@ bool Http2Input::LetIn(Http2Stream& stream) {
   stream.in.last_progress = server_.env.executor.Now();
   connection_.ExpectClient();
   // Flow control has not yet been credited for the bytes that came before the request waited.
-  wire_.ConsumeStream(stream.id(), stream.in.bytes.size());
+  wire_.ConsumeStream(stream, stream.in.bytes.size());
   WidenWindow(stream);
   return true;
 }
 
 // Lets the client send the whole request, or at least much of it, without waiting for us.
-void Http2Input::WidenWindow(const Http2Stream& stream) {
+void Http2Input::WidenWindow(Http2Stream& stream) {
   if (stream.in.awaited_room > 0) return;
   const size_t window = stream.kind == Http2Stream::Kind::kUnary
                             ? stream.in.charge
                             : std::max(kWideWindow, stream.in.charge);
-  if (window <= kStreamWindow) return;
-  wire_.SetWindow(stream.id(), window);
+  wire_.WidenWindow(stream, window);
 }
 
 void Http2Input::Append(Http2Stream& stream, std::string_view bytes) {
@@ -89,7 +88,7 @@ void Http2Input::Append(Http2Stream& stream, std::string_view bytes) {
   }
   stream.in.bytes.append(bytes);
   if (stream.kind != Http2Stream::Kind::kStreaming && stream.in.awaited_room == 0) {
-    wire_.ConsumeStream(stream.id(), bytes.size());
+    wire_.ConsumeStream(stream, bytes.size());
   }
   stream.in.last_progress = wire_.last_receive();
 }
@@ -107,7 +106,7 @@ void Http2Input::StartUpload(Http2Stream& stream) {
   stream.in.uploading = true;
   stream.in.last_progress = wire_.last_receive();
   ++partial_streams_;
-  wire_.SetWindow(stream.id(), kUploadWindow);
+  wire_.WidenWindow(stream, kUploadWindow);
 }
 
 void Http2Input::Consume(Http2Stream& stream, size_t bytes) {
@@ -120,7 +119,7 @@ void Http2Input::Consume(Http2Stream& stream, size_t bytes) {
   connection_.Release(bytes);
   // ConsumeStream would return nothing until half of the window is consumed. That could starve a
   // maker that collects large pieces.
-  if (stream.in.uploading) wire_.ReturnWindow(stream.id(), stream.in.charge);
+  if (stream.in.uploading) wire_.ReturnWindow(stream, stream.in.charge);
 }
 
 void Http2Input::StopUploading(Http2Stream& stream) {

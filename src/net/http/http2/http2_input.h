@@ -53,7 +53,7 @@ class Http2Input {
  private:
   // Reserves the memory for a large request. False if the connection has none.
   bool TakeRoom(Http2Stream& stream, size_t size);
-  void WidenWindow(const Http2Stream& stream);
+  void WidenWindow(Http2Stream& stream);
 
   Connection& connection_;
   ServerContext& server_;

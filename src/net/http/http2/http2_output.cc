@@ -1,31 +1,10 @@
 #include "src/net/http/http2/http2_output.h"
 
-#include <algorithm>
-#include <array>
-
 #include "src/net/http/cors.h"
 #include "src/net/http/grpc.h"
 #include "src/net/http/page_policy.h"
 
 namespace cairn::http {
-namespace {
-
-uint8_t* Bytes(std::string_view text) {
-  return reinterpret_cast<uint8_t*>(const_cast<char*>(text.data()));  // nghttp2 only reads them
-}
-
-// A field whose name and value are never freed.
-nghttp2_nv StaticField(std::string_view name, std::string_view value) {
-  return {Bytes(name), Bytes(value), name.size(), value.size(),
-          NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE};
-}
-
-// A field whose name is never freed.
-nghttp2_nv Pair(std::string_view name, std::string_view value) {
-  return {Bytes(name), Bytes(value), name.size(), value.size(), NGHTTP2_NV_FLAG_NO_COPY_NAME};
-}
-
-}  // namespace
 
 bool Http2Output::TakeBudget(size_t size) {
   return connection_.TryChargeAnswer(size, /*alone=*/backlog_.bytes() == 0);
@@ -76,93 +55,85 @@ void Http2Output::Drop(Http2Stream& stream) {
   if (withheld_bytes_ > 0) connection_.MarkDirty();
 }
 
-void Http2Output::Resume(Http2Stream& stream) {
-  if (!stream.out.deferred) return;
-  stream.out.deferred = false;
-  wire_.Resume(stream.id());
-}
-
 void Http2Output::PushGrpc(Http2Stream& stream) {
-  if (stream.out.headers_sent) return Resume(stream);
-  static const std::array<nghttp2_nv, 2> kHeaders = {
-      StaticField(":status", "200"), StaticField("content-type", "application/grpc")};
-  stream.out.headers_sent = true;
-  wire_.Respond(stream, kHeaders, /*body_follows=*/true);
-}
-
-void Http2Output::SubmitTrailersOnly(Http2Stream& stream) {
-  stream.out.headers_sent = true;
-  std::array<nghttp2_nv, 5> fields;
-  size_t n = 0;
-  fields[n++] = StaticField(":status", "200");
-  fields[n++] = StaticField("content-type", "application/grpc");
-  fields[n++] = StaticField("grpc-status", StatusCodeText(stream.answer.status));
-  if (!stream.answer.message.empty()) fields[n++] = Pair("grpc-message", stream.answer.message);
-  if (stream.answer.status == StatusCode::kUnimplemented) {
-    fields[n++] = StaticField("grpc-accept-encoding", "identity");
-  }
-  wire_.Respond(stream, {fields.data(), n}, /*body_follows=*/false);
-}
-
-void Http2Output::SubmitTrailers(Http2Stream& stream) {
-  std::array<nghttp2_nv, 2> fields;
-  size_t n = 0;
-  fields[n++] = StaticField("grpc-status", StatusCodeText(stream.answer.status));
-  if (!stream.answer.message.empty()) fields[n++] = Pair("grpc-message", stream.answer.message);
-  wire_.SubmitTrailers(stream.id(), {fields.data(), n});
+  if (!std::exchange(stream.out.headers_sent, true)) stream.out.headers_due = true;
+  wire_.Schedule(stream);
 }
 
 void Http2Output::SubmitHttpHeaders(Http2Stream& stream, int status, std::string_view type,
-                                    int64_t length, bool body_follows) {
-  stream.out.headers_sent = true;
-  wire_.ForgivePings();
-  const std::string status_text = std::to_string(status);
-  const std::string length_text = std::to_string(length);
-  std::array<nghttp2_nv, 7> fields;
-  size_t n = 0;
-  fields[n++] = Pair(":status", status_text);
-  if (!type.empty()) fields[n++] = Pair("content-type", type);
-  if (IsPage(type)) fields[n++] = StaticField("content-security-policy", kPagePolicy);
-  if (length >= 0) fields[n++] = Pair("content-length", length_text);
+                                    int64_t length) {
+  const auto add = [&](std::string_view name, std::string_view value) {
+    h2::AppendLiteral({name, value}, stream.out.http_headers);
+  };
+  add(":status", std::to_string(status));
+  if (!type.empty()) add("content-type", type);
+  if (IsPage(type)) add("content-security-policy", kPagePolicy);
+  if (length >= 0) add("content-length", std::to_string(length));
   if (const std::string_view origin = AllowedOrigin(server_.options, stream.head.origin);
       !origin.empty()) {
-    fields[n++] = StaticField("access-control-allow-methods", kCorsMethods);
-    fields[n++] = Pair("access-control-allow-origin", origin);
-    fields[n++] = StaticField("access-control-allow-headers", kCorsHeaders);
+    add("access-control-allow-methods", kCorsMethods);
+    add("access-control-allow-origin", origin);
+    add("access-control-allow-headers", kCorsHeaders);
   }
-  wire_.Respond(stream, {fields.data(), n}, body_follows);
+  stream.out.headers_sent = stream.out.headers_due = true;
+  wire_.ForgivePings();
+  wire_.Schedule(stream);
 }
 
-void Http2Output::Fill(std::string& out, size_t limit) {
-  out_ = &out;
-  fill_limit_ = limit;
-  if (withheld_bytes_ > 0) Credit(0);
-  wire_.Fill(out, limit);
-  out_ = nullptr;
+bool Http2Output::Write(Http2Stream& stream, std::string& out) {
+  if (stream.wire.reset) {
+    h2::AppendReset(stream.id(), *stream.wire.reset, out);
+    return true;
+  }
+  const size_t size = wire_.TakeSendWindow(stream);
+  stream.out.ended = stream.answered() && size == stream.out.queue.bytes();
+  const bool headers = std::exchange(stream.out.headers_due, false);
+  if (headers) WriteHeaders(stream, out);
+  if (size > 0 || (stream.out.ended && !stream.out.grpc() && !headers))
+    WriteData(stream, size, out);
+  if (stream.out.ended && stream.out.grpc()) WriteTrailers(stream, out);
+  return stream.out.ended;
 }
 
-ssize_t Http2Output::PlanData(Http2Stream& stream, size_t most, uint32_t* flags) {
-  const size_t waiting = stream.out.queue.bytes();
-  if (waiting == 0 && !stream.answered()) {
-    stream.out.deferred = true;
-    return NGHTTP2_ERR_DEFERRED;
-  }
-  if (out_->size() >= fill_limit_) return NGHTTP2_ERR_PAUSE;
-  const size_t taken = std::min(most, waiting);
-  if (taken > 0) *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
-  if (stream.answered() && taken == waiting) {
-    *flags |= NGHTTP2_DATA_FLAG_EOF;
-    if (stream.grpc()) {
-      *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
-      SubmitTrailers(stream);
-    }
-  }
-  return static_cast<ssize_t>(taken);
+void Http2Output::AppendGrpcHeaders(std::string& out) {
+  out.push_back(h2::kStatus200);
+  encoder_.Append({"content-type", "application/grpc"}, grpc_type_, out);
 }
 
-void Http2Output::WriteData(Http2Stream& stream, std::string_view frame_header, size_t size) {
-  out_->append(frame_header);
-  stream.out.queue.Take(size, *out_);
+void Http2Output::WriteHeaders(Http2Stream& stream, std::string& out) {
+  const size_t begin = h2::BeginHeaders(out);
+  encoder_.BeginBlock(out);
+  if (stream.out.grpc()) {
+    AppendGrpcHeaders(out);
+  } else {
+    out.append(stream.out.http_headers);
+  }
+  const bool last = stream.out.ended && !stream.out.grpc() && stream.out.queue.bytes() == 0;
+  h2::EndHeaders(begin, stream.id(), last, out);
+}
+
+void Http2Output::WriteTrailers(Http2Stream& stream, std::string& out) {
+  const AnswerProgress& answer = stream.answer;
+  const size_t begin = h2::BeginHeaders(out);
+  encoder_.BeginBlock(out);
+  if (!stream.out.headers_sent) AppendGrpcHeaders(out);
+  if (answer.status == StatusCode::kOk) {
+    encoder_.Append({"grpc-status", "0"}, grpc_ok_, out);
+  } else {
+    h2::AppendLiteral({"grpc-status", StatusCodeText(answer.status)}, out);
+  }
+  if (!answer.message.empty()) h2::AppendLiteral({"grpc-message", answer.message}, out);
+  if (answer.status == StatusCode::kUnimplemented && !stream.out.headers_sent) {
+    h2::AppendLiteral({"grpc-accept-encoding", "identity"}, out);
+  }
+  h2::EndHeaders(begin, stream.id(), /*end_stream=*/true, out);
+}
+
+void Http2Output::WriteData(Http2Stream& stream, size_t size, std::string& out) {
+  const uint8_t flags = stream.out.ended && !stream.out.grpc() ? h2::kEndStream : 0;
+  h2::AppendHead({size, h2::Type::kData, flags, static_cast<uint32_t>(stream.id())}, out);
+  if (size == 0) return;
+  stream.out.queue.Take(size, out);
   connection_.Release(size);
   backlog_.OnSent(size);
   // Each piece clears the ping strikes, as in grpc-go's servers. Its clients ping once a round trip

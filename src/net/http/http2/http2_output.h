@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "src/net/http/connection.h"
+#include "src/net/http/frames/hpack.h"
 #include "src/net/http/http2/http2_backlog.h"
 #include "src/net/http/http2/http2_stream.h"
 #include "src/net/http/http2/http2_wire.h"
@@ -31,24 +32,19 @@ class Http2Output {
   // Ignores the budgets, for short data that the client must get.
   void QueueAnyway(Http2Stream& stream, std::string message, bool raw);
   void Drop(Http2Stream& stream);
-  // Tells nghttp2 that the stream has more data, or that its answer is complete.
-  void Resume(Http2Stream& stream);
 
   // ---- Headers.
 
   // Lets the queued data of a gRPC call go out, after the headers if it is the first.
   void PushGrpc(Http2Stream& stream);
-  void SubmitTrailersOnly(Http2Stream& stream);
   // `length` is -1 if it is unknown.
-  void SubmitHttpHeaders(Http2Stream& stream, int status, std::string_view type, int64_t length,
-                         bool body_follows);
+  void SubmitHttpHeaders(Http2Stream& stream, int status, std::string_view type, int64_t length);
+  void SetTableLimit(uint32_t bytes) { encoder_.SetTableLimit(bytes); }
 
   // ---- Sending.
 
-  void Fill(std::string& out, size_t limit);
-  // nghttp2 asks for these two during Fill: the size of a stream's next DATA frame, then its bytes.
-  ssize_t PlanData(Http2Stream& stream, size_t most, uint32_t* flags);
-  void WriteData(Http2Stream& stream, std::string_view frame_header, size_t size);
+  // Appends the frames of one turn. True if they end or reset the stream.
+  bool Write(Http2Stream& stream, std::string& out);
   // The calls that wait for OnDrained and whose queues have emptied.
   std::vector<CallRef> TakeDrained() { return std::exchange(drained_, {}); }
   // Returns the connection window for received bytes, unless too many answers are unsent.
@@ -63,15 +59,18 @@ class Http2Output {
   bool TakeBudget(size_t size);
   // For data that is already charged.
   void Enqueue(Http2Stream& stream, std::string&& message, bool raw);
-  void SubmitTrailers(Http2Stream& stream);
+  void AppendGrpcHeaders(std::string& out);
+  void WriteHeaders(Http2Stream& stream, std::string& out);
+  void WriteData(Http2Stream& stream, size_t size, std::string& out);
+  void WriteTrailers(Http2Stream& stream, std::string& out);
 
   Connection& connection_;
   const ServerContext& server_;
   Http2Wire& wire_;
   AnswerBacklog backlog_;
-  size_t withheld_bytes_ = 0;   // window not returned yet, because too many answers are unsent
-  std::string* out_ = nullptr;  // during Fill
-  size_t fill_limit_ = 0;
+  size_t withheld_bytes_ = 0;  // window not returned yet, because too many answers are unsent
+  h2::HpackEncoder encoder_;
+  h2::HpackEncoder::Slot grpc_type_, grpc_ok_;
   std::vector<CallRef> drained_;
 };
 

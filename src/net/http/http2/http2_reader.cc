@@ -5,27 +5,24 @@
 
 namespace cairn::http {
 
-void Http2Reader::OnBody(Http2Stream& stream, std::string_view chunk) {
+void Http2Reader::OnData(Http2Stream& stream, std::string_view chunk, bool last) {
   stream.body_bytes += chunk.size();
+  const bool in_pieces = stream.in.uploading || stream.kind == Http2Stream::Kind::kStreaming;
+  if (last && !in_pieces && stream.in.bytes.empty() && chunk.size() <= options_.max_body_bytes()) {
+    return OnEndOfRequest(stream, chunk);
+  }
+  if (!chunk.empty()) OnBody(stream, chunk);
+  if (last) OnEndOfRequest(stream, stream.in.bytes);
+}
+
+void Http2Reader::OnBody(Http2Stream& stream, std::string_view chunk) {
   if (stream.in.uploading) return OnUploadPiece(stream, chunk);
   if (stream.answered()) return;
   if (stream.kind == Http2Stream::Kind::kStreaming) {
-    wire_.ConsumeStream(stream.id(), chunk.size());
-    OnStreamingBody(stream, chunk);
-    return;
+    wire_.ConsumeStream(stream, chunk.size());
+    return OnStreamingBody(stream, chunk);
   }
-  if (stream.in.bytes.empty() && view_stream_ == nullptr) {
-    view_stream_ = &stream;
-    view_ = chunk;
-    return;
-  }
-  CommitView();
-  if (!stream.answered()) Keep(stream, chunk);
-}
-
-void Http2Reader::CommitView() {
-  Http2Stream* stream = std::exchange(view_stream_, nullptr);
-  if (stream != nullptr && !stream->answered()) Keep(*stream, view_);
+  Keep(stream, chunk);
 }
 
 bool Http2Reader::Keep(Http2Stream& stream, std::string_view bytes) {
@@ -138,7 +135,7 @@ void Http2Reader::OnUploadPiece(Http2Stream& stream, std::string_view piece) {
   }
 }
 
-void Http2Reader::OnEndOfRequest(Http2Stream& stream) {
+void Http2Reader::OnEndOfRequest(Http2Stream& stream, std::string_view body) {
   stream.remote_closed = true;
   input_.StopUploading(stream);
   if (stream.answered()) return;
@@ -155,11 +152,6 @@ void Http2Reader::OnEndOfRequest(Http2Stream& stream) {
     }
     stream.handler->OnHalfClose();
     return;
-  }
-  std::string_view body = stream.in.bytes;
-  if (view_stream_ == &stream) {
-    body = view_;
-    view_stream_ = nullptr;
   }
   if (stream.kind == Http2Stream::Kind::kUnary) {
     EndUnary(stream, body);
@@ -210,7 +202,7 @@ void Http2Reader::FailStalled(const StreamTable& streams, env::Time now) {
     } else if (stream->in.uploading || !stream->out.headers_sent) {
       answers_.FailHttp(*stream, 408, "the request stopped in the middle\n");
       // An upload stays open after its answer, so nothing else would end it.
-      if (wire_.answer_sent(stream->id())) wire_.Reset(stream->id(), NGHTTP2_NO_ERROR);
+      if (stream->out.ended) wire_.Reset(*stream, h2::Error::kNone);
     }
   }
 }

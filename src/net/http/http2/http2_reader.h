@@ -22,20 +22,16 @@ class Http2Reader {
               Http2Dispatcher& dispatcher)
       : options_(options), wire_(wire), input_(input), answers_(answers), dispatcher_(dispatcher) {}
 
-  // `chunk` must stay valid until CommitView.
-  void OnBody(Http2Stream& stream, std::string_view chunk);
-  void OnEndOfRequest(Http2Stream& stream);
-  // Copies what is still in the receive buffer, because its request continues after it.
-  void CommitView();
-  void OnClosed(const Http2Stream& stream) {
-    if (view_stream_ == &stream) view_stream_ = nullptr;
-  }
+  // `last`: the request ends with this chunk, which may be empty.
+  void OnData(Http2Stream& stream, std::string_view chunk, bool last);
 
   // The time for the next FailStalled.
   env::Time NextTimer() const;
   void FailStalled(const StreamTable& streams, env::Time now);
 
  private:
+  void OnBody(Http2Stream& stream, std::string_view chunk);
+  void OnEndOfRequest(Http2Stream& stream, std::string_view body);
   void OnStreamingBody(Http2Stream& stream, std::string_view chunk);
   void OnUploadPiece(Http2Stream& stream, std::string_view piece);
   void EndUnary(Http2Stream& stream, std::string_view body);
@@ -52,10 +48,6 @@ class Http2Reader {
   Http2Input& input_;
   Http2Answers& answers_;
   Http2Dispatcher& dispatcher_;
-  // An incomplete DATA frame, or the only frame of a request. Its bytes are still in the receive
-  // buffer.
-  Http2Stream* view_stream_ = nullptr;
-  std::string_view view_;
   env::Time stalls_seen_;  // when stalled requests were last looked for
 };
 

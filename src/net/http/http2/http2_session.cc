@@ -10,35 +10,13 @@ namespace cairn::http {
 namespace {
 
 constexpr size_t kKeptStreams = 1024;
-// The memory for a stream without data: nghttp2's state and ours.
+// The memory for a stream without data.
 constexpr size_t kStreamCharge = 1024;
-// A client that resets streams faster than this is attacking (CVE-2023-44487).
-constexpr uint64_t kResetBurst = 10'000;
-constexpr uint64_t kResetsPerSecond = 1'000;
 
-std::string_view View(const uint8_t* data, size_t size) {
-  return {reinterpret_cast<const char*>(data), size};
-}
+// Headers that are too large get an answer. Beyond this size, encoded or decoded, they are a flood.
+size_t MaxBlockBytes(const Options& options) { return options.max_header_bytes + (128 << 10); }
 
 }  // namespace
-
-Http2Shared::Http2Shared(const Options& options) {
-  CHECK_EQ(nghttp2_session_callbacks_new(&callbacks_), 0);
-  CHECK_EQ(nghttp2_option_new(&option_), 0);
-  Http2Session::SetCallbacks(callbacks_);
-  nghttp2_option_set_no_auto_window_update(option_, 1);
-  nghttp2_option_set_no_closed_streams(option_, 1);
-  // We look at each header anyway and do the necessary checks there (http2_headers.cc).
-  nghttp2_option_set_no_http_messaging(option_, 1);
-  nghttp2_option_set_stream_reset_rate_limit(option_, kResetBurst, kResetsPerSecond);
-  nghttp2_option_set_max_continuations(option_, options.max_header_bytes / 16384 + 8);
-  nghttp2_option_set_max_outbound_ack(option_, 1000);
-}
-
-Http2Shared::~Http2Shared() {
-  nghttp2_option_del(option_);
-  nghttp2_session_callbacks_del(callbacks_);
-}
 
 std::unique_ptr<Http2Stream> Http2Shared::NewStream() {
   if (free_.empty()) return std::make_unique<Http2Stream>();
@@ -52,14 +30,11 @@ void Http2Shared::Recycle(std::unique_ptr<Http2Stream> stream) {
   if (free_.size() < kKeptStreams) free_.push_back(std::move(stream));
 }
 
-std::unique_ptr<Session> NewHttp2Session(Connection& connection) {
-  return std::make_unique<Http2Session>(connection);
-}
-
 Http2Session::Http2Session(Connection& connection)
     : connection_(connection),
       server_(connection.server()),
-      wire_(connection, {server_.http2->callbacks(), server_.http2->option(), &ReadAnswer, this}),
+      frames_(*this, MaxBlockBytes(server_.options) / h2::kMaxFrame),
+      wire_(connection),
       input_(connection, wire_),
       output_(connection, wire_),
       answers_(server_, wire_, input_, output_),
@@ -69,15 +44,40 @@ Http2Session::Http2Session(Connection& connection)
 // ---- The connection.
 
 bool Http2Session::OnData(std::string_view bytes) {
+  if (wire_.failed()) return false;
+  wire_.OnReceive();
   dispatcher_.LookAhead(bytes);
-  const bool ok = wire_.Receive(bytes);
-  reader_.CommitView();
-  if (wire_.wants_write() || finished()) connection_.MarkDirty();
-  return ok;
+  h2::Error error = frames_.Read(bytes);
+  if (error == h2::Error::kNone) error = OnEndOfRead();
+  if (error != h2::Error::kNone) wire_.Fail(error);
+  if (finished()) connection_.MarkDirty();
+  return !wire_.failed();
+}
+
+h2::Error Http2Session::OnEndOfRead() {
+  // Only now, so that a flood of SETTINGS does not visit all streams for each frame.
+  if (std::exchange(windows_changed_, false)) {
+    for (size_t i = 0; i < streams_.end_index(); ++i) {
+      Http2Stream* stream = streams_.At(i);
+      if (stream != nullptr && !wire_.OnStreamWindow(*stream, 0)) return h2::Error::kFlowControl;
+    }
+  }
+  if (!frames_.within_headers()) return h2::Error::kNone;
+  block_deadline_ =
+      std::min(block_deadline_, wire_.last_receive() + server_.options.idle_request_timeout);
+  const size_t more = frames_.block_bytes() - block_charge_;
+  if (more > 0 && !connection_.TryCharge(more)) return h2::Error::kEnhanceYourCalm;
+  block_charge_ += more;
+  return h2::Error::kNone;
 }
 
 void Http2Session::Fill(std::string& out, size_t limit) {
-  output_.Fill(out, limit);
+  output_.Credit(0);
+  while (out.size() < limit) {
+    Http2Stream* stream = wire_.NextTurn(out);
+    if (stream == nullptr) break;
+    if (output_.Write(*stream, out)) OnLastFrameSent(*stream);
+  }
   std::vector<CallRef> drained = output_.TakeDrained();
   if (drained.empty()) return;
   // In a later turn, or a client that reads as fast as its handler writes would block the others.
@@ -96,18 +96,12 @@ void Http2Session::OnConnectionClosed() {
 }
 
 env::Time Http2Session::NextTimer() const {
-  const env::Time next = std::min({wire_.NextTimer(), output_.NextTimer(), reader_.NextTimer()});
-  if (header_block_.since == env::Time::Never()) return next;
-  return std::min(next, header_block_.since + server_.options.idle_request_timeout);
+  return std::min({wire_.NextTimer(), output_.NextTimer(), reader_.NextTimer(), block_deadline_});
 }
 
 bool Http2Session::OnTimer() {
   const env::Time now = server_.env.executor.Now();
-  if (header_block_.since != env::Time::Never() &&
-      header_block_.since + server_.options.idle_request_timeout <= now) {
-    return false;
-  }
-  if (!wire_.OnTimer(now)) return false;
+  if (block_deadline_ <= now || !wire_.OnTimer(now)) return false;
   reader_.FailStalled(streams_, now);
   return output_.OnTimer(now);
 }
@@ -123,47 +117,33 @@ bool Http2Session::AwaitsClient() const {
 
 // ---- Streams.
 
-void Http2Session::OpenStream(int32_t stream_id) {
+Http2Stream* Http2Session::OpenStream(uint32_t id) {
+  if (!wire_.Accept(id)) return nullptr;
   connection_.ExpectClient();
-  if (!connection_.TryCharge(kStreamCharge)) {
+  if (streams_.size() >= server_.options.max_concurrent_streams ||
+      !connection_.TryCharge(kStreamCharge)) {
     // Nothing of the request was processed, so the client may retry it.
-    wire_.Reset(stream_id, NGHTTP2_REFUSED_STREAM);
-    return;
+    wire_.Reset(id, h2::Error::kRefusedStream);
+    return nullptr;
   }
-  std::unique_ptr<Http2Stream> stream = server_.http2->NewStream();
+  std::unique_ptr<Http2Stream> owned = server_.http2->NewStream();
+  Http2Stream* stream = owned.get();
   stream->started = wire_.last_receive();
   if (!connection_.site().empty()) stream->head.site = connection_.site();
-  header_block_.stream = stream.get();
-  wire_.Bind(stream_id, stream.get());
-  streams_.Add(std::move(stream), slot_, stream_id);
+  streams_.Add(std::move(owned), slot_, static_cast<int32_t>(id));
   ++server_.stats.streams;
+  return stream;
 }
 
 void Http2Session::CloseStream(Http2Stream& stream) {
-  if (header_block_.stream == &stream) header_block_.stream = nullptr;
-  reader_.OnClosed(stream);
   answers_.OnClosed(stream);
   connection_.Release(kStreamCharge + stream.head_charge);
   --server_.stats.streams;
-  wire_.Bind(stream.id(), nullptr);
   // Remove it from the table first, so that calls by its handler do nothing.
   std::unique_ptr<Http2Stream> owned = streams_.Remove(stream.ref.index());
   owned->Disarm();
   if (owned->handler != nullptr && owned->answer.cancel_due) owned->handler->OnCancelled();
   server_.http2->Recycle(std::move(owned));
-  if (wire_.draining() && streams_.empty()) connection_.MarkDirty();
-}
-
-void Http2Session::OnEndOfHeaders(int32_t stream_id, bool end_stream) {
-  header_block_.since = env::Time::Never();
-  Http2Stream* stream = std::exchange(header_block_.stream, nullptr);
-  if (stream != nullptr) {
-    StartRequest(*stream);
-  } else {
-    stream = wire_.StreamOf(stream_id);  // the client's trailers
-    if (stream != nullptr && !end_stream) answers_.RejectMalformed(*stream);
-  }
-  if (stream != nullptr && end_stream) reader_.OnEndOfRequest(*stream);
 }
 
 void Http2Session::StartRequest(Http2Stream& stream) {
@@ -174,121 +154,99 @@ void Http2Session::StartRequest(Http2Stream& stream) {
   dispatcher_.Route(stream);
 }
 
-// ---- nghttp2's callbacks.
-
-void Http2Session::SetCallbacks(nghttp2_session_callbacks* callbacks) {
-  nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, &OnBeginHeaders);
-  nghttp2_session_callbacks_set_on_header_callback(callbacks, &OnHeader);
-  nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, &OnFrame);
-  nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, &OnDataChunk);
-  nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, &OnStreamClose);
-  nghttp2_session_callbacks_set_send_data_callback(callbacks, &SendAnswer);
-  nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, &OnFrameSent);
+void Http2Session::Receive(Http2Stream& stream, std::string_view data, size_t counted,
+                           bool end_stream) {
+  if (stream.wire.reset) return;
+  if (stream.remote_closed) return wire_.Reset(stream, h2::Error::kStreamClosed);
+  if (!wire_.UseStreamWindow(stream, counted)) return wire_.Reset(stream, h2::Error::kFlowControl);
+  if (counted > data.size()) wire_.ConsumeStream(stream, counted - data.size());  // padding
+  reader_.OnData(stream, data, end_stream);
+  if (end_stream && stream.out.ended) CloseStream(stream);
 }
 
-int Http2Session::OnBeginHeaders(nghttp2_session*, const nghttp2_frame* frame, void* self) {
-  auto* session = static_cast<Http2Session*>(self);
-  session->header_block_ = {.stream_id = frame->hd.stream_id,
-                            .since = session->wire_.last_receive()};
-  if (frame->headers.cat == NGHTTP2_HCAT_REQUEST && session->wire_.takes_requests()) {
-    session->OpenStream(frame->hd.stream_id);
+// If an answer is complete before its request, a reset stops the rest (RFC 9113, section 8.1).
+void Http2Session::OnLastFrameSent(Http2Stream& stream) {
+  if (stream.wire.reset || stream.remote_closed) return CloseStream(stream);
+  if (!stream.in.uploading) return wire_.Reset(stream, h2::Error::kNone);
+  // Some clients take a reset for a failure and lose the answer. So the rest is read and dropped.
+  input_.Consume(stream, stream.in.charge);
+}
+
+// ---- Frames.
+
+h2::Error Http2Session::OnHeaderBlock(uint32_t id, std::string_view block, bool end_stream) {
+  block_deadline_ = env::Time::Never();
+  if (block_charge_ > 0) connection_.Release(std::exchange(block_charge_, 0));
+  if (id <= wire_.last_stream()) return OnTrailers(id, block, end_stream);
+  Http2Stream* stream = OpenStream(id);
+  // The block of a refused request changes the table too.
+  const auto record = [&](const h2::HeaderField& field) {
+    if (stream != nullptr) stream->head.Record(server_, field.name, field.value);
+  };
+  if (!decoder_.Decode(block, MaxBlockBytes(server_.options), record))
+    return h2::Error::kCompression;
+  if (stream == nullptr) return h2::Error::kNone;
+  StartRequest(*stream);
+  if (end_stream) Receive(*stream, {}, 0, end_stream);
+  return h2::Error::kNone;
+}
+
+h2::Error Http2Session::OnTrailers(uint32_t id, std::string_view block, bool end_stream) {
+  bool valid = end_stream;
+  const auto check = [&](const h2::HeaderField& field) {
+    valid = valid && IsFieldName(field.name);
+  };
+  if (!decoder_.Decode(block, MaxBlockBytes(server_.options), check))
+    return h2::Error::kCompression;
+  Http2Stream* stream = streams_.WithId(id);
+  if (stream == nullptr) {
+    if (wire_.MayBeReset(id)) return h2::Error::kNone;
+    return id == wire_.last_stream() ? h2::Error::kStreamClosed : h2::Error::kProtocol;
   }
-  return 0;
-}
-
-int Http2Session::OnHeader(nghttp2_session*, const nghttp2_frame* frame, const uint8_t* name,
-                           size_t name_size, const uint8_t* value, size_t value_size, uint8_t,
-                           void* self) {
-  auto* session = static_cast<Http2Session*>(self);
-  if (session->header_block_.stream != nullptr) {
-    session->header_block_.stream->head.Record(session->server_, View(name, name_size),
-                                               View(value, value_size));
-  } else if (!IsFieldName(View(name, name_size))) {  // in the trailers
-    Http2Stream* stream = session->wire_.StreamOf(frame->hd.stream_id);
-    if (stream != nullptr) session->answers_.RejectMalformed(*stream);
+  if (!valid && !stream->remote_closed) {
+    answers_.RejectMalformed(*stream);
+  } else {
+    Receive(*stream, {}, 0, end_stream);
   }
-  return 0;
+  return h2::Error::kNone;
 }
 
-int Http2Session::OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* self) {
-  auto* session = static_cast<Http2Session*>(self);
-  const bool end_stream = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
-  switch (frame->hd.type) {
-    case NGHTTP2_HEADERS:
-      session->OnEndOfHeaders(frame->hd.stream_id, end_stream);
-      break;
-    case NGHTTP2_DATA:
-      if (end_stream) {
-        Http2Stream* stream = session->wire_.StreamOf(frame->hd.stream_id);
-        if (stream != nullptr) session->reader_.OnEndOfRequest(*stream);
-      }
-      session->reader_.CommitView();
-      break;
-    case NGHTTP2_PING:
-      if ((frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) {
-        session->wire_.OnPing(!session->streams_.empty());
-      } else {
-        session->wire_.OnPingAck();
-      }
-      break;
-    default:
-      break;
+h2::Error Http2Session::OnDataFrame(uint32_t id, std::string_view data, size_t counted,
+                                    bool end_stream) {
+  if (id > wire_.last_stream()) return h2::Error::kProtocol;
+  if (!wire_.UseConnectionWindow(counted)) return h2::Error::kFlowControl;
+  output_.Credit(counted);
+  if (Http2Stream* stream = streams_.WithId(id)) {
+    Receive(*stream, data, counted, end_stream);
+  } else if (!wire_.MayBeReset(id)) {
+    wire_.Reset(id, h2::Error::kStreamClosed);
   }
-  return 0;
+  return h2::Error::kNone;
 }
 
-int Http2Session::OnDataChunk(nghttp2_session*, uint8_t, int32_t stream_id, const uint8_t* data,
-                              size_t size, void* self) {
-  auto* session = static_cast<Http2Session*>(self);
-  session->output_.Credit(size);
-  Http2Stream* stream = session->wire_.StreamOf(stream_id);
-  if (stream != nullptr) session->reader_.OnBody(*stream, View(data, size));
-  return 0;
-}
-
-int Http2Session::OnStreamClose(nghttp2_session*, int32_t stream_id, uint32_t, void* self) {
-  auto* session = static_cast<Http2Session*>(self);
-  Http2Stream* stream = session->wire_.StreamOf(stream_id);
-  if (stream != nullptr) session->CloseStream(*stream);
-  // If nghttp2 rejects a header block, it ends here and not in OnFrame.
-  if (stream_id == session->header_block_.stream_id) {
-    session->header_block_.since = env::Time::Never();
+h2::Error Http2Session::OnReset(uint32_t id, uint32_t /*error*/) {
+  if (id > wire_.last_stream()) return h2::Error::kProtocol;
+  if (Http2Stream* stream = streams_.WithId(id)) {
+    CloseStream(*stream);
+    wire_.CountReset();
   }
-  return 0;
+  return h2::Error::kNone;
 }
 
-ssize_t Http2Session::ReadAnswer(nghttp2_session*, int32_t, uint8_t*, size_t size, uint32_t* flags,
-                                 nghttp2_data_source* source, void* self) {
-  auto* stream = static_cast<Http2Stream*>(source->ptr);
-  return static_cast<Http2Session*>(self)->output_.PlanData(*stream, size, flags);
+void Http2Session::OnSetting(h2::Setting setting, uint32_t value) {
+  if (setting == h2::Setting::kHeaderTableSize) output_.SetTableLimit(value);
+  if (setting != h2::Setting::kInitialWindowSize) return;
+  wire_.SetInitialWindow(value);
+  windows_changed_ = true;
 }
 
-int Http2Session::SendAnswer(nghttp2_session*, nghttp2_frame*, const uint8_t* frame_header,
-                             size_t size, nghttp2_data_source* source, void* self) {
-  constexpr size_t kFrameHeaderBytes = 9;
-  auto* session = static_cast<Http2Session*>(self);
-  auto* stream = static_cast<Http2Stream*>(source->ptr);
-  session->output_.WriteData(*stream, View(frame_header, kFrameHeaderBytes), size);
-  return 0;
-}
-
-// If an answer is complete before its request, reset the stream to stop the rest of the request
-// (RFC 9113, section 8.1). This must wait until now, because nghttp2 drops frames queued before a
-// reset.
-int Http2Session::OnFrameSent(nghttp2_session*, const nghttp2_frame* frame, void* self) {
-  if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0 ||
-      (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA)) {
-    return 0;
-  }
-  auto* session = static_cast<Http2Session*>(self);
-  Http2Stream* stream = session->wire_.StreamOf(frame->hd.stream_id);
-  if (stream != nullptr && stream->in.uploading) {
-    // Some clients take a reset for a failure and lose the answer. So the rest is read and dropped.
-    session->input_.Consume(*stream, stream->in.charge);
-  } else if (stream != nullptr && !stream->remote_closed) {
-    session->wire_.Reset(stream->id(), NGHTTP2_NO_ERROR);
-  }
-  return 0;
+h2::Error Http2Session::OnWindowUpdate(uint32_t id, uint32_t bytes) {
+  if (id == 0) return wire_.OnConnectionWindow(bytes);
+  if (id > wire_.last_stream()) return h2::Error::kProtocol;
+  Http2Stream* stream = streams_.WithId(id);
+  if (stream != nullptr && !wire_.OnStreamWindow(*stream, bytes))
+    wire_.Reset(*stream, h2::Error::kFlowControl);
+  return h2::Error::kNone;
 }
 
 // ---- Calls.

@@ -1,17 +1,14 @@
-// Http2Session: HTTP/2 with nghttp2, and gRPC on top of it.
+// Http2Session: the server's side of HTTP/2 (RFC 9113), and gRPC on top of it.
 //
-// nghttp2 handles the state of the connection and its streams, HPACK and flow control. The session
-// opens and closes the streams, and passes each event to one of its parts. A part uses only those
-// below it:
+// The session opens and closes the streams, and passes each frame to one of its parts. A stream
+// never closes within a call of its handler. A part uses only those below it:
 //
 //     Http2Reader               turns DATA frames into messages and bodies
 //     Http2Dispatcher           finds and calls the handlers
 //     Http2Answers              answers a call or fails it
 //     Http2Input, Http2Output   hold the request bodies and the unsent answers, within the budget
-//     Http2Wire                 owns the nghttp2 connection, its pings and its drain
+//     Http2Wire                 flow control, turns to send, pings and the drain
 #pragma once
-
-#include <nghttp2/nghttp2.h>
 
 #include <memory>
 #include <string>
@@ -33,29 +30,18 @@ namespace cairn::http {
 // Shared by all HTTP/2 sessions of a server.
 class Http2Shared {
  public:
-  explicit Http2Shared(const Options& options);
-  Http2Shared(const Http2Shared&) = delete;
-  Http2Shared& operator=(const Http2Shared&) = delete;
-  ~Http2Shared();
-
   std::unique_ptr<Http2Stream> NewStream();
   void Recycle(std::unique_ptr<Http2Stream> stream);
 
-  const nghttp2_session_callbacks* callbacks() const { return callbacks_; }
-  const nghttp2_option* option() const { return option_; }
-
  private:
-  nghttp2_session_callbacks* callbacks_ = nullptr;
-  nghttp2_option* option_ = nullptr;
   std::vector<std::unique_ptr<Http2Stream>> free_;
 };
 
-class Http2Session final : public Session {
+class Http2Session final : public Session, private h2::FrameReader::Listener {
  public:
   explicit Http2Session(Connection& connection);
 
-  static void SetCallbacks(nghttp2_session_callbacks* callbacks);
-
+  // Takes what follows the client's preface.
   bool OnData(std::string_view bytes) override;
   void Fill(std::string& out, size_t limit) override;
   bool finished() const override { return wire_.finished(!streams_.empty()); }
@@ -70,7 +56,7 @@ class Http2Session final : public Session {
     return streams_.empty() ? wire_.last_receive() : env::Time::Never();
   }
   bool AwaitsClient() const override;
-  bool HasServed() const override { return header_block_.stream_id != 0; }
+  bool HasServed() const override { return wire_.last_stream() != 0; }
 
   void Reply(CallRef ref, std::string message, bool wrote) override;
   size_t Send(CallRef ref, std::string message) override;
@@ -101,31 +87,26 @@ class Http2Session final : public Session {
   void RefuseWaiting(CallRef call, const Status& why) override;
 
  private:
-  // The header block that is being read.
-  struct HeaderBlock {
-    int32_t stream_id = 0;
-    env::Time since = env::Time::Never();  // Never: the block has ended
-    Http2Stream* stream = nullptr;         // null for trailers and for a refused request
-  };
+  h2::Error OnDataFrame(uint32_t id, std::string_view data, size_t counted,
+                        bool end_stream) override;
+  h2::Error OnHeaderBlock(uint32_t id, std::string_view block, bool end_stream) override;
+  h2::Error OnReset(uint32_t id, uint32_t error) override;
+  void OnSetting(h2::Setting setting, uint32_t value) override;
+  h2::Error OnEndOfSettings(bool ack) override { return wire_.OnEndOfSettings(ack); }
+  h2::Error OnPing(std::string_view payload, bool ack) override {
+    return wire_.OnPing(payload, ack, !streams_.empty());
+  }
+  void OnGoaway(uint32_t, uint32_t, std::string_view) override { wire_.OnGoaway(); }
+  h2::Error OnWindowUpdate(uint32_t id, uint32_t bytes) override;
+  h2::Error OnTrailers(uint32_t id, std::string_view block, bool end_stream);
+  h2::Error OnEndOfRead();
 
-  // ---- nghttp2's callbacks.
-  static int OnBeginHeaders(nghttp2_session*, const nghttp2_frame* frame, void* self);
-  static int OnHeader(nghttp2_session*, const nghttp2_frame* frame, const uint8_t* name,
-                      size_t name_size, const uint8_t* value, size_t value_size, uint8_t flags,
-                      void* self);
-  static int OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* self);
-  static int OnDataChunk(nghttp2_session*, uint8_t flags, int32_t stream_id, const uint8_t* data,
-                         size_t size, void* self);
-  static int OnFrameSent(nghttp2_session*, const nghttp2_frame* frame, void* self);
-  static int OnStreamClose(nghttp2_session*, int32_t stream_id, uint32_t error, void* self);
-  static ssize_t ReadAnswer(nghttp2_session*, int32_t stream_id, uint8_t* into, size_t size,
-                            uint32_t* flags, nghttp2_data_source* source, void* self);
-  static int SendAnswer(nghttp2_session*, nghttp2_frame* frame, const uint8_t* frame_header,
-                        size_t size, nghttp2_data_source* source, void* self);
-
-  void OpenStream(int32_t stream_id);
+  // Null if the request is refused.
+  Http2Stream* OpenStream(uint32_t id);
   void CloseStream(Http2Stream& stream);
-  void OnEndOfHeaders(int32_t stream_id, bool end_stream);
+  // Passes on a part of a request. It may close the stream.
+  void Receive(Http2Stream& stream, std::string_view data, size_t counted, bool end_stream);
+  void OnLastFrameSent(Http2Stream& stream);
   void StartRequest(Http2Stream& stream);
   // These run in a later turn than their cause.
   void TellDrained(CallRef ref);
@@ -134,7 +115,11 @@ class Http2Session final : public Session {
   Connection& connection_;
   ServerContext& server_;
   StreamTable streams_;
-  HeaderBlock header_block_;
+  h2::FrameReader frames_;
+  h2::HpackDecoder decoder_;
+  env::Time block_deadline_ = env::Time::Never();  // for an incomplete header block
+  size_t block_charge_ = 0;
+  bool windows_changed_ = false;  // by SETTINGS in this read
   Http2Wire wire_;
   Http2Input input_;
   Http2Output output_;
@@ -142,7 +127,5 @@ class Http2Session final : public Session {
   Http2Dispatcher dispatcher_;
   Http2Reader reader_;
 };
-
-std::unique_ptr<Session> NewHttp2Session(Connection& connection);
 
 }  // namespace cairn::http

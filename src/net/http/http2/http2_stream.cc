@@ -90,7 +90,10 @@ void Http2Stream::Reset() {
   ClearString(answer.message);
 
   out.queue.Clear();
-  out.headers_sent = out.deferred = out.tell_drained = false;
+  out.headers_sent = out.headers_due = out.ended = out.tell_drained = false;
+  ClearString(out.http_headers);
+  wire = {};
+  unlink();
 }
 
 void StreamTable::Add(std::unique_ptr<Http2Stream> stream, const SessionSlotHolder& session,
@@ -103,13 +106,25 @@ void StreamTable::Add(std::unique_ptr<Http2Stream> stream, const SessionSlotHold
     free_.pop_back();
   }
   stream->ref = session.Ref(index, id);
+  by_id_.push_back(stream->ref);
   slots_[index] = std::move(stream);
+}
+
+Http2Stream* StreamTable::WithId(uint32_t id) const {
+  const auto wanted = static_cast<int32_t>(id);
+  if (!by_id_.empty() && by_id_.back().stream() == wanted) return Find(by_id_.back());
+  const auto it = std::ranges::lower_bound(by_id_, wanted, {}, &CallRef::stream);
+  return it != by_id_.end() && it->stream() == wanted ? Find(*it) : nullptr;
 }
 
 std::unique_ptr<Http2Stream> StreamTable::Remove(uint32_t index) {
   constexpr size_t kKeptSlots = 256;
   std::unique_ptr<Http2Stream> stream = std::move(slots_[index]);
   free_.push_back(index);
+  if (empty()) by_id_.clear();
+  if (by_id_.size() > 2 * size() + 16) {
+    std::erase_if(by_id_, [this](CallRef ref) { return Find(ref) == nullptr; });
+  }
   if (empty() && slots_.size() > kKeptSlots) *this = StreamTable();
   return stream;
 }

@@ -3,14 +3,17 @@
 // allocation.
 #pragma once
 
+#include <boost/intrusive/list_hook.hpp>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "src/net/http/admission.h"
+#include "src/net/http/frames/frames.h"
 #include "src/net/http/grpc.h"
 #include "src/net/http/http2/http2_headers.h"
 #include "src/net/http/router.h"
@@ -61,9 +64,13 @@ struct HeldBody {
 
 // The part of an answer that is not sent yet. Http2Output keeps it and its charge.
 struct UnsentAnswer {
+  bool grpc() const { return http_headers.empty(); }
+
   SendQueue queue;
   bool headers_sent = false;  // response headers are submitted
-  bool deferred = false;      // nghttp2 waits for resume_data
+  bool headers_due = false;   // but have not had their turn
+  std::string http_headers;   // their block, unless they are gRPC's
+  bool ended = false;         // END_STREAM is sent
   bool tell_drained = false;  // call OnDrained when everything is sent
 };
 
@@ -78,9 +85,27 @@ struct AnswerProgress {
   std::string message;  // percent-encoded
 };
 
-struct Http2Stream final : TimingWheel::Timer {
+// How much a client may send on a stream or on the connection.
+struct ReceiveWindow {
+  size_t size = kStreamWindow;
+  size_t used = 0;      // received, and not returned yet
+  size_t consumed = 0;  // the part of that which may be returned
+};
+
+// A stream's flow control and its end. Http2Wire keeps them.
+struct StreamWire {
+  ReceiveWindow window;
+  int64_t send_credit = 0;         // our window, less the client's initial one
+  std::optional<h2::Error> reset;  // RST_STREAM is due
+};
+
+// Links the streams that wait for their turn to send.
+using TurnHook =
+    boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
+
+struct Http2Stream final : TimingWheel::Timer, TurnHook {
   enum class Kind : uint8_t {
-    kHeaders,  // the header block is incomplete
+    kHeaders,  // not routed yet
     kUnary,
     kStreaming,
     kHttp,  // a request without gRPC
@@ -99,7 +124,7 @@ struct Http2Stream final : TimingWheel::Timer {
   CallRef ref;  // set by the StreamTable
 
   // ---- Http2Session
-  env::Time started;  // when the first header arrived
+  env::Time started;  // when the headers arrived
   RequestHead head;
   size_t head_charge = 0;
 
@@ -120,6 +145,7 @@ struct Http2Stream final : TimingWheel::Timer {
   Admission::Place place;  // of an admitted large request
   AnswerProgress answer;
   UnsentAnswer out;
+  StreamWire wire;
 };
 
 // Owns the open streams of one connection. An index is used again after its stream has closed.
@@ -141,6 +167,9 @@ class StreamTable {
     Http2Stream* stream = Find(ref);
     return stream != nullptr && !stream->answered() ? stream : nullptr;
   }
+  // Null unless that stream is open.
+  Http2Stream* WithId(uint32_t id) const;
+  size_t size() const { return slots_.size() - free_.size(); }
   // All indexes are below this.
   size_t end_index() const { return slots_.size(); }
   bool empty() const { return free_.size() == slots_.size(); }
@@ -148,6 +177,8 @@ class StreamTable {
  private:
   std::vector<std::unique_ptr<Http2Stream>> slots_;
   std::vector<uint32_t> free_;
+  // Sorted by stream, since ids only rise. Closed ones stay until they are the majority.
+  std::vector<CallRef> by_id_;
 };
 
 }  // namespace cairn::http

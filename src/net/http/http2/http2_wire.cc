@@ -1,73 +1,49 @@
 #include "src/net/http/http2/http2_wire.h"
 
 #include <algorithm>
-
-#include "src/base/check.h"
+#include <utility>
 
 namespace cairn::http {
 namespace {
 
 // How much a client may send on a connection before it gets more window.
-constexpr int32_t kConnectionWindow = 4 << 20;
-constexpr int32_t kLeastWindowUpdate = 32 << 10;
+constexpr size_t kConnectionWindow = 4 << 20;
+constexpr size_t kLeastWindowUpdate = 32 << 10;
 // The time between the first and the final GOAWAY, unless the client answers our ping earlier.
 constexpr env::Duration kDrainNotice = env::seconds(1);
+// A client that resets streams faster than this is attacking (CVE-2023-44487).
+constexpr int64_t kResetBurst = 10'000;
+constexpr env::Duration kTimePerReset = env::milliseconds(1);
+constexpr uint32_t kMaxUnsentAcks = 1000;
 
 }  // namespace
 
-Http2Wire::Http2Wire(Connection& connection, const Setup& setup)
+Http2Wire::Http2Wire(Connection& connection)
     : connection_(connection),
       server_(connection.server()),
-      read_answer_(setup.read_answer),
+      window_{.size = kConnectionWindow},
       keepalive_(server_.env.executor.Now()) {
-  CHECK_EQ(nghttp2_session_server_new2(&session_, setup.callbacks, setup.user_data, setup.option),
-           0);
-  const nghttp2_settings_entry settings[] = {
-      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, server_.options.max_concurrent_streams},
-      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindow},
-      {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE,
-       static_cast<uint32_t>(std::min<size_t>(server_.options.max_header_bytes, UINT32_MAX))},
-      {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}};
-  Submit(nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings, std::size(settings)));
-  SetWindow(0, kConnectionWindow);
+  const size_t max_headers = std::min<size_t>(server_.options.max_header_bytes, UINT32_MAX);
+  h2::AppendSettings({{h2::Setting::kMaxConcurrentStreams, server_.options.max_concurrent_streams},
+                      {h2::Setting::kInitialWindowSize, uint32_t{kStreamWindow}},
+                      {h2::Setting::kMaxHeaderListSize, static_cast<uint32_t>(max_headers)},
+                      {h2::Setting::kNoPriorities, 1}},
+                     Control());
+  h2::AppendWindowUpdate(0, kConnectionWindow - h2::kDefaultWindow, Control());
 }
 
-// nghttp2 only refuses a submission if the stream is gone, which needs no action, or if memory is
-// used up.
-void Http2Wire::Submit(int result) {
-  CHECK(result != NGHTTP2_ERR_NOMEM, "out of memory");
+std::string& Http2Wire::Control() {
   connection_.MarkDirty();
+  return control_;
 }
 
-bool Http2Wire::Receive(std::string_view bytes) {
-  keepalive_.OnReceive(server_.env.executor.Now());
-  const ssize_t taken = nghttp2_session_mem_recv(
-      session_, reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
-  if (taken < 0) {
-    // Not HTTP/2, or a flood. Send a GOAWAY if that is still possible.
-    nghttp2_session_terminate_session(session_, taken == NGHTTP2_ERR_FLOODED
-                                                    ? NGHTTP2_ENHANCE_YOUR_CALM
-                                                    : NGHTTP2_PROTOCOL_ERROR);
-    failed_ = true;
-    connection_.MarkDirty();
-  }
-  return !failed_;
-}
-
-void Http2Wire::Fill(std::string& out, size_t limit) {
-  while (out.size() < limit) {
-    const uint8_t* data = nullptr;
-    const ssize_t size = nghttp2_session_mem_send(session_, &data);
-    if (size < 0) failed_ = true;
-    if (size <= 0) break;
-    out.append(reinterpret_cast<const char*>(data), static_cast<size_t>(size));
-  }
+void Http2Wire::Fail(h2::Error error, std::string_view text) {
+  if (!failed()) SendFinalGoaway(error, text);
+  drain_ = Drain::kFailed;
 }
 
 bool Http2Wire::finished(bool has_streams) const {
-  if (failed_) return true;
-  if (wants_write()) return false;
-  return nghttp2_session_want_read(session_) == 0 || (drain_ == Drain::kFinal && !has_streams);
+  return failed() || ((drain_ == Drain::kFinal || client_leaves_) && !has_streams);
 }
 
 env::Time Http2Wire::NextTimer() const {
@@ -78,24 +54,36 @@ env::Time Http2Wire::NextTimer() const {
 bool Http2Wire::OnTimer(env::Time now) {
   const Keepalive::Action action = keepalive_.OnTimer(server_.options, now);
   if (action == Keepalive::Action::kClose) return false;
-  if (action == Keepalive::Action::kPing) {
-    Submit(nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr));
-  }
+  if (action == Keepalive::Action::kPing) SendPing();
   if (drain_ == Drain::kAnnounced && drain_started_ + kDrainNotice <= now) SendFinalGoaway();
   return true;
 }
 
-void Http2Wire::OnPing(bool has_streams) {
-  if (ping_strikes_.OnPing(server_.options, keepalive_.last_receive(), has_streams)) return;
-  constexpr std::string_view kReason = "too_many_pings";  // grpc clients look for this text
-  Submit(nghttp2_submit_goaway(
-      session_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session_),
-      NGHTTP2_ENHANCE_YOUR_CALM, reinterpret_cast<const uint8_t*>(kReason.data()), kReason.size()));
-  failed_ = true;
+h2::Error Http2Wire::Acknowledge(h2::Type type, std::string_view payload) {
+  if (++unsent_acks_ > kMaxUnsentAcks) return h2::Error::kEnhanceYourCalm;
+  h2::AppendFrame(type, h2::kAck, 0, payload, Control());
+  return h2::Error::kNone;
 }
 
-void Http2Wire::OnPingAck() {
-  if (drain_ == Drain::kAnnounced) SendFinalGoaway();
+h2::Error Http2Wire::OnEndOfSettings(bool ack) {
+  if (!ack) return Acknowledge(h2::Type::kSettings, {});
+  settings_acked_ = true;
+  return h2::Error::kNone;
+}
+
+h2::Error Http2Wire::OnPing(std::string_view payload, bool ack, bool has_streams) {
+  if (ack) {
+    if (drain_ == Drain::kAnnounced) SendFinalGoaway();
+    return h2::Error::kNone;
+  }
+  const h2::Error error = Acknowledge(h2::Type::kPing, payload);
+  if (ping_strikes_.OnPing(server_.options, last_receive(), has_streams)) return error;
+  Fail(h2::Error::kEnhanceYourCalm, "too_many_pings");  // grpc clients look for this text
+  return h2::Error::kEnhanceYourCalm;
+}
+
+void Http2Wire::SendPing() {
+  h2::AppendFrame(h2::Type::kPing, 0, 0, std::string(8, '\0'), Control());
 }
 
 // The first GOAWAY forbids nothing yet, so requests already on their way are still served. The
@@ -105,34 +93,131 @@ void Http2Wire::StartDrain() {
   if (drain_ != Drain::kNone) return;
   drain_ = Drain::kAnnounced;
   drain_started_ = server_.env.executor.Now();
-  nghttp2_submit_shutdown_notice(session_);
-  Submit(nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr));
+  h2::AppendGoaway(INT32_MAX, h2::Error::kNone, {}, Control());
+  SendPing();
 }
 
-void Http2Wire::SendFinalGoaway() {
+void Http2Wire::SendFinalGoaway(h2::Error error, std::string_view text) {
   drain_ = Drain::kFinal;
-  Submit(nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE,
-                               nghttp2_session_get_last_proc_stream_id(session_), NGHTTP2_NO_ERROR,
-                               nullptr, 0));
+  h2::AppendGoaway(last_accepted_, error, text, Control());
 }
 
-void Http2Wire::Respond(Http2Stream& stream, std::span<const nghttp2_nv> fields,
-                        bool body_follows) {
-  const nghttp2_data_provider provider = {{.ptr = &stream}, read_answer_};
-  Submit(nghttp2_submit_response(session_, stream.id(), fields.data(), fields.size(),
-                                 body_follows ? &provider : nullptr));
+// ---- Streams.
+
+bool Http2Wire::Accept(uint32_t id) {
+  const bool accepted = drain_ < Drain::kFinal;
+  last_stream_ = id;
+  (accepted ? last_accepted_ : last_reset_) = id;
+  return accepted;
 }
 
-void Http2Wire::SetWindow(int32_t id, size_t size) {
-  Submit(nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, id,
-                                               static_cast<int32_t>(size)));
+void Http2Wire::Reset(Http2Stream& stream, h2::Error error) {
+  if (stream.wire.reset) return;
+  stream.wire.reset = error;
+  last_reset_ = std::max<uint32_t>(last_reset_, stream.id());
+  stream.unlink();
+  Schedule(stream);
+  if (error == h2::Error::kProtocol || error == h2::Error::kFlowControl ||
+      error == h2::Error::kStreamClosed) {
+    CountReset();
+  }
 }
 
-void Http2Wire::ReturnWindow(int32_t id, size_t kept) {
-  const int32_t done = nghttp2_session_get_stream_effective_recv_data_length(session_, id) -
-                       static_cast<int32_t>(kept);
-  if (done < kLeastWindowUpdate) return;
-  Submit(nghttp2_submit_window_update(session_, NGHTTP2_FLAG_NONE, id, done));
+void Http2Wire::Reset(uint32_t id, h2::Error error) {
+  last_reset_ = std::max(last_reset_, id);
+  h2::AppendReset(id, error, Control());
+}
+
+// The open calls go on, because an honest client may have cancelled that many.
+void Http2Wire::CountReset() {
+  resets_paid_ = std::max(resets_paid_, last_receive()) + kTimePerReset;
+  if (resets_paid_ - last_receive() > kTimePerReset * kResetBurst && drain_ < Drain::kFinal) {
+    SendFinalGoaway(h2::Error::kEnhanceYourCalm, "too_many_resets");
+  }
+}
+
+// ---- Sending.
+
+void Http2Wire::Schedule(Http2Stream& stream) {
+  if (stream.out.queue.bytes() == 0) stream.unlink();  // it needs no window any more
+  if (!stream.is_linked()) ready_.push_back(stream);
+  connection_.MarkDirty();
+}
+
+Http2Stream* Http2Wire::NextTurn(std::string& out) {
+  if (!control_.empty()) {
+    out.append(std::exchange(control_, {}));
+    unsent_acks_ = 0;
+  }
+  Turns& turns = send_window_ > 0 && !starved_.empty() ? starved_ : ready_;
+  if (turns.empty()) return nullptr;
+  Http2Stream* stream = &turns.front();
+  turns.pop_front();
+  return stream;
+}
+
+size_t Http2Wire::TakeSendWindow(Http2Stream& stream) {
+  const auto queued = static_cast<int64_t>(stream.out.queue.bytes());
+  const int64_t allowed = std::min(queued, initial_send_window_ + stream.wire.send_credit);
+  if (allowed <= 0) return 0;
+  const int64_t size = std::min({allowed, send_window_, int64_t{h2::kMaxFrame}});
+  send_window_ -= size;
+  stream.wire.send_credit -= size;
+  if (size < allowed) (size > 0 ? ready_ : starved_).push_back(stream);
+  return static_cast<size_t>(size);
+}
+
+h2::Error Http2Wire::OnConnectionWindow(uint32_t bytes) {
+  if (send_window_ + bytes > h2::kMaxWindow) return h2::Error::kFlowControl;
+  send_window_ += bytes;
+  if (!starved_.empty()) connection_.MarkDirty();
+  return h2::Error::kNone;
+}
+
+bool Http2Wire::OnStreamWindow(Http2Stream& stream, uint32_t bytes) {
+  if (initial_send_window_ + stream.wire.send_credit + bytes > h2::kMaxWindow) return false;
+  stream.wire.send_credit += bytes;
+  if (stream.out.queue.bytes() > 0) Schedule(stream);
+  return true;
+}
+
+// ---- Receiving.
+
+bool Http2Wire::UseConnectionWindow(size_t bytes) {
+  window_.used += bytes;
+  return window_.used <= window_.size;
+}
+
+// A client begins with the larger default, so it may be in debt once it knows our SETTINGS.
+bool Http2Wire::UseStreamWindow(Http2Stream& stream, size_t bytes) const {
+  static_assert(kStreamWindow <= h2::kDefaultWindow);
+  ReceiveWindow& window = stream.wire.window;
+  window.used += bytes;
+  return bytes == 0 ||
+         window.used <= window.size + (settings_acked_ ? 0 : h2::kDefaultWindow - kStreamWindow);
+}
+
+void Http2Wire::WidenWindow(Http2Stream& stream, size_t size) {
+  size = std::min<size_t>(size, h2::kMaxWindow);
+  if (size <= stream.wire.window.size) return;
+  h2::AppendWindowUpdate(stream.id(), size - stream.wire.window.size, Control());
+  stream.wire.window.size = size;
+}
+
+void Http2Wire::Consume(uint32_t id, ReceiveWindow& window, size_t bytes) {
+  window.consumed = std::min(window.consumed + bytes, window.used);
+  if (window.consumed >= window.size / 2) Return(id, window, window.consumed);
+}
+
+void Http2Wire::ReturnWindow(Http2Stream& stream, size_t kept) {
+  ReceiveWindow& window = stream.wire.window;
+  if (window.used >= kept + kLeastWindowUpdate) Return(stream.id(), window, window.used - kept);
+}
+
+void Http2Wire::Return(uint32_t id, ReceiveWindow& window, size_t bytes) {
+  h2::AppendWindowUpdate(id, bytes, Control());
+  window.used -= bytes;
+  window.consumed = 0;
 }
 
 }  // namespace cairn::http

@@ -1,15 +1,14 @@
-// Http2Wire: the nghttp2 connection, with its pings and its drain. Every frame is submitted here.
-// It knows nothing about calls.
+// Http2Wire: what HTTP/2 keeps for a whole connection: settings, windows, pings, the drain, and
+// whose turn it is to send. It knows nothing about calls.
 #pragma once
 
-#include <nghttp2/nghttp2.h>
-
+#include <boost/intrusive/list.hpp>
 #include <cstdint>
-#include <span>
 #include <string>
 #include <string_view>
 
 #include "src/net/http/connection.h"
+#include "src/net/http/frames/frames.h"
 #include "src/net/http/http2/http2_pings.h"
 #include "src/net/http/http2/http2_stream.h"
 
@@ -17,93 +16,108 @@ namespace cairn::http {
 
 class Http2Wire {
  public:
-  // Only nghttp2 uses these.
-  struct Setup {
-    const nghttp2_session_callbacks* callbacks;
-    const nghttp2_option* option;
-    nghttp2_data_source_read_callback read_answer;  // its source is the Http2Stream
-    void* user_data;
-  };
+  explicit Http2Wire(Connection& connection);
 
-  Http2Wire(Connection& connection, const Setup& setup);
-  Http2Wire(const Http2Wire&) = delete;
-  Http2Wire& operator=(const Http2Wire&) = delete;
-  ~Http2Wire() { nghttp2_session_del(session_); }
+  // ---- The connection.
 
-  // ---- The connection. Receive and Fill run the callbacks.
-
-  // False if the connection must be closed.
-  bool Receive(std::string_view bytes);
-  void Fill(std::string& out, size_t limit);
-  bool wants_write() const { return nghttp2_session_want_write(session_) != 0; }
-  bool finished(bool has_streams) const;
+  void OnReceive() { keepalive_.OnReceive(server_.env.executor.Now()); }
   env::Time last_receive() const { return keepalive_.last_receive(); }
+  // Sends a GOAWAY. Nothing more may be read.
+  void Fail(h2::Error error, std::string_view text = {});
+  bool failed() const { return drain_ == Drain::kFailed; }
+  bool finished(bool has_streams) const;
   env::Time NextTimer() const;
   // False if the client has not answered our ping in time.
   bool OnTimer(env::Time now);
 
-  void OnPing(bool has_streams);
-  void OnPingAck();
+  h2::Error OnEndOfSettings(bool ack);
+  h2::Error OnPing(std::string_view payload, bool ack, bool has_streams);
   // Call this when the client gets data.
   void ForgivePings() { ping_strikes_.Clear(); }
-
+  void OnGoaway() { client_leaves_ = true; }
   void StartDrain();
-  bool draining() const { return drain_ != Drain::kNone; }
-  // After the final GOAWAY, the client sends later requests to another server. That includes those
-  // already on their way here, which nghttp2 accepts until the GOAWAY is sent.
-  bool takes_requests() const { return !failed_ && drain_ != Drain::kFinal; }
 
   // ---- Streams.
 
-  void Bind(int32_t id, Http2Stream* stream) {
-    nghttp2_session_set_stream_user_data(session_, id, stream);
-  }
-  Http2Stream* StreamOf(int32_t id) const {
-    return static_cast<Http2Stream*>(nghttp2_session_get_stream_user_data(session_, id));
-  }
-  void Respond(Http2Stream& stream, std::span<const nghttp2_nv> fields, bool body_follows);
-  void Resume(int32_t id) { Submit(nghttp2_session_resume_data(session_, id)); }
-  void SubmitTrailers(int32_t id, std::span<const nghttp2_nv> fields) {
-    Submit(nghttp2_submit_trailer(session_, id, fields.data(), fields.size()));
-  }
-  void Reset(int32_t id, nghttp2_error_code code) {
-    Submit(nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, code));
-  }
-  // Whether the last frame of the answer is sent.
-  bool answer_sent(int32_t id) const {
-    return nghttp2_session_get_stream_local_close(session_, id) == 1;
-  }
+  // All streams above this one are idle.
+  uint32_t last_stream() const { return last_stream_; }
+  // False after the final GOAWAY: the client will send this request to another server.
+  bool Accept(uint32_t id);
+  // Drops the stream's unsent frames and ignores further ones. It closes when its turn comes.
+  void Reset(Http2Stream& stream, h2::Error error);
+  // For a stream that is not open.
+  void Reset(uint32_t id, h2::Error error);
+  // Whether the client may not know yet that this closed stream is closed.
+  bool MayBeReset(uint32_t id) const { return id <= last_reset_; }
+  // The client has reset an open stream, or has made us do it.
+  void CountReset();
 
-  // ---- Flow control.
+  // ---- Sending. Streams take turns, with at most one DATA frame each.
 
-  void SetWindow(int32_t id, size_t size);
-  // nghttp2 combines these: it sends a WINDOW_UPDATE when half of the window is used.
-  void ConsumeStream(int32_t id, size_t bytes) {
-    nghttp2_session_consume_stream(session_, id, bytes);
+  // Call this when the stream has something new to send.
+  void Schedule(Http2Stream& stream);
+  // Appends the frames that need no turn, and returns the stream whose turn it is, if any.
+  Http2Stream* NextTurn(std::string& out);
+  // How many of its queued bytes the stream must send now. The rest gets another turn.
+  size_t TakeSendWindow(Http2Stream& stream);
+  h2::Error OnConnectionWindow(uint32_t bytes);
+  // False if the window has overflowed.
+  bool OnStreamWindow(Http2Stream& stream, uint32_t bytes);
+  // All streams then need OnStreamWindow, with 0.
+  void SetInitialWindow(uint32_t bytes) { initial_send_window_ = bytes; }
+
+  // ---- Receiving.
+
+  // These two are false if the client has sent more than it may.
+  bool UseConnectionWindow(size_t bytes);
+  bool UseStreamWindow(Http2Stream& stream, size_t bytes) const;
+  // A window never shrinks.
+  void WidenWindow(Http2Stream& stream, size_t size);
+  // These send a WINDOW_UPDATE when half of the window is consumed.
+  void ConsumeStream(Http2Stream& stream, size_t bytes) {
+    Consume(stream.id(), stream.wire.window, bytes);
   }
-  void ConsumeConnection(size_t bytes) { nghttp2_session_consume_connection(session_, bytes); }
+  void ConsumeConnection(size_t bytes) { Consume(0, window_, bytes); }
   // Returns the used window of a stream now, except for `kept` bytes, unless that is very little.
-  void ReturnWindow(int32_t id, size_t kept);
+  void ReturnWindow(Http2Stream& stream, size_t kept);
 
  private:
   enum class Drain : uint8_t {
     kNone,
     kAnnounced,  // by the first GOAWAY; new requests are still served
     kFinal,      // the second GOAWAY has named the last request
+    kFailed,     // and the open requests are not awaited
   };
+  using Turns = boost::intrusive::list<Http2Stream, boost::intrusive::constant_time_size<false>>;
 
-  void Submit(int result);
-  void SendFinalGoaway();
+  // What is appended to the result is sent at the end of the turn.
+  std::string& Control();
+  h2::Error Acknowledge(h2::Type type, std::string_view payload);
+  void SendPing();
+  void SendFinalGoaway(h2::Error error = h2::Error::kNone, std::string_view text = {});
+  void Consume(uint32_t id, ReceiveWindow& window, size_t bytes);
+  void Return(uint32_t id, ReceiveWindow& window, size_t bytes);
 
   Connection& connection_;
   const ServerContext& server_;
-  const nghttp2_data_source_read_callback read_answer_;
-  nghttp2_session* session_ = nullptr;
-  bool failed_ = false;
+  // It cannot grow for long, because a connection with unwritten output does not read.
+  std::string control_;
+  uint32_t unsent_acks_ = 0;
+  Turns ready_;
+  Turns
+      starved_;  // these wait for the connection's window; one that waits for its own is in no list
+  int64_t send_window_ = h2::kDefaultWindow;
+  int64_t initial_send_window_ = h2::kDefaultWindow;
+  ReceiveWindow window_;
+  bool settings_acked_ = false;
+
+  uint32_t last_stream_ = 0, last_accepted_ = 0, last_reset_ = 0;
+  env::Time resets_paid_;  // when the client's resets will be forgotten
   Keepalive keepalive_;
   PingStrikes ping_strikes_;
   Drain drain_ = Drain::kNone;
   env::Time drain_started_;
+  bool client_leaves_ = false;
 };
 
 }  // namespace cairn::http

@@ -9,7 +9,7 @@ target_include_directories(cairn_volumes_sqlite SYSTEM PRIVATE ${SQLITE_INCLUDE}
 target_compile_definitions(cairn_volumes_sqlite PRIVATE CAIRN_FAILED_CHECK="${failed_check}")
 
 # libcairn-sqlite.so, beside the program. It has its own hidden copy of every library but glibc, because the program
-# that loads it may have others: Node exports OpenSSL and nghttp2. Files are named, as targets would bring shared ones.
+# that loads it may have others: Node exports OpenSSL. Files are named, as targets would bring shared ones.
 add_library(cairn-sqlite MODULE $<TARGET_OBJECTS:cairn_volumes_sqlite>)
 set_target_properties(cairn-sqlite PROPERTIES LINKER_LANGUAGE CXX LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
   LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
@@ -19,7 +19,7 @@ foreach(name volumes_session volumes_link volumes_format url values http_client 
   list(APPEND archives $<TARGET_FILE:cairn_${name}>)
 endforeach()
 # A system without archives gets the shared libraries. Not every release has or needs the last ones.
-set(needed ssl crypto nghttp2 absl_strings)
+set(needed ssl crypto absl_strings)
 foreach(name ${needed} absl_strings_internal absl_raw_logging_internal absl_throw_delegate absl_int128 absl_string_view
     jitterentropy zstd z)
   set(names lib${name}.a)
