@@ -343,7 +343,12 @@ void Cluster::AskOthers(size_t i, Process& process) {
 
 void Cluster::OpenMember(size_t i, Process& process) {
   Node& node = *nodes_[i];
-  auto opened = member::Host::Open(process.env(), OptionsOf(i, process));
+  env::sim::SimLoops loops(process);
+  member::MemberOptions options = OptionsOf(i, process);
+  // These loads are light, and should get rounds all the same.
+  options.loops = {
+      .source = &loops, .count = options_.group_loops, .least_for_group = 1, .least_for_loop = 1};
+  auto opened = member::Host::Open(process.env(), std::move(options));
   if (!opened.ok()) return Fail(i, process, opened.status());
   node.process = std::move(*opened);
   node.had_log = true;

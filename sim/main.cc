@@ -141,6 +141,9 @@ void AddOptions(CLI::App& app, Arguments& to) {
                  "number of members, 3 or 5; by default the seed decides");
   app.add_option("--clients", to.overrides.clients,
                  "number of clients; by default the seed decides");
+  app.add_option("--group-loops", to.overrides.group_loops,
+                 "of each member; by default the seed decides")
+      ->check(CLI::Range(1, 16));
   app.add_option("--duration", to.duration, "seconds of virtual time with faults");
   app.add_flag("--no-faults", to.overrides.no_faults, "inject no faults");
   app.add_option("--only", to.only, "inject only this kind of fault");
@@ -163,6 +166,8 @@ bool ApplyToAllSeeds(Arguments& a) {
   }
   if (a.overrides.members) a.extra += fmt::format(" --members {}", *a.overrides.members);
   if (a.overrides.clients) a.extra += fmt::format(" --clients {}", *a.overrides.clients);
+  if (a.overrides.group_loops)
+    a.extra += fmt::format(" --group-loops {}", *a.overrides.group_loops);
   if (a.duration > 0) {
     a.overrides.safety_phase = env::milliseconds(static_cast<int64_t>(a.duration * 1000));
     a.extra += fmt::format(" --duration {}", a.duration);

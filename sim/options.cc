@@ -182,6 +182,7 @@ RunOptions DrawOptions(uint64_t seed, const Overrides& overrides) {
   if (o.workload != nullptr) o.workload->adapt(&o);
   if (overrides.members) o.members = *overrides.members;
   if (overrides.clients) o.clients = *overrides.clients;
+  if (overrides.group_loops) o.group_loops = *overrides.group_loops;
   if (overrides.safety_phase) o.safety_phase = *overrides.safety_phase;
   if (overrides.no_faults || overrides.only) {
     for (bool& on : o.fault_on) on = false;
@@ -215,6 +216,7 @@ std::string RunOptions::ToString() const {
       ms(world.network.latency_min), ms(world.network.latency_max), link.lose, link.duplicate,
       link.delay, ms(world.disk.sync_min), ms(world.disk.sync_max), inline_sync_bytes,
       segment_bytes >> 10, window_bytes >> 10, max_append_bytes, max_cache_bytes);
+  if (group_loops > 1) text = fmt::format("{} group loops; ", group_loops) + text;
   if (workload != nullptr) text = workload->describe(*this) + "; " + text;
   if (with_users) {
     text = fmt::format("{} connection loops, tokens live for {} ms, changes every {} ms; ",

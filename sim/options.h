@@ -111,6 +111,7 @@ struct RunOptions {
   uint32_t max_inflight_messages = 16;
   size_t max_cache_bytes = 64 << 10;
   size_t max_uncommitted_bytes = 1 << 20;
+  size_t group_loops = 1;
   // Members restart after crashes with a newer version (docs/operating/versions.md).
   bool rolling_upgrade = false;
   // The minimum interval between log entries with a lease's remaining time. There is also none
@@ -140,6 +141,7 @@ struct Overrides {
   const Workload* workload = nullptr;
   std::optional<size_t> members;
   std::optional<size_t> clients;
+  std::optional<size_t> group_loops;
   std::optional<env::Duration> safety_phase;
   bool no_faults = false;
   std::optional<Fault> only;  // only this kind of fault, with perfect links

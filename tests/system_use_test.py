@@ -73,6 +73,7 @@ SYSTEM_ALLOWED = {
     "src/program/logging/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
     "src/program/logging/log_sink.cc":
         ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
+    "src/replication/replica/group_loops.h": ({"mutex"}, "the loops of a round share the main loop's timers"),
     "src/services/backup/repository/pool.h": ({"mutex"}, "a backup blocks on a few threads, off the member's loops"),
     "src/services/backup/import/pass.cc": ({"future", "mutex"}, "see pool.h"),
     "src/services/backup/transfer/block_saver.h": ({"future"}, "see pool.h"),
@@ -105,6 +106,7 @@ SYSTEM_ALLOWED = {
     "src/services/jobs/wiring/cluster_command.cc": ({"csignal"}, "the process itself: names of signals"),
     "src/services/volumes/wiring/local_database.cc":
         ({"fcntl.h", "sys/stat.h", "unistd.h"}, "the user's own database, its owner and its mode"),
+    "src/store/mvcc/record_journal.h": ({"mutex"}, "group loops take blocks from one pool"),
     "src/store/mvcc/tables/commons.h": ({"mutex"}, "the loop and several workers use the tables"),
     "src/store/mvcc/tables/folder.h": ({"mutex"}, "see commons.h"),
     "src/store/mvcc/tables/merges.h": ({"mutex"}, "see commons.h"),

@@ -10,7 +10,7 @@
 namespace cairn::env {
 
 // Its owner builds what runs on the loop before Start, and destroys that after Stop. In between,
-// only Post and Hand may be called from outside the loop.
+// only Post, Hand, Fork and Join may be called from outside the loop.
 class SideLoop {
  public:
   // Stops the loop. Tasks that have not run are destroyed.
@@ -24,6 +24,11 @@ class SideLoop {
   // Moves a connection here. `stream` was accepted by Loops::env().network, and is not started.
   // `take` runs on this loop, in order with the caller's posts.
   virtual void Hand(std::unique_ptr<Stream> stream, Network::AcceptHandler take) = 0;
+
+  // Fork begins `task` on this loop, and Join blocks the main loop until it has ended. Call them in
+  // pairs, within one task.
+  virtual void Fork(Task task) = 0;
+  virtual void Join() = 0;
 
   // On this loop only. Runs `task` in a later turn. By then each stream that is being read has
   // had its turn, and the turn-end tasks that followed from that have run.

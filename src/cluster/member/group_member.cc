@@ -31,7 +31,7 @@ GroupMember::GroupMember(const HostParts& host, placement::StoreRecord record, G
     : host_(host),
       record_(std::move(record)),
       options_(std::move(options)),
-      scope_(host.loop),
+      scope_(host.loop, host.loops),
       env_{scope_, host.env.files, host.env.network} {}
 
 Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,

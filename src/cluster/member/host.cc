@@ -29,7 +29,10 @@ constexpr env::Duration kBeginning = env::seconds(60);
 Host::Host(env::Env env, MemberOptions options)
     : env_(env),
       budget_(env.executor, options.store),
-      neighbours_(env.executor.Now()),
+      loops_(options.loops.count > 1
+                 ? std::make_unique<replica::GroupLoops>(env.executor, options.loops)
+                 : nullptr),
+      neighbours_(env.executor.Now(), loops_.get()),
       options_(std::move(options)),
       began_(env.executor.Now()),
       scope_(env.executor),
@@ -74,6 +77,7 @@ HostParts Host::Parts() {
           .alone = options_.alone_at_start,
           .budget = budget_,
           .neighbours = neighbours_,
+          .loops = loops_.get(),
           .log = *log_,
           .map = *map_,
           .connected_since = [this](NodeId peer) { return ConnectedSince(peer); },

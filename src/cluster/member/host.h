@@ -123,6 +123,7 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
 
   const env::Env env_;
   mvcc::MemoryBudget budget_;
+  const std::unique_ptr<replica::GroupLoops> loops_;  // null: there is only the main loop
   replica::Neighbours neighbours_;
   const MemberOptions options_;
   const env::Time began_;

@@ -20,6 +20,7 @@ struct HostParts {
   bool alone = false;  // like HostOptions::alone_at_start, but kept up to date
   mvcc::MemoryBudget& budget;
   replica::Neighbours& neighbours;
+  replica::GroupLoops* loops = nullptr;  // null: there is only the main loop
   MemberLog& log;
   MapFollower& map;
   leader::ConnectedSince connected_since;

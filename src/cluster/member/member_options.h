@@ -23,6 +23,7 @@
 #include "src/cluster/version/versions.h"
 #include "src/env/env.h"
 #include "src/net/transport/transport.h"
+#include "src/replication/replica/group_loops.h"
 #include "src/replication/replica/replica.h"
 #include "src/replication/wal/wal.h"
 #include "src/store/lease/keeper.h"
@@ -50,6 +51,7 @@ struct HostSettings {
   version::Range speaks;               // what this program supports: docs/operating/versions.md
   LogOptions wal;
   ScrubOptions scrub;
+  replica::GroupLoops::Options loops;
 };
 
 // The data directory's record of earlier starts. HostHooks keeps it up to date.

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <future>
 #include <string>
 #include <thread>
 #include <utility>
@@ -55,6 +56,16 @@ class ThreadLoop final : public SideLoop {
     });
   }
 
+  void Fork(Task task) override {
+    std::promise<void> ended;
+    forked_ = ended.get_future();
+    real_.loop().Post([run = std::move(task), end = std::move(ended)]() mutable {
+      std::exchange(run, nullptr)();
+      end.set_value();
+    });
+  }
+  void Join() override { forked_.get(); }
+
   // One more turn, because posted tasks run before the turn-end tasks of theirs.
   void AfterReading(Task task) override {
     AfterTurns(real_.loop().turns_for_all_sockets() + 1, std::move(task));
@@ -70,6 +81,7 @@ class ThreadLoop final : public SideLoop {
 
   const std::string name_;
   RealEnv real_;
+  std::future<void> forked_;
   std::thread thread_;
 };
 

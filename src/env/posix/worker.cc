@@ -51,10 +51,10 @@ class ThreadPool {
     if (queue.running || queue.jobs.size() > 1) return;
     ready_.push_back(&queue);
     const bool all_busy = running_ + ready_.size() > threads_.size();
-    lock.unlock();
-    wake_.notify_one();
     const size_t most = background_ ? WorkerPools::kMostBackground : WorkerPools::kMostOrdinary;
     if (all_busy && threads_.size() < most) AddThread();
+    lock.unlock();
+    wake_.notify_one();
   }
 
   void Close(Queue& queue) {
@@ -106,7 +106,7 @@ class ThreadPool {
   Executor& executor_;
   const std::string name_;
   const bool background_;
-  std::vector<std::thread> threads_;  // only used on the loop
+  std::vector<std::thread> threads_;  // grows under mutex_, because group loops add jobs too
   std::mutex mutex_;
   std::condition_variable wake_;      // the threads wait for it
   std::condition_variable finished_;  // the loop waits for it

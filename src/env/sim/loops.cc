@@ -1,5 +1,6 @@
 #include "src/env/sim/loops.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace cairn::env::sim {
@@ -20,6 +21,16 @@ class SimSideLoop final : public SideLoop {
     });
   }
 
+  // The seed decides whether the task runs before or after what the main loop does meanwhile.
+  void Fork(Task task) override {
+    if (loop_.random().Chance(0.5)) return task();
+    forked_ = std::move(task);
+  }
+  void Join() override {
+    process_.Spend(std::max(loop_.stalled_until() - process_.Moment(), Duration(0)));
+    if (forked_) std::exchange(forked_, nullptr)();
+  }
+
   // Streams get their data through posted tasks.
   void AfterReading(Task task) override {
     loop_.Post([this, then = std::move(task)]() mutable { loop_.Post(std::move(then)); });
@@ -28,6 +39,7 @@ class SimSideLoop final : public SideLoop {
  private:
   Process& process_;
   Process& loop_;
+  Task forked_;
 };
 
 }  // namespace

@@ -50,6 +50,7 @@ class Process final : public Executor {
   // This loop alone has no turn from now on for so long.
   void StallFor(Duration time);
   void StallForEver() { stalled_until_ = Time::Never(); }
+  Time stalled_until() const { return stalled_until_; }
   bool stopped() const { return stalled_until_ == Time::Never(); }
 
   // Crashes at the nth file operation that changes something (1: the next one). A write may then be

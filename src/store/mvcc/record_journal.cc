@@ -38,6 +38,7 @@ char* PutBytes(std::string_view v, char* to) {
 }  // namespace
 
 BlockPool::Block BlockPool::Take() {
+  const std::lock_guard lock(mutex_);
   if (free_.empty()) return Block(new char[kBlockBytes]);
   Block block = std::move(free_.back());
   free_.pop_back();
@@ -45,6 +46,7 @@ BlockPool::Block BlockPool::Take() {
 }
 
 void BlockPool::Give(Block block) {
+  const std::lock_guard lock(mutex_);
   if (free_.size() < keep_blocks_) free_.push_back(std::move(block));
 }
 

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string_view>
 #include <vector>
 
@@ -19,7 +20,7 @@
 namespace cairn::mvcc {
 
 // Blocks of memory that one window leaves for the next. Fresh pages for a window would cost more
-// than writing to it.
+// than writing to it. Any loop may use it.
 class BlockPool {
  public:
   static constexpr size_t kBlockBytes = 1 << 20;
@@ -31,6 +32,7 @@ class BlockPool {
 
  private:
   size_t keep_blocks_;
+  std::mutex mutex_;
   std::vector<Block> free_;
 };
 
