@@ -55,7 +55,7 @@ usage: ./x COMMAND
   test --all         also other people's clients, the browser and the long tests; installs what they need
   test PRESET        unit tests and simulation of debug, asan, tsan or clang alone
   test REGEX         only the tests whose name matches; builds and installs no more than these need
-  races [REGEX]      the integration tests, or those that match, on members with connection loops and ThreadSanitizer
+  races [REGEX]      the integration tests, or those that match, on members with several loops and ThreadSanitizer
   sim [options]      run the simulator (./x sim --help)
   mutations [NAME]   switch known bugs on, one after another, and count the seeds until the simulator finds each
   fuzz [NAME]        give random bytes to our parsers, ten minutes each or --seconds N (./x fuzz --help)
@@ -408,8 +408,8 @@ cmd_races() {
   for script in $scripts; do
     say "$script"
     # Members are often killed, so their exit status would not tell of a race.
-    CAIRN_BINARY=$PWD/build/tsan/cairn ETCD_CONNECTION_LOOPS=2 TSAN_OPTIONS="log_path='$reports/race'" \
-      /usr/bin/python3 -B "$script" || failed="$failed $script"
+    CAIRN_BINARY=$PWD/build/tsan/cairn ETCD_CONNECTION_LOOPS=2 ETCD_GROUP_LOOPS=4 \
+      TSAN_OPTIONS="log_path='$reports/race'" /usr/bin/python3 -B "$script" || failed="$failed $script"
   done
   [ -z "$(ls "$reports")" ] || die "ThreadSanitizer has reports in $reports${failed:+; these have failed:$failed}"
   [ -z "$failed" ] || die "no race was seen, but these have failed:$failed"

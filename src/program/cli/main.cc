@@ -339,6 +339,8 @@ class Life {
   }
 
   void StartServer() {
+    if (!config_.group_loops)
+      config_.group_loops = std::clamp<size_t>(env::posix::CoreLimit() / 4, 1, 8);
     const auto start = config_.witness ? witness::StartProcess : server::Server::Start;
     auto started = start(
         peers(), *client_network_, ConnectionLoops(), config_, names_, *lookout_,

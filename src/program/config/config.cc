@@ -169,6 +169,9 @@ void ReadTimes(Reader* reader, Config* config) {
   if (reader->Word("connection-loops") != "auto") {
     config->connection_loops = reader->Integer("connection-loops", 0, 16);
   }
+  if (reader->Word("group-loops") != "auto") {
+    config->group_loops = reader->Integer("group-loops", 1, 16);
+  }
   config->busy_store_rate = reader->Integer("busy-store-rate", 0, 1'000'000'000);
 }
 

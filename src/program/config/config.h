@@ -40,6 +40,7 @@ struct Config : Common {
 
   std::vector<membership::Url> listen_metrics_urls;  // may be empty
   std::optional<size_t> connection_loops;            // not set: by the cores
+  std::optional<size_t> group_loops;                 // likewise
   uint64_t busy_store_rate = 0;
 
   // The first members with their ids, in order of id. The one named `name` has the id `self` and

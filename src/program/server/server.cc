@@ -215,6 +215,7 @@ Status ServerImpl::OpenMember() {
   for (const membership::Member& m : dir_->identity().first_members) names_.Set(m.id, m.name);
   names_.SetSelf(dir_->identity().self, dir_->identity().name);
   member::MemberOptions options = ToMemberOptions(config_, *dir_);
+  options.loops = {.source = loops_.source, .count = config_.group_loops.value_or(1)};
   options.free_ports = [this] { free_ports_(); };
   options.restart = [this] { restart_(); };
   options.read_until = [this] {
