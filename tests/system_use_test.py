@@ -50,7 +50,7 @@ SYSTEM_HEADERS = re.compile(
 )
 # Exceptions to the rule that only src/env/posix uses the system. Each needs a reason.
 SYSTEM_ALLOWED = {
-    "src/library/mailbox.h": ({"condition_variable", "mutex"}, "the way from the user's threads to a node"),
+    "src/library/mailbox.h": ({"mutex"}, "the way from the user's threads to a node"),
     "src/library/node.cc": ({"future", "mutex", "thread"}, "the thread of a node"),
     "src/net/http/http1_session.cc": ({"ctime"}, "writes a given time as the Date header; reads no clock"),
     "src/net/http/session.cc": ({"mutex"}, "the servers of a process share the slots; one lock per connection"),

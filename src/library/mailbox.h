@@ -4,7 +4,7 @@
 // woken once for each batch, and wakes a batch's callers together at the end of a turn.
 #pragma once
 
-#include <condition_variable>
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "src/env/executor.h"
+#include "src/env/posix/event_count.h"
 
 namespace cairn::library {
 
@@ -29,27 +30,26 @@ class Mailbox {
   template <class T, class Begin>
   std::optional<T> Await(Begin begin) {
     std::optional<T> answer;
+    std::atomic<bool> answered = false;
     const auto task = [&] {
       // The caller may return as soon as it has its answer, and `begin` ends with it.
       Begin own = std::move(begin);
-      own([this, to = &answer, batch = running_](T value) {
+      own([this, to = &answer, done = &answered, batch = running_](T value) {
         WakeAtTurnEnd(batch);
-        const std::lock_guard lock(batch->mutex);
         *to = std::move(value);
+        *done = true;
       });
     };
     const std::shared_ptr<Batch> batch = Add(task, /*last=*/false);
     if (batch == nullptr) return std::nullopt;
-    std::unique_lock lock(batch->mutex);
-    batch->answered.wait(lock, [&] { return answer.has_value(); });
+    batch->answers.Await(answered);
     return answer;
   }
 
  private:
   struct Batch {
     std::vector<env::Task> tasks;
-    std::mutex mutex;  // guards the answers of its callers
-    std::condition_variable answered;
+    env::posix::EventCount answers;
     bool waking = false;
   };
 
@@ -78,7 +78,7 @@ class Mailbox {
     if (std::exchange(batch->waking, true)) return;
     executor_.AtTurnEnd([batch] {
       batch->waking = false;
-      batch->answered.notify_all();
+      batch->answers.Notify();
     });
   }
 
