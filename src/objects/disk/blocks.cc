@@ -7,6 +7,7 @@
 #include "src/base/check.h"
 #include "src/base/checksum.h"
 #include "src/env/bulk_file.h"
+#include "src/objects/disk/block_checksum.h"
 
 namespace cairn::objects {
 namespace {
@@ -56,7 +57,7 @@ void StampBlocks(ExtentId extent, uint32_t first, std::span<char> blocks) {
   CHECK_EQ(blocks.size() % kBlockBytes, 0u);
   uint64_t seed = SeedOfBlock(extent, first);
   for (size_t at = 0; at < blocks.size(); at += kBlockBytes) {
-    const uint64_t checksum = Checksum({&blocks[at], kBlockDataBytes}, seed++);
+    const uint64_t checksum = ChecksumOfBlock({&blocks[at], kBlockDataBytes}, seed++);
     std::memcpy(&blocks[at + kBlockDataBytes], &checksum, sizeof checksum);
   }
 }
@@ -67,7 +68,7 @@ bool VerifyBlocks(ExtentId extent, uint32_t first, std::string_view blocks) {
   for (size_t at = 0; at < blocks.size(); at += kBlockBytes) {
     uint64_t checksum = 0;
     std::memcpy(&checksum, &blocks[at + kBlockDataBytes], sizeof checksum);
-    if (checksum != Checksum(blocks.substr(at, kBlockDataBytes), seed++)) return false;
+    if (checksum != ChecksumOfBlock(blocks.substr(at, kBlockDataBytes), seed++)) return false;
   }
   return true;
 }

@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <string>
 
+#include "src/base/checksum.h"
 #include "src/base/random.h"
+#include "src/base/wire.h"
 #include "src/env/bulk_file.h"
 
 namespace cairn::objects::blocks_test {
@@ -42,6 +44,14 @@ TEST(Blocks, ASliceTouchesTheBlocksOfItsFirstAndLastByte) {
   EXPECT_EQ(BlocksOf({kExtent, 0, 4088}), (BlockRange{0, 1}));
   EXPECT_EQ(BlocksOf({kExtent, 4087, 2}), (BlockRange{0, 2}));
   EXPECT_EQ(BlocksOf({kExtent, 4088, 1}), (BlockRange{1, 2}));
+}
+
+TEST(Blocks, TheChecksumIsTheSameOnEveryProcessor) {
+  std::string block(kBlockBytes, '\0');
+  Random(1).Fill(block);
+  StampBlocks(kExtent, 5, block);
+  EXPECT_EQ(WireReader(std::string_view(block).substr(kBlockDataBytes)).U64(),
+            Checksum(block.substr(0, kBlockDataBytes), SeedOfBlock(kExtent, 5)));
 }
 
 TEST(Blocks, AChecksumFitsOnlyItsBytesInTheirPlace) {

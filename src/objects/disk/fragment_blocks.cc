@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "src/base/checksum.h"
 #include "src/base/mutation.h"
+#include "src/objects/disk/block_checksum.h"
 #include "src/objects/disk/blocks.h"
 #include "src/objects/disk/reed_solomon.h"
 
@@ -19,7 +19,7 @@ constexpr uint32_t kFillerNumbers = 1 << 16;
 
 uint32_t ParityChecksum(ExtentId extent, Fragment fragment, uint32_t column, const char* block) {
   return static_cast<uint32_t>(
-      Checksum({block, kCodedBytes}, SeedOfBlock(extent, fragment.bits() + column)));
+      ChecksumOfBlock({block, kCodedBytes}, SeedOfBlock(extent, fragment.bits() + column)));
 }
 
 // Writes the last four bytes of a computed block. Returns false if it is wrong.

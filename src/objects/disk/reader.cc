@@ -10,7 +10,7 @@ namespace {
 
 constexpr size_t kReadLanes = 16;
 // Up to here, a copy from the page cache costs the loop less than the way to a worker and back.
-constexpr uint32_t kBlocksReadOnLoop = 32;
+constexpr uint32_t kBlocksReadOnLoop = 128;
 
 // Adds the bad ones of `blocks` to `bad`, and the fillers as NodeClient::Verify says.
 Status FindBadBlocks(env::BulkFile& file, CopyId copy, BlockRange blocks,
