@@ -51,6 +51,7 @@ usage: ./x COMMAND
   run --restart m1   start a killed member again
   build [PRESET]     build everything: release (default), debug, asan, tsan, clang or mutations
   package            make Debian packages, the portable binary and a container recipe, in build/packages
+  profile            train and store the profile with which the packages are compiled
   test               unit tests, seeds of every simulator, and real members of all services that are killed
   test --all         also other people's clients, the browser and the long tests; installs what they need
   test PRESET        unit tests and simulation of debug, asan, tsan or clang alone
@@ -192,7 +193,7 @@ Debian 12 has them, this release does not. ./x test works here."
 
 is_preset() {
   case "$1" in
-    release | debug | asan | asan-light | tsan | clang | mutations | fuzz) return 0 ;;
+    release | debug | asan | asan-light | tsan | clang | mutations | fuzz | training | package) return 0 ;;
     *) return 1 ;;
   esac
 }
@@ -352,8 +353,8 @@ test_all() {
 
 cmd_test() {
   what=$1
-  # That preset has no tests; "fuzz" means the test of this name.
-  if [ "$what" != fuzz ] && is_preset "$what"; then
+  # These presets have no tests; the words mean the tests of these names.
+  if [ "$what" != fuzz ] && [ "$what" != package ] && is_preset "$what"; then
     build "$what"
     run_ctest "$what" -LE integration
     return
@@ -417,9 +418,27 @@ cmd_races() {
 
 cmd_package() {
   [ $# -eq 0 ] || die "package takes no options; docs/operating/install.md says what it makes"
-  build release cairn-portable cairn-sqlite cairn_libraries
+  # shellcheck disable=SC2086
+  packages $BUILD_PACKAGES
+  from=package
+  if ! python3 -B packaging/pgo.py fits packaging/profile.tar.xz "${CXX:-c++}"; then
+    say "no profile is stored for this compiler, so the packages get none; ./x profile makes one"
+    from=release
+  fi
+  build $from cairn-portable cairn-sqlite cairn_libraries
   rm -rf build/packages
-  exec python3 -B packaging/package.py build/release build/packages
+  exec python3 -B packaging/package.py build/$from build/packages
+}
+
+cmd_profile() {
+  [ $# -eq 0 ] || die "profile takes no options; docs/internals/build.md says what it does"
+  packages openssl
+  build release cairn-load
+  build training cairn
+  find build/training -name '*.gcda' -delete
+  say "training for two minutes"
+  python3 -B bench/training.py --cairn build/training/cairn
+  exec python3 -B packaging/pgo.py store packaging/profile.tar.xz build/training "${CXX:-c++}"
 }
 
 cmd_sim() {
@@ -627,7 +646,7 @@ cmd_ci() {
 command=${1:-help}
 [ $# -eq 0 ] || shift
 case "$command" in
-  run | races | package | sim | model | soak | witness | mutations | fuzz | bench | endurance | engines | fmt | ci) "cmd_$command" "$@" ;;
+  run | races | package | profile | sim | model | soak | witness | mutations | fuzz | bench | endurance | engines | fmt | ci) "cmd_$command" "$@" ;;
   test | lint) "cmd_$command" "${1:-}" ;;
   build)
     preset=${1:-release}

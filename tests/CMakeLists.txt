@@ -12,7 +12,8 @@ if(MOLD)
   target_link_options(cairn_checked INTERFACE -fuse-ld=mold)
 endif()
 
-foreach(name data_port_table layering system_use file_length docs_lines docs_links library_page mutations_page raft_rules)
+foreach(name data_port_table layering system_use file_length docs_lines docs_links library_page mutations_page profile
+    raft_rules)
   add_test(NAME ${name}_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(${name}_test PROPERTIES TIMEOUT 60 LABELS tree)
 endforeach()
