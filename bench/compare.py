@@ -5,7 +5,7 @@ A round measures a group of shapes on one system, then on the other, each on mem
 begins with the other one. Printed are medians over the rounds with their ratios; what could not be measured is printed
 too, and makes the command fail.
 
-With --page the tables of docs/reference/performance.md are measured and rewritten.
+With --page the tables of docs/reference/performance.md are measured in three rounds, and rewritten.
 """
 
 import argparse
@@ -85,6 +85,7 @@ def parser() -> argparse.ArgumentParser:
     result.add_argument("--node", type=pathlib.Path, default=ROOT / "build/release/bench/node/cairn-node-bench")
     result.add_argument("--load", type=pathlib.Path, default=ROOT / "build/release/bench/load/cairn-load")
     result.add_argument("--echo", type=pathlib.Path, default=ROOT / "build/release/bench/http/cairn-http-echo")
+    result.set_defaults(page_rounds=0)  # of all groups; --rounds then counts the turns within a shape
     result.add_argument("--json", type=pathlib.Path, help="write everything here too")
     result.add_argument("--markdown", type=pathlib.Path, help="write the table here, with machine and versions")
     return result
@@ -97,6 +98,8 @@ def parsed(arguments: Sequence[str], table: page.Table | None = None) -> argpars
     mode = TABLES[table.name][1] if table else next((mode for mode in MODES if getattr(first, mode.name)), USUAL)
     defaults = {**table.defaults, **mode.defaults, **table.options} if table else mode.defaults
     result.set_defaults(**{**defaults, **(QUICK if first.quick else {})}, mode=mode)
+    if table:
+        result.set_defaults(page_rounds=1 if first.quick else page.ROUNDS)
     return result.parse_args(arguments)
 
 
@@ -168,13 +171,13 @@ def measure_group(group: shapes.Group, wanted: Sequence[str], order: Sequence[Sy
 def measure(options: argparse.Namespace) -> Results:
     results = Results(options.plan, options.chosen_systems)
     orders = list(itertools.permutations(options.chosen_systems))
-    for number in range(options.rounds):
+    for number in range(options.page_rounds or options.rounds):
         # One system first in one round, the other in the next: neither always finds the disk as the other left it.
         order = orders[number % len(orders)]
         for group, wanted in options.plan:
-            if group.each_round or number == 0:
-                measure_group(group, wanted, order, options, results,
-                              f"round {number + 1} " if group.each_round else "")
+            repeats = group.each_round or options.page_rounds
+            if repeats or number == 0:
+                measure_group(group, wanted, order, options, results, f"round {number + 1} " if repeats else "")
     return results
 
 
@@ -227,6 +230,11 @@ def tables_of(arguments: Sequence[str]) -> list[tuple[page.Table, argparse.Names
     chosen = [(TABLES[name][0], options_of(arguments, TABLES[name][0])) for name in names]
     if any(table.peer == "etcd" and not etcd.is_recent(options.etcd) for table, options in chosen):
         parser().error("--page needs etcd 3.5 or later: name one with --etcd")
+    if any(table.name in tables.HEADLINES and has_own_sizes(options, table) for table, options in chosen):
+        try:
+            page.split_at((ROOT / page.README).read_text(encoding="utf-8"), page.HEADLINES)
+        except ValueError as error:
+            parser().error(f"{page.README}: {error}")
     return chosen
 
 
@@ -244,13 +252,15 @@ def write_page(arguments: Sequence[str]) -> int:
     for table, options in chosen:
         records[table.name] = run(options)
         write_json(options, records)
-        medians, facts = records[table.name]["medians"], records[table.name]["machine"]
-        text = page.text_of(table, medians, facts)
-        print(f"\n{text}\n", flush=True)
+        medians, runs, facts = (records[table.name][key] for key in ("medians", "runs", "machine"))
+        text, headline = page.text_of(table, runs, options.page_rounds, facts), None
+        if table.name in tables.HEADLINES:
+            headline = page.headline_of(table, tables.HEADLINES[table.name], runs, options.page_rounds)
+        print(f"\n{text}\n\n{headline or ''}", flush=True)
         if not has_own_sizes(options, table):
             print(f"note: {page.PAGE} stays as it is, because the sizes are not its own", flush=True)
         elif any(medians.values()):
-            page.write(ROOT, table, text, page.headline_of(table, medians, facts))
+            page.write(ROOT, table, text, headline)
     return 1 if any(record["problems"] for record in records.values()) else 0
 
 

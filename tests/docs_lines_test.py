@@ -2,7 +2,7 @@
 """Lines in the documents are at most 120 characters long, so that they are easy to read in any editor and in a diff.
 
 A row of a table cannot be broken. If it contains code or a link, which cannot be shortened either, it may have 160. A
-line without a space after its indent, such as a long link, cannot be broken at all.
+line without a space after its indent, such as a long link, cannot be broken at all. Nor can a row of measured ranges.
 
 No example gives etcdctl a flag whose variable client.sh sets (docs/operating/operations.md), because etcdctl refuses
 that.
@@ -18,11 +18,12 @@ MOST_CHARACTERS = 119
 MOST_IN_ROWS = 160
 
 UNBREAKABLE = re.compile(r"\s*(?:(?:[-*>]|\d+\.)\s+)?(?:\[[^]]*\]:\s+)?\S+\Z")
+MEASURED = re.compile(r"\|.*\d \([-\d.,]+–")
 CLASH = re.compile(r"\betcdctl [^`]*--(?:endpoints|cacert|cert|key)[= ]")
 
 
 def most_in(line):
-    if UNBREAKABLE.match(line):
+    if UNBREAKABLE.match(line) or MEASURED.match(line):
         return len(line)
     if line.startswith("|") and ("`" in line or "](" in line):
         return MOST_IN_ROWS

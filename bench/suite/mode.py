@@ -7,12 +7,11 @@ import pkgutil
 from dataclasses import dataclass, field
 from typing import Any, Callable, Sequence
 
-from . import shapes
-from .loading import Figures
+from . import page, shapes
 from .page import OURS, Table
 from .processes import System
 
-Runs = dict[str, dict[str, list[Figures]]]  # by shape and system
+Runs = page.Runs
 Prepared = tuple[shapes.Plan, list[System]]
 
 

@@ -2,15 +2,21 @@
 
 import pathlib
 import re
+import statistics
 from dataclasses import dataclass, field
 from typing import Any, Sequence
 
 from . import report
+from .loading import Figures
 
 PAGE, README = "docs/reference/performance.md", "README.md"
 OURS = "cairn"
 MS = 1e-3  # the scale of a figure in microseconds
 FAILED = "failed"
+ROUNDS = 3
+Runs = dict[str, dict[str, list[Figures]]]  # by shape and system
+HEADLINES = "headlines"  # the README's table
+HEADINGS = ["| service | Cairn, and its ratio to the peer | where the peer wins most |", "|---|---|---|"]
 
 
 @dataclass(frozen=True)
@@ -20,11 +26,15 @@ class Row:
     figure: str
     scale: float = 1
 
-    def value(self, medians: report.Medians, system: str, column: str = "") -> float | None:
-        """A shape that starts the peer itself puts the peer's name before those figures."""
-        systems, figure = medians.get(self.shape, {}), self.figure.format(column)
-        found = systems.get(system, {}).get(figure, systems.get(OURS, {}).get(f"{system}_{figure}"))
-        return None if found is None else found * self.scale
+    def values(self, runs: Runs, rounds: int, system: str, column: str = "") -> list[float]:
+        """One for each round, or none if any has failed. A shape that starts the peer itself puts the peer's name
+        before those figures."""
+        systems, figure = runs.get(self.shape, {}), self.figure.format(column)
+        for measured_by, key in (system, figure), (OURS, f"{system}_{figure}"):
+            found = [run[key] * self.scale for run in systems.get(measured_by, []) if key in run]
+            if len(found) == rounds:
+                return found
+        return []
 
 
 @dataclass(frozen=True)
@@ -33,7 +43,6 @@ class Table:
     name: str
     rows: Sequence[Row]
     peer: str = ""      # as it is written; in small letters, the name of a system
-    headline: str = ""  # the words after the first row's figure in the README
     columns: dict[str, str] = field(default_factory=dict)  # instead of a peer: headings, and the {} of each figure
     between: dict[str, str] = field(default_factory=dict)  # instead of a peer: the headings of two systems of a mode
     options: dict[str, Any] = field(default_factory=dict)  # of ./x bench, where they are not the usual ones
@@ -48,66 +57,98 @@ class Table:
                 "rounds": 1, **self.options}
 
 
-def rounded(value: float | None, digits: int = 3) -> str:
+@dataclass(frozen=True)
+class Headline:
+    """A table's row in the README."""
+    service: str
+    shape: str                 # its first row is the figure
+    peer: str                  # the name of a system
+    own: tuple[str, ...] = ()  # shapes that begin so compare Cairn with itself
+
+
+def rounded(value: float, digits: int = 3) -> str:
     """More digits would be noise."""
-    if value is None:
-        return FAILED
     near = float(f"{value:.{digits}g}")
     return f"{near:,.0f}" if near >= 100 else f"{near:g}"
 
 
-def ratio(ours: float | None, theirs: float | None) -> str:
-    return rounded(ours / theirs, 2) if ours is not None and theirs else ""
+def with_range(middle: float, values: Sequence[float], digits: int = 3) -> str:
+    return f"{rounded(middle, digits)} ({rounded(min(values), digits)}–{rounded(max(values), digits)})"
 
 
-def peer_of(table: Table, facts: dict[str, Any], parts: int = 3) -> str:
-    """With this many parts of its version."""
-    version = re.findall(r"\d+(?:\.\d+)+", facts[table.systems[0]])[0]
-    return f"{table.peer} {'.'.join(version.split('.')[:parts])}"
+def cell(values: Sequence[float]) -> str:
+    return with_range(statistics.median(values), values) if values else FAILED
 
 
-def text_of(table: Table, medians: report.Medians, facts: dict[str, Any]) -> str:
+def ratio(ours: Sequence[float], theirs: Sequence[float]) -> str:
+    """Of the medians, with the range of the rounds' own ratios."""
+    if not ours or not theirs or 0 in theirs:
+        return ""
+    return with_range(statistics.median(ours) / statistics.median(theirs), [a / b for a, b in zip(ours, theirs)], 2)
+
+
+def text_of(table: Table, runs: Runs, rounds: int, facts: dict[str, Any]) -> str:
     columns = table.columns or {"Cairn": ""}
     compares = len(table.systems) == 2
     headings = [*(table.between or [table.peer, "Cairn"]), "ratio"] if compares else list(columns)
     lines = [f"| | {' | '.join(headings)} |", "|---|" + "---:|" * len(headings)]
     for row in table.rows:
-        values = [row.value(medians, system, column) for system in table.systems for column in columns.values()]
-        cells = [*map(rounded, values), *([ratio(values[1], values[0])] if compares else [])]
+        values = [row.values(runs, rounds, system, column) for system in table.systems for column in columns.values()]
+        cells = [*map(cell, values), *([ratio(values[1], values[0])] if compares else [])]
         lines.append(f"| {row.text} | {' | '.join(cells)} |")
-    beside = f" and {peer_of(table, facts)}" if table.peer else ""
+    beside = f" and {table.peer} " + re.findall(r"\d+(?:\.\d+)+", facts[table.systems[0]])[0] if table.peer else ""
     return "\n".join([*lines, "", f"*{facts[OURS].capitalize()} ({facts['commit']}){beside}, {facts['date'][:10]}.",
                       f"{report.hardware(facts)}.*"])
 
 
-def with_table(page: str, table: Table, text: str) -> str:
-    """ValueError if the page has no place for it."""
-    begin, end = f"<!-- table {table.name} -->", "<!-- end -->"
-    result, count = re.subn(f"{begin}(?:(?!<!--).)*{end}", lambda _: f"{begin}\n{text}\n{end}", page, flags=re.DOTALL)
-    if count != 1:
-        raise ValueError(f"{PAGE} must have these two lines once: {begin} and {end}")
-    return result
-
-
-def headline_of(table: Table, medians: report.Medians, facts: dict[str, Any]) -> str | None:
-    """None if it has none, or if that was not measured."""
-    values = [table.rows[0].value(medians, system) for system in table.systems]
-    if not table.headline or None in values:
+def headline_of(table: Table, headline: Headline, runs: Runs, rounds: int) -> str | None:
+    """None unless all rows were measured, because the peer may win a missing one."""
+    pairs = {row: (row.values(runs, rounds, OURS), row.values(runs, rounds, headline.peer))
+             for row in table.rows if not row.shape.startswith(headline.own)}
+    if not all(ours and theirs for ours, theirs in pairs.values()):
         return None
-    times = f", {ratio(values[1], values[0])} times {peer_of(table, facts, 2)}" if table.peer else ""
-    return f"{rounded(values[-1])} {table.headline}{times}"
+    more_is_better = {key for key, _, more in report.FIGURES if more}
+
+    def lead_of_peer(row: Row) -> float:
+        ours, theirs = (statistics.median(values) + 1e-9 for values in pairs[row])
+        return theirs / ours if row.figure in more_is_better or row.figure.endswith("rate") else ours / theirs
+
+    def first_of(shape: str) -> Row:
+        return next(row for row in pairs if row.shape == shape)
+
+    def told(row: Row) -> str:
+        """The first row of a shape says what the others are about."""
+        first, times = first_of(row.shape), ratio(*pairs[row])
+        subject = "" if row is first else re.split("[,:]| a second", first.text)[0] + ", "
+        return f"{subject}{row.text}: {cell(pairs[row][0])}{f'; {times} times' if times else ''}".replace("**", "")
+    worst = max(pairs, key=lead_of_peer)
+    loss = told(worst) if lead_of_peer(worst) > 1 else "in no row of its table"
+    return f"| {headline.service} | {told(first_of(headline.shape))} | {loss} |"
 
 
-def with_headline(readme: str, table: Table, text: str) -> str:
-    """ValueError if the README has no place for it."""
-    result, count = re.subn(rf"\| [\d,.]+ {table.headline}[^|\n]*\|", lambda _: f"| {text} |", readme)
-    if count != 1:
-        raise ValueError(f'{README} must have one cell that begins with a number and "{table.headline}"')
-    return result
+def split_at(page: str, name: str) -> tuple[str, str, str]:
+    """What is before a table, in it, and after it. ValueError if the page has no place for it."""
+    begin, end = f"<!-- table {name} -->", "<!-- end -->"
+    found = re.search(f"{begin}\n((?:(?!<!--).)*){end}", page, flags=re.DOTALL)
+    if found is None:
+        raise ValueError(f"these two lines are missing: {begin} and {end}")
+    return page[:found.start(1)], found[1], page[found.end(1):]
+
+
+def with_table(page: str, name: str, text: str) -> str:
+    before, _, after = split_at(page, name)
+    return f"{before}{text}\n{after}"
+
+
+def with_headline(readme: str, line: str) -> str:
+    """It replaces the row of its service, or comes last."""
+    old = split_at(readme, HEADLINES)[1].strip().splitlines()[len(HEADINGS):]
+    rows = {row.split("|")[1]: row for row in (*old, line)}
+    return with_table(readme, HEADLINES, "\n".join([*HEADINGS, *rows.values()]))
 
 
 def write(root: pathlib.Path, table: Table, text: str, headline: str | None) -> None:
     page, readme = root / PAGE, root / README
-    page.write_text(with_table(page.read_text(encoding="utf-8"), table, text), encoding="utf-8")
+    page.write_text(with_table(page.read_text(encoding="utf-8"), table.name, text), encoding="utf-8")
     if headline:
-        readme.write_text(with_headline(readme.read_text(encoding="utf-8"), table, headline), encoding="utf-8")
+        readme.write_text(with_headline(readme.read_text(encoding="utf-8"), headline), encoding="utf-8")

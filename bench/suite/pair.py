@@ -141,7 +141,7 @@ def prepare(options: argparse.Namespace) -> Prepared:
     return [(group, list(group.shapes)) for group in groups], [System(OURS, [str(options.cairn.resolve()), "server"])]
 
 
-TABLE = Table("pair", options={"rounds": 3}, rows=[
+TABLE = Table("pair", rows=[
     Row("median of one client alone, ms", "pair-1", "p50_us", MS),
     Row("the same for a put, ms", "pair-1", "put_p50_us", MS),
     Row("**requests a second of 64 clients**", "pair-64", "rate"),

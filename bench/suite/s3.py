@@ -213,13 +213,13 @@ def seconds(options: argparse.Namespace, wanted: Sequence[str]) -> float:
 GROUPS = [shapes.Group(tuple(LOADS), measure, seconds, True, True),
           shapes.Group(CODED, measure_coded, coded_seconds, True, True)]
 
-TABLE = Table("s3", peer="MinIO", headline="PUTs of 4 KiB a second", rows=[
+TABLE = Table("s3", peer="MinIO", rows=[
     Row("**PUTs of 4 KiB a second**", "put-4k", "rate"),
     Row("CPU for each, us", "put-4k", "cpu_us_per_op"),
-    Row("median of one client alone, ms", "put-4k-lone", "p50_us", MS),
+    Row("a lone PUT: median, ms", "put-4k-lone", "p50_us", MS),
     Row("**GETs of 4 KiB a second**", "get-4k", "rate"),
     Row("CPU for each, us", "get-4k", "cpu_us_per_op"),
-    Row("median of one client alone, ms", "get-4k-lone", "p50_us", MS),
+    Row("a lone GET: median, ms", "get-4k-lone", "p50_us", MS),
     Row("**PUTs of 4 MiB, MB/s**", "put-4m", "mb_per_s"),
     Row("CPU for each, ms", "put-4m", "cpu_us_per_op", MS),
     Row("bytes on disk for each byte", "put-4m", "disk_per_byte"),
@@ -229,8 +229,8 @@ TABLE = Table("s3", peer="MinIO", headline="PUTs of 4 KiB a second", rows=[
     Row("**a list of 100,000 keys, s**", "list", "list_s"),
     Row("**4+2 on one machine: bytes on disk for each byte**", "coded-put-4m", "disk_per_byte"),
     Row("CPU for a PUT of 4 MiB and its coding, ms", "coded-put-4m", "cpu_us_per_op", MS),
-    Row("CPU for a GET of 4 MiB, ms", "coded-get-4m", "cpu_us_per_op", MS),
-    Row("GETs, MB/s", "coded-get-4m", "mb_per_s"),
+    Row("coded GETs of 4 MiB: CPU for each, ms", "coded-get-4m", "cpu_us_per_op", MS),
+    Row("their MB/s", "coded-get-4m", "mb_per_s"),
     Row("GETs with a lost disk, MB/s", "coded-get-4m-lost", "mb_per_s"),
 ])
 

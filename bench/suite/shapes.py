@@ -57,5 +57,5 @@ def chosen(text: str, groups: Sequence[Group] = GROUPS) -> Plan:
 
 
 def total_seconds(plan: Plan, options: argparse.Namespace, systems: int) -> float:
-    return sum(group.seconds(options, shapes) * systems * (options.rounds if group.each_round else 1)
-               for group, shapes in plan)
+    return sum(group.seconds(options, shapes) * systems
+               * (options.page_rounds or (options.rounds if group.each_round else 1)) for group, shapes in plan)

@@ -108,6 +108,9 @@ def measure_statements(context: Context, wanted: Sequence[str]) -> Outcomes:
         members, folder = volume.members(), volume.cluster.folder
         links = {"": volume.link(members), "follower_": volume.link(members[1:]), "file_": folder / "local.db",
                  "stale_": volume.link(members, "max-stale: 1s")}
+        if set(wanted) != {"stale"}:
+            with_lease = Context(context.options, System(OURS, [*context.system.command, "--leader-lease"]))
+            links["lease_"] = Volume(stack.enter_context(with_lease.cluster()), "bench").link()
         databases, loads = {}, {}
         # One after another, because a stale connection must open after the tables are made.
         for name, path in links.items():
@@ -117,7 +120,7 @@ def measure_statements(context: Context, wanted: Sequence[str]) -> Outcomes:
             loads |= {name: workloads(stack.enter_context(start(folder)), 0) for name, start in PEERS.items()}
         for shape in wanted:
             works = {"": loads["stale_"]["select"], "file_": loads["file_"]["select"]} if shape == "stale" else {
-                name: loads[name][shape] for name in (*PEERS, "", "follower_")}
+                name: loads[name][shape] for name in (*PEERS, "", "follower_", "lease_")}
             figures = in_turns(works, context.options)
             if shape == wanted[-1]:
                 check_nothing_is_lost(volume, databases[""], databases["follower_"])
@@ -248,7 +251,7 @@ def group(names: tuple[str, ...], measure: Callable[[Context, Sequence[str]], Ou
     return shapes.Group(names, guarded, lambda options, wanted: len(wanted) * seconds(options), True, True)
 
 
-GROUPS = [group(("insert", "five", "select", "stale"), measure_statements, lambda o: 4 * (o.seconds + o.warmup) + 3),
+GROUPS = [group(("insert", "five", "select", "stale"), measure_statements, lambda o: 5 * (o.seconds + o.warmup) + 3),
           group(("append",), each_on_its_own(append), lambda o: o.seconds + 2),
           group(("writers",), each_on_its_own(writers), lambda o: 3 * (o.seconds + o.warmup) + 2),
           group(("large",), each_on_its_own(large), lambda o: 30 + o.large_mb / 15),
@@ -256,11 +259,11 @@ GROUPS = [group(("insert", "five", "select", "stale"), measure_statements, lambd
 
 TABLES = [
     Table("sqlite", columns={"PostgreSQL": "postgresql_", "dqlite": "dqlite_", "Cairn": "",
-                             "Cairn, at a follower": "follower_"}, rows=[
+                             "Cairn, at a follower": "follower_", "Cairn, `--leader-lease`": "lease_"}, rows=[
         Row("one insert: median, us", "insert", "{}p50_us"),
         Row("five statements and COMMIT: median, us", "five", "{}p50_us"),
         Row("a cached SELECT: median, us", "select", "{}p50_us")]),
-    Table("volumes", rows=[
+    Table("volumes", options={"failovers": 1}, rows=[
         Row("a cached SELECT with `max-stale`: median, us", "stale", "p50_us"),
         Row("the same on a local file, us", "stale", "file_p50_us"),
         Row("bytes sent for a new row of 100 bytes", "append", "bytes_each"),

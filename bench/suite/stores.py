@@ -238,7 +238,7 @@ TABLES = [
         row for load, (what, _) in neighbours.BUSY_LOADS.items()
         for row in [Row(f"busy with {what}: the share of its rate that it keeps", NEIGHBOUR, f"{load}_{{}}_kept"),
                     Row("the quiet store's median, divided by the control's", NEIGHBOUR, f"{load}_{{}}_p50_ratio")]
-    ], options={"rounds": DEFAULTS["rounds"]}),
+    ], options={"rounds": 3}),
 ]
 
 MODE = Mode("stores", f"many named stores, in the shapes {', '.join(SHAPES)}; status 1 if a goal is missed", DEFAULTS,

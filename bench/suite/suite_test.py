@@ -141,9 +141,9 @@ class Plan(unittest.TestCase):
 class Measuring(unittest.TestCase):
     """compare.measure with made-up groups."""
 
-    def measure(self, measure, rounds=3, each_round=True):
+    def measure(self, measure, rounds=3, each_round=True, page_rounds=0):
         group = shapes.Group(("a", "b"), measure, lambda *_: 0, each_round, True)
-        chosen = options(rounds=rounds, plan=[(group, ["a", "b"])],
+        chosen = options(rounds=rounds, page_rounds=page_rounds, plan=[(group, ["a", "b"])],
                          chosen_systems=[processes.System("etcd", []), processes.System("cairn", [])])
         with contextlib.redirect_stdout(io.StringIO()):
             return compare.measure(chosen)
@@ -161,6 +161,9 @@ class Measuring(unittest.TestCase):
         order.clear()
         self.measure(one, each_round=False)
         self.assertEqual(order, ["etcd", "cairn"])
+        order.clear()
+        self.measure(one, rounds=1, each_round=False, page_rounds=compare.parsed([], tables.FAILOVER).page_rounds)
+        self.assertEqual(order, ["etcd", "cairn", "cairn", "etcd", "etcd", "cairn"])
 
     def test_one_that_fails_is_told_and_the_others_go_on(self):
         def one(context, wanted):
@@ -190,44 +193,55 @@ class Measuring(unittest.TestCase):
 
 
 class Page(unittest.TestCase):
-    TABLE = page.Table("t", peer="etcd", headline="puts a second",
-                       rows=[page.Row("puts", "a", "rate"), page.Row("p99, ms", "b", "p99_us", page.MS)])
-    MEDIANS = {"a": {"etcd": {"rate": 10_049}, "cairn": {"rate": 74_321}}, "b": {"etcd": {"p99_us": 1234}}}
+    TABLE = page.Table("t", peer="etcd", rows=[
+        page.Row("**puts a second**", "a", "rate"), page.Row("p99, ms", "a", "p99_us", page.MS)])
+
+    @staticmethod
+    def runs(*our_p99):
+        """etcd has one slow round."""
+        return {"a": {"etcd": [{"rate": rate, "p99_us": 1234} for rate in (10_049, 1000, 11_000)],
+                      "cairn": [{"rate": rate, **({"p99_us": p99} if p99 else {})}
+                                for rate, p99 in zip((70_000, 74_321, 88_000), our_p99)]}}
+
     FACTS = {"cores": 2, "cpu": "Z80", "kernel": "6.1.0-9", "memory_gb": 8, "file_system": "ext4", "commit": "abc",
              "etcd": "etcd Version: 3.5.16", "cairn": "cairn 0.3.0", "date": "2001-02-03 04:05 UTC"}
 
-    def test_a_table_has_its_machine_and_shows_what_failed(self):
-        self.assertEqual(page.text_of(self.TABLE, self.MEDIANS, self.FACTS).splitlines()[2:],
-                         ["| puts | 10,000 | 74,300 | 7.4 |", "| p99, ms | 1.23 | failed |  |", "",
+    def test_a_table_has_medians_and_ranges_and_shows_a_failed_round(self):
+        self.assertEqual(page.text_of(self.TABLE, self.runs(1, None, 1), 3, self.FACTS).splitlines()[2:],
+                         ["| **puts a second** | 10,000 (1,000–11,000) | 74,300 (70,000–88,000) | 7.4 (7–74) |",
+                          "| p99, ms | 1.23 (1.23–1.23) | failed |  |", "",
                           "*Cairn 0.3.0 (abc) and etcd 3.5.16, 2001-02-03.", "2 x Z80, 8 GB, Linux 6.1, ext4.*"])
 
     def test_columns_and_a_peer_that_a_shape_measures_itself(self):
-        medians = {"a": {"cairn": {"x_rate": 1, "y_rate": 2, "etcd_x_rate": 4}}}
+        runs = {"a": {"cairn": [{"x_rate": 1, "y_rate": 2, "etcd_x_rate": 4}]}}
         grid = page.Table("t", [page.Row("rate", "a", "{}_rate")], columns={"X": "x", "Y": "y"})
-        self.assertEqual(page.text_of(grid, medians, self.FACTS).splitlines()[:3:2],
-                         ["| | X | Y |", "| rate | 1 | 2 |"])
+        self.assertEqual(page.text_of(grid, runs, 1, self.FACTS).splitlines()[:3:2],
+                         ["| | X | Y |", "| rate | 1 (1–1) | 2 (2–2) |"])
         beside = page.Table("t", [page.Row("rate", "a", "x_rate")], peer="etcd")
-        self.assertIn("| rate | 4 | 1 | 0.25 |", page.text_of(beside, medians, self.FACTS))
+        self.assertIn("| rate | 4 (4–4) | 1 (1–1) | 0.25 ", page.text_of(beside, runs, 1, self.FACTS))
 
     def test_only_its_own_place_is_rewritten(self):
         other = "words\n<!-- table u -->\nkept\n<!-- end -->\n"
-        self.assertEqual(page.with_table(f"<!-- table t -->\nold\n<!-- end -->\n{other}", self.TABLE, "new"),
+        self.assertEqual(page.with_table(f"<!-- table t -->\nold\n<!-- end -->\n{other}", "t", "new"),
                          f"<!-- table t -->\nnew\n<!-- end -->\n{other}")
-        self.assertRaises(ValueError, page.with_table, f"<!-- table t -->\n{other}", self.TABLE, "new")
+        self.assertRaises(ValueError, page.with_table, f"<!-- table t -->\n{other}", "t", "new")
 
-    def test_the_headline_is_the_first_row(self):
-        headline = page.headline_of(self.TABLE, self.MEDIANS, self.FACTS)
-        self.assertEqual(page.with_headline("| a | 1,000 puts a second, twice etcd | b |", self.TABLE, headline),
-                         "| a | 74,300 puts a second, 7.4 times etcd 3.5 | b |")
-        self.assertIsNone(page.headline_of(self.TABLE, {"a": {"cairn": {"rate": 1}}}, self.FACTS))
+    def test_the_headline_names_where_the_peer_wins(self):
+        def headline(*our_p99):
+            return page.headline_of(self.TABLE, page.Headline("keys", "a", "etcd"), self.runs(*our_p99), 3)
+        self.assertEqual(headline(1000, 2468, 3000), "| keys | puts a second: 74,300 (70,000–88,000); 7.4 (7–74) times"
+                         " | puts, p99, ms: 2.47 (1–3); 2 (0.81–2.4) times |")
+        self.assertIn("in no row", headline(1, 1, 3000))
+        self.assertIsNone(headline(1, None, 1))
 
     def test_each_table_has_its_places_and_its_shapes(self):
-        text, readme = ((compare.ROOT / name).read_text(encoding="utf-8") for name in (page.PAGE, page.README))
+        text = (compare.ROOT / page.PAGE).read_text(encoding="utf-8")
         self.assertEqual(text.count("<!-- table "), len(compare.TABLES))
         for table, mode in compare.TABLES.values():
-            page.with_table(text, table, "")
-            if table.headline:
-                page.with_headline(readme, table, "")
+            page.split_at(text, table.name)
+            if headline := tables.HEADLINES.get(table.name):
+                self.assertIn(headline.shape, [row.shape for row in table.rows])
+                self.assertIn(headline.peer, [*table.systems, *map(str.lower, table.columns)])
             chosen = compare.parsed([], table)
             with contextlib.ExitStack() as chosen.stack, mock.patch.object(etcd, "command"), \
                     mock.patch.object(s3, "minio"):
@@ -238,11 +252,12 @@ class Page(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             root = pathlib.Path(folder)
             (root / page.PAGE).parent.mkdir(parents=True)
-            for name in (page.PAGE, page.README):
-                shutil.copy(compare.ROOT / name, root / name)
-            page.write(root, tables.ETCD, "new rows", "7 puts a second")
+            shutil.copy(compare.ROOT / page.PAGE, root / page.PAGE)
+            (root / page.README).write_text("<!-- table headlines -->\n<!-- end -->\n")
+            for line in "| a | 1 |", "| b | 2 |", "| a | 3 |":
+                page.write(root, tables.ETCD, "new rows", line)
             self.assertIn("<!-- table etcd -->\nnew rows\n<!-- end -->", (root / page.PAGE).read_text(encoding="utf-8"))
-            self.assertIn("| 7 puts a second |", (root / page.README).read_text(encoding="utf-8"))
+            self.assertIn("-|\n| a | 3 |\n| b | 2 |\n<!--", (root / page.README).read_text(encoding="utf-8"))
 
     def test_other_sizes_do_not_reach_the_page(self):
         for arguments, expected in (([], True), (["--disk=/a"], True), (["--quick"], False), (["--keys=9"], False)):

@@ -3,9 +3,9 @@
 A new table also needs its two markers on the page.
 """
 
-from .page import MS, Row, Table
+from .page import MS, Headline, Row, Table
 
-ETCD = Table("etcd", peer="etcd", headline="puts a second", rows=[
+ETCD = Table("etcd", peer="etcd", rows=[
     Row("**puts a second, sustained**", "put-64x8-sustained", "rate"),
     Row("their p99, ms", "put-64x8-sustained", "p99_us", MS),
     Row("CPU for each, us", "put-64x8-sustained", "cpu_us_per_op"),
@@ -28,9 +28,9 @@ WATCHES = Table("watches", peer="etcd", rows=[
 
 FAILOVER = Table("failover", peer="etcd", rows=[
     Row("longest time without a write, ms", "failover", "gap_ms"),
-], options={"failovers": 3})
+], options={"failovers": 1})
 
-LIBRARY = Table("library", headline="commands a second", rows=[
+LIBRARY = Table("library", rows=[
     Row("**commands a second, from threads that block**", "library-threads", "rate"),
     Row("their median, ms", "library-threads", "p50_us", MS),
     Row("commands a second, from callbacks", "library-callbacks", "rate"),
@@ -38,3 +38,11 @@ LIBRARY = Table("library", headline="commands a second", rows=[
 ])
 
 ALL = [ETCD, WATCHES, FAILOVER, LIBRARY]
+
+# By the name of their table.
+HEADLINES = {"etcd": Headline("keys, beside etcd", "put-64x8-sustained", "etcd"),
+             "zookeeper": Headline("nodes, beside ZooKeeper", "set-64x8-sustained", "zookeeper"),
+             "s3": Headline("objects, beside MinIO", "put-4k", "minio"),
+             "mount": Headline("files, beside MooseFS", "synced-create", "moosefs"),
+             "sqlite": Headline("SQLite, beside PostgreSQL", "insert", "postgresql"),
+             "jobs": Headline("jobs, beside GNU's tools", "sort", "other", own=("cluster-",))}

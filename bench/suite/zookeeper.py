@@ -107,7 +107,7 @@ def seconds(options: argparse.Namespace, wanted: Sequence[str]) -> float:
 
 GROUPS = [shapes.Group(("memory", *LOADS), measure, seconds, True, True, on_request=(SUSTAINED,))]
 
-TABLE = Table("zookeeper", peer="ZooKeeper", headline="sets a second", rows=[
+TABLE = Table("zookeeper", peer="ZooKeeper", rows=[
     Row("**sets a second, sustained**", SUSTAINED, "rate"),
     Row("their p99, ms", SUSTAINED, "p99_us", MS),
     Row("CPU for each, us", SUSTAINED, "cpu_us_per_op"),
