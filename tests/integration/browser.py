@@ -1,8 +1,10 @@
 """A headless Chromium, driven over the WebDriver protocol. It can reach nothing but 127.0.0.1."""
 
+import base64
 import contextlib
 import json
 import os
+import pathlib
 import shutil
 import signal
 import subprocess
@@ -81,6 +83,34 @@ class Browser:
 
     def click(self, selector):
         self.call(self.element(selector) + "/click", {})
+
+    def choose(self, text, within="body"):
+        """Clicks the first link or button with this text, once there is one."""
+        script = """const found = [...document.querySelectorAll(`${arguments[1]} :is(a, button)`)]
+            .find((e) => e.checkVisibility() && e.innerText === arguments[0]);
+        found?.focus();
+        found?.click();
+        return Boolean(found)"""
+        wait_for(lambda: self.run(script, text, within), f"{text!r} can be chosen",
+                 explain=lambda: f"{self.text('body')}\n{self.errors()}")
+
+    def press(self, keys):
+        """Returns the text of what has the focus then."""
+        strokes = [{"type": kind, "value": key} for key in keys for kind in ("keyDown", "keyUp")]
+        self.call("/actions", {"actions": [{"type": "key", "id": "keyboard", "actions": strokes}]})
+        return self.run("return document.activeElement.innerText")
+
+    def check_layouts(self, name):
+        """Nothing is cut off, on a dark phone or a light desktop. CAIRN_SCREENSHOTS names a folder for pictures."""
+        backgrounds = set()
+        for width, scheme in ((360, "dark"), (1280, "light")):
+            self.emulate(width, scheme)
+            wait_for(lambda: self.run("return [...document.querySelectorAll('html, .card:not(article *)')]"
+                                      ".every((e) => e.scrollWidth <= e.clientWidth)"), f"{name} fits into {width}")
+            backgrounds.add(self.run("return getComputedStyle(document.body).backgroundColor"))
+            if folder := os.environ.get("CAIRN_SCREENSHOTS"):
+                pathlib.Path(folder, f"{name}-{width}.png").write_bytes(base64.b64decode(self.call("/screenshot")))
+        assert len(backgrounds) == 2, backgrounds
 
     def emulate(self, width, scheme, height=900):
         metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}

@@ -148,13 +148,16 @@ class ClosedCluster(S3Cluster):
         return self.contexts[caller.certificate].wrap_socket(connection, server_hostname="127.0.0.1")
 
     def http(self, caller, path, request=None, store="default"):
-        """The status, and the first line of the answer."""
+        """The status, and the first line of the answer. A text as `request` is a form for the console."""
         headers = {"cairn-store": store, **({"authorization": caller.tokens[store]} if caller.tokens else {})}
         link = self.channels.setdefault((self.member.name, caller.certificate, "http"), http.client.HTTPSConnection(
             self.member.client, timeout=PATIENCE_S, context=self.contexts[caller.certificate]))
         if link.sock and select.select([link.sock], [], [], 0)[0]:
             link.close()  # the member has closed it
-        link.request(*(("GET", path, None) if request is None else ("POST", path, json.dumps(request))), headers)
+        if isinstance(request, str):
+            link.request("POST", path, request, {**headers, "client-api-version": "console"})
+        else:
+            link.request(*(("GET", path, None) if request is None else ("POST", path, json.dumps(request))), headers)
         with link.getresponse() as answer:
             line = answer.readline() if answer.chunked else answer.read()
             if answer.chunked:

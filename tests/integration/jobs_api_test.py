@@ -215,18 +215,16 @@ class Jobs(unittest.TestCase):
         self.addCleanup(self.cluster.job, "kill", job)
         wait_for(lambda: "1 running; 2 of 2 slots busy, on 1 worker" in self.cluster.cairn("status").stdout, "the row")
         with Browser() as browser:
-            browser.open(self.member.client_url())
+            browser.open(self.member.client_url() + "/#/jobs")
             browser.wait_for_text("#jobs", "1 of 4")
-            browser.wait_for_text("#workers", "w1 (2 of 2")
-            self.assertEqual(browser.text("#tasks h3"), f"Tasks of {MARKUP}")
+            browser.wait_for_text("#workers", "2 of 2")
+            browser.choose(MARKUP)
+            browser.wait_for_text("#tasks", "map 0")
             tasks = browser.run("return [...document.querySelectorAll('#tasks li')].map((task) => task.innerText)")
             self.assertEqual([" ".join(task.split()) for task in tasks],
                              ["map 0 Succeeded w1, 1 attempt", "map 1 Running w1, 1 attempt",
                               "map 2 Running w1, 1 attempt", "map 3 Waiting –", "reduce 0 Waiting –"])
-            for width in (360, 1440):
-                browser.emulate(width, "light")
-                wait_for(lambda: browser.run("return [...document.querySelectorAll('html, .card')]"
-                                             ".every((e) => e.scrollWidth <= e.clientWidth)"), f"it fits into {width}")
+            browser.check_layouts("tasks")
             self.assertEqual(browser.errors(), [])
         self.assertEqual(json.loads(self.member.get("/status/report")[1])["jobs"]["jobs"][0]["id"], job)
 

@@ -215,6 +215,21 @@ class Rights(unittest.TestCase):
             return outcome_of(text, {200: None, 503: "UNAVAILABLE"}.get(status, text))
         self.walk("gRPC", self.paths, make, only=paths, certified="anybody")
 
+    def test_console(self):
+        calls = [call for file in (ROOT / "src").rglob("console*.cc")
+                 for call in declared(file, r'Add(?:Read|Change)\(\s*"(.*?)"')]
+        forms = {"nodes": "key=/a", "objects": "target=data&key=a/absent&seconds=1", "fs": "target=home&key=.",
+                 "volume": "target=ledger"}
+
+        def make(store, caller, call):
+            form = {**forms, "keys": f"target={store}&key=a/absent&revision=1"}.get(call.split("/")[0], "")
+            status, text = self.cluster.http(caller, f"/status/call/{call}", form)
+            return {200: OK, 401: REFUSED, 403: REFUSED, 503: "UNAVAILABLE"}.get(status, text)
+        self.cluster.client(key=self.root.key).put("data").ok()
+        for store in ("default", "shop", "shards"):
+            only = [call for call in calls if store == "default" or call.startswith("keys")]
+            self.walk("Console", calls, lambda *given: make(store, *given), only, idle="user")
+
     def test_http(self):
         paths = [path for folder in ("src/services/etcd", "src/program") for file in (ROOT / folder).rglob("*.cc")
                  if "_test" not in file.name for path in declared(file, r'(?:HandleHttp|std::pair)\(\s*"(/.*?)"')]

@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 """The page of the buckets in a real browser. With CAIRN_SCREENSHOTS, it saves pictures in that folder."""
 
-import base64
 import os
-import pathlib
 import unittest
 
 import needs
@@ -25,21 +23,9 @@ class Buckets(unittest.TestCase):
         cls.s3 = cls.cluster.client(region="home")
         cls.s3.put("photos").ok()
 
-    def picture(self, name):
-        for width, scheme in ((360, "dark"), (1280, "light")):
-            self.browser.emulate(width, scheme, height=1400 if name == "status" else 600)
-            wait_for(lambda: self.browser.run("return document.body.scrollWidth <= innerWidth"), "the page fits")
-            if folder := os.environ.get("CAIRN_SCREENSHOTS"):
-                image = base64.b64decode(self.browser.call("/screenshot"))
-                pathlib.Path(folder, f"{name}-{width}.png").write_bytes(image)
-
     def log_in(self, secret):
         self.browser.run("document.getElementById('user').value = arguments[0]", self.cluster.key.id)
         self.browser.type("#password", secret + "\n")
-
-    def follow(self, text):
-        self.browser.wait_for_text("a", text)
-        self.browser.run("[...document.links].find((a) => a.innerText === arguments[0]).click()", text)
 
     def test_browses_uploads_and_downloads(self):
         browser, folder = self.browser, self.cluster.folder
@@ -47,20 +33,23 @@ class Buckets(unittest.TestCase):
             self.s3.put(f"photos/{key}", key.encode()).ok()
         browser.call("/goog/cdp/execute", {"cmd": "Browser.setDownloadBehavior",
                                            "params": {"behavior": "allow", "downloadPath": str(folder / "saved")}})
-        browser.open(self.cluster.members[0].client_url())
+        browser.open(self.cluster.members[0].client_url() + "/#/disks")
         browser.wait_for_text("#disks", "free")
-        browser.wait_for_text("#extents", "Missing copies")
-        self.picture("status")
-        self.follow("Browse the buckets")
+        browser.wait_for_text(".facts", "Missing copies")
+        browser.check_layouts("disks")
+        for text in ("Buckets", "photos", "Upload with a key"):
+            browser.choose(text)
         browser.wait_for_text("#login", "Access key")
         self.log_in("wrong")
         browser.wait_for_text("#refusal", "check the secret key")
-        self.picture("login")
+        browser.check_layouts("login")
         self.log_in(self.cluster.key.secret)
-        self.follow("photos/")
-        self.follow("../")
+        browser.choose("Buckets")
+        browser.wait_for_text("#entries", "photos/")
+        browser.choose("photos/")
+        browser.choose("../")
         browser.wait_for_text("#entries", MARKUP)
-        self.follow("report.txt")
+        browser.choose("report.txt")
         saved = folder / "saved" / "report.txt"
         wait_for(lambda: saved.exists() and saved.read_text() == "../report.txt", "the download is saved")
 
@@ -74,7 +63,7 @@ class Buckets(unittest.TestCase):
         browser.type("#files", str(saved))
         browser.wait_for_text("#uploads", "it exists already")
         self.assertEqual(self.s3.read("photos/../report.txt"), b"../report.txt")
-        self.picture("folder")
+        browser.check_layouts("folder")
         self.assertEqual(browser.errors(), [])
 
     def test_a_stored_page_has_another_origin(self):

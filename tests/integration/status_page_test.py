@@ -22,17 +22,6 @@ class Page(unittest.TestCase):
     def setUpClass(cls):
         cls.browser = cls.enterClassContext(Browser())
 
-    def check_layouts(self):
-        backgrounds = set()
-        for width in (360, 800, 1440):
-            for scheme in ("light", "dark"):
-                self.browser.emulate(width, scheme)
-                wait_for(lambda: self.browser.run("return [...document.querySelectorAll('html, .card')]"
-                                                  ".every((e) => e.scrollWidth <= e.clientWidth)"),
-                         f"everything fits into {width} pixels")
-                backgrounds.add(self.browser.run("return getComputedStyle(document.body).backgroundColor"))
-        self.assertEqual(len(backgrounds), 2)
-
     def check_policy(self, origin):
         self.assertEqual([error for error in self.browser.errors() if origin in error], [])
         asked = self.browser.run("return performance.getEntriesByType('resource').map((e) => new URL(e.name).origin)")
@@ -42,8 +31,7 @@ class Page(unittest.TestCase):
         self.browser.open("about:blank")
 
     def check_charts(self):
-        self.assertEqual(self.browser.text("figcaption strong").splitlines(),
-                         ["Writes", "Reads", "Latency", "Lag", "Disk sync", "Data", "Log", "Keys"])
+        self.browser.choose("Keys")
         self.browser.wait_for_text("figure:last-child li", "keys 20")
         self.assertTrue(self.browser.run("return [...document.querySelectorAll('figure')]"
                                          ".every((chart) => chart.querySelector('.line[d^=M]'))"))
@@ -53,15 +41,16 @@ class Page(unittest.TestCase):
         self.assertEqual(self.browser.text("[aria-pressed=true]"), "1 hour")
 
     def check_services(self):
-        self.assertEqual(self.browser.text("#services"), "")
         mail = {"name": "Mail", "members": ["m1", "m2"], "requests_per_second": 12.5, "request_ms": None,
                 "figures": [{"name": "boxes", "value": 1234}]}
         shown = self.browser.run("""return (async () => {
-            const { showReport } = await import("/status/report.js");
-            showReport({ ...await (await fetch("/status/report")).json(), services: [arguments[0]] });
-            return document.querySelector("#services tbody").innerText;
+            const { open } = await import("/status/overview.js");
+            const report = { ...await (await fetch("/status/report")).json(), services: [arguments[0]] };
+            const root = document.createElement("div");
+            open({ root, report, tiles: [], signal: AbortSignal.abort() })(report);
+            return root.querySelector("figure").textContent;
         })()""", mail)
-        self.assertEqual(shown.split(), ["Mail", "12.5", "boxes:", "1,234", "m1,", "m2"])
+        self.assertRegex(shown, "^Mail.*boxes: 1,234")
 
     def check_shards(self):
         self.assertEqual(self.browser.text("#shards"), "")
@@ -71,8 +60,8 @@ class Page(unittest.TestCase):
         shop = {**shard, "name": "shop", "kind": "sharded", "alarms": [], "revision": 5, "quota_bytes": None,
                 "backup_ms": None, "shards": [shard]}
         shown = self.browser.run("""return (async () => {
-            const { showReport } = await import("/status/report.js");
-            showReport({ ...await (await fetch("/status/report")).json(), store_count: 1, stores: [arguments[0]] });
+            const { copiesOf } = await import("/status/stores.js");
+            document.getElementById("page").append(copiesOf(arguments[0]));
             return document.querySelector("#shards tbody").innerText;
         })()""", shop)
         self.assertEqual(" ".join(shown.split()),
@@ -85,28 +74,32 @@ class Page(unittest.TestCase):
         for member in cluster.members:
             member.initial_cluster = member.initial_cluster.replace("m3=", MARKUP + "=")
         with cluster:
+            browser.emulate(1280, "light")
             cluster.write(20, "before the page opens")
             wait_for(lambda: any(s["load"]["writes_per_second"] for s in json.loads(m1.get("/status/history")[1])),
                      "the writes are in the history")
             browser.open(m1.client_url())
             browser.wait_for_text("#verdict", "The cluster serves")
             browser.wait_for_text("#members", "Leader")
-            browser.wait_for_text("#events", "leads in term")
+            browser.choose("All events")
+            browser.wait_for_text("#details #events", "leads in term")
             self.assertEqual(browser.text("#members .key").splitlines(), [MARKUP, "m1", "m2"])
-            browser.wait_for_text("#machines", "iB")
-            browser.wait_for_text("#backups", "whole cluster: none is known")
+            browser.choose(MARKUP)
+            browser.wait_for_text("#summary", "Free for the data")
+            browser.check_layouts("member")
             self.check_charts()
             self.check_services()
             self.check_shards()
             cluster.create_store("shop")
-            browser.wait_for_text("#stores", "(leader)")
+            browser.wait_for_text("#stores", "shop")
+            browser.choose("Overview")
 
             m3.kill()
             browser.wait_for_text("#verdict", "Degraded")
             browser.wait_for_text("#problems", f"m1 has not reached {MARKUP}")
             m2.kill()
             browser.wait_for_text("#problems", "There is no majority")
-            self.check_layouts()
+            browser.check_layouts("failing")
 
             m1.kill()
             browser.wait_for_text("#offline", m2.client_url())

@@ -1,4 +1,4 @@
-// What a service's pages in the console ask the member (docs/internals/console.md). The process
+// What a service's pages in the console ask the member (docs/operating/console.md). The process
 // finds out who calls, and writes the audit log. The service judges the rights.
 #pragma once
 

@@ -2,23 +2,34 @@
 
 import { html, show, svg } from "./dom.js";
 import { clock, compact, millis, number, size } from "./format.js";
-import { colour, tone } from "./report.js";
+import { get } from "./member.js";
+import { section, tone } from "./parts.js";
 
-export const SAMPLE_MS = 5000;
+const SAMPLE_MS = 5000;
 const GAP_MS = 2.5 * SAMPLE_MS; // samples further apart are not joined
 const MINUTE_MS = 60_000;
-const [HEIGHT, TOP, BOTTOM, LEFT, RIGHT] = [144, 10, 122, 54, 4];
+const [HEIGHT, TOP, BOTTOM, LEFT, RIGHT] = [112, 10, 90, 48, 4];
+const RANGES = { "5 min": 5, "15 min": 15, "1 hour": 60 };
 
-const ofLoad = (name, field, paint) => ({ name, paint, value: (sample) => sample.load[field] });
-const rates = (calls, paint) => () => [
-  ofLoad("done", `${calls}_per_second`, paint),
-  { ...ofLoad("failed", `failed_${calls}_per_second`, "bad"), unlessZero: true },
-];
-const ofMembers = (field) => (members) => members.map(({ id, name }, i) => ({
-  name,
-  paint: colour(i),
-  value: (sample) => sample.members.find((member) => member.id === id)?.[field] ?? null,
-}));
+let hour = []; // its samples
+let chosenMinutes = null;
+
+// Samples outlive a restart of the member, but not another cluster or a clock that was set back.
+export async function fetchSamples(report, before) {
+  if (report.cluster_id !== before?.cluster_id || report.time_ms < before.time_ms) hour = [];
+  const latest = hour.at(-1)?.time_ms ?? 0;
+  if (report.time_ms - latest < SAMPLE_MS) return;
+  const more = await get(`history?after=${latest}`);
+  hour = [...hour, ...more].filter((sample) => sample.time_ms >= report.time_ms - 60 * MINUTE_MS);
+}
+
+export function requestLines(service, paint) {
+  const of = (field) => (sample) => sample.services?.find(({ name }) => name === service)?.[field] ?? null;
+  return [
+    { name: "all", paint, value: of("requests_per_second") },
+    { name: "failed", paint: "bad", value: of("failed_per_second"), unlessZero: true },
+  ];
+}
 
 // A scale has the values of its grid, and says where a value is: 0 at the bottom, 1 at the top.
 const linear = (top) => ({ grid: [0, top / 2, top], place: (value) => value / top });
@@ -36,21 +47,8 @@ function logarithmic(most) {
 }
 
 const COUNT = { format: number, axis: compact, scale: decimal };
-const TIME = { format: millis, axis: millis, scale: logarithmic };
-const BYTES = { format: size, axis: size, scale: binary };
-
-const CHARTS = [
-  { title: "Writes", unit: "calls a second", ...COUNT, filled: true, lines: rates("writes", colour(0)) },
-  { title: "Reads", unit: "calls a second", ...COUNT, filled: true, lines: rates("reads", colour(1)) },
-  { title: "Latency", unit: "mean", ...TIME,
-    lines: () => [ofLoad("writes", "write_ms", colour(0)), ofLoad("reads", "read_ms", colour(1))] },
-  { title: "Lag", unit: "entries", ...COUNT, lines: ofMembers("lag") },
-  { title: "Disk sync", unit: "mean", ...TIME, lines: ofMembers("sync_ms") },
-  { title: "Data", unit: "size", ...BYTES, lines: ofMembers("data_bytes") },
-  { title: "Log", unit: "size", ...BYTES, lines: ofMembers("log_bytes") },
-  { title: "Keys", unit: "", ...COUNT, filled: true,
-    lines: () => [{ name: "keys", paint: colour(0), value: (sample) => sample.keys }] },
-];
+export const TIME = { format: millis, axis: millis, scale: logarithmic };
+export const BYTES = { format: size, axis: size, scale: binary };
 
 function roundUp(value) {
   const power = 10 ** Math.floor(Math.log10(value));
@@ -71,19 +69,20 @@ function runs(samples, key) {
 
 class Chart {
   constructor(kind) {
-    this.kind = kind;
+    this.kind = { ...COUNT, ...kind };
+    this.head = html("p");
     this.time = html("time");
     this.plot = svg("g");
     this.cursor = svg("g");
     this.picture = svg("svg", { height: HEIGHT, "aria-hidden": true }, this.plot, this.cursor);
     this.legend = html("ul");
     this.element = html("figure", { class: "card", tabindex: 0 },
-      html("figcaption", {}, html("strong", {}, kind.title), html("small", {}, kind.unit), this.time),
-      this.picture, this.legend);
+      html("figcaption", {}, html("strong", {}, kind.title), this.time),
+      this.head, this.picture, html("footer", {}, this.legend, html("small", {}, kind.unit)));
   }
 
-  draw(samples, members, from, to) {
-    this.lines = this.kind.lines(members).filter((line) => !line.unlessZero || samples.some(line.value));
+  draw(samples, report, from, to) {
+    this.lines = this.kind.lines(report).filter((line) => !line.unlessZero || samples.some(line.value));
     const scale = this.kind.scale(Math.max(0, ...this.lines.flatMap((line) => samples.map(line.value))));
     const width = this.picture.getBoundingClientRect().width - LEFT - RIGHT;
     if (width <= 0) return;
@@ -144,12 +143,21 @@ class Chart {
   }
 }
 
+// A kind has a title, a unit and `lines(report)`. It may have a scale, and `head(report)` for figures above it.
 export class Charts {
-  #charts = CHARTS.map((kind) => new Chart(kind));
+  #charts;
+  #ranges = html("div", { id: "ranges", role: "group", "aria-label": "Time shown" }, Object.entries(RANGES)
+    .map(([name, value]) => html("button", { type: "button", value, onclick: () => this.#draw(value) }, name)));
+  #report;
+  #drawn; // `hour` at that time
   #shown = [];
   #marked; // the sample under the cursor
 
-  constructor(parent) {
+  constructor(name, signal, kinds) {
+    const parent = html("div", { id: "charts", class: kinds[0].head ? "tiles" : "" });
+    this.element = html("div", {}, section(name, this.#ranges), parent);
+    this.#charts = kinds.map((kind) => new Chart(kind));
+    window.addEventListener("resize", () => this.#draw(), { signal });
     for (const chart of this.#charts) {
       const on = (type, listener) => chart.element.addEventListener(type, listener);
       on("pointerdown", (event) => this.#point(chart, event));
@@ -161,11 +169,22 @@ export class Charts {
     }
   }
 
-  draw(samples, report, minutes) {
-    const to = Math.max(report.time_ms, samples.at(-1)?.time_ms ?? 0);
+  update(report) {
+    this.#report = report;
+    for (const chart of this.#charts) show(chart.head, chart.kind.head?.(report));
+    if (this.#drawn !== hour) this.#draw();
+  }
+
+  #draw(choice = chosenMinutes) {
+    [this.#drawn, chosenMinutes] = [hour, choice];
+    const to = Math.max(this.#report.time_ms, hour.at(-1)?.time_ms ?? 0);
+    // Until the reader chooses: the shortest range that holds everything.
+    const age = (to - (hour[0]?.time_ms ?? to)) / MINUTE_MS;
+    const minutes = choice ?? Object.values(RANGES).find((range) => range >= age) ?? 60;
+    for (const each of this.#ranges.children) each.ariaPressed = Number(each.value) === minutes;
     const from = to - minutes * MINUTE_MS;
-    this.#shown = samples.filter((sample) => sample.time_ms >= from);
-    for (const chart of this.#charts) chart.draw(this.#shown, report.members, from, to);
+    this.#shown = hour.filter((sample) => sample.time_ms >= from);
+    for (const chart of this.#charts) chart.draw(this.#shown, this.#report, from, to);
     this.#mark(this.#shown.find((sample) => sample === this.#marked));
   }
 

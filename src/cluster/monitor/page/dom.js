@@ -5,7 +5,10 @@ export const byId = (id) => document.getElementById(id);
 const present = (children) => children.flat().filter(Boolean);
 
 function fill(element, attributes, children) {
-  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  for (const [name, value] of Object.entries(attributes)) {
+    if (typeof value === "function") element[name] = value;
+    else element.setAttribute(name, value);
+  }
   element.append(...present(children));
   return element;
 }
@@ -22,7 +25,7 @@ export function show(parent, ...children) {
     const old = parent.childNodes[i];
     if (!old) parent.append(node);
     else if (!old.cloneNode().isEqualNode(node.cloneNode())) old.replaceWith(node);
-    else if (old instanceof Element) show(old, ...node.childNodes);
+    else if (old instanceof Element) show(Object.assign(old, { onclick: node.onclick }), ...node.childNodes);
   });
   while (parent.childNodes.length > wanted.length) parent.lastChild.remove();
 }

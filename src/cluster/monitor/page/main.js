@@ -1,28 +1,91 @@
-// Keeps the page up to date, and says so when it is not.
+// Shows the page of the address, keeps it up to date, and says so when it is not.
 
-import { Charts, SAMPLE_MS } from "./charts.js";
-import { byId, html, show } from "./dom.js";
-import { clock } from "./format.js";
+import * as backups from "./backups.js";
+import { fetchSamples } from "./charts.js";
+import * as disks from "./disks.js";
+import { byId, html, show, svg } from "./dom.js";
+import * as fileSystems from "./file_systems.js";
+import { clock, sentence, word } from "./format.js";
+import * as jobs from "./jobs.js";
+import * as keys from "./keys.js";
+import * as manual from "./manual.js";
 import * as member from "./member.js";
-import { showReport } from "./report.js";
+import * as members from "./members.js";
+import * as nodes from "./nodes.js";
+import * as objects from "./objects.js";
+import * as overview from "./overview.js";
+import { badge, consoleAt, link } from "./parts.js";
+import * as raft from "./raft.js";
+import * as volumes from "./volumes.js";
 
 const REFRESH_MS = 1000;
-const HOUR_MS = 3_600_000;
 
-const charts = new Charts(byId("charts"));
-const ranges = [...byId("ranges").children];
+// The first part of the address, the name, the module and the icon. A text is a heading in the menu.
+const MENU = [
+  ["", "Overview", overview, "M3 3h6v8H3zM13 3h6v4h-6zM13 11h6v8h-6zM3 15h6v4H3z"],
+  "Data",
+  ["stores", "Keys", keys, "M10 12a4 4 0 1 0 .1.1L19 3M15 7l3 3"],
+  ["zookeeper", "ZooKeeper", nodes, "M8 3h6v4H8zM2 15h6v4H2zM14 15h6v4h-6zM11 7v4M5 15v-4h12v4"],
+  ["buckets", "Buckets", objects, "M3 5c0-3 16-3 16 0S3 8 3 5l2 12c0 3 12 3 12 0l2-12"],
+  ["fs", "File systems", fileSystems, "M2 4h6l2 3h10v11H2z"],
+  ["volumes", "Volumes", volumes, "M4 5c0-3 14-3 14 0S4 8 4 5v12c0 3 14 3 14 0V5M4 11c0 3 14 3 14 0"],
+  ["jobs", "Jobs", jobs, "M6 3l12 8-12 8z"],
+  "Cluster",
+  ["members", "Members", members, "M3 3h16v6H3zM3 13h16v6H3zM6 6h1M6 16h1"],
+  ["raft", "Raft", raft, "M3 5h16M3 11h16M3 17h9"],
+  ["disks", "Disks", disks, "M2 12l3-8h12l3 8v6H2zh18M15 15h1"],
+  ["backups", "Backups", backups, "M2 4h18v4H2zM4 8v11h14V8M9 12h4"],
+  ["manual", "Manual", manual, "M11 6Q7 3 2 4v13q5-1 9 2q4-3 9-2V4q-5-1-9 2v13"],
+];
+const PAGES = MENU.filter(Array.isArray);
+const TILES = PAGES.filter(([, , { tile }]) => tile).map(([at, title, { tile }]) => ({ at, title, ...tile }));
+
 let report = null;
-let samples = [];
-let chosenRange = null;
+let page = null;
 let wake = () => {};
 
-function drawCharts() {
-  if (!report) return;
-  // Until the reader chooses: the shortest range that holds everything.
-  const minutes = samples.length > 0 ? (report.time_ms - samples[0].time_ms) / 60_000 : 0;
-  const range = chosenRange ?? ranges.find((button) => Number(button.value) >= minutes) ?? ranges.at(-1);
-  for (const button of ranges) button.setAttribute("aria-pressed", button === range);
-  charts.draw(samples, report, Number(range.value));
+function place() {
+  try {
+    return location.hash.slice(2).split("/").map(decodeURIComponent);
+  } catch {
+    return ["?"];
+  }
+}
+
+function menuEntry(entry, section) {
+  if (!Array.isArray(entry)) return html("small", {}, entry);
+  const [at, name, , d] = entry;
+  return html("a", { href: `#/${at}`, "aria-current": at === section && "page" },
+    svg("svg", { viewBox: "0 0 22 22", "aria-hidden": true }, svg("path", { d })), name);
+}
+
+function openPage() {
+  page?.left.abort();
+  document.querySelector("dialog")?.close();
+  const [section, ...path] = place();
+  const [, name = "No such page", module] = PAGES.find(([at]) => at === section) ?? [];
+  const [root, left] = [html("div", {}, !module && html("h1", {}, name)), new AbortController()];
+  show(byId("menu"), MENU.map((entry) => menuEntry(entry, section)));
+  show(byId("trouble"));
+  byId("page").replaceChildren(root);
+  byId("menu").scrollLeft = byId("menu").querySelector("[aria-current=page]")?.offsetLeft - 100;
+  page = { name: path.findLast(Boolean) ?? name, left };
+  page.update = module?.open({ root, path, signal: left.signal, report, tiles: TILES });
+}
+
+// A page that waits for its data does not hold up the report.
+async function updatePage(shown) {
+  document.title = `${shown.name} · ${word(report.health)} · Cairn`;
+  if (shown.busy) return;
+  shown.busy = true;
+  let trouble = "";
+  try {
+    await shown.update?.(report);
+  } catch ({ message }) {
+    trouble = sentence(message);
+  }
+  shown.busy = false;
+  if (shown === page) show(byId("trouble"), trouble);
 }
 
 // `state` is "live", "offline" or "login".
@@ -31,9 +94,9 @@ function enter(state) {
   document.body.className = state;
   byId("login").hidden = state !== "login";
   byId("offline").hidden = state !== "offline";
-  byId("cluster").hidden = !report;
+  byId("cluster").hidden = byId("skip").hidden = !report;
   byId("logout").hidden = state === "login" || !member.hasSession();
-  show(byId("live"), state === "live" && html("span", { class: "key good" }, `Live ${clock(report.time_ms)}`));
+  show(byId("live"), state === "live" && [link([""], badge(report.health)), `Live ${clock(report.time_ms)}`]);
   if (asks) byId("user").focus();
 }
 
@@ -47,24 +110,25 @@ function showFailure({ status, message }) {
   document.title = "No report · Cairn";
   show(byId("offline"),
     html("h1", {}, `No report from ${report?.seen_from ?? location.host}`),
-    html("p", {}, `${message[0].toUpperCase()}${message.slice(1)}. This page keeps trying.`,
+    html("p", {}, `${sentence(message)} This page keeps trying.`,
       report && ` Everything below is from ${clock(report.time_ms)}.`),
     others.length > 0 && html("p", {}, "The other members have this page too:",
-      others.flatMap((url) => [" ", html("kbd", {}, url)])));
+      others.flatMap((url) => [" ", consoleAt(url)])));
   enter("offline");
 }
 
 async function refresh() {
-  const next = await member.report();
-  // Samples outlive a restart of the member, but not another cluster or a clock that was set back.
-  if (next.cluster_id !== report?.cluster_id || next.time_ms < report.time_ms) samples = [];
-  const latest = samples.at(-1)?.time_ms ?? 0;
-  const more = next.time_ms - latest >= SAMPLE_MS ? await member.history(latest) : [];
-  samples = [...samples, ...more].filter((sample) => sample.time_ms >= next.time_ms - HOUR_MS);
+  const next = await member.get("report?stores=all");
+  await fetchSamples(next, report);
   report = next;
   enter("live");
-  showReport(report);
-  if (more.length > 0 || samples.length === 0) drawCharts();
+  show(byId("where"), "Cluster ", html("code", {}, report.cluster_id), ", seen from ",
+    html("strong", {}, report.seen_from));
+  if (!page) {
+    member.me().then(({ name }) => show(byId("me"), name));
+    openPage();
+  }
+  updatePage(page);
 }
 
 async function follow() {
@@ -72,7 +136,8 @@ async function follow() {
     await refresh().catch(showFailure);
     await new Promise((resolve) => {
       wake = resolve;
-      setTimeout(resolve, REFRESH_MS);
+      // A long report costs the member more. A refusal is a line in its audit log.
+      setTimeout(resolve, REFRESH_MS * (byId("login").hidden ? 1 + (report?.store_count ?? 0) / 100 : 30));
     });
   }
 }
@@ -84,18 +149,20 @@ byId("login").addEventListener("submit", async (event) => {
   show(byId("refusal"));
   try {
     await member.logIn(byId("user").value, password);
+    byId("login").hidden = true;
     wake();
   } catch ({ message }) {
     show(byId("refusal"), `The login failed: ${message}.`);
   }
 });
 byId("logout").addEventListener("click", () => member.logOut().then(() => location.reload()));
-for (const button of ranges) {
-  button.addEventListener("click", () => {
-    chosenRange = button;
-    drawCharts();
-  });
-}
-window.addEventListener("resize", drawCharts);
+byId("skip").addEventListener("click", () => byId("page").focus());
+window.addEventListener("hashchange", () => {
+  if (!report) return;
+  openPage();
+  updatePage(page);
+  byId("page").focus({ preventScroll: true });
+  scrollTo(0, 0);
+});
 document.addEventListener("visibilitychange", () => wake());
 follow();

@@ -1,5 +1,7 @@
 // Asks the member that served this page, and nobody else.
 
+import { asText, percent, utf8 } from "./bytes.js";
+
 const PATIENCE_MS = 5000;
 const LOGIN_PATIENCE_MS = 60_000; // a busy member checks passwords last
 const KEY = `cairn-session ${new URL(".", location).pathname}`;
@@ -21,36 +23,51 @@ const kept = (() => {
   }
 })();
 
-async function call(method, path, authorization = kept[KEY]) {
+async function send(method, path, authorization = kept[KEY], form) {
   let answer, body;
   try {
     answer = await fetch(`status/${path}`, {
       method,
-      headers: authorization ? { authorization } : {},
+      headers: { "client-api-version": "console", ...(authorization && { authorization }) },
+      body: form,
       cache: "no-store",
       signal: AbortSignal.timeout(method === "GET" ? PATIENCE_MS : LOGIN_PATIENCE_MS),
       keepalive: method === "DELETE", // the page may load again meanwhile
     });
     body = await answer.json();
   } catch {
-    throw new Failure(0, "it does not answer");
+    throw new Failure(0, "the member does not answer");
   }
   if (!answer.ok) throw new Failure(answer.status, body.error);
   return body;
 }
 
-export const get = (path) => call("GET", path);
-export const report = () => call("GET", "report");
-export const history = (afterMs) => call("GET", `history?after=${afterMs}`);
+export const get = (path) => send("GET", path);
 export const hasSession = () => KEY in kept;
 
+// A call of a service (console.h). `bytes` are parameters in the form of bytes.js.
+export function call(name, texts = {}, bytes = {}) {
+  const all = [...Object.entries(texts).map(([key, text]) => [key, utf8(text ?? "")]), ...Object.entries(bytes)];
+  return send("POST", `call/${name}`, kept[KEY], all.map(([key, each]) => `${key}=${percent(each)}`).join("&"));
+}
+
+export const me = () => call("me").catch(() => ({ readable: [] }));
+
+// The user's rights to read below `root`. They are only hints: the member judges each call.
+export async function readable(root) {
+  return (await me()).readable.flatMap(({ key: encoded, single }) => {
+    const [whole, key] = [atob(encoded), atob(encoded).slice(root.length)];
+    const below = root ? whole.startsWith(root) : !whole.startsWith("/cairn/");
+    return key && below ? { key, single, text: asText(key) } : [];
+  });
+}
+
 export async function logIn(user, password) {
-  const bytes = new TextEncoder().encode(`${user}:${password}`);
-  kept[KEY] = (await call("POST", "session", `Basic ${btoa(String.fromCharCode(...bytes))}`)).session;
+  kept[KEY] = (await send("POST", "session", `Basic ${btoa(utf8(`${user}:${password}`))}`)).session;
 }
 
 export async function logOut() {
   const session = kept[KEY];
   delete kept[KEY];
-  await call("DELETE", "session", session).catch(() => {}); // it also ends by itself
+  await send("DELETE", "session", session).catch(() => {}); // it also ends by itself
 }

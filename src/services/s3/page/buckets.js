@@ -1,7 +1,7 @@
 // Browses buckets. The place is the address's fragment: "", or "bucket/" and a prefix.
 
 import { byId, html, show, table } from "./dom.js";
-import { clock, size } from "./format.js";
+import { day, size } from "./format.js";
 import * as s3 from "./s3.js";
 
 let shown = { folder: "", entries: [] };
@@ -16,7 +16,6 @@ function place() {
 }
 
 const linkTo = (folder, name) => html("a", { href: `#${encodeURIComponent(folder).replaceAll("%2F", "/")}` }, name);
-const day = (time) => `${new Date(time).toLocaleDateString("sv")} ${clock(time)}`;
 
 const COLUMNS = {
   Name: ({ path, bytes }) => {
@@ -24,7 +23,7 @@ const COLUMNS = {
     return bytes === undefined ? linkTo(path, name) : html("a", { href: "#", "data-path": path }, name);
   },
   Size: ({ bytes }) => size(bytes),
-  Time: ({ time }) => (time ? day(time) : "–"),
+  Time: ({ time }) => day(time),
 };
 
 function showFolder() {

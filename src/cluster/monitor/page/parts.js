@@ -1,0 +1,126 @@
+// What the pages are made of.
+
+import { byId, html, show, table } from "./dom.js";
+import { sentence, word } from "./format.js";
+
+// For healths, severities, states and kinds of events.
+const TONES = {
+  good: ["healthy", "ok", "member_up", "alarm_ended", "succeeded", "whole", "live", "latest", "leader"],
+  bad: ["failing", "critical", "down", "stopped", "no_leader", "alarm", "failed", "damaged"],
+  plain: ["note", "started", "membership", "moving", "running", "replaced", "new", "unused", "draining", "drained",
+    "follower", "witness"],
+};
+export const tone = (name) => Object.keys(TONES).find((key) => TONES[key].includes(name)) ?? "warn";
+// The class that gives a member, or another line of a chart, its colour.
+export const colour = (index) => `colour${index % 7}`;
+
+export const badge = (name) => html("span", { class: `badge ${tone(name)}` }, word(name));
+export const small = (...text) => html("small", {}, ...text);
+export const code = (text) => html("code", {}, text);
+export const box = (id) => html("div", { id });
+export const note = (...text) => html("p", { class: "card padded quiet" }, ...text);
+export const bar = (value) => html("progress", { value, "aria-label": `${Math.floor(100 * value)}%` });
+export const button = (name, onclick, style = "") => html("button", { type: "button", class: style, onclick }, name);
+export const field = (name, input) => html("label", {}, name, input);
+export const value = (text) => html("pre", { class: "card", tabindex: 0 }, text || small("Empty"));
+
+export const address = (path) => `#/${path.map(encodeURIComponent).join("/").replaceAll("%2F", "/")}`;
+export const link = (path, name = path.at(-1)) => html("a", { href: address(path) }, html("bdi", {}, name));
+export const manualLink = (page, name = "Read more") => link(["manual", page.replace(/^docs\//, "")], name);
+// This page at another member.
+export const consoleAt = (url) =>
+  (/^https?:\/\//.test(url) ? html("a", { href: `${url}/status${location.hash}` }, url) : url);
+
+const heading = (first, actions) => html("div", { class: "heading" }, first, html("div", {}, ...actions));
+// `above`: a link to the list that has it.
+export const title = (above, name, ...actions) =>
+  heading(html("div", {}, above, html("h1", {}, html("bdi", {}, name))), actions);
+export const section = (name, ...actions) => heading(html("h2", {}, name), actions);
+
+export const fact = (name, text, detail, bad = false) =>
+  html("div", { class: bad ? "bad" : "" }, html("dt", {}, name), html("dd", {}, html("b", {}, text), small(detail)));
+export const facts = (...all) => html("dl", { class: "card facts" }, ...all);
+
+export const rows = (id, columns, items, empty = "None.") => (items.length === 0
+  ? note(empty) : html("div", { class: "card" }, html("table", { id }, table(columns, items))));
+
+// Links to each folder of `path`. `to` gives the place of a prefix.
+export function crumbs(top, path, to) {
+  const parts = path.match(/[^/]*\/|[^/]+/g) ?? [];
+  return html("span", { class: "crumbs" }, link(to(""), top),
+    parts.map((part, i) => link(to(parts.slice(0, i + 1).join("")), part)));
+}
+
+export function search(name, submit, text = "") {
+  const input = html("input", { type: "search", placeholder: name, "aria-label": name, value: text });
+  const onsubmit = (event) => {
+    event.preventDefault();
+    submit(input.value);
+  };
+  return html("form", { role: "search", onsubmit }, input);
+}
+
+// Says what has failed. After a refusal, `places` gives links to what the user may see instead.
+export async function failure({ status, message }, places = () => []) {
+  const others = status === 403 ? await places() : [];
+  return html("p", { class: "card padded", role: "alert" }, sentence(message),
+    others.length > 0 && [" You may read:", ...others.flatMap((place) => [" ", place])]);
+}
+
+// A table that comes page by page. `load(next)` gives { items, next }. Returns a function that begins anew.
+export function pages(parent, { columns, load, empty, places }) {
+  let newest = 0;
+  async function more(before, from) {
+    const number = ++newest;
+    const page = await load(from).catch(async (why) => ({ items: [], next: from, error: await failure(why, places) }));
+    if (number !== newest) return;
+    const items = [...before, ...page.items];
+    show(parent, (items.length > 0 || !page.error) && rows("rows", columns, items, empty), page.error,
+      page.next && html("p", { id: "more" }, button("Show more", () => more(items, page.next))));
+  }
+  show(parent, note("Loading…"));
+  more([]);
+  return () => more([]);
+}
+
+// Returns a function that shows what `load` gives. It asks no more after a refusal.
+export function live(parent, load) {
+  let refused = false;
+  return async (...given) => {
+    if (refused) return;
+    show(parent, await load(...given).catch((why) => {
+      refused = why.status === 403;
+      return failure(why);
+    }));
+  };
+}
+
+// Runs `act` only after the user's yes. It stays open if that fails, or gives something to show.
+export function ask(question, content, verb, act) {
+  const deletes = verb === "Delete";
+  const outcome = html("div", { role: "alert" });
+  const no = button("Cancel", () => dialog.close());
+  const yes = html("button", { class: deletes ? "main danger" : "main" }, verb);
+  async function onsubmit(event) {
+    event.preventDefault();
+    yes.disabled = true;
+    const result = await act().catch(({ status, message }) => html("p", { class: "error" }, sentence(message),
+      [0, 503, 504].includes(status) && " It may still take effect."));
+    yes.disabled = false;
+    if (!(result instanceof Node)) return dialog.close();
+    outcome.replaceChildren(result);
+    show(no, "Close");
+    (outcome.querySelector("textarea") ?? no).focus();
+  }
+  function onclose() {
+    dialog.remove();
+    if (document.activeElement === document.body) byId("page").focus({ preventScroll: true });
+  }
+  const dialog = html("dialog", { class: "card padded", "aria-label": question, onclose },
+    html("form", { onsubmit }, html("h2", {}, question), content, outcome, html("footer", {}, no, yes)));
+  document.body.append(dialog);
+  dialog.showModal();
+}
+
+export const deleteButton = (what, name, effect, act) => button("Delete", () => ask(`Delete this ${what}?`,
+  [html("strong", {}, html("bdi", {}, name)), html("p", {}, effect)], "Delete", act), "danger");

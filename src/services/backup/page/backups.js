@@ -1,0 +1,34 @@
+// The backups in this member's repository, and when each store was last saved.
+
+import { show } from "./dom.js";
+import { ago, day, number, size, span, word } from "./format.js";
+import { call } from "./member.js";
+import { badge, box, code, fact, facts, live, manualLink, note, rows, section, small, title } from "./parts.js";
+import { allStores, storeLink } from "./stores.js";
+
+async function repository() {
+  const { place, every_seconds, backups, more } = await call("backups");
+  if (!place) return note("This member makes no backups. ", manualLink("operating/backup.md#on-a-schedule"));
+  return [rows("backups", {
+    Backup: (b) => b.name,
+    State: (b) => badge(b.state),
+    Began: (b) => [day(b.time_ms), small(b.by && `on ${b.by}`)],
+    Size: (b) => size(b.bytes),
+    Added: (b) => size(b.added_bytes),
+  }, backups), small(`Every ${span(every_seconds)}, to `, code(place), more > 0 && `. ${number(more)} more are older`)];
+}
+
+export function open({ root }) {
+  const [top, list, bottom] = [box("summary"), box("repository"), box("details")];
+  show(root, title(null, "Backups"), top, section("Repository"), list, section("Stores"), bottom);
+  show(list, note("Loading…"));
+  live(list, repository)();
+  return (report) => {
+    const stores = allStores(report);
+    show(top, facts(fact("Last backup of the whole cluster", ago(report.cluster_backup_ms, report.time_ms)),
+      fact("Stores without a backup", number(stores.filter((store) => !store.backup_ms).length)),
+      report.objects && fact("Deleted bytes that backups hold", size(report.objects.backup_bytes))));
+    show(bottom, rows("stores",
+      { Store: storeLink, Kind: (s) => word(s.kind), "Last backup": (s) => ago(s.backup_ms, report.time_ms) }, stores));
+  };
+}
