@@ -4,7 +4,7 @@
 # A library that is in no row is a unit of its own. So must be those that go into shared libraries.
 # The units must not need each other in a circle.
 
-cairn_unit(children env_child env_guard env_question env_replay env_usage)
+cairn_unit(children env_child env_guard env_machine env_question env_replay env_usage)
 cairn_unit(relay etcd_errors relay)
 cairn_unit(common_state alarm apply auth background leader lease membership placement version witness)
 cairn_unit(member datadir member member_parts service_store)
@@ -41,7 +41,7 @@ cairn_unit(cli cli offline status_command)
 cairn_unit(sim_objects sim_objects sim_disks sim_jobs sim_mount sim_s3)
 cairn_unit(sim_stores sim_primary sim_sharding sim_volumes sim_zookeeper)
 
-cairn_cold(backup backup_service console s3_import)
+cairn_cold(backup backup_service pki_service console s3_import)
 cairn_cold(disks_proto jobs_proto monitor sharding_recovery unit_children unit_cli unit_config unit_etcd_commands
   unit_etcd_files unit_jobs_members unit_mount_wiring unit_s3_commands unit_server unit_settings unit_sharding_reshard
   unit_zookeeper_tools raft_proto)

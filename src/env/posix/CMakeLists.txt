@@ -10,6 +10,7 @@ cairn_test(env_posix_test
 # These are not part of the installed library.
 if(CAIRN_SERVER)
   cairn_library(env_child SOURCES child.cc DEPS cairn_env_posix)
+  cairn_library(env_machine SOURCES machine.cc DEPS cairn_env_posix)
   cairn_library(env_question SOURCES question.cc)
   cairn_library(env_usage SOURCES control_group.cc usage.cc DEPS cairn_env_posix)
   cairn_test(env_usage_test SOURCES control_group_test.cc DEPS cairn_env_usage)

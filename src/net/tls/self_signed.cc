@@ -1,7 +1,9 @@
 #include "src/net/tls/self_signed.h"
 
 #include "src/base/check.h"
+#include "src/base/invalid.h"
 #include "src/net/tls/openssl.h"
+#include "src/net/tls/subject.h"
 
 namespace cairn::tls {
 namespace {
@@ -13,8 +15,10 @@ std::string ToPem(Write write) {
   return TextIn(out);
 }
 
-void AddExtension(X509* certificate, int kind, const std::string& value) {
-  X509_EXTENSION* extension = X509V3_EXT_conf_nid(nullptr, nullptr, kind, value.c_str());
+void AddExtension(X509* certificate, int kind, const std::string& value, X509* issuer = nullptr) {
+  X509V3_CTX context = {};
+  X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
+  X509_EXTENSION* extension = X509V3_EXT_conf_nid(nullptr, &context, kind, value.c_str());
   CHECK(extension != nullptr, value);
   X509_add_ext(certificate, extension, -1);
   X509_EXTENSION_free(extension);
@@ -40,17 +44,59 @@ void SetSerial(X509* certificate) {
   BN_free(number);
 }
 
-}  // namespace
+// The next one in `text`, or null.
+CertificatePtr NextCertificate(const BioPtr& text) {
+  CertificatePtr certificate(PEM_read_bio_X509(text.get(), nullptr, NoPassphrase, nullptr));
+  ERR_clear_error();
+  return certificate;
+}
 
-KeyPair MakeCertificate(const CertificateRequest& request, const KeyPair* issuer) {
-  const KeyPtr key(EVP_EC_gen("P-256"));
+KeyPtr KeyIn(const std::string& pem,
+             decltype(&PEM_read_bio_PUBKEY) read = PEM_read_bio_PrivateKey) {
+  KeyPtr key(read(ReadFrom(pem).get(), nullptr, NoPassphrase, nullptr));
+  ERR_clear_error();
+  return key;
+}
+
+bool BelongTogether(const CertificatePtr& certificate, const KeyPtr& key) {
+  const bool matches = certificate != nullptr && key != nullptr &&
+                       X509_check_private_key(certificate.get(), key.get()) == 1;
+  ERR_clear_error();
+  return matches;
+}
+
+std::string PublicPem(const EVP_PKEY* key) {
+  const BioPtr out(BIO_new(BIO_s_mem()));
+  const bool written = key != nullptr && PEM_write_bio_PUBKEY(out.get(), key) == 1;
+  ERR_clear_error();
+  return written ? TextIn(out) : "";
+}
+
+std::vector<std::string> HostsIn(const X509* certificate) {
+  const std::unique_ptr<GENERAL_NAMES, Freer<GENERAL_NAMES_free>> names(static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
+  std::vector<std::string> hosts;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    const std::string text =  // such as "IP Address:10.0.0.1"
+        ToPem([&](BIO* out) {
+          return GENERAL_NAME_print(out, sk_GENERAL_NAME_value(names.get(), i));
+        });
+    hosts.push_back(text.substr(text.find(':') + 1));
+  }
+  return hosts;
+}
+
+// Without `issuer`, it signs itself.
+Result<std::string> Issue(const CertificateRequest& request, const KeyPtr& key, X509* issuer,
+                          const KeyPtr& signer) {
   const CertificatePtr certificate(X509_new());
-  CHECK(key != nullptr && certificate != nullptr);
+  CHECK(certificate != nullptr);
   X509_set_version(certificate.get(), X509_VERSION_3);
   SetSerial(certificate.get());
   X509_gmtime_adj(X509_getm_notBefore(certificate.get()), Seconds(request.begins_in));
   X509_gmtime_adj(X509_getm_notAfter(certificate.get()), Seconds(request.ends_in));
-  X509_set_pubkey(certificate.get(), key.get());
+  if (key == nullptr || X509_set_pubkey(certificate.get(), key.get()) != 1)
+    return Invalid("the public key is malformed: " + TakeError());
   const auto add = [&](const char* field, const std::string& value) {
     X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate.get()), field, MBSTRING_UTF8,
                                reinterpret_cast<const unsigned char*>(value.data()),
@@ -66,43 +112,67 @@ KeyPair MakeCertificate(const CertificateRequest& request, const KeyPair* issuer
     AddExtension(certificate.get(), NID_key_usage, "critical,digitalSignature,keyEncipherment");
     AddExtension(certificate.get(), NID_ext_key_usage, "serverAuth,clientAuth");
   }
-  EVP_PKEY* signer = key.get();
-  KeyPtr issuer_key;
-  X509_NAME* name = X509_get_subject_name(certificate.get());
-  CertificatePtr issuer_certificate;
-  if (issuer != nullptr) {
-    issuer_certificate.reset(
-        PEM_read_bio_X509(ReadFrom(issuer->certificate).get(), nullptr, nullptr, nullptr));
-    issuer_key.reset(
-        PEM_read_bio_PrivateKey(ReadFrom(issuer->key).get(), nullptr, nullptr, nullptr));
-    CHECK(issuer_certificate != nullptr && issuer_key != nullptr);
-    signer = issuer_key.get();
-    name = X509_get_subject_name(issuer_certificate.get());
+  // Strict clients, such as Python 3.13, demand both identifiers.
+  AddExtension(certificate.get(), NID_subject_key_identifier, "hash");
+  if (issuer != nullptr && X509_get0_subject_key_id(issuer) != nullptr)
+    AddExtension(certificate.get(), NID_authority_key_identifier, "keyid:always", issuer);
+  X509_set_issuer_name(certificate.get(),
+                       X509_get_subject_name(issuer != nullptr ? issuer : certificate.get()));
+  if (X509_sign(certificate.get(), signer.get(), EVP_sha256()) <= 0) return Invalid(TakeError());
+  return ToPem([&](BIO* out) { return PEM_write_bio_X509(out, certificate.get()); });
+}
+
+}  // namespace
+
+KeyPair MakeCertificate(const CertificateRequest& request, const KeyPair* issuer) {
+  const std::string key = MakeKey();
+  if (issuer != nullptr) return {*SignCertificate(request, PublicKeyOf(key), *issuer), key};
+  return {*Issue(request, KeyIn(key), nullptr, KeyIn(key)), key};
+}
+
+std::string MakeKey() {
+  const KeyPtr key(EVP_EC_gen("P-256"));
+  CHECK(key != nullptr);
+  return ToPem([&](BIO* out) {
+    return PEM_write_bio_PrivateKey(out, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+  });
+}
+
+std::string PublicKeyOf(const std::string& key) { return PublicPem(KeyIn(key).get()); }
+
+Result<std::string> SignCertificate(const CertificateRequest& request,
+                                    const std::string& public_key, const KeyPair& issuer) {
+  const KeyPtr signer = KeyIn(issuer.key);
+  const BioPtr listed = ReadFrom(issuer.certificate);
+  while (const CertificatePtr authority = NextCertificate(listed)) {
+    if (BelongTogether(authority, signer))
+      return Issue(request, KeyIn(public_key, PEM_read_bio_PUBKEY), authority.get(), signer);
   }
-  X509_set_issuer_name(certificate.get(), name);
-  CHECK(X509_sign(certificate.get(), signer, EVP_sha256()) > 0);
-  return {ToPem([&](BIO* out) { return PEM_write_bio_X509(out, certificate.get()); }),
-          ToPem([&](BIO* out) {
-            return PEM_write_bio_PrivateKey(out, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
-          })};
+  return Invalid("the key belongs to none of the authorities");
+}
+
+std::optional<Signed> ReadSigned(const std::string& pem, const std::string& authorities) {
+  const CertificatePtr owned = NextCertificate(ReadFrom(pem));
+  X509* const leaf = owned.get();
+  const BioPtr listed = ReadFrom(authorities);
+  while (const CertificatePtr authority = NextCertificate(listed)) {
+    if (leaf == nullptr || X509_verify(leaf, X509_get0_pubkey(authority.get())) != 1) continue;
+    int days = 0, seconds = 0;
+    ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(leaf), X509_get0_notAfter(leaf));
+    return Signed{CommonNameOf(leaf), HostsIn(leaf), PublicPem(X509_get0_pubkey(leaf)),
+                  int64_t{days} * 86'400 + seconds};
+  }
+  return std::nullopt;
 }
 
 bool HasExpired(const std::string& pem) {
-  const CertificatePtr certificate(
-      PEM_read_bio_X509(ReadFrom(pem).get(), nullptr, nullptr, nullptr));
-  ERR_clear_error();
+  const CertificatePtr certificate = NextCertificate(ReadFrom(pem));
   return certificate != nullptr &&
          X509_cmp_time(X509_get0_notAfter(certificate.get()), nullptr) < 0;
 }
 
 bool IsPair(const KeyPair& pair) {
-  const CertificatePtr certificate(
-      PEM_read_bio_X509(ReadFrom(pair.certificate).get(), nullptr, nullptr, nullptr));
-  const KeyPtr key(PEM_read_bio_PrivateKey(ReadFrom(pair.key).get(), nullptr, nullptr, nullptr));
-  const bool matches = certificate != nullptr && key != nullptr &&
-                       X509_check_private_key(certificate.get(), key.get()) == 1;
-  ERR_clear_error();
-  return matches;
+  return BelongTogether(NextCertificate(ReadFrom(pair.certificate)), KeyIn(pair.key));
 }
 
 }  // namespace cairn::tls

@@ -1,6 +1,7 @@
-// Certificates made here: for --auto-tls, and for tests.
+// Certificates made here: for --auto-tls, `cairn init`, and for tests.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,22 @@ struct CertificateRequest {
 
 // Signed by `issuer`, or by itself.
 KeyPair MakeCertificate(const CertificateRequest& request, const KeyPair* issuer = nullptr);
+
+std::string MakeKey();
+// Empty if `key` is not a private key.
+std::string PublicKeyOf(const std::string& key);
+// For a key that stays elsewhere. The issuer may list several certificates; that of its key signs.
+Result<std::string> SignCertificate(const CertificateRequest& request,
+                                    const std::string& public_key, const KeyPair& issuer);
+
+struct Signed {
+  std::string common_name;
+  std::vector<std::string> hosts;
+  std::string public_key;
+  int64_t lifetime_seconds = 0;
+};
+// What a certificate says, if one of the authorities has signed it. It may have expired.
+std::optional<Signed> ReadSigned(const std::string& pem, const std::string& authorities);
 
 // Whether the first certificate in this text was valid until a moment in the past.
 bool HasExpired(const std::string& pem);

@@ -33,6 +33,7 @@ class LinkedStandaloneNode final : public StandaloneNode {
   bool joined() const override {
     return options_.disks.empty() ? !remote_->contact().members.empty() : registered_ > 0;
   }
+  size_t open_disks() const override { return list_.open.size(); }
   Status status() const override { return remote_->status().ok() ? refusal_ : remote_->status(); }
 
   void Begin(env::Address address) override {

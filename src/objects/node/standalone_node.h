@@ -40,6 +40,7 @@ class StandaloneNode {
   virtual Writer writer() = 0;
   // The store has known its disks at least once.
   virtual bool joined() const = 0;
+  virtual size_t open_disks() const = 0;
   // As Remote::status. AlreadyExists: another machine has its name. FailedPrecondition: another has
   // one of its disks. It goes on trying, because the disk may have moved here.
   virtual Status status() const = 0;

@@ -1,6 +1,7 @@
 #include "src/program/admin/lookout.h"
 
 #include "src/cluster/monitor/words.h"
+#include "src/services/common/process_stats.h"
 
 namespace cairn::admin {
 namespace {
@@ -49,6 +50,7 @@ void Lookout::Look() {
 
 void Lookout::ReadCertificates() {
   machine_.clear_certificates();
+  certificates_.clear();
   for (tls::Expiry* const network : {&clients_, &peers_}) {
     for (const tls::Validity& validity : network->Look()) {
       cairnpb::Certificate* const to = machine_.add_certificates();
@@ -58,6 +60,7 @@ void Lookout::ReadCertificates() {
       to->set_begins_ms(validity.begins * 1000);
       to->set_ends_ms(validity.ends * 1000);
       to->set_spare(validity.spare);
+      certificates_.emplace_back(validity).subject = to->subject();
     }
   }
 }
@@ -73,19 +76,7 @@ void Lookout::MeasureLater() {
 }
 
 void Lookout::AddMetrics(frontend::MetricsText* page) const {
-  const auto add_times = [&](const char* name, const char* help, auto time_ms) {
-    for (const cairnpb::Certificate& each : machine_.certificates()) {
-      page->Gauge(name, help, static_cast<double>((each.*time_ms)()) / 1000,
-                  {{"flag", each.flag()},
-                   {"number", std::to_string(each.number())},
-                   {"spare", each.spare() ? "true" : "false"},
-                   {"subject", each.subject()}});
-    }
-  };
-  add_times("cairn_certificate_start_timestamp_seconds", "When it becomes valid, since 1970",
-            &cairnpb::Certificate::begins_ms);
-  add_times("cairn_certificate_expiry_timestamp_seconds", "Its last valid moment, since 1970",
-            &cairnpb::Certificate::ends_ms);
+  frontend::AddCertificateMetrics(certificates_, page);
   const auto add_sizes = [&](const char* name, const char* help, auto bytes) {
     for (const cairnpb::Disk& disk : machine_.disks())
       page->Gauge(name, help, static_cast<double>((disk.*bytes)()), {{"dir", disk.use()}});

@@ -41,6 +41,7 @@ class Lookout {
   const env::Env env_;
   const std::string name_;
   tls::Expiry clients_, peers_;
+  std::vector<tls::Validity> certificates_;
   cairnpb::Machine machine_;
   monitor::RiskLog log_;
   env::TimerId timer_;

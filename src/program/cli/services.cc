@@ -10,6 +10,7 @@
 #include "src/services/jobs/api/api.h"
 #include "src/services/jobs/wiring/service.h"
 #include "src/services/mount/wiring/service.h"
+#include "src/services/pki/service.h"
 #include "src/services/primary/wiring/service.h"
 #include "src/services/s3/wiring/service.h"
 #include "src/services/sharding/wiring/service.h"
@@ -37,7 +38,8 @@ std::span<const frontend::Service> AllServices() {
     std::vector<frontend::Service> all = {
         etcd::AsService(),    zookeeper::AsService(), s3::AsService({jobs::ApiPath({})}),
         mount::AsService(),   volumes::AsService(),   jobs::AsService(),
-        primary::AsService(), sharding::AsService(),  backup::AsService()};
+        primary::AsService(), sharding::AsService(),  backup::AsService(),
+        pki::AsService()};
     for (const auto make : AddedServices()) all.push_back(make());
     return all;
   }();

@@ -83,4 +83,38 @@ double ReadBusySeconds() {
          static_cast<double>(used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1e6 + waited_ns / 1e9;
 }
 
+void AddProcessMetrics(MetricsText* page) {
+  const ProcessStats stats = ReadProcessStats();
+  page->Counter("process_cpu_seconds_total", "CPU time used", stats.cpu_seconds);
+  page->Gauge("process_max_fds", "Maximum number of open files",
+              static_cast<double>(stats.max_fds));
+  page->Gauge("process_open_fds", "Open files", static_cast<double>(stats.open_fds));
+  page->Gauge("process_resident_memory_bytes", "Memory in use",
+              static_cast<double>(stats.resident_bytes));
+  page->Gauge("process_start_time_seconds", "Start of the process, since 1970",
+              stats.start_time_seconds);
+  page->Gauge("process_virtual_memory_bytes", "Address space in use",
+              static_cast<double>(stats.virtual_bytes));
+  page->Gauge("process_virtual_memory_max_bytes", "Maximum address space",
+              static_cast<double>(stats.virtual_max_bytes));
+  page->Gauge("os_fd_limit", "Maximum number of open files", static_cast<double>(stats.max_fds));
+  page->Gauge("os_fd_used", "Open files", static_cast<double>(stats.open_fds));
+}
+
+void AddCertificateMetrics(std::span<const tls::Validity> certificates, MetricsText* page) {
+  const auto add = [&](const char* name, const char* help, int64_t tls::Validity::*time) {
+    for (const tls::Validity& each : certificates) {
+      page->Gauge(name, help, static_cast<double>(each.*time),
+                  {{"flag", each.flag},
+                   {"number", std::to_string(each.number)},
+                   {"spare", each.spare ? "true" : "false"},
+                   {"subject", each.subject}});
+    }
+  };
+  add("cairn_certificate_start_timestamp_seconds", "When it becomes valid, since 1970",
+      &tls::Validity::begins);
+  add("cairn_certificate_expiry_timestamp_seconds", "Its last valid moment, since 1970",
+      &tls::Validity::ends);
+}
+
 }  // namespace cairn::frontend

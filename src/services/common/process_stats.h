@@ -1,7 +1,11 @@
-// The operating system's figures about this process, for metrics.
+// The figures that every kind of process has in its metrics.
 #pragma once
 
 #include <cstdint>
+#include <span>
+
+#include "src/net/tls/expiry.h"
+#include "src/services/common/metrics_text.h"
 
 namespace cairn::frontend {
 
@@ -18,6 +22,8 @@ struct ProcessStats {
 
 // Reads /proc and the resource limits. Takes some microseconds and does not block.
 ProcessStats ReadProcessStats();
+void AddProcessMetrics(MetricsText* page);
+void AddCertificateMetrics(std::span<const tls::Validity> certificates, MetricsText* page);
 // The time in which the calling thread has run, or has waited for a processor. So it rises by one
 // each second while the thread is overloaded, also under a CPU quota.
 double ReadBusySeconds();

@@ -32,6 +32,7 @@ Result<std::unique_ptr<env::FileLock>> TakeScratch(env::FileSystem& files,
   Result<std::vector<std::string>> names = files.List(folder);
   if (!names.ok()) return names.status();
   std::erase(*names, "lost+found");
+  std::erase(*names, "pki");  // from `cairn join`
   if (!names->empty() && std::ranges::count(*names, kLockName) == 0)
     return Invalid(Quoted(folder) + " has other files; give --scratch a new or empty folder");
   auto lock = files.Lock(folder + "/" + kLockName);
@@ -60,7 +61,9 @@ class WorkerProcess {
     // This must come before any thread starts. A lost terminal ends it in order too.
     const env::posix::SignalWatcher signals(real_.loop(), {SIGTERM, SIGINT, SIGHUP},
                                             [this](int signal) { Stop(signal); });
-    if (Status s = external_client_.Open(); !s.ok()) return s;
+    if (Status s = external_client_.Open(std::bind_front(&WorkerProcess::AddMetrics, this));
+        !s.ok())
+      return s;
     Connect();
     Watch();
     real_.loop().Run();
@@ -69,6 +72,10 @@ class WorkerProcess {
 
  private:
   env::FileSystem& files() { return real_.env().files; }
+
+  void AddMetrics(frontend::MetricsText* page) const {
+    page->Gauge("cairn_worker_slots", "Tasks that it can run at once", flags_.slots);
+  }
 
   void Connect() {
     objects::RemoteOptions options{.token = external_client_.token()};
@@ -172,7 +179,8 @@ Status RunWorker(WorkerFlags flags) {
 }
 
 Result<int> RunWorkerCommand(const frontend::Invocation& call) {
-  Result<WorkerFlags> flags = ReadWorkerFlags(call);
+  env::posix::PosixFileSystem files;
+  Result<WorkerFlags> flags = ReadWorkerFlags(files, call);
   if (!flags.ok()) return flags.status();
   std::signal(SIGPIPE, SIG_IGN);
   const bool checks = flags->check;

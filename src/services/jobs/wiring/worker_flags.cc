@@ -65,14 +65,16 @@ std::vector<frontend::FlagGroup> WorkerFlagGroups() {
         {"max-task-processes", "N", "for a task's programs, with their threads", "1024"}},
        "The sandbox",
        /*lenient=*/true},
+      s3::NodeFlags(),
       s3::PeerTlsFlags()};
 }
 
-Result<WorkerFlags> ReadWorkerFlags(const frontend::Invocation& call) {
+Result<WorkerFlags> ReadWorkerFlags(env::FileSystem& files, const frontend::Invocation& call) {
   WorkerFlags flags;
-  const Status read = s3::ReadAsSettings(call, [&](config::Reader& reader, const auto& values) {
-    flags = ReadWorkerValues(reader, values);
-  });
+  const Status read =
+      s3::ReadAsSettings(files, call, [&](config::Reader& reader, const auto& values) {
+        flags = ReadWorkerValues(reader, values);
+      });
   if (!read.ok()) return read;
   return flags;
 }

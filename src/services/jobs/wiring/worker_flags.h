@@ -26,6 +26,6 @@ struct WorkerFlags {
 
 std::vector<frontend::FlagGroup> WorkerFlagGroups();
 // InvalidArgument has one line that says what to do.
-Result<WorkerFlags> ReadWorkerFlags(const frontend::Invocation& call);
+Result<WorkerFlags> ReadWorkerFlags(env::FileSystem& files, const frontend::Invocation& call);
 
 }  // namespace cairn::jobs

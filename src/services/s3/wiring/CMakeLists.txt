@@ -2,7 +2,8 @@
 cairn_library(s3_wiring SOURCES hosted_gateway.cc DEPS cairn_objects_node cairn_s3_gateway)
 
 # For processes that are not members: data nodes and workers.
-cairn_library(s3_external_client SOURCES external_client.cc DEPS cairn_objects_remote cairn_settings cairn_membership cairn_tls)
+cairn_library(s3_external_client SOURCES external_client.cc node_renewal.cc
+  DEPS cairn_frontend cairn_http cairn_objects_remote cairn_settings cairn_membership cairn_tls)
 
 # The service, as the process sees it.
 cairn_library(s3_service

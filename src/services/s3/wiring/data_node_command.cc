@@ -48,7 +48,9 @@ class DataNodeProcess {
       if (gateway_ == nullptr || std::exchange(stopping_, true)) return real_.loop().Stop();
       gateway_->Shutdown(kGatewayGrace, [this] { real_.loop().Stop(); });
     });
-    if (Status s = external_client_.Open(); !s.ok()) return s;
+    if (Status s = external_client_.Open(std::bind_front(&DataNodeProcess::AddMetrics, this));
+        !s.ok())
+      return s;
     node_ = objects::StandaloneNode::Make(external_client_.env(), Options());
     Watch();
     real_.loop().Run();
@@ -56,6 +58,14 @@ class DataNodeProcess {
   }
 
  private:
+  // The members tell the room and state of each disk.
+  void AddMetrics(frontend::MetricsText* page) const {
+    page->Gauge("cairn_node_disks", "Disks in its settings",
+                static_cast<double>(flags_.disks.size()));
+    page->Gauge("cairn_node_open_disks", "Disks that it can use",
+                static_cast<double>(node_->open_disks()));
+  }
+
   objects::StandaloneOptions Options() {
     objects::StandaloneOptions options{
         .token = external_client_.token(),
@@ -169,7 +179,8 @@ Status RunDataNode(DataNodeFlags flags) {
 Result<int> RunDataNodeCommand(const std::vector<OwnPath>& own_paths,
                                const frontend::Invocation& call) {
   DataNodeFlags flags;
-  const Status read = ReadAsSettings(call, [&](config::Reader& reader, const auto& values) {
+  env::posix::PosixFileSystem files;
+  const Status read = ReadAsSettings(files, call, [&](config::Reader& reader, const auto& values) {
     flags = {reader.Text("token"),
              reader.Text("data-dir"),
              config::ReadZone(&reader),
@@ -177,7 +188,7 @@ Result<int> RunDataNodeCommand(const std::vector<OwnPath>& own_paths,
              ReadExternalClientFlags(reader, "listen-data-urls", "advertise-data-url"),
              config::ReadLoneGateway(values, &reader),
              own_paths};
-    if (flags.token.empty()) reader.Fail("--token is empty");
+    if (flags.token.empty()) reader.Fail("--token is missing; `cairn node create NAME` makes one");
     if (!flags.has_gateway() && flags.disks.empty())
       reader.Fail("--disk is missing; only a gateway needs none");
   });
@@ -202,7 +213,7 @@ frontend::Command DataNodeCommand(std::vector<OwnPath> own_paths) {
       "keep bytes of objects on a machine that is no member",
       "Its disks get their share by themselves. SIGTERM or Ctrl-C stops it. See "
       "docs/operating/disks.md.",
-      {{"", "--token=FILE", "", run}},
+      {{"", "", "", run}},
       {{"",
         {{"token", "FILE", "the file from `cairn node create`; it has this node's name"},
          {"disk", "DIR...", "an empty folder for the bytes; give it once for each disk"},
@@ -225,6 +236,7 @@ frontend::Command DataNodeCommand(std::vector<OwnPath> own_paths) {
          {"s3-region", "NAME", "the only region that signatures may name; default: any"}},
         "With a token for a gateway",
         /*lenient=*/true},
+       NodeFlags(),
        PeerTlsFlags()},
       "cairn data-node --token=d1.token --disk=/mnt/disk1 --disk=/mnt/disk2",
       "0 after a signal. 1 if it cannot start. 2 if a flag is wrong."};

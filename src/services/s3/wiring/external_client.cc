@@ -5,6 +5,7 @@
 #include "src/base/log.h"
 #include "src/net/tls/network.h"
 #include "src/services/common/config/flag_reader.h"
+#include "src/services/common/process_stats.h"
 
 namespace cairn::s3 {
 namespace {
@@ -37,17 +38,26 @@ config::FlagKind KindOfValue(std::string_view value) {
 
 }  // namespace
 
+frontend::FlagGroup NodeFlags() {
+  return {"",
+          {{"config-file", "FILE", "YAML with these flags as keys; the command line wins over it"},
+           {"listen-metrics-urls", "URLS", "where it answers /health and /metrics, without TLS"}},
+          "As a service",
+          /*lenient=*/true};
+}
+
 frontend::FlagGroup PeerTlsFlags() {
   return {"",
           {{"peer-cert-file", "FILE", "its certificate, for the address that it advertises"},
            {"peer-key-file", "FILE", "the key of that"},
            {"peer-trusted-ca-file", "FILE", "the members' authority"},
+           {"pki-dir", "DIR", "where `cairn join` has put these; the members then renew them"},
            {"peer-auto-tls", "", "instead of these, if the members have this flag"}},
           "If the members use TLS among themselves",
           /*lenient=*/true};
 }
 
-Status ReadAsSettings(const frontend::Invocation& call,
+Status ReadAsSettings(env::FileSystem& files, const frontend::Invocation& call,
                       const std::function<void(config::Reader&, const config::FlagValues&)>& read) {
   std::vector<config::FlagSpec> rows;
   for (const frontend::FlagGroup& group : call.command->flags) {
@@ -61,8 +71,17 @@ Status ReadAsSettings(const frontend::Invocation& call,
   std::vector<std::string> words, warnings;
   words.reserve(call.flags.size());
   for (const frontend::Invocation::Given& given : call.flags) words.push_back(given.Word());
-  const Result<config::FlagValues> values = config::ReadFlags(table, words, {});
+  Result<config::FlagValues> values = config::ReadFlags(table, words, {});
   if (!values.ok()) return values.status();
+  if (const std::string path(values->Get("config-file")); !path.empty()) {
+    const Result<std::string> text = env::ReadWholeFile(files, path);
+    if (!text.ok()) return Invalid("--config-file: " + text.status().message());
+    Result<config::FlagValues> file = config::ReadConfigFile(table, *text, path);
+    if (!file.ok()) return file.status();
+    if (!file->doubts.empty()) return Invalid(file->doubts.front());
+    for (const std::string& warning : file->warnings) log::Warn(warning);
+    values->given.merge(file->given);
+  }
   config::Reader reader(*values, &warnings);
   read(reader, *values);
   return reader.status();
@@ -86,6 +105,11 @@ ExternalClientFlags ReadExternalClientFlags(config::Reader& reader, const std::s
       reader.RefuseValue(advertise_flag, ": give a URL that other machines can reach");
   }
   ReadExternalClientTls(reader, flags.tls);
+  flags.pki_dir = reader.Text("pki-dir");
+  flags.metrics = reader.ReadOptionalUrls("listen-metrics-urls");
+  config::CheckListenUrls("listen-metrics-urls", flags.metrics, &reader);
+  if (std::ranges::any_of(flags.metrics, &membership::Url::tls))
+    reader.RefuseValue("listen-metrics-urls", ": this port has no TLS; write http://");
   return flags;
 }
 
@@ -110,7 +134,7 @@ ExternalClient::ExternalClient(const env::Env& env, ExternalClientFlags flags, o
       folder_(std::move(folder)),
       secure_(token_.members.front().text.starts_with(tls::kPrefix)) {}
 
-Status ExternalClient::Open() {
+Status ExternalClient::Open(std::function<void(frontend::MetricsText*)> more_metrics) {
   tls::Settings settings = flags_.tls;
   if (settings.self_signed) {
     settings.cert_file = folder_ + "/tls/cert.pem";
@@ -136,10 +160,38 @@ Status ExternalClient::Open() {
   if (known.ok()) members_ = Trim(*known);
   for (const std::string_view address : SplitList(members_))
     token_.members.push_back({std::string(address)});
+  if (!flags_.pki_dir.empty()) renewal_.emplace(env_, flags_.pki_dir);
+  return flags_.metrics.empty() ? OkStatus() : ServeMetrics(std::move(more_metrics));
+}
+
+Status ExternalClient::ServeMetrics(std::function<void(frontend::MetricsText*)> more) {
+  http::Options options;
+  options.http2 = false;
+  options.max_connections = 16;
+  options.max_request_bytes = 4096;
+  metrics_ = http::Server::Create(env_, options);
+  metrics_->HandleHttp("/health", [this](const http::HttpRequest&, http::HttpCall call) {
+    call.Reply(serves_ ? 200 : 503, "application/json",
+               serves_ ? R"({"health":"true"})" : R"({"health":"false"})");
+  });
+  metrics_->HandleHttp("/metrics", [this, add = std::move(more), expiry = tls::Expiry(*network_)](
+                                       const http::HttpRequest&, http::HttpCall call) mutable {
+    frontend::MetricsText page;
+    page.Gauge("cairn_node_connected", "Whether a member accepts this node", serves_ ? 1 : 0);
+    frontend::AddCertificateMetrics(expiry.Look(), &page);
+    frontend::AddProcessMetrics(&page);
+    add(&page);
+    call.Reply(200, "text/plain; version=0.0.4", page.Text());
+  });
+  for (const membership::Url& url : flags_.metrics) {
+    if (const auto bound = metrics_->Listen(url.ToAddress()); !bound.ok())
+      return {bound.status().code(), bound.status().message() + "; see --listen-metrics-urls"};
+  }
   return OkStatus();
 }
 
 void ExternalClient::NoteMembers(const std::vector<env::Address>& addresses) {
+  if (!addresses.empty()) token_.members = addresses;
   std::vector<std::string> texts;
   texts.reserve(addresses.size());
   for (const env::Address& address : addresses) texts.push_back(address.text);
@@ -164,9 +216,12 @@ Result<env::Address> ExternalClient::Listen(objects::DataNode& server,
 }
 
 Status ExternalClient::Judge(const Status& link, bool joined) {
+  serves_ = joined && link.ok();
+  if (renewal_) renewal_->Look(token_.members);
   const StatusCode code = link.code();
   if (!joined && (code == StatusCode::kUnauthenticated || code == StatusCode::kAlreadyExists))
-    return {code, link.message() + ". Make a new token with `cairn node add`"};
+    return {code, link.message() + ". Make a new token with `cairn " +
+                      (renewal_ ? "invite`" : "node add`")};
   const bool lasts = !std::exchange(had_member_, link.ok()) && !link.ok();
   if (lasts && waiting_.Allow(env_.executor.Now()))
     log::Warn("waiting for the cluster", {{"error", link.message()}});

@@ -1,5 +1,5 @@
 // ExternalClient: how a process that is not a member, a data node or a worker, finds the members
-// and opens a data port of its own.
+// and opens its own ports, for data and for metrics.
 #pragma once
 
 #include <functional>
@@ -12,10 +12,13 @@
 #include "src/cluster/membership/url.h"
 #include "src/env/env.h"
 #include "src/env/log_limit.h"
+#include "src/net/http/server.h"
 #include "src/net/tls/settings.h"
 #include "src/objects/chain/data_node.h"
 #include "src/objects/remote/token.h"
 #include "src/services/common/command.h"
+#include "src/services/common/metrics_text.h"
+#include "src/services/s3/wiring/node_renewal.h"
 
 namespace cairn::config {
 class Reader;
@@ -29,13 +32,17 @@ struct ExternalClientFlags {
   std::optional<membership::Url> listen;
   std::optional<membership::Url> advertise;
   tls::Settings tls;  // if it is self-signed, its files have no names yet
+  std::string pki_dir;
+  std::vector<membership::Url> metrics;
 };
 
+frontend::FlagGroup NodeFlags();
 frontend::FlagGroup PeerTlsFlags();
-// Lets `read` take the call's flags by the rules of `cairn server`. Returns the first error.
-Status ReadAsSettings(const frontend::Invocation& call,
+// Lets `read` take the call's flags, and then those of --config-file, by the rules of `cairn server`.
+// Returns the first error.
+Status ReadAsSettings(env::FileSystem& files, const frontend::Invocation& call,
                       const std::function<void(config::Reader&, const config::FlagValues&)>& read);
-// Reads the two named flags, and those of PeerTlsFlags.
+// Reads the two named flags, and those of both groups above.
 ExternalClientFlags ReadExternalClientFlags(config::Reader& reader, const std::string& listen_flag,
                                             const std::string& advertise_flag);
 // InvalidArgument says what is wrong with --token.
@@ -50,7 +57,7 @@ class ExternalClient {
                  std::string folder);
 
   // Call this once, before all else.
-  Status Open();
+  Status Open(std::function<void(frontend::MetricsText*)> more_metrics);
   // With the data port's TLS.
   env::Env env() const { return {env_.executor, env_.files, *network_}; }
   // It also has the members that the last run knew.
@@ -59,11 +66,14 @@ class ExternalClient {
   void NoteMembers(const std::vector<env::Address>& addresses);
   // Returns the address by which others reach it. `own_host` is that of the Contact.
   Result<env::Address> Listen(objects::DataNode& server, const std::string& own_host) const;
-  // Call it once in each kWatchInterval, with the status of the link to the members. It logs a
-  // lasting error. It returns one that is final: a refusal before the process has `joined`.
+  // Call it once in each kWatchInterval, with the status of the link to the members. It renews the
+  // certificate, and logs a lasting error. It returns one that is final: a
+  // refusal before the process has `joined`.
   Status Judge(const Status& link, bool joined);
 
  private:
+  Status ServeMetrics(std::function<void(frontend::MetricsText*)> more);
+
   const env::Env env_;
   const ExternalClientFlags flags_;
   objects::Token token_;
@@ -73,6 +83,9 @@ class ExternalClient {
   bool had_member_ = true;  // at the last look
   env::LogLimit waiting_;
   std::unique_ptr<env::Network> network_;
+  bool serves_ = false;
+  std::optional<NodeRenewal> renewal_;
+  std::unique_ptr<http::Server> metrics_;
 };
 
 }  // namespace cairn::s3

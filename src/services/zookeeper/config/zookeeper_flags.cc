@@ -123,7 +123,7 @@ void ReadZooKeeperAccess(const FlagValues& values, Reader& reader, Common* membe
     if (scheme == "sasl") {
       need_users(kSchemes);
     } else if (scheme == "x509") {
-      if (member->client_tls.AsksForCertificates()) continue;
+      if (member->client_tls.ChecksCertificates()) continue;
       reader.Refuse(kSchemes, " needs the certificates of clients; give --trusted-ca-file");
     } else if (scheme != "digest" && scheme != "ip") {
       reader.RefuseValue(kSchemes, ": the schemes are digest, ip, sasl and x509");

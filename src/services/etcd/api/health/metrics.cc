@@ -260,21 +260,6 @@ void AddGrpc(const std::vector<http::MethodStats>& methods, Page* page) {
   }
 }
 
-void AddProcess(Page* page) {
-  const frontend::ProcessStats stats = frontend::ReadProcessStats();
-  page->Counter("process_cpu_seconds_total", "CPU time used", stats.cpu_seconds);
-  page->Gauge("process_max_fds", "Maximum number of open files", Number(stats.max_fds));
-  page->Gauge("process_open_fds", "Open files", Number(stats.open_fds));
-  page->Gauge("process_resident_memory_bytes", "Memory in use", Number(stats.resident_bytes));
-  page->Gauge("process_start_time_seconds", "Start of the process, since 1970",
-              stats.start_time_seconds);
-  page->Gauge("process_virtual_memory_bytes", "Address space in use", Number(stats.virtual_bytes));
-  page->Gauge("process_virtual_memory_max_bytes", "Maximum address space",
-              Number(stats.virtual_max_bytes));
-  page->Gauge("os_fd_limit", "Maximum number of open files", Number(stats.max_fds));
-  page->Gauge("os_fd_used", "Open files", Number(stats.open_fds));
-}
-
 }  // namespace
 
 std::string MetricsPage(const Parts& parts, const Monitored& monitored, const ThisMember& member,
@@ -289,7 +274,7 @@ std::string MetricsPage(const Parts& parts, const Monitored& monitored, const Th
   if (monitored.more) monitored.more(&page);
   AddNetwork(parts, monitored, &page);
   AddGrpc(parts.server.method_stats(), &page);
-  AddProcess(&page);
+  frontend::AddProcessMetrics(&page);
   return page.Text();
 }
 

@@ -1,0 +1,52 @@
+#include "src/services/pki/protocol.h"
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/net/tls/openssl.h"
+#include "src/store/auth/login/digest.h"
+
+namespace cairn::pki {
+namespace {
+
+constexpr std::string_view kTokenPrefix = "cairn1_";
+
+}  // namespace
+
+std::string Fingerprint(std::string_view bytes) {
+  return std::string(auth::View(auth::HmacSha256("cairn join", bytes)));
+}
+
+std::string FormatJoinToken(const JoinToken& token) {
+  return std::string(kTokenPrefix) + absl::WebSafeBase64Escape(codec::Encode(token));
+}
+
+Result<JoinToken> ParseJoinToken(std::string_view text) {
+  text = Trim(text);
+  std::string bytes;
+  if (text.starts_with(kTokenPrefix) &&
+      absl::WebSafeBase64Unescape(std::string(text.substr(kTokenPrefix.size())), &bytes)) {
+    const auto token = codec::Parse<JoinToken>(bytes);
+    if (token && IsHost(token->host)) return *token;
+  }
+  return Invalid("this is not a whole join token; `cairn invite` makes one");
+}
+
+bool IsHost(const std::string& text) {
+  const auto fits = [](char c) {
+    return absl::ascii_isalnum(c) || c == '-' || c == '.' || c == ':';
+  };
+  if (text.size() > 253 || !std::ranges::all_of(text, fits)) return false;
+  const std::string ip = tls::IpAddressBytes(text);
+  if (!ip.empty()) return ip.find_first_not_of('\0') != std::string::npos;
+  return text.find(':') == std::string::npos && std::ranges::count(Split(text, '.'), "") == 0;
+}
+
+std::string UrlOf(const std::string& host, std::string_view port, std::string_view scheme) {
+  return std::string(scheme) + "://" +
+         (host.find(':') == std::string::npos ? host : "[" + host + "]") + ":" + std::string(port);
+}
+
+}  // namespace cairn::pki
