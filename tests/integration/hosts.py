@@ -56,7 +56,8 @@ class Host:
         self.name, self.address, self.folder = name, f"10.0.0.{Host.count}", folder / str(Host.count)
         self.holder = subprocess.Popen(
             ["unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-ec",
-             f"{overlays(self.folder, folder / 'installed')}; hostname {name}; mkdir -p /run/systemd/system; echo; cat"],
+             f"{overlays(self.folder, folder / 'installed')}; hostname {name}; "
+             "mkdir -p /run/systemd/system; echo; cat"],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=ENVIRONMENT)
         assert self.holder.stdout.readline(), "the host cannot be made"
         shell(f"""ip link add name port{Host.count} type veth peer name eth0 netns {self.holder.pid}

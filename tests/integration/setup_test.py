@@ -35,8 +35,8 @@ SQL = "LD_PRELOAD=libcairn-sqlite.so sqlite3 db"
 # Each round makes new connections, but for the mount. curl repeats nothing.
 LOAD = f"""
 . ./key; head -c 100000 /dev/urandom > bytes
-s3() {{ curl -fsS --cacert $AWS_CA_BUNDLE --aws-sigv4 aws:amz:us-east-1:s3 -u $AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY \
-        -H x-amz-content-sha256:UNSIGNED-PAYLOAD "$@"; }}
+s3() {{ curl -fsS --cacert $AWS_CA_BUNDLE --aws-sigv4 aws:amz:us-east-1:s3 \
+        -u $AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY -H x-amz-content-sha256:UNSIGNED-PAYLOAD "$@"; }}
 for ((n = 0; ; n++)); do
   [ ! -e stop ] || last=1
   etcdctl put round $n
@@ -217,7 +217,7 @@ class SetUp(unittest.TestCase):
             certificate = m1.path(file).read_bytes()
             m1.path("/run/call").write_bytes(struct.pack(">xi", len(certificate)) + certificate)
             return re.search(r"grpc-status: (\d+)", m1.must(renew))[1]
-        self.assertEqual([renewal_of(file) for file in (f"{WORKER_PKI}/peer.pem", f"{PKI}/peer.pem", f"{PKI}/root.pem")],
+        self.assertEqual([renewal_of(pem) for pem in (f"{WORKER_PKI}/peer.pem", f"{PKI}/peer.pem", f"{PKI}/root.pem")],
                          ["0", "7", "7"])
         m1.must(ROOT + "cairn node revoke m1 --yes")
         self.assertEqual(renewal_of(f"{WORKER_PKI}/peer.pem"), "7")

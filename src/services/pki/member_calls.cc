@@ -14,6 +14,7 @@ std::optional<Status> LastingError(const Status& why) {
   // A new member has not agreed on its version yet, or another machine is just joining.
   const bool early = why.code() == StatusCode::kFailedPrecondition &&
                      (why.message().starts_with("not all members") ||
+                      why.message().find("cannot change now") != std::string::npos ||
                       etcd::IsEtcdError(why, Reason::kNotEnoughStarted));
   if (early || why.code() == StatusCode::kUnavailable ||
       why.code() == StatusCode::kDeadlineExceeded)

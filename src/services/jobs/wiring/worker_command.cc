@@ -75,6 +75,8 @@ class WorkerProcess {
 
   void AddMetrics(frontend::MetricsText* page) const {
     page->Gauge("cairn_worker_slots", "Tasks that it can run at once", flags_.slots);
+    page->Gauge("cairn_worker_tasks", "Tasks that it runs",
+                worker_ != nullptr ? static_cast<double>(worker_->running()) : 0);
   }
 
   void Connect() {

@@ -49,6 +49,8 @@ class BeatingWorker final : public Worker {
     BeatSoon();
   }
 
+  size_t running() const override { return attempts_.size(); }
+
   void Leave(env::Task done) override {
     leaving_ = true;
     left_ = std::move(done);

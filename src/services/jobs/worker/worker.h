@@ -77,6 +77,7 @@ class Worker {
   // It takes no task before the first call. `address`: how other workers reach `server`. `near`:
   // objects::Contact::near.
   virtual void SetPlace(env::Address address, std::string near) = 0;
+  virtual size_t running() const = 0;  // attempts
   // Cancels the attempts and tells the planner, so that others take over at once. `done` runs when
   // the planner has answered, or has failed to. It may destroy the worker.
   virtual void Leave(env::Task done) = 0;
