@@ -95,6 +95,10 @@ SYSTEM_ALLOWED = {
         ({"poll.h", "signal.h", "sys/signalfd.h"}, "the signals of the command's own process"),
     "src/services/jobs/local/local_files.cc":
         ({"fcntl.h", "filesystem", "sys/file.h", "sys/stat.h", "unistd.h"}, "the user's own files and their modes"),
+    "src/services/jobs/local/local_tree.cc":
+        ({"fcntl.h", "filesystem", "poll.h", "signal.h", "sys/signalfd.h", "sys/stat.h", "unistd.h"},
+         "the user's own files, stdin and stdout"),
+    "src/services/jobs/core/sorter.cc": ({"sys/mman.h"}, "advice on pages, which changes no result"),
     "src/services/jobs/local/resources.cc": ({"unistd.h"}, "how much memory the machine has"),
     "src/services/jobs/local/tasks.h": ({"mutex"}, "a command with a thread for each core"),
     "src/services/jobs/programs/child_programs.cc": ({"filesystem"}, "the simulator has functions for programs"),

@@ -97,6 +97,11 @@ jobs::RandomJob JobOfKind(Kind kind, Random& random) {
   if (kind == Kind::kRandomMapper) return RandomMapperJob(random);
   if (kind == Kind::kDoomed) return DoomedJob(random);
   jobs::RandomJob job = jobs::MakeRandomJob(random);
+  if (kind == Kind::kCombined) {
+    job.files["stored in an extent"] = std::string(1100, 'x');
+    job.properties[std::string(property::kCombine)] = "true";
+    job.properties[kMaxSplitSize] = OneOf(random, {"600", "5000"});
+  }
   if (kind == Kind::kCompressed) {
     job.properties["mapreduce.output.fileoutputformat.compress"] = "true";
     job.properties["mapreduce.output.fileoutputformat.compress.codec"] =
@@ -178,7 +183,7 @@ Plan Plan::Draw(size_t number, const jobs::Buffers& buffers, Random& random) {
   plan.number = number;
   if (random.Chance(0.45)) {
     plan.kind = OneOf(random, {Kind::kRandomMapper, Kind::kRandomMapper, Kind::kRandomMapper,
-                               Kind::kCompressed, Kind::kPoisoned, Kind::kDoomed});
+                               Kind::kCompressed, Kind::kPoisoned, Kind::kDoomed, Kind::kCombined});
   } else if (buffers.buffer_bytes > 10'000 && random.Chance(0.1)) {
     plan.kind = Kind::kLarge;
   }
@@ -189,6 +194,9 @@ Plan Plan::Draw(size_t number, const jobs::Buffers& buffers, Random& random) {
   plan.slow = plan.kind == Kind::kRandomMapper || random.Chance(0.3);
   plan.changes_input = random.Chance(0.3);
   plan.killed = random.Chance(0.05);
+  plan.bulky = random.Chance(0.25);
+  for (const char* limit : {"mapreduce.map.memory.mb", "mapreduce.reduce.memory.mb"})
+    plan.job.properties[limit] = OneOf(random, {"100", "100", "400", "1024"});
   if (plan.kind != Kind::kPlain) return plan;
   plan.whole_files = random.Chance(0.25);
   if (plan.whole_files) {
@@ -215,7 +223,7 @@ Files Plan::InputFiles() const {
 
 jobs::Properties Plan::AllProperties() const {
   jobs::Properties all(job.properties.begin(), job.properties.end());
-  const std::string url = fmt::format("s3://{}/{}", bucket::kBucket, Folder());
+  const std::string url = fmt::format("s3://{}/{}", bucket, Folder());
   jobs::SetProperty(all, "mapreduce.job.name", std::to_string(number));
   jobs::SetProperty(all, property::kInput, url + "in");
   jobs::SetProperty(all, property::kOutput, url + "out");

@@ -24,6 +24,7 @@ struct Plan {
     kLarge,         // its transfers take several steps
     kRandomMapper,  // each run of a map has another output
     kDoomed,
+    kCombined,  // its files share splits
   };
 
   // `buffers` are those of the workers.
@@ -40,6 +41,8 @@ struct Plan {
   void Check(const jobspb::JobInfo& info, Files output, Violations& violations) const;
 
   size_t number = 0;
+  std::string_view bucket;  // of its account
+  bool bulky = false;       // its programs take much of a worker's disk
   Kind kind = Kind::kPlain;
   jobs::RandomJob job;
   std::string shipped;  // the contents of the shipped file, if any

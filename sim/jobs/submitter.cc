@@ -12,10 +12,6 @@
 namespace cairn::sim::batch {
 namespace {
 
-std::string PathOfKey(const std::string& key) {
-  return fmt::format("/{}/{}", bucket::kBucket, key);
-}
-
 bool MayPass(jobspb::Trouble::Kind kind) {
   // A put that seemed to fail may replace an input late, with the same bytes.
   return kind == jobspb::Trouble::UNAVAILABLE || kind == jobspb::Trouble::BUSY ||
@@ -75,7 +71,7 @@ void Submitter::WriteAll(Files objects, bool deletes, const Then& then) {
 
 void Submitter::List(const OnNames& then) {
   const std::string prefix = plan_->OutputPrefix();
-  Insist({"GET", fmt::format("/{}", bucket::kBucket), {{"list-type", "2"}, {"prefix", prefix}}}, "",
+  Insist({"GET", fmt::format("/{}", bucket_), {{"list-type", "2"}, {"prefix", prefix}}}, "",
          [then, prefix](const s3::ClientAnswer& answer) {
            if (answer.status != 200) return false;
            std::vector<std::string> names = bucket::Elements(answer.body, "Key");
@@ -99,6 +95,7 @@ void Submitter::Next() {
   plan_ = nullptr;
   if (stopping_) return;
   plan_ = &shared_.plans.emplace_back(Plan::Draw(shared_.plans.size(), shared_.buffers, random()));
+  shared_.plans.back().bucket = bucket_;
   info_.Clear();
   seen_.clear();
   output_.clear();

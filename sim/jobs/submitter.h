@@ -14,6 +14,9 @@
 
 namespace cairn::sim::batch {
 
+// Half of the submitters have this account, so that there are shares to keep.
+inline constexpr std::string_view kOtherKey = "OTHERACCOUNTSKEY0000", kOtherBucket = "other";
+
 // Shared by the submitters and the workers of a run.
 struct Shared {
   const RunOptions& options;
@@ -25,8 +28,11 @@ struct Shared {
 
 class Submitter {
  public:
-  Submitter(env::sim::Process& process, Shared& shared)
-      : process_(process), shared_(shared), caller_(process) {}
+  Submitter(env::sim::Process& process, Shared& shared, bool other_account)
+      : process_(process),
+        shared_(shared),
+        bucket_(other_account ? kOtherBucket : bucket::kBucket),
+        caller_(process, other_account ? kOtherKey : bucket::kAccessKey) {}
 
   void Next();
   // It finishes the job that it has begun.
@@ -47,6 +53,9 @@ class Submitter {
   // An object without bytes is deleted if `deletes` is set.
   void WriteAll(Files objects, bool deletes, const Then& then);
   Files Inputs() const;
+  std::string PathOfKey(const std::string& key) const {
+    return "/" + std::string(bucket_) + "/" + key;
+  }
   void List(const OnNames& then);
 
   void Submit();
@@ -56,6 +65,7 @@ class Submitter {
 
   env::sim::Process& process_;
   Shared& shared_;
+  const std::string_view bucket_;
   bucket::Caller caller_;
   size_t member_ = 0;
   bool stopping_ = false;

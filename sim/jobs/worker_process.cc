@@ -12,6 +12,17 @@ using env::milliseconds;
 // A task has four attempts, and all jobs but the doomed ones must succeed.
 constexpr int kMostFlakyFailures = 3;
 
+// As if an archive were unpacked, and the reducer had temporary files. A worker has room for the maps
+// of two such jobs, but then for the reduce of neither.
+Status TakeMuchDisk(env::FileSystem& files, const jobs::AttemptSetup& setup) {
+  const std::string unpacked = setup.job_folder + "/unpacked";
+  if (!files.Exists(unpacked)) {
+    if (Status s = setup.charge(unpacked, 4 << 20); !s.ok()) return s;
+    if (!files.CreateDirectories(unpacked).ok()) static_cast<void>(setup.charge(unpacked, 0));
+  }
+  return setup.charge(setup.folder, setup.task.is_map ? 0 : 9 << 20);
+}
+
 class PlannedPrograms final : public jobs::AttemptPrograms {
  public:
   PlannedPrograms(env::sim::Process& process, Plan& plan, const jobs::TaskIdentity& task)
@@ -63,6 +74,9 @@ class WorkerProcess::TappedClient final : public objects::Client {
     real_.Read(std::move(read), std::move(done));
   }
   void AskLeader(std::string query, objects::Done<std::string> done) override {
+    jobspb::Beat beat;
+    CHECK(beat.ParseFromString(query.substr(1)));
+    tap_.on_beat(beat);
     real_.AskLeader(std::move(query),
                     [this, done = std::move(done)](Result<std::string> orders) mutable {
                       if (orders.ok() && !orders->empty()) tap_.on_step();
@@ -99,7 +113,8 @@ class WorkerProcess::TappedClient final : public objects::Client {
 };
 
 WorkerProcess::WorkerProcess(env::sim::Process& process, Shared& shared,
-                             const objects::RemoteOptions& remote, uint32_t slots, Tap tap)
+                             const objects::RemoteOptions& remote, uint32_t slots,
+                             uint64_t memory_bytes, Tap tap)
     : process_(process),
       shared_(shared),
       remote_(objects::Remote::Make(process.env(), remote)),
@@ -118,6 +133,7 @@ WorkerProcess::WorkerProcess(env::sim::Process& process, Shared& shared,
                          {.name = name,
                           .folder = std::string(kScratchFolder),
                           .slots = slots,
+                          .memory_bytes = memory_bytes,
                           .disk_bytes = 16 << 20,
                           .make_programs = std::bind_front(&WorkerProcess::MakePrograms, this),
                           .remove_tree = remove,
@@ -145,6 +161,10 @@ Result<std::unique_ptr<jobs::AttemptPrograms>> WorkerProcess::MakePrograms(
   Plan& plan = shared_.plans.at(std::stoul(setup.spec.name));
   env::FileSystem& files = process_.env().files;
   static_cast<void>(files.Open(setup.folder + "/left by a program", env::OpenMode::kCreate));
+  if (Status s = plan.bulky ? TakeMuchDisk(files, setup) : OkStatus(); !s.ok()) {
+    ++shared_.counts["attempts without room"];
+    return s;
+  }
   if (!plan.shipped.empty()) {
     ++shared_.counts["shipped files"];
     if (process_.host().disk().Peek(setup.shipped.at(0).path) != plan.shipped) {

@@ -19,11 +19,12 @@ class WorkerProcess {
     // It begins to read a split, gets orders, or sends a report.
     std::function<void()> on_step;
     std::function<void(const jobspb::Report&, jobspb::Reply::Verdict)> on_verdict;
+    std::function<void(const jobspb::Beat&)> on_beat;
   };
 
   // It crashes `process` if its disk does not let it start.
   WorkerProcess(env::sim::Process& process, Shared& shared, const objects::RemoteOptions& remote,
-                uint32_t slots, Tap tap);
+                uint32_t slots, uint64_t memory_bytes, Tap tap);
   ~WorkerProcess();
 
   // As after SIGTERM.

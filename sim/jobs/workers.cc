@@ -30,8 +30,9 @@ void Workers::Launch(size_t i) {
     objects::RemoteOptions remote = remote_;
     remote.token = tokens_[i];
     machines_[i].process.emplace(
-        process, shared_, remote, settings_.slots,
-        WorkerProcess::Tap{[this, i] { OnStep(i); }, std::bind_front(&Workers::OnVerdict, this)});
+        process, shared_, remote, settings_.slots, uint64_t{i % 2 == 0 ? 1200U : 4000U} << 20,
+        WorkerProcess::Tap{[this, i] { OnStep(i); }, std::bind_front(&Workers::OnVerdict, this),
+                           std::bind_front(&Workers::OnBeat, this)});
   });
   started.OnDeath([this, i] {
     machines_[i].process.reset();
@@ -81,6 +82,15 @@ void Workers::OnVerdict(const jobspb::Report& report, jobspb::Reply::Verdict ver
   if (first.first->second == attempt.id()) return;
   shared_.violations.Report("one attempt",
                             "a second one is accepted: " + attempt.ShortDebugString());
+}
+
+void Workers::OnBeat(const jobspb::Beat& beat) {
+  uint64_t memory = 0;
+  for (const jobspb::Beat::Running& running : beat.running()) {
+    if (running.phase() != jobspb::Beat::Running::REPORTING) memory += running.memory_bytes();
+  }
+  if (memory > beat.memory_bytes())
+    shared_.violations.Report("budget", "a worker lacks memory: " + beat.ShortDebugString());
 }
 
 // ---- Faults

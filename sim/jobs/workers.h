@@ -45,6 +45,7 @@ class Workers {
 
   void Launch(size_t i);
   void OnVerdict(const jobspb::Report& report, jobspb::Reply::Verdict verdict);
+  void OnBeat(const jobspb::Beat& beat);
   void OnStep(size_t i);
   void ScheduleFault();
   void Strike(Machine& machine);

@@ -9,7 +9,10 @@
 #include "sim/jobs/workers.h"
 #include "sim/objects/store_run.h"
 #include "src/env/sim/loops.h"
+#include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/records.h"
 #include "src/services/jobs/api/api.h"
+#include "src/services/jobs/planner/planner.h"
 #include "src/services/jobs/records/records.h"
 #include "src/services/jobs/wiring/hosted_planner.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
@@ -19,8 +22,11 @@ namespace {
 
 constexpr base::MutationInfo kMutations[] = {
     {"jobs-binary-input-as-text", "a Parquet file is read as lines"},
+    {"jobs-combined-files-lost", "a map gets only the first file of its split"},
+    {"jobs-disk-deadlock", "jobs wait for each other's disk for ever"},
     {"jobs-line-lost-at-edge", "a line at the edge of a split belongs to neither side"},
     {"jobs-loser-counts", "the counters of a refused attempt are added"},
+    {"jobs-memory-overbooked", "tasks are placed without regard to memory"},
     {"jobs-minimum-split-ignored", "a file is split below the job's minimum size"},
     {"jobs-mixed-map-runs", "reducers go on although a map's second run has another output"},
     {"jobs-output-before-end", "the output is published before all reduces are done"},
@@ -54,11 +60,11 @@ Settings SettingsOf(const RunOptions& options) {
 class JobsRun final : public bucket::StoreRun {
  public:
   JobsRun(const RunOptions& options, const Settings& settings)
-      : StoreRun(
-            options, settings.store,
-            {"changed inputs", "damaged map files", "failed jobs", "faults of leaders",
-             "faults of workers", "jobs", "jobs that skipped", "killed jobs", "refused reports",
-             "repeated maps", "repeated reduces", "machine failures", "shipped files"}),
+      : StoreRun(options, settings.store,
+                 {"changed inputs", "damaged map files", "failed jobs", "faults of leaders",
+                  "faults of workers", "jobs", "jobs that skipped", "killed jobs",
+                  "refused reports", "repeated maps", "repeated reduces", "machine failures",
+                  "shipped files", "attempts without room", "evictions", "preemptions"}),
         settings_(settings),
         shared_{options, violations_, counts_, settings.buffers},
         workers_(world_, shared_, settings.workers, std::bind_front(&JobsRun::Leader, this)) {
@@ -85,7 +91,9 @@ class JobsRun final : public bucket::StoreRun {
                             jobs::PlannerOptions{.hold = options_.election * 3 / 4,
                                                  .grace = options_.election,
                                                  .silent_after = settings_.silent_after,
-                                                 .slow_after = env::milliseconds(300)});
+                                                 .slow_after = env::milliseconds(300),
+                                                 .preempt_after = env::milliseconds(200)});
+    served_[i] = served;
     return served;
   }
 
@@ -105,20 +113,60 @@ class JobsRun final : public bucket::StoreRun {
     return true;
   }
 
+  bool AwaitOtherAccount() {
+    catalogpb::Batch batch;
+    catalogpb::Write& add = *batch.add_writes();
+    add.mutable_caller()->set_is_operator(true);
+    catalogpb::AccessKey& key = *add.mutable_add_access_key();
+    key.set_id(std::string(kOtherKey));
+    key.set_secret(std::string(bucket::kSecret));
+    key.set_name("other");
+    key.set_account("other");
+    key.set_jobs(true);
+    catalogpb::Write& create = *batch.add_writes();
+    create.mutable_caller()->set_access_key(key.id());
+    create.set_bucket(std::string(kOtherBucket));
+    create.set_create_bucket(true);
+    const auto made = [&](const bucket::Records&) {
+      catalogpb::Bucket found;
+      if (objects::CatalogRecords(store().store(), /*waits=*/true).FindBucket(kOtherBucket, &found))
+        return true;
+      Propose(objects::EncodeBatch(batch));
+      return false;
+    };
+    return UntilRecords(patience(), made) || Stalls("liveness", "the second account is not made");
+  }
+
+  // Each leader counts from 0, so these are the most that one has done.
+  void CountPlanning() {
+    for (const auto& [i, weak] : served_) {
+      const std::shared_ptr<Served> served = weak.lock();
+      const jobs::Planner* planner = served ? served->planner->planner() : nullptr;
+      if (planner == nullptr) continue;
+      counts_["evictions"] = std::max<uint64_t>(counts_["evictions"], planner->counts().evictions);
+      counts_["preemptions"] =
+          std::max<uint64_t>(counts_["preemptions"], planner->counts().preemptions);
+    }
+  }
+
   void SetUp() override {
     catalogpb::AccessKey key;
     key.set_jobs(true);
-    if (!AwaitStore(key) || !StartWorkers()) return;
+    if (!AwaitStore(key) || !AwaitOtherAccount() || !StartWorkers()) return;
     for (size_t n = 0; n < options_.clients; ++n) {
       std::optional<Submitter>& user = submitters_.emplace_back();
-      StartClient(
-          world_.AddHost("c" + std::to_string(n)), user,
-          [this, &user](env::sim::Process& process) { user.emplace(process, shared_).Next(); });
+      StartClient(world_.AddHost("c" + std::to_string(n)), user,
+                  [this, &user, n](env::sim::Process& process) {
+                    user.emplace(process, shared_, n % 2 == 1).Next();
+                  });
     }
   }
 
   void UnderFaults() override {
-    UntilRecords(options_.safety_phase, [](const bucket::Records&) { return false; });
+    UntilRecords(options_.safety_phase, [this](const bucket::Records&) {
+      CountPlanning();
+      return false;
+    });
   }
 
   void AfterFaults() override {
@@ -136,8 +184,10 @@ class JobsRun final : public bucket::StoreRun {
     const auto busy = [this] {
       return std::ranges::find_if(submitters_, [](const auto& user) { return !user->idle(); });
     };
-    if (UntilRecords(patience(),
-                     [&](const bucket::Records&) { return busy() == submitters_.end(); })) {
+    if (UntilRecords(patience(), [&](const bucket::Records&) {
+          CountPlanning();
+          return busy() == submitters_.end();
+        })) {
       return true;
     }
     return Stalls("liveness", busy() == submitters_.end()
@@ -168,6 +218,7 @@ class JobsRun final : public bucket::StoreRun {
   const Settings settings_;
   Shared shared_;
   Workers workers_;
+  std::map<size_t, std::weak_ptr<Served>> served_;
   std::deque<std::optional<Submitter>> submitters_;
 };
 

@@ -131,7 +131,6 @@ class Jobs(unittest.TestCase):
     def test_exit_statuses(self):
         self.expect(2, "does not exist", *self.arguments(source="missing"))
         self.expect(2, "does not exist", *self.arguments("-files", self.cluster.folder / "missing"))
-        self.expect(1, "all local or all s3://", "run", "-input", self.cluster.folder, "-output", "s3://b/out")
         self.expect(3, "must name its bucket", "run", "-input", "s3://*/in", "-output", f"s3://{self.bucket}/out")
         self.expect(3, "must be UTF-8", *self.arguments(output="caf\udce9"))
         self.expect(4, "exists", *self.arguments(output="in"))

@@ -120,6 +120,17 @@ class Sandbox(WithWorker):
             with self.restarted("--allow-network", f"--read-only={tools}"):
                 self.assertEqual(self.lines_of(script), ["connected", "visible", "line"])
 
+    def test_localhost_has_an_address(self):
+        self.assertIn("127.0.0.1", self.lines_of("getent ahosts localhost | grep 127")[0])
+
+    def test_an_error_tells_nothing_about_hidden_files(self):
+        hidden = self.cluster.folder / "hidden"
+        hidden.write_text("#!/a/secret\n")
+        hidden.chmod(0o755)
+        for path in (hidden, self.worker.token, "/var/lib/../../usr/bin/cat"):
+            told = self.cluster.job("run", "-input", "s3://bucket/in", "-output", "s3://bucket/no", "-mapper", path)
+            self.assertIn("there is no program", told.stderr)
+
     def test_an_archive_cannot_bring_the_token_in(self):
         archive = self.cluster.folder / "links.tgz"
         with tarfile.open(archive, "w:gz") as tar:
@@ -137,6 +148,9 @@ class Sandbox(WithWorker):
         for script, options, limit in (
                 (hold(64), small, "32 MiB of memory"),
                 (hold(1 << 20), small, "32 MiB of memory"),
+                (f"head -c 20M /dev/zero | tee /tmp/a > /dev/shm/b; sleep {PATIENCE_S}", small, "32 MiB of memory"),
+                ("""exec python3 -c 'import os, time; [os.write(os.memfd_create("m"), b"x" * (4 << 20)) """
+                 f"for _ in range(16)]; time.sleep({PATIENCE_S})'", small, "32 MiB of memory"),
                 ("head -c 5M /dev/zero > a; head -c 5M /dev/zero > $TMPDIR/b", (), "8 MiB of disk"),
                 ("exec head -c 50M /dev/zero > a", (), "8 MiB of disk"),
                 ("exec > a; rm a; exec head -c 50M /dev/zero", (), "8 MiB of disk"),

@@ -72,8 +72,8 @@ TEST_F(ControlGroupTest, ASharedGroupOrOneWithoutControllersIsLeftAlone) {
 TEST_F(ControlGroupTest, ATreeIsMeasuredWithoutFollowingLinks) {
   Write(root_ + "/tree/deep/small", "x");
   std::filesystem::create_directory_symlink("/usr", root_ + "/tree/link");
-  EXPECT_FALSE(TreeTakesMoreThan(root_ + "/tree", 1 << 20));
-  EXPECT_TRUE(TreeTakesMoreThan(root_ + "/tree", 3 * 4096 - 1));
+  EXPECT_LT(TreeBytes(root_ + "/tree", 1 << 20), 1U << 20);
+  EXPECT_EQ(TreeBytes(root_ + "/tree", 3 * 4096 - 1), 3U * 4096);
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -81,22 +82,44 @@ uint64_t Descendants::SumOfKib(const char* file,
   return kib;
 }
 
-// The first sum is cheap, but counts a shared page for each process.
-bool Descendants::UseMoreThan(uint64_t bytes) const {
-  return SumOfKib("/status", {"RssAnon:", "RssShmem:"}) > bytes / 1024 &&
-         SumOfKib("/smaps_rollup", {"Pss_Anon:", "Pss_Shmem:"}) > bytes / 1024;
+// In a /tmp or /dev/shm that is not ours.
+uint64_t Descendants::OwnTmpfsBytes() const {
+  uint64_t bytes = 0;
+  for (const char* folder : {"/tmp", "/dev/shm"}) {
+    struct stat file {};
+    ::stat(folder, &file);
+    std::set<dev_t> counted = {file.st_dev};
+    for (const std::string& process : folders_) {
+      const std::string path = process + "/root" + folder;
+      struct statvfs space {};
+      if (::lstat(path.c_str(), &file) == 0 && S_ISDIR(file.st_mode) &&
+          counted.insert(file.st_dev).second && ::statvfs(path.c_str(), &space) == 0)
+        bytes += (space.f_blocks - space.f_bfree) * space.f_frsize;
+    }
+  }
+  return bytes;
 }
 
-uint64_t Descendants::NamelessBytes(const std::string& folder) const {
-  const std::string wanted = folder + "/";
-  std::string begin(wanted.size(), '\0');
+bool Descendants::UseMoreThan(uint64_t bytes) const {
+  // Shared pages may be those of these files.
+  const uint64_t files_kib = (NamelessBytes("/memfd:") + OwnTmpfsBytes()) / 1024;
+  const auto exceeds = [&](const char* file, std::string_view own, std::string_view shared) {
+    return SumOfKib(file, {own}) + std::max(SumOfKib(file, {shared}), files_kib) > bytes / 1024;
+  };
+  // The first is cheap, but counts a shared page for each process.
+  return exceeds("/status", "RssAnon:", "RssShmem:") &&
+         exceeds("/smaps_rollup", "Pss_Anon:", "Pss_Shmem:");
+}
+
+uint64_t Descendants::NamelessBytes(const std::string& prefix) const {
+  std::string begin(prefix.size(), '\0');
   uint64_t bytes = 0;
   std::set<ino_t> counted;
   for (const std::string& process : folders_) {
     VisitNames(AT_FDCWD, (process + "/fd").c_str(), [&](int descriptors, const char* name) {
       struct stat file {};
       const ssize_t size = ::readlinkat(descriptors, name, begin.data(), begin.size());
-      if (std::cmp_equal(size, begin.size()) && begin == wanted &&
+      if (std::cmp_equal(size, begin.size()) && begin == prefix &&
           ::fstatat(descriptors, name, &file, 0) == 0 && file.st_nlink == 0 &&
           counted.insert(file.st_ino).second) {
         bytes += static_cast<uint64_t>(file.st_blocks) * 512;
@@ -107,8 +130,9 @@ uint64_t Descendants::NamelessBytes(const std::string& folder) const {
   return bytes;
 }
 
-bool TreeTakesMoreThan(const std::string& folder, uint64_t bytes) {
-  return !TreeFits(AT_FDCWD, folder.c_str(), 0, bytes);
+uint64_t TreeBytes(const std::string& folder, uint64_t most) {
+  uint64_t room = most;
+  return TreeFits(AT_FDCWD, folder.c_str(), 0, room) ? most - room : most + 1;
 }
 
 uint64_t MachineMemory() { return SumOfFigures("/proc/meminfo", {"MemTotal:"}) * 1024; }

@@ -15,21 +15,23 @@ class Descendants {
   Descendants();
 
   uint64_t threads() const { return threads_; }
-  // Whether they have more memory than this, without the pages of files. A shared page counts once.
+  // Whether they have more memory than this, with their files in memory but without other files.
+  // A shared page counts once.
   bool UseMoreThan(uint64_t bytes) const;
-  // The space of the deleted files below `folder` that they hold open. Its path has no links.
-  uint64_t NamelessBytes(const std::string& folder) const;
+  // The space of the deleted files that they hold open, and whose real paths begin so.
+  uint64_t NamelessBytes(const std::string& prefix) const;
 
  private:
+  uint64_t OwnTmpfsBytes() const;
   uint64_t SumOfKib(const char* file, std::initializer_list<std::string_view> names) const;
 
   std::vector<std::string> folders_;  // in /proc
   uint64_t threads_ = 0;
 };
 
-// Whether the files below `folder` take more space than this. It follows no link. Each name counts
-// as at least 4 KiB, which also bounds the time.
-bool TreeTakesMoreThan(const std::string& folder, uint64_t bytes);
+// The space of the files below `folder`, or `most` + 1 if that is less. It follows no link. Each name
+// counts as at least 4 KiB, which also bounds the time.
+uint64_t TreeBytes(const std::string& folder, uint64_t most);
 
 uint64_t MachineMemory();
 // Our hard RLIMIT_NPROC. No child can get more.

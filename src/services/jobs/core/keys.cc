@@ -126,6 +126,10 @@ void AppendNumber(std::string_view text, Buffer& to) {
 }  // namespace
 
 uint32_t PartitionOf(const Spec& spec, std::string_view key) {
+  if (spec.partitioner == Spec::Partitioner::kTotalOrder) {
+    return static_cast<uint32_t>(std::upper_bound(spec.bounds.begin(), spec.bounds.end(), key) -
+                                 spec.bounds.begin());
+  }
   uint32_t hash = 0;
   if (spec.partitioner == Spec::Partitioner::kHash) {
     hash = JavaHash(1, key);

@@ -10,6 +10,12 @@
 
 namespace cairn::jobs {
 
+// Whether the bounds of a total order are sort keys of EncodeOrdered, and not plain keys.
+inline bool HasEncodedBounds(const Spec& spec) {
+  return spec.partitioner == Spec::Partitioner::kTotalOrder && !spec.order.empty() &&
+         spec.reducer.kind != Step::Kind::kAggregate;
+}
+// With HasEncodedBounds, `key` is such a sort key.
 uint32_t PartitionOf(const Spec& spec, std::string_view key);
 
 // For a Spec with an `order`: makes the two parts of a SortRecord. The bytes of `sort_key` compare as

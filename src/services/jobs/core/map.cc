@@ -7,6 +7,7 @@
 #include "src/services/jobs/core/map_output.h"
 #include "src/services/jobs/core/part.h"
 #include "src/services/jobs/core/pipe.h"
+#include "src/services/jobs/core/sampling.h"
 #include "src/services/jobs/core/task.h"
 
 namespace cairn::jobs {
@@ -25,6 +26,11 @@ void RunMapper(TaskContext& context, const MapTask& task, const RecordFilter& fi
 }
 
 void MapInto(TaskContext& context, const MapTask& task, const RecordFilter& filter) {
+  if (context.spec().sampled_parts > 0) {
+    KeySampler sampler(context);
+    RunMapper(context, task, filter, sampler);
+    return sampler.Finish(task.output);
+  }
   if (context.spec().reducers > 0) {
     MapOutput output(context, task.output);
     RunMapper(context, task, filter, output);

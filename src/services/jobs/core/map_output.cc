@@ -12,16 +12,17 @@
 #include "src/services/jobs/core/pipe.h"
 
 namespace cairn::jobs {
-namespace {
-
-uint64_t ChecksumOfRanges(const std::vector<MapRange>& ranges) {
+void NoteMapFile(SortedRun run, TaskResult& result) {
   std::string index;
   WireWriter writer(&index);
-  for (const MapRange& range : ranges) writer.U64(range.checksum);
-  return Checksum(index);
+  for (const MapRange& range : run.ranges) {
+    writer.U64(range.checksum);
+    result.output_bytes += range.bytes;
+  }
+  result.has_output = true;
+  result.checksum = Checksum(index);
+  result.ranges = std::move(run.ranges);
 }
-
-}  // namespace
 
 Collector::Collector(TaskContext& context, const PipeFormat& format, size_t memory_bytes,
                      uint32_t partitions, std::function<void()> full)
@@ -64,6 +65,7 @@ void Collector::AddBatch(std::span<const KeyValue> pairs) {
     if (!Encode(pairs)) return;
     records = std::span(encoded_).first(pairs.size());
   }
+  if (HasEncodedBounds(spec)) pairs = records;
   for (size_t done = 0; done < records.size() && context_.ok();) {
     done += sorter_.Add(records.subspan(done), [&](size_t i) {
       return partitions_ > 1 ? PartitionOf(spec, pairs[done + i].key) : 0;
@@ -141,11 +143,7 @@ void MapOutput::Finish() {
     if (sorted_) return sorted_->sorter().Drain(context_, out);
     MergeRuns(context_, std::move(spills_), context_.spec().reducers, out);
   });
-  TaskResult& result = context_.result();
-  result.has_output = true;
-  for (const MapRange& range : run.ranges) result.output_bytes += range.bytes;
-  result.checksum = ChecksumOfRanges(run.ranges);
-  result.ranges = std::move(run.ranges);
+  NoteMapFile(std::move(run), context_.result());
 }
 
 }  // namespace cairn::jobs

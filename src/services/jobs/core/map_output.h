@@ -16,6 +16,9 @@
 
 namespace cairn::jobs {
 
+// Makes `run` the output of a map.
+void NoteMapFile(SortedRun run, TaskResult& result);
+
 // Puts a program's lines into a Sorter.
 class Collector final : public LineSink {
  public:

@@ -6,6 +6,7 @@
 #include "src/services/jobs/core/merge.h"
 #include "src/services/jobs/core/part.h"
 #include "src/services/jobs/core/pipe.h"
+#include "src/services/jobs/core/sampling.h"
 #include "src/services/jobs/core/task.h"
 
 namespace cairn::jobs {
@@ -19,6 +20,10 @@ struct ReduceCounts {
 
 ReduceCounts Reduce(TaskContext& context, std::vector<SortedRun> runs, LineSink& part) {
   const Spec& spec = context.spec();
+  if (spec.sampled_parts > 0) {
+    WriteBounds(context, runs, part);
+    return {};
+  }
   if (spec.reducer.kind == Step::Kind::kAggregate) {
     AggregateReducer reducer(context, part);
     AggregateCombiner combiner(reducer);

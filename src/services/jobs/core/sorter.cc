@@ -1,5 +1,7 @@
 #include "src/services/jobs/core/sorter.h"
 
+#include <sys/mman.h>
+
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -27,6 +29,15 @@ uint64_t PrefixOf(std::string_view key, uint32_t depth) {
   return (bytes & ~uint64_t{0xff}) | std::min<size_t>(key.size(), kPrefixBytes + 1);
 }
 
+// Small pages cost a fault each, and a miss of the TLB for most records that the sort looks at. The
+// start keeps them, so that a small task stays small.
+void AskForHugePages(char* memory, size_t bytes) {
+  constexpr size_t kHugePageBytes = 2 << 20;
+  const size_t start = kHugePageBytes - reinterpret_cast<uintptr_t>(memory) % kHugePageBytes;
+  if (bytes > start)
+    ::madvise(memory + start, (bytes - start) / kHugePageBytes * kHugePageBytes, MADV_HUGEPAGE);
+}
+
 }  // namespace
 
 Sorter::Sorter(size_t memory_bytes, uint32_t partitions)
@@ -34,7 +45,9 @@ Sorter::Sorter(size_t memory_bytes, uint32_t partitions)
       slot_shift_(64 - std::countr_zero(last_.size())),
       capacity_(std::min(memory_bytes, kMaxSortBytes)),
       memory_(capacity_),
-      partition_sizes_(partitions) {}
+      partition_sizes_(partitions) {
+  AskForHugePages(memory_.data(), capacity_);
+}
 
 inline SortRecord Sorter::RecordAt(uint32_t offset) {
   const auto header = LoadAs<Header>(memory_.data() + offset);

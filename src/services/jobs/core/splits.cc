@@ -56,8 +56,16 @@ Result<std::vector<Split>> MakeSplits(const Spec& spec, std::span<const InputFil
   CHECK(spec.input_format != Spec::InputFormat::kNLine);
   const uint64_t split_bytes = SplitBytes(spec, files);
   std::vector<Split> splits;
+  uint64_t room = 0;  // of the last split, for further files
   for (uint32_t index = 0; index < files.size(); ++index) {
     const InputFile& file = files[index];
+    if (spec.combine_files && file.bytes < room &&
+        splits.back().more_files + 1 < kMaxFilesInSplit) {
+      ++splits.back().more_files;
+      room -= file.bytes;
+      continue;
+    }
+    room = split_bytes - std::min(split_bytes, file.bytes);
     const uint64_t step = IsOneSplit(file) ? file.bytes : split_bytes;
     uint64_t start = 0;
     do {

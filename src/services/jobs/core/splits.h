@@ -19,6 +19,7 @@
 namespace cairn::jobs {
 
 inline constexpr size_t kMaxSplits = 100'000;
+inline constexpr uint32_t kMaxFilesInSplit = 100;
 
 struct InputFile {
   std::string name;  // for messages; its suffix says whether the file is compressed
@@ -29,11 +30,12 @@ struct Split {
   uint32_t file = 0;  // its index among the job's files
   uint64_t start = 0;
   uint64_t length = 0;
+  uint32_t more_files = 0;  // it also has so many whole files behind `file`
 
   friend bool operator==(const Split&, const Split&) = default;
 };
 
-// The splits in the order of the maps, which is that of `files`. Each file has at least one. Not
+// The splits in the order of the maps, which is that of `files`. Each file is in at least one. Not
 // for NLineInputFormat, which needs the bytes: use LineSplitter. InvalidArgument: too many.
 Result<std::vector<Split>> MakeSplits(const Spec& spec, std::span<const InputFile> files);
 

@@ -68,6 +68,11 @@ struct MapTask {
   // If not empty, records that kill the mapper are found and left out. They are written to this
   // file, which is made only if there are any. Set it if MaySkip says so.
   std::string skipped;
+  struct WholeFile {
+    InputFile file;
+    std::string path;  // local
+  };
+  std::vector<WholeFile> more_files = {};  // those of the split
 };
 
 struct ReduceInput {

@@ -1,6 +1,7 @@
 #include "src/services/jobs/local/display.h"
 
 #include <absl/strings/str_replace.h>
+#include <absl/time/clock.h>
 
 #include <algorithm>
 #include <cmath>
@@ -10,6 +11,7 @@
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/terminal.h"
+#include "src/services/jobs/spec/spec.h"
 
 namespace cairn::jobs {
 namespace {
@@ -41,9 +43,18 @@ std::string TasksText(std::string_view name, const PhaseProgress& phase) {
          std::to_string(phase.tasks);
 }
 
+std::string HadoopLogPrefix() {
+  return absl::FormatTime("%Y-%m-%d %H:%M:%S INFO mapreduce.Job: ", absl::Now(),
+                          absl::LocalTimeZone());
+}
+
+std::string PercentText(double fraction) {
+  return std::to_string(static_cast<int>(fraction * 100)) + "%";
+}
+
 }  // namespace
 
-Display::Display() : terminal_(CanShowBar()) {}
+Display::Display(bool as_hadoop) : as_hadoop_(as_hadoop), terminal_(!as_hadoop && CanShowBar()) {}
 
 Display::~Display() { ClearBar(); }
 
@@ -56,11 +67,14 @@ void Display::Update(const JobProgress& progress) {
     mark_ = Mark{now, fraction, reducing};
   if (now - shown_ < (terminal_ ? Clock::duration(kBetweenBars) : kBetweenLines)) return;
 
-  std::string line = std::to_string(static_cast<int>(fraction * 100)) + "%" +
-                     TasksText("maps", progress.maps) + TasksText("reduces", progress.reduces);
+  std::string line = PercentText(fraction) + TasksText("maps", progress.maps) +
+                     TasksText("reduces", progress.reduces);
   if (!terminal_ && line == line_) return;
   line_ = line;
   shown_ = now;
+  if (as_hadoop_)
+    return Note(" map " + PercentText(progress.maps.fraction) + " reduce " +
+                PercentText(progress.reduces.fraction));
   const double seconds = std::chrono::duration<double>(now - mark_->time).count();
   const double gained = fraction - mark_->fraction;
   if (seconds >= 1 && gained > 1e-6 && fraction < kNearlyDone) {
@@ -82,20 +96,33 @@ void Display::Update(const JobProgress& progress) {
 
 void Display::Note(std::string_view text) {
   ClearBar();
-  std::string out = "cairn: ";
+  std::string out = as_hadoop_ ? HadoopLogPrefix() : "cairn: ";
   for (const std::string_view line : Split(text, '\n'))
     out += monitor::Printable(absl::StrReplaceAll(std::string(line), {{"\t", "    "}})) + "\n";
   WriteToStderr(out);
 }
 
+void Display::Began(const std::string& id) {
+  if (as_hadoop_) Note("Running job: " + id);
+}
+
 void Display::Succeeded(const Counters& counters, std::string_view output) {
+  if (as_hadoop_) {
+    Note(" map 100% reduce 100%");
+    std::string text =
+        "Counters: " + std::to_string(counters.all().size()) + "\n" + CountersText(counters);
+    text.pop_back();
+    WriteToStderr(HadoopLogPrefix() +
+                  absl::StrReplaceAll(text, {{"\n  ", "\n\t\t"}, {"\n", "\n\t"}}) + "\n");
+    return Note("Output directory: " + std::string(output));
+  }
   ClearBar();
   WriteToStderr(CountersText(counters));
   const double seconds = std::chrono::duration<double>(Clock::now() - began_).count();
   Note("the job took " +
        (seconds < 100 ? monitor::Rounded(seconds) + " s"
                       : monitor::Span(static_cast<uint64_t>(seconds))) +
-       "; its output is in " + std::string(output));
+       (output == kStandardStream ? "" : "; its output is in " + std::string(output)));
 }
 
 void Display::ClearBar() {

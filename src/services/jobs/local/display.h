@@ -26,7 +26,8 @@ struct JobProgress {
 // For one thread at a time. Texts may come from programs: control characters are replaced.
 class Display {
  public:
-  Display();  // the job's time begins now
+  // The job's time begins now. `as_hadoop`: it writes lines of Hadoop's log, which mrjob reads.
+  explicit Display(bool as_hadoop);
   Display(const Display&) = delete;
   Display& operator=(const Display&) = delete;
   ~Display();  // removes the bar
@@ -35,6 +36,7 @@ class Display {
   void Update(const JobProgress& progress);
   // Writes "cairn: TEXT" above the bar. It may have several lines.
   void Note(std::string_view text);
+  void Began(const std::string& id);
   // Replaces the bar by the counters, and by a line with the time that the job took.
   void Succeeded(const Counters& counters, std::string_view output);
 
@@ -43,6 +45,7 @@ class Display {
 
   void ClearBar();
 
+  const bool as_hadoop_;
   const bool terminal_;
   const Clock::time_point began_ = Clock::now();
   Clock::time_point shown_ = began_;

@@ -16,6 +16,7 @@
 #include "src/base/quoted.h"
 #include "src/env/posix/error.h"
 #include "src/env/posix/file.h"
+#include "src/services/jobs/local/local_tree.h"
 #include "src/services/jobs/programs/shipping.h"
 #include "src/services/jobs/spec/glob.h"
 
@@ -26,39 +27,15 @@ using env::posix::Descriptor;
 using env::posix::FileError;
 using env::posix::PosixFileSystem;
 
-class LocalTree final : public InputTree {
- public:
-  Result<std::optional<Entry>> Find(const std::string& path) override {
-    struct stat file {};
-    if (::stat(path.c_str(), &file) == 0)
-      return std::optional(Entry{"", S_ISDIR(file.st_mode), static_cast<uint64_t>(file.st_size)});
-    if (errno == ENOENT || errno == ENOTDIR) return std::optional<Entry>();
-    return FileError("read", path, errno);
-  }
-
-  Result<std::vector<Entry>> List(const std::string& folder) override {
-    auto names = PosixFileSystem().List(folder);
-    if (!names.ok()) return names.status();
-    std::vector<Entry> entries;
-    entries.reserve(names->size());
-    for (std::string& name : *names) {
-      // A broken link is an error only if the job wants it.
-      const auto found = Find(folder + "/" + name);
-      entries.push_back(found.ok() ? found->value_or(Entry()) : Entry());
-      entries.back().name = std::move(name);
-    }
-    return entries;
-  }
-};
-
 Status CheckReadable(const std::string& path) {
   struct stat file {};
   if (::stat(path.c_str(), &file) != 0 || ::access(path.c_str(), R_OK) != 0)
     return FileError("cannot read the input", Quoted(path), errno);
   if (S_ISREG(file.st_mode)) return OkStatus();
-  return {StatusCode::kInvalidArgument,
-          "the input " + Quoted(path) +
-              " is a pipe or a device, which a task cannot read twice; save it in a file first"};
+  return {
+      StatusCode::kInvalidArgument,
+      "the input " + Quoted(path) +
+          " is a pipe or a device, which a task cannot read twice; give it an -input of its own"};
 }
 
 // With a number for the machine, because a lock on a shared disk may be invisible to other machines.
@@ -91,11 +68,6 @@ bool IsTaken(const std::string& path) {
   return ::lstat(path.c_str(), &file) == 0;
 }
 
-Status OutputExists(const std::string& output) {
-  return {StatusCode::kAlreadyExists,
-          "the output " + Quoted(output) + " exists; remove it, or choose another -output"};
-}
-
 }  // namespace
 
 Result<std::vector<InputFile>> FindLocalInputs(const Spec& spec) {
@@ -119,6 +91,15 @@ std::string AbsolutePath(const std::string& path) {
   std::error_code error;
   const std::filesystem::path absolute = std::filesystem::absolute(path, error);
   return env::NormalPath(error ? path : absolute.native());
+}
+
+std::string PlainPath(const std::string& path) {
+  return env::NormalPath(std::filesystem::path(AbsolutePath(path)).lexically_normal().native());
+}
+
+Status OutputExists(const std::string& output) {
+  return {StatusCode::kAlreadyExists,
+          "the output " + Quoted(output) + " exists; remove it, or choose another -output"};
 }
 
 Result<std::unique_ptr<JobFolder>> JobFolder::Make(const std::string& parent) {

@@ -17,6 +17,10 @@ namespace cairn::jobs {
 Result<std::vector<InputFile>> FindLocalInputs(const Spec& spec);
 
 std::string AbsolutePath(const std::string& path);
+// Also without "..", whatever links there are.
+std::string PlainPath(const std::string& path);
+// AlreadyExists, with advice.
+Status OutputExists(const std::string& output);
 
 // A private, hidden folder that goes with this object. It is locked meanwhile. So if the process is
 // killed, a later one can tell that the folder is left over.

@@ -9,6 +9,10 @@ std::vector<std::string> NotesOnOutput(uint32_t maps, uint32_t given_up, const C
                                        std::string_view output) {
   std::vector<std::string> notes;
   if (maps == 0) notes.emplace_back("warning: the input has no files");
+  constexpr int64_t kManyMaps = 1000, kFewRecords = 100;
+  if (maps >= kManyMaps && counters.Get(counter::kGroup, counter::kMapInput) < maps * kFewRecords)
+    notes.emplace_back(
+        "most maps had few records; with -D cairn.input.combine=true, small files share a map");
   if (given_up > 0) {
     notes.push_back("warning: the output lacks the records of " +
                     monitor::Counted(given_up, "task", "tasks") + " that failed");

@@ -10,7 +10,7 @@
 
 namespace cairn::jobs {
 
-// Why the output lacks records. `given_up` counts maps and reduces.
+// Why the output lacks records, or the job was slow. `given_up` counts maps and reduces.
 std::vector<std::string> NotesOnOutput(uint32_t maps, uint32_t given_up, const Counters& counters,
                                        std::string_view output);
 

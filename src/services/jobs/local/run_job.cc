@@ -11,6 +11,8 @@
 #include "src/env/posix/child.h"
 #include "src/env/posix/file.h"
 #include "src/env/posix/thread.h"
+#include "src/services/jobs/local/local_tree.h"
+#include "src/services/jobs/local/staged_job.h"
 #include "src/services/jobs/local/tasks.h"
 
 namespace cairn::jobs {
@@ -90,19 +92,13 @@ Result<Counters> Watch(LocalTasks& tasks, const HeldSignals& signals, Display& d
   return *std::move(result);
 }
 
-// Its folders are gone when it returns. AlreadyExists is about the output.
+// AlreadyExists is about the output.
 Result<Counters> RunInFolders(const Spec& spec, LocalPlan plan, const HeldSignals& signals,
                               Display& display) {
-  const auto guardian = env::posix::Guardian::Start();
-  if (!guardian.ok()) return guardian.status();
   auto output = OutputFolder::Begin(spec.output);
   if (!output.ok()) return output.status();
-  const auto scratch = JobFolder::Make(TemporaryFolder(plan.setting.environment));
-  if (!scratch.ok())
-    return Status(scratch.status().code(), scratch.status().message() + "; check $TMPDIR");
-  plan.scratch = (*scratch)->path();
+  if (Status s = LocalTree().MakeFolder(plan.scratch); !s.ok()) return s;
   plan.setting.shipped = plan.scratch + "/shipped";
-  plan.setting.guardian = guardian->get();
   LocalTasks tasks(spec, std::move(plan), *output);
   Result<Counters> counters = Watch(tasks, signals, display);
   if (!counters.ok()) return Status(StatusCode::kAborted, counters.status().message());
@@ -110,21 +106,30 @@ Result<Counters> RunInFolders(const Spec& spec, LocalPlan plan, const HeldSignal
   return counters;
 }
 
-}  // namespace
-
-ExitStatus RunLocalJob(const Spec& spec, std::span<const std::string> environment, bool verbose) {
-  Display display;
+ExitStatus RunPlan(const Spec& spec, LocalPlan plan, const HeldSignals& signals, Display& display,
+                   Counters* counters) {
   const auto fail = [&](const Status& why, StatusCode special, ExitStatus status) {
     display.Note(why.message());
     return why.code() == special ? status : kJobFailed;
   };
   auto files = FindLocalInputs(spec);
   if (!files.ok()) return fail(files.status(), StatusCode::kNotFound, kInputMissing);
-  LocalPlan plan;
-  plan.id = "job_local" + std::to_string(::getpid()) + "_0001";
   plan.files = *std::move(files);
   if (Status s = PlanSplits(spec, plan); !s.ok())
     return fail(s, StatusCode::kNotFound, kInputMissing);
+  display.Began(plan.id);
+  Result<Counters> counted = RunInFolders(spec, std::move(plan), signals, display);
+  if (!counted.ok()) return fail(counted.status(), StatusCode::kAlreadyExists, kOutputExists);
+  *counters = *std::move(counted);
+  return kJobSucceeded;
+}
+
+}  // namespace
+
+int RunLocalJob(const Spec& spec, std::span<const std::string> environment, bool verbose,
+                Display& display) {
+  LocalPlan plan;
+  plan.id = "job_local" + std::to_string(::getpid()) + "_0001";
   plan.setting.environment.assign(environment.begin(), environment.end());
   // As on a worker, so that both give the same output.
   plan.setting.environment.emplace_back("LC_ALL=C.UTF-8");
@@ -132,10 +137,27 @@ ExitStatus RunLocalJob(const Spec& spec, std::span<const std::string> environmen
   plan.verbose = verbose;
 
   const HeldSignals signals;
-  const Result<Counters> counters = RunInFolders(spec, std::move(plan), signals, display);
-  if (!counters.ok()) return fail(counters.status(), StatusCode::kAlreadyExists, kOutputExists);
-  display.Succeeded(*counters, spec.output);
-  return kJobSucceeded;
+  // It comes first, so that it inherits no lock of a folder.
+  const auto guardian = env::posix::Guardian::Start();
+  if (!guardian.ok()) {
+    display.Note(guardian.status().message());
+    return kJobFailed;
+  }
+  plan.setting.guardian = guardian->get();
+  const auto scratch = JobFolder::Make(TemporaryFolder(environment));
+  if (!scratch.ok()) {
+    display.Note(scratch.status().message() + "; check $TMPDIR");
+    return kJobFailed;
+  }
+  LocalTree tree;
+  Runner runner{display, tree, (*scratch)->path(), [&](const Spec& each, Counters* counted) {
+                  plan.scratch = (*scratch)->path() + (each.sampled_parts > 0 ? "/s" : "");
+                  return RunPlan(each, plan, signals, display, counted);
+                }};
+  Counters counters;
+  const int status = RunStaged(runner, spec, &counters);
+  if (status == kJobSucceeded) display.Succeeded(counters, spec.output);
+  return status;
 }
 
 }  // namespace cairn::jobs

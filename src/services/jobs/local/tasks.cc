@@ -119,13 +119,15 @@ TaskResult LocalTasks::AttemptMap(const TaskIdentity& task, const TaskTools& too
   const Split& split = plan_.splits[task.index];
   const InputFile& file = plan_.files[split.file];
   const std::string own = MapFile(task.index);
-  return RunMap(tools,
-                {.file = file,
-                 .split = split,
-                 .path = file.name,
-                 .output = spec_.reducers > 0 ? own : output_.PathOf(PartName(spec_, task.index)),
-                 .scratch = own + "-scratch",
-                 .skipped = MaySkip(spec_, task.attempt) ? own + "-skipped" : ""});
+  MapTask map{.file = file,
+              .split = split,
+              .path = file.name,
+              .output = spec_.reducers > 0 ? own : output_.PathOf(PartName(spec_, task.index)),
+              .scratch = own + "-scratch",
+              .skipped = MaySkip(spec_, task.attempt) ? own + "-skipped" : ""};
+  for (const InputFile& more : std::span(plan_.files).subspan(split.file + 1, split.more_files))
+    map.more_files.push_back({more, more.name});
+  return RunMap(tools, map);
 }
 
 TaskResult LocalTasks::AttemptReduce(const TaskIdentity& task, const TaskTools& tools) {
@@ -212,6 +214,7 @@ std::string LocalTasks::Describe(const TaskIdentity& task) const {
     text += ", bytes " + std::to_string(split.start) + " to " +
             std::to_string(split.start + split.length);
   }
+  if (split.more_files > 0) text += ", and the next " + std::to_string(split.more_files);
   return text + ")";
 }
 

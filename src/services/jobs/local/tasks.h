@@ -22,7 +22,7 @@ struct LocalPlan {
   std::string id;  // of the job
   std::vector<InputFile> files;
   std::vector<Split> splits;
-  std::string scratch;  // an empty folder
+  std::string scratch;  // a folder
   ProgramSetting setting;
   bool verbose = false;
 };

@@ -1,11 +1,16 @@
 #include "src/services/jobs/planner/dispatch.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <optional>
+#include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "src/base/mutation.h"
+#include "src/services/jobs/planner/seats.h"
 #include "src/services/jobs/records/records.h"
 
 namespace cairn::jobs {
@@ -17,6 +22,10 @@ constexpr uint32_t kMapsBeforeShuffle = 20;  // one in so many must be done
 bool HasFailedOn(const PlannedTask& task, const LiveWorker& worker) {
   return std::ranges::any_of(task.failed_on,
                              [&](const std::string* name) { return *name == worker.beat.name(); });
+}
+
+std::string MebibytesText(uint64_t bytes) {
+  return std::to_string((bytes + (1 << 20) - 1) >> 20) + " MiB";
 }
 
 class Dispatcher {
@@ -38,92 +47,163 @@ class Dispatcher {
         for (Seat& seat : seats_) gave |= seat.free > 0 && Give(seat, far_too);
       }
     }
+    SortContenders();
+    for (Contender& contender : contenders_) Attend(contender);
+    BreakDeadlock();
     MakeWayForMaps();
     SecondSlowTasks();
   }
 
  private:
-  struct Seat {
-    LiveWorker* worker = nullptr;
-    uint32_t free = 0;     // slots that may be given now
-    uint32_t waiting = 0;  // its reduces that wait for maps
-  };
+  // A job with tasks that wait.
   struct Contender {
     PlannedJob* job = nullptr;
     uint32_t running = 0;
+    uint32_t working = 0;                    // those that do not wait for maps
+    std::array<uint64_t, 2> most_disk = {};  // of Seat::DiskFor, by stage
+    double share = 0;
+    std::vector<const Seat*> full =
+        {};  // not empty: nothing of it can work until one has more disk
+  };
+  struct Choice {
+    enum Place { kAny, kNear, kFar };
+    bool reduce;
+    uint32_t index;
+    Place place = kAny;
   };
 
-  // Such a reduce cannot give up its slot until a map has had one.
-  bool WaitsForMaps(const LiveAttempt& attempt) {
-    return attempt.wanted() && attempt.task().reduce() &&
-           attempt.told.phase() == jobspb::Beat::Running::FETCHING &&
-           task_table_.Find(attempt.task().job())->stage(false).open > 0;
-  }
-
   void Survey() {
-    std::map<uint64_t, uint32_t> running;
+    std::map<uint64_t, Contender> of_job;
     for (auto& [session, worker] : worker_table_.workers()) {
-      Seat& seat = seats_.emplace_back(Seat{&worker});
-      const uint32_t slots = worker.beat.slots();
-      if (worker.answer) seat.free = slots - std::min(slots, worker.BusySlots());
-      slots_ += slots;
+      shares_.AddWorker(seats_.emplace_back(worker, task_table_));
+      slots_ += worker.beat.slots();
+      waiting_ += seats_.back().waiting;
       for (auto& [id, attempt] : worker.attempts) {
-        if (attempt.wanted()) ++running[attempt.task().job()];
-        if (WaitsForMaps(attempt)) ++seat.waiting;
+        if (!attempt.wanted()) continue;
+        const uint64_t job = attempt.task().job();
+        ++of_job[job].running;
+        if (!WaitsForMaps(attempt, task_table_)) ++of_job[job].working;
+        if (attempt.takes_slot())
+          shares_.Add(*task_table_.Find(job), attempt.told.memory_bytes(), 1);
       }
-      waiting_ += seat.waiting;
     }
     std::ranges::stable_sort(seats_, std::ranges::greater(), &Seat::free);
     for (auto& [id, job] : task_table_.live()) {
-      if (!job.loaded || (job.inherited && worker_table_.counting())) continue;
-      const bool waits = job.stage(false).has_waiting() || job.stage(true).has_waiting();
-      if (waits) contenders_.push_back({&job, running[id]});
+      job.waits_for.clear();
+      if (!job.loaded || (job.inherited && worker_table_.counting()) || Yields(job) || !Admit(job))
+        continue;
+      if (!job.stage(false).has_waiting() && !job.stage(true).has_waiting()) {
+        job.waits_since.reset();
+        continue;
+      }
+      contenders_.push_back(of_job[id]);
+      contenders_.back().job = &job;
+      for (Seat& seat : seats_) Measure(contenders_.back(), seat);
     }
   }
 
-  // The job with the fewest attempts comes first, and then the oldest.
-  bool Give(Seat& seat, bool far_too) {
+  static void Measure(Contender& contender, Seat& seat) {
+    const PlannedJob& job = *contender.job;
+    for (const bool reduce : {false, true}) {
+      uint64_t& most = contender.most_disk[reduce ? 1 : 0];
+      if (seat.CanRun(job, reduce)) most = std::max(most, seat.DiskFor(job));
+    }
+    if (job.stage(false).has_waiting() && seat.CanRun(job, false))
+      seat.map_memory = std::max(seat.map_memory, job.stage(false).memory_bytes);
+  }
+
+  // A job that no worker has ever had the memory for fails. Later, that worker may only be away.
+  bool Admit(PlannedJob& job) {
+    if (job.admitted || job.record.maps().done() > 0 || slots_ == 0) return true;
+    uint64_t most = 0;
+    for (const Seat& seat : seats_)
+      most = std::max(most, seat.worker->beat.slots() > 0 ? seat.memory : 0);
+    const bool reduce = job.stage(true).memory_bytes > job.stage(false).memory_bytes;
+    job.admitted = job.stage(reduce).memory_bytes <= most;
+    if (job.admitted || Waited(job) < options_.silent_after) return job.admitted;
+    const std::string side = reduce ? "reduce" : "map";
+    job.doom = "each " + side + " needs " + MebibytesText(job.stage(reduce).memory_bytes) +
+               " of memory with its buffers, but no worker has over " + MebibytesText(most) +
+               "; lower mapreduce." + side + ".memory.mb, or raise a worker's --max-memory";
+    return false;
+  }
+
+  env::Duration Waited(PlannedJob& job) const {
+    if (!job.waits_since) job.waits_since = now_;
+    return now_ - *job.waits_since;
+  }
+
+  // ---- Free room
+
+  // The account with the least share comes first, then its job with the fewest attempts.
+  void SortContenders() {
+    for (Contender& contender : contenders_) contender.share = shares_.Of(*contender.job);
     std::ranges::sort(contenders_, {}, [](const Contender& contender) {
-      return std::pair(contender.running, contender.job->record.id());
+      return std::tuple(contender.share, contender.running, contender.job->claim == 0,
+                        contender.job->record.id());
     });
+  }
+
+  bool Give(Seat& seat, bool far_too) {
+    SortContenders();
     for (Contender& contender : contenders_) {
       PlannedJob& job = *contender.job;
-      if (GiveFrom(job, seat, far_too)) {
-        ++contender.running;
-        return true;
+      const std::optional<Choice> choice = Choose(contender, seat, MayReduceEarly(job, seat));
+      if (!choice || !(seat.HasDisk(job.stage(choice->reduce)) || seat.IsLeftTo(job))) continue;
+      if (!seat.HasMemory(job.stage(choice->reduce))) {
+        if (job.claim != seat.session()) continue;
+        seat.free = 0;
+        return false;
       }
       // Its turn does not pass to another job only because its input is far from here.
-      if (!job.stage(false).fresh.empty()) return false;
+      if (choice->place == Choice::kFar && !far_too) return false;
+      if (choice->place == Choice::kNear) ++counts_.near_maps;
+      Start(seat, job, choice->reduce, choice->index);
+      job.claim = 0;
+      ++contender.running;
+      ++contender.working;
+      return true;
     }
     return false;
   }
 
-  bool GiveFrom(PlannedJob& job, Seat& seat, bool far_too) {
-    PlannedStage& maps = job.stage(false);
-    PlannedStage& reduces = job.stage(true);
-    if (const auto map = Retry(maps, seat)) return Start(seat, job, false, *map);
-    if (MayStartReduce(job)) {
-      if (const auto reduce = Retry(reduces, seat)) return Start(seat, job, true, *reduce);
-      if (!reduces.fresh.empty()) return Start(seat, job, true, *reduces.fresh.begin());
+  // The estimate of the disk may be too high. So the workers with the most room are always tried.
+  static bool Suits(const Contender& contender, bool reduce, const Seat& seat) {
+    const PlannedJob& job = *contender.job;
+    return seat.CanRun(job, reduce) &&
+           seat.DiskFor(job) >=
+               std::min(job.stage(reduce).disk_bytes, contender.most_disk[reduce ? 1 : 0] / 4 * 3);
+  }
+
+  // The task that the job would start there, given the room.
+  std::optional<Choice> Choose(const Contender& contender, const Seat& seat, bool early) const {
+    PlannedJob& job = *contender.job;
+    const auto& [maps, reduces] = job.stages;
+    const bool may_map = Suits(contender, false, seat);
+    if (const auto map = may_map ? Retry(contender, false, seat) : std::nullopt)
+      return Choice{false, *map};
+    if ((early || maps.open == 0) && Suits(contender, true, seat)) {
+      if (const auto reduce = Retry(contender, true, seat)) return Choice{true, *reduce};
+      if (!reduces.fresh.empty()) return Choice{true, *reduces.fresh.begin()};
     }
+    if (!may_map || maps.fresh.empty()) return std::nullopt;
     if (const auto near = job.near.find(seat.worker->beat.node()); near != job.near.end()) {
       std::deque<uint32_t>& queue = near->second;
       while (!queue.empty() && !maps.fresh.contains(queue.front())) queue.pop_front();
-      if (!queue.empty()) {
-        ++counts_.near_maps;
-        return Start(seat, job, false, queue.front());
-      }
+      if (!queue.empty()) return Choice{false, queue.front(), Choice::kNear};
     }
-    return far_too && !maps.fresh.empty() && Start(seat, job, false, *maps.fresh.begin());
+    return Choice{false, *maps.fresh.begin(), Choice::kFar};
   }
 
   // A task shuns the workers on which it has failed, as long as another will have a slot for it.
-  std::optional<uint32_t> Retry(const PlannedStage& stage, const Seat& seat) const {
+  std::optional<uint32_t> Retry(const Contender& contender, bool reduce, const Seat& seat) const {
+    const PlannedStage& stage = contender.job->stage(reduce);
     size_t considered = 0;
     for (const uint32_t index : stage.again) {
       const PlannedTask& task = stage.tasks[index];
       const auto is_better = [&](const Seat& other) {
-        return other.worker->beat.slots() > other.waiting && !HasFailedOn(task, *other.worker);
+        return other.worker->beat.slots() > other.waiting && !HasFailedOn(task, *other.worker) &&
+               Suits(contender, reduce, other);
       };
       if (!HasFailedOn(task, *seat.worker) || std::ranges::none_of(seats_, is_better)) return index;
       if (++considered == kRetriesConsidered) break;
@@ -131,42 +211,163 @@ class Dispatcher {
     return std::nullopt;
   }
 
-  bool MayStartReduce(const PlannedJob& job) const {
-    const PlannedStage& maps = job.stage(false);
-    if (maps.open == 0) return true;
+  bool MayReduceEarly(const PlannedJob& job, const Seat& seat) const {
+    const auto& [maps, reduces] = job.stages;
     const size_t done = maps.tasks.size() - maps.open;
-    return done * kMapsBeforeShuffle >= maps.tasks.size() &&
-           waiting_ < slots_ / (maps.has_waiting() ? 4 : 2);
+    const uint32_t part = maps.has_waiting() ? 4 : 2;
+    return !job.cramped && done * kMapsBeforeShuffle >= maps.tasks.size() &&
+           waiting_ < slots_ / part && seat.HasMemory(reduces) && seat.HasDisk(reduces) &&
+           seat.waiting_memory + reduces.memory_bytes <=
+               std::min(seat.memory / 2, seat.memory - seat.map_memory);
   }
 
-  bool Start(Seat& seat, PlannedJob& job, bool reduce, uint32_t index) {
-    worker_table_.Assign(*seat.worker, job, reduce, index);
-    --seat.free;
+  void Start(Seat& seat, PlannedJob& job, bool reduce, uint32_t index) {
+    LiveAttempt& attempt = worker_table_.Assign(*seat.worker, job, reduce, index);
+    attempt.last_resort = !seat.HasDisk(job.stage(reduce));
+    seat.Add(attempt, task_table_);
+    shares_.Add(job, attempt.told.memory_bytes(), 1);
     ++counts_.attempts;
-    if (reduce && job.stage(false).open > 0) {
-      ++seat.waiting;
-      ++waiting_;
-    }
-    return true;
+    if (WaitsForMaps(attempt, task_table_)) ++waiting_;
   }
 
-  // Workers or map files were lost, and waiting reduces now have over half of the slots. The youngest
-  // have fetched the least.
+  // ---- Jobs that still wait
+
+  // Finds what the job lacks, and makes room for it if that is due.
+  void Attend(Contender& contender) {
+    PlannedJob& job = *contender.job;
+    const PlannedStage& stage = job.stage(job.stage(false).open == 0);
+    if (slots_ == 0 && !worker_table_.counting()) job.waits_for = "a worker";
+    if (!stage.has_waiting() || slots_ == 0) return job.waits_since.reset();
+    std::vector<const Seat*> busy, full;
+    for (const Seat& seat : seats_) {
+      if (Choose(contender, seat, /*early=*/false))
+        (seat.HasDisk(stage) || seat.IsLeftTo(job) ? busy : full).push_back(&seat);
+    }
+    Claim(contender, stage, busy);
+    const env::Duration waited = Waited(job);
+    if (waited >= options_.preempt_after) Preempt(job, stage, busy);
+    if (contender.working > 0) return;
+    if (busy.empty()) contender.full = full;
+    if (std::min(waited, now_ - job.changed) < options_.grace) return;
+    const auto lacks_only_memory = [](const Seat* seat) {
+      return seat->worker->BusySlots() < seat->worker->beat.slots();
+    };
+    if (std::ranges::any_of(busy, lacks_only_memory)) {
+      job.waits_for = MebibytesText(stage.memory_bytes) + " of a worker's memory";
+    } else if (!busy.empty()) {
+      job.waits_for = "a free slot";
+    } else if (!full.empty()) {
+      job.waits_for = "about " + MebibytesText(stage.disk_bytes) + " of a worker's disk";
+    } else {
+      job.waits_for = std::string(job.needs_budgets ? "a worker newer than 0.3" : "a worker") +
+                      " with " + MebibytesText(stage.memory_bytes) + " of memory";
+    }
+  }
+
+  // Without a claim, small tasks would take all memory as it becomes free, and a large one never run.
+  static void Claim(const Contender& contender, const PlannedStage& stage,
+                    const std::vector<const Seat*>& busy) {
+    const Seat* best = nullptr;
+    for (const Seat* seat : busy) {
+      if (seat->waiting_memory + stage.memory_bytes > seat->memory) continue;
+      if (seat->session() == contender.job->claim) return;
+      if (best == nullptr || seat->memory + best->used_memory > best->memory + seat->used_memory)
+        best = seat;
+    }
+    contender.job->claim = best != nullptr && contender.working == 0 ? best->session() : 0;
+  }
+
+  // For one task at a time. While its room is becoming free, that seat needs no further victim.
+  void Preempt(PlannedJob& job, const PlannedStage& stage, const std::vector<const Seat*>& busy) {
+    if (has_preempted_ || !shares_.AnyExceeds(job, stage.memory_bytes)) return;
+    std::optional<std::vector<LiveAttempt*>> fewest;
+    for (const Seat* seat : busy) {
+      auto victims = shares_.Victims(job, stage.memory_bytes, *seat, task_table_);
+      if (!victims || (fewest && victims->size() >= fewest->size())) continue;
+      fewest = std::move(victims);
+      job.claim = seat->session();
+    }
+    if (!fewest) return;
+    for (LiveAttempt* attempt : *fewest) worker_table_.Cancel(*attempt);
+    counts_.preemptions += fewest->size();
+    has_preempted_ = !fewest->empty();
+  }
+
+  // Jobs free their disk only when they end. If all on a worker wait for more, the youngest gives way.
+  void BreakDeadlock() {
+    if (evicting_ || MUTATION("jobs-disk-deadlock")) return;
+    std::map<uint64_t, const Contender*> stuck;
+    for (const Contender& contender : contenders_) {
+      if (!contender.full.empty()) stuck[contender.job->record.id()] = &contender;
+    }
+    for (const auto& [id, contender] : stuck) {
+      const auto may_go = [&, oldest = id](uint64_t other) {
+        const PlannedJob* job = task_table_.Find(other);
+        return other >= oldest && job != nullptr && (stuck.contains(other) || job->yields_to != 0);
+      };
+      for (const Seat* seat : contender->full) {
+        if (std::ranges::all_of(seat->running, may_go) &&
+            std::ranges::all_of(seat->kept, [&](const auto& kept) { return may_go(kept.first); }))
+          return Evict(*seat, id);
+      }
+    }
+  }
+
+  // First the reduces that wait there, and then files.
+  void Evict(const Seat& seat, uint64_t for_job) {
+    const bool files = seat.running.empty();
+    PlannedJob& victim =
+        *task_table_.Find(files ? seat.kept.rbegin()->first : *seat.running.rbegin());
+    victim.cramped = true;
+    for (const Seat& each : seats_) {
+      for (auto& [id, attempt] : each.worker->attempts) {
+        if (attempt.task().job() == victim.record.id()) worker_table_.Cancel(attempt);
+      }
+    }
+    if (!files) return;
+    victim.yields_to = for_job;
+    victim.evicted_from = seat.session();
+    ++counts_.evictions;
+  }
+
+  // An eviction ends when the worker has dropped the files, and the records say that they are lost.
+  bool Yields(PlannedJob& job) {
+    if (job.yields_to == 0) return false;
+    const auto seat = std::ranges::find(seats_, job.evicted_from, &Seat::session);
+    const bool dropped = seat == seats_.end() || !seat->kept.contains(job.record.id());
+    if (dropped && !job.files_of.contains(job.evicted_from)) job.evicted_from = 0;
+    evicting_ |= job.evicted_from != 0;
+    if (job.evicted_from == 0 && !task_table_.live().contains(job.yields_to)) job.yields_to = 0;
+    if (job.yields_to != 0)
+      job.waits_for = "the end of an older job, which needs the workers' disks";
+    return job.yields_to != 0;
+  }
+
+  // Workers or map files were lost, or a job has come. Waiting reduces now have over half of the
+  // slots, or the memory that a map needs. The youngest have fetched the least.
   void MakeWayForMaps() {
     const auto has_waiting_maps = [](const Contender& contender) {
       return contender.job->stage(false).has_waiting();
     };
-    if (waiting_ <= slots_ / 2 || std::ranges::none_of(contenders_, has_waiting_maps)) return;
-    std::vector<LiveAttempt*> waiting;
-    for (const Seat& seat : seats_) {
+    if (waiting_ == 0 || std::ranges::none_of(contenders_, has_waiting_maps)) return;
+    std::vector<std::pair<Seat*, LiveAttempt*>> waiting;
+    for (Seat& seat : seats_) {
       for (auto& [id, attempt] : seat.worker->attempts) {
-        if (WaitsForMaps(attempt)) waiting.push_back(&attempt);
+        if (WaitsForMaps(attempt, task_table_)) waiting.emplace_back(&seat, &attempt);
       }
     }
-    std::ranges::stable_sort(waiting, {},
-                             [](const LiveAttempt* attempt) { return attempt->began; });
-    for (size_t i = slots_ / 2; i < waiting.size(); ++i) worker_table_.Cancel(*waiting[i]);
+    std::ranges::stable_sort(waiting, std::ranges::greater(),
+                             [](const auto& each) { return each.second->began; });
+    size_t left = waiting.size();
+    for (const auto& [seat, attempt] : waiting) {
+      if (left <= slots_ / 2 && seat->waiting_memory + seat->map_memory <= seat->memory) continue;
+      worker_table_.Cancel(*attempt);
+      seat->waiting_memory -= attempt->told.memory_bytes();
+      --left;
+    }
   }
+
+  // ---- Slow tasks
 
   // Whether a new attempt would probably end first. Progress counts input, so one that hangs may
   // seem to be nearly done.
@@ -208,7 +409,10 @@ class Dispatcher {
       const jobspb::TaskId& id = attempt->task();
       PlannedJob& job = *task_table_.Find(id.job());
       for (Seat& seat : seats_) {
-        if (seat.free == 0 || seat.worker == worker || HasFailedOn(job.task(id), *seat.worker)) {
+        const PlannedStage& stage = job.stage(id.reduce());
+        if (seat.free == 0 || seat.worker == worker || HasFailedOn(job.task(id), *seat.worker) ||
+            !seat.CanRun(job, id.reduce()) || !seat.HasMemory(stage) || !seat.HasDisk(stage) ||
+            job.yields_to != 0) {
           continue;
         }
         job.task(id).seconded = true;
@@ -229,6 +433,9 @@ class Dispatcher {
   std::vector<Contender> contenders_;
   uint32_t slots_ = 0;
   uint32_t waiting_ = 0;
+  Shares shares_;
+  bool has_preempted_ = false;
+  bool evicting_ = false;
 };
 
 }  // namespace

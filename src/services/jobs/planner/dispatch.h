@@ -14,6 +14,8 @@ struct PlannerCounts {
   uint64_t near_maps = 0;  // attempts on a machine with their input
   uint64_t second_attempts = 0;
   uint64_t lost_maps = 0;
+  uint64_t preemptions = 0;
+  uint64_t evictions = 0;
 };
 
 // Only workers whose beats are held get attempts.

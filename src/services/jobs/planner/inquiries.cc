@@ -53,7 +53,7 @@ class Inquirer {
 
   Result<jobspb::Answer> Answer(const auth::Directory* directory) {
     records_.directory = directory;
-    jobspb::Trouble trouble = AdmitToJobs(preconditions_);
+    jobspb::Trouble trouble = sees_all() ? jobspb::Trouble() : AdmitToJobs(preconditions_);
     if (!IsTrouble(trouble) && !Fill()) trouble = NoSuchJob();
     if (!records_.failure().ok()) return records_.failure();
     if (IsTrouble(trouble)) {
@@ -65,8 +65,11 @@ class Inquirer {
   }
 
  private:
+  bool sees_all() const { return inquiry_.caller().is_operator(); }
+
   bool Find(uint64_t id) {
-    return records_.Find(keys::Job(id), &job_) && MayInspect(preconditions_, job_);
+    return records_.Find(keys::Job(id), &job_) &&
+           (sees_all() ? HasStarted(job_) : MayInspect(preconditions_, job_));
   }
 
   // False: there is no such job.
@@ -95,11 +98,11 @@ class Inquirer {
     const std::string& account = preconditions_.access_key.account();
     std::vector<uint64_t> ids;
     for (const auto& [id, job] : task_table_.ended()) {
-      if (job.account == account) ids.push_back(id);
+      if (sees_all() || job.account == account) ids.push_back(id);
     }
     ids.erase(ids.begin(), ids.end() - static_cast<ptrdiff_t>(std::min(ids.size(), kListedAtOnce)));
     for (const auto& [id, job] : task_table_.live()) {
-      if (job.record.account() == account) ids.push_back(id);
+      if (sees_all() || job.record.account() == account) ids.push_back(id);
     }
     std::ranges::sort(ids, std::greater());
     for (const uint64_t id : ids) {
@@ -189,6 +192,9 @@ jobspb::JobInfo InfoOf(const jobspb::Job& record, const TaskTable& task_table,
   info.set_output(OutputOf(record));
   info.set_submitted(record.submitted());
   info.set_ended(record.ended());
+  info.set_account(record.account());
+  if (const auto live = task_table.live().find(record.id()); live != task_table.live().end())
+    info.set_waits_for(live->second.waits_for);
   *info.mutable_maps() = ProgressOf(record, false, task_table, worker_table);
   *info.mutable_reduces() = ProgressOf(record, true, task_table, worker_table);
   return info;

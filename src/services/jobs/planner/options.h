@@ -18,6 +18,8 @@ struct PlannerOptions {
   env::Duration silent_after = env::seconds(5);
   // No task gets a second attempt before it has run for this long.
   env::Duration slow_after = env::seconds(3);
+  // A job that has waited this long takes slots and memory from accounts with more than their share.
+  env::Duration preempt_after = env::seconds(10);
   env::Duration abandon_after = env::seconds(60);  // without a step of its preparation
 
   // Ended jobs and their logs stay for `keep`. Beyond `max_kept` of them, they stay for `keep_at_least`.

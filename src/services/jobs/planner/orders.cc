@@ -5,12 +5,14 @@
 #include <optional>
 #include <set>
 
+#include "src/base/mutation.h"
 #include "src/services/jobs/records/records.h"
 
 namespace cairn::jobs {
 namespace {
 
 constexpr size_t kPlacesAtOnce = 4096;
+constexpr size_t kAssignedBytesAtOnce = 256 << 10;
 
 void Brief(objects::CatalogRecords& records, const jobspb::Job& job, jobspb::Briefing* briefing) {
   briefing->set_job(job.id());
@@ -28,10 +30,12 @@ void Brief(objects::CatalogRecords& records, const jobspb::Job& job, jobspb::Bri
   }
 }
 
-void DescribeAttempt(objects::CatalogRecords& records, const jobspb::Attempt& attempt,
+void DescribeAttempt(objects::CatalogRecords& records, const LiveAttempt& attempt,
                      jobspb::Assignment* assignment) {
   const jobspb::TaskId& id = attempt.task();
-  *assignment->mutable_attempt() = attempt;
+  *assignment->mutable_attempt() = attempt.told.attempt();
+  assignment->set_without_room(attempt.last_resort ? jobspb::Assignment::FAIL
+                                                   : jobspb::Assignment::WAIT);
   jobspb::Task task;
   records.Find(keys::Task(id.job(), id.reduce(), id.index()), &task);
   assignment->set_failures(task.failures());
@@ -42,6 +46,13 @@ void DescribeAttempt(objects::CatalogRecords& records, const jobspb::Attempt& at
   *assignment->mutable_content() = ContentOf(file.data(), file.list());
   assignment->set_offset(task.split().offset());
   assignment->set_length(task.split().length());
+  if (MUTATION("jobs-combined-files-lost")) return;
+  for (uint32_t i = 1; i <= task.split().more_files(); ++i) {
+    records.Find(keys::File(id.job(), task.split().file() + i), &file);
+    jobspb::Assignment::Input& more = *assignment->add_more_files();
+    more.set_path(file.path());
+    *more.mutable_content() = ContentOf(file.data(), file.list());
+  }
 }
 
 // Each place is the map's present one. So it belongs to the present round, however old the news is.
@@ -80,9 +91,12 @@ Result<jobspb::Orders> OrdersFor(const LiveWorker& worker, TaskTable& task_table
   std::map<uint64_t, jobspb::Beat::Known> known;
   for (const jobspb::Beat::Known& job : worker.beat.jobs()) {
     known[job.job()] = job;
-    if (!task_table.live().contains(job.job())) orders.add_ended_jobs(job.job());
+    const auto live = task_table.live().find(job.job());
+    if (live == task_table.live().end() || live->second.evicted_from == worker.beat.session())
+      orders.add_ended_jobs(job.job());
   }
   std::set<uint64_t> reducing;
+  size_t assigned_bytes = 0;
   for (const auto& [id, attempt] : worker.attempts) {
     const uint64_t job = attempt.task().job();
     const bool works =
@@ -95,7 +109,10 @@ Result<jobspb::Orders> OrdersFor(const LiveWorker& worker, TaskTable& task_table
       Brief(records, task_table.Find(job)->record, orders.add_briefings());
       known.try_emplace(job);
     }
-    if (!attempt.seen) DescribeAttempt(records, attempt.told.attempt(), orders.add_start());
+    if (!attempt.seen && assigned_bytes < kAssignedBytesAtOnce) {
+      DescribeAttempt(records, attempt, orders.add_start());
+      assigned_bytes += orders.start().rbegin()->ByteSizeLong();
+    }
     if (attempt.task().reduce() && works) reducing.insert(job);
   }
   for (const uint64_t job : reducing) AddPlaces(*task_table.Find(job), known[job], &orders);

@@ -161,7 +161,7 @@ jobspb::Command::Lose Planner::FindLostMaps(const PlannedJob& job) const {
   // A file that nobody needs is not made again, because a random mapper would undo all reduces.
   if (supplied.size() == job.stage(true).open) return lose;
   for (const auto& [session, indexes] : job.files_of) {
-    if (!worker_table_.IsGone(session)) continue;
+    if (!worker_table_.IsGone(session) && session != job.evicted_from) continue;
     for (const uint32_t index : indexes) add(index, "");
   }
   return lose;
@@ -234,9 +234,11 @@ void Planner::AnswerInquiries() {
       asked_.push_back(std::move(asked));
       continue;
     }
-    const Result<jobspb::Answer> answer =
+    Result<jobspb::Answer> answer =
         AnswerInquiry(asked.inquiry, task_table_, worker_table_, parts_.store, parts_.directory);
     if (answer.ok()) {
+      answer->set_fifth_format(parts_.versions != nullptr &&
+                               parts_.versions->Allows(version::kFifth));
       asked.answer(answer->SerializeAsString());
     } else {
       asked.answer(answer.status());

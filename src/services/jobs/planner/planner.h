@@ -12,6 +12,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/cluster/membership/majority_clock.h"
+#include "src/cluster/version/versions.h"
 #include "src/env/log_limit.h"
 #include "src/objects/catalog/records.h"
 #include "src/services/jobs/planner/dispatch.h"
@@ -31,6 +32,7 @@ class Planner {
     std::function<void(std::string command, QueryAnswer done)> propose;
     const membership::MajorityClock& clock;
     const auth::Directory* directory = nullptr;
+    const version::Versions* versions = nullptr;
   };
 
   Planner(Parts parts, const PlannerOptions& options);

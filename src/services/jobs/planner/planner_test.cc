@@ -94,7 +94,7 @@ class Planning : public ::testing::Test, public JobsHarness {
                               });
         });
   }
-  static void Obey(FakeWorker& worker, const jobspb::Orders& orders) {
+  void Obey(FakeWorker& worker, const jobspb::Orders& orders) {
     for (const uint64_t job : orders.ended_jobs()) worker.jobs.erase(job);
     for (const uint64_t id : orders.cancel()) {
       std::erase_if(worker.running, [id](auto& item) { return item.second.attempt().id() == id; });
@@ -115,6 +115,8 @@ class Planning : public ::testing::Test, public JobsHarness {
       EXPECT_EQ(assignment.offset(), task.reduce() ? 0 : task.index());
       Running told;
       *told.mutable_attempt() = assignment.attempt();
+      told.set_memory_bytes(
+          planner_->task_table().live().at(task.job()).stage(task.reduce()).memory_bytes);
       if (task.reduce()) told.set_phase(Running::FETCHING);
       const std::string name = std::string(task.job() - 1, '+') + (task.reduce() ? "r" : "m");
       EXPECT_TRUE(worker.running.emplace(name + std::to_string(task.index()), told).second);
@@ -325,6 +327,107 @@ TEST_F(Planning, NothingStaysForEver) {
   Pass(env::seconds(7));
   EXPECT_EQ(JobsRecords(), 1u);
   EXPECT_EQ(Purge(), 1000u);
+}
+
+class Sharing : public Planning {
+ protected:
+  // Its maps need 16 MiB more. Its account is "e" if `other` is set, which reads a bucket of its own.
+  uint64_t SubmitWith(uint32_t maps, int mebibytes, bool other = false) {
+    jobspb::Command command = Submission(maps, 0, "out" + std::to_string(++outputs_));
+    jobspb::Prepare& step = *command.mutable_prepare();
+    *step.mutable_description()->mutable_properties() =
+        ListOfProperties({{std::string(property::kInput), "s3://b/in"},
+                          {std::string(property::kOutput), "s3://b/out"},
+                          {std::string(property::kMapper), "cat"},
+                          {std::string(property::kReduces), "0"},
+                          {"mapreduce.map.memory.mb", std::to_string(mebibytes)}});
+    if (other) {
+      AddJobsKey("eve", "e");
+      catalogpb::Write create;
+      create.mutable_caller()->set_access_key("eve");
+      create.set_bucket("eves");
+      create.set_create_bucket(true);
+      EXPECT_EQ(Try(create), catalogpb::OK);
+      *step.mutable_caller() = create.caller();
+      step.mutable_begin()->set_bucket("eves");
+      step.mutable_sources(0)->mutable_bundle()->set_data("input");
+    }
+    const jobspb::Reply reply = Run(command);
+    EXPECT_TRUE(reply.started()) << reply.trouble().message();
+    Pass();
+    return reply.job();
+  }
+  FakeWorker& AddWorkerWith(uint32_t slots, uint64_t mebibytes) {
+    FakeWorker& worker = AddWorker(slots);
+    worker.beat.set_memory_bytes(mebibytes << 20);
+    worker.beat.set_disk_bytes(100);
+    Pass(options_.grace);
+    return worker;
+  }
+  std::string WaitsFor(uint64_t job) {
+    Pass(options_.grace + 2 * options_.hold);
+    return planner_->task_table().live().at(job).waits_for;
+  }
+
+  int outputs_ = 0;
+};
+
+TEST_F(Sharing, AnAccountGetsItsHalfHoweverManyJobsTheOtherHas) {
+  FakeWorker& worker = AddWorkerWith(5, 10'000);
+  for (int i = 0; i < 5; ++i) SubmitWith(1, 100);
+  const uint64_t late = SubmitWith(9, 100, /*other=*/true);
+  EXPECT_EQ(WaitsFor(late), "a free slot");
+  Pass(5 * options_.preempt_after);
+  EXPECT_THAT(worker.Tasks(), ElementsAre("+++++m0", "+++++m1", "++m0", "+m0", "m0"));
+  EXPECT_EQ(planner_->counts().preemptions, 2U);
+}
+
+TEST_F(Sharing, ALargeTaskTakesTheMemoryOfSeveralSmallOnes) {
+  FakeWorker& worker = AddWorkerWith(20, 600);
+  SubmitWith(20, 84);
+  EXPECT_THAT(worker.Tasks(), SizeIs(6));
+  EXPECT_EQ(WaitsFor(SubmitWith(2, 284, /*other=*/true)), "300 MiB of a worker's memory");
+  Pass(5 * options_.preempt_after);
+  EXPECT_TRUE(worker.running.contains("+m0"));
+  EXPECT_THAT(worker.Tasks(), SizeIs(4));
+  EXPECT_EQ(planner_->counts().preemptions, 3U);
+}
+
+TEST_F(Sharing, SmallTasksDoNotStarveALargeOne) {
+  FakeWorker& worker = AddWorkerWith(9, 300);
+  SubmitWith(20, 84);
+  SubmitWith(1, 284);
+  for (const char* task : {"m0", "m1", "m2"}) End(worker, task);
+  EXPECT_THAT(worker.Tasks(), ElementsAre("+m0"));
+}
+
+TEST_F(Sharing, WhatFitsNowhereFailsUnlessItsWorkerIsOnlyAway) {
+  AddWorkerWith(1, 100);
+  FakeWorker& large = AddWorkerWith(1, 1000);
+  const uint64_t fits = SubmitWith(1, 500), never = SubmitWith(1, 5000);
+  large.alive = false;
+  Pass(3 * options_.silent_after);
+  EXPECT_THAT(Job(never).trouble().message(), ::testing::HasSubstr("each map needs 5016 MiB"));
+  EXPECT_EQ(WaitsFor(fits), "a worker with 516 MiB of memory");
+}
+
+TEST_F(Sharing, OfTwoJobsThatWaitForEachOthersDiskTheYoungerGivesWay) {
+  FakeWorker& worker = AddWorkerWith(2, 1000);
+  const uint64_t older = Submit(1, 1), younger = Submit(1, 1, "second");
+  Pass();
+  for (auto& [id, known] : worker.jobs) {
+    known.set_disk_bytes(40);
+    known.set_reduce_disk_bytes(30);
+  }
+  Beat(worker);
+  End(worker, "m0");
+  EXPECT_EQ(WaitsFor(older), "about 1 MiB of a worker's disk");
+  End(worker, "+m0");
+  EXPECT_THAT(WaitsFor(younger), ::testing::HasSubstr("an older job"));
+  EXPECT_THAT(worker.Tasks(), ElementsAre("r0"));
+  End(worker, "r0");
+  EXPECT_THAT(worker.Tasks(), ElementsAre("+m0"));
+  EXPECT_EQ(ReadTask(store(), younger, false, 0)->machine_failures(), 0U);
 }
 
 class Rights : public Planning {

@@ -3,13 +3,26 @@
 #include <algorithm>
 
 #include "src/objects/ledger/ledger.h"
+#include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/records.h"
+#include "src/services/jobs/spec/spec.h"
 
 namespace cairn::jobs {
 namespace {
 
 // Each takes a few reads, so a turn takes about a millisecond.
 constexpr size_t kLoadedInTurn = 128;
+
+// If the properties are invalid, the first attempt says so.
+void LoadNeeds(objects::CatalogRecords& records, PlannedJob& job) {
+  jobspb::Description description;
+  records.Find(keys::Description(job.record.id()), &description);
+  const Result<Spec> spec = MakeSpec(PropertiesOf(description.properties()));
+  if (!spec.ok()) return;
+  for (const bool reduce : {false, true})
+    job.stage(reduce).memory_bytes = TaskMemory(*spec, reduce);
+  job.needs_budgets = spec->combine_files || spec->partitioner == Spec::Partitioner::kTotalOrder;
+}
 
 }  // namespace
 
@@ -134,12 +147,14 @@ void TaskTable::LoadTasks(objects::CatalogRecords& records, PlannedJob& job, siz
                  : std::vector<std::string>();
       if (!records.failure().ok()) return;
       for (const std::string& member : members) job.near[member].push_back(index);
+      stage.disk_bytes = std::max(stage.disk_bytes, record.split().length());
       stage.tasks.emplace_back();
       ++stage.open;
       SetTask(job, reduce, index, record);
     }
   }
-  job.loaded = true;
+  LoadNeeds(records, job);
+  job.loaded = records.failure().ok();
 }
 
 void TaskTable::SetTask(PlannedJob& job, bool reduce, uint32_t index, const jobspb::Task& record) {

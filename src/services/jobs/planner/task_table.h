@@ -1,5 +1,5 @@
-// TaskTable: what the planner keeps in memory of the records. It follows from them alone, but for the
-// number of attempts that run. It reads a few records in a turn, so a large job takes a while to load.
+// TaskTable: what the planner keeps in memory of the records. It follows from them alone, but for what
+// Dispatch notes. It reads a few records in a turn, so a large job takes a while to load.
 #pragma once
 
 #include <absl/container/btree_set.h>
@@ -46,6 +46,8 @@ struct PlannedStage {
   // Over the attempts that have succeeded.
   env::Duration time{0};
   uint32_t timed = 0;
+  // What one attempt takes of a worker's budgets. That of the disk is an estimate, which only rises.
+  uint64_t memory_bytes = 0, disk_bytes = 0;
 
   bool has_waiting() const { return !fresh.empty() || !again.empty(); }
 };
@@ -59,6 +61,15 @@ struct PlannedJob {
   std::string doom;                    // not empty: why it must fail
   env::Time changed;                   // its record
   env::Time maps_closed;               // when the last open map got its result
+
+  bool needs_budgets = false;  // a worker of 0.3 cannot run it
+  bool admitted = false;       // some worker has had the memory for its tasks
+  bool cramped = false;        // disk has been short, so its reduces do not begin early
+  uint64_t claim = 0;          // the session of a worker whose memory is saved up for it
+  uint64_t yields_to = 0;      // a job that has got its room, and must end first
+  uint64_t evicted_from = 0;   // the session of a worker that must drop its files
+  std::optional<env::Time> waits_since;
+  std::string waits_for;  // as in JobInfo
 
   std::map<std::string, std::deque<uint32_t>> near;        // maps, by the members with their bytes
   std::map<uint64_t, absl::btree_set<uint32_t>> files_of;  // done maps, by session

@@ -91,45 +91,54 @@ Result<std::string> CheckOwnReport(mvcc::Store& store, const AttemptSigner& sign
 }
 
 // A map reads beyond its split to the end of a line, so it gets the whole file.
-Result<std::string> ListsOfTasks(mvcc::Store& store, const std::vector<jobspb::TaskId>& tasks) {
+Status FindInputsOf(const LiveAttempt& attempt, mvcc::Store& store) {
   objects::CatalogRecords records(store, /*waits=*/true);
-  std::set<std::pair<uint64_t, uint32_t>> files;
-  std::set<uint64_t> described;
-  for (const jobspb::TaskId& id : tasks) {
-    jobspb::Task task;
-    if (!id.reduce() && records.Find(keys::Task(id.job(), false, id.index()), &task))
-      files.emplace(id.job(), task.split().file());
-    jobspb::Description description;
-    if (described.insert(id.job()).second) records.Find(keys::Description(id.job()), &description);
-    for (const jobspb::ShippedFile& shipped : description.shipped()) {
-      if (shipped.length() > 0) files.emplace(id.job(), shipped.file());
-    }
+  const jobspb::TaskId& id = attempt.task();
+  std::set<uint32_t> files;
+  jobspb::Task task;
+  if (!id.reduce() && records.Find(keys::Task(id.job(), false, id.index()), &task)) {
+    for (uint32_t i = 0; i <= task.split().more_files(); ++i) files.insert(task.split().file() + i);
+  }
+  jobspb::Description description;
+  records.Find(keys::Description(id.job()), &description);
+  for (const jobspb::ShippedFile& shipped : description.shipped()) {
+    if (shipped.length() > 0) files.insert(shipped.file());
   }
   std::vector<uint64_t> lists;
-  for (const auto& [job, number] : files) {
+  for (const uint32_t number : files) {
     jobspb::File file;
-    if (records.Find(keys::File(job, number), &file) && file.list().id() != 0)
+    if (records.Find(keys::File(id.job(), number), &file) && file.list().id() != 0)
       lists.push_back(file.list().id());
   }
-  if (!records.failure().ok()) return records.failure();
-  return codec::Encode(lists);
+  if (records.failure().ok()) attempt.inputs = std::move(lists);
+  return records.failure();
+}
+
+Result<std::string> ListsOfAttempts(mvcc::Store& store,
+                                    const std::vector<const LiveAttempt*>& attempts) {
+  std::set<uint64_t> lists;
+  for (const LiveAttempt* attempt : attempts) {
+    if (Status s = attempt->inputs ? OkStatus() : FindInputsOf(*attempt, store); !s.ok()) return s;
+    lists.insert(attempt->inputs->begin(), attempt->inputs->end());
+  }
+  return codec::Encode(std::vector<uint64_t>(lists.begin(), lists.end()));
 }
 
 Result<std::string> AnswerFromTasks(const Planner& planner, const WorkerQuery& query) {
-  std::vector<jobspb::TaskId> tasks;
+  std::vector<const LiveAttempt*> attempts;
   bool known = false;
   for (const auto& [session, worker] : planner.worker_table().workers()) {
     if (worker.beat.token() != query.token) continue;
     known = true;
     for (const auto& [id, attempt] : worker.attempts) {
-      if (planner.task_table().live().contains(attempt.task().job()))
-        tasks.push_back(attempt.task());
+      if (planner.task_table().live().contains(attempt.task().job())) attempts.push_back(&attempt);
     }
   }
   if (!planner.task_table().ready() || (!known && planner.worker_table().counting()))
     return Status(StatusCode::kUnavailable, "a new leader does not know the worker's tasks yet");
-  if (query.about == WorkerQuery::kInputs) return ListsOfTasks(planner.store(), tasks);
-  for (const jobspb::TaskId& task : tasks) {
+  if (query.about == WorkerQuery::kInputs) return ListsOfAttempts(planner.store(), attempts);
+  for (const LiveAttempt* attempt : attempts) {
+    const jobspb::TaskId& task = attempt->task();
     if (task.reduce() && query.body == codec::Encode(task.job(), task.index()))
       return std::string();
   }

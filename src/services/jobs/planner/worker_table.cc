@@ -46,8 +46,7 @@ void WorkerTable::Orphan(const LiveWorker& worker, LiveAttempt& attempt) {
     job->doom = std::to_string(job->task(id).orphans) + " workers have vanished while they ran " +
                 (id.reduce() ? "reduce " : "map ") + std::to_string(id.index()) +
                 ". The last was " + worker.beat.name().substr(0, kMaxLabelBytes) +
-                "; see its log. If it ran out of memory, lower mapreduce.task.io.sort.mb or its "
-                "--slots.";
+                "; see its log. If it ran out of memory, lower its --max-memory.";
   }
   Cancel(attempt);
 }
@@ -103,6 +102,13 @@ void WorkerTable::Review() {
       [&](const LiveWorker& worker) { return now - worker.heard >= options_.silent_after; });
   const std::set<uint64_t> reported = task_table_.TakeReported();
   for (auto& [session, worker] : workers_) {
+    for (const jobspb::Beat::Known& known : worker.beat.jobs()) {
+      PlannedJob* job = task_table_.Find(known.job());
+      if (job == nullptr) continue;
+      auto& [maps, reduces] = job->stages;
+      maps.disk_bytes = std::max(maps.disk_bytes, known.map_disk_bytes());
+      reduces.disk_bytes = std::max(reduces.disk_bytes, known.reduce_disk_bytes());
+    }
     for (auto& [id, attempt] : worker.attempts) {
       if (reported.contains(id)) Release(attempt, Standing::kReported);
       if (attempt.wanted() || attempt.standing == Standing::kUnjudged) Judge(attempt);
@@ -133,7 +139,7 @@ void WorkerTable::Release(LiveAttempt& attempt, Standing standing) {
   attempt.standing = standing;
 }
 
-void WorkerTable::Assign(LiveWorker& worker, PlannedJob& job, bool reduce, uint32_t index) {
+LiveAttempt& WorkerTable::Assign(LiveWorker& worker, PlannedJob& job, bool reduce, uint32_t index) {
   PlannedTask& task = job.stage(reduce).tasks[index];
   const uint64_t id = executor_.random().Next() | uint64_t{1} << 63;
   LiveAttempt& attempt = worker.attempts[id];
@@ -148,6 +154,8 @@ void WorkerTable::Assign(LiveWorker& worker, PlannedJob& job, bool reduce, uint3
   made.mutable_task()->set_reduce(reduce);
   made.mutable_task()->set_index(index);
   job.AddRunning(made.task(), 1);
+  attempt.told.set_memory_bytes(job.stage(reduce).memory_bytes);
+  return attempt;
 }
 
 bool WorkerTable::IsGone(uint64_t session) const {

@@ -6,7 +6,9 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "proto/cairn/jobs.pb.h"
 #include "src/services/jobs/planner/options.h"
@@ -26,8 +28,11 @@ struct LiveAttempt {
 
   jobspb::Beat::Running told;  // by the last beat, or by the planner before that
   Standing standing = Standing::kUnjudged;
-  bool seen = false;  // in a beat
+  bool seen = false;         // in a beat
+  bool last_resort = false;  // no worker has the room that it probably needs
   env::Time began;
+  // The lists of slices that it may read, once WorkerRights has looked them up.
+  mutable std::optional<std::vector<uint64_t>> inputs;
 
   const jobspb::TaskId& task() const { return told.attempt().task(); }
   bool wanted() const { return standing == Standing::kWanted; }
@@ -54,7 +59,7 @@ class WorkerTable {
   // Drops silent workers, and judges all attempts by the task table.
   void Review();
   // The task is open.
-  void Assign(LiveWorker& worker, PlannedJob& job, bool reduce, uint32_t index);
+  LiveAttempt& Assign(LiveWorker& worker, PlannedJob& job, bool reduce, uint32_t index);
   void Cancel(LiveAttempt& attempt) { Release(attempt, LiveAttempt::Standing::kUnwanted); }
 
   // Whether workers may still be unknown to this new leader.

@@ -68,7 +68,7 @@ class AttemptChildren final : public ChildPrograms {
          .pipefail = spec_.pipefail,
          .task = (task_.is_map ? "map " : "reduce ") + std::to_string(task_.index),
          .confinement = setting_.confinement,
-         .folders = {folder_, spec_.shipped.empty() ? "" : setting_.shipped},
+         .folders = Folders(),
          .advise =
              [this, &step](int status, bool wrote_stderr) {
                return AdviceOnFailure(step, search_, status, wrote_stderr);
@@ -80,6 +80,10 @@ class AttemptChildren final : public ChildPrograms {
   std::string ReportedStatus() const override { return log_.status(); }
 
  private:
+  ProgramFolders Folders() const {
+    return {folder_, spec_.shipped.empty() ? "" : setting_.shipped};
+  }
+
   Status Prepare() {
     const std::string work = folder_ + "/work";
     const std::string temporary = folder_ + "/tmp";
@@ -88,6 +92,8 @@ class AttemptChildren final : public ChildPrograms {
     variables_.emplace("PATH", "/usr/local/bin:/usr/bin:/bin");
     AddVariables(TaskVariables(spec_, task_, variables_));
     search_ = {work, variables_["PATH"], setting_.callers_folder};
+    if (setting_.confinement != nullptr)
+      search_.visible = std::bind_front(&Confinement::Shows, setting_.confinement, Folders());
 
     std::error_code error;
     for (const std::string& path : {folder_, work, temporary}) {

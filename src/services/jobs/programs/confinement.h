@@ -23,7 +23,12 @@ class Confinement {
   virtual Status Wrap(const ProgramFolders& folders, env::posix::ChildOptions& child) = 0;
   // Called about once a second while a process runs, and after each has ended. An error ends the
   // process, and is given as the cause. It continues "the mapper ...": "used over 1 GiB of memory".
+  // ResourceExhausted: that is not the program's fault, and the message stands alone.
   virtual Status Check() = 0;
+  // Whether programs can see this absolute path. Messages must tell nothing about others.
+  virtual bool Shows(const ProgramFolders& /*folders*/, const std::string& /*path*/) const {
+    return true;
+  }
 };
 
 }  // namespace cairn::jobs

@@ -16,9 +16,10 @@
 namespace cairn::jobs {
 namespace {
 
-bool IsPlainFile(const std::string& path) {
+bool IsPlainFile(const std::string& path, const ProgramSearch& search) {
   std::error_code ignored;
-  return std::filesystem::is_regular_file(path, ignored);
+  return std::filesystem::is_regular_file(path, ignored) &&
+         (!search.visible || search.visible(path));
 }
 
 std::string PathFrom(const std::string& folder, const std::string& name) {
@@ -26,8 +27,8 @@ std::string PathFrom(const std::string& folder, const std::string& name) {
 }
 
 // With the empty lines before it, and without its LF. Empty if the file cannot be read.
-std::string FirstLineOf(const std::string& path) {
-  if (!IsPlainFile(path)) return "";
+std::string FirstLineOf(const std::string& path, const ProgramSearch& search) {
+  if (!IsPlainFile(path, search)) return "";
   auto file = env::posix::PosixFileSystem().Open(path, env::OpenMode::kRead);
   if (!file.ok()) return "";
   std::string line(256, '\0');
@@ -39,7 +40,8 @@ std::string FirstLineOf(const std::string& path) {
 std::optional<std::string> InSearchPath(const std::string& name, const ProgramSearch& search) {
   for (const std::string_view folder : Split(search.path, ':')) {
     const std::string absolute = PathFrom(search.working_folder, std::string(folder));
-    if (auto found = env::posix::FindProgram(name, absolute)) return found;
+    if (auto found = env::posix::FindProgram(name, absolute); found && IsPlainFile(*found, search))
+      return found;
   }
   return std::nullopt;
 }
@@ -53,8 +55,8 @@ std::string AdviceOnCrlf(const std::string& name) {
 // Empty unless the word is a file of the caller's that the program lacks.
 std::string AdviceOnShipping(const std::string& word, const ProgramSearch& search) {
   if (search.callers_folder.empty() || word.starts_with('/') ||
-      !IsPlainFile(PathFrom(search.callers_folder, word)) ||
-      IsPlainFile(PathFrom(search.working_folder, word)))
+      !IsPlainFile(PathFrom(search.callers_folder, word), search) ||
+      IsPlainFile(PathFrom(search.working_folder, word), search))
     return "";
   return "Programs run in a folder of their own. To put " + Quoted(word) + " there, add -files " +
          word;
@@ -76,7 +78,7 @@ Status CheckScript(const std::string& name, std::string_view line, const Program
   const std::string interpreter(words[by_env ? 1 : 0]);
   if (interpreter.ends_with('\r')) return CannotRun(AdviceOnCrlf(name));
   if (by_env ? InSearchPath(interpreter, search).has_value()
-             : IsPlainFile(PathFrom(search.working_folder, interpreter)))
+             : IsPlainFile(PathFrom(search.working_folder, interpreter), search))
     return OkStatus();
   std::string cure = "Install it, or change that line.";
   if (interpreter.ends_with("python") && InSearchPath("python3", search))
@@ -88,7 +90,7 @@ Status CheckScript(const std::string& name, std::string_view line, const Program
 // Returns its absolute path.
 Result<std::string> CheckProgram(const std::string& name, const ProgramSearch& search) {
   std::optional<std::string> path = PathFrom(search.working_folder, name);
-  if (!IsPlainFile(*path))
+  if (!IsPlainFile(*path, search))
     path = name.find('/') == std::string::npos ? InSearchPath(name, search) : std::nullopt;
   if (!path) {
     std::string cure = AdviceOnShipping(name, search);
@@ -105,7 +107,7 @@ Result<std::string> CheckProgram(const std::string& name, const ProgramSearch& s
         " is on a file system that is mounted noexec. Begin the command with its interpreter" +
         (search.callers_folder.empty() ? "." : ", or ship it and set $TMPDIR to another folder."));
   }
-  if (Status s = CheckScript(name, FirstLineOf(*path), search); !s.ok()) return s;
+  if (Status s = CheckScript(name, FirstLineOf(*path, search), search); !s.ok()) return s;
   return *std::move(path);
 }
 
@@ -148,7 +150,7 @@ Result<FoundProgram> FindStepsProgram(const Step& step, const ProgramSearch& sea
   auto path = CheckProgram(step.words[0], search);
   if (!path.ok()) return path.status();
   FoundProgram found{*std::move(path), step.words};
-  if (LacksInterpreter(FirstLineOf(found.program))) {
+  if (LacksInterpreter(FirstLineOf(found.program, search))) {
     found.argv[0] = std::exchange(found.program, "/bin/sh");
     found.argv.insert(found.argv.begin(), "sh");
   }
@@ -163,7 +165,7 @@ std::string AdviceOnFailure(const Step& step, const ProgramSearch& search, int s
   for (const CommandWord& word : command.words) {
     greps = greps || word.text.ends_with("grep");
     advice.push_back(AdviceOnShipping(word.text, search));
-    const std::string line = FirstLineOf(PathFrom(search.working_folder, word.text));
+    const std::string line = FirstLineOf(PathFrom(search.working_folder, word.text), search);
     const bool is_first = &word == command.words.data();
     if (line.ends_with('\r') && (is_first || word.text.ends_with(".sh")))
       advice.push_back(AdviceOnCrlf(word.text));

@@ -2,6 +2,7 @@
 // errors mislead: a script with CRLF in its first line is "not found".
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -12,8 +13,9 @@ namespace cairn::jobs {
 
 struct ProgramSearch {
   std::string working_folder;
-  std::string path;            // $PATH
-  std::string callers_folder;  // may be empty
+  std::string path;                                           // $PATH
+  std::string callers_folder;                                 // may be empty
+  std::function<bool(const std::string& path)> visible = {};  // to programs; empty: all is
 };
 
 struct FoundProgram {

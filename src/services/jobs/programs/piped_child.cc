@@ -214,7 +214,8 @@ class PipedChild final : public Program {
     if (rules_.confinement == nullptr) return OkStatus();
     next_check_ = Clock::now() + env::seconds(1);
     const Status status = rules_.confinement->Check();
-    return status.ok() ? status : Failure(StatusCode::kAborted, status.message());
+    if (status.ok() || status.code() == StatusCode::kResourceExhausted) return status;
+    return Failure(StatusCode::kAborted, status.message());
   }
 
   Status CheckTimeout() {

@@ -16,6 +16,8 @@
 //   - An attempt is in each beat from its Assignment until it has ended: it was cancelled, or its
 //     Report has a Reply. A map file stays until its job has ended, unless its report was not accepted.
 //
+//   - An attempt that finds no room on the disk cancels itself: see Assignment.WithoutRoom.
+//
 //   - With a new session, the worker begins from nothing. The planner makes its map files again.
 //
 // The bytes of a Content stay readable while the job runs, through Client::Read with get_slices.

@@ -92,14 +92,19 @@ std::unique_ptr<apply::LongWork> Publish(JobEntry& entry, uint64_t id) {
 
 jobspb::Trouble KillJob(JobEntry& entry, const jobspb::Command::Kill& kill) {
   objects::Preconditions preconditions(entry.records, kill.caller());
-  if (jobspb::Trouble trouble = AdmitToJobs(preconditions); IsTrouble(trouble)) return trouble;
+  const bool by_operator = kill.caller().is_operator();
+  if (jobspb::Trouble trouble = AdmitToJobs(preconditions); IsTrouble(trouble) && !by_operator)
+    return trouble;
   jobspb::Job job;
-  if (!entry.FindJob(kill.job(), &job) || !MaySee(preconditions, job)) return NoSuchJob();
+  if (!entry.FindJob(kill.job(), &job) ||
+      !(by_operator ? HasStarted(job) : MaySee(preconditions, job)))
+    return NoSuchJob();
   if (preconditions.access_key.read_only()) {
     return TroubleOf(jobspb::Trouble::DENIED, "the access key may only read; see `cairn key ls`");
   }
   if (HasEnded(job)) return {};
-  entry.EndJob(jobspb::Job::KILLED, TroubleOf(jobspb::Trouble::KILLED, "the job was killed"), &job);
+  const char* why = by_operator ? "the job was killed by the operator" : "the job was killed";
+  entry.EndJob(jobspb::Job::KILLED, TroubleOf(jobspb::Trouble::KILLED, why), &job);
   entry.SaveJob(job);
   return {};
 }

@@ -138,7 +138,8 @@ class PreparingStep {
     jobspb::Task task;
     for (; job_.splits() < splits; job_.set_splits(job_.splits() + 1)) {
       *task.mutable_split() = step_.splits(static_cast<int>(job_.splits() - step_.first_split()));
-      if (task.split().file() >= job_.files()) return Inconsistent();
+      if (uint64_t{task.split().file()} + task.split().more_files() >= job_.files())
+        return Inconsistent();
       entry_.records.Put(keys::Task(job_.id(), false, job_.splits()), task);
     }
     return step_.has_description() ? Start(step_.description()) : Trouble();

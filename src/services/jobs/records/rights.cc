@@ -53,9 +53,12 @@ jobspb::Trouble AdmitToJobs(objects::Preconditions& preconditions) {
                        " may not use jobs; make one with `cairn key add NAME --jobs`");
 }
 
+bool HasStarted(const jobspb::Job& job) {
+  return job.state() != jobspb::Job::PREPARING && job.state() != jobspb::Job::ABANDONED;
+}
+
 bool MaySee(const objects::Preconditions& preconditions, const jobspb::Job& job) {
-  return job.account() == preconditions.access_key.account() &&
-         job.state() != jobspb::Job::PREPARING && job.state() != jobspb::Job::ABANDONED;
+  return job.account() == preconditions.access_key.account() && HasStarted(job);
 }
 
 bool MayInspect(const objects::Preconditions& preconditions, const jobspb::Job& job) {

@@ -10,7 +10,9 @@ namespace cairn::jobs {
 
 // Identifies the caller, who must have the right to use jobs.
 jobspb::Trouble AdmitToJobs(objects::Preconditions& preconditions);
-// After that. Another account's job looks like none.
+// Whether it has ever run. Nobody sees the others.
+bool HasStarted(const jobspb::Job& job);
+// After AdmitToJobs. Another account's job looks like none.
 bool MaySee(const objects::Preconditions& preconditions, const jobspb::Job& job);
 // For inquiries. A job's messages and logs may quote its input, so a narrow key sees only its own.
 bool MayInspect(const objects::Preconditions& preconditions, const jobspb::Job& job);

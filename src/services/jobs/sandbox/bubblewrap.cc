@@ -28,6 +28,8 @@ constexpr auto kNetworkSettings = std::to_array<const char*>(
      "/etc/ssl/openssl.cnf", "/etc/pki/tls/certs", "/etc/pki/ca-trust"});
 
 constexpr int kOptionsDescriptor = 3;
+constexpr int kHostsDescriptor = 4;
+constexpr char kOwnHosts[] = "127.0.0.1 localhost\n::1 localhost\n";
 
 // Only a version may follow, as in "python3.11" or "java-17-openjdk".
 bool IsNeededSetting(std::string_view name) {
@@ -53,9 +55,13 @@ bool IsWithin(const std::string& path, const std::string& folder) {
 
 // bwrap splits these at zero bytes, so a value with one could add options. It ends there instead, as
 // it would in an environment.
-Result<env::posix::Descriptor> FileOfOptions(const std::vector<std::string>& options) {
+std::string BytesOfOptions(const std::vector<std::string>& options) {
   std::string bytes;
   for (const std::string& option : options) bytes.append(option, 0, option.find('\0')) += '\0';
+  return bytes;
+}
+
+Result<env::posix::Descriptor> FileInMemory(std::string_view bytes) {
   env::posix::Descriptor file(::memfd_create("bwrap", MFD_CLOEXEC));
   if (!file.is_open() ||
       std::cmp_not_equal(::pwrite(file.get(), bytes.data(), bytes.size(), 0), bytes.size())) {
@@ -99,13 +105,24 @@ Result<Bubblewrap> Bubblewrap::Make(const std::vector<std::string>& read_only,
                                                       "; move it elsewhere");
     }
     made.view_.insert(made.view_.end(), {"--ro-bind-try", path, path});
+    made.shown_.push_back(real);
   }
   return made;
 }
 
-Result<env::posix::Descriptor> Bubblewrap::Wrap(const ProgramFolders& folders,
-                                                uint64_t memory_bytes,
-                                                env::posix::ChildOptions& child) const {
+bool Bubblewrap::Shows(const ProgramFolders& folders, const std::string& path) const {
+  // A way through a hidden folder and back would tell that it exists.
+  const size_t back = path.rfind("/../");
+  if (back != std::string::npos && !Shows(folders, path.substr(0, back + 1))) return false;
+  const auto has_it = [real = env::posix::RealPath(path)](const std::string& folder) {
+    return !folder.empty() && IsWithin(real, folder);
+  };
+  return has_it(folders.writable) || has_it(folders.read_only) ||
+         std::ranges::any_of(shown_, has_it);
+}
+
+Result<std::vector<env::posix::Descriptor>> Bubblewrap::Wrap(
+    const ProgramFolders& folders, uint64_t memory_bytes, env::posix::ChildOptions& child) const {
   std::vector<std::string> options;
   const auto add = [&](std::initializer_list<std::string> words) {
     options.insert(options.end(), words);
@@ -116,6 +133,7 @@ Result<env::posix::Descriptor> Bubblewrap::Wrap(const ProgramFolders& folders,
   if (forbids_nesting_) add({"--disable-userns"});
   add({"--proc", "/proc", "--dev", "/dev"});
   add({"--size", size, "--tmpfs", "/dev/shm", "--size", size, "--tmpfs", "/tmp"});
+  add({"--file", std::to_string(kHostsDescriptor), "/etc/hosts"});  // the view may cover it
   options.insert(options.end(), view_.begin(), view_.end());
   if (!folders.read_only.empty()) add({"--ro-bind", folders.read_only, folders.read_only});
   if (!folders.writable.empty()) add({"--bind", folders.writable, folders.writable});
@@ -129,14 +147,18 @@ Result<env::posix::Descriptor> Bubblewrap::Wrap(const ProgramFolders& folders,
       add({"--setenv", variable.substr(0, equals), variable.substr(equals + 1)});
   }
   // In a file, they are hidden from `ps`.
-  Result<env::posix::Descriptor> file = FileOfOptions(options);
-  if (!file.ok()) return file;
-  child.descriptors.push_back({kOptionsDescriptor, file->get()});
+  std::vector<env::posix::Descriptor> files;
+  for (const int number : {kOptionsDescriptor, kHostsDescriptor}) {
+    auto file = FileInMemory(number == kHostsDescriptor ? kOwnHosts : BytesOfOptions(options));
+    if (!file.ok()) return file.status();
+    child.descriptors.push_back({number, file->get()});
+    files.push_back(*std::move(file));
+  }
   child.argv.front() = std::exchange(child.program, program_);
   child.argv.insert(child.argv.begin(),
                     {"bwrap", "--args", std::to_string(kOptionsDescriptor), "--"});
   child.folder = "/";
-  return file;
+  return files;
 }
 
 }  // namespace cairn::jobs

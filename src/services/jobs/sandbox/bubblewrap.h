@@ -25,14 +25,17 @@ class Bubblewrap {
 
   // Makes `child` run in the sandbox. Its /tmp and /dev/shm each hold `memory_bytes`. Keep the
   // result until the child has started.
-  Result<env::posix::Descriptor> Wrap(const ProgramFolders& folders, uint64_t memory_bytes,
-                                      env::posix::ChildOptions& child) const;
+  Result<std::vector<env::posix::Descriptor>> Wrap(const ProgramFolders& folders,
+                                                   uint64_t memory_bytes,
+                                                   env::posix::ChildOptions& child) const;
+  bool Shows(const ProgramFolders& folders, const std::string& path) const;
 
  private:
   Bubblewrap() = default;
 
   std::string program_;
-  std::vector<std::string> view_;  // the options for all that is read-only
+  std::vector<std::string> view_;   // the options for all that is read-only
+  std::vector<std::string> shown_;  // the real paths of that
   bool allow_network_ = false;
   bool forbids_nesting_ = true;
 };

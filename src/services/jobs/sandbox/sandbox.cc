@@ -32,8 +32,11 @@ bool MentionsAny(std::string_view text, std::initializer_list<std::string_view> 
 
 class Sandbox::LimitedCell final : public Cell {
  public:
-  LimitedCell(const Sandbox& sandbox, uint64_t memory_bytes)
-      : sandbox_(sandbox), options_(sandbox.options_), memory_bytes_(memory_bytes) {}
+  LimitedCell(const Sandbox& sandbox, uint64_t memory_bytes, ChargeDisk charge)
+      : sandbox_(sandbox),
+        options_(sandbox.options_),
+        memory_bytes_(memory_bytes),
+        charge_(std::move(charge)) {}
 
   Status Wrap(const ProgramFolders& folders, env::posix::ChildOptions& child) override {
     writable_ = folders.writable;
@@ -48,9 +51,9 @@ class Sandbox::LimitedCell final : public Cell {
       SetBackstops(child);
     }
     if (!sandbox_.bubblewrap_) return OkStatus();
-    Result<env::posix::Descriptor> file = sandbox_.bubblewrap_->Wrap(folders, memory_bytes_, child);
-    if (!file.ok()) return file.status();
-    wrap_options_ = *std::move(file);
+    auto files = sandbox_.bubblewrap_->Wrap(folders, memory_bytes_, child);
+    if (!files.ok()) return files.status();
+    wrap_files_ = *std::move(files);
     return OkStatus();
   }
 
@@ -69,10 +72,13 @@ class Sandbox::LimitedCell final : public Cell {
     if (memory) return Exceeded(MemoryLimit());
     if (processes) return Exceeded(ProcessLimit());
     if (writable_.empty()) return OkStatus();
-    const uint64_t nameless = all.NamelessBytes(writable_);
-    const bool disk = nameless > options_.disk_bytes ||
-                      env::posix::TreeTakesMoreThan(writable_, options_.disk_bytes - nameless);
-    return disk ? Exceeded(DiskLimit()) : OkStatus();
+    const uint64_t disk =
+        all.NamelessBytes(writable_ + "/") + env::posix::TreeBytes(writable_, options_.disk_bytes);
+    return disk > options_.disk_bytes ? Exceeded(DiskLimit()) : charge_(disk);
+  }
+
+  bool Shows(const ProgramFolders& folders, const std::string& path) const override {
+    return !sandbox_.bubblewrap_ || sandbox_.bubblewrap_->Shows(folders, path);
   }
 
   std::string HintFor(std::string_view error) const override {
@@ -139,9 +145,10 @@ class Sandbox::LimitedCell final : public Cell {
   const Sandbox& sandbox_;
   const SandboxOptions& options_;
   const uint64_t memory_bytes_;
+  const ChargeDisk charge_;
   std::string writable_;
   bool has_wrapped_ = false;
-  env::posix::Descriptor wrap_options_;
+  std::vector<env::posix::Descriptor> wrap_files_;
   std::unique_ptr<env::posix::ControlGroup> group_;  // null: the limits are measured
   env::posix::ControlGroup::Hits hits_;              // at the last check
 };
@@ -180,7 +187,7 @@ Status Sandbox::TryOut() const {
   options.argv = {"true"};
   options.descriptors = {{2, errors->write.get()}};
   options.guardian = guardian_.get();
-  const std::unique_ptr<Cell> cell = NewCell(uint64_t{64} << 20);
+  const std::unique_ptr<Cell> cell = NewCell(uint64_t{64} << 20, nullptr);
   if (Status s = cell->Wrap({}, options); !s.ok()) return s;
   const auto child = env::posix::Child::Start(options);
   if (!child.ok()) return child.status();
@@ -196,8 +203,12 @@ Status Sandbox::TryOut() const {
               "; it needs bubblewrap 0.8 or later, and a kernel that allows user namespaces"};
 }
 
-std::unique_ptr<Cell> Sandbox::NewCell(uint64_t memory_bytes) const {
-  return std::make_unique<LimitedCell>(*this, memory_bytes);
+std::unique_ptr<Cell> Sandbox::NewCell(uint64_t memory_bytes, ChargeDisk charge) const {
+  return std::make_unique<LimitedCell>(*this, memory_bytes, std::move(charge));
+}
+
+uint64_t Sandbox::DiskBytesOf(const std::string& folder) {
+  return env::posix::TreeBytes(folder, uint64_t{1} << 50);
 }
 
 ProgramSetting Sandbox::SettingFor(Cell& cell) const {

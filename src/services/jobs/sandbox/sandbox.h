@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,6 +34,9 @@ class Cell : public Confinement {
   virtual std::string HintFor(std::string_view error) const = 0;
 };
 
+// Gets the bytes that the programs have on the disk, at each measurement. An error ends them.
+using ChargeDisk = std::function<Status(uint64_t bytes)>;
+
 class Sandbox {
  public:
   // Runs a program in it once. An error says why that is impossible, and what to do. Call it before
@@ -43,8 +47,9 @@ class Sandbox {
   // Not Ok: why limits are measured, and not set by control groups.
   Status control_groups() const { return groups_.status(); }
 
-  // Any thread may call these two. The sandbox outlives the results.
-  std::unique_ptr<Cell> NewCell(uint64_t memory_bytes) const;
+  // Any thread may call these three. The sandbox outlives the results.
+  std::unique_ptr<Cell> NewCell(uint64_t memory_bytes, ChargeDisk charge) const;
+  static uint64_t DiskBytesOf(const std::string& folder);
   ProgramSetting SettingFor(Cell& cell) const;
 
  private:

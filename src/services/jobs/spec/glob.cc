@@ -98,8 +98,6 @@ std::string PathIn(const std::string& folder, std::string_view name) {
   return folder + (folder.ends_with('/') ? "" : "/") + std::string(name);
 }
 
-using InputMatches = std::map<std::string, InputTree::Entry>;  // by path
-
 Status AddIfFound(InputTree& tree, const std::string& path, InputMatches& matches) {
   const auto entry = tree.Find(path);
   if (entry.ok() && entry->has_value()) matches.emplace(path, **entry);
@@ -107,7 +105,8 @@ Status AddIfFound(InputTree& tree, const std::string& path, InputMatches& matche
 }
 
 // One step down from each folder of `from`.
-Result<InputMatches> MatchName(InputTree& tree, const InputMatches& from, std::string_view part) {
+Result<InputMatches> MatchName(InputTree& tree, const InputMatches& from, std::string_view part,
+                               bool hidden) {
   InputMatches matches;
   for (const auto& [folder, kind] : from) {
     if (!kind.folder) continue;
@@ -119,7 +118,8 @@ Result<InputMatches> MatchName(InputTree& tree, const InputMatches& from, std::s
     const auto entries = tree.List(folder);
     if (!entries.ok()) return entries.status();
     for (const InputTree::Entry& entry : *entries) {
-      if ((IsHiddenName(part) || !IsHiddenName(entry.name)) && MatchesGlob(part, entry.name))
+      if ((hidden || IsHiddenName(part) || !IsHiddenName(entry.name)) &&
+          MatchesGlob(part, entry.name))
         matches.emplace(PathIn(folder, entry.name), entry);
     }
   }
@@ -127,7 +127,7 @@ Result<InputMatches> MatchName(InputTree& tree, const InputMatches& from, std::s
 }
 
 // `pattern` has no braces.
-Status MatchPath(InputTree& tree, std::string_view pattern, InputMatches& matches) {
+Status MatchPath(InputTree& tree, std::string_view pattern, bool hidden, InputMatches& matches) {
   std::string start = IsRemote(pattern) ? "s3://" : pattern.starts_with('/') ? "/" : ".";
   std::vector<std::string_view> parts = Split(pattern.substr(IsRemote(pattern) ? 5 : 0), '/');
   std::erase(parts, std::string_view());
@@ -138,7 +138,7 @@ Status MatchPath(InputTree& tree, std::string_view pattern, InputMatches& matche
   InputMatches level;
   if (Status s = AddIfFound(tree, start, level); !s.ok()) return s;
   for (; part != parts.end(); ++part) {
-    auto next = MatchName(tree, level, *part);
+    auto next = MatchName(tree, level, *part, hidden);
     if (!next.ok()) return next.status();
     level = *std::move(next);
   }
@@ -231,26 +231,32 @@ std::string UnescapeGlob(std::string_view pattern) {
   return path;
 }
 
+Result<InputMatches> MatchPattern(InputTree& tree, const std::string& pattern, bool hidden) {
+  const auto patterns = ExpandBraces(pattern);
+  if (!patterns.ok()) return patterns.status();
+  InputMatches matches;
+  for (const std::string& each : *patterns) {
+    if (Status s = MatchPath(tree, each, hidden, matches); !s.ok()) return s;
+  }
+  // It may be a name such as "report [final].txt".
+  const std::string literal = EscapeGlob(UnescapeGlob(pattern));
+  if (matches.empty() && literal != pattern) {
+    if (Status s = MatchPath(tree, literal, hidden, matches); !s.ok()) return s;
+  }
+  return matches;
+}
+
 Result<std::vector<FoundInput>> FindInputs(const Spec& spec, InputTree& tree) {
   std::vector<FoundInput> files;
   for (const std::string& input : spec.inputs) {
-    auto patterns = ExpandBraces(input);
-    if (!patterns.ok()) return patterns.status();
-    InputMatches matches;
-    for (const std::string& pattern : *patterns) {
-      if (Status s = MatchPath(tree, pattern, matches); !s.ok()) return s;
+    const Result<InputMatches> matches = MatchPattern(tree, input, /*hidden=*/false);
+    if (!matches.ok()) return matches.status();
+    if (matches->empty()) {
+      const bool literal = EscapeGlob(UnescapeGlob(input)) == input;
+      return Status(StatusCode::kNotFound, "the input " + Quoted(UnescapeGlob(input)) +
+                                               (literal ? " does not exist" : " matches no file"));
     }
-    // It may be a name such as "report [final].txt".
-    const std::string literal = EscapeGlob(UnescapeGlob(input));
-    if (matches.empty() && literal != input) {
-      if (Status s = MatchPath(tree, literal, matches); !s.ok()) return s;
-    }
-    if (matches.empty()) {
-      return Status(StatusCode::kNotFound,
-                    "the input " + Quoted(UnescapeGlob(input)) +
-                        (literal == input ? " does not exist" : " matches no file"));
-    }
-    for (const auto& [path, entry] : matches) {
+    for (const auto& [path, entry] : *matches) {
       if (!entry.folder) {
         files.push_back({path, entry.bytes});
       } else if (Status s = AddFolder(spec, tree, path, 0, files); !s.ok()) {

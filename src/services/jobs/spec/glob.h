@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,6 +31,7 @@ class InputTree {
     std::string name;  // without its folder
     bool folder = false;
     uint64_t bytes = 0;
+    int64_t modified = 0;  // in seconds since 1970, if it is known
   };
 
   virtual ~InputTree() = default;
@@ -38,6 +40,11 @@ class InputTree {
   // In any order.
   virtual Result<std::vector<Entry>> List(const std::string& folder) = 0;
 };
+
+using InputMatches = std::map<std::string, InputTree::Entry>;  // by path
+// The files and folders that a pattern names. With `hidden`, a wildcard also matches names that begin
+// with `_` or `.`.
+Result<InputMatches> MatchPattern(InputTree& tree, const std::string& pattern, bool hidden);
 
 struct FoundInput {
   std::string path;

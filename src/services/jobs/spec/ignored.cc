@@ -25,7 +25,7 @@ constexpr auto kIgnoredProperties = std::to_array<IgnoredProperties>({
     {"fs.s3a. fs.s3n. fs.s3.", "the AWS_ variables name the store and the key, and the bucket has the other settings"},
     {"mapreduce.input.fileinputformat.input.dir.nonrecursive.ignore.subdirs",
      "a subfolder is an error, unless the input is recursive", "false"},
-    {"mapreduce.input.fileinputformat.split.minsize. mapred.min.split.size.", "no split has bytes of two files", "0"},
+    {"mapreduce.input.fileinputformat.split.minsize. mapred.min.split.size.", "files are combined in their order", "0"},
     {"io.compression.codecs", "the suffix of a file chooses among Cairn's own codecs"},
     {"stream.recordreader.", "end records with textinputformat.record.delimiter"},
     // Programs
@@ -40,7 +40,7 @@ constexpr auto kIgnoredProperties = std::to_array<IgnoredProperties>({
     {"aggregate.max.num.unique.values", "UniqValueCount counts all values"},
     {"aggregator.descriptor.", "Cairn runs no Java classes"},
     {"mapreduce.fieldsel.", "`cut -f` selects fields"},
-    {"mapreduce.totalorderpartitioner. total.order.partitioner.", "only one reducer gives a total order"},
+    {"mapreduce.totalorderpartitioner. total.order.partitioner.", "TotalOrderPartitioner samples the keys itself"},
     // Output
     {"mapreduce.output.basename", "parts are named part-00000 and so on", "part"},
     {"mapreduce.output.lazyoutputformat.", "use -lazyOutput and -outputformat"},

@@ -16,7 +16,7 @@ namespace cairn::jobs {
 namespace {
 
 struct RunOption {
-  enum Kind { kValue, kPaths, kIo, kVariable, kDefine, kConf, kSwitch, kRefused };
+  enum Kind { kValue, kPaths, kIo, kVariable, kDefine, kConf, kSwitch, kOnlyLocal, kRefused };
 
   std::string_view name;
   Kind kind;
@@ -53,9 +53,9 @@ constexpr auto kRunOptions = std::to_array<RunOption>({
     {"inputreader", RunOption::kRefused, "end records with -D textinputformat.record.delimiter"},
     {"mapdebug", RunOption::kRefused, "a failed job shows the end of the program's stderr"},
     {"reducedebug", RunOption::kRefused, "a failed job shows the end of the program's stderr"},
-    {"fs", RunOption::kRefused, "the paths say where a job runs: they are local or s3://"},
-    {"dfs", RunOption::kRefused, "the paths say where a job runs: they are local or s3://"},
-    {"jt", RunOption::kRefused, "the paths say where a job runs: they are local or s3://"},
+    {"fs", RunOption::kOnlyLocal, "the paths say where a job runs: they are local or s3://"},
+    {"dfs", RunOption::kOnlyLocal, "the paths say where a job runs: they are local or s3://"},
+    {"jt", RunOption::kOnlyLocal, "the paths say where a job runs: they are local or s3://"},
 });
 
 Status BadOption(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
@@ -67,7 +67,7 @@ Status UnknownOption(const std::string& argument) {
   }
   std::vector<std::string> names;
   for (const RunOption& option : kRunOptions) {
-    if (option.kind != RunOption::kRefused) names.push_back("-" + std::string(option.name));
+    if (option.kind < RunOption::kOnlyLocal) names.push_back("-" + std::string(option.name));
   }
   return BadOption("there is no option " + Quoted(argument) + "; these are: " + Join(names, " "));
 }
@@ -104,10 +104,28 @@ std::string WithShippedNames(const std::string& command, const std::vector<Shipp
   return result;
 }
 
+// Puts quotes around the operators that are arguments: `all`, or those of `cut -d | -f 1`.
+std::string WithQuotedOperators(std::string command, bool all) {
+  const std::vector<CommandWord> words = SplitCommand(command).words;
+  for (size_t i = words.size(); i-- > 1;) {
+    const CommandWord& word = words[i];
+    const bool is_value =
+        (word.text == "|" || word.text == ";") && words[i - 1].text.starts_with('-') &&
+        (i + 1 == words.size() ? word.text == "|" : words[i + 1].text.starts_with('-'));
+    if (word.IsOperator() && (all || is_value))
+      command.replace(word.begin, word.end - word.begin, "'" + word.text + "'");
+  }
+  return command;
+}
+
+bool IsCommandProperty(std::string_view name) {
+  return name == property::kMapper || name == property::kCombiner || name == property::kReducer;
+}
+
 class RunOptionsParser {
  public:
-  RunOptionsParser(const ReadConfFile& read, const PathExists& exists)
-      : read_(read), exists_(exists) {}
+  RunOptionsParser(const ReadConfFile& read, const PathExists& exists, const Dialect& dialect)
+      : read_(read), exists_(exists), dialect_(dialect) {}
 
   // Takes one option and its values.
   Status Take(std::span<const std::string>& arguments) {
@@ -137,10 +155,10 @@ class RunOptionsParser {
       value = arguments.front();
       arguments = arguments.subspan(1);
     }
-    Status status = Set(*option, *value);
+    Status status = Set(*option, Unquoted(*value));
     // The shell may have expanded a pattern.
     while (option->kind == RunOption::kPaths && !arguments.empty() &&
-           !arguments.front().starts_with('-')) {
+           (!arguments.front().starts_with('-') || arguments.front() == kStandardStream)) {
       AddPaths(option->text, arguments.front());
       arguments = arguments.subspan(1);
     }
@@ -153,6 +171,12 @@ class RunOptionsParser {
     all = given_;
     all.merge(defined_);
     all.merge(configured_);
+    for (auto& [name, value] : all) {
+      value =
+          IsCommandProperty(name) ? WithQuotedOperators(value, dialect_.hadoop) : FilledIn(value);
+    }
+    if (Status s = ResolvePaths(); !s.ok()) return s;
+    for (auto& [name, value] : given_) value = all[name];
     for (const std::string_view needed : {property::kInput, property::kOutput}) {
       if (!all.contains(needed))
         return BadOption(OptionOf(needed) + " is missing; see `cairn help job`");
@@ -166,10 +190,8 @@ class RunOptionsParser {
       return BadOption(OptionOf(message.substr(0, end)) + (message[end] == '=' ? " " : ":") +
                        message.substr(end + 1));
     }
-    for (const std::string_view step :
-         {property::kMapper, property::kCombiner, property::kReducer}) {
-      if (const auto command = all.find(step); command != all.end())
-        command->second = WithShippedNames(command->second, spec->shipped);
+    for (auto& [name, value] : all) {
+      if (IsCommandProperty(name)) value = WithShippedNames(value, spec->shipped);
     }
     return std::move(result_);
   }
@@ -178,6 +200,55 @@ class RunOptionsParser {
   static std::string OptionOf(std::string_view name) {
     const auto option = std::ranges::find(kRunOptions, name, &RunOption::text);
     return option == kRunOptions.end() ? std::string(name) : "-" + std::string(option->name);
+  }
+
+  // Hadoop drops one pair of double quotes. A file whose name has blanks needs them as a command.
+  std::string Unquoted(const std::string& value) const {
+    if (!value.starts_with('"') || value.find('"', 1) != value.size() - 1) return value;
+    std::string inner = value.substr(1, value.size() - 2);
+    return inner.find(' ') != std::string::npos && exists_ && exists_(inner) ? value : inner;
+  }
+
+  std::optional<std::string> ValueOf(std::string_view name) const {
+    const auto found = result_.properties.find(CurrentName(name));
+    if (found != result_.properties.end()) return found->second;
+    if (name == "user.name") name = "env.USER";
+    if (!name.starts_with("env.") || !dialect_.variable) return std::nullopt;
+    std::string value = dialect_.variable(name.substr(4));
+    return value.empty() ? std::nullopt : std::optional(std::move(value));
+  }
+
+  // Replaces each ${NAME} that has a value. The bounds end those that name each other.
+  std::string FilledIn(std::string text) const {
+    constexpr int kMaxReplacements = 20;
+    size_t at = text.find("${");
+    for (int count = 0; at < text.size() && count < kMaxReplacements; at = text.find("${", at)) {
+      const size_t end = text.find('}', at);
+      if (end == std::string::npos || text.size() > kLongestVariable) break;
+      if (const auto value = ValueOf(std::string_view(text).substr(at + 2, end - at - 2))) {
+        text.replace(at, end + 1 - at, *value);
+        ++count;
+      } else {
+        at += 2;
+      }
+    }
+    return text;
+  }
+
+  Status ResolvePaths() {
+    for (auto& [name, value] : result_.properties) {
+      const bool ships = name == property::kFiles || name == property::kArchives;
+      const bool is_list = ships || name == property::kInput;
+      if (!dialect_.resolve || (!is_list && name != property::kOutput)) continue;
+      std::vector<std::string> paths = is_list ? SplitPaths(value) : std::vector{value};
+      for (std::string& path : paths) {
+        const Result<std::string> meant = dialect_.resolve(path, ships || local_files_);
+        if (!meant.ok()) return meant.status();
+        path = *meant;
+      }
+      value = Join(paths, ",");
+    }
+    return OkStatus();
   }
 
   void Switch(std::string_view name) {
@@ -200,6 +271,10 @@ class RunOptionsParser {
     } else if (option.kind == RunOption::kValue) {
       const auto [earlier, is_new] = given_.emplace(option.text, value);
       if (!is_new && earlier->second != value) return BadOption(shown + " is given twice");
+    } else if (option.kind == RunOption::kOnlyLocal) {
+      if (value != "local" && value != "file:///")
+        return BadOption(shown + " can only be `local`: " + std::string(option.text));
+      local_files_ |= option.name != "jt";
     } else if (option.kind == RunOption::kIo) {
       for (const char* pipe : {"map.input", "map.output", "reduce.input", "reduce.output"})
         given_[std::string("stream.") + pipe] = value;
@@ -223,6 +298,8 @@ class RunOptionsParser {
 
   const ReadConfFile& read_;
   const PathExists& exists_;
+  const Dialect& dialect_;
+  bool local_files_ = false;
   Properties given_;       // by options
   Properties defined_;     // by -D
   Properties configured_;  // by -conf
@@ -232,8 +309,8 @@ class RunOptionsParser {
 }  // namespace
 
 Result<RunOptions> ParseRunOptions(std::span<const std::string> arguments, const ReadConfFile& read,
-                                   const PathExists& exists) {
-  RunOptionsParser parser(read, exists);
+                                   const PathExists& exists, const Dialect& dialect) {
+  RunOptionsParser parser(read, exists, dialect);
   while (!arguments.empty()) {
     if (Status s = parser.Take(arguments); !s.ok()) return s;
   }

@@ -23,9 +23,17 @@ using ReadConfFile = std::function<Result<std::string>(const std::string& path)>
 // Whether a local path exists. Such a name is then no pattern and no list, whatever it contains.
 using PathExists = std::function<bool(const std::string& path)>;
 
+// How the words of a command line are meant. The functions may be empty.
+struct Dialect {
+  bool hadoop = false;  // commands have no shell, and messages are in the form of Hadoop's log
+  // Gives a path its meaning. `local`: it is on this machine, unless it has a scheme.
+  std::function<Result<std::string>(const std::string& path, bool local)> resolve = {};
+  std::function<std::string(std::string_view name)> variable = {};  // of the environment
+};
+
 // Options win over -D, and -D wins over -conf, in whatever order they come.
 Result<RunOptions> ParseRunOptions(std::span<const std::string> arguments, const ReadConfFile& read,
-                                   const PathExists& exists = {});
+                                   const PathExists& exists = {}, const Dialect& dialect = {});
 
 // The exit statuses of `cairn job run`.
 enum ExitStatus : int {

@@ -43,6 +43,11 @@ inline constexpr std::string_view kVariablePrefix = "stream.cmdenv.";
 // Cairn's own. No option sets them.
 inline constexpr std::string_view kBinaryInput = "cairn.input.binary";
 inline constexpr std::string_view kPipefail = "cairn.pipefail";
+inline constexpr std::string_view kCombine = "cairn.input.combine";
+inline constexpr std::string_view kStaging = "cairn.staging";
+// The command sets these for the two jobs of a total order (core/sampling.h).
+inline constexpr std::string_view kSample = "cairn.order.sample";
+inline constexpr std::string_view kBounds = "cairn.order.bounds";
 }  // namespace property
 
 }  // namespace cairn::jobs

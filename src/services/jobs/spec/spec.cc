@@ -1,6 +1,7 @@
 #include "src/services/jobs/spec/spec.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
 
 #include <algorithm>
 #include <array>
@@ -8,6 +9,7 @@
 #include <initializer_list>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "src/base/text.h"
@@ -93,7 +95,9 @@ class PropertyReader {
     if (value == nullptr) return;
     const std::string_view text = Trim(*value);
     uint64_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    const bool hex = text.starts_with("0x") || text.starts_with("0X");
+    const auto [end, error] = std::from_chars(text.data() + (hex ? 2 : 0),
+                                              text.data() + text.size(), number, hex ? 16 : 10);
     if (error != std::errc() || end != text.data() + text.size() || number < least ||
         number > most) {
       return Fail(name, "it must be a whole number " + (most == INT64_MAX
@@ -176,10 +180,9 @@ void ReadPaths(PropertyReader& reader, Spec& spec) {
   if (spec.inputs.empty()) reader.Fail(property::kInput, "the job needs an input");
   if (spec.output.empty()) reader.Fail(property::kOutput, "the job needs an output");
   spec.output = CheckedPath(reader, property::kOutput, spec.output);
-  for (const std::string& input : spec.inputs) {
-    if (IsRemote(input) == IsRemote(spec.output)) continue;
-    reader.Fail(property::kOutput,
-                "inputs and output must be all local or all s3://; copy the files first");
+  if (const std::string* staging = reader.Find(property::kStaging)) {
+    spec.staging = CheckedPath(reader, property::kStaging, *staging);
+    if (!IsRemote(spec.staging)) reader.Fail(property::kStaging, "it must begin with s3://");
   }
 }
 
@@ -197,8 +200,6 @@ void ReadShipped(PropertyReader& reader, std::string_view name, Spec& spec) {
     if (shipped.name.empty() || shipped.name == "." || shipped.name == ".." ||
         shipped.name.size() > 255 || shipped.name.find('\0') != std::string::npos)
       return reader.Fail(name, Quoted(item) + " needs a name; write PATH#NAME");
-    if (IsRemote(shipped.path) && !IsRemote(spec.output))
-      return reader.Fail(name, "a job on local files can ship only local files");
     if (spec.shipped.size() == kMaxShipped)
       return reader.Fail(name, "over 1,000 files are shipped; ship a folder or an archive");
     const auto same = std::ranges::find(spec.shipped, shipped.name, &Shipped::name);
@@ -251,6 +252,18 @@ void ReadStep(PropertyReader& reader, std::string_view name, Step& step) {
   }
 }
 
+// Hadoop has no shell, and would give `m.py price > 100` three arguments.
+void WarnOfRedirection(const Step& step, Spec& spec) {
+  bool redirects = false;
+  for (const CommandWord& word : SplitCommand(step.command).words) {
+    if (word.IsOperator() && word.text != "<" && word.text != "2>") redirects = word.text[0] == '>';
+  }
+  if (!redirects) return;
+  spec.warnings.push_back(
+      CommandText(step.command) +
+      " writes to a file, which the job drops; if > is an argument, put it in quotes");
+}
+
 void ReadSteps(PropertyReader& reader, Spec& spec) {
   ReadStep(reader, property::kMapper, spec.mapper);
   ReadStep(reader, property::kCombiner, spec.combiner);
@@ -264,6 +277,8 @@ void ReadSteps(PropertyReader& reader, Spec& spec) {
                 "`aggregate` works only as the reducer, and combines by itself");
   if (spec.combiner.kind != Step::Kind::kProgram || spec.reducers == 0 || aggregates)
     spec.combiner = {};
+  for (const Step* step : {&spec.mapper, &spec.combiner, &spec.reducer})
+    WarnOfRedirection(*step, spec);
 }
 
 // `side` is "map" or "reduce".
@@ -285,11 +300,17 @@ void ReadPhase(PropertyReader& reader, const std::string& side, Phase& phase) {
 
 void ReadInput(PropertyReader& reader, Spec& spec) {
   using enum Spec::InputFormat;
-  reader.Choice(property::kInputFormat, spec.input_format,
-                {{"TextInputFormat", kText},
-                 {"KeyValueTextInputFormat", kKeyValue},
-                 {"NLineInputFormat", kNLine}});
-  spec.ignore_input_key = spec.input_format == kText;
+  std::pair format(kText, false);
+  reader.Choice(property::kInputFormat, format,
+                {{"TextInputFormat", {kText, false}},
+                 {"CombineTextInputFormat", {kText, true}},
+                 {"KeyValueTextInputFormat", {kKeyValue, false}},
+                 {"NLineInputFormat", {kNLine, false}}});
+  std::tie(spec.input_format, spec.combine_files) = format;
+  spec.ignore_input_key = spec.input_format == kText && !spec.combine_files;
+  reader.Flag(property::kCombine, spec.combine_files);
+  if (spec.combine_files && spec.input_format == kNLine)
+    reader.Fail(property::kCombine, "NLineInputFormat cannot combine files");
   reader.Flag("stream.map.input.ignoreKey", spec.ignore_input_key);
   reader.Separator("textinputformat.record.delimiter", spec.record_delimiter,
                    /*may_be_empty=*/true);
@@ -314,12 +335,13 @@ void ReadOrder(PropertyReader& reader, Spec& spec) {
   reader.Separator("mapreduce.map.output.key.field.separator", spec.key_field_separator);
   reader.Choice(property::kPartitioner, spec.partitioner,
                 {{"HashPartitioner", Spec::Partitioner::kHash},
-                 {"KeyFieldBasedPartitioner", Spec::Partitioner::kKeyFields}});
+                 {"KeyFieldBasedPartitioner", Spec::Partitioner::kKeyFields},
+                 {"TotalOrderPartitioner", Spec::Partitioner::kTotalOrder}});
   reader.Ranges(kPartitions, spec.partition_ranges);
   uint32_t fields = 0;
   reader.Number("num.key.fields.for.partition", fields, 0, INT32_MAX);
   if (fields > 0) spec.partition_ranges = {KeyRange{.last_field = fields}};
-  if (spec.partitioner == Spec::Partitioner::kHash && !spec.partition_ranges.empty()) {
+  if (spec.partitioner != Spec::Partitioner::kKeyFields && !spec.partition_ranges.empty()) {
     spec.partition_ranges.clear();
     spec.warnings.push_back(std::string(kPartitions) +
                             " has no effect without -partitioner KeyFieldBasedPartitioner");
@@ -356,6 +378,25 @@ void ReadOutput(PropertyReader& reader, Spec& spec) {
                  {"Lz4Codec", kLz4}});
 }
 
+void ReadTotalOrder(PropertyReader& reader, Spec& spec) {
+  if (spec.partitioner != Spec::Partitioner::kTotalOrder || spec.reducers == 0) return;
+  std::string list;
+  reader.Text(property::kBounds, list);
+  for (const std::string_view hex : Split(list, ',')) {
+    if (!hex.empty()) spec.bounds.push_back(absl::HexStringToBytes({hex.data(), hex.size()}));
+  }
+  if (list.find_first_not_of("0123456789abcdef,") != std::string::npos ||
+      spec.bounds.size() >= spec.reducers || !std::ranges::is_sorted(spec.bounds)) {
+    reader.Fail(property::kBounds, "it must have sorted keys in hex, fewer than the reducers");
+  }
+  bool samples = false;
+  reader.Flag(property::kSample, samples);
+  if (!samples) return;
+  spec.sampled_parts = std::exchange(spec.reducers, 1);
+  spec.null_output = spec.lazy_output = false;
+  spec.compression = Spec::Compression::kNone;
+}
+
 void ReadProgramSettings(PropertyReader& reader, Spec& spec) {
   ReadShipped(reader, property::kFiles, spec);
   ReadShipped(reader, property::kArchives, spec);
@@ -364,10 +405,15 @@ void ReadProgramSettings(PropertyReader& reader, Spec& spec) {
   if (reader.IsSet("stream.jobconf.truncate.limit"))
     reader.Number("stream.jobconf.truncate.limit", spec.max_variable_bytes, 0);
   auto timeout_ms = std::chrono::duration_cast<env::milliseconds>(spec.timeout).count();
-  reader.Number("mapreduce.task.timeout", timeout_ms, 0);
+  constexpr std::string_view kTimeout = "mapreduce.task.timeout";
+  if (reader.Find(kTimeout) != nullptr) timeout_ms = 0;
+  if (reader.IsSet(kTimeout)) reader.Number(kTimeout, timeout_ms, 0);
   // A longer time would not fit into a Duration.
   spec.timeout = env::milliseconds(std::min<int64_t>(timeout_ms, int64_t{1} << 40));
-  reader.Number("mapreduce.map.skip.maxrecords", spec.max_skipped_records, 0);
+  constexpr std::string_view kSkip = "mapreduce.map.skip.maxrecords";
+  reader.Number(kSkip, spec.max_skipped_records, 0);
+  if (spec.max_skipped_records > 0 && spec.output == kStandardStream)
+    reader.Fail(kSkip, "stdout has no place for skipped records; give -output a folder");
 }
 
 void ReadPipefail(PropertyReader& reader, Spec& spec) {
@@ -448,6 +494,7 @@ Result<Spec> MakeSpec(Properties properties) {
   ReadInput(reader, spec);
   ReadOrder(reader, spec);
   ReadOutput(reader, spec);
+  ReadTotalOrder(reader, spec);
   ReadProgramSettings(reader, spec);
   ReadPipefail(reader, spec);
   ReadVariables(reader, spec);
@@ -455,6 +502,22 @@ Result<Spec> MakeSpec(Properties properties) {
   if (!reader.status().ok()) return reader.status();
   spec.properties = std::move(properties);
   return spec;
+}
+
+bool HasPrograms(const Spec& spec, bool reduce) {
+  if (reduce) return spec.reducer.kind == Step::Kind::kProgram;
+  return spec.mapper.kind == Step::Kind::kProgram || spec.combiner.kind == Step::Kind::kProgram;
+}
+
+uint64_t WorkerSortBytes(const Spec& spec) {
+  return std::min(spec.sort_bytes, spec.map.memory_bytes);
+}
+
+uint64_t TaskMemory(const Spec& spec, bool reduce) {
+  constexpr uint64_t kBufferBytes = 16 << 20;  // for pipes, transfers and the merge
+  const uint64_t limit = (reduce ? spec.reduce : spec.map).memory_bytes;
+  return kBufferBytes + (HasPrograms(spec, reduce) ? limit : 0) +
+         (reduce || spec.reducers == 0 ? 0 : WorkerSortBytes(spec));
 }
 
 }  // namespace cairn::jobs

@@ -78,7 +78,7 @@ struct Shipped {
 
 struct Spec {
   enum class InputFormat { kText, kKeyValue, kNLine };
-  enum class Partitioner { kHash, kKeyFields };
+  enum class Partitioner { kHash, kKeyFields, kTotalOrder };
   enum class Compression { kNone, kDeflate, kGzip, kBzip2, kZstd, kSnappy, kLz4 };
 
   Properties properties;              // what it was made from
@@ -87,7 +87,8 @@ struct Spec {
   std::string name;
   // Patterns (glob.h), at least one. "s3a://" has become "s3://", and "file:" is removed.
   std::vector<std::string> inputs;
-  std::string output;  // likewise, but not a pattern, and without a slash at its end
+  std::string output;   // likewise, but not a pattern, and without a slash at its end
+  std::string staging;  // an s3:// folder for temporary objects; may be empty
 
   Step mapper{Step::Kind::kIdentity, "IdentityMapper", {}};
   Step combiner;  // kNone or kProgram; always kNone without reducers, or with `aggregate`
@@ -99,7 +100,8 @@ struct Spec {
   // Input.
   InputFormat input_format = InputFormat::kText;
   bool recursive = false;
-  bool binary_input = false;  // formats that are known not to be text are read as text too
+  bool combine_files = false;  // small files share a split
+  bool binary_input = false;   // formats that are known not to be text are read as text too
   // The mapper gets only the value: the line without its offset. The default is true only for kText.
   bool ignore_input_key = true;
   std::string record_delimiter;               // empty: LF, CRLF or CR
@@ -116,6 +118,8 @@ struct Spec {
   std::vector<KeyRange> partition_ranges;  // of kKeyFields; empty: the key's UTF-16 units
   std::vector<KeyRange> order;  // empty: by the key's bytes. A lone -n or -r is one whole range.
   uint64_t sort_bytes = uint64_t{100} << 20;  // at least 1 MiB
+  std::vector<std::string> bounds;  // of kTotalOrder: the least sort key of each part but the first
+  uint32_t sampled_parts = 0;       // above 0: the job only finds the bounds for so many parts
 
   // Output.
   bool null_output = false;  // NullOutputFormat: no parts
@@ -137,7 +141,16 @@ struct Spec {
 // InvalidArgument: names the property, and says what it may be. Uses no file and no clock.
 Result<Spec> MakeSpec(Properties properties);
 
-// Whether a path of a Spec is "s3://BUCKET/...". Inputs and output are all remote or all local.
+bool HasPrograms(const Spec& spec, bool reduce);
+// On a worker, a map sorts in no more memory than its programs may have.
+uint64_t WorkerSortBytes(const Spec& spec);
+// What a task takes of its worker's budget of memory: its programs' limit, and its buffers.
+uint64_t TaskMemory(const Spec& spec, bool reduce);
+
+// As an input it means stdin, and as the output stdout.
+inline constexpr std::string_view kStandardStream = "-";
+
+// Whether a path of a Spec is "s3://BUCKET/...".
 inline bool IsRemote(std::string_view path) { return path.starts_with("s3://"); }
 
 }  // namespace cairn::jobs

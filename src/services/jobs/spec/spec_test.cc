@@ -134,6 +134,24 @@ TEST(SpecTest, SeparatorsMayBeSpelledOut) {
   EXPECT_EQ(SpecOf({"-D", R"(textinputformat.record.delimiter=\n\)"}).record_delimiter, "\\n\\");
 }
 
+TEST(SpecTest, HadoopsSpellings) {
+  const Spec spec = SpecOf({"-mapper", "\"cut -d | -f 1\"", "-fs", "local", "-D",
+                            "\"a=${b}/${none}\"", "-Db=${c}", "-Dc=3", "-Dloop=${loop}${loop}",
+                            "-numReduceTasks", "${b}", "-Dmapred.min.split.size=0xfF",
+                            "-Dmapred.task.timeout=-1", "-reducer", "sh -c 'echo ${b}'",
+                            "-inputformat", "org.apache.hadoop.mapred.lib.CombineTextInputFormat"});
+  EXPECT_THAT(spec.mapper.words, ElementsAre("cut", "-d", "|", "-f", "1"));
+  EXPECT_EQ(spec.reducer.words.back(), "echo ${b}");
+  EXPECT_EQ(spec.properties.at("a"), "3/${none}");
+  EXPECT_EQ(spec.reducers, 3U);
+  EXPECT_EQ(spec.min_split_bytes, 255U);
+  EXPECT_EQ(spec.timeout, env::Duration(0));
+  EXPECT_TRUE(spec.combine_files && !spec.ignore_input_key);
+  EXPECT_THAT(SpecOf({"-mapper", "m.py price > 100"}).warnings,
+              ElementsAre(HasSubstr("writes to a file")));
+  EXPECT_THAT(SpecOf({"-mapper", "sort > f ; cat f 2> g"}).warnings, ElementsAre());
+}
+
 TEST(SpecTest, WrongOptionsSayWhatToDo) {
   for (const auto& [arguments, text] : std::vector<std::pair<Arguments, std::string>>{
            {{"-reduce", "cat"}, "-reducer -numReduceTasks"},
@@ -147,7 +165,7 @@ TEST(SpecTest, WrongOptionsSayWhatToDo) {
            {{"-io", "typedbytes"}, "-io \"typedbytes\": Cairn has only text, keyonlytext"},
            {{"-inputformat", "SequenceFileInputFormat"}, "NLineInputFormat"},
            {{"-numReduceTasks", "-1"}, "from 0 to 10000"},
-           {{"-input", "s3://b/k"}, "all local or all s3://"},
+           {{"-fs", "hdfs://host"}, "can only be `local`"},
            {{"-input", "hdfs://host/k"}, "only local paths and s3://"},
            {{"-files", "a/x,b/x"}, "two files"},
            {{"-files", "a#.."}, "needs a name"},

@@ -62,7 +62,7 @@ std::vector<std::string> TaskVariables(const Spec& spec, const TaskIdentity& tas
     variables[VariableName(name)] = variables[VariableName(OlderName(name))] = value;
   };
   for (const auto& [name, value] : spec.properties) {
-    if (!name.starts_with(property::kVariablePrefix)) set(name, value);
+    if (!name.starts_with(property::kVariablePrefix) && name != property::kBounds) set(name, value);
   }
   set("mapreduce.job.id", task.job);
   set("mapreduce.job.maps", std::to_string(task.maps));

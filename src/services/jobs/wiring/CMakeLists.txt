@@ -8,7 +8,7 @@ cairn_library(jobs_worker_command
 
 # The half of `cairn job` that talks to a cluster, and what a member tells of jobs.
 cairn_library(jobs_cluster
-  SOURCES api_link.cc bundle.cc cluster_command.cc job_verbs.cc member_setup.cc
+  SOURCES api_link.cc bundle.cc cluster_command.cc job_verbs.cc member_setup.cc operator_calls.cc store_tree.cc
     console_calls.cc
   DEPS cairn_jobs_api cairn_jobs_hosted cairn_jobs_local cairn_client cairn_frontend cairn_monitor cairn_service
     cairn_s3_link absl::time
@@ -16,5 +16,5 @@ cairn_library(jobs_cluster
 
 # The service, as the process sees it.
 cairn_library(jobs_service
-  SOURCES job_command.cc service.cc
-  DEPS cairn_jobs_cluster cairn_jobs_local cairn_jobs_worker_command cairn_service)
+  SOURCES hadoop_command.cc hadoop_fs.cc job_command.cc service.cc
+  DEPS cairn_jobs_cluster cairn_jobs_local cairn_jobs_worker_command cairn_service absl::str_format)

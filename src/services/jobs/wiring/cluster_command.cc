@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include <cstdio>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -11,12 +12,16 @@
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/signals.h"
+#include "src/services/jobs/api/object_tree.h"
 #include "src/services/jobs/local/display.h"
+#include "src/services/jobs/local/staged_job.h"
 #include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/records.h"
 #include "src/services/jobs/wiring/api_link.h"
 #include "src/services/jobs/wiring/bundle.h"
 #include "src/services/jobs/wiring/job_verbs.h"
+#include "src/services/jobs/wiring/store_tree.h"
+#include "src/services/s3/protocol/encoding.h"
 
 namespace cairn::jobs {
 namespace {
@@ -36,7 +41,8 @@ PhaseProgress PhaseOf(const jobspb::JobInfo::Progress& progress) {
 // The first signal kills the job. The second leaves at once.
 class ClusterRun {
  public:
-  ClusterRun(const RunOptions& options, const Spec& spec) : options_(options), spec_(spec) {}
+  ClusterRun(const RunOptions& options, const Spec& spec, Display& display)
+      : options_(options), spec_(spec), display_(display) {}
 
   int Run(std::span<const std::string> environment) {
     auto gateway =
@@ -46,11 +52,32 @@ class ClusterRun {
                      .note = [this](const std::string& text) { display_.Note(text); }});
     if (!gateway.ok()) return Stop(gateway.status().message(), kNotSubmitted);
     gateway_ = *std::move(gateway);
+    const std::string staging = StagingFolderOf(spec_) + "/_cairn-staging-" + s3::Hex(NewToken());
+    Runner runner{display_, tree_.emplace(*gateway_), staging,
+                  std::bind_front(&ClusterRun::Submit, this)};
+    Counters counters;
+    const int status = RunStaged(runner, spec_, &counters);
+    clearing_ = true;
+    // A job has frozen its input, so it may go on without these.
+    if (const Status s = runner.has_staged ? tree_->Remove(staging) : OkStatus(); !s.ok()) {
+      display_.Note("warning: cannot remove " + staging +
+                    "; -D cairn.staging chooses another folder for temporary objects. " +
+                    s.message());
+    }
+    if (status == kJobSucceeded && !options_.background) display_.Succeeded(counters, spec_.output);
+    return signals_ > 0 && status != kJobSucceeded && status != kTrackLost ? 128 + signal_ : status;
+  }
+
+ private:
+  int Submit(const Spec& spec, Counters* counters) {
     Bundle bundle(real_.env().files);
-    if (const Status s = bundle.Collect(spec_); !s.ok()) {
+    if (const Status s = bundle.Collect(spec); !s.ok()) {
       return Stop(s.message(), s.code() == StatusCode::kNotFound ? kInputMissing : kNotSubmitted);
     }
-    const Result<RequestBody> body = bundle.BodyWith(MakeSubmission());
+    jobspb::Submission submission;
+    submission.set_token(NewToken());
+    *submission.mutable_properties() = ListOfProperties(spec.properties);
+    const Result<RequestBody> body = bundle.BodyWith(std::move(submission));
     if (!body.ok()) return Stop(body.status().message(), kNotSubmitted);
     // Once it has answered, the link has patience with it.
     if (const Status s = gateway_->Call({.path = "/_cairn/health"}).status(); !s.ok()) {
@@ -69,30 +96,30 @@ class ClusterRun {
                   ExitStatusOf(answer->trouble().kind(), kNotSubmitted));
     }
     id_ = monitor::Printable(answer->jobs(0).id());
-    if (!options_.background || signals_ > 0) return Follow(*std::move(answer));
+    submitting_ = false;
+    display_.Began(id_);
+    if (!options_.background || signals_ > 0 || spec.sampled_parts > 0)
+      return Follow(*std::move(answer), counters);
     NoteWorkers(*answer);
     frontend::Say(id_);
     return kJobSucceeded;
   }
 
- private:
   // A job that is being made cannot be killed yet, so the first signal waits for it.
   bool GivesUp() const {
     const bool may_exist = !id_.empty() || (submitting_ && gateway_->in_doubt());
-    return signals_ > (may_exist ? 1 : 0);
+    return signals_ > (may_exist || clearing_ || tree_->aborting() ? 1 : 0);
   }
 
   int Stop(std::string_view why, int status) {
     display_.Note(why);
-    return signals_ > 0 && status != kTrackLost ? 128 + signal_ : status;
+    return status;
   }
 
-  jobspb::Submission MakeSubmission() {
-    jobspb::Submission submission;
-    submission.mutable_token()->resize(kSubmitTokenBytes);
-    real_.loop().FillSecret(*submission.mutable_token());
-    *submission.mutable_properties() = ListOfProperties(spec_.properties);
-    return submission;
+  std::string NewToken() {
+    std::string token(kSubmitTokenBytes, '\0');
+    real_.loop().FillSecret(token);
+    return token;
   }
 
   void NoteWorkers(const jobspb::Answer& answer) {
@@ -103,7 +130,7 @@ class ClusterRun {
     }
   }
 
-  int Follow(jobspb::Answer first) {
+  int Follow(jobspb::Answer first, Counters* counters) {
     display_.Note("the job " + id_ + " has " +
                   monitor::Counted(first.jobs(0).maps().tasks(), "map", "maps") + " and " +
                   monitor::Counted(first.jobs(0).reduces().tasks(), "reduce", "reduces"));
@@ -118,18 +145,22 @@ class ClusterRun {
       for (const std::string& warning : job.warnings()) {
         if (warned.insert(warning).second) display_.Note("warning: " + warning);
       }
-      if (job.state() != jobspb::Job::RUNNING) return Conclude(job);
+      if (job.state() != jobspb::Job::RUNNING) return Conclude(job, counters);
       NoteWorkers(*answer);
+      if (!lacks_workers_ && !job.waits_for().empty() && warned.insert(job.waits_for()).second)
+        display_.Note("the job waits for " + job.waits_for());
       display_.Update({PhaseOf(job.maps()), PhaseOf(job.reduces())});
       answer = signals_ > 0 ? CallApi(*gateway_, "DELETE", "/" + id_)
                             : CallApi(*gateway_, "GET", "/" + id_, {{"wait", ""}});
     }
   }
 
-  int Conclude(const jobspb::JobInfo& job) {
+  int Conclude(jobspb::JobInfo job, Counters* counters) {
     if (job.state() == jobspb::Job::SUCCEEDED) {
+      job.set_output(spec_.output);
       for (const std::string& note : NotesOnJob(*gateway_, job)) display_.Note(note);
-      display_.Succeeded(CountersOf(job), spec_.output);
+      *counters = CountersOf(job);
+      id_.clear();
       return kJobSucceeded;
     }
     std::string message = job.trouble().message();
@@ -149,18 +180,32 @@ class ClusterRun {
                                        ++signals_;
                                        signal_ = signal;
                                      }};
-  Display display_;
+  Display& display_;
   std::unique_ptr<GatewayLink> gateway_;
-  std::string id_;
+  std::optional<StoreTree> tree_;
+  std::string id_;  // of the job that runs
+  bool clearing_ = false;
   bool submitting_ = false;
   bool lacks_workers_ = false;
 };
 
 }  // namespace
 
+// Beside the output, because a key may be limited to a prefix.
+std::string StagingFolderOf(const Spec& spec) {
+  if (!spec.staging.empty()) return spec.staging;
+  if (IsRemote(spec.output))
+    return ObjectName(spec.output).key.empty() ? spec.output
+                                               : spec.output.substr(0, spec.output.rfind('/'));
+  std::vector<std::string> paths = spec.inputs;
+  for (const Shipped& item : spec.shipped) paths.push_back(item.path);
+  const auto remote = std::ranges::find_if(paths, IsRemote);
+  return remote == paths.end() ? "" : "s3://" + ObjectName(*remote).bucket;
+}
+
 int RunOnCluster(const frontend::Invocation& invocation, const RunOptions& options,
-                 const Spec& spec) {
-  return ClusterRun(options, spec).Run(invocation.environment);
+                 const Spec& spec, Display& display) {
+  return ClusterRun(options, spec, display).Run(invocation.environment);
 }
 
 Result<int> ManageJobs(const frontend::Invocation& invocation) {
@@ -172,17 +217,21 @@ Result<int> ManageJobs(const frontend::Invocation& invocation) {
     if (!JobOfText(id) || id.find('/') != std::string::npos)
       return Invalid(Quoted(id) + " is neither a job's id nor the number at its end");
   }
+  const bool as_operator = invocation.On("operator");
+  if (!as_operator && invocation.Has("endpoints")) return Invalid("--endpoints needs --operator");
   env::posix::RealEnv real;
   const auto gateway =
-      MakeApiLink(real.env(), invocation.environment,
-                  {.run_turn = [&real](env::Duration wait) { real.loop().RunTurn(wait); },
-                   .gives_up = [] { return false; },
-                   .note = [&](const std::string& text) { complain(text, 0); }});
+      as_operator
+          ? std::unique_ptr<GatewayLink>()
+          : MakeApiLink(real.env(), invocation.environment,
+                        {.run_turn = [&real](env::Duration wait) { real.loop().RunTurn(wait); },
+                         .gives_up = [] { return false; },
+                         .note = [&](const std::string& text) { complain(text, 0); }});
   if (!gateway.ok()) return complain(gateway.status().message(), frontend::kFailed);
   const auto print = [](std::string_view text) {
     std::fwrite(text.data(), 1, text.size(), stdout);
   };
-  const Status done = DoJobVerb(**gateway, invocation, print);
+  const Status done = DoJobVerb(gateway->get(), invocation, print);
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
     return complain("the output cannot be written", frontend::kFailed);
   }

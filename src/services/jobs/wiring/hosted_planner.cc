@@ -79,9 +79,9 @@ class HostedPlanner::Copy {
     const auto propose = [&replica, &executor](const std::string& command, QueryAnswer done) {
       replica.Propose(command, executor.Now() + kPlannerPatience, std::move(done));
     };
-    planner_.emplace(
-        Planner::Parts{executor, group_.store(), propose, group_.UseClock(), &group_.directory()},
-        options_);
+    planner_.emplace(Planner::Parts{executor, group_.store(), propose, group_.UseClock(),
+                                    &group_.directory(), &group_.versions()},
+                     options_);
   }
 
   member::GroupMember& group_;

@@ -2,9 +2,13 @@
 #pragma once
 
 #include "src/services/common/command.h"
+#include "src/services/jobs/spec/options.h"
 
 namespace cairn::jobs {
 
 frontend::Command JobCommand();
+// `cairn job run` with these options. Returns the exit status.
+int RunJobWith(const frontend::Invocation& invocation, std::span<const std::string> arguments,
+               Dialect dialect);
 
 }  // namespace cairn::jobs

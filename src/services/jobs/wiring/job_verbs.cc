@@ -13,9 +13,11 @@
 #include "src/services/common/client/output.h"
 #include "src/services/jobs/local/display.h"
 #include "src/services/jobs/local/notes.h"
+#include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/limits.h"
 #include "src/services/jobs/records/records.h"
 #include "src/services/jobs/spec/variables.h"
+#include "src/services/jobs/wiring/operator_calls.h"
 
 namespace cairn::jobs {
 namespace {
@@ -33,6 +35,36 @@ Result<jobspb::Answer> AskGateway(GatewayLink& gateway, std::string method, cons
   return Status(StatusCode::kFailedPrecondition, answer->trouble().message());
 }
 
+// Gives the list if `id` is empty, or else that job, and its tasks from `first_task` on.
+using AskAboutJobs =
+    std::function<Result<jobspb::Answer>(const std::string& id, std::optional<int> first_task)>;
+
+AskAboutJobs Through(GatewayLink& gateway, bool kills = false) {
+  return [&gateway, kills](const std::string& id, std::optional<int> first_task) {
+    if (first_task)
+      return AskGateway(gateway, "GET", "/" + id + "/tasks",
+                        {{"first", std::to_string(*first_task)}});
+    return AskGateway(gateway, kills ? "DELETE" : "GET", id.empty() ? "" : "/" + id);
+  };
+}
+
+AskAboutJobs Through(frontend::RootClient& cluster, bool kills) {
+  return [&cluster, kills](const std::string& id,
+                           std::optional<int> first_task) -> Result<jobspb::Answer> {
+    jobspb::Inquiry inquiry;
+    inquiry.set_job(id);
+    if (id.empty()) inquiry.set_list(true);
+    if (first_task) {
+      inquiry.mutable_tasks()->set_first(*first_task);
+      inquiry.mutable_tasks()->set_limit(UINT32_MAX);
+    }
+    Result<jobspb::Answer> answer =
+        DecodeAnswer(cluster.Ask(kills ? kKillCall : kInquireCall, inquiry.SerializeAsString()));
+    if (!answer.ok() || id.empty() || !answer->jobs().empty()) return answer;
+    return Status(StatusCode::kNotFound, "there is no such job; see `cairn job ls --operator`");
+  };
+}
+
 std::string StateWord(const std::string& name) {
   std::string word = absl::AsciiStrToLower(name);
   std::ranges::replace(word, '_', '-');
@@ -43,37 +75,46 @@ std::string SecondsText(uint64_t millis) {
   return monitor::Rounded(static_cast<double>(millis) / 1000) + "s";
 }
 
-client::Listing JobsListing(const google::protobuf::RepeatedPtrField<jobspb::JobInfo>& jobs) {
+client::Listing JobsListing(const google::protobuf::RepeatedPtrField<jobspb::JobInfo>& jobs,
+                            bool wide) {
   using Cell = client::Listing::Cell;
   const auto done = [](const jobspb::JobInfo::Progress& progress) {
     const std::string part = std::to_string(progress.done()),
                       all = std::to_string(progress.tasks());
     return Cell(part + "/" + all, R"({"done":)" + part + R"(,"tasks":)" + all + "}");
   };
-  client::Listing list({"JOB", "STATE", "MAPS", "REDUCES", "SUBMITTED", "TOOK", "OUTPUT", "NAME"});
+  std::vector<std::string> columns = {"JOB",       "STATE", "MAPS",   "REDUCES",
+                                      "SUBMITTED", "TOOK",  "OUTPUT", "NAME"};
+  if (wide) columns.insert(columns.end(), {"ACCOUNT", "WAITS-FOR"});
+  client::Listing list(std::move(columns));
   for (const jobspb::JobInfo& job : jobs) {
     const int64_t millis = std::max<int64_t>(job.ended() - job.submitted(), 0);
     const Cell took(SecondsText(millis), std::to_string(static_cast<double>(millis) / 1000));
     const Cell none("-", "null");
-    list.Add({job.id(), StateWord(jobspb::Job::State_Name(job.state())), done(job.maps()),
-              done(job.reduces()),
-              absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(job.submitted()),
-                               absl::UTCTimeZone()),
-              job.ended() == 0 ? none : took, job.output(),
-              job.name().empty() ? none : job.name()});
+    std::vector<Cell> cells = {
+        job.id(),
+        StateWord(jobspb::Job::State_Name(job.state())),
+        done(job.maps()),
+        done(job.reduces()),
+        absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(job.submitted()),
+                         absl::UTCTimeZone()),
+        job.ended() == 0 ? none : took,
+        job.output(),
+        job.name().empty() ? none : job.name()};
+    if (wide)
+      cells.insert(cells.end(),
+                   {Cell(job.account()), job.waits_for().empty() ? none : job.waits_for()});
+    list.Add(cells);
   }
   return list;
 }
 
 // The job, with all its tasks.
-Result<jobspb::Answer> FetchTasks(GatewayLink& gateway, const std::string& id) {
-  const auto page = [&](int first) {
-    return AskGateway(gateway, "GET", "/" + id + "/tasks", {{"first", std::to_string(first)}});
-  };
-  Result<jobspb::Answer> all = page(0);
+Result<jobspb::Answer> FetchTasks(const AskAboutJobs& ask, const std::string& id) {
+  Result<jobspb::Answer> all = ask(id, 0);
   while (all.ok() && static_cast<uint32_t>(all->tasks_size()) <
                          all->jobs(0).maps().tasks() + all->jobs(0).reduces().tasks()) {
-    const Result<jobspb::Answer> next = page(all->tasks_size());
+    const Result<jobspb::Answer> next = ask(id, all->tasks_size());
     if (!next.ok()) return next;
     if (next->tasks().empty()) break;
     all->mutable_tasks()->MergeFrom(next->tasks());
@@ -105,7 +146,7 @@ Result<std::string> FetchLog(GatewayLink& gateway, const std::string& id, int ta
 Status AddNotesOnAttempts(GatewayLink& gateway, const std::string& id,
                           std::vector<std::string>& notes) {
   using Try = jobspb::TaskInfo::Try;
-  const Result<jobspb::Answer> answer = FetchTasks(gateway, id);
+  const Result<jobspb::Answer> answer = FetchTasks(Through(gateway), id);
   if (!answer.ok()) return answer.status();
   const std::string command = "`cairn job log " + id + "`";
   uint64_t failures = 0;
@@ -137,9 +178,10 @@ Status AddNotesOnAttempts(GatewayLink& gateway, const std::string& id,
   return OkStatus();
 }
 
-Status ShowJob(GatewayLink& gateway, const std::string& id, const PrintText& print) {
+Status ShowJob(const AskAboutJobs& ask, GatewayLink* gateway, const std::string& id,
+               const PrintText& print) {
   using Try = jobspb::TaskInfo::Try;
-  const Result<jobspb::Answer> answer = FetchTasks(gateway, id);
+  const Result<jobspb::Answer> answer = FetchTasks(ask, id);
   if (!answer.ok()) return answer.status();
   const jobspb::JobInfo& job = answer->jobs(0);
   TableRows rows = {{"TASK", "ATTEMPT", "STATE", "WORKER", "TOOK", "PROGRESS", "STATUS"}};
@@ -159,9 +201,11 @@ Status ShowJob(GatewayLink& gateway, const std::string& id, const PrintText& pri
   }
   std::string notes;
   for (const std::string& warning : job.warnings()) notes += "warning: " + warning + "\n";
-  if (job.state() == jobspb::Job::SUCCEEDED) notes += Join(NotesOnJob(gateway, job), "\n");
+  if (job.state() == jobspb::Job::SUCCEEDED && gateway != nullptr)
+    notes += Join(NotesOnJob(*gateway, job), "\n");
+  if (!job.waits_for().empty()) notes += "the job waits for " + job.waits_for();
   notes += job.trouble().message();
-  print(JobsListing(answer->jobs()).Table() + "\n" + monitor::Table(rows));
+  print(JobsListing(answer->jobs(), gateway == nullptr).Table() + "\n" + monitor::Table(rows));
   if (!job.counters().empty()) print("\n" + CountersText(CountersOf(job)));
   if (!notes.empty()) print("\n");
   for (const std::string_view line : cairn::Split(notes, '\n')) {
@@ -174,7 +218,7 @@ Status ShowJob(GatewayLink& gateway, const std::string& id, const PrintText& pri
 Status ShowLogs(GatewayLink& gateway, const std::string& id, const std::string& wanted,
                 const PrintText& print) {
   using Try = jobspb::TaskInfo::Try;
-  const Result<jobspb::Answer> answer = FetchTasks(gateway, id);
+  const Result<jobspb::Answer> answer = FetchTasks(Through(gateway), id);
   if (!answer.ok()) return answer.status();
   const auto names = [&](const std::string& name) {
     return wanted.empty() || name == wanted ||
@@ -205,16 +249,20 @@ Status ShowLogs(GatewayLink& gateway, const std::string& id, const std::string& 
 
 }  // namespace
 
-Status DoJobVerb(GatewayLink& gateway, const frontend::Invocation& call, const PrintText& print) {
+Status DoJobVerb(GatewayLink* gateway, const frontend::Invocation& call, const PrintText& print) {
   const std::vector<std::string>& words = call.operands;
-  if (call.Is("log")) return ShowLogs(gateway, words[0], words.size() > 1 ? words[1] : "", print);
+  if (call.Is("log")) return ShowLogs(*gateway, words[0], words.size() > 1 ? words[1] : "", print);
   const bool kills = call.Is("rm"), json = call.On("json");
-  if (!kills && !json && !words.empty()) return ShowJob(gateway, words[0], print);
-  const Result<jobspb::Answer> answer =
-      AskGateway(gateway, kills ? "DELETE" : "GET", words.empty() ? "" : "/" + words[0]);
+  const auto cluster =
+      gateway == nullptr ? call.connect() : std::unique_ptr<frontend::RootClient>();
+  if (!cluster.ok()) return cluster.status();
+  const AskAboutJobs ask =
+      gateway == nullptr ? Through(**cluster, kills) : Through(*gateway, kills);
+  if (!kills && !json && !words.empty()) return ShowJob(ask, gateway, words[0], print);
+  const Result<jobspb::Answer> answer = ask(words.empty() ? "" : words[0], std::nullopt);
   if (!answer.ok()) return answer.status();
   if (!kills) {
-    const client::Listing list = JobsListing(answer->jobs());
+    const client::Listing list = JobsListing(answer->jobs(), json || gateway == nullptr);
     const std::vector<std::string>& objects = list.objects();
     print(!json           ? list.Table()
           : call.Is("ls") ? client::JsonList("jobs", objects)

@@ -16,7 +16,8 @@ namespace cairn::jobs {
 
 using PrintText = std::function<void(std::string_view)>;
 
-Status DoJobVerb(GatewayLink& gateway, const frontend::Invocation& call, const PrintText& print);
+// Without a gateway, it acts as the operator.
+Status DoJobVerb(GatewayLink* gateway, const frontend::Invocation& call, const PrintText& print);
 
 // What a local job would tell about its output, besides JobInfo::warnings. `job` has succeeded.
 std::vector<std::string> NotesOnJob(GatewayLink& gateway, const jobspb::JobInfo& job);

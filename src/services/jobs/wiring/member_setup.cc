@@ -16,6 +16,7 @@
 #include "src/services/jobs/records/records.h"
 #include "src/services/jobs/wiring/console_calls.h"
 #include "src/services/jobs/wiring/hosted_planner.h"
+#include "src/services/jobs/wiring/operator_calls.h"
 
 namespace cairn::jobs {
 namespace {
@@ -119,7 +120,7 @@ void ShowWorkers(const WorkerTable& worker_table, Shown* to) {
 class RunningJobs final : public frontend::Running {
  public:
   explicit RunningJobs(const frontend::Process& process)
-      : hosted_(process.env.executor, process.host, process.self, {}) {}
+      : host_(process.host), hosted_(process.env.executor, process.host, process.self, {}) {}
 
   void Describe(cairnpb::Vitals* vitals) const override {
     if (hosted_.planner() == nullptr) return;
@@ -132,6 +133,8 @@ class RunningJobs final : public frontend::Running {
   }
 
   void AddConsoleCalls(frontend::ConsoleCalls& calls) override { AddJobCalls(calls); }
+  std::vector<frontend::RootCall> RootCalls() override { return OperatorCalls(host_); }
+
   void AddMetrics(frontend::MetricsText* page) const override {
     const Planner* planner = hosted_.planner();
     if (planner == nullptr) return;
@@ -158,9 +161,12 @@ class RunningJobs final : public frontend::Running {
     count("near_maps", "Attempts of maps on a machine with their input", counts.near_maps);
     count("second_attempts", "Attempts beside a slow one", counts.second_attempts);
     count("lost_maps", "Maps that must run again because their files are gone", counts.lost_maps);
+    count("preemptions", "Attempts that gave way to another account", counts.preemptions);
+    count("evictions", "Times that a job's files gave way to an older job", counts.evictions);
   }
 
  private:
+  member::HostView& host_;
   HostedPlanner hosted_;
 };
 

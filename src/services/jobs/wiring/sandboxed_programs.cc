@@ -64,7 +64,11 @@ Result<std::string> StageOnce(env::FileSystem& files, const AttemptSetup& setup,
   for (const Shipped& item : setup.shipped) {
     if (Status s = StageShipped(item, item.path, setting, setup.progress); !s.ok()) return s;
   }
+  static_cast<void>(setup.charge(setup.folder, 0));  // it had the archive that was unpacked last
+  if (Status s = setup.charge(shared, Sandbox::DiskBytesOf(setting.shipped)); !s.ok()) return s;
   const Status moved = files.Rename(setting.shipped, shared);
+  if (!moved.ok() && RemoveProgramsFolder(setting.shipped).ok())
+    static_cast<void>(setup.charge(shared, 0));
   if (moved.ok() || files.Exists(shared)) return shared;
   return moved;
 }
@@ -75,7 +79,8 @@ Result<std::unique_ptr<AttemptPrograms>> MakeSandboxedPrograms(const Sandbox& sa
                                                                env::FileSystem& files,
                                                                const AttemptSetup& setup) {
   const Phase& phase = setup.task.is_map ? setup.spec.map : setup.spec.reduce;
-  std::unique_ptr<Cell> cell = sandbox.NewCell(phase.memory_bytes);
+  std::unique_ptr<Cell> cell =
+      sandbox.NewCell(phase.memory_bytes, std::bind_front(setup.charge, setup.folder));
   ProgramSetting setting = sandbox.SettingFor(*cell);
   if (!setup.shipped.empty()) {
     Result<std::string> staged = StageOnce(files, setup, setting);

@@ -1,5 +1,6 @@
 #include "src/services/jobs/wiring/service.h"
 
+#include "src/services/jobs/wiring/hadoop_command.h"
 #include "src/services/jobs/wiring/job_command.h"
 #include "src/services/jobs/wiring/member_setup.h"
 #include "src/services/jobs/wiring/worker_command.h"
@@ -7,7 +8,7 @@
 namespace cairn::jobs {
 
 frontend::Service AsService() {
-  return {.commands = {JobCommand(), WorkerCommand()},
+  return {.commands = {JobCommand(), HadoopCommand(), WorkerCommand()},
           .configure = frontend::WithoutFlags(MemberSetup())};
 }
 

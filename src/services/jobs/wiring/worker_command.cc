@@ -12,6 +12,7 @@
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
+#include "src/env/posix/usage.h"
 #include "src/library/node/timer.h"
 #include "src/objects/remote/remote.h"
 #include "src/services/jobs/programs/shipping.h"
@@ -106,6 +107,7 @@ class WorkerProcess {
     if (!first) return OkStatus();
     log::Info("ready for tasks", {{"name", token_.name},
                                   {"slots", flags_.slots},
+                                  {"memory", flags_.max_memory},
                                   {"address", advertised_.text},
                                   {"near", contact.near}});
     env::posix::TellSupervisorReady();
@@ -120,6 +122,7 @@ class WorkerProcess {
     WorkerOptions options{.name = token_.name,
                           .folder = flags_.scratch + "/tasks",
                           .slots = flags_.slots,
+                          .memory_bytes = flags_.max_memory,
                           .disk_bytes = flags_.max_disk};
     // Files that a killed worker has left must not count as used.
     if (Status s = RemoveProgramsFolder(options.folder); !s.ok()) return s;
@@ -160,6 +163,14 @@ class WorkerProcess {
   node::Timer watch_{real_.loop()};
 };
 
+// Even a small machine takes one task of a job that sets no limit.
+uint64_t UsualMemoryBudget() {
+  Spec usual;
+  usual.mapper.kind = Step::Kind::kProgram;
+  const uint64_t machine = std::min(env::posix::MachineMemory(), env::posix::MemoryLimit());
+  return std::max(machine / 4 * 3, TaskMemory(usual, /*reduce=*/false));
+}
+
 Status RunWorker(WorkerFlags flags) {
   env::posix::PosixFileSystem files;
   Result<objects::Token> token = s3::ReadToken(files, flags.token);
@@ -167,6 +178,7 @@ Status RunWorker(WorkerFlags flags) {
   flags.scratch =
       env::posix::RealPath(flags.scratch.empty() ? token->name + ".worker" : flags.scratch);
   if (flags.slots == 0) flags.slots = static_cast<uint32_t>(env::posix::CoreLimit());
+  if (flags.max_memory == 0) flags.max_memory = UsualMemoryBudget();
   // The lock comes second, so that the guardian does not inherit it.
   const auto sandbox = MakeSandbox(flags);
   if (!sandbox.ok()) return sandbox.status();

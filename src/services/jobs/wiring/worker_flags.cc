@@ -20,6 +20,7 @@ WorkerFlags ReadWorkerValues(config::Reader& reader, const config::FlagValues& v
     reader.Fail("--token is missing; `cairn node create NAME` makes one");
   flags.scratch = reader.Text("scratch");
   if (values.Given("slots")) flags.slots = static_cast<uint32_t>(reader.Integer("slots", 1, 1024));
+  flags.max_memory = ReadSizeFlag(reader, "max-memory");
   flags.max_disk = ReadSizeFlag(reader, "max-disk");
   flags.lost_after = std::chrono::ceil<env::seconds>(reader.NotNegative("lost-after"));
   if (flags.lost_after < env::seconds(2) || flags.lost_after > env::seconds(3600))
@@ -46,9 +47,10 @@ std::vector<frontend::FlagGroup> WorkerFlagGroups() {
        {{"token", "FILE", "the file from `cairn node create`; only --check needs none"},
         {"slots", "N", "how many tasks run at once; default: one for each core"},
         {"scratch", "DIR", "a new or empty folder for this worker alone; default: NAME.worker"},
+        {"max-memory", "SIZE",
+         "for the programs and buffers of all tasks; default: 3/4 of the machine's"},
         {"max-disk", "SIZE",
-         "for input, sorted runs and the output of maps; default: half of what is free in "
-         "--scratch"},
+         "for all files of tasks and programs; default: half of what is free in --scratch"},
         {"listen-url", "URL",
          "where it serves the output of its maps; default: the address by which it reaches the "
          "members, with any free port"},

@@ -18,6 +18,7 @@ struct WorkerFlags {
   std::string token;  // its file; given unless `check` is set
   std::string scratch;
   uint32_t slots = 0;
+  uint64_t max_memory = 0;
   uint64_t max_disk = 0;
   env::seconds lost_after{0};
   s3::ExternalClientFlags port;

@@ -71,7 +71,7 @@ WorkerAttempt::WorkerAttempt(WorkerContext& context, env::Worker& thread,
   *report_.mutable_attempt() = assignment_.attempt();
   report_.set_session(session);
   report_.set_worker(context.options.name);
-  working_.emplace(Work()).Start([this] { Stop(Stage::kReporting); });
+  working_.emplace(Work()).Start([this] { Conclude(); });
 }
 
 env::Routine<> WorkerAttempt::Work() {
@@ -107,11 +107,6 @@ env::Routine<> WorkerAttempt::Work() {
   }
 }
 
-bool WorkerAttempt::HasPrograms() const {
-  if (!is_map()) return spec().reducer.kind == Step::Kind::kProgram;
-  return spec().mapper.kind == Step::Kind::kProgram || spec().combiner.kind == Step::Kind::kProgram;
-}
-
 // ---- For the worker
 
 void WorkerAttempt::Cancel() {
@@ -133,6 +128,8 @@ void WorkerAttempt::Describe(jobspb::Beat::Running* to) const {
   *to->mutable_attempt() = assignment_.attempt();
   to->set_progress(static_cast<float>(Fraction()));
   to->set_millis(Millis());
+  if (job_->spec().ok()) to->set_memory_bytes(TaskMemory(spec(), !is_map()));
+  if (!cleaned_) to->set_disk_bytes(files_.held());
   if (step_ == Stage::kInput && !is_map()) to->set_phase(Running::FETCHING);
   if (step_ == Stage::kReporting) to->set_phase(Running::REPORTING);
   if (step_ == Stage::kCancelled) to->set_phase(Running::CANCELLED);
@@ -212,6 +209,13 @@ env::Routine<Status> WorkerAttempt::GetInput() {
   map_.output = output_;
   map_.scratch = folder_ + "/spill";
   if (MaySkip(spec(), assignment_.failures())) map_.skipped = folder_ + "/skipped";
+  for (const jobspb::Assignment::Input& more : assignment_.more_files()) {
+    const std::string copy = absl::StrCat(path, "-", map_.more_files.size());
+    map_.more_files.push_back({{more.path(), SizeOfContent(more.content())}, copy});
+    uint64_t written = 0;
+    const Status got = co_await DownloadContent(tools_, more.content(), nullptr, copy, written);
+    if (!got.ok()) co_return got;
+  }
   co_return co_await DownloadContent(tools_, assignment_.content(), &split, path, downloaded_);
 }
 
@@ -223,7 +227,8 @@ env::Future<Status> WorkerAttempt::MakeItsPrograms() {
     programs_.reset();
     if (setup_) RemoveWorkerFolder(tools_.context, programs_folder_);
     setup_.emplace(AttemptSetup{spec(), identity_, programs_folder_, std::move(shipped), progress_,
-                                job_->folder()});
+                                job_->folder(),
+                                std::bind_front(&ScratchFiles::SetCharge, &files_)});
     if (Status s = files_.CreateDirectories(programs_folder_); !s.ok()) {
       return Status(StatusCode::kResourceExhausted, s.message());
     }
@@ -250,7 +255,8 @@ WorkerAttempt::Outcome WorkerAttempt::RunTaskOnThread(std::vector<ReduceInput> i
     }
   } none;
   Programs& programs = programs_ != nullptr ? static_cast<Programs&>(*programs_) : none;
-  const TaskTools tools{spec(), files_, programs, progress_, tools_.context.options.buffers};
+  TaskTools tools{spec(), files_, programs, progress_, tools_.context.options.buffers};
+  if (tools.buffers.sort_bytes == 0) tools.buffers.sort_bytes = WorkerSortBytes(spec());
   files_.ForgetTrouble();
   Outcome outcome;
   TaskResult& result = outcome.result;
@@ -347,12 +353,28 @@ void WorkerAttempt::Fail(Blame blame, const std::string& cause) {
   std::string task = TaskName(identity_);
   if (is_map()) {
     absl::StrAppend(&task, " (", identity_.input_file, ", ", identity_.input_length, " bytes at ",
-                    identity_.input_start, ")");
+                    identity_.input_start,
+                    assignment_.more_files().empty() ? ")" : ", and further files)");
   }
-  if (blame == Failure::MACHINE) log::Warn("an attempt failed", {{"task", task}, {"error", cause}});
+  if (blame == Failure::MACHINE && !files_.over_budget())
+    log::Warn("an attempt failed", {{"task", task}, {"error", cause}});
   report_.mutable_failure()->set_blame(blame);
   report_.mutable_failure()->set_message(
       absl::StrCat(task, " failed on ", tools_.context.options.name, ": ", cause));
+}
+
+// An attempt without room is no failure while other jobs have that room, or other workers may.
+void WorkerAttempt::Conclude() {
+  const uint64_t wanted = files_.most_wanted();
+  const bool lacks_room = report_.has_failure() && files_.over_budget() &&
+                          assignment_.without_room() != jobspb::Assignment::SET_BACK;
+  // It has not got to its end, so it needs more than it has asked for.
+  job_->NoteNeed(!is_map(), lacks_room ? wanted + wanted / 2 : wanted);
+  if (!lacks_room) return Stop(Stage::kReporting);
+  const bool own_fault = assignment_.without_room() == jobspb::Assignment::FAIL &&
+                         wanted + job_->held() > tools_.context.disk.limit();
+  report_.mutable_failure()->set_blame(Failure::TASK);
+  Stop(own_fault ? Stage::kReporting : Stage::kCancelled);
 }
 
 void WorkerAttempt::Stop(Stage stage) {
@@ -375,6 +397,7 @@ void WorkerAttempt::Clean() {
   auto clean = [this, keep_output = map_file_.has_value(), half_shipped = shipping_to_] {
     programs_.reset();
     if (setup_) RemoveWorkerFolder(tools_.context, programs_folder_);
+    static_cast<void>(files_.SetCharge(programs_folder_, 0));
     // A file that cannot be removed now goes with the job's folder, or with the worker's.
     if (!keep_output) static_cast<void>(files_.Remove(output_));
     if (!half_shipped.empty()) static_cast<void>(env::RemoveTree(files_, half_shipped));

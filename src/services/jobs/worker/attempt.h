@@ -56,7 +56,7 @@ class WorkerAttempt {
 
   bool is_map() const { return !assignment_.attempt().task().reduce(); }
   const Spec& spec() const { return *job_->spec(); }
-  bool HasPrograms() const;
+  bool HasPrograms() const { return jobs::HasPrograms(spec(), !is_map()); }
   bool MakesMapFile() const { return is_map() && job_->spec().ok() && spec().reducers > 0; }
   double Fraction() const;
   uint64_t Millis() const;
@@ -75,6 +75,7 @@ class WorkerAttempt {
   std::vector<Output> Succeed(const TaskResult& result);
   void FailTask(const Outcome& outcome);
   void Fail(Blame blame, const std::string& cause);
+  void Conclude();
   void Stop(Stage stage);
   void Clean();
   env::Routine<> SendReport();

@@ -25,7 +25,21 @@ WorkerJob::WorkerJob(WorkerContext& context, jobspb::Briefing briefing)
       spec_(MakeSpec(PropertiesOf(briefing_.description().properties()))),
       folder_(context.NewFolder("job")) {}
 
-WorkerJob::~WorkerJob() { Remove(folder_, held_bytes_); }
+WorkerJob::~WorkerJob() { Remove(folder_, held()); }
+
+void WorkerJob::NoteNeed(bool reduce, uint64_t bytes) {
+  uint64_t& need = reduce ? reduce_need_ : map_need_;
+  need = std::max(need, bytes);
+}
+
+void WorkerJob::Describe(jobspb::Beat::Known* to) const {
+  to->set_job(briefing_.job());
+  to->set_epoch(places_.epoch);
+  to->set_next(places_.next);
+  to->set_disk_bytes(held());
+  to->set_map_disk_bytes(map_need_);
+  to->set_reduce_disk_bytes(reduce_need_);
+}
 
 void WorkerJob::AddMapFile(uint64_t attempt, KeptMapFile file) {
   map_files_[attempt] = std::move(file);
@@ -39,7 +53,7 @@ const KeptMapFile* WorkerJob::FindMapFile(uint64_t attempt) const {
 void WorkerJob::RemoveMapFile(uint64_t attempt) {
   const auto gone = map_files_.extract(attempt);
   if (!gone) return;
-  held_bytes_ -= gone.mapped().bytes();
+  held_bytes_ -= static_cast<int64_t>(gone.mapped().bytes());
   Remove(gone.mapped().path, gone.mapped().bytes());
 }
 

@@ -2,6 +2,7 @@
 // Its folder is removed when the last of them lets go.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -50,7 +51,11 @@ class WorkerJob {
   ShippedCopies& shipped() { return shipped_; }
 
   // An attempt has left files in the folder, which take this much of the disk's budget.
-  void Inherit(uint64_t bytes) { held_bytes_ += bytes; }
+  void Inherit(uint64_t bytes) { held_bytes_ += static_cast<int64_t>(bytes); }
+  uint64_t held() const { return std::max<int64_t>(held_bytes_, 0); }
+  // An attempt has needed so much of that budget.
+  void NoteNeed(bool reduce, uint64_t bytes);
+  void Describe(jobspb::Beat::Known* to) const;
   void AddMapFile(uint64_t attempt, KeptMapFile file);
   // Null if there is none.
   const KeptMapFile* FindMapFile(uint64_t attempt) const;
@@ -67,7 +72,8 @@ class WorkerJob {
   MapPlaces places_;
   ShippedCopies shipped_;
   std::map<uint64_t, KeptMapFile> map_files_;
-  uint64_t held_bytes_ = 0;
+  int64_t held_bytes_ = 0;  // a refused map file may be removed before it is inherited
+  uint64_t map_need_ = 0, reduce_need_ = 0;
 };
 
 // On any thread. It logs a failure, since nobody could do more about it.

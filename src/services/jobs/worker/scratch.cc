@@ -25,9 +25,9 @@ Status DiskBudget::Take(uint64_t bytes) {
   if (Status s = CheckFreeSpace(bytes); !s.ok()) return s;
   if ((used_ += bytes) <= limit_) return OkStatus();
   Return(bytes);
-  return {StatusCode::kResourceExhausted,
-          absl::StrCat("the worker's files would take more than its budget of ", limit_,
-                       " bytes; raise that, or use more workers")};
+  return {StatusCode::kResourceExhausted, Reason::kNoSpace,
+          absl::StrCat("the job's files do not fit into the worker's --max-disk of ", limit_,
+                       " bytes; raise that, or use more workers and reducers")};
 }
 
 // A member's log may be on the same disk, and would stop if that were full.
@@ -71,9 +71,7 @@ class ScratchFiles::ChargedFile final : public env::File {
  private:
   Status Grow(uint64_t size) {
     if (charge_ == nullptr || charge_->removed || size <= charge_->bytes) return OkStatus();
-    const Status taken = owner_.budget_.Take(size - charge_->bytes);
-    if (taken.ok()) charge_->bytes = size;
-    return owner_.Note(taken);
+    return owner_.Resize(*charge_, size);
   }
 
   ScratchFiles& owner_;
@@ -81,10 +79,22 @@ class ScratchFiles::ChargedFile final : public env::File {
   const std::shared_ptr<Charge> charge_;  // null if it is only read
 };
 
-uint64_t ScratchFiles::held() const {
-  uint64_t sum = 0;
-  for (const auto& [path, charge] : charges_) sum += charge->bytes;
-  return sum;
+Status ScratchFiles::Resize(Charge& charge, uint64_t bytes) {
+  const uint64_t wanted = held_ - charge.bytes + bytes;
+  most_wanted_ = std::max<uint64_t>(most_wanted_, wanted);
+  if (bytes <= charge.bytes) {
+    budget_.Return(charge.bytes - bytes);
+  } else if (Status s = budget_.Take(bytes - charge.bytes); !s.ok()) {
+    if (s.reason() == Reason::kNoSpace) over_budget_ = true;
+    return Note(s);
+  }
+  charge.bytes = bytes;
+  held_ = wanted;
+  return OkStatus();
+}
+
+Status ScratchFiles::SetCharge(const std::string& path, uint64_t bytes) {
+  return Resize(*charges_.try_emplace(path, std::make_shared<Charge>()).first->second, bytes);
 }
 
 Result<std::unique_ptr<env::File>> ScratchFiles::Open(const std::string& path, env::OpenMode mode) {
@@ -119,6 +129,7 @@ Status ScratchFiles::Note(Status status) {
 void ScratchFiles::Discharge(const std::string& path) {
   if (const auto gone = charges_.extract(path)) {
     budget_.Return(gone.mapped()->bytes);
+    held_ -= gone.mapped()->bytes;
     gone.mapped()->removed = true;
   }
 }

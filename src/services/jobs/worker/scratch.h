@@ -20,7 +20,8 @@ class DiskBudget {
   // The last two are WorkerOptions::disk_bytes and free_bytes.
   DiskBudget(env::FileSystem& files, std::string folder, uint64_t limit, uint64_t keep_free);
 
-  // ResourceExhausted: nothing was taken.
+  uint64_t limit() const { return limit_; }
+  // ResourceExhausted: nothing was taken. With Reason::kNoSpace, the limit is the cause, not the disk.
   Status Take(uint64_t bytes);
   void Return(uint64_t bytes) { used_ -= bytes; }
 
@@ -42,7 +43,12 @@ class ScratchFiles final : public env::FileSystem {
   ScratchFiles(env::FileSystem& files, DiskBudget& budget) : files_(files), budget_(budget) {}
 
   // Its files' part of the budget. Whoever removes them later must return it.
-  uint64_t held() const;
+  // Any thread may ask these three.
+  uint64_t held() const { return held_; }
+  uint64_t most_wanted() const { return most_wanted_; }  // at once, also if that was refused
+  bool over_budget() const { return over_budget_; }
+  // For a folder that programs write: it now takes so much.
+  Status SetCharge(const std::string& path, uint64_t bytes);
   // An operation has failed, so a task's error is this machine's fault.
   bool troubled() const { return troubled_; }
   void ForgetTrouble() { troubled_ = false; }
@@ -72,12 +78,15 @@ class ScratchFiles final : public env::FileSystem {
   };
 
   Status Note(Status status);
+  Status Resize(Charge& charge, uint64_t bytes);
   void Discharge(const std::string& path);
 
   env::FileSystem& files_;
   DiskBudget& budget_;
   std::map<std::string, std::shared_ptr<Charge>> charges_;
   bool troubled_ = false;
+  std::atomic<uint64_t> held_ = 0, most_wanted_ = 0;
+  std::atomic<bool> over_budget_ = false;
 };
 
 // Creates the file if it is missing.

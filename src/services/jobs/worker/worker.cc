@@ -121,13 +121,10 @@ class BeatingWorker final : public Worker {
     beat.set_address(context_.address.text);
     if (leaving_) return beat;
     beat.set_slots(context_.options.slots);
+    beat.set_memory_bytes(context_.options.memory_bytes);
+    beat.set_disk_bytes(context_.disk.limit());
     for (const auto& [id, attempt] : attempts_) attempt->Describe(beat.add_running());
-    for (const auto& [id, job] : jobs_) {
-      jobspb::Beat::Known& known = *beat.add_jobs();
-      known.set_job(id);
-      known.set_epoch(job->places().epoch);
-      known.set_next(job->places().next);
-    }
+    for (const auto& [id, job] : jobs_) job->Describe(beat.add_jobs());
     return beat;
   }
 

@@ -32,6 +32,9 @@ struct AttemptSetup {
   const Progress& progress;
   // It exists, and all attempts of the job on this worker share it. It is removed after the last.
   std::string job_folder;
+  // Says how much of the disk `folder` now takes, or a path in `job_folder`. After an error, the
+  // programs must fail with it.
+  std::function<Status(const std::string& path, uint64_t bytes)> charge;
 };
 
 class AttemptPrograms : public Programs {
@@ -50,7 +53,8 @@ struct WorkerOptions {
   std::string name{};    // for the status page
   std::string folder{};  // it is locked; what an earlier worker has left there is removed
   uint32_t slots = 1;
-  // For all that it keeps in `folder`, but for the programs' own files. 0: no limit but the disk.
+  uint64_t memory_bytes = UINT64_MAX;  // for the TaskMemory of all attempts; not 0
+  // For all that is in `folder`. 0: no limit but the disk.
   uint64_t disk_bytes = 0;
   // An attempt fails before it leaves less free space. At most a twentieth of the disk is kept free.
   uint64_t free_bytes = uint64_t{1} << 30;

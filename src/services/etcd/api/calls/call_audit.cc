@@ -79,6 +79,8 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
     {"Blocks/Read"},
     {"Blocks/Refill", HasAnyOf<5>},  // an extent's last piece
     {"Cluster/MemberList"},
+    {"Jobs/Inquire"},
+    {"Jobs/Kill", nullptr, "jobspb.Inquiry"},
     {"Maintenance/Alarm", ChangesAlarms},
     {"Maintenance/Downgrade", HasAnyOf<1>},
     {"Maintenance/Hash"},
@@ -107,10 +109,12 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
 });
 
 // Of all texts and lists in a request, only these are shown. So a new field cannot leak a secret.
-constexpr auto kShownFields = std::to_array<std::string_view>(
-    {"account", "backup", "bucket", "grants", "id", "key", "keys", "members", "name", "node",
-     "path", "peerURLs", "prefix", "range_end", "remove_access_key", "revoke", "role", "user",
-     "version"});
+constexpr auto kShownFields =
+    std::to_array<std::string_view>({"account",  "backup", "bucket",    "grants",
+                                     "id",       "job",    "key",       "keys",
+                                     "members",  "name",   "node",      "path",
+                                     "peerURLs", "prefix", "range_end", "remove_access_key",
+                                     "revoke",   "role",   "user",      "version"});
 
 std::string JsonOfRequest(const protobuf::Message& message);
 

@@ -75,7 +75,13 @@ Status MemoryJob::Run(const Spec& spec, const RandomJob& job) {
     PutFile(disk, "split", std::move(local));
     const std::string path = spec.reducers > 0 ? "map/" + std::to_string(map) : PartName(spec, map);
     const std::string skipped = MaySkip(spec, 2) ? SkippedName(map) : "";
-    maps.push_back(RunMap(tools, {file, split, "split", download.first(), path, "tmp", skipped}));
+    MapTask task{file, split, "split", download.first(), path, "tmp", skipped};
+    for (const InputFile& more : std::span(files).subspan(split.file + 1, split.more_files)) {
+      PutFile(disk, more.name, job.files.at(more.name));
+      task.more_files.push_back({more, more.name});
+    }
+    maps.push_back(RunMap(tools, task));
+    for (const MapTask::WholeFile& more : task.more_files) TakeFile(disk, more.path);
     TakeFile(disk, "split");
     if (Status status = NoteResult(*this, maps.back(), path); !status.ok()) return status;
     if (maps.back().skipped_bytes > 0) output[skipped] = TakeFile(disk, skipped);
