@@ -133,6 +133,11 @@ void Device::Fill(Answer& answer, const mount::Attributes& attributes) {
   if (attributes.inode == nullptr) return;
   answer.inode = *attributes.inode;
   tree_.OnSeen(answer.inode.ctime, answer.session);
+  answer.only_for_caller = attributes.only_for_caller;
+  if (!attributes.mtime) return;
+  answer.inode.mtime = *attributes.mtime;
+  answer.inode.ctime =
+      -1;  // no program may see these attributes, and this fits no state of the tree
 }
 
 void Device::Reply(mount::Request request, int error) {
@@ -168,10 +173,20 @@ void Device::ReplyBytes(mount::Request request, std::span<const std::string_view
   for (const std::string_view piece : pieces) answer.bytes += piece;
 }
 
-void Device::ReplyEntries(mount::Request request, std::span<const mount::DirectoryEntry> entries) {
+size_t Device::ReplyEntries(mount::Request request,
+                            std::span<const mount::DirectoryEntry> entries) {
   Answer& answer = End(request);
-  for (const mount::DirectoryEntry& entry : entries)
-    answer.entries.push_back({std::string(entry.name), entry.entry.ino, entry.next_offset});
+  if (entries.size() > 1 && random_.Chance(0.2)) entries = entries.first(entries.size() - 1);
+  for (const mount::DirectoryEntry& entry : entries) {
+    std::shared_ptr<Answer> named;
+    if (entry.named.attributes.inode != nullptr) {
+      named = std::make_shared<Answer>(
+          Answer{.session = answer.session, .name_timeout = entry.named.name_timeout});
+      Fill(*named, entry.named.attributes);
+    }
+    answer.entries.push_back({std::string(entry.name), entry.entry.ino, entry.next_offset, named});
+  }
+  return entries.size();
 }
 
 // ---- Drops ----

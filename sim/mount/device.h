@@ -28,6 +28,8 @@ struct Answer {
   Ino ino{};
   mount::Inode inode{};
   env::Duration attribute_timeout{0};
+  bool only_for_caller = false;
+  uint64_t offset = 0;
   env::Duration name_timeout{0};
   mount::Opened opened{};
   std::string bytes{};
@@ -35,6 +37,7 @@ struct Answer {
     std::string name;
     Ino ino;
     uint64_t next_offset;
+    std::shared_ptr<Answer> named;  // only from READDIRPLUS
   };
   std::vector<Listed> entries{};
 };
@@ -45,6 +48,7 @@ struct Drop {
   std::string name{};
   std::optional<uint64_t> store_at{};
   absl::AnyInvocable<void(bool known)> done{};
+  bool prune = false;
 };
 
 class Device final : private mount::Kernel {
@@ -102,14 +106,22 @@ class Device final : private mount::Kernel {
                     const mount::Opened& opened) override;
   void ReplyBytes(mount::Request request, std::span<const std::string_view> pieces) override;
   void ReplyWritten(mount::Request request, size_t /*bytes*/) override { End(request); }
-  void ReplyEntries(mount::Request request,
-                    std::span<const mount::DirectoryEntry> entries) override;
+  size_t ReplyEntries(mount::Request request,
+                      std::span<const mount::DirectoryEntry> entries) override;
+  void ReplyOffset(mount::Request request, uint64_t offset) override {
+    End(request).offset = offset;
+  }
   void ReplySize(mount::Request request, size_t /*bytes*/) override { End(request); }
   void ReplyFileLock(mount::Request request, const mount::FileLock* /*conflict*/) override {
     End(request);
   }
   void ReplySpace(mount::Request request, const mount::wire::Space& /*space*/) override {
     End(request);
+  }
+  mount::Credentials CallerOf(mount::Request /*request*/) override { return {}; }
+  bool CanPrune() const override { return can_prune_; }
+  void Prune(Ino ino) override {
+    Push(kPages, {.ino = ino, .done = [](bool) {}, .prune = true});
   }
   bool IsInGroup(mount::Request /*request*/, uint32_t /*gid*/) override { return false; }
   void DropAttributes(Ino ino, absl::AnyInvocable<void(bool)> done) override;
@@ -121,6 +133,7 @@ class Device final : private mount::Kernel {
   env::sim::World& world_;
   PlainTree& tree_;
   Random random_;
+  const bool can_prune_ = random_.Chance(0.5);
   std::unique_ptr<Clock> clock_;
   std::unique_ptr<mount::Client> client_;
   std::optional<Lifetime> plug_{std::in_place};

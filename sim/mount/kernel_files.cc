@@ -42,7 +42,7 @@ Routine ModelKernel::Open(Syscall& call, InodePtr directory, std::string name, i
     if (const int error = co_await Refresh(call, inode, false, nullptr)) co_return error;
     if (truncates) co_await Lock(locks, inode);
     const auto open = [&](mount::Client& client, mount::Request request) {
-      client.Open(request, inode->ino, flags, 0);
+      client.Open(request, inode->ino, flags);
     };
     Answer answer;
     if (const int error = co_await device_.Ask(call, open, &answer)) co_return error;
@@ -164,6 +164,20 @@ Routine ModelKernel::Punch(Syscall& call, File& file, uint64_t offset, uint64_t 
   file.changes.push_back(call.changes.back());
   co_await DropPages(file.inode);
   Invalidate(*file.inode);
+  co_return 0;
+}
+
+Routine ModelKernel::SeekData(Syscall& call, File& file, uint64_t offset) {
+  Locks locks(device_);
+  co_await Lock(locks, file.inode);
+  const auto seek = [&](mount::Client& client, mount::Request request) {
+    client.Seek(request, file.opened.handle, offset, /*hole=*/false);
+  };
+  Answer answer;
+  const int error = co_await device_.Ask(call, seek, &answer);
+  if (error != 0 && error != ENXIO) co_return error;
+  const std::string zeros(error == ENXIO ? kPageBytes : answer.offset - offset, '\0');
+  tree_.CheckBytes(call, file.inode->ino, offset, zeros.size(), zeros);
   co_return 0;
 }
 

@@ -170,6 +170,27 @@ Routine ModelKernel::Rename(Syscall& call, InodePtr from, InodePtr to, mount::it
   co_return 0;
 }
 
+Routine ModelKernel::ReadDirectory(Syscall& call, InodePtr directory, mount::HandleId handle,
+                                   uint64_t offset, Answer* answer) {
+  const auto read = [&](Client& client, Request request) {
+    const size_t most = device_.random().Between(1, 6);
+    client.ReadDirectory(request, handle, offset, most, device_.random().Chance(0.5));
+  };
+  Locks locks(device_);
+  co_await Lock(locks, directory);
+  const Sent sent = Mark();
+  if (const int error = co_await device_.Ask(call, read, answer)) co_return error;
+  for (const Answer::Listed& entry : answer->entries) {
+    if (entry.named == nullptr) continue;
+    const auto dentry = std::make_shared<Dentry>();
+    co_await Adopt(*entry.named, sent, &dentry->inode);
+    dentry->until = device_.now() + entry.named->name_timeout;
+    directory->names[entry.name] = dentry;
+    ++counts_["listed attributes"];
+  }
+  co_return 0;
+}
+
 Routine ModelKernel::List(Syscall& call, InodePtr directory, std::set<std::string> all_names) {
   if (!directory->is(FileType::kDirectory)) co_return ENOTDIR;
   const auto open = [&](Client& client, Request request) {
@@ -180,12 +201,9 @@ Routine ModelKernel::List(Syscall& call, InodePtr directory, std::set<std::strin
   File file;
   file.opened = answer.opened;
   uint64_t offset = 0;
-  const auto read = [&](Client& client, Request request) {
-    client.ReadDirectory(request, file.opened.handle, offset, device_.random().Between(1, 6));
-  };
   int error = 0;
   for (std::string last;;) {
-    error = co_await device_.Ask(call, read, &answer);
+    error = co_await ReadDirectory(call, directory, file.opened.handle, offset, &answer);
     if (error != 0 || answer.entries.empty()) break;
     // The program's buffer may be too small for all.
     answer.entries.resize(device_.random().Between(1, answer.entries.size()));
@@ -210,7 +228,7 @@ Routine ModelKernel::SetAttributes(Syscall& call, InodePtr inode,
   co_await Lock(locks, inode);
   call.intent = {0, change};
   const auto set = [&](Client& client, Request request) {
-    client.SetAttributes(request, change, std::nullopt);
+    client.SetAttributes(request, change, {});
   };
   Answer answer;
   if (const int error = co_await device_.Ask(call, set, &answer)) co_return error;

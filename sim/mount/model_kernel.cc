@@ -57,6 +57,15 @@ void ModelKernel::Shrink() {
   }
 }
 
+void ModelKernel::Prune(const InodePtr& inode) {
+  if (!inode->names.empty()) return;
+  for (const auto& [ino, weak] : inodes_) {
+    const InodePtr directory = weak.lock();
+    if (directory == nullptr || directory->locked) continue;
+    std::erase_if(directory->names, [&](const auto& name) { return name.second->inode == inode; });
+  }
+}
+
 // ---- Attributes ----
 
 void ModelKernel::Invalidate(Inode& inode) {
@@ -69,11 +78,12 @@ Routine ModelKernel::Apply(InodePtr inode, const Answer& answer, Sent sent) {
     ++counts_["discarded replies"];
     co_return 0;
   }
-  const bool resized = inode->attributes.size != answer.inode.size;
+  const bool changed = inode->attributes.size != answer.inode.size ||
+                       (heeds_mtime_ && inode->attributes.mtime != answer.inode.mtime);
   inode->attributes = answer.inode;
   inode->until = device_.now() + answer.attribute_timeout;
   inode->version = ++version_;
-  if (resized) co_await DropPages(inode);
+  if (changed) co_await DropPages(inode);
   co_return 0;
 }
 
@@ -103,6 +113,10 @@ Routine ModelKernel::Refresh(Syscall& call, InodePtr inode, bool by_handle, moun
   };
   if (const int error = co_await device_.Ask(call, std::move(send), &answer)) co_return error;
   if (seen != nullptr) *seen = answer.inode;
+  if (answer.only_for_caller) {
+    ++counts_["hidden mtimes"];
+    Invalidate(*inode);
+  }
   co_return co_await Apply(inode, answer, sent);
 }
 
@@ -122,6 +136,8 @@ Routine ModelKernel::Notified(Device::Queue queue, InodePtr inode, const Drop& d
     if (inode->locked) ++counts_["blocked drops"];
     co_await Lock(locks, inode);
     if (inode->names.erase(drop.name) > 0) inode->until = {};
+  } else if (drop.prune) {
+    Prune(inode);
   } else if (drop.store_at) {
     inode->attributes.size = std::max(inode->attributes.size, *drop.store_at + 1);
     Invalidate(*inode);

@@ -2,7 +2,7 @@
 // pages. It holds the locks of inodes and pages during requests, so drops block behind them. It
 // applies replies late, and discards attributes that a drop has overtaken.
 //
-// It is stricter than Linux in one respect: a new mtime drops no pages.
+// A new mtime drops the pages in only some kernels, because that would hide faults of the gate.
 //
 // Each routine is one step of a call, checks what it sees against the tree, and returns an errno.
 #pragma once
@@ -79,6 +79,8 @@ class ModelKernel {
   // Writes `call.bytes`.
   Routine Write(Syscall& call, File& file, uint64_t offset, bool sync);
   Routine Punch(Syscall& call, File& file, uint64_t offset, uint64_t length);
+  // Checks that the hole at `offset`, if there is one, has only zeros.
+  Routine SeekData(Syscall& call, File& file, uint64_t offset);
   Routine Sync(Syscall& call, File& file);
   // `session` gets the one in which it succeeded.
   Routine SetLock(Syscall& call, File& file, mount::FileLock lock, mount::Client::Locking how,
@@ -102,6 +104,7 @@ class ModelKernel {
   Sent Mark() const { return {version_, evictions_}; }
   InodePtr Find(Ino ino) const;
   InodePtr Add(Ino ino);
+  void Prune(const InodePtr& inode);
   void Invalidate(Inode& inode);
   Routine Lock(Locks& locks, InodePtr inode);
   Routine Apply(InodePtr inode, const Answer& answer, Sent sent);
@@ -118,6 +121,8 @@ class ModelKernel {
   Routine Prepare(Syscall& call, Locks& locks, InodePtr directory, std::string name,
                   InodePtr* found);
   Routine AddName(InodePtr directory, std::string name, const Answer& answer, InodePtr* inode);
+  Routine ReadDirectory(Syscall& call, InodePtr directory, mount::HandleId handle, uint64_t offset,
+                        Answer* answer);
   Routine Create(Syscall& call, InodePtr directory, std::string name, int flags, File* file);
   Routine ReadPage(Syscall& call, File& file, uint64_t page);
   Routine LockPages(InodePtr inode, uint64_t first, uint64_t last);
@@ -126,6 +131,7 @@ class ModelKernel {
   Device& device_;
   PlainTree& tree_;
   Counts& counts_;
+  const bool heeds_mtime_ = device_.random().Chance(0.3);
   uint64_t version_ = 1;
   uint64_t evictions_ = 0;
   std::map<Ino, std::weak_ptr<Inode>> inodes_;

@@ -203,6 +203,9 @@ Routine Program::Use(Syscall& call, File& file) {
   } else if (choice < 4) {
     call.name += "fstat";
     error = co_await kernel.Stat(call, file.inode);
+  } else if (choice < 5) {
+    call.name += "seek";
+    error = co_await kernel.SeekData(call, file, random_.Below(kLargestOffset));
   } else if (random_.Chance(habits_.changing)) {
     error = co_await Write(call, file);
   } else {

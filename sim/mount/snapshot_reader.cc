@@ -45,7 +45,7 @@ Routine SnapshotReader::Visit(Ino directory, std::string name, Ino ino) {
 
 Routine SnapshotReader::CompareContent(Ino local, const PlainTree::Node& node) {
   const Routine open =
-      node.is_directory() ? Ask(&Client::OpenDirectory, local) : Ask(&Client::Open, local, 0, 0U);
+      node.is_directory() ? Ask(&Client::OpenDirectory, local) : Ask(&Client::Open, local, 0);
   int error = co_await open;
   if (error != 0) co_return error;
   const mount::HandleId handle = answer_.opened.handle;
@@ -63,7 +63,7 @@ Routine SnapshotReader::CompareEntries(Ino local, mount::HandleId handle,
                                        const PlainTree::Node& node) {
   std::string listed, names;
   for (uint64_t offset = 2;; offset = answer_.entries.back().next_offset) {
-    const int error = co_await Ask(&Client::ReadDirectory, handle, offset, 3U);
+    const int error = co_await Ask(&Client::ReadDirectory, handle, offset, 3U, false);
     if (error != 0) co_return error;
     if (answer_.entries.empty()) break;
     for (const Answer::Listed& entry : answer_.entries) listed += " " + entry.name;

@@ -16,6 +16,7 @@ constexpr base::MutationInfo kMutations[] = {
     {"mount-floor-ignored", "an item names a segment that the cleaner has given back"},
     {"mount-gate-open-early", "the kernel gets attributes before stale names and pages are gone"},
     {"mount-held-bytes-freed", "a segment is given back although a snapshot names it"},
+    {"mount-hidden-mtime-cached", "the kernel may show an old mtime that only keeps its pages"},
     {"mount-item-applied-twice", "a repeated item is applied again"},
     {"mount-item-before-bytes", "an item is proposed before its bytes are stored"},
     {"mount-lease-ignored", "a mount answers from its cache after its lease"},

@@ -14,6 +14,9 @@ namespace {
 std::optional<Permission> Narrow(Permission permission, const Directory::Scope& scope) {
   const std::string& prefix = scope.key;
   if (scope.kind == Directory::Scope::Kind::kFileSystem) {
+    // The rights to a subtree, and those with root_squash, keep their keys.
+    if (permission.key.starts_with(prefix + '/') || permission.key.starts_with(prefix + ','))
+      return permission;
     const mvcc::KeyRange range{permission.key, permission.range_end};
     if (!Intervals(std::vector{range}).Contain({scope.key, {}})) return std::nullopt;
     return Permission{permission.access, std::string(kOwnFileSystem), {}};

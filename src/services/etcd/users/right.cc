@@ -25,6 +25,14 @@ std::pair<std::string, std::string> CutAt(std::string_view text, char separator)
   return {std::string(text.substr(0, at)), std::string(at == text.npos ? "" : text.substr(at + 1))};
 }
 
+// Any other spelling would never match the key that a mount needs.
+bool IsFileSystemRight(std::string_view text) {
+  const auto [path, option] = CutAt(text, ',');
+  if (path.find("//") != path.npos || CutAt(path, '/').first.find(':') != path.npos) return false;
+  return path == text ||
+         (option == "root_squash" && !path.empty() && !path.ends_with('/') && !path.ends_with('*'));
+}
+
 // The likely spelling of a permission that begins with this key.
 std::string Spelling(std::string_view key) {
   if (key == auth::kOpenEnd) return "store:default";
@@ -55,16 +63,22 @@ Result<auth::Permission> ParseRight(std::string_view access, std::string_view wh
     return ForPrefix(may,
                      std::string(auth::kZooKeeperRights) + rest + (rest.ends_with('/') ? "" : "/"));
   const auto [name, prefix] = CutAt(rest, '/');
-  const bool named = has_keys || ((kind == "fs" || kind == "volume") && prefix.empty());
+  const bool named =
+      has_keys || (kind == "fs" && IsFileSystemRight(rest)) || (kind == "volume" && prefix.empty());
   if (!named || name.empty() ||
       (rest != "*" && (name.find('*') != name.npos || prefix.ends_with('*')))) {
     return Invalid(Quoted(what) +
-                   " is no right; write store:NAME[/PREFIX], bucket:NAME[/PREFIX], fs:NAME, "
+                   " is no right; write store:NAME[/PREFIX], bucket:NAME[/PREFIX], "
+                   "fs:NAME[/SUBTREE][,root_squash], "
                    "volume:NAME, zookeeper:/PATH or jobs; only a whole NAME may be *");
   }
   const std::string of_kind = std::string(auth::kRightsRoot) + kind + "/";
   if (name == "*") return ForPrefix(may, of_kind);
-  if (kind == "fs") return auth::Permission{may, auth::FileSystemRight(name), {}};
+  if (kind == "fs")
+    return auth::Permission{
+        may,
+        auth::FileSystemRight(rest.ends_with('/') ? rest.substr(0, rest.size() - 1) : rest),
+        {}};
   return ForPrefix(may,
                    kind == "store" && name == "default" ? prefix : of_kind + name + "/" + prefix);
 }

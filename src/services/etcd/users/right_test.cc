@@ -11,7 +11,8 @@ TEST(Right, IsShownAsItIsWritten) {
   for (const std::string what :
        {"store:shop", "store:shop//app/", "store:shop/a", "store:*", "store:default",
         "store:default//app/", "bucket:b", "bucket:b/2027/", "bucket:*", "fs:home", "fs:*",
-        "volume:v", "zookeeper:/", "zookeeper:/kafka/a", "jobs"}) {
+        "fs:home/anna", "fs:home,root_squash", "fs:home/a/b,root_squash", "volume:v", "zookeeper:/",
+        "zookeeper:/kafka/a", "jobs"}) {
     EXPECT_EQ(DescribeRight(ParseRight("readwrite", what).value()), "readwrite " + what);
   }
   EXPECT_EQ(DescribeRight({auth::Access::kRead, "a", "k"}), R"(read the keys from "a" to "k")");
@@ -26,8 +27,9 @@ TEST(Right, HasTheKeysThatServicesAskFor) {
 }
 
 TEST(Right, ThatWouldNotDoWhatItSaysIsRefused) {
-  for (const char* what : {"", "shop", "store:", "store:a*", "store:*/p", "bucket:b/*",
-                           "fs:home/anna", "zookeeper:app", "zookeeper:/app/*", "jobs:mine"}) {
+  for (const char* what :
+       {"", "shop", "store:", "store:a*", "store:*/p", "bucket:b/*", "fs:home:/anna",
+        "fs:home,squash", "fs:*,root_squash", "zookeeper:app", "zookeeper:/app/*", "jobs:mine"}) {
     EXPECT_FALSE(ParseRight("readwrite", what).ok()) << what;
   }
   EXPECT_FALSE(ParseRight("all", "fs:home").ok());

@@ -190,7 +190,8 @@ frontend::Command UserCommand() {
       frontend::Task::kCluster,
       "users and their rights in all services",
       R"(WHO is a user, or role:NAME. ACCESS is read, write or readwrite. WHAT is store:NAME[/PREFIX],
-bucket:NAME[/PREFIX], fs:NAME, volume:NAME, zookeeper:/PATH or jobs. The NAME * means all.
+bucket:NAME[/PREFIX], fs:NAME[/SUBTREE][,root_squash], volume:NAME, zookeeper:/PATH or jobs.
+The NAME * means all.
 
 The rights apply once the cluster is closed. With users on, this command needs the role root.
 See docs/operating/users.md.)",

@@ -57,7 +57,7 @@ Collector::Pass Collector::Open(Job& job) {
     job.Advance(segments.size());
   }
   const cmd::Open open{parts_.cluster.value, parts_.executor.random().Next() | 1,
-                       parts_.executor.UnixNanos()};
+                       parts_.executor.UnixNanos(), parts_.may_upgrade()};
   co_return co_await parts_.Propose(open);
 }
 

@@ -103,6 +103,8 @@ bool Fsck::VisitRecord(const mvcc::KeyValue& kv) {
       return kv.key.size() == 17 && VisitChunk(ino, NumberIn(kv.key, 1), kv.value);
     case Table::kEntries:
       return kv.key.size() > 9 && VisitEntry(kv);
+    case Table::kSubtrees:
+      return DecodeRecord(kv.value, &subtrees_[ino]);
     case Table::kFileLocks:
       return inodes_[ino].file_locks = true;
     case Table::kFill:
@@ -270,6 +272,11 @@ bool Fsck::VisitNode(Ino ino, std::string_view value) {
   seen.exists = true;
   ++report_.counts.inodes;
   if (ino.value < head_.counted) record_bytes_ += RecordBytes(inode);
+  seen.subtree = inode.subtree;
+  if (inode.subtree != Ino()) {
+    --subtrees_[inode.subtree].inodes;
+    subtrees_[inode.subtree].used_bytes -= RecordBytes(inode) + seen.bytes;
+  }
   const uint32_t names = seen.names + (ino == kRootIno ? 1 : 0);
   if (seen.names > 0 && seen.named_as != inode.type()) Complain(ino, "its entry has another type");
   if (inode.is_directory()) {
@@ -321,6 +328,8 @@ void Fsck::CheckInode(Ino ino, const Seen& seen) {
   if (seen.lost_bytes > 0) {
     Complain(PathOf(ino) + ": " + std::to_string(seen.lost_bytes) + " bytes have no good copy");
   }
+  if (seen.names > 0 && seen.subtree != ino && seen.subtree != inodes_.at(seen.parent).subtree)
+    Complain(ino, "it belongs to another subtree than its folder");
   if (seen.names > 0 && !IsRooted(ino)) Complain(ino, "no path leads to it from the root");
 }
 
@@ -348,6 +357,10 @@ void Fsck::Conclude() {
   for (const auto& [number, tally] : segments_) {
     if (tally.named == tally.segment.live) continue;
     Complain("the segment " + std::to_string(number) + " has a wrong count of live bytes");
+  }
+  for (const auto& [top, rest] : subtrees_) {
+    if (rest.inodes != 0 || rest.used_bytes != 0)
+      Complain(PathOf(top) + ": the sums of the subtree are wrong");
   }
   if (!inline_data_.empty())
     Complain(std::to_string(inline_data_.size()) + " records of inline data belong to no chunk");

@@ -49,6 +49,7 @@ class Fsck {
   // All that the other tables say of an inode.
   struct Seen {
     Ino parent{};  // of its first name
+    Ino subtree{};
     std::string name{};
     FileType named_as = FileType::kRegular;
     uint32_t names = 0;
@@ -104,6 +105,7 @@ class Fsck {
   std::set<std::string> marks_;                              // index keys that must come
   std::vector<std::pair<Ino, std::vector<Holder>>> shared_;  // conflicts, if their sessions live
   std::map<std::string, size_t> named_inline_data_;          // their sizes, for versions
+  std::map<Ino, Subtree> subtrees_;                          // without the inodes that have come
   std::set<Ino> remains_;
   std::map<std::string, uint64_t> holds_;  // on inline data, by versions that have not come yet
   std::map<uint64_t, std::string> snapshots_;

@@ -10,8 +10,19 @@ namespace {
 // The first lookup fetches a directory of this size whole. Otherwise a lookup fetches a few names.
 constexpr uint32_t kSmallDirectory = 128;
 constexpr uint32_t kNamesPerLookup = 8;
+constexpr size_t kScoutsPerDescent = 16, kMaxScoutsAhead = 128;
+constexpr env::Duration kWalkMemory = env::seconds(2);
 
 }  // namespace
+
+struct Cache::SeekState {
+  uint64_t tenure = 0;
+  uint64_t version = 0;
+  uint64_t last_item = 0;
+  wire::Sought sought{};
+  bool asking = false;
+  Waiters waiters{};
+};
 
 // The cache as Apply sees it, for one run of a call.
 class Cache::Editor final : public Records {
@@ -50,10 +61,15 @@ class Cache::Editor final : public Records {
     cache_.file_locks_.at(ino) = std::move(locks);
   }
   void WriteBytes(Ino ino, uint64_t offset, uint32_t length) override {
-    range = {ino, offset, length};
+    EraseBytes(ino, offset, length);
   }
   void EraseBytes(Ino ino, uint64_t offset, uint64_t length) override {
     range = {ino, offset, length};
+    // Apply counts exactly if the file has no holes, or nothing else.
+    Node& node = cache_.nodes_.at(ino);
+    if (node.inode.stored != node.inode.size && node.inode.stored != 0 &&
+        cache_.link_.space().upgraded)
+      node.counted = false;
   }
 
   Journal::Inodes changed;
@@ -130,7 +146,7 @@ std::map<Ino, std::string> Cache::FindPaths(std::set<Ino>& inodes) const {
       path.insert(0, "/" + std::string(places.at(at).second));
       inodes.insert(places.at(at).first);
     }
-    if (at != kRootIno) path.insert(0, "(inode " + std::to_string(at.value) + ")");
+    if (at != link_.root()) path.insert(0, "(inode " + std::to_string(at.value) + ")");
     if (path.empty()) path.push_back('/');
     // A directory knows its parent, also if that listing is gone.
     for (const Inode* inode = Peek(at);
@@ -181,6 +197,41 @@ void Cache::KeepWithinLimits() {
   for (int i = 0; i < 4 && names_ > context_.options.max_names; ++i) locks_.GiveUpOldest();
 }
 
+// ---- Holes ----
+
+int Cache::Seek(Call& call, Ino ino, bool hole, Seeking& seeking, uint64_t* offset) {
+  const Node& node = nodes_.at(ino);
+  if (seeking == nullptr || seeking->tenure != node.tenure) {
+    seeking = std::make_shared<SeekState>(SeekState{node.tenure,
+                                                    node.version,
+                                                    locks_.Find({ino})->last_item,
+                                                    {.offset = *offset, .more = true}});
+  }
+  if (!journal_.IsSettled(call, seeking->last_item)) return kLacking;
+  *offset = seeking->sought.offset;
+  if (!seeking->sought.more) return seeking->sought.gone ? ESTALE : 0;
+  if (!std::exchange(seeking->asking, true)) {
+    const SnapshotInodes::Stored stored = context_.snapshot_inodes.ToStored(ino);
+    link_.Ask<wire::Sought>(wire::Seek{0, stored.snapshot, stored.ino, *offset, hole},
+                            [this, seeking](const wire::Sought& sought, SharedBytes&) {
+                              seeking->sought = sought;
+                              seeking->asking = false;
+                              calls_.Wake(seeking->waiters);
+                            });
+  }
+  return call.AwaitHolding(seeking->waiters);
+}
+
+int Cache::CountStored(Call& call, Ino ino, Seeking& seeking) {
+  Node& node = nodes_.at(ino);
+  if (node.counted) return 0;
+  uint64_t end = kMaxFileBytes;
+  if (const int error = Seek(call, ino, /*hole=*/true, seeking, &end)) return error;
+  node.inode.stored = std::min(node.inode.size, seeking->sought.stored);
+  node.counted = node.version == seeking->version;
+  return 0;
+}
+
 // ---- Directories ----
 
 Cache::Directory& Cache::DirectoryOf(Ino ino) {
@@ -212,7 +263,7 @@ void Cache::Fetch(Call& call, Ino ino, const std::string& from, uint32_t limit) 
         names_ -= fetched.listing.size();
         SnapshotInodes& numbers = context_.snapshot_inodes;
         for (auto& [name, entry] : listed.entries) {
-          entry.ino = ino == wire::kSnapshotsIno ? numbers.ToLocal(entry.ino.value, kRootIno)
+          entry.ino = ino == wire::kSnapshotsIno ? numbers.ToLocal(entry.ino.value, link_.root())
                                                  : numbers.ToLocal(stored.snapshot, entry.ino);
         }
         if (ino == wire::kSnapshotsIno) fetched.listing = Listing(/*empty=*/false);
@@ -248,7 +299,8 @@ bool Cache::Walk(Call& call, Ino directory, std::string_view after,
                  absl::FunctionRef<bool(std::string_view, Entry)> visit) {
   if (directory == wire::kSnapshotsIno && !RefreshSnapshots(call)) return false;
   Directory& cached = DirectoryOf(directory);
-  cached.listed = true;
+  if (!std::exchange(cached.listed, true) && directory != link_.root())
+    OnDescent(InodeOf(directory).parent);
   if (after.empty()) cached.ahead = {};
   bool visited = false;
   std::optional<std::string> unknown =
@@ -267,11 +319,11 @@ bool Cache::GetNamed(Call& call, Ino directory, std::string_view name, LockMode 
   if (!*entry) return true;
   const bool missing = locks_.IsMissing({(*entry)->ino}, mode);
   if (Get(call, (*entry)->ino, mode) != nullptr) return true;
-  if (missing && link_.HasLease()) AskAhead(directory, name, mode);
+  if (missing && link_.HasLease()) AskAhead(directory, name, (*entry)->type, mode);
   return false;
 }
 
-void Cache::AskAhead(Ino directory, std::string_view name, LockMode mode) {
+void Cache::AskAhead(Ino directory, std::string_view name, FileType type, LockMode mode) {
   Directory& cached = DirectoryOf(directory);
   if (!cached.listed) return;
   size_t& ahead = cached.ahead[mode == LockMode::kExclusive ? 1 : 0];
@@ -285,11 +337,54 @@ void Cache::AskAhead(Ino directory, std::string_view name, LockMode mode) {
     });
     if (!first) return;
   }
+  if (type != FileType::kDirectory) stats_files_until_ = context_.executor.Now() + kWalkMemory;
   size_t left = std::exchange(ahead, std::min(2 * ahead, context_.options.max_ask_ahead));
   cached.listing.Walk(name, [&](std::string_view, Entry entry) {
     locks_.AskAhead({entry.ino}, mode);
     return left-- > 1;
   });
+}
+
+void Cache::OnDescent(Ino parent) {
+  const auto it = nodes_.find(parent);
+  if (it == nodes_.end() || it->second.directory == nullptr || parent == wire::kSnapshotsIno)
+    return;
+  Directory& walked = *it->second.directory;
+  if (!walked.listed || ++walked.descents < 2) return;
+  const size_t ahead = std::min(kScoutsPerDescent * walked.descents, kMaxScoutsAhead);
+  if (walked.scouts >= walked.descents + ahead / 2) return;
+  const auto budget = std::make_shared<size_t>(
+      std::min(context_.options.max_scouted, context_.options.max_locks / 4));
+  walked.listing.Walk(std::string(walked.last_scouted), [&](std::string_view name, Entry entry) {
+    walked.last_scouted = name;
+    if (entry.type == FileType::kDirectory && ++walked.scouts >= walked.descents)
+      Scout(entry.ino, budget);
+    return walked.scouts < walked.descents + ahead;
+  });
+}
+
+void Cache::Scout(Ino directory, const std::shared_ptr<size_t>& budget) {
+  auto body = [this, directory, budget](Call& call) {
+    if (*budget == 0) return 0;
+    const Inode* inode = Get(call, directory);
+    if (inode == nullptr) return kLacking;
+    const Listing& listing = DirectoryOf(directory).listing;
+    if (listing.size() == 0 && inode->size > 0 && DirectoryOf(directory).fresh_for == 0) {
+      Fetch(call, directory, "", kSmallDirectory);
+      return kLacking;
+    }
+    listing.Walk("", [&](std::string_view, Entry entry) {
+      if (entry.type == FileType::kDirectory) {
+        Scout(entry.ino, budget);
+      } else if (context_.executor.Now() < stats_files_until_) {
+        locks_.AskAhead({entry.ino}, LockMode::kShared);
+      }
+      return --*budget > 0;
+    });
+    return 0;
+  };
+  // Not inside the walk of a listing, because the end of a call may release locks.
+  context_.executor.Post(context_.lifetime.Guard([this, body] { calls_.Start({}, body); }));
 }
 
 }  // namespace cairn::mount

@@ -24,7 +24,12 @@
 namespace cairn::mount {
 
 class Cache {
+  struct SeekState;
+
  public:
+  // The state of a call that asks for holes, from one run to the next.
+  using Seeking = std::shared_ptr<SeekState>;
+
   Cache(Context& context, GatewayLink& link, Calls& calls, Journal& journal, LockCache& locks,
         Reader& reader);
 
@@ -44,6 +49,12 @@ class Cache {
   const Xattrs& XattrsOf(Ino ino) const;
   Reader::File FileOf(Ino ino) const;
   const FileLocks& FileLocksOf(Ino ino) const { return file_locks_.at(ino); }
+
+  // Only the store knows a file's holes. These follow a Get, and return 0, kLacking or an errno.
+  int Seek(Call& call, Ino ino, bool hole, Seeking& seeking, uint64_t* offset);
+  // Makes Inode::stored exact, as of a moment during the call.
+  int CountStored(Call& call, Ino ino, Seeking& seeking);
+  bool IsCounted(Ino ino) const { return nodes_.at(ino).counted; }
 
   // Applies the item, and adds it to the journal. Returns as Apply does.
   int Change(Call& call, Item item, const SharedBytes& data = {});
@@ -72,11 +83,15 @@ class Cache {
     Waiters waiters;
     bool listed = false;            // by a program
     std::array<size_t, 2> ahead{};  // the next number of shared and exclusive locks to ask for
+    size_t descents = 0;            // subdirectories that a program has listed
+    size_t scouts = 0;              // subdirectories that were scouted
+    std::string last_scouted;
   };
   struct Node {
     Inode inode;
     uint64_t tenure = 0;
     uint64_t version = 0;
+    bool counted = true;
     std::unique_ptr<Xattrs> xattrs;
     std::unique_ptr<Directory> directory;
   };
@@ -86,7 +101,11 @@ class Cache {
   void Fetch(Call& call, Ino ino, const std::string& from, uint32_t limit);
   // No lock covers the list of snapshots, so each call needs one that is newer than itself.
   bool RefreshSnapshots(Call& call);
-  void AskAhead(Ino directory, std::string_view name, LockMode mode);
+  void AskAhead(Ino directory, std::string_view name, FileType type, LockMode mode);
+  // A program that lists one subdirectory after another walks the tree. *Scouts* then fetch the next
+  // ones, with all below them, until they have seen `budget` names.
+  void OnDescent(Ino parent);
+  void Scout(Ino directory, const std::shared_ptr<size_t>& budget);
 
   Context& context_;
   GatewayLink& link_;
@@ -98,7 +117,8 @@ class Cache {
   absl::node_hash_map<Ino, Node> nodes_;
   absl::node_hash_map<Ino, FileLocks> file_locks_;
   uint64_t last_version_ = 0;
-  size_t names_ = 0;  // in all listings
+  env::Time stats_files_until_;  // so long, a walk counts as one that looks at each file
+  size_t names_ = 0;             // in all listings
 };
 
 }  // namespace cairn::mount

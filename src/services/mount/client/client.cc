@@ -1,27 +1,38 @@
-// The client's life, and the requests about attributes. See also names.cc and files.cc.
+// The client's life, and the requests about attributes. See also names.cc, files.cc and xattrs.cc.
 #include "src/services/mount/client/client.h"
 
 #include <cerrno>
 #include <string>
 #include <utility>
 
+#include "src/services/mount/client/flags.h"
 #include "src/services/mount/client/parts.h"
 
 namespace cairn::mount {
 namespace {
 
-bool IsAclName(std::string_view name) { return name.starts_with("system."); }
-
-// As getxattr and listxattr answer.
-int ReplyIfItFits(Kernel& kernel, Request request, std::string_view bytes, size_t size) {
-  if (size == 0) {
-    kernel.ReplySize(request, bytes.size());
-  } else if (bytes.size() > size) {
-    return ERANGE;
-  } else {
-    kernel.ReplyBytes(request, {&bytes, 1});
+int ChangeAttributes(ClientParts& p, Call& call, item::SetAttributes change, SetFlags flags) {
+  if (const int error = p.Refusal(ClientParts::Adds::kNothing)) return error;
+  const Inode* inode = p.cache.Get(call, change.ino, LockMode::kExclusive);
+  if (inode == nullptr) return kLacking;
+  // The kernel sends an empty change before it writes a setuid file, and for chown(-1, -1).
+  if (change == item::SetAttributes{change.ino}) {
+    flags.touches = true;
+    flags.kill_suid = p.permissions.CallerOf(call).uid == inode->uid ||
+                      p.permissions.May(call, change.ino, kMayWrite);
   }
-  return kReplied;
+  if (p.link.squashed()) {
+    if (change.uid == inode->uid) change.uid.reset();
+    if (change.gid == inode->gid) change.gid.reset();
+    if (change.uid == 0U || change.gid == 0U) return EPERM;
+    flags.kill_suid = flags.kill_suid || change.size;
+  }
+  if (const int error =
+          p.permissions.CheckAttributes(call, change, flags.handle.has_value(), flags.touches))
+    return error;
+  if (flags.kill_suid && !change.mode && !inode->is_directory())
+    change.mode = WithoutSetId(inode->mode);
+  return p.Change(call, change, ClientParts::Adds::kNothing);
 }
 
 }  // namespace
@@ -42,6 +53,7 @@ void Client::Stop(env::Duration patience, Done stopped) {
 
 void Client::LogUnconfirmed() const { parts_->LogUnconfirmed(); }
 bool Client::read_only() const { return parts_->link.read_only(); }
+Ino Client::root() const { return parts_->link.root(); }
 const ClientStats& Client::stats() const { return parts_->context.stats; }
 SessionId Client::session() const { return parts_->link.session(); }
 const env::Address& Client::gateway() const { return parts_->link.address(); }
@@ -52,33 +64,37 @@ void Client::SetGateways(std::vector<env::Address> gateways) {
 }
 
 void Client::Interrupt(Request request, bool fatal) { parts_->calls.Interrupt(request, fatal); }
-void Client::Forget(Ino ino, uint64_t lookups) { parts_->gate.Forget(ino, lookups); }
-
-void Client::GetAttributes(Request request, Ino ino, bool by_handle) {
-  parts_->calls.Start(
-      request, [&p = *parts_, ino, by_handle, passage = Gate::Passage()](Call& call) mutable {
-        const Inode* inode = p.cache.Get(call, ino);
-        if (inode == nullptr) return kLacking;
-        // A read names its handle. Without one, no page is used before the next request.
-        const int error = inode->is_directory() ? p.gate.PassDirectory(call, ino)
-                          : by_handle           ? p.gate.PassFile(call, ino, passage)
-                                                : 0;
-        if (error != 0) return error;
-        p.context.kernel.ReplyAttributes(call.request,
-                                         {ino, inode, p.gate.GiveAttributes(ino, *inode)});
-        return kReplied;
-      });
+void Client::Forget(Ino ino, uint64_t lookups) {
+  parts_->gate.Forget(ino, lookups);
+  if (!parts_->gate.IsKnown(ino)) parts_->locks.Unpin(ino);
 }
 
-void Client::SetAttributes(Request request, const item::SetAttributes& change,
-                           std::optional<HandleId> handle) {
-  parts_->calls.Start(request, [&p = *parts_, change, handle](Call& call) {
-    Handle* file = handle ? p.handles.FindSound(*handle) : nullptr;
-    if (handle && file == nullptr) return EIO;
-    if (const int error = p.Change(call, change, ClientParts::Adds::kNothing)) return error;
+void Client::GetAttributes(Request request, Ino ino, bool by_handle) {
+  parts_->calls.Start(request, [&p = *parts_, ino, by_handle, passage = Gate::Passage(),
+                                seeking = Cache::Seeking()](Call& call) mutable {
+    const Inode* inode = p.cache.Get(call, ino);
+    if (inode == nullptr) return kLacking;
+    // A read names its handle. Without one, no page is used before the next request.
+    const int error = inode->is_directory() ? p.gate.PassDirectory(call, ino)
+                      : by_handle           ? p.gate.PassFile(call, ino, passage)
+                                            : p.cache.CountStored(call, ino, seeking);
+    if (error != 0) return error;
+    p.context.kernel.ReplyAttributes(
+        call.request,
+        p.gate.GiveAttributes(ino, by_handle ? Gate::Use::kKernel : Gate::Use::kStat));
+    return kReplied;
+  });
+}
+
+void Client::SetAttributes(Request request, const item::SetAttributes& change, SetFlags flags) {
+  parts_->calls.Start(request, [&p = *parts_, change, flags](Call& call) {
+    Handle* file = flags.handle ? p.handles.FindSound(*flags.handle) : nullptr;
+    if (flags.handle && file == nullptr) return EIO;
+    if (const int error = ChangeAttributes(p, call, change, flags)) return error;
     if (file != nullptr) file->last_item = p.journal.last();
     if (change.size) p.gate.OnTruncated(change.ino, *change.size);
-    p.context.kernel.ReplyAttributes(call.request, {change.ino, &p.cache.InodeOf(change.ino)});
+    p.context.kernel.ReplyAttributes(call.request,
+                                     p.gate.GiveAttributes(change.ino, Gate::Use::kSet));
     return kReplied;
   });
 }
@@ -88,47 +104,9 @@ void Client::ReadLink(Request request, Ino ino) {
     const Inode* inode = p.cache.Get(call, ino);
     if (inode == nullptr) return kLacking;
     if (inode->type() != FileType::kSymlink) return EINVAL;
-    return ReplyIfItFits(p.context.kernel, call.request, inode->target, kMaxTargetBytes);
-  });
-}
-
-void Client::GetXattr(Request request, Ino ino, std::string_view name, size_t size) {
-  parts_->calls.Start(request, [&p = *parts_, ino, name = std::string(name), size](Call& call) {
-    if (IsAclName(name)) return EOPNOTSUPP;
-    if (p.cache.Get(call, ino) == nullptr) return kLacking;
-    const Xattrs& xattrs = p.cache.XattrsOf(ino);
-    const auto it = xattrs.find(name);
-    if (it == xattrs.end()) return ENODATA;
-    return ReplyIfItFits(p.context.kernel, call.request, it->second, size);
-  });
-}
-
-void Client::ListXattrs(Request request, Ino ino, size_t size) {
-  parts_->calls.Start(request, [&p = *parts_, ino, size](Call& call) {
-    if (p.cache.Get(call, ino) == nullptr) return kLacking;
-    std::string names;
-    for (const auto& [name, value] : p.cache.XattrsOf(ino)) names.append(name).push_back('\0');
-    return ReplyIfItFits(p.context.kernel, call.request, names, size);
-  });
-}
-
-void Client::SetXattr(Request request, Ino ino, std::string_view name, std::string_view value,
-                      int flags) {
-  using How = item::SetXattr::How;
-  const bool valid = flags >= 0 && flags <= static_cast<int>(How::kReplace);
-  item::SetXattr change{ino, std::string(name), std::string(value),
-                        valid ? static_cast<How>(flags) : How::kSet};
-  parts_->calls.Start(request, [&p = *parts_, valid, change = std::move(change)](Call& call) {
-    if (IsAclName(change.name)) return EOPNOTSUPP;
-    return valid ? p.Change(call, change, ClientParts::Adds::kSomething) : EINVAL;
-  });
-}
-
-void Client::RemoveXattr(Request request, Ino ino, std::string_view name) {
-  item::SetXattr change{ino, std::string(name), "", item::SetXattr::How::kRemove};
-  parts_->calls.Start(request, [&p = *parts_, change = std::move(change)](Call& call) {
-    if (IsAclName(change.name)) return EOPNOTSUPP;
-    return p.Change(call, change, ClientParts::Adds::kNothing);
+    const std::string_view target = inode->target;
+    p.context.kernel.ReplyBytes(call.request, {&target, 1});
+    return kReplied;
   });
 }
 

@@ -26,20 +26,25 @@ namespace cairn::mount {
 
 struct ClientParts;
 
-// A new inode. The kernel has applied the umask.
+// A new inode. It belongs to the caller.
 struct NewInode {
   uint32_t mode = 0;  // with the type
-  uint32_t uid = 0;   // of the caller
-  uint32_t gid = 0;
+  uint32_t umask = 0;
   uint32_t device = 0;
   std::string_view target{};  // of a symlink
 };
 
 struct WriteFlags {
   bool append = false;  // the request's flags have O_APPEND, and it does not come from a mapping
-  // On a handle with `direct_io`, the kernel leaves these two to the mount.
-  bool sync = false;  // O_SYNC or O_DSYNC
+  bool sync = false;    // O_SYNC or O_DSYNC
   bool kill_suid = false;
+  bool mapped = false;
+};
+
+struct SetFlags {
+  std::optional<HandleId> handle{};
+  bool kill_suid = false;
+  bool touches = false;  // it only sets times to now
 };
 
 class Client {
@@ -66,6 +71,8 @@ class Client {
 
   // After Start. Changes then get EROFS.
   bool read_only() const;
+  // After Start. The folder that is mounted.
+  Ino root() const;
   const ClientStats& stats() const;
   bool connected() const;
   // The one in use, or the last one that was tried.
@@ -94,36 +101,38 @@ class Client {
               std::string_view to_name, uint32_t flags);
   void OpenDirectory(Request request, Ino ino);  // ReplyOpened
   // ReplyEntries, with "." and "..". `most` is the number of entries that could fit.
-  void ReadDirectory(Request request, HandleId handle, uint64_t offset, size_t most);
+  // `plus`: it is a READDIRPLUS.
+  void ReadDirectory(Request request, HandleId handle, uint64_t offset, size_t most, bool plus);
 
   // ---- Attributes
 
   // ReplyAttributes. `by_handle`: the request has FUSE_GETATTR_FH.
   void GetAttributes(Request request, Ino ino, bool by_handle);
   // ReplyAttributes. For "now", pass the time.
-  void SetAttributes(Request request, const item::SetAttributes& change,
-                     std::optional<HandleId> handle);
+  void SetAttributes(Request request, const item::SetAttributes& change, SetFlags flags);
   void ReadLink(Request request, Ino ino);  // ReplyBytes
   // ReplyBytes, or ReplySize if `size` is 0.
   void GetXattr(Request request, Ino ino, std::string_view name, size_t size);
   void ListXattrs(Request request, Ino ino, size_t size);
-  // `flags` as for setxattr. POSIX ACLs get EOPNOTSUPP.
+  // `flags` as for setxattr.
   void SetXattr(Request request, Ino ino, std::string_view name, std::string_view value, int flags);
   void RemoveXattr(Request request, Ino ino, std::string_view name);
   void GetSpace(Request request);  // ReplySpace
 
   // ---- Files
 
-  // `flags` as for open.
+  // `flags` as for open. An empty name stands for O_TMPFILE.
   void Create(Request request, Ino directory, std::string_view name, const NewInode& inode,
-              int flags);                                        // ReplyCreated
-  void Open(Request request, Ino ino, int flags, uint32_t uid);  // ReplyOpened
+              int flags);                          // ReplyCreated
+  void Open(Request request, Ino ino, int flags);  // ReplyOpened
   // ReplyBytes. Reads and writes have at most kMaxWriteBytes.
   void Read(Request request, HandleId handle, uint64_t offset, size_t size);
   void Write(Request request, HandleId handle, uint64_t offset, std::string_view bytes,
              WriteFlags flags);  // ReplyWritten
   // `mode` as for fallocate. It reserves no space.
   void Allocate(Request request, HandleId handle, int mode, uint64_t offset, uint64_t length);
+  // SEEK_HOLE, or else SEEK_DATA.
+  void Seek(Request request, HandleId handle, uint64_t offset, bool hole);  // ReplyOffset
   // FSYNC and FSYNCDIR.
   void Sync(Request request, HandleId handle);
   // Each `close`. It drops the owner's `fcntl` locks, so do not set FOPEN_NOFLUSH. A dying

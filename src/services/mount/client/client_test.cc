@@ -102,14 +102,19 @@ struct NotingKernel final : Kernel {
   }
   void ReplyBytes(Request, std::span<const std::string_view>) override { error = 0; }
   void ReplyWritten(Request, size_t) override { error = 0; }
-  void ReplyEntries(Request, std::span<const DirectoryEntry> entries) override {
+  size_t ReplyEntries(Request, std::span<const DirectoryEntry> entries) override {
     names.clear();
     for (const DirectoryEntry& entry : entries) names.emplace_back(entry.name);
     error = 0;
+    return entries.size();
   }
   void ReplySize(Request, size_t) override { error = 0; }
   void ReplyFileLock(Request, const FileLock*) override { error = 0; }
   void ReplySpace(Request, const wire::Space&) override { error = 0; }
+  void ReplyOffset(Request, uint64_t) override { error = 0; }
+  Credentials CallerOf(Request) override { return caller; }
+  bool CanPrune() const override { return can_prune; }
+  void Prune(Ino ino) override { pruned = ino; }
   bool IsInGroup(Request, uint32_t) override { return in_group; }
   void DropAttributes(Ino, absl::AnyInvocable<void(bool)> done) override {
     loop->Post([then = std::move(done)]() mutable { then(true); });
@@ -119,7 +124,9 @@ struct NotingKernel final : Kernel {
   void StoreByte(Ino, uint64_t, char, env::Task done) override { loop->Post(std::move(done)); }
 
   env::Executor* loop = nullptr;
-  bool in_group = false;
+  bool in_group = false, can_prune = false;
+  Credentials caller;
+  Ino pruned;
   std::optional<int> error;
   Opened opened;
   std::vector<std::string> names;
@@ -162,7 +169,8 @@ class Mount : public testing::Test {
     return Await(patience);
   }
   int Create(const std::string& name, int flags = kOpenReadWrite, uint32_t uid = 0) {
-    return Do([&] { client_->Create(kRequest, kRootIno, name, {0644, uid, uid}, flags); });
+    kernel_.caller = {uid, uid};
+    return Do([&] { client_->Create(kRequest, kRootIno, name, {0644}, flags); });
   }
   int Write(uint64_t offset) {
     return Do([&] { client_->Write(kRequest, handle(), offset, "0123456789", {}); });
@@ -171,7 +179,7 @@ class Mount : public testing::Test {
     return Do([&] { client_->Sync(kRequest, handle()); });
   }
   std::vector<std::string> ListFrom(uint64_t offset, size_t most) {
-    EXPECT_EQ(Do([&] { client_->ReadDirectory(kRequest, handle(), offset, most); }), 0);
+    EXPECT_EQ(Do([&] { client_->ReadDirectory(kRequest, handle(), offset, most, false); }), 0);
     return kernel_.names;
   }
   void EndSession(wire::Farewell::Cause cause) {
@@ -357,6 +365,35 @@ TEST_F(Mount, KeepsAPinOnAFileThatIsOpenedWhileItsLockIsGivenUp) {
   ASSERT_EQ(Create(NameOf(0)), 0);
   world_.RunFor(milliseconds(100));
   EXPECT_EQ(gateway_->kept.at(Ino(kFirstFile)), LockMode::kPin);
+}
+
+TEST_F(Mount, KeepsAPinUntilTheKernelForgets) {
+  gateway_->files = 2;
+  ASSERT_TRUE(Start().ok());
+  for (const uint64_t file : {0U, 1U}) {
+    const Ino ino(kFirstFile + file);
+    kernel_.can_prune = file == 1;
+    ASSERT_EQ(Do([&] { client_->Lookup(kRequest, kRootIno, NameOf(file)); }), 0);
+    Do([&] { gateway_->Send(wire::Revoke{{ino}, gateway_->grant}); }, 4 * options_.pin);
+    EXPECT_EQ(gateway_->kept.at(ino), kernel_.can_prune ? LockMode::kPin : LockMode::kNone);
+    EXPECT_EQ(kernel_.pruned == ino, kernel_.can_prune);
+    Do([&] { client_->Forget(ino, 1); });
+    EXPECT_EQ(gateway_->kept.at(ino), LockMode::kNone);
+  }
+}
+
+TEST_F(Mount, SendsNothingNewBeforeTheUpgrade) {
+  gateway_->files = 1;
+  ASSERT_TRUE(Start().ok());
+  EXPECT_EQ(Create(""), EOPNOTSUPP);
+  EXPECT_EQ(Do([&] { client_->SetXattr(kRequest, kRootIno, "system.posix_acl_default", "", 0); }),
+            EOPNOTSUPP);
+  EXPECT_EQ(
+      Do([&] { client_->Rename(kRequest, kRootIno, NameOf(0), kRootIno, "b", kRenameWhiteout); }),
+      EINVAL);
+  ASSERT_EQ(Create(NameOf(0)), 0);
+  EXPECT_EQ(Do([&] { client_->Seek(kRequest, handle(), 0, true); }), 0);
+  EXPECT_EQ(gateway_->Count<wire::Change>() + gateway_->Count<wire::Seek>(), 0u);
 }
 
 TEST_F(Mount, AListingSeeksBothWays) {

@@ -16,53 +16,55 @@ bool MayRead(int flags) { return (flags & kOpenAccess) != kOpenWriteOnly; }
 Opened OpenedAs(ClientParts& p, HandleId handle, int flags, bool keep_cache) {
   const bool direct_io = MayWrite(flags) && (flags & kOpenAppend) != 0;
   p.handles.Find(handle)->direct_io = direct_io;
+  if (MayRead(flags) && MayWrite(flags) && !direct_io)
+    p.gate.OnOpenedForMapping(p.handles.Find(handle)->ino);
   return {handle, keep_cache, direct_io};
 }
 
-// The mode after a write by an ordinary user. No value: it stays.
-std::optional<uint32_t> WithoutSetId(uint32_t mode) {
-  const uint32_t bits = (mode & 00010) != 0 ? 06000 : 04000;
-  return (mode & bits) != 0 ? std::optional(mode & ~bits) : std::nullopt;
+uint32_t RightsFor(int flags) {
+  return (MayRead(flags) ? kMayRead : 0) |
+         (MayWrite(flags) || (flags & kOpenTruncate) != 0 ? kMayWrite : 0);
 }
 
-int TruncateAtOpen(ClientParts& p, Call& call, Ino ino, uint32_t uid) {
+// Before a change of the bytes, under the exclusive lock. The kernel may not know what the file has.
+int DropPrivileges(ClientParts& p, Call& call, Ino ino, bool kill_suid) {
+  constexpr auto kAdds = ClientParts::Adds::kNothing;
+  constexpr std::string_view kCapabilities = "security.capability";
+  if (p.cache.XattrsOf(ino).contains(kCapabilities)) {
+    const item::SetXattr removal{ino, std::string(kCapabilities), "", item::SetXattr::How::kRemove};
+    if (const int error = p.Change(call, removal, kAdds)) return error;
+  }
+  const std::optional<uint32_t> mode = WithoutSetId(p.cache.InodeOf(ino).mode);
+  if (!mode || !(kill_suid || p.link.squashed())) return 0;
+  p.gate.DropAttributes(ino, [] {});
+  return p.Change(call, item::SetAttributes{ino, mode}, kAdds);
+}
+
+int TruncateAtOpen(ClientParts& p, Call& call, Ino ino) {
   if (const int error = p.Refusal(ClientParts::Adds::kNothing)) return error;
-  const Inode* inode = p.cache.Get(call, ino, LockMode::kExclusive);
-  if (inode == nullptr) return kLacking;
-  item::SetAttributes change{.ino = ino, .size = 0};
-  if (uid != 0) change.mode = WithoutSetId(inode->mode);
-  return p.Change(call, change, ClientParts::Adds::kNothing);
+  if (p.cache.Get(call, ino, LockMode::kExclusive) == nullptr) return kLacking;
+  if (const int error = DropPrivileges(p, call, ino, !p.permissions.IsRoot(call))) return error;
+  return p.Change(call, item::SetAttributes{.ino = ino, .size = 0}, ClientParts::Adds::kNothing);
 }
 
-bool IsPermitted(Kernel& kernel, Request request, const Inode& inode, const item::Make& by,
-                 int flags) {
-  if (by.uid == 0) return true;
-  const uint32_t needed =
-      (MayRead(flags) ? 4u : 0u) | (MayWrite(flags) || (flags & kOpenTruncate) != 0 ? 2u : 0u);
-  const int shift = inode.uid == by.uid                                           ? 6
-                    : inode.gid == by.gid || kernel.IsInGroup(request, inode.gid) ? 3
-                                                                                  : 0;
-  return (inode.mode >> shift & needed) == needed;
-}
-
-int CreateOrOpen(ClientParts& p, Call& call, const item::Make& make, int flags) {
+int CreateOrOpen(ClientParts& p, Call& call, const item::Make& make, uint32_t umask, int flags) {
   if (p.link.read_only()) return EROFS;
   if (make.name.size() > kMaxNameBytes) return ENAMETOOLONG;
   std::optional<Entry> entry;
-  if (!p.cache.GetNamed(call, make.parent, make.name, LockMode::kExclusive, &entry))
+  if (!make.nameless &&
+      !p.cache.GetNamed(call, make.parent, make.name, LockMode::kExclusive, &entry))
     return kLacking;
   Ino ino = entry ? entry->ino : Ino();
   const bool truncates = entry && (flags & kOpenTruncate) != 0;
   if (!entry) {
-    if (const int error = p.Make(call, make, &ino)) return error;
+    if (const int error = p.Make(call, make, umask, &ino)) return error;
   } else {
     // Another mount has made the name since the kernel looked. After ESTALE it looks again.
     if ((flags & kOpenExclusive) != 0) return EEXIST;
     if (entry->type == FileType::kDirectory) return EISDIR;
     if (entry->type != FileType::kRegular) return ESTALE;
-    if (!IsPermitted(p.context.kernel, call.request, p.cache.InodeOf(ino), make, flags))
-      return EACCES;
-    if (const int error = truncates ? TruncateAtOpen(p, call, ino, make.uid) : 0) return error;
+    if (!p.permissions.May(call, ino, RightsFor(flags))) return EACCES;
+    if (const int error = truncates ? TruncateAtOpen(p, call, ino) : 0) return error;
   }
   const Named named = p.NewName(make.parent, make.name, ino);
   const HandleId handle = p.OpenHandle(ino);
@@ -85,15 +87,13 @@ int WriteBytes(ClientParts& p, Call& call, Handle& file, uint64_t offset, const 
   if (const int error = p.Refusal(kAdds)) return error;
   const Inode* inode = p.cache.Get(call, file.ino, LockMode::kExclusive);
   if (inode == nullptr) return kLacking;
-  if (const auto mode = flags.kill_suid ? WithoutSetId(inode->mode) : std::nullopt) {
-    const item::SetAttributes change{.ino = file.ino, .mode = mode};
-    if (const int error = p.Change(call, change, kAdds)) return error;
-    p.gate.DropAttributes(file.ino, [] {});
-  }
+  if (const int error = flags.mapped ? 0 : DropPrivileges(p, call, file.ino, flags.kill_suid))
+    return error;
   const uint64_t at = flags.append ? inode->size : offset;
   const item::Write write{file.ino, at, static_cast<uint32_t>(bytes.size())};
   if (const int error = p.Change(call, write, kAdds, bytes)) return error;
   file.last_item = p.journal.last();
+  p.gate.OnWritten(file.ino);
   if (at == offset) p.gate.OnGrown(file.ino, at + bytes.size());
   if (!file.direct_io) p.gate.OnPagesFilled(file.ino);
   if (file.direct_io || at != offset) p.gate.OnPagesStale(file.ino);
@@ -110,22 +110,25 @@ int AwaitDurable(ClientParts& p, Call& call, uint64_t number) {
 
 void Client::Create(Request request, Ino directory, std::string_view name, const NewInode& inode,
                     int flags) {
-  item::Make make{directory, std::string(name), {}, ModeOf(FileType::kRegular, inode.mode),
-                  inode.uid, inode.gid};
-  parts_->calls.Start(request, [&p = *parts_, make = std::move(make), flags](Call& call) {
-    return CreateOrOpen(p, call, make, flags);
-  });
+  item::Make make{.parent = directory,
+                  .name = std::string(name),
+                  .mode = ModeOf(FileType::kRegular, inode.mode),
+                  .nameless = name.empty()};
+  parts_->calls.Start(
+      request, [&p = *parts_, make = std::move(make), umask = inode.umask, flags](Call& call) {
+        return CreateOrOpen(p, call, make, umask, flags);
+      });
 }
 
-void Client::Open(Request request, Ino ino, int flags, uint32_t uid) {
+void Client::Open(Request request, Ino ino, int flags) {
   // The handle exists while the call waits, so that the gate counts the file as open.
   const HandleId handle = parts_->OpenHandle(ino);
-  auto body = [&p = *parts_, ino, handle, flags, uid,
-               passage = Gate::Passage()](Call& call) mutable {
+  auto body = [&p = *parts_, ino, handle, flags, passage = Gate::Passage()](Call& call) mutable {
     if (MayWrite(flags) && (p.link.read_only() || IsInSnapshot(ino))) return EROFS;
+    if (const int error = p.permissions.Check(call, ino, RightsFor(flags))) return error;
     if ((flags & kOpenTruncate) != 0) {
       // The kernel drops the pages itself. Until the reply it writes none back, which blocks a drop.
-      if (const int error = TruncateAtOpen(p, call, ino, uid)) return error;
+      if (const int error = TruncateAtOpen(p, call, ino)) return error;
       p.handles.Find(handle)->last_item = p.journal.last();
       p.gate.OnTruncated(ino, 0);
     } else {
@@ -191,6 +194,8 @@ void Client::Allocate(Request request, HandleId handle, int mode, uint64_t offse
     if (const int error = p.Refusal(adds)) return error;
     const Inode* inode = p.cache.Get(call, file->ino, LockMode::kExclusive);
     if (inode == nullptr) return kLacking;
+    if (const int error = DropPrivileges(p, call, file->ino, !p.permissions.IsRoot(call)))
+      return error;
     // Each of the two changes may be repeated, in case the call waits between them.
     if (grows && offset + length > inode->size) {
       const item::SetAttributes change{.ino = file->ino, .size = offset + length};
@@ -202,8 +207,33 @@ void Client::Allocate(Request request, HandleId handle, int mode, uint64_t offse
         return error;
       file->last_item = p.journal.last();
     }
+    p.gate.OnWritten(file->ino);
     if (grows) p.gate.OnGrown(file->ino, offset + length);
     return 0;
+  });
+}
+
+void Client::Seek(Request request, HandleId handle, uint64_t offset, bool hole) {
+  parts_->calls.Start(request, [&p = *parts_, handle, offset, hole, passage = Gate::Passage(),
+                                seeking = Cache::Seeking()](Call& call) mutable {
+    const Handle* file = p.handles.FindSound(handle);
+    if (file == nullptr) return EIO;
+    const Inode* inode = p.cache.Get(call, file->ino);
+    if (inode == nullptr) return kLacking;
+    if (offset >= inode->size) return ENXIO;
+    uint64_t found = hole ? inode->size : offset;
+    if (p.link.space().upgraded && (inode->stored < inode->size || !p.cache.IsCounted(file->ino))) {
+      // A dirty page of a mapping may lie in a hole. A drop writes it back.
+      if (seeking == nullptr && p.gate.MayBeMapped(file->ino)) {
+        if (passage.round == 0) p.gate.OnPagesStale(file->ino);
+        if (const int error = p.gate.PassFile(call, file->ino, passage)) return error;
+      }
+      found = offset;
+      if (const int error = p.cache.Seek(call, file->ino, hole, seeking, &found)) return error;
+    }
+    if (!hole && found >= inode->size) return ENXIO;
+    p.context.kernel.ReplyOffset(call.request, std::min(found, inode->size));
+    return kReplied;
   });
 }
 

@@ -1,5 +1,8 @@
-// The flags of open and fallocate that matter to a mount. The values are Linux's, on x86 and ARM.
+// The flags of open, fallocate and renameat2 that matter to a mount. The values are Linux's, on x86 and ARM.
 #pragma once
+
+#include <cstdint>
+#include <optional>
 
 namespace cairn::mount {
 
@@ -14,5 +17,13 @@ inline constexpr int kOpenAppend = 02000;
 inline constexpr int kAllocateKeepSize = 1;
 inline constexpr int kAllocatePunchHole = 2;
 inline constexpr int kAllocateZeroRange = 16;
+
+inline constexpr uint32_t kRenameWhiteout = 4;
+
+// The mode after a write by an ordinary user. No value: it stays.
+inline std::optional<uint32_t> WithoutSetId(uint32_t mode) {
+  const uint32_t bits = (mode & 00010) != 0 ? 06000 : 04000;
+  return (mode & bits) != 0 ? std::optional(mode & ~bits) : std::nullopt;
+}
 
 }  // namespace cairn::mount

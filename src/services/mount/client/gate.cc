@@ -16,12 +16,21 @@ constexpr int kContendedTime = 10;
 // It differs from every entry, and from an absent name.
 constexpr Ino kUnsureIno{UINT64_MAX};
 
+// While the mtime is hidden, each read asks for the attributes. That ends once it has cost about as
+// much since the last write as fetching the file again.
+constexpr uint64_t kLeastHidings = 16, kBytesPerHiding = 4096;
+
+uint32_t AccessHash(const Inode& inode) {
+  uint64_t hash = 0;
+  for (const uint32_t part : {inode.mode, inode.uid, inode.gid, inode.links})
+    hash = (hash + part) * 0x9e3779b97f4a7c15;
+  return static_cast<uint32_t>(hash >> 32);
+}
+
 }  // namespace
 
 Gate::Gate(Context& context, GatewayLink& link, Calls& calls, Cache& cache, Reader& reader)
-    : context_(context), link_(link), calls_(calls), cache_(cache), reader_(reader) {
-  known_[kRootIno].lookups = 1;
-}
+    : context_(context), link_(link), calls_(calls), cache_(cache), reader_(reader) {}
 
 // ---- The kernel's references ----
 
@@ -30,21 +39,34 @@ bool Gate::IsOpen(Ino ino) const {
   return it != known_.end() && it->second.opens > 0;
 }
 
+bool Gate::MayBeInUse(Ino ino) const {
+  const auto it = known_.find(ino);
+  return it != known_.end() && (it->second.lasting || context_.kernel.CanPrune());
+}
+
+void Gate::OnOrphaned(Ino ino) {
+  if (const auto it = known_.find(ino); it != known_.end()) it->second.lasting = true;
+}
+
 void Gate::Remember(Ino ino, const Inode& inode) {
   const auto [it, added] = known_.try_emplace(ino);
-  if (added) it->second.least_size = inode.size;
+  if (added) {
+    it->second.least_size = inode.size;
+    it->second.access = AccessHash(inode);
+    it->second.lasting = inode.type() != FileType::kRegular;
+  }
   ++it->second.lookups;
 }
 
 void Gate::Forget(Ino ino, uint64_t lookups) {
   const auto it = known_.find(ino);
-  if (it == known_.end() || ino == kRootIno) return;
+  if (it == known_.end() || ino == link_.root()) return;
   it->second.lookups -= std::min(lookups, it->second.lookups);
   if (it->second.lookups == 0 && it->second.opens == 0) known_.erase(it);
 }
 
 void Gate::OnClosed(Ino ino) {
-  --known_.at(ino).opens;
+  if (Known& known = known_.at(ino); --known.opens == 0) known.may_be_mapped = false;
   Forget(ino, 0);
 }
 
@@ -63,11 +85,34 @@ bool Gate::IsShut(Ino ino, const Inode& inode) const {
   return known.has_stale_pages || known.round > rounds_done_ || known.least_size < inode.size;
 }
 
-env::Duration Gate::GiveAttributes(Ino ino, const Inode& inode) {
+Attributes Gate::GiveAttributes(Ino ino, Use use) {
+  const Inode& inode = cache_.InodeOf(ino);
+  Attributes given{ino, &inode};
   const auto it = known_.find(ino);
-  if (it == known_.end() || IsShut(ino, inode)) return {};
-  it->second.has_attributes = true;
-  return link_.cache_timeout();
+  if (it == known_.end()) return given;
+  Known& known = it->second;
+  if (const uint32_t access = AccessHash(inode); known.access != access)
+    known.access = use == Use::kSet ? access : 0;
+  // The kernel may keep its own attributes only if it is sure to have all that it acts on.
+  const bool can_hide =
+      use == Use::kStat ? known.access != 0 && known.least_size == inode.size : use != Use::kSet;
+  if (can_hide && known.hidings > 0 && known.has_pages && !known.has_stale_pages &&
+      known.mtime != 0 && known.mtime != inode.mtime) {
+    --known.hidings;
+    given.only_for_caller = use == Use::kStat;
+    if (!given.only_for_caller) given.mtime = known.mtime;
+    if (!MUTATION("mount-hidden-mtime-cached")) return given;
+  }
+  known.mtime = inode.mtime;
+  if (use == Use::kNewName || use == Use::kSet || IsShut(ino, inode) || !cache_.IsCounted(ino))
+    return given;
+  known.has_attributes = true;
+  given.timeout = link_.cache_timeout();
+  return given;
+}
+
+void Gate::OnAclGiven(Ino ino) {
+  if (const auto it = known_.find(ino); it != known_.end()) it->second.has_attributes = true;
 }
 
 bool Gate::MayHaveAttributes(Ino ino) const {
@@ -113,6 +158,7 @@ void Gate::OnLost(Ino ino, absl::AnyInvocable<void()> released) {
   if (const auto it = known_.find(ino); it != known_.end()) {
     Known& known = it->second;
     known.has_stale_pages = known.has_stale_pages || known.has_pages;
+    known.mtime = 0;
     // Mappings do not pass the gate, so they get the drop at once.
     if (known.opens > 0 && known.has_stale_pages) DropPages(ino, known);
     if (known.round > rounds_done_ && MUTATION("mount-revocation-waits-for-drop")) {
@@ -257,6 +303,11 @@ void Gate::Sweep() {
 void Gate::OnPagesStale(Ino ino) {
   Known& known = known_[ino];
   known.has_stale_pages = known.has_stale_pages || known.has_pages;
+}
+
+void Gate::OnWritten(Ino ino) {
+  const uint64_t hidings = kLeastHidings + cache_.InodeOf(ino).stored / kBytesPerHiding;
+  known_[ino].hidings = static_cast<uint32_t>(std::min<uint64_t>(hidings, UINT32_MAX));
 }
 
 void Gate::OnGrown(Ino ino, uint64_t size) {

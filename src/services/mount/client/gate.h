@@ -4,6 +4,9 @@
 // it. It only drops the inode's attributes. The kernel then asks for them before it uses a cached
 // name or page. That request waits at the gate until the stale ones are gone. While the gate is
 // shut, other replies carry no timeout for the attributes, because that would open it.
+//
+// The kernel drops all pages of a file when it learns a new mtime, also after its own write. So the
+// gate *hides* that mtime from it for a while. Programs still get the true one.
 #pragma once
 
 #include <absl/container/btree_map.h>
@@ -30,12 +33,27 @@ class Gate {
     uint64_t size = 0;  // of the file, when that was asked for
   };
 
+  // What the kernel does with the attributes in a reply.
+  enum class Use : uint8_t {
+    kKernel,   // it keeps them, and shows them only until their timeout
+    kStat,     // it may also pass them on at once
+    kNewName,  // it may apply them late, so they get no timeout
+    kSet,      // likewise, but it drops no pages for them
+  };
+
   Gate(Context& context, GatewayLink& link, Calls& calls, Cache& cache, Reader& reader);
 
   // ---- The kernel's references
 
   bool IsKnown(Ino ino) const { return known_.contains(ino); }
   bool IsOpen(Ino ino) const;
+  // Whether a pin should stay until the kernel forgets the inode, as for O_PATH or a working directory.
+  // A stale name must not keep the bytes of a deleted file for ever.
+  bool MayBeInUse(Ino ino) const;
+  void OnOrphaned(Ino ino);
+  // It is from O_TMPFILE, and has never had a name.
+  bool IsNameless(Ino ino) const { return IsKnown(ino) && known_.at(ino).nameless; }
+  void SetNameless(Ino ino, bool nameless) { known_.at(ino).nameless = nameless; }
   // A reply names the inode.
   void Remember(Ino ino, const Inode& inode);
   void Forget(Ino ino, uint64_t lookups);
@@ -45,8 +63,10 @@ class Gate {
   // ---- Replies. The call holds the locks.
 
   bool IsShut(Ino ino, const Inode& inode) const;
+  Attributes GiveAttributes(Ino ino, Use use);
+  // The kernel keeps an ACL, or its absence, until the attributes are dropped.
+  void OnAclGiven(Ino ino);
   // These return the timeout, and note what the kernel then has. Inode 0: an absent name.
-  env::Duration GiveAttributes(Ino ino, const Inode& inode);
   env::Duration GiveName(Ino directory, std::string_view name, Ino ino);
   // The same for a name that the request has made.
   env::Duration GiveNewName(Ino directory, std::string_view name, Ino ino);
@@ -57,6 +77,10 @@ class Gate {
   bool IsContended(Ino directory) const;
 
   void OnPagesFilled(Ino ino) { known_[ino].has_pages = true; }
+  // The kernel has made the change in its pages too.
+  void OnWritten(Ino ino);
+  void OnOpenedForMapping(Ino ino) { known_[ino].may_be_mapped = true; }
+  bool MayBeMapped(Ino ino) const { return known_.at(ino).may_be_mapped; }
   // The kernel does not know which bytes have changed.
   void OnPagesStale(Ino ino);
   // The kernel's size becomes at least, or exactly, this one.
@@ -83,12 +107,18 @@ class Gate {
     uint64_t lookups = 0;
     // The kernel discards replies that race with a drop, so its size may be as old as this.
     uint64_t least_size = 0;
-    uint64_t round = 0;  // the last drop of its pages
+    uint64_t round = 0;    // the last drop of its pages
+    Timestamp mtime = 0;   // the kernel's; 0: unknown
+    uint32_t hidings = 0;  // so many more replies may hide a newer one
+    uint32_t access = 0;   // a hash of the kernel's mode, owner and links; 0: unknown
     uint32_t opens = 0;
     uint16_t attribute_drops = 0;  // in progress
     bool has_attributes : 1 = false;
     bool has_pages : 1 = false;
     bool has_stale_pages : 1 = false;
+    bool may_be_mapped : 1 = false;  // for writing
+    bool nameless : 1 = false;
+    bool lasting : 1 = false;  // it has no bytes, or its last name was removed here
   };
   struct GivenName {
     Ino ino;

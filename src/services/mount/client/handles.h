@@ -15,16 +15,34 @@
 
 namespace cairn::mount {
 
+// The offsets of an open directory. Each stands for a name, so changes neither hide nor repeat others.
+class NameOffsets {
+ public:
+  // Offsets 1 and 2 follow "." and "..".
+  static constexpr uint64_t kDots = 2;
+
+  uint64_t last() const { return kDots + names_.size(); }
+  std::string_view NameAt(uint64_t offset) const {
+    return offset <= kDots ? "" : names_[offset - kDots - 1];
+  }
+  uint64_t OffsetOf(std::string_view name) {
+    const auto [at, added] = offsets_.try_emplace(std::string(name), last() + 1);
+    if (added) names_.push_back(at->first.c_str());
+    return at->second;
+  }
+
+ private:
+  absl::node_hash_map<std::string, uint64_t> offsets_;
+  std::vector<const char*> names_;
+};
+
 struct Handle {
   Ino ino{};
   uint64_t last_item = 0;  // of the changes through it
   bool direct_io = false;
   bool lost_file_lock = false;
   bool saw_loss = false;  // of any change, while it was open
-
-  // A directory's last reply: the names that its offsets stand for, from `first_offset` on.
-  uint64_t first_offset = 0;
-  std::vector<std::string> names{};
+  NameOffsets offsets{};
 };
 
 class Handles {

@@ -1,14 +1,14 @@
 // Kernel: all that the client knows of the kernel. FUSE implements it, and so does the simulator's
 // model. Everything here is called on the client's loop, and must not call the client back inside.
 //
-// The client relies on this setup: `default_permissions`, AUTO_INVAL_DATA and ATOMIC_O_TRUNC are on.
-// The writeback cache, HANDLE_KILLPRIV, READDIRPLUS and cached listings are off. Symlinks may be
-// cached. The kernel's node ids are the numbers of inodes, with generation 0.
+// The client relies on this setup: `default_permissions`, AUTO_INVAL_DATA, ATOMIC_O_TRUNC, POSIX_ACL
+// and DONT_MASK are on. The writeback cache and cached listings are off. Symlinks may be cached.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -34,6 +34,9 @@ struct Attributes {
   Ino ino{};
   const Inode* inode = nullptr;
   env::Duration timeout{0};
+  std::optional<Timestamp> mtime{};  // in place of the inode's
+  // Only for GETATTR: drop the attributes first. The kernel then passes them on, but keeps its own.
+  bool only_for_caller = false;
 };
 
 struct Named {
@@ -51,6 +54,13 @@ struct DirectoryEntry {
   std::string_view name{};
   Entry entry{};
   uint64_t next_offset = 0;
+  Named named{};  // for READDIRPLUS; with inode number 0, the kernel looks the name up itself
+};
+
+// The process behind a request.
+struct Credentials {
+  uint32_t uid = 0;
+  uint32_t gid = 0;
 };
 
 class Kernel {
@@ -68,14 +78,16 @@ class Kernel {
   virtual bool ReplyCreated(Request request, const Named& named, const Opened& opened) = 0;
   virtual void ReplyBytes(Request request, std::span<const std::string_view> pieces) = 0;
   virtual void ReplyWritten(Request request, size_t bytes) = 0;
-  // Send as many of the first ones as fit. None: the listing has ended.
-  virtual void ReplyEntries(Request request, std::span<const DirectoryEntry> entries) = 0;
+  // Send as many of the first ones as fit, and return how many. None: the listing has ended.
+  virtual size_t ReplyEntries(Request request, std::span<const DirectoryEntry> entries) = 0;
+  virtual void ReplyOffset(Request request, uint64_t offset) = 0;
   // The size of an xattr, or of the list of their names.
   virtual void ReplySize(Request request, size_t bytes) = 0;
   // Null: no lock conflicts. The pid is 0 if the holder is on another machine.
   virtual void ReplyFileLock(Request request, const FileLock* conflict) = 0;
   virtual void ReplySpace(Request request, const wire::Space& space) = 0;
 
+  virtual Credentials CallerOf(Request request) = 0;
   // Whether the process behind an unanswered request has this supplementary group. It is rarely asked.
   virtual bool IsInGroup(Request request, uint32_t gid) = 0;
 
@@ -91,6 +103,9 @@ class Kernel {
   virtual void DropPages(Ino ino, absl::AnyInvocable<void()> done) = 0;
   // notify_store, in the queue of the pages. It makes the kernel's size at least `offset` + 1.
   virtual void StoreByte(Ino ino, uint64_t offset, char byte, absl::AnyInvocable<void()> done) = 0;
+  // notify_prune, in the queue of the pages. The kernel forgets the inode unless that is in use.
+  virtual bool CanPrune() const = 0;
+  virtual void Prune(Ino ino) = 0;
 
  protected:
   ~Kernel() = default;

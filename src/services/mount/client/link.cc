@@ -75,7 +75,9 @@ void GatewayLink::Connect() {
                              .host = options.host,
                              .read_only = options.read_only,
                              .identity = identity_,
-                             .session = session_});
+                             .session = session_,
+                             .path = options.path,
+                             .root = root_});
 }
 
 void GatewayLink::Disconnect() {
@@ -237,6 +239,8 @@ bool GatewayLink::OnWelcome(const wire::Welcome& welcome) {
   identity_ = welcome.identity;
   session_ = welcome.session;
   read_only_ = welcome.read_only;
+  root_ = welcome.root;
+  squashed_ = welcome.squashed;
   lease_ = env::milliseconds(welcome.lease_ms);
   last_change_ = confirmed_ = welcome.applied;
   data_ = std::make_unique<wire::Channel>(context_.executor, network_, address_, receiver_);
@@ -249,7 +253,8 @@ bool GatewayLink::OnWelcome(const wire::Welcome& welcome) {
 
 void GatewayLink::OnFarewell(const wire::Farewell& farewell) {
   using Cause = wire::Farewell::Cause;
-  if (farewell.cause == Cause::kVersion && version_ != wire::kOldestProtocolVersion) {
+  if (farewell.cause == Cause::kVersion && version_ != wire::kOldestProtocolVersion &&
+      context_.options.path.empty()) {
     version_ = wire::kOldestProtocolVersion;
     Disconnect();
     context_.After({}, [this] { Connect(); });

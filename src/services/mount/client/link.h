@@ -57,6 +57,8 @@ class GatewayLink {
   const env::Address& address() const { return address_; }
   SessionId session() const { return session_; }
   bool read_only() const { return read_only_; }
+  Ino root() const { return root_; }
+  bool squashed() const { return squashed_; }
   const wire::Space& space() const { return space_; }
 
   // Whether so much of the lease remains that the cache may answer.
@@ -137,6 +139,8 @@ class GatewayLink {
   wire::Identity identity_;
   SessionId session_;
   bool read_only_ = false;
+  Ino root_;
+  bool squashed_ = false;
   wire::Space space_;
   env::Duration lease_{0};
   env::Time lease_until_;    // by BootTime, with the margin

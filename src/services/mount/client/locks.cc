@@ -109,6 +109,14 @@ bool LockCache::Hold(Call& call, LockId id, LockMode mode) {
   return false;
 }
 
+bool LockCache::Use(LockId id) {
+  CachedLock* lock = Lookup(id);
+  if (lock == nullptr || lock->mode < LockMode::kShared || lock->step != CachedLock::Step::kOpen)
+    return false;
+  Touch(*lock);
+  return true;
+}
+
 void LockCache::LetGo(Call& call) {
   for (size_t i = call.holds.size(); i-- > 0;) {
     const auto [lock, exclusive] = call.holds[i];
@@ -212,10 +220,10 @@ void LockCache::OnRevoke(const wire::Revoke& revoke) {
   CachedLock& lock = Get(revoke.id);
   if (revoke.grant < lock.grant) return;
   lock.grant = revoke.grant;
+  lock.revoked = lock.contended = true;
   if (lock.step == CachedLock::Step::kDropping) return;
   if (lock.step == CachedLock::Step::kOpen && lock.mode <= revoke.keep) return Release(lock);
   if (lock.last_item > journal_.settled()) journal_.Hurry();
-  lock.revoked = true;
   if (lock.step != CachedLock::Step::kOpen) {
     lock.keep = std::min(lock.keep, revoke.keep);
     return;
@@ -223,13 +231,34 @@ void LockCache::OnRevoke(const wire::Revoke& revoke) {
   Unlink(lock);
   lock.keep = revoke.keep;
   lock.step = CachedLock::Step::kLingering;
-  Linger(lock, context_.executor.Now() + context_.options.hold);
+  const bool writers =
+      lock.mode == LockMode::kExclusive && lock.keep < LockMode::kShared && lock.changed_before;
+  Linger(lock, context_.executor.Now() +
+                   (writers ? context_.options.writers_hold : context_.options.hold));
+}
+
+bool LockCache::SetCompanion(Ino directory, Ino file) {
+  if (!Find({directory})->contended || !link_.space().upgraded) return false;
+  companions_[{directory}] = file;
+  return true;
+}
+
+// It goes first, so its release is not later than the directory's.
+void LockCache::CloseCompanion(const CachedLock& directory) {
+  const auto it = companions_.find(directory.id);
+  if (it == companions_.end() || events_.IsOpen(it->second)) return;
+  CachedLock* file = Lookup({it->second});
+  if (file != nullptr && file->step == CachedLock::Step::kOpen && file->mode > directory.keep)
+    Close(*file, directory.keep);
 }
 
 void LockCache::Linger(CachedLock& lock, env::Time deadline) {
-  const env::Duration rest =
-      std::min(deadline, lock.used + context_.options.hold_gap) - context_.executor.Now();
-  if (rest <= env::Duration(0)) return Close(lock, lock.keep);
+  const env::Time now = context_.executor.Now(), used = lock.holders > 0 ? now : lock.used;
+  const env::Duration rest = std::min(deadline, used + context_.options.hold_gap) - now;
+  if (rest <= env::Duration(0)) {
+    CloseCompanion(lock);
+    return Close(lock, lock.keep);
+  }
   context_.After(rest, [this, id = lock.id, deadline] {
     CachedLock* later = Lookup(id);
     if (later != nullptr && later->step == CachedLock::Step::kLingering) Linger(*later, deadline);
@@ -259,7 +288,8 @@ void LockCache::Advance(CachedLock& lock) {
   if (lock.mode == LockMode::kPin) {
     // The kernel may be about to open an inode that it has just looked up.
     const bool recent = context_.executor.Now() - lock.used < context_.options.pin;
-    const bool needed = events_.IsOpen(ino) || (recent && events_.IsKnownToKernel(ino));
+    const bool needed =
+        events_.IsOpen(ino) || events_.MayBeInUse(ino) || (recent && events_.IsKnownToKernel(ino));
     if (!needed || lock.id.part == LockPart::kFileLocks) lock.mode = LockMode::kNone;
   }
   if (!lost) return Release(lock);
@@ -274,7 +304,15 @@ void LockCache::Advance(CachedLock& lock) {
 
 void LockCache::Release(CachedLock& lock) {
   if (!IsInSnapshot(lock.id.ino)) releases_.push_back({lock.id, lock.grant, lock.mode});
-  send_batches_.Request();
+  if (const auto companion = companions_.extract(lock.id);
+      companion && lock.revoked && offers_.size() < wire::kMaxLocksPerFrame)
+    offers_.emplace_back(lock.id.ino, companion.mapped());
+  // A release for which nobody waits should share a commit.
+  if (lock.revoked) {
+    send_batches_.Request();
+  } else if (releases_.size() == 1) {
+    context_.After(context_.options.journal_delay, [this] { send_batches_.Request(); });
+  }
   lock.step = CachedLock::Step::kOpen;
   lock.revoked = false;
   Touch(lock);
@@ -301,7 +339,9 @@ void LockCache::SendBatches() {
     all.clear();
   };
   in_frames(releases_, [this](auto locks) {
-    link_.Ask<wire::Released>(wire::Release{.locks = std::move(locks)}, [](auto&...) {});
+    link_.Ask<wire::Released>(
+        wire::Release{.locks = std::move(locks), .offers = std::exchange(offers_, {})},
+        [](auto&...) {});
   });
   in_frames(lock_requests_,
             [this](auto locks) { link_.Send(wire::LockRequest{std::move(locks)}); });
@@ -312,6 +352,13 @@ void LockCache::GiveUp(LockId id) {
   if (lock == nullptr || lock->mode == LockMode::kNone) return;
   if (lock->step == CachedLock::Step::kOpen) return Close(*lock, LockMode::kPin);
   lock->keep = std::min(lock->keep, LockMode::kPin);
+}
+
+void LockCache::Unpin(Ino ino) {
+  CachedLock* lock = Lookup({ino});
+  if (lock != nullptr && lock->mode == LockMode::kPin && lock->step == CachedLock::Step::kOpen &&
+      lock->wanted == LockMode::kNone)
+    Close(*lock, LockMode::kNone);
 }
 
 bool LockCache::GiveUpOldest() {
@@ -336,7 +383,13 @@ void LockCache::Sweep() {
   const env::Time now = context_.executor.Now();
   const auto lower = [&](LockRing& ring, env::Duration idle, LockMode keep) {
     for (CachedLock* lock = nullptr; (lock = Oldest(ring)) != nullptr && now - lock->used > idle;) {
-      if (lock->mode == LockMode::kPin && events_.IsOpen(lock->id.ino)) {
+      const Ino ino = lock->id.ino;
+      lock->contended = false;
+      if (lock->mode == LockMode::kPin && events_.IsOpen(ino)) {
+        Touch(*lock);
+      } else if (lock->mode == LockMode::kPin && events_.MayBeInUse(ino) &&
+                 ringed_ <= context_.options.max_locks) {
+        if (context_.kernel.CanPrune()) context_.kernel.Prune(ino);
         Touch(*lock);
       } else {
         Close(*lock, keep);
@@ -361,6 +414,8 @@ void LockCache::OnSessionEnded() {
   lock_requests_.clear();
   inspections_.clear();
   releases_.clear();
+  companions_.clear();
+  offers_.clear();
   std::sort(lost.begin(), lost.end());
   for (const LockId id : lost) events_.OnLost(id, [] {});
 }

@@ -47,6 +47,7 @@ struct CachedLock : LockRing {
   LockMode keep = LockMode::kNone;  // after a release that has begun
   Step step = Step::kOpen;
   bool revoked = false;
+  bool contended = false;       // it was revoked, and has not been idle since
   bool gone = false;            // the inode does not exist
   bool changed = false;         // since it was last lost
   bool changed_before = false;  // then it is wanted exclusively at once, which saves a commit
@@ -62,6 +63,7 @@ class LockCache {
     virtual void Inspect(Ino ino) = 0;
     virtual bool IsOpen(Ino ino) const = 0;
     virtual bool IsKnownToKernel(Ino ino) const = 0;
+    virtual bool MayBeInUse(Ino ino) const = 0;
 
    protected:
     ~Events() = default;
@@ -71,6 +73,8 @@ class LockCache {
 
   // Makes the call a holder, under a valid lease. False: it has to wait, or has a failure.
   bool Hold(Call& call, LockId id, LockMode mode);
+  // Whether the records may answer right now. The caller has checked the lease.
+  bool Use(LockId id);
   void LetGo(Call& call);
   // The call has made this item.
   void NoteItem(const Call& call, uint64_t number);
@@ -81,10 +85,14 @@ class LockCache {
   // Whether Hold would send a LockRequest.
   bool IsMissing(LockId id, LockMode mode) const;
   void AskAhead(LockId id, LockMode mode);
+  // If others keep wanting the directory, the file goes along with it next time, and this returns true.
+  bool SetCompanion(Ino directory, Ino file);
   // Releases the lock, except for a pin while that is needed.
   void GiveUp(LockId id);
   // The same for the longest unused one. False: there is none.
   bool GiveUpOldest();
+  // The kernel has forgotten the inode.
+  void Unpin(Ino ino);
   void KeepWithinLimit();
   bool IsWaiting() const { return !waiters_.empty(); }
 
@@ -117,6 +125,7 @@ class LockCache {
   // These may erase the lock.
   void Close(CachedLock& lock, LockMode keep);
   void Linger(CachedLock& lock, env::Time deadline);
+  void CloseCompanion(const CachedLock& directory);
   void Advance(CachedLock& lock);
   void Release(CachedLock& lock);
   void SendBatches();
@@ -141,6 +150,8 @@ class LockCache {
   std::vector<wire::LockRequest::Lock> lock_requests_;
   std::vector<Ino> inspections_;
   std::vector<wire::Release::Lock> releases_;
+  absl::btree_map<LockId, Ino> companions_;
+  std::vector<std::pair<Ino, Ino>> offers_;
   env::TurnTask send_batches_;
 };
 

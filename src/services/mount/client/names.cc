@@ -6,17 +6,19 @@
 #include <utility>
 #include <vector>
 
+#include "src/services/mount/client/flags.h"
 #include "src/services/mount/client/parts.h"
 
 namespace cairn::mount {
 namespace {
 
-// Offsets 1 and 2 follow "." and "..".
-constexpr uint64_t kDots = 2;
+// A rewind forgets the offsets if so many stand for names that are gone.
+constexpr uint64_t kMaxStaleOffsets = 1 << 16;
 
 // `entry` is the real one of that name.
-bool IsSnapshotsFolder(Ino directory, std::string_view name, const std::optional<Entry>& entry) {
-  return !entry && directory == kRootIno && name == kSnapshotsName;
+bool IsSnapshotsFolder(const ClientParts& p, Ino directory, std::string_view name,
+                       const std::optional<Entry>& entry) {
+  return !entry && directory == p.link.root() && name == kSnapshotsName;
 }
 
 int SendNamed(ClientParts& p, const Call& call, const Named& named) {
@@ -35,6 +37,8 @@ class Aftermath {
     begun_ = true;
     call.signal = Call::Signal::kOnlyFatal;
     for (const Ino ino : inodes) {
+      if (const Inode* inode = p.cache.Peek(ino); inode != nullptr && inode->links == 0)
+        p.gate.OnOrphaned(ino);
       p.GiveUpIfOrphan(ino);
       if (!contended || !p.gate.MayHaveAttributes(ino)) continue;
       if (drops_ == nullptr) drops_ = std::make_shared<int>(0);
@@ -60,14 +64,14 @@ void RemoveName(ClientParts& p, Request request, item::Unlink unlink) {
     std::optional<Entry> entry;
     if (!p.cache.GetNamed(call, unlink.parent, unlink.name, LockMode::kExclusive, &entry))
       return kLacking;
-    if (IsSnapshotsFolder(unlink.parent, unlink.name, entry)) return EROFS;
+    if (IsSnapshotsFolder(p, unlink.parent, unlink.name, entry)) return EROFS;
     if (const int error = p.Change(call, unlink, ClientParts::Adds::kNothing)) return error;
     p.gate.OnUnlinked(unlink.parent, unlink.name);
     return after.Begin(p, call, p.gate.IsContended(unlink.parent), {entry->ino});
   });
 }
 
-int ApplyRename(ClientParts& p, Call& call, const item::Rename& rename, Aftermath& after) {
+int ApplyRename(ClientParts& p, Call& call, item::Rename rename, bool whiteout, Aftermath& after) {
   if (const int error = p.Refusal(ClientParts::Adds::kNothing)) return error;
   if (std::max(rename.from_name.size(), rename.to_name.size()) > kMaxNameBytes) return ENAMETOOLONG;
   std::optional<Entry> from, to;
@@ -75,15 +79,24 @@ int ApplyRename(ClientParts& p, Call& call, const item::Rename& rename, Aftermat
       !p.cache.GetNamed(call, rename.to_parent, rename.to_name, LockMode::kExclusive, &to)) {
     return kLacking;
   }
-  if (IsSnapshotsFolder(rename.from_parent, rename.from_name, from) ||
-      IsSnapshotsFolder(rename.to_parent, rename.to_name, to)) {
+  if (IsSnapshotsFolder(p, rename.from_parent, rename.from_name, from) ||
+      IsSnapshotsFolder(p, rename.to_parent, rename.to_name, to)) {
     return EROFS;
   }
   // A file that is written and then renamed must not appear without its bytes.
   if (from && from->type == FileType::kRegular && p.handles.TakeLoss(from->ino)) return EIO;
   // The kernel would move or swap its names, but both stay. With new lookups it does nothing itself.
   if (from && from == to && rename.how != item::Rename::How::kNoReplace) return ESTALE;
+  if (whiteout) {
+    rename.whiteout = p.NewIno();
+    if (rename.whiteout == Ino()) return ENOSPC;
+    rename.uid = p.permissions.CallerOf(call).uid;
+    rename.gid = p.permissions.CallerOf(call).gid;
+  }
   if (const int error = p.Change(call, rename, ClientParts::Adds::kNothing)) return error;
+  // Another mount is likely to read this file next.
+  if (from->type == FileType::kRegular && p.locks.SetCompanion(rename.to_parent, from->ino))
+    p.journal.Hurry();
   const Ino replaced = to ? to->ino : Ino();
   p.gate.OnRenamed(rename, from->ino, replaced);
   return after.Begin(p, call,
@@ -91,50 +104,52 @@ int ApplyRename(ClientParts& p, Call& call, const item::Rename& rename, Aftermat
                      {from->ino, replaced});
 }
 
-// Moves the handle's names on until they include `offset`, or the directory ends. A listing goes on
-// from a name, so changes meanwhile neither hide nor repeat other names.
-bool SeekListing(ClientParts& p, Call& call, Handle& handle, uint64_t offset) {
-  if (offset <= kDots || offset < handle.first_offset || handle.names.empty()) {
-    handle.first_offset = kDots;
-    handle.names = {""};
+// The call holds the locks. Inode 0: the name is absent.
+Named GiveNamed(ClientParts& p, Ino directory, std::string_view name, Ino ino) {
+  Named named;
+  if (ino != Ino()) {
+    p.gate.Remember(ino, p.cache.InodeOf(ino));
+    named.attributes = p.gate.GiveAttributes(ino, Gate::Use::kKernel);
   }
-  while (offset >= handle.first_offset + handle.names.size()) {
-    uint64_t at = handle.first_offset + handle.names.size() - 1;
-    const uint64_t from = at;
-    std::string last;
-    const auto skip = [&](std::string_view name, Entry) {
-      last = name;
-      return ++at < offset;
-    };
-    if (!p.cache.Walk(call, handle.ino, handle.names.back(), skip)) return false;
-    if (at == from) break;
-    handle.first_offset = at;
-    handle.names = {std::move(last)};
+  // The gate could not tell when these names go stale.
+  if (ino == wire::kSnapshotsIno || directory == wire::kSnapshotsIno) return named;
+  named.name_timeout = p.gate.GiveName(directory, name, ino);
+  if (!p.permissions.MayCacheNames(directory)) named.name_timeout = {};
+  return named;
+}
+
+// An offset from another handle counts names.
+bool SeekListing(ClientParts& p, Call& call, Handle& handle, uint64_t offset) {
+  NameOffsets& offsets = handle.offsets;
+  const auto skip = [&](std::string_view name, Entry) { return offsets.OffsetOf(name) < offset; };
+  for (uint64_t last = 0; offset > offsets.last() && last < offsets.last();) {
+    last = offsets.last();
+    if (!p.cache.Walk(call, handle.ino, offsets.NameAt(last), skip)) return false;
   }
   return true;
 }
 
-int ListDirectory(ClientParts& p, Call& call, Handle& handle, uint64_t offset, size_t most) {
+int ListDirectory(ClientParts& p, Call& call, Handle& handle, uint64_t offset, size_t most,
+                  bool plus) {
   const Inode* inode = p.cache.Get(call, handle.ino);
   if (inode == nullptr || !SeekListing(p, call, handle, offset)) return kLacking;
+  NameOffsets& offsets = handle.offsets;
+  if (offset == 0 && offsets.last() > inode->size + kMaxStaleOffsets) offsets = {};
   std::vector<DirectoryEntry> entries;
   if (offset < 1) entries.push_back({".", {handle.ino, FileType::kDirectory}, 1});
   if (offset < 2) entries.push_back({"..", {inode->parent, FileType::kDirectory}, 2});
-  uint64_t at = std::max(offset, kDots);
-  if (at < handle.first_offset + handle.names.size()) {
-    std::vector<std::string> names = {handle.names[at - handle.first_offset]};
-    const uint64_t first = at;
-    const auto add = [&](std::string_view name, Entry entry) {
-      entries.push_back({name, entry, ++at});
-      return entries.size() < most;
-    };
-    const size_t dots = entries.size();
-    if (!p.cache.Walk(call, handle.ino, names[0], add)) return kLacking;
-    for (size_t i = dots; i < entries.size(); ++i) names.emplace_back(entries[i].name);
-    handle.first_offset = first;
-    handle.names = std::move(names);
-  }
-  p.context.kernel.ReplyEntries(call.request, entries);
+  plus = plus && !p.gate.IsContended(handle.ino) && !p.gate.IsShut(handle.ino, *inode);
+  const auto add = [&](std::string_view name, Entry entry) {
+    entries.push_back({name, entry, offsets.OffsetOf(name)});
+    // A listing takes no locks from others.
+    if (plus && p.locks.Use({entry.ino}))
+      entries.back().named = GiveNamed(p, handle.ino, name, entry.ino);
+    return entries.size() < most;
+  };
+  if (offset <= offsets.last() && !p.cache.Walk(call, handle.ino, offsets.NameAt(offset), add))
+    return kLacking;
+  for (size_t i = p.context.kernel.ReplyEntries(call.request, entries); i < entries.size(); ++i)
+    p.gate.Forget(entries[i].named.attributes.ino, 1);
   return kReplied;
 }
 
@@ -143,40 +158,46 @@ int ListDirectory(ClientParts& p, Call& call, Handle& handle, uint64_t offset, s
 void Client::Lookup(Request request, Ino directory, std::string_view name) {
   parts_->calls.Start(request, [&p = *parts_, directory, name = std::string(name)](Call& call) {
     if (name.size() > kMaxNameBytes) return ENAMETOOLONG;
+    if (const int error = p.permissions.Check(call, directory, kMaySearch)) return error;
     std::optional<Entry> entry;
     if (!p.cache.GetNamed(call, directory, name, LockMode::kShared, &entry)) return kLacking;
-    const bool folder = IsSnapshotsFolder(directory, name, entry);
-    if (folder) {
+    if (IsSnapshotsFolder(p, directory, name, entry)) {
       entry = {wire::kSnapshotsIno, FileType::kDirectory};
       if (p.cache.Get(call, entry->ino) == nullptr) return kLacking;
     }
-    Named named;
-    if (entry) {
-      const Inode& inode = p.cache.InodeOf(entry->ino);
-      p.gate.Remember(entry->ino, inode);
-      named.attributes = {entry->ino, &inode, p.gate.GiveAttributes(entry->ino, inode)};
-    }
-    // The gate could not tell when these names go stale.
-    if (!folder && directory != wire::kSnapshotsIno)
-      named.name_timeout = p.gate.GiveName(directory, name, named.attributes.ino);
-    return SendNamed(p, call, named);
+    // The mount that has just put this small file here is likely to replace it.
+    if (entry && entry->type == FileType::kRegular && !p.gate.IsKnown(entry->ino) &&
+        p.cache.InodeOf(entry->ino).size <= kMaxWriteBytes &&
+        p.cache.InodeOf(entry->ino).ctime == p.cache.InodeOf(directory).mtime)
+      p.locks.SetCompanion(directory, entry->ino);
+    return SendNamed(p, call, GiveNamed(p, directory, name, entry ? entry->ino : Ino()));
   });
 }
 
 void Client::Make(Request request, Ino directory, std::string_view name, const NewInode& inode) {
-  item::Make make{directory, std::string(name), {},           inode.mode,
-                  inode.uid, inode.gid,         inode.device, std::string(inode.target)};
-  parts_->calls.Start(request, [&p = *parts_, make = std::move(make)](Call& call) {
-    Ino ino;
-    if (const int error = p.Make(call, make, &ino)) return error;
-    return SendNamed(p, call, p.NewName(make.parent, make.name, ino));
-  });
+  item::Make make{.parent = directory,
+                  .name = std::string(name),
+                  .mode = inode.mode,
+                  .device = inode.device,
+                  .target = std::string(inode.target)};
+  parts_->calls.Start(request,
+                      [&p = *parts_, make = std::move(make), umask = inode.umask](Call& call) {
+                        Ino ino;
+                        if (const int error = p.Make(call, make, umask, &ino)) return error;
+                        return SendNamed(p, call, p.NewName(make.parent, make.name, ino));
+                      });
 }
 
 void Client::Link(Request request, Ino ino, Ino directory, std::string_view name) {
   item::Link link{directory, std::string(name), ino};
   parts_->calls.Start(request, [&p = *parts_, link = std::move(link)](Call& call) {
-    if (const int error = p.Change(call, link, ClientParts::Adds::kSomething)) return error;
+    constexpr auto kAdds = ClientParts::Adds::kSomething;
+    const bool first = p.gate.IsNameless(link.ino);
+    // As with a rename, it must not appear without its bytes.
+    if (first && p.handles.TakeLoss(link.ino)) return EIO;
+    if (const int error =
+            first ? p.Change(call, item::FirstLink{link}, kAdds) : p.Change(call, link, kAdds))
+      return error;
     return SendNamed(p, call, p.NewName(link.parent, link.name, link.ino));
   });
 }
@@ -192,29 +213,33 @@ void Client::RemoveDirectory(Request request, Ino directory, std::string_view na
 void Client::Rename(Request request, Ino directory, std::string_view name, Ino to_directory,
                     std::string_view to_name, uint32_t flags) {
   using How = item::Rename::How;
-  if (flags > static_cast<uint32_t>(How::kExchange))
+  const bool whiteout = (flags & kRenameWhiteout) != 0;
+  flags &= ~kRenameWhiteout;
+  if (flags > static_cast<uint32_t>(How::kExchange) || (whiteout && !parts_->link.space().upgraded))
     return parts_->context.kernel.Reply(request, EINVAL);
   item::Rename rename{directory, std::string(name), to_directory, std::string(to_name),
                       static_cast<How>(flags)};
-  parts_->calls.Start(
-      request, [&p = *parts_, rename = std::move(rename), after = Aftermath()](Call& call) mutable {
-        return after.begun() ? after.Result() : ApplyRename(p, call, rename, after);
-      });
+  parts_->calls.Start(request, [&p = *parts_, rename = std::move(rename), whiteout,
+                                after = Aftermath()](Call& call) mutable {
+    return after.begun() ? after.Result() : ApplyRename(p, call, rename, whiteout, after);
+  });
 }
 
 void Client::OpenDirectory(Request request, Ino ino) {
   parts_->calls.Start(request, [&p = *parts_, ino](Call& call) {
     if (p.cache.Get(call, ino) == nullptr) return kLacking;
+    if (const int error = p.permissions.Check(call, ino, kMayRead)) return error;
     const HandleId handle = p.OpenHandle(ino);
     if (!p.context.kernel.ReplyOpened(call.request, {handle})) p.CloseHandle(handle);
     return kReplied;
   });
 }
 
-void Client::ReadDirectory(Request request, HandleId handle, uint64_t offset, size_t most) {
-  parts_->calls.Start(request, [&p = *parts_, handle, offset, most](Call& call) {
+void Client::ReadDirectory(Request request, HandleId handle, uint64_t offset, size_t most,
+                           bool plus) {
+  parts_->calls.Start(request, [&p = *parts_, handle, offset, most, plus](Call& call) {
     Handle* directory = p.handles.Find(handle);
-    return directory == nullptr ? EBADF : ListDirectory(p, call, *directory, offset, most);
+    return directory == nullptr ? EBADF : ListDirectory(p, call, *directory, offset, most, plus);
   });
 }
 

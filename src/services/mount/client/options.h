@@ -16,6 +16,7 @@ namespace cairn::mount {
 
 struct ClientOptions {
   std::string name{};  // of the file system
+  std::string path{};  // of the folder to mount, as NormalPath gives it
   // Mount ports, tried in this order. For TLS they have tls::kPrefix, and the network comes from
   // tls::Wrap.
   std::vector<env::Address> gateways{};
@@ -39,6 +40,7 @@ struct ClientOptions {
 
   // A revoked lock still serves calls for up to `hold`, until it is unused for `hold_gap`.
   env::Duration hold = env::milliseconds(5);
+  env::Duration writers_hold = env::milliseconds(20);  // in place of `hold`, between two writers
   env::Duration hold_gap = env::microseconds(300);
   env::Duration exclusive_idle = env::seconds(10);  // then a lock becomes shared
   env::Duration pin = env::seconds(5);              // after the last use of an inode
@@ -47,6 +49,7 @@ struct ClientOptions {
 
   size_t first_ask_ahead = 64;  // locks; it doubles
   size_t max_ask_ahead = 1024;
+  size_t max_scouted = 4096;  // names, in one go
   uint32_t list_page = wire::kMaxListed;
   uint32_t read_block_bytes = 1 << 20;
   size_t read_ahead_blocks = 8;

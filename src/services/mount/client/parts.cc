@@ -26,6 +26,7 @@ ClientParts::ClientParts(env::Executor& executor, env::Network& network, Kernel&
       reader(context, link, calls),
       cache(context, link, calls, journal, locks, reader),
       gate(context, link, calls, cache, reader),
+      permissions(kernel, link, cache),
       handles(journal),
       file_locking(context, link, calls, journal, locks, cache, handles) {}
 
@@ -40,6 +41,7 @@ void ClientParts::Start(Client::Done started, Client::Done failed) {
 void ClientParts::OnRenewed() {
   locks.OnRenewed();
   if (!started_) return;
+  gate.Remember(link.root(), {.mode = ModeOf(FileType::kDirectory, 0)});
   Sweep();
   std::exchange(started_, nullptr)(OkStatus());
 }
@@ -111,7 +113,7 @@ std::set<Ino> ClientParts::LogUnconfirmed() const {
     log::Error("a change may be lost", {{"path", paths[i]}});
   if (paths.size() > kMaxLoggedPaths)
     log::Error("changes of more files may be lost", {{"files", paths.size() - kMaxLoggedPaths}});
-  inodes.insert(kRootIno);
+  inodes.insert(link.root());
   return inodes;
 }
 
@@ -172,14 +174,15 @@ void ClientParts::OnFlush(uint64_t number) {
 void ClientParts::Inspect(Ino ino) {
   if (ino == wire::kSnapshotsIno) {
     // With one link, tools know that the links do not count the subdirectories.
-    const Inode folder{.mode = ModeOf(FileType::kDirectory, 0555), .links = 1, .parent = kRootIno};
+    const Inode folder{
+        .mode = ModeOf(FileType::kDirectory, 0555), .links = 1, .parent = link.root()};
     return OnGranted({.id = {ino}, .inode = folder});
   }
   const SnapshotInodes::Stored stored = context.snapshot_inodes.ToStored(ino);
   const auto grant = [this, ino, stored](wire::Inspected& found, SharedBytes&) {
     Ino& parent = found.inode.parent;
-    parent = stored.ino == kRootIno ? wire::kSnapshotsIno
-                                    : context.snapshot_inodes.ToLocal(stored.snapshot, parent);
+    parent = stored.ino == link.root() ? wire::kSnapshotsIno
+                                       : context.snapshot_inodes.ToLocal(stored.snapshot, parent);
     OnGranted({.id = {ino},
                .gone = found.gone,
                .inode = std::move(found.inode),
@@ -207,24 +210,54 @@ int ClientParts::Refusal(Adds adds) const {
 int ClientParts::Change(Call& call, decltype(Item::change) change, Adds adds,
                         const SharedBytes& data) {
   if (const int error = Refusal(adds)) return error;
-  return cache.Change(call, {context.executor.UnixNanos(), std::move(change)}, data);
+  if (const int error = permissions.CheckNames(call, change)) return error;
+  if (const int error = adds == Adds::kSomething ? CheckQuota(call, change) : 0) return error;
+  Item item{context.executor.UnixNanos(), std::move(change)};
+  if (IsExtended(item) && !link.space().upgraded) return EOPNOTSUPP;
+  return cache.Change(call, std::move(item), data);
 }
 
-int ClientParts::Make(Call& call, item::Make make, Ino* ino) {
+int ClientParts::CheckQuota(Call& call, const decltype(Item::change)& change) {
+  if (link.space().full_subtrees.empty()) return 0;
+  const auto place = [](const auto& item) {
+    if constexpr (requires { item.parent; }) {
+      return item.parent;
+    } else if constexpr (requires { item.ino; }) {
+      return item.ino;
+    } else {
+      return item.to_parent;
+    }
+  };
+  const Inode* inode = cache.Get(call, std::visit(place, change), LockMode::kExclusive);
+  if (inode == nullptr) return kLacking;
+  return std::ranges::binary_search(link.space().full_subtrees, inode->subtree) ? EDQUOT : 0;
+}
+
+Ino ClientParts::NewIno() {
+  return ++last_ino_ >> kInoCounterBits == 0 ? MakeIno(link.session(), last_ino_) : Ino();
+}
+
+int ClientParts::Make(Call& call, item::Make make, uint32_t umask, Ino* ino) {
   if (const int error = Refusal(Adds::kSomething)) return error;
-  // Under a lock there is a session, whose number the inode needs.
-  if (cache.Get(call, make.parent, LockMode::kExclusive) == nullptr) return kLacking;
-  if ((last_ino_ + 1) >> kInoCounterBits != 0) return ENOSPC;
-  *ino = make.ino = MakeIno(link.session(), last_ino_ + 1);
-  if (const int error = Change(call, std::move(make), Adds::kSomething)) return error;
-  ++last_ino_;
-  return 0;
+  if (IsInSnapshot(make.parent)) return EROFS;
+  if (cache.Get(call, make.parent, make.nameless ? LockMode::kShared : LockMode::kExclusive) ==
+      nullptr)
+    return kLacking;
+  const Credentials caller = permissions.CallerOf(call);
+  make.uid = caller.uid;
+  make.gid = caller.gid;
+  InheritAcl(cache.XattrsOf(make.parent), umask, make);
+  *ino = make.ino = NewIno();
+  return *ino == Ino() ? ENOSPC : Change(call, std::move(make), Adds::kSomething);
 }
 
 Named ClientParts::NewName(Ino directory, std::string_view name, Ino ino) {
-  const Inode& inode = cache.InodeOf(ino);
-  gate.Remember(ino, inode);
-  return {{ino, &inode}, gate.GiveNewName(directory, name, ino)};
+  gate.Remember(ino, cache.InodeOf(ino));
+  gate.SetNameless(ino, name.empty());
+  Named named{gate.GiveAttributes(ino, Gate::Use::kNewName)};
+  if (!name.empty()) named.name_timeout = gate.GiveNewName(directory, name, ino);
+  if (!permissions.MayCacheNames(directory)) named.name_timeout = {};
+  return named;
 }
 
 HandleId ClientParts::OpenHandle(Ino ino) {

@@ -12,6 +12,7 @@
 #include "src/services/mount/client/file_locking.h"
 #include "src/services/mount/client/gate.h"
 #include "src/services/mount/client/handles.h"
+#include "src/services/mount/client/permissions.h"
 
 namespace cairn::mount {
 
@@ -31,8 +32,10 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
   int Refusal(Adds adds) const;
   // As Cache::Change, with the checks of Refusal. Afterwards journal.last() is the item's number.
   int Change(Call& call, decltype(Item::change) change, Adds adds, const SharedBytes& data = {});
-  // The same. It chooses the inode's number, and returns it in `ino`.
-  int Make(Call& call, item::Make make, Ino* ino);
+  // The same. It chooses the owner, the ACLs and the inode's number, which it returns in `ino`.
+  int Make(Call& call, item::Make make, uint32_t umask, Ino* ino);
+  // The call must hold a lock, so that there is a session. 0: its numbers are used up.
+  Ino NewIno();
   // For a reply that makes a name. The kernel may apply it late, so the attributes get no timeout.
   Named NewName(Ino directory, std::string_view name, Ino ino);
 
@@ -49,6 +52,7 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
   Reader reader;
   Cache cache;
   Gate gate;
+  Permissions permissions;
   Handles handles;
   FileLocking file_locking;
   BytesArena arena;  // for the bytes of writes
@@ -69,8 +73,10 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
   void Inspect(Ino ino) override;
   bool IsOpen(Ino ino) const override { return gate.IsOpen(ino); }
   bool IsKnownToKernel(Ino ino) const override { return gate.IsKnown(ino); }
+  bool MayBeInUse(Ino ino) const override { return gate.MayBeInUse(ino); }
 
   void OnSettled();
+  int CheckQuota(Call& call, const decltype(Item::change)& change);
   void Sweep();
   void LeaveIfDrained();
   void FinishStop();

@@ -7,6 +7,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/services/mount/tree/records.h"
 
 namespace cairn::mount {
 namespace {
@@ -72,9 +73,18 @@ Result<MountArguments> ReadMountArguments(const frontend::Invocation& given) {
   result.read_only = call->On("read-only");
   result.sync_close = call->On("sync-close");
   if (words[0].empty() || words[1].empty()) return Invalid("`cairn mount` needs NAME DIR");
+  const std::string& source = words[0];
+  const bool prefixed = source.starts_with("cairn:");
+  const size_t colon = source.find(":/", prefixed ? source.find(':') + 1 : 0);
+  const std::string name = source.substr(0, colon);
+  const std::optional<std::string> path =
+      NormalPath(colon == source.npos ? "" : source.substr(colon + 1));
+  if (!path || path->size() > kMaxMountPathBytes)
+    return Invalid("name the folder as in home:/anna, without \"..\" and in at most 1024 bytes");
   // mount(8) takes a bare name for a path if there is such a file, so "home" may come as "/home".
-  result.name = words[0].substr(words[0].find_last_of(":/") + 1);
-  result.source = words[0].starts_with("cairn:") ? words[0] : result.name;
+  result.name = name.substr(name.find_last_of(":/") + 1);
+  result.path = *path;
+  result.source = prefixed || colon != source.npos ? source : result.name;
   result.folder = words[1];
   return result;
 }

@@ -39,6 +39,12 @@ TEST(MountArguments, TakesTheNameAsMountPassesIt) {
   EXPECT_EQ(Read({"/home", "/mnt"})->name, "home");
   EXPECT_EQ(Read({"cairn:home", "/mnt"})->name, "home");
   EXPECT_EQ(Read({"cairn:home", "/mnt"})->source, "cairn:home");
+  EXPECT_EQ(Read({"cairn:/home", "/mnt"})->name, "home");
+  for (const char* source : {"home:/a:/b/", "cairn:home://a:/./b"}) {
+    EXPECT_EQ(Read({source, "/mnt"})->name, "home");
+    EXPECT_EQ(Read({source, "/mnt"})->path, "/a:/b");
+  }
+  EXPECT_FALSE(Read({"home:/a/..", "/mnt"}).ok());
 }
 
 TEST(MountArguments, ErrorsNameTheMistake) {

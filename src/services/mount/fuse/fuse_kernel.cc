@@ -4,6 +4,7 @@
 #include <absl/strings/str_replace.h>
 #include <fcntl.h>
 #include <sys/sysmacros.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -30,6 +31,27 @@ constexpr env::Duration kSignalPeriod = env::milliseconds(100);
 constexpr blksize_t kPreferredIoBytes = 128 << 10;
 constexpr uint64_t kSpaceUnit = 4096;
 
+// Older headers lack these.
+constexpr uint32_t kTmpfileRequest = 51;
+constexpr uint32_t kHandleKillprivV2 = 1 << 28;
+constexpr int32_t kPruneNotice = 9;
+
+// Bypasses libfuse. A notice has no request, but a code.
+bool TellKernel(int fd, uint64_t request, int32_t code, auto body) {
+  fuse_out_header head{sizeof head + sizeof body, code, request};
+  const std::array<iovec, 2> parts = {{{&head, sizeof head}, {&body, sizeof body}}};
+  return ::writev(fd, parts.data(), parts.size()) > 0;
+}
+
+// False: the kernel is older than Linux 6.18.
+bool SendPrune(int fd, uint64_t node) {
+  struct Notice {
+    uint32_t count, padding;
+    uint64_t spare, node;
+  };
+  return TellKernel(fd, 0, kPruneNotice, Notice{1, 0, 0, node});
+}
+
 timespec ToTimespec(Timestamp time) {
   constexpr int64_t kSecond = 1'000'000'000;
   const bool borrows = time % kSecond < 0;
@@ -53,14 +75,14 @@ struct stat ToStat(const Attributes& attributes) {
   result.st_blksize = kPreferredIoBytes;
   result.st_blocks = static_cast<blkcnt_t>((inode.stored + 511) / 512);
   result.st_atim = ToTimespec(inode.atime);
-  result.st_mtim = ToTimespec(inode.mtime);
+  result.st_mtim = ToTimespec(attributes.mtime.value_or(inode.mtime));
   result.st_ctim = ToTimespec(inode.ctime);
   return result;
 }
 
 fuse_entry_param ToEntry(const Named& named) {
   fuse_entry_param entry = {};
-  entry.ino = named.attributes.ino.value;
+  entry.ino = FuseKernel::instance().NodeOf(named.attributes.ino);
   entry.attr = ToStat(named.attributes);
   entry.attr_timeout = ToSeconds(named.attributes.timeout);
   entry.entry_timeout = ToSeconds(named.name_timeout);
@@ -82,7 +104,7 @@ FuseKernel::FuseKernel(env::posix::Loop& loop, const Libfuse& libfuse)
     : loop_(loop),
       libfuse_(libfuse),
       buffer_(kRequestBytes / sizeof(uint64_t)),
-      header_(reinterpret_cast<const fuse_in_header*>(buffer_.data())),
+      header_(reinterpret_cast<fuse_in_header*>(buffer_.data())),
       attributes_worker_(loop.NewWorker("drop-attributes", env::Priority::kOrdinary)),
       names_worker_(loop.NewWorker("drop-names", env::Priority::kOrdinary)),
       pages_worker_(loop.NewWorker("drop-pages", env::Priority::kOrdinary)) {
@@ -92,6 +114,7 @@ FuseKernel::FuseKernel(env::posix::Loop& loop, const Libfuse& libfuse)
 Status FuseKernel::Mount(Client& client, const std::string& path,
                          const std::vector<std::string>& options, env::Task unmounted) {
   client_ = &client;
+  root_ = client.root();
   path_ = path;
   unmounted_ = std::move(unmounted);
   std::string list = "-osubtype=cairn,default_permissions,noatime";
@@ -152,12 +175,40 @@ void FuseKernel::ReadRequests() {
 void FuseKernel::Process(size_t bytes) {
   // libfuse would hold a lock of the request, so the client could not reply.
   if (header_->opcode == FUSE_INTERRUPT)
-    return OnInterrupt(Request(reinterpret_cast<const fuse_interrupt_in*>(header_ + 1)->unique));
+    return OnInterrupt(Request(arguments<fuse_interrupt_in>().unique));
+  if (header_->opcode == FUSE_INIT) Initialize();
+  // It is a CREATE of the name "/".
+  if (header_->opcode == kTmpfileRequest) header_->opcode = FUSE_CREATE;
   fuse_buf request = {};
   request.size = bytes;
   request.mem = buffer_.data();
   libfuse_.session_process_buf(session_, &request);
-  if (header_->opcode == FUSE_INIT) WidenReadAhead();
+}
+
+// Debian's libfuse cannot ask for all of these flags. It sees the request afterwards, and the kernel
+// ignores its reply.
+void FuseKernel::Initialize() {
+  auto& offer = *reinterpret_cast<fuse_init_in*>(header_ + 1);
+  // A read-only session cannot record file locks, so the kernel keeps them for this machine alone.
+  offer.flags &= FUSE_ASYNC_READ | FUSE_ASYNC_DIO | FUSE_ATOMIC_O_TRUNC | FUSE_AUTO_INVAL_DATA |
+                 FUSE_BIG_WRITES | FUSE_CACHE_SYMLINKS | FUSE_DONT_MASK | FUSE_DO_READDIRPLUS |
+                 FUSE_READDIRPLUS_AUTO | FUSE_MAX_PAGES | FUSE_PARALLEL_DIROPS | FUSE_POSIX_ACL |
+                 kHandleKillprivV2 |
+                 (client_->read_only() ? 0 : FUSE_FLOCK_LOCKS | FUSE_POSIX_LOCKS);
+  fuse_init_out reply = {};
+  reply.major = 7;
+  reply.minor = 33;
+  reply.max_readahead = offer.max_readahead;
+  reply.flags = offer.flags;
+  reply.max_background = wire::kMaxOpenReads;
+  reply.congestion_threshold = wire::kMaxOpenReads * 3 / 4;
+  reply.max_write = kMaxWriteBytes;
+  reply.time_gran = 1;
+  reply.max_pages = static_cast<uint16_t>(kMaxWriteBytes / ::getpagesize());
+  const int fd = libfuse_.session_fd(session_);
+  TellKernel(fd, header_->unique, 0, reply);
+  can_prune_ = SendPrune(fd, FUSE_ROOT_ID);
+  WidenReadAhead();
 }
 
 // INIT can only lower the kernel's 128 KiB. Only root may write this file.
@@ -169,7 +220,7 @@ void FuseKernel::WidenReadAhead() const {
 void FuseKernel::OnInterrupt(Request request) {
   const auto found = unanswered_.find(request);
   if (found == unanswered_.end()) return;
-  if (found->second.is_for_file_lock) client_->Interrupt(request);
+  if (found->second.opcode == FUSE_SETLKW) client_->Interrupt(request);
   interrupted_.push_back(request);
   if (interrupted_.size() == 1)
     signal_timer_ = loop_.Schedule(loop_.Now() + kSignalPeriod, [this] { CheckSignals(); });
@@ -190,7 +241,8 @@ void FuseKernel::CheckSignals() {
 
 Request FuseKernel::Accept(fuse_req_t request, size_t reply_bytes) {
   const Request number(header_->unique);
-  unanswered_[number] = {request, reply_bytes, header_->pid, header_->opcode == FUSE_SETLKW};
+  unanswered_[number] = {
+      request, reply_bytes, header_->pid, header_->opcode, {header_->uid, header_->gid}};
   return number;
 }
 
@@ -205,6 +257,9 @@ void FuseKernel::Reply(Request request, int error) {
 }
 
 void FuseKernel::ReplyAttributes(Request request, const Attributes& attributes) {
+  // This cannot block, because the waiting caller keeps the inode from being evicted.
+  if (attributes.only_for_caller)
+    libfuse_.lowlevel_notify_inval_inode(session_, NodeOf(attributes.ino), -1, 0);
   const struct stat result = ToStat(attributes);
   libfuse_.reply_attr(Take(request).request, &result, ToSeconds(attributes.timeout));
 }
@@ -244,23 +299,33 @@ void FuseKernel::ReplyWritten(Request request, size_t bytes) {
   libfuse_.reply_write(Take(request).request, bytes);
 }
 
-void FuseKernel::ReplyEntries(Request request, std::span<const DirectoryEntry> entries) {
+size_t FuseKernel::ReplyEntries(Request request, std::span<const DirectoryEntry> entries) {
   const Unanswered call = Take(request);
   const auto reply = std::make_unique_for_overwrite<char[]>(call.reply_bytes);
-  size_t used = 0;
+  size_t used = 0, sent = 0;
   std::string name;
-  struct stat about = {};
   for (const DirectoryEntry& entry : entries) {
     name = entry.name;
-    about.st_ino = entry.entry.ino.value;
-    about.st_mode = ModeOf(entry.entry.type, 0);
+    fuse_entry_param about = ToEntry(entry.named);
+    about.attr.st_ino = entry.entry.ino.value;
+    about.attr.st_mode |= ModeOf(entry.entry.type, 0);
+    char* const to = reply.get() + used;
     const size_t room = call.reply_bytes - used;
-    const size_t size = libfuse_.add_direntry(call.request, reply.get() + used, room, name.c_str(),
-                                              &about, static_cast<off_t>(entry.next_offset));
+    const auto next = static_cast<off_t>(entry.next_offset);
+    const size_t size =
+        call.opcode == FUSE_READDIRPLUS
+            ? libfuse_.add_direntry_plus(call.request, to, room, name.c_str(), &about, next)
+            : libfuse_.add_direntry(call.request, to, room, name.c_str(), &about.attr, next);
     if (size > room) break;
     used += size;
+    ++sent;
   }
-  libfuse_.reply_buf(call.request, reply.get(), used);
+  return libfuse_.reply_buf(call.request, reply.get(), used) == 0 ? sent : 0;
+}
+
+void FuseKernel::ReplyOffset(Request request, uint64_t offset) {
+  const fuse_lseek_out reply{offset};
+  libfuse_.reply_buf(Take(request).request, reinterpret_cast<const char*>(&reply), sizeof reply);
 }
 
 void FuseKernel::ReplySize(Request request, size_t bytes) {
@@ -314,7 +379,7 @@ void FuseKernel::DropAttributes(Ino ino, absl::AnyInvocable<void(bool known)> do
   Drop(
       *attributes_worker_,
       [this, ino, known] {
-        *known = libfuse_.lowlevel_notify_inval_inode(session_, ino.value, -1, 0) != -ENOENT;
+        *known = libfuse_.lowlevel_notify_inval_inode(session_, NodeOf(ino), -1, 0) != -ENOENT;
       },
       [known, done = std::move(done)]() mutable { done(*known); });
 }
@@ -323,7 +388,8 @@ void FuseKernel::DropName(Ino directory, std::string name, absl::AnyInvocable<vo
   Drop(
       *names_worker_,
       [this, directory, name = std::move(name)] {
-        libfuse_.lowlevel_notify_inval_entry(session_, directory.value, name.c_str(), name.size());
+        libfuse_.lowlevel_notify_inval_entry(session_, NodeOf(directory), name.c_str(),
+                                             name.size());
       },
       std::move(done));
 }
@@ -331,7 +397,7 @@ void FuseKernel::DropName(Ino directory, std::string name, absl::AnyInvocable<vo
 void FuseKernel::DropPages(Ino ino, absl::AnyInvocable<void()> done) {
   Drop(
       *pages_worker_,
-      [this, ino] { libfuse_.lowlevel_notify_inval_inode(session_, ino.value, 0, 0); },
+      [this, ino] { libfuse_.lowlevel_notify_inval_inode(session_, NodeOf(ino), 0, 0); },
       std::move(done));
 }
 
@@ -343,10 +409,16 @@ void FuseKernel::StoreByte(Ino ino, uint64_t offset, char byte, absl::AnyInvocab
         bytes.count = 1;
         bytes.buf[0].size = 1;
         bytes.buf[0].mem = &byte;
-        libfuse_.lowlevel_notify_store(session_, ino.value, static_cast<off_t>(offset), &bytes,
+        libfuse_.lowlevel_notify_store(session_, NodeOf(ino), static_cast<off_t>(offset), &bytes,
                                        FUSE_BUF_NO_SPLICE);
       },
       std::move(done));
+}
+
+void FuseKernel::Prune(Ino ino) {
+  Drop(
+      *pages_worker_, [this, ino] { SendPrune(libfuse_.session_fd(session_), NodeOf(ino)); },
+      [] {});
 }
 
 }  // namespace cairn::mount

@@ -40,6 +40,13 @@ class FuseKernel final : public Kernel {
   Timestamp now() const { return loop_.UnixNanos(); }
   // The request as the kernel has sent it. Its arguments follow it.
   const fuse_in_header& header() const { return *header_; }
+  template <class Arguments>
+  const Arguments& arguments() const {
+    return *reinterpret_cast<const Arguments*>(header_ + 1);
+  }
+  // The kernel's node ids are the numbers of inodes, except for the mount's root.
+  Ino InoOf(fuse_ino_t node) const { return node == FUSE_ROOT_ID ? root_ : Ino(node); }
+  fuse_ino_t NodeOf(Ino ino) const { return ino == root_ ? FUSE_ROOT_ID : ino.value; }
   // `reply_bytes` is the room for ReplyEntries.
   Request Accept(fuse_req_t request, size_t reply_bytes = 0);
 
@@ -52,26 +59,32 @@ class FuseKernel final : public Kernel {
   bool ReplyCreated(Request request, const Named& named, const Opened& opened) override;
   void ReplyBytes(Request request, std::span<const std::string_view> pieces) override;
   void ReplyWritten(Request request, size_t bytes) override;
-  void ReplyEntries(Request request, std::span<const DirectoryEntry> entries) override;
+  size_t ReplyEntries(Request request, std::span<const DirectoryEntry> entries) override;
+  void ReplyOffset(Request request, uint64_t offset) override;
   void ReplySize(Request request, size_t bytes) override;
   void ReplyFileLock(Request request, const FileLock* conflict) override;
   void ReplySpace(Request request, const wire::Space& space) override;
+  Credentials CallerOf(Request request) override { return unanswered_.at(request).caller; }
   bool IsInGroup(Request request, uint32_t gid) override;
   void DropAttributes(Ino ino, absl::AnyInvocable<void(bool known)> done) override;
   void DropName(Ino directory, std::string name, absl::AnyInvocable<void()> done) override;
   void DropPages(Ino ino, absl::AnyInvocable<void()> done) override;
   void StoreByte(Ino ino, uint64_t offset, char byte, absl::AnyInvocable<void()> done) override;
+  bool CanPrune() const override { return can_prune_; }
+  void Prune(Ino ino) override;
 
  private:
   struct Unanswered {
     fuse_req_t request = nullptr;
     size_t reply_bytes = 0;
     uint32_t thread = 0;
-    bool is_for_file_lock = false;
+    uint32_t opcode = 0;
+    Credentials caller{};
   };
 
   void ReadRequests();
   void Process(size_t bytes);
+  void Initialize();
   void OnInterrupt(Request request);
   void CheckSignals();
   void WidenReadAhead() const;
@@ -83,6 +96,8 @@ class FuseKernel final : public Kernel {
   env::posix::Loop& loop_;
   const Libfuse libfuse_;
   Client* client_ = nullptr;
+  Ino root_;
+  bool can_prune_ = false;
   env::Task unmounted_;
   std::string path_;
   std::optional<dev_t> device_;
@@ -91,7 +106,7 @@ class FuseKernel final : public Kernel {
   std::optional<env::posix::FdWatch> watch_;
 
   std::vector<uint64_t> buffer_;  // of the request; words, for their alignment
-  const fuse_in_header* const header_;
+  fuse_in_header* const header_;
   absl::flat_hash_map<Request, Unanswered> unanswered_;
   std::vector<Request> interrupted_;
   env::TimerId signal_timer_;

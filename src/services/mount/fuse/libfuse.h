@@ -13,7 +13,8 @@
   F(lowlevel_notify_store) F(opt_free_args) F(reply_attr) F(reply_buf) F(reply_create)       \
   F(reply_entry) F(reply_err) F(reply_iov) F(reply_lock) F(reply_none) F(reply_open)         \
   F(reply_statfs) F(reply_write) F(reply_xattr) F(req_getgroups) F(session_destroy)          \
-  F(session_fd) F(session_mount) F(session_process_buf) F(session_unmount)
+  F(session_fd) F(session_mount) F(session_process_buf) F(session_unmount)                   \
+  F(add_direntry_plus)
 // clang-format on
 
 namespace cairn::mount {

@@ -70,6 +70,7 @@ class MountProcess {
   void Connect(std::vector<env::Address> gateways) {
     ClientOptions options;
     options.name = arguments_.name;
+    options.path = arguments_.path;
     options.gateways = std::move(gateways);
     options.user = arguments_.cluster.user;
     options.password = arguments_.cluster.password;
@@ -222,7 +223,8 @@ frontend::Command MountCommand() {
       "mount",
       frontend::Task::kData,
       "mount a shared file system on this machine",
-      R"(Mounts the file system NAME, which `cairn fs create` has made, on the folder DIR. The
+      R"(Mounts the file system NAME, which `cairn fs create` has made, on the folder DIR.
+NAME:/PATH mounts only that folder or subtree of it. The
 command returns once DIR is ready, and the mount then logs to syslog. `umount DIR` or SIGTERM ends
 it. It reads --password-file anew after each refusal. See docs/using/mount.md.)",
       {{"", "NAME DIR", "", RunMount}},

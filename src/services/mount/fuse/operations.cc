@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <limits>
@@ -16,11 +17,7 @@ FuseKernel& TheKernel() { return FuseKernel::instance(); }
 Client& TheClient() { return TheKernel().client(); }
 Request Accepted(fuse_req_t request) { return TheKernel().Accept(request); }
 HandleId HandleIn(const fuse_file_info* file) { return HandleId(file->fh); }
-
-NewInode CallersInode(mode_t mode, dev_t device = 0, std::string_view target = {}) {
-  const fuse_in_header& header = TheKernel().header();
-  return {mode, header.uid, header.gid, static_cast<uint32_t>(device), target};
-}
+Ino InoIn(fuse_ino_t node) { return TheKernel().InoOf(node); }
 
 Timestamp ToTimestamp(const timespec& time) {
   constexpr int64_t kSecond = 1'000'000'000;
@@ -28,58 +25,52 @@ Timestamp ToTimestamp(const timespec& time) {
   return std::clamp<int64_t>(time.tv_sec, -kMost, kMost) * kSecond + time.tv_nsec;
 }
 
-void OnInit(void* /*unused*/, fuse_conn_info* connection) {
-  connection->want = connection->capable &
-                     (FUSE_CAP_ASYNC_READ | FUSE_CAP_ASYNC_DIO | FUSE_CAP_ATOMIC_O_TRUNC |
-                      FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_CACHE_SYMLINKS | FUSE_CAP_FLOCK_LOCKS |
-                      FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_POSIX_LOCKS);
-  // A read-only session cannot record file locks, so the kernel keeps them for this machine alone.
-  if (TheClient().read_only())
-    connection->want &= ~static_cast<unsigned>(FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_POSIX_LOCKS);
-  connection->max_write = kMaxWriteBytes;
-  connection->max_background = wire::kMaxOpenReads;
-}
-
 void AddNames(fuse_lowlevel_ops& on) {
   on.lookup = [](fuse_req_t request, fuse_ino_t directory, const char* name) {
-    TheClient().Lookup(Accepted(request), Ino(directory), name);
+    TheClient().Lookup(Accepted(request), InoIn(directory), name);
   };
   // libfuse also calls it for each inode of a batch.
   on.forget = [](fuse_req_t request, fuse_ino_t ino, uint64_t lookups) {
-    TheClient().Forget(Ino(ino), lookups);
+    TheClient().Forget(InoIn(ino), lookups);
     TheKernel().libfuse().reply_none(request);
   };
   on.mknod = [](fuse_req_t request, fuse_ino_t directory, const char* name, mode_t mode,
                 dev_t device) {
-    TheClient().Make(Accepted(request), Ino(directory), name, CallersInode(mode, device));
+    TheClient().Make(
+        Accepted(request), InoIn(directory), name,
+        {mode, TheKernel().arguments<fuse_mknod_in>().umask, static_cast<uint32_t>(device)});
   };
   on.mkdir = [](fuse_req_t request, fuse_ino_t directory, const char* name, mode_t mode) {
-    TheClient().Make(Accepted(request), Ino(directory), name, CallersInode(S_IFDIR | mode));
+    TheClient().Make(Accepted(request), InoIn(directory), name,
+                     {S_IFDIR | mode, TheKernel().arguments<fuse_mkdir_in>().umask});
   };
   on.symlink = [](fuse_req_t request, const char* target, fuse_ino_t directory, const char* name) {
-    TheClient().Make(Accepted(request), Ino(directory), name,
-                     CallersInode(S_IFLNK | 0777, 0, target));
+    TheClient().Make(Accepted(request), InoIn(directory), name,
+                     {.mode = S_IFLNK | 0777, .target = target});
   };
   on.link = [](fuse_req_t request, fuse_ino_t ino, fuse_ino_t directory, const char* name) {
-    TheClient().Link(Accepted(request), Ino(ino), Ino(directory), name);
+    TheClient().Link(Accepted(request), InoIn(ino), InoIn(directory), name);
   };
   on.unlink = [](fuse_req_t request, fuse_ino_t directory, const char* name) {
-    TheClient().Unlink(Accepted(request), Ino(directory), name);
+    TheClient().Unlink(Accepted(request), InoIn(directory), name);
   };
   on.rmdir = [](fuse_req_t request, fuse_ino_t directory, const char* name) {
-    TheClient().RemoveDirectory(Accepted(request), Ino(directory), name);
+    TheClient().RemoveDirectory(Accepted(request), InoIn(directory), name);
   };
   on.rename = [](fuse_req_t request, fuse_ino_t directory, const char* name,
                  fuse_ino_t to_directory, const char* to_name, unsigned flags) {
-    TheClient().Rename(Accepted(request), Ino(directory), name, Ino(to_directory), to_name, flags);
+    TheClient().Rename(Accepted(request), InoIn(directory), name, InoIn(to_directory), to_name,
+                       flags);
   };
   on.opendir = [](fuse_req_t request, fuse_ino_t ino, fuse_file_info*) {
-    TheClient().OpenDirectory(Accepted(request), Ino(ino));
+    TheClient().OpenDirectory(Accepted(request), InoIn(ino));
   };
-  on.readdir = [](fuse_req_t request, fuse_ino_t, size_t bytes, off_t offset,
-                  fuse_file_info* file) {
+  on.readdir = on.readdirplus = [](fuse_req_t request, fuse_ino_t, size_t bytes, off_t offset,
+                                   fuse_file_info* file) {
+    const bool plus = TheKernel().header().opcode == FUSE_READDIRPLUS;
+    const size_t least = (plus ? FUSE_NAME_OFFSET_DIRENTPLUS : FUSE_NAME_OFFSET) + 1;
     TheClient().ReadDirectory(TheKernel().Accept(request, bytes), HandleIn(file), offset,
-                              bytes / FUSE_DIRENT_ALIGN(FUSE_NAME_OFFSET + 1));
+                              bytes / FUSE_DIRENT_ALIGN(least), plus);
   };
 }
 
@@ -87,7 +78,7 @@ void OnSetAttributes(fuse_req_t request, fuse_ino_t ino, struct stat* to, int wh
                      fuse_file_info* file) {
   const auto sets = [which](int field) { return (which & field) != 0; };
   const Timestamp now = TheKernel().now();
-  item::SetAttributes change{.ino = Ino(ino)};
+  item::SetAttributes change{.ino = InoIn(ino)};
   if (sets(FUSE_SET_ATTR_MODE)) change.mode = to->st_mode & 07777;
   if (sets(FUSE_SET_ATTR_UID)) change.uid = to->st_uid;
   if (sets(FUSE_SET_ATTR_GID)) change.gid = to->st_gid;
@@ -96,30 +87,34 @@ void OnSetAttributes(fuse_req_t request, fuse_ino_t ino, struct stat* to, int wh
     change.atime = sets(FUSE_SET_ATTR_ATIME_NOW) ? now : ToTimestamp(to->st_atim);
   if (sets(FUSE_SET_ATTR_MTIME))
     change.mtime = sets(FUSE_SET_ATTR_MTIME_NOW) ? now : ToTimestamp(to->st_mtim);
-  TheClient().SetAttributes(Accepted(request), change,
-                            file != nullptr ? std::optional(HandleIn(file)) : std::nullopt);
+  constexpr uint32_t kKillSuid = 1 << 11;  // FATTR_KILL_SUIDGID, which libfuse does not pass on
+  TheClient().SetAttributes(
+      Accepted(request), change,
+      {.handle = file != nullptr ? std::optional(HandleIn(file)) : std::nullopt,
+       .kill_suid = (TheKernel().arguments<fuse_setattr_in>().valid & kKillSuid) != 0,
+       .touches = sets(FUSE_SET_ATTR_ATIME_NOW) && sets(FUSE_SET_ATTR_MTIME_NOW)});
 }
 
 void AddAttributes(fuse_lowlevel_ops& on) {
   on.getattr = [](fuse_req_t request, fuse_ino_t ino, fuse_file_info* file) {
-    TheClient().GetAttributes(Accepted(request), Ino(ino), file != nullptr);
+    TheClient().GetAttributes(Accepted(request), InoIn(ino), file != nullptr);
   };
   on.setattr = OnSetAttributes;
   on.readlink = [](fuse_req_t request, fuse_ino_t ino) {
-    TheClient().ReadLink(Accepted(request), Ino(ino));
+    TheClient().ReadLink(Accepted(request), InoIn(ino));
   };
   on.getxattr = [](fuse_req_t request, fuse_ino_t ino, const char* name, size_t size) {
-    TheClient().GetXattr(Accepted(request), Ino(ino), name, size);
+    TheClient().GetXattr(Accepted(request), InoIn(ino), name, size);
   };
   on.listxattr = [](fuse_req_t request, fuse_ino_t ino, size_t size) {
-    TheClient().ListXattrs(Accepted(request), Ino(ino), size);
+    TheClient().ListXattrs(Accepted(request), InoIn(ino), size);
   };
   on.setxattr = [](fuse_req_t request, fuse_ino_t ino, const char* name, const char* value,
                    size_t size, int flags) {
-    TheClient().SetXattr(Accepted(request), Ino(ino), name, {value, size}, flags);
+    TheClient().SetXattr(Accepted(request), InoIn(ino), name, {value, size}, flags);
   };
   on.removexattr = [](fuse_req_t request, fuse_ino_t ino, const char* name) {
-    TheClient().RemoveXattr(Accepted(request), Ino(ino), name);
+    TheClient().RemoveXattr(Accepted(request), InoIn(ino), name);
   };
   on.statfs = [](fuse_req_t request, fuse_ino_t) { TheClient().GetSpace(Accepted(request)); };
 }
@@ -127,22 +122,23 @@ void AddAttributes(fuse_lowlevel_ops& on) {
 void OnWrite(fuse_req_t request, fuse_ino_t /*ino*/, const char* bytes, size_t size, off_t offset,
              fuse_file_info* file) {
   // libfuse does not pass all of these on.
-  const uint32_t flags =
-      reinterpret_cast<const fuse_write_in*>(&TheKernel().header() + 1)->write_flags;
+  const uint32_t flags = TheKernel().arguments<fuse_write_in>().write_flags;
   const bool mapped = (flags & FUSE_WRITE_CACHE) != 0;
   TheClient().Write(Accepted(request), HandleIn(file), offset, {bytes, size},
                     {.append = !mapped && (file->flags & O_APPEND) != 0,
                      .sync = !mapped && (file->flags & O_DSYNC) != 0,
-                     .kill_suid = (flags & FUSE_WRITE_KILL_PRIV) != 0});
+                     .kill_suid = (flags & FUSE_WRITE_KILL_PRIV) != 0,
+                     .mapped = mapped});
 }
 
 void AddFiles(fuse_lowlevel_ops& on) {
   on.create = [](fuse_req_t request, fuse_ino_t directory, const char* name, mode_t mode,
                  fuse_file_info* file) {
-    TheClient().Create(Accepted(request), Ino(directory), name, CallersInode(mode), file->flags);
+    TheClient().Create(Accepted(request), InoIn(directory), name[0] == '/' ? "" : name,
+                       {mode, TheKernel().arguments<fuse_create_in>().umask}, file->flags);
   };
   on.open = [](fuse_req_t request, fuse_ino_t ino, fuse_file_info* file) {
-    TheClient().Open(Accepted(request), Ino(ino), file->flags, TheKernel().header().uid);
+    TheClient().Open(Accepted(request), InoIn(ino), file->flags);
   };
   on.read = [](fuse_req_t request, fuse_ino_t, size_t size, off_t offset, fuse_file_info* file) {
     TheClient().Read(Accepted(request), HandleIn(file), offset, size);
@@ -151,6 +147,9 @@ void AddFiles(fuse_lowlevel_ops& on) {
   on.fallocate = [](fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t length,
                     fuse_file_info* file) {
     TheClient().Allocate(Accepted(request), HandleIn(file), mode, offset, length);
+  };
+  on.lseek = [](fuse_req_t request, fuse_ino_t, off_t offset, int whence, fuse_file_info* file) {
+    TheClient().Seek(Accepted(request), HandleIn(file), offset, whence == SEEK_HOLE);
   };
   on.fsync = on.fsyncdir = [](fuse_req_t request, fuse_ino_t, int, fuse_file_info* file) {
     TheClient().Sync(Accepted(request), HandleIn(file));
@@ -197,7 +196,6 @@ void AddFileLocks(fuse_lowlevel_ops& on) {
 
 fuse_lowlevel_ops FuseOperations() {
   fuse_lowlevel_ops on = {};
-  on.init = OnInit;
   AddNames(on);
   AddAttributes(on);
   AddFiles(on);

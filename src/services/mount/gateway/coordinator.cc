@@ -119,19 +119,38 @@ void Coordinator::Identify(LinkId id) {
   check_password_(std::string(visitor.hello.user), password, checked);
 }
 
-Status Coordinator::Allows(const Visitor& visitor, bool write) const {
+Status Coordinator::Allows(const Visitor& visitor, const std::string& right, bool write) const {
   const auth::Directory& directory = parts_.host.group().directory();
   // The file system's copy of the users may be the newer one.
   if (const auto served = served_.find(visitor.group); served != served_.end()) {
     const auth::Directory* const copy = served->second.group.directory().cluster();
-    const mvcc::KeyRange own{auth::kOwnFileSystem, {}};
+    const mvcc::KeyRange own{right.empty() ? auth::kOwnFileSystem : std::string_view(right), {}};
     if (copy != nullptr && copy->revision() > directory.revision())
       return write ? copy->MayWrite(visitor.caller, own) : copy->MayRead(visitor.caller, own);
   }
   if (!directory.enabled()) return OkStatus();
-  const std::string key = auth::FileSystemRight(visitor.hello.name);
+  const std::string key = right.empty() ? auth::FileSystemRight(visitor.hello.name) : right;
   return write ? directory.MayWrite(visitor.caller, {key, {}})
                : directory.MayRead(visitor.caller, {key, {}});
+}
+
+std::optional<Coordinator::Right> Coordinator::ChooseRight(const Visitor& visitor) const {
+  const wire::Hello& hello = visitor.hello;
+  const std::string path = hello.path + '/';
+  for (const bool write : {!hello.read_only, false}) {
+    // An old mount cannot map root.
+    for (const bool squashed : {false, hello.version > wire::kOldestProtocolVersion}) {
+      for (size_t end = 0; end != path.npos; end = path.find('/', end + 1)) {
+        Right right{"", path.substr(0, end), squashed, write};
+        if (end > 0 || squashed)
+          right.key =
+              auth::FileSystemRight(hello.name) + right.subtree + (squashed ? ",root_squash" : "");
+        if (Allows(visitor, right.key, false).ok() && Allows(visitor, right.key, write).ok())
+          return right;
+      }
+    }
+  }
+  return std::nullopt;
 }
 
 void Coordinator::Attach(LinkId id) {
@@ -142,13 +161,15 @@ void Coordinator::Attach(LinkId id) {
   const wire::Hello& hello = visitor.hello;
   // The users are gone for a moment if the default store has opened anew since the Refresh.
   if (!parts_.host.group().serves()) return Refuse(id, kElsewhere, "the member is being repaired");
-  if (!Allows(visitor, /*write=*/false).ok()) {
+  const std::optional<Right> right = ChooseRight(visitor);
+  if (!right) {
     return Refuse(id, kDenied,
                   visitor.caller.name.empty()
                       ? "the cluster has users; give --user, or a certificate with --cert"
                       : "the user " + Quoted(visitor.caller.name) +
                             " needs a role with read or readwrite on the key " +
-                            Quoted(auth::FileSystemRight(hello.name)));
+                            Quoted(auth::FileSystemRight(hello.name)) +
+                            (hello.path.empty() ? "" : ", or on that of the subtree"));
   }
   const placement::StoreRecord* record = parts_.host.stores().Find(hello.name);
   if (record == nullptr || record->kind != kStoreKind) {
@@ -164,14 +185,22 @@ void Coordinator::Attach(LinkId id) {
     return Refuse(id, kElsewhere, "the member has no copy of the file system that serves");
   }
   visitor.group = record->group;
-  visitor.read_only = hello.read_only || !Allows(visitor, /*write=*/true).ok();
+  visitor.right = *right;
   const cmd::Attach attach{.cluster = parts_.host.group().cluster().id().value,
                            .life = hello.identity.cluster,
                            .session = hello.session,
                            .user = visitor.caller.name,
                            .host = hello.host.substr(0, kMaxHostBytes),
                            .lease_seconds = static_cast<uint32_t>(options_.lease.count()),
-                           .read_only = visitor.read_only};
+                           .read_only = !right->write,
+                           .path = hello.path,
+                           .root = hello.root,
+                           .right = right->key,
+                           .subtree = right->subtree,
+                           .squashed = right->squashed};
+  if (attach.extended() && !served->second.machine.head().upgraded())
+    return Refuse(id, kElsewhere,
+                  "a mount of a folder, or with root_squash, needs format version 5");
   served->second.group.replica().Propose(
       EncodeCommand(attach), parts_.executor.Now() + options_.request_timeout,
       lifetime_.Guard([this, id](const Result<std::string>& reply) { Admit(id, reply); }));
@@ -195,7 +224,9 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
                                  .applied = record.applied,
                                  .lease_ms = record.lease_seconds * 1000,
                                  .read_only = record.read_only,
-                                 .ticket = MakeTicket(id, parts_.executor)},
+                                 .ticket = MakeTicket(id, parts_.executor),
+                                 .root = record.root,
+                                 .squashed = record.squashed},
                    Tenant{visitor.group, head.floor});
   parts_.port.Call(&PortSide::SetInlining, id, served.inlining);
   served.links[session] = id;
@@ -299,7 +330,7 @@ void Coordinator::UpdateSpace(Served& served) {
   const bool tell_inlining = std::exchange(served.inlining, inlining) != inlining;
   if (!tell_space && !tell_inlining) return;
   for (const auto& [session, id] : served.links) {
-    if (tell_space) FindLink(id)->Send(wire::Alive{0, space});
+    if (tell_space) FindLink(id)->SendAlive();
     if (tell_inlining) parts_.port.Call(&PortSide::SetInlining, id, inlining);
   }
 }
@@ -315,7 +346,9 @@ void Coordinator::Tick() {
     if (visitor.caller.name.empty())
       frontend::Strangers::Note(visitor.hello.name, visitor.peer, visitor.certificate);
     visitor.link->Tick();
-    if (Allows(visitor, false).ok() && (visitor.read_only || Allows(visitor, true).ok())) continue;
+    const std::optional<Right> right = ChooseRight(visitor);
+    if (right && right->key == visitor.right.key && (right->write || !visitor.right.write))
+      continue;
     visitor.link->End(wire::Farewell::Cause::kElsewhere, "the user's permissions have changed");
   }
 }

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -62,12 +63,19 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
     wire::Space space = {};
     Inlining inlining = Inlining::kSmall;
   };
+  // What lets a user in, as in cmd::Attach.
+  struct Right {
+    std::string key{};
+    std::string subtree{};
+    bool squashed = false;
+    bool write = false;
+  };
   // A mount, from its Hello on.
   struct Visitor {
     wire::Hello hello;
     auth::Caller caller;
     std::string certificate, peer;
-    bool read_only = false;
+    Right right = {};
     GroupId group = {};
     std::unique_ptr<SessionLink> link = {};  // null until it is admitted
   };
@@ -91,7 +99,9 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
   void Admit(LinkId id, const Result<std::string>& reply);
   void Refuse(LinkId id, wire::Farewell::Cause cause, std::string message);
   // Ok also while there are no users.
-  Status Allows(const Visitor& visitor, bool write) const;
+  Status Allows(const Visitor& visitor, const std::string& right, bool write) const;
+  // The best that the user has for this mount.
+  std::optional<Right> ChooseRight(const Visitor& visitor) const;
 
   SessionLink* FindLink(LinkId id);
   void OnEvents(Served& served, std::span<const Event> events);

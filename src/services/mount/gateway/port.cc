@@ -20,6 +20,7 @@ bool IsControlRequest(const wire::Frame& frame) {
          std::holds_alternative<wire::Release>(frame) ||
          std::holds_alternative<wire::List>(frame) || std::holds_alternative<wire::Probe>(frame) ||
          std::holds_alternative<wire::Goodbye>(frame) ||
+         std::holds_alternative<wire::Seek>(frame) ||
          std::holds_alternative<wire::Inspect>(frame) ||
          std::holds_alternative<wire::Flushed>(frame);
 }

@@ -29,6 +29,8 @@ SessionLink::SessionLink(const Parts& parts, LinkId id, SessionId session)
       id_(id),
       session_(session),
       link_(parts.machine.sessions().at(session).link),
+      root_(parts.machine.sessions().at(session).root),
+      subtree_(parts.machine.sessions().at(session).subtree),
       confirmed_(parts.machine.sessions().at(session).applied),
       propose_(parts.executor, [this] { ProposeSteps(); }),
       repeat_(parts.executor) {
@@ -76,6 +78,42 @@ void SessionLink::Send(wire::Frame frame) {
   if (!ended_) parts_.port.Call(&PortSide::Send, id_, std::move(frame));
 }
 
+std::vector<Ino> SessionLink::FullSubtrees() const {
+  const std::set<Ino>& full = parts_.machine.full_subtrees();
+  if (subtree_ == Ino()) return {full.begin(), full.end()};
+  return full.contains(subtree_) ? std::vector{subtree_} : std::vector<Ino>();
+}
+
+void SessionLink::SendAlive(uint64_t call) {
+  wire::Space space = parts_.space;
+  space.upgraded = !is_old() && parts_.machine.head().upgraded();
+  space.full_subtrees = told_full_ = FullSubtrees();
+  if (const auto own = parts_.machine.subtrees().find(subtree_);
+      own != parts_.machine.subtrees().end()) {
+    const Subtree& subtree = own->second;
+    if (subtree.quota > 0)
+      space.free_bytes =
+          std::min(space.free_bytes, subtree.full() ? 0 : subtree.quota - subtree.used_bytes);
+    space.total_bytes = subtree.used_bytes + space.free_bytes;
+    space.inodes = subtree.inodes;
+  }
+  Send(wire::Alive{call, std::move(space)});
+}
+
+std::optional<Inode> SessionLink::FindInode(Ino ino, uint64_t snapshot) {
+  Node node;
+  const Result<bool> found =
+      View(parts_.store, snapshot).Get(KeyOf(Table::kNodes, ino.value), &node);
+  if (!found.ok()) Fail(found.status());
+  return found.ok() && *found ? std::optional(std::move(node.inode)) : std::nullopt;
+}
+
+bool SessionLink::Reaches(Ino ino, uint64_t snapshot) {
+  // An old mount would move files between subtrees, so it stays outside.
+  if (subtree_ == Ino() && (!is_old() || parts_.machine.subtrees().empty())) return true;
+  return FindInode(ino, snapshot).value_or(Inode()).subtree == subtree_;
+}
+
 void SessionLink::End(Cause cause, std::string message) {
   if (std::exchange(ended_, true)) return;
   parts_.port.Call(&PortSide::End, id_, wire::Farewell{cause, std::move(message)});
@@ -91,7 +129,7 @@ void SessionLink::Serve(const wire::Frame& request, bool stuck) {
                   std::is_same_v<T, wire::Release> || std::is_same_v<T, wire::List> ||
                   std::is_same_v<T, wire::Probe> || std::is_same_v<T, wire::Goodbye> ||
                   std::is_same_v<T, wire::Confirmed> || std::is_same_v<T, wire::Inspect> ||
-                  std::is_same_v<T, wire::Flushed>) {
+                  std::is_same_v<T, wire::Flushed> || std::is_same_v<T, wire::Seek>) {
       Do(frame);
     }
   };
@@ -111,14 +149,14 @@ void SessionLink::AskForLease(const wire::KeepAlive& keep_alive) {
                            lifetime_.Guard([this, keep_alive](const Result<std::string>& answer) {
                              if (!answer.ok()) return Fail(answer.status());
                              if (lease::DecodeKeepAliveAnswer(*answer).value_or(0) > 0) {
-                               return Send(wire::Alive{keep_alive.call, parts_.space});
+                               return SendAlive(keep_alive.call);
                              }
                              Queue(op::Renew(), [this, keep_alive] { OnRenewed(keep_alive); });
                            }));
 }
 
 void SessionLink::OnRenewed(const wire::KeepAlive& keep_alive) {
-  if (parts_.machine.sessions().at(session_).returning) return Send(wire::Alive{0, parts_.space});
+  if (parts_.machine.sessions().at(session_).returning) return SendAlive();
   AskForLease(keep_alive);
 }
 
@@ -133,8 +171,13 @@ void SessionLink::TakeBlocked() {
 }
 
 void SessionLink::Do(const wire::LockRequest& request) {
-  for (const wire::LockRequest::Lock& lock : request.locks)
-    Queue(op::LockRequest{lock.id, lock.mode});
+  for (const wire::LockRequest::Lock& lock : request.locks) {
+    if (is_old() && !Reaches(lock.id.ino, 0)) {
+      Send(wire::Granted{.id = lock.id, .gone = true});
+    } else {
+      Queue(op::LockRequest{lock.id, lock.mode});
+    }
+  }
 }
 
 void SessionLink::Do(const wire::Release& release) {
@@ -146,6 +189,9 @@ void SessionLink::Do(const wire::Release& release) {
     }
     Queue(op::Release{lock.id, lock.grant, lock.keep});
   }
+  for (const auto& [directory, file] : release.offers) {
+    if (parts_.machine.head().upgraded()) Queue(op::Offer{directory, file});
+  }
   const wire::Released released{release.call};
   if (release.locks.empty()) return Send(released);
   control_.back().applied = [this, released] { Send(released); };
@@ -155,6 +201,7 @@ void SessionLink::Do(const wire::List& list, wire::Listed listed) {
   if (list.directory == wire::kSnapshotsIno) return ListSnapshots(list.call);
   if (IsRemoved(list.snapshot)) return Send(wire::Listed{.call = list.call, .gone = true});
   listed.call = list.call;
+  if (!Reaches(list.directory, list.snapshot)) return Send(std::move(listed));
   bool whole = true;
   const std::string end = EntryKey(list.directory, std::string(kMaxNameBytes + 1, '\xff'));
   const auto add = [&](std::string_view key, std::string_view value) {
@@ -172,6 +219,16 @@ void SessionLink::Do(const wire::List& list, wire::Listed listed) {
   next.from = NameIn(**rest);
   next.limit = std::min(2 * list.limit, wire::kMaxListed / 2);
   parts_.executor.Post(lifetime_.Guard([this, next, listed] { Do(next, listed); }));
+}
+
+void SessionLink::Do(const wire::Seek& seek) {
+  const bool visible = !IsRemoved(seek.snapshot) && Reaches(seek.ino, seek.snapshot);
+  const std::optional<Inode> inode = visible ? FindInode(seek.ino, seek.snapshot) : std::nullopt;
+  if (!inode) return Send(wire::Sought{.call = seek.call, .gone = true});
+  uint64_t offset = seek.offset;
+  const Result<bool> done = SeekInFile(parts_.store, seek.snapshot, seek.ino, seek.hole, &offset);
+  if (!done.ok()) return Fail(done.status());
+  Send(wire::Sought{.call = seek.call, .offset = offset, .more = !*done, .stored = inode->stored});
 }
 
 void SessionLink::Do(const wire::Probe& probe) {
@@ -196,6 +253,8 @@ void SessionLink::Do(const wire::Confirmed& confirmed) {
 }
 
 void SessionLink::Submit(op::Batch batch, size_t weight) {
+  if (!parts_.machine.head().upgraded() && std::ranges::any_of(batch.items, IsExtended))
+    return End(Cause::kElsewhere, "the mount has sent a change that needs format version 5");
   parts_.stats.items += batch.items.size();
   parts_.stats.inline_bytes += batch.inline_data.size() - batch.cipher_head().size();
   for (const Item& item : batch.items) parts_.stats.written_bytes += DataBytes(item);
@@ -213,6 +272,8 @@ void SessionLink::Locate(const wire::Read& read, bool fresh) {
     return parts_.port.Call(&PortSide::Fetch, id_, read.call,
                             Status(StatusCode::kNotFound, "the snapshot was removed"));
   }
+  if (!Reaches(read.ino, read.snapshot))
+    return parts_.port.Call(&PortSide::Fetch, id_, read.call, std::vector<Source>());
   parts_.stats.read_bytes += read.length;
   parts_.port.Call(&PortSide::Fetch, id_, read.call,
                    FindSources(parts_.store, read.ino, read.offset, read.length, read.snapshot));
@@ -298,6 +359,7 @@ void SessionLink::OnEvent(const Event& event) {
 void SessionLink::OnStep() {
   const auto session = parts_.machine.sessions().find(session_);
   if (session == parts_.machine.sessions().end()) return;
+  if (told_full_ != FullSubtrees()) SendAlive();
   if (session->second.applied > confirmed_) {
     confirmed_ = session->second.applied;
     Send(wire::Confirmed{confirmed_});
@@ -344,6 +406,7 @@ void SessionLink::Revoke(LockId id, uint64_t grant, LockMode keep) {
 }
 
 void SessionLink::Tick() {
+  if (told_full_ != FullSubtrees()) SendAlive();
   const auto is_ignored = [this](const auto& each) {
     return parts_.executor.Now() - each.second.since >= parts_.options.revoke_limit;
   };

@@ -75,6 +75,7 @@ class SessionLink {
   void Locate(const wire::Read& read, bool fresh);
   void OnEvent(const Event& event);
   void Send(wire::Frame frame);
+  void SendAlive(uint64_t call = 0);
   void End(wire::Farewell::Cause cause, std::string message);
   // Call it about once a second.
   void Tick();
@@ -105,6 +106,12 @@ class SessionLink {
   void Do(const wire::Probe& probe);
   void Do(const wire::Goodbye& goodbye);
   void Do(const wire::Confirmed& confirmed);
+  void Do(const wire::Seek& seek);
+  // Whether the mount may see the inode. A failure of the store also ends the link.
+  bool Reaches(Ino ino, uint64_t snapshot);
+  std::optional<Inode> FindInode(Ino ino, uint64_t snapshot);
+  std::vector<Ino> FullSubtrees() const;
+  bool is_old() const { return parts_.version == wire::kOldestProtocolVersion; }
 
   void Do(const wire::Inspect& inspect);
   void Do(const wire::Flushed& flushed);
@@ -135,7 +142,9 @@ class SessionLink {
   const Parts parts_;
   const LinkId id_;
   const SessionId session_;
-  const uint64_t link_;  // as the session's record counts them
+  const uint64_t link_;       // as the session's record counts them
+  const Ino root_, subtree_;  // the session's
+  std::vector<Ino> told_full_;
   uint64_t confirmed_;
   uint64_t last_step_ = 0;
   // Locks do not wait behind a long journal.

@@ -25,8 +25,10 @@ void SessionLink::ListSnapshots(uint64_t call) {
     if (!fresh.ok()) return Fail(fresh);
     static_assert(kMaxSnapshots <= wire::kMaxListed);
     wire::Listed listed{call};
-    for (const auto& [number, snapshot] : parts_.machine.snapshots().all())
-      listed.entries.emplace_back(snapshot.name, Entry{Ino(number), FileType::kDirectory});
+    for (const auto& [number, snapshot] : parts_.machine.snapshots().all()) {
+      if (root_ == kRootIno || FindInode(root_, number))
+        listed.entries.emplace_back(snapshot.name, Entry{Ino(number), FileType::kDirectory});
+    }
     std::ranges::sort(listed.entries, {}, &std::pair<std::string, Entry>::first);
     Send(std::move(listed));
   }));
@@ -34,7 +36,9 @@ void SessionLink::ListSnapshots(uint64_t call) {
 
 void SessionLink::Do(const wire::Inspect& inspect) {
   wire::Inspected answer{.call = inspect.call, .gone = true};
-  if (inspect.snapshot == 0 || IsRemoved(inspect.snapshot)) return Send(std::move(answer));
+  if (inspect.snapshot == 0 || IsRemoved(inspect.snapshot) ||
+      !Reaches(inspect.ino, inspect.snapshot))
+    return Send(std::move(answer));
   const View view(parts_.store, inspect.snapshot);
   Node node;
   Result<bool> found = view.Get(KeyOf(Table::kNodes, inspect.ino.value), &node);
@@ -50,7 +54,7 @@ void SessionLink::AskForJournal() {
   const Session& session = parts_.machine.sessions().at(session_);
   const uint64_t number = parts_.machine.head().flushes;
   if (session.read_only || session.flushed >= number) return;
-  if (parts_.version > wire::kOldestProtocolVersion) return Send(wire::Flush{number});
+  if (!is_old()) return Send(wire::Flush{number});
   parts_.executor.Schedule(
       parts_.executor.Now() + kOldMountsFlushWithin,
       lifetime_.Guard([this, number] { Queue(batches_, {op::Flushed{number}}); }));

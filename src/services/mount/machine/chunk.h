@@ -10,6 +10,8 @@
 namespace cairn::mount {
 
 inline constexpr uint32_t kChunkBytes = 1 << 20;
+// Smaller holes may be filled with zeros, and SEEK_HOLE does not report them.
+inline constexpr uint32_t kLeastHoleBytes = 4096;
 // The cleaner rewrites an untidy chunk when it is quiet, and a shredded one at once.
 inline constexpr size_t kUntidySeams = 64;
 inline constexpr size_t kShreddedSeams = 512;

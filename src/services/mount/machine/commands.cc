@@ -16,6 +16,7 @@ void Fields(auto& io, Is<Probe> auto& v) { io(v.session); }
 void Fields(auto&, Is<Renew> auto&) {}
 void Fields(auto&, Is<Goodbye> auto&) {}
 void Fields(auto& io, Is<Take> auto& v) { io(v.id); }
+void Fields(auto& io, Is<Offer> auto& v) { io(v.directory, v.file); }
 void Fields(auto& io, Is<Flushed> auto& v) { io(v.number); }
 
 std::string_view Batch::cipher_head() const {
@@ -27,11 +28,15 @@ std::string_view Batch::cipher_head() const {
 }  // namespace op
 
 namespace cmd {
-void Fields(auto& io, Is<Open> auto& v) { io(v.cluster, v.life, codec::Fixed(v.time)); }
+void Fields(auto& io, Is<Open> auto& v) {
+  io(v.cluster, v.life, codec::Fixed(v.time));
+  io.Tail(v.upgraded, v.upgraded);
+}
 void Fields(auto&, Is<Suspend> auto&) {}
 void Fields(auto& io, Is<Announce> auto& v) { io(v.member, v.urls); }
 void Fields(auto& io, Is<Attach> auto& v) {
   io(v.cluster, v.life, v.session, v.user, v.host, v.lease_seconds, v.read_only);
+  io.Tail(v.extended(), v.path, v.root, v.right, v.subtree, v.squashed);
 }
 void Fields(auto& io, Is<Step> auto& v) { io(v.session, v.link, v.number, v.ops); }
 void Fields(auto& io, Is<Evict> auto& v) { io(v.session); }
@@ -46,6 +51,10 @@ void Fields(auto& io, Is<TakeSnapshot> auto& v) { io(v.name, v.time, v.scheduled
 void Fields(auto& io, Is<RemoveSnapshot> auto& v) { io(v.number, v.rule); }
 void Fields(auto& io, Is<SetSchedule> auto& v) { io(v.keep, v.every_seconds); }
 void Fields(auto&, Is<Prune> auto&) {}
+void Fields(auto& io, Is<MakeSubtree> auto& v) {
+  io(v.path, v.quota, v.mode, v.uid, v.gid, codec::Fixed(v.time));
+}
+void Fields(auto& io, Is<SetQuota> auto& v) { io(v.path, v.quota); }
 }  // namespace cmd
 
 namespace {
@@ -85,6 +94,9 @@ struct Soundness {
     return attach.cluster != 0 && attach.lease_seconds != 0;
   }
   bool operator()(const cmd::TakeSnapshot& take) const { return IsValidName(take.name); }
+  bool operator()(const cmd::MakeSubtree& make) const {
+    return !make.path.empty() && NormalPath(make.path) == make.path;
+  }
   bool operator()(const cmd::Step& step) const {
     return std::ranges::all_of(step.ops, [this](const Op& op) { return std::visit(*this, op); });
   }

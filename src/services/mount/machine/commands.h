@@ -65,11 +65,16 @@ struct Take {
 struct Flushed {
   uint64_t number = 0;
 };
+// Needs version::kFifth. Sessions that got the directory in this entry get the file too, if it is free.
+struct Offer {
+  Ino directory{};
+  Ino file{};
+};
 
 }  // namespace op
 
 using Op = std::variant<op::Batch, op::LockRequest, op::Release, op::Probe, op::Renew, op::Goodbye,
-                        op::Take, op::Flushed>;
+                        op::Take, op::Flushed, op::Offer>;
 
 namespace cmd {
 
@@ -79,6 +84,7 @@ struct Open {
   uint64_t cluster = 0;
   uint64_t life = 0;
   Timestamp time = 0;
+  bool upgraded = false;  // needs version::kFifth; a new file system then needs no Upgrade
 };
 // For `cairn recover`: it must open again.
 struct Suspend {};
@@ -87,7 +93,7 @@ struct Announce {
   std::string urls{};  // with commas; empty: it has no gateway
 };
 // Begins a link. The reply is the session's number, as a varint. Unavailable: the file system is not
-// open. NotFound: it has another life. Aborted: the session has ended or is evicted.
+// open. NotFound: it has another life, or no such folder within the right. Aborted: the session has ended or is evicted.
 // PermissionDenied: it is another user's.
 struct Attach {
   uint64_t cluster = 0;
@@ -97,6 +103,14 @@ struct Attach {
   std::string host{};
   uint32_t lease_seconds = 0;
   bool read_only = false;
+  // These need version::kFifth.
+  std::string path{};  // as in wire::Hello
+  Ino root{};
+  std::string right{};    // the key that lets the user in; empty: that of the whole file system
+  std::string subtree{};  // the path in that key
+  bool squashed = false;
+
+  bool extended() const { return !path.empty() || !right.empty(); }
 };
 // A link numbers its steps from 1, and each is applied once. OutOfRange: an earlier one is missing.
 // Aborted: the link is not the session's last, or the session is over.
@@ -173,6 +187,8 @@ struct Fill {
     Ino ino{};
     Inode inode{};
     Xattrs xattrs{};
+    std::string subtree{};  // not empty: it is the top of the subtree with this path
+    uint64_t quota = 0;
   };
   struct Range {
     Ino ino{};
@@ -192,13 +208,31 @@ struct Fill {
   uint64_t life = 0;
 };
 
+// ---- Subtrees. These need version::kFifth.
+
+// Makes a new folder that is a subtree. It gets the parent's lock through a short session of its own.
+// OutOfRange: a mount still has that lock, so repeat the command.
+struct MakeSubtree {
+  std::string path{};
+  uint64_t quota = 0;
+  uint32_t mode = 0;
+  uint32_t uid = 0;
+  uint32_t gid = 0;
+  Timestamp time = 0;
+};
+struct SetQuota {
+  std::string path{};
+  uint64_t quota = 0;
+};
+
 }  // namespace cmd
 
 // A command's number in the log is its place here, and so is an Op's. New ones go to the end.
 using Command =
     std::variant<cmd::Open, cmd::Suspend, cmd::Announce, cmd::Attach, cmd::Step, cmd::Evict,
                  cmd::Sweep, cmd::Forget, cmd::Reap, cmd::Relocate, cmd::Upgrade, cmd::Flush,
-                 cmd::TakeSnapshot, cmd::RemoveSnapshot, cmd::SetSchedule, cmd::Prune, cmd::Fill>;
+                 cmd::TakeSnapshot, cmd::RemoveSnapshot, cmd::SetSchedule, cmd::Prune, cmd::Fill,
+                 cmd::MakeSubtree, cmd::SetQuota>;
 
 // For Replica::Propose.
 std::string EncodeCommand(const Command& command);

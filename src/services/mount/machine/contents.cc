@@ -14,6 +14,8 @@ constexpr uint64_t kFewChunks = 8;
 // Up to this size inline data grows with its file, so that a log of short lines has few pieces.
 constexpr size_t kGrowingInlineBytes = 4096;
 constexpr size_t kMaxUnsavedSegments = 1024;
+// Zeros count as inline data. Beyond this much of that, the cleaner is behind.
+constexpr uint64_t kInlineBytesForZeros = 64 << 20;
 
 }  // namespace
 
@@ -98,6 +100,24 @@ void Contents::Write(Ino ino, uint64_t offset, uint32_t length) {
     }
     offset += end - start;
     length -= end - start;
+  }
+}
+
+void Contents::FillSmallHoles(Ino ino, uint64_t index) {
+  constexpr size_t kMaxRuns = kChunkBytes / kLeastHoleBytes;
+  Draft& draft = ChangeChunk(ino, index);
+  if (draft.pieces.size() <= kMaxRuns || metadata_.counts().inline_bytes > kInlineBytesForZeros ||
+      draft.pieces.size() - CountSeams(draft.pieces) <= kMaxRuns)
+    return;
+  // So many holes cannot all be large. The small ones share a record.
+  const uint64_t zeros = ++metadata_.head().last_number;
+  metadata_.Put(KeyOf(Table::kInlineData, ino.value, index, zeros),
+                std::string(kLeastHoleBytes, '\0'), /*fresh=*/true);
+  for (const Piece& piece : std::exchange(draft.pieces, {})) {
+    const uint32_t hole = draft.pieces.empty() ? 0 : piece.start - draft.pieces.back().end();
+    if (hole > 0 && hole < kLeastHoleBytes)
+      Place(draft, {piece.start - hole, hole, true, zeros, 0});
+    draft.pieces.push_back(piece);
   }
 }
 

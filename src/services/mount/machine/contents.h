@@ -36,6 +36,8 @@ class Contents {
   void SetCipherHead(std::string_view head) { cipher_head_ = head; }
   void EndPayload();
   void Write(Ino ino, uint64_t offset, uint32_t length);
+  // If the chunk has very many holes, the small ones get zeros. The cleaner can then join its pieces.
+  void FillSmallHoles(Ino ino, uint64_t index);
   void Move(const cmd::Relocate::Moves& moves);
 
   // Makes a hole. If that covers more than a few chunks, those are left for Continue.

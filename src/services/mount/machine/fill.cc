@@ -56,6 +56,12 @@ void AddCopiedName(MachineTables& tables, const cmd::Fill::Name& name) {
       node.inode.size = 0;
       node.inode.parent = name.parent;
     }
+    node.inode.subtree =
+        name.ino == kRootIno ? Ino() : tables.nodes.Find(name.parent)->inode.subtree;
+    if (!name.subtree.empty() && directory) {
+      node.inode.subtree = name.ino;
+      tables.metadata.ChangeSubtree(name.ino) = {name.subtree, name.quota};
+    }
     tables.nodes.Add(name.ino, std::move(node));
     if (!name.xattrs.empty())
       tables.metadata.Put(KeyOf(Table::kXattrs, name.ino.value), name.xattrs);

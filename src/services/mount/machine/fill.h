@@ -9,7 +9,9 @@
 namespace cairn::mount {
 
 namespace cmd {
-void Fields(auto& io, Is<Fill::Name> auto& v) { io(v.parent, v.name, v.ino, v.inode, v.xattrs); }
+void Fields(auto& io, Is<Fill::Name> auto& v) {
+  io(v.parent, v.name, v.ino, v.inode, v.xattrs, v.subtree, v.quota);
+}
 void Fields(auto& io, Is<Fill::Range> auto& v) { io(v.ino, v.offset, v.length, v.cipher_head); }
 void Fields(auto& io, Is<Fill> auto& v) {
   io(v.number, v.cursor, v.names, v.ranges, v.segments, v.inline_ranges, v.inline_data, v.cluster,

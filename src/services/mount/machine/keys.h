@@ -16,6 +16,7 @@ enum class Table : char {
   kInlineData = 'b',  // inode, chunk, number
   kChunks = 'c',      // inode, chunk
   kEntries = 'd',     // directory, and then the name
+  kSubtrees = 'e',    // the inode of its top
   kFileLocks = 'f',   // inode
   kGateways = 'g',    // member
   kHead = 'h',

@@ -45,7 +45,7 @@ void AddWaiter(LockState& lock, const Holder& waiter) {
 
 }  // namespace
 
-Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
+Result<SessionId> Locks::Attach(const cmd::Attach& attach, Ino root) {
   Head& head = metadata_.head();
   const auto refuse = [](StatusCode code, const char* why) {
     return Status(code, Reason::kOther, why);
@@ -65,6 +65,8 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
     id = SessionId(++head.last_session);
     metadata_.ChangeSession(id).lapsed = true;
     metadata_.ChangeSession(id).flushed = head.flushes;
+    metadata_.ChangeSession(id).root = root;
+    if (root != kRootIno) metadata_.ChangeSession(id).subtree = nodes_.Find(root)->inode.subtree;
   }
   const auto found = metadata_.sessions().find(id);
   if (found == metadata_.sessions().end() || found->second.evicted) {
@@ -72,7 +74,8 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
   }
   // Without users a session has none, and it outlasts their being switched on or off.
   const std::string& owner = found->second.user;
-  if (!owner.empty() && !attach.user.empty() && owner != attach.user) {
+  if ((!owner.empty() && !attach.user.empty() && owner != attach.user) ||
+      found->second.root != root) {
     return refuse(StatusCode::kPermissionDenied, "the session belongs to another user");
   }
   Session& session = metadata_.ChangeSession(id);
@@ -80,6 +83,8 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
   if (session.link == 0) session.lease_seconds = attach.lease_seconds;
   session.host = attach.host;
   session.read_only = attach.read_only;
+  session.right = attach.right;
+  session.squashed = attach.squashed;
   ++session.link;
   session.step = 0;
   Renew(id);
@@ -116,7 +121,7 @@ SessionId Locks::OwnerOfLease(int64_t lease) {
 
 void Locks::Lapse(SessionId id) {
   Session& session = metadata_.ChangeSession(id);
-  if (session.evicted) return End(id);
+  if (session.evicted || session.is_operator()) return End(id);
   metadata_.Note(lessor_.Remove(metadata_.raw(), LeaseOf(id, session)).status());
   session.lapsed = true;
   session.returning = false;
@@ -160,7 +165,7 @@ void Locks::RequestLock(SessionId session, const op::LockRequest& request) {
     return metadata_.Put(TakenKey(session, request.id), *taken);
   }
   Node* node = nodes_.Change(request.id.ino);
-  if (node == nullptr)
+  if (node == nullptr || !metadata_.sessions().at(session).Reaches(node->inode))
     return metadata_.events().push_back({Event::Kind::kGone, session, request.id});
   AddWaiter(node->lock(request.id.part), {session, request.mode});
   Settle(request.id);
@@ -179,6 +184,28 @@ void Locks::Release(SessionId session, const op::Release& release) {
   holder->mode = std::min(holder->mode, release.keep);
   if (holder->mode == LockMode::kNone) holders.erase(holder);
   Settle(release.id);
+}
+
+void Locks::Offer(const op::Offer& offer) {
+  const Node* directory = nodes_.Find(offer.directory);
+  Node* file = nodes_.Find(offer.file);
+  if (directory == nullptr || file == nullptr || file->inode.links == 0 ||
+      file->inode.subtree != directory->inode.subtree || !file->content.waiters.empty())
+    return;
+  std::vector<Holder> heirs;
+  for (const Event& event : metadata_.events()) {
+    if (event.kind == Event::Kind::kGranted && event.lock == LockId{offer.directory} &&
+        metadata_.IsAlive(event.session))
+      heirs.push_back({event.session, event.mode});
+  }
+  for (const Holder& heir : heirs) {
+    const Session& session = metadata_.sessions().at(heir.session);
+    const auto is_in_way = [&](const Holder& holder) { return StandsInWay(holder, heir); };
+    if (session.lapsed || session.taken > 0 || Holds(file->content, heir.session, heir.mode) ||
+        std::ranges::any_of(file->content.holders, is_in_way))
+      continue;
+    RequestLock(heir.session, {{offer.file}, heir.mode});
+  }
 }
 
 bool Locks::ClearWay(LockId id, LockState& lock, const Holder& waiter, bool takes) {

@@ -27,7 +27,7 @@ class Locks {
   // ---- Sessions. These must exist, except for Probe.
 
   // Errors are those of cmd::Attach.
-  Result<SessionId> Attach(const cmd::Attach& attach);
+  Result<SessionId> Attach(const cmd::Attach& attach, Ino root = kRootIno);
   void Renew(SessionId id);
   void Lapse(SessionId id);
   void Probe(SessionId id);
@@ -40,6 +40,7 @@ class Locks {
   void RequestLock(SessionId session, const op::LockRequest& request);
   void Release(SessionId session, const op::Release& release);
   void Take(SessionId session, LockId id);
+  void Offer(const op::Offer& offer);
   // For an item. kDone also if the lock was not taken. After kWaits, an event kResend follows.
   enum class Regain : uint8_t { kDone, kWaits, kChanged };
   Regain RegainIfTaken(SessionId session, LockId id);

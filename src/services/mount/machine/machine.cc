@@ -8,6 +8,7 @@
 
 #include "src/base/mutation.h"
 #include "src/services/mount/machine/fill.h"
+#include "src/services/mount/machine/subtrees.h"
 #include "src/store/auth/rights.h"
 #include "src/store/lease/entries.h"
 #include "src/store/lease/lessor.h"
@@ -101,7 +102,8 @@ bool Machine::IsRevoked(const Session& session) const {
   const auth::Directory* const users = directory_ != nullptr ? directory_->cluster() : nullptr;
   if (users == nullptr) return false;
   const auth::Caller caller{session.user};
-  const mvcc::KeyRange key{auth::kOwnFileSystem, {}};
+  const mvcc::KeyRange key{
+      session.right.empty() ? auth::kOwnFileSystem : std::string_view(session.right), {}};
   return !users->MayRead(caller, key).ok() ||
          (!session.read_only && !users->MayWrite(caller, key).ok());
 }
@@ -142,6 +144,7 @@ Result<std::string> Machine::Do(const cmd::Open& open) {
   if (now.cluster == open.cluster) return std::string();
   if (now.incomplete()) return NotOpen();
   if (now.life == 0) {
+    if (open.upgraded) now.counted = UINT64_MAX;
     // As in a new tmpfs, everybody can begin to work.
     tables_.nodes.Add(kRootIno, {{.mode = ModeOf(FileType::kDirectory, 01777),
                                   .links = 2,
@@ -178,7 +181,9 @@ Result<std::string> Machine::Do(const cmd::Announce& announce) {
 }
 
 Result<std::string> Machine::Do(const cmd::Attach& attach) {
-  const Result<SessionId> session = tables_.locks.Attach(attach);
+  const Result<Ino> root = FindMountRoot(tables_, attach);
+  if (!root.ok()) return root.status();
+  const Result<SessionId> session = tables_.locks.Attach(attach, *root);
   if (!session.ok()) return session.status();
   std::string reply;
   WireWriter(&reply).Varint(session->value);
@@ -268,6 +273,17 @@ Result<std::string> Machine::Do(const cmd::Upgrade&) {
                });
   metadata.Note(rest.status());
   now.counted = rest.ok() && *rest ? NumberIn(**rest, 0) : UINT64_MAX;
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::MakeSubtree& make) {
+  if (head().cluster == 0 || !head().upgraded()) return NotOpen();
+  if (Status s = MakeSubtree(tables_, make); !s.ok()) return s;
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::SetQuota& set) {
+  if (Status s = SetSubtreeQuota(tables_.metadata, set); !s.ok()) return s;
   return std::string();
 }
 

@@ -40,6 +40,8 @@ class Machine final : public apply::KindApplier {
   // By member: its URLs, with commas. They are empty if it has no gateway.
   const std::map<uint64_t, std::string>& gateways() const { return tables_.metadata.gateways(); }
   const Snapshots& snapshots() const { return tables_.snapshots; }
+  const std::map<Ino, Subtree>& subtrees() const { return tables_.metadata.subtrees(); }
+  const std::set<Ino>& full_subtrees() const { return tables_.metadata.full_subtrees(); }
   bool IsOpenIn(ClusterId cluster) const { return head().cluster == cluster.value; }
 
  private:
@@ -66,6 +68,8 @@ class Machine final : public apply::KindApplier {
   Result<std::string> Do(const cmd::SetSchedule& set);
   Result<std::string> Do(const cmd::Prune& prune);
   Result<std::string> Do(const cmd::Fill& fill);
+  Result<std::string> Do(const cmd::MakeSubtree& make);
+  Result<std::string> Do(const cmd::SetQuota& set);
 
   bool IsRevoked(const Session& session) const;
 

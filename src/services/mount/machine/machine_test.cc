@@ -238,6 +238,97 @@ TEST_F(MachineTest, WaitersAreServedInOrderAndOnlyTheLastGrantCanBeReleased) {
   EXPECT_EQ(counts().queues, 0u);
 }
 
+TEST_F(MachineTest, AnOfferedFileGoesWithItsDirectoryIfItIsFree) {
+  Mount a = Attach(), b = Attach();
+  const Ino free = MakeFile(a, "free"), kept = MakeFile(a, "kept");
+  RequestLock(b, kRoot, kShared);
+  EXPECT_EQ(Step(a, {op::Release{{free}, kBirthGrant, kShared},
+                     op::Release{kRoot, grants_[a.session], kShared}, op::Offer{kRootIno, free},
+                     op::Offer{kRootIno, kept}}),
+            OkStatus());
+  EXPECT_THAT(Heard(), ElementsAre("1 revoke shared", "2 granted shared", "2 granted shared"));
+}
+
+TEST_F(MachineTest, ASubtreeWaitsForItsParentAndConfinesItsSessions) {
+  EXPECT_EQ(Run(cmd::Upgrade()), OkStatus());
+  Mount a = Attach();
+  const Ino outside = MakeFile(a, "f");
+  const cmd::MakeSubtree make{"/anna", 1000};
+  EXPECT_EQ(Run(make).code(), StatusCode::kOutOfRange);
+  Release(a, kRoot, grants_[a.session], kNone);
+  EXPECT_EQ(Run(make), OkStatus());
+  EXPECT_EQ(Run(cmd::MakeSubtree{"/f"}).code(), StatusCode::kAlreadyExists);
+  EXPECT_EQ(Run(cmd::MakeSubtree{"/anna/in"}).code(), StatusCode::kFailedPrecondition);
+  EXPECT_EQ(machine().sessions().size(), 1u);
+
+  cmd::Attach attach{.cluster = kCluster,
+                     .session = a.session,
+                     .lease_seconds = 10,
+                     .path = "/anna",
+                     .root = kRootIno,
+                     .subtree = "/anna",
+                     .squashed = true};
+  EXPECT_EQ(Run(attach).code(), StatusCode::kNotFound);
+  attach.root = {};
+  EXPECT_EQ(Run(attach).code(), StatusCode::kPermissionDenied);
+  attach.session = {};
+  ASSERT_EQ(Run(attach), OkStatus());
+  Mount anna{machine().sessions().rbegin()->first, 1};
+  const Ino top = machine().subtrees().begin()->first;
+  Heard();
+  for (const Ino ino : {kRootIno, outside, top}) RequestLock(anna, {ino}, kExclusive);
+  EXPECT_THAT(Heard(), ElementsAre("4 gone", "4 gone", "4 granted exclusive"));
+
+  const Ino file = MakeIno(anna.session, 1);
+  Journal(anna, {item::Make{top, "f", file, 0100644, 5, 5}, item::Write{file, 0, 900}},
+          std::string(900, 'x'));
+  Load();
+  EXPECT_THAT(machine().full_subtrees(), ElementsAre(top));
+  Journal(anna, {item::Punch{file, 0, 800}, item::SetAttributes{.ino = file, .uid = 0}});
+  EXPECT_THAT(machine().full_subtrees(), IsEmpty());
+  EXPECT_THAT(Heard(), ElementsAre("4 ended"));
+}
+
+TEST_F(MachineTest, ScatteredWritesLeaveAChunkThatTheCleanerCanJoin) {
+  EXPECT_EQ(Run(cmd::Upgrade()), OkStatus());
+  Mount a = Attach();
+  const Ino file = MakeFile(a, "f");
+  std::string expected(kChunkBytes, '\0');
+  std::vector<Change> writes;
+  for (uint64_t i = 0; i < 3000; ++i) {
+    const uint64_t offset = i * 7919 % kChunkBytes;
+    writes.emplace_back(item::Write{file, offset, 1});
+    expected[offset] = 'x';
+  }
+  Journal(a, writes, std::string(writes.size(), 'x'), /*inline_data=*/true);
+  EXPECT_EQ(counts().shredded, 1u);
+  EXPECT_EQ(Run(CopyOf(file, 0)), OkStatus());
+  EXPECT_LT(ChunkOf(file, 0).size(), 260u);
+  EXPECT_TRUE(Read(file, 0, kChunkBytes) == expected);
+}
+
+TEST_F(MachineTest, ASeekPassesManyChunksAlsoInASnapshot) {
+  Mount a = Attach();
+  const Ino file = MakeFile(a, "f");
+  constexpr uint64_t kFar = uint64_t{500} * kChunkBytes;
+  Journal(a, {item::Write{file, kFar - 1, 2}}, "ab");
+  EXPECT_EQ(Run(cmd::TakeSnapshot{"s"}), OkStatus());
+  std::vector<Change> writes;
+  for (uint64_t offset = 5000; offset < kFar; offset += kChunkBytes)
+    writes.emplace_back(item::Write{file, offset, 1});
+  Journal(a, writes, std::string(writes.size(), 'x'));
+  const auto seek = [&](uint64_t snapshot, bool hole, uint64_t offset) {
+    while (!SeekInFile(store(), snapshot, file, hole, &offset).value()) continue;
+    return offset;
+  };
+  EXPECT_EQ(seek(0, false, 1), 4096u);
+  EXPECT_EQ(seek(0, true, 1), 1u);
+  EXPECT_EQ(seek(0, true, 4096), 8192u);
+  EXPECT_EQ(seek(1, false, 1), kFar - 4096);
+  EXPECT_EQ(seek(1, true, kFar - 1), kFar + 4096);
+  EXPECT_GT(seek(0, false, kFar + 4096), kMaxFileBytes);
+}
+
 TEST_F(MachineTest, BeforeTheUpgradeALockRequestEndsALapsedSession) {
   Mount a = Attach(), b = Attach();
   MakeFile(a, "f");

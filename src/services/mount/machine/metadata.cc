@@ -12,6 +12,10 @@ Status Metadata::Load() {
   };
   load(Table::kSessions, [this](uint64_t id) { return &sessions_[SessionId(id)]; });
   load(Table::kGateways, [this](uint64_t member) { return &gateways_[member]; });
+  load(Table::kSubtrees, [this](uint64_t top) { return &subtrees_[Ino(top)]; });
+  for (const auto& [top, subtree] : subtrees_) {
+    if (subtree.full()) full_subtrees_.insert(top);
+  }
   return failure();
 }
 
@@ -20,6 +24,18 @@ Status Metadata::End() {
     Put(KeyOf(Table::kSessions, id.value), sessions_.at(id));
   }
   changed_sessions_.clear();
+  for (const Ino top : changed_subtrees_) {
+    const Subtree& subtree = subtrees_.at(top);
+    full_subtrees_.erase(top);
+    if (subtree.full()) full_subtrees_.insert(top);
+    if (subtree.inodes > 0) {
+      Put(KeyOf(Table::kSubtrees, top.value), subtree);
+    } else {
+      Delete(KeyOf(Table::kSubtrees, top.value));
+      subtrees_.erase(top);
+    }
+  }
+  changed_subtrees_.clear();
   if (head_ != written_head_) Put(KeyOf(Table::kHead), head_);
   written_head_ = head_;
   txn_ = nullptr;
@@ -49,6 +65,11 @@ void Metadata::EraseSession(SessionId id) {
 void Metadata::SetGateway(uint64_t member, const std::string& urls) {
   gateways_[member] = urls;
   Put(KeyOf(Table::kGateways, member), urls);
+}
+
+Subtree& Metadata::ChangeSubtree(Ino top) {
+  changed_subtrees_.insert(top);
+  return subtrees_[top];
 }
 
 }  // namespace cairn::mount

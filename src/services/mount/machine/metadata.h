@@ -1,5 +1,5 @@
 // Metadata: the records of a file system as the parts of its state machine share them. The head, the
-// sessions and the gateways are also in memory. Those that an entry changes are written at its end.
+// sessions, subtrees and gateways are also in memory. Those that an entry changes are written at its end.
 #pragma once
 
 #include <cstdint>
@@ -60,6 +60,11 @@ class Metadata : public apply::Records<RecordFormat> {
   const std::map<uint64_t, std::string>& gateways() const { return gateways_; }
   void SetGateway(uint64_t member, const std::string& urls);
 
+  const std::map<Ino, Subtree>& subtrees() const { return subtrees_; }
+  const std::set<Ino>& full_subtrees() const { return full_subtrees_; }
+  // Makes it if there is none.
+  Subtree& ChangeSubtree(Ino top);
+
   std::vector<Event>& events() { return events_; }
 
  private:
@@ -68,6 +73,8 @@ class Metadata : public apply::Records<RecordFormat> {
   std::map<SessionId, Session> sessions_;
   std::set<SessionId> changed_sessions_;
   std::map<uint64_t, std::string> gateways_;
+  std::map<Ino, Subtree> subtrees_;
+  std::set<Ino> changed_subtrees_, full_subtrees_;
   std::vector<Event> events_;
 };
 

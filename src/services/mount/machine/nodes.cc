@@ -28,6 +28,7 @@ Nodes::Cached* Nodes::Load(Ino ino) {
   }
   at->second.stored = MarksOf(at->second.node);
   at->second.stored_bytes = RecordBytes(at->second.node.inode);
+  at->second.stored_data = at->second.node.inode.stored;
   return &at->second;
 }
 
@@ -73,9 +74,7 @@ void Nodes::Save() {
   for (const auto& [ino, cached] : cached_) {
     if (!cached.changed) continue;
     const bool goes = cached.node.inode.links == 0 && !IsHeld(cached.node, metadata_.sessions());
-    if (Head& head = metadata_.head(); ino.value < head.counted) {
-      head.record_bytes += (goes ? 0 : RecordBytes(cached.node.inode)) - cached.stored_bytes;
-    }
+    Charge(ino, cached, goes);
     if (goes || cached.inode_changed) snapshots_.Preserve(KeyOf(Table::kNodes, ino.value), goes);
     if (goes) {
       Reindex(ino, cached.stored, Marks());
@@ -86,6 +85,18 @@ void Nodes::Save() {
     }
   }
   cached_.clear();
+}
+
+void Nodes::Charge(Ino ino, const Cached& cached, bool goes) {
+  const Inode& inode = cached.node.inode;
+  const uint64_t records = (goes ? 0 : RecordBytes(inode)) - cached.stored_bytes;
+  if (Head& head = metadata_.head(); ino.value < head.counted) head.record_bytes += records;
+  const uint64_t bytes = records + (goes ? 0 : inode.stored) - cached.stored_data;
+  if (inode.subtree == Ino() || (bytes == 0 && inode.links > 0)) return;
+  Subtree& subtree = metadata_.ChangeSubtree(inode.subtree);
+  subtree.used_bytes += bytes;
+  subtree.inodes += uint64_t{cached.fresh} - uint64_t{goes};
+  if (inode.subtree == ino && inode.links == 0) subtree.path.clear();
 }
 
 void Nodes::Reindex(Ino ino, const Marks& from, const Marks& to) {

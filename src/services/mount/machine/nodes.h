@@ -39,7 +39,8 @@ class Nodes {
   struct Cached {
     Node node{};
     Marks stored{};
-    uint64_t stored_bytes = 0;
+    uint64_t stored_bytes = 0;  // of its records
+    uint64_t stored_data = 0;
     bool fresh = false;
     bool changed = false;
     bool inode_changed = false;  // snapshots do not care for locks
@@ -48,6 +49,7 @@ class Nodes {
   static Marks MarksOf(const Node& node);
   Cached* Load(Ino ino);
   void Reindex(Ino ino, const Marks& from, const Marks& to);
+  void Charge(Ino ino, const Cached& cached, bool goes);
   void Destroy(Ino ino, const Node& node);
 
   Metadata& metadata_;

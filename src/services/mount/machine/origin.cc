@@ -121,6 +121,14 @@ Status Origin::AddName(Ino parent, std::string_view name, Ino ino, cmd::Fill& to
   if (Status s = GetExisting(tree_, KeyOf(Table::kNodes, ino.value), &node); !s.ok()) return s;
   to.names.push_back({parent == top_ ? kRootIno : parent, std::string(name),
                       ino == top_ ? kRootIno : ino, node.inode});
+  // Below another top, its path would be wrong.
+  if (node.inode.subtree == ino && top_ == kRootIno) {
+    Subtree subtree;
+    const Result<bool> found = live_.Get(KeyOf(Table::kSubtrees, ino.value), &subtree);
+    if (!found.ok()) return found.status();
+    to.names.back().subtree = subtree.path;
+    to.names.back().quota = subtree.quota;
+  }
   if (node.inode.xattr_bytes == 0) return OkStatus();
   return GetExisting(tree_, KeyOf(Table::kXattrs, ino.value), &to.names.back().xattrs);
 }

@@ -57,4 +57,39 @@ Result<std::vector<Source>> FindSources(mvcc::Store& store, Ino ino, uint64_t of
   return sources;
 }
 
+Result<bool> SeekInFile(mvcc::Store& store, uint64_t snapshot, Ino ino, bool hole,
+                        uint64_t* offset) {
+  constexpr size_t kChunksPerSeek = 256;
+  bool found = false, whole = true;
+  const auto look = [&](std::string_view key, std::string_view value) {
+    Chunk chunk;
+    if (!found) whole = DecodeRecord(value, &chunk) && whole;
+    const uint64_t base = NumberIn(key, 1) * kChunkBytes;
+    for (const Piece& piece : chunk) {
+      const uint64_t from = base + piece.start / kLeastHoleBytes * kLeastHoleBytes;
+      const uint64_t to =
+          base + (piece.end() + kLeastHoleBytes - 1) / kLeastHoleBytes * kLeastHoleBytes;
+      if (found || to <= *offset) continue;
+      found = !hole || from > *offset;
+      if (!hole) *offset = std::max(*offset, from);
+      if (!found) *offset = to;
+    }
+  };
+  // Most answers lie near, so the pages begin small.
+  for (size_t chunks = 1; chunks <= kChunksPerSeek; chunks *= 4) {
+    const auto rest = View(store, snapshot)
+                          .Page(KeyOf(Table::kChunks, ino.value, *offset / kChunkBytes),
+                                KeyOf(Table::kChunks, ino.value + 1), chunks, look);
+    if (!rest.ok() || !whole) return whole ? rest.status() : DamagedRecord();
+    // A snapshot's page may go on just behind the key of a chunk.
+    const bool behind = *rest && (*rest)->size() > KeyOf(Table::kChunks, 0, 0).size();
+    const uint64_t next =
+        *rest ? (NumberIn(**rest, 1) + (behind ? 1 : 0)) * kChunkBytes : UINT64_MAX;
+    if (found || (hole && *offset < next)) return true;
+    *offset = next;
+    if (next > kMaxFileBytes) return true;
+  }
+  return false;
+}
+
 }  // namespace cairn::mount

@@ -29,4 +29,9 @@ Status AddSources(mvcc::Store& store, Ino ino, uint64_t chunk, std::span<const P
 Result<std::vector<Source>> FindSources(mvcc::Store& store, Ino ino, uint64_t offset,
                                         uint32_t length, uint64_t snapshot = 0);
 
+// Moves `offset` on to the next hole, or the next data, or else beyond kMaxFileBytes. False: it has
+// stopped before that, to keep the turn short.
+Result<bool> SeekInFile(mvcc::Store& store, uint64_t snapshot, Ino ino, bool hole,
+                        uint64_t* offset);
+
 }  // namespace cairn::mount

@@ -14,6 +14,24 @@ namespace {
 // A millisecond or two.
 constexpr size_t kChunksPerTurn = 256;
 
+// The inode that the item makes, or 0.
+Ino MadeBy(const Item& item) {
+  if (const auto* make = std::get_if<item::Make>(&item.change)) return make->ino;
+  const auto* rename = std::get_if<item::Rename>(&item.change);
+  return rename != nullptr ? rename->whiteout : Ino();
+}
+
+bool GivesToRoot(const Item& item) {
+  const auto names_root = [](const auto& change) {
+    if constexpr (requires { change.whiteout; }) {
+      if (!change.extended()) return false;
+    }
+    if constexpr (requires { change.uid; }) return change.uid == 0U || change.gid == 0U;
+    return false;
+  };
+  return std::visit(names_root, item.change);
+}
+
 }  // namespace
 
 bool StepWork::MayGoOn() const {
@@ -46,6 +64,7 @@ bool StepWork::Do(const op::Batch& batch) {
       tables_.contents.Continue(erasure_, kChunksPerTurn);
       return false;
     }
+    EndCount();
     if (*item_ == batch.items.size() || !MayGoOn() || !ApplyItem(batch.items[*item_])) break;
     tables_.metadata.ChangeSession(step_.session).applied = batch.first + *item_;
     ++*item_;
@@ -57,13 +76,16 @@ bool StepWork::Do(const op::Batch& batch) {
 
 bool StepWork::ApplyItem(const Item& item) {
   const Session& session = tables_.metadata.sessions().at(step_.session);
-  const auto* make = std::get_if<item::Make>(&item.change);
-  making_ = make != nullptr;
+  making_ = std::holds_alternative<item::Make>(item.change);
   if (session.read_only) {
     Punish("it may only read", EROFS);
     return false;
   }
-  if (making_ && make->ino <= session.last_ino) {
+  if (session.squashed && GivesToRoot(item)) {
+    Punish("it may not act as root", EPERM);
+    return false;
+  }
+  if (const Ino made = MadeBy(item); made != Ino() && made <= session.last_ino) {
     Punish("it reuses an inode's number", EEXIST);
     return false;
   }
@@ -126,6 +148,11 @@ bool StepWork::Do(const op::Flushed& flushed) {
   Session& session = tables_.metadata.ChangeSession(step_.session);
   session.flushed =
       std::max(session.flushed, std::min(flushed.number, tables_.metadata.head().flushes));
+  return true;
+}
+
+bool StepWork::Do(const op::Offer& offer) {
+  tables_.locks.Offer(offer);
   return true;
 }
 
@@ -195,11 +222,28 @@ void StepWork::PutFileLocks(Ino ino, FileLocks locks) {
 }
 
 void StepWork::WriteBytes(Ino ino, uint64_t offset, uint32_t length) {
+  BeginCount(ino);
   tables_.contents.Write(ino, offset, length);
+  if (tables_.metadata.head().upgraded())
+    tables_.contents.FillSmallHoles(ino, offset / kChunkBytes);
 }
 
 void StepWork::EraseBytes(Ino ino, uint64_t offset, uint64_t length) {
+  BeginCount(ino);
   erasure_ = tables_.contents.Erase(ino, offset, length);
+}
+
+void StepWork::BeginCount(Ino ino) {
+  if (!tables_.metadata.head().upgraded()) return;
+  counted_ = ino;
+  other_bytes_ = tables_.metadata.counts().data_bytes() - tables_.nodes.Find(ino)->inode.stored;
+}
+
+void StepWork::EndCount() {
+  if (counted_ == Ino()) return;
+  Inode& inode = tables_.nodes.Change(std::exchange(counted_, Ino()))->inode;
+  // A file of format 4 may have begun with too high a number.
+  inode.stored = std::min(inode.size, tables_.metadata.counts().data_bytes() - other_bytes_);
 }
 
 }  // namespace cairn::mount

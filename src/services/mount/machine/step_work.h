@@ -50,10 +50,14 @@ class StepWork final : private Records {
   bool Do(const op::Goodbye& goodbye);
   bool Do(const op::Take& take);
   bool Do(const op::Flushed& flushed);
+  bool Do(const op::Offer& offer);
   // False: the batch ends before this item.
   bool ApplyItem(const Item& item);
   // Whether the session has the lock, or gets it back now.
   bool Has(LockId id, LockMode mode);
+  // Around a change of its bytes, these make a file's Inode::stored exact.
+  void BeginCount(Ino ino);
+  void EndCount();
   void Punish(const char* offence, int error);
 
   const Inode* GetInode(Ino ino, LockMode mode) override;
@@ -76,6 +80,8 @@ class StepWork final : private Records {
   Erasure erasure_;                              // of the last item
   bool making_ = false;                          // the item is a Make, so its name is new
   Locks::Regain regain_ = Locks::Regain::kDone;  // of the last lock that the item has asked for
+  Ino counted_;
+  uint64_t other_bytes_ = 0;  // of all files but that
   Xattrs xattrs_;
   FileLocks file_locks_;
 };

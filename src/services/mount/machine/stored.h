@@ -75,6 +75,17 @@ inline uint64_t RecordBytes(const Inode& inode) {
          (inode.is_directory() ? inode.size * kNameBytes : 0);
 }
 
+// A folder with a quota and rights of its own. The record goes with its last inode.
+struct Subtree {
+  std::string path{};       // at which it was made; empty: its top has been removed
+  uint64_t quota = 0;       // 0: none
+  uint64_t used_bytes = 0;  // of data and records
+  uint64_t inodes = 0;
+
+  bool full() const { return quota > 0 && used_bytes >= quota; }
+};
+void Fields(auto& io, Is<Subtree> auto& v) { io(v.path, v.quota, v.used_bytes, v.inodes); }
+
 // Its number is also that of its lease.
 struct Session {
   std::string user;
@@ -92,12 +103,22 @@ struct Session {
   bool returning = false;
   std::optional<LockId> awaited{};  // the taken lock that its next item needs
   uint64_t flushed = 0;             // the last cmd::Flush that it has answered
+  Ino root = kRootIno;              // the folder that it has mounted
+  Ino subtree{};                    // of that
+  std::string right{};              // these two as in cmd::Attach
+  bool squashed = false;
+
+  bool Reaches(const Inode& inode) const { return subtree == Ino() || subtree == inode.subtree; }
+  // No mount has it: see cmd::MakeSubtree.
+  bool is_operator() const { return link == 0; }
 };
 void Fields(auto& io, Is<Session> auto& v) {
   io(v.user, v.host, v.lease_seconds, v.read_only, v.lapsed, v.evicted, v.link, v.step, v.applied,
      v.last_ino);
-  io.Tail(v.taken > 0 || v.returning || v.flushed > 0, v.taken, v.returning, v.awaited);
-  io.Tail(v.flushed > 0, v.flushed);
+  const bool narrow = v.root != kRootIno || !v.right.empty() || v.squashed;
+  io.Tail(v.taken > 0 || v.returning || v.flushed > 0 || narrow, v.taken, v.returning, v.awaited);
+  io.Tail(v.flushed > 0 || narrow, v.flushed);
+  io.Tail(narrow, v.root, v.subtree, v.right, v.squashed);
 }
 
 // A lock that was taken from a session while its mount could not be asked. The record goes when the

@@ -24,6 +24,12 @@ int CheckRegular(const Inode& inode) {
   return inode.is_directory() ? EISDIR : EINVAL;
 }
 
+size_t SizeOfXattrs(const Xattrs& xattrs) {
+  size_t bytes = 0;
+  for (const auto& [name, value] : xattrs) bytes += name.size() + value.size();
+  return bytes;
+}
+
 bool HaveSameHolder(const FileLock& a, const FileLock& b) {
   return a.session == b.session && a.owner == b.owner && a.flock == b.flock;
 }
@@ -55,7 +61,8 @@ class ItemApplier {
       : time_(time), session_(session), records_(records) {}
 
   int operator()(const item::Make& make);
-  int operator()(const item::Link& link);
+  int operator()(const item::Link& link, bool first = false);
+  int operator()(const item::FirstLink& link) { return (*this)(link, true); }
   int operator()(const item::Unlink& unlink);
   int operator()(const item::Rename& rename);
   int operator()(const item::Write& write);
@@ -73,6 +80,7 @@ class ItemApplier {
 
   int Take(Ino ino, Inode* inode);
   int Find(Ino parent, std::string_view name, Place* place);
+  void AddInode(const item::Make& make, const Inode& directory);
   int CheckOutside(Ino directory, Ino moved, Ino moved_from);
   int CheckRename(const item::Rename& rename, const Place& from, const Place& to,
                   const Inode& replaced);
@@ -126,41 +134,57 @@ int ItemApplier::operator()(const item::Make& make) {
   if (!IsKnownType(type) || CreatorOf(make.ino) != session_) return EINVAL;
   if (make.target.size() > kMaxTargetBytes) return ENAMETOOLONG;
   if (make.target.empty() == (type == FileType::kSymlink)) return EINVAL;
+  if (SizeOfXattrs(make.xattrs) > kMaxXattrBytes || make.xattrs.contains("")) return EINVAL;
+  if (make.nameless) {
+    const Inode* directory = records_.GetInode(make.parent, LockMode::kShared);
+    if (directory == nullptr) return kLacking;
+    if (!directory->is_directory() || type != FileType::kRegular) return EINVAL;
+    AddInode(make, *directory);
+    return 0;
+  }
   Place place;
   if (const int error = Find(make.parent, make.name, &place)) return error;
   if (place.entry) return EEXIST;
 
-  Inode inode{.mode = ModeOf(type, make.mode),
-              .uid = make.uid,
-              .gid = make.gid,
-              .links = 1,
-              .device = make.device,
-              .size = make.target.size(),
-              .atime = time_,
-              .mtime = time_,
-              .ctime = time_,
-              .target = make.target};
-  if ((place.directory.mode & kSetGroupId) != 0) inode.gid = place.directory.gid;
-  if (inode.is_directory()) {
-    inode.mode |= place.directory.mode & kSetGroupId;
-    inode.links = 2;
-    inode.parent = make.parent;
-  }
-  records_.AddInode(make.ino, std::move(inode));
+  AddInode(make, place.directory);
   records_.PutEntry(make.parent, make.name, Entry{make.ino, type});
   Enter(place.directory, type);
   SaveModified(make.parent, std::move(place.directory));
   return 0;
 }
 
-int ItemApplier::operator()(const item::Link& link) {
+void ItemApplier::AddInode(const item::Make& make, const Inode& directory) {
+  Inode inode{.mode = ModeOf(TypeOf(make.mode), make.mode),
+              .uid = make.uid,
+              .gid = make.gid,
+              .links = make.nameless ? 0U : 1U,
+              .device = make.device,
+              .xattr_bytes = static_cast<uint32_t>(SizeOfXattrs(make.xattrs)),
+              .size = make.target.size(),
+              .atime = time_,
+              .mtime = time_,
+              .ctime = time_,
+              .target = make.target,
+              .subtree = directory.subtree};
+  if ((directory.mode & kSetGroupId) != 0) inode.gid = directory.gid;
+  if (inode.is_directory()) {
+    inode.mode |= directory.mode & kSetGroupId;
+    inode.links = 2;
+    inode.parent = make.parent;
+  }
+  records_.AddInode(make.ino, std::move(inode));
+  if (!make.xattrs.empty()) records_.PutXattrs(make.ino, make.xattrs);
+}
+
+int ItemApplier::operator()(const item::Link& link, bool first) {
   Place place;
   Inode inode;
   if (const int error = Find(link.parent, link.name, &place)) return error;
   if (place.entry) return EEXIST;
   if (const int error = Take(link.ino, &inode)) return error;
   if (inode.is_directory()) return EPERM;
-  if (inode.links == 0) return ENOENT;
+  if (inode.links == 0 && !first) return ENOENT;
+  if (inode.subtree != place.directory.subtree) return EXDEV;
   if (inode.links >= kMaxLinks) return EMLINK;
 
   records_.PutEntry(link.parent, link.name, Entry{link.ino, inode.type()});
@@ -195,6 +219,7 @@ int ItemApplier::CheckOutside(Ino directory, Ino moved, Ino moved_from) {
     if (depth == kMaxTreeDepth) return ELOOP;
     const Inode* inode = records_.GetInode(directory, LockMode::kShared);
     if (inode == nullptr) return kLacking;
+    if (inode->subtree == directory) break;
     directory = inode->parent;
   }
   return 0;
@@ -217,6 +242,7 @@ int ItemApplier::operator()(const item::Rename& rename) {
   using How = item::Rename::How;
   if (rename.how > How::kExchange) return EINVAL;
   const bool exchange = rename.how == How::kExchange;
+  if (rename.extended() && (exchange || CreatorOf(rename.whiteout) != session_)) return EINVAL;
   Place from, to;
   Inode moved, replaced;
   if (const int error = Find(rename.from_parent, rename.from_name, &from)) return error;
@@ -224,13 +250,24 @@ int ItemApplier::operator()(const item::Rename& rename) {
   if (!from.entry || (exchange && !to.entry)) return ENOENT;
   if (to.entry && rename.how == How::kNoReplace) return EEXIST;
   if (to.entry == from.entry) return 0;
+  if (from.directory.subtree != to.directory.subtree) return EXDEV;
   if (const int error = Take(from.entry->ino, &moved)) return error;
   if (const int error = to.entry ? Take(to.entry->ino, &replaced) : 0) return error;
+  if (moved.subtree == from.entry->ino || (to.entry && replaced.subtree == to.entry->ino))
+    return EBUSY;
   if (const int error = CheckRename(rename, from, to, replaced)) return error;
 
   const bool one_directory = rename.from_parent == rename.to_parent;
   Inode& to_directory = one_directory ? from.directory : to.directory;
-  records_.PutEntry(rename.from_parent, rename.from_name, exchange ? to.entry : std::nullopt);
+  std::optional<Entry> left = exchange ? to.entry : std::nullopt;
+  if (rename.extended()) {
+    left = {rename.whiteout, FileType::kCharDevice};
+    AddInode(
+        {.ino = left->ino, .mode = ModeOf(left->type, 0), .uid = rename.uid, .gid = rename.gid},
+        from.directory);
+    Enter(from.directory, left->type);
+  }
+  records_.PutEntry(rename.from_parent, rename.from_name, left);
   records_.PutEntry(rename.to_parent, rename.to_name, from.entry);
   Leave(from.directory, moved.type());
   Enter(to_directory, moved.type());
@@ -313,12 +350,12 @@ int ItemApplier::operator()(const item::SetXattr& set) {
   if (existed && set.how == How::kCreate) return EEXIST;
   if (!existed && (set.how == How::kReplace || set.how == How::kRemove)) return ENODATA;
   if (set.how != How::kRemove) xattrs.emplace(set.name, set.value);
-  size_t bytes = 0;
-  for (const auto& [name, value] : xattrs) bytes += name.size() + value.size();
+  const size_t bytes = SizeOfXattrs(xattrs);
   if (bytes > kMaxXattrBytes) return ENOSPC;
 
   records_.PutXattrs(set.ino, std::move(xattrs));
   inode.xattr_bytes = static_cast<uint32_t>(bytes);
+  if (set.mode) inode.mode = ModeOf(inode.type(), *set.mode);
   SaveChanged(set.ino, std::move(inode));
   return 0;
 }

@@ -1,5 +1,7 @@
 // Item: one whole operation in a mount's journal. A session numbers its items from 1, without gaps.
 // Items hold no file data: the bytes of a Write travel beside it.
+//
+// An item that is `extended` needs format version 5.
 #pragma once
 
 #include <cstdint>
@@ -22,8 +24,11 @@ struct Make {
   uint32_t uid = 0;
   uint32_t gid = 0;
   uint32_t device = 0;
-  std::string target{};  // of a symlink
+  std::string target{};   // of a symlink
+  Xattrs xattrs{};        // the ACLs that it inherits
+  bool nameless = false;  // O_TMPFILE
 
+  bool extended() const { return nameless || !xattrs.empty(); }
   friend bool operator==(const Make&, const Make&) = default;
 };
 
@@ -33,6 +38,11 @@ struct Link {
   Ino ino{};
 
   friend bool operator==(const Link&, const Link&) = default;
+};
+
+// The same for an inode that was made without a name.
+struct FirstLink : Link {
+  static bool extended() { return true; }
 };
 
 struct Unlink {
@@ -51,7 +61,11 @@ struct Rename {
   Ino to_parent{};
   std::string to_name{};
   How how = How::kReplace;
+  Ino whiteout{};    // not 0: a new device 0:0 gets the old name
+  uint32_t uid = 0;  // of that
+  uint32_t gid = 0;
 
+  bool extended() const { return whiteout != Ino(); }
   friend bool operator==(const Rename&, const Rename&) = default;
 };
 
@@ -94,7 +108,9 @@ struct SetXattr {
   std::string name{};
   std::string value{};
   How how = How::kSet;
+  std::optional<uint32_t> mode{};  // which an ACL changes too
 
+  bool extended() const { return mode.has_value(); }
   friend bool operator==(const SetXattr&, const SetXattr&) = default;
 };
 
@@ -113,7 +129,7 @@ struct SetFileLock {
 struct Item {
   Timestamp time = 0;  // by the mount's clock
   std::variant<item::Make, item::Link, item::Unlink, item::Rename, item::Write, item::Punch,
-               item::SetAttributes, item::SetXattr, item::SetFileLock>
+               item::SetAttributes, item::SetXattr, item::SetFileLock, item::FirstLink>
       change{};
 
   friend bool operator==(const Item&, const Item&) = default;
@@ -123,6 +139,14 @@ struct Item {
 inline uint32_t DataBytes(const Item& item) {
   const auto* write = std::get_if<item::Write>(&item.change);
   return write != nullptr ? write->length : 0;
+}
+
+inline bool IsExtended(const Item& item) {
+  const auto is_extended = [](const auto& change) {
+    if constexpr (requires { change.extended(); }) return change.extended();
+    return false;
+  };
+  return std::visit(is_extended, item.change);
 }
 
 }  // namespace cairn::mount

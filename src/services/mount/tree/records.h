@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +36,7 @@ constexpr SessionId CreatorOf(Ino ino) { return SessionId(ino.value >> kInoCount
 
 inline constexpr size_t kMaxNameBytes = 255;  // also of an xattr
 inline constexpr size_t kMaxTargetBytes = 4095;
+inline constexpr size_t kMaxMountPathBytes = 1024;  // so that it fits into a greeting
 inline constexpr size_t kMaxXattrBytes = 64 << 10;  // all names and values of an inode
 inline constexpr size_t kMaxFileLocks = 4096;       // of an inode
 inline constexpr uint32_t kMaxLinks = 65000;        // of a file; directories have no limit
@@ -68,12 +70,13 @@ struct Inode {
   uint32_t device = 0;       // as FUSE's 32 bits of st_rdev
   uint32_t xattr_bytes = 0;  // 0: it has no xattrs, so nobody needs to fetch them
   uint64_t size = 0;         // of a directory: the number of its entries
-  uint64_t stored = 0;       // for st_blocks: at most so many of its bytes are not in holes
+  uint64_t stored = 0;       // its bytes outside holes; Apply only keeps an upper bound
   Timestamp atime = 0;
   Timestamp mtime = 0;
   Timestamp ctime = 0;
   Ino parent{};          // of a directory; the root is its own
   std::string target{};  // of a symlink
+  Ino subtree{};         // the top of the subtree in which it was made, and stays; 0: none
 
   FileType type() const { return TypeOf(mode); }
   bool is_directory() const { return type() == FileType::kDirectory; }
@@ -131,5 +134,8 @@ inline constexpr uint64_t kBirthGrant = 1;
 
 // Not empty, "." or "..", without '/' and NUL, and at most kMaxNameBytes long.
 bool IsValidName(std::string_view name);
+
+// "/a/b", or empty for the root. No value: it has a part that is not a valid name.
+std::optional<std::string> NormalPath(std::string_view path);
 
 }  // namespace cairn::mount

@@ -23,7 +23,10 @@ void AddedField(auto& io, T& value) {
 }
 
 void Fields(auto& io, Is<Identity> auto& v) { io(v.cluster, v.group); }
-void Fields(auto& io, Is<Space> auto& v) { io(v.total_bytes, v.free_bytes, v.inodes, v.full); }
+void Fields(auto& io, Is<Space> auto& v) {
+  io(v.total_bytes, v.free_bytes, v.inodes, v.full);
+  io.Tail(v.upgraded, v.upgraded, v.full_subtrees);
+}
 void Fields(auto& io, Is<LockRequest::Lock> auto& v) { io(v.id, v.mode); }
 void Fields(auto& io, Is<Release::Lock> auto& v) { io(v.id, v.grant, v.keep); }
 
@@ -31,11 +34,15 @@ void Fields(auto& io, Is<Hello> auto& v) {
   io(v.version);
   if (!IsKnownVersion(v.version)) return io.SkipRest();
   io(v.name, v.user, v.password, v.host, v.read_only, v.identity, v.session);
+  io.Tail(!v.path.empty(), v.path, v.root);
 }
 void Fields(auto& io, Is<Join> auto& v) { io(v.ticket); }
 void Fields(auto& io, Is<KeepAlive> auto& v) { io(v.call); }
 void Fields(auto& io, Is<LockRequest> auto& v) { io(v.locks); }
-void Fields(auto& io, Is<Release> auto& v) { io(v.call, v.locks); }
+void Fields(auto& io, Is<Release> auto& v) {
+  io(v.call, v.locks);
+  AddedField(io, v.offers);
+}
 void Fields(auto& io, Is<List> auto& v) {
   io(v.call, v.directory, v.from, v.limit);
   AddedField(io, v.snapshot);
@@ -48,10 +55,12 @@ void Fields(auto& io, Is<Read> auto& v) {
   AddedField(io, v.snapshot);
 }
 void Fields(auto& io, Is<Inspect> auto& v) { io(v.call, v.snapshot, v.ino); }
+void Fields(auto& io, Is<Seek> auto& v) { io(v.call, v.snapshot, v.ino, v.offset, v.hole); }
 void Fields(auto& io, Is<Flushed> auto& v) { io(v.number); }
 
 void Fields(auto& io, Is<Welcome> auto& v) {
   io(v.identity, v.session, v.applied, v.lease_ms, v.read_only, v.ticket);
+  io.Tail(v.root != kRootIno || v.squashed, v.root, v.squashed);
 }
 void Fields(auto& io, Is<Farewell> auto& v) { io(v.cause, v.message); }
 void Fields(auto& io, Is<Alive> auto& v) { io(v.call, v.space); }
@@ -71,6 +80,7 @@ void Fields(auto& io, Is<Probed> auto& v) { io(v.call, v.ended); }
 void Fields(auto& io, Is<Confirmed> auto& v) { io(v.number); }
 void Fields(auto& io, Is<Data> auto& v) { io(v.call, v.failed); }
 void Fields(auto& io, Is<Inspected> auto& v) { io(v.call, v.gone, v.inode, v.xattrs); }
+void Fields(auto& io, Is<Sought> auto& v) { io(v.call, v.offset, v.more, v.gone, v.stored); }
 void Fields(auto& io, Is<Flush> auto& v) { io(v.number); }
 
 namespace {
@@ -87,11 +97,16 @@ bool IsSound(const LockRequest& request) {
          });
 }
 bool IsSound(const Release& release) {
-  return release.locks.size() <= kMaxLocksPerFrame &&
+  return std::max(release.locks.size(), release.offers.size()) <= kMaxLocksPerFrame &&
          std::ranges::all_of(release.locks, [](const Release::Lock& lock) {
            return IsSound(lock.id, lock.keep, LockMode::kNone, LockMode::kExclusive);
          });
 }
+bool IsSound(const Hello& hello) {
+  return hello.path.empty() ||
+         (hello.version > kOldestProtocolVersion && NormalPath(hello.path) == hello.path);
+}
+bool IsSound(const Seek& seek) { return seek.offset <= kMaxFileBytes; }
 bool IsSound(const List& list) {
   return list.from.size() <= kMaxNameBytes + 1 && list.limit >= 1 && list.limit <= kMaxListed;
 }

@@ -29,7 +29,7 @@
 
 namespace cairn::mount::wire {
 
-// Version 2 adds snapshots. A mount that is refused for its version tries the oldest one.
+// Version 2 adds snapshots and subtrees. A mount that is refused for its version tries the oldest one.
 inline constexpr uint32_t kProtocolVersion = 2;
 inline constexpr uint32_t kOldestProtocolVersion = 1;
 constexpr bool IsKnownVersion(uint32_t version) {
@@ -64,8 +64,10 @@ struct Identity {
 struct Space {
   uint64_t total_bytes = 0;
   uint64_t free_bytes = 0;
-  uint64_t inodes = 0;  // in use
-  bool full = false;    // nearly full: the mount answers ENOSPC to changes that add something
+  uint64_t inodes = 0;    // in use
+  bool full = false;      // nearly full: the mount answers ENOSPC to changes that add something
+  bool upgraded = false;  // the file system takes extended items, offers and Seek
+  std::vector<Ino> full_subtrees{};  // sorted; there the answer is EDQUOT
 
   friend bool operator==(const Space&, const Space&) = default;
 };
@@ -83,6 +85,8 @@ struct Hello {
   bool read_only = false;
   Identity identity{};  // from the first Welcome; zeros before it
   SessionId session{};  // 0: a new one
+  std::string path{};   // the folder to mount, as NormalPath gives it
+  Ino root{};           // that folder, from the first Welcome
 };
 
 // The first frame of the data connection. It has no answer, and other frames follow at once.
@@ -124,6 +128,8 @@ struct Release {
   };
   uint64_t call = 0;
   std::vector<Lock> locks{};
+  // Directories and files. A session that gets the directory now gets the file too, if that is free.
+  std::vector<std::pair<Ino, Ino>> offers{};
 };
 
 // Asks for the entries from `from` on, in the order of their bytes. Answer: Listed.
@@ -172,6 +178,15 @@ struct Flushed {
   uint64_t number = 0;
 };
 
+// Looks for the next hole, or the next data. Only whole blocks of 4 KiB count as holes. Answer: Sought.
+struct Seek {
+  uint64_t call = 0;
+  uint64_t snapshot = 0;
+  Ino ino{};
+  uint64_t offset = 0;
+  bool hole = false;
+};
+
 // ---- From the gateway
 
 // It does not count as a renewal of the lease.
@@ -182,6 +197,8 @@ struct Welcome {
   uint32_t lease_ms = 0;
   bool read_only = false;  // as asked, or because the user may only read
   std::string ticket{};    // cannot be guessed; for the Join
+  Ino root = kRootIno;
+  bool squashed = false;  // the mount must treat root as nobody
 };
 
 // The gateway's last frame on a link. It may come at any time.
@@ -203,7 +220,7 @@ struct Alive {
   Space space{};
 };
 
-// The session now has the lock in `mode`. The records are as of that entry, or later.
+// The session now has the lock in `mode`, perhaps unasked. The records are as of that entry, or later.
 struct Granted {
   LockId id{};
   LockMode mode = LockMode::kShared;  // or kExclusive
@@ -264,10 +281,19 @@ struct Flush {
   uint64_t number = 0;
 };
 
+struct Sought {
+  uint64_t call = 0;
+  uint64_t offset = 0;  // it may lie beyond the file's end
+  bool more = false;    // nothing was found up to there, so ask again
+  bool gone = false;
+  uint64_t stored = 0;  // the inode's
+};
+
 // A frame's type is its place here, so new ones go to the end.
-using Frame = std::variant<Hello, Join, KeepAlive, LockRequest, Release, List, Probe, Goodbye,
-                           Change, Read, Welcome, Farewell, Alive, Granted, Revoke, Released,
-                           Listed, Probed, Confirmed, Data, Inspect, Flushed, Inspected, Flush>;
+using Frame =
+    std::variant<Hello, Join, KeepAlive, LockRequest, Release, List, Probe, Goodbye, Change, Read,
+                 Welcome, Farewell, Alive, Granted, Revoke, Released, Listed, Probed, Confirmed,
+                 Data, Inspect, Flushed, Inspected, Flush, Seek, Sought>;
 
 // A frame is a head, its fields, and its file data.
 inline constexpr size_t kHeadBytes = 8;

@@ -35,6 +35,8 @@ inline std::vector<Frame> SampleFrames() {
           Flushed{3},
           Inspected{8, false, inode, {{"user.a", "b"}}},
           Flush{3},
+          Seek{9, 2, Ino(7), 100, true},
+          Sought{9, 4096, true, false, 5},
           Granted{.id = of_file_locks, .grant = 2, .file_locks = {{SessionId(3), 4, 5}}},
           Granted{.id = content, .gone = true}};
 }

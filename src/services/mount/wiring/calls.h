@@ -3,7 +3,9 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include "src/base/fields.h"
 
@@ -31,18 +33,23 @@ struct OperatorRequest {
     kSnapshot,
     kSnapshots,
     kRemoveSnapshot,
-    kSchedule
+    kSchedule,
+    kSubtree,
+    kSubtrees,
+    kSubtreeQuota
   };
 
   Verb verb = Verb::kList;
   std::string name{};
   // A quota (0: none), a session, the id of a check (0: a new one), seconds, or 1 for --force and --json.
   uint64_t number = 0;
-  std::string text{};  // a snapshot's name, or a schedule's rule
+  std::string text{};  // a snapshot's name, a schedule's rule, or a subtree's path
+  std::optional<std::pair<uint32_t, uint32_t>> owner{};  // of a subtree: user and group
 };
 void Fields(auto& io, Is<OperatorRequest> auto& v) {
   io(v.verb, v.name, v.number);
   io.Tail(!v.text.empty(), v.text);
+  io.Tail(v.owner.has_value(), v.owner);
 }
 
 // An error of the call itself means that another member should be asked.

@@ -64,12 +64,42 @@ Result<OperatorRequest> ReadSnapshot(FsVerb verb, const std::vector<std::string>
   return OperatorRequest{verb, words[0].substr(0, at), 0, name};
 }
 
+// It takes "home:/anna".
+Result<OperatorRequest> ReadSubtree(FsVerb verb, const frontend::Invocation& call,
+                                    const std::string& quota) {
+  const std::string& word = call.operands[0];
+  const size_t colon = word.find(":/");
+  const std::string path =
+      colon == word.npos ? "" : NormalPath(word.substr(colon + 1)).value_or("");
+  // Rights have these two signs for other things.
+  if (path.empty() || path.size() > kMaxMountPathBytes || monitor::Printable(path) != path ||
+      path.find_first_of(",*") != path.npos)
+    return Invalid(Quoted(word) +
+                   " cannot name a subtree; write it as home:/anna, without a comma or a star");
+  const Result<uint64_t> bytes = ReadQuota(quota);
+  if (!bytes.ok()) return bytes.status();
+  OperatorRequest request{verb, word.substr(0, colon), *bytes, path};
+  if (!call.Has("owner")) return request;
+  const std::string owner = call.Get("owner");
+  const int64_t uid = config::ParsePadded(owner.substr(0, owner.find(':'))).value_or(-1);
+  const int64_t gid = config::ParsePadded(owner.substr(owner.find(':') + 1)).value_or(-1);
+  if (uid < 0 || gid < 0 || uid >= UINT32_MAX || gid >= UINT32_MAX)
+    return Invalid(Quoted(owner) + " does not fit --owner; give numbers, such as 1000:1000");
+  request.owner = {static_cast<uint32_t>(uid), static_cast<uint32_t>(gid)};
+  return request;
+}
+
 Result<OperatorRequest> ReadFsRequest(FsVerb verb, const frontend::Invocation& call) {
   const std::vector<std::string>& words = call.operands;
   if (verb == FsVerb::kSchedule) return ReadSchedule(call);
   if (verb == FsVerb::kSnapshot || verb == FsVerb::kRemoveSnapshot)
     return ReadSnapshot(verb, words);
-  if (verb == FsVerb::kSnapshots) return OperatorRequest{verb, words[0], uint64_t{call.On("json")}};
+  if (verb == FsVerb::kSubtree)
+    return ReadSubtree(verb, call, call.Has("quota") ? call.Get("quota") : "none");
+  if (verb == FsVerb::kQuota && words[0].find(':') != std::string::npos)
+    return ReadSubtree(FsVerb::kSubtreeQuota, call, words[1]);
+  if (verb == FsVerb::kSnapshots || verb == FsVerb::kSubtrees)
+    return OperatorRequest{verb, words[0], uint64_t{call.On("json")}};
   Result<uint64_t> number = uint64_t{call.On("force") || call.On("json")};
   if (verb == FsVerb::kCreate && call.Has("quota")) number = ReadQuota(call.Get("quota"));
   if (verb == FsVerb::kQuota) number = ReadQuota(words[1]);
@@ -97,10 +127,10 @@ Result<OperatorAnswer> SendToMember(frontend::RootClient& cluster, const Operato
 
 Result<OperatorAnswer> Perform(frontend::RootClient& cluster, OperatorRequest request) {
   const FsVerb verb = request.verb;
-  const bool changes = verb == FsVerb::kCreate || verb == FsVerb::kQuota ||
-                       verb == FsVerb::kEvict || verb == FsVerb::kRemove ||
-                       verb == FsVerb::kSnapshot || verb == FsVerb::kRemoveSnapshot ||
-                       verb == FsVerb::kSchedule;
+  const bool changes =
+      verb == FsVerb::kCreate || verb == FsVerb::kQuota || verb == FsVerb::kEvict ||
+      verb == FsVerb::kRemove || verb == FsVerb::kSnapshot || verb == FsVerb::kRemoveSnapshot ||
+      verb == FsVerb::kSchedule || verb == FsVerb::kSubtree || verb == FsVerb::kSubtreeQuota;
   // A change is sent once, to a member that has just answered.
   // One that is too old for snapshots says so now, but could not decode the change.
   const OperatorRequest probe =
@@ -181,7 +211,11 @@ default store. See docs/operating/file-systems.md.)",
        {"clone", "ORIGIN NAME", "make one that shares the bytes of OLD or OLD@SNAPSHOT", MakeFs},
        {"ls", "", "list all file systems", Fs<FsVerb::kList>},
        {"status", "NAME", "show one, with the sessions of its mounts", Fs<FsVerb::kStatus>},
-       {"quota", "NAME SIZE", "set its room", Fs<FsVerb::kQuota>},
+       {"quota", "NAME SIZE", "set its room, or with NAME:/PATH that of a subtree",
+        Fs<FsVerb::kQuota>},
+       {"subtree", "NAME:/PATH", "make a folder with a quota and rights of its own",
+        Fs<FsVerb::kSubtree>},
+       {"subtrees", "NAME", "list those; `rmdir` on a mount removes one", Fs<FsVerb::kSubtrees>},
        {"snapshot", "NAME [SNAPSHOT]", "keep its present state under /.snapshots/SNAPSHOT",
         Fs<FsVerb::kSnapshot>},
        {"snapshots", "NAME", "list its snapshots", Fs<FsVerb::kSnapshots>},
@@ -192,16 +226,19 @@ default store. See docs/operating/file-systems.md.)",
        {"fsck", "NAME", "check all records, and have the disks read all bytes", Fs<FsVerb::kFsck>},
        {"disarm", "NAME", "end its alarms", Fs<FsVerb::kDisarm>},
        {"rm", "NAME", "delete it with all its files", Fs<FsVerb::kRemove>}},
-      {{"create clone",
-        {{"quota", "SIZE", "the most bytes that its files may have; else none, or its origin's"},
-         {"path", "FOLDER", "take only this folder of the origin; it becomes the root"}}},
+      {{"create clone subtree",
+        {{"quota", "SIZE", "the most bytes that its files may have; else none, or its origin's"}}},
+       {"subtree", {{"owner", "UID:GID", "who gets it, with the mode 0700; else root, with 1777"}}},
+       {"create clone",
+        {{"path", "FOLDER", "take only this folder of the origin; it becomes the root"}}},
        {"create",
         {{"from", "FILE", "a file of `cairn backup`; this cluster must still have the bytes"},
          {"from-fs", "ORIGIN", "OLD or OLD@SNAPSHOT in the backup, if not NAME"},
          frontend::kSavedMasterKeyFlag,
          {"skip-lost", "", "leave out and list the files whose bytes are lost"}}},
        frontend::RepositoryFlags("create"),
-       {"ls status snapshots", {{"json", "", "print JSON; `status` has the columns of `ls`"}}},
+       {"ls status snapshots subtrees",
+        {{"json", "", "print JSON; `status` has the columns of `ls`"}}},
        {"schedule",
         {{"keep", "RULE", "such as hourly=24,daily=7; none ends the schedule"},
          {"every", "DURATION",

@@ -135,6 +135,11 @@ void OperatorCalls::Dispatch(const Call& call) {
     case Verb::kRemoveSnapshot:
     case Verb::kSchedule:
       return WithCopy(call, &OperatorCalls::ChangeSnapshots);
+    case Verb::kSubtrees:
+      return WithCopy(call, &OperatorCalls::ListSubtrees);
+    case Verb::kSubtree:
+    case Verb::kSubtreeQuota:
+      return WithCopy(call, &OperatorCalls::ChangeSubtree);
     case Verb::kFsck:
       if (request.number != 0) return PollCheck(call, request.number);
       return WithCopy(call, &OperatorCalls::BeginCheck);

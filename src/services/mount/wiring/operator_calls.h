@@ -82,6 +82,8 @@ class OperatorCalls final : private member::GroupObserver {
   void ChangeSnapshots(const Call& call, member::GroupMember& group);
   env::Routine<> TakeSnapshot(Call call, member::GroupMember& group);
   void ListSnapshots(const Call& call, member::GroupMember& group);
+  void ChangeSubtree(const Call& call, member::GroupMember& group);
+  void ListSubtrees(const Call& call, member::GroupMember& group);
   void TellGateways(const Call& call, member::GroupMember& group);
   void BeginCheck(const Call& call, member::GroupMember& group);
   void CatchUp(uint64_t id);

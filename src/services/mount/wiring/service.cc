@@ -32,9 +32,9 @@ constexpr env::Duration kDiscoveryTimeout = env::seconds(3);
 
 audit::Details DescribeOperation(std::string_view request, std::string_view answer) {
   // By OperatorRequest::Verb. Those without a name change nothing.
-  constexpr auto kVerbs =
-      std::to_array<std::string_view>({"", "create", "", "", "quota", "evict", "", "disarm", "rm",
-                                       "snapshot", "", "snapshot rm", "schedule"});
+  constexpr auto kVerbs = std::to_array<std::string_view>(
+      {"", "create", "", "", "quota", "evict", "", "disarm", "rm", "snapshot", "", "snapshot rm",
+       "schedule", "subtree", "", "quota"});
   const auto asked = codec::Parse<OperatorRequest>(request).value_or(OperatorRequest());
   const auto index = static_cast<size_t>(asked.verb);
   const std::string_view verb = index < kVerbs.size() ? kVerbs[index] : "other";
