@@ -17,8 +17,12 @@ Status Dead() {
 
 class SimFile final : public BulkFile {
  public:
-  SimFile(Process& process, std::shared_ptr<Disk::Inode> inode, bool sparse)
-      : process_(process), disk_(process.host().disk()), inode_(std::move(inode)), sparse_(sparse) {
+  SimFile(Process& process, std::shared_ptr<Disk::Inode> inode, bool sparse, bool direct)
+      : process_(process),
+        disk_(process.host().disk()),
+        inode_(std::move(inode)),
+        sparse_(sparse),
+        direct_(direct) {
     ++process_.objects;
   }
   ~SimFile() override { --process_.objects; }
@@ -37,6 +41,7 @@ class SimFile final : public BulkFile {
       return Status(StatusCode::kInternal, "input/output error");
     }
     inode_->data.copy(into.data(), n, offset);
+    if (direct_) ShowStale(offset, into.first(n));
     disk_.read_bytes_ += n;
     return n;
   }
@@ -96,10 +101,20 @@ class SimFile final : public BulkFile {
   }
 
  private:
+  // A direct read sees what a failed sync has left on the medium.
+  void ShowStale(uint64_t offset, std::span<char> into) const {
+    for (const auto& [sector, old] : inode_->stale) {
+      const uint64_t begin = std::max(offset, sector * kSectorBytes);
+      const uint64_t end = std::min(offset + into.size(), sector * kSectorBytes + old.size());
+      if (begin < end) old.copy(&into[begin - offset], end - begin, begin % kSectorBytes);
+    }
+  }
+
   Process& process_;
   Disk& disk_;
   std::shared_ptr<Disk::Inode> inode_;
   const bool sparse_;  // a write beyond the end leaves a hole
+  const bool direct_;
 };
 
 class SimFileSystem final : public FileSystem, public BulkFiles {
@@ -112,8 +127,8 @@ class SimFileSystem final : public FileSystem, public BulkFiles {
 
   // A disk has a cache of its own, so direct writes fare no better in a power loss.
   Result<std::unique_ptr<BulkFile>> OpenBulk(const std::string& path, OpenMode mode,
-                                             Caching) override {
-    return OpenAs<BulkFile>(path, mode, /*sparse=*/true);
+                                             Caching caching) override {
+    return OpenAs<BulkFile>(path, mode, /*sparse=*/true, caching == Caching::kDirect);
   }
 
   Result<Mount> MountOf(const std::string& path) override {
@@ -173,13 +188,15 @@ class SimFileSystem final : public FileSystem, public BulkFiles {
 
  private:
   template <class Kind>
-  Result<std::unique_ptr<Kind>> OpenAs(const std::string& path, OpenMode mode, bool sparse) {
+  Result<std::unique_ptr<Kind>> OpenAs(const std::string& path, OpenMode mode, bool sparse,
+                                       bool direct = false) {
     const bool changes = mode == OpenMode::kCreate || mode == OpenMode::kCreateNew;
     if (!process_.alive() && (changes || !process_.inspecting())) return Dead();
     if (changes && !Begin("open", path)) return Dead();
     auto inode = disk_.OpenFile(path, mode);
     if (!inode.ok()) return inode.status();
-    return std::unique_ptr<Kind>(std::make_unique<SimFile>(process_, std::move(*inode), sparse));
+    return std::unique_ptr<Kind>(
+        std::make_unique<SimFile>(process_, std::move(*inode), sparse, direct));
   }
 
   bool Begin(std::string_view kind, const std::string& path) {

@@ -19,6 +19,7 @@ constexpr uint64_t kCopyBytes = 256 << 10;  // stays in the processor's cache
 // The first and last word of a sector, as they are on the disk. In a note, 0 matches nothing.
 struct Edges {
   uint64_t first = 0, last = 0;
+  friend bool operator==(const Edges&, const Edges&) = default;
 };
 
 Edges EdgesOf(const char* sector) {
@@ -161,9 +162,14 @@ std::unique_ptr<env::File> AsReusableSegment(std::unique_ptr<env::File> file, ui
   return std::make_unique<ReusableSegment>(std::move(file), generation, segment_bytes);
 }
 
-Result<bool> NoteOldSectors(env::File& file, uint64_t segment_bytes, bool was_reusable) {
+Result<bool> NoteOldSectors(env::File& file, uint64_t segment_bytes, bool was_reusable,
+                            env::File* on_disk) {
   std::vector<Edges> notes(segment_bytes / kSectorBytes);
-  const bool noted = was_reusable && ReadEdges(file, &notes);
+  bool noted = was_reusable && ReadEdges(file, &notes);
+  if (noted && on_disk != nullptr) {
+    std::vector<Edges> durable(notes.size());
+    noted = ReadEdges(*on_disk, &durable) && durable == notes;
+  }
   if (!noted) std::ranges::fill(notes, Edges());
   const std::span<char> bytes = BytesOf(notes);
   if (Status s = file.WriteAt(segment_bytes, std::string_view(bytes.data(), bytes.size())); !s.ok())

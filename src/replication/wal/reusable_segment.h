@@ -23,7 +23,9 @@ Result<std::unique_ptr<env::File>> OpenSegmentFile(env::FileSystem& files, const
 std::unique_ptr<env::File> AsReusableSegment(std::unique_ptr<env::File> file, uint64_t generation,
                                              uint64_t segment_bytes);
 // Notes what `file` holds now, without a sync. False: it was no reusable segment of this size, or
-// cannot be read. Then the notes are empty, and it needs fill.
-Result<bool> NoteOldSectors(env::File& file, uint64_t segment_bytes, bool was_reusable);
+// cannot be read. Then the notes are empty, and it needs fill. If `on_disk` is set, it is the same
+// file past the page cache, and must agree.
+Result<bool> NoteOldSectors(env::File& file, uint64_t segment_bytes, bool was_reusable,
+                            env::File* on_disk);
 
 }  // namespace cairn::wal

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "src/base/mutation.h"
+#include "src/env/disk_reads.h"
 #include "src/replication/wal/format.h"
 #include "src/replication/wal/reusable_segment.h"
 
@@ -65,7 +66,12 @@ Result<std::unique_ptr<env::File>> PrepareSegment(env::FileSystem& files, const 
   }
   Result<bool> noted = false;
   if (plan.reusable) {
-    noted = NoteOldSectors(**file, plan.bytes, plan.spare_is_synced && *size == file_bytes);
+    Result<std::unique_ptr<env::File>> on_disk = std::unique_ptr<env::File>();
+    if (plan.spare_is_inherited)
+      on_disk = env::UncachedFiles(files).Open(from, env::OpenMode::kRead);
+    if (!on_disk.ok()) return on_disk.status();
+    noted = NoteOldSectors(**file, plan.bytes, plan.spare_is_sound && *size == file_bytes,
+                           on_disk->get());
     if (!noted.ok()) return noted.status();
     file = AsReusableSegment(*std::move(file), plan.generation, plan.bytes);
   }

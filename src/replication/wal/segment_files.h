@@ -22,9 +22,10 @@ struct SegmentPlan {
   uint64_t number = 0;
   uint64_t generation = 0;
   uint64_t bytes = 0;
-  std::string spare;  // the name of a spare to reuse; empty: a new file
-  // The disk holds what is read from the spare. An earlier process may have left it otherwise.
-  bool spare_is_synced = false;
+  std::string spare;            // the name of a spare to reuse; empty: a new file
+  bool spare_is_sound = false;  // this process knows of no damage or failed write in it
+  // An earlier process has written it. If a sync failed then, the page cache differs from the disk.
+  bool spare_is_inherited = false;
   bool upgraded = false;  // see Wal::Upgrade
   bool reusable = false;  // only once the upgrade is durable
 };

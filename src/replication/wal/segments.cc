@@ -45,7 +45,7 @@ Segments::Segments(env::Env env, const Options& options, const RecoveredLog& fou
       upgrade_asked_(found.upgraded),
       upgraded_(found.upgraded),
       spares_(found.spares),
-      first_synced_(found.active->number + 2),
+      first_own_(found.active->number + (found.prepared ? 2 : 1)),
       worker_(env.executor.NewWorker("wal-prepare", env::Priority::kOrdinary)) {
   if (found.prepared) next_ = OpenSegment{*found.prepared, std::move(next)};
   Retire();
@@ -69,7 +69,8 @@ void Segments::PrepareNext(bool at_once) {
                    .reusable = upgraded_};
   if (!spares_.empty()) {
     const uint64_t was = ParseSpareName(spares_.back()).value_or(0);
-    plan.spare_is_synced = was > damaged_ && was >= first_synced_ && was < plan.number;
+    plan.spare_is_sound = was > damaged_ && was >= first_sound_ && was < plan.number;
+    plan.spare_is_inherited = was < first_own_;
     plan.spare = std::move(spares_.back());
     spares_.pop_back();
   }
@@ -85,7 +86,7 @@ void Segments::OnPrepared(const SegmentPlan& plan, Result<std::unique_ptr<env::F
   }
   next_ = Missing{env_.executor.Now() + kPrepareAgain};
   if (!plan.spare.empty()) spares_.push_back(plan.spare);
-  first_synced_ = std::max(first_synced_, plan.number + 1);
+  first_sound_ = std::max(first_sound_, plan.number + 1);
   prepared_(Status(file.status().code(), "log: " + PathOf(plan.number) +
                                              " could not be prepared: " + file.status().message()));
 }
@@ -138,7 +139,7 @@ bool Segments::MaybeLeave(uint64_t number) {
 
 void Segments::Rewrite(uint64_t number, uint64_t offset, SharedBytes bytes, uint64_t limit,
                        Done done) {
-  first_synced_ = std::max(first_synced_, number + 1);
+  first_sound_ = std::max(first_sound_, number + 1);
   auto outcome = std::make_shared<Status>();
   worker_->Run([&files = env_.files, path = PathOf(number), offset, bytes = std::move(bytes), limit,
                 outcome] { *outcome = WriteAndSync(files, path, offset, bytes.view(), limit); },

@@ -88,9 +88,8 @@ class Segments {
   // Once the upgrade is asked for, it must not be undone. Only once it is durable, it may be used.
   bool upgrade_asked_, upgraded_;
   std::vector<std::string> spares_;
-  // The spares of earlier segments get fill. After a crash or an error, what is read from them may
-  // not be on the disk.
-  uint64_t first_synced_;
+  const uint64_t first_own_;  // the first segment that this process prepares
+  uint64_t first_sound_ = 0;  // after an error or a repair, the spares of earlier segments get fill
   size_t coming_spares_ = 0;  // being put aside
 
   // Prepares, puts aside and repairs segments, one at a time. So a segment cannot be reused while

@@ -51,14 +51,17 @@ class ReuseTest : public ::testing::Test, protected testing::LogFixture {
 };
 
 TEST_F(ReuseTest, ASegmentIsNotFilledAgain) {
-  const std::string spare = Spare();
-  const auto node = disk->names().at(spare);
-  const auto records = [&] {
-    return node->cache.substr(kFirstRecord, options.segment_bytes - kFirstRecord);
-  };
-  const std::string old = records();
-  while (disk->names().contains(spare)) PutZeros();
-  EXPECT_TRUE(records() == old);
+  for (const bool restarts : {false, true}) {
+    const std::string spare = Spare();
+    const auto node = disk->names().at(spare);
+    const auto records = [&] {
+      return node->cache.substr(kFirstRecord, options.segment_bytes - kFirstRecord);
+    };
+    const std::string old = records();
+    if (restarts) Reopen();
+    while (disk->names().contains(spare)) PutZeros();
+    EXPECT_TRUE(records() == old) << restarts;
+  }
   Reopen();
   EXPECT_EQ(wal->Recovered(GroupId(1)).log.last, LogIndex(last_));
 }

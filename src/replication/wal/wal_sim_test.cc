@@ -14,6 +14,8 @@
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
 #include "src/replication/wal/format.h"
+#include "src/replication/wal/reusable_segment.h"
+#include "src/replication/wal/segment_files.h"
 #include "src/replication/wal/wal.h"
 
 namespace cairn::wal::wal_sim_test {
@@ -269,6 +271,44 @@ TEST(WalSimTest, AcknowledgedEntriesSurviveEveryCrash) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     LogSimulation(seed, /*failing_syncs=*/false).Run();
     if (HasFailure()) return;
+  }
+}
+
+TEST(WalSimTest, AnInheritedSpareIsFilledOnlyIfTheDiskDiffersFromTheCache) {
+  for (const bool sync_fails : {false, true}) {
+    env::sim::World world(1);
+    env::sim::Host& host = world.AddHost("h");
+    const SegmentPlan plan{.directory = "/wal",
+                           .number = 2,
+                           .generation = 7,
+                           .bytes = kMinSegmentBytes,
+                           .spare = SpareName(1),
+                           .spare_is_sound = true,
+                           .spare_is_inherited = true,
+                           .reusable = true};
+    const std::string path = "/wal/" + SegmentName(2);
+    std::string read(plan.bytes - kFirstRecord, '\0'), fill = read;
+    Fill(plan.generation, kFirstRecord, fill);
+    host.Start([&](Process& p) {
+      env::FileSystem& files = p.env().files;
+      ASSERT_TRUE(files.CreateDirectories("/wal").ok() && files.SyncDirectory("/").ok());
+      const auto spare = files.Open("/wal/" + plan.spare, env::OpenMode::kCreate);
+      for (const char c : {'a', 'b'}) {
+        ASSERT_TRUE((*spare)->WriteAt(0, std::string(ReusableFileBytes(plan.bytes), c)).ok());
+        host.disk().faults().sync_error = c == 'b' && sync_fails ? 1 : 0;
+        (void)(*spare)->Sync();
+      }
+      host.disk().faults().sync_error = 0;
+      ASSERT_TRUE(PrepareSegment(files, plan).ok());
+      host.disk().PowerLoss();
+      ASSERT_TRUE(OpenSegmentFile(files, path, env::OpenMode::kRead)
+                      .value()
+                      ->ReadAt(kFirstRecord, read)
+                      .ok());
+    });
+    world.RunFor(env::seconds(1));
+    EXPECT_TRUE(read == fill);
+    EXPECT_EQ(host.disk().Peek(path).substr(kFirstRecord, 8) == "bbbbbbbb", !sync_fails);
   }
 }
 
