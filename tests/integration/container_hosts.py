@@ -72,7 +72,7 @@ class Container(Member):
     def __init__(self, name, host, network, folder, describe):
         super().__init__(name, 0, 0, folder)
         self.host, self.network, self.describe = host, network, describe
-        self.client, self.s3 = f"{host}:2379", f"{host}:9000"
+        self.client, self.s3, self.mount_port = f"{host}:2379", f"{host}:9000", 9400
         self.space = self.address = self.inside = None
 
     def start(self):

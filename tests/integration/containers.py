@@ -106,6 +106,8 @@ class Containers(services.Everything):
     def lose(self, containers):
         for container in containers:
             container.kill()
+        while self.clients:  # the test's own S3 client would wait for a dead connection
+            self.clients.popitem()[1].close()
         for container in containers:
             container.start()
         self.wait_ready()
