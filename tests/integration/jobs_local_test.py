@@ -304,7 +304,7 @@ class Manual(JobTest):
     """Runs the commands as the pages have them."""
 
     def follow(self, page, heading):
-        script = (ROOT / page).read_text().split(f"# {heading}\n")[1].split("```\n")[1]
+        script = (ROOT / page).read_text().split(f"# {heading}\n")[1].split("```")[1].removeprefix("bash")
         result = subprocess.run(["bash", "-ec", script], cwd=self.folder, env=self.environment, text=True,
                                 capture_output=True, timeout=PATIENCE_S)
         self.assertEqual(result.returncode, 0, result.stderr)

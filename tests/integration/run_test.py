@@ -2,6 +2,7 @@
 """`./x run`: output, errors, members that die and return, and Ctrl-C. Also tests `./x` itself, without a build."""
 
 import fcntl
+import json
 import os
 import pathlib
 import pty
@@ -165,6 +166,31 @@ class Run(unittest.TestCase):
         self.assertEqual(self.s3().read("photos/a"), b"x" * 5000)
         self.stop()
         self.assertIn("stopped", self.text())
+
+    def test_faults(self):
+        def order(*options):
+            told = self.run_beside(*options)
+            self.assertEqual(told.returncode, 0, told.stdout)
+
+        def role_of_m1():
+            with urllib.request.urlopen("http://127.0.0.1:22379/status/raft", timeout=60) as answer:
+                return json.load(answer)["members"][0]["role"]
+        self.start()
+        self.wait_for_text(WELCOME)
+        if BINARY.with_name("libcairn-cut.so").exists():  # not in a build with sanitizers
+            order("--lead=m2", "--cut=m1")
+            self.wait_for_text("cut m1>m2 m1>m3 m2>m1 m3>m1  ")
+            wait_for(lambda: role_of_m1() == "pre-candidate", "m2 shows that m1 hears nobody")
+            order("--heal", "--cut-from=m1")
+            self.wait_for_text("cut m1>m2 m1>m3  ")
+            wait_for(lambda: role_of_m1() == "follower", "m1 hears its leader")
+        order("--kill=m3", "--pause=m1")
+        self.wait_for_text(r"m1 PAUSED  m2 \w+  m3 DOWN")
+        told = self.run_beside("--kill", "m2", "m3")
+        self.assertEqual(told.returncode, 1)
+        self.assertIn("m3 does not run", told.stdout)
+        self.stop()
+        self.assertNotIn("m2 was killed", self.text())
 
     def test_a_member_that_the_user_has_started_is_named_with_its_process(self):
         self.start()
