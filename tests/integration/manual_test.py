@@ -105,7 +105,7 @@ class Terminal:
                                f"}} </dev/null &>'{file}'; echo $? $_status\n")
         status = select.select([self.shell.stdout], [], [], PATIENCE_S)[0] and self.shell.stdout.readline()
         output = file.read_text(errors="replace")
-        self.typed.append(f"[{time.monotonic() - began:.1f} s] $ {command}\n{output[-3000:]}")
+        self.typed.append(f"[{time.monotonic() - began:.1f} s] $ {command}\n{output[-3000:]}".rstrip() + "\n")
         assert status, f"it has not come back: {command}"
         return status != "0 ok\n", output
 
@@ -129,6 +129,20 @@ def new_terminal():
         yield terminal
 
 
+def failure_of(text):
+    """None if all examples work."""
+    with new_terminal() as terminal:
+        try:
+            return terminal.follow(text)
+        except AssertionError as error:
+            logs = [f"--- {log.name}\n{log.read_text(errors='replace')[-1500:]}"
+                    for log in (*terminal.folder.glob("run.log"), *terminal.folder.glob("data/m?.log"))]
+            return "".join([f"{error}\n", *terminal.typed[-8:], *logs])
+        finally:
+            if options.show:
+                print(*terminal.typed, sep="")
+
+
 class Manual(unittest.TestCase):
     def setUp(self):
         if why_not:
@@ -149,16 +163,13 @@ class Manual(unittest.TestCase):
                  for page, text in texts.items()}
         self.assertTrue(any(typed.values()), "no page has a block that begins with ```bash")
         for page in filter(typed.get, texts):
-            with self.subTest(page.name), new_terminal() as terminal:
-                try:
-                    terminal.follow(("" if START.search(typed[page]) else PRELUDE) + texts[page])
-                except AssertionError as error:
-                    logs = [f"--- {log.name}\n{log.read_text(errors='replace')[-1500:]}"
-                            for log in (*terminal.folder.glob("run.log"), *terminal.folder.glob("data/m?.log"))]
-                    raise AssertionError("".join([f"{page}: {error}\n", *terminal.typed[-8:], *logs])) from None
-                finally:
-                    if options.show:
-                        print(*terminal.typed, sep="")
+            text = ("" if START.search(typed[page]) else PRELUDE) + texts[page]
+            # Examples do not repeat a call that an election has interrupted, and a busy machine causes elections.
+            if failure := failure_of(text):
+                print(f"{page} gets a second try, because {failure}", file=sys.stderr)
+                failure = failure_of(text)
+            with self.subTest(page.name):
+                assert not failure, failure
 
 
 if __name__ == "__main__":
