@@ -14,6 +14,7 @@ The shell has its own network with only a loopback, and its own mounts and proce
 """
 
 import argparse
+import concurrent.futures
 import contextlib
 import pathlib
 import re
@@ -140,7 +141,18 @@ def failure_of(text):
             return "".join([f"{error}\n", *terminal.typed[-8:], *logs])
         finally:
             if options.show:
-                print(*terminal.typed, sep="")
+                print("".join(terminal.typed), flush=True)
+
+
+def try_page(page):
+    text = page.read_text(encoding="utf-8")
+    if not any(START.search(block) for _, block in BLOCK.findall(text)):
+        text = PRELUDE + text
+    # Examples do not repeat a call that an election has interrupted, and a busy machine causes elections.
+    if failure := failure_of(text):
+        print(f"{page} gets a second try, because {failure}", file=sys.stderr)
+        failure = failure_of(text)
+    return failure
 
 
 class Manual(unittest.TestCase):
@@ -158,18 +170,12 @@ class Manual(unittest.TestCase):
                     terminal.follow(right.replace(old, new))
 
     def test_pages(self):
-        texts = {page: page.read_text(encoding="utf-8") for page in options.pages}
-        typed = {page: "".join(block for kind, block in BLOCK.findall(text) if kind == "bash")
-                 for page, text in texts.items()}
-        self.assertTrue(any(typed.values()), "no page has a block that begins with ```bash")
-        for page in filter(typed.get, texts):
-            text = ("" if START.search(typed[page]) else PRELUDE) + texts[page]
-            # Examples do not repeat a call that an election has interrupted, and a busy machine causes elections.
-            if failure := failure_of(text):
-                print(f"{page} gets a second try, because {failure}", file=sys.stderr)
-                failure = failure_of(text)
-            with self.subTest(page.name):
-                assert not failure, failure
+        pages = [page for page in options.pages if "\n```bash\n" in page.read_text(encoding="utf-8")]
+        self.assertTrue(pages, "no page has a block that begins with ```bash")
+        with concurrent.futures.ThreadPoolExecutor(2) as threads:  # they mostly wait
+            for page, failure in zip(pages, threads.map(try_page, pages)):
+                with self.subTest(page.name):
+                    assert not failure, failure
 
 
 if __name__ == "__main__":
