@@ -25,6 +25,7 @@ void Read(std::string_view input) {
   const auto certificates = DecodeCertificates(file);
   CHECK(!certificates.ok() || !certificates->empty());
   if (PemBlocksIn(input).empty()) return;  // the others would only try DER again, which is slow
+  ReadSigned(std::string(input), std::string(input));
   for (const Status& status : {DecodeKey(file).status(), DecodeRevocationLists(file).status()}) {
     CHECK(status.ok() || status.message().starts_with(file.Name()), status.message());
   }

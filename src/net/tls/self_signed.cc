@@ -77,10 +77,9 @@ std::vector<std::string> HostsIn(const X509* certificate) {
       X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
   std::vector<std::string> hosts;
   for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
-    const std::string text =  // such as "IP Address:10.0.0.1"
-        ToPem([&](BIO* out) {
-          return GENERAL_NAME_print(out, sk_GENERAL_NAME_value(names.get(), i));
-        });
+    const BioPtr out(BIO_new(BIO_s_mem()));
+    GENERAL_NAME_print(out.get(), sk_GENERAL_NAME_value(names.get(), i));
+    const std::string text = TextIn(out);  // such as "IP Address:10.0.0.1"
     hosts.push_back(text.substr(text.find(':') + 1));
   }
   return hosts;

@@ -51,6 +51,8 @@ Result<Machine> ReadMachine(const Invocation& call, const JoinToken* token) {
   if (call.Has("prefix")) machine.prefix = env::posix::RealPath(call.Get("prefix"));
   if (machine.prefix.empty() && env::posix::OwnAccount().user != 0)
     return Invalid("run this as root, or give --prefix");
+  if (machine.prefix.find(',') != std::string::npos)
+    return Invalid("--prefix may have no comma, because that separates disks");
   machine.name = call.Has("name") ? call.Get("name") : env::posix::HostName();
   if (Status s = objects::CheckNodeName(machine.name); !s.ok())
     return Invalid("--name: " + s.message());
