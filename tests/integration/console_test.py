@@ -5,6 +5,7 @@ import base64
 import concurrent.futures
 import http.client
 import json
+import re
 import unittest
 import urllib.parse
 
@@ -67,7 +68,7 @@ class Closed(unittest.TestCase):
         (cluster.folder / "password").write_text("secret")
         password = f"--new-password-file={cluster.folder}/password"
         rights = ["store:shop/app/", "store:wide/app/", "bucket:photos/anna/", "zookeeper:/app", "fs:home",
-                  "volume:ledger", "jobs"]
+                  "store:default/app/", "volume:ledger", "jobs"]
         for change in (["add", "anna", password], ["add", "bob", password], ["grant", "anna", "readwrite", *rights],
                        ["close", "--yes", password]):
             done = cluster.change_users(*change)
@@ -85,7 +86,7 @@ class Closed(unittest.TestCase):
         self.assertEqual(browser.errors(), [])
 
     def test_keys(self):
-        for store in ("shop", "wide"):
+        for store in ("shop", "wide", "default"):
             self.log_in("anna", f"stores/{store}")
             browser.wait_for_text("#keys", "You have no right")
             browser.choose("app/")
@@ -99,7 +100,7 @@ class Closed(unittest.TestCase):
             browser.wait_for_text("pre", MARKUP)
         browser.check_layouts("key")
 
-        change = {"target": "wide", "key": b"app/z\xff/" + MARKUP.encode()}
+        change = {"target": "default", "key": b"app/z\xff/" + MARKUP.encode()}
         session = browser.run("return Object.values(sessionStorage)[0]")
         [seen] = post(self.member, "call/keys", urllib.parse.urlencode(change), authorization=session)[1]["keys"]
         change |= {"revision": seen["revision"], "value": "newer"}
@@ -112,7 +113,8 @@ class Closed(unittest.TestCase):
         browser.choose("Delete")
         browser.press(TAB + ENTER)
         browser.wait_for_text("#keys", "no keys here")
-        wait_for(lambda: '"call":"keys/delete","user":"anna"' in (self.cluster.folder / "audit").read_text(), "a line")
+        audit = self.cluster.folder / "audit/tenant-changes.log"  # no user may push root's lines out
+        wait_for(lambda: audit.exists() and '"keys/delete","user":"anna"' in audit.read_text(), "the delete is audited")
 
     def test_nodes_by_keyboard(self):
         self.log_in("anna", "")
@@ -150,6 +152,9 @@ class Closed(unittest.TestCase):
         link = browser.run("return new URL(document.querySelector('textarea').value).href")
         self.assertEqual(self.s3.send(self.s3.unsigned("GET", link.removeprefix(self.cluster.url()))).body, b"first")
         browser.press(ESCAPE)
+        browser.choose("Delete", within="tr:last-child")
+        browser.press(TAB + ENTER)
+        wait_for(lambda: "5 B" not in browser.text("#objects") and not browser.text("dialog"), "the oldest is gone")
         browser.choose("Delete")  # the marker
         browser.press(TAB + ENTER)
         wait_for(lambda: self.s3.get(path).body == b"second", "the object is back")
@@ -200,10 +205,11 @@ class Closed(unittest.TestCase):
         self.cluster.members[2].kill()  # this test is the last
         for effect in ("a copy that does not work", "of m3 is away"):
             browser.wait_for_text("#problems small", effect)
-        self.assertNotRegex(browser.text("#problems strong"), "does not work|is away|lack")
+        wait_for(lambda: not re.search("not work|is away|copies", browser.text("#problems strong")), "no more warnings")
+        self.cluster.wait_shown(r"\n  so +The disk", "status", "--user=anna:secret", status=1)
         self.assertEqual(browser.text("figcaption a").splitlines(),
                          ["Keys", "ZooKeeper", "Buckets", "File systems", "Volumes", "Jobs"])
-        self.assertEqual(browser.run("return document.querySelectorAll('figure:has(.line[d^=M])').length"), 6)
+        wait_for(lambda: len(browser.text("figure:has(.line[d^=M]) strong").splitlines()) == 6, "each has a line")
         browser.check_layouts("overview")
         browser.click("#problems a[href*=replace]")
         browser.wait_for_text("article h2, article h3", "Replace a member")
@@ -230,6 +236,15 @@ class Open(unittest.TestCase):
         browser.choose("b-9876")
         browser.wait_for_text("#objects", "no objects here")
 
+    def test_pages_of_keys_pass_over_large_folders(self):
+        keys = [f"a/{n}" for n in range(250)] + [f"b{n:03}" for n in range(250)]
+        for first in range(0, len(keys), 100):
+            self.cluster.etcdctl("txn", text_in="\n" + "".join(f"put {key} x\n" for key in keys[first:][:100]) + "\n\n")
+        browser.open(self.member.client_url() + "/#/stores/default")
+        browser.choose("Show more")
+        browser.wait_for_text("#rows", "b249")
+        self.assertEqual(browser.text("#rows a").splitlines(), ["a/", *keys[250:]])
+
     def test_another_site_cannot_make_it_act(self):
         self.s3.put("site/page", b"<p>another site", headers={"content-type": "text/html"}).ok()
         browser.open(self.cluster.url() + self.s3.presign("GET", "site/page").target)
@@ -240,6 +255,7 @@ class Open(unittest.TestCase):
                                f"{self.member.client_url()}/status/{call}", form, {"client-api-version": "console"})
         self.assertEqual(outcomes, [403, "blocked", 0])
         browser.errors()
+        self.assertEqual(post(self.member, call, form + "&etag=older")[0], 409)
         self.assertEqual(post(self.member, call, form + "%f")[0], 400)
         self.assertEqual(self.s3.get("site/page").status, 200)
         self.assertEqual(post(self.member, call, form)[0], 200)

@@ -15,6 +15,7 @@ class Causes {
     if (code == "objects_disk_away") return OfDisks(Disk::AWAY);
     if (code == "objects_disk_lost") return OfDisks(Disk::LOST);
     if (code == "store_no_leader") return OfStores(cairnpb::Store::NO_LEADER);
+    if (code == "one_copy" && Has("member_down")) return "member_down";
     if (code == "requests_fail" && Has("no_majority")) return "no_majority";
     if (code == "objects_lack_copies" || code == "objects_counting") {
       for (const char* disks : {"objects_disk_away", "objects_disk_lost"}) {

@@ -42,8 +42,9 @@ constexpr size_t kRefusalsOfAHost = 100, kRefusalsOfAll = 1000;
 constexpr std::chrono::milliseconds kBetweenWrites(10), kBetweenCounts(1000);
 
 size_t LaneOf(Kind kind, const audit::Event& event) {
-  const bool of_cluster = event.service == "process" || event.call == "reconfig" ||
-                          (event.service != "s3" && event.target == "default");
+  const bool of_cluster =
+      event.service == "process" || event.call == "reconfig" ||
+      (event.service != "s3" && event.service != "console" && event.target == "default");
   return kind == Kind::kChange && !of_cluster ? kTenantsLane : static_cast<size_t>(kind);
 }
 

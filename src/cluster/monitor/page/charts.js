@@ -77,7 +77,7 @@ class Chart {
     this.picture = svg("svg", { height: HEIGHT, "aria-hidden": true }, this.plot, this.cursor);
     this.legend = html("ul");
     this.element = html("figure", { class: "card", tabindex: 0 },
-      html("figcaption", {}, html("strong", {}, kind.title), this.time),
+      html("figcaption", {}, html("strong", {}, kind.title), html("small", {}, kind.about), this.time),
       this.head, this.picture, html("footer", {}, this.legend, html("small", {}, kind.unit)));
   }
 
@@ -132,7 +132,7 @@ class Chart {
 
   // Shows the values of `sample` in the legend. `marked`: also the cursor.
   read(sample, marked) {
-    show(this.time, marked && clock(sample.time_ms));
+    show(this.time, marked && `${clock(sample.time_ms)}${sample.health === "healthy" ? "" : `, ${sample.health}`}`);
     show(this.legend, this.lines.map(({ name, paint, value }) =>
       html("li", { class: `key ${paint}` }, name, " ", html("b", {}, this.kind.format(sample && value(sample))))));
     if (!marked) return show(this.cursor);

@@ -96,7 +96,8 @@ function enter(state) {
   byId("offline").hidden = state !== "offline";
   byId("cluster").hidden = byId("skip").hidden = !report;
   byId("logout").hidden = state === "login" || !member.hasSession();
-  show(byId("live"), state === "live" && [link([""], badge(report.health)), `Live ${clock(report.time_ms)}`]);
+  show(byId("live"), state === "live" &&
+    [link([""], badge(report.health)), html("time", {}, `Live ${clock(report.time_ms)}`)]);
   if (asks) byId("user").focus();
 }
 

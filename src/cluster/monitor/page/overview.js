@@ -42,6 +42,7 @@ export function open({ root, report: { services }, tiles: known, signal }) {
   const tiles = [...known, ...services.filter(({ name }) => !known.some((t) => t.service === name)).map(plainTile)];
   const charts = new Charts("Services", signal, tiles.map((tile, i) => ({
     title: tile.at ? link([tile.at], tile.title) : tile.title,
+    about: tile.about,
     unit: tile.unit ?? "requests a second",
     filled: true,
     head: (report) => headOf(tile, report),

@@ -26,6 +26,7 @@ const CHARTS = [
 ];
 
 export const tile = {
+  about: "etcd",
   service: "etcd",
   figures(report) {
     const stores = storesOf(report, "etcd", "sharded");
@@ -59,6 +60,7 @@ async function list(target, prefix, next = prefix || "\0") {
 
 function edit(target, key, revision, text, then) {
   const name = html("input", { value: escaped(key), required: "", ...(revision && { disabled: "" }) });
+  name.selectionStart = name.value.length;
   const content = html("textarea", { rows: 10, spellcheck: false }, text);
   ask(revision ? "Change the value" : "New key", [field("Key", name), field("Value", content)], "Save", () =>
     call("keys/put", { target, revision }, { key: unescaped(name.value), value: utf8(content.value) }).then(then));

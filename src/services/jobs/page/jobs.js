@@ -8,6 +8,7 @@ import {
 } from "./parts.js";
 
 export const tile = {
+  about: "MapReduce",
   manual: "using/jobs.md#on-a-cluster",
   unit: "tasks at once",
   lines: (paint) => [{ name: "busy slots", paint, value: (sample) => sample.busy_slots ?? null }],

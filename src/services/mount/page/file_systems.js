@@ -9,6 +9,7 @@ import {
 import { backupFact, listPage, quotaUse, stateFact, storePage } from "./stores.js";
 
 export const tile = {
+  about: "POSIX",
   service: "Mounts",
   manual: "using/mount.md",
   unit: "commits a second",

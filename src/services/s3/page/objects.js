@@ -10,10 +10,10 @@ import {
 import { quotaUse } from "./stores.js";
 
 export const tile = {
+  about: "S3",
   service: "S3",
   manual: "using/s3.md",
-  figures: ({ objects }, row) => row && objects &&
-    [size(objects.bytes), `of objects and files, on ${counted(objects.disks.length, "disk")}`],
+  figures: ({ objects }, row) => row && objects && [size(objects.bytes), "of objects and files"],
 };
 
 const LIVES = { "1 hour": 3600, "1 day": 86_400, "7 days": 604_800 };
@@ -43,7 +43,7 @@ function share(bucket, object) {
 function actions(target, object, bucket, reload) {
   const { key, version, etag, marker } = object;
   const effect = marker ? "If this marker is the latest, the version before it comes back."
-    : !version && bucket.versioning === "ENABLED" ? "Its versions stay, behind a delete marker."
+    : !version && bucket?.versioning === "ENABLED" ? "Its versions stay, behind a delete marker."
       : "This cannot be undone.";
   const download = () => signed(target, object, 300).then((url) => location.assign(url), () => share(target, object));
   return html("div", { class: "actions" },
@@ -65,8 +65,9 @@ function openBucket(root, target, view, prefix) {
   const [top, list] = [box("summary"), box("objects")];
   let bucket;
   async function load(from) {
-    [bucket] = (await call("buckets", { target })).buckets;
-    show(top, !single && summary(bucket));
+    // A policy may allow only the list.
+    bucket = await call("buckets", { target }).then(({ buckets }) => buckets[0], () => null);
+    show(top, bucket && !single && summary(bucket));
     const { folders, objects, next } = await call("objects", { target, key: prefix, versions: +versions, ...from });
     const last = objects.at(-1);
     const items = [...folders.map((key) => ({ key })), ...objects.map((o) => (versions ? o : { ...o, version: "" }))];

@@ -6,6 +6,7 @@ import { box, fact, facts, link, live, manualLink } from "./parts.js";
 import { backupFact, listPage, quotaUse, stateFact, storePage } from "./stores.js";
 
 export const tile = {
+  about: "SQLite",
   service: "SQLite",
   manual: "using/sqlite.md",
   figures: (_, row) => row && [counted(row.volumes, "database"), counted(row.sessions, "connection")],
