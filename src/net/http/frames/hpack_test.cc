@@ -47,5 +47,21 @@ TEST(Hpack, TheTableFollowsEvictionsAndNewSizes) {
   }
 }
 
+TEST(Hpack, ChangedBlocksMeanWhatTheyMeanToNghttp2) {
+  Random random(2);
+  OtherHpack other;
+  other.SetTableLimit(200);
+  std::string good;
+  for (const char* path : {"/t/One", "/t/Two", "/t/One"}) good += other.Encode(GrpcFields(path));
+  for (int i = 0; i < 50'000 && !HasFailure(); ++i) {
+    std::string block = good;
+    for (uint64_t n = random.Between(1, 3); n > 0; --n) {
+      block.replace(random.Below(block.size()), random.Below(3), random.Below(3),
+                    static_cast<char>(random.Next()));
+    }
+    ExpectAgreement(block);
+  }
+}
+
 }  // namespace
 }  // namespace cairn::http::testing::hpack_test

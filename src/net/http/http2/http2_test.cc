@@ -1,6 +1,7 @@
 // The server's framing, flow control and defences against floods, in virtual time.
 #include <gtest/gtest.h>
 
+#include "src/base/random.h"
 #include "src/env/sim/loops.h"
 #include "src/net/http/frames/test_hpack.h"
 #include "src/net/http/test_loops.h"
@@ -99,6 +100,35 @@ TEST_F(Http2Test, ALongAnswerDoesNotStarveAShortOne) {
   Send(Frame(kRst, 0, 3, Code(Error::kCancel)) + Window(0, 20'000));
   EXPECT_TRUE(Served(5));
   EXPECT_EQ(raw_->frames.Data(1).size() + raw_->frames.Data(5).size(), 85'535u);
+}
+
+TEST_F(Http2Test, NoAnswerIsForgottenAmongRandomWindowsAndResets) {
+  for (uint64_t seed = 0; seed < 100; ++seed) {
+    Random random(seed);
+    Connect();
+    std::map<uint32_t, size_t> wanted;
+    std::string bytes;
+    for (uint32_t id = 1; id < 120; id += 2) {
+      bytes += Ask(id, wanted[id] = random.Below(random.Chance(0.2) ? 50'000 : 20));
+      const auto any = static_cast<uint32_t>(random.Below(id) | 1);
+      const auto size = static_cast<uint32_t>(random.Below(random.Chance(0.5) ? 40'000 : 3));
+      if (random.Chance(0.2)) bytes += Set(h2::Setting::kInitialWindowSize, size);
+      if (random.Chance(0.5)) bytes += Window(random.Chance(0.5) ? any : 0, size + 1);
+      if (random.Chance(0.2) && wanted.erase(any) > 0) {
+        bytes += random.Chance(0.5) ? Frame(kRst, 0, any, U32(8)) : Rest(any);
+      }
+      const size_t part = random.Below(bytes.size());
+      Send(bytes.substr(0, part));
+      bytes.erase(0, part);
+    }
+    for (const auto& [id, size] : wanted) bytes += Window(id, 60'000);
+    Send(bytes);
+    Send(Window(0, 1 << 30));
+    for (const auto& [id, size] : wanted) {
+      ASSERT_TRUE(Served(id) && raw_->frames.Data(id) == Message(std::string(size, 'x'))) << seed;
+    }
+    ASSERT_EQ(server_->stats().budget_used, 0u) << seed;
+  }
 }
 
 TEST_F(Http2Test, AnswersObeyTheSizeOfTheClientsTable) {
