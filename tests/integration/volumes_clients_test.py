@@ -497,6 +497,20 @@ class Import(OnVolume):
                                        "pragma integrity_check"), "1000\n5\nok")
             self.assertIn("already a link file", self.run_import(file).stderr)
 
+    def test_a_password_and_a_symbolic_link(self):
+        file, alias, password = (self.folder / name for name in ("real.db", "guarded.db", "secret"))
+        password.write_text("word\n")
+        volumes.create(CLUSTER, "guarded", f"--root-password-file={password}")
+        shell(file, "pragma auto_vacuum=incremental", "create table t(x)", ROWS.format(900, 900),
+              "delete from t where rowid > 7")
+        file.chmod(0o644)
+        alias.symlink_to(file)
+        self.assertIn("--user", self.run_import(alias).stderr)
+        done = self.run_import(alias, "--user=root:word")
+        self.assertEqual(done.returncode, 0, done)
+        self.assertEqual(os.stat(f"{file}.password").st_mode & 0o777, 0o600)
+        self.assertEqual(shell(alias, ".vfsname", "select count(*) from t"), "cairn\n7")
+
     def test_it_overwrites_nothing_and_can_be_repeated(self):
         def refused(text):
             before, done = file.read_bytes(), self.run_import(file, "shop")
