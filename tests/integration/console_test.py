@@ -239,7 +239,8 @@ class Open(unittest.TestCase):
     def test_pages_of_keys_pass_over_large_folders(self):
         keys = [f"a/{n}" for n in range(250)] + [f"b{n:03}" for n in range(250)]
         for first in range(0, len(keys), 100):
-            self.cluster.etcdctl("txn", text_in="\n" + "".join(f"put {key} x\n" for key in keys[first:][:100]) + "\n\n")
+            puts = "".join(f"put {key} x\n" for key in keys[first:first + 100])
+            self.cluster.etcdctl_until_it_passes("txn", text_in=f"\n{puts}\n\n")
         browser.open(self.member.client_url() + "/#/stores/default")
         browser.choose("Show more")
         browser.wait_for_text("#rows", "b249")
@@ -248,13 +249,15 @@ class Open(unittest.TestCase):
     def test_another_site_cannot_make_it_act(self):
         self.s3.put("site/page", b"<p>another site", headers={"content-type": "text/html"}).ok()
         browser.open(self.cluster.url() + self.s3.presign("GET", "site/page").target)
-        call, form = "call/objects/delete", "target=site&key=page"
+        call, form = "call/objects/delete?own-host", "target=site&key=page"
         outcomes = browser.run("""const [url, body, headers] = arguments;
             return Promise.all([{}, { headers }, { headers, mode: "no-cors" }].map((how) =>
                 fetch(url, { method: "POST", body, ...how }).then((answer) => answer.status, () => "blocked")))""",
                                f"{self.member.client_url()}/status/{call}", form, {"client-api-version": "console"})
         self.assertEqual(outcomes, [403, "blocked", 0])
         browser.errors()
+        self.assertEqual(post(self.member, call, form, host="rebound.example")[0], 421)
+        self.assertEqual(post(self.member, "call/objects/delete", form, host="rebound.example")[0], 403)
         self.assertEqual(post(self.member, call, form + "&etag=older")[0], 409)
         self.assertEqual(post(self.member, call, form + "%f")[0], 400)
         self.assertEqual(self.s3.get("site/page").status, 200)

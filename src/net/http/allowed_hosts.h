@@ -24,4 +24,15 @@ inline bool IsAllowedHost(const std::vector<std::string>& allowed, std::string_v
   });
 }
 
+// A request with this query is safe from rebinding also without a list. A handler can demand it.
+inline constexpr std::string_view kOwnHostQuery = "own-host";
+
+// No other site can own an IP address, or the name localhost.
+inline bool BreaksOwnHost(std::string_view target, std::string_view host) {
+  if (target.substr(target.find('?') + 1) != kOwnHostQuery) return false;
+  const std::string_view name = host.substr(0, host.find(':'));
+  return !name.starts_with('[') && name != "localhost" &&
+         name.find_first_not_of("0123456789.") != std::string_view::npos;
+}
+
 }  // namespace cairn::http

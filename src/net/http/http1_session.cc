@@ -211,6 +211,12 @@ void Http1Session::Dispatch() {
     RefuseHost();
     return;
   }
+  if (!connection_.encrypted() && server_.options.allowed_hosts.empty() &&
+      BreaksOwnHost(parser_->Target(), parser_->host)) {
+    return HttpReply(
+        CurrentRef(), 421, "application/json",
+        R"({"error":"use the member's IP address, or name this host in --host-whitelist"})");
+  }
   // A browser asks for permission before a cross-origin request. OPTIONS without an origin is a
   // health check.
   if (verb == "OPTIONS" && !parser_->origin.empty() && !server_.options.cors_origins.empty()) {

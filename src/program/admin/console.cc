@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "src/base/audit.h"
+#include "src/net/http/allowed_hosts.h"
 #include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/json/json_gateway.h"
 
@@ -51,9 +52,11 @@ void Console::Serve(const http::HttpRequest& request, const auth::Caller& user,
   constexpr env::Duration kTimeout = env::seconds(7);
   if (request.method != "POST") return ReplyError(405, "use POST", call);
   // A browser adds a certificate by itself, and an open cluster needs no proof at all. But it lets
-  // no other site send this header, not even one of --cors.
-  if (request.metadata[etcd::kClientApiVersion] != "console")
+  // no other site send this header, not even one of --cors. DNS rebinding gets no login.
+  if (request.metadata[etcd::kClientApiVersion] != "console" ||
+      (user.name.empty() && request.query != http::kOwnHostQuery)) {
     return ReplyError(403, "only the console's own pages may make this call", call);
+  }
   const std::string name(request.path.substr(kFolder.size()));
   if (!calls_.all.contains(name))
     return ReplyError(404, "this member does not run that service; try another's console", call);

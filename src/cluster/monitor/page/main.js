@@ -68,7 +68,6 @@ function openPage() {
   show(byId("menu"), MENU.map((entry) => menuEntry(entry, section)));
   show(byId("trouble"));
   byId("page").replaceChildren(root);
-  byId("menu").scrollLeft = byId("menu").querySelector("[aria-current=page]")?.offsetLeft - 100;
   page = { name: path.findLast(Boolean) ?? name, left };
   page.update = module?.open({ root, path, signal: left.signal, report, tiles: TILES });
 }

@@ -48,7 +48,8 @@ export const hasSession = () => KEY in kept;
 // A call of a service (console.h). `bytes` are parameters in the form of bytes.js.
 export function call(name, texts = {}, bytes = {}) {
   const all = [...Object.entries(texts).map(([key, text]) => [key, utf8(text ?? "")]), ...Object.entries(bytes)];
-  return send("POST", `call/${name}`, kept[KEY], all.map(([key, each]) => `${key}=${percent(each)}`).join("&"));
+  const form = all.map(([key, each]) => `${key}=${percent(each)}`).join("&");
+  return send("POST", `call/${name}${hasSession() ? "" : "?own-host"}`, kept[KEY], form);
 }
 
 export const me = () => call("me").catch(() => ({ readable: [] }));

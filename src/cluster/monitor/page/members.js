@@ -49,7 +49,7 @@ const vitals = (m) => facts(
   fact("Role", word(m.role), code(m.id)),
   fact("Version", version(m), uptime(m)),
   fact("Clock", difference(m.clock_ahead_ms)),
-  m.machine?.disks.map((disk) => fact(`Free for the ${disk.use}`, size(disk.free_bytes), code(disk.path))));
+  m.machine?.disks.map((d) => fact(`Free for the ${d.use}`, size(d.free_bytes), `of ${size(d.total_bytes)}`)));
 
 function details(m, report) {
   const copies = allStores(report).flatMap((store) =>

@@ -52,7 +52,7 @@ const SHARD_COLUMNS = {
 
 export const copiesOf = (store) => store && html("div", {},
   store.shards.length > 0 && [section("Shards"), rows("shards", SHARD_COLUMNS, store.shards)],
-  section("Copies", link(["raft", store.name], "See their logs")),
+  section(`Copies of the store ${store.name}`, link(["raft", store.name], "See their logs")),
   rows("copies", {
     Member: (c) => link(["members", c.member]),
     State: (c) => [badge(c.state), small(c.reason)],

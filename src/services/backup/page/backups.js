@@ -1,7 +1,7 @@
 // The backups in this member's repository, and when each store was last saved.
 
 import { show } from "./dom.js";
-import { ago, day, number, size, span, word } from "./format.js";
+import { ago, day, number, size, span } from "./format.js";
 import { call } from "./member.js";
 import { badge, box, code, fact, facts, live, manualLink, note, rows, section, small, title } from "./parts.js";
 import { allStores, storeLink } from "./stores.js";
@@ -29,6 +29,6 @@ export function open({ root }) {
       fact("Stores without a backup", number(stores.filter((store) => !store.backup_ms).length)),
       report.objects && fact("Deleted bytes that backups hold", size(report.objects.backup_bytes))));
     show(bottom, rows("stores",
-      { Store: storeLink, Kind: (s) => word(s.kind), "Last backup": (s) => ago(s.backup_ms, report.time_ms) }, stores));
+      { Store: storeLink, Kind: (s) => code(s.kind), "Last backup": (s) => ago(s.backup_ms, report.time_ms) }, stores));
   };
 }

@@ -13,10 +13,9 @@ namespace cairn::jobs {
 namespace {
 
 Status StatusForConsole(const jobspb::Trouble& trouble) {
-  return {trouble.kind() == jobspb::Trouble::DENIED        ? StatusCode::kPermissionDenied
-          : trouble.kind() == jobspb::Trouble::UNAVAILABLE ? StatusCode::kUnavailable
-                                                           : StatusCode::kNotFound,
-          trouble.message()};
+  if (trouble.kind() == jobspb::Trouble::DENIED) return frontend::NoRight("see more of these jobs");
+  const bool passes = trouble.kind() == jobspb::Trouble::UNAVAILABLE;
+  return {passes ? StatusCode::kUnavailable : StatusCode::kNotFound, trouble.message()};
 }
 
 env::Routine<Result<jobspb::Answer>> InquireFor(s3::ConsoleVisit& visit, jobspb::Inquiry& inquiry) {
