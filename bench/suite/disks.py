@@ -237,8 +237,9 @@ AIMS = [("repair", "repair_over_cp", "a repair / cp and sync", 0, 1.5),
 
 def judge(runs: Runs) -> list[Verdict]:
     medians = report.medians_of(runs)
-    verdicts = [Verdict(f"{row.text.replace('*', ''):<60}{rounded(row.value(medians, OURS)):>10}", False)
-                for row in TABLE.rows if medians.get(row.shape)]
+    verdicts = [Verdict(f"{row.text.replace('*', ''):<60}"
+                        f"{rounded(medians[row.shape][OURS][row.figure] * row.scale):>10}", False)
+                for row in TABLE.rows if row.figure in medians.get(row.shape, {}).get(OURS, {})]
     for shape, figure, what, least, most in AIMS:
         if (value := medians.get(shape, {}).get(OURS, {}).get(figure)) is not None:
             missed = value < least if least else value > most
