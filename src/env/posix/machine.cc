@@ -27,7 +27,7 @@ std::string NumericHost(const sockaddr* address, socklen_t length) {
 
 }  // namespace
 
-std::string HostName() {
+std::string ShortHostName() {
   char text[256] = {};
   ::gethostname(text, sizeof text - 1);
   const std::string name = text;

@@ -11,7 +11,7 @@
 namespace cairn::env::posix {
 
 // Without its domain.
-std::string HostName();
+std::string ShortHostName();
 // Those of the interfaces that are up, without loopback.
 std::vector<std::string> OwnIpv4Addresses();
 // The IP address from which this machine would reach `host`. It sends nothing there.

@@ -53,7 +53,7 @@ Result<Machine> ReadMachine(const Invocation& call, const JoinToken* token) {
     return Invalid("run this as root, or give --prefix");
   if (machine.prefix.find(',') != std::string::npos)
     return Invalid("--prefix may have no comma, because that separates disks");
-  machine.name = call.Has("name") ? call.Get("name") : env::posix::HostName();
+  machine.name = call.Has("name") ? call.Get("name") : env::posix::ShortHostName();
   if (Status s = objects::CheckNodeName(machine.name); !s.ok())
     return Invalid("--name: " + s.message());
   machine.zone = call.Get("zone");

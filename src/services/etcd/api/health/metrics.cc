@@ -283,7 +283,7 @@ std::string MetricsPage(version::Range speaks, bool has_leader) {
   AddProgram(speaks, &page);
   page.Gauge("etcd_server_has_leader", "1: a leader is known", Number(has_leader));
   page.Gauge("etcd_server_is_leader", "1: this member leads", 0);
-  AddProcess(&page);
+  frontend::AddProcessMetrics(&page);
   return page.Text();
 }
 
