@@ -178,7 +178,8 @@ class MountProbe final : public Probe, private mount::Kernel {
   bool ReplyCreated(Request, const mount::Named&, const mount::Opened&) override { return false; }
   void ReplyBytes(Request, std::span<const std::string_view>) override {}
   void ReplyWritten(Request, size_t) override {}
-  void ReplyEntries(Request, std::span<const mount::DirectoryEntry>) override {}
+  size_t ReplyEntries(Request, std::span<const mount::DirectoryEntry>) override { return 0; }
+  void ReplyOffset(Request, uint64_t) override {}
   void ReplySize(Request, size_t) override {}
   void ReplyFileLock(Request, const mount::FileLock*) override {}
   void ReplySpace(Request, const mount::wire::Space&) override {}
