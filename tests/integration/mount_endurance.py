@@ -2,9 +2,14 @@
 """The long checks of the file system, on three real members and two mounts. Run it as root."""
 
 import argparse
+import contextlib
+import glob
 import os
 import random
+import re
+import shutil
 import signal
+import subprocess
 import sys
 import time
 
@@ -114,6 +119,53 @@ def waits(cluster, a, b, options):
     return text
 
 
+@contextlib.contextmanager
+def postgres_in(folder, sockets):
+    """Yields the words that go before one of its clients. It listens only on a socket in `sockets`."""
+    programs = glob.glob("/usr/lib/postgresql/*/bin")
+    assert programs, "install the package postgresql"
+    user = f"setpriv --reuid=postgres --regid=postgres --clear-groups env PGHOST={sockets} {max(programs)}/"
+    for path in (folder, sockets):
+        path.mkdir(mode=0o700, exist_ok=True)
+        shutil.chown(path, "postgres")
+    new = not os.listdir(folder)
+    if new:
+        shell(f"{user}initdb --data-checksums {folder}", "/", timeout_s=600)
+    shell(f"{user}pg_ctl start -t 600 -D {folder} -l {sockets}/log -o '-k {sockets} -c listen_addresses='", "/", 600)
+    try:
+        if new:
+            shell(f"{user}pgbench --initialize --scale=4", "/", timeout_s=600)
+        yield user
+    finally:
+        shell(f"{user}pg_ctl stop -m immediate -D {folder}", "/")
+
+
+def postgres(cluster, a, b, options):
+    """In the end PostgreSQL stops without a checkpoint, and recovers on the other mount."""
+    sockets, rates = cluster.folder / "sockets", []
+    with postgres_in(cluster.folder / "local", cluster.folder / "local-sockets") as local, \
+            postgres_in(a / "data", sockets) as user:
+        for each in (local, user):
+            rates.append(float(re.search(r"tps = ([\d.]+)", shell(f"{each}pgbench -c4 -T10", "/"))[1]))
+        with subprocess.Popen(f"{user}pgbench -c4 -T60".split(), cwd="/", stdout=subprocess.PIPE, text=True) as bench:
+            with mount_work.members_being_killed(cluster, pause_s=2) as killed:
+                time.sleep(15)
+            for number, seconds in ((signal.SIGSTOP, 30), (signal.SIGCONT, 0)):
+                for member in cluster.members:
+                    member.process.send_signal(number)
+                time.sleep(seconds)
+            report = bench.communicate()[0]
+        assert bench.returncode == 0, (sockets / "log").read_text()
+    done = int(re.search(r"actually processed: (\d+)", report)[1])
+    with postgres_in(b / "data", sockets) as user:
+        kept = shell(f"{user}pg_amcheck --install-missing --heapallindexed postgres; {user}psql -Atc 'select count(*), "
+                     "(select sum(abalance) from pgbench_accounts) = (select sum(bbalance) from pgbench_branches) "
+                     "from pgbench_history'", "/", timeout_s=600)
+    assert kept == f"{done}|t\n", (kept, done)
+    return (f"{len(killed)} kills and a pause of 30 s lost none of {done:,} transactions; without faults it makes "
+            f"{rates[1]:,.0f} a second, and {rates[0]:,.0f} on a local disk")
+
+
 def garbage(cluster, a, b, options):
     size = options.garbage_mib << 20
     fio = f"fio --name=f --size={size} --end_fsync=1 --verify=crc32c --verify_state_save=0 --bs=4k"
@@ -133,7 +185,7 @@ def garbage(cluster, a, b, options):
     return text
 
 
-CHECKS = {check.__name__: check for check in (coherence, appends, kills, programs, files, waits, garbage)}
+CHECKS = {check.__name__: check for check in (coherence, appends, kills, programs, files, waits, postgres, garbage)}
 
 
 def main():

@@ -6,11 +6,13 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import json
 import mmap
 import os
 import pathlib
 import shutil
 import signal
+import sqlite3
 import stat
 import struct
 import subprocess
@@ -26,6 +28,7 @@ from cluster import BINARY, PATIENCE_S, ROOT, free_ports, run_cairn, wait_for
 from mounts import MountCluster, is_mounted, shell
 from secure import switch_users_on
 
+needs.program("acl", "setfacl")
 needs.program("fuse3", "fusermount3")
 needs.program("fio", "fio")
 needs.program("make", "make")
@@ -36,6 +39,8 @@ needs_mounts = unittest.skipIf(HINDRANCE, HINDRANCE)
 NOBODY = 65534
 AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
 RENAME_NOREPLACE, RENAME_EXCHANGE, AT_FDCWD, PUNCH_HOLE = 1, 2, -100, 3
+AS_ANNA = "setpriv --reuid=1000 --regid=1000 --clear-groups"
+MIB = 1 << 20
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 
@@ -52,6 +57,11 @@ def mounted_over(path, *source):
         yield
     finally:
         subprocess.run(["umount", "--lazy", path], check=True)
+
+
+def needs_linux(*version):
+    running = tuple(map(int, os.uname().release.split(".")[:2]))
+    return unittest.skipIf(running < version, f"it needs Linux {version}")
 
 
 def waits_in_fuse(process):
@@ -134,8 +144,6 @@ class TwoMounts(Case):
         self.assertEqual(shell("cat f g; ls -F", self.a).split(), "two one f fifo| g* hard* null soft@".split())
         self.fails(errno.ENAMETOOLONG, os.mkdir, self.a / ("x" * 256))
         self.fails(errno.ENOTEMPTY, os.rmdir, self.b)
-        self.fails(errno.EOPNOTSUPP, os.open, self.a, os.O_TMPFILE | os.O_RDWR)
-        self.fails(errno.EOPNOTSUPP, os.getxattr, self.a, "system.posix_acl_access")
         self.assertGreater(shutil.disk_usage(self.a).free, 0)
 
     def test_a_long_listing_has_each_name_once(self):
@@ -162,6 +170,116 @@ class TwoMounts(Case):
         self.assertIn("Permission denied", shell(f"! {' '.join(AS_NOBODY)} cat closed 2>&1", self.b))
         subprocess.run([*AS_NOBODY, "sh", "-c", "echo more >>setuid"], cwd=self.b, check=True)
         self.assertEqual(stat.S_IMODE(os.stat(self.a / "setuid").st_mode), 0o777)
+
+    def test_a_write_takes_privileges_away(self):
+        capability = struct.pack("<5I", 0x02000000, 1, 0, 0, 0)
+        for command in ("echo >>f", "echo 1<>f", ": >f", "truncate -s1 f", "fallocate -l9 f"):
+            shell("rm -f f; echo >f; chmod 6777 f", self.a)
+            os.setxattr(self.a / "f", "security.capability", capability)
+            shell(f"{AS_ANNA} sh -c '{command}'", self.b)
+            self.assertEqual((os.stat(self.a / "f").st_mode, os.listxattr(self.a / "f")), (0o100777, []), command)
+
+    def fetched(self):
+        return sum(float(line.split()[-1]) for member in self.cluster.members
+                   for line in member.get("/metrics")[1].splitlines() if line.startswith("cairn_fs_read_bytes_total"))
+
+    def test_a_write_keeps_the_cached_pages_and_shows_its_time(self):
+        data = bytearray(os.urandom(4 * MIB))
+        with open(self.a / "f", "w+b", buffering=0) as file:
+            file.write(data)
+            os.fsync(file.fileno())
+            before, times = self.fetched(), set()
+            for count in range(10):
+                data[count] = count
+                os.pwrite(file.fileno(), data[count:count + 1], count)
+                self.assertTrue((self.a / "f").read_bytes() == data)
+                times |= {os.stat(path).st_mtime_ns for path in (file.fileno(), self.a / "f", self.b / "f")}
+                self.assertEqual(len(times), count + 1)
+        self.assertLess(self.fetched() - before, 3 * len(data))
+
+    def test_acls_are_enforced_inherited_and_copied(self):
+        shell("mkdir t; cd t; setfacl -dm u:1000:rw,o::- .; umask 777; echo one >f; mkdir d; ln f hard; "
+              "echo far | dd of=sparse bs=1M seek=50 status=none; setfacl -m g:7:r sparse", self.a)
+        self.assertIn("default:user:1000:rw-", shell("getfacl -n t/d", self.b))
+        for change, verdict in (("true", ""), ("chmod g= t/f", "!"), ("setfacl -m m::r t/f", ""),
+                                ("setfacl -x u:1000 t/f", "!")):
+            shell(change, self.a)
+            for side in (self.a, self.b):
+                shell(f"{verdict} {AS_ANNA} cat t/f", side)
+        shell(f"rsync -aHAXS {self.b}/t/ copy/", self.a)
+        self.assertEqual(shell(f"rsync -aHAXScni {self.a}/t/ copy/", self.b), "")
+        self.assertEqual(shell("getfacl -R .", self.a / "t"), shell("getfacl -R .", self.b / "copy"))
+        self.assertLess(os.stat(self.b / "copy/sparse").st_blocks, 100)
+
+    def test_holes_are_found_and_counted(self):
+        with open(self.a / "f", "w+b", buffering=0) as ours, open(self.b / "f", "rb", buffering=0) as theirs:
+            ours.truncate(64 * MIB)
+            for _ in range(3):
+                os.pwrite(ours.fileno(), b"x" * MIB, 20 * MIB)
+            libc("fallocate", ours.fileno(), PUNCH_HOLE, ctypes.c_long(0), ctypes.c_long(20 * MIB + 8192))
+            for file in (ours.fileno(), theirs.fileno()):
+                self.assertEqual(os.fstat(file).st_blocks * 512, MIB - 8192)
+                self.assertEqual(os.lseek(file, 0, os.SEEK_DATA), 20 * MIB + 8192)
+                self.assertEqual(os.lseek(file, 20 * MIB + 8192, os.SEEK_HOLE), 21 * MIB)
+                self.fails(errno.ENXIO, os.lseek, file, 21 * MIB, os.SEEK_DATA)
+            with mmap.mmap(ours.fileno(), 8192) as mapped:
+                mapped[5000] = 1
+                self.assertLessEqual(os.lseek(ours.fileno(), 0, os.SEEK_DATA), 4096)
+
+    @needs_linux(6, 1)
+    def test_a_temporary_file_gets_its_name_later(self):
+        with open(os.open(self.a, os.O_TMPFILE | os.O_RDWR), "wb", buffering=0) as file:
+            file.write(b"whole")
+            self.assertEqual(os.listdir(self.b), [])
+            shell(f"ln -L /proc/{os.getpid()}/fd/{file.fileno()} f", self.a)
+        self.assertEqual((self.b / "f").read_text(), "whole")
+
+    @unittest.skipUnless("overlay" in pathlib.Path("/proc/filesystems").read_text(), "it needs overlayfs")
+    def test_an_upper_layer_of_overlayfs(self):
+        shell("mkdir -p lower/d upper work merged; echo one | tee lower/{moved,gone,d/f}", self.a)
+        layers = "lowerdir={0}/lower,upperdir={0}/upper,workdir={0}/work"
+        with mounted_over(self.a / "merged", "-t", "overlay", "none", "-o", layers.format(self.a)):
+            shell("mv moved new; echo two >>new; rm -r gone d; mkdir d", self.a / "merged")
+        with mounted_over(self.b / "merged", "-t", "overlay", "none", "-o", layers.format(self.b)):
+            self.assertEqual(shell("find * | sort; cat new", self.b / "merged").split(), ["d", "new", "one", "two"])
+
+    def test_seekdir_finds_its_name_after_unlinks(self):
+        script = """opendir(D, "."); @seen = map { scalar readdir D } 1..500; $at = telldir D; @rest = readdir D;
+                    unlink @seen; seekdir(D, $at); exit(@rest != 1002 || "@rest" ne join " ", readdir D)"""
+        shell(f"touch {{1..1500}}; perl -e '{script}'", self.a)
+
+    def test_sqlite_takes_turns_between_mounts(self):
+        sides = [self.enterContext(contextlib.closing(sqlite3.connect(side / "db", isolation_level=None)))
+                 for side in (self.a, self.b)]
+        sides[0].execute("create table t (n, filler)")
+        for count in range(30):
+            sides[count // 3 % 2].execute("insert into t select count(*), randomblob(9000) from t")
+        self.assertEqual(sides[0].execute("select n from t").fetchall(), [(count,) for count in range(30)])
+        self.assertEqual(sides[1].execute("pragma integrity_check").fetchall(), [("ok",)])
+
+    def test_a_subtree_has_its_own_root_quota_and_snapshots(self):
+        fs, path = self.cluster.fs, f"/{self.a.name}/anna"
+        shell("touch outside; sync .", self.a)
+        fs("snapshot", "home@before")
+        fs("subtree", f"home:{path}", "--quota=1MiB", "--owner=1000")
+        own = self.cluster.mount(f"home:{path}", 2)
+        self.assertEqual(shutil.disk_usage(own.path).total, MIB)
+        shell(f"{AS_ANNA} sh -ec 'mkdir -p d/e/f g; mv g d/e/f; echo mine >d/small'", own.path)
+        self.assertEqual(sorted(os.listdir(self.cluster.mount(f"home:{path}/d").path)), ["e", "small"])
+        for move in (os.rename, os.link):
+            self.fails(errno.EXDEV, move, self.a / "outside", self.a / "anna/inside")
+        self.fails(errno.EBUSY, os.rename, self.a / "anna", self.a / "other")
+        fs("snapshot", "home@after")
+        self.assertEqual(shell("ls .snapshots; cat .snapshots/after/d/small", own.path), "after\nmine\n")
+        shell("head -c 2M /dev/zero >anna/large || true; sync .; echo >outside", self.a)
+        self.fails(errno.EDQUOT, os.mkdir, self.a / "anna/more")
+        fs("quota", f"home:{path}", "1GiB")
+        wait_for(lambda: shell("mkdir anna/more && echo made || true", self.a), "there is room again")
+        fs("clone", "home@after", "copy")
+        self.assertEqual([each["path"] for each in json.loads(fs("subtrees", "copy", "--json"))["subtrees"]], [path])
+        fs("fsck", "copy")
+        shell("rm -r anna; sync .", self.b)
+        self.assertNotIn(path, fs("subtrees", "home"))
 
     def test_file_locks_hold_between_mounts(self):
         with open(self.a / "f", "w") as ours, open(self.b / "f", "w") as theirs:
@@ -302,6 +420,27 @@ class Faults(Case):
 
 @needs_mounts
 class Secure(Case):
+    def test_rights_to_a_subtree_and_root_squash(self):
+        cluster = self.enterContext(MountCluster(size=1))
+        cluster.fs("create", "home")
+        for name in ("ann", "bob"):
+            cluster.fs("subtree", f"home:/{name}")
+        switch_users_on(cluster.etcdctl, "ann", "nothing")
+        for words in (["grant", "ann", "readwrite", "fs:home/ann,root_squash"], ["close", "--yes"]):
+            done = run_cairn("user", *words, "--user=root:root", f"--endpoints={cluster.endpoints()}")
+            self.assertEqual(done.returncode, 0, done.stderr)
+        for other in ("home", "home:/bob", "home:/anna"):
+            self.assertIn("needs a role",
+                          self.refused(other, cluster.folder, "--user=ann:ann", f"--endpoints={cluster.endpoints()}"))
+        own = cluster.mount("home:/ann", 0, "--user=ann:ann")
+        shell(f"{AS_ANNA} sh -ec 'mkdir -m700 closed; touch f closed/f secret; chmod 600 secret; ls -l closed'; "
+              "cat f; echo >made; chmod 600 made; mv made moved", own.path)
+        self.assertEqual(shell("stat -c %u:%g moved", own.path), f"{NOBODY}:{NOBODY}\n")
+        for command in ("cat secret", "cat closed/f", "ls closed", "touch f", "echo >f", "rm -f f", "mv moved f",
+                        "chmod 777 f", "setfacl -m o::w f", "chown 0 moved", "chown 1000 moved", "mknod null c 1 3"):
+            self.assertRegex(shell(f"! ({command}) 2>&1", own.path), "Permission denied|not permitted")
+        self.assertEqual(own.unmount(), 0, own.log_text())
+
     def test_tls_and_roles(self):
         cluster = MountCluster(size=1)
         authority, member = Authority(cluster.folder / "certificates"), cluster.members[0]
