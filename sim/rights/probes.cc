@@ -180,6 +180,9 @@ class MountProbe final : public Probe, private mount::Kernel {
   void ReplyWritten(Request, size_t) override {}
   size_t ReplyEntries(Request, std::span<const mount::DirectoryEntry>) override { return 0; }
   void ReplyOffset(Request, uint64_t) override {}
+  mount::Credentials CallerOf(Request) override { return {}; }
+  bool CanPrune() const override { return false; }
+  void Prune(mount::Ino) override {}
   void ReplySize(Request, size_t) override {}
   void ReplyFileLock(Request, const mount::FileLock*) override {}
   void ReplySpace(Request, const mount::wire::Space&) override {}
