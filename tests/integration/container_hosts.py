@@ -78,7 +78,8 @@ class Container(Member):
     def start(self):
         arguments, variables, volumes = self.describe()
         self.space, self.address = self.network.attach(self.host)
-        self.inside = ["nsenter", f"--net=/run/netns/{self.space}", "bwrap", "--dev", "/dev", "--bind", "/proc", "/proc"]
+        self.inside = ["nsenter", f"--net=/run/netns/{self.space}", "bwrap", "--dev", "/dev",
+                       "--bind", "/proc", "/proc"]
         system = {path: path for path in ("/usr", "/bin", "/lib", "/lib64", "/etc", "/sys")}
         for path, source in {**system, "/image/cairn": BINARY, **volumes}.items():
             self.inside += ["--dir", pathlib.Path(path).parent, "--bind" if path in volumes else "--ro-bind",
