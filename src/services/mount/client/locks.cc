@@ -6,6 +6,17 @@
 #include "src/base/mutation.h"
 
 namespace cairn::mount {
+namespace {
+
+// A release for which nobody waits has this long to share a commit.
+constexpr env::Duration kIdleReleaseDelay = env::milliseconds(50);
+
+// Writers that take turns keep the lock longer, because each turn costs them two commits.
+int HoldFactor(const CachedLock& lock) {
+  return lock.mode == LockMode::kExclusive && lock.changed_before ? 4 : 1;
+}
+
+}  // namespace
 
 LockCache::LockCache(Context& context, GatewayLink& link, Calls& calls, Journal& journal,
                      Events& events)
@@ -231,10 +242,7 @@ void LockCache::OnRevoke(const wire::Revoke& revoke) {
   Unlink(lock);
   lock.keep = revoke.keep;
   lock.step = CachedLock::Step::kLingering;
-  const bool writers =
-      lock.mode == LockMode::kExclusive && lock.keep < LockMode::kShared && lock.changed_before;
-  Linger(lock, context_.executor.Now() +
-                   (writers ? context_.options.writers_hold : context_.options.hold));
+  Linger(lock, context_.executor.Now() + HoldFactor(lock) * context_.options.hold);
 }
 
 bool LockCache::SetCompanion(Ino directory, Ino file) {
@@ -254,7 +262,8 @@ void LockCache::CloseCompanion(const CachedLock& directory) {
 
 void LockCache::Linger(CachedLock& lock, env::Time deadline) {
   const env::Time now = context_.executor.Now(), used = lock.holders > 0 ? now : lock.used;
-  const env::Duration rest = std::min(deadline, used + context_.options.hold_gap) - now;
+  const env::Duration rest =
+      std::min(deadline, used + HoldFactor(lock) * context_.options.hold_gap) - now;
   if (rest <= env::Duration(0)) {
     CloseCompanion(lock);
     return Close(lock, lock.keep);
@@ -307,11 +316,10 @@ void LockCache::Release(CachedLock& lock) {
   if (const auto companion = companions_.extract(lock.id);
       companion && lock.revoked && offers_.size() < wire::kMaxLocksPerFrame)
     offers_.emplace_back(lock.id.ino, companion.mapped());
-  // A release for which nobody waits should share a commit.
   if (lock.revoked) {
     send_batches_.Request();
   } else if (releases_.size() == 1) {
-    context_.After(context_.options.journal_delay, [this] { send_batches_.Request(); });
+    context_.After(kIdleReleaseDelay, [this] { send_batches_.Request(); });
   }
   lock.step = CachedLock::Step::kOpen;
   lock.revoked = false;

@@ -40,7 +40,6 @@ struct ClientOptions {
 
   // A revoked lock still serves calls for up to `hold`, until it is unused for `hold_gap`.
   env::Duration hold = env::milliseconds(5);
-  env::Duration writers_hold = env::milliseconds(20);  // in place of `hold`, between two writers
   env::Duration hold_gap = env::microseconds(300);
   env::Duration exclusive_idle = env::seconds(10);  // then a lock becomes shared
   env::Duration pin = env::seconds(5);              // after the last use of an inode
