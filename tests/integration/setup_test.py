@@ -186,7 +186,8 @@ class SetUp(unittest.TestCase):
         (member,) = re.findall(r"(\w+), started, m2", listed := m2.must(ROOT + "etcdctl member list"))
         self.assertEqual(listed.count("started"), 2)
 
-        wait_for(lambda: m1.run(ROOT + f"etcdctl member remove {member}")[0] == 0, "m2 is removed")
+        wait_for(lambda: "m2" not in m1.run(ROOT + f"etcdctl member remove {member} || true; etcdctl member list")[1],
+                 "m2 is removed", explain=lambda: m1.logs() + m2.logs())
         wait_for(lambda: "was removed" in m2.run(spare)[1], "it knows that")
         m2.must("systemctl stop cairn; rm -r /etc/cairn.yml /var/lib/cairn/{data,pki}")
         self.refused(m2, join, "another machine has used the token")

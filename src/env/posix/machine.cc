@@ -27,13 +27,6 @@ std::string NumericHost(const sockaddr* address, socklen_t length) {
 
 }  // namespace
 
-std::string ShortHostName() {
-  char text[256] = {};
-  ::gethostname(text, sizeof text - 1);
-  const std::string name = text;
-  return name.substr(0, name.find('.'));
-}
-
 std::vector<std::string> OwnIpv4Addresses() {
   std::vector<std::string> found;
   ifaddrs* list = nullptr;

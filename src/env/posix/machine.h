@@ -1,4 +1,4 @@
-// What a command that sets a machine up needs of it: its name, its addresses and its users.
+// What a command that sets a machine up needs of it: its addresses and its users.
 #pragma once
 
 #include <cstdint>
@@ -10,8 +10,6 @@
 
 namespace cairn::env::posix {
 
-// Without its domain.
-std::string ShortHostName();
 // Those of the interfaces that are up, without loopback.
 std::vector<std::string> OwnIpv4Addresses();
 // The IP address from which this machine would reach `host`. It sends nothing there.

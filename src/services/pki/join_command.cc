@@ -7,6 +7,7 @@
 #include "src/base/text.h"
 #include "src/cluster/datadir/identity.h"
 #include "src/env/posix/child.h"
+#include "src/env/posix/guard/names.h"
 #include "src/objects/remote/token.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/config/values.h"
@@ -53,7 +54,8 @@ Result<Machine> ReadMachine(const Invocation& call, const JoinToken* token) {
     return Invalid("run this as root, or give --prefix");
   if (machine.prefix.find(',') != std::string::npos)
     return Invalid("--prefix may have no comma, because that separates disks");
-  machine.name = call.Has("name") ? call.Get("name") : env::posix::ShortHostName();
+  const std::string host = env::posix::HostName();
+  machine.name = call.Has("name") ? call.Get("name") : host.substr(0, host.find('.'));
   if (Status s = objects::CheckNodeName(machine.name); !s.ok())
     return Invalid("--name: " + s.message());
   machine.zone = call.Get("zone");
@@ -107,7 +109,7 @@ class Installer {
     if (member_.finished()) return StartAgain();
     if (files_.Exists(member_.data_dir() + "/member"))
       return Invalid(member_.data_dir() + " has the data of an earlier member" + kSeeReplacing);
-    const Result<Admission> admission = Redeem(member_, token);
+    const Result<Admission> admission = Approach(member_, token);
     if (!admission.ok()) return admission.status();
     if (Status s = KeepAuthorities(*admission); !s.ok()) return s;
     const MemberCalls calls{token.host, member_.pki().PathOf("ca.pem"), &member_.pki()};
@@ -125,7 +127,7 @@ class Installer {
     Installation node(files_, machine_, token.terms.role);
     if (Status s = Prepare(node); !s.ok()) return s;
     if (Status s = CheckCluster(node.pki().PathOf("ca.pem"), token.fingerprint); !s.ok()) return s;
-    if (Status s = Enrol(node, token); !s.ok()) return s;
+    if (Status s = Enrol(node, Approach(node, token)); !s.ok()) return s;
     Say("The " + NameOf(token.terms.role) + " is set up in " + node.config_file() + ".");
     return node.Start(/*restart=*/true);
   }
@@ -192,10 +194,9 @@ class Installer {
     return member_.pki().Renew({machine_.address}, std::max<int64_t>(lifetime, 3600));
   }
 
-  Result<Admission> Redeem(const Installation& part, const JoinToken& token) {
+  // Checks the member by the token, before that member learns the secret.
+  Result<Admission> Approach(const Installation& part, const JoinToken& token) {
     const ActingAs owner(part.account());
-    const Result<std::string> key = part.pki().Key("peer");
-    if (!key.ok()) return key.status();
     const MemberCalls stranger{.host = token.host, .patience = env::seconds(10)};
     const Result<std::string> shown = stranger.Call(kAuthorityCall, "");
     if (!shown.ok())
@@ -205,10 +206,17 @@ class Installer {
                      " is not of the cluster that made the token, so it got no secret");
     if (Status s = part.pki().Write("joining.pem", *shown); !s.ok()) return s;
     const MemberCalls member{token.host, part.pki().PathOf("joining.pem")};
+    Result<Admission> admission = Redeem(member, part.pki().Key("peer"), token);
+    (void)files_.Remove(member.ca_file);
+    return admission;
+  }
+
+  Result<Admission> Redeem(const MemberCalls& member, const Result<std::string>& key,
+                           const JoinToken& token) {
+    if (!key.ok()) return key.status();
     const Application application{token.secret, Fingerprint(*key + token.secret), machine_.name,
                                   machine_.address, tls::PublicKeyOf(*key)};
     const Result<std::string> answer = member.Call(kRedeemCall, codec::Encode(application));
-    (void)files_.Remove(member.ca_file);
     if (!answer.ok()) return answer.status();
     const auto admission = codec::Parse<Admission>(*answer);
     if (admission && admission->key.empty() == (token.terms.role != Role::kMember))
@@ -227,8 +235,7 @@ class Installer {
     return RenewForSetUp(admission.lifetime_seconds);
   }
 
-  Status Enrol(const Installation& node, const JoinToken& token) {
-    const Result<Admission> admission = Redeem(node, token);
+  Status Enrol(const Installation& node, const Result<Admission>& admission) {
     if (!admission.ok()) return admission.status();
     {
       const ActingAs owner(node.account());
@@ -242,7 +249,12 @@ class Installer {
     const Terms terms{.role = Role::kWorker, .address = machine_.address};
     const Result<std::string> text = calls.Call(kInviteCall, codec::Encode(terms));
     const Result<JoinToken> token = text.ok() ? ParseJoinToken(*text) : text.status();
-    return token.ok() ? Enrol(worker_, *token) : token.status();
+    if (!token.ok()) return token.status();
+    const Result<std::string> key = [this] {
+      const ActingAs owner(worker_.account());
+      return worker_.pki().Key("peer");
+    }();
+    return Enrol(worker_, Redeem(calls, key, *token));
   }
 
   Status StartAgain() {
