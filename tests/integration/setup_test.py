@@ -164,7 +164,7 @@ class SetUp(unittest.TestCase):
         stranger.must(client + "etcdctl --dial-timeout=60s --user=anna:secret get round")
 
     def test_tokens_interruptions_and_a_removed_member(self) -> None:
-        m1, m2 = map(self.host, ("m1", "m2"))
+        m1, m2, m3 = map(self.host, ("m1", "m2", "m3"))
         # A folder in the place of a new file ends the command at that step.
         m1.must("""mkdir -p /etc/cairn.yml.next.new; ! cairn init --no-worker; test -e /etc/cairn/client.sh
                    rmdir /etc/cairn.yml.next.new""")
@@ -182,14 +182,16 @@ class SetUp(unittest.TestCase):
         for file in (f"{PKI}/peer-ca.pem", "/etc/cairn/worker.token", "/etc/cairn.yml.next"):
             self.refused(m2, f"mkdir {file}.new; trap 'rmdir {file}.new' EXIT; {join}", "Is a directory")
         m2.must(join + " --no-start")
+        m3.must(m1.must(ROOT + "cairn invite member").strip() + " --no-worker")
         m2.must(join)
         (member,) = re.findall(r"(\w+), started, m2", listed := m2.must(ROOT + "etcdctl member list"))
-        self.assertEqual(listed.count("started"), 2)
+        self.assertEqual(listed.count("started"), 3)
 
-        wait_for(lambda: "m2" not in m1.run(ROOT + f"etcdctl member remove {member} || true; etcdctl member list")[1],
-                 "m2 is removed", explain=lambda: m1.logs() + m2.logs())
+        remove = ROOT + f"ETCDCTL_ENDPOINTS=https://{m1.address}:2379 etcdctl member remove {member}"
+        wait_for(lambda: re.search("removed from|member not found", m1.run(remove)[1]), "m2 is removed",
+                 explain=lambda: m1.run(remove)[1])
         wait_for(lambda: "was removed" in m2.run(spare)[1], "it knows that")
-        m2.must("systemctl stop cairn; rm -r /etc/cairn.yml /var/lib/cairn/{data,pki}")
+        m2.must("systemctl stop cairn; systemctl stop cairn-worker; rm -r /etc/cairn.yml /var/lib/cairn/{data,pki}")
         self.refused(m2, join, "another machine has used the token")
         m2.must(spare)
         self.wait_healthy(m2)
