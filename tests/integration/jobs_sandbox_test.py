@@ -148,7 +148,8 @@ class Sandbox(WithWorker):
         for script, options, limit in (
                 (hold(64), small, "32 MiB of memory"),
                 (hold(1 << 20), small, "32 MiB of memory"),
-                (f"head -c 20M /dev/zero | tee /tmp/a > /dev/shm/b; sleep {PATIENCE_S}", small, "32 MiB of memory"),
+                (f"cd /tmp; head -c 8M /dev/zero | tee a b c /dev/shm/a > /dev/shm/b; sleep {PATIENCE_S}", small,
+                 "32 MiB of memory"),
                 ("""exec python3 -c 'import os, time; [os.write(os.memfd_create("m"), b"x" * (4 << 20)) """
                  f"for _ in range(16)]; time.sleep({PATIENCE_S})'", small, "32 MiB of memory"),
                 ("head -c 5M /dev/zero > a; head -c 5M /dev/zero > $TMPDIR/b", (), "8 MiB of disk"),
