@@ -121,6 +121,7 @@ async function refresh() {
   const next = await member.get("report?stores=all");
   await fetchSamples(next, report);
   report = next;
+  if (!report.users && member.hasSession()) member.logOut();
   enter("live");
   show(byId("where"), "Cluster ", html("code", {}, report.cluster_id), ", seen from ",
     html("strong", {}, report.seen_from));
