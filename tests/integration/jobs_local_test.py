@@ -118,7 +118,7 @@ class Inputs(JobTest):
         self.assertEqual(os.listdir(self.folder / "in/late"), [])
         self.fails(1, [], "subfolder", "recursive=true")
         os.mkfifo(self.folder / "pipe")
-        self.fails(1, [], "is a pipe", input="pipe")
+        self.fails(1, [], "is a pipe", input="pip*")
 
     def test_the_output_has_the_usual_permissions(self):
         self.succeeds("-numReduceTasks", "2", output="new/er/out/", umask=0o027)
