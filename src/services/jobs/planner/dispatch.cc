@@ -114,7 +114,7 @@ class Dispatcher {
 
   // A job that no worker has ever had the memory for fails. Later, that worker may only be away.
   bool Admit(PlannedJob& job) {
-    if (job.admitted || job.record.maps().done() > 0 || slots_ == 0) return true;
+    if (job.admitted || job.inherited || slots_ == 0) return true;
     uint64_t most = 0;
     for (const Seat& seat : seats_)
       most = std::max(most, seat.worker->beat.slots() > 0 ? seat.memory : 0);

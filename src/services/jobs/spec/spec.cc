@@ -257,6 +257,7 @@ void WarnOfRedirection(const Step& step, Spec& spec) {
   bool redirects = false;
   for (const CommandWord& word : SplitCommand(step.command).words) {
     if (word.IsOperator() && word.text != "<" && word.text != "2>") redirects = word.text[0] == '>';
+    if (word.text.starts_with("/dev/")) redirects = false;  // that is on purpose
   }
   if (!redirects) return;
   spec.warnings.push_back(

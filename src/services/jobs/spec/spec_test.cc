@@ -228,7 +228,7 @@ TEST(SpecTest, WhatIsNotObeyedGetsAWarning) {
                       "-Dmy.own=1", "-Dcairn.pipefail=true", "-mapper", "a | b"})
                   .warnings,
               ElementsAre());
-  for (const char* mapper : {"sh -c 'a | b'", "( a | b ) > c", "a $(b | c) | d"}) {
+  for (const char* mapper : {"sh -c 'a | b'", "( a | b ) < c", "a $(b | c) | d"}) {
     EXPECT_THAT(SpecOf({"-Dcairn.pipefail=true", "-mapper", mapper}).warnings,
                 ElementsAre(HasSubstr("does not reach every pipe")));
   }
