@@ -44,6 +44,8 @@ workers:
   count: 0
   # A Secret with a token from `cairn node add` for each worker, under the name of its pod.
   tokenSecret: ""
+  # With TLS, the workers' own Secret from the same authority. Its certificate must not name a member.
+  tlsSecret: ""
   # Empty: that of the members. Jobs can run only the programs in it.
   image: ""
   # A restricted pod cannot make the sandbox.

@@ -14,10 +14,13 @@ import json
 import pathlib
 import re
 import shutil
+import socket
+import ssl
 import subprocess
 import sys
 import tempfile
 import time
+import unittest
 
 import needs
 
@@ -208,14 +211,23 @@ class Release(Containers):
 
 class TlsRelease(Release):
     def __init__(self, network, kubernetes):
-        super().__init__(network, kubernetes, "secure", "tlsSecret=tls", "disks.count=2")
+        super().__init__(network, kubernetes, "secure", "tlsSecret=pods", "workers.tlsSecret=workers", "disks.count=2")
         self.authority = authority = Authority(self.folder / "authority")
-        authority.sign("pods", "DNS:*.cairn-pods.secure.svc.cluster.local")
-        for source, name in (("pods.pem", "tls.crt"), ("pods.key", "tls.key"), ("ca.pem", "ca.crt")):
-            shutil.copyfile(authority.path(source), make_volume(self.folder / "tls") / name)
+        for secret in ("pods", "workers"):
+            authority.sign(secret, f"DNS:*.cairn-{secret}.secure.svc.cluster.local")
+            for source, name in ((f"{secret}.pem", "tls.crt"), (f"{secret}.key", "tls.key"), ("ca.pem", "ca.crt")):
+                shutil.copyfile(authority.path(source), make_volume(self.folder / secret) / name)
         self.tls, self.etcdctl_flags = authority.ssl_context(), authority.etcdctl_flags()
         for member in self.members:
             member.client_scheme, member.ssl_context = "https", self.tls
+
+    def pose_as_member(self):
+        for secret, expected in (("pods", contextlib.nullcontext()),
+                                 ("workers", unittest.TestCase().assertRaises(ssl.SSLError))):
+            context, member = self.authority.ssl_context(secret), self.members[0]
+            context.maximum_version = ssl.TLSVersion.TLSv1_2  # so a refusal is part of the handshake
+            with expected, socket.create_connection((member.address, 2380), PATIENCE_S) as link:
+                context.wrap_socket(link, server_hostname=member.host).close()
 
     def cairn(self, *arguments):
         return super().cairn(*arguments, *self.etcdctl_flags)
@@ -251,6 +263,7 @@ def main():
         if only in (None, "tls"):
             print("the chart with TLS", flush=True)
             with TlsRelease(network, kubernetes) as cluster:
+                cluster.pose_as_member()
                 cluster.check([services.keys, services.objects, services.jobs, services.file_system])
     print("All services have kept their writes.")
 

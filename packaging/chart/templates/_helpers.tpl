@@ -49,9 +49,6 @@ securityContext:
   seccompProfile: {type: RuntimeDefault}
 volumes:
   - {name: tmp, emptyDir: {}}
-  {{- with .Values.tlsSecret }}
-  - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
-  {{- end }}
 {{- end }}
 
 {{/* Likewise. It ends with the list of mounts. */}}

@@ -30,6 +30,9 @@ spec:
       labels: {{- include "cairn.memberLabels" . | nindent 8 }}
     spec:
       {{- include "cairn.pod" . | nindent 6 }}
+        {{- with .Values.tlsSecret }}
+        - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
       {{- if .Values.spreadBy }}
       affinity:
         podAntiAffinity:

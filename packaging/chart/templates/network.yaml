@@ -22,7 +22,7 @@ spec:
   clusterIP: None
   # Members must find each other to become ready.
   publishNotReadyAddresses: true
-  selector: {{- include "cairn.labels" . | nindent 4 }}
+  selector: {{- include "cairn.memberLabels" . | nindent 4 }}
   ports:
     - {name: data, port: 2382}
 {{- if .Values.networkPolicy }}
