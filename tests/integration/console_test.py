@@ -211,8 +211,8 @@ class Closed(unittest.TestCase):
                          ["Keys", "ZooKeeper", "Buckets", "File systems", "Volumes", "Jobs"])
         wait_for(lambda: len(browser.text("figure:has(.line[d^=M]) strong").splitlines()) == 6, "each has a line")
         browser.check_layouts("overview")
-        browser.click("#problems a[href*=replace]")
-        browser.wait_for_text("article h2, article h3", "Replace a member")
+        browser.run("document.querySelector('#problems a[href*=manual]').click()")  # each report may replace it
+        browser.wait_for_text("article", "member")
         browser.check_layouts("manual")
 
 

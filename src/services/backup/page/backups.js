@@ -8,7 +8,7 @@ import { allStores, storeLink } from "./stores.js";
 
 async function repository() {
   const { place, every_seconds, backups, more } = await call("backups");
-  if (!place) return note("This member makes no backups. ", manualLink("operating/backup.md#on-a-schedule"));
+  if (!place) return note("This member makes no backups. ", manualLink("docs/operating/backup.md#on-a-schedule"));
   return [rows("backups", {
     Backup: (b) => b.name,
     State: (b) => badge(b.state),

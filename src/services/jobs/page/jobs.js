@@ -9,7 +9,7 @@ import {
 
 export const tile = {
   about: "MapReduce",
-  manual: "using/jobs.md#on-a-cluster",
+  manual: "docs/using/jobs.md#on-a-cluster",
   unit: "tasks at once",
   lines: (paint) => [{ name: "busy slots", paint, value: (sample) => sample.busy_slots ?? null }],
   figures: ({ jobs }) => jobs && [`${number(jobs.running_jobs)} running`, counted(jobs.workers.length, "worker")],
@@ -86,7 +86,7 @@ function openList(root) {
   });
   return async ({ jobs, time_ms }) => {
     show(workers, rows("workers", { Worker: (w) => w.name, "Busy slots": (w) => `${w.busy_slots} of ${w.slots}` },
-      jobs?.workers ?? [], ["There is none. ", manualLink("operating/workers.md")]));
+      jobs?.workers ?? [], ["There is none. ", manualLink("docs/operating/workers.md")]));
     if (jobs && updates++ % 5 === 0) await fetchOwn();
     const all = new Map([...own, ...jobs?.jobs ?? []].map((job) => [job.id, job]));
     show(list, rows("jobs", {

@@ -11,7 +11,7 @@ import { backupFact, listPage, quotaUse, stateFact, storePage } from "./stores.j
 export const tile = {
   about: "POSIX",
   service: "Mounts",
-  manual: "using/mount.md",
+  manual: "docs/using/mount.md",
   unit: "commits a second",
   figures: (_, row) => row && [counted(row["file systems"], "file system"), counted(row.mounts, "mount")],
 };

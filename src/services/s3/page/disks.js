@@ -44,5 +44,5 @@ function objectFacts(objects, now) {
 
 export const open = ({ root }) => ({ objects, ...report }) => show(root, title(null, "Disks"), objects
   ? [facts(objectFacts(objects, report.time_ms)), rows("disks", DISK_COLUMNS, objects.disks)]
-  : note("This cluster stores no objects or files. ", manualLink("operating/objects.md")),
+  : note("This cluster stores no objects or files. ", manualLink("docs/operating/objects.md")),
 copiesOf(storesOf(report, "files")[0]));

@@ -12,7 +12,7 @@ import { quotaUse } from "./stores.js";
 export const tile = {
   about: "S3",
   service: "S3",
-  manual: "using/s3.md",
+  manual: "docs/using/s3.md",
   figures: ({ objects }, row) => row && objects && [size(objects.bytes), "of objects and files"],
 };
 

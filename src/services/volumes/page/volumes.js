@@ -8,7 +8,7 @@ import { backupFact, listPage, quotaUse, stateFact, storePage } from "./stores.j
 export const tile = {
   about: "SQLite",
   service: "SQLite",
-  manual: "using/sqlite.md",
+  manual: "docs/using/sqlite.md",
   figures: (_, row) => row && [counted(row.volumes, "database"), counted(row.sessions, "connection")],
 };
 

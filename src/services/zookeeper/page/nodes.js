@@ -9,7 +9,7 @@ import { copiesOf, storesOf } from "./stores.js";
 
 export const tile = {
   service: "ZooKeeper",
-  manual: "using/zookeeper.md",
+  manual: "docs/using/zookeeper.md",
   figures: (_, row) => row && [counted(row.sessions, "session"), counted(row.connections, "connection")],
 };
 
