@@ -47,6 +47,13 @@ for ((n = 0; ; n++)); do
   [ -z "$last" ] || break
   sleep 0.3
 done > load.log 2>&1"""
+# A download, as the console's page makes it.
+CONSOLE = """
+get() { curl -fs --retry 5 --cacert $ETCDCTL_CACERT -H client-api-version:console "$@"; }
+status=${AWS_ENDPOINT_URL%:*}:2379/status
+session=$(get -X POST -u anna:secret $status/session | cut -d'"' -f4)
+form="target=books&key=text&seconds=600&host=${AWS_ENDPOINT_URL#*//}"
+get $AWS_ENDPOINT_URL$(get -H authorization:$session -d "$form" $status/call/objects/link | tr -d '"')"""
 
 
 def commands_in(output: str) -> list[str]:
@@ -131,6 +138,7 @@ class SetUp(unittest.TestCase):
         self.assertEqual(load.returncode, 0, m1.path("/run/load.log").read_text()[-2000:])
         self.assertNotIn("expired", m1.logs() + m2.logs() + m3.logs())
         self.assertIn("2 be", m1.must(ROOT + f"umount home; . ./key; {AWS} cp s3://books/0/part-00000 -"))
+        self.assertEqual(m2.must(ROOT + CONSOLE), "be\nbe\n")
         for port in (2379, 2281, 9000, 9400):
             connect(m3, port).close()
         for port in (2380, 2382, 2383):

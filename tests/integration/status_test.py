@@ -4,11 +4,12 @@
 import base64
 import json
 import shutil
+import types
 import unittest
 import urllib.error
 import urllib.request
 
-from cluster import BINARY, CUT_EARLY, PATIENCE_S, Cluster, Lines, run_cairn, wait_for
+from cluster import BINARY, CUT_EARLY, PATIENCE_S, Cluster, Lines, free_ports, run_cairn, wait_for
 from secure import SecureCluster, switch_users_on
 
 HEALTHY, DEGRADED, BAD_FLAG, FAILING, NO_REPORT = range(5)
@@ -34,6 +35,10 @@ def ask(member, method, path, context=None, **headers):
         answer = error
     with answer:
         return answer.status, answer.read().decode()
+
+
+def ask_console(member, context=None, **headers):
+    return ask(member, "POST", "/status/call/me?own-host", context, **{"client-api-version": "console"}, **headers)
 
 
 def open_session(member, login):
@@ -88,6 +93,13 @@ class Status(unittest.TestCase):
                 self.assertEqual(ask(member, "GET", path, host="unknown.test")[0], 421)
             self.assertEqual(run_cairn("status", endpoints(member), "--wach").returncode, BAD_FLAG)
 
+    def test_the_console_has_no_data_where_json_has_none(self):
+        url = f"http://127.0.0.1:{free_ports(1)[0]}"
+        with Cluster(1, extra=["--enable-grpc-gateway=false", f"--listen-store=default={url}"]) as cluster:
+            wait_for(lambda: "needs --enable-grpc-gateway" in ask_console(cluster.members[0])[1], "a refusal")
+            store = types.SimpleNamespace(client_url=lambda: url, ssl_context=None)
+            self.assertIn("for one store", ask_console(store)[1])
+
     def test_users_and_certificates(self):
         with SecureCluster(size=2, extra=["--bcrypt-cost=4"], election_ms=1000) as cluster:
             member, other = cluster.members
@@ -108,6 +120,9 @@ class Status(unittest.TestCase):
             session, closed = open_session(member, "ann:ann"), open_session(member, "ann:ann")
             ask(member, "DELETE", "/status/session", authorization=closed)
             self.assertEqual([status_with(proof) for proof in (token, session, closed)], [200, 200, 401])
+            proxy = cluster.authority.ssl_context("root")
+            self.assertEqual(ask_console(member, proxy)[0], 403)
+            wait_for(lambda: '"name":"ann"' in ask_console(member, proxy, authorization=session)[1], "ann's console")
             with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
                 member.post("/v3/kv/range", {"key": "aw=="}, {"Authorization": session})
             cluster.etcdctl_until_it_passes("user", "passwd", "ann", "--interactive=false", text_in="new\n", on=member)

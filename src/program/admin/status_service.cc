@@ -114,6 +114,7 @@ class FrontEnd final : public StatusService {
         services_(services),
         etcd_(port.front_end()),
         lookout_(lookout),
+        json_gateway_(config.etcd.json_gateway),
         console_(host, std::ranges::all_of(config.listen_client_urls, &membership::Url::tls)),
         backups_(env, env::ParentOf(dir.store_dir()) + "/last-backups"),
         raft_(env, host),
@@ -318,8 +319,18 @@ class FrontEnd final : public StatusService {
   }
 
   void ServeCall(const HttpRequest& request, HttpCall call) {
-    const Result<auth::Caller> caller = access_->AdmitAtOnce(CredentialsOf(request));
+    const StatusAccess::Credentials credentials = CredentialsOf(request);
+    const Result<auth::Caller> caller = access_->AdmitAtOnce(credentials);
     if (!caller.ok()) return RefuseStatus(caller.status(), "", request.peer, call);
+    // An upgrade opens no more to HTTP than the JSON gateway did. That takes no certificate for a
+    // login, because it may be a proxy's.
+    const bool certified = !caller->name.empty() && credentials.token.empty();
+    if ((certified || !json_gateway_) && !host_.group().directory().closed()) {
+      return ReplyError(403,
+                        certified ? "until `cairn user close`, a certificate shows only the status"
+                                  : "until `cairn user close`, this needs --enable-grpc-gateway",
+                        call);
+    }
     console_.Serve(request, *caller, call);
   }
 
@@ -361,6 +372,7 @@ class FrontEnd final : public StatusService {
   const std::span<const std::unique_ptr<frontend::Running>> services_;
   etcd::EtcdFrontEnd& etcd_;
   const Lookout& lookout_;
+  const bool json_gateway_;
   Console console_;
   BackupTimes backups_;
   RaftView raft_;

@@ -190,6 +190,8 @@ bool StoreRouter::MayBegin(const member::GroupMember& group) {
 
 void StoreRouter::ServeHttp(const http::HttpRequest& request, http::HttpCall call) {
   if (request.site.empty()) return call.Reply(503, kPlainText, "this member has stopped\n");
+  if (request.path.starts_with("/status/call/"))  // the console reaches all stores
+    return call.Reply(403, "application/json", R"({"error":"this address is for one store"})");
   // These are about the process.
   if (request.site == placement::kDefaultStore || request.method == "OPTIONS" ||
       request.path == "/version" || request.path.starts_with("/livez")) {
