@@ -17,7 +17,7 @@ uint64_t WholeBlocks(uint64_t bytes) {
   return (bytes + kDirectAlignment - 1) / kDirectAlignment * kDirectAlignment;
 }
 
-class UncachedFile final : public File {
+class UncachedFile final : public File, public DirectReads {
  public:
   UncachedFile(std::unique_ptr<BulkFile> file, uint64_t ahead_bytes)
       : file_(std::move(file)), ahead_bytes_(ahead_bytes) {}
@@ -47,6 +47,7 @@ class UncachedFile final : public File {
   Status Allocate(uint64_t size) override { return file_->Allocate(size); }
   Status Truncate(uint64_t size) override { return file_->Truncate(size); }
   Result<uint64_t> Size() override { return file_->Size(); }
+  bool WereDirect() const override { return Proven(*file_); }
 
  private:
   struct Piece {

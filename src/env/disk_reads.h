@@ -22,6 +22,19 @@ Result<size_t> ReadRepeatedly(File& file, uint64_t offset, std::span<char> into)
 // as a whole, so a failed read says nothing about the file that it was for.
 Status ProbeDisk(FileSystem& files, const std::string& folder);
 
+// A file that can tell whether all its reads so far have passed the page cache by.
+class DirectReads {
+ public:
+  // False if in doubt. Ask after reading, because a file may fall back to the cache at any read.
+  static bool Proven(const File& file) {
+    const auto* const reads = dynamic_cast<const DirectReads*>(&file);
+    return reads != nullptr && reads->WereDirect();
+  }
+
+  virtual ~DirectReads() = default;
+  virtual bool WereDirect() const = 0;
+};
+
 // Passes all calls on. But a file that Open opens to be read comes from the disk and not from the
 // page cache, where the file system allows that. Its reads need no alignment.
 class UncachedFiles final : public FileSystem, public BulkFiles {

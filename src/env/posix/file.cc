@@ -19,6 +19,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/env/disk_reads.h"
 #include "src/env/posix/descriptor.h"
 #include "src/env/posix/error.h"
 
@@ -89,7 +90,7 @@ Result<Descriptor> OpenIn(OpenMode mode, const std::string& path) {
   return fd;
 }
 
-class PosixFile final : public BulkFile {
+class PosixFile final : public BulkFile, public DirectReads {
  public:
   PosixFile(std::string path, Descriptor fd) : path_(std::move(path)), fd_(std::move(fd)) {}
 
@@ -168,6 +169,18 @@ class PosixFile final : public BulkFile {
     struct stat info {};
     if (::fstat(fd_.get(), &info) != 0) return FileError("stat", path_, errno);
     return static_cast<uint64_t>(info.st_size);
+  }
+
+  // Some file systems accept O_DIRECT and still use the cache, such as ext4 with data=journal.
+  bool WereDirect() const override {
+#ifdef STATX_DIOALIGN
+    struct statx info {};
+    return ::statx(fd_.get(), "", AT_EMPTY_PATH, STATX_DIOALIGN, &info) == 0 &&
+           (info.stx_mask & STATX_DIOALIGN) != 0 && info.stx_dio_offset_align != 0 &&
+           (::fcntl(fd_.get(), F_GETFL) & O_DIRECT) != 0;
+#else
+    return false;
+#endif
   }
 
   bool ReadCached(uint64_t offset, std::span<char> into) override {

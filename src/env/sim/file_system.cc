@@ -4,6 +4,7 @@
 
 #include "src/base/checksum.h"
 #include "src/env/bulk_file.h"
+#include "src/env/disk_reads.h"
 #include "src/env/sim/process.h"
 
 namespace cairn::env::sim {
@@ -15,7 +16,7 @@ Status Dead() {
 
 }  // namespace
 
-class SimFile final : public BulkFile {
+class SimFile final : public BulkFile, public DirectReads {
  public:
   SimFile(Process& process, std::shared_ptr<Disk::Inode> inode, bool sparse, bool direct)
       : process_(process),
@@ -99,6 +100,8 @@ class SimFile final : public BulkFile {
     if (!process_.alive() && !process_.inspecting()) return Dead();
     return uint64_t{inode_->data.size()};
   }
+
+  bool WereDirect() const override { return direct_; }
 
  private:
   // A direct read sees what a failed sync has left on the medium.

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/mutation.h"
+#include "src/env/disk_reads.h"
 #include "src/replication/wal/format.h"
 
 namespace cairn::wal {
@@ -168,7 +169,7 @@ Result<bool> NoteOldSectors(env::File& file, uint64_t segment_bytes, bool was_re
   bool noted = was_reusable && ReadEdges(file, &notes);
   if (noted && on_disk != nullptr) {
     std::vector<Edges> durable(notes.size());
-    noted = ReadEdges(*on_disk, &durable) && durable == notes;
+    noted = ReadEdges(*on_disk, &durable) && env::DirectReads::Proven(*on_disk) && durable == notes;
   }
   if (!noted) std::ranges::fill(notes, Edges());
   const std::span<char> bytes = BytesOf(notes);

@@ -45,7 +45,8 @@ Segments::Segments(env::Env env, const Options& options, const RecoveredLog& fou
       upgrade_asked_(found.upgraded),
       upgraded_(found.upgraded),
       spares_(found.spares),
-      first_own_(found.active->number + (found.prepared ? 2 : 1)),
+      // Even if the next one is not prepared, an attempt may have left a spare with its number.
+      first_own_(found.active->number + 2),
       worker_(env.executor.NewWorker("wal-prepare", env::Priority::kOrdinary)) {
   if (found.prepared) next_ = OpenSegment{*found.prepared, std::move(next)};
   Retire();

@@ -50,7 +50,8 @@ class ReuseTest : public ::testing::Test, protected testing::LogFixture {
   std::string path_;
 };
 
-TEST_F(ReuseTest, ASegmentIsNotFilledAgain) {
+// This disk has no direct I/O, so nothing proves what an earlier process has left on it.
+TEST_F(ReuseTest, ASegmentIsFilledAgainOnlyAfterARestart) {
   for (const bool restarts : {false, true}) {
     const std::string spare = Spare();
     const auto node = disk->names().at(spare);
@@ -60,10 +61,26 @@ TEST_F(ReuseTest, ASegmentIsNotFilledAgain) {
     const std::string old = records();
     if (restarts) Reopen();
     while (disk->names().contains(spare)) PutZeros();
-    EXPECT_TRUE(records() == old) << restarts;
+    EXPECT_EQ(records() != old, restarts);
   }
   Reopen();
   EXPECT_EQ(wal->Recovered(GroupId(1)).log.last, LogIndex(last_));
+}
+
+TEST_F(ReuseTest, SoIsTheSpareOfAnUnfinishedPreparation) {
+  const auto active = [&] { return Recover(*disk, "wal").value().active->number; };
+  for (const uint64_t before = active(); active() == before;) PutZeros();
+  const std::string left = "wal/" + SpareName(active() + 1);
+  const std::string old(disk->Contents().at("wal/" + SegmentName(active())).size(), 'x');
+  ASSERT_TRUE(env::ReplaceFile(*disk, left, old).ok());
+  const auto node = disk->names().at(left);
+  options.spare_segments = 8;
+  Reopen();
+  // A newer spare gets its number. It is needed only when the log grows.
+  for (const uint64_t before = active(); active() == before;) PutZeros();
+  ASSERT_TRUE(disk->names().contains(left));
+  while (disk->names().contains(left)) Put(1, {Entry(1, ++last_, std::string(3000, '\0'))});
+  EXPECT_NE(node->cache.substr(kFirstRecord, 8), "xxxxxxxx");
 }
 
 TEST_F(ReuseTest, ARecordWithAnOldSectorIsTorn) {
