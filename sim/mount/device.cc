@@ -207,8 +207,9 @@ void Device::DropName(Ino directory, std::string name, absl::AnyInvocable<void()
        {directory, std::move(name), {}, [done = std::move(done)](bool) mutable { done(); }});
 }
 
-void Device::DropPages(Ino ino, absl::AnyInvocable<void()> done) {
-  Push(kPages, {ino, {}, {}, [done = std::move(done)](bool) mutable { done(); }});
+void Device::DropPages(Ino ino, uint64_t offset, uint64_t length, absl::AnyInvocable<void()> done) {
+  Push(kPages,
+       {ino, {}, {}, [done = std::move(done)](bool) mutable { done(); }, false, offset, length});
 }
 
 void Device::StoreByte(Ino ino, uint64_t offset, char byte, absl::AnyInvocable<void()> done) {

@@ -49,6 +49,7 @@ struct Drop {
   std::optional<uint64_t> store_at{};
   absl::AnyInvocable<void(bool known)> done{};
   bool prune = false;
+  uint64_t offset = 0, length = 0;  // of pages
 };
 
 class Device final : private mount::Kernel {
@@ -126,7 +127,8 @@ class Device final : private mount::Kernel {
   bool IsInGroup(mount::Request /*request*/, uint32_t /*gid*/) override { return false; }
   void DropAttributes(Ino ino, absl::AnyInvocable<void(bool)> done) override;
   void DropName(Ino directory, std::string name, absl::AnyInvocable<void()> done) override;
-  void DropPages(Ino ino, absl::AnyInvocable<void()> done) override;
+  void DropPages(Ino ino, uint64_t offset, uint64_t length,
+                 absl::AnyInvocable<void()> done) override;
   void StoreByte(Ino ino, uint64_t offset, char byte, absl::AnyInvocable<void()> done) override;
 
   env::sim::Process& process_;

@@ -129,6 +129,11 @@ Routine ModelKernel::Write(Syscall& call, File& file, uint64_t offset, bool sync
   const uint64_t end = offset + call.bytes.size();
   const uint64_t first = offset / kPageBytes, last = (end - 1) / kPageBytes;
   if (!call.append) co_await LockPages(file.inode, first, last);
+  // Cached pages are not locked during the request. One that is read anew meanwhile lacks the bytes.
+  bool cached = !call.append;
+  for (uint64_t page = first; page <= last; ++page) cached = cached && inode.pages.contains(page);
+  if (cached) UnlockPages(inode, first, last);
+  inode.dropped_pages.clear();
   const auto write = [&](mount::Client& client, mount::Request request) {
     client.Write(request, file.opened.handle, offset, call.bytes, {call.append, sync});
   };
@@ -136,10 +141,11 @@ Routine ModelKernel::Write(Syscall& call, File& file, uint64_t offset, bool sync
   const int error = co_await device_.Ask(call, write, &answer);
   for (uint64_t at = offset; at < end && error == 0 && !call.append; ++at) {
     const uint64_t page = at / kPageBytes;
+    if (cached && inode.dropped_pages.contains(page)) continue;
     if (at % kPageBytes == 0 && at + kPageBytes <= end) inode.pages[page].resize(kPageBytes);
     if (inode.pages.contains(page)) inode.pages[page][at % kPageBytes] = call.bytes[at - offset];
   }
-  if (!call.append) UnlockPages(inode, first, last);
+  if (!call.append && !cached) UnlockPages(inode, first, last);
   if (error != 0) {
     // The write may have been made, and then lost.
     Invalidate(inode);

@@ -122,11 +122,14 @@ Routine ModelKernel::Refresh(Syscall& call, InodePtr inode, bool by_handle, moun
 
 // ---- Drops ----
 
-Routine ModelKernel::DropPages(InodePtr inode) {
+Routine ModelKernel::DropPages(InodePtr inode, uint64_t offset, uint64_t length) {
   for (const uint64_t page : std::set(inode->locked_pages)) {
     while (inode->locked_pages.contains(page)) co_await device_.Wait();
   }
-  inode->pages.clear();
+  const uint64_t last = length == 0 ? UINT64_MAX : (offset + length - 1) / kPageBytes;
+  for (auto at = inode->pages.lower_bound(offset / kPageBytes);
+       at != inode->pages.end() && at->first <= last; at = inode->pages.erase(at))
+    inode->dropped_pages.insert(at->first);
   co_return 0;
 }
 
@@ -147,7 +150,7 @@ Routine ModelKernel::Notified(Device::Queue queue, InodePtr inode, const Drop& d
   } else {
     Invalidate(*inode);
     if (queue == Device::kPages && !inode->locked_pages.empty()) ++counts_["blocked drops"];
-    if (queue == Device::kPages) co_await DropPages(inode);
+    if (queue == Device::kPages) co_await DropPages(inode, drop.offset, drop.length);
   }
   co_return 0;
 }

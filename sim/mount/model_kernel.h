@@ -41,6 +41,7 @@ class ModelKernel {
     std::map<std::string, std::shared_ptr<Dentry>> names;
     std::map<uint64_t, std::string> pages;
     std::set<uint64_t> locked_pages;
+    std::set<uint64_t> dropped_pages;  // since the last write began
   };
   struct File {
     InodePtr inode;
@@ -111,7 +112,7 @@ class ModelKernel {
   // Takes the inode that a reply names.
   Routine Adopt(const Answer& answer, Sent sent, InodePtr* inode);
   Routine Refresh(Syscall& call, InodePtr inode, bool by_handle, mount::Inode* seen);
-  Routine DropPages(InodePtr inode);
+  Routine DropPages(InodePtr inode, uint64_t offset = 0, uint64_t length = 0);
   Routine Work(Device::Queue queue);
   Routine Notified(Device::Queue queue, InodePtr inode, const Drop& drop);
 

@@ -27,6 +27,7 @@ constexpr base::MutationInfo kMutations[] = {
     {"mount-old-release-accepted", "a release ends a later grant of the lock"},
     {"mount-pin-ignored", "an unlinked file is deleted while it is open elsewhere"},
     {"mount-prune-forgets-older-snapshot", "a removed snapshot takes an older one's records along"},
+    {"mount-read-overtakes-write", "a page that is read during a write keeps its old bytes"},
     {"mount-replay-over-change", "a journal is replayed although its inodes have changed"},
     {"mount-revocation-not-resent", "a revocation is lost with its connection"},
     {"mount-revocation-waits-for-drop", "a release waits for the kernel to drop pages"},

@@ -193,7 +193,7 @@ class MountProbe final : public Probe, private mount::Kernel {
   void DropName(mount::Ino, std::string, absl::AnyInvocable<void()> done) override {
     process_.Post(std::move(done));
   }
-  void DropPages(mount::Ino, absl::AnyInvocable<void()> done) override {
+  void DropPages(mount::Ino, uint64_t, uint64_t, absl::AnyInvocable<void()> done) override {
     process_.Post(std::move(done));
   }
   void StoreByte(mount::Ino, uint64_t, char, absl::AnyInvocable<void()> done) override {

@@ -155,7 +155,7 @@ def check_coherence(a, b, changes, lanes):
     results = in_processes(change_and_look, [([a / f"lane{lane}", b / f"lane{lane}"], -(-changes // lanes), lane)
                                              for lane in range(lanes)])
     stale = [what for found, _ in results for what in found]
-    assert not stale, f"{len(stale)} stale results: {stale[:20]}"
+    assert not stale, f"{len(stale)} stale results, of {sorted({what.split()[0] for what in stale})}: {stale[:20]}"
     return sum(looks for _, looks in results)
 
 

@@ -120,7 +120,7 @@ struct NotingKernel final : Kernel {
     loop->Post([then = std::move(done)]() mutable { then(true); });
   }
   void DropName(Ino, std::string, env::Task done) override { loop->Post(std::move(done)); }
-  void DropPages(Ino, env::Task done) override { loop->Post(std::move(done)); }
+  void DropPages(Ino, uint64_t, uint64_t, env::Task done) override { loop->Post(std::move(done)); }
   void StoreByte(Ino, uint64_t, char, env::Task done) override { loop->Post(std::move(done)); }
 
   env::Executor* loop = nullptr;
@@ -380,6 +380,22 @@ TEST_F(Mount, KeepsAPinUntilTheKernelForgets) {
     Do([&] { client_->Forget(ino, 1); });
     EXPECT_EQ(gateway_->kept.at(ino), LockMode::kNone);
   }
+}
+
+TEST_F(Mount, AWriteDropsPagesThatAnotherThreadMayHaveReadMeanwhile) {
+  gateway_->files = 1;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Create(NameOf(0)), 0);
+  const auto drops_after = [&](uint32_t reader, uint64_t offset) {
+    kernel_.caller.thread = reader;
+    EXPECT_EQ(Do([&] { client_->Read(kRequest, handle(), offset, 4096); }), 0);
+    kernel_.caller.thread = 1;
+    EXPECT_EQ(Write(0), 0);
+    return client_->stats().pages_dropped;
+  };
+  EXPECT_EQ(drops_after(1, 0), 0u);
+  EXPECT_EQ(drops_after(2, 4096), 0u);
+  EXPECT_EQ(drops_after(2, 0), 1u);
 }
 
 TEST_F(Mount, SendsNothingNewBeforeTheUpgrade) {

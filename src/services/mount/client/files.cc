@@ -95,7 +95,7 @@ int WriteBytes(ClientParts& p, Call& call, Handle& file, uint64_t offset, const 
   file.last_item = p.journal.last();
   p.gate.OnWritten(file.ino);
   if (at == offset) p.gate.OnGrown(file.ino, at + bytes.size());
-  if (!file.direct_io) p.gate.OnPagesFilled(file.ino);
+  if (!file.direct_io && !flags.mapped) p.gate.OnPagesWritten(call, file.ino, offset, bytes.size());
   if (file.direct_io || at != offset) p.gate.OnPagesStale(file.ino);
   return 0;
 }
@@ -150,7 +150,7 @@ void Client::Read(Request request, HandleId handle, uint64_t offset, size_t size
     if (size > wire::kMaxDataBytes) return EINVAL;
     if (p.cache.Get(call, file->ino) == nullptr) return kLacking;
     // Also before the reply, because an append may come between the fetch and the reply.
-    p.gate.OnPagesFilled(file->ino);
+    p.gate.OnPagesRead(call, file->ino, offset, size);
     Reader::Pieces pieces;
     const Reader::File cached = p.cache.FileOf(file->ino);
     if (const int error = p.reader.Read(call, cached, handle, offset, size, reading, &pieces))

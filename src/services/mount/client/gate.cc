@@ -66,7 +66,10 @@ void Gate::Forget(Ino ino, uint64_t lookups) {
 }
 
 void Gate::OnClosed(Ino ino) {
-  if (Known& known = known_.at(ino); --known.opens == 0) known.may_be_mapped = false;
+  if (Known& known = known_.at(ino); --known.opens == 0) {
+    known.may_be_mapped = false;
+    reads_.erase(ino);
+  }
   Forget(ino, 0);
 }
 
@@ -162,7 +165,7 @@ void Gate::OnLost(Ino ino, absl::AnyInvocable<void()> released) {
     // Mappings do not pass the gate, so they get the drop at once.
     if (known.opens > 0 && known.has_stale_pages) DropPages(ino, known);
     if (known.round > rounds_done_ && MUTATION("mount-revocation-waits-for-drop")) {
-      return context_.kernel.DropPages(ino, context_.lifetime.Guard(std::move(released)));
+      return context_.kernel.DropPages(ino, 0, 0, context_.lifetime.Guard(std::move(released)));
     }
   }
   DropAttributes(ino, std::move(released));
@@ -300,6 +303,25 @@ void Gate::Sweep() {
 
 // ---- Pages ----
 
+void Gate::OnPagesRead(const Call& call, Ino ino, uint64_t offset, uint64_t length) {
+  known_[ino].has_pages = true;
+  const RecentReads read{offset, offset + length, context_.kernel.CallerOf(call.request).thread};
+  RecentReads& all = reads_.try_emplace(ino, read).first->second;
+  all = {std::min(all.from, read.from), std::max(all.to, read.to),
+         all.thread == read.thread ? read.thread : 0};
+}
+
+// The kernel sends a file's writes one at a time, so no read before the last one can be in between.
+void Gate::OnPagesWritten(const Call& call, Ino ino, uint64_t offset, uint64_t length) {
+  Known& known = known_[ino];
+  known.has_pages = true;
+  const auto reads = reads_.extract(ino);
+  if (reads.empty() || MUTATION("mount-read-overtakes-write")) return;
+  const auto [from, to, thread] = reads.mapped();
+  if (thread != 0 && thread == context_.kernel.CallerOf(call.request).thread) return;
+  if (offset < to && from < offset + length) DropPages(ino, known, offset, length);
+}
+
 void Gate::OnPagesStale(Ino ino) {
   Known& known = known_[ino];
   known.has_stale_pages = known.has_stale_pages || known.has_pages;
@@ -315,12 +337,12 @@ void Gate::OnGrown(Ino ino, uint64_t size) {
   known.least_size = std::max(known.least_size, size);
 }
 
-void Gate::DropPages(Ino ino, Known& known) {
-  known.has_pages = known.has_stale_pages = false;
+void Gate::DropPages(Ino ino, Known& known, uint64_t offset, uint64_t length) {
+  if (length == 0) known.has_pages = known.has_stale_pages = false;
   rounds_.emplace_back();
   known.round = rounds_done_ + rounds_.size();
   ++context_.stats.pages_dropped;
-  context_.kernel.DropPages(ino, context_.lifetime.Guard([this] {
+  context_.kernel.DropPages(ino, offset, length, context_.lifetime.Guard([this] {
     ++rounds_done_;
     calls_.Wake(rounds_.front());
     rounds_.pop_front();

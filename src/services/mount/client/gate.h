@@ -76,7 +76,10 @@ class Gate {
   // Whether the kernel may have taken another inode for the one that a name leads to.
   bool IsContended(Ino directory) const;
 
-  void OnPagesFilled(Ino ino) { known_[ino].has_pages = true; }
+  // The kernel unlocks a page before it sends the write to it. If a drop and another thread's read come
+  // in between, the page keeps its old bytes. So such a write drops its pages once more.
+  void OnPagesRead(const Call& call, Ino ino, uint64_t offset, uint64_t length);
+  void OnPagesWritten(const Call& call, Ino ino, uint64_t offset, uint64_t length);
   // The kernel has made the change in its pages too.
   void OnWritten(Ino ino);
   void OnOpenedForMapping(Ino ino) { known_[ino].may_be_mapped = true; }
@@ -120,6 +123,11 @@ class Gate {
     bool nameless : 1 = false;
     bool lasting : 1 = false;  // it has no bytes, or its last name was removed here
   };
+  // Covers the reads of an open file since its last write.
+  struct RecentReads {
+    uint64_t from, to;
+    uint32_t thread;  // 0: several, or unknown
+  };
   struct GivenName {
     Ino ino;
     env::Time until;
@@ -137,7 +145,7 @@ class Gate {
   static void Suspect(Names& names, std::string name, GivenName given);
   uint64_t DropName(Ino directory, Names& names, const std::string& name);
   void RepeatDrop(Ino ino, env::Time deadline, absl::AnyInvocable<void()> done);
-  void DropPages(Ino ino, Known& known);
+  void DropPages(Ino ino, Known& known, uint64_t offset = 0, uint64_t length = 0);
 
   Context& context_;
   GatewayLink& link_;
@@ -146,6 +154,7 @@ class Gate {
   Reader& reader_;
 
   absl::flat_hash_map<Ino, Known> known_;
+  absl::flat_hash_map<Ino, RecentReads> reads_;
   std::map<Ino, Names> names_;  // of directories
   uint64_t rounds_done_ = 0;
   std::deque<Waiters> rounds_;  // the drops of pages in progress

@@ -61,6 +61,7 @@ struct DirectoryEntry {
 struct Credentials {
   uint32_t uid = 0;
   uint32_t gid = 0;
+  uint32_t thread = 0;  // 0: unknown
 };
 
 class Kernel {
@@ -99,8 +100,9 @@ class Kernel {
   virtual void DropAttributes(Ino ino, absl::AnyInvocable<void(bool known)> done) = 0;
   // notify_inval_entry.
   virtual void DropName(Ino directory, std::string name, absl::AnyInvocable<void()> done) = 0;
-  // notify_inval_inode with offset 0 and length 0.
-  virtual void DropPages(Ino ino, absl::AnyInvocable<void()> done) = 0;
+  // notify_inval_inode with that range. Length 0 reaches to the end.
+  virtual void DropPages(Ino ino, uint64_t offset, uint64_t length,
+                         absl::AnyInvocable<void()> done) = 0;
   // notify_store, in the queue of the pages. It makes the kernel's size at least `offset` + 1.
   virtual void StoreByte(Ino ino, uint64_t offset, char byte, absl::AnyInvocable<void()> done) = 0;
   // notify_prune, in the queue of the pages. The kernel forgets the inode unless that is in use.

@@ -230,7 +230,7 @@ void FuseKernel::CheckSignals() {
   std::erase_if(interrupted_, [this](Request request) {
     const auto found = unanswered_.find(request);
     if (found == unanswered_.end()) return true;
-    const PendingSignal signal = PendingSignalOf(found->second.thread);
+    const PendingSignal signal = PendingSignalOf(found->second.caller.thread);
     if (signal != PendingSignal::kRoutine)
       client_->Interrupt(request, signal == PendingSignal::kFatal);
     return false;
@@ -242,7 +242,7 @@ void FuseKernel::CheckSignals() {
 Request FuseKernel::Accept(fuse_req_t request, size_t reply_bytes) {
   const Request number(header_->unique);
   unanswered_[number] = {
-      request, reply_bytes, header_->pid, header_->opcode, {header_->uid, header_->gid}};
+      request, reply_bytes, header_->opcode, {header_->uid, header_->gid, header_->pid}};
   return number;
 }
 
@@ -394,10 +394,14 @@ void FuseKernel::DropName(Ino directory, std::string name, absl::AnyInvocable<vo
       std::move(done));
 }
 
-void FuseKernel::DropPages(Ino ino, absl::AnyInvocable<void()> done) {
+void FuseKernel::DropPages(Ino ino, uint64_t offset, uint64_t length,
+                           absl::AnyInvocable<void()> done) {
   Drop(
       *pages_worker_,
-      [this, ino] { libfuse_.lowlevel_notify_inval_inode(session_, NodeOf(ino), 0, 0); },
+      [this, ino, offset, length] {
+        libfuse_.lowlevel_notify_inval_inode(session_, NodeOf(ino), static_cast<off_t>(offset),
+                                             static_cast<off_t>(length));
+      },
       std::move(done));
 }
 

@@ -68,7 +68,8 @@ class FuseKernel final : public Kernel {
   bool IsInGroup(Request request, uint32_t gid) override;
   void DropAttributes(Ino ino, absl::AnyInvocable<void(bool known)> done) override;
   void DropName(Ino directory, std::string name, absl::AnyInvocable<void()> done) override;
-  void DropPages(Ino ino, absl::AnyInvocable<void()> done) override;
+  void DropPages(Ino ino, uint64_t offset, uint64_t length,
+                 absl::AnyInvocable<void()> done) override;
   void StoreByte(Ino ino, uint64_t offset, char byte, absl::AnyInvocable<void()> done) override;
   bool CanPrune() const override { return can_prune_; }
   void Prune(Ino ino) override;
@@ -77,7 +78,6 @@ class FuseKernel final : public Kernel {
   struct Unanswered {
     fuse_req_t request = nullptr;
     size_t reply_bytes = 0;
-    uint32_t thread = 0;
     uint32_t opcode = 0;
     Credentials caller{};
   };
