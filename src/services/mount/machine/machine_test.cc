@@ -282,7 +282,9 @@ TEST_F(MachineTest, ASubtreeWaitsForItsParentAndConfinesItsSessions) {
   const Ino file = MakeIno(anna.session, 1);
   Journal(anna, {item::Make{top, "f", file, 0100644, 5, 5}, item::Write{file, 0, 900}},
           std::string(900, 'x'));
-  Load();
+  Metadata loaded(store());
+  EXPECT_EQ(loaded.Load(), OkStatus());
+  EXPECT_THAT(loaded.full_subtrees(), ElementsAre(top));
   EXPECT_THAT(machine().full_subtrees(), ElementsAre(top));
   Journal(anna, {item::Punch{file, 0, 800}, item::SetAttributes{.ino = file, .uid = 0}});
   EXPECT_THAT(machine().full_subtrees(), IsEmpty());
