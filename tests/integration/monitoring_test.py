@@ -8,6 +8,7 @@ import pathlib
 import pty
 import re
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -17,6 +18,7 @@ from witness_faults import Pair
 
 ALERTS = (ROOT / "packaging/monitoring/alerts.yml").read_text()
 BOARD = json.loads((ROOT / "packaging/monitoring/grafana.json").read_text())
+REFERENCE = (ROOT / "docs/reference/metrics.md").read_text()
 
 
 def events(member, words=""):
@@ -139,6 +141,14 @@ class Metrics(unittest.TestCase):
             wait_for(lambda: raised("NOSPACE") and raised("CORRUPT"), "the alarms", explain=cluster.logs)
             # Some come with the reports of the other members.
             wait_for(lambda: not self.missing(cluster), "all are there", explain=lambda: self.missing(cluster))
+            served = "".join(each.get("/metrics")[1] for each in cluster.members)
+            listed = " ".join(REFERENCE.split())
+            self.assertEqual({name for name, text in re.findall(r"# HELP (\w+) (.*)", served)
+                              if f"`{name}`: {text}" not in listed}, set(), "the reference lacks these")
+
+    def test_the_reference_is_current(self) -> None:
+        made = subprocess.check_output([sys.executable, "-B", ROOT / "tools/metrics_page.py"], text=True)
+        self.assertEqual(REFERENCE, made, "run: tools/metrics_page.py > docs/reference/metrics.md")
 
     def missing(self, cluster):
         page, wanted = "\n".join(member.get("/metrics")[1] for member in cluster.members), []
