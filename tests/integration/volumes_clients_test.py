@@ -472,9 +472,40 @@ class Copies(OnVolume):
 
 
 class Import(OnVolume):
-    def run_import(self, *words):
+    def run_import(self, *words, first=()):
         return run_cairn("volume", "import", *map(str, words), "--command-timeout=60s",
-                         "--endpoints=" + ",".join(member.client for member in CLUSTER.members))
+                         "--endpoints=" + ",".join([*first, *(member.client for member in CLUSTER.members)]))
+
+    def import_during(self, file, action):
+        """The first endpoint holds the import up, after it has locked the file."""
+        shell(file, "pragma journal_mode=wal", "create table t as select 7 x")
+        name = f"new{next(NUMBERS)}"
+        volumes.create(CLUSTER, name)
+        with concurrent.futures.ThreadPoolExecutor() as pool, socket.create_server(("127.0.0.1", 0)) as silent:
+            silent.settimeout(PATIENCE_S)
+            done = pool.submit(self.run_import, file, name, "--dial-timeout=60s",
+                               first=[f"http://127.0.0.1:{silent.getsockname()[1]}"])
+            with silent.accept()[0], silent:
+                action()
+        return done.result()
+
+    def test_a_program_that_starts_meanwhile_loses_no_commit(self):
+        file, opened = self.folder / "a.db", []
+        done = self.import_during(file, lambda: opened.append(sqlite3.connect(file, isolation_level=None)))
+        with contextlib.closing(opened[0]) as late:
+            late.execute("update t set x = 8")
+        self.assertEqual(shell(file, "select x from t"), "8")
+        self.assertIn("stop it first", done.stderr)
+
+    def test_it_hands_out_no_file_of_another_folder(self):
+        def redirect():
+            staged.rmdir()
+            staged.symlink_to(other)
+        staged, other = self.folder / "a.db-cairn-import", self.folder / "other"
+        other.mkdir()
+        (other / "a.db.password").touch()
+        self.assertIn(staged.name, self.import_during(self.folder / "a.db", redirect).stderr)
+        self.assertTrue((other / "a.db.password").exists())
 
     def test_a_crashed_database_moves_in_with_its_journal(self):
         for mode, journal, page_size in ("wal", "-wal", 512), ("delete", "-journal", 16384):
@@ -506,6 +537,7 @@ class Import(OnVolume):
         file.chmod(0o644)
         alias.symlink_to(file)
         self.assertIn("--user", self.run_import(alias).stderr)
+        self.assertIn("import as the program's user", self.run_import(alias, "absent", "--user=root:word").stderr)
         done = self.run_import(alias, "--user=root:word")
         self.assertEqual(done.returncode, 0, done)
         self.assertEqual(os.stat(f"{file}.password").st_mode & 0o777, 0o600)

@@ -8,6 +8,8 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <csignal>
+#include <cstdio>
 #include <cstdlib>
 
 #include "src/base/quoted.h"
@@ -54,10 +56,28 @@ Status LoadLibraries() {
 
 // An idle program holds no lock, but it would go on reading the old file. The kernel grants a lease
 // only on a file that nobody else has open. Where it grants none, SQLite's lock must do.
+bool IsOpenElsewhere(int fd) {
+  ::fcntl(fd, F_SETSIG, SIGURG);  // an open during the lease would send SIGIO, which kills
+  if (::fcntl(fd, F_SETLEASE, F_WRLCK) != 0) return errno == EAGAIN;
+  ::fcntl(fd, F_SETLEASE, F_UNLCK);
+  return false;
+}
+
+// SQLite does not tell its descriptor, and a second one would count as another program's.
+int OwnDescriptorOf(const std::string& path) {
+  const std::string folder = "/proc/self/fd/";
+  const auto numbers = env::posix::PosixFileSystem().List(folder);
+  if (!numbers.ok()) return -1;
+  for (const std::string& number : *numbers) {
+    if (env::posix::RealPath(folder + number) == path) return std::stoi(number);
+  }
+  return -1;
+}
+
 Status CheckNobodyUses(const std::string& path) {
   const env::posix::Descriptor file(::open(path.c_str(), O_RDWR | O_CLOEXEC));
   if (!file.is_open()) return env::posix::FileError("open", path, errno);
-  if (::fcntl(file.get(), F_SETLEASE, F_WRLCK) == 0 || errno != EAGAIN) return OkStatus();
+  if (!IsOpenElsewhere(file.get())) return OkStatus();
   return CannotImport("a program has " + Quoted(path) + " open; stop it first");
 }
 
@@ -111,6 +131,7 @@ Status LocalDatabase::Lock() {
       "pragma locking_mode=exclusive; begin exclusive; commit; pragma wal_checkpoint(truncate)");
   if (!local.ok()) return local.status();
   local_ = *std::move(local);
+  descriptor_ = OwnDescriptorOf(path_);
   env::posix::PosixFileSystem files;
   if (Status s = env::RemoveTree(files, folder()); !s.ok()) return s;
   return files.CreateDirectories(folder());
@@ -153,7 +174,15 @@ Status LocalDatabase::Compare(const Connection& volume) {
       "the volume holds another database; choose a new one with `cairn volume import FILE NAME`");
 }
 
+bool LocalDatabase::IsInUse() const { return IsOpenElsewhere(descriptor_); }
+
 Status LocalDatabase::Swap() {
+  if (IsInUse())
+    return CannotImport("a program has opened " + Quoted(path_) + " meanwhile; stop it first");
+  // We may be root in another user's folder, so no symbolic link may lead us elsewhere.
+  constexpr int kFlags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
+  const env::posix::Descriptor staged(::open(folder().c_str(), kFlags | O_DIRECTORY));
+  if (!staged.is_open()) return env::posix::FileError("open", folder(), errno);
   env::posix::PosixFileSystem files;
   struct stat old {};
   if (::stat(path_.c_str(), &old) != 0) return env::posix::FileError("look at", path_, errno);
@@ -168,12 +197,15 @@ Status LocalDatabase::Swap() {
   const std::pair<std::string, mode_t> moves[] = {
       {OwnPasswordFile(""), secret}, {"", plain}, {MarkerOf(""), plain}};
   for (const auto& [suffix, mode] : moves) {
-    const std::string from = new_link() + suffix;
+    const std::string to = path_ + suffix, name = to.substr(to.rfind('/') + 1);
     if (Status s = files.SyncDirectory(env::ParentOf(path_)); !s.ok()) return s;
-    if (!files.Exists(from)) continue;
-    if (::chmod(from.c_str(), mode) != 0 || ::lchown(from.c_str(), old.st_uid, old.st_gid) != 0)
-      return env::posix::FileError("give the database's owner to", from, errno);
-    if (Status s = files.Rename(from, path_ + suffix); !s.ok()) return s;
+    const env::posix::Descriptor file(::openat(staged.get(), name.c_str(), kFlags));
+    if (!file.is_open() && errno == ENOENT && !suffix.empty()) continue;
+    if (!file.is_open() || ::fchown(file.get(), old.st_uid, old.st_gid) != 0 ||
+        ::fchmod(file.get(), mode) != 0 || ::fsync(file.get()) != 0)
+      return env::posix::FileError("give the database's owner to", new_link() + suffix, errno);
+    if (::renameat(staged.get(), name.c_str(), AT_FDCWD, to.c_str()) != 0)
+      return env::posix::FileError("replace", to, errno);
   }
   return files.SyncDirectory(env::ParentOf(path_));
 }

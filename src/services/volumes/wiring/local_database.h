@@ -33,6 +33,8 @@ class LocalDatabase {
   // Puts the link file in the database's place, with its owner and mode. After a crash the name has
   // one of the two.
   Status Swap();
+  // Whether another program has the locked file open. After Swap, its commits would be lost.
+  bool IsInUse() const;
   std::string old_file() const { return path_ + ".imported"; }
 
  private:
@@ -40,7 +42,8 @@ class LocalDatabase {
   Status Compare(const Connection& volume);
 
   const std::string path_;
-  Connection local_;  // once it is locked
+  Connection local_;     // once it is locked
+  int descriptor_ = -1;  // belongs to `local_`
 };
 
 }  // namespace cairn::volumes

@@ -406,6 +406,11 @@ Result<int> ImportFile(const frontend::Invocation& call, const VolumeFlags& flag
   VolumeClient volume(real, options, name);
   Status status = volume.Check(flags);
   if (status.code() == StatusCode::kNotFound) {
+    // Only the cluster's root could make it, and the program must not get that password.
+    if (!options.user.empty()) {
+      return Invalid("there is no volume " + name +
+                     "; make it with `cairn volume create`, and import as the program's user");
+    }
     frontend::Invocation create = call;
     create.verb = &call.command->verbs.front();
     create.operands = {name};
@@ -418,6 +423,9 @@ Result<int> ImportFile(const frontend::Invocation& call, const VolumeFlags& flag
   if (status.ok()) status = database.CopyAndCompare();
   if (status.ok()) status = database.Swap();
   if (!status.ok()) return SayOutcome(status);
+  if (database.IsInUse())
+    frontend::Complain("a program has just opened the old database; waiting until you stop it", 0);
+  while (database.IsInUse()) real.loop().RunTurn(env::milliseconds(100));
   return SayOutcome(given + " is now a link file of the volume " + name +
                     (options.user.empty() ? "" : ", with the password of " + options.user) +
                     "; the old database is " + database.old_file());
@@ -453,7 +461,7 @@ frontend::Command VolumeCommand() {
 the database, and need libcairn-sqlite.so for that. See docs/operating/volumes.md.
 
 `link`, `import`, `keep` and `user` log in to the volume itself. The others need the role root of the
-default store, and so does an `import` that makes its volume. A link file gets a copy of the password
+default store. Without --user, `import` makes a missing volume. A link file gets a copy of the password
 beside it, unless --password-file names the volume and its endpoints.)",
       {{"create", "NAME...", "make volumes", as_store},
        {"ls", "", "list all volumes", as_store},
