@@ -47,6 +47,11 @@ class Sharing(unittest.TestCase):
         self.await_status(small, "s3://ours/small", "succeeded")
         self.assertEqual(self.cluster.client().read("ours/small/part-00000"), b"750\t\n")
 
+    def test_a_limit_above_the_budget_is_lowered(self):
+        told = self.run_job("ours", "generous", "-mapper", "cat", "-Dmapreduce.map.memory.mb=8192")
+        self.assertEqual(told.returncode, 0, told.stderr)
+        self.assertIn(f"has lowered mapreduce.map.memory.mb to {3072 - 100 - 16}", told.stderr)
+
     def test_a_job_that_overflows_the_disk_alone_is_blamed(self):
         for mapper in ("seq -f %08000g inf", "sh -c 'head -c 21M /dev/zero > file'"):
             told = self.run_job("ours", "large", "-mapper", mapper, "-Dmapreduce.map.maxattempts=1",

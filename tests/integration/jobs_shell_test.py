@@ -66,6 +66,13 @@ class Shell(unittest.TestCase):
     def test_a_large_file_goes_in_parts(self):
         self.sh("head -c 17M /dev/urandom | tee big | fs -put - s3://bucket/big; fs -cat s3://bucket/big | cmp - big")
 
+    def test_a_file_goes_without_the_folder_of_the_same_name(self):
+        for key in ("a", "a/kept", "b", "b/kept"):
+            self.s3.put(f"bucket/twins/{key}", b"1").ok()
+        self.sh("fs -rm 's3://bucket/twins/a*'; fs -mv 's3://bucket/twins/b*' s3://bucket/twins/c")
+        self.assertEqual([key for key in self.s3.keys("bucket") if key.startswith("twins")],
+                         ["twins/a/kept", "twins/b/kept", "twins/c"])
+
     def test_a_total_order_of_the_mappers_keys_in_even_parts(self):
         numeric = ("-Dmapreduce.job.output.key.comparator.class=KeyFieldBasedComparator "
                    "-Dmapreduce.partition.keycomparator.options=-nr")

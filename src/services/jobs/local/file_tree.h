@@ -18,7 +18,9 @@ class FileTree : public InputTree {
   // The file appears whole or not at all. These two make the folders above.
   virtual Status Write(const std::string& path, const Source& source) = 0;
   virtual Status MakeFolder(const std::string& path) = 0;
-  // With all that is below it. Ok if there is none.
+  // `path` is a file, or a folder with a slash at its end. Nothing below it goes.
+  virtual Status RemoveOne(const std::string& path) = 0;
+  // A folder, with all that is below it. Ok if there is none.
   virtual Status Remove(const std::string& path) = 0;
 
   Source SourceOf(const std::string& path) { return std::bind_front(&FileTree::Read, this, path); }

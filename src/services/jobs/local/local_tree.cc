@@ -114,6 +114,8 @@ Status LocalTree::MakeFolder(const std::string& path) {
   return error ? FileError("make the folder", path, error.value()) : OkStatus();
 }
 
+Status LocalTree::RemoveOne(const std::string& path) { return PosixFileSystem().Remove(path); }
+
 Status LocalTree::Remove(const std::string& path) {
   std::error_code error;
   std::filesystem::remove_all(path, error);

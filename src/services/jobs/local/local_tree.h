@@ -16,6 +16,7 @@ class LocalTree final : public FileTree {
   Status Read(const std::string& path, const Sink& sink) override;
   Status Write(const std::string& path, const Source& source) override;
   Status MakeFolder(const std::string& path) override;
+  Status RemoveOne(const std::string& path) override;
   Status Remove(const std::string& path) override;
 
   // Whether it is one of those, and so can be read only once.

@@ -62,8 +62,8 @@ class Dispatcher {
     uint32_t working = 0;                    // those that do not wait for maps
     std::array<uint64_t, 2> most_disk = {};  // of Seat::DiskFor, by stage
     double share = 0;
-    std::vector<const Seat*> full =
-        {};  // not empty: nothing of it can work until one has more disk
+    // Not empty: nothing of it can work until one of these has more disk.
+    std::vector<const Seat*> full = {};
   };
   struct Choice {
     enum Place { kAny, kNear, kFar };
@@ -112,25 +112,16 @@ class Dispatcher {
       seat.map_memory = std::max(seat.map_memory, job.stage(false).memory_bytes);
   }
 
-  // A job that no worker has ever had the memory for fails. Later, that worker may only be away.
-  bool Admit(PlannedJob& job) {
-    if (job.admitted || job.inherited || slots_ == 0) return true;
+  // A task that wants more memory than any worker has gets all of the largest, which lowers its
+  // limit. Its part never shrinks, because a larger worker may only be away.
+  bool Admit(PlannedJob& job) const {
     uint64_t most = 0;
-    for (const Seat& seat : seats_)
-      most = std::max(most, seat.worker->beat.slots() > 0 ? seat.memory : 0);
-    const bool reduce = job.stage(true).memory_bytes > job.stage(false).memory_bytes;
-    job.admitted = job.stage(reduce).memory_bytes <= most;
-    if (job.admitted || Waited(job) < options_.silent_after) return job.admitted;
-    const std::string side = reduce ? "reduce" : "map";
-    job.doom = "each " + side + " needs " + MebibytesText(job.stage(reduce).memory_bytes) +
-               " of memory with its buffers, but no worker has over " + MebibytesText(most) +
-               "; lower mapreduce." + side + ".memory.mb, or raise a worker's --max-memory";
-    return false;
-  }
-
-  env::Duration Waited(PlannedJob& job) const {
-    if (!job.waits_since) job.waits_since = now_;
-    return now_ - *job.waits_since;
+    for (const Seat& seat : seats_) most = std::max(most, seat.worker->beat.memory_bytes());
+    for (PlannedStage& stage : job.stages) {
+      if (most > 0 && most < stage.wanted_memory && worker_table_.counting()) return false;
+      stage.memory_bytes = std::max(stage.memory_bytes, std::min(stage.wanted_memory, most));
+    }
+    return true;
   }
 
   // ---- Free room
@@ -244,7 +235,8 @@ class Dispatcher {
         (seat.HasDisk(stage) || seat.IsLeftTo(job) ? busy : full).push_back(&seat);
     }
     Claim(contender, stage, busy);
-    const env::Duration waited = Waited(job);
+    if (!job.waits_since) job.waits_since = now_;
+    const env::Duration waited = now_ - *job.waits_since;
     if (waited >= options_.preempt_after) Preempt(job, stage, busy);
     if (contender.working > 0) return;
     if (busy.empty()) contender.full = full;
@@ -258,9 +250,10 @@ class Dispatcher {
       job.waits_for = "a free slot";
     } else if (!full.empty()) {
       job.waits_for = "about " + MebibytesText(stage.disk_bytes) + " of a worker's disk";
+    } else if (stage.memory_bytes == 0) {
+      job.waits_for = "a worker newer than 0.3";
     } else {
-      job.waits_for = std::string(job.needs_budgets ? "a worker newer than 0.3" : "a worker") +
-                      " with " + MebibytesText(stage.memory_bytes) + " of memory";
+      job.waits_for = "a worker with " + MebibytesText(stage.memory_bytes) + " of memory";
     }
   }
 

@@ -401,13 +401,14 @@ TEST_F(Sharing, SmallTasksDoNotStarveALargeOne) {
   EXPECT_THAT(worker.Tasks(), ElementsAre("+m0"));
 }
 
-TEST_F(Sharing, WhatFitsNowhereFailsUnlessItsWorkerIsOnlyAway) {
+TEST_F(Sharing, WhatFitsNowhereTakesAllOfTheLargestWorker) {
   AddWorkerWith(1, 100);
-  FakeWorker& large = AddWorkerWith(1, 1000);
-  const uint64_t fits = SubmitWith(1, 500), never = SubmitWith(1, 5000);
+  FakeWorker& large = AddWorkerWith(2, 1000);
+  SubmitWith(2, 5000);
+  const uint64_t fits = SubmitWith(1, 500);
+  EXPECT_THAT(large.Tasks(), ElementsAre("m0"));
   large.alive = false;
   Pass(3 * options_.silent_after);
-  EXPECT_THAT(Job(never).trouble().message(), ::testing::HasSubstr("each map needs 5016 MiB"));
   EXPECT_EQ(WaitsFor(fits), "a worker with 516 MiB of memory");
 }
 

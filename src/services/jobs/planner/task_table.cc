@@ -20,7 +20,7 @@ void LoadNeeds(objects::CatalogRecords& records, PlannedJob& job) {
   const Result<Spec> spec = MakeSpec(PropertiesOf(description.properties()));
   if (!spec.ok()) return;
   for (const bool reduce : {false, true})
-    job.stage(reduce).memory_bytes = TaskMemory(*spec, reduce);
+    job.stage(reduce).wanted_memory = TaskMemory(*spec, reduce);
   job.needs_budgets = spec->combine_files || spec->partitioner == Spec::Partitioner::kTotalOrder;
 }
 

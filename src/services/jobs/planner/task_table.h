@@ -48,6 +48,7 @@ struct PlannedStage {
   uint32_t timed = 0;
   // What one attempt takes of a worker's budgets. That of the disk is an estimate, which only rises.
   uint64_t memory_bytes = 0, disk_bytes = 0;
+  uint64_t wanted_memory = 0;  // its TaskMemory
 
   bool has_waiting() const { return !fresh.empty() || !again.empty(); }
 };
@@ -63,7 +64,6 @@ struct PlannedJob {
   env::Time maps_closed;               // when the last open map got its result
 
   bool needs_budgets = false;  // a worker of 0.3 cannot run it
-  bool admitted = false;       // some worker has had the memory for its tasks
   bool cramped = false;        // disk has been short, so its reduces do not begin early
   uint64_t claim = 0;          // the session of a worker whose memory is saved up for it
   uint64_t yields_to = 0;      // a job that has got its room, and must end first

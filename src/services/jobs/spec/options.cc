@@ -89,6 +89,10 @@ Status ReadHadoopConf(const std::string& text, Properties& properties) {
 
 // A shipped file may be named by its path on the caller's machine. Programs find it under its name.
 std::string WithShippedNames(const std::string& command, const std::vector<Shipped>& shipped) {
+  for (const Shipped& item : shipped) {
+    const bool is_it = command == item.name || command == "./" + item.name;
+    if (is_it && command.find(' ') != std::string::npos) return '"' + command + '"';
+  }
   std::string result = command;
   const std::vector<CommandWord> words = SplitCommand(command).words;
   for (size_t i = words.size(); i-- > 0;) {
@@ -172,8 +176,11 @@ class RunOptionsParser {
     all.merge(defined_);
     all.merge(configured_);
     for (auto& [name, value] : all) {
-      value =
-          IsCommandProperty(name) ? WithQuotedOperators(value, dialect_.hadoop) : FilledIn(value);
+      if (IsCommandProperty(name)) {
+        value = WithQuotedOperators(value, dialect_.hadoop);
+      } else if (dialect_.hadoop || !name.starts_with(property::kVariablePrefix)) {
+        value = FilledIn(value);
+      }
     }
     if (Status s = ResolvePaths(); !s.ok()) return s;
     for (auto& [name, value] : given_) value = all[name];

@@ -152,6 +152,13 @@ TEST(SpecTest, HadoopsSpellings) {
   EXPECT_THAT(SpecOf({"-mapper", "sort > f ; cat f 2> g"}).warnings, ElementsAre());
 }
 
+TEST(SpecTest, HadoopsSpellingsLeaveVariablesAndShippedNamesAlone) {
+  const Spec spec =
+      SpecOf({"-Db=1", "-cmdenv", "T=${b}", "-files", "bin/my m", "-mapper", "\"my m\""});
+  EXPECT_EQ(spec.properties.at("stream.cmdenv.T"), "${b}");
+  EXPECT_THAT(spec.mapper.words, ElementsAre("my m"));
+}
+
 TEST(SpecTest, WrongOptionsSayWhatToDo) {
   for (const auto& [arguments, text] : std::vector<std::pair<Arguments, std::string>>{
            {{"-reduce", "cat"}, "-reducer -numReduceTasks"},

@@ -207,28 +207,40 @@ class FsShell {
     if (name_ != "mv") return CopyTo(item, to);
     if (Status s = to.Look(); !s.ok() || to.entry) return s.ok() ? to.Error("File exists") : s;
     if (item.tree != to.tree) return to.Error("Is on another file system; use -cp");
+    if (IsRoot(item.path)) return item.Error("Is a root; move what is in it");
     if (item.tree == &local_) return LocalTree::Rename(item.path, to.path);
-    const Status copied = CopyTo(item, to);
-    return copied.ok() ? item.tree->Remove(item.path) : copied;
+    // An object that arrives meanwhile has no copy, and must stay.
+    copied_.clear();
+    Status status = CopyTo(item, to);
+    for (const std::string& path : copied_) {
+      if (status.ok()) status = item.tree->RemoveOne(path);
+    }
+    return status;
   }
   Status CopyTo(const FsItem& from, FsItem to) {
     if (Status s = to.Look(); !s.ok()) return s;
     if (to.entry && (to.IsFolder() != from.IsFolder() || (!to.IsFolder() && !Has("-f"))))
       return to.Error("File exists");
+    copied_.push_back(from.path + (from.IsFolder() ? "/" : ""));
     if (!from.IsFolder()) return to.tree->Write(to.path, from.tree->SourceOf(from.path));
     if (Status s = to.entry ? OkStatus() : to.tree->MakeFolder(to.path); !s.ok()) return s;
     return from.ForEachChild(
         [&](const FsItem& each) { return CopyTo(each, to.Below(each.Name(), std::nullopt)); });
   }
 
+  // A variable that is not set must not cost everything.
+  bool IsRoot(const std::string& path) const {
+    if (IsRemote(path)) return path == paths_.root || std::ranges::count(path, '/') == 2;
+    return PlainPath(path) == paths_.root || PlainPath(path) == "/";
+  }
+
   Status Remove(const FsItem& item) {
     if (!item.entry) return Has("-f") ? OkStatus() : item.Missing();
     if (item.IsFolder() && !Recurses()) return item.Error("Is a directory");
-    // A variable that is not set must not cost everything.
-    if (IsRemote(item.path) ? std::ranges::count(item.path, '/') == 2 : PlainPath(item.path) == "/")
-      return item.Error("Is a root; remove what is in it");
-    if (item.path == paths_.root) return item.Error("Is the root; remove what is in it");
-    const Status removed = item.tree->Remove(item.path);
+    if (IsRoot(item.path)) return item.Error("Is a root; remove what is in it");
+    // In the store, a file and a folder may have the same name.
+    const Status removed =
+        item.IsFolder() ? item.tree->Remove(item.path) : item.tree->RemoveOne(item.path);
     if (removed.ok()) frontend::Say("Deleted " + monitor::Printable(item.shown));
     return removed;
   }
@@ -256,6 +268,7 @@ class FsShell {
   std::string name_;  // of the verb, without its dash
   std::set<std::string> options_;
   FsItem target_;
+  std::vector<std::string> copied_;
   FileTree::Sink merged_;
   bool failed_ = false;
 };

@@ -156,13 +156,14 @@ Status StoreTree::MakeFolder(const std::string& path) {
   return Call("PUT", ObjectName(path).key.empty() ? path : path + "/").status();
 }
 
+Status StoreTree::RemoveOne(const std::string& path) { return Call("DELETE", path).status(); }
+
 Status StoreTree::Remove(const std::string& path) {
   const auto below = Keys(path + "/", Extent::kAll);
   if (!below.ok())
     return below.status().code() == StatusCode::kNotFound ? OkStatus() : below.status();
-  if (below->empty() && !ObjectName(path).key.empty()) return Call("DELETE", path).status();
   for (const Entry& entry : *below) {
-    if (Status s = Call("DELETE", path + "/" + entry.name).status(); !s.ok()) return s;
+    if (Status s = RemoveOne(path + "/" + entry.name); !s.ok()) return s;
   }
   return OkStatus();
 }

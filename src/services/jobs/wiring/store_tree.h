@@ -20,6 +20,7 @@ class StoreTree final : public FileTree {
   Status Read(const std::string& path, const Sink& sink) override;
   Status Write(const std::string& path, const Source& source) override;
   Status MakeFolder(const std::string& path) override;
+  Status RemoveOne(const std::string& path) override;
   Status Remove(const std::string& path) override;
 
   // Whether a call has left something to clear up, which should go on after a first signal.

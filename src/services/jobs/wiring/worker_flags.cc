@@ -21,6 +21,8 @@ WorkerFlags ReadWorkerValues(config::Reader& reader, const config::FlagValues& v
   flags.scratch = reader.Text("scratch");
   if (values.Given("slots")) flags.slots = static_cast<uint32_t>(reader.Integer("slots", 1, 1024));
   flags.max_memory = ReadSizeFlag(reader, "max-memory");
+  if (flags.max_memory > 0 && flags.max_memory < 32 << 20)
+    reader.Fail("--max-memory must be at least 32MiB");
   flags.max_disk = ReadSizeFlag(reader, "max-disk");
   flags.lost_after = std::chrono::ceil<env::seconds>(reader.NotNegative("lost-after"));
   if (flags.lost_after < env::seconds(2) || flags.lost_after > env::seconds(3600))

@@ -270,6 +270,7 @@ WorkerAttempt::Outcome WorkerAttempt::RunTaskOnThread(std::vector<ReduceInput> i
 
   std::string text = programs_ != nullptr ? programs_->Stderr() : "";
   if (encrypted) MoveMessagesToLog(result, text);
+  result.warnings.insert(result.warnings.end(), spec().warnings.begin(), spec().warnings.end());
   const SharedBytes tail = SharedBytes::Copy(
       std::string_view(text).substr(text.size() - std::min(text.size(), kMaxLogBytes)));
   if (tail.empty()) return outcome;

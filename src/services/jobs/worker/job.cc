@@ -6,6 +6,30 @@
 #include "src/services/jobs/records/calls.h"
 
 namespace cairn::jobs {
+namespace {
+
+// Shrinks the sort buffer, and then the programs' limit, until each task fits. The warnings of the
+// result tell only of that.
+Result<Spec> FittedInto(uint64_t budget, Result<Spec> spec) {
+  if (!spec.ok()) return spec;
+  const auto excess = [&](bool reduce) {
+    return std::max(TaskMemory(*spec, reduce), budget) - budget;
+  };
+  const uint64_t sort = WorkerSortBytes(*spec);
+  spec->sort_bytes = sort - std::min(excess(false), sort - std::min(sort, budget / 16));
+  spec->warnings.clear();
+  for (const bool reduce : {false, true}) {
+    if (excess(reduce) == 0) continue;
+    uint64_t& limit = (reduce ? spec->reduce : spec->map).memory_bytes;
+    limit -= excess(reduce);
+    spec->warnings.push_back(std::string("a worker's --max-memory has lowered mapreduce.") +
+                             (reduce ? "reduce" : "map") + ".memory.mb to " +
+                             std::to_string(limit >> 20));
+  }
+  return spec;
+}
+
+}  // namespace
 
 void MapPlaces::Update(const jobspb::Places& news, uint32_t maps) {
   if (news.epoch() != epoch) *this = {};
@@ -22,7 +46,8 @@ void MapPlaces::Update(const jobspb::Places& news, uint32_t maps) {
 WorkerJob::WorkerJob(WorkerContext& context, jobspb::Briefing briefing)
     : context_(context),
       briefing_(std::move(briefing)),
-      spec_(MakeSpec(PropertiesOf(briefing_.description().properties()))),
+      spec_(FittedInto(context.options.memory_bytes,
+                       MakeSpec(PropertiesOf(briefing_.description().properties())))),
       folder_(context.NewFolder("job")) {}
 
 WorkerJob::~WorkerJob() { Remove(folder_, held()); }
