@@ -155,6 +155,7 @@ class ClosedCluster(S3Cluster):
         if link.sock and select.select([link.sock], [], [], 0)[0]:
             link.close()  # the member has closed it
         if isinstance(request, str):
+            del headers["cairn-store"]
             link.request("POST", path, request, {**headers, "client-api-version": "console"})
         else:
             link.request(*(("GET", path, None) if request is None else ("POST", path, json.dumps(request))), headers)

@@ -226,6 +226,7 @@ class TlsRelease(Release):
                                  ("workers", unittest.TestCase().assertRaises(ssl.SSLError))):
             context, member = self.authority.ssl_context(secret), self.members[0]
             context.maximum_version = ssl.TLSVersion.TLSv1_2  # so a refusal is part of the handshake
+            context.set_alpn_protocols([])
             with expected, socket.create_connection((member.address, 2380), PATIENCE_S) as link:
                 context.wrap_socket(link, server_hostname=member.host).close()
 
