@@ -141,8 +141,7 @@ void AddOptions(CLI::App& app, Arguments& to) {
                  "number of members, 3 or 5; by default the seed decides");
   app.add_option("--clients", to.overrides.clients,
                  "number of clients; by default the seed decides");
-  app.add_option("--group-loops", to.overrides.group_loops,
-                 "of each member; by default the seed decides")
+  app.add_option("--group-loops", to.overrides.group_loops, "of each member; by default 1")
       ->check(CLI::Range(1, 16));
   app.add_option("--duration", to.duration, "seconds of virtual time with faults");
   app.add_flag("--no-faults", to.overrides.no_faults, "inject no faults");
