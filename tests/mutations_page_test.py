@@ -68,11 +68,20 @@ class Finder(unittest.TestCase):
 class Names(unittest.TestCase):
     def test_the_sources_use_the_listed_names_and_no_others(self):
         source = mutations.ROOT / "src"
-        listed = {name for path in (source / "base/mutation_list.h", *mutations.ROOT.glob("sim/*/workload.cc"))
-                  for name in re.findall(r'^    {"([^"]+)",', path.read_text(), re.MULTILINE)}
         used = {name for path in source.rglob("*") if path.suffix in (".h", ".cc") and path.name != "mutation.h"
                 for name in re.findall(r'\bMUTATION\(\s*"([^"]+)"', path.read_text())}
-        self.assertEqual(used, listed)
+        self.assertEqual(used, set(mutations.declared()))
+
+    def test_the_page_describes_all(self):
+        text = mutations.PAGE.read_text(encoding="utf-8")
+        self.assertEqual(text, mutations.with_list(text, mutations.declared()),
+                         "run: python3 tools/mutations.py --describe")
+
+    def test_the_list_claims_no_result_that_is_missing(self):
+        bugs = {"a": "found", "b": "missed", "c": "new"}
+        text = mutations.with_list(page(search("a", "sim", [1], ["leases"], 1), search("b", "")), bugs)
+        self.assertIn("- `a`: found\n- `b`: missed\n- `c` (not measured): new\n", text)
+        self.assertEqual(mutations.with_list(text, bugs), text)
 
 
 class Options(unittest.TestCase):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Checks that everything exists that these pages refer to: docs/internals/raft-rules.md (what covers each rule of
-Raft), docs/internals/raft.md (code and tests) and docs/internals/testing.md (what finds known faults of other systems).
+Raft), docs/internals/raft.md (code and tests) and docs/internals/faults.md (what finds known faults of other systems).
 
 The test also fails if no script or test covers a rule, and if no rule names a script. A file name alone does not count,
 because it runs nothing. The test is first tried on bad tables.
@@ -14,7 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 SCRIPTS = ROOT / "src/raft/testdata"
 RULES = ROOT / "docs/internals/raft-rules.md"
 OVERVIEW = ROOT / "docs/internals/raft.md"
-TESTING = ROOT / "docs/internals/testing.md"
+FAULTS = ROOT / "docs/internals/faults.md"
 MUTATIONS = ROOT / "src/base/mutation_list.h"
 LEAST_RULES = 70
 
@@ -99,11 +99,10 @@ def check_overview(text, scripts, tests, exists):
 
 
 def check_faults(text, scripts, tests, mutations):
-    """The table of other systems' faults in docs/internals/testing.md. For each fault there must be something that
+    """The table of other systems' faults in docs/internals/faults.md. For each fault there must be something that
     finds it."""
     errors = []
-    section = text.split("## Faults that others had")[-1]
-    for _, cells in rows(section):
+    for _, cells in rows(text):
         names = NAME.findall(cells[-1])
         if cells[0] != "fault" and not names:
             errors.append(f"nothing finds: {cells[0]}")
@@ -160,8 +159,8 @@ def main():
     errors += [f"docs/internals/raft.md: {error}"
                for error in check_overview(OVERVIEW.read_text(), scripts, tests, exists)]
     mutations = set(re.findall(r'^    \{"([\w-]+)"', MUTATIONS.read_text(), re.MULTILINE))
-    errors += [f"docs/internals/testing.md: {error}"
-               for error in check_faults(TESTING.read_text(), scripts, tests, mutations)]
+    errors += [f"docs/internals/faults.md: {error}"
+               for error in check_faults(FAULTS.read_text(), scripts, tests, mutations)]
     for error in errors:
         print(error)
     print(f"{rules} rules, {len(scripts)} scripts, {len(errors)} errors")

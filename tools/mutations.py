@@ -7,7 +7,7 @@ finds is a gap in the tests; the exit status is then 1.
 
 Three searches look for a mutation, one after another until one finds it: the simulator, the random worlds of the core
 (src/raft/world_test.cc), and a test written for it. --by selects one of them. --write generates
-docs/internals/mutations.md.
+docs/internals/mutations.md, and --describe only its list of all mutations.
 """
 
 import argparse
@@ -19,6 +19,7 @@ import shlex
 import statistics
 import subprocess
 import sys
+import textwrap
 import threading
 import time
 from typing import Callable, Optional
@@ -30,6 +31,7 @@ from bench.suite import report
 
 # Maximum length of a row in the page, see tests/docs_lines_test.py.
 MOST_IN_ROWS = 160
+PAGE = ROOT / "docs/internals/mutations.md"
 
 SCRIPT = "Scripts/ScriptTest.DoesAsWritten/"
 LEDGER = "src/objects/ledger/objects_ledger_test"
@@ -135,6 +137,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="mutations at once (%(default)s)")
     parser.add_argument("--write", type=pathlib.Path, metavar="FILE",
                         help="write the results of all mutations to FILE, as docs/internals/mutations.md has them")
+    parser.add_argument("--describe", action="store_true", help="only renew that page's list, from the sources")
     args = parser.parse_args(arguments)
     if args.write and args.names:
         parser.error("--write replaces the whole page, so it measures all mutations: leave the names out")
@@ -280,7 +283,7 @@ def page(searches: list[Search], command: str, date: str, machine: str) -> str:
     text = f"""# Mutations, measured
 
 A mutation is a known bug that a special build can switch on. This page says how many seeds it takes until a test finds
-each one. [testing.md](testing.md#mutations) explains mutations, and `./x sim --list-mutations` describes them.
+each one. [testing.md](testing.md#mutations) explains mutations, and [the list](#all-mutations) describes them all.
 
 | | |
 |---|---|
@@ -303,8 +306,30 @@ each one. [testing.md](testing.md#mutations) explains mutations, and `./x sim --
     return text
 
 
+def declared() -> dict[str, str]:
+    """Names and descriptions, without a build."""
+    paths = [ROOT / "src/base/mutation_list.h", *sorted(ROOT.glob("sim/*/workload.cc"))]
+    literal = r'"((?:\\.|[^"\\])*)"'
+    return {name: "".join(re.findall(literal, what)).replace('\\"', '"') for path in paths
+            for name, what in re.findall(r'(?ms)^    {"([^"]+)",(.*?")}', path.read_text(encoding="utf-8"))}
+
+
+def with_list(text: str, bugs: dict[str, str]) -> str:
+    """The page with its results as they are, and a new list of all mutations."""
+    heading = "\n## All mutations\n"
+    results = text.partition(heading)[0]
+    unmeasured = bugs.keys() - set(re.findall(r"(?m)^[|-] `([^`]+)`", results))
+    lines = [textwrap.fill(f"- `{name}`{' (not measured)' if name in unmeasured else ''}: {what}", 119,
+                           subsequent_indent="  ") for name, what in bugs.items()]
+    return "\n".join([results + heading, f"The sources declare {len(bugs)}. The run above has measured "
+                      f"{len(bugs) - len(unmeasured)} of them, on the code of its date.", "", *lines, ""])
+
+
 def main(arguments: list[str]) -> int:
     args = parse(arguments)
+    if args.describe:
+        PAGE.write_text(with_list(PAGE.read_text(encoding="utf-8"), declared()), encoding="utf-8")
+        return 0
     all_names = known(args.binary)
     names = args.names or list(all_names)
     for name in names:
@@ -321,8 +346,8 @@ def main(arguments: list[str]) -> int:
     if args.write:
         facts = report.machine(ROOT, {})
         machine = f"{facts['cores']} x {facts['cpu']}, Linux {facts['kernel']}"
-        args.write.write_text(page(searches, shlex.join(["./x", "mutations", *arguments]), facts["date"], machine),
-                              encoding="utf-8")
+        text = page(searches, shlex.join(["./x", "mutations", *arguments]), facts["date"], machine)
+        args.write.write_text(with_list(text, declared()), encoding="utf-8")
     print(f"{len(names)} mutations, {len(missed)} not found" + (": " + " ".join(missed) if missed else ""))
     return 1 if missed else 0
 
