@@ -156,7 +156,7 @@ class SetUp(unittest.TestCase):
                        "mkdir home; cairn mount home home", f"{SQL} 'select * from t'",
                        f"curl -fsS --cacert ca.pem {url}:9000/books/text",
                        f"curl -fsS --cacert ca.pem {url}:2379/status/report"):
-            self.refused(stranger, client + script, "user name is empty|log in|--user|authorization denied|: 40[13]")
+            self.refused(stranger, client + script, "user name is empty|log in|--user|permission denied|: 40[13]")
         with connect(member, 2281) as tree, tree.makefile("rb") as answers:
             for request in (struct.pack(">iqiqi16x", 0, 0, 30000, 0, 16), struct.pack(">iii2s", 1, 8, 1, b"/")):
                 tree.sendall(struct.pack(">i", len(request)) + request)
@@ -190,8 +190,8 @@ class SetUp(unittest.TestCase):
         for file in (f"{PKI}/peer-ca.pem", "/etc/cairn/worker.token", "/etc/cairn.yml.next"):
             self.refused(m2, f"mkdir {file}.new; trap 'rmdir {file}.new' EXIT; {join}", "Is a directory")
         m2.must(join + " --no-start")
-        m3.must(m1.must(ROOT + "cairn invite member").strip() + " --no-worker")
         m2.must(join)
+        m3.must(m1.must(ROOT + "cairn invite member").strip() + " --no-worker")
         (member,) = re.findall(r"(\w+), started, m2", listed := m2.must(ROOT + "etcdctl member list"))
         self.assertEqual(listed.count("started"), 3)
 
@@ -215,7 +215,8 @@ class SetUp(unittest.TestCase):
             wait_for(lambda: "renewed its certificate" in m1.logs(), "the worker has renewed", explain=m1.logs)
             self.assertIn("hello", m1.must(ROOT + "etcdctl get greeting"))
         for_both_authorities("""for own in $([ $ca = ca ] && echo member root || echo peer); do
-                                  openssl x509 -in $own.pem -CA $ca.pem -CAkey $ca.key -days -1 -out $own.pem; done
+                                  openssl req -new -key $own.key -subj /CN=expired |
+                                  openssl x509 -req -CA $ca.pem -CAkey $ca.key -days -1 -out $own.pem; done
                                 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=new-$ca \
                                   -keyout /run/$ca.key -out /run/$ca.pem; cat /run/$ca.pem >> $ca.pem""")
         for_both_authorities("cp /run/$ca.key .")

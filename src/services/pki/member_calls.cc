@@ -94,8 +94,9 @@ Result<std::string> MemberCalls::AddMember(const std::string& name,
   add.add_peerurls(peer_url);
   const auto done = Call("/etcdserverpb.Cluster/MemberAdd", add.SerializeAsString());
   if (IsDoneAlready(done)) return cluster;
-  return Invalid("the cluster takes no member now: " + done.status().message() +
-                 ". See `cairn status`, and then repeat this command");
+  return Invalid(
+      "the cluster takes no member now: " + done.status().message() +
+      ". Start or remove each member that `cairn status` misses, and repeat this command");
 }
 
 }  // namespace cairn::pki
