@@ -69,12 +69,14 @@ TEST_F(ReuseTest, ASegmentIsFilledAgainOnlyAfterARestart) {
 
 TEST_F(ReuseTest, SoIsTheSpareOfAnUnfinishedPreparation) {
   const auto active = [&] { return Recover(*disk, "wal").value().active->number; };
-  for (const uint64_t before = active(); active() == before;) PutZeros();
+  options.spare_segments = 8;
+  options.segment_bytes *= 4;  // so the last segment is retired before the next is prepared
+  Reopen();
+  for (const uint64_t before = active(); active() < before + 2;) PutZeros();
   const std::string left = "wal/" + SpareName(active() + 1);
   const std::string old(disk->Contents().at("wal/" + SegmentName(active())).size(), 'x');
   ASSERT_TRUE(env::ReplaceFile(*disk, left, old).ok());
   const auto node = disk->names().at(left);
-  options.spare_segments = 8;
   Reopen();
   // A newer spare gets its number. It is needed only when the log grows.
   for (const uint64_t before = active(); active() == before;) PutZeros();
