@@ -31,6 +31,7 @@ OBSTACLE = mounts.isolate(more=["--net"])
 ROOT = ". /etc/cairn/client.sh; export ETCDCTL_DIAL_TIMEOUT=60s ETCDCTL_COMMAND_TIMEOUT=60s; "
 PKI, WORKER_PKI = "/var/lib/cairn/pki", "/var/lib/cairn-worker/pki"
 AWS = 'aws --endpoint-url "$AWS_ENDPOINT_URL" s3'
+AUDIT = "grep -rh Join/ /var/lib/cairn/audit"
 SQL = "LD_PRELOAD=libcairn-sqlite.so sqlite3 db"
 # Each round makes new connections, but for the mount. curl repeats nothing.
 LOAD = f"""
@@ -123,6 +124,8 @@ class SetUp(unittest.TestCase):
         other.must(m2.must(ROOT + "cairn invite data-node").strip() + " --disk=/var/disks/one")
         self.assertIn("\ncairn_node_open_disks 1\n", get(other, 2386, "/metrics"))
         self.assertIn("cairn_certificate_expiry_timestamp_seconds", get(m3, 2384, "/metrics"))
+        wait_for(lambda: len(re.findall(r" ok +m. +m.,m.,m. ", m1.run(ROOT + "cairn store ls")[1])) == 2,
+                 "the stores of S3 and ZooKeeper are on all members")
         other.must("systemctl stop cairn-data-node")
         m1.must(ROOT + f"""cairn key add me --jobs > key; . ./key; {AWS} mb s3://books
                            echo -e 'be\\nbe' | {AWS} cp - s3://books/text
@@ -234,6 +237,8 @@ class SetUp(unittest.TestCase):
         m1.must(ROOT + "cairn node revoke m1 --yes")
         self.assertEqual(renewal_of(f"{WORKER_PKI}/peer.pem"), "7")
         m1.must(m1.must(ROOT + "cairn invite worker"))
+        wait_for(lambda: re.search('"refus.*Join/Renew', m1.must(AUDIT)), "the audit log has the refusal")
+        self.assertEqual(set(re.findall(r'"change".*Join/(\w+)', m1.must(AUDIT))), {"Invite", "Redeem"})
 
         m1.must(ROOT + "cairn backup saved")
         new.path("/run/saved").write_bytes(m1.path("/run/saved").read_bytes())

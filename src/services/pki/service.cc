@@ -64,14 +64,14 @@ class Authority final : public frontend::Running {
   void Describe(cairnpb::Vitals*) const override {}
   std::vector<frontend::RootCall> RootCalls() override {
     const auto invite = [this](std::string_view request, env::Time, const Answer& answer) {
-      Begin(&Authority::Invite, {kInviteCall, std::string(request), ""}, answer);
+      Begin(&Authority::Invite, {std::string(request), ""}, answer);
     };
     return {{kInviteCall, invite, DescribeInvite}};
   }
 
  private:
   struct Call {
-    std::string path, request, peer;
+    std::string request, peer;
   };
   using Answer = frontend::RootCall::Answer;
   using Reply = env::Routine<Result<std::string>>;
@@ -97,9 +97,9 @@ class Authority final : public frontend::Running {
   }
 
   void Serve(http::Routes& routes, const char* path, Handler handler) {
-    routes.HandleUnary(path, [this, path, handler](const http::CallInfo& info,
-                                                   std::string_view request, http::UnaryCall call) {
-      Begin(handler, {path, std::string(request), std::string(info.peer)},
+    routes.HandleUnary(path, [this, handler](const http::CallInfo& info, std::string_view request,
+                                             http::UnaryCall call) {
+      Begin(handler, {std::string(request), std::string(info.peer)},
             [call](const Result<std::string>& reply) mutable {
               reply.ok() ? call.Reply(*reply) : call.Fail(reply.status());
             });
@@ -121,12 +121,6 @@ class Authority final : public frontend::Running {
   env::Routine<> Run(Handler handler, Call call, Answer answer) {
     Reply routine = (this->*handler)(call);
     const Result<std::string> reply = co_await routine;
-    if (reply.status().code() == StatusCode::kPermissionDenied) {
-      audit::Write(audit::Kind::kRefusal, {.service = "process",
-                                           .call = call.path.substr(call.path.find('.') + 1),
-                                           .peer = call.peer,
-                                           .error = reply.status().message()});
-    }
     answer(reply);
   }
 

@@ -81,6 +81,9 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
     {"Cluster/MemberList"},
     {"Jobs/Inquire"},
     {"Jobs/Kill", nullptr, "jobspb.Inquiry"},
+    {"Join/Authority"},
+    {"Join/Redeem"},  // it writes a line of its own
+    {"Join/Renew"},
     {"Maintenance/Alarm", ChangesAlarms},
     {"Maintenance/Downgrade", HasAnyOf<1>},
     {"Maintenance/Hash"},
