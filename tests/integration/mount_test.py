@@ -439,7 +439,14 @@ class Secure(Case):
         for command in ("cat secret", "cat closed/f", "ls closed", "touch f", "echo >f", "rm -f f", "mv moved f",
                         "chmod 777 f", "setfacl -m o::w f", "chown 0 moved", "chown 1000 moved", "mknod null c 1 3"):
             self.assertRegex(shell(f"! ({command}) 2>&1", own.path), "Permission denied|not permitted")
+        # A right to a plain folder gives nothing, and takes nothing away.
+        os.mkdir(own / "plain")
         self.assertEqual(own.unmount(), 0, own.log_text())
+        done = run_cairn("user", "grant", "ann", "readwrite", "fs:home/ann/plain", "--user=root:root",
+                         f"--endpoints={cluster.endpoints()}")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        plain = cluster.mount("home:/ann/plain", 0, "--user=ann:ann")
+        self.assertEqual(shell("touch f; stat -c %u f", plain.path), f"{NOBODY}\n")
 
     def test_tls_and_roles(self):
         cluster = MountCluster(size=1)

@@ -137,6 +137,16 @@ Status Coordinator::Allows(const Visitor& visitor, const std::string& right, boo
 std::optional<Coordinator::Right> Coordinator::ChooseRight(const Visitor& visitor) const {
   const wire::Hello& hello = visitor.hello;
   const std::string path = hello.path + '/';
+  const auto is_subtree = [&](const std::string& folder) {
+    if (!visitor.right.subtree.empty()) return folder == visitor.right.subtree;
+    const placement::StoreRecord* record = parts_.host.stores().Find(hello.name);
+    const auto served = record != nullptr ? served_.find(record->group) : served_.end();
+    return served != served_.end() &&
+           std::ranges::any_of(served->second.machine.subtrees(),
+                               [&](const auto& each) { return each.second.path == folder; });
+  };
+  // A right to a plain folder must not hide a real one. It comes last, because this copy may lag.
+  std::optional<Right> doubtful;
   for (const bool write : {!hello.read_only, false}) {
     // An old mount cannot map root.
     for (const bool squashed : {false, hello.version > wire::kOldestProtocolVersion}) {
@@ -145,12 +155,14 @@ std::optional<Coordinator::Right> Coordinator::ChooseRight(const Visitor& visito
         if (end > 0 || squashed)
           right.key =
               auth::FileSystemRight(hello.name) + right.subtree + (squashed ? ",root_squash" : "");
-        if (Allows(visitor, right.key, false).ok() && Allows(visitor, right.key, write).ok())
-          return right;
+        if (!Allows(visitor, right.key, false).ok() || !Allows(visitor, right.key, write).ok())
+          continue;
+        if (end == 0 || is_subtree(right.subtree)) return right;
+        if (!doubtful) doubtful = right;
       }
     }
   }
-  return std::nullopt;
+  return doubtful;
 }
 
 void Coordinator::Attach(LinkId id) {
@@ -184,6 +196,10 @@ void Coordinator::Attach(LinkId id) {
     parts_.host.Hurry(record->group);
     return Refuse(id, kElsewhere, "the member has no copy of the file system that serves");
   }
+  // It might not know the subtree either, and take the session's right to write away.
+  if (!hello.path.empty() && hello.identity.cluster == served->second.machine.head().life &&
+      hello.session.value > served->second.machine.head().last_session)
+    return Refuse(id, kElsewhere, "the member's copy of the file system lags");
   visitor.group = record->group;
   visitor.right = *right;
   const cmd::Attach attach{.cluster = parts_.host.group().cluster().id().value,

@@ -291,6 +291,21 @@ TEST_F(MachineTest, ASubtreeWaitsForItsParentAndConfinesItsSessions) {
   EXPECT_THAT(Heard(), ElementsAre("4 ended"));
 }
 
+TEST_F(MachineTest, AProbeEndsNoSessionOfAnotherSubtree) {
+  EXPECT_EQ(Run(cmd::Upgrade()), OkStatus());
+  for (const char* path : {"/a", "/b"}) EXPECT_EQ(Run(cmd::MakeSubtree{path}), OkStatus());
+  const auto attach = [&](const char* path) {
+    EXPECT_EQ(Run(cmd::Attach{.cluster = kCluster, .lease_seconds = 10, .path = path}), OkStatus());
+    return Mount{SessionId(machine().head().last_session), 1};
+  };
+  Mount away = attach("/a"), same = attach("/a"), other = attach("/b");
+  Expire(away);
+  EXPECT_EQ(Step(other, {op::Probe{away.session}}), OkStatus());
+  EXPECT_TRUE(machine().sessions().contains(away.session));
+  EXPECT_EQ(Step(same, {op::Probe{away.session}}), OkStatus());
+  EXPECT_FALSE(machine().sessions().contains(away.session));
+}
+
 TEST_F(MachineTest, ScatteredWritesLeaveAChunkThatTheCleanerCanJoin) {
   EXPECT_EQ(Run(cmd::Upgrade()), OkStatus());
   Mount a = Attach();

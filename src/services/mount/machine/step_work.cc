@@ -135,7 +135,11 @@ bool StepWork::Do(const op::Release& release) {
 }
 
 bool StepWork::Do(const op::Probe& probe) {
-  tables_.locks.Probe(probe.session);
+  if (!tables_.metadata.IsAlive(probe.session)) return true;
+  // Two subtrees share no file, so a mount of one must not cost a mount of the other its journal.
+  const auto& sessions = tables_.metadata.sessions();
+  const Ino own = sessions.at(step_.session).subtree, other = sessions.at(probe.session).subtree;
+  if (own == Ino() || other == Ino() || own == other) tables_.locks.Probe(probe.session);
   return true;
 }
 
