@@ -207,9 +207,19 @@ class SetUp(unittest.TestCase):
         m2.must(spare)
         self.wait_healthy(m2)
 
+        for host in (m3, m2, m1):
+            host.must("systemctl stop cairn")
+        m1.must("runuser -u cairn -- cairn recover --data-dir=/var/lib/cairn/data --yes; systemctl start cairn")
+        join = m1.must(ROOT + "cairn invite member")
+        self.refused(m3, join, "before a restore or a recovery")
+        self.refused(m3, f"rm -r /etc/cairn.yml {PKI}; cairn init", "a cluster with other members")
+        m3.must("rm -r /var/lib/cairn/data; " + join)
+        self.assertEqual(m3.must(ROOT + "etcdctl member list").count(":2380"), 2)
+
     def test_a_cluster_outlives_its_certificates_its_authorities_and_its_machines(self) -> None:
         m1, new = map(self.host, ("m1", "new"))
         m1.must("cairn init; " + ROOT + "etcdctl put greeting hello")
+        m1.must(f"openssl verify -attime {int(time.time()) - 14 * 3600} -CAfile {PKI}/peer-ca.pem {PKI}/peer.pem")
 
         def for_both_authorities(script: str) -> None:
             m1.must(f"""systemctl stop cairn-worker; systemctl stop cairn; cd {PKI}
@@ -242,11 +252,10 @@ class SetUp(unittest.TestCase):
 
         m1.must(ROOT + "cairn backup saved")
         new.path("/run/saved").write_bytes(m1.path("/run/saved").read_bytes())
-        url = f"https://{new.address}:2380"
-        new.must(f"""runuser -u cairn -- cairn restore saved --name=new --data-dir=/var/lib/cairn/data \
-                       --initial-cluster=new={url} --initial-advertise-peer-urls={url}; cairn init""")
+        new.must("runuser -u cairn -- cairn restore saved --name=new --data-dir=/var/lib/cairn/data; cairn init")
+        self.assertIn(f"https://{new.address}:2380", new.must(ROOT + "etcdctl member list"))
         self.assertIn("hello", new.must(ROOT + "etcdctl get greeting"))
-        self.refused(new, m1.must(ROOT + "cairn invite member"), "is of another cluster")
+        self.refused(new, "rm /etc/cairn/ca.pem; " + m1.must(ROOT + "cairn invite member"), "is of another cluster")
 
 
 if __name__ == "__main__":

@@ -9,8 +9,8 @@ namespace cairn::pki {
 namespace {
 
 constexpr std::chrono::hours kAuthorityLifetime(24 * 365 * 30);
-// Certificates begin this much earlier, for clocks that are behind.
-constexpr int64_t kClockSlackSeconds = 3600;
+// Certificates begin this much earlier, so that a clock in the wrong time zone does no harm.
+constexpr int64_t kClockSlackSeconds = 86'400;
 
 std::string InvitationName(const std::string& secret) {
   return "invitations/" + absl::BytesToHexString(Fingerprint(secret));
@@ -119,7 +119,8 @@ Result<Invitation> Folder::Claim(const Application& application, const std::stri
   std::optional<Invitation> found = OpenInvitation(InvitationName(application.secret), now);
   if (!found)
     return NotAdmitted("the token has expired, or is unknown; `cairn invite` makes another");
-  const std::string claimant = Fingerprint(application.claim), &address = application.address;
+  const std::string claimant = Fingerprint(Fingerprint(application.claim) + application.public_key);
+  const std::string& address = application.address;
   if (!found->claimant.empty() && found->claimant != claimant)
     return NotAdmitted("another machine has used the token; `cairn invite` makes another");
   // Otherwise a node could get a certificate for the address of another machine.

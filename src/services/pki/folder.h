@@ -23,7 +23,7 @@ inline constexpr char kMemberName[] = "cairn:member";
 struct Invitation {
   Terms terms;
   int64_t made = 0;             // seconds since 1970
-  std::string claimant = {};    // the fingerprint of Application::claim; empty: it is unused
+  std::string claimant = {};    // the fingerprint of its claim and key; empty: it is unused
   std::string node_token = {};  // a repetition must not replace one that was revoked
 };
 void Fields(auto& io, Is<Invitation> auto& v) { io(v.terms, v.made, v.claimant, v.node_token); }

@@ -79,6 +79,14 @@ class Installer {
   Status Init(int64_t lifetime) {
     if (Status s = PrepareMember(); !s.ok()) return s;
     if (member_.finished()) return StartAgain();
+    const auto earlier = datadir::ReadIdentity(files_, member_.data_dir());
+    // The other members would not trust new authorities.
+    if (earlier.ok() && !earlier->identity.alone() &&
+        !files_.Exists(member_.pki().PathOf("ca.pem"))) {
+      return Invalid(
+          member_.data_dir() +
+          " is of a cluster with other members. Move it away, or see docs/operating/recovery.md");
+    }
     const Settings settings = member_.MemberSettings(machine_.name + "=" + PeerUrl(), lifetime);
     const Result<std::unique_ptr<env::posix::Child>> server = StartAlone(settings, lifetime);
     if (!server.ok()) return server.status();
@@ -87,6 +95,9 @@ class Installer {
       return (*server)->Poll() ? Invalid("the member has ended; see " + FirstLog()) : OkStatus();
     };
     if (Status s = calls.CloseCluster(); !s.ok()) return s;
+    if (earlier.ok()) {  // new members would look for it at its old URL
+      if (Status s = calls.MoveMember(earlier->identity.self.value, PeerUrl()); !s.ok()) return s;
+    }
     if (Status s = AddWorker(calls); !s.ok()) return s;
     std::string commands;
     for (int i = 0; i < 2; ++i) {
@@ -98,6 +109,8 @@ class Installer {
     (*server)->Wait();
     if (Status s = member_.FinishMember(settings, authorities_); !s.ok()) return s;
     if (Status s = StartMember(/*new_worker=*/true); !s.ok()) return s;
+    Say("\nTo log in to the console at " + UrlOf(machine_.address, kClientPort) +
+        ", make a user:\n\n  cairn user add admin; cairn user join admin root");
     Say("\nWithin an hour, run one of these on each of two more machines:\n" + commands +
         "\nKeep them secret. `cairn invite` makes more, also for data nodes and workers.");
     return OkStatus();
@@ -105,6 +118,11 @@ class Installer {
 
   Status JoinMember(const JoinToken& token) {
     if (Status s = PrepareMember(); !s.ok()) return s;
+    if (member_.finished() && !IsMemberOf(token)) {
+      return Invalid(std::string("this machine's member is of another cluster, or from before a "
+                                 "restore or a recovery") +
+                     kSeeReplacing);
+    }
     if (Status s = CheckCluster(member_.EtcFile("ca.pem"), token.fingerprint); !s.ok()) return s;
     if (member_.finished()) return StartAgain();
     if (files_.Exists(member_.data_dir() + "/member"))
@@ -158,6 +176,13 @@ class Installer {
       machine_.has_worker = false;
     }
     return machine_.has_worker ? Prepare(worker_) : OkStatus();
+  }
+
+  // Old members that were started again could form a second cluster, which clients would trust too.
+  bool IsMemberOf(const JoinToken& token) {
+    const auto found = datadir::ReadIdentity(files_, member_.data_dir());
+    if (found.ok()) return found->identity.cluster.value == token.cluster;
+    return CheckCluster(member_.pki().PathOf("ca.pem"), token.fingerprint).ok();
   }
 
   Status CheckCluster(const std::string& trusted_file, const std::string& fingerprint) {

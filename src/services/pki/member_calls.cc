@@ -67,6 +67,13 @@ Status MemberCalls::CloseCluster() const {
   return done.status();
 }
 
+Status MemberCalls::MoveMember(uint64_t id, const std::string& peer_url) const {
+  etcdserverpb::MemberUpdateRequest update;
+  update.set_id(id);
+  update.add_peerurls(peer_url);
+  return Call("/etcdserverpb.Cluster/MemberUpdate", update.SerializeAsString()).status();
+}
+
 Result<std::string> MemberCalls::AddMember(const std::string& name,
                                            const std::string& peer_url) const {
   etcdserverpb::MemberListRequest fresh;

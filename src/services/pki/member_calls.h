@@ -19,6 +19,7 @@ struct MemberCalls {
   // Tries again while the member is unavailable.
   Result<std::string> Call(const std::string& path, const std::string& request) const;
   Status CloseCluster() const;
+  Status MoveMember(uint64_t id, const std::string& peer_url) const;
   // Returns the value for --initial-cluster.
   Result<std::string> AddMember(const std::string& name, const std::string& peer_url) const;
 };

@@ -37,15 +37,18 @@ void Fields(auto& io, Is<Terms> auto& v) {
 
 struct JoinToken {
   Terms terms;
+  uint64_t cluster = 0;     // a restore or a recovery changes it, but keeps the authorities
   std::string host;         // of the member that has made it
   std::string fingerprint;  // of ca.pem
   std::string secret;
 };
-void Fields(auto& io, Is<JoinToken> auto& v) { io(v.terms, v.host, v.fingerprint, v.secret); }
+void Fields(auto& io, Is<JoinToken> auto& v) {
+  io(v.terms, v.cluster, v.host, v.fingerprint, v.secret);
+}
 
 struct Application {
   std::string secret;
-  // A secret of the machine. With the same one, it may repeat the call until the token expires.
+  // A secret of the machine. With the same one and the same key, it may repeat the call until the token expires.
   std::string claim;
   std::string name, address, public_key;
 };

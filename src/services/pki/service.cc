@@ -129,9 +129,11 @@ class Authority final : public frontend::Running {
   Reply Invite(const Call& call) {
     const auto terms = codec::Parse<Terms>(call.request);
     if (!terms) co_return Invalid("the request is malformed");
+    const uint64_t cluster = host_.group().cluster().id().value;
     const Result<std::string> authorities = co_await Show(call);
     if (!authorities.ok()) co_return authorities;
-    JoinToken token{*terms, config_.hosts.front(), Fingerprint(*authorities), std::string(16, 0)};
+    JoinToken token{*terms, cluster, config_.hosts.front(), Fingerprint(*authorities),
+                    std::string(16, 0)};
     executor_.FillSecret(token.secret);
     const Invitation invitation{*terms, Now()};
     const Status kept = co_await InFolder(&Folder::Keep, token.secret, invitation);

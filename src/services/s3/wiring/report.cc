@@ -96,7 +96,8 @@ void AddRisksOfTokens(const cairnpb::Objects& objects, monitor::Risks* risks) {
        "tokens",
        {cairnpb::Problem::NOTE, "outdated_tokens",
         "Since a restore or a recovery, the tokens of " + monitor::Listed(names) + " do not work.",
-        "Make new ones with `cairn node add`, or end them with `cairn node revoke`.",
+        "Make new ones with `cairn invite` or `cairn node add`, or end them with `cairn node "
+        "revoke`.",
         "docs/operating/tokens.md#after-a-restore"}});
 }
 

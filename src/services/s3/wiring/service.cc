@@ -244,7 +244,7 @@ frontend::Service AsService(std::vector<OwnPath> own_paths) {
       .after_going_back =
           "Start the members with their old --disk. No bytes of objects are freed until you run\n"
           "`cairn objects resume`. See docs/operating/objects.md#backups\n"
-          "Data nodes and workers need new tokens from `cairn node add`.\n"
+          "Data nodes and workers need new tokens from `cairn invite` or `cairn node add`.\n"
           "If those disks are gone, see docs/operating/disks.md#lost-bytes\n",
       .recover_command = [] { return objects::ResumeCommand(ClusterId()); }};
   return {.flags = config::S3Flags(),
