@@ -63,6 +63,21 @@ class Shell(unittest.TestCase):
         self.sh("run -input logs missing -output s3://bucket/mixed/no", 2)
         self.sh("run -input logs -output s3://bucket/mixed/no -mapper false", 1)
 
+    def test_staging_leaves_no_versions_if_the_key_may_delete_them(self):
+        def versions():
+            return self.s3.get("history", query={"versions": ""}).ok().body
+        self.s3.put("history").ok()
+        self.s3.put("history", b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+                    query={"versioning": ""}).ok()
+        job = "echo a | run -input - -output - '-Dcairn.staging=s3://history/a & b'"
+        keeper = self.cluster.add_key("keeper", "--keep-versions")
+        self.assertEqual(self.sh(job, **self.cluster.job_environment(key=keeper)), "a\t\n")
+        self.assertEqual(list(self.s3.keys("history")), [])
+        of_another_job = versions()
+        self.assertIn(b"<DeleteMarker>", of_another_job)
+        self.assertEqual(self.sh(job), "a\t\n")
+        self.assertEqual(versions(), of_another_job)
+
     def test_a_large_file_goes_in_parts(self):
         self.sh("head -c 17M /dev/urandom | tee big | fs -put - s3://bucket/big; fs -cat s3://bucket/big | cmp - big")
 

@@ -22,6 +22,7 @@
 #include "src/services/jobs/wiring/job_verbs.h"
 #include "src/services/jobs/wiring/store_tree.h"
 #include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/xml.h"
 
 namespace cairn::jobs {
 namespace {
@@ -36,6 +37,28 @@ int ExitStatusOf(jobspb::Trouble::Kind kind, int otherwise) {
 
 PhaseProgress PhaseOf(const jobspb::JobInfo::Progress& progress) {
   return {progress.tasks(), progress.done(), progress.fraction()};
+}
+
+// Plain deletes would leave old versions and delete markers in a versioned bucket.
+Status RemoveStagedVersions(s3::GatewayLink& gateway, const ObjectName& staging) {
+  const std::string bucket = "/" + staging.bucket, prefix = staging.key + "/";
+  for (bool more = true; more;) {
+    const auto listed = gateway.Call({"GET", bucket, {{"versions", ""}, {"prefix", prefix}}});
+    if (!listed.ok()) return listed.status();
+    s3::XmlElement page;
+    if (s3::ParseXml(listed->body, "ListVersionsResult", &page))
+      return Invalid("the gateway's answer is not a list of versions");
+    more = false;
+    for (const s3::XmlElement& item : page.children) {
+      const std::string key(item.TextOf("Key").value_or("")),
+          id(item.TextOf("VersionId").value_or(""));
+      if (!key.starts_with(prefix)) continue;
+      const auto removed = gateway.Call({"DELETE", bucket + "/" + key, {{"versionId", id}}});
+      if (!removed.ok()) return removed.status();
+      more = page.TextOf("IsTruncated") == "true";
+    }
+  }
+  return OkStatus();
 }
 
 // The first signal kills the job. The second leaves at once.
@@ -59,7 +82,7 @@ class ClusterRun {
     const int status = RunStaged(runner, spec_, &counters);
     clearing_ = true;
     // A job has frozen its input, so it may go on without these.
-    if (const Status s = runner.has_staged ? tree_->Remove(staging) : OkStatus(); !s.ok()) {
+    if (const Status s = runner.has_staged ? Clear(staging) : OkStatus(); !s.ok()) {
       display_.Note("warning: cannot remove " + staging +
                     "; -D cairn.staging chooses another folder for temporary objects. " +
                     s.message());
@@ -69,6 +92,12 @@ class ClusterRun {
   }
 
  private:
+  // Rights or a lock may forbid deleting versions. An outage is waited for only once.
+  Status Clear(const std::string& staging) {
+    const Status status = RemoveStagedVersions(*gateway_, ObjectName(staging));
+    return status.code() == StatusCode::kUnavailable ? status : tree_->Remove(staging);
+  }
+
   int Submit(const Spec& spec, Counters* counters) {
     Bundle bundle(real_.env().files);
     if (const Status s = bundle.Collect(spec); !s.ok()) {
