@@ -184,8 +184,11 @@ class Run(unittest.TestCase):
             return statuses.count(7)
         self.cluster.etcdctl("put", "daily.once/99999964800", "from a clock that is far ahead")
         first_day = time.time() // 86400
-        count = runs("24h", "daily", 5) + runs("24h", "daily", 1)
+        count = runs("24h", "daily", 5) + runs("1d", "daily", 1)
         self.assertIn(count, (1, 1 + time.time() // 86400 - first_day))
+        self.assertEqual(runs("365d", "yearly", 1), 1)
+        for wrong in "0d", "366d", "1m1d", "999999d":
+            self.assertIn("10ms to 365d", run_cairn(*self.arguments(["true"], f"--once-per={wrong}")).stderr)
         self.assertEqual(runs("1s", "often", 1), 1)
         wait_for(lambda: runs("1s", "often", 1), "it runs in the next period")
 

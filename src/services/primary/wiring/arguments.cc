@@ -10,11 +10,15 @@ namespace cairn::primary {
 
 Result<env::Duration> ReadTime(const frontend::Invocation& call, std::string_view flag) {
   const std::string text = call.Get(flag);
-  std::optional<env::Duration> time = config::ParseDuration(text);
+  const bool days = text.ends_with('d') && text.find_first_not_of("0123456789.") == text.size() - 1;
+  const int scale = days ? 24 : 1, most_days = flag == "once-per" ? 365 : 1;
+  auto time = config::ParseDuration(days ? text.substr(0, text.size() - 1) + "h" : text);
   if (!time) time = config::ParseDuration(text + "s");
-  if (time && *time >= env::milliseconds(10) && *time <= std::chrono::hours(24)) return *time;
-  return Invalid("--" + std::string(flag) + "=" + Quoted(text) +
-                 " is not a time from 10ms to 24h, such as 10s");
+  if (time && *time <= std::chrono::hours(24) * most_days / scale &&
+      *time * scale >= env::milliseconds(10))
+    return *time * scale;
+  return Invalid("--" + std::string(flag) + "=" + Quoted(text) + " is not a time from 10ms to " +
+                 std::to_string(most_days) + "d, such as 10s");
 }
 
 Result<Arguments> ReadArguments(const frontend::Invocation& call) {
