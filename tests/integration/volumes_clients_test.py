@@ -528,6 +528,13 @@ class Import(OnVolume):
                                        "pragma integrity_check"), "1000\n5\nok")
             self.assertIn("already a link file", self.run_import(file).stderr)
 
+    def test_a_store_has_the_name(self):
+        file = self.folder / "taken.db"
+        shell(file, "create table t(x)")
+        self.assertEqual(CLUSTER.cairn("store", "create", "taken").returncode, 0)
+        self.assertIn("cairn volume import FILE NAME", self.run_import(file).stderr)
+        self.assertEqual(self.run_import(file, "untaken").returncode, 0)
+
     def test_a_password_and_a_symbolic_link(self):
         file, alias, password = (self.folder / name for name in ("real.db", "guarded.db", "secret"))
         password.write_text("word\n")
