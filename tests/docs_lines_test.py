@@ -87,7 +87,7 @@ def main():
     problems = list(problems_of(pages))
     for problem in problems:
         print(problem)
-    print(f"lines of documents: {len(pages)} files, {manual_words(pages)} words in the manual, {len(problems)} problems")
+    print(f"lines of documents: {len(pages)} files, {manual_words(pages)} words by hand, {len(problems)} problems")
     return 1 if problems else 0
 
 
