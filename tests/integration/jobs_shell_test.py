@@ -70,7 +70,7 @@ class Shell(unittest.TestCase):
         self.s3.put("history", b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
                     query={"versioning": ""}).ok()
         job = "echo a | run -input - -output - '-Dcairn.staging=s3://history/a & b'"
-        keeper = self.cluster.add_key("keeper", "--keep-versions")
+        keeper = self.cluster.add_key("keeper", "--keep-versions", "--jobs")
         self.assertEqual(self.sh(job, **self.cluster.job_environment(key=keeper)), "a\t\n")
         self.assertEqual(list(self.s3.keys("history")), [])
         of_another_job = versions()
