@@ -85,8 +85,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
      "turn this member, whose cluster has lost its majority for good, into a new cluster of one "
      "(docs/operating/recovery.md)"},
     {"group-loops", kText, "1", kMember,
-     "threads on which busy stores and shards apply their writes; auto: one for every four cores, "
-     "from 1 to 8"},
+     "experimental: threads on which busy stores and shards apply their writes; auto: one for "
+     "every four cores, from 1 to 8"},
     {"grpc-keepalive-interval", kDuration, "2h", kClients,
      "a client that sends nothing for this long is pinged; if this or grpc-keepalive-timeout is 0, "
      "gRPC's own values apply, 2h and 20s, as in etcd"},
