@@ -335,6 +335,11 @@ void OperatorCalls::Remove(const Call& call) {
 
 void OperatorCalls::BeginCheck(const Call& call, member::GroupMember& group) {
   const env::Time now = executor_.Now();
+  // After a restart, `files` may serve a little later. A check that finds no segments does without it.
+  if (node_.store() == nullptr && now - call.began < (call.deadline - call.began) / 2) {
+    return Postpone(call, "its copy of the store `files` does not serve; see `cairn status`",
+                    [this, call] { WithCopy(call, &OperatorCalls::BeginCheck); });
+  }
   std::erase_if(checks_,
                 [now](const auto& each) { return now - each.second.asked > kAbandonedAfter; });
   if (checks_.size() >= kMaxChecks) return call.Refuse("too many checks run; try again later");
