@@ -62,7 +62,7 @@ ZOOKEEPER = {
 MOUNT = {"KeepAlive": (b"\1", "Alive"), "LockRequest": (b"\1\1\0\2", "Granted"), "Release": (b"\1\0", "Released"),
          "List": (b"\1\1\0\1", "Listed"), "Probe": (b"\1\1", "Probed"), "Goodbye": (b"", "Farewell"),
          "Change": (b"\1" + bytes(8) + b"\6\1" + bytes(6), "Confirmed"), "Read": (b"\1\1\0\1", "Data"),
-         "Inspect": (b"\1\1\1", "Inspected"), "Flushed": (b"\1", "Alive")}
+         "Inspect": (b"\1\1\1", "Inspected"), "Flushed": (b"\1", "Alive"), "Seek": (b"\1\0\1\0\0", "Sought")}
 
 TAGS = "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>"
 S3_BODIES = {
@@ -272,7 +272,7 @@ class Rights(unittest.TestCase):
                 except (EOFError, OSError):
                     return REFUSED
                 return OK
-        self.assertEqual(declared("src/services/mount/wire/frames.h", r"\w+", "Frame = std::variant<", ">"),
+        self.assertEqual(declared("src/services/mount/wire/frames.h", r"\w+", r"Frame =\s+std::variant<", ">"),
                          MountLink.FRAMES, f"a new frame of a mount needs a row in {PAGE}")
         self.walk("Mounts", ["Hello", "Join", *MOUNT], make)
 
