@@ -187,7 +187,8 @@ TEST_F(CommandLineTest, EachExampleFitsItsCommand) {
     if (command.flags.empty() || command.name == "witness")
       continue;  // the server's reader has them
     for (std::string_view line : Split(command.example, '\n')) {
-      line = line.substr(0, line.find(" > ")).substr(line.find("cairn "));
+      line =
+          line.substr(0, std::min(line.find(" > "), line.find(" < "))).substr(line.find("cairn "));
       const std::vector<std::string_view> words = Split(line, ' ');
       EXPECT_EQ(Parse(command, Strings(words.begin() + 2, words.end())).status(), OkStatus())
           << line;

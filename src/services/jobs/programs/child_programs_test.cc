@@ -141,13 +141,16 @@ TEST_F(ChildProgramsTest, AConfinementWrapsTheCommandAndMayEndIt) {
       child.argv.back() = "echo " + folders.writable + " >&2";
       return OkStatus();
     }
-    Status Check() override { return {StatusCode::kResourceExhausted, "used too much"}; }
+    Status Check() override { return verdict; }
+    Status verdict{StatusCode::kAborted, "used too much"};
   } wrapper;
   setting_.confinement = &wrapper;
   EXPECT_EQ(
       Run("true").status(),
       Status(StatusCode::kAborted, "the mapper `script` used too much\nIts stderr ends with:\n  " +
                                        folder_ + "/attempt"));
+  wrapper.verdict = {StatusCode::kResourceExhausted, "the worker's disk is full"};
+  EXPECT_EQ(Run("true").status(), wrapper.verdict);
 }
 
 TEST_F(ChildProgramsTest, ItsFolderGoesWhateverIsInIt) {
