@@ -346,8 +346,7 @@ void Cluster::OpenMember(size_t i, Process& process) {
   env::sim::SimLoops loops(process);
   member::MemberOptions options = OptionsOf(i, process);
   // These loads are light, and should get rounds all the same.
-  options.loops = {
-      .source = &loops, .count = options_.group_loops, .least_for_group = 1, .least_for_loop = 1};
+  options.loops = {.source = &loops, .count = options_.group_loops};
   auto opened = member::Host::Open(process.env(), std::move(options));
   if (!opened.ok()) return Fail(i, process, opened.status());
   node.process = std::move(*opened);

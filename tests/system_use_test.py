@@ -50,6 +50,7 @@ SYSTEM_HEADERS = re.compile(
 )
 # Exceptions to the rule that only src/env/posix uses the system. Each needs a reason.
 SYSTEM_ALLOWED = {
+    "src/env/guarded.h": ({"mutex"}, "the few values that all lanes change"),
     "src/library/mailbox.h": ({"mutex"}, "the way from the user's threads to a node"),
     "src/library/node.cc": ({"future", "mutex", "thread"}, "the thread of a node"),
     "src/net/http/http1_session.cc": ({"ctime"}, "writes a given time as the Date header; reads no clock"),
@@ -73,7 +74,6 @@ SYSTEM_ALLOWED = {
     "src/program/logging/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
     "src/program/logging/log_sink.cc":
         ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
-    "src/replication/replica/group_loops.h": ({"mutex"}, "the loops of a round share the main loop's timers"),
     "src/services/backup/repository/pool.h": ({"mutex"}, "a backup blocks on a few threads, off the member's loops"),
     "src/services/backup/import/pass.cc": ({"future", "mutex"}, "see pool.h"),
     "src/services/backup/transfer/block_saver.h": ({"future"}, "see pool.h"),

@@ -9,40 +9,25 @@ namespace cairn {
 class Tally {
  public:
   // `sum` outlives it. Null: there are no other owners.
-  explicit Tally(size_t* sum) : sum_(sum != nullptr ? sum : &alone_) {}
+  explicit Tally(size_t* sum) : sum_(sum != nullptr ? *sum : alone_) {}
   Tally(const Tally&) = delete;
   Tally& operator=(const Tally&) = delete;
   ~Tally() { Set(0); }
 
   size_t own() const { return own_; }
-  size_t all() const { return *sum_; }
+  size_t all() const { return sum_; }
 
   void Set(size_t own) {
-    *sum_ = *sum_ - own_ + own;
+    sum_ = sum_ - own_ + own;
     own_ = own;
   }
   void Add(size_t more) { Set(own_ + more); }
   void Subtract(size_t less) { Set(own_ - less); }
 
-  // While this is on, the owner counts in a copy of the sum. So owners can work on several threads,
-  // if none of them changes the sum itself meanwhile.
-  void SetAside(bool on) {
-    if (shared_ == &alone_) return;
-    if (on) {
-      alone_ = *shared_;
-      counted_ = own_;
-    } else {
-      *shared_ = *shared_ - counted_ + own_;
-    }
-    sum_ = on ? &alone_ : shared_;
-  }
-
  private:
   size_t alone_ = 0;
-  size_t* sum_;
-  size_t* const shared_ = sum_;
+  size_t& sum_;
   size_t own_ = 0;
-  size_t counted_ = 0;  // its part of the shared sum while it is aside
 };
 
 }  // namespace cairn

@@ -54,6 +54,11 @@ enum class Priority {
   kBackground,  // may be slow: yields to the loop and to ordinary workers
 };
 
+// The number of a loop that runs groups: see lanes.h.
+using Lane = uint8_t;
+inline constexpr Lane kMainLoop = 0;
+inline constexpr Lane kMostLanes = 32;
+
 class Executor {
  public:
   virtual ~Executor() = default;
@@ -88,6 +93,12 @@ class Executor {
   virtual void FillSecret(std::span<char> /*bytes*/) {
     CHECK(false, "this executor has no source of secrets");
   }
+
+  // kMainLoop, unless this loop is a lane.
+  virtual Lane lane() const { return kMainLoop; }
+  // The same loop, for tasks that use nothing of the lanes and change nothing that they read. Lanes do
+  // not wait for these. Ask for it after the lanes were made.
+  virtual Executor& io() { return *this; }
 };
 
 // A piece of work that runs at most once per turn, at its end, however often it is requested. The

@@ -10,7 +10,7 @@
 namespace cairn::env {
 
 // Its owner builds what runs on the loop before Start, and destroys that after Stop. In between,
-// only Post, Hand, Fork and Join may be called from outside the loop.
+// only Post and Hand may be called from outside the loop.
 class SideLoop {
  public:
   // Stops the loop. Tasks that have not run are destroyed.
@@ -25,11 +25,6 @@ class SideLoop {
   // `take` runs on this loop, in order with the caller's posts.
   virtual void Hand(std::unique_ptr<Stream> stream, Network::AcceptHandler take) = 0;
 
-  // Fork begins `task` on this loop, and Join blocks the main loop until it has ended. Call them in
-  // pairs, within one task.
-  virtual void Fork(Task task) = 0;
-  virtual void Join() = 0;
-
   // On this loop only. Runs `task` in a later turn. By then each stream that is being read has
   // had its turn, and the turn-end tasks that followed from that have run.
   virtual void AfterReading(Task task) = 0;
@@ -42,6 +37,11 @@ class Loops {
   virtual Env env() = 0;
   // ps and top show the first 15 characters of `name`.
   virtual std::unique_ptr<SideLoop> NewLoop(std::string_view name) = 0;
+  // A loop that follows the rules of lanes.h. Stop all lanes before you destroy one.
+  virtual std::unique_ptr<SideLoop> NewLane(Lane /*lane*/) {
+    CHECK(false, "these loops have no lanes");
+    return nullptr;
+  }
 
  protected:
   ~Loops() = default;

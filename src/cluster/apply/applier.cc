@@ -88,7 +88,9 @@ replica::StateMachine::Reply Applier::End(Result<std::string> reply) {
         "server stopped: " +
             (context_->halt.ok() ? "the store cannot be read: " + context_->store_failure.ToString()
                                  : context_->halt.message())));
-    if (!aside_) TellObservers();
+    if (failure_observer_) {
+      failure_observer_(context_->halt.ok() ? context_->store_failure : failed_);
+    }
     return failed_;
   }
   if (!reply.ok()) ++stats_.refused;
@@ -96,17 +98,6 @@ replica::StateMachine::Reply Applier::End(Result<std::string> reply) {
     context_->txn().Commit();
   } else {
     store_.Skip(context_->entry());
-  }
-  if (!aside_) TellObservers();
-  return reply;
-}
-
-void Applier::TellObservers() {
-  if (!failed_.ok()) [[unlikely]] {
-    if (failure_observer_) {
-      failure_observer_(context_->halt.ok() ? context_->store_failure : failed_);
-    }
-    return;
   }
   kind_.Committed();
   if (!between_entries_.empty()) [[unlikely]] {
@@ -116,17 +107,7 @@ void Applier::TellObservers() {
     tell_beyond_ = UINT64_MAX;
     std::exchange(growth_observer_, {})();
   }
-}
-
-Applier::Reach Applier::ReachOf(std::string_view command) const {
-  if (command.empty() || !failed_.ok()) return Reach::kProcess;
-  return kind_.ReachOf(command::Kind{static_cast<uint8_t>(command[0])}, command.substr(1));
-}
-
-void Applier::SetAside(bool on) {
-  aside_ = on;
-  store_.SetAside(on);
-  if (!on && !busy_) TellObservers();
+  return reply;
 }
 
 void Applier::BetweenEntries(env::Task work) {

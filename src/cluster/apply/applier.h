@@ -75,8 +75,6 @@ class Applier final : public replica::StateMachine {
   }
   void Skip(raft::EntryId id) override;
   void Expect(std::string_view command) override;
-  Reach ReachOf(std::string_view command) const override;
-  void SetAside(bool on) override;
   raft::EntryId applied() const override { return store_.applied(); }
   raft::EntryId durable() const override { return store_.durable(); }
   void Flush() override {
@@ -91,8 +89,6 @@ class Applier final : public replica::StateMachine {
   void RemoveDeparted(const raft::ConfState& now);
   // Ends the entry, unless it has unfinished work.
   Reply End(Result<std::string> reply);
-  // Of the entry that has ended or failed.
-  void TellObservers();
 
   mvcc::Store& store_;
   membership::Cluster& cluster_;
@@ -104,7 +100,6 @@ class Applier final : public replica::StateMachine {
   size_t answer_bytes_ = kMaxAnswerBytes;
   std::optional<Context> context_;  // of the current or the last entry
   bool busy_ = false;               // an entry is unfinished: Continue must be called
-  bool aside_ = false;
   std::vector<env::Task> between_entries_;
   uint64_t tell_beyond_ = UINT64_MAX;
   env::Task growth_observer_;

@@ -41,12 +41,6 @@ class KindApplier : public CommandApplier {
   virtual void Expect(command::Kind /*kind*/, std::string_view /*body*/) {}
   // The entry is applied and visible to readers. Its client has no reply yet.
   virtual void Committed() {}
-  // As StateMachine::ReachOf. Committed counts as an observer, so it always runs on the main loop. A
-  // command that ends leases, compacts or changes users needs kProcess.
-  using Reach = replica::StateMachine::Reach;
-  virtual Reach ReachOf(command::Kind /*kind*/, std::string_view /*body*/) const {
-    return Reach::kProcess;
-  }
 };
 
 }  // namespace cairn::apply

@@ -42,6 +42,7 @@ bool DiskRoom::Refuses(GroupMember& group) const {
   const bool full_here = group.store().DiskIsNearlyFull();
   if (!full_here && full_until_.empty()) [[likely]]
     return false;
+  env::EnterMain();
   const std::vector<NodeId> voters = group.replica().status().conf.voters;
   const std::vector<transport::PeerStats> peers = parts_.transport.stats();
   size_t full = 0, with_room = 0;

@@ -6,6 +6,8 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/cluster/member/groups/group_frames.h"
+#include "src/cluster/member/lanes/group_lanes.h"
+#include "src/cluster/member/lanes/lane_log.h"
 #include "src/cluster/version/versions.h"
 #include "src/replication/replica/conf_record.h"
 
@@ -17,6 +19,12 @@ raft::ConfState FirstConf(const HostOptions& host) {
   for (const membership::Member& m : host.members) conf.voters.push_back(m.id);
   std::ranges::sort(conf.voters);
   return conf;
+}
+
+env::Lane LaneFor(const HostParts& host, const placement::StoreRecord& record) {
+  const auto kind = host.options.kinds.find(record.kind);
+  const bool may = kind != host.options.kinds.end() && kind->second.on_lanes;
+  return may && record.group != kFirstGroup ? host.lanes.LaneOf(record.group) : env::kMainLoop;
 }
 
 }  // namespace
@@ -31,8 +39,13 @@ GroupMember::GroupMember(const HostParts& host, placement::StoreRecord record, G
     : host_(host),
       record_(std::move(record)),
       options_(std::move(options)),
-      scope_(host.loop, host.loops),
-      env_{scope_, host.env.files, host.env.network} {}
+      lane_(LaneFor(host, record_)),
+      scope_(host.lanes.EnvOf(lane_).executor),
+      env_{scope_, host.lanes.EnvOf(lane_).files, host.env.network} {
+  if (lane_ == env::kMainLoop) return;
+  lane_log_ = NewLaneLog(host.log.wal(), record_.group, host.lanes.queue(),
+                         host.lanes.EnvOf(lane_).executor);
+}
 
 Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,
                                                        placement::StoreRecord record,
@@ -131,7 +144,7 @@ Status GroupMember::OpenReplica() {
       is_first() ? FirstConf(host_.options) : placement::ConfOf(record_.first);
   const auto options = ReplicaOptions(first);
   if (!options.ok()) return options.status();
-  wal::Wal& wal = host_.log.wal();
+  wal::Wal& wal = this->wal();
   auto opened = replica::Replica::Create(env_, *options, wal, scope_, state_->machine());
   if (!opened.ok()) return opened.status();
   replica_ = std::move(opened).value();
@@ -154,6 +167,7 @@ void GroupMember::StartLeaderDuties() {
   leases.allowance = election_timeout;
   leases.min_checkpoint_period = options_.min_lease_checkpoint_period;
   leases.read_until = options_.read_until;
+  if (lane_ != env::kMainLoop) leases.read_until = [this] { return host_.lanes.ReadUntil(); };
   leases_ = std::make_unique<leader::LeaseDuties>(executor, *replica_, lessor(), self, leases);
   if (damage().ok()) {
     comparison_ = std::make_unique<leader::StateComparison>(

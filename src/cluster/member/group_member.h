@@ -50,6 +50,8 @@ class GroupMember final {
   const std::string& kind() const { return record_.kind; }
   // Its executor drops all tasks and timers when the group closes.
   env::Env env() const { return env_; }
+  // All of the group belongs to this loop (src/env/lanes.h). Only the main loop changes its record.
+  env::Lane lane() const { return lane_; }
   // Whether new calls of clients should go to this copy. False while it is damaged or catching up
   // after a move, and shortly before a move takes it out of the group. Cheap.
   bool serves() const { return serves_; }
@@ -108,7 +110,7 @@ class GroupMember final {
   // This member has lost its promises, and no leader has readmitted it yet.
   bool rejoining() const { return rejoin_ && rejoin_->active(); }
   // Entries whose data the log has lost.
-  std::vector<raft::EntryId> lost_entries() const { return host_.log.wal().Lost(id()); }
+  std::vector<raft::EntryId> lost_entries() const { return wal().Lost(id()); }
   // Nothing is damaged as far as this member knows.
   bool whole() const { return damage().ok() && !rejoining() && lost_entries().empty(); }
   // It asks the other members for a snapshot.
@@ -136,6 +138,7 @@ class GroupMember final {
  private:
   GroupMember(const HostParts& host, placement::StoreRecord record, GroupOptions options);
   bool is_first() const { return id() == kFirstGroup; }
+  wal::Wal& wal() const { return lane_log_ ? *lane_log_ : host_.log.wal(); }
   void OnReadmitted();
   void OnConfChanged();
   void UpdateServes();
@@ -157,8 +160,10 @@ class GroupMember final {
   std::map<command::QueryKind, replica::Replica::QueryHandler> query_handlers_;
   Gather gather_;
   // Declared in order of creation; each uses only those above it.
+  const env::Lane lane_;
   GroupScope scope_;
   const env::Env env_;
+  std::unique_ptr<wal::Wal> lane_log_;  // null on the main loop
   std::unique_ptr<GroupState> state_;
   std::unique_ptr<replica::Replica> replica_;
   std::unique_ptr<FailureHandler> failures_;

@@ -4,8 +4,6 @@
 //
 // The other ways into a group end with their owners: a destroyed Worker drops its completions, and
 // so does Wal::Close.
-//
-// In a round of GroupLoops, the group may use tasks, timers and workers, but nothing else.
 #pragma once
 
 #include <memory>
@@ -14,15 +12,14 @@
 #include <utility>
 
 #include "src/env/executor.h"
+#include "src/env/lanes.h"
 #include "src/net/transport/transport.h"
-#include "src/replication/replica/group_loops.h"
 
 namespace cairn::member {
 
 class GroupScope final : public env::Executor, public transport::Sender {
  public:
-  explicit GroupScope(env::Executor& process, replica::GroupLoops* loops = nullptr)
-      : process_(process), loops_(loops) {}
+  explicit GroupScope(env::Executor& process) : process_(process) {}
   GroupScope(const GroupScope&) = delete;
   GroupScope& operator=(const GroupScope&) = delete;
   ~GroupScope() override { Close(); }
@@ -45,31 +42,20 @@ class GroupScope final : public env::Executor, public transport::Sender {
   env::Time NowExact() const override { return process_.NowExact(); }
   env::Time BootTime() const override { return process_.BootTime(); }
   int64_t UnixNanos() const override { return process_.UnixNanos(); }
-  void Post(env::Task task) override { process_.Post(Guard(std::move(task))); }
-  void AtTurnEnd(env::Task task) override {
-    const auto lock = Lock();
-    process_.AtTurnEnd(Guard(std::move(task)));
-  }
+  void Post(env::Task task) override { process_.Post(Own(std::move(task))); }
+  void AtTurnEnd(env::Task task) override { process_.AtTurnEnd(Own(std::move(task))); }
   env::TimerId Schedule(env::Time at, env::Task task) override {
-    const auto lock = Lock();
-    return process_.Schedule(at, Guard(std::move(task)));
+    return process_.Schedule(at, Own(std::move(task)));
   }
-  bool Cancel(env::TimerId id) override {
-    const auto lock = Lock();
-    return process_.Cancel(id);
-  }
+  bool Cancel(env::TimerId id) override { return process_.Cancel(id); }
   std::unique_ptr<env::Worker> NewWorker(std::string_view name, env::Priority priority) override {
-    const auto lock = Lock();
     return process_.NewWorker(name, priority);
   }
-  Random& random() override {
-    CHECK(!in_round());
-    return process_.random();
-  }
+  Random& random() override { return process_.random(); }
   void FillSecret(std::span<char> bytes) override { process_.FillSecret(bytes); }
+  env::Lane lane() const override { return process_.lane(); }
 
   bool Send(NodeId to, transport::Channel channel, transport::Frame frame) override {
-    CHECK(!in_round());
     return sender_ != nullptr && sender_->Send(to, channel, std::move(frame));
   }
   void Flush() override {
@@ -77,13 +63,12 @@ class GroupScope final : public env::Executor, public transport::Sender {
   }
 
  private:
-  bool in_round() const { return loops_ != nullptr && loops_->in_round(); }
-  replica::GroupLoops::Lock Lock() {
-    return in_round() ? loops_->LockExecutor() : replica::GroupLoops::Lock();
+  // A task that is dropped may hold objects of any loop.
+  env::Task Own(env::Task task) const {
+    return [open = open_, run = std::move(task)]() mutable { *open ? run() : env::StopLanes(); };
   }
 
   env::Executor& process_;
-  replica::GroupLoops* const loops_;
   transport::Sender* sender_ = nullptr;
   const std::shared_ptr<bool> open_ = std::make_shared<bool>(true);
 };

@@ -10,6 +10,8 @@
 #include "src/cluster/member/groups/leader_spread.h"
 #include "src/cluster/member/groups/local_groups.h"
 #include "src/cluster/member/groups/urgent_groups.h"
+#include "src/cluster/member/lanes/group_lanes.h"
+#include "src/cluster/member/lanes/lane_sender.h"
 #include "src/cluster/member/repair/lost_log.h"
 #include "src/cluster/member/witness_keeper.h"
 #include "src/cluster/membership/introduction.h"
@@ -28,18 +30,20 @@ constexpr env::Duration kBeginning = env::seconds(60);
 
 Host::Host(env::Env env, MemberOptions options)
     : env_(env),
+      lanes_(std::make_unique<GroupLanes>(env, options.loops, options.read_until)),
       budget_(env.executor, options.store),
-      loops_(options.loops.count > 1
-                 ? std::make_unique<replica::GroupLoops>(env.executor, options.loops)
-                 : nullptr),
-      neighbours_(env.executor.Now(), loops_.get()),
+      neighbours_(env.executor.Now()),
       options_(std::move(options)),
       began_(env.executor.Now()),
       scope_(env.executor),
       look_at_members_(env.executor, [this] { LookAtMembers(); }),
       tell_of_stores_(env.executor, [this] { OnStoresChanged(); }) {}
 
-Host::~Host() = default;
+Host::~Host() { EndLanes(); }
+
+void Host::EndLanes() { lanes_->End(); }
+std::span<env::Executor* const> Host::lanes() const { return lanes_->executors(); }
+env::Lane Host::LaneOf(GroupId id) const { return lanes_->LaneOf(id); }
 
 Result<std::unique_ptr<Host>> Host::Open(env::Env env, MemberOptions options) {
   std::unique_ptr<Host> host(new Host(env, std::move(options)));
@@ -48,7 +52,7 @@ Result<std::unique_ptr<Host>> Host::Open(env::Env env, MemberOptions options) {
 }
 
 Status Host::Start() {
-  auto log = MemberLog::Open(env_, options_);
+  auto log = MemberLog::Open({env_.executor.io(), env_.files, env_.network}, options_);
   if (!log.ok()) return log.status();
   log_ = std::move(log).value();
   map_ = std::make_unique<MapFollower>(env_, options_, [this] { OnMapChanged(); });
@@ -77,21 +81,21 @@ HostParts Host::Parts() {
           .alone = options_.alone_at_start,
           .budget = budget_,
           .neighbours = neighbours_,
-          .loops = loops_.get(),
+          .lanes = *lanes_,
           .log = *log_,
           .map = *map_,
           .connected_since = [this](NodeId peer) { return ConnectedSince(peer); },
-          .check_store = [this](GroupId id) { scrubber_->CheckStoreNow(id); },
-          .reopen = [this](GroupId id) { Reopen(id); },
+          .check_store = env::OnMain([this](GroupId id) { scrubber_->CheckStoreNow(id); }),
+          .reopen = env::OnMain([this](GroupId id) { Reopen(id); }),
           .conf_changed =
               [this](GroupId id) {
                 if (id != kFirstGroup) return;
                 peer_addresses_->Refresh();
                 NoteWhetherAlone();
               },
-          .serving_changed = [this] { tell_of_stores_.Request(); },
+          .serving_changed = env::OnMain([this] { tell_of_stores_.Request(); }),
           .has_open_calls = [this](GroupId id) { return HasOpenCalls(*Find(id)); },
-          .halt = [this](const Status& why) { groups_->Halt(why); },
+          .halt = env::OnMain([this](const Status& why) { groups_->Halt(why); }),
           .restart = [this] { scope_.Post([this] { Restart(); }); },
           .disks_are_full = [this](GroupMember& group) { return room_->Refuses(group); }};
 }
@@ -124,7 +128,10 @@ Status Host::Listen(const membership::Cluster& cluster) {
                                                 std::move(options), this);
   if (!transport.ok()) return transport.status();
   transport_ = std::move(transport).value();
-  if (options_.interpose) interposed_ = options_.interpose(*transport_);
+  sender_ = transport_.get();
+  if (options_.interpose) sender_ = (interposed_ = options_.interpose(*sender_)).get();
+  if (lanes_->any())
+    sender_ = (lane_sender_ = std::make_unique<LaneSender>(*sender_, lanes_->queue())).get();
   return OkStatus();
 }
 
@@ -242,10 +249,24 @@ GroupMember& Host::group() {
   return *first;
 }
 
-GroupMember* Host::Find(GroupId id) { return groups_->Find(id); }
-std::vector<GroupMember*> Host::OpenGroups() { return groups_->OpenGroups(); }
+GroupMember* Host::Find(GroupId id) {
+  GroupMember* const found = groups_->Find(id);
+  if (found != nullptr && found->lane() != env::kMainLoop) env::Enter(found->lane());
+  return found;
+}
+
+std::vector<GroupMember*> Host::OpenGroups() {
+  env::EnterMain();
+  return groups_->OpenGroups();
+}
+
 CopyStatus Host::StatusOf(GroupId id) const { return groups_->StatusOf(id); }
-void Host::Hurry(GroupId id) { urgent_->Add(id); }
+
+void Host::Hurry(GroupId id) {
+  env::EnterMain();
+  urgent_->Add(id);
+}
+
 void Host::HandOverStores(env::Task done) { spread_->HandOverAll(std::move(done)); }
 
 void Host::Reopen(GroupId id) { groups_->Reopen(id); }
@@ -292,6 +313,7 @@ void Host::OnStoresChanged() {
 }
 
 bool Host::HasOpenCalls(GroupMember& leaving) {
+  env::EnterMain();
   return std::ranges::any_of(observers_,
                              [&](GroupObserver* o) { return o->HasOpenCalls(leaving); });
 }
@@ -392,10 +414,37 @@ void Host::OnSoughtByAnotherCluster(NodeId node) {
 void Host::SetFrameHandler(uint8_t first, uint8_t last, const FrameHandler& handler) {
   for (int kind = first; kind <= last; ++kind) {
     frame_handlers_[static_cast<uint8_t>(kind)] = handler;
+    frame_routers_.erase(static_cast<uint8_t>(kind));
   }
 }
 
+void Host::SetFrameRouter(uint8_t first, uint8_t last, const FrameRouter& router) {
+  for (int kind = first; kind <= last; ++kind) frame_routers_[static_cast<uint8_t>(kind)] = router;
+}
+
+// This runs beside the lanes.
+bool Host::MaybePostToLane(NodeId from, uint8_t kind, SharedBytes& payload) {
+  if (const std::optional<GroupId> id = GroupOfFrame(kind, payload.view())) {
+    GroupMember* const to = groups_->Find(*id);
+    if (to == nullptr || to->lane() == env::kMainLoop) return false;
+    to->env().executor.Post([to, from, kind, bytes = std::move(payload)]() mutable {
+      to->OnFrame(from, kind, std::move(bytes));
+    });
+    return true;
+  }
+  const auto router = frame_routers_.find(kind);
+  if (router == frame_routers_.end()) return false;
+  const env::Lane lane = router->second(kind, payload.view());
+  if (lane == env::kMainLoop) return false;
+  lanes()[lane]->Post([this, from, kind, bytes = std::move(payload)]() mutable {
+    if (frame_routers_.contains(kind)) frame_handlers_.at(kind)(from, kind, std::move(bytes));
+  });
+  return true;
+}
+
 void Host::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {
+  if (lanes_->any() && MaybePostToLane(from, kind, payload)) return;
+  env::StopLanes();
   if (const std::optional<GroupId> id = GroupOfFrame(kind, payload.view())) {
     return groups_->Deliver(*id, from, kind, std::move(payload));
   }
@@ -412,19 +461,32 @@ void Host::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {
 }
 
 std::optional<env::Time> Host::ConnectedSince(NodeId peer) const {
-  for (const transport::PeerStats& stats : transport_->stats()) {
+  for (const transport::PeerStats& stats : peer_stats()) {
     if (stats.peer == peer && stats.connected) return stats.connected_since;
   }
   return std::nullopt;
 }
 
+// The news must not overtake the frames that wait for a lane.
+void Host::TellReplicas(const std::function<void(replica::Replica&)>& tell) {
+  for (GroupMember* open : OpenGroups()) {
+    if (open->lane() == env::kMainLoop) {
+      tell(open->replica());
+    } else {
+      open->env().executor.Post([open, tell] { tell(open->replica()); });
+    }
+  }
+}
+
 void Host::OnPeerConnected(NodeId peer) {
+  if (lane_sender_) lane_sender_->SetConnected(peer, true);
   clock_->OnPeerConnected(peer);
-  for (GroupMember* open : OpenGroups()) open->replica().OnPeerConnected(peer);
+  TellReplicas([peer](replica::Replica& replica) { replica.OnPeerConnected(peer); });
 }
 
 void Host::OnPeerDisconnected(NodeId peer, const Status& why) {
-  for (GroupMember* open : OpenGroups()) open->replica().OnPeerDisconnected(peer, why);
+  if (lane_sender_) lane_sender_->SetConnected(peer, false);
+  TellReplicas([peer, why](replica::Replica& replica) { replica.OnPeerDisconnected(peer, why); });
 }
 
 }  // namespace cairn::member

@@ -32,6 +32,7 @@ namespace cairn::member {
 
 class Controller;
 class DiskRoom;
+class LaneSender;
 class LeaderSpread;
 class LocalGroups;
 class UrgentGroups;
@@ -47,6 +48,8 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
 
   NodeId self() const override { return options_.self; }
   env::Executor& executor() override { return scope_; }
+  std::span<env::Executor* const> lanes() const override;
+  env::Lane LaneOf(GroupId id) const override;
   const placement::StoreMap& stores() const override { return map_->map(); }
   StoreAdmin& admin() override { return *admin_; }
   GroupMember& group() override;
@@ -57,9 +60,16 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   void AddObserver(GroupObserver* observer) override;
   void RemoveObserver(GroupObserver* observer) override;
   void SetFrameHandler(uint8_t first, uint8_t last, const FrameHandler& handler) override;
-  transport::Sender& sender() override { return interposed_ ? *interposed_ : *transport_; }
-  wal::Stats log_stats() const override { return log_->wal().stats(); }
-  std::vector<transport::PeerStats> peer_stats() const override { return transport_->stats(); }
+  void SetFrameRouter(uint8_t first, uint8_t last, const FrameRouter& router) override;
+  transport::Sender& sender() override { return *sender_; }
+  wal::Stats log_stats() const override {
+    env::EnterMain();
+    return log_->wal().stats();
+  }
+  std::vector<transport::PeerStats> peer_stats() const override {
+    env::EnterMain();
+    return transport_->stats();
+  }
   const ScrubStats& scrub_stats() const override { return scrubber_->stats(); }
   void SetSyncObserver(wal::Wal::SyncObserver observer) override {
     log_->wal().SetSyncObserver(std::move(observer));
@@ -70,6 +80,8 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   // Before the process stops: hands over all groups but the first, and asks for no others. `done`
   // runs in a later turn, when all attempts have ended.
   void HandOverStores(env::Task done);
+  // Call this before you destroy anything that serves a group. The loop must not run afterwards.
+  void EndLanes();
 
   const MemberOptions& options() const { return options_; }
   wal::Wal& wal() { return log_->wal(); }
@@ -113,6 +125,8 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   void EndForGood(std::string_view why);
 
   void OnFrame(NodeId from, uint8_t kind, SharedBytes payload) override;
+  bool MaybePostToLane(NodeId from, uint8_t kind, SharedBytes& payload);
+  void TellReplicas(const std::function<void(replica::Replica&)>& tell);
   void OnPeerConnected(NodeId peer) override;
   void OnPeerDisconnected(NodeId peer, const Status& why) override;
   Stranger OnStranger(NodeId node, const std::vector<std::string>& urls) override;
@@ -122,8 +136,8 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   void OnSoughtByAnotherCluster(NodeId node) override;
 
   const env::Env env_;
+  const std::unique_ptr<GroupLanes> lanes_;
   mvcc::MemoryBudget budget_;
-  const std::unique_ptr<replica::GroupLoops> loops_;  // null: there is only the main loop
   replica::Neighbours neighbours_;
   const MemberOptions options_;
   const env::Time began_;
@@ -137,6 +151,7 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   version::Version followed_;     // the agreed version, as the other groups were told
   NoticeObserver notice_observer_;
   std::map<uint8_t, FrameHandler> frame_handlers_;
+  std::map<uint8_t, FrameRouter> frame_routers_;
   std::vector<GroupObserver*> observers_;
   // Declared in order of creation.
   std::unique_ptr<MemberLog> log_;
@@ -145,6 +160,8 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   std::unique_ptr<bridge::Bridges> bridges_;
   std::unique_ptr<transport::Transport> transport_;
   std::unique_ptr<transport::Sender> interposed_;  // null unless the options ask for it
+  std::unique_ptr<LaneSender> lane_sender_;        // null without lanes
+  transport::Sender* sender_ = nullptr;            // the last of these three
   std::unique_ptr<LocalGroups> groups_;
   std::unique_ptr<PeerAddresses> peer_addresses_;
   std::unique_ptr<Scrubber> scrubber_;

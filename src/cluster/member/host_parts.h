@@ -1,4 +1,5 @@
 // HostParts: the parts that the process shares with each of its groups. They outlive the groups.
+// They are the main loop's, but a lane may call the functions.
 #pragma once
 
 #include <functional>
@@ -11,16 +12,17 @@
 
 namespace cairn::member {
 
+class GroupLanes;
 class GroupMember;
 
 struct HostParts {
-  env::Executor& loop;  // the process's own, for the scopes of groups
+  env::Executor& loop;  // the process's own
   env::Env env;         // its tasks and timers end with the Host
   const HostOptions& options;
   bool alone = false;  // like HostOptions::alone_at_start, but kept up to date
   mvcc::MemoryBudget& budget;
   replica::Neighbours& neighbours;
-  replica::GroupLoops* loops = nullptr;  // null: there is only the main loop
+  GroupLanes& lanes;
   MemberLog& log;
   MapFollower& map;
   leader::ConnectedSince connected_since;

@@ -22,8 +22,8 @@
 #include "src/cluster/placement/store_map.h"
 #include "src/cluster/version/versions.h"
 #include "src/env/env.h"
+#include "src/env/side_loop.h"
 #include "src/net/transport/transport.h"
-#include "src/replication/replica/group_loops.h"
 #include "src/replication/replica/replica.h"
 #include "src/replication/wal/wal.h"
 #include "src/store/lease/keeper.h"
@@ -36,6 +36,11 @@ struct LogOptions {
   std::string directory;
   uint64_t segment_bytes = wal::Options().segment_bytes;
   size_t inline_sync_bytes = wal::Options().inline_sync_bytes;
+};
+
+struct LoopOptions {
+  env::Loops* source = nullptr;  // only used while the Host opens
+  size_t count = 1;              // of lanes; 1: all groups run on the main loop
 };
 
 // The member's identity and its operator's settings.
@@ -51,7 +56,7 @@ struct HostSettings {
   version::Range speaks;               // what this program supports: docs/operating/versions.md
   LogOptions wal;
   ScrubOptions scrub;
-  replica::GroupLoops::Options loops;
+  LoopOptions loops;
 };
 
 // The data directory's record of earlier starts. HostHooks keeps it up to date.

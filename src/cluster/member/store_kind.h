@@ -62,6 +62,8 @@ struct StoreKind {
   // Runs before `cairn backup` reads this copy. It must commit an entry, so that the copy is
   // recent when `done` gets Ok. `done` runs at most once, and never inside the call. May be empty.
   std::function<void(GroupMember&, env::Time deadline, BeforeSaveDone done)> before_save = {};
+  // Its groups may run on lanes, because all that serves them keeps the rules of src/env/lanes.h.
+  bool on_lanes = false;
 };
 
 }  // namespace cairn::member

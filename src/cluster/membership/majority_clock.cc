@@ -6,6 +6,7 @@
 
 #include "src/base/mutation.h"
 #include "src/base/wire.h"
+#include "src/env/lanes.h"
 #include "src/net/transport/notice.h"
 #include "src/net/transport/transport.h"
 
@@ -41,7 +42,9 @@ MajorityClock::~MajorityClock() {
 }
 
 void MajorityClock::Start() {
-  if (sender_ != nullptr && timer_ == env::TimerId()) Tick();
+  if (sender_ == nullptr || timer_ != env::TimerId()) return;
+  env::EnterMain();
+  if (timer_ == env::TimerId()) Tick();
 }
 
 void MajorityClock::Tick() {

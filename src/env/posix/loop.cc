@@ -14,6 +14,7 @@
 #include "src/base/check.h"
 #include "src/base/slots.h"
 #include "src/env/posix/error.h"
+#include "src/env/posix/loop_seat.h"
 
 namespace cairn::env::posix {
 namespace {
@@ -65,8 +66,9 @@ Loop::~Loop() {
   // Tasks may call the loop when they are destroyed (to cancel a timer or close a stream). So
   // destroy them while everything else still exists.
   timers_.Clear();
+  io_timers_.Clear();
   std::exchange(turn_end_, {}).clear();
-  std::vector<Task> posted;
+  std::vector<Job> posted;
   {
     const std::lock_guard lock(mutex_);
     posted.swap(posted_);
@@ -76,9 +78,38 @@ Loop::~Loop() {
   ::close(epoll_fd_);
 }
 
+void Loop::BecomeLane(Lane lane, Loop& main) {
+  if (main.seat_ == nullptr) {
+    main.seat_ = std::make_unique<LoopSeat>(main, kMainLoop, main);
+    main.seat_->Awake();
+  }
+  StopLanes();
+  seat_ = std::make_unique<LoopSeat>(*this, lane, main);
+}
+
+Lane Loop::lane() const { return seat_ != nullptr ? seat_->number : kMainLoop; }
+
+Executor& Loop::io() { return seat_ != nullptr ? static_cast<Executor&>(*seat_) : *this; }
+
+void Loop::Visit(bool wake) {
+  LoopSeat* const visitor = LoopSeat::Current();
+  if (visitor == nullptr || seat_ == nullptr || visitor == seat_.get()) [[likely]]
+    return;
+  CHECK(visitor->alone, "a task uses the executor of another loop without env::Enter");
+  Enter(seat_->number);
+  if (wake) visitor->WakeLater(*seat_);
+}
+
+void Loop::BeforeTask(bool io) {
+  if (seat_ != nullptr) seat_->BeforeTask(io);
+}
+
 void Loop::Run() {
+  if (lane() != kMainLoop) seat_->Awake();
   while (!stop_.load(std::memory_order_relaxed)) RunTurn(Duration::max());
   stop_.store(false, std::memory_order_relaxed);
+  // The caller goes on like a task of the main loop.
+  lane() == kMainLoop ? BeforeTask(/*io=*/false) : seat_->Sleep();
 }
 
 void Loop::Stop() {
@@ -92,7 +123,7 @@ void Loop::RunTurn(Duration max_wait) {
   now_ = NowExact();
   const Time until = max_wait == Duration::max() ? Time::Never() : now_ + max_wait;
   const int ready = Wait(until);
-  now_ = NowExact();
+  const Time began = now_ = NowExact();
   {
     const std::lock_guard lock(mutex_);
     asleep_ = false;
@@ -106,7 +137,10 @@ void Loop::RunTurn(Duration max_wait) {
     if (event.data.u64 != kWakeUpMark) Dispatch(Unpack(event.data.u64), event.events);
   }
   RunWoken();
-  RunTimers();
+  // Posts are to a lane what sockets are to others.
+  if (lane() != kMainLoop) RunPosted();
+  RunTimers(timers_, began);
+  RunTimers(io_timers_, began);
   RunPosted();
   RunTurnEnd();
 }
@@ -119,10 +153,14 @@ int Loop::Wait(Time until) {
     // From here on Post writes to the event descriptor, so the loop cannot sleep through a task.
     asleep_ = !work_waits;
   }
-  if (work_waits) return WaitForEvents(Duration(0));
-  const Time wake = std::min(until, timers_.Next());
-  if (wake == Time::Never()) return WaitForEvents(Duration::max());
-  return WaitForEvents(std::max(wake - now_, Duration(0)));
+  const Time wake = work_waits ? now_ : std::min({until, timers_.Next(), io_timers_.Next()});
+  const Duration timeout =
+      wake == Time::Never() ? Duration::max() : std::max(wake - now_, Duration(0));
+  if (seat_ == nullptr) return WaitForEvents(timeout);
+  seat_->Sleep();
+  const int ready = WaitForEvents(timeout);
+  seat_->Awake();
+  return ready;
 }
 
 int Loop::WaitForEvents(Duration timeout) {
@@ -153,7 +191,10 @@ int Loop::WaitForEvents(Duration timeout) {
 }
 
 void Loop::Dispatch(FdToken token, uint32_t events) {
+  if (seat_ != nullptr && IsRegistered(token)) seat_->BeforeTask(slots_[token.slot].io);
+  dispatched_ = token;
   if (IsRegistered(token)) slots_[token.slot].handler->OnReady(events);
+  dispatched_ = {};
 }
 
 void Loop::RunWoken() {
@@ -165,25 +206,46 @@ void Loop::RunWoken() {
   waking_.clear();
 }
 
-void Loop::RunTimers() {
+void Loop::RunTimers(TimerQueue& timers, Time began) {
   // Runs only timers scheduled before now. A timer that reschedules itself without delay could
   // otherwise keep the turn from ending. Schedule never accepts a time before now_, so such a timer
   // sorts after all others.
-  const uint64_t limit = timers_.next_sequence();
-  while (Task task = timers_.PopDue(now_, limit)) task();
+  const uint64_t limit = timers.next_sequence();
+  // A wait for the lanes advances now_. But timers must not overtake what has arrived meanwhile.
+  while (timers.Next() <= began) {
+    BeforeTask(&timers == &io_timers_);
+    Task task = timers.PopDue(began, limit);
+    if (!task) return;
+    task();
+  }
 }
 
 void Loop::RunPosted() {
-  for (Task& task : running_) std::exchange(task, Task())();
+  for (Job& job : running_) {
+    BeforeTask(job.io);
+    std::exchange(job.task, Task())();
+  }
   running_.clear();
 }
 
 void Loop::RunTurnEnd() {
   for (size_t i = 0; i < turn_end_.size(); ++i) {
-    Task task = std::move(turn_end_[i]);  // the vector may reallocate while the task runs
+    BeforeTask(turn_end_[i].io);
+    Task task = std::move(turn_end_[i].task);  // the vector may reallocate while the task runs
     task();
   }
   turn_end_.clear();
+}
+
+// Another loop may have slept for long, so a task always gets the time of its own turn.
+Time Loop::Now() const {
+  const LoopSeat* const caller = LoopSeat::Current();
+  return caller != nullptr && seat_ != nullptr ? caller->loop_.now_ : now_;
+}
+
+Random& Loop::random() {
+  const LoopSeat* const caller = LoopSeat::Current();
+  return caller != nullptr && seat_ != nullptr ? caller->loop_.random_ : random_;
 }
 
 Time Loop::NowExact() const { return Time{ReadClock(CLOCK_MONOTONIC)}; }
@@ -194,37 +256,55 @@ int64_t Loop::UnixNanos() const { return ReadClock(CLOCK_REALTIME).count(); }
 
 void Loop::FillSecret(std::span<char> bytes) { FillFromSystem(bytes); }
 
-void Loop::Post(Task task) {
-  bool wake = false;
-  {
-    const std::lock_guard lock(mutex_);
-    posted_.push_back(std::move(task));
-    wake = std::exchange(asleep_, false);
-  }
-  if (!wake) return;
+void Loop::PostJob(Job&& job) {
+  LoopSeat* const caller = LoopSeat::Current();
+  std::unique_lock lock(mutex_);
+  posted_.push_back(std::move(job));
+  if (!asleep_) return;
+  if (caller != nullptr && seat_ != nullptr) return caller->WakeLater(*seat_);
+  WakeUp(std::move(lock));
+}
+
+void Loop::WakeUp(std::unique_lock<std::mutex> lock) {
+  if (!std::exchange(asleep_, false)) return;
+  lock.unlock();
   const uint64_t one = 1;
   CHECK(::write(event_fd_, &one, sizeof one) == sizeof one, std::strerror(errno));
 }
 
-TimerId Loop::Schedule(Time at, Task task) {
-  return timers_.Add(std::max(at, now_), std::move(task));
+void Loop::AddTurnEnd(Job&& job) {
+  Visit(/*wake=*/true);
+  turn_end_.push_back(std::move(job));
+}
+
+TimerId Loop::AddTimer(TimerQueue& timers, Time at, Task&& task) {
+  Visit(/*wake=*/true);
+  return timers.Add(std::max(at, now_), std::move(task));
+}
+
+bool Loop::CancelTimer(TimerQueue& timers, TimerId id) {
+  if (id == TimerId()) return false;
+  Visit(/*wake=*/false);
+  return timers.Cancel(id);
 }
 
 std::unique_ptr<Worker> Loop::NewWorker(std::string_view name, Priority priority) {
-  return workers_.NewWorker(*this, name, priority);
+  return (seat_ != nullptr ? seat_->workers() : workers_).NewWorker(*this, name, priority);
 }
 
 FdToken Loop::Register(FdHandler* handler) {
+  Visit(/*wake=*/false);
   const uint32_t index = TakeSlot(slots_, free_slots_);
   slots_[index].handler = handler;
   return {index, slots_[index].generation};
 }
 
 void Loop::Unregister(FdToken token) {
+  Visit(/*wake=*/false);
   if (!IsRegistered(token)) return;
   Slot& slot = slots_[token.slot];
   slot.handler = nullptr;
-  slot.woken = false;
+  slot.woken = slot.io = false;
   // Skips the generation of the wake-up mark, and 0, which means "none".
   slot.generation = slot.generation >= UINT32_MAX - 1 ? 1 : slot.generation + 1;
   free_slots_.push_back(token.slot);
@@ -252,6 +332,7 @@ void Loop::Unwatch(int fd) {
 }
 
 void Loop::Wake(FdToken token) {
+  Visit(/*wake=*/true);
   if (!IsRegistered(token) || slots_[token.slot].woken) return;
   slots_[token.slot].woken = true;
   woken_.push_back(token);

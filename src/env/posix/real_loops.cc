@@ -2,12 +2,12 @@
 
 #include <unistd.h>
 
-#include <future>
 #include <string>
 #include <thread>
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/env/posix/loop_seat.h"
 #include "src/env/posix/stream.h"
 #include "src/env/posix/thread.h"
 
@@ -36,6 +36,9 @@ class SocketInTransit {
 class ThreadLoop final : public SideLoop {
  public:
   explicit ThreadLoop(std::string_view name) : name_(name) {}
+  ThreadLoop(Lane lane, Loop& main) : name_("groups-" + std::to_string(lane)) {
+    real_.loop().BecomeLane(lane, main);
+  }
   ~ThreadLoop() override { Stop(); }
 
   Env env() override { return real_.env(); }
@@ -45,7 +48,12 @@ class ThreadLoop final : public SideLoop {
   void Stop() override {
     if (!thread_.joinable()) return;
     real_.loop().Stop();
+    if (real_.loop().lane() == kMainLoop) return thread_.join();
+    // A lane needs the lock to end its turn.
+    LoopSeat::Current()->Sleep();
     thread_.join();
+    LoopSeat::Current()->Awake();
+    StopLanes();
   }
 
   void Hand(std::unique_ptr<Stream> stream, Network::AcceptHandler take) override {
@@ -55,16 +63,6 @@ class ThreadLoop final : public SideLoop {
       take(moving.ArriveAt(real_.loop()));
     });
   }
-
-  void Fork(Task task) override {
-    std::promise<void> ended;
-    forked_ = ended.get_future();
-    real_.loop().Post([run = std::move(task), end = std::move(ended)]() mutable {
-      std::exchange(run, nullptr)();
-      end.set_value();
-    });
-  }
-  void Join() override { forked_.get(); }
 
   // One more turn, because posted tasks run before the turn-end tasks of theirs.
   void AfterReading(Task task) override {
@@ -81,7 +79,6 @@ class ThreadLoop final : public SideLoop {
 
   const std::string name_;
   RealEnv real_;
-  std::future<void> forked_;
   std::thread thread_;
 };
 
@@ -89,6 +86,10 @@ class ThreadLoop final : public SideLoop {
 
 std::unique_ptr<SideLoop> RealLoops::NewLoop(std::string_view name) {
   return std::make_unique<ThreadLoop>(name);
+}
+
+std::unique_ptr<SideLoop> RealLoops::NewLane(Lane lane) {
+  return std::make_unique<ThreadLoop>(lane, main_.loop());
 }
 
 }  // namespace cairn::env::posix

@@ -15,6 +15,7 @@ class RealLoops final : public Loops {
 
   Env env() override { return main_.env(); }
   std::unique_ptr<SideLoop> NewLoop(std::string_view name) override;
+  std::unique_ptr<SideLoop> NewLane(Lane lane) override;
 
  private:
   RealEnv& main_;

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/env/lanes.h"
 #include "src/env/posix/thread.h"
 
 namespace cairn::env::posix {
@@ -23,14 +24,15 @@ class ThreadPool {
   };
   // One worker's. It is in ready_ exactly when it has jobs and none of its own runs.
   struct Queue {
-    std::list<Job> jobs;   // guarded by mutex_
-    bool running = false;  // guarded by mutex_
+    Executor& executor;
+    std::list<Job> jobs = {};  // guarded by mutex_
+    bool running = false;      // guarded by mutex_
     // Shared with tasks posted to the loop, which may run after the worker is destroyed.
     const std::shared_ptr<bool> closed = std::make_shared<bool>(false);
   };
 
-  ThreadPool(Executor& executor, std::string_view name, Priority priority)
-      : executor_(executor), name_(name), background_(priority == Priority::kBackground) {
+  ThreadPool(std::string_view name, Priority priority)
+      : name_(name), background_(priority == Priority::kBackground) {
     AddThread();
   }
   ThreadPool(const ThreadPool&) = delete;
@@ -92,24 +94,24 @@ class ThreadPool {
       job.work();
       // Also returns the job to the loop, so that what it holds is destroyed on the thread that
       // created it.
-      executor_.Post([closed = queue.closed, back = std::move(job)]() mutable {
-        if (!*closed && back.done) back.done();
+      queue.executor.Post([closed = queue.closed, back = std::move(job)]() mutable {
+        if (*closed) return StopLanes();  // the job may hold objects of any loop
+        if (back.done) back.done();
       });
       lock.lock();
       queue.running = false;
       --running_;
       if (!queue.jobs.empty()) ready_.push_back(&queue);
-      finished_.notify_one();
+      finished_.notify_all();
     }
   }
 
-  Executor& executor_;
   const std::string name_;
   const bool background_;
-  std::vector<std::thread> threads_;  // grows under mutex_, because group loops add jobs too
+  std::vector<std::thread> threads_;  // grows under mutex_, because lanes add jobs too
   std::mutex mutex_;
   std::condition_variable wake_;      // the threads wait for it
-  std::condition_variable finished_;  // the loop waits for it
+  std::condition_variable finished_;  // the loops wait for it
   std::deque<Queue*> ready_;          // guarded by mutex_
   size_t running_ = 0;                // guarded by mutex_
   bool stop_ = false;                 // guarded by mutex_
@@ -119,7 +121,8 @@ namespace {
 
 class PooledWorker final : public Worker {
  public:
-  explicit PooledWorker(std::shared_ptr<ThreadPool> pool) : pool_(std::move(pool)) {}
+  PooledWorker(std::shared_ptr<ThreadPool> pool, Executor& executor)
+      : pool_(std::move(pool)), queue_{executor} {}
   PooledWorker(const PooledWorker&) = delete;
   PooledWorker& operator=(const PooledWorker&) = delete;
   ~PooledWorker() override { pool_->Close(queue_); }
@@ -137,10 +140,11 @@ class PooledWorker final : public Worker {
 
 std::unique_ptr<Worker> WorkerPools::NewWorker(Executor& executor, std::string_view name,
                                                Priority priority) {
-  std::weak_ptr<ThreadPool>& known = pools_[{std::string(name), priority}];
+  const auto pools = pools_.Lock();
+  std::weak_ptr<ThreadPool>& known = (*pools)[{std::string(name), priority}];
   std::shared_ptr<ThreadPool> pool = known.lock();
-  if (pool == nullptr) known = pool = std::make_shared<ThreadPool>(executor, name, priority);
-  return std::make_unique<PooledWorker>(std::move(pool));
+  if (pool == nullptr) known = pool = std::make_shared<ThreadPool>(name, priority);
+  return std::make_unique<PooledWorker>(std::move(pool), executor);
 }
 
 }  // namespace cairn::env::posix

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "src/env/executor.h"
+#include "src/env/guarded.h"
 
 namespace cairn::env::posix {
 
@@ -28,7 +29,8 @@ class WorkerPools {
   std::unique_ptr<Worker> NewWorker(Executor& executor, std::string_view name, Priority priority);
 
  private:
-  std::map<std::pair<std::string, Priority>, std::weak_ptr<ThreadPool>> pools_;
+  // Lanes use those of their main loop.
+  Guarded<std::map<std::pair<std::string, Priority>, std::weak_ptr<ThreadPool>>> pools_;
 };
 
 }  // namespace cairn::env::posix

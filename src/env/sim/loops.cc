@@ -1,6 +1,5 @@
 #include "src/env/sim/loops.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace cairn::env::sim {
@@ -8,7 +7,8 @@ namespace {
 
 class SimSideLoop final : public SideLoop {
  public:
-  explicit SimSideLoop(Process& process) : process_(process), loop_(process.AddLoop()) {}
+  explicit SimSideLoop(Process& process, Lane lane = kMainLoop)
+      : process_(process), loop_(process.AddLoop(lane)) {}
   ~SimSideLoop() override { process_.RemoveLoop(loop_); }
 
   Env env() override { return loop_.env(); }
@@ -21,16 +21,6 @@ class SimSideLoop final : public SideLoop {
     });
   }
 
-  // The seed decides whether the task runs before or after what the main loop does meanwhile.
-  void Fork(Task task) override {
-    if (loop_.random().Chance(0.5)) return task();
-    forked_ = std::move(task);
-  }
-  void Join() override {
-    process_.Spend(std::max(loop_.stalled_until() - process_.Moment(), Duration(0)));
-    if (forked_) std::exchange(forked_, nullptr)();
-  }
-
   // Streams get their data through posted tasks.
   void AfterReading(Task task) override {
     loop_.Post([this, then = std::move(task)]() mutable { loop_.Post(std::move(then)); });
@@ -39,13 +29,16 @@ class SimSideLoop final : public SideLoop {
  private:
   Process& process_;
   Process& loop_;
-  Task forked_;
 };
 
 }  // namespace
 
 std::unique_ptr<SideLoop> SimLoops::NewLoop(std::string_view) {
   return std::make_unique<SimSideLoop>(process_);
+}
+
+std::unique_ptr<SideLoop> SimLoops::NewLane(Lane lane) {
+  return std::make_unique<SimSideLoop>(process_, lane);
 }
 
 }  // namespace cairn::env::sim

@@ -16,6 +16,7 @@ class SimLoops final : public Loops {
 
   Env env() override { return process_.env(); }
   std::unique_ptr<SideLoop> NewLoop(std::string_view name) override;
+  std::unique_ptr<SideLoop> NewLane(Lane lane) override;
 
  private:
   Process& process_;

@@ -131,14 +131,21 @@ void Process::EnqueueLater(Task task, Time sent) {
   });
 }
 
+void Process::CheckCaller() const {
+  CHECK(RunsAlone() || in_turn_ || world().running_ != &host_,
+        "a task uses the executor of another loop without env::Enter");
+}
+
 void Process::AtTurnEnd(Task task) {
   if (!alive_) return;
+  CheckCaller();
   turn_end_.push_back(std::move(task));
   if (!in_turn_) WantTurn();
 }
 
 TimerId Process::Schedule(Time at, Task task) {
   if (!alive_) return {};
+  CheckCaller();
   const uint32_t slot = TakeSlot(timers_, free_timers_);
   Timer& timer = timers_[slot];
   timer.task = std::move(task);
@@ -160,6 +167,7 @@ bool Process::Cancel(TimerId id) {
   const uint32_t slot = static_cast<uint32_t>(id.value);
   const uint32_t generation = static_cast<uint32_t>(id.value >> 32);
   if (generation == 0 || slot >= timers_.size()) return false;
+  CheckCaller();
   Timer& timer = timers_[slot];
   if (!timer.waiting || timer.generation != generation) return false;
   timer.waiting = false;
@@ -174,6 +182,7 @@ void Process::RunTask(Task& task) {
     return;
   }
   spent_ += world().options_.task_time;
+  seat_.alone = false;
   task();
 }
 
@@ -199,6 +208,7 @@ void Process::RunTurn() {
     return;
   }
   in_turn_ = running_ = true;
+  if (lane() != kMainLoop) LaneLoop::current = &seat_;
   world().running_ = &host_;
   spent_ = Upto(world().timing_, world().options_.turn_time_max);
   std::vector<Item> batch = std::move(inbox_);
@@ -218,6 +228,7 @@ void Process::RunTurn() {
   if (alive_) turn_end_.clear();
   busy_until_ = Moment();
   in_turn_ = running_ = false;
+  if (lane() != kMainLoop) LaneLoop::current = nullptr;
   world().running_ = nullptr;
   World& w = world();
   w.Mix(static_cast<uint64_t>(spent_.count()));
@@ -248,12 +259,13 @@ void Process::Resume() {
 
 // ---- Side loops ----
 
-Process& Process::AddLoop() {
+Process& Process::AddLoop(Lane lane) {
   World& w = world();
   const uint64_t serial = ++w.last_serial_;
   auto& loop = w.processes_[serial] =
       std::make_unique<Process>(host_, serial, random_.Fork(), this);
   loop->alive_ = alive_;
+  loop->seat_.number = lane;
   loop->StallForEver();
   loops_.push_back(loop.get());
   return *loop;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "src/env/env.h"
+#include "src/env/lanes.h"
 #include "src/env/sim/clock.h"
 #include "src/env/sim/world.h"
 
@@ -44,13 +45,12 @@ class Process final : public Executor {
 
   // The main loop first. Pausing and crashing concern them all.
   const std::vector<Process*>& loops() const { return main_.loops_; }
-  // A new side loop, which is stalled.
-  Process& AddLoop();
+  // A new side loop, which is stalled. It is a lane if it gets a number.
+  Process& AddLoop(Lane lane = kMainLoop);
   void RemoveLoop(Process& loop);
   // This loop alone has no turn from now on for so long.
   void StallFor(Duration time);
   void StallForEver() { stalled_until_ = Time::Never(); }
-  Time stalled_until() const { return stalled_until_; }
   bool stopped() const { return stalled_until_ == Time::Never(); }
 
   // Crashes at the nth file operation that changes something (1: the next one). A write may then be
@@ -75,6 +75,7 @@ class Process final : public Executor {
   std::unique_ptr<Worker> NewWorker(std::string_view name, Priority priority) override;
   Random& random() override { return random_; }
   void FillSecret(std::span<char> bytes) override { random_.Fill(bytes); }
+  Lane lane() const override { return seat_.number; }
 
   // ---- For files and network of this process ----
   World& world() const { return host_.world(); }
@@ -109,6 +110,13 @@ class Process final : public Executor {
     uint32_t generation = 0;
   };
 
+  // Turns never overlap here, so nobody waits. But each task of a lane must ask for its rights.
+  struct Seat final : LaneLoop {
+    void StopOthers(Others) override { alone = true; }
+    void ResumeOthers() override { alone = false; }
+  };
+
+  void CheckCaller() const;
   void Enqueue(Item item);
   // For a task from another loop of this process, which has come to the time `sent`.
   void EnqueueLater(Task task, Time sent);
@@ -128,6 +136,7 @@ class Process final : public Executor {
   Host& host_;
   Process& main_;
   std::vector<Process*> loops_{this};  // of the main loop only
+  Seat seat_;
   uint64_t serial_;
   Random random_;
   bool alive_ = true;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "src/env/lanes.h"
+
 namespace cairn::transport {
 
 Incoming::Incoming(env::Executor& executor, const Options& options,
@@ -54,6 +56,7 @@ void Incoming::Close() {
 void Incoming::OnData(std::string_view bytes) {
   if (introduced_) return;
   if (peer_ == kNobody && !ReadHello(&bytes)) return;
+  env::MarkSocketAsIo();
   stats_->bytes_received += bytes.size();
   ReceivedFrame frame;
   while (!bytes.empty()) {

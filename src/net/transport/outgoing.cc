@@ -5,6 +5,7 @@
 
 #include "src/base/check.h"
 #include "src/base/log.h"
+#include "src/env/lanes.h"
 #include "src/net/transport/notice.h"
 
 namespace cairn::transport {
@@ -159,6 +160,7 @@ Status Outgoing::CheckAnswer(const Answer& answer) const {
 }
 
 void Outgoing::OnWritable() {
+  if (open()) env::MarkSocketAsIo();
   blocked_ = false;
   Flush();
 }
@@ -167,7 +169,7 @@ void Outgoing::OnClosed(const Status& why) {
   Break(why.ok() ? Status(StatusCode::kUnavailable, "closed by the other side") : why);
 }
 
-bool Outgoing::Push(FrameClass frame_class, Frame frame) {
+bool Outgoing::Push(FrameClass frame_class, Frame&& frame) {
   if (IsNotice(frame.kind) && (!open() || version_ < kNoticesVersion)) return false;
   const size_t payload = PayloadBytes(frame);
   const size_t size = payload + kFrameHeaderBytes;

@@ -47,8 +47,9 @@ class Outgoing final : private env::StreamHandler {
   // now. A dial that has been unanswered for long is restarted, because it was meant for the peer
   // before its restart.
   void OnPeerHeard();
-  // Queues a frame. Returns false, and counts the frame as dropped, if it cannot be sent.
-  bool Push(FrameClass frame_class, Frame frame);
+  // Queues a frame. Returns false, and counts the frame as dropped, if it cannot be sent. It is
+  // not moved then.
+  bool Push(FrameClass frame_class, Frame&& frame);
   // Writes as much of the queue as the stream accepts.
   void Flush();
   // Drops the connection and dials again. An `expected` break is not logged.

@@ -24,7 +24,7 @@ class Peer final : private Outgoing::Owner {
   Peer(const Peer&) = delete;
   Peer& operator=(const Peer&) = delete;
 
-  bool Send(Channel channel, Frame frame) {
+  bool Send(Channel channel, Frame&& frame) {
     return outgoing(channel).Push(FrameClass::kMessage, std::move(frame));
   }
   void Flush();

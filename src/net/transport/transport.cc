@@ -26,7 +26,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
       : env_(env),
         options_(std::move(options)),
         receiver_(receiver),
-        flush_(env.executor, [this] { Flush(); }),
+        flush_(env.executor.io(), [this] { Flush(); }),
         bury_(env.executor, [this] { dead_incoming_.clear(), dead_peers_.clear(); }) {}
 
   ~TransportImpl() override { env_.executor.Cancel(ping_timer_); }
@@ -42,7 +42,8 @@ class TransportImpl final : public Transport, private Incoming::Owner {
     return OkStatus();
   }
 
-  bool Send(NodeId to, Channel channel, Frame frame) override {
+  bool Send(NodeId to, Channel channel, Frame frame) override { return Offer(to, channel, frame); }
+  bool Offer(NodeId to, Channel channel, Frame& frame) override {
     const auto peer = peers_.find(to);
     if (peer == peers_.end() || !peer->second->Send(channel, std::move(frame))) return false;
     flush_.Request();

@@ -140,6 +140,8 @@ class Sender {
   // dropped, because the channel is not open, its queue is full, or the frame exceeds
   // max_frame_bytes.
   virtual bool Send(NodeId to, Channel channel, Frame frame) = 0;
+  // The same, but a frame that is refused stays as it is.
+  virtual bool Offer(NodeId to, Channel channel, Frame& frame) { return Send(to, channel, frame); }
   // Writes the queued frames now. Call it before a sync that blocks the loop.
   virtual void Flush() = 0;
 };

@@ -170,7 +170,7 @@ void ReadTimes(Reader* reader, Config* config) {
     config->connection_loops = reader->Integer("connection-loops", 0, 16);
   }
   if (reader->Word("group-loops") != "auto") {
-    config->group_loops = reader->Integer("group-loops", 1, 16);
+    config->group_loops = reader->Integer("group-loops", 1, 32);
   }
   config->busy_store_rate = reader->Integer("busy-store-rate", 0, 1'000'000'000);
 }

@@ -121,6 +121,7 @@ class ServerImpl final : public Server {
         removed_(std::move(removed)),
         ready_(std::move(ready)) {}
   ~ServerImpl() override {
+    if (host_) host_->EndLanes();
     env_.executor.Cancel(publish_timer_);
     if (objects_.node) objects_.node->Stop();
   }

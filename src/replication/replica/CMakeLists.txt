@@ -1,6 +1,5 @@
 cairn_library(replica
-  SOURCES apply_aside.cc apply_queue.cc create.cc fair_turns.cc group_loops.cc
-    inputs.cc neighbours.cc peer_warnings.cc replica.cc throttle.cc
+  SOURCES apply_queue.cc create.cc fair_turns.cc inputs.cc neighbours.cc peer_warnings.cc replica.cc throttle.cc
     write_window.cc commands/client_commands.cc commands/command_forwarder.cc commands/forward.cc
     commands/forwarded_commands.cc commands/pending_commands.cc commands/received_forwards.cc log/disk_watch.cc
     log/log_cutter.cc log/log_reads.cc log/lost_entries.cc log/lost_entry_frames.cc membership/conf_applier.cc

@@ -7,6 +7,16 @@
 #include "src/replication/replica/command_tag.h"
 
 namespace cairn::replica {
+namespace {
+
+constexpr env::Duration kSlowApply = env::milliseconds(100);
+// Entries are applied for this long in one turn. The clock is read after each kEntriesBetweenLooks
+// entries. (The state machine bounds the time for one entry.) A shorter time would make smaller
+// batches of the requests that wait for the answers.
+constexpr env::Duration kApplyInTurn = env::milliseconds(2);
+constexpr size_t kEntriesBetweenLooks = 64;
+
+}  // namespace
 
 // If the disk of the state machine does not keep up, entries must wait, or its memory would grow
 // without bound. Ticks check it again. Entries also wait for one that is still being applied. Some
@@ -14,16 +24,7 @@ namespace cairn::replica {
 // reads the others again.
 void ApplyQueue::Add(const raft::Entries& committed) {
   if (!unfinished_ && held_.empty() && !machine_.overloaded()) return Apply(committed);
-  Hold(committed, 0);
-}
-
-void ApplyQueue::Hold(const raft::Entries& committed, size_t begun) {
-  for (size_t i = 0; i < committed.spans(); ++i) {
-    const raft::EntrySpan& span = committed.span(i);
-    const size_t done = std::min(begun, span.count);
-    if (done < span.count) held_.Append(span.Sub(done, span.count - done));
-    begun -= done;
-  }
+  for (size_t i = 0; i < committed.spans(); ++i) held_.Append(committed.span(i));
 }
 
 void ApplyQueue::Continue() {
@@ -38,10 +39,6 @@ void ApplyQueue::Continue() {
 }
 
 void ApplyQueue::Apply(const raft::Entries& committed) {
-  if (!MaybeAwaitRound(committed)) ApplyHere(committed);
-}
-
-void ApplyQueue::ApplyHere(const raft::Entries& committed) {
   if (committed.empty()) return;
   const LogIndex before = machine_.applied().index;
   const env::Time began = turns_.NowExact();
@@ -56,7 +53,12 @@ void ApplyQueue::ApplyHere(const raft::Entries& committed) {
   const LogIndex applied = machine_.applied().index;
   if (applied != before) node_.Step(raft::Applied{applied});
   if (turns_.NowExact() - began > kSlowApply) slow_ += 1;
-  Hold(committed, begun);
+  for (size_t i = 0; i < committed.spans(); ++i) {
+    const raft::EntrySpan& span = committed.span(i);
+    const size_t done = std::min(begun, span.count);
+    if (done < span.count) held_.Append(span.Sub(done, span.count - done));
+    begun -= done;
+  }
   if (unfinished_ || !held_.empty()) turns_.RequestLater();
   FlushIfDue();
 }

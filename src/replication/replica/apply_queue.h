@@ -5,12 +5,9 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "src/raft/raw_node.h"
 #include "src/replication/replica/commands/client_commands.h"
-#include "src/replication/replica/group_loops.h"
 #include "src/replication/replica/membership/conf_applier.h"
 #include "src/replication/replica/options.h"
 #include "src/replication/replica/state_machine.h"
@@ -18,21 +15,17 @@
 
 namespace cairn::replica {
 
-class ApplyQueue final : private GroupLoops::Job {
+class ApplyQueue {
  public:
   ApplyQueue(const Options& options, raft::RawNode& node, StateMachine& machine,
-             ClientCommands& commands, ConfApplier& confs, const Neighbour& neighbour, Turns& turns)
+             ClientCommands& commands, ConfApplier& confs, Turns& turns)
       : options_(options),
         node_(node),
         machine_(machine),
         commands_(commands),
         confs_(confs),
-        neighbour_(neighbour),
         turns_(turns),
         last_term_(machine.applied().term) {}
-  ~ApplyQueue() {
-    if (GroupLoops* loops = neighbour_.loops()) loops->Remove(options_.group);
-  }
 
   // Applies the entries, or keeps them while the state machine is busy with others or overloaded.
   void Add(const raft::Entries& committed);
@@ -49,13 +42,6 @@ class ApplyQueue final : private GroupLoops::Job {
   uint64_t slow() const { return slow_; }
 
  private:
-  static constexpr env::Duration kSlowApply = env::milliseconds(100);
-  // Entries are applied for this long in one turn. The clock is read after each kEntriesBetweenLooks
-  // entries. (The state machine bounds the time for one entry.) A shorter time would make smaller
-  // batches of the requests that wait for the answers.
-  static constexpr env::Duration kApplyInTurn = env::milliseconds(2);
-  static constexpr size_t kEntriesBetweenLooks = 64;
-
   // The entry that the state machine is not done with.
   struct Unfinished {
     raft::Entry entry;  // its bytes are shared, so they do not move
@@ -64,28 +50,16 @@ class ApplyQueue final : private GroupLoops::Job {
   };
 
   void Apply(const raft::Entries& committed);
-  void ApplyHere(const raft::Entries& committed);
-  // Keeps all but the first `begun`.
-  void Hold(const raft::Entries& committed, size_t begun);
   void ApplyOne(const raft::Entry& entry);
   void ContinueOne();
   void OnApplied(LogIndex index, bool ours, uint64_t sequence, Result<std::string>&& reply);
   void FlushIfDue();
-
-  // apply_aside.cc
-  using Reach = StateMachine::Reach;
-  Reach ReachOf(const raft::Entry& entry) const;
-  bool MaybeAwaitRound(const raft::Entries& committed);
-  void RunAside() override;
-  void Settle() override;
-  env::Duration TimeAside() const { return turns_.limited() ? kShortTurn : kApplyInTurn; }
 
   const Options& options_;
   raft::RawNode& node_;
   StateMachine& machine_;
   ClientCommands& commands_;
   ConfApplier& confs_;
-  const Neighbour& neighbour_;
   Turns& turns_;
 
   std::optional<Unfinished> unfinished_;
@@ -96,13 +70,6 @@ class ApplyQueue final : private GroupLoops::Job {
   LogIndex applied_;
   uint64_t bytes_since_flush_ = 0, entries_since_flush_ = 0;
   uint64_t slow_ = 0;
-
-  // What RunAside leaves for Settle.
-  struct Aside {
-    size_t begun = 0;  // entries of held_
-    env::Duration took{0};
-  } aside_;
-  std::vector<std::pair<uint64_t, Result<std::string>>> replies_;  // with their sequences
 };
 
 }  // namespace cairn::replica

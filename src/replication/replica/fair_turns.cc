@@ -14,6 +14,8 @@ constexpr env::Duration kUseOfWeight = env::microseconds(2);
 // A group yields if it uses 1 to 2% of the loop, and this many times as much as another.
 constexpr env::Duration kLeastBusyUse = env::milliseconds(1);
 constexpr int kTimesAsBusy = 4;
+// The time of a yielding group in one turn of the loop.
+constexpr env::Duration kShortTurn = env::microseconds(250);
 // For how long others yield after a group's work. A read only finds the present turn in its way. But
 // a write finds all that is uncommitted, so even one write a second must keep the others' windows.
 constexpr env::Duration kWorkRemembered = env::milliseconds(100);

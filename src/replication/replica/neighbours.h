@@ -15,8 +15,6 @@
 
 namespace cairn::replica {
 
-class GroupLoops;
-
 // The lightest users of the loop among the groups that have work.
 struct LightUsers {
   struct User {
@@ -31,9 +29,7 @@ struct LightUsers {
 
 class Neighbours {
  public:
-  // `loops` outlives it. Null: all entries are applied on the replicas' loop.
-  explicit Neighbours(env::Time now, GroupLoops* loops = nullptr)
-      : first_tick_(now), loops_(loops) {}
+  explicit Neighbours(env::Time now) : first_tick_(now) {}
 
  private:
   friend class Neighbour;
@@ -46,7 +42,6 @@ class Neighbours {
   void NoteRate(GroupId group, uint64_t rate, env::Time now);
 
   const env::Time first_tick_;
-  GroupLoops* const loops_;
   size_t replicas_ = 0;
   size_t pending_bytes_ = 0;
   size_t cached_bytes_ = 0;
@@ -69,7 +64,6 @@ class Neighbour {
 
   bool alone() const { return counted_.all() == 1; }
   env::Time first_tick() const { return all_.first_tick_; }
-  GroupLoops* loops() const { return all_.loops_; }
   LightUsers& light_users() const { return all_.light_users_; }
 
   // For the Tally of its unanswered commands.

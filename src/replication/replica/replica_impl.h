@@ -23,6 +23,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/env/lanes.h"
 #include "src/replication/replica/apply_queue.h"
 #include "src/replication/replica/commands/client_commands.h"
 #include "src/replication/replica/commands/forwarded_commands.h"
@@ -79,6 +80,7 @@ class ReplicaImpl final : public Replica {
   }
   void Campaign() override;
   void TransferLeadership(NodeId to, TransferDone done) override {
+    env::TakeOn(lane_, done);
     transfers_.Begin(to, std::move(done));
   }
   void SetSnapshotHooks(SnapshotHooks* hooks) override { snapshot_hooks_ = hooks; }
@@ -126,6 +128,7 @@ class ReplicaImpl final : public Replica {
   bool TakeMessage(NodeId from, const SharedBytes& payload);
 
   env::Executor& executor_;
+  const env::Lane lane_ = executor_.lane();
   const Options options_;
   wal::Wal& wal_;
   transport::Sender& sender_;

@@ -52,21 +52,6 @@ class StateMachine {
   // Too much is applied that is not durable yet. Nothing more is applied until this is false again,
   // which also slows clients down.
   virtual bool overloaded() const = 0;
-
-  // What a command needs around it. That decides whether another loop may apply it (group_loops.h).
-  enum class Reach : uint8_t {
-    kProcess,  // the main loop
-    // Only its group's state, and timers and workers. Observers and the proposer hear of it
-    // afterwards, before the next entry.
-    kOneEntry,
-    // The same, but they may hear of many such entries at once. An empty reply still comes before
-    // the next entry.
-    kManyEntries,
-  };
-  virtual Reach ReachOf(std::string_view /*command*/) const { return Reach::kProcess; }
-  // While this is on, any loop may apply such commands, and no observer is called. The main loop
-  // switches it off, which calls them.
-  virtual void SetAside(bool /*on*/) {}
 };
 
 }  // namespace cairn::replica

@@ -20,9 +20,6 @@
 
 namespace cairn::replica {
 
-// The time of a yielding group in one turn of the loop.
-inline constexpr env::Duration kShortTurn = env::microseconds(250);
-
 class Turns {
  public:
   // `run` is the turn's work. `on_end` runs once, when stopped() has just become an error.

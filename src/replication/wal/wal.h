@@ -67,6 +67,8 @@ struct Write {
   // Its group is busy, and yields to a quiet one. A record of such writes alone is synced by the
   // worker, and no record waits for more of them.
   bool yields = false;
+  // Its completion only posts a task, so no lane needs to wait for it (src/env/lanes.h).
+  bool done_only_posts = false;
 };
 
 // How far back a group needs the log.

@@ -6,6 +6,7 @@
 #include "src/base/check.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/env/lanes.h"
 #include "src/replication/wal/format.h"
 
 namespace cairn::wal {
@@ -183,6 +184,7 @@ void WalImpl::WriteRecord(bool may_inline) {
   // If the last sync was slow, the next may be slow too, and must not block the loop.
   const bool quick = stats_.last_sync <= kSlowSync;
   if (may_inline && quick && bytes <= options_.inline_sync_bytes) {
+    env::ResumeLanes();
     const Status s = write_and_sync();
     OnWritten(s, env_.executor.NowExact() - begin);
     return;
@@ -328,6 +330,7 @@ bool WalImpl::Mend(GroupId group, const raft::Entry& entry, Done done) {
   if (lost == nullptr) return false;
   const auto& token = mending_.try_emplace(group, std::make_shared<const bool>()).first->second;
   Done tell = [open = std::weak_ptr(token), done = std::move(done)](const Status& status) mutable {
+    env::StopLanes();
     if (!open.expired()) done(status);
   };
   segments_.Rewrite(lost->segment, lost->at, entry.data, DurableEnd(lost->segment),
@@ -353,6 +356,7 @@ void WalImpl::Check(CheckPlace from, uint64_t about_bytes, CheckDone done) {
   auto found = std::make_shared<DiskCheckResult>();
   checker_->Run([&files = env_.files, check, found] { *found = CheckDisk(files, check); },
                 [this, segment = from.segment, found, done = std::move(done)]() mutable {
+                  env::StopLanes();
                   OnChecked(segment, *found, std::move(done));
                 });
 }

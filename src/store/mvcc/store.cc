@@ -96,7 +96,6 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
     return txn_;
   }
   void Skip(raft::EntryId entry) override { applied_.Skip(entry); }
-  void SetAside(bool on) override { txn_.SetAside(on); }
 
   Result<RangeSummary> Range(const RangeSpec& spec, Visitor visit) override {
     return reader_.Range(spec, applied_, applied_.revision(), applied_.keys(), visit);

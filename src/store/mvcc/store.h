@@ -315,9 +315,6 @@ class Store {
   virtual WriteTxn& Begin(raft::EntryId entry) = 0;
   // The entry changes nothing here (a no-op, a refused command).
   virtual void Skip(raft::EntryId entry) = 0;
-  // While this is on, entries that compact nothing leave the shared budget alone, and call no commit
-  // observer. So several stores can apply theirs side by side. Switching it off makes up for both.
-  virtual void SetAside(bool on) = 0;
 
   // Too much data waits to be flushed, so clients' writes should wait.
   virtual bool overloaded() const = 0;

@@ -334,19 +334,7 @@ void Txn::Commit() {
   changes_ = 0;
   creates_ = false;
   store_.ahead.Stop();
-  if (aside_since_) return;
   store_.sealer.OnCommit();
-  if (changed) store_.observers.commit.Notify();
-}
-
-void Txn::SetAside(bool on) {
-  store_.memory.SetAside(on);
-  if (on) {
-    aside_since_ = store_.applied.revision();
-    return;
-  }
-  const bool changed = std::exchange(aside_since_, std::nullopt) != store_.applied.revision();
-  if (!store_.applied.open()) store_.sealer.OnCommit();
   if (changed) store_.observers.commit.Notify();
 }
 

@@ -6,7 +6,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -44,7 +43,6 @@ class Txn final : public WriteTxn {
   explicit Txn(const Parts& store) : store_(store) {}
   // See Store::ExpectReadsBeforeWrites.
   void ExpectMissingKeys() { expects_missing_ = true; }
-  void SetAside(bool on);  // as in Store
 
   Result<RangeSummary> Range(const RangeSpec& spec, Visitor visit) override;
   Status CheckRevision(int64_t revision) const override;
@@ -110,7 +108,6 @@ class Txn final : public WriteTxn {
   int64_t made_keys_ = 0;  // keys created minus keys deleted
   bool creates_ = false;   // a key that did not exist
   bool expects_missing_ = false;
-  std::optional<int64_t> aside_since_;  // a revision
   Status error_;
 };
 

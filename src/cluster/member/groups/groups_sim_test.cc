@@ -6,7 +6,6 @@
 #include "src/cluster/apply/common_commands.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/member/trio_harness.h"
-#include "src/env/sim/loops.h"
 
 namespace cairn::member::groups_sim_test {
 
@@ -41,10 +40,8 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
     End();
   }
 
-  void Run(size_t i, size_t loops = 1) {
-    std::optional<env::sim::SimLoops> source;
-    Start(i, [&](MemberOptions& o, env::sim::Process& process) {
-      o.loops = {.source = &source.emplace(process), .count = loops};
+  void Run(size_t i) {
+    Start(i, [this](MemberOptions& o, env::sim::Process&) {
       o.speaks.highest = version::kManyGroups;
       o.had_log = had_log_;
       o.alone_at_start = began_alone_;
@@ -141,44 +138,6 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
   int restarts_ = 0;
   int closed_ = 0;
 };
-
-TEST_F(Groups, OnlyAHeavyRoundWaitsForAStalledGroupLoop) {
-  Kill(0);
-  Run(0, /*loops=*/2);
-  ASSERT_EQ(Put(0, "default"), OkStatus());
-  std::map<std::string, int64_t> revisions;
-  for (const char* name : {"a", "b"}) {
-    ASSERT_EQ(Create({.name = name, .where = On({0})}), OkStatus());
-    ASSERT_EQ(Put(0, name), OkStatus());
-    revisions[name] = Copy(0, name)->store().revision();
-  }
-  env::sim::Process& process = *hosts_[0]->process();
-  // Returns the time of the last answer.
-  const auto put_into_both = [&](int count) {
-    int open = 2 * count;
-    env::Time answered;
-    process.Post([&] {
-      for (int i = 0; i < 2 * count; ++i) {
-        const std::string name = i < count ? "a" : "b";
-        const auto done = [&, name](const Result<std::string>& reply) {
-          etcdserverpb::PutResponse response;
-          EXPECT_TRUE(reply.ok() && response.ParseFromString(*reply));
-          EXPECT_EQ(response.header().revision(), ++revisions[name]);
-          answered = process.Moment();
-          --open;
-        };
-        Copy(0, name)->replica().Propose(Command(command::Kind::kPut, PutOf("k")),
-                                         env::Time::Never(), done);
-      }
-    });
-    EXPECT_TRUE(Until([&] { return open == 0; }));
-    return answered;
-  };
-  const env::Time stalled_until = world_.now() + seconds(5);
-  process.loops().at(1)->StallFor(seconds(5));
-  EXPECT_LT(put_into_both(10), stalled_until);
-  EXPECT_GE(put_into_both(100), stalled_until);
-}
 
 TEST_F(Groups, StoresAreSeparateAndSurviveAPowerCut) {
   ASSERT_TRUE(Create({"a"}).ok() && Create({"b"}).ok() && Create({"odd", "odd"}).ok());

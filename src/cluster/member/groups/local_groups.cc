@@ -6,6 +6,7 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/cluster/member/groups/group_folders.h"
+#include "src/cluster/member/lanes/group_lanes.h"
 #include "src/env/disk_reads.h"
 
 namespace cairn::member {
@@ -225,12 +226,18 @@ void LocalGroups::Close(GroupId id, const std::string& why) {
   if (halted_ || copy.stage != Stage::kOpen) return;
   copy.stage = Stage::kClosing;
   copy.member->replica().End({StatusCode::kUnavailable, why});
-  host_.env.executor.Post([this, id] {
+  const auto close_log = [this, id] {
+    host_.lanes.queue().Drain();
     if (MUTATION("reopened-before-log-is-durable")) return OnLogClosed(id);
     host_.log.wal().Close(id, [this, id](const Status& closed) {
       if (!closed.ok()) return OnLogFailed(closed);
       host_.env.executor.AtTurnEnd([this, id] { OnLogClosed(id); });
     });
+  };
+  if (copy.member->lane() == env::kMainLoop) return host_.env.executor.Post(close_log);
+  env::Executor& lane = copy.member->env().executor;
+  lane.AtTurnEnd([this, &lane, close_log] {
+    lane.Post([this, close_log] { host_.env.executor.Post(close_log); });
   });
 }
 
@@ -272,6 +279,7 @@ Status LocalGroups::DiskFailure() const {
 }
 
 void LocalGroups::AwaitDisks() {
+  env::EnterMain();
   if (std::exchange(awaits_disks_, true)) return;
   env::Executor& executor = host_.env.executor;
   executor.Schedule(executor.Now() + kProbeDisksAfter, [this] { ProbeDisks(); });

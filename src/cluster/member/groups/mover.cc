@@ -75,6 +75,7 @@ void Mover::OnTimer() {
 
 void Mover::Tell(const placement::MapCommand& command) {
   busy_ = true;
+  env::EnterMain();
   host_.map.Propose(command, Deadline(), scope_.Guard([this](const auto&) { busy_ = false; }));
 }
 
@@ -84,6 +85,7 @@ void Mover::Lead(const raft::NodeStatus& status) {
   // An earlier leader may have ended a move that this member has not heard of.
   if (fresh_in_ != status.term) {
     busy_ = true;
+    env::EnterMain();
     return host_.map.Refresh(Deadline(), scope_.Guard([this, term = status.term](const Status& s) {
       busy_ = false;
       if (s.ok()) fresh_in_ = term;

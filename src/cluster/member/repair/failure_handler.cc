@@ -3,6 +3,7 @@
 #include "src/base/log.h"
 #include "src/cluster/member/repair/recheck.h"
 #include "src/env/disk_reads.h"
+#include "src/env/lanes.h"
 
 namespace cairn::member {
 namespace {
@@ -55,6 +56,7 @@ void FailureHandler::OnReadFailed(const Status& why) {
 // rejoin request cannot be written (the disk may be full), the member stays stopped and tries
 // again.
 void FailureHandler::OnPromisesLost(const std::string& why) {
+  env::EnterMain();
   const Status s = host_.log.RejoinAtNextStart(why);
   const Status stop =
       s.ok()

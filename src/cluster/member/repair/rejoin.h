@@ -40,6 +40,7 @@ class Rejoin {
       done(recorded);
     };
     if (group_ == kFirstGroup) return ended(host_.log.EndRejoin());
+    env::EnterMain();
     host_.map.EndRejoin(group_, scope.Guard(std::move(ended)));
   }
 

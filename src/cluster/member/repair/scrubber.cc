@@ -5,6 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/cluster/member/snapshots/file_sets.h"
+#include "src/env/lanes.h"
 
 namespace cairn::member {
 namespace {
@@ -110,7 +111,8 @@ void Scrubber::CheckLatest(Checked& checked, std::string from) {
         options_.piece_bytes, [this, &checked, key = **rest] { CheckLatest(checked, key); },
         std::min(kRestTimes * took, kLongestRest));
   };
-  checked.store.CompareLatest(std::move(from), options_.piece_bytes, checked.work.Guard(compared));
+  checked.store.CompareLatest(std::move(from), options_.piece_bytes,
+                              env::OnMain(checked.work.Guard(compared)));
 }
 
 // Skips the rest of the log, or of the current store.

@@ -55,16 +55,6 @@ std::unique_ptr<LateTxn> Machine::TakeLateTxn() {
 
 void Machine::DropLateTxn() { late_.reset(); }
 
-Machine::Reach Machine::ReachOf(command::Kind kind, std::string_view body) const {
-  using command::Kind;
-  if (kind == Kind::kGuarded || kind == kOnce) {
-    if (const auto inner = DecodeCommand(kind, body)) kind = inner->kind;
-  }
-  return kind == Kind::kPut || kind == Kind::kDeleteRange || kind == Kind::kTxn
-             ? Reach::kManyEntries
-             : Reach::kProcess;
-}
-
 void Machine::Expect(command::Kind kind, std::string_view body) {
   if (const std::string_view first = FirstKey(kind, body); !first.empty())
     store_.AnnounceWrite(first);

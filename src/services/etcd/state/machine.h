@@ -37,7 +37,6 @@ class Machine : public apply::KindApplier {
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
   void Expect(command::Kind kind, std::string_view body) override;
-  Reach ReachOf(command::Kind kind, std::string_view body) const override;
 
   // The wanted reply to a KV command is empty exactly if this is not null. The front end must then
   // begin the real reply from it, inside the command's completion. The store then still shows what

@@ -110,9 +110,6 @@ class ShardMachineImpl final : public ShardMachine {
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
   void Expect(command::Kind kind, std::string_view body) override;
-  Reach ReachOf(command::Kind kind, std::string_view body) const override {
-    return kind == kStamped ? Reach::kManyEntries : Machine::ReachOf(kind, body);
-  }
   void Committed() override {
     if (std::exchange(news_, false)) observers_.Notify();
   }

@@ -68,7 +68,6 @@ class KeyTable {
   bool HasRoom(size_t key_size) const { return bytes_.all() + Cost(key_size) <= limit_bytes_; }
   bool over_limit() const { return bytes_.all() > limit_bytes_; }
   size_t bytes() const { return bytes_.own(); }
-  void SetAside(bool on) { bytes_.SetAside(on); }
   // Both read the whole table. LongestRun is the largest number of taken slots in a row, and so
   // bounds the slowest call.
   size_t LongestRun() const;

@@ -64,10 +64,6 @@ class Memory {
   const ReadView& view() const { return view_; }
   const KeyTable& keys() const { return table_; }
   MemoryBudget& budget() const { return budget_; }
-  void SetAside(bool on) {
-    table_.SetAside(on);
-    values_.SetAside(on);
-  }
   bool ShrinkKeys() { return table_.Shrink(view_.files_revision); }
   bool ShrinkValues() { return values_.Shrink(); }
 

@@ -59,7 +59,6 @@ class ValueCache {
   // True if the cache is full, so that each new value replaces others.
   bool full() const { return most_blocks_ < 2 || bytes_.all() >= most_blocks_ * kBlockBytes; }
   size_t bytes() const { return bytes_.own(); }
-  void SetAside(bool on) { bytes_.SetAside(on); }
 
  private:
   struct Block {
