@@ -3,11 +3,12 @@
 //
 //     order.ExtendShards([&](ShardCopy& shard) {
 //       auto reads = std::make_shared<Reads>(shard);
-//       order.calls().Handle(shard.group().id(), kRead, std::bind_front(&Reads::Take, reads.get()));
+//       shard.calls().Handle(shard.group().id(), kRead, std::bind_front(&Reads::Take, reads.get()));
 //       shard.Keep(std::move(reads));
 //     });
 //
-// docs/internals/sharding-order.md explains it. Use on the executor's thread only.
+// docs/internals/sharding-order.md explains it. Order and the extensions run on the main loop. A copy,
+// its handlers and all its callbacks run on the lane of its group (src/env/lanes.h).
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -42,6 +43,8 @@ class Copy {
  public:
   virtual ~Copy() = default;
   virtual member::GroupMember& group() = 0;
+  // Both are those of the group's lane.
+  virtual Calls& calls() = 0;
   virtual ShardedStore& store() = 0;
   // Keeps an object until the group closes. Later ones are destroyed first.
   virtual void Keep(std::shared_ptr<void> object) = 0;
@@ -70,9 +73,10 @@ class Order {
   static std::unique_ptr<Order> Make(env::Executor& executor, member::HostView& host);
   virtual ~Order() = default;
 
-  virtual Calls& calls() = 0;
+  // Each loop has its own, whose callbacks run there. Lanes may ask for theirs.
+  virtual Calls& calls(env::Lane lane = env::kMainLoop) = 0;
   // Null: there is no such store, or the group is not open here.
-  virtual ShardedStore* FindStore(GroupId root) = 0;
+  virtual ShardedStore* FindStore(GroupId root, env::Lane lane = env::kMainLoop) = 0;
   virtual RootCopy* FindRoot(GroupId root) = 0;
   virtual ShardCopy* FindShard(GroupId shard) = 0;
 
