@@ -6,6 +6,7 @@
 #include "src/base/fields.h"
 #include "src/base/log.h"
 #include "src/cluster/archive/state.h"
+#include "src/env/lanes.h"
 #include "src/services/sharding/state/conversion.h"
 
 namespace cairn::admin {
@@ -114,7 +115,7 @@ Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
   const env::Time deadline = executor_.Now() + patience_;
   if (const auto& before_save = kinds_.at(group->kind()).before_save;
       before_save && !request.held()) {
-    before_save(*group, deadline, lifetime_.Guard(on_fresh));
+    before_save(*group, deadline, env::OnMain(lifetime_.Guard(on_fresh)));
   } else {
     group->replica().ReadIndex(deadline, lifetime_.Guard(on_fresh));
   }
@@ -144,7 +145,7 @@ etcd::backup::Source BackupReadings::SourceOf(member::GroupMember& group) const 
 
 void BackupReadings::Prepare(uint64_t id) {
   const Reading& reading = readings_.at(id);
-  reading.backup.lock()->Next([this, id, group = reading.group](Result<etcd::backup::Piece> piece) {
+  const auto on_piece = [this, id, group = reading.group](Result<etcd::backup::Piece> piece) {
     if (piece.ok()) {
       const auto outcome = piece->bytes.empty() ? BackupPiece::END : BackupPiece::PIECE;
       return OnReady(id, BackupPieceOf(outcome, std::move(piece->bytes)));
@@ -153,7 +154,8 @@ void BackupReadings::Prepare(uint64_t id) {
     log::Error("a backup has failed", {{"store", copy.name()}, {"error", piece.status()}});
     if (piece.status().code() == StatusCode::kDataLoss) copy.CheckStore();
     OnReady(id, BackupPieceOf(BackupPiece::FAILED, piece.status().message()));
-  });
+  };
+  reading.backup.lock()->Next(env::OnMain(on_piece));
 }
 
 void BackupReadings::ProposeAfterSave(const member::AfterSave& after) {

@@ -26,8 +26,8 @@ namespace {
 
 using audit::Kind;
 
-// The lanes: one for each Kind, and one for the changes that others than the cluster's root can make.
-constexpr size_t kTenantsLane = 3;
+// The queues: one for each Kind, and one for the changes that others than the cluster's root can make.
+constexpr size_t kTenantsQueue = 3;
 constexpr std::array kAuditKinds = {"change", "refusal", "access", "change"};
 constexpr std::array kAuditFiles = {"/changes.log", "/refusals.log", "/access.log",
                                     "/tenant-changes.log"};
@@ -41,11 +41,11 @@ constexpr int64_t kRefusalWindowNanos = 10'000'000'000;
 constexpr size_t kRefusalsOfAHost = 100, kRefusalsOfAll = 1000;
 constexpr std::chrono::milliseconds kBetweenWrites(10), kBetweenCounts(1000);
 
-size_t LaneOf(Kind kind, const audit::Event& event) {
+size_t QueueOf(Kind kind, const audit::Event& event) {
   const bool of_cluster =
       event.service == "process" || event.call == "reconfig" ||
       (event.service != "s3" && event.service != "console" && event.target == "default");
-  return kind == Kind::kChange && !of_cluster ? kTenantsLane : static_cast<size_t>(kind);
+  return kind == Kind::kChange && !of_cluster ? kTenantsQueue : static_cast<size_t>(kind);
 }
 
 void AddAuditField(const std::string& name, std::string_view value, std::string* line) {
@@ -75,7 +75,7 @@ class AuditFiles final : public AuditLog {
 
   Status Start(const config::LogConfig& config) {
     ::mkdir(config.audit_folder.c_str(), 0700);
-    for (size_t kind = 0; kind < lanes_.size(); ++kind) {
+    for (size_t kind = 0; kind < queues_.size(); ++kind) {
       if (static_cast<Kind>(kind) == Kind::kAccess && !config.audit_access) continue;
       uint64_t bytes = config.audit_bytes;
       if (static_cast<Kind>(kind) == Kind::kRefusal) bytes = std::min(bytes, kMostRefusalBytes);
@@ -83,9 +83,9 @@ class AuditFiles final : public AuditLog {
                                 config::LogRotation{bytes / kFilesOfAKind, 0, kFilesOfAKind - 1},
                                 "--audit-log", 0640);
       if (!file.ok()) return file.status();
-      lanes_[kind].file = *std::move(file);
+      queues_[kind].file = *std::move(file);
       // It may be a link to a pipe.
-      ::fcntl(lanes_[kind].file->fd(), F_SETFL, O_APPEND | O_NONBLOCK);
+      ::fcntl(queues_[kind].file->fd(), F_SETFL, O_APPEND | O_NONBLOCK);
     }
     // Signals belong to the threads that wait for them.
     sigset_t all, before;
@@ -99,11 +99,11 @@ class AuditFiles final : public AuditLog {
   }
 
   void Write(Kind kind, const audit::Event& event) override {
-    Lane& lane = lanes_[LaneOf(kind, event)];
+    Queue& queue = queues_[QueueOf(kind, event)];
     const std::lock_guard lock(mutex_);
-    std::string& lines = lane.waiting;
+    std::string& lines = queue.waiting;
     if (lines.size() >= kAuditBufferBytes || (kind == Kind::kRefusal && !Admits(event.peer))) {
-      ++lane.left_out;
+      ++queue.left_out;
       return;
     }
     lines += BeginLine(static_cast<size_t>(kind));
@@ -126,7 +126,7 @@ class AuditFiles final : public AuditLog {
   }
 
  private:
-  struct Lane {
+  struct Queue {
     std::string waiting;
     uint64_t left_out = 0;
     // Only the thread uses these.
@@ -158,18 +158,18 @@ class AuditFiles final : public AuditLog {
       wake_.wait_for(lock, kBetweenCounts, [this] { return due_ || ends_; });
       due_ = false;
       last = ends_;
-      for (size_t kind = 0; kind < lanes_.size(); ++kind) {
-        Lane& lane = lanes_[kind];
-        if (lane.taken.empty() || last) {
-          lane.taken += std::exchange(lane.waiting, {});
-          if (const uint64_t count = std::exchange(lane.left_out, 0); count > 0)
-            lane.taken += BeginLine(kind) + ",\"left-out\":" + std::to_string(count) + "}\n";
+      for (size_t kind = 0; kind < queues_.size(); ++kind) {
+        Queue& queue = queues_[kind];
+        if (queue.taken.empty() || last) {
+          queue.taken += std::exchange(queue.waiting, {});
+          if (const uint64_t count = std::exchange(queue.left_out, 0); count > 0)
+            queue.taken += BeginLine(kind) + ",\"left-out\":" + std::to_string(count) + "}\n";
         }
-        if (lane.taken.empty()) continue;
+        if (queue.taken.empty()) continue;
         lock.unlock();
         const Status status =
-            Flush(lane, kind == kTenantsLane || static_cast<Kind>(kind) == Kind::kChange);
-        if (!std::exchange(lane.fails, !status.ok()) && lane.fails) {
+            Flush(queue, kind == kTenantsQueue || static_cast<Kind>(kind) == Kind::kChange);
+        if (!std::exchange(queue.fails, !status.ok()) && queue.fails) {
           log::Error("cannot write the audit log; lines wait in memory, and may be lost",
                      {{"file", kAuditFiles[kind] + 1}, {"error", status}});
         }
@@ -180,23 +180,23 @@ class AuditFiles final : public AuditLog {
   }
 
   // Whatever cannot be written stays for the next try.
-  Status Flush(Lane& lane, bool precious) const {
+  Status Flush(Queue& queue, bool precious) const {
     Status status;
-    std::string_view rest = lane.taken;
+    std::string_view rest = queue.taken;
     while (!rest.empty() && status.ok()) {
       const size_t size = rest.find('\n', std::min(kAuditPieceBytes, rest.size() - 1)) + 1;
-      if (!lane.within_line) status = lane.file->Prepare(size, clock_());
+      if (!queue.within_line) status = queue.file->Prepare(size, clock_());
       if (!status.ok() && !precious) break;  // the file would grow without a limit
-      const ssize_t written = ::write(lane.file->fd(), rest.data(), size);
+      const ssize_t written = ::write(queue.file->fd(), rest.data(), size);
       if (written <= 0) {
         status = {StatusCode::kUnavailable, std::strerror(errno)};
         break;
       }
-      lane.within_line = rest[static_cast<size_t>(written) - 1] != '\n';
+      queue.within_line = rest[static_cast<size_t>(written) - 1] != '\n';
       rest.remove_prefix(static_cast<size_t>(written));
-      if (precious) ::fdatasync(lane.file->fd());
+      if (precious) ::fdatasync(queue.file->fd());
     }
-    lane.taken.erase(0, lane.taken.size() - rest.size());
+    queue.taken.erase(0, queue.taken.size() - rest.size());
     return status;
   }
 
@@ -204,7 +204,7 @@ class AuditFiles final : public AuditLog {
   const LogNames& names_;
   std::mutex mutex_;  // never held while a file is used
   std::condition_variable wake_;
-  std::array<Lane, kAuditKinds.size()> lanes_;
+  std::array<Queue, kAuditKinds.size()> queues_;
   int64_t window_ = 0;
   size_t refusals_ = 0;
   std::map<std::string, size_t> refusals_of_;

@@ -25,10 +25,9 @@ Status Hopeless(const char* why) { return {StatusCode::kAborted, why}; }
 
 }  // namespace
 
-Copier::Copier(RootCopy& root, Calls& calls, const ReshardOptions& options, const Replacement& plan,
+Copier::Copier(RootCopy& root, const ReshardOptions& options, const Replacement& plan,
                std::function<void(const std::string& why)> gave_up)
     : root_(root),
-      calls_(calls),
       options_(options),
       executor_(root.group().env().executor),
       election_timeout_(root.group().options().replica.election_timeout),
@@ -120,7 +119,7 @@ env::Routine<Status> Copier::Aim() {
       after = std::min(after, has.through);
       if (has.through > 1 || has.kept > 0) base = has.base;
     }
-    tap_.emplace(executor_, calls_,
+    tap_.emplace(executor_, root_.calls(),
                  Tap::Options{base, after, options_.piece_bytes, 5 * election_timeout_,
                               options_.reader_silence});
   }
@@ -190,7 +189,7 @@ env::Routine<Status> Copier::CopyRequests(size_t from) {
   if (MUTATION("shard-import-skips-requests")) co_return OkStatus();
   for (;;) {
     const env::Future<Result<AskRequests::Answer>> asked;
-    Call(calls_, plan_.from[from].group, Place::kCopy,
+    Call(root_.calls(), plan_.from[from].group, Place::kCopy,
          AskRequests{requests_after_[from], sealed_, plan_.to}, Deadline(), asked.Setter());
     const Result<AskRequests::Answer> answer = co_await asked;
     if (!answer.ok()) {
@@ -266,8 +265,8 @@ void Copier::Tick() {
   }
   if (sealed || rest_ms_ == 0) return;
   for (const Shard& shard : plan_.from) {
-    Call(calls_, shard.group, Place::kLeader, AskRest{rest_ms_}, executor_.Now() + kCopierTick,
-         [](const auto&) {});
+    Call(root_.calls(), shard.group, Place::kLeader, AskRest{rest_ms_},
+         executor_.Now() + kCopierTick, [](const auto&) {});
   }
 }
 

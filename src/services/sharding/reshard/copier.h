@@ -28,7 +28,7 @@ class Copier {
  public:
   // Destroy it when the root's record is gone, or this member no longer leads. `gave_up` runs at most
   // once, and must not destroy it. The references outlive it.
-  Copier(RootCopy& root, Calls& calls, const ReshardOptions& options, const Replacement& plan,
+  Copier(RootCopy& root, const ReshardOptions& options, const Replacement& plan,
          std::function<void(const std::string& why)> gave_up);
 
   GroupId id() const { return plan_.id(); }
@@ -63,7 +63,6 @@ class Copier {
   env::Time Deadline() const { return executor_.Now() + 5 * election_timeout_; }
 
   RootCopy& root_;
-  Calls& calls_;
   const ReshardOptions& options_;
   env::Executor& executor_;
   const env::Duration election_timeout_;

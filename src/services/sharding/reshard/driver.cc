@@ -7,6 +7,7 @@
 #include "src/base/log.h"
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/member/host_view.h"
+#include "src/env/lanes.h"
 #include "src/services/sharding/state/root_machine.h"
 
 namespace cairn::sharding::reshard {
@@ -25,19 +26,18 @@ bool IsInUse(const RootMachine& root, GroupId group) {
 
 }  // namespace
 
-Driver::Driver(member::HostView& host, RootCopy& root, Calls& calls, const ReshardOptions& options,
+Driver::Driver(member::HostView& host, RootCopy& root, const ReshardOptions& options,
                DriverStats& stats)
     : host_(host),
       root_(root),
-      calls_(calls),
       options_(options),
       stats_(stats),
       executor_(root.group().env().executor),
       election_timeout_(root.group().options().replica.election_timeout),
       follow_(executor_, [this] { Follow(); }),
       runner_(executor_, root.group().name(), election_timeout_, [this] { Tick(); }) {
-  Handle(calls, root.group().id(), this, &Driver::OnRequest);
-  Handle(calls, root.group().id(), this, &Driver::OnStop);
+  Handle(root.calls(), root.group().id(), this, &Driver::OnRequest);
+  Handle(root.calls(), root.group().id(), this, &Driver::OnStop);
   root.group().replica_observers().Add(this, [this] { follow_.Request(); });
   root.machine().observers().Add(this, [this] {
     if (!leading_ || leading_->copier || !root_.machine().replacements().empty()) follow_.Request();
@@ -92,8 +92,7 @@ void Driver::Follow() {
     copier.reset();
   }
   if (copier || all.empty()) return;
-  copier.emplace(root_, calls_, options_, all.front(),
-                 [this](const std::string& why) { OnFailure(why); });
+  copier.emplace(root_, options_, all.front(), [this](const std::string& why) { OnFailure(why); });
 }
 
 void Driver::Tick() {
@@ -136,6 +135,7 @@ env::Routine<Status> Driver::RemoveUnused(background::Job& job) {
     }
     const auto done = background::StatusSetter(removals.emplace_back());
     if (ruled_out) {
+      env::EnterMain();
       host_.admin().Remove(group, Deadline(), done);
     } else {
       root_.sequencer().Propose(RetireCommand(group), Deadline(), done);
@@ -214,7 +214,7 @@ Result<Driver::Plan> Driver::PlanFor(const ReshardRequest& ask) const {
 env::Routine<Status> Driver::Begin(Plan plan) {
   if (plan.from.size() == 1 && plan.keys.empty()) {
     const env::Future<Result<AskMiddle::Answer>> asked;
-    Call(calls_, plan.from.front().group, Place::kFollower, AskMiddle(),
+    Call(root_.calls(), plan.from.front().group, Place::kFollower, AskMiddle(),
          executor_.Now() + kMiddlePatience, asked.Setter());
     const Result<AskMiddle::Answer> middle = co_await asked;
     if (!middle.ok()) co_return middle.status();
@@ -230,6 +230,7 @@ env::Routine<Status> Driver::Begin(Plan plan) {
   ++stats_.begun;
   for (size_t next = 0; next < to.size();) {
     const env::Future<Result<placement::StoreRecord>> created;
+    env::EnterMain();
     host_.admin().Create(NewShardFor(plan.from.front()), Deadline(), created.Setter());
     const Result<placement::StoreRecord> made = co_await created;
     // This member's map was old, and is newer now.
@@ -275,7 +276,7 @@ env::Routine<Status> Driver::Sample() {
   leading_->sample.PauseFor({});
   std::vector<env::Future<Result<AskSample::Answer>>> answers(shards.size());
   for (size_t i = 0; i < shards.size(); ++i) {
-    Call(calls_, shards[i].group, Place::kLeader, AskSample(), Deadline() + env::seconds(1),
+    Call(root_.calls(), shards[i].group, Place::kLeader, AskSample(), Deadline() + env::seconds(1),
          answers[i].Setter());
   }
   std::vector<Shape::Seen> samples;

@@ -3,6 +3,7 @@
 // over. A store has one replacement at a time.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -18,16 +19,15 @@
 
 namespace cairn::sharding::reshard {
 
-// Since the process has started.
+// Of all lanes, since the process has started.
 struct DriverStats {
-  uint64_t begun = 0, given_up = 0;
+  std::atomic<uint64_t> begun = 0, given_up = 0;
 };
 
 class Driver {
  public:
   // All outlive it.
-  Driver(member::HostView& host, RootCopy& root, Calls& calls, const ReshardOptions& options,
-         DriverStats& stats);
+  Driver(member::HostView& host, RootCopy& root, const ReshardOptions& options, DriverStats& stats);
   Driver(const Driver&) = delete;
   Driver& operator=(const Driver&) = delete;
   ~Driver();
@@ -69,7 +69,6 @@ class Driver {
 
   member::HostView& host_;
   RootCopy& root_;
-  Calls& calls_;
   const ReshardOptions& options_;
   DriverStats& stats_;
   env::Executor& executor_;

@@ -23,16 +23,16 @@ Status CopyLags() { return {StatusCode::kUnavailable, "a copy of the shard has n
 
 }  // namespace
 
-Exporter::Exporter(ShardCopy& copy, Calls& calls, const ReshardOptions& options)
+Exporter::Exporter(ShardCopy& copy, const ReshardOptions& options)
     : copy_(copy),
       store_(copy.group().store()),
       executor_(copy.group().env().executor),
       options_(options) {
   const GroupId group = copy.group().id();
-  Handle(calls, group, this, &Exporter::OnVersions);
-  Handle(calls, group, this, &Exporter::OnKeep);
-  Handle(calls, group, this, &Exporter::OnRequests);
-  Handle(calls, group, this, &Exporter::OnRest);
+  Handle(copy.calls(), group, this, &Exporter::OnVersions);
+  Handle(copy.calls(), group, this, &Exporter::OnKeep);
+  Handle(copy.calls(), group, this, &Exporter::OnRequests);
+  Handle(copy.calls(), group, this, &Exporter::OnRest);
 }
 
 void Exporter::OnVersions(const AskVersions& ask, env::Time deadline, Reply reply) {

@@ -20,7 +20,7 @@ namespace cairn::sharding::reshard {
 class Exporter {
  public:
   // All outlive it.
-  Exporter(ShardCopy& copy, Calls& calls, const ReshardOptions& options);
+  Exporter(ShardCopy& copy, const ReshardOptions& options);
 
  private:
   struct Reader {

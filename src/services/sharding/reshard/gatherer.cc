@@ -27,10 +27,9 @@ Status NoAnswer(const Status& why) {
 
 }  // namespace
 
-Gatherer::Gatherer(RootCopy& root, Calls& calls, const ReshardOptions& options, std::string folder,
+Gatherer::Gatherer(RootCopy& root, const ReshardOptions& options, std::string folder,
                    std::string self, std::function<void(const Status&)> done)
     : root_(root),
-      calls_(calls),
       options_(options),
       executor_(root.group().env().executor),
       system_(root.group().env().files),
@@ -119,7 +118,7 @@ env::Routine<Status> Gatherer::ReadRequestsOfShard(std::string* from) {
   AskRequests ask{0, 0, {shard}, revision_, now->ItemOf(shard.group)};
   for (bool more = true; more;) {
     const env::Future<Result<AskRequests::Answer>> asked;
-    Call(calls_, shard.group, Place::kCopy, ask, Deadline(), asked.Setter());
+    Call(root_.calls(), shard.group, Place::kCopy, ask, Deadline(), asked.Setter());
     const Result<AskRequests::Answer> answer = co_await asked;
     if (!answer.ok()) co_return answer.status();
     if (answer->records.size() != 1) co_return Malformed();
@@ -164,7 +163,7 @@ void Gatherer::ReadRoot(int64_t now) {
   revision_ = std::max(now, group.store().revision());
   records_ = RecordsOfRoot(group.store(), group.lessor());
   root_.machine().requests().Export(0, mvcc::AnyKey, SIZE_MAX, &records_.requests);
-  tap_.emplace(executor_, calls_,
+  tap_.emplace(executor_, root_.calls(),
                Tap::Options{records_.backup.compacted_revision, 1, options_.piece_bytes,
                             5 * election_timeout_, options_.reader_silence});
 }

@@ -25,8 +25,8 @@ namespace cairn::sharding::reshard {
 class Gatherer final : public member::Gathering {
  public:
   // As member::Gather. `self` names this member. It may be destroyed after the referenced objects, if their group has closed.
-  Gatherer(RootCopy& root, Calls& calls, const ReshardOptions& options, std::string folder,
-           std::string self, std::function<void(const Status&)> done);
+  Gatherer(RootCopy& root, const ReshardOptions& options, std::string folder, std::string self,
+           std::function<void(const Status&)> done);
   Gatherer(const Gatherer&) = delete;
   Gatherer& operator=(const Gatherer&) = delete;
   // The loop waits here for the worker's job.
@@ -53,7 +53,6 @@ class Gatherer final : public member::Gathering {
   Status WriteRequests();
 
   RootCopy& root_;
-  Calls& calls_;
   const ReshardOptions& options_;
   env::Executor& executor_;
   env::FileSystem& system_;

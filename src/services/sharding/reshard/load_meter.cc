@@ -29,12 +29,21 @@ double LoadMeter::LoadOf(GroupId group) const {
 void LoadMeter::Tick() {
   executor_.Schedule(executor_.Now() + kMeasureEvery, lifetime_.Guard([this] {
     const auto counts = [](const auto& s) { return s.second.balanced || s.second.is_shard(); };
-    std::ranges::any_of(host_.stores().all(), counts) ? Measure() : groups_.clear();
+    if (std::ranges::any_of(host_.stores().all(), counts)) return AddBusy(env::kMainLoop, 0);
+    groups_.clear();
     Tick();
   }));
 }
 
-void LoadMeter::Measure() {
+void LoadMeter::AddBusy(size_t lane, double sum) {
+  if (busy_seconds_) sum += busy_seconds_();
+  const size_t next = (lane + 1) % host_.lanes().size();
+  if (next == lane) return Measure(sum);
+  host_.lanes()[next]->Post(lifetime_.Guard(
+      [this, next, sum] { next == env::kMainLoop ? Measure(sum) : AddBusy(next, sum); }));
+}
+
+void LoadMeter::Measure(double busy) {
   std::map<GroupId, Use> now;
   std::map<GroupId, double> entries;
   double all = 0;
@@ -52,10 +61,8 @@ void LoadMeter::Measure() {
         static_cast<double>(reads - before->second.reads);
   }
   double each = kMostSecondsForAnEntry;
-  if (busy_seconds_) {
-    const double before = std::exchange(busy_, busy_seconds_());
-    each = std::min(each, (busy_ - before) / std::max(all, 1.0));
-  }
+  if (busy_seconds_)
+    each = std::min(each, (busy - std::exchange(busy_, busy)) / std::max(all, 1.0));
   const std::chrono::duration<double> span =
       executor_.Now() - std::exchange(measured_, executor_.Now());
   for (const auto& [group, count] : entries) {
@@ -63,6 +70,7 @@ void LoadMeter::Measure() {
     load += kNewestCounts * (std::clamp(count * each / span.count(), 0.0, 1.0) - load);
   }
   groups_ = std::move(now);
+  Tick();
 }
 
 }  // namespace cairn::sharding::reshard

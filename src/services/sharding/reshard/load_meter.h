@@ -1,7 +1,8 @@
-// LoadMeter: the share of this member's main loop that each of its groups takes.
+// LoadMeter: the share of one loop that each of this member's groups takes.
 //
-// Timing each group would slow every request down. So the loop's busy time is divided by the groups'
-// entries, of which a leader's count twice, and by the reads of shards.
+// Timing each group would slow every request down. So the loops' busy time is divided by the groups'
+// entries, of which a leader's count twice, and by the reads of shards. It is one sum, because the
+// transport and the gateways work for a group on other loops than its own.
 #pragma once
 
 #include <cstdint>
@@ -27,11 +28,14 @@ class LoadMeter {
   };
   // Empty while the cluster has neither a sharded store nor a balanced one.
   const std::map<GroupId, Use>& groups() const { return groups_; }
+  // On any lane.
   double LoadOf(GroupId group) const;
 
  private:
   void Tick();
-  void Measure();
+  // A thread reads only its own time. So the sum goes from lane to lane, and back to the main loop.
+  void AddBusy(size_t lane, double sum);
+  void Measure(double busy);
 
   env::Executor& executor_;
   member::HostView& host_;

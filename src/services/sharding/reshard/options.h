@@ -21,7 +21,7 @@ struct ReshardOptions {
   uint64_t spare_bytes = 1 << 30;
   double spare_share = 0.1;
 
-  // A load is the share of a member's main loop that a shard's busiest copy takes.
+  // A load is the share of one loop that a shard's busiest copy takes.
   uint64_t split_bytes = 1 << 30;
   double split_load = 0.25;
   // Both of these are for two shards together.
@@ -35,7 +35,7 @@ struct ReshardOptions {
   // Without progress for this long, the work is given up. Clients wait while shards are sealed.
   int patience = 30, patience_when_sealed = 3;
 
-  // As frontend::ReadBusySeconds. Empty: loads follow from the numbers of entries alone.
+  // As frontend::ReadBusySeconds, on each lane. Empty: loads follow from the numbers of entries alone.
   std::function<double()> busy_seconds = {};
 
   // A shard must be split well before it is full. `quota` is --quota-backend-bytes.

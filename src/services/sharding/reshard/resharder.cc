@@ -67,9 +67,9 @@ class MemberResharder final : public Resharder {
         options_(std::move(options)),
         meter_(executor, host, order, options_.busy_seconds) {
     order.ExtendShards([this](ShardCopy& shard) {
-      shard.Keep(std::make_shared<Exporter>(shard, calls_, options_));
-      shard.Keep(std::make_shared<Sampler>(shard, calls_, host_.self(), meter_, options_));
-      GuardRoom(shard, calls_, OwnName(), options_);
+      shard.Keep(std::make_shared<Exporter>(shard, options_));
+      shard.Keep(std::make_shared<Sampler>(shard, host_.self(), meter_, options_));
+      GuardRoom(shard, OwnName(), options_);
     });
     order.ExtendRoots([this](RootCopy& root) { Extend(root); });
   }
@@ -103,7 +103,7 @@ class MemberResharder final : public Resharder {
     for (const auto& [group, use] : meter_.groups()) {
       const placement::StoreRecord* const store = host_.stores().Find(group);
       if (store == nullptr) continue;
-      page->Gauge("cairn_copy_load", "The share of the main loop that this copy takes", use.load,
+      page->Gauge("cairn_copy_load", "The share of one loop that this copy takes", use.load,
                   {{"store", store->name}});
     }
     page->Counter("cairn_reshards_total", "Splits and merges that this member has begun",
@@ -125,13 +125,13 @@ class MemberResharder final : public Resharder {
   }
 
   void Extend(RootCopy& root) {
-    auto driver = std::make_shared<Driver>(host_, root, calls_, options_, stats_);
+    auto driver = std::make_shared<Driver>(host_, root, options_, stats_);
     std::erase_if(drivers_, [](const auto& each) { return each.second.expired(); });
     drivers_[root.group().id()] = driver;
     root.Keep(std::move(driver));
     root.group().gather() = [this, &root](const std::string& folder,
                                           std::function<void(const Status&)> done) {
-      return std::make_unique<Gatherer>(root, calls_, options_, folder, OwnName(), std::move(done));
+      return std::make_unique<Gatherer>(root, options_, folder, OwnName(), std::move(done));
     };
   }
 

@@ -1,7 +1,7 @@
 // Resharder: one member's part in splitting and merging shards, and in the backups of sharded stores.
 // docs/internals/resharding.md explains both. A backup begins with GroupMember::gather of a root.
 //
-// Use on the executor's thread only.
+// Use it on the main loop. Its parts at each copy run on that copy's lane.
 #pragma once
 
 #include <absl/functional/any_invocable.h>

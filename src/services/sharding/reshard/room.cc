@@ -23,8 +23,7 @@ Status CheckRoom(env::FileSystem& files, const std::string& folder, const std::s
                                               " MiB free; make room there"};
 }
 
-void GuardRoom(ShardCopy& copy, Calls& calls, const std::string& self,
-               const ReshardOptions& options) {
+void GuardRoom(ShardCopy& copy, const std::string& self, const ReshardOptions& options) {
   if (copy.machine().phase() != ShardMachine::Phase::kImporting) return;
   member::GroupMember& group = copy.group();
   env::Executor& executor = group.env().executor;
@@ -32,11 +31,10 @@ void GuardRoom(ShardCopy& copy, Calls& calls, const std::string& self,
   const Status room =
       CheckRoom(group.env().files, env::ParentOf(group.ScratchFolder({})), self, options);
   if (!room.ok()) {
-    Call(calls, copy.store().root(), Place::kLeader, AskToStop{group.id().value, room.message()},
-         next, [](const auto&) {});
+    Call(copy.calls(), copy.store().root(), Place::kLeader,
+         AskToStop{group.id().value, room.message()}, next, [](const auto&) {});
   }
-  executor.Schedule(next,
-                    [&copy, &calls, self, &options] { GuardRoom(copy, calls, self, options); });
+  executor.Schedule(next, [&copy, self, &options] { GuardRoom(copy, self, options); });
 }
 
 }  // namespace cairn::sharding::reshard

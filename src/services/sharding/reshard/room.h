@@ -16,7 +16,6 @@ Status CheckRoom(env::FileSystem& files, const std::string& folder, const std::s
 
 // Watches the disk for as long as this copy imports, and asks the root's leader to stop if it is low.
 // The references outlive the copy.
-void GuardRoom(ShardCopy& copy, Calls& calls, const std::string& self,
-               const ReshardOptions& options);
+void GuardRoom(ShardCopy& copy, const std::string& self, const ReshardOptions& options);
 
 }  // namespace cairn::sharding::reshard

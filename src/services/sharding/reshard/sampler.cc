@@ -20,19 +20,18 @@ Status TooFewKeys() {
 
 }  // namespace
 
-Sampler::Sampler(ShardCopy& copy, Calls& calls, NodeId self, const LoadMeter& meter,
+Sampler::Sampler(ShardCopy& copy, NodeId self, const LoadMeter& meter,
                  const ReshardOptions& options)
     : copy_(copy),
-      calls_(calls),
       self_(self),
       store_(copy.group().store()),
       executor_(copy.group().env().executor),
       meter_(meter),
       options_(options),
       between_looks_(options.look_every * copy.group().options().replica.election_timeout) {
-  Handle(calls, copy.group().id(), this, &Sampler::OnSample);
-  Handle(calls, copy.group().id(), this, &Sampler::OnMiddle);
-  Handle(calls, copy.group().id(), this, &Sampler::OnTold);
+  Handle(copy.calls(), copy.group().id(), this, &Sampler::OnSample);
+  Handle(copy.calls(), copy.group().id(), this, &Sampler::OnMiddle);
+  Handle(copy.calls(), copy.group().id(), this, &Sampler::OnTold);
   TellLater();
 }
 
@@ -61,7 +60,7 @@ void Sampler::TellLater() {
     TellLater();
     if (copy_.reads().work() == before || copy_.group().replica().leader() == self_) return;
     Sample([this](const AskSample::Answer& sample) {
-      Call(calls_, copy_.group().id(), Place::kLeader, TellSample{sample},
+      Call(copy_.calls(), copy_.group().id(), Place::kLeader, TellSample{sample},
            executor_.Now() + between_looks_, [](const auto&) {});
     });
   });

@@ -15,8 +15,7 @@ namespace cairn::sharding::reshard {
 class Sampler {
  public:
   // All outlive it.
-  Sampler(ShardCopy& copy, Calls& calls, NodeId self, const LoadMeter& meter,
-          const ReshardOptions& options);
+  Sampler(ShardCopy& copy, NodeId self, const LoadMeter& meter, const ReshardOptions& options);
 
  private:
   void OnSample(const AskSample& ask, env::Time deadline, Reply reply);
@@ -29,7 +28,6 @@ class Sampler {
   void EndWalk(const Result<std::string>& answer);
 
   ShardCopy& copy_;
-  Calls& calls_;
   const NodeId self_;
   mvcc::Store& store_;
   env::Executor& executor_;
