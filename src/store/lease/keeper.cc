@@ -96,7 +96,7 @@ void Keeper::OnTick() {
 // After a delay, keep-alives that arrived in time must be handled first.
 bool Keeper::HeldUp() {
   const Time now = executor_.Now();
-  if (options_.read_until) read_until_ = options_.read_until();
+  read_until_.reset();
   const bool late = now - std::exchange(last_tick_, now) > options_.held_up;
   const KeeperLog::Progress progress = log_.progress();
   if (progress.applied >= to_apply_) {
@@ -301,7 +301,8 @@ void Keeper::LookAt(Shard& shard, Timer& timer, int64_t id, Batch* batch) {
   const Time now = executor_.Now();
   if (timer.ends <= now) {
     // A keep-alive that came in time may still be in a socket of another loop.
-    if (timer.ends > read_until_) return Queue(shard, timer, id, now + options_.tick);
+    if (!read_until_) read_until_ = options_.read_until ? options_.read_until() : Time::Never();
+    if (timer.ends > *read_until_) return Queue(shard, timer, id, now + options_.tick);
     timer.ending = true;
     timer.queued = Time::Never();
     return AddEnding(id, batch);

@@ -74,7 +74,8 @@ struct KeeperOptions {
   // Clients may have to send those again, so no lease ends until `allowance` after that.
   env::Duration held_up = env::milliseconds(500);
   // If other loops read the clients' sockets: up to when they all have. No lease ends whose time ran
-  // out after that. Empty, or Time::Never: this loop reads them.
+  // out after that. Empty, or Time::Never: this loop reads them. A question wakes those loops, so it
+  // comes only when a lease has run out.
   std::function<env::Time()> read_until = nullptr;
   // A lease gets a checkpoint after half of its TTL, within these bounds. The time counts from the
   // last keep-alive or checkpoint.
@@ -235,8 +236,8 @@ class Keeper final : private LessorObserver {
   absl::flat_hash_map<int64_t, std::vector<Answer>> waiting_;
   env::TimerId tick_timer_;
   env::Time last_tick_;
-  env::Time read_until_ = env::Time::Never();
-  bool held_up_ = false;   // no leases may end now
+  std::optional<env::Time> read_until_;  // as asked in this tick
+  bool held_up_ = false;                 // no leases may end now
   uint64_t to_apply_ = 0;  // the commit index at to_apply_since_; must be applied within held_up
   env::Time to_apply_since_;
   env::Time held_up_until_;

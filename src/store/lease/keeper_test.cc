@@ -555,12 +555,17 @@ TEST_F(KeeperTest, AProcessThatWasHeldUpHearsKeepAlivesFirst) {
 
 TEST_F(KeeperTest, NoLeaseEndsWhileAnotherLoopHasNotReadItsSockets) {
   std::optional<env::Time> stalled_since;
-  options.read_until = [&] { return stalled_since.value_or(harness.host().process()->Now()); };
+  int questions = 0;
+  options.read_until = [&] {
+    ++questions;
+    return stalled_since.value_or(harness.host().process()->Now());
+  };
   keeper.reset();
   Make();
   Lead(1);
   Grant(1, 5);
   Pass(env::milliseconds(4900));
+  EXPECT_EQ(questions, 0) << "each question would stop all lanes";
   stalled_since = harness.host().process()->Now();
   Pass(seconds(60));
   EXPECT_TRUE(Alive(1));
