@@ -215,10 +215,9 @@ Result<Login::CallerPtr> Login::Verify(std::string_view token, std::string_view 
 Result<Claims> Login::Read(std::string_view token, std::string_view connection) {
   const bool known = seen_.Forget(token);
   const env::Time began = executor_.NowExact();
-  env::Time& next_unknown = throttle_->next_unknown;
-  env::Time& suspected_until =
-      throttle_->suspected_until[Checksum(connection) % TokenThrottle::kPlaces];
-  if (!known && began < next_unknown && began < suspected_until) {
+  const size_t place = Checksum(connection) % TokenPauses::kPlaces;
+  if (const auto pauses = throttle_->Lock();
+      !known && began < pauses->next_unknown && began < pauses->suspected_until[place]) {
     return Status(StatusCode::kUnavailable, Reason::kOther,
                   "too many invalid tokens, try again later");
   }
@@ -226,8 +225,9 @@ Result<Claims> Login::Read(std::string_view token, std::string_view connection) 
   if (claims) return *std::move(claims);
   if (!known) {
     const env::Duration pause = kPauseTimes * (executor_.NowExact() - began);
-    next_unknown = std::max(next_unknown, began - kMostCredit) + pause;
-    suspected_until = began + TokenThrottle::kPlaces * pause;
+    const auto pauses = throttle_->Lock();
+    pauses->next_unknown = std::max(pauses->next_unknown, began - kMostCredit) + pause;
+    pauses->suspected_until[place] = began + TokenPauses::kPlaces * pause;
   }
   return InvalidToken();
 }

@@ -7,7 +7,7 @@
 // Each member does this alone: a login writes nothing to the log. Tokens carry all that members need
 // to know. A token ends with its life, and with its user or that user's password.
 //
-// Use on the executor's thread only.
+// It belongs to the lane of its directory. `done` runs there, or on the main loop.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -22,6 +22,7 @@
 #include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/env/env.h"
+#include "src/env/guarded.h"
 #include "src/store/auth/directory.h"
 #include "src/store/auth/login/login_options.h"
 #include "src/store/auth/login/passwords.h"
@@ -31,8 +32,8 @@
 
 namespace cairn::auth {
 
-// Limits the time that the loop spends on invalid tokens, for all stores together.
-struct TokenThrottle {
+// Limits the time that the loops spend on invalid tokens, for all stores together.
+struct TokenPauses {
   // Unknown tokens are refused until then, unless their connection has sent no invalid one lately.
   env::Time next_unknown;
   // Until when a connection counts as one that has. Its name chooses the place, so a few
@@ -40,6 +41,7 @@ struct TokenThrottle {
   static constexpr int kPlaces = 4096;
   std::vector<env::Time> suspected_until = std::vector<env::Time>(kPlaces);
 };
+using TokenThrottle = env::Guarded<TokenPauses>;
 
 class Login {
  public:
@@ -91,7 +93,6 @@ class Login {
   void ImportTokens(std::string_view bytes);
 
   size_t tokens() const { return seen_.size(); }
-  uint64_t hashes() const { return passwords_->hashes(); }
 
  private:
   void CheckOne(const std::string& user, std::string_view password, Checked done);

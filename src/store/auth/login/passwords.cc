@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "src/env/lanes.h"
 #include "src/store/auth/login/bcrypt_cost.h"
 
 namespace cairn::auth {
@@ -72,6 +73,7 @@ void Passwords::Hash(std::string_view password, Hashed done) {
 
 Passwords::Job* Passwords::Enqueue(std::string_view user, std::string_view password,
                                    std::string_view setting) {
+  env::EnterMain();
   const auto same = [&](const JobPtr& job) {
     return job->setting == setting && SameSecret(job->password, password);
   };
@@ -141,12 +143,13 @@ Digest Passwords::CodeOf(const Caller& user, std::string_view password) const {
 }
 
 bool Passwords::IsRemembered(const Caller& user, const Digest& code) {
-  const auto found = remembered_.find(user.name);
-  if (found == remembered_.end()) return false;
+  const auto remembered = remembered_.Lock();
+  const auto found = remembered->find(user.name);
+  if (found == remembered->end()) return false;
   Remembered& last = found->second;
   const env::Time now = executor_.Now();
   if (last.since != user.since || now >= last.until) {
-    remembered_.erase(found);
+    remembered->erase(found);
     return false;
   }
   if (!SameSecret(View(last.code), View(code))) return false;
@@ -155,9 +158,10 @@ bool Passwords::IsRemembered(const Caller& user, const Digest& code) {
 }
 
 void Passwords::Remember(const Caller& user, const Digest& code) {
+  const auto remembered = remembered_.Lock();
   // Costs each user one more hash.
-  if (remembered_.size() >= options_.most_remembered) remembered_.clear();
-  remembered_.insert_or_assign(
+  if (remembered->size() >= options_.most_remembered) remembered->clear();
+  remembered->insert_or_assign(
       user.name, Remembered{user.since, code, executor_.Now() + options_.remembered_for});
 }
 

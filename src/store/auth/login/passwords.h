@@ -11,7 +11,7 @@
 // compute. So a thousand clients of one user that log in again cost one hash. Wrong passwords always
 // cost one.
 //
-// Use on the executor's thread only.
+// It belongs to the main loop, where `done` runs after a hash. Lanes may call it, and Enter for a hash.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -26,6 +26,7 @@
 
 #include "src/base/status.h"
 #include "src/env/executor.h"
+#include "src/env/guarded.h"
 #include "src/store/auth/directory.h"
 #include "src/store/auth/login/bcrypt.h"
 #include "src/store/auth/login/digest.h"
@@ -92,7 +93,7 @@ class Passwords {
   env::Executor& executor_;
   const PasswordOptions options_;
   Digest key_;  // of the codes
-  absl::flat_hash_map<std::string, Remembered> remembered_;
+  env::Guarded<absl::flat_hash_map<std::string, Remembered>> remembered_;
   // By user; new passwords have the line of nobody. No line is empty.
   std::map<std::string, std::deque<JobPtr>, std::less<>> lines_;
   size_t waiting_ = 0;  // jobs in all lines
