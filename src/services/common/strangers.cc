@@ -10,7 +10,7 @@ namespace {
 
 constexpr size_t kMostCertificateBytes = 256;
 
-thread_local Strangers* g_strangers = nullptr;
+Strangers* g_strangers = nullptr;
 
 uint64_t WholeSeconds(env::Duration time) { return static_cast<uint64_t>(time / env::seconds(1)); }
 
@@ -29,28 +29,32 @@ void Strangers::Note(std::string_view store, std::string_view peer, std::string_
   const std::hash<std::string_view> hash;
   const size_t who = (hash(store) * 31 + hash(host)) * 31 + hash(certificate);
   const size_t stamp = who + WholeSeconds(self->executor_.Now() - self->began_);
-  if (std::exchange(self->recent_[who % self->recent_.size()], stamp) != stamp)
-    self->Add(store, Client(host, certificate.substr(0, kMostCertificateBytes)));
+  std::atomic<size_t>& recent = self->recent_[who % self->recent_.size()];
+  if (recent.load(std::memory_order_relaxed) == stamp) return;
+  recent.store(stamp, std::memory_order_relaxed);
+  self->Add(store, Client(host, certificate.substr(0, kMostCertificateBytes)));
 }
 
 // A store's clients push out only each other.
 void Strangers::Add(std::string_view store, Client client) {
-  const auto at = stores_.try_emplace(std::string(store)).first;
+  const auto seen = seen_.Lock();
+  const auto at = seen->stores.try_emplace(std::string(store)).first;
   auto& clients = at->second;
   if (!clients.insert_or_assign(std::move(client), executor_.Now()).second) return;
-  if (clients.size() <= kMostOfAStore && count_ < kMost) {
-    ++count_;
+  if (clients.size() <= kMostOfAStore && seen->count < kMost) {
+    ++seen->count;
     return;
   }
-  more_ = true;
+  seen->more = true;
   clients.erase(std::ranges::min_element(clients, {}, [](const auto& c) { return c.second; }));
-  if (clients.empty()) stores_.erase(at);
+  if (clients.empty()) seen->stores.erase(at);
 }
 
 StrangerList Strangers::List() const {
   const env::Time now = executor_.Now();
-  StrangerList list{.seconds = WholeSeconds(now - began_), .more = more_};
-  for (const auto& [store, clients] : stores_) {
+  const auto seen = seen_.Lock();
+  StrangerList list{.seconds = WholeSeconds(now - began_), .more = seen->more};
+  for (const auto& [store, clients] : seen->stores) {
     for (const auto& [client, last] : clients)
       list.strangers.push_back({store, client.first, client.second, WholeSeconds(now - last)});
   }

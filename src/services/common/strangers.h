@@ -1,8 +1,9 @@
 // Strangers: who has used a store through this member without being a user. `cairn user close` shows
-// them, because they will be locked out. They are kept in memory only. Use it on the main loop.
+// them, because they will be locked out. They are kept in memory only. It belongs to the main loop.
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -13,6 +14,7 @@
 
 #include "src/base/fields.h"
 #include "src/env/executor.h"
+#include "src/env/guarded.h"
 
 namespace cairn::frontend {
 
@@ -39,26 +41,29 @@ class Strangers {
  public:
   static constexpr size_t kMostOfAStore = 64, kMost = 4096;
 
-  // While it lives, it gets the calls of Note on this thread.
+  // While it lives, it gets the calls of Note. A process has only one.
   explicit Strangers(const env::Executor& executor);
   Strangers(const Strangers&) = delete;
   Strangers& operator=(const Strangers&) = delete;
   ~Strangers();
 
-  // `peer` has a port. A repetition within the same second costs one hash.
+  // On any lane. `peer` has a port. A repetition within the same second costs one hash.
   static void Note(std::string_view store, std::string_view peer, std::string_view certificate);
   StrangerList List() const;
 
  private:
   using Client = std::pair<std::string, std::string>;  // host and certificate
+  struct Seen {
+    std::map<std::string, std::map<Client, env::Time>> stores;
+    size_t count = 0;
+    bool more = false;
+  };
   void Add(std::string_view store, Client client);
 
   const env::Executor& executor_;
   const env::Time began_;
-  std::array<size_t, 1024> recent_ = {};
-  std::map<std::string, std::map<Client, env::Time>> stores_;
-  size_t count_ = 0;
-  bool more_ = false;
+  std::array<std::atomic<size_t>, 1024> recent_ = {};
+  mutable env::Guarded<Seen> seen_;
 };
 
 // Adds the list of another member, and sorts.

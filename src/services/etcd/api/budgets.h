@@ -1,6 +1,7 @@
-// Budgets: the memory that clients' calls may hold. The stores of a process share it.
+// Budgets: the memory that clients' calls may hold. The stores of a process share it, on all lanes.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <memory>
 
@@ -16,13 +17,13 @@ struct Budgets {
   const std::shared_ptr<IndexBudget> answers;
   const std::shared_ptr<IndexBudget> claims;  // calls that wait for a lock, and their queues
   const std::shared_ptr<IndexBudget> held = Of(64 << 20);  // calls that wait for a catch-up
-  // In use. WatchService has their limits.
-  size_t watch_bytes = 0;
-  size_t held_watch_bytes = 0;
+  // In use. WatchService has their limits, which each lane may exceed by one request.
+  std::atomic<size_t> watch_bytes = 0;
+  std::atomic<size_t> held_watch_bytes = 0;
 
  private:
   static std::shared_ptr<IndexBudget> Of(size_t bytes) {
-    return std::make_shared<IndexBudget>(IndexBudget{.limit = bytes});
+    return std::make_shared<IndexBudget>(bytes);
   }
 };
 

@@ -67,6 +67,7 @@ EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::HostView& host, http::Se
                                                 options.api.limits.election_timeout)),
       slices_(std::make_shared<frontend::SliceQueue>(env.executor)) {
   if (options.json_gateway) gateway_.emplace(http, slices_);
+  // It runs beside the lanes, so these figures are only for those who run alone.
   host.SetSyncObserver([this](env::Duration took) {
     syncs_.Observe(took);
     if (StoreApi* const api = first()) api->services().OnWalSync(took);

@@ -34,9 +34,9 @@ struct EtcdFrontEndOptions {
   auth::LoginOptions login;
   ApiOptions api;
   bool json_gateway = true;
-  // Where clients reach a named store through a member, as far as this is known.
+  // Where clients reach a named store through a member, as far as this is known. Lanes call it.
   std::function<std::vector<std::string>(NodeId, const placement::StoreRecord&)> client_urls = {};
-  // A client has got a whole backup of this store.
+  // A client has got a whole backup of this store. Lanes call it.
   std::function<void(GroupId)> backup_sent = [](GroupId) {};
   // Adds to /metrics of the default store.
   std::function<void(frontend::MetricsText*)> more_metrics = [](frontend::MetricsText*) {};

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "src/base/text.h"
+#include "src/env/lanes.h"
 #include "src/services/etcd/wiring/store_kind.h"
 
 namespace cairn::etcd {
@@ -57,9 +58,9 @@ StoreApi::StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> logi
       may_begin_(std::move(around.may_begin)),
       election_timeout_(around.options.limits.election_timeout),
       fronted_(around.elsewhere.server != nullptr),
-      site_(around.sites, named() ? group.name() : ""),
+      site_(around.sites, named() ? group.name() : "", &group.env().executor),
       api_(PartsOf(around), around.options, around.monitored),
-      settle_(group.env().executor, [this] { Settle(); }) {
+      settle_(*host_.lanes()[env::kMainLoop], [this] { Settle(); }) {
   group.replica_observers().Add(this, [this] { OnReplicaChanged(); });
   mvcc::StoreObservers& store = group.store().observers();
   store.flush.Add(this, [this](const Status& flushed) {
@@ -113,6 +114,7 @@ void StoreApi::OnReplicaChanged() {
 }
 
 void StoreApi::Review() {
+  env::EnterMain();  // first, so that nothing changes between the decision and its effects
   const replica::Replica& replica = group_.replica();
   const bool served = serves_;
   const bool able =

@@ -1,4 +1,5 @@
 // StoreApi: the etcd API of one open group. It lives from the group's opening to its closing.
+// Its services run on the group's lane. Whether it serves is decided while the other lanes wait.
 #pragma once
 
 #include <functional>
@@ -63,10 +64,10 @@ class StoreApi {
   // The process stops: a named store serves no more.
   void Retire();
   // While this is on, the group's state is not the store's, so no call may see it. Open calls go on
-  // elsewhere, or end at once. Do not call this from a handler.
+  // elsewhere, or end at once. Do not call this from a handler, or on a lane.
   void SetBarred(bool on);
   // Unless it serves, gives up the calls that can go on elsewhere. Returns whether work remains. Do
-  // not call this from a handler.
+  // not call this from a handler, or on a lane.
   bool HandOver();
 
  private:

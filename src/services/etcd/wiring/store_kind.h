@@ -1,5 +1,5 @@
 // Puts etcd's state machine on a member. Every member needs it, because the first group is of this
-// kind.
+// kind. A kind that copies this one also runs on lanes.
 #pragma once
 
 #include "src/cluster/member/group_member.h"

@@ -7,6 +7,7 @@
 #include "src/base/fields.h"
 #include "src/base/quoted.h"
 #include "src/cluster/placement/map_records.h"
+#include "src/env/lanes.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::etcd {
@@ -68,8 +69,12 @@ void UserCopies::OnOpened(member::GroupMember& group) {
   if (group.record().is_shard()) return;
   if (group.id() != kFirstGroup) sending_[group.id()] = {};
   const auto changed = [this, &directory = group.directory()] {
-    seen_closed_ = seen_closed_ || directory.closed() || directory.cluster() != nullptr;
-    OnChange();
+    const auto note = [this, closed = directory.closed() || directory.cluster() != nullptr] {
+      seen_closed_ = seen_closed_ || closed;
+      OnChange();
+    };
+    // A lane is in the middle of an entry here, so it should not Enter.
+    env::RunsAlone() ? note() : executor_.Post(lifetime_.Guard(note));
   };
   group.directory().observers().Add(this, changed);
   changed();
@@ -131,9 +136,9 @@ void UserCopies::Send(member::GroupMember& group) {
   sending_[group.id()] = {executor_.Now(), /*proposed=*/true};
   (api != apis_.end() ? api->second.services().methods().proposer() : direct)
       .Propose(command, executor_.Now() + 2 * election_timeout_,
-               lifetime_.Guard([this, id = group.id()](const Result<std::string>&) {
+               env::OnMain(lifetime_.Guard([this, id = group.id()](const Result<std::string>&) {
                  if (sending_.contains(id)) sending_[id].proposed = false;
-               }));
+               })));
 }
 
 // ---- Who has them

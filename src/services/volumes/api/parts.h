@@ -1,6 +1,7 @@
 // The parts that the API of one volume uses.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -34,16 +35,17 @@ struct VolumeTimes {
   env::Duration pin_lease = std::chrono::minutes(10);
 };
 
-// Of all volumes of a process, since its start.
+// Of all volumes of a process, since its start. Lanes change only the counts.
 struct VolumeStats {
-  uint64_t sessions = 0;  // open now
-  size_t held_bytes = 0;  // of requests that wait now
-  uint64_t requests = 0;  // that were answered
-  uint64_t failed = 0;    // of these, through no fault of the client
-  env::Duration time{0};  // that they took
-  uint64_t commits = 0, conflicts = 0, lock_waits = 0;
-  uint64_t blocks_read = 0, bytes_written = 0;
-  uint64_t uploads_abandoned = 0;
+  using Count = std::atomic<uint64_t>;
+  Count sessions = 0;                        // open now
+  Count held_bytes = 0;                      // of requests that wait now
+  Count requests = 0;                        // that were answered
+  Count failed = 0;                          // of these, through no fault of the client
+  std::atomic<env::Duration::rep> time = 0;  // that they took
+  Count commits = 0, conflicts = 0, lock_waits = 0;
+  Count blocks_read = 0, bytes_written = 0;
+  Count uploads_abandoned = 0;
   bool stopping = false;  // the process; a stream that closes then says nothing of its program
   std::vector<const background::Runner*> runners;  // one for each open volume
 };

@@ -82,7 +82,7 @@ SessionStream::SessionStream(VolumeApi& api, uint64_t number, const etcd::Caller
 void SessionStream::OnMessage(std::string_view message) {
   if (api_ == nullptr) return;
   if (inbox_.size() >= kMostWaiting) return Finish(Invalid("too many requests are unanswered"));
-  size_t& held = parts().stats->held_bytes;
+  VolumeStats::Count& held = parts().stats->held_bytes;
   if (held > kMostHeldBytes && message.size() > kLargeBytes)
     return Finish({StatusCode::kResourceExhausted, "too many commits wait on this member"});
   const env::Time now = parts().executor.Now();
@@ -514,7 +514,7 @@ bool SessionStream::Fail(const Job& job, const Status& why) {
 void SessionStream::Send(const Job& job, std::string reply) {
   quiet_since_ = parts().executor.Now();
   ++parts().stats->requests;
-  parts().stats->time += quiet_since_ - job.came;
+  parts().stats->time += (quiet_since_ - job.came).count();
   call_.Send(std::move(reply));
 }
 

@@ -36,8 +36,8 @@ class RunningVolumes final : public frontend::Running {
     monitor::AddRow({.service = "SQLite",
                      .requests = stats_->requests,
                      .failed = stats_->failed,
-                     .time = stats_->time,
-                     .own = {{"sessions", stats_->sessions}},
+                     .time = env::Duration(stats_->time.load()),
+                     .own = {{"sessions", stats_->sessions.load()}},
                      .shared = {{"volumes", count()}}},
                     vitals);
   }

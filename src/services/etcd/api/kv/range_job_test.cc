@@ -142,7 +142,7 @@ TEST_F(RangeJobTest, AStreamIsAnsweredOnceItsRequestIsThere) {
 }
 
 TEST(BudgetShare, IsGivenBackAtTheEnd) {
-  const auto budget = std::make_shared<IndexBudget>(IndexBudget{.limit = 100});
+  const auto budget = std::make_shared<IndexBudget>(100);
   {
     BudgetShare first(budget), second(budget);
     EXPECT_TRUE(first.Take(60));

@@ -7,6 +7,7 @@
 // All of them share a limit. A stream for whose request there is no room ends.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -40,7 +41,7 @@ class WaitingWatches {
 
   // `bytes` counts the waiting requests of all stores.
   WaitingWatches(env::Executor& executor, const Methods& methods, const frontend::CatchUp& catch_up,
-                 const Limits& limits, size_t& bytes, Find find)
+                 const Limits& limits, std::atomic<size_t>& bytes, Find find)
       : executor_(executor),
         methods_(methods),
         catch_up_(catch_up),
@@ -75,7 +76,7 @@ class WaitingWatches {
   const Methods& methods_;
   const frontend::CatchUp& catch_up_;
   const Limits& limits_;
-  size_t& bytes_;
+  std::atomic<size_t>& bytes_;
   const Find find_;
   std::map<uint64_t, std::vector<std::string>> held_;  // until the member has caught up
   std::map<uint64_t, Refused> refused_;

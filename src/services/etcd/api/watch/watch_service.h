@@ -4,6 +4,7 @@
 // client does not read, its stream pauses, and continues from the store once the buffer is sent.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -76,8 +77,8 @@ class WatchService {
   std::shared_ptr<Streams> streams_;
   LeaderLoss leader_loss_;
   WaitingWatches waiting_;
-  size_t& watch_bytes_;  // memory of all watches
-  uint64_t judged_ = 0;  // the last stream that JudgeStreams has dealt with; 0: all
+  std::atomic<size_t>& watch_bytes_;  // memory of all watches
+  uint64_t judged_ = 0;               // the last stream that JudgeStreams has dealt with; 0: all
   env::TurnTask judge_;
 };
 

@@ -200,7 +200,7 @@ TEST_F(RangeAnswerTest, AnIndexHoldsNoMoreThanItMay) {
       request.limit = limit;
       size_t most_used = 0;
       auto answer = Open(request);
-      EXPECT_EQ(Whole(*answer, [&] { most_used = std::max(most_used, budget_->used); }),
+      EXPECT_EQ(Whole(*answer, [&] { most_used = std::max(most_used, budget_->used.load()); }),
                 Oracle(request));
       EXPECT_GT(most_used, 0u);
       EXPECT_LE(most_used, limits_.index_bytes);

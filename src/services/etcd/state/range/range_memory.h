@@ -1,16 +1,19 @@
 // The limits on the memory that answers to ranges use.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <utility>
 
 namespace cairn::etcd {
 
-// The memory that all requests share for indexes and for answers that are held whole.
+// The memory that the requests of all lanes share for indexes and for answers that are held whole.
 struct IndexBudget {
-  size_t limit = 512 << 20;
-  size_t used = 0;
+  explicit IndexBudget(size_t bytes = 512 << 20) : limit(bytes) {}
+
+  size_t limit;
+  std::atomic<size_t> used = 0;
 };
 
 // The part of the budget that one index or one answer uses.
@@ -19,11 +22,14 @@ class BudgetShare {
   explicit BudgetShare(std::shared_ptr<IndexBudget> budget) : budget_(std::move(budget)) {}
   BudgetShare(const BudgetShare&) = delete;
   BudgetShare& operator=(const BudgetShare&) = delete;
-  ~BudgetShare() { budget_->used -= bytes_; }
+  ~BudgetShare() { Take(0); }
   // Sets the total for this request. False: the other requests use too much, and nothing changes.
   bool Take(size_t bytes) {
-    if (bytes > bytes_ && budget_->used - bytes_ + bytes > budget_->limit) return false;
-    budget_->used = budget_->used - bytes_ + bytes;
+    if (bytes == bytes_) return true;
+    size_t used = budget_->used;
+    do {
+      if (bytes > bytes_ && used - bytes_ + bytes > budget_->limit) return false;
+    } while (!budget_->used.compare_exchange_weak(used, used - bytes_ + bytes));
     bytes_ = bytes;
     return true;
   }

@@ -160,7 +160,8 @@ TEST_F(TxnAnswerTest, StaysAtItsRevision) {
 // Applies a request that deletes keys and shows them, and opens the unfinished answer.
 template <class Request>
 std::unique_ptr<TxnAnswer> OpenAfterEntry(ApplyHarness& h, command::Kind kind,
-                                          const Request& request, const IndexBudget& budget = {}) {
+                                          const Request& request,
+                                          size_t budget = IndexBudget().limit) {
   std::string command;
   command::Encode(kind, request.SerializeAsString(), &command);
   apply::Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
@@ -280,7 +281,7 @@ TEST(LateDeletion, NeedsMemoryOnlyForChangesThatItShows) {
   put(nested, "b15");
   erase(nested, "b", "c")->set_prev_kv(true);
   put(&txn, "z");
-  const auto answer = OpenAfterEntry(h, command::Kind::kTxn, txn, {.limit = 400});
+  const auto answer = OpenAfterEntry(h, command::Kind::kTxn, txn, /*budget=*/400);
   Pieces pieces;
   TimeSlice slice(*h.harness().host().process(), env::seconds(1));
   const Result<bool> whole = answer->Run(slice, &pieces);
