@@ -111,7 +111,6 @@ SYSTEM_ALLOWED = {
     "src/services/jobs/wiring/cluster_command.cc": ({"csignal"}, "the process itself: names of signals"),
     "src/services/volumes/wiring/local_database.cc":
         ({"csignal", "cstdio", "fcntl.h", "sys/stat.h", "unistd.h"}, "the user's own database, its owner and its mode"),
-    "src/store/mvcc/record_journal.h": ({"mutex"}, "group loops take blocks from one pool"),
     "src/store/mvcc/tables/commons.h": ({"mutex"}, "the loop and several workers use the tables"),
     "src/store/mvcc/tables/folder.h": ({"mutex"}, "see commons.h"),
     "src/store/mvcc/tables/merges.h": ({"mutex"}, "see commons.h"),

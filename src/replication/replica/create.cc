@@ -128,7 +128,7 @@ ReplicaImpl::ReplicaImpl(env::Env env, const Options& options, wal::Wal& wal,
       node_(config, restored),
       turns_(
           executor_, options.self, options.group, [this] { RunTurn(); }, [this] { OnEnd(); }),
-      neighbour_(options.neighbours, options.group, executor_.Now()),
+      neighbour_(options.neighbours, options.group, executor_.lane(), executor_.Now()),
       fair_turns_(options.group, neighbour_, turns_),
       write_throttle_(executor_, turns_),
       read_throttle_(executor_, turns_),

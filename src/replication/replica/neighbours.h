@@ -1,16 +1,22 @@
 // Neighbours: the replicas of one process. They tick at the same moments, so their heartbeats leave
 // in one write to each peer. Their limits for memory count for all of them together. And they know
 // who uses how much of the loop, so that they can take fair turns (fair_turns.h).
+//
+// With lanes (src/env/lanes.h), each loop keeps these facts for its own groups. It shows the others a
+// summary of its writers, because all share the log and the connections.
 #pragma once
 
 #include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <optional>
 
 #include "src/base/tally.h"
 #include "src/base/types.h"
+#include "src/env/guarded.h"
+#include "src/env/lane_tally.h"
 #include "src/env/time.h"
 
 namespace cairn::replica {
@@ -38,37 +44,69 @@ class Neighbours {
     GroupId group;
     uint64_t rate = 0;
     env::Time until;
+
+    uint64_t RateAt(env::Time now) const { return now < until ? rate : UINT64_MAX; }
   };
-  void NoteRate(GroupId group, uint64_t rate, env::Time now);
+  struct Writers {
+    env::Time busy_until;
+    Load quietest;
+    LightUsers::User lightest;
+  };
+  struct alignas(64) Loop {
+    void NoteRate(GroupId group, uint64_t rate, env::Time now);
+
+    GroupId last_writer;
+    // Until then the last writer counts as busy, and so does the group that wrote before it.
+    env::Time last_busy_until, other_busy_until;
+    // The two groups in use that have the fewest requests a second, so one is always another's.
+    std::array<Load, 2> quietest;
+    LightUsers light_users;
+    Writers elsewhere;  // on all other loops
+    env::Time look_at;  // for those again
+    env::Guarded<Writers> shown;
+  };
+  Loop& LoopOf(env::Lane lane);
 
   const env::Time first_tick_;
+  // These two change only on the main loop, where replicas begin and end.
   size_t replicas_ = 0;
-  size_t pending_bytes_ = 0;
-  size_t cached_bytes_ = 0;
-  GroupId last_writer_;
-  // Until then the last writer counts as busy, and so does the group that wrote before it.
-  env::Time last_busy_until_, other_busy_until_;
-  // The two groups in use that have the fewest requests a second, so one is always another's.
-  std::array<Load, 2> quietest_;
-  LightUsers light_users_;
+  std::deque<Loop> loops_;  // by lane
+  env::LaneSum pending_bytes_, cached_bytes_;
 };
 
 // One replica among them.
 class Neighbour {
  public:
   // `all` outlives it. Null: there are no others.
-  Neighbour(Neighbours* all, GroupId group, env::Time now)
-      : all_(all != nullptr ? *all : own_.emplace(now)), group_(group), period_{now} {
+  Neighbour(Neighbours* all, GroupId group, env::Lane lane, env::Time now)
+      : all_(all != nullptr ? *all : own_.emplace(now)),
+        group_(group),
+        lane_(lane),
+        loop_(all_.LoopOf(lane)),
+        period_{now} {
     counted_.Set(1);
   }
 
   bool alone() const { return counted_.all() == 1; }
   env::Time first_tick() const { return all_.first_tick_; }
-  LightUsers& light_users() const { return all_.light_users_; }
+  LightUsers& light_users() const { return loop_.light_users; }
 
-  // For the Tally of its unanswered commands.
-  size_t* pending_sum() const { return &all_.pending_bytes_; }
-  bool HasRoom(const Tally& pending, size_t more, size_t limit) const {
+  bool has_lanes() const { return all_.loops_.size() > 1; }
+  // With lanes, call it before each turn.
+  void LookAtOtherLoops(env::Time now);
+  const LightUsers::User& writer_elsewhere() const { return loop_.elsewhere.lightest; }
+  // Whether `test` holds for the LightUsers of a loop that waits for this replica's turns. The main
+  // loop and a lane wait for each other. Two lanes do not.
+  template <class Test>
+  bool DelaysAny(Test test) const {
+    if (lane_ == env::kMainLoop)
+      return std::ranges::any_of(all_.loops_, test, &Neighbours::Loop::light_users);
+    return test(loop_.light_users) || test(all_.loops_.front().light_users);
+  }
+
+  // For the tally of its unanswered commands.
+  env::LaneSum::View* pending_sum() const { return &all_.pending_bytes_[lane_]; }
+  bool HasRoom(const env::LaneTally& pending, size_t more, size_t limit) const {
     return pending.all() + more <= limit && pending.own() <= ShareOf(pending, limit);
   }
   // It keeps `cached` bytes of entries in memory now. Returns how many it may keep.
@@ -79,7 +117,7 @@ class Neighbour {
   }
 
   void NoteRead() { ++period_.weight; }
-  // The group has appended entries of this weight (throttle.h).
+  // The group has appended entries of this weight (throttle.h). Tell FairTurns first.
   void NoteWrite(uint64_t weight, env::Time now);
   // Whether another group has appended entries lately.
   bool OthersWrite(env::Time now) const;
@@ -88,13 +126,15 @@ class Neighbour {
 
  private:
   // Half of what the others leave. So however many are busy, a quiet one still finds room.
-  size_t ShareOf(const Tally& used, size_t limit) const {
+  size_t ShareOf(const env::LaneTally& used, size_t limit) const {
     return alone() ? limit : (limit - std::min(limit, used.all() - used.own())) / 2;
   }
 
   std::optional<Neighbours> own_;
   Neighbours& all_;
   const GroupId group_;
+  const env::Lane lane_;
+  Neighbours::Loop& loop_;
   // What the group has done since its rate was last computed.
   struct Period {
     env::Time began;
@@ -102,7 +142,7 @@ class Neighbour {
     uint64_t weight = 0;  // of writes and reads
   } period_;
   Tally counted_{&all_.replicas_};
-  Tally cached_{&all_.cached_bytes_};
+  env::LaneTally cached_{&all_.cached_bytes_[lane_], /*limit=*/0};  // exact, as it rarely changes
 };
 
 }  // namespace cairn::replica

@@ -169,6 +169,33 @@ TEST_F(NeighboursTest, AGroupThatHoldsAnOldSegmentFlushesOnceAndCuts) {
   EXPECT_EQ(wal->stats().segments, 1u);
 }
 
+TEST_F(NeighboursTest, LimitsHoldAcrossLanesButOnlyTheMainLoopGetsShortTurns) {
+  env::Time now = loop.Now();
+  const Neighbour first(&neighbours, GroupId(1), env::kMainLoop, now);
+  Neighbour busy(&neighbours, GroupId(2), 1, now), quiet(&neighbours, GroupId(3), 2, now);
+  quiet.light_users().writing = {GroupId(3), {}, now + seconds(1)};
+  for (int i = 0; i < 10; ++i) quiet.NoteWrite(1, now = now + milliseconds(50));
+  busy.LookAtOtherLoops(now);
+  quiet.LookAtOtherLoops(now);
+  EXPECT_TRUE(busy.OthersWrite(now));
+  EXPECT_EQ(busy.RateLimit(1000, now), 1000u);
+  EXPECT_EQ(busy.writer_elsewhere().group, GroupId(3));
+  EXPECT_FALSE(quiet.OthersWrite(now) || quiet.RateLimit(1000, now));
+
+  const auto writes = [now](const LightUsers& users) { return now < users.writing.until; };
+  EXPECT_TRUE(first.DelaysAny(writes));
+  EXPECT_FALSE(busy.DelaysAny(writes));
+  first.light_users().writing = {GroupId(1), {}, now + seconds(1)};
+  EXPECT_TRUE(busy.DelaysAny(writes));
+
+  constexpr size_t kLimit = 1'000'000;
+  std::deque<env::LaneTally> many;
+  for (int i = 0; i < 1000; ++i) many.emplace_back(busy.pending_sum(), kLimit).Set(900);
+  const env::LaneTally pending(quiet.pending_sum(), kLimit);
+  EXPECT_TRUE(quiet.HasRoom(pending, 100'000, kLimit));
+  EXPECT_FALSE(quiet.HasRoom(pending, 101'000, kLimit));
+}
+
 class ThrottleTest : public NeighboursTest {
  protected:
   explicit ThrottleTest(uint64_t rate = 1000) {

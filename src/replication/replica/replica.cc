@@ -30,6 +30,7 @@ constexpr size_t kUncommittedBesideOthers = 1 << 20;
 }  // namespace
 
 void ReplicaImpl::RunTurn() {
+  if (neighbour_.has_lanes()) neighbour_.LookAtOtherLoops(executor_.Now());
   if (!turns_.running() || telling_install_ || !fair_turns_.MaybeBegin()) return;
   Work();
   fair_turns_.End();
@@ -149,8 +150,8 @@ void ReplicaImpl::Write(raft::Persist persist) {
     }
   }
   if (weight > 0) {
-    neighbour_.NoteWrite(weight, executor_.Now());
     fair_turns_.NoteWrite(weight);
+    neighbour_.NoteWrite(weight, executor_.Now());
   }
   wal::Write write{options_.group,
                    persist.hard_state,

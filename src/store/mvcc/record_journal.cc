@@ -38,16 +38,16 @@ char* PutBytes(std::string_view v, char* to) {
 }  // namespace
 
 BlockPool::Block BlockPool::Take() {
-  const std::lock_guard lock(mutex_);
-  if (free_.empty()) return Block(new char[kBlockBytes]);
-  Block block = std::move(free_.back());
-  free_.pop_back();
+  const auto kept = free_.Lock();
+  if (kept->empty()) return Block(new char[kBlockBytes]);
+  Block block = std::move(kept->back());
+  kept->pop_back();
   return block;
 }
 
 void BlockPool::Give(Block block) {
-  const std::lock_guard lock(mutex_);
-  if (free_.size() < keep_blocks_) free_.push_back(std::move(block));
+  const auto kept = free_.Lock();
+  if (kept->size() < keep_blocks_) kept->push_back(std::move(block));
 }
 
 RecordJournal::~RecordJournal() {

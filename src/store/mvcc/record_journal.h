@@ -11,11 +11,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string_view>
 #include <vector>
 
 #include "src/base/prefetch.h"
+#include "src/env/guarded.h"
 
 namespace cairn::mvcc {
 
@@ -32,8 +32,7 @@ class BlockPool {
 
  private:
   size_t keep_blocks_;
-  std::mutex mutex_;
-  std::vector<Block> free_;
+  env::Guarded<std::vector<Block>> free_;
 };
 
 class RecordJournal {

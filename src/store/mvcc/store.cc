@@ -9,6 +9,7 @@
 #include "src/base/check.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/env/lanes.h"
 #include "src/store/mvcc/applied_point.h"
 #include "src/store/mvcc/changes.h"
 #include "src/store/mvcc/files/flusher.h"
@@ -56,7 +57,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
         files_(std::move(files)),
         memory_(*files_, options,
                 budget != nullptr ? *budget : own_budget_.emplace(executor, options),
-                executor.random().Next()),
+                executor.lane(), executor.random().Next()),
         flushed_values_(executor, memory_.view(), options.cached_first_windows),
         counts_(executor, memory_.view(), applied_, options.count_piece_keys),
         reader_(&memory_.view()),
@@ -170,6 +171,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
     return hold == nullptr ? compacted : std::min(compacted, hold->revision());
   }
   // MemoryBudget::User
+  env::Executor& executor() const override { return executor_; }
   size_t Holds(MemoryBudget::Use use) const override;
   bool GiveWay(MemoryBudget::Use use) override;
   // Flusher::Owner
@@ -302,7 +304,7 @@ StoreStats StoreImpl::stats() const {
 size_t StoreImpl::Holds(MemoryBudget::Use use) const {
   if (use == MemoryBudget::Use::kKeys) return memory_.keys().bytes();
   if (use == MemoryBudget::Use::kValues) return memory_.view().values->bytes();
-  return sealer_.sealable_bytes();
+  return env::RunsAlone() ? sealer_.sealable_bytes() : sealer_.open_bytes();
 }
 
 bool StoreImpl::GiveWay(MemoryBudget::Use use) {

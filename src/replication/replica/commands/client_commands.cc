@@ -35,7 +35,7 @@ ClientCommands::ClientCommands(const Options& options, size_t max_entry_bytes, u
       throttle_(throttle),
       neighbour_(neighbour),
       turns_(turns),
-      pending_(/*first_sequence=*/1, neighbour.pending_sum()),
+      pending_(/*first_sequence=*/1, neighbour.pending_sum(), options.max_pending_bytes),
       forwarder_(options, incarnation, node, sender, pending_) {}
 
 Status ClientCommands::MayTake(std::string_view command) const {

@@ -14,8 +14,8 @@
 #include "src/base/bytes.h"
 #include "src/base/ring.h"
 #include "src/base/status.h"
-#include "src/base/tally.h"
 #include "src/base/types.h"
+#include "src/env/lane_tally.h"
 #include "src/env/time.h"
 #include "src/raft/types.h"
 
@@ -40,8 +40,9 @@ class PendingCommands {
     raft::EntryType type = raft::EntryType::kNormal;  // or kConfChange
   };
 
-  explicit PendingCommands(uint64_t first_sequence, size_t* bytes_sum = nullptr)
-      : first_(first_sequence), bytes_(bytes_sum) {}
+  explicit PendingCommands(uint64_t first_sequence, env::LaneSum::View* bytes_sum = nullptr,
+                           size_t limit = 0)
+      : first_(first_sequence), bytes_(bytes_sum, limit) {}
 
   // The number that the next Add will give.
   uint64_t next_sequence() const { return first_ + commands_.size(); }
@@ -75,7 +76,7 @@ class PendingCommands {
   uint64_t settled_below() const { return first_; }
   size_t count() const { return count_; }
   size_t bytes() const { return bytes_.own(); }
-  const Tally& tally() const { return bytes_; }
+  const env::LaneTally& tally() const { return bytes_; }
 
   // The numbers of the unsettled commands that `wanted` selects, in order.
   std::vector<uint64_t> Select(absl::FunctionRef<bool(const Command&)> wanted) const;
@@ -88,7 +89,7 @@ class PendingCommands {
   Ring<Command> commands_;  // commands_[i] has the number first_ + i
   uint64_t first_;
   size_t count_ = 0;
-  Tally bytes_;
+  env::LaneTally bytes_;
   // Numbers by the slot in which their deadline falls. Settled ones stay until their slot comes up.
   std::map<int64_t, std::vector<uint64_t>> deadlines_;
 };

@@ -51,9 +51,6 @@ class Machine final : public etcd::Machine {
                             std::string_view body) override;
   void Expect(command::Kind kind, std::string_view body) override;
   void Committed() override;
-  Reach ReachOf(command::Kind kind, std::string_view) const override {
-    return kind == kRequestCommand || kind == kInPlaceCommand ? Reach::kOneEntry : Reach::kProcess;
-  }
 
   void SetObserver(Observer observer) { observer_ = std::move(observer); }
 

@@ -23,8 +23,8 @@ Sealer::Sealer(env::Executor& executor, const StoreOptions& options, const Appli
       memory_(memory),
       system_(system),
       flusher_(flusher),
-      open_bytes_(&memory.budget().sums().open_windows),
-      sealed_bytes_(&memory.budget().sums().sealed_windows) {}
+      open_bytes_(&memory.budget().sums().open_windows[lane_], window_bytes_),
+      sealed_bytes_(&memory.budget().sums().sealed_windows[lane_], window_bytes_) {}
 
 void Sealer::Start() {
   sealed_ = applied_.get();
@@ -100,7 +100,7 @@ bool Sealer::nearly_overloaded() const {
 
 // A store without a sealed window has not caused the shortage, and goes on.
 bool Sealer::WaitsForBudget() const {
-  return sealed_bytes_.own() > 0 && memory_.budget().WindowsAreFull();
+  return sealed_bytes_.own() > 0 && memory_.budget().WindowsAreFull(lane_);
 }
 
 bool Sealer::MemoryIsFull(size_t more) const {

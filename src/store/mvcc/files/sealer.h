@@ -9,8 +9,8 @@
 
 #include <cstddef>
 
-#include "src/base/tally.h"
 #include "src/env/executor.h"
+#include "src/env/lane_tally.h"
 #include "src/store/mvcc/applied_point.h"
 #include "src/store/mvcc/files/flusher.h"
 #include "src/store/mvcc/memory/memory.h"
@@ -35,8 +35,10 @@ class Sealer {
   void OnCommit() {
     if (wanted_ || memory_.window_bytes() >= limit_) return SealNow();
     open_bytes_.Set(memory_.window_bytes());
-    memory_.budget().OnGrown();
+    memory_.budget().OnGrown(lane_);
   }
+  // Any thread may ask.
+  size_t open_bytes() const { return open_bytes_.own(); }
   // What Seal would take out of the open window now.
   size_t sealable_bytes() const { return applied_.open() ? 0 : open_bytes_.own(); }
   // Seals the window now, or at the commit if an entry is open.
@@ -72,10 +74,11 @@ class Sealer {
   Memory& memory_;
   SystemRecords& system_;
   Flusher& flusher_;
-  Tally open_bytes_, sealed_bytes_;  // as the budget knows them
-  size_t limit_ = 0;                 // the window is full at this size
-  bool wanted_ = false;              // at the next commit
-  DurablePoint sealed_;              // as of the last seal
+  const env::Lane lane_ = executor_.lane();
+  env::LaneTally open_bytes_, sealed_bytes_;  // as the budget knows them
+  size_t limit_ = 0;                          // the window is full at this size
+  bool wanted_ = false;                       // at the next commit
+  DurablePoint sealed_;                       // as of the last seal
   env::TimerId compaction_timer_;
   env::Duration sealing_{0};  // the loop's time for seals since the last flush
   env::Time counted_to_;      // an overload may have begun after this

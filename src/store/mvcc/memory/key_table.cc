@@ -65,12 +65,12 @@ void FreeState(KeyState* state) {
 
 }  // namespace
 
-KeyTable::KeyTable(size_t limit_bytes, uint64_t seed, size_t* sum)
+KeyTable::KeyTable(size_t limit_bytes, uint64_t seed, env::LaneSum::View* sum)
     : limit_bytes_(limit_bytes),
       seed_(seed),
       segment_bits_(std::min(SegmentBits(limit_bytes), kFirstSegmentBits)),
       segments_(size_t{1} << segment_bits_),
-      bytes_(sum) {}
+      bytes_(sum, limit_bytes) {}
 
 KeyTable::~KeyTable() {
   for (const Segment& segment : segments_) {

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "src/base/prefetch.h"
-#include "src/base/tally.h"
+#include "src/env/lane_tally.h"
 #include "src/store/mvcc/memory/window.h"
 
 namespace cairn::mvcc {
@@ -31,7 +31,7 @@ class KeyTable {
 
   // `limit_bytes`: the most that the table takes. Only keys that have versions in memory may exceed
   // it. Tables with the same `sum` share the limit.
-  KeyTable(size_t limit_bytes, uint64_t seed, size_t* sum = nullptr);
+  KeyTable(size_t limit_bytes, uint64_t seed, env::LaneSum::View* sum = nullptr);
   KeyTable(const KeyTable&) = delete;
   KeyTable& operator=(const KeyTable&) = delete;
   ~KeyTable();  // leaves copies of values alone, as the cache may be gone
@@ -105,7 +105,7 @@ class KeyTable {
   size_t size_ = 0;
   int64_t live_ = 0;
   int64_t kept_above_ = INT64_MAX;
-  Tally bytes_;
+  env::LaneTally bytes_;
   size_t hand_ = 0;  // how many slots eviction has looked at: see MoveHand
 };
 

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "src/env/sim/loops.h"
 #include "src/store/mvcc/store_harness.h"
 
 namespace cairn::mvcc::memory_budget_test {
@@ -10,12 +11,21 @@ namespace {
 constexpr StoreOptions kSizes{
     .window_bytes = 256 << 10, .key_table_bytes = 256 << 10, .value_cache_bytes = 1 << 20};
 
-class MemoryBudgetTest : public ::testing::Test {
+// The stores take turns on so many loops.
+class MemoryBudgetTest : public ::testing::TestWithParam<int> {
  protected:
+  MemoryBudgetTest() {
+    for (int lane = 1; lane < GetParam(); ++lane) {
+      lanes_.push_back(env::sim::SimLoops(process_).NewLane(static_cast<env::Lane>(lane)));
+      lanes_.back()->Start();
+    }
+  }
+  size_t WithError(size_t limit) const { return limit + lanes_.size() * limit / 1024; }
   std::unique_ptr<Store> Open(FilesCounts* counts) {
     auto files = tables::Open(process_.env().files, "/data/" + std::to_string(++folders_));
-    return Store::Open(process_, std::make_unique<CountingFiles>(std::move(files).value(), counts),
-                       kSizes, &budget_)
+    return Store::Open(*process_.loops()[folders_ % GetParam()],
+                       std::make_unique<CountingFiles>(std::move(files).value(), counts), kSizes,
+                       &budget_)
         .value();
   }
   static std::string Value(int key) { return std::string(500, 'v') + std::to_string(key); }
@@ -40,16 +50,18 @@ class MemoryBudgetTest : public ::testing::Test {
   env::sim::World world_{1};
   env::sim::Host& host_ = world_.AddHost("m");
   env::sim::Process& process_ = host_.Start([](env::sim::Process& p) { p.OnDeath([] {}); });
+  std::vector<std::unique_ptr<env::SideLoop>> lanes_;
   MemoryBudget budget_{process_, kSizes};
   FilesCounts ignored_;
   int folders_ = 0;
 };
+INSTANTIATE_TEST_SUITE_P(Loops, MemoryBudgetTest, ::testing::Values(1, 3));
 
-TEST_F(MemoryBudgetTest, TheLargestStoreMakesRoomForASmallOne) {
+TEST_P(MemoryBudgetTest, TheLargestStoreMakesRoomForASmallOne) {
   auto large = Open(&ignored_);
   Fill(*large, 4000);
   Read(*large, 4000);
-  ASSERT_EQ(budget_.sums().values, kSizes.value_cache_bytes) << "alone, it has everything";
+  ASSERT_EQ(budget_.sums().values.Settle(), kSizes.value_cache_bytes) << "alone, it has everything";
   FilesCounts counts;
   auto small = Open(&counts);
   Fill(*small, 500);
@@ -59,14 +71,16 @@ TEST_F(MemoryBudgetTest, TheLargestStoreMakesRoomForASmallOne) {
   Read(*small, 500);
   EXPECT_EQ(counts.gets, FilesCounts().gets);
   EXPECT_EQ(counts.cursors, 0);
-  EXPECT_LE(budget_.sums().keys, kSizes.key_table_bytes);
-  EXPECT_LE(budget_.sums().values, kSizes.value_cache_bytes);
+  EXPECT_LE(budget_.sums().keys.Settle(), WithError(kSizes.key_table_bytes));
+  EXPECT_LE(budget_.sums().values.Settle(), kSizes.value_cache_bytes);
   large.reset();
   small.reset();
-  EXPECT_EQ(budget_.sums().keys + budget_.sums().values + budget_.sums().sealed_windows, 0u);
+  EXPECT_EQ(budget_.sums().keys.Settle() + budget_.sums().values.Settle() +
+                budget_.sums().sealed_windows.Settle(),
+            0u);
 }
 
-TEST_F(MemoryBudgetTest, ManyWindowsTogetherAreNoLargerThanTwo) {
+TEST_P(MemoryBudgetTest, ManyWindowsTogetherAreNoLargerThanTwo) {
   const auto quiet = Open(&ignored_);
   Put(*quiet, 0);
   std::vector<std::unique_ptr<Store>> busy(20);
@@ -76,13 +90,13 @@ TEST_F(MemoryBudgetTest, ManyWindowsTogetherAreNoLargerThanTwo) {
     world_.RunFor(env::milliseconds(100));
     uint64_t open = 0;
     for (auto& store : busy) open += store->stats().window_bytes;
-    ASSERT_LE(open, 2 * kSizes.window_bytes);
+    ASSERT_LE(open, WithError(2 * kSizes.window_bytes));
   }
   EXPECT_EQ(quiet->stats().flushes, 0u);
   for (auto& store : busy) Read(*store, 100);
 }
 
-TEST_F(MemoryBudgetTest, OnlyStoresThatWaitForTheDiskAreOverloaded) {
+TEST_P(MemoryBudgetTest, OnlyStoresThatWaitForTheDiskAreOverloaded) {
   const auto quiet = Open(&ignored_);
   std::vector<std::unique_ptr<Store>> busy(4);
   for (auto& store : busy) {
@@ -95,7 +109,7 @@ TEST_F(MemoryBudgetTest, OnlyStoresThatWaitForTheDiskAreOverloaded) {
   EXPECT_FALSE(busy.front()->overloaded());
 }
 
-TEST_F(MemoryBudgetTest, AFlushWaitsForRoomWhileReadsGoOnAndCheckpointsFail) {
+TEST_P(MemoryBudgetTest, AFlushWaitsForRoomWhileReadsGoOnAndCheckpointsFail) {
   const auto store = Open(&ignored_);
   Status flushed, copied;
   store->observers().flush.Add(this, [&flushed](const Status& s) { flushed = s; });
@@ -115,7 +129,7 @@ TEST_F(MemoryBudgetTest, AFlushWaitsForRoomWhileReadsGoOnAndCheckpointsFail) {
 }
 
 // As in a restore, which must end with the error.
-TEST_F(MemoryBudgetTest, AStoreOnItsOwnDoesNotWaitForRoom) {
+TEST_P(MemoryBudgetTest, AStoreOnItsOwnDoesNotWaitForRoom) {
   StoreHarness h(1);
   h.Put("k", std::string(5000, 'v'));
   h.host().disk().faults().capacity_bytes = h.host().disk().used_bytes() + 1000;

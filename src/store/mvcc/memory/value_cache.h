@@ -21,7 +21,7 @@
 #include <memory>
 #include <string_view>
 
-#include "src/base/tally.h"
+#include "src/env/lane_tally.h"
 
 namespace cairn::mvcc {
 
@@ -42,8 +42,8 @@ class ValueCache {
 
   // `bytes`: the most memory to use, taken as it is needed. With less than two blocks, nothing is
   // held. Caches with the same `sum` share the limit.
-  explicit ValueCache(size_t bytes, size_t* sum = nullptr)
-      : most_blocks_(bytes / kBlockBytes), bytes_(sum) {}
+  explicit ValueCache(size_t bytes, env::LaneSum::View* sum = nullptr)
+      : most_blocks_(bytes / kBlockBytes), bytes_(sum, bytes) {}
   ValueCache(const ValueCache&) = delete;
   ValueCache& operator=(const ValueCache&) = delete;
 
@@ -71,7 +71,7 @@ class ValueCache {
 
   const size_t most_blocks_;
   std::list<Block> blocks_;  // the head is the last one
-  Tally bytes_;
+  env::LaneTally bytes_;
 };
 
 }  // namespace cairn::mvcc

@@ -35,7 +35,7 @@ class BlockCache {
   size_t SlotOf(uint64_t file, uint64_t offset) const;
 
   std::vector<Slot> slots_;
-  std::array<std::mutex, 16> mutexes_;
+  std::array<std::mutex, 256> mutexes_;  // so many that lanes rarely meet
 };
 
 // The indexes and filters in memory. The oldest goes first, unless it was used since its last turn.
