@@ -31,7 +31,20 @@ void Link::Write(Record record, uint64_t call, std::string_view head, std::strin
   Append(prefix.view());
   if (!head.empty()) Append(head);
   if (!rest.empty()) Append(rest);
+  UpdateSums();
   flush_.Request();
+}
+
+void Link::UpdateSums() {
+  if (!shared_) return;
+  shared_->unconfirmed.Set(sent_ - confirmed_);
+  shared_->backlog.Set(backlog());
+}
+
+// Less than a frame may stay unconfirmed until the next tick, so each link may send that much.
+bool Link::HasRoom() const {
+  const uint64_t own = sent_ - confirmed_;
+  return own < kFrameBytes || own + (shared_ ? shared_->unconfirmed.others() : 0) < kWindowBytes;
 }
 
 void Link::Append(std::string_view bytes) {
@@ -46,7 +59,7 @@ void Link::Append(std::string_view bytes) {
 }
 
 void Link::Flush() {
-  while (!out_.empty() && sent_ - confirmed_ < kWindowBytes) {
+  while (!out_.empty() && HasRoom()) {
     if (!Send(out_.front())) {
       if (!HasCallsToLose()) Break();  // those that wait can go to another member
       return;
@@ -71,6 +84,7 @@ bool Link::Send(std::string_view bytes) {
   if (refused_) return false;
   sent_ += bytes.size();
   told_ = received_;
+  UpdateSums();
   return true;
 }
 
@@ -86,6 +100,7 @@ void Link::OnFrame(std::string_view frame) {
   if (position < received_) return;  // it has come before
   silent_ticks_ = 0;
   confirmed_ = std::max(confirmed_, confirmed);
+  UpdateSums();
   received_ += reader.rest().size();
   if (!out_.empty() || received_ - told_ >= kFrameBytes) flush_.Request();
   if (in_.empty()) {
@@ -120,6 +135,7 @@ void Link::Tick() {
 void Link::Break() {
   if (std::exchange(broken_, true)) return;
   out_.clear();
+  shared_.reset();
   send_(EndOfLink(id_));
   OnBroken();
 }

@@ -5,9 +5,11 @@
 // Few bytes are on their way at a time, so that Raft's messages do not wait behind them.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -51,6 +53,28 @@ class Head {
   size_t size_ = 0;
 };
 
+// One thread's part of a sum of bytes. The sum changes in large steps, so small parts never write to it.
+class PartOfSum {
+ public:
+  using Sum = std::atomic<uint64_t>;
+
+  explicit PartOfSum(Sum* sum) : sum_(sum) {}
+  PartOfSum(const PartOfSum&) = delete;
+  PartOfSum& operator=(const PartOfSum&) = delete;
+  ~PartOfSum() { Set(0); }
+
+  void Set(uint64_t bytes) {
+    constexpr uint64_t kStep = 64 << 10;
+    bytes -= bytes % kStep;
+    if (bytes != counted_) *sum_ += bytes - std::exchange(counted_, bytes);
+  }
+  uint64_t others() const { return *sum_ - counted_; }
+
+ private:
+  Sum* const sum_;
+  uint64_t counted_ = 0;
+};
+
 // The base of the two ends.
 class Link {
  public:
@@ -62,6 +86,12 @@ class Link {
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;
   virtual ~Link() = default;
+
+  // Links that go the same way share their limits, also among threads. `sums` must outlive them.
+  struct Sums {
+    PartOfSum::Sum unconfirmed{0}, backlog{0};
+  };
+  void Share(Sums& sums) { shared_.emplace(sums); }
 
   // `frame`: what follows the link's id.
   void OnFrame(std::string_view frame);
@@ -85,6 +115,7 @@ class Link {
   uint64_t written() const { return written_; }
   uint64_t sent() const { return sent_; }
   uint64_t backlog() const { return written_ - sent_; }
+  uint64_t shared_backlog() const { return backlog() + (shared_ ? shared_->backlog.others() : 0); }
 
  protected:
   // Neither runs within Write.
@@ -99,6 +130,13 @@ class Link {
   static constexpr int kMostSilentTicks = 20;
   static constexpr int kStalledTicks = 3;
 
+  struct Shared {
+    explicit Shared(Sums& sums) : unconfirmed(&sums.unconfirmed), backlog(&sums.backlog) {}
+    PartOfSum unconfirmed, backlog;
+  };
+
+  void UpdateSums();
+  bool HasRoom() const;
   void Append(std::string_view bytes);
   // Returns the bytes after the last whole record.
   std::string_view ReadRecords(std::string_view bytes);
@@ -115,6 +153,7 @@ class Link {
   uint64_t seen_ = 0;                 // written_ at the last TakeIdle
   int silent_ticks_ = 0, refused_ticks_ = 0;
   bool broken_ = false, refused_ = false;
+  std::optional<Shared> shared_;
   env::TurnTask flush_;
 };
 

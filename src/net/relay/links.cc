@@ -10,13 +10,13 @@ Link::SendFrame Links::SenderTo(NodeId member, uint8_t kind) {
   };
 }
 
-Link& Links::To(NodeId member) {
-  Outgoing& outgoing = outgoing_[member];
+Link& Links::To(NodeId member, Label label) {
+  Outgoing& outgoing = outgoing_[{member, label}];
   if (outgoing.link != nullptr) {
     if (!outgoing.link->broken()) return *outgoing.link;
     replaced_.push_back(std::move(outgoing.link));
   }
-  outgoing.id = executor_.random().Next();
+  outgoing.id = uint64_t{label} << 40 | executor_.random().Next() >> (label != 0 ? 24 : 1);
   outgoing.link = maker_.MakeOutgoing(member, outgoing.id, SenderTo(member, kind_));
   TickLater();
   return *outgoing.link;
@@ -27,7 +27,7 @@ void Links::OnFrame(NodeId from, uint8_t kind, std::string_view payload) {
   const uint64_t id = reader.U64();
   if (!reader.ok()) return;
   if (kind != kind_) {
-    const auto found = outgoing_.find(from);
+    const auto found = outgoing_.find({from, LabelOf(id)});
     if (found != outgoing_.end() && found->second.id == id)
       found->second.link->OnFrame(reader.rest());
     return;
@@ -53,7 +53,7 @@ void Links::TickLater() {
 void Links::Tick() {
   timer_ = {};
   replaced_.clear();
-  for (auto& [member, outgoing] : outgoing_) {
+  for (auto& [key, outgoing] : outgoing_) {
     Link& link = *outgoing.link;  // its break may replace it
     if (link.TakeIdle()) link.Break();
     link.Tick();

@@ -34,8 +34,13 @@ class Links {
   Links& operator=(const Links&) = delete;
   ~Links() { executor_.Cancel(timer_); }
 
-  // The outgoing end, which is not broken. A broken one is never destroyed inside this call.
-  Link& To(NodeId member);
+  // The top 24 bits of a link's id, if the highest is set. The others are random.
+  using Label = uint32_t;
+  static Label LabelOf(uint64_t id) { return id >> 63 != 0 ? static_cast<Label>(id >> 40) : 0; }
+
+  // The outgoing end, which is not broken. A broken one is never destroyed inside this call. Each
+  // label has its own.
+  Link& To(NodeId member, Label label = 0);
   void OnFrame(NodeId from, uint8_t kind, std::string_view payload);
   // Whether other members wait for answers from this one.
   bool busy() const;
@@ -54,7 +59,7 @@ class Links {
   transport::Sender& sender_;
   const uint8_t kind_;
   Maker& maker_;
-  std::map<NodeId, Outgoing> outgoing_;
+  std::map<std::pair<NodeId, Label>, Outgoing> outgoing_;
   std::vector<std::unique_ptr<Link>> replaced_;
   std::map<std::pair<NodeId, uint64_t>, std::unique_ptr<Link>> incoming_;
   env::TimerId timer_;

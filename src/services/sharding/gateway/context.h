@@ -1,4 +1,4 @@
-// Context: all that the work of one store's gateway shares. It owns the open calls.
+// Context: all that the work of one store's gateway shares on one loop. It owns the open calls.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ struct Context {
   // Clients compare the terms of a store's answers, and each group has its own. So this is constant.
   const etcd::HeaderBase header;
   http::Routes& clients;  // the gateway's own methods
-  http::Routes& root;     // the same methods at a copy of the root
+  http::Routes& root;     // the same methods at a copy of the root; only for the main loop
   Identities& identities;
   const std::shared_ptr<frontend::SliceQueue> slices;
   std::vector<std::shared_ptr<Job>> jobs = {};

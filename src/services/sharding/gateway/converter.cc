@@ -7,6 +7,7 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/cluster/background/proposal.h"
+#include "src/env/lanes.h"
 #include "src/services/etcd/state/request_records.h"
 #include "src/services/sharding/gateway/protocol.h"
 #include "src/services/sharding/state/conversion.h"
@@ -31,11 +32,11 @@ struct AdoptionPlace {
 class FormerStore final : private leader::DutyLog {
  public:
   // `api` is null if the group was opened as a shard.
-  FormerStore(ShardCopy& shard, Calls& calls, etcd::StoreApi* api)
-      : shard_(shard), group_(shard.group()), calls_(calls), api_(api) {
+  FormerStore(ShardCopy& shard, etcd::StoreApi* api)
+      : shard_(shard), group_(shard.group()), calls_(shard.calls()), api_(api) {
     group_.TimeLeases(false);  // keep-alives wait for the root from now on
     group_.SetDutyLog(this);
-    calls.Handle(group_.id(), kAdoptCall, std::bind_front(&FormerStore::OnAdopt, this));
+    calls_.Handle(group_.id(), kAdoptCall, std::bind_front(&FormerStore::OnAdopt, this));
     drain_.Start();
   }
   FormerStore(const FormerStore&) = delete;
@@ -103,16 +104,16 @@ class FormerStore final : private leader::DutyLog {
 
 class NewRoot {
  public:
-  NewRoot(RootCopy& root, member::HostView& host, Calls& calls, etcd::EtcdFrontEnd& front_end)
+  NewRoot(RootCopy& root, member::HostView& host, etcd::EtcdFrontEnd& front_end)
       : root_(root),
         group_(root.group()),
         executor_(group_.env().executor),
         host_(host),
-        calls_(calls),
+        calls_(root.calls()),
         front_end_(front_end),
         plain_(group_.record().began_in()),
         timeout_(group_.options().replica.election_timeout) {
-    calls.Handle(group_.id(), kDrainedCall, [this](const Request& request, Reply reply) {
+    calls_.Handle(group_.id(), kDrainedCall, [this](const Request& request, Reply reply) {
       drained_.insert(request.from);
       reply.Send({});
     });
@@ -141,6 +142,7 @@ class NewRoot {
       }
     }
     co_await env::NextTurn(executor_);
+    env::EnterMain();  // the plain store may be on another lane
     if (etcd::StoreApi* const former = front_end_.Find(plain_))
       api.login().ImportTokens(former->login().ExportTokens());
     group_.TimeLeases(true);
@@ -148,6 +150,7 @@ class NewRoot {
   }
 
   bool AllHaveDrained() const {
+    env::EnterMain();  // for the transport
     const placement::StoreRecord* const plain = host_.stores().Find(plain_);
     const auto is_awaited = [&](NodeId member) {
       return plain != nullptr && plain->IsHolder(member) && !drained_.contains(member);
@@ -205,17 +208,15 @@ void BarWhenFrozen(member::GroupMember& group, etcd::EtcdFrontEnd& front_end) {
   follow();
 }
 
-void YieldToRoot(ShardCopy& shard, member::HostView& host, Calls& calls,
-                 etcd::EtcdFrontEnd& front_end) {
+void YieldToRoot(ShardCopy& shard, member::HostView& host, etcd::EtcdFrontEnd& front_end) {
   const placement::StoreRecord* const root = host.stores().Find(shard.store().root());
   if (root == nullptr || root->began_in() != shard.group().id()) return;
-  shard.Keep(std::make_shared<FormerStore>(shard, calls, front_end.Find(shard.group().id())));
+  shard.Keep(std::make_shared<FormerStore>(shard, front_end.Find(shard.group().id())));
 }
 
-void AdoptPlainStore(RootCopy& root, member::HostView& host, Calls& calls,
-                     etcd::EtcdFrontEnd& front_end) {
+void AdoptPlainStore(RootCopy& root, member::HostView& host, etcd::EtcdFrontEnd& front_end) {
   if (root.group().record().began_in() != root.group().id())
-    root.Keep(std::make_shared<NewRoot>(root, host, calls, front_end));
+    root.Keep(std::make_shared<NewRoot>(root, host, front_end));
 }
 
 }  // namespace cairn::sharding

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/lifetime.h"
+#include "src/env/lanes.h"
 #include "src/services/sharding/gateway/converter.h"
 #include "src/services/sharding/gateway/gateway.h"
 #include "src/services/sharding/gateway/shard_reads.h"
@@ -17,13 +18,13 @@ namespace {
 
 // All that one copy of a shard does for gateways.
 struct ShardServices {
-  ShardServices(ShardCopy& shard, Calls& calls, etcd::EtcdFrontEnd& front_end, NodeId self,
+  ShardServices(ShardCopy& shard, etcd::EtcdFrontEnd& front_end, NodeId self,
                 frontend::Proposer::OtherWay to_root)
       : root(shard.store().root()),
         parts(shard, front_end.limits(), *front_end.budgets()),
-        reads(parts, calls),
-        writes(parts, calls, self, std::move(to_root)),
-        watches(parts, calls, self) {}
+        reads(parts, shard.calls()),
+        writes(parts, shard.calls(), self, std::move(to_root)),
+        watches(parts, shard.calls(), self) {}
 
   const GroupId root;
   ShardParts parts;
@@ -49,9 +50,10 @@ class AllGateways final : public Gateways, private member::GroupObserver {
     front_end.AddFrontedKind(std::string(placement::kShardedKind),
                              {.elsewhere =
                                   [this](member::GroupMember& root) {
-                                    return etcd::KeysElsewhere{.propose = WayToRoot(root.id()),
-                                                               .await_turn = AwaitTurnThrough(
-                                                                   executor_, front_end_.http())};
+                                    env::Executor& lane = root.env().executor;
+                                    return etcd::KeysElsewhere{
+                                        .propose = WayToRoot(root.id(), lane),
+                                        .await_turn = AwaitTurnThrough(lane, front_end_.http())};
                                   },
                               .extend = Identities::Serve,
                               .end_streams =
@@ -59,8 +61,8 @@ class AllGateways final : public Gateways, private member::GroupObserver {
                                     for (const auto& [root, gateway] : gateways_)
                                       gateway->EndStreams();
                                   }});
-    order.ExtendRoots(lifetime_.Guard(
-        [this](RootCopy& root) { AdoptPlainStore(root, host_, order_.calls(), front_end_); }));
+    order.ExtendRoots(
+        lifetime_.Guard([this](RootCopy& root) { AdoptPlainStore(root, host_, front_end_); }));
     host.AddObserver(this);
   }
   ~AllGateways() override {
@@ -78,38 +80,40 @@ class AllGateways final : public Gateways, private member::GroupObserver {
     // The same id as in the answers of the root's own services.
     const etcd::HeaderBase header{ClusterId(cluster_.value + root.value - kFirstGroup.value), self_,
                                   Term(1)};
-    gateways_[root] =
-        std::make_unique<Gateway>(executor_, front_end_, order_.calls(), store, header);
+    gateways_[root] = std::make_unique<Gateway>(executor_, host_.lanes().subspan(1), front_end_,
+                                                order_, store, header);
     store.Keep(HandleOf(gateways_, root));
   }
   void Add(ShardCopy& shard) {
     const GroupId group = shard.group().id(), root = shard.store().root();
     auto& services = shards_[group];
-    services =
-        std::make_unique<ShardServices>(shard, order_.calls(), front_end_, self_, WayToRoot(root));
+    services = std::make_unique<ShardServices>(shard, front_end_, self_,
+                                               WayToRoot(root, shard.group().env().executor));
     services->writes.SetQuota(front_end_.QuotaOf(root));
     shard.Keep(HandleOf(shards_, group));
-    YieldToRoot(shard, host_, order_.calls(), front_end_);
+    YieldToRoot(shard, host_, front_end_);
   }
 
+  // For the group of `executor`, with the rules of Replica::Propose for other loops.
   // No `done` runs once all copies of the result are gone.
-  frontend::Proposer::OtherWay WayToRoot(GroupId root) {
-    return [this, root, lifetime = std::make_shared<Lifetime>()](
+  frontend::Proposer::OtherWay WayToRoot(GroupId root, env::Executor& executor) {
+    return [this, root, &executor, lifetime = std::make_shared<Lifetime>()](
                std::string_view command, env::Time deadline, frontend::Proposer::Done done) {
-      auto answer =
+      Calls::Done answer =
           lifetime->Guard([done = std::move(done)](const Result<std::string_view>& reply) mutable {
             done(reply.ok() ? Result(std::string(*reply)) : reply.status());
           });
       const std::optional<etcd::GuardedCommand> parsed = etcd::DecodeCommand(command);
       const bool fenced = parsed && !parsed->guard.fence_key.empty();
-      ShardedStore* const store = order_.FindStore(root);
+      ShardedStore* const store = order_.FindStore(root, executor.lane());
       if (store != nullptr && !fenced) return store->Commit(command, deadline, std::move(answer));
       const Status why =
           fenced ? Status(StatusCode::kInvalidArgument,
                           "cairn: in a sharded store, only Put, DeleteRange and Txn can have "
                           "a cairn-fence, because the root does not have the lock's key")
                  : GroupGone();
-      executor_.AtTurnEnd([answer = std::move(answer), why]() mutable { answer(why); });
+      env::TakeOn(executor.lane(), answer);
+      executor.AtTurnEnd([answer = std::move(answer), why]() mutable { answer(why); });
     };
   }
 

@@ -2,7 +2,7 @@
 // answers those that the gateways of all members send to the shards here.
 // docs/internals/sharding-gateway.md explains it.
 //
-// Use on the executor's thread only.
+// It belongs to the main loop.
 #pragma once
 
 #include <memory>

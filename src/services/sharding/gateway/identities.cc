@@ -54,7 +54,20 @@ etcd::CallerPtr Identities::Last(const http::CallInfo& info) const {
   return found != known.end() ? found->second.identity.caller : nullptr;
 }
 
-void Identities::Ask(const http::CallInfo& info, Done done) {
+void Identities::Ask(env::Executor& asker, const http::CallInfo& info, Done done) {
+  if (asker.lane() == env::kMainLoop) return AskRoot(info, std::move(done));
+  Done back = [&asker, kept = std::move(done)](const Result<Identity>& identity) mutable {
+    asker.Post([then = std::move(kept), identity]() mutable { then(identity); });
+  };
+  executor_.Post(
+      lifetime_.Guard([this, origin = etcd::CallOrigin(info), then = std::move(back)]() mutable {
+        const http::CallInfo same = origin.InfoFor({});
+        const std::optional<Identity> known = Find(same);
+        known ? then(*known) : AskRoot(same, std::move(then));
+      }));
+}
+
+void Identities::AskRoot(const http::CallInfo& info, Done done) {
   const std::string_view token = etcd::Callers::TokenOf(info);
   const std::string proof(token.empty() ? info.common_name : token);
   Question& question = questions_[!token.empty()][proof];

@@ -122,7 +122,7 @@ void CallJob::Start(const http::CallInfo& info, bool identify) {
     identity_ = *std::move(known);
     return Begin();
   }
-  context().identities.Ask(info, Then<&CallJob::OnIdentity>(this));
+  context().identities.Ask(context().executor, info, Then<&CallJob::OnIdentity>(this));
 }
 
 void CallJob::OnIdentity(const Result<Identity>& identity) {
@@ -177,7 +177,7 @@ void StreamJob::End(const Status& why) {
 void StreamJob::Identify(Identities::Done done) {
   const http::CallInfo info = origin_.InfoFor({});
   if (const std::optional<Identity> known = context().identities.Find(info)) return done(*known);
-  context().identities.Ask(info, Guard(std::move(done)));
+  context().identities.Ask(context().executor, info, Guard(std::move(done)));
 }
 
 }  // namespace cairn::sharding

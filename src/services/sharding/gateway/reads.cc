@@ -57,15 +57,18 @@ class RangeCall final : public CallJob, public PacedRead::Client {
   // A copy that answers alone may be too old, also for the caller's permissions. So it has one try.
   void Try() override {
     const std::shared_ptr<const ShardList>& list = context().store.list();
-    alone_ = request_.serializable && tries() == 0 && list != nullptr &&
-             list->Owners(keys()).size() == 1;
-    least_ = alone_ ? context().own_writes.NewestIn(list->Owner(request_.key).group) : 0;
+    std::optional<int64_t> least;
+    if (request_.serializable && tries() == 0 && list != nullptr &&
+        list->Owners(keys()).size() == 1)
+      least = context().own_writes.NewestIn(*list, list->Owner(request_.key).group);
+    alone_ = least.has_value();
+    least_ = least.value_or(0);
     if (alone_) return Read({.list = list, .items = std::vector<int64_t>(list->shards.size())});
     context().store.AskNow(deadline(), Then<&RangeCall::OnNow>(this));
   }
   void OnNow(const Result<Now>& now) {
     if (!now.ok()) return TryAgain(now.status());
-    if (now->list == context().store.list()) context().own_writes.Narrow(*now);
+    if (now->list->version == context().store.list()->version) context().own_writes.Narrow(*now);
     future_ = request_.revision > now->revision;
     if (Wanted()) Read(*now);
   }

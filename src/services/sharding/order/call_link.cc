@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/env/lanes.h"
+
 namespace cairn::sharding {
 namespace {
 
@@ -63,6 +65,7 @@ void CallLink::ConfirmMessages() {
 }
 
 StreamEnd::~StreamEnd() {
+  env::Enter(lane_);
   on_ended_ = nullptr;
   Finish({StatusCode::kCancelled, "the other end has left the stream"});
 }
@@ -76,6 +79,7 @@ void StreamEnd::Attach(CallLink& link, uint64_t id) {
 }
 
 void StreamEnd::Send(std::string_view message) {
+  env::Enter(lane_);
   if (ended()) return;
   unread_ += message.size() + kMessageOverhead;
   if (link_ != nullptr) return link_->Write(record::kMessage, id_, message);
@@ -83,6 +87,7 @@ void StreamEnd::Send(std::string_view message) {
 }
 
 void StreamEnd::Hold(bool held) {
+  env::Enter(lane_);
   held_ = held;
   Confirm();
 }
@@ -93,6 +98,7 @@ void StreamEnd::Confirm() {
 }
 
 void StreamEnd::Finish(const Status& status) {
+  env::Enter(lane_);
   if (link_ != nullptr) link_->WriteStatus(record::kFinish, id_, status);
   Detach();
 }

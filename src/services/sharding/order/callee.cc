@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/cluster/member/host_view.h"
+#include "src/env/lanes.h"
 
 namespace cairn::sharding {
 namespace {
@@ -15,6 +16,7 @@ constexpr size_t kShortAnswer = 4 << 10;
 CallLink* Leave(ReplyPath*& path) {
   ReplyPath* const left = std::exchange(path, nullptr);
   if (left == nullptr) return nullptr;
+  env::Enter(left->lane);
   CallLink* const link = left->link;
   if (--left->replies == 0 && link == nullptr) delete left;
   return link;
@@ -40,7 +42,7 @@ Reply& Reply::operator=(Reply&& other) noexcept {
 void Reply::Send(std::string_view answer) {
   CallLink* const link = Leave(path_);
   if (link == nullptr) return;
-  if (answer.size() <= kShortAnswer || link->backlog() <= kMostAnswerBacklog)
+  if (answer.size() <= kShortAnswer || link->shared_backlog() <= kMostAnswerBacklog)
     return link->Write(record::kAnswer, call_, answer);
   link->WriteStatus(record::kFailed, call_, AnswerLost());
 }
@@ -75,6 +77,9 @@ class Callee::Incoming final : public CallLink {
   }
 
   ReplyPath* path() const { return path_; }
+  // It declines all further calls, and ends once the open ones have had time for their answers.
+  void Retire() { retired_ = true; }
+  bool retired() const { return retired_; }
 
  private:
   void OnRecord(relay::Record kind, uint64_t call, WireReader& body) override {
@@ -84,14 +89,23 @@ class Callee::Incoming final : public CallLink {
     OnStreamRecord(kind, call, body);
   }
   void OnBroken() override { EndStreams(); }
+  void OnTick() override {
+    if (std::exchange(ends_, retired_)) Break();
+  }
   bool HasCalls() const override { return path_->replies > 0 || has_streams(); }
 
   Callee& callee_;
-  ReplyPath* const path_ = new ReplyPath{this};
+  ReplyPath* const path_ = new ReplyPath{callee_.lane_, this};
+  bool retired_ = false, ends_ = false;
 };
 
-Callee::Callee(env::Executor& executor, member::HostView& host)
-    : executor_(executor), host_(host), self_(host.self()), sweep_(executor, [this] { Sweep(); }) {}
+Callee::Callee(env::Executor& executor, member::HostView& host, Groups& groups)
+    : executor_(executor),
+      host_(host),
+      self_(host.self()),
+      lane_(executor.lane()),
+      groups_(groups),
+      sweep_(executor, [this] { Sweep(); }) {}
 
 Callee::~Callee() = default;
 
@@ -100,31 +114,22 @@ std::unique_ptr<relay::Link> Callee::MakeLink(NodeId from, uint64_t id,
   return std::make_unique<Incoming>(*this, from, id, std::move(send));
 }
 
-void Callee::OnOpened(member::GroupMember& group) { groups_[group.id()].member = &group; }
-
 void Callee::OnClosing(GroupId group) {
-  Group* const closing = Find(group);
-  if (closing == nullptr) return;
-  for (const Served& served : closing->served)
+  for (const Served& served : served_[group])
     served.stream->Finish({StatusCode::kUnavailable, Reason::kStopped, "the copy has closed"});
-  groups_.erase(group);
+  served_.erase(group);
 }
 
-void Callee::Handle(GroupId group, CallKind kind, CallHandler handler) {
-  groups_.at(group).calls.at(kind) = std::move(handler);
-}
-
-void Callee::HandleStream(GroupId group, CallKind kind, StreamHandler handler) {
-  groups_.at(group).streams[kind] = std::move(handler);
-}
-
-Callee::Group* Callee::Find(GroupId group) {
+// The random id of an older member's link may look like a label. Then it needs another link.
+Callee::Group* Callee::Find(Incoming& link, GroupId group) {
   const auto found = groups_.find(group);
-  return found == groups_.end() ? nullptr : &found->second;
+  if (found == groups_.end()) return nullptr;
+  if (lane_ != env::kMainLoop && found->second.member->lane() != lane_) link.Retire();
+  return link.retired() ? nullptr : &found->second;
 }
 
 void Callee::Take(Incoming& link, relay::Record kind, uint64_t call, WireReader& body) {
-  Group* const group = Find(GroupId(body.Varint()));
+  Group* const group = Find(link, GroupId(body.Varint()));
   const uint64_t what = body.Varint();
   const bool to_leader = body.Varint() != 0;
   const auto timeout_ms = static_cast<uint32_t>(body.Varint());
@@ -147,8 +152,8 @@ void Callee::Take(Incoming& link, relay::Record kind, uint64_t call, WireReader&
 void Callee::Accept(Group& group, StreamHandler& handler, CallLink& link, uint64_t call,
                     const Request& request) {
   link.Write(record::kAccepted, call);
-  Served& served = group.served.emplace_back();
-  served.stream = std::make_unique<StreamEnd>(nullptr, [this] { sweep_.Request(); });
+  Served& served = served_[group.member->id()].emplace_back();
+  served.stream = std::make_unique<StreamEnd>(lane_, nullptr, [this] { sweep_.Request(); });
   served.stream->Attach(link, call);
   served.server = handler(request, *served.stream);
   CHECK(served.server != nullptr || served.stream->ended());
@@ -156,12 +161,12 @@ void Callee::Accept(Group& group, StreamHandler& handler, CallLink& link, uint64
 }
 
 void Callee::Sweep() {
-  for (auto& [id, group] : groups_)
-    group.served.remove_if([](const Served& served) { return served.stream->ended(); });
+  for (auto& [id, all] : served_)
+    all.remove_if([](const Served& served) { return served.stream->ended(); });
 }
 
-void Callee::SayWhere(CallLink& link, GroupId id) {
-  const Group* const group = Find(id);
+void Callee::SayWhere(Incoming& link, GroupId id) {
+  const Group* const group = Find(link, id);
   if (group == nullptr || group->member->replica().leader() == kNobody) host_.Hurry(id);
   if (group == nullptr) return;
   member::GroupMember& copy = *group->member;

@@ -17,6 +17,7 @@ namespace cairn::sharding {
 
 // The way back to one caller. Replies share it with their link, which may go first.
 struct ReplyPath {
+  const env::Lane lane;
   CallLink* link = nullptr;
   size_t replies = 0;
 };
@@ -26,15 +27,20 @@ bool Leads(member::GroupMember& group, NodeId self);
 
 class Callee {
  public:
-  Callee(env::Executor& executor, member::HostView& host);
+  struct Group {
+    member::GroupMember* member = nullptr;
+    std::array<CallHandler, 128> calls;
+    std::map<CallKind, StreamHandler> streams;
+  };
+  // The callees of all lanes share it. Only the main loop changes it.
+  using Groups = std::map<GroupId, Group>;
+
+  Callee(env::Executor& executor, member::HostView& host, Groups& groups);
   ~Callee();
 
   std::unique_ptr<relay::Link> MakeLink(NodeId from, uint64_t id, relay::Link::SendFrame send);
 
-  void OnOpened(member::GroupMember& group);
   void OnClosing(GroupId group);
-  void Handle(GroupId group, CallKind kind, CallHandler handler);
-  void HandleStream(GroupId group, CallKind kind, StreamHandler handler);
 
  private:
   class Incoming;
@@ -42,25 +48,22 @@ class Callee {
     std::unique_ptr<StreamEnd> stream;
     std::unique_ptr<StreamServer> server;
   };
-  struct Group {
-    member::GroupMember* member = nullptr;
-    std::array<CallHandler, 128> calls;
-    std::map<CallKind, StreamHandler> streams;
-    std::list<Served> served;
-  };
 
-  Group* Find(GroupId group);
+  // Null: the group is not open, or `link` cannot reach it.
+  Group* Find(Incoming& link, GroupId group);
   void Take(Incoming& link, relay::Record kind, uint64_t call, WireReader& body);
   void Accept(Group& group, StreamHandler& handler, CallLink& link, uint64_t call,
               const Request& request);
-  void SayWhere(CallLink& link, GroupId id);
+  void SayWhere(Incoming& link, GroupId id);
   void Sweep();
 
   env::Executor& executor_;
   member::HostView& host_;
   const NodeId self_;
+  const env::Lane lane_;
+  Groups& groups_;
   env::TurnTask sweep_;
-  std::map<GroupId, Group> groups_;
+  std::map<GroupId, std::list<Served>> served_;
 };
 
 }  // namespace cairn::sharding

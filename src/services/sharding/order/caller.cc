@@ -6,6 +6,7 @@
 #include "src/base/slots.h"
 #include "src/cluster/member/host_view.h"
 #include "src/replication/replica/errors.h"
+#include "src/services/sharding/order/link_labels.h"
 
 namespace cairn::sharding {
 namespace {
@@ -87,9 +88,19 @@ std::unique_ptr<relay::Link> Caller::MakeLink(NodeId to, uint64_t id, relay::Lin
 
 // ---- Calls
 
+bool Caller::HasRoom() const {
+  return calls_.size() - free_.size() + slots_.others() / sizeof(Pending) < kMostCalls &&
+         bytes_ + requests_.others() <= kMostCallBytes;
+}
+
+void Caller::UpdateSums() {
+  slots_.Set((calls_.size() - free_.size()) * sizeof(Pending));
+  requests_.Set(bytes_);
+}
+
 void Caller::Call(const Target& target, std::string_view request, env::Time deadline,
                   Calls::Done done, StreamEnd* stream) {
-  if (calls_.size() - free_.size() == kMostCalls || bytes_ > kMostCallBytes) {
+  if (!HasRoom()) {
     return executor_.Post(
         lifetime_.Guard([done = std::move(done)]() mutable { done(replica::TooManyRequests()); }));
   }
@@ -103,6 +114,7 @@ void Caller::Call(const Target& target, std::string_view request, env::Time dead
   call.done = std::move(done);
   if (stream != nullptr) call.stream = stream->handle();
   bytes_ += request.size();
+  UpdateSums();
   const env::Time now = executor_.Now();
   const env::Time look = std::clamp(deadline, now + kBetweenSweeps, now + relay::Link::kTick);
   if (look < sweep_at_) SweepAt(look);
@@ -119,7 +131,7 @@ void Caller::Dispatch(Pending& call) {
   Route& route = routes_[call.target.group];
   NodeId& member = route.at[IndexOf(call.target.place)];
   if (member != kNobody) {
-    auto& link = static_cast<Outgoing&>(links_.To(member));
+    Outgoing& link = LinkTo(member, call.target.group);
     if (!link.stalled()) return link.Add(call);
     member = kNobody;
   }
@@ -146,6 +158,7 @@ void Caller::Settle(Pending& call, Result<std::string_view> answer) {
   call.request = {};
   call.stream = nullptr;
   free_.push_back(static_cast<uint32_t>(call.id % kMostCalls));
+  UpdateSums();
   Calls::Done done = std::move(call.done);  // it may make calls, which move the slots
   done(std::move(answer));
 }
@@ -182,15 +195,12 @@ void Caller::OnBroken(const Outgoing& link) {
 
 // ---- Places
 
-NodeId Caller::LeaderOf(GroupId group) const {
-  if (member::GroupMember* const copy = host_.Find(group); copy != nullptr && copy->serves())
-    return copy->replica().leader();
-  const auto found = routes_.find(group);
-  return found == routes_.end() ? kNobody : found->second.at[IndexOf(Place::kLeader)];
+Caller::Outgoing& Caller::LinkTo(NodeId member, GroupId group) {
+  return static_cast<Outgoing&>(links_.To(member, labels_.For(lane_, member, group)));
 }
 
 // Calls stay with their copy, which may hold something for them. But this member may have a copy now,
-// and that answers first when it is asked.
+// and that is preferred.
 void Caller::OnStoresChanged() {
   for (auto& [group, route] : routes_) {
     const member::GroupMember* const own = host_.Find(group);
@@ -222,7 +232,8 @@ void Caller::Search(GroupId group) {
   route.rounds = std::min(route.rounds + 1, kMostDoublings);
   SearchSoon(group, route);
   if (record == nullptr) return;  // the map of this member is behind
-  for (const NodeId holder : record->holders) links_.To(holder).Write(record::kWhere, group.value);
+  for (const NodeId holder : record->holders)
+    LinkTo(holder, group).Write(record::kWhere, group.value);
 }
 
 void Caller::OnHere(NodeId member, GroupId group, WireReader& body) {
@@ -237,7 +248,7 @@ void Caller::OnHere(NodeId member, GroupId group, WireReader& body) {
     leader = member;
     route.term = term;
   }
-  if (serves && copy == kNobody) copy = member;
+  if (serves && (copy == kNobody || member == host_.self())) copy = member;
   if (serves && follower == kNobody && (!leads || route.rounds == kMostDoublings))
     follower = member;
   if (route.at == before) return;

@@ -21,10 +21,24 @@ class HostView;
 
 namespace cairn::sharding {
 
+class LinkLabels;
+
 class Caller {
  public:
-  Caller(env::Executor& executor, member::HostView& host, relay::Links& links)
-      : executor_(executor), host_(host), links_(links) {}
+  // The memory of the calls of all lanes.
+  struct Sums {
+    relay::PartOfSum::Sum slots{0}, requests{0};
+  };
+
+  Caller(env::Executor& executor, member::HostView& host, relay::Links& links,
+         const LinkLabels& labels, Sums& sums)
+      : executor_(executor),
+        lane_(executor.lane()),
+        host_(host),
+        links_(links),
+        labels_(labels),
+        slots_(&sums.slots),
+        requests_(&sums.requests) {}
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
   ~Caller();
@@ -34,7 +48,6 @@ class Caller {
   // With `stream`, the call opens that stream, and `done` gets only errors.
   void Call(const Target& target, std::string_view request, env::Time deadline, Calls::Done done,
             StreamEnd* stream = nullptr);
-  NodeId LeaderOf(GroupId group) const;
   void OnStoresChanged();
 
  private:
@@ -60,6 +73,9 @@ class Caller {
     env::TimerId timer;
   };
 
+  bool HasRoom() const;
+  void UpdateSums();
+  Outgoing& LinkTo(NodeId member, GroupId group);
   Pending* Find(uint64_t id);
   void Dispatch(Pending& call);
   // The call leaves its link, and gets a new id.
@@ -77,8 +93,11 @@ class Caller {
   void Sweep();
 
   env::Executor& executor_;
+  const env::Lane lane_;
   member::HostView& host_;
   relay::Links& links_;
+  const LinkLabels& labels_;
+  relay::PartOfSum slots_, requests_;
   BytesArena arena_;
   std::vector<Pending> calls_;
   std::vector<uint32_t> free_;

@@ -3,10 +3,11 @@
 // docs/reference/formats/sharding-calls.md has the bytes.
 //
 // A call looks for its place until its deadline: it waits for a group that opens or elects, and
-// follows leaders and moves. Calls to this member take the same way, within the turn. Calls may
-// overtake each other.
+// follows leaders and moves. Calls to this member take the same way. Calls may overtake each other.
 //
-// Use on the executor's thread only. No callback runs inside the call that takes it.
+// Each lane has its own Calls, whose callbacks run there, and never inside the call that takes them.
+// Handlers run on the lane of their group, or on the main loop if the caller has no lanes. Calls, Reply
+// and Stream enter their lane by themselves (src/env/lanes.h).
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -136,12 +137,10 @@ class Calls {
   virtual std::unique_ptr<Stream> Open(const Target& target, std::string_view request,
                                        env::Time deadline, Stream::Receiver* receiver) = 0;
 
-  // For a group that is open here. The handlers go when it closes. Other kinds get Unimplemented.
+  // On the main loop, for a group that is open here. The handlers go when it closes.
+  // Other kinds get Unimplemented.
   virtual void Handle(GroupId group, CallKind kind, CallHandler handler) = 0;
   virtual void HandleStream(GroupId group, CallKind kind, StreamHandler handler) = 0;
-
-  // The member to which calls for the leader would go now. kNobody: none is known.
-  virtual NodeId LeaderOf(GroupId group) = 0;
 };
 
 }  // namespace cairn::sharding

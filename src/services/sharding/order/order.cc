@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/cluster/member/host_view.h"
+#include "src/env/lanes.h"
 #include "src/replication/replica/errors.h"
 #include "src/services/etcd/state/request_expiry.h"
 #include "src/services/sharding/order/member_calls.h"
@@ -21,11 +22,13 @@ class OpenRoot final : public RootCopy {
  public:
   OpenRoot(member::GroupMember& group, ShardedStore& store, Calls& calls, NodeId self)
       : group_(group),
+        calls_(calls),
         store_(store),
         machine_(static_cast<RootMachine&>(group.kind_applier())),
         leader_(group, machine_, calls, self) {}
 
   member::GroupMember& group() override { return group_; }
+  Calls& calls() override { return calls_; }
   ShardedStore& store() override { return store_; }
   void Keep(std::shared_ptr<void> object) override { kept_.Add(std::move(object)); }
   RootMachine& machine() override { return machine_; }
@@ -33,6 +36,7 @@ class OpenRoot final : public RootCopy {
 
  private:
   member::GroupMember& group_;
+  Calls& calls_;
   ShardedStore& store_;
   RootMachine& machine_;
   RootLeader leader_;
@@ -43,6 +47,7 @@ class OpenShard final : public ShardCopy {
  public:
   OpenShard(member::GroupMember& group, ShardedStore& store, Calls& calls, NodeId self)
       : group_(group),
+        calls_(calls),
         store_(store),
         executor_(group.env().executor),
         machine_(static_cast<ShardMachine&>(group.kind_applier())),
@@ -59,6 +64,7 @@ class OpenShard final : public ShardCopy {
   }
 
   member::GroupMember& group() override { return group_; }
+  Calls& calls() override { return calls_; }
   ShardedStore& store() override { return store_; }
   void Keep(std::shared_ptr<void> object) override { kept_.Add(std::move(object)); }
   ShardMachine& machine() override { return machine_; }
@@ -101,6 +107,7 @@ class OpenShard final : public ShardCopy {
   }
 
   member::GroupMember& group_;
+  Calls& calls_;
   ShardedStore& store_;
   env::Executor& executor_;
   ShardMachine& machine_;
@@ -147,7 +154,7 @@ class Extended {
 class MemberOrder final : public Order, private member::GroupObserver {
  public:
   MemberOrder(env::Executor& executor, member::HostView& host)
-      : executor_(executor), host_(host), calls_(executor, host) {
+      : executor_(executor), host_(host), calls_(executor, host), stores_(host.lanes().size()) {
     FollowMap();
     host.AddObserver(this);
   }
@@ -155,15 +162,15 @@ class MemberOrder final : public Order, private member::GroupObserver {
     host_.RemoveObserver(this);
     while (!shards_.all.empty()) Close(shards_.all.begin()->first);
     while (!roots_.all.empty()) Close(roots_.all.begin()->first);
-    stores_.Clear();
+    for (auto& of_lane : stores_) of_lane.Clear();
   }
 
-  Calls& calls() override { return calls_; }
-  ShardedStore* FindStore(GroupId root) override { return stores_.Find(root); }
+  Calls& calls(env::Lane lane) override { return calls_.On(lane); }
+  StoreClient* FindStore(GroupId root, env::Lane lane) override { return stores_[lane].Find(root); }
   RootCopy* FindRoot(GroupId root) override { return roots_.Find(root); }
   ShardCopy* FindShard(GroupId shard) override { return shards_.Find(shard); }
   void ExtendStores(std::function<void(ShardedStore&)> extend) override {
-    stores_.Extend(std::move(extend));
+    stores_.front().Extend(std::move(extend));
   }
   void ExtendRoots(std::function<void(RootCopy&)> extend) override {
     roots_.Extend(std::move(extend));
@@ -180,13 +187,13 @@ class MemberOrder final : public Order, private member::GroupObserver {
   }
   void Open(member::GroupMember& group) {
     const bool is_root = group.kind() == placement::kShardedKind;
-    StoreClient* const store = stores_.Find(is_root ? group.id() : group.record().owner);
+    StoreClient* const store = FindStore(is_root ? group.id() : group.record().owner, group.lane());
     if (store == nullptr) return;  // it has just been removed
     calls_.OnOpened(group);
     if (is_root) {
-      roots_.Add(group.id(), group, *store, calls_, host_.self());
+      roots_.Add(group.id(), group, *store, calls(group.lane()), host_.self());
     } else {
-      shards_.Add(group.id(), group, *store, calls_, host_.self());
+      shards_.Add(group.id(), group, *store, calls(group.lane()), host_.self());
     }
   }
   void OnClosing(member::GroupMember& group) override {
@@ -197,7 +204,7 @@ class MemberOrder final : public Order, private member::GroupObserver {
     calls_.OnStoresChanged();
     FollowMap();
     // A plain store stays open when it becomes a shard.
-    for (const auto& [root, store] : stores_.all) {
+    for (const auto& [root, store] : stores_.front().all) {
       const placement::StoreRecord* const record = host_.stores().Find(root);
       member::GroupMember* const first = record ? host_.Find(record->began_in()) : nullptr;
       if (first != nullptr && first->record().is_shard() && shards_.Find(first->id()) == nullptr)
@@ -214,20 +221,39 @@ class MemberOrder final : public Order, private member::GroupObserver {
   void FollowMap() {
     const placement::StoreMap& map = host_.stores();
     std::vector<GroupId> gone;
-    for (const auto& [root, store] : stores_.all) {
-      const auto is_its = [&of = store](const auto& shard) {
-        return &shard.second->store() == of.get();
+    for (const auto& [root, store] : stores_.front().all) {
+      const auto is_its = [of = root](const auto& shard) {
+        return shard.second->store().root() == of;
       };
       if (map.Find(root) == nullptr && !roots_.all.contains(root) &&
           std::ranges::none_of(shards_.all, is_its)) {
         gone.push_back(root);
       }
     }
-    for (const GroupId root : gone) stores_.Remove(root);
+    for (const GroupId root : gone) {
+      for (auto& of_lane : stores_) of_lane.Remove(root);
+    }
     if (std::exchange(followed_, map.version()) == map.version()) return;
     for (const auto& [id, record] : map.all()) {
-      if (record.kind == placement::kShardedKind && stores_.Find(id) == nullptr)
-        stores_.Add(id, executor_, calls_, id, record.name);
+      if (record.kind == placement::kShardedKind && stores_.front().Find(id) == nullptr)
+        AddStore(id, record.name);
+    }
+  }
+  // The main loop's comes last and goes first, because its extensions use the others.
+  void AddStore(GroupId root, const std::string& name) {
+    for (auto lane = static_cast<env::Lane>(stores_.size()); lane-- > 0;) {
+      stores_[lane].Add(root, lane == env::kMainLoop ? executor_ : *host_.lanes()[lane],
+                        calls(lane), root, name,
+                        std::bind_front(&MemberOrder::SpreadList, this, root, lane));
+    }
+  }
+  // So that every lane can answer serializable reads while the root is down.
+  void SpreadList(GroupId root, env::Lane from, const std::shared_ptr<const ShardList>& list) {
+    for (env::Executor* const to : host_.lanes()) {
+      if (to->lane() == from) continue;
+      to->Post([this, root, list] {
+        if (StoreClient* const store = FindStore(root, env::CurrentLane())) store->Learn(*list);
+      });
     }
   }
 
@@ -235,7 +261,7 @@ class MemberOrder final : public Order, private member::GroupObserver {
   member::HostView& host_;
   uint64_t followed_ = 0;  // the map's version
   MemberCalls calls_;
-  Extended<ShardedStore, StoreClient> stores_;
+  std::vector<Extended<ShardedStore, StoreClient>> stores_;  // by lane
   Extended<RootCopy, OpenRoot> roots_;
   Extended<ShardCopy, OpenShard> shards_;
 };

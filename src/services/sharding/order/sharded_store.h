@@ -52,7 +52,8 @@ class ShardedStore {
 
   virtual GroupId root() const = 0;
   virtual const std::string& name() const = 0;
-  // The newest list that any Now has brought. Null before the first.
+  // The newest list that any Now has brought; those of other lanes come a turn later.
+  // Null before the first.
   virtual const std::shared_ptr<const ShardList>& list() const = 0;
 
   // All questions of a turn share one call. It waits until a new store has shards.

@@ -18,8 +18,18 @@ bool IsMoved(const Status& status) {
   return RefusalOf(status) == Refusal::kMoved || IsGroupGone(status);
 }
 
-StoreClient::StoreClient(env::Executor& executor, Calls& calls, GroupId root, std::string name)
-    : calls_(calls), root_(root), name_(std::move(name)), send_(executor, [this] { Send(); }) {}
+StoreClient::StoreClient(env::Executor& executor, Calls& calls, GroupId root, std::string name,
+                         ListObserver observer)
+    : calls_(calls),
+      root_(root),
+      name_(std::move(name)),
+      observer_(std::move(observer)),
+      send_(executor, [this] { Send(); }) {}
+
+// A copy, because each read would write to a shared count of references.
+void StoreClient::Learn(const ShardList& list) {
+  if (!list_ || list.version > list_->version) list_ = std::make_shared<const ShardList>(list);
+}
 
 void StoreClient::Write(GroupId shard, std::string_view command, env::Time deadline,
                         Calls::Done done) {
@@ -91,7 +101,7 @@ Result<Now> StoreClient::NowOf(const Result<std::string_view>& answer,
   }
   if (!now || !known || known->shards.empty() || known->shards.size() != now->items.size())
     return Status(StatusCode::kInternal, "the answer of the store's root is malformed");
-  if (!list_ || known->version > list_->version) list_ = known;
+  if (!list_ || known->version > list_->version) observer_(list_ = known);
   return Now{now->revision,
              now->users_changed,
              now->compacted,

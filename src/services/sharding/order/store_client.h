@@ -1,6 +1,7 @@
-// StoreClient: the ShardedStore of a member.
+// StoreClient: the ShardedStore of one lane.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -28,7 +29,14 @@ class Kept {
 
 class StoreClient final : public ShardedStore {
  public:
-  StoreClient(env::Executor& executor, Calls& calls, GroupId root, std::string name);
+  using ListObserver = std::function<void(const std::shared_ptr<const ShardList>&)>;
+
+  // `observer` gets each newer list that the root sends.
+  StoreClient(env::Executor& executor, Calls& calls, GroupId root, std::string name,
+              ListObserver observer);
+
+  // For a list that another lane has got.
+  void Learn(const ShardList& list);
 
   GroupId root() const override { return root_; }
   const std::string& name() const override { return name_; }
@@ -59,6 +67,7 @@ class StoreClient final : public ShardedStore {
   Calls& calls_;
   const GroupId root_;
   const std::string name_;
+  const ListObserver observer_;
   std::shared_ptr<const ShardList> list_;
   Shared<NowDone> now_;
   std::map<GroupId, Shared<Closed>> closes_;
