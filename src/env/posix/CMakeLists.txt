@@ -5,7 +5,7 @@ cairn_library(env_posix
 cairn_library(env_guest SOURCES guest_env.cc DEPS cairn_env_posix)
 cairn_position_independent(cairn_env_guest)
 cairn_test(env_posix_test
-  SOURCES addresses_test.cc child_test.cc file_test.cc limits_test.cc loop_test.cc network_test.cc
+  SOURCES addresses_test.cc child_test.cc file_test.cc lanes_test.cc limits_test.cc loop_test.cc network_test.cc
   DEPS cairn_env_child)
 
 # These are not part of the installed library.
