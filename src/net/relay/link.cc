@@ -35,6 +35,11 @@ void Link::Write(Record record, uint64_t call, std::string_view head, std::strin
   flush_.Request();
 }
 
+// Other lanes hear of it a frame at a time.
+Link::Shared::Shared(Sums& sums, env::Lane lane)
+    : unconfirmed(&sums.unconfirmed[lane], 1024 * kFrameBytes),
+      backlog(&sums.backlog[lane], 1024 * kFrameBytes) {}
+
 void Link::UpdateSums() {
   if (!shared_) return;
   shared_->unconfirmed.Set(sent_ - confirmed_);
@@ -44,7 +49,7 @@ void Link::UpdateSums() {
 // Less than a frame may stay unconfirmed until the next tick, so each link may send that much.
 bool Link::HasRoom() const {
   const uint64_t own = sent_ - confirmed_;
-  return own < kFrameBytes || own + (shared_ ? shared_->unconfirmed.others() : 0) < kWindowBytes;
+  return own < kFrameBytes || (shared_ ? shared_->unconfirmed.all() : own) < kWindowBytes;
 }
 
 void Link::Append(std::string_view bytes) {

@@ -5,7 +5,6 @@
 // Few bytes are on their way at a time, so that Raft's messages do not wait behind them.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -16,6 +15,7 @@
 
 #include "src/base/wire.h"
 #include "src/env/executor.h"
+#include "src/env/lane_tally.h"
 
 namespace cairn::relay {
 
@@ -53,28 +53,6 @@ class Head {
   size_t size_ = 0;
 };
 
-// One thread's part of a sum of bytes. The sum changes in large steps, so small parts never write to it.
-class PartOfSum {
- public:
-  using Sum = std::atomic<uint64_t>;
-
-  explicit PartOfSum(Sum* sum) : sum_(sum) {}
-  PartOfSum(const PartOfSum&) = delete;
-  PartOfSum& operator=(const PartOfSum&) = delete;
-  ~PartOfSum() { Set(0); }
-
-  void Set(uint64_t bytes) {
-    constexpr uint64_t kStep = 64 << 10;
-    bytes -= bytes % kStep;
-    if (bytes != counted_) *sum_ += bytes - std::exchange(counted_, bytes);
-  }
-  uint64_t others() const { return *sum_ - counted_; }
-
- private:
-  Sum* const sum_;
-  uint64_t counted_ = 0;
-};
-
 // The base of the two ends.
 class Link {
  public:
@@ -87,11 +65,11 @@ class Link {
   Link& operator=(const Link&) = delete;
   virtual ~Link() = default;
 
-  // Links that go the same way share their limits, also among threads. `sums` must outlive them.
+  // Links that go the same way share their limits, also among lanes. `sums` must outlive them.
   struct Sums {
-    PartOfSum::Sum unconfirmed{0}, backlog{0};
+    env::LaneSum unconfirmed, backlog;
   };
-  void Share(Sums& sums) { shared_.emplace(sums); }
+  void Share(Sums& sums, env::Lane own) { shared_.emplace(sums, own); }
 
   // `frame`: what follows the link's id.
   void OnFrame(std::string_view frame);
@@ -115,7 +93,7 @@ class Link {
   uint64_t written() const { return written_; }
   uint64_t sent() const { return sent_; }
   uint64_t backlog() const { return written_ - sent_; }
-  uint64_t shared_backlog() const { return backlog() + (shared_ ? shared_->backlog.others() : 0); }
+  uint64_t shared_backlog() const { return shared_ ? shared_->backlog.all() : backlog(); }
 
  protected:
   // Neither runs within Write.
@@ -131,8 +109,8 @@ class Link {
   static constexpr int kStalledTicks = 3;
 
   struct Shared {
-    explicit Shared(Sums& sums) : unconfirmed(&sums.unconfirmed), backlog(&sums.backlog) {}
-    PartOfSum unconfirmed, backlog;
+    Shared(Sums& sums, env::Lane lane);
+    env::LaneTally unconfirmed, backlog;
   };
 
   void UpdateSums();

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/cluster/background/proposal.h"
@@ -29,11 +30,60 @@ struct AdoptionPlace {
   uint64_t request = 0;  // as in etcd::RequestRecords::Export
 };
 
+// A read that waits may be answered in the turn of the freeze, after other shards have taken the keys
+// over. Only the main loop can end such calls, so on a lane the freeze waits for that.
+class FreezeBar {
+ public:
+  FreezeBar(etcd::StoreApi& api, env::Executor& main)
+      : api_(api),
+        group_(api.group()),
+        machine_(static_cast<ShardMachine&>(group_.kind_applier())),
+        main_(main) {
+    machine_.observers().Add(this, [this] { OnChange(); });
+    machine_.SetReadyToFreeze([this] {
+      if (group_.lane() == env::kMainLoop) return true;
+      if (!std::exchange(freezes_, true)) Follow();
+      return barred_;
+    });
+    OnChange();
+  }
+  ~FreezeBar() {
+    machine_.SetReadyToFreeze(nullptr);
+    machine_.observers().Remove(this);
+  }
+
+ private:
+  void OnChange() {
+    freezes_ = false;
+    group_.TimeLeases(machine_.plain() && !group_.record().is_shard());
+    Follow();
+  }
+  void Follow() {
+    if (barred_ == (freezes_ || !machine_.plain())) return;
+    if (env::CurrentLane() != env::kMainLoop)
+      return main_.Post(lifetime_.Guard([this] { Follow(); }));
+    barred_ = !barred_;
+    api_.SetBarred(barred_);
+  }
+
+  etcd::StoreApi& api_;
+  member::GroupMember& group_;
+  ShardMachine& machine_;
+  env::Executor& main_;
+  bool freezes_ = false, barred_ = false;
+  Lifetime lifetime_;
+};
+
+// The routines of this class and the next run on the main loop, because they use StoreApi.
 class FormerStore final : private leader::DutyLog {
  public:
   // `api` is null if the group was opened as a shard.
-  FormerStore(ShardCopy& shard, etcd::StoreApi* api)
-      : shard_(shard), group_(shard.group()), calls_(shard.calls()), api_(api) {
+  FormerStore(ShardCopy& shard, env::Executor& main, etcd::StoreApi* api)
+      : shard_(shard),
+        group_(shard.group()),
+        calls_(shard.calls()),
+        api_(api),
+        drain_(Drain(main)) {
     group_.TimeLeases(false);  // keep-alives wait for the root from now on
     group_.SetDutyLog(this);
     calls_.Handle(group_.id(), kAdoptCall, std::bind_front(&FormerStore::OnAdopt, this));
@@ -49,8 +99,7 @@ class FormerStore final : private leader::DutyLog {
   int64_t newest_revision() const override { return 0; }
 
   // It tells the root again and again, because that may get a new leader.
-  env::Routine<> Drain() {
-    env::Executor& executor = group_.env().executor;
+  env::Routine<> Drain(env::Executor& executor) {
     const env::Duration timeout = group_.options().replica.election_timeout;
     while (shard_.machine().phase() == ShardMachine::Phase::kImporting) {
       co_await env::Sleep(executor, kBetweenConversionLooks);
@@ -99,7 +148,7 @@ class FormerStore final : private leader::DutyLog {
   member::GroupMember& group_;
   Calls& calls_;
   etcd::StoreApi* const api_;
-  env::Routine<> drain_ = Drain();
+  env::Routine<> drain_;
 };
 
 class NewRoot {
@@ -107,7 +156,7 @@ class NewRoot {
   NewRoot(RootCopy& root, member::HostView& host, etcd::EtcdFrontEnd& front_end)
       : root_(root),
         group_(root.group()),
-        executor_(group_.env().executor),
+        executor_(host.executor()),
         host_(host),
         calls_(root.calls()),
         front_end_(front_end),
@@ -142,7 +191,6 @@ class NewRoot {
       }
     }
     co_await env::NextTurn(executor_);
-    env::EnterMain();  // the plain store may be on another lane
     if (etcd::StoreApi* const former = front_end_.Find(plain_))
       api.login().ImportTokens(former->login().ExportTokens());
     group_.TimeLeases(true);
@@ -150,7 +198,6 @@ class NewRoot {
   }
 
   bool AllHaveDrained() const {
-    env::EnterMain();  // for the transport
     const placement::StoreRecord* const plain = host_.stores().Find(plain_);
     const auto is_awaited = [&](NodeId member) {
       return plain != nullptr && plain->IsHolder(member) && !drained_.contains(member);
@@ -195,23 +242,18 @@ class NewRoot {
 
 }  // namespace
 
-// A read that waits may be answered in the same turn, after other shards have taken the keys over.
-void BarWhenFrozen(member::GroupMember& group, etcd::EtcdFrontEnd& front_end) {
+void BarWhenFrozen(member::GroupMember& group, member::HostView& host,
+                   etcd::EtcdFrontEnd& front_end) {
   if (group.id() == kFirstGroup || group.kind() != placement::kEtcdKind) return;
-  auto& machine = static_cast<ShardMachine&>(group.kind_applier());
-  etcd::StoreApi* const api = front_end.Find(group.id());
-  const auto follow = [&group, &machine, api] {
-    group.TimeLeases(machine.plain() && !group.record().is_shard());
-    api->SetBarred(!machine.plain());
-  };
-  machine.observers().Add(api, follow);
-  follow();
+  etcd::StoreApi& api = *front_end.Find(group.id());
+  api.Keep(std::make_shared<FreezeBar>(api, host.executor()));
 }
 
 void YieldToRoot(ShardCopy& shard, member::HostView& host, etcd::EtcdFrontEnd& front_end) {
   const placement::StoreRecord* const root = host.stores().Find(shard.store().root());
   if (root == nullptr || root->began_in() != shard.group().id()) return;
-  shard.Keep(std::make_shared<FormerStore>(shard, front_end.Find(shard.group().id())));
+  shard.Keep(
+      std::make_shared<FormerStore>(shard, host.executor(), front_end.Find(shard.group().id())));
 }
 
 void AdoptPlainStore(RootCopy& root, member::HostView& host, etcd::EtcdFrontEnd& front_end) {

@@ -11,7 +11,8 @@ namespace cairn::sharding {
 // The references must be valid for as long as the loop runs.
 
 // Bars the API of a plain store in the entry that freezes it. This does not wait for the map.
-void BarWhenFrozen(member::GroupMember& group, etcd::EtcdFrontEnd& front_end);
+void BarWhenFrozen(member::GroupMember& group, member::HostView& host,
+                   etcd::EtcdFrontEnd& front_end);
 // Ends the work of the plain store, and gives the root what it must take over.
 void YieldToRoot(ShardCopy& shard, member::HostView& host, etcd::EtcdFrontEnd& front_end);
 // Takes that over while this member leads the root. Until then the root serves nobody.

@@ -117,7 +117,7 @@ class AllGateways final : public Gateways, private member::GroupObserver {
     };
   }
 
-  void OnOpened(member::GroupMember& group) override { BarWhenFrozen(group, front_end_); }
+  void OnOpened(member::GroupMember& group) override { BarWhenFrozen(group, host_, front_end_); }
   void OnClosing(member::GroupMember&) override {}
   void OnStoresChanged() override {
     for (const auto& [group, services] : shards_) {

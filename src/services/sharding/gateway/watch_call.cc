@@ -73,7 +73,9 @@ class WatchCall final : public StreamJob {
 
  private:
   struct Watch {
-    Watch(size_t& all_bytes, size_t own_bytes) : all(all_bytes += own_bytes), bytes(own_bytes) {}
+    Watch(std::atomic<size_t>& all_bytes, size_t own_bytes) : all(all_bytes), bytes(own_bytes) {
+      all += bytes;
+    }
     Watch(const Watch&) = delete;
     Watch& operator=(const Watch&) = delete;
     ~Watch() {
@@ -81,7 +83,7 @@ class WatchCall final : public StreamJob {
       if (merged != nullptr) merged->Park();
     }
 
-    size_t& all;
+    std::atomic<size_t>& all;
     const size_t bytes;
     int64_t id = 0;
     bool announced = false, fragments = false, notifies = false;
@@ -104,7 +106,7 @@ class WatchCall final : public StreamJob {
     // An empty key is the least key.
     MergedWatch::Spec spec{request.key().empty() ? std::string(1, '\0') : request.key(),
                            request.range_end(), request.start_revision()};
-    size_t& all_bytes = context().budgets.watch_bytes;
+    std::atomic<size_t>& all_bytes = context().budgets.watch_bytes;
     const auto watch = std::make_shared<Watch>(
         all_bytes, kMergedWatchBytes + 2 * (spec.key.size() + spec.range_end.size()));
     requests_.push_back({.create = watch});

@@ -77,6 +77,16 @@ class Caller::Outgoing final : public CallLink {
   size_t unsent_ = 0;  // calls in the backlog, at most
 };
 
+Caller::Caller(env::Executor& executor, member::HostView& host, relay::Links& links,
+               const LinkLabels& labels, Sums& sums)
+    : executor_(executor),
+      lane_(executor.lane()),
+      host_(host),
+      links_(links),
+      labels_(labels),
+      open_calls_(&sums.calls[lane_], kMostCalls),
+      bytes_(&sums.bytes[lane_], kMostCallBytes) {}
+
 Caller::~Caller() {
   executor_.Cancel(sweep_timer_);
   for (const auto& [group, route] : routes_) executor_.Cancel(route.timer);
@@ -88,19 +98,9 @@ std::unique_ptr<relay::Link> Caller::MakeLink(NodeId to, uint64_t id, relay::Lin
 
 // ---- Calls
 
-bool Caller::HasRoom() const {
-  return calls_.size() - free_.size() + slots_.others() / sizeof(Pending) < kMostCalls &&
-         bytes_ + requests_.others() <= kMostCallBytes;
-}
-
-void Caller::UpdateSums() {
-  slots_.Set((calls_.size() - free_.size()) * sizeof(Pending));
-  requests_.Set(bytes_);
-}
-
 void Caller::Call(const Target& target, std::string_view request, env::Time deadline,
                   Calls::Done done, StreamEnd* stream) {
-  if (!HasRoom()) {
+  if (open_calls_.all() >= kMostCalls || bytes_.all() > kMostCallBytes) {
     return executor_.Post(
         lifetime_.Guard([done = std::move(done)]() mutable { done(replica::TooManyRequests()); }));
   }
@@ -113,8 +113,8 @@ void Caller::Call(const Target& target, std::string_view request, env::Time dead
   call.deadline = deadline;
   call.done = std::move(done);
   if (stream != nullptr) call.stream = stream->handle();
-  bytes_ += request.size();
-  UpdateSums();
+  open_calls_.Add(1);
+  bytes_.Add(request.size());
   const env::Time now = executor_.Now();
   const env::Time look = std::clamp(deadline, now + kBetweenSweeps, now + relay::Link::kTick);
   if (look < sweep_at_) SweepAt(look);
@@ -153,12 +153,12 @@ void Caller::Redirect(Pending& call) {
 
 void Caller::Settle(Pending& call, Result<std::string_view> answer) {
   Withdraw(call);
-  bytes_ -= call.request.size();
+  open_calls_.Subtract(1);
+  bytes_.Subtract(call.request.size());
   call.open = false;
   call.request = {};
   call.stream = nullptr;
   free_.push_back(static_cast<uint32_t>(call.id % kMostCalls));
-  UpdateSums();
   Calls::Done done = std::move(call.done);  // it may make calls, which move the slots
   done(std::move(answer));
 }

@@ -25,20 +25,13 @@ class LinkLabels;
 
 class Caller {
  public:
-  // The memory of the calls of all lanes.
+  // The open calls of all lanes.
   struct Sums {
-    relay::PartOfSum::Sum slots{0}, requests{0};
+    env::LaneSum calls, bytes;
   };
 
   Caller(env::Executor& executor, member::HostView& host, relay::Links& links,
-         const LinkLabels& labels, Sums& sums)
-      : executor_(executor),
-        lane_(executor.lane()),
-        host_(host),
-        links_(links),
-        labels_(labels),
-        slots_(&sums.slots),
-        requests_(&sums.requests) {}
+         const LinkLabels& labels, Sums& sums);
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
   ~Caller();
@@ -73,8 +66,6 @@ class Caller {
     env::TimerId timer;
   };
 
-  bool HasRoom() const;
-  void UpdateSums();
   Outgoing& LinkTo(NodeId member, GroupId group);
   Pending* Find(uint64_t id);
   void Dispatch(Pending& call);
@@ -97,11 +88,10 @@ class Caller {
   member::HostView& host_;
   relay::Links& links_;
   const LinkLabels& labels_;
-  relay::PartOfSum slots_, requests_;
   BytesArena arena_;
   std::vector<Pending> calls_;
   std::vector<uint32_t> free_;
-  size_t bytes_ = 0;
+  env::LaneTally open_calls_, bytes_;
   std::map<GroupId, Route> routes_;
   env::Time sweep_at_ = env::Time::Never();
   env::TimerId sweep_timer_;

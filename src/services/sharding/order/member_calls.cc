@@ -56,7 +56,7 @@ class MemberCalls::LaneCalls final : public Calls,
     return ShareLimits(callee_.MakeLink(from, id, std::move(send)), id, from, kCallsFrame + 1);
   }
   LinkPtr ShareLimits(LinkPtr link, uint64_t id, NodeId peer, int kind) {
-    if (LinkLabels::HasLabel(id)) link->Share((*all_.link_sums_.Lock())[{peer, kind}]);
+    if (LinkLabels::HasLabel(id)) link->Share((*all_.link_sums_.Lock())[{peer, kind}], lane_);
     return link;
   }
 

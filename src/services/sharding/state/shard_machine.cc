@@ -123,8 +123,13 @@ class ShardMachineImpl final : public ShardMachine {
   int64_t oldest_part() const override { return parts_.oldest(); }
   Refusal Obstacle(const Footprint& command) const override { return parts_.Obstacle(command); }
   mvcc::ObserverList<>& observers() override { return observers_; }
+  void SetReadyToFreeze(std::function<bool()> ready) override {
+    ready_to_freeze_ = std::move(ready);
+  }
 
  private:
+  class Freezing;
+
   Result<std::string> ApplyStamped(apply::Context& context, std::string_view body);
   bool IsValid(const apply::Context& context, const Stamp& stamp) const;
   bool Owns(const Footprint& footprint) const;
@@ -153,6 +158,7 @@ class ShardMachineImpl final : public ShardMachine {
   int64_t item_ = 0;
   StoredParts parts_;
   mvcc::ObserverList<> observers_;
+  std::function<bool()> ready_to_freeze_;
   bool news_ = false;  // for the observers
   // Members only to avoid allocations:
   Footprint footprint_;
@@ -201,15 +207,25 @@ void ShardMachineImpl::Expect(command::Kind kind, std::string_view body) {
   Machine::Expect(coding::KindOf(command), command.substr(1));
 }
 
+class ShardMachineImpl::Freezing final : public apply::LongWork {
+ public:
+  explicit Freezing(ShardMachineImpl& machine) : machine_(machine) {}
+  replica::StateMachine::Reply Go(apply::Context& context) override {
+    if (machine_.ready_to_freeze_ && !machine_.ready_to_freeze_()) return std::nullopt;
+    machine_.Save(context.txn());
+    return std::string();
+  }
+
+ private:
+  ShardMachineImpl& machine_;
+};
+
 Status ShardMachineImpl::Convert(apply::Context& context, std::string_view body) {
   bool freeze = false;
   if (!codec::Decode(body, freeze)) return command::Malformed();
   if (freeze != plain_) return OkStatus();
   mvcc::WriteTxn& txn = context.txn();
-  if (freeze) {
-    Save(txn);
-    return OkStatus();
-  }
+  if (freeze) return context.Do(std::make_unique<Freezing>(*this)).status();
   for (const int64_t id : item_ != 0 ? lessor_.Ids() : std::vector<int64_t>()) {
     if (lessor_.Find(id)->ttl == lease::kMaxTtl) lessor_.Checkpoint(txn, id, kThawedLeaseTtl);
   }
