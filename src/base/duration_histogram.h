@@ -34,6 +34,12 @@ class DurationHistogram {
     const auto bucket = std::lower_bound(bounds_.begin(), bounds_.end(), duration);
     if (bucket != bounds_.end()) ++counts_[static_cast<size_t>(bucket - bounds_.begin())];
   }
+  // `other` has the same bounds.
+  void Add(const DurationHistogram& other) {
+    count_ += other.count_;
+    sum_ += other.sum_;
+    for (size_t i = 0; i < counts_.size(); ++i) counts_[i] += other.counts_[i];
+  }
 
   size_t buckets() const { return bounds_.size(); }
   double UpperBoundSeconds(size_t bucket) const { return Seconds(bounds_[bucket]); }

@@ -7,7 +7,6 @@
 #include "src/net/http/client_end.h"
 #include "src/net/http/http1_session.h"
 #include "src/net/http/http2/http2_session.h"
-#include "src/net/http/local_call.h"
 
 namespace cairn::http {
 namespace {
@@ -37,7 +36,7 @@ ServerContext::ServerContext(const env::Env& e, const Options& o)
 ServerContext::~ServerContext() = default;
 
 bool ServerContext::Fits(size_t held, size_t bytes, size_t most) const {
-  const size_t used = stats.budget_used + bytes;
+  const size_t used = stats.budget_used + unseen_bytes + bytes;
   if (used > most || held + bytes > options.connection_budget_bytes) return false;
   // A connection may hold at most as much as is still free. So busy connections get equal shares,
   // and one more share stays free.
@@ -46,7 +45,7 @@ bool ServerContext::Fits(size_t held, size_t bytes, size_t most) const {
 
 bool ServerContext::FitsAnswer(size_t held, size_t bytes, bool alone) const {
   const size_t most = options.server_budget_bytes / 4 * 3;
-  return Fits(held, bytes, most) || (alone && stats.budget_used + bytes <= most);
+  return Fits(held, bytes, most) || (alone && stats.budget_used + unseen_bytes + bytes <= most);
 }
 
 bool ServerContext::HasRoomForConnection(size_t connections) {
@@ -70,8 +69,7 @@ Result<std::unique_ptr<LocalCall>> ServerContext::StartLocal(const CallInfo& inf
                                                              LocalReceiver* receiver) {
   Method* method = router.FindMethod(info.path);
   if (method == nullptr) return Router::WhyMissing(info.path);
-  return std::unique_ptr<LocalCall>(
-      std::make_unique<LocalSession>(env.executor, options, *method, info, receiver));
+  return local_calls.Start(*method, info, receiver);
 }
 
 bool ClientMayHaveLeft(CallRef call) {

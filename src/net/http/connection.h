@@ -9,6 +9,7 @@
 #include "src/env/env.h"
 #include "src/env/log_limit.h"
 #include "src/net/http/admission.h"
+#include "src/net/http/local_call.h"
 #include "src/net/http/router.h"
 #include "src/net/http/server.h"
 #include "src/net/http/session.h"
@@ -73,7 +74,9 @@ struct ServerContext {
   // Goes from call to call, so that each one's token lands in memory that the CPU has cached.
   std::vector<std::string> spare_metadata = {};
   Router router;
+  LocalCalls local_calls{env.executor, options};
   ServerStats stats;
+  size_t unseen_bytes = 0;        // other lanes use this much of the budget, beyond `stats`
   TimingWheel call_timers;        // deadlines of calls
   TimingWheel connection_timers;  // idle connections; coarse
   std::unique_ptr<Http2Shared> http2;

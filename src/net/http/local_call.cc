@@ -1,8 +1,10 @@
 #include "src/net/http/local_call.h"
 
+#include <functional>
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/env/guarded.h"
 #include "src/net/http/grpc.h"
 
 namespace cairn::http {
@@ -10,7 +12,8 @@ namespace cairn::http {
 LocalSession::LocalSession(env::Executor& executor, const Options& options, Method& method,
                            const CallInfo& info, LocalReceiver* receiver,
                            FollowingReceiver* follower)
-    : executor_(executor),
+    : Session(executor.lane()),
+      executor_(executor),
       started_(executor.Now()),
       max_message_bytes_(options.max_request_bytes),
       method_(method),
@@ -24,6 +27,10 @@ LocalSession::LocalSession(env::Executor& executor, const Options& options, Meth
       metadata_(info.metadata.begin(), info.metadata.end()),
       deadline_(info.deadline) {
   metadata_.resize(options.metadata.size());
+}
+
+void LocalSession::Start() {
+  done_ = false;
   ++method_.stats.started;
   if (deadline_ != env::Time::Never()) {
     deadline_timer_ = executor_.Schedule(deadline_, [this] {
@@ -45,6 +52,19 @@ LocalSession::~LocalSession() {
   done_ = true;
   Count(StatusCode::kCancelled);
   if (handler_ != nullptr) handler_->OnCancelled();
+}
+
+void LocalSession::DropReceiver() {
+  struct Nobody final : LocalReceiver {
+    // It reads nothing, so that the handler pauses.
+    size_t OnMessage(std::string) override { return unsent_bytes(); }
+    void OnBegin(uint64_t) override {}
+    size_t OnPiece(std::string) override { return unsent_bytes(); }
+    size_t unsent_bytes() const override { return kMaxMessageBytes; }
+    void OnDone(const Status&) override {}
+  };
+  static Nobody nobody;
+  receiver_ = &nobody;
 }
 
 CallInfo LocalSession::Info() const {
@@ -157,5 +177,80 @@ size_t LocalSession::SendPiece(CallRef ref, std::string piece) {
   }
   return unsent;
 }
+
+// The steps wait here and not in the executor, so that no session outlives its method.
+class LocalCalls::Queue : public std::enable_shared_from_this<Queue> {
+ public:
+  explicit Queue(env::Executor& main) : main_(main) {}
+
+  void Post(env::Task step) {
+    steps_.Lock()->push_back(std::move(step));
+    main_.Post([weak = weak_from_this()] {
+      if (const auto queue = weak.lock()) queue->Run();
+    });
+  }
+  void Run() {
+    std::vector<env::Task> steps = std::exchange(*steps_.Lock(), {});
+    for (env::Task& step : steps) step();
+  }
+
+ private:
+  env::Executor& main_;
+  env::Guarded<std::vector<env::Task>> steps_;
+};
+
+class LocalCalls::Call final : public LocalCall {
+ public:
+  Call(std::weak_ptr<Queue> queue, std::shared_ptr<LocalSession> session)
+      : queue_(std::move(queue)), session_(std::move(session)) {
+    Do(&LocalSession::Start);
+  }
+  ~Call() override {
+    if (env::CurrentLane() == env::kMainLoop) return;
+    session_->DropReceiver();
+    const auto queue = queue_.lock();
+    if (queue == nullptr) {
+      env::EnterMain();  // its site is gone, but its timer may be left
+    } else {
+      queue->Post([last = std::move(session_)]() mutable { last.reset(); });
+    }
+  }
+
+  bool streaming() const override { return session_->streaming(); }
+  void Send(std::string_view message) override {
+    if (direct()) return session_->Send(message);
+    Do([kept = std::string(message)](LocalSession& session) { session.Send(kept); });
+  }
+  void HalfClose() override { Do(&LocalSession::HalfClose); }
+  void Drained() override { Do(&LocalSession::Drained); }
+
+ private:
+  bool direct() const { return !posted_ && env::CurrentLane() == env::kMainLoop; }
+  template <class Step>
+  void Do(Step step) {
+    if (direct()) return std::invoke(step, *session_);
+    posted_ = true;
+    const auto queue = queue_.lock();
+    if (queue == nullptr) return;
+    queue->Post([weak = std::weak_ptr<LocalSession>(session_), later = std::move(step)] {
+      if (const auto session = weak.lock()) std::invoke(later, *session);
+    });
+  }
+
+  const std::weak_ptr<Queue> queue_;
+  std::shared_ptr<LocalSession> session_;
+  bool posted_ = false;  // later steps must not overtake
+};
+
+LocalCalls::LocalCalls(env::Executor& main, const Options& options)
+    : main_(main), options_(options), queue_(std::make_shared<Queue>(main)) {}
+
+std::unique_ptr<LocalCall> LocalCalls::Start(Method& method, const CallInfo& info,
+                                             LocalReceiver* receiver) {
+  return std::make_unique<Call>(
+      queue_, std::make_shared<LocalSession>(main_, options_, method, info, receiver));
+}
+
+void LocalCalls::CatchUp() { queue_->Run(); }
 
 }  // namespace cairn::http

@@ -16,11 +16,15 @@ namespace cairn::http {
 
 class LocalSession final : public Session, public LocalCall {
  public:
-  // `follower` is null, or the same as `receiver`.
+  // `follower` is null, or the same as `receiver`. Any lane may construct it. All else happens on
+  // the loop of `executor`.
   LocalSession(env::Executor& executor, const Options& options, Method& method,
                const CallInfo& info, LocalReceiver* receiver,
                FollowingReceiver* follower = nullptr);
   ~LocalSession() override;
+  void Start();
+  // The receiver's loop may call this. It gets no more events.
+  void DropReceiver();
 
   bool streaming() const override { return streaming_; }
   void Send(std::string_view message) override;
@@ -54,7 +58,7 @@ class LocalSession final : public Session, public LocalCall {
   const size_t max_message_bytes_;
   Method& method_;  // may be gone once the call is done
   const bool streaming_ = method_.stats.stream;
-  LocalReceiver* const receiver_;
+  LocalReceiver* receiver_;
   FollowingReceiver* const follower_;
   // For the CallInfo. A unary handler only runs once its message has arrived.
   const std::string peer_, common_name_, site_;
@@ -69,7 +73,29 @@ class LocalSession final : public Session, public LocalCall {
   std::unique_ptr<AnswerMaker> maker_;
   uint64_t left_ = 0;  // for an answer in pieces
   bool half_closed_ = false;
-  bool done_ = false;
+  bool done_ = true;  // also before Start
+};
+
+// Starts local calls whose sessions are on the main loop, for callers on any loop. The handler may be
+// on a lane, and another lane must neither run nor destroy it, even after Enter. So whatever a lane
+// does with such a call is posted to the main loop. The receiver is called directly, and runs alone.
+class LocalCalls {
+ public:
+  // The references must outlive this object.
+  LocalCalls(env::Executor& main, const Options& options);
+
+  // `method` must outlive this object.
+  std::unique_ptr<LocalCall> Start(Method& method, const CallInfo& info, LocalReceiver* receiver);
+  // Runs now what lanes have posted.
+  void CatchUp();
+
+ private:
+  class Queue;
+  class Call;
+
+  env::Executor& main_;
+  const Options& options_;
+  const std::shared_ptr<Queue> queue_;
 };
 
 }  // namespace cairn::http

@@ -33,6 +33,7 @@ void Restart(Method& method, CallInfo info, CallRef call, const Suspended& suspe
 Method& Router::Add(const std::string& path) {
   auto method = std::make_unique<Method>();
   method->stats.path = path;
+  method->number = methods_.size();
   const auto [it, added] = methods_.emplace(path, std::move(method));
   CHECK(added, "two handlers for one gRPC method");
   return *it->second;

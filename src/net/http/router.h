@@ -19,6 +19,7 @@ struct Method {
   UnaryHandler unary;
   StreamFactory stream;
   MethodStats stats;
+  size_t number = 0;  // from 0, in the order of registration
 };
 
 // Asks whichever of the two a call has to give the call up, and destroys it if it does.

@@ -10,8 +10,8 @@
 // A request that exceeds a limit of Options gets the documented gRPC or HTTP error. This affects
 // only its own stream or connection.
 //
-// All calls and handlers run on the executor's thread. Output is collected and written once for
-// each connection at the end of the turn.
+// Handlers run on the executor's thread, or on the lane of their site (sites.h). Any lane may answer a
+// call. Output is collected and written once for each connection at the end of the turn.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -42,7 +42,8 @@ class CallRef {
   CallRef(SessionSlot* slot, uint32_t generation, uint32_t index, int32_t stream)
       : slot_(slot), generation_(generation), index_(index), stream_(stream) {}
 
-  // Returns the call's session, or null if it is gone. For src/net/http only.
+  // Returns the call's session, or null if it is gone. It Enters the session's loop.
+  // For src/net/http only.
   Session* session() const;
   uint32_t index() const { return index_; }
   int32_t stream() const { return stream_; }
@@ -363,6 +364,8 @@ class Routes {
   // connection. `info` names the method, and its views are not used after this call. It may give
   // the values of the first fields of Options::metadata only. If there is no such method, this
   // fails like a call over a connection. `receiver` must outlive the call.
+  //
+  // A site on a lane takes these only from objects of that lane. For all others, see LocalCalls.
   virtual Result<std::unique_ptr<LocalCall>> StartLocal(const CallInfo& info,
                                                         LocalReceiver* receiver) = 0;
 

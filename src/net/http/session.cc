@@ -45,9 +45,10 @@ Session* SessionAtEnd(CallRef ref, const Status* error = nullptr) {
 
 }  // namespace
 
-SessionSlotHolder::SessionSlotHolder(Session* session)
+SessionSlotHolder::SessionSlotHolder(Session* session, env::Lane lane)
     : slot_(SlotPool::Instance().Take()),
       generation_(slot_->generation.load(std::memory_order_relaxed)) {
+  slot_->lane.store(lane, std::memory_order_relaxed);
   slot_->session = session;
 }
 

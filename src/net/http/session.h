@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/env/lanes.h"
 #include "src/net/http/server.h"
 
 namespace cairn::http {
@@ -20,13 +21,14 @@ class Connection;
 // `session`: it differs if the slot has a new owner.
 struct SessionSlot {
   std::atomic<uint32_t> generation{0};
+  std::atomic<env::Lane> lane{env::kMainLoop};
   Session* session = nullptr;
 };
 
 // Owns a slot during the lifetime of a session.
 class SessionSlotHolder {
  public:
-  explicit SessionSlotHolder(Session* session);
+  SessionSlotHolder(Session* session, env::Lane lane);
   SessionSlotHolder(const SessionSlotHolder&) = delete;
   SessionSlotHolder& operator=(const SessionSlotHolder&) = delete;
   ~SessionSlotHolder();
@@ -34,6 +36,7 @@ class SessionSlotHolder {
   CallRef Ref(uint32_t index, int32_t stream) const {
     return CallRef(slot_, generation_, index, stream);
   }
+  env::Lane lane() const { return slot_->lane.load(std::memory_order_relaxed); }
 
  private:
   SessionSlot* slot_;
@@ -41,10 +44,14 @@ class SessionSlotHolder {
 };
 
 inline Session* CallRef::session() const {
-  if (slot_ == nullptr || slot_->generation.load(std::memory_order_relaxed) != generation_) {
-    return nullptr;
-  }
-  return slot_->session;
+  const auto gone = [this] {
+    return slot_->generation.load(std::memory_order_relaxed) != generation_;
+  };
+  if (slot_ == nullptr || gone()) return nullptr;
+  if (env::RunsAlone()) return slot_->session;
+  // Another loop may end its session until this returns.
+  env::Enter(slot_->lane.load(std::memory_order_relaxed));
+  return gone() ? nullptr : slot_->session;
 }
 
 // Learns how a handler ends a gRPC call, and is destroyed then. If the client has left, it may be
@@ -57,7 +64,7 @@ class CallNote {
 
 class Session {
  public:
-  Session() : slot_(this) {}
+  explicit Session(env::Lane lane = env::kMainLoop) : slot_(this, lane) {}
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
   virtual ~Session() = default;
@@ -94,6 +101,7 @@ class Session {
   virtual bool HasServed() const { return true; }
   // The bytes in the queues of all answers.
   virtual size_t Backlog() const { return 0; }
+  env::Lane lane() const { return slot_.lane(); }
   // Refers to the session itself, not to a call.
   CallRef self() const { return slot_.Ref(0, 0); }
   CallRef Ref(uint32_t index, int32_t stream) const { return slot_.Ref(index, stream); }
@@ -138,6 +146,8 @@ class Session {
 
   // Whether the call is open, or its handler or maker still belongs to this session.
   virtual bool Holds(CallRef ref) const { return !Cancelled(ref); }
+  // This session is on a lane, and the call gets a handler of another loop.
+  virtual void MarkForeign(CallRef) {}
   // Suspends the call and starts it again. False: its handler does not give it up.
   virtual bool HandOver(CallRef) { return false; }
   // Ends the call if it is open. Its handler is destroyed, and its maker destroyed or retired.

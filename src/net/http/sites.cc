@@ -2,13 +2,16 @@
 
 #include <utility>
 
-#include "src/net/http/local_call.h"
+#include "src/net/http/loops/loop_server.h"
 #include "src/net/http/session.h"
 
 namespace cairn::http {
 
 Sites::Sites(env::Executor& executor, Server& server, Fallback fallback)
-    : executor_(executor), server_(server), fallback_(std::move(fallback)) {
+    : executor_(executor),
+      server_(server),
+      loop_server_(dynamic_cast<LoopServer*>(&server)),
+      fallback_(std::move(fallback)) {
   server.HandleHttp(
       "/", [this](const HttpRequest& request, HttpCall call) { ServeHttp(request, call); });
   server.SetGatekeeper([this](std::string_view name, size_t bytes) {
@@ -28,7 +31,7 @@ void Sites::ServeHttp(const HttpRequest& request, HttpCall call) {
   if (site == nullptr) return fallback_.http(request, call);
   HttpRoute* const route = site->router_.FindHttp(request.path);
   if (route == nullptr) return call.Reply(404, "text/plain; charset=utf-8", "not found\n");
-  site->Remember(call.ref());
+  site->Remember(call.ref(), env::kMainLoop);
   route->handler(request, call);
 }
 
@@ -38,9 +41,8 @@ size_t Sites::NumberOf(const std::string& path, bool stream) {
   if (!is_new) return number;
   if (stream) {
     server_.HandleStream(path, [this, number](const CallInfo& info, StreamCall call) {
-      Site* const site = Find(info.site);
+      Site* const site = Assign(info.site, number, call.ref());
       if (site == nullptr) return fallback_.stream(info, call);
-      site->Remember(call.ref());
       if (Method* const method = site->MethodOf(number)) return method->stream(info, call);
       call.Finish(Router::WhyMissing(info.path));
       return std::unique_ptr<StreamHandler>();
@@ -49,9 +51,8 @@ size_t Sites::NumberOf(const std::string& path, bool stream) {
   }
   server_.HandleUnary(
       path, [this, number](const CallInfo& info, std::string_view message, UnaryCall call) {
-        Site* const site = Find(info.site);
+        Site* const site = Assign(info.site, number, call.ref());
         if (site == nullptr) return fallback_.unary(info, message, call);
-        site->Remember(call.ref());
         if (Method* const method = site->MethodOf(number))
           return method->unary(info, message, call);
         call.Fail(Router::WhyMissing(info.path));
@@ -59,8 +60,59 @@ size_t Sites::NumberOf(const std::string& path, bool stream) {
   return number;
 }
 
+Site* Sites::Assign(std::string_view name, size_t method, CallRef call) {
+  Session& session = *call.session();
+  const env::Lane lane = session.lane();
+  const auto find = [&] {
+    Site* const named = Find(name);
+    return named != nullptr ? named->HandlerOf(method, lane) : nullptr;
+  };
+  Site* site = find();
+  // The site has left while the call was on its way, or has handed it over.
+  if (lane != env::kMainLoop && (site == nullptr || site->lane_ != lane)) [[unlikely]] {
+    session.MarkForeign(call);
+    env::StopLanes();
+    site = find();
+  }
+  if (site != nullptr) site->Remember(call, lane);
+  return site;
+}
+
+void Sites::NoteChanged(const std::string& name) {
+  if (loop_server_ == nullptr) return;
+  changed_.insert(name);
+  steer_.Request();
+}
+
+void Sites::SteerChanged() {
+  for (const std::string& name : std::exchange(changed_, {})) {
+    const Site* site = Find(name);
+    std::vector<env::Lane> lanes;
+    std::vector<std::string_view> paths;
+    if (site != nullptr) {
+      if (site->lane_ != env::kMainLoop) lanes.push_back(site->lane_);
+      for (const Site* twin : site->twins_) lanes.push_back(twin->lane_);
+      if (!site->twins_.empty()) site = site->twins_.front();
+      for (const Method* method : site->methods_) {
+        if (method != nullptr) paths.emplace_back(method->stats.path);
+      }
+    }
+    loop_server_->Steer(name, lanes, paths);
+  }
+}
+
+// A group's executor drops its timers when the group closes. So it is only used where it must be.
+Site::Site(Sites& sites, std::string name, env::Executor* executor)
+    : sites_(sites),
+      name_(std::move(name)),
+      executor_(executor != nullptr && executor->lane() != env::kMainLoop ? *executor
+                                                                          : sites.executor_) {}
+
 void Site::SetServing(bool on) {
   if (on == serving()) return;
+  env::EnterMain();
+  if (on == serving()) return;  // another lane has taken the name meanwhile
+  sites_.NoteChanged(name_);
   if (name_.empty()) {
     sites_.unnamed_ = on ? this : nullptr;
   } else if (on) {
@@ -94,6 +146,8 @@ void Site::HandleHttp(std::string prefix, HttpHandler handler) {
 }
 
 void Site::Number(const std::string& path, bool stream) {
+  env::EnterMain();
+  if (serving()) sites_.NoteChanged(name_);
   const size_t number = sites_.NumberOf(path, stream);
   if (methods_.size() <= number) methods_.resize(number + 1);
   methods_[number] = router_.FindMethod(path);
@@ -105,49 +159,73 @@ Result<Method*> Site::MethodOf(std::string_view path) const {
   return Router::WhyMissing(path);
 }
 
-Result<std::unique_ptr<LocalCall>> Site::StartLocal(const CallInfo& info, LocalReceiver* receiver) {
-  const Result<Method*> method = MethodOf(info.path);
-  if (!method.ok()) return method.status();
-  return std::unique_ptr<LocalCall>(
-      std::make_unique<LocalSession>(sites_.executor_, options(), **method, info, receiver));
+Site* Site::HandlerOf(size_t method, env::Lane lane) {
+  if (twins_.empty() || twins_.front()->MethodOf(method) == nullptr) return this;
+  for (Site* const twin : twins_) {
+    if (twin->lane_ == lane) return twin;
+  }
+  return MethodOf(method) != nullptr ? this : twins_.front();
 }
 
-Result<std::unique_ptr<LocalCall>> Site::Take(const CallInfo& info, FollowingReceiver* receiver) {
+Result<std::unique_ptr<LocalCall>> Site::StartLocal(const CallInfo& info, LocalReceiver* receiver) {
+  DCHECK(lane_ == env::kMainLoop || lane_ == env::CurrentLane() || env::RunsAlone());
   const Result<Method*> method = MethodOf(info.path);
   if (!method.ok()) return method.status();
-  auto call = std::make_unique<LocalSession>(sites_.executor_, options(), **method, info, receiver,
-                                             receiver);
-  Remember(call->self());
+  if (lane_ == env::kMainLoop) return local_calls_.Start(**method, info, receiver);
+  auto call = std::make_unique<LocalSession>(executor_, options(), **method, info, receiver);
+  call->Start();
   return std::unique_ptr<LocalCall>(std::move(call));
 }
 
-void Site::Remember(CallRef call) {
+Result<std::unique_ptr<LocalCall>> Site::Take(const CallInfo& info, FollowingReceiver* receiver) {
+  CHECK(env::RunsAlone());
+  const Result<Method*> method = MethodOf(info.path);
+  if (!method.ok() && closed_.ok() && !twins_.empty()) return twins_.front()->Take(info, receiver);
+  if (!method.ok()) return method.status();
+  auto call = std::make_unique<LocalSession>(sites_.executor_, options(), **method, info, receiver,
+                                             receiver);
+  call->Start();
+  Remember(call->self(), env::kMainLoop);
+  return std::unique_ptr<LocalCall>(std::move(call));
+}
+
+void Site::Remember(CallRef call, env::Lane lane) {
   constexpr size_t kLeastCalls = 64;
-  if (calls_.size() >= weed_at_) [[unlikely]] {
-    std::erase_if(calls_, [](CallRef each) {
+  Calls& calls = lane == lane_ ? own_calls_ : foreign_calls_;
+  if (calls.refs.size() >= calls.weed_at) [[unlikely]] {
+    std::erase_if(calls.refs, [](CallRef each) {
       const Session* const session = each.session();
       return session == nullptr || !session->Holds(each);
     });
-    weed_at_ = 2 * calls_.size() + kLeastCalls;
+    calls.weed_at = 2 * calls.refs.size() + kLeastCalls;
   }
-  calls_.push_back(call);
+  calls.refs.push_back(call);
+}
+
+std::vector<CallRef> Site::TakeCalls() {
+  CHECK(env::CurrentLane() == env::kMainLoop, "a handler may be in Enter on another lane");
+  std::vector<CallRef> calls = std::exchange(own_calls_.refs, {});
+  calls.insert(calls.end(), foreign_calls_.refs.begin(), foreign_calls_.refs.end());
+  foreign_calls_ = {};
+  return calls;
 }
 
 size_t Site::HandOver() {
   size_t open = 0;
-  for (const CallRef call : std::exchange(calls_, {})) {
+  for (const CallRef call : TakeCalls()) {
     Session* const session = call.session();
     if (session == nullptr || session->HandOver(call)) continue;
     if (!session->Cancelled(call)) ++open;
-    Remember(call);
+    Remember(call, session->lane());
   }
   return open;
 }
 
 void Site::Close(const Status& why) {
+  local_calls_.CatchUp();
   closed_ = why;
   SetServing(false);
-  for (const CallRef call : std::exchange(calls_, {})) {
+  for (const CallRef call : TakeCalls()) {
     if (Session* const session = call.session()) session->Evict(call, why);
   }
   sites_.server_.DestroyRetired();

@@ -277,7 +277,9 @@ Status ServerImpl::StartServices() {
 
 Result<std::unique_ptr<http::Server>> ServerImpl::NewHttpServer(const http::Options& options) {
   if (loops_.count == 0) return http::Server::Create(client_env_, options);
-  auto server = http::LoopServer::Create(loops_, options);
+  http::ConnectionLoops loops = loops_;
+  loops.lanes.assign(host_->lanes().begin(), host_->lanes().end());
+  auto server = http::LoopServer::Create(loops, options);
   if (!server.ok()) return server.status();
   loop_server_ = server->get();
   log::Info("serving clients on further loops", {{"connection-loops", loops_.count}});

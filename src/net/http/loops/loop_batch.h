@@ -1,8 +1,9 @@
 // What a connection loop and the main loop send each other once a turn: plain values, in order.
-// See loop_server.h.
+// See loop_server.h. A lane has batches of its own, in which it takes the place of the main loop.
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <cstring>
 #include <span>
@@ -212,20 +213,36 @@ struct LoopBatch {
 
 struct MainBatch {
   Batch<MainEvent> batch;
-  size_t elsewhere = 0;  // the part of the budget that others use
+  size_t elsewhere = 0;  // the part of the budget that others use; lanes do not tell
   uint64_t taken = 0;    // Totals::weight of the last batch that the main loop has handled
 };
 
 // How far the two loops' views may differ. Both know these.
 struct Slack {
-  Slack(const Options& options, size_t loops)
+  Slack(const Options& options, size_t loops, size_t sides)
       : window(std::clamp<size_t>(options.server_budget_bytes / 8 / loops, 64 << 10, 4 << 20)),
-        step(std::min(window / 4, options.connection_budget_bytes / 8)) {}
+        step(std::min(window / 4, options.connection_budget_bytes / 8)),
+        untold(window / 4 / sides) {}
 
-  // A loop reads nothing while the main loop has not taken this much weight.
+  // A loop reads nothing while the main loop and the lanes have not taken this much weight.
   const size_t window;
   // A larger change is told in the same turn. A smaller one may wait for the next batch.
   const size_t step;
+  // Each side may take this much weight before it must say so.
+  const size_t untold;
+};
+
+// Where the calls for one site go: see LoopServer::Steer.
+struct Steering {
+  std::vector<env::Lane> lanes;
+  std::vector<bool> methods;  // by Method::number
+};
+
+// All that the threads of a server share. It is rarely written, and never without lanes.
+struct alignas(64) SharedCounts {
+  std::atomic<uint32_t> tickets{0};  // deal connections out to lanes
+  // About what all sides have taken from the budget, and no connection loop has reported yet.
+  std::atomic<size_t> unreported{0};
 };
 
 inline size_t Distance(size_t a, size_t b) { return a > b ? a - b : b - a; }

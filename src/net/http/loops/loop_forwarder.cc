@@ -1,5 +1,6 @@
 #include "src/net/http/loops/loop_forwarder.h"
 
+#include <bit>
 #include <utility>
 
 #include "src/base/check.h"
@@ -14,22 +15,27 @@ namespace {
 // once more.
 constexpr env::Duration kReportAfter = env::milliseconds(10);
 
+uint64_t BitOfLink(size_t lane) { return uint64_t{1} << lane; }
+size_t FirstLink(uint64_t bits) { return static_cast<size_t>(std::countr_zero(bits)); }
+
 }  // namespace
 
 // OnHandled tells of the stream's end.
 class Forwarder::Messages final : public StreamHandler {
  public:
-  Messages(Forwarder& forwarder, CallRef call) : to_(forwarder), id_(forwarder.IdOf(call)) {}
+  Messages(Forwarder& forwarder, Link& link, CallRef call)
+      : to_(forwarder), link_(link), id_(forwarder.IdOf(call)) {}
 
   void OnMessage(std::string_view message) override {
-    to_.Add(Kind::kMessage, id_);
-    to_.out_.texts.Add(message);
+    to_.Add(link_, Kind::kMessage, id_);
+    link_.out.texts.Add(message);
   }
-  void OnHalfClose() override { to_.Add(Kind::kHalfClose, id_); }
+  void OnHalfClose() override { to_.Add(link_, Kind::kHalfClose, id_); }
   void OnCancelled() override {}
 
  private:
   Forwarder& to_;
+  Link& link_;
   const CallId id_;
 };
 
@@ -40,15 +46,15 @@ class Forwarder::Body final : public AnswerMaker {
       : to_(forwarder), call_(call), id_(forwarder.IdOf(call)), seen_(seen) {}
   ~Body() override {
     // Otherwise the number may belong to another connection by now.
-    if (call_.session() != nullptr) to_.Add(Kind::kEnded, id_);
+    if (call_.session() != nullptr) to_.Add(to_.main(), Kind::kEnded, id_);
   }
 
   void OnBody(std::string_view body, bool whole) override {
     OnUpload(body.substr(std::exchange(seen_, body.size())), whole);
   }
   void OnUpload(std::string_view piece, bool last) override {
-    to_.Add(Kind::kBody, id_).whole = last;
-    to_.out_.texts.Add(piece);
+    to_.Add(to_.main(), Kind::kBody, id_).whole = last;
+    to_.main().out.texts.Add(piece);
   }
 
  private:
@@ -58,13 +64,13 @@ class Forwarder::Body final : public AnswerMaker {
   size_t seen_;
 };
 
-Forwarder::Forwarder(env::SideLoop& loop, const Slack& slack, Deliver deliver)
+Forwarder::Forwarder(env::SideLoop& loop, const Slack& slack, SharedCounts& shared)
     : loop_(loop),
       executor_(loop.env().executor),
       slack_(slack),
-      deliver_(std::move(deliver)),
+      shared_(shared),
       inlet_(loop.env().network),
-      send_(executor_, [this] { Send(); }) {}
+      send_(executor_, [this] { SendDue(); }) {}
 
 Forwarder::~Forwarder() {
   server_.reset();  // its connections still report here
@@ -98,45 +104,97 @@ void Forwarder::Accept(uint32_t port, std::unique_ptr<env::Stream> stream, bool 
   Report();
 }
 
-// ---- To the main loop.
+// ---- Where calls go.
+
+void Forwarder::Steer(const std::string& site, const Steering& steering) {
+  if (steering.lanes.empty()) {
+    steerings_.erase(site);
+  } else {
+    steerings_[site] = steering;
+  }
+}
+
+env::Lane Forwarder::Choose(const CallId& call, std::string_view site, const Method& method) {
+  if (steerings_.empty() || PinOf(call)) return env::kMainLoop;
+  const auto found = steerings_.find(absl::string_view(site.data(), site.size()));
+  if (found == steerings_.end()) return env::kMainLoop;
+  const auto& [lanes, methods] = found->second;
+  if (method.number >= methods.size() || !methods[method.number]) return env::kMainLoop;
+  Entry& entry = entries_[call.connection.number];
+  if (lanes.size() > 1 && !entry.ticket) entry.ticket = shared_.tickets++;
+  const env::Lane lane = lanes[entry.ticket.value_or(0) % lanes.size()];
+  if ((entry.known & BitOfLink(lane)) == 0) {
+    Introduce(call.connection.number, lane);
+    NoteChanged(call.connection.number);
+  }
+  Pin(call, lane);
+  return lane;
+}
+
+void Forwarder::Pin(const CallId& call, env::Lane lane) {
+  auto& calls = entries_[call.connection.number].calls;
+  if (calls.size() <= call.index) calls.resize(call.index + 1);
+  calls[call.index] = {call.stream, lane};
+}
+
+std::optional<env::Lane> Forwarder::PinOf(const CallId& call) const {
+  const auto& calls = entries_[call.connection.number].calls;
+  if (call.index >= calls.size() || calls[call.index].first != call.stream) return std::nullopt;
+  return calls[call.index].second;
+}
+
+void Forwarder::Introduce(uint32_t number, env::Lane lane) {
+  Entry& entry = entries_[number];
+  Link& link = links_.at(lane);
+  entry.known |= BitOfLink(lane);
+  link.received_by.resize(entries_.size());
+  link.received_by[number] = 0;
+  Add(link, Kind::kOpened, {{number, entry.serial}});
+  link.out.texts.Add(entry.connection->peer());
+  link.out.texts.Add(entry.connection->common_name());
+}
+
+// ---- To the main loop and the lanes.
 
 CallId Forwarder::IdOf(const Connection& connection, CallRef call) const {
   const uint32_t number = connection.number();
   return {{number, entries_[number].serial}, call.index(), call.stream()};
 }
 
-LoopEvent& Forwarder::Add(Kind kind, const CallId& call) {
-  send_.Request();
-  return out_.Add(kind, call);
+LoopEvent& Forwarder::Add(Link& link, Kind kind, const CallId& call) {
+  RequestSend(link);
+  return link.out.Add(kind, call);
 }
 
-LoopEvent& Forwarder::AddCall(Kind kind, CallRef call, std::string_view site,
+LoopEvent& Forwarder::AddCall(Link& link, Kind kind, const CallId& call, std::string_view site,
                               std::span<const std::string> metadata) {
-  LoopEvent& event = Add(kind, IdOf(call));
+  LoopEvent& event = Add(link, kind, call);
   DCHECK(metadata.size() == context_->options.metadata.size());
-  out_.texts.Add(site);
-  for (const std::string& value : metadata) out_.texts.Add(value);
+  link.out.texts.Add(site);
+  for (const std::string& value : metadata) link.out.texts.Add(value);
   return event;
 }
 
-void Forwarder::AddGrpc(Kind kind, CallRef call, const CallInfo& info, Method* method) {
-  LoopEvent& event = AddCall(kind, call, info.site, info.metadata);
+Forwarder::Link& Forwarder::AddGrpc(Kind kind, CallRef call, const CallInfo& info, Method* method) {
+  const CallId id = IdOf(call);
+  Link& link = links_[Choose(id, info.site, *method)];
+  LoopEvent& event = AddCall(link, kind, id, info.site, info.metadata);
   event.method = method;
   event.started = executor_.Now();
   event.deadline = info.deadline;
+  return link;
 }
 
 void Forwarder::AddMethod(const std::string& path, bool stream, Method* method) {
   if (stream) {
     server_->HandleStream(path, [this, method](const CallInfo& info, StreamCall call) {
-      AddGrpc(Kind::kStream, call.ref(), info, method);
-      return std::make_unique<Messages>(*this, call.ref());
+      Link& link = AddGrpc(Kind::kStream, call.ref(), info, method);
+      return std::make_unique<Messages>(*this, link, call.ref());
     });
   } else {
     server_->HandleUnary(
         path, [this, method](const CallInfo& info, std::string_view message, UnaryCall call) {
-          AddGrpc(Kind::kUnary, call.ref(), info, method);
-          out_.texts.Add(message);
+          AddGrpc(Kind::kUnary, call.ref(), info, method).out.texts.Add(message);
         });
   }
   main_methods_[context_->router.FindMethod(path)] = method;
@@ -144,12 +202,13 @@ void Forwarder::AddMethod(const std::string& path, bool stream, Method* method) 
 
 void Forwarder::AddHttp(std::string prefix, HttpRoute::Body body, HttpRoute* route) {
   const auto forward = [this, route](const HttpRequest& request, HttpCall call) {
-    LoopEvent& event = AddCall(Kind::kHttp, call.ref(), request.site, request.metadata);
+    LoopEvent& event =
+        AddCall(main(), Kind::kHttp, IdOf(call.ref()), request.site, request.metadata);
     event.route = route;
     event.whole = request.body_whole;
     event.stays = request.body_stays;
     for (const auto text : {request.method, request.path, request.query, request.body}) {
-      out_.texts.Add(text);
+      main().out.texts.Add(text);
     }
     call.Attach(std::make_unique<Body>(*this, call.ref(), request.body.size()));
   };
@@ -160,17 +219,18 @@ uint32_t Forwarder::OnOpened(Connection& connection) {
   const uint32_t number = TakeSlot(entries_, free_);
   Entry& entry = entries_[number];
   entry.connection = &connection;
-  entry.received = 0;
-  Add(Kind::kOpened, {{number, ++entry.serial}});
-  out_.texts.Add(connection.peer());
-  out_.texts.Add(connection.common_name());
+  ++entry.serial;
+  Introduce(number, env::kMainLoop);
   return number;
 }
 
 void Forwarder::OnClosed(Connection& connection) {
-  Add(Kind::kClosed, IdOf(connection));
-  entries_[connection.number()].connection = nullptr;
+  Entry& entry = entries_[connection.number()];
+  for (uint64_t bits = entry.known; bits != 0; bits &= bits - 1)
+    Add(links_[FirstLink(bits)], Kind::kClosed, IdOf(connection));
+  entry = {.serial = entry.serial, .changed = entry.changed};
   free_.push_back(connection.number());
+  ReportLater();
 }
 
 void Forwarder::OnChanged(Connection& connection) {
@@ -186,75 +246,114 @@ void Forwarder::OnRead(Connection& connection) {
 }
 
 void Forwarder::NoteChanged(uint32_t number) {
-  if (!std::exchange(entries_[number].changed, true)) changed_.push_back(number);
+  Entry& entry = entries_[number];
+  for (uint64_t bits = entry.known & ~entry.changed; bits != 0; bits &= bits - 1)
+    links_[FirstLink(bits)].changed.push_back(number);
+  entry.changed |= entry.known;
 }
 
 void Forwarder::OnLarge(const Http2Stream& stream) {
-  LoopEvent& event = Add(Kind::kLarge, IdOf(stream.ref));
+  const CallId id = IdOf(stream.ref);
+  Pin(id, env::kMainLoop);  // its place in the admission is there
+  LoopEvent& event = Add(main(), Kind::kLarge, id);
   event.bytes = stream.in.awaited_room;
   event.method = main_methods_.at(stream.method);
   event.started = stream.started;
-  out_.texts.Add(stream.head.site);
+  main().out.texts.Add(stream.head.site);
 }
 
 void Forwarder::OnSent(const Connection& connection, CallRef call, size_t bytes) {
   const CallId id = IdOf(connection, call);
-  const bool again = !out_.events.empty() && out_.events.back().kind == Kind::kSent &&
-                     out_.events.back().call == id;
+  Link& link = LinkOf(id);
+  const bool again = !link.out.events.empty() && link.out.events.back().kind == Kind::kSent &&
+                     link.out.events.back().call == id;
   if (again && MUTATION("loop-credit-lost")) return;
-  (again ? out_.events.back() : Add(Kind::kSent, id)).bytes += bytes;
+  (again ? link.out.events.back() : Add(link, Kind::kSent, id)).bytes += bytes;
 }
 
 void Forwarder::OnHandled(const Http2Stream& stream, StatusCode code) {
   if (ending_) return;
   const bool known = stream.dispatched || stream.handler != nullptr;
-  LoopEvent& event = Add(known ? Kind::kEnded : Kind::kRefused, IdOf(stream.ref));
+  const CallId id = IdOf(stream.ref);
+  LoopEvent& event = known ? Add(LinkOf(id), Kind::kEnded, id) : Add(main(), Kind::kRefused, id);
   event.code = code;
   event.method = main_methods_.at(stream.method);
   event.started = stream.started;
 }
 
 size_t Forwarder::Growth() const {
-  const size_t known = told_.stats.budget_used + (received_ - told_.received);
+  const size_t known = links_.front().told.stats.budget_used + newly_received_;
   return std::max(OwnBytes(), known) - known;
 }
 
 void Forwarder::Report() {
   UpdateReading();
-  const size_t drift = Distance(OwnBytes(), told_.stats.budget_used) + received_ - told_.received;
-  if (drift > slack_.step || (context_->paused && Growth() > 0)) return send_.Request();
+  for (Link& link : links_) {
+    const size_t received = &link == &main() ? newly_received_ : link.received - link.told.received;
+    if (Distance(OwnBytes(), link.told.stats.budget_used) + received > slack_.step)
+      RequestSend(link);
+  }
+  if (context_->paused && Growth() > 0) RequestSend(main());
+  ReportLater();
+}
+
+// An idle lane does not hear of small growth. It does hear of free memory, for which it may wait.
+void Forwarder::ReportLater() {
   if (report_timer_ != env::TimerId()) return;
   report_timer_ = executor_.Schedule(executor_.Now() + kReportAfter, [this] {
     report_timer_ = {};
-    if (!changed_.empty() || arrived_ != told_.arrived || received_ != told_.received) {
-      send_.Request();
+    if (arrived_ != main().told.arrived) RequestSend(main());
+    for (Link& link : links_) {
+      if (!link.changed.empty() || link.received != link.told.received ||
+          OwnBytes() < link.told.stats.budget_used) {
+        RequestSend(link);
+      }
     }
   });
 }
 
-void Forwarder::Send() {
-  told_ = {context_->stats, received_, arrived_, told_.weight + out_.bytes() + Growth()};
-  told_.stats.budget_used = OwnBytes();
-  LoopBatch to_main{out_.Take(), {}, told_};
-  to_main.connections.reserve(changed_.size());
-  for (const uint32_t number : changed_) {
-    Entry& entry = entries_[number];
-    entry.changed = false;
-    if (entry.connection == nullptr) continue;
-    const Session* const session = entry.connection->session();
-    to_main.connections.push_back({{number, entry.serial},
-                                   entry.connection->charged(),
-                                   session != nullptr ? session->Backlog() : 0,
-                                   entry.received});
+void Forwarder::RequestSend(Link& link) {
+  link.due = true;
+  send_.Request();
+}
+
+// The main loop is last, because Kind::kRead also speaks of the lanes' batches.
+void Forwarder::SendDue() {
+  for (size_t lane = links_.size(); lane-- > 0;) {
+    if (std::exchange(links_[lane].due, false)) Send(lane);
   }
-  changed_.clear();
-  deliver_(std::move(to_main));
   UpdateReading();
+}
+
+void Forwarder::Send(size_t lane) {
+  Link& link = links_[lane];
+  if (lane == env::kMainLoop) {
+    link.told.weight += Growth();
+    newly_received_ = 0;
+  }
+  link.told = {context_->stats, link.received, arrived_, link.told.weight + link.out.bytes()};
+  link.told.stats.budget_used = OwnBytes();
+  LoopBatch batch{link.out.Take(), {}, link.told};
+  batch.connections.reserve(link.changed.size());
+  for (const uint32_t number : link.changed) {
+    Entry& entry = entries_[number];
+    entry.changed &= ~BitOfLink(lane);
+    if ((entry.known & BitOfLink(lane)) == 0) continue;
+    const Session* const session = entry.connection->session();
+    batch.connections.push_back({{number, entry.serial},
+                                 entry.connection->charged(),
+                                 session != nullptr ? session->Backlog() : 0,
+                                 link.received_by[number]});
+  }
+  link.changed.clear();
+  link.deliver(std::move(batch));
 }
 
 // All connections pause, because each further read could bring another buffer of requests.
 void Forwarder::UpdateReading() {
-  const bool ahead = told_.weight - taken_ + out_.bytes() + Growth() > slack_.window;
+  size_t weight = Growth();
+  for (const Link& link : links_) weight += link.told.weight - link.taken + link.out.bytes();
+  const bool ahead = weight > slack_.window;
   if (std::exchange(context_->paused, ahead) != ahead) {
     if (ahead) in_round_ = interrupted_ = true;
     for (const Entry& entry : entries_) {
@@ -274,40 +373,45 @@ void Forwarder::UpdateReading() {
 
 void Forwarder::EndRound() {
   in_round_ = false;
-  if (std::exchange(read_covered_, false)) Add(Kind::kRead, {});
+  if (std::exchange(read_covered_, false)) Add(main(), Kind::kRead, {});
   if (!std::exchange(any_held_, false)) return;
   for (const Entry& entry : entries_) {
     if (entry.connection != nullptr) entry.connection->Hold(false);
   }
 }
 
-// ---- From the main loop.
+// ---- From the main loop and the lanes.
 
-void Forwarder::Receive(MainBatch& from_main) {
-  context_->stats.budget_used = OwnBytes() + from_main.elsewhere;
-  elsewhere_ = from_main.elsewhere;
-  taken_ = from_main.taken;
-  for (const MainEvent& event : from_main.batch.events) {
-    Apply(event, {from_main.batch.texts, event.texts});
+void Forwarder::Receive(env::Lane lane, MainBatch& answers) {
+  if (lane == env::kMainLoop) {
+    context_->stats.budget_used = OwnBytes() + answers.elsewhere;
+    elsewhere_ = answers.elsewhere;
+  }
+  Link& link = links_[lane];
+  link.taken = answers.taken;
+  for (const MainEvent& event : answers.batch.events) {
+    Apply(link, event, {answers.batch.texts, event.texts});
   }
   Report();
 }
 
-void Forwarder::Apply(const MainEvent& event, Texts::Reader texts) {
+void Forwarder::Apply(Link& link, const MainEvent& event, Texts::Reader texts) {
   if (event.kind == MainEvent::Kind::kRead) {
     read_wanted_ = true;
     return;
   }
   if (event.kind == MainEvent::Kind::kShutdown) {
-    return server_->Shutdown(env::Duration(event.number), [this] { Add(Kind::kShutDown, {}); });
+    return server_->Shutdown(env::Duration(event.number),
+                             [this] { Add(main(), Kind::kShutDown, {}); });
   }
-  received_ += event.charged;
+  link.received += event.charged;
+  newly_received_ += event.charged;
   const ConnectionId id = event.call.connection;
   Entry& entry = entries_[id.number];
   if (entry.connection == nullptr) return;
   if (entry.serial != id.serial && !MUTATION("loop-answer-to-reused-number")) return;
   if (event.kind == MainEvent::Kind::kClose) return entry.connection->Close();
-  entry.received += event.charged;
+  link.received_by[id.number] += event.charged;
   NoteChanged(id.number);
   ending_ = event.last;
   if (Session* const session = entry.connection->session()) ApplyToCall(*session, event, texts);

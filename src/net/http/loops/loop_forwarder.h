@@ -1,5 +1,5 @@
 // Forwarder: a connection loop's half of a LoopServer. It runs an ordinary server, whose handlers
-// only pass each call on to the main loop, and applies the answers that come back.
+// only pass each call on to the main loop or a lane, and applies the answers that come back.
 //
 // It is made and destroyed while its loop does not run. All else happens on that loop.
 #pragma once
@@ -7,7 +7,9 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "src/env/side_loop.h"
@@ -22,19 +24,22 @@ class Forwarder final : private Forwarding {
  public:
   using Deliver = absl::AnyInvocable<void(LoopBatch)>;
 
-  Forwarder(env::SideLoop& loop, const Slack& slack, Deliver deliver);
+  Forwarder(env::SideLoop& loop, const Slack& slack, SharedCounts& shared);
   Forwarder(const Forwarder&) = delete;
   Forwarder& operator=(const Forwarder&) = delete;
   ~Forwarder();
+  // To the main loop, and then to each lane.
+  void AddLink(Deliver deliver) { links_.emplace_back().deliver = std::move(deliver); }
   Status Open(Options options, const WrapNetwork& wrap);
 
-  // `method` and `route` are the main loop's, and only passed back.
+  // `method` and `route` are the main loop's, and only passed back. Method::number never changes.
   void AddMethod(const std::string& path, bool stream, Method* method);
   void AddHttp(std::string prefix, HttpRoute::Body body, HttpRoute* route);
   // The main loop listens at `address` already. `bound` is that of its socket.
   void Listen(uint32_t port, std::string site, const env::Address& address, env::Address bound);
   void Accept(uint32_t port, std::unique_ptr<env::Stream> stream, bool crowded);
-  void Receive(MainBatch& from_main);
+  void Steer(const std::string& site, const Steering& steering);
+  void Receive(env::Lane lane, MainBatch& answers);
 
  private:
   class Messages;
@@ -44,8 +49,20 @@ class Forwarder final : private Forwarding {
   struct Entry {
     Connection* connection = nullptr;  // null: the number is free
     uint32_t serial = 0;
-    uint64_t received = 0;
-    bool changed = false;  // is in changed_
+    uint64_t known = 0;                   // a bit for each link that has heard of it
+    uint64_t changed = 0;                 // likewise: it is in Link::changed
+    std::optional<uint32_t> ticket = {};  // chooses among several lanes
+    std::vector<std::pair<int32_t, env::Lane>> calls = {};  // by index, with the stream
+  };
+  // To the main loop or one lane.
+  struct Link {
+    Deliver deliver;
+    Batch<LoopEvent> out;
+    std::vector<uint32_t> changed;      // connections
+    std::vector<uint64_t> received_by;  // for each connection
+    uint64_t received = 0, taken = 0;
+    LoopBatch::Totals told;
+    bool due = false;  // sends at the end of this turn
   };
 
   uint32_t OnOpened(Connection& connection) override;
@@ -58,12 +75,21 @@ class Forwarder final : private Forwarding {
 
   CallId IdOf(const Connection& connection, CallRef call = {}) const;
   CallId IdOf(CallRef call) const { return IdOf(*call.session()->connection(), call); }
-  LoopEvent& Add(Kind kind, const CallId& call);
-  LoopEvent& AddCall(Kind kind, CallRef call, std::string_view site,
-                     std::span<const std::string> metadata);
-  void AddGrpc(Kind kind, CallRef call, const CallInfo& info, Method* method);
+  // For a new gRPC call.
+  env::Lane Choose(const CallId& call, std::string_view site, const Method& method);
+  void Pin(const CallId& call, env::Lane lane);
+  // Calls that are not pinned are on the main loop.
+  std::optional<env::Lane> PinOf(const CallId& call) const;
+  Link& LinkOf(const CallId& call) { return links_[PinOf(call).value_or(env::kMainLoop)]; }
+  Link& main() { return links_.front(); }
+  void Introduce(uint32_t number, env::Lane lane);
 
-  void Apply(const MainEvent& event, Texts::Reader texts);
+  LoopEvent& Add(Link& link, Kind kind, const CallId& call);
+  LoopEvent& AddCall(Link& link, Kind kind, const CallId& call, std::string_view site,
+                     std::span<const std::string> metadata);
+  Link& AddGrpc(Kind kind, CallRef call, const CallInfo& info, Method* method);
+
+  void Apply(Link& link, const MainEvent& event, Texts::Reader texts);
   static void ApplyToCall(Session& session, const MainEvent& event, Texts::Reader texts);
   void NoteChanged(uint32_t number);
 
@@ -72,14 +98,19 @@ class Forwarder final : private Forwarding {
   size_t Growth() const;
   // Sends a batch now or soon, because the totals have changed.
   void Report();
-  void Send();
+  void ReportLater();
+  void RequestSend(Link& link);
+  void SendDue();
+  void Send(size_t lane);
   void UpdateReading();
   void EndRound();
 
   env::SideLoop& loop_;
   env::Executor& executor_;
   const Slack slack_;
-  Deliver deliver_;
+  SharedCounts& shared_;
+  std::vector<Link> links_;                               // by lane
+  absl::flat_hash_map<std::string, Steering> steerings_;  // by site
   Inlet inlet_;
   std::unique_ptr<env::Network> wrapped_;
   std::unique_ptr<Server> server_;
@@ -87,13 +118,11 @@ class Forwarder final : private Forwarding {
   absl::flat_hash_map<const Method*, Method*> main_methods_;
 
   std::vector<Entry> entries_;  // by number
-  std::vector<uint32_t> free_, changed_;
-  Batch<LoopEvent> out_;
-  LoopBatch::Totals told_;
-  uint64_t received_ = 0, arrived_ = 0;
-  size_t elsewhere_ = 0;  // included in the context's budget_used
-  uint64_t taken_ = 0;
-  bool ending_ = false;  // applies an event with which the main loop has ended a call
+  std::vector<uint32_t> free_;
+  uint64_t arrived_ = 0;
+  size_t newly_received_ = 0;  // over all links, since the last batch to the main loop
+  size_t elsewhere_ = 0;       // included in the context's budget_used
+  bool ending_ = false;        // applies an event with which the main loop has ended a call
   // A pause begins a round, in which each connection reads only once. Otherwise those that come
   // first could fill every window. The round ends when all sockets have had a turn without a pause.
   bool in_round_ = false;

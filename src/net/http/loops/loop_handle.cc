@@ -6,31 +6,30 @@
 
 namespace cairn::http {
 
-LoopHandle::LoopHandle(ServerContext& server, RemoteCalls& calls, const Slack& slack,
-                       std::unique_ptr<env::SideLoop> loop)
+LoopHandle::LoopHandle(ServerContext& server, RemoteCalls& calls, env::TurnTask& send,
+                       const Slack& slack, env::SideLoop& loop, Forwarder& forwarder)
     : server_(server),
       calls_(calls),
+      send_(send),
       slack_(slack),
-      loop_(std::move(loop)),
-      executor_(loop_->env().executor),
+      loop_(loop),
+      executor_(loop.env().executor),
+      forwarder_(forwarder),
       read_until_(server.env.executor.Now()) {}
 
-Status LoopHandle::Start(const WrapNetwork& wrap) {
-  const auto deliver = [&main = server_.env.executor, self = self_](LoopBatch batch) {
-    main.Post([self, batch = std::move(batch)]() mutable {
+// A batch without events runs no handler, so the lanes need not stop for it.
+Forwarder::Deliver LoopHandle::Inbox() const {
+  return [&here = server_.env.executor, &io = server_.env.executor.io(),
+          self = self_](LoopBatch batch) {
+    env::Executor& executor = batch.batch.events.empty() ? io : here;
+    executor.Post([self, batch = std::move(batch)]() mutable {
       if (*self != nullptr) (*self)->Receive(batch);
     });
   };
-  forwarder_ = std::make_unique<Forwarder>(*loop_, slack_, deliver);
-  if (Status s = forwarder_->Open(server_.options, wrap); !s.ok()) return s;
-  loop_->Start();
-  return OkStatus();
 }
 
 void LoopHandle::Stop() {
-  loop_->Stop();
   *self_ = nullptr;
-  forwarder_.reset();
   for (size_t number = 0; number < sessions_.size(); ++number) OnClosed(number);
 }
 
@@ -38,10 +37,10 @@ void LoopHandle::Stop() {
 
 void LoopHandle::Hand(uint32_t port, std::unique_ptr<env::Stream> stream, bool crowded) {
   ++handed_;
-  loop_->Hand(std::move(stream),
-              [to = forwarder_.get(), port, crowded](std::unique_ptr<env::Stream> moved) {
-                to->Accept(port, std::move(moved), crowded);
-              });
+  loop_.Hand(std::move(stream),
+             [to = &forwarder_, port, crowded](std::unique_ptr<env::Stream> moved) {
+               to->Accept(port, std::move(moved), crowded);
+             });
 }
 
 MainEvent& LoopHandle::Add(MainEvent::Kind kind, ConnectionId connection) {
@@ -62,16 +61,16 @@ env::Time LoopHandle::ReadUntil() {
 }
 
 void LoopHandle::Flush() {
-  const size_t elsewhere = server_.stats.budget_used - UsedBytes();
-  if (outbox_.batch.events.empty() && totals_.weight - told_taken_ <= slack_.window / 4 &&
+  const size_t elsewhere = lane_ == env::kMainLoop ? server_.stats.budget_used - UsedBytes() : 0;
+  if (outbox_.batch.events.empty() && totals_.weight - told_taken_ <= slack_.untold &&
       Distance(elsewhere, told_elsewhere_) <= slack_.step) {
     return;
   }
   told_elsewhere_ = elsewhere;
   told_taken_ = totals_.weight;
   const bool late = MUTATION("loop-batches-out-of-order") && outbox_.batch.texts.any_long();
-  auto receive = [batch = MainBatch{outbox_.batch.Take(), elsewhere, totals_.weight}](
-                     Forwarder& forwarder) mutable { forwarder.Receive(batch); };
+  auto receive = [lane = lane_, batch = MainBatch{outbox_.batch.Take(), elsewhere, totals_.weight}](
+                     Forwarder& forwarder) mutable { forwarder.Receive(lane, batch); };
   if (!late) return Post(std::move(receive));
   server_.env.executor.Schedule(server_.env.executor.Now() + env::milliseconds(1),
                                 [self = self_, then = std::move(receive)]() mutable {
@@ -83,6 +82,7 @@ void LoopHandle::Flush() {
 
 void LoopHandle::Receive(LoopBatch& from_loop) {
   server_.stats.budget_used -= UsedBytes();
+  calls_.OnReported(stats().budget_used, from_loop.totals.stats.budget_used);
   totals_ = from_loop.totals;
   server_.stats.budget_used += UsedBytes();
   // The reports come first, because handlers may answer at once. Those of new connections cannot.
@@ -92,6 +92,7 @@ void LoopHandle::Receive(LoopBatch& from_loop) {
     OnEvent(event, {from_loop.batch.texts, event.texts});
   }
   if (server_.stats.connections_total != opened) OnReports(from_loop);
+  if (from_loop.batch.events.empty() && !server_.admission.anyone_waits()) return send_.Request();
   server_.request_flush();
 }
 
@@ -130,7 +131,7 @@ void LoopHandle::OnEvent(const LoopEvent& event, Texts::Reader texts) {
 void LoopHandle::OnOpened(ConnectionId id, Texts::Reader texts) {
   if (id.number >= sessions_.size()) sessions_.resize(id.number + 1);
   // Others may have taken the room during its handshake.
-  if (!server_.HasRoomForConnection(server_.stats.connections)) {
+  if (lane_ == env::kMainLoop && !server_.HasRoomForConnection(server_.stats.connections)) {
     Add(MainEvent::Kind::kClose, id);
     return;
   }

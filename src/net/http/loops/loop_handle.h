@@ -1,5 +1,5 @@
-// LoopHandle: the main loop's end of one connection loop. It owns that loop and its Forwarder, but
-// reaches the Forwarder only through posted tasks. Use it on the main loop.
+// LoopHandle: the end of one connection loop on the main loop or on a lane. It reaches that loop's
+// Forwarder only through posted tasks.
 #pragma once
 
 #include <memory>
@@ -14,27 +14,32 @@ namespace cairn::http {
 
 class LoopHandle {
  public:
-  // `server` and `calls` must outlive it.
-  LoopHandle(ServerContext& server, RemoteCalls& calls, const Slack& slack,
-             std::unique_ptr<env::SideLoop> loop);
+  // The references must outlive it. `send` calls Flush of all this side's handles, as a task of
+  // Executor::io.
+  LoopHandle(ServerContext& server, RemoteCalls& calls, env::TurnTask& send, const Slack& slack,
+             env::SideLoop& loop, Forwarder& forwarder);
   LoopHandle(const LoopHandle&) = delete;
   LoopHandle& operator=(const LoopHandle&) = delete;
-  Status Start(const WrapNetwork& wrap);
-  // Ends the loop, closes its connections and cancels their calls. Call it before destruction.
+  // The Forwarder's way here.
+  Forwarder::Deliver Inbox() const;
+  // Cancels all calls. Call it after the loop has stopped, and before destruction.
   void Stop();
 
   // Runs `task` with the Forwarder on its loop.
   template <class Task>
   void Post(Task task) {
-    executor_.Post([to = forwarder_.get(), task = std::move(task)]() mutable { task(*to); });
+    executor_.Post([to = &forwarder_, task = std::move(task)]() mutable { task(*to); });
   }
+  // Sends a batch if there is something to tell. Call it at the end of a turn.
+  void Flush();
+
+  // ---- On the main loop only.
+
   // `crowded`: the stream takes the place of an idle connection, or is closed.
   void Hand(uint32_t port, std::unique_ptr<env::Stream> stream, bool crowded);
   void Shutdown(env::Duration grace);
   // Like LoopServer's.
   env::Time ReadUntil();
-  // Sends a batch if there is something to tell. Call it at the end of a turn.
-  void Flush();
 
   size_t connections() const { return connections_; }
   // Handed over, and not known to have arrived.
@@ -54,12 +59,14 @@ class LoopHandle {
 
   ServerContext& server_;
   RemoteCalls& calls_;
+  env::TurnTask& send_;
+  const env::Lane lane_ = server_.env.executor.lane();
   const Slack slack_;
-  const std::unique_ptr<env::SideLoop> loop_;
+  env::SideLoop& loop_;
   env::Executor& executor_;  // that loop's
   // Batches carry a copy, because they may arrive after Stop. Null from then on.
   const std::shared_ptr<LoopHandle*> self_ = std::make_shared<LoopHandle*>(this);
-  std::unique_ptr<Forwarder> forwarder_;
+  Forwarder& forwarder_;
 
   std::vector<std::unique_ptr<RemoteSession>> sessions_;  // by number; null: closed or refused
   size_t connections_ = 0;

@@ -1,6 +1,7 @@
 #include "src/net/http/loops/loop_server.h"
 
 #include <algorithm>
+#include <deque>
 #include <utility>
 #include <vector>
 
@@ -11,16 +12,56 @@
 namespace cairn::http {
 namespace {
 
+// What the main loop and each lane have of a server.
+struct ServerSide {
+  ServerSide(const env::Env& env, const Options& options, SharedCounts* shared)
+      : context(env, options),
+        calls(context, shared),
+        flush(env.executor, [this] { Flush(); }),
+        send(env.executor.io(), [this] { Send(); }) {
+    context.request_flush = [this] { flush.Request(); };
+  }
+
+  void Flush() {
+    calls.Recycle();
+    context.admission.Review();
+    Send();
+    if (shutdown_done && std::ranges::all_of(handles, &LoopHandle::shut_down))
+      context.env.executor.Post(std::exchange(shutdown_done, nullptr));
+  }
+  void Send() {
+    calls.ShareBudget();
+    for (LoopHandle& handle : handles) handle.Flush();
+    if (!context.crowded) return;
+    size_t connections = 0;
+    for (const LoopHandle& handle : handles)
+      connections += handle.connections() + handle.arriving();
+    context.NoteConnections(connections);
+  }
+
+  ServerContext context;
+  RemoteCalls calls;
+  std::deque<LoopHandle> handles;  // one for each connection loop
+  env::Task shutdown_done;
+  env::TurnTask flush, send;
+};
+
 class LoopServerImpl final : public LoopServer {
  public:
-  LoopServerImpl(const env::Env& env, const Options& options)
-      : context_(env, options), outlet_(env.network), flush_(env.executor, [this] { Flush(); }) {
-    context_.request_flush = [this] { flush_.Request(); };
+  LoopServerImpl(const env::Env& env, std::span<env::Executor* const> lanes, const Options& options)
+      : main_(sides_.emplace_back(env, options, lanes.size() > 1 ? &shared_ : nullptr)),
+        outlet_(env.network) {
+    for (size_t lane = 1; lane < lanes.size(); ++lane)
+      sides_.emplace_back(env::Env{*lanes[lane], env.files, env.network}, options, &shared_);
   }
   ~LoopServerImpl() override {
     listeners_.clear();
-    for (const auto& handle : handles_) handle->Stop();
-    calls_.Recycle();
+    for (const auto& loop : loops_) loop->Stop();
+    forwarders_.clear();
+    for (ServerSide& side : sides_) {
+      for (LoopHandle& handle : side.handles) handle.Stop();
+    }
+    for (ServerSide& side : sides_) side.calls.Recycle();
   }
 
   Status Start(const ConnectionLoops& loops) {
@@ -29,11 +70,16 @@ class LoopServerImpl final : public LoopServer {
       if (!wrapped.ok()) return wrapped.status();
       wrapped_ = *std::move(wrapped);
     }
-    const Slack slack(context_.options, loops.count);
+    const Slack slack(context_.options, loops.count, sides_.size());
     for (size_t i = 0; i < loops.count; ++i) {
-      handles_.push_back(std::make_unique<LoopHandle>(context_, calls_, slack,
-                                                      loops.source->NewLoop("connections")));
-      if (Status s = handles_.back()->Start(loops.wrap); !s.ok()) return s;
+      env::SideLoop& loop = *loops_.emplace_back(loops.source->NewLoop("connections"));
+      Forwarder& forwarder = forwarders_.emplace_back(loop, slack, shared_);
+      for (ServerSide& side : sides_) {
+        side.handles.emplace_back(side.context, side.calls, side.send, slack, loop, forwarder);
+        forwarder.AddLink(side.handles.back().Inbox());
+      }
+      if (Status s = forwarder.Open(context_.options, loops.wrap); !s.ok()) return s;
+      loop.Start();
     }
     return OkStatus();
   }
@@ -80,35 +126,60 @@ class LoopServerImpl final : public LoopServer {
   void Shutdown(env::Duration grace, env::Task done) override {
     CHECK(!context_.draining, "Shutdown was called twice");
     context_.draining = true;
-    shutdown_done_ = std::move(done);
+    main_.shutdown_done = std::move(done);
     listeners_.clear();
-    for (const auto& handle : handles_) handle->Shutdown(grace);
+    for (LoopHandle& handle : handles_) handle.Shutdown(grace);
   }
 
-  void DestroyRetired() override { calls_.DestroyHandlers(); }
+  void DestroyRetired() override {
+    for (ServerSide& side : sides_) side.calls.DestroyHandlers();
+  }
 
   env::Time ReadUntil() override {
     env::Time until = env::Time::Never();
-    for (const auto& handle : handles_) until = std::min(until, handle->ReadUntil());
+    for (LoopHandle& handle : handles_) until = std::min(until, handle.ReadUntil());
     return until;
+  }
+
+  void Steer(const std::string& site, std::span<const env::Lane> lanes,
+             std::span<const std::string_view> paths) override {
+    if (sides_.size() == 1) return;
+    Steering steering{{lanes.begin(), lanes.end()}, {}};
+    for (const std::string_view path : paths) {
+      const size_t number = context_.router.FindMethod(path)->number;
+      if (steering.methods.size() <= number) steering.methods.resize(number + 1);
+      steering.methods[number] = true;
+    }
+    PostToAll([site, steering](Forwarder& forwarder) { forwarder.Steer(site, steering); });
   }
 
   const Options& options() const override { return context_.options; }
   ServerStats stats() const override {
+    env::EnterMain();
     ServerStats all = context_.stats;
-    for (const auto& handle : handles_) {
-      all.streams += handle->stats().streams;
-      all.bytes_received += handle->stats().bytes_received;
-      all.bytes_sent += handle->stats().bytes_sent;
+    for (size_t lane = 1; lane < sides_.size(); ++lane)
+      all.requests += sides_[lane].context.stats.requests;
+    for (const LoopHandle& handle : handles_) {
+      all.streams += handle.stats().streams;
+      all.bytes_received += handle.stats().bytes_received;
+      all.bytes_sent += handle.stats().bytes_sent;
     }
     return all;
   }
-  std::vector<MethodStats> method_stats() const override { return context_.router.method_stats(); }
+  std::vector<MethodStats> method_stats() const override {
+    env::EnterMain();
+    std::vector<MethodStats> all = context_.router.method_stats();
+    for (MethodStats& sum : all) {
+      const Method& method = *context_.router.FindMethod(sum.path);
+      for (const ServerSide& side : sides_) side.calls.AddStats(method, &sum);
+    }
+    return all;
+  }
 
  private:
   template <class Task>
   void PostToAll(const Task& task) {
-    for (const auto& handle : handles_) handle->Post(task);
+    for (LoopHandle& handle : handles_) handle.Post(task);
   }
   void ShareMethod(const std::string& path, bool stream) {
     PostToAll([path, stream, method = context_.router.FindMethod(path)](Forwarder& forwarder) {
@@ -129,7 +200,7 @@ class LoopServerImpl final : public LoopServer {
     const size_t first = chosen_ + 1;
     for (size_t i = 0; i < handles_.size(); ++i) {
       const size_t at = (first + i) % handles_.size();
-      const size_t count = handles_[at]->connections() + handles_[at]->arriving();
+      const size_t count = handles_[at].connections() + handles_[at].arriving();
       all += count;
       if (count >= fewest) continue;
       fewest = count;
@@ -140,35 +211,21 @@ class LoopServerImpl final : public LoopServer {
     const size_t most = context_.options.max_connections;
     if (crowded && all - most > most / 16) return;
     if (crowded) chosen_ = first % handles_.size();
-    handles_[chosen_]->Hand(port, std::move(stream), crowded);
+    handles_[chosen_].Hand(port, std::move(stream), crowded);
   }
 
-  void Flush() {
-    calls_.Recycle();
-    context_.admission.Review();
-    size_t connections = 0;
-    bool shut_down = true;
-    for (const auto& handle : handles_) {
-      handle->Flush();
-      connections += handle->connections() + handle->arriving();
-      shut_down = shut_down && handle->shut_down();
-    }
-    context_.NoteConnections(connections);
-    if (shut_down && shutdown_done_) {
-      context_.env.executor.Post(std::exchange(shutdown_done_, nullptr));
-    }
-  }
-
-  ServerContext context_;
-  RemoteCalls calls_{context_};
+  SharedCounts shared_;
+  std::vector<std::unique_ptr<env::SideLoop>> loops_;
+  std::deque<Forwarder> forwarders_;
+  std::deque<ServerSide> sides_;  // by lane
+  ServerSide& main_;
+  ServerContext& context_ = main_.context;
+  std::deque<LoopHandle>& handles_ = main_.handles;
   Outlet outlet_;
   std::unique_ptr<env::Network> wrapped_;  // only listens; it never gets a connection
   std::vector<std::unique_ptr<env::Listener>> listeners_;
   uint32_t last_port_ = 0;
-  std::vector<std::unique_ptr<LoopHandle>> handles_;
   size_t chosen_ = 0;
-  env::Task shutdown_done_;
-  env::TurnTask flush_;
 };
 
 }  // namespace
@@ -176,7 +233,7 @@ class LoopServerImpl final : public LoopServer {
 Result<std::unique_ptr<LoopServer>> LoopServer::Create(const ConnectionLoops& loops,
                                                        const Options& options) {
   CHECK(loops.count > 0);
-  auto server = std::make_unique<LoopServerImpl>(loops.source->env(), options);
+  auto server = std::make_unique<LoopServerImpl>(loops.source->env(), loops.lanes, options);
   if (Status s = server->Start(loops); !s.ok()) return s;
   return std::unique_ptr<LoopServer>(std::move(server));
 }

@@ -1,5 +1,5 @@
 // LoopServer: a Server whose connections live on further loops (docs/internals/loop.md). Its users
-// cannot tell: it is used on the main loop, and all handlers run there.
+// cannot tell: it is used on the main loop, and handlers run there unless Steer says otherwise.
 //
 //     connection loop                                   main loop
 //     sockets, TLS, Http1Session, Http2Session          listeners, handlers, admission, statistics
@@ -11,10 +11,18 @@
 // There is one budget. The main loop decides whether an answer or a large request fits, from the
 // loops' reports and what it has sent since. A loop decides about the rest, from what the main loop
 // tells it of the others. It stops reading before it is more than a window ahead (Slack).
+//
+// Each lane has a right side of its own, without listeners and admission. A call stays on the side where
+// it began. The main loop knows every connection, and a lane those that have called it. Calls that go to
+// different sides may begin in any order.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
 
 #include "src/env/side_loop.h"
 #include "src/net/http/server.h"
@@ -28,6 +36,8 @@ struct ConnectionLoops {
   env::Loops* source = nullptr;  // only used during Create
   size_t count = 0;
   WrapNetwork wrap = nullptr;  // null: no TLS
+  // By number; the first is not used. They outlive the server, but are stopped before it is destroyed.
+  std::vector<env::Executor*> lanes = {};
 };
 
 class LoopServer : public Server {
@@ -37,8 +47,13 @@ class LoopServer : public Server {
                                                     const Options& options);
 
   // The handlers have got what was in any loop's sockets at this time. Each call asks the loops
-  // anew, so the result is about as old as the call before.
+  // anew, so the result is about as old as the call before. What is for a lane has been posted to it.
   virtual env::Time ReadUntil() = 0;
+
+  // For Sites. Soon, the streams and small calls of these methods of `site` go to one of `lanes`, the
+  // same one for each connection. No lanes: to the main loop.
+  virtual void Steer(const std::string& site, std::span<const env::Lane> lanes,
+                     std::span<const std::string_view> paths) = 0;
 };
 
 }  // namespace cairn::http

@@ -6,6 +6,7 @@
 #include <deque>
 
 #include "src/env/sim/loops.h"
+#include "src/net/http/sites.h"
 #include "src/net/http/test_server.h"
 
 namespace cairn::http::testing::loop_server_test {
@@ -46,11 +47,22 @@ struct Mirror final : StreamHandler {
 
 // A server and a process for its clients.
 struct Rig {
-  explicit Rig(size_t loops, const Options& options = {}, uint64_t seed = 1) : world(seed) {
+  explicit Rig(size_t loops, const Options& options = {}, uint64_t seed = 1,
+               env::Lane lane_count = 0)
+      : world(seed) {
     main = &world.AddHost("s").Start([&](env::sim::Process& process) {
-      process.OnDeath([this] { server.reset(); });
+      process.OnDeath([this] {
+        server.reset();
+        lanes.clear();
+      });
       env::sim::SimLoops source(process);
-      server = *LoopServer::Create({&source, loops}, options);
+      ConnectionLoops all{&source, loops, nullptr, {&process}};
+      for (env::Lane lane = 1; lane <= lane_count; ++lane) {
+        lanes.push_back(source.NewLane(lane));
+        lanes.back()->Start();
+        all.lanes.push_back(&lanes.back()->env().executor);
+      }
+      server = *LoopServer::Create(all, options);
       server->HandleUnary("/t.T/Later", [this](const CallInfo&, std::string_view, UnaryCall call) {
         held.push_back(call);
       });
@@ -72,20 +84,23 @@ struct Rig {
   }
 
   void Run(env::Duration time = milliseconds(100)) { world.RunFor(time); }
-  env::sim::Process& loop(size_t i) const { return *main->loops()[i + 1]; }
+  env::sim::Process& loop(size_t i) const { return *main->loops()[lanes.size() + i + 1]; }
+  env::sim::Process& lane(size_t n) const { return *main->loops()[n]; }
   GrpcClient& Connect() {
     return *clients.emplace_back(
         std::make_unique<GrpcClient>(others->env(), others->env().network.Connect({"s:1"}),
                                      ClientOptions{}, [](const Status&) {}));
   }
-  UnaryResult& CallLater(GrpcClient& client) {
-    client.Unary(client.AddMethod("/t.T/Later"), "", &replies.emplace_back(), 0);
+  UnaryResult& CallLater(GrpcClient& client) { return Call(client, "/t.T/Later"); }
+  UnaryResult& Call(GrpcClient& client, const std::string& path, std::string_view message = {}) {
+    client.Unary(client.AddMethod(path), message, &replies.emplace_back(), 0);
     return replies.back();
   }
   ClientCallId Open(GrpcClient& client, const std::string& path) {
     return client.OpenStream(client.AddMethod(path), &streams.emplace_back());
   }
 
+  std::vector<std::unique_ptr<env::SideLoop>> lanes;
   std::unique_ptr<LoopServer> server;
   std::vector<UnaryCall> held;
   std::deque<UnaryResult> replies;
@@ -251,6 +266,175 @@ TEST(Loops, ARequestThatIsServedIsNotAlsoRefused) {
   rig.held[0].Reply("served");
   rig.Run();
   EXPECT_EQ(rig.raw->frames.Data(1), Message("served"));
+}
+
+// ---- Lanes
+
+using Lines = std::vector<std::string>;
+
+std::string Where(env::Lane site) {
+  return std::to_string(site) + " on " + std::to_string(env::CurrentLane()) +
+         (env::RunsAlone() ? " alone" : "");
+}
+
+// Answers each message with where it runs, and notes where it is destroyed.
+struct Locator final : StreamHandler {
+  Locator(StreamCall c, env::Lane s, Lines* e) : call(c), site(s), ends(e) {}
+  ~Locator() override { ends->push_back(Where(site)); }
+  void OnMessage(std::string_view) override { call.Send(Where(site)); }
+  void OnHalfClose() override {}
+  void OnCancelled() override {}
+  std::optional<Suspended> Suspend() override { return Suspended{}; }
+  StreamCall call;
+  env::Lane site;
+  Lines* ends;
+};
+
+// Two connection loops and two lanes. `on` has a site without a name for the main loop and each lane.
+struct LaneRig : Rig {
+  explicit LaneRig(const Options& options = {}) : Rig(2, options, 1, 2) {
+    for (env::Lane n = 0; n <= 2; ++n) {
+      Site& site = on.emplace_back(sites, "", &lane(n));
+      site.HandleUnary("/t.S/Where", [n](auto&, auto, UnaryCall call) { call.Reply(Where(n)); });
+      site.HandleUnary("/t.S/Later", [this](auto&, auto, UnaryCall call) { held.push_back(call); });
+      site.HandleStream("/t.S/Pump",
+                        [](auto&, StreamCall call) { return std::make_unique<Pump>(call); });
+      site.HandleStream("/t.S/Locate", [this, n](auto&, StreamCall call) {
+        return std::make_unique<Locator>(call, n, &ends);
+      });
+    }
+    for (int i = 0; i < 4; ++i) Connect();
+  }
+  ~LaneRig() {
+    for (Site& site : on) site.Close({StatusCode::kUnavailable, "closed"});
+  }
+  void Serve(size_t n) {
+    on[n].SetServing(true);
+    Run();
+  }
+  void ServeTwins() {
+    on[0].AddTwin(on[1]);
+    on[0].AddTwin(on[2]);
+    Serve(0);
+  }
+  std::string Ask(size_t client, const std::string& path = "/t.S/Where", size_t bytes = 0) {
+    const UnaryResult& reply = Call(*clients[client], path, std::string(bytes, 'x'));
+    Run();
+    return reply.message;
+  }
+
+  Lines ends;
+  Sites sites{*main, *server, {}};
+  std::deque<Site> on;
+};
+
+TEST(Loops, ALaneServesWhileTheMainLoopStalls) {
+  LaneRig rig;
+  rig.Serve(2);
+  rig.main->StallFor(seconds(2));
+  EXPECT_EQ(rig.Ask(0), "2 on 2");
+  rig.clients[1]->Send(rig.Open(*rig.clients[1], "/t.S/Pump"), "go");
+  rig.Run(seconds(1));
+  EXPECT_EQ(rig.streams[0].messages.size(), 200u);
+  rig.Run(seconds(1));
+  EXPECT_EQ(rig.Ask(0, "/t.S/Where", 100'000), "2 on 0 alone");
+  EXPECT_EQ(rig.server->stats().requests, 3u);
+  EXPECT_EQ(rig.server->stats().budget_used, 0u);
+  const std::vector<MethodStats> stats = rig.server->method_stats();
+  EXPECT_EQ(std::ranges::find(stats, "/t.S/Where", &MethodStats::path)->handling.count(), 2u);
+}
+
+TEST(Loops, TwinsShareTheConnections) {
+  LaneRig rig;
+  rig.on[0].HandleUnary("/t.S/Own", [](auto&, auto, UnaryCall call) { call.Reply(Where(0)); });
+  rig.ServeTwins();
+  EXPECT_EQ((Lines{rig.Ask(0), rig.Ask(2), rig.Ask(2), rig.Ask(1), rig.Ask(3)}),
+            (Lines{"1 on 1", "2 on 2", "2 on 2", "1 on 1", "2 on 2"}));
+  EXPECT_EQ(rig.Ask(0, "/t.S/Own"), "0 on 0 alone");
+}
+
+TEST(Loops, ACallWhoseSiteHasLeftItsLaneRunsAlone) {
+  LaneRig rig;
+  rig.Serve(1);
+  GrpcClient& client = *rig.clients[0];
+  const ClientCallId stream = rig.Open(client, "/t.S/Locate");
+  client.Send(stream, "");
+  rig.Run();
+  rig.lane(1).StallFor(seconds(1));
+  EXPECT_EQ(rig.Ask(0), "");
+  rig.Serve(2);
+  EXPECT_EQ(rig.on[1].HandOver(), 0u);
+  rig.Run(seconds(1));
+  EXPECT_EQ(rig.replies[0].message, "2 on 1 alone");
+  EXPECT_EQ(rig.Ask(0), "2 on 2");
+  client.Send(stream, "");
+  rig.Run();
+  EXPECT_EQ(rig.streams[0].messages, (Lines{"1 on 1", "2 on 1 alone"}));
+  rig.clients.clear();
+  rig.Run();
+  EXPECT_EQ(rig.ends, (Lines{"1 on 0 alone", "2 on 1 alone"}));
+}
+
+TEST(Loops, CloseDestroysTheHandlersOnALaneAtOnce) {
+  LaneRig rig;
+  rig.Serve(1);
+  rig.Open(*rig.clients[0], "/t.S/Locate");
+  rig.Run();
+  rig.on[1].Close({StatusCode::kNotFound, "removed"});
+  EXPECT_EQ(rig.ends.size(), 1u);
+  rig.Run();
+  EXPECT_EQ(rig.streams[0].status.message(), "removed");
+}
+
+TEST(Loops, ALocalCallToAnotherLaneGoesThroughTheMainLoop) {
+  struct Receiver final : LocalReceiver {
+    size_t OnMessage(std::string message) override {
+      messages.push_back(std::move(message));
+      return 0;
+    }
+    void OnBegin(uint64_t) override {}
+    size_t OnPiece(std::string) override { return 0; }
+    size_t unsent_bytes() const override { return 0; }
+    void OnDone(const Status&) override {}
+    Lines messages;
+  } receiver;
+  LaneRig rig;
+  rig.Serve(2);
+  const CallInfo info{.path = "/t.S/Locate", .peer = "", .deadline = rig.main->Now() + seconds(9)};
+  std::unique_ptr<LocalCall> call;
+  rig.lane(1).Post([&] {
+    call = *rig.server->StartLocal(info, &receiver);
+    call->Send("");
+    rig.on[1].StartLocal(info, &receiver).value()->Send("");
+  });
+  rig.Run();
+  rig.lane(1).Post([&] {
+    call->Send("its answer comes too late");
+    call.reset();
+  });
+  rig.Run();
+  EXPECT_EQ(receiver.messages, (Lines{"1 on 1", "2 on 0 alone"}));
+  EXPECT_EQ(rig.ends, receiver.messages);
+}
+
+TEST(Loops, LanesShareOneBudgetAndHearWhenItIsFree) {
+  Options options;
+  options.server_budget_bytes = 2 << 20;
+  LaneRig rig(options);
+  rig.ServeTwins();
+  for (const size_t client : {0u, 1u, 1u}) rig.Ask(client, "/t.S/Later");
+  const auto answer = [&](size_t lane, size_t call) {
+    rig.lane(lane).Post([&rig, call] { rig.held.at(call).Reply(std::string(1 << 20, 'x')); });
+    rig.Run(seconds(1));
+  };
+  for (size_t i = 0; i < 2; ++i) rig.loop(i).StallFor(seconds(2));
+  answer(1, 0);
+  answer(2, 1);
+  rig.Run(seconds(1));
+  answer(2, 2);
+  EXPECT_EQ(rig.replies[0].message.size(), 1u << 20);
+  EXPECT_EQ(rig.replies[1].status.code(), StatusCode::kResourceExhausted);
+  EXPECT_EQ(rig.replies[2].message.size(), 1u << 20);
 }
 
 }  // namespace

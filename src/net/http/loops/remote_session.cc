@@ -19,10 +19,12 @@ void RemoteCalls::DestroyHandlers() {
   // NOLINTNEXTLINE(modernize-loop-convert): a handler may end further calls.
   for (size_t i = 0; i < ended_.size(); ++i) {
     RemoteCall& call = *ended_[i];
+    if (call.is.foreign) env::StopLanes();
     if (const std::unique_ptr<StreamHandler> handler = std::move(call.handler)) {
       if (call.is.cancel_due) handler->OnCancelled();
     }
     call.maker.reset();
+    call.note.reset();
   }
 }
 
@@ -43,9 +45,34 @@ void RemoteCalls::Recycle() {
   ended_.clear();
 }
 
+MethodStats& RemoteCalls::StatsOf(const Method& method) {
+  if (method.number >= stats_.size()) stats_.resize(method.number + 1);
+  return stats_[method.number];
+}
+
+void RemoteCalls::AddStats(const Method& method, MethodStats* to) const {
+  if (method.number >= stats_.size()) return;
+  const MethodStats& own = stats_[method.number];
+  to->started += own.started;
+  to->messages_received += own.messages_received;
+  to->messages_sent += own.messages_sent;
+  for (size_t code = 0; code < std::size(own.handled); ++code)
+    to->handled[code] += own.handled[code];
+  to->handling.Add(own.handling);
+}
+
+void RemoteCalls::ShareBudget() {
+  constexpr size_t kUnit = 64 << 10;
+  if (shared_ == nullptr) return;
+  const size_t own = (server_.stats.budget_used - reported_) / kUnit * kUnit;
+  if (own != published_) shared_->unreported += own - std::exchange(published_, own);
+  server_.unseen_bytes = shared_->unreported - own;
+}
+
 RemoteSession::RemoteSession(ServerContext& server, RemoteCalls& pool, Outbox& outbox,
                              ConnectionId id, Texts::Reader opened)
-    : server_(server),
+    : Session(server.env.executor.lane()),
+      server_(server),
       pool_(pool),
       outbox_(outbox),
       id_(id),
@@ -61,7 +88,7 @@ void RemoteSession::OnEvent(const LoopEvent& event, Texts::Reader texts) {
   if (event.kind == kLarge) return OnLarge(ref, event, texts);
   if (event.kind == kStream) return OnStream(ref, event, texts);
   if (event.kind == kHttp) return OnHttp(ref, event, texts);
-  RemoteCall* const call = Find(ref);
+  RemoteCall* const call = Reach(ref);
   if (call == nullptr) return;
   if (event.kind == kSent) return OnSent(*call, event.bytes);
   if (event.kind == kBody) return OnBody(ref, *call, texts.View(), event.whole);
@@ -75,10 +102,22 @@ void RemoteSession::OnEvent(const LoopEvent& event, Texts::Reader texts) {
   call->handler->OnHalfClose();
 }
 
+RemoteCall* RemoteSession::Reach(CallRef ref) const {
+  RemoteCall* const call = Find(ref);
+  if (call == nullptr || !call->is.foreign) return call;
+  env::StopLanes();
+  return Find(ref);
+}
+
+void RemoteSession::Cancel(uint32_t index) {
+  if (calls_[index] != nullptr && Reach(Ref(index, calls_[index]->stream)) != nullptr)
+    OnEnded(index, StatusCode::kCancelled);
+}
+
 RemoteCall& RemoteSession::Open(CallRef ref, const LoopEvent& event, std::string_view site) {
   const uint32_t index = ref.index();
   // The end of an HTTP request may be told after the start of the next.
-  if (index < calls_.size() && calls_[index] != nullptr) OnEnded(index, StatusCode::kCancelled);
+  if (index < calls_.size()) Cancel(index);
   if (index >= calls_.size()) calls_.resize(index + 1);
   RemoteCall& call = *(calls_[index] = pool_.New());
   ++open_;
@@ -87,7 +126,9 @@ RemoteCall& RemoteSession::Open(CallRef ref, const LoopEvent& event, std::string
   call.started = event.started;
   call.deadline = event.deadline;
   call.site = site;
-  if (call.method != nullptr) ++call.method->stats.started;
+  if (call.method == nullptr) return call;
+  call.stats = &pool_.StatsOf(*call.method);
+  ++call.stats->started;
   return call;
 }
 
@@ -107,7 +148,7 @@ CallInfo RemoteSession::InfoOf(const RemoteCall& call,
 }
 
 void RemoteSession::CountMessage(const RemoteCall& call) {
-  ++call.method->stats.messages_received;
+  ++call.stats->messages_received;
   ++server_.stats.requests;
 }
 
@@ -196,9 +237,7 @@ void RemoteSession::OnEnded(uint32_t index, StatusCode code) {
 }
 
 void RemoteSession::OnConnectionClosed() {
-  for (uint32_t index = 0; index < calls_.size(); ++index) {
-    if (calls_[index] != nullptr) OnEnded(index, StatusCode::kCancelled);
-  }
+  for (uint32_t index = 0; index < calls_.size(); ++index) Cancel(index);
 }
 
 // ---- To the connection's loop.
@@ -206,6 +245,7 @@ void RemoteSession::OnConnectionClosed() {
 bool RemoteSession::FitsAnswer(size_t bytes) const {
   // Short answers are reported late, so a few of them must not keep a long one from being alone.
   const bool alone = report_.backlog + in_flight() <= kStreamWindow;
+  pool_.ShareBudget();
   return server_.FitsAnswer(report_.charged + in_flight(), bytes, alone);
 }
 
@@ -240,8 +280,10 @@ void RemoteSession::Close(uint32_t index, StatusCode code) {
   constexpr size_t kKeptSlots = 256;
   RemoteCall& call = *calls_[index];
   if (call.method != nullptr) {
-    call.method->stats.CountHandled(code, server_.env.executor.Now() - call.started);
+    call.stats->CountHandled(code, server_.env.executor.Now() - call.started);
   }
+  if (const CallRef ref = Ref(index, call.stream); call.is.foreign && NoteOf(ref) != nullptr)
+    call.note = TakeNote(ref);
   call.place.Leave();
   pool_.Retire(std::move(calls_[index]));
   if (--open_ == 0 && calls_.size() > kKeptSlots) calls_ = decltype(calls_)();
@@ -256,7 +298,7 @@ void RemoteSession::Reply(CallRef ref, std::string message, bool wrote) {
   }
   Add(ref, Kind::kReply, size);
   outbox_.batch.texts.Move(std::move(message));
-  ++call->method->stats.messages_sent;
+  ++call->stats->messages_sent;
   EndWithLast(ref);
 }
 
@@ -271,7 +313,7 @@ size_t RemoteSession::Send(CallRef ref, std::string message) {
   }
   Queue(ref, *call, Kind::kSend, size);
   outbox_.batch.texts.Move(std::move(message));
-  ++call->method->stats.messages_sent;
+  ++call->stats->messages_sent;
   call->is.tell_drained = true;
   return call->unsent;
 }
@@ -288,7 +330,7 @@ bool RemoteSession::TrySend(CallRef ref, std::span<const std::string_view> piece
   }
   Queue(ref, *call, Kind::kSend, size);
   outbox_.batch.texts.Join(pieces, size - kGrpcPrefixBytes);
-  ++call->method->stats.messages_sent;
+  ++call->stats->messages_sent;
   return true;
 }
 
@@ -319,7 +361,7 @@ void RemoteSession::Begin(CallRef ref, uint64_t size, bool wrote) {
   call->left = size;
   call->place.Leave();  // a slow reader must not keep others waiting
   if (size > 0) return;
-  ++call->method->stats.messages_sent;
+  ++call->stats->messages_sent;
   EndWithLast(ref);
 }
 
@@ -338,7 +380,7 @@ size_t RemoteSession::SendPiece(CallRef ref, std::string piece) {
   outbox_.batch.texts.Move(std::move(piece));
   call->is.tell_drained = true;
   if (call->left == 0) {
-    ++call->method->stats.messages_sent;
+    ++call->stats->messages_sent;
     EndWithLast(ref);
   }
   return call->unsent;
@@ -399,6 +441,10 @@ void RemoteSession::HttpConsume(CallRef ref, size_t bytes) {
 
 // ---- For sites.
 
+void RemoteSession::MarkForeign(CallRef ref) {
+  if (RemoteCall* const call = Find(ref)) call->is.foreign = true;
+}
+
 bool RemoteSession::HandOver(CallRef ref) {
   RemoteCall* const call = Find(ref);
   if (call == nullptr || call->method == nullptr) return false;
@@ -428,6 +474,7 @@ bool RemoteSession::AwaitsRoom(CallRef ref) const {
 bool RemoteSession::LetIn(CallRef ref) {
   RemoteCall& call = *Find(ref);
   const size_t more = call.awaited_room - kStreamWindow;
+  pool_.ShareBudget();
   if (!server_.Fits(report_.charged + in_flight(), more, server_.options.server_budget_bytes)) {
     return false;
   }

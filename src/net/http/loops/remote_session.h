@@ -1,8 +1,9 @@
-// RemoteSession: stands on the main loop for a connection of another loop. It runs the handlers of
-// its calls, and answers at once what they ask: whether a message fits, how much is unsent, whether
-// the call is over. For that it counts what it sends, and the other loop reports what has left.
+// RemoteSession: stands on the main loop or a lane for a connection of another loop. It runs the
+// handlers of its calls, and answers at once what they ask: whether a message fits, how much is unsent,
+// whether the call is over. For that it counts what it sends, and the other loop reports what has left.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -17,7 +18,8 @@ namespace cairn::http {
 
 struct RemoteCall {
   int32_t stream = 0;
-  Method* method = nullptr;  // null without gRPC
+  Method* method = nullptr;      // null without gRPC
+  MethodStats* stats = nullptr;  // this loop's, of that method
   env::Time started, deadline;
   std::string site;
   std::vector<std::string> metadata;  // of a streaming call, in case it is handed over
@@ -34,17 +36,20 @@ struct RemoteCall {
     bool wrote = false;
     bool tell_drained = false;
     bool cancel_due = false;  // the handler must still be told that the call has ended
+    bool foreign = false;     // the handler is of another loop, so it needs env::StopLanes
   } is;
 
   std::unique_ptr<StreamHandler> handler;
   std::unique_ptr<AnswerMaker> maker;
+  std::unique_ptr<CallNote> note;  // of a foreign call that has ended
 };
 
-// The calls of one server. One that has ended lives until the end of the turn, because its handler
-// may be running. Then its object is used again.
+// The calls of one server on one loop. One that has ended lives until the end of the turn, because its
+// handler may be running. Then its object is used again.
 class RemoteCalls {
  public:
-  explicit RemoteCalls(ServerContext& server) : server_(server) {}
+  // `shared` is null without lanes.
+  RemoteCalls(ServerContext& server, SharedCounts* shared) : server_(server), shared_(shared) {}
 
   std::unique_ptr<RemoteCall> New();
   void Retire(std::unique_ptr<RemoteCall> call) {
@@ -55,8 +60,21 @@ class RemoteCalls {
   void DestroyHandlers();
   void Recycle();
 
+  MethodStats& StatsOf(const Method& method);
+  void AddStats(const Method& method, MethodStats* to) const;
+
+  // A connection loop's part of the budget has changed.
+  void OnReported(size_t before, size_t now) { reported_ += now - before; }
+  // Updates SharedCounts::unreported and ServerContext::unseen_bytes. Otherwise each lane could spend
+  // all that is free.
+  void ShareBudget();
+
  private:
   ServerContext& server_;
+  SharedCounts* const shared_;
+  size_t reported_ = 0;
+  size_t published_ = 0;           // this loop's part of SharedCounts::unreported
+  std::deque<MethodStats> stats_;  // by Method::number
   std::vector<std::unique_ptr<RemoteCall>> ended_, free_;
 };
 
@@ -96,6 +114,7 @@ class RemoteSession final : public Session {
   void HttpEnd(CallRef ref) override;
   void HttpBreak(CallRef ref) override;
   void HttpConsume(CallRef ref, size_t bytes) override;
+  void MarkForeign(CallRef ref) override;
   bool HandOver(CallRef ref) override;
   void Evict(CallRef ref, const Status& why) override;
 
@@ -112,6 +131,9 @@ class RemoteSession final : public Session {
     RemoteCall* const call = ref.index() < calls_.size() ? calls_[ref.index()].get() : nullptr;
     return call != nullptr && call->stream == ref.stream() ? call : nullptr;
   }
+  // The same between two events. The call's handler may run afterwards.
+  RemoteCall* Reach(CallRef ref) const;
+  void Cancel(uint32_t index);
   RemoteCall& Open(CallRef ref, const LoopEvent& event, std::string_view site);
   void OnLarge(CallRef ref, const LoopEvent& event, Texts::Reader texts);
   void OnUnary(CallRef ref, const LoopEvent& event, Texts::Reader texts);
