@@ -63,33 +63,25 @@ class MemberCalls::LaneCalls final : public Calls,
   bool Send(NodeId to, transport::Channel channel, transport::Frame frame) override {
     if (to != all_.self_) return all_.host_.sender().Send(to, channel, std::move(frame));
     LaneCalls& other = *all_.lanes_[all_.labels_.LaneOfFrame(frame.kind, frame.head)];
-    const bool first = other.AddToInbox(std::move(frame));
     if (&other == this) {
+      own_frames_.push_back(std::move(frame));
       deliver_.Request();
-    } else if (first) {
-      all_.host_.lanes()[other.lane_]->Post([&other] { other.Deliver(); });
+    } else {
+      all_.host_.lanes()[other.lane_]->Post(
+          [&other, moved = std::move(frame)] { other.Take(moved); });
     }
     return true;
   }
   void Flush() override {}
 
-  // On any lane. Returns whether the inbox was empty.
-  bool AddToInbox(transport::Frame frame) {
-    const auto inbox = inbox_.Lock();
-    inbox->push_back(std::move(frame));
-    return inbox->size() == 1;
-  }
+  void Take(const transport::Frame& frame) { links_.OnFrame(all_.self_, frame.kind, frame.head); }
   void Deliver() {
-    inbox_.Lock()->swap(delivered_);
-    for (const transport::Frame& frame : delivered_)
-      links_.OnFrame(all_.self_, frame.kind, frame.head);
-    delivered_.clear();
+    for (const transport::Frame& frame : std::exchange(own_frames_, {})) Take(frame);
   }
 
   MemberCalls& all_;
   const env::Lane lane_;
-  env::Guarded<std::vector<transport::Frame>> inbox_;  // from this member
-  std::vector<transport::Frame> delivered_;
+  std::vector<transport::Frame> own_frames_;
   env::TurnTask deliver_;
   relay::Links links_;
   Caller caller_;
