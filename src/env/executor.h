@@ -85,7 +85,7 @@ class Executor {
 
   virtual std::unique_ptr<Worker> NewWorker(std::string_view name, Priority priority) = 0;
   // The source of all random numbers, so that runs can be replayed: election timeouts, ids,
-  // backoff.
+  // backoff. With lanes it is the calling loop's, so do not keep the reference.
   virtual Random& random() = 0;
   // Fills `bytes` with random bytes that nobody can guess: for keys, salts and tokens. The numbers
   // of random() can be computed from earlier ones. Simulated runs can be replayed here too.

@@ -45,7 +45,7 @@ inline bool RunsAlone() { return LaneLoop::current == nullptr || LaneLoop::curre
 //
 // No task of the main loop runs during the call, so no group closes. But another lane may Enter first,
 // or wait in its own Enter. So call this only where any callback could run, and on another lane do
-// only what a callback may.
+// only what a callback may. Code that will use another lane enters at its beginning.
 inline void Enter(Lane owner) {
   LaneLoop* const loop = LaneLoop::current;
   if (loop != nullptr && loop->number != owner && !loop->alone) [[unlikely]]

@@ -129,6 +129,8 @@ void Loop::RunTurn(Duration max_wait) {
     asleep_ = false;
     running_.swap(posted_);
   }
+  // What other loops have requested for the end of their turn comes before their posts and timers.
+  if (seat_ != nullptr) RunTurnEnd();
   // Takes the wakes requested before this turn. Wakes requested by the handlers below belong to the
   // next turn.
   waking_.swap(woken_);

@@ -2,6 +2,7 @@
 // Executor::Post, it can be done early, by a caller who must not overtake it.
 #pragma once
 
+#include <bitset>
 #include <utility>
 #include <vector>
 
@@ -20,19 +21,30 @@ class IoQueue {
   // On any lane. `task` must not use this queue.
   void Add(env::Task task) {
     const auto waiting = waiting_.Lock();
-    if (waiting->empty()) io_.Post([this] { Drain(); });
-    waiting->push_back(std::move(task));
+    waiting->tasks.push_back(std::move(task));
+    // Each lane posts, because a post wakes the loop only when its sender's turn ends.
+    if (!waiting->posted[env::CurrentLane()]) io_.Post([this] { Drain(); });
+    waiting->posted.set(env::CurrentLane());
   }
   // On the main loop's thread, or after env::EnterMain.
   void Drain() {
-    waiting_.Lock()->swap(running_);
+    {
+      const auto waiting = waiting_.Lock();
+      waiting->tasks.swap(running_);
+      waiting->posted.reset();
+    }
     for (env::Task& task : running_) task();
     running_.clear();
   }
 
  private:
+  struct Waiting {
+    std::vector<env::Task> tasks;
+    std::bitset<env::kMostLanes + 1> posted;
+  };
+
   GroupScope io_;
-  env::Guarded<std::vector<env::Task>> waiting_;
+  env::Guarded<Waiting> waiting_;
   std::vector<env::Task> running_;
 };
 

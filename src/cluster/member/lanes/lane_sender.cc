@@ -23,7 +23,7 @@ void LaneSender::SetConnected(NodeId peer, bool connected) {
 bool LaneSender::Send(NodeId to, transport::Channel channel, transport::Frame frame) {
   const auto found = ways_.find({to, channel});
   Way* const way = found != ways_.end() && found->second.connected ? &found->second : nullptr;
-  if (env::CurrentLane() == env::kMainLoop) {
+  if (env::CurrentLane() == env::kMainLoop || env::RunsAlone()) {
     queue_.Drain();
     return (way == nullptr || !way->full) && transport_.Send(to, channel, std::move(frame));
   }
