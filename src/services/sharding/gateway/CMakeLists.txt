@@ -6,5 +6,5 @@ cairn_library(sharding_gateway
   DEPS cairn_background cairn_sharding_order cairn_etcd_wiring)
 
 cairn_test(sharding_gateway_test
-  SOURCES merged_watch_test.cc
+  SOURCES merged_watch_test.cc own_writes_test.cc
   DEPS cairn_sharding_gateway cairn_etcd_kind cairn_env_sim)

@@ -1,13 +1,15 @@
 // Calls and streams from a member without a copy, to groups on the other three.
 #include <gtest/gtest.h>
 
+#include "src/env/sim/loops.h"
 #include "src/services/sharding/order/cluster_harness.h"
+#include "src/services/sharding/order/link_labels.h"
 
 namespace cairn::sharding::calls_test {
 
 using env::seconds;
 
-constexpr CallKind kWho = 100, kHold = 101, kFlood = 102;
+constexpr CallKind kWho = 100, kHold = 101, kFlood = 102, kLane = 103;
 constexpr size_t kAskingMember = 3;
 
 // Sends 100 long messages as fast as they are read.
@@ -37,9 +39,15 @@ struct Reader final : Stream::Receiver {
   std::unique_ptr<Stream> stream;
 };
 
-class CallsTest : public ::testing::Test, public ClusterHarness {
+// The parameter is the number of lanes of the asking member, and of each other one.
+class CallsTest : public ::testing::TestWithParam<std::pair<size_t, size_t>>,
+                  public ClusterHarness {
  protected:
   CallsTest() : ClusterHarness(4) {
+    adjust_ = [this](member::MemberOptions& options, env::sim::Process& process) {
+      const bool asks = options.self == first_[kAskingMember].id;
+      options.loops = {&loops_.emplace_back(process), asks ? GetParam().first : GetParam().second};
+    };
     make_above_ = [this](size_t i, env::sim::Process&) {
       Calls& calls = orders_[i]->calls();
       orders_[i]->ExtendShards([this, i, &calls](ShardCopy& shard) {
@@ -47,6 +55,9 @@ class CallsTest : public ::testing::Test, public ClusterHarness {
         calls.Handle(id, kWho, [i](const Request&, Reply reply) { reply.Send(std::to_string(i)); });
         calls.Handle(id, kHold,
                      [this](const Request&, Reply reply) { held_.push_back(std::move(reply)); });
+        calls.Handle(id, kLane, [](const Request&, Reply reply) {
+          reply.Send(std::to_string(env::CurrentLane()));
+        });
         calls.HandleStream(id, kFlood, [this](const Request&, Stream& stream) {
           return std::make_unique<Flood>(stream, floods_);
         });
@@ -77,14 +88,17 @@ class CallsTest : public ::testing::Test, public ClusterHarness {
     ASSERT_TRUE(Until([&] { return reader.messages == 5; }));
   }
 
+  std::deque<env::sim::SimLoops> loops_;
   GroupId shard_;
   std::vector<Reply> held_;
   int floods_ = 0;
 };
 
-TEST_F(CallsTest, FindTheirPlaceAndFollowTheLeader) {
+TEST_P(CallsTest, FindTheirPlaceAndFollowTheLeader) {
   const size_t leader = Who(Place::kLeader), next = (leader + 1) % 3;
   EXPECT_EQ(leader, LeaderOf(shard_));
+  Who(Place::kLeader, next);  // until all copies have answered, any may be used
+  world_.RunFor(env::milliseconds(100));
   EXPECT_EQ(Who(Place::kCopy, next), next);
   EXPECT_NE(Who(Place::kFollower, leader), leader);
   On(leader, [&] {
@@ -110,7 +124,7 @@ TEST_F(CallsTest, FindTheirPlaceAndFollowTheLeader) {
   EXPECT_TRUE(IsGroupGone(Wait(Ask({shard_, kWho})).status()));
 }
 
-TEST_F(CallsTest, OnlyARepeatableCallIsRepeatedAfterItsLeaderFallsSilent) {
+TEST_P(CallsTest, OnlyARepeatableCallIsRepeatedAfterItsLeaderFallsSilent) {
   const size_t leader = Who(Place::kLeader);
   const auto once = Ask({shard_, kHold});
   const auto repeatable = Ask({shard_, kHold, Place::kLeader, /*repeatable=*/true});
@@ -124,7 +138,7 @@ TEST_F(CallsTest, OnlyARepeatableCallIsRepeatedAfterItsLeaderFallsSilent) {
   EXPECT_EQ(held_.size(), 3u);
 }
 
-TEST_F(CallsTest, AStreamPausesWhileItIsHeldAndEndsWithEitherSide) {
+TEST_P(CallsTest, AStreamPausesWhileItIsHeldAndEndsWithEitherSide) {
   Reader slow, leaving, orphan;
   Open(slow);
   world_.RunFor(env::milliseconds(300));
@@ -144,5 +158,54 @@ TEST_F(CallsTest, AStreamPausesWhileItIsHeldAndEndsWithEitherSide) {
   ASSERT_TRUE(Until([&] { return orphan.end.has_value(); }));
   EXPECT_EQ(orphan.end->code(), StatusCode::kUnavailable);
 }
+
+TEST_P(CallsTest, GoFromLaneToLaneWithoutStoppingOthers) {
+  for (const size_t i : {kAskingMember, Who(Place::kLeader)}) {
+    for (env::Executor* const lane : processes_[i]->lanes().subspan(1)) {
+      std::string served_on;
+      const auto done = [&](const Result<std::string_view>& answer) {
+        EXPECT_EQ(env::CurrentLane(), lane->lane());
+        EXPECT_FALSE(env::RunsAlone());
+        served_on = *answer;
+      };
+      lane->Post([&] {
+        orders_[i]->calls(lane->lane()).Call({shard_, kLane}, "", env::Time::Never(), done);
+      });
+      ASSERT_TRUE(Until([&] { return !served_on.empty(); }));
+      EXPECT_EQ(served_on, std::to_string(processes_[0]->LaneOf(shard_)));
+    }
+  }
+}
+
+TEST_P(CallsTest, AMisleadingIdReachesNoHandlerOnAnotherLane) {
+  const size_t leader = Who(Place::kLeader);
+  // As from lane 32, for the class after the shard's.
+  const uint64_t id = (0x1a9e << 11 | 32 << 5 | (shard_.value + 1)) << 40;
+  ASSERT_TRUE(LinkLabels::HasLabel(id));
+  std::string frame;
+  WireWriter(&frame).U64(id);
+  frame += {0, 0, 1, 7, 4, static_cast<char>(shard_.value), kHold, 1, 0};
+  member::Host& asker = *processes_[kAskingMember];
+  EXPECT_EQ(LinkLabels(asker).LaneOfFrame(kCallsFrame + 1, frame), env::kMainLoop);
+  std::vector<std::string> answers;
+  On(kAskingMember, [&] {
+    asker.SetFrameHandler(kCallsFrame + 1, kCallsFrame + 1,
+                          [&](NodeId, uint8_t, const SharedBytes& payload) {
+                            WireReader reader(payload.view());
+                            if (reader.U64() == id) answers.emplace_back(reader.rest());
+                          });
+    asker.sender().Send(first_[leader].id, transport::Channel::kBulk, {kCallsFrame, frame, {}});
+  });
+  world_.RunFor(seconds(1));
+  const bool misled = GetParam().second > 1;
+  EXPECT_EQ(held_.empty(), misled);
+  EXPECT_EQ(answers.at(0) == std::string({0, 7, 18, 7, 0}), misled) << "declined";
+  EXPECT_EQ(answers.back().empty(), misled) << "the link has ended";
+  End();
+}
+
+INSTANTIATE_TEST_SUITE_P(Lanes, CallsTest,
+                         ::testing::ValuesIn(std::vector<CallsTest::ParamType>{
+                             {1, 1}, {2, 3}, {1, 2}, {2, 1}}));
 
 }  // namespace cairn::sharding::calls_test

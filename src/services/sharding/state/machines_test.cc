@@ -112,6 +112,19 @@ class Machines : public ::testing::Test {
   std::vector<Vote> votes_;
 };
 
+TEST(ConversionTest, AFreezeIsNotAppliedUntilItsMemberIsReady) {
+  GroupHarness<ShardMachine> plain(kLow);
+  const LogIndex before = plain.store().applied().index;
+  int asked = 0;
+  plain.machine().SetReadyToFreeze([&] {
+    EXPECT_EQ(plain.store().applied().index, before);
+    return ++asked == 3;
+  });
+  ASSERT_TRUE(plain.Apply(FreezeCommand()).ok());
+  EXPECT_EQ(asked, 3);
+  EXPECT_FALSE(plain.machine().plain());
+}
+
 TEST(ConversionTest, EachStepOutlastsARestartAndMayBeRepeated) {
   GroupHarness<ShardMachine> plain(kLow);
   GroupHarness<RootMachine> root(kHigh);
