@@ -12,10 +12,12 @@ namespace {
 
 // A process with two side loops.
 struct Machine {
-  explicit Machine(uint64_t seed) : world(seed) {
-    process = &host.Start([this](Process& p) {
+  explicit Machine(uint64_t seed, bool lanes = false) : world(seed) {
+    process = &host.Start([this, lanes](Process& p) {
       p.OnDeath([this] { sides.clear(); });
-      for (int i = 0; i < 2; ++i) sides.emplace_back(SimLoops(p).NewLoop("side"))->Start();
+      SimLoops loops(p);
+      for (Lane lane = 1; lane <= 2; ++lane)
+        sides.emplace_back(lanes ? loops.NewLane(lane) : loops.NewLoop("side"))->Start();
     });
     world.RunFor(milliseconds(1));
   }
@@ -72,6 +74,47 @@ TEST(SimLoops, ACrashOfOneEndsAll) {
   machine.world.RunFor(seconds(2));
   EXPECT_EQ(machine.ran, "A");
   EXPECT_EQ(machine.host.process(), nullptr);
+}
+
+TEST(SimLanes, TimeDoesNotGoBackFromOneToTheNext) {
+  Machine machine(1, /*lanes=*/true);
+  std::vector<Time> seen;
+  for (Process* loop : machine.process->loops()) {
+    loop->Post([&, loop] {
+      seen.push_back(loop->Now());
+      machine.process->Spend(seconds(1));  // as a file does that the main loop has opened
+      seen.push_back(loop->NowExact());
+    });
+  }
+  machine.world.RunFor(seconds(4));
+  EXPECT_TRUE(std::ranges::is_sorted(seen));
+  EXPECT_GE(seen.back() - seen.front(), seconds(3));
+}
+
+TEST(SimLanes, TheTurnEndOfAVisitorComesFirstAndPostsKeepTheirOrder) {
+  Machine machine(1, /*lanes=*/true);
+  Process& lane = *machine.process->loops()[1];
+  machine.process->Post([&] {
+    lane.Post([&] { machine.ran += 'b'; });
+    lane.AtTurnEnd([&] {
+      machine.ran += 'a';
+      lane.Post([&] { machine.ran += 'c'; });
+    });
+  });
+  machine.world.RunFor(milliseconds(1));
+  EXPECT_EQ(machine.ran, "abc");
+}
+
+TEST(SimLanes, TheyShareTheCrashPointsOfTheMainLoop) {
+  Machine tasks(1, /*lanes=*/true), files(1, /*lanes=*/true);
+  tasks.process->CrashAtTask(4, CrashKind::kProcess);
+  tasks.PostLetters();
+  EXPECT_EQ(tasks.ran.size(), 2u);
+  files.process->CrashAtFileOperation(1, CrashKind::kProcess);
+  const Env lane = files.sides[0]->env();
+  lane.executor.Post([&] { EXPECT_FALSE(lane.files.CreateDirectories("/a").ok()); });
+  files.world.RunFor(milliseconds(1));
+  EXPECT_EQ(files.host.process(), nullptr);
 }
 
 }  // namespace

@@ -52,14 +52,17 @@ class SimWorker final : public Worker {
   uint32_t number_;
 };
 
-Process::Process(Host& host, uint64_t serial, Random random, Process* main)
+Process::Process(Host& host, uint64_t serial, Random random, Process* main, Lane lane)
     : host_(host),
       main_(main != nullptr ? *main : *this),
+      core_(lane != kMainLoop ? main_ : *this),
       serial_(serial),
       random_(random),
       own_clock_(Upto(random_, seconds(3600))),
       files_(NewFileSystem(*this)),
       network_(NewNetwork(*this)) {
+  seat_.number = lane;
+  core_.has_lanes_ = lane != kMainLoop;
   own_clock_.SetRate(world().now(), host.clock_rate_);
 }
 
@@ -67,12 +70,14 @@ Process::~Process() = default;
 
 // ---- Time ----
 
-Time Process::Moment() const { return running_ ? world().now() + spent_ : world().now(); }
+Time Process::Moment() const {
+  return core_.running_ ? world().now() + core_.spent_ : world().now();
+}
 
 Time Process::Now() const { return clock_.At(world().now()); }
 
 Time Process::NowExact() const {
-  if (in_turn_) spent_ += world().options_.step_time;
+  if (core_.running_ && !core_.in_job_) core_.spent_ += world().options_.step_time;
   return clock_.At(Moment());
 }
 
@@ -101,8 +106,8 @@ void Process::WantTurn() {
   if (turn_wanted_ || paused() || stopped() || !alive_) return;
   turn_wanted_ = true;
   World& w = world();
-  Time at = std::max(w.now(), busy_until_);
-  if (running_ && in_turn_) at = Moment();
+  Time at = std::max(w.now(), core_.busy_until_);
+  if (in_turn_) at = Moment();
   w.Push(std::max(at, stalled_until_), World::Kind::kTurn, serial_, 0, 0);
 }
 
@@ -119,21 +124,25 @@ void Process::Post(Task task) {
   Enqueue({std::move(task)});
 }
 
-// Each event takes the oldest task, so that the delays do not change the order.
+// Each event takes the oldest task, so that the delays do not change the order. Lanes also
+// rely on the order among all senders, the loop itself included. So there only the wake-up is late.
 void Process::EnqueueLater(Task task, Time sent) {
-  arriving_.push_back(std::move(task));
+  core_.has_lanes_ ? inbox_.push_back({std::move(task)}) : arriving_.push_back(std::move(task));
   World& w = world();
   w.At(sent + Upto(w.timing_, w.options_.worker_start_max), [&w, serial = serial_] {
     Process* const loop = w.Living(serial);
     if (loop == nullptr) return;
-    loop->Enqueue({std::move(loop->arriving_.front())});
-    loop->arriving_.pop_front();
+    if (!loop->arriving_.empty()) {
+      loop->inbox_.push_back({std::move(loop->arriving_.front())});
+      loop->arriving_.pop_front();
+    }
+    if (!loop->inbox_.empty()) loop->WantTurn();
   });
 }
 
 void Process::CheckCaller() const {
   CHECK(RunsAlone() || in_turn_ || world().running_ != &host_,
-        "a task uses the executor of another loop without env::Enter");
+        "a task uses the executor or a stream of another loop without env::Enter");
 }
 
 void Process::AtTurnEnd(Task task) {
@@ -177,13 +186,14 @@ bool Process::Cancel(TimerId id) {
 }
 
 void Process::RunTask(Task& task) {
-  if (crash_at_task_ > 0 && --crash_at_task_ == 0) {
-    Crash(task_crash_kind_);
+  if (core_.crash_at_task_ > 0 && --core_.crash_at_task_ == 0) {
+    Crash(core_.task_crash_kind_);
     return;
   }
-  spent_ += world().options_.task_time;
+  Spend(world().options_.task_time);
   seat_.alone = false;
   task();
+  if (core_.has_lanes_) task = nullptr;  // the rules also hold for its destructor
 }
 
 void Process::RunItem(Item& item) {
@@ -203,16 +213,17 @@ void Process::RunItem(Item& item) {
 void Process::RunTurn() {
   turn_wanted_ = false;
   if (paused()) return;  // Resume requests a new one
-  if (world().now() < std::max(busy_until_, stalled_until_)) {
+  if (world().now() < std::max(core_.busy_until_, stalled_until_)) {
     WantTurn();
     return;
   }
-  in_turn_ = running_ = true;
+  in_turn_ = core_.running_ = true;
   if (lane() != kMainLoop) LaneLoop::current = &seat_;
   world().running_ = &host_;
-  spent_ = Upto(world().timing_, world().options_.turn_time_max);
+  core_.spent_ = Upto(world().timing_, world().options_.turn_time_max);
   std::vector<Item> batch = std::move(inbox_);
   inbox_.clear();
+  if (core_.has_lanes_) RunTurnEnd();  // what other loops have left for the end of their turn
   // Like the real loop: a late loop first handles what arrived meanwhile and then its timers,
   // however long they have been due.
   for (const bool timers : {false, true}) {
@@ -220,22 +231,28 @@ void Process::RunTurn() {
       if (alive_ && (item.timer != UINT32_MAX) == timers) RunItem(item);
     }
   }
-  for (next_turn_end_ = 0; next_turn_end_ < turn_end_.size() && alive_; ++next_turn_end_) {
-    CHECK_LT(next_turn_end_, kMaxTasksInTurn);
-    Task task = std::move(turn_end_[next_turn_end_]);
-    RunTask(task);
-  }
-  if (alive_) turn_end_.clear();
-  busy_until_ = Moment();
-  in_turn_ = running_ = false;
+  RunTurnEnd();
+  core_.busy_until_ = Moment();
+  // The loops that have waited go first.
+  if (core_.has_lanes_) stalled_until_ = std::max(stalled_until_, Moment() + Duration(1));
+  in_turn_ = core_.running_ = false;
   if (lane() != kMainLoop) LaneLoop::current = nullptr;
   world().running_ = nullptr;
   World& w = world();
-  w.Mix(static_cast<uint64_t>(spent_.count()));
+  w.Mix(static_cast<uint64_t>(core_.spent_.count()));
   if (w.observer_) w.observer_(host_);
   if (alive_ && (!inbox_.empty() || !turn_end_.empty())) WantTurn();
   batch.clear();
   if (inbox_.empty()) inbox_.swap(batch);  // the next turn reuses the memory
+}
+
+void Process::RunTurnEnd() {
+  for (size_t next = 0; next < turn_end_.size() && alive_; ++next) {
+    CHECK_LT(next, kMaxTasksInTurn);
+    Task task = std::move(turn_end_[next]);
+    RunTask(task);
+  }
+  if (alive_) turn_end_.clear();
 }
 
 void Process::Pause() { paused_ = true; }
@@ -263,9 +280,8 @@ Process& Process::AddLoop(Lane lane) {
   World& w = world();
   const uint64_t serial = ++w.last_serial_;
   auto& loop = w.processes_[serial] =
-      std::make_unique<Process>(host_, serial, random_.Fork(), this);
+      std::make_unique<Process>(host_, serial, random_.Fork(), this, lane);
   loop->alive_ = alive_;
-  loop->seat_.number = lane;
   loop->StallForEver();
   loops_.push_back(loop.get());
   return *loop;
@@ -298,15 +314,15 @@ void Process::RunWork(uint32_t number) {
     held_work_.push_back(number);
     return;
   }
-  running_ = true;
+  core_.running_ = core_.in_job_ = true;
   world().running_ = &host_;
-  spent_ = {};
+  core_.spent_ = {};
   worker->jobs_.front().work();
   World& w = world();
   const Time end = Moment();
-  running_ = false;
+  core_.running_ = core_.in_job_ = false;
   w.running_ = nullptr;
-  w.Mix(static_cast<uint64_t>(spent_.count()));
+  w.Mix(static_cast<uint64_t>(core_.spent_.count()));
   if (w.observer_) w.observer_(host_);
   if (alive_) w.Push(end, World::Kind::kWorkDone, serial_, number, 0);
 }
@@ -336,8 +352,8 @@ void Process::FailFileOperation(uint64_t n) {
 }
 
 void Process::CrashAtTask(uint64_t n, CrashKind kind) {
-  crash_at_task_ = n;
-  task_crash_kind_ = kind;
+  core_.crash_at_task_ = n;
+  core_.task_crash_kind_ = kind;
 }
 
 void Process::Crash(CrashKind kind) {

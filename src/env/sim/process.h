@@ -1,5 +1,8 @@
 // Process: one run of a program on a Host, together with the env::Env that it uses. Created by
 // Host::Start. Each of its side loops (loops.h) is a further object of this class.
+//
+// The main loop and its lanes use each other's objects, for which time must not go back. So their
+// turns follow one another in virtual time, as on one core. They also share files and crash points.
 #pragma once
 
 #include <cstdint>
@@ -21,12 +24,13 @@ namespace cairn::env::sim {
 class Process final : public Executor {
  public:
   // `main` is null, except for a side loop.
-  Process(Host& host, uint64_t serial, Random random, Process* main = nullptr);
+  Process(Host& host, uint64_t serial, Random random, Process* main = nullptr,
+          Lane lane = kMainLoop);
   Process(const Process&) = delete;
   Process& operator=(const Process&) = delete;
   ~Process() override;
 
-  Env env() { return {*this, *files_, *network_}; }
+  Env env() { return {*this, *core_.files_, *network_}; }
   Host& host() const { return host_; }
   uint64_t serial() const { return serial_; }
   // False from the moment of the crash on. The interrupted task continues, but without effect.
@@ -51,6 +55,7 @@ class Process final : public Executor {
   // This loop alone has no turn from now on for so long.
   void StallFor(Duration time);
   void StallForEver() { stalled_until_ = Time::Never(); }
+  bool stalled() const { return stalled_until_ > world().now(); }
   bool stopped() const { return stalled_until_ == Time::Never(); }
 
   // Crashes at the nth file operation that changes something (1: the next one). A write may then be
@@ -82,7 +87,9 @@ class Process final : public Executor {
   // The current virtual time, including the progress of the running turn or job.
   Time Moment() const;
   // Makes the running task take this much longer.
-  void Spend(Duration time) { spent_ += time; }
+  void Spend(Duration time) { core_.spent_ += time; }
+  // Fails if another lane is running and has not called env::Enter.
+  void CheckCaller() const;
   // Counts a file operation. Returns false if the process is dead or dies at this operation.
   bool FileOperation(std::string_view kind, uint64_t detail);
   // While this is on, reading files takes no time and never fails. It also works for a process that
@@ -116,7 +123,6 @@ class Process final : public Executor {
     void ResumeOthers() override { alone = false; }
   };
 
-  void CheckCaller() const;
   void Enqueue(Item item);
   // For a task from another loop of this process, which has come to the time `sent`.
   void EnqueueLater(Task task, Time sent);
@@ -125,6 +131,7 @@ class Process final : public Executor {
   void DropTasks();
   void WantTurn();
   void RunTurn();
+  void RunTurnEnd();
   void RunTask(Task& task);
   void RunItem(Item& item);
   void RunWork(uint32_t number);
@@ -135,11 +142,13 @@ class Process final : public Executor {
 
   Host& host_;
   Process& main_;
+  Process& core_;                      // the main loop for a lane, otherwise this
   std::vector<Process*> loops_{this};  // of the main loop only
   Seat seat_;
   uint64_t serial_;
   Random random_;
   bool alive_ = true;
+  bool has_lanes_ = false;
   bool paused_ = false;
   bool inspecting_ = false;
   CrashKind crash_kind_ = CrashKind::kProcess;
@@ -153,6 +162,7 @@ class Process final : public Executor {
   mutable Duration spent_{0};  // by the running turn or job
   bool in_turn_ = false;
   bool running_ = false;  // a turn or a worker's job
+  bool in_job_ = false;
   bool turn_wanted_ = false;
   Time busy_until_{};
   Time stalled_until_{};
@@ -160,7 +170,6 @@ class Process final : public Executor {
   std::deque<Task> arriving_;  // from other loops
   std::vector<Item> inbox_;
   std::vector<Task> turn_end_;
-  size_t next_turn_end_ = 0;
   std::vector<Timer> timers_;
   std::vector<uint32_t> free_timers_;
   std::vector<class SimWorker*> workers_;  // by number; null once destroyed
