@@ -34,5 +34,6 @@ cairn_test(sim_test SOURCES coverage_test.cc lossy_link_test.cc DEPS cairn_sim)
 
 # From 200 seeds on, a run also checks that every fault came about (coverage.h).
 cairn_seeds(keys 19 200)
+cairn_seeds(keys_lanes 4 16 --group-loops 4)
 # Users, permissions and tokens.
 cairn_seeds(users 36 330 --users)

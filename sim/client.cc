@@ -275,6 +275,11 @@ void Clients::Ask(Client& client, size_t number, absl::AnyInvocable<void()> then
     member::GroupMember* member = cluster_.member(asked.member, group_);
     if (member == nullptr) {
       answer({Outcome::kFailed, "not open yet"});
+    } else if (member->lane() != env::kMainLoop && number % 4 != 0) {
+      // Most calls come straight to the lane, as from a connection loop.
+      member->env().executor.Post([this, number, process, member, answer] {
+        AskMember(*process, *member, history_.at(number), answer);
+      });
     } else {
       AskMember(*process, *member, asked, answer);
     }

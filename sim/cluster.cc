@@ -6,7 +6,6 @@
 #include "src/cluster/member/repair/lost_log.h"
 #include "src/cluster/membership/url.h"
 #include "src/env/sim/loops.h"
-#include "src/net/http/loops/loop_server.h"
 #include "src/services/etcd/wiring/store_kind.h"
 
 namespace cairn::sim {
@@ -249,8 +248,7 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
   o.speaks = Speaks(i);
   o.min_lease_checkpoint_period = options_.lease_checkpoint;
   o.read_until = [&node = *nodes_[i]] {
-    auto* const server = dynamic_cast<http::LoopServer*>(node.http.get());
-    return server != nullptr ? server->ReadUntil() : env::Time::Never();
+    return node.loop_server != nullptr ? node.loop_server->ReadUntil() : env::Time::Never();
   };
   o.interpose = [this, i, &process](transport::Sender& to) {
     return std::make_unique<LossyLink>(
@@ -271,6 +269,8 @@ void Cluster::Open(size_t i, Process& process) {
   process.OnDeath([i, &node] {
     node.first_start.reset();
     for (GroupChecks* group : std::exchange(node.open, {})) group->OnClosed(i);
+    if (node.process) node.process->EndLanes();
+    node.loop_server = nullptr;
     node.attached.reset();
     node.member = nullptr;
     node.api.reset();
@@ -345,7 +345,6 @@ void Cluster::OpenMember(size_t i, Process& process) {
   Node& node = *nodes_[i];
   env::sim::SimLoops loops(process);
   member::MemberOptions options = OptionsOf(i, process);
-  // These loads are light, and should get rounds all the same.
   options.loops = {.source = &loops, .count = options_.group_loops};
   auto opened = member::Host::Open(process.env(), std::move(options));
   if (!opened.ok()) return Fail(i, process, opened.status());
@@ -357,14 +356,24 @@ void Cluster::OpenMember(size_t i, Process& process) {
   if (Status s = ServeUsers(i, process); !s.ok()) Fail(i, process, s);
 }
 
-Status Cluster::ServeUsers(size_t i, Process& process) {
-  Node& node = *nodes_[i];
+std::unique_ptr<http::Server> Cluster::NewClientPort(Process& process,
+                                                     std::string_view site_field) {
   http::Options http;
   http.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
-  env::sim::SimLoops loops(process);
-  node.http = options_.connection_loops == 0
-                  ? http::Server::Create(process.env(), http)
-                  : *http::LoopServer::Create({&loops, options_.connection_loops}, http);
+  http.site_field = site_field;
+  if (options_.connection_loops == 0) return http::Server::Create(process.env(), http);
+  Node& node = *nodes_[process.host().index()];
+  env::sim::SimLoops source(process);
+  http::ConnectionLoops loops{&source, options_.connection_loops};
+  loops.lanes.assign(node.process->lanes().begin(), node.process->lanes().end());
+  std::unique_ptr<http::LoopServer> server = *http::LoopServer::Create(loops, http);
+  node.loop_server = server.get();
+  return server;
+}
+
+Status Cluster::ServeUsers(size_t i, Process& process) {
+  Node& node = *nodes_[i];
+  node.http = NewClientPort(process, /*site_field=*/"");
   etcd::EtcdFrontEndOptions options{
       .self = node.id,
       .speaks = Speaks(i),

@@ -16,7 +16,7 @@
 #include "src/cluster/member/host.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/net/http/server.h"
+#include "src/net/http/loops/loop_server.h"
 #include "src/program/server/first_start.h"
 #include "src/services/etcd/wiring/etcd_front_end.h"
 
@@ -38,6 +38,9 @@ class Cluster {
     std::function<bool(size_t i)> whole = {};
   };
   void SetExtension(Extension extension) { extension_ = std::move(extension); }
+  // For `attach`: the member's port for etcd's clients, which does not listen yet. Keep it until the process dies.
+  std::unique_ptr<http::Server> NewClientPort(env::sim::Process& process,
+                                              std::string_view site_field = etcd::kStoreField);
 
   // The number of machines, including those of members to be added and of removed members.
   size_t size() const { return nodes_.size(); }
@@ -144,6 +147,7 @@ class Cluster {
     member::GroupMember* member = nullptr;  // the process's first group
     std::vector<GroupChecks*> open;         // of all its groups
     std::shared_ptr<void> attached;
+    http::LoopServer* loop_server = nullptr;  // the port, if that has connection loops
     // What users call, in runs that have them.
     std::unique_ptr<http::Server> http;
     std::unique_ptr<etcd::EtcdFrontEnd> api;

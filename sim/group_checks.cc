@@ -108,7 +108,7 @@ Impairment GroupChecks::ImpairmentOf(size_t i) const {
   if (copy.lost.empty()) return now;
   // Losses that the durable state covers forbid nothing.
   const LogIndex held = now.state_lost ? LogIndex() : copy.member->store().durable().index;
-  for (const raft::EntryId id : copy.member->lost_entries()) {
+  for (const raft::EntryId id : copy.wal->Lost(copy.member->id())) {
     if (id.index <= held || std::ranges::find(copy.lost, id) == copy.lost.end()) continue;
     now.lost_from = id.index;
     break;
@@ -180,7 +180,8 @@ std::optional<LogIndex> GroupChecks::Mirror(Copy& copy, const raft::NodeStatus& 
 void GroupChecks::Observe(size_t i, env::sim::Process& process) {
   Copy& copy = copies_[i];
   if (copy.member == nullptr) return;
-  copy.lost = copy.member->lost_entries();
+  // Not through the group: on a lane, that would hurry what waits for the log and the transport.
+  copy.lost = copy.wal->Lost(copy.member->id());
   copy.has_lost = (copy.has_lost && !copy.fresh) || !copy.lost.empty();
   raft::NodeStatus status = copy.member->replica().status();
   const uint64_t records = copy.wal->stats().records;

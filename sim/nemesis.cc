@@ -75,6 +75,7 @@ void Nemesis::Start() {
   on_ = true;
   Keep();
   if (options_.AnyFault()) ScheduleNext();
+  if (options_.AnyFault() && options_.group_loops > 1) StallLanes();
 }
 
 void Nemesis::ScheduleNext() {
@@ -168,6 +169,17 @@ bool Nemesis::Pause(Fault fault) {
     if (Process* p = cluster_.host(i).process(); p != nullptr) p->Resume();
   });
   return true;
+}
+
+// A thread may lose its core at any time. Then the other lanes and the main loop get ahead of it.
+void Nemesis::StallLanes() {
+  After(env::sim::Upto(random_, options_.heartbeat), [this] { StallLanes(); });
+  const Process* process = cluster_.host(cluster_.AnyMember(random_)).process();
+  if (process == nullptr || process->loops().size() <= options_.group_loops) return;
+  Process& loop = *process->loops()[random_.Below(options_.group_loops + 1)];
+  const bool for_long = loop.lane() != env::kMainLoop && random_.Chance(0.05);
+  if (!loop.stalled())
+    loop.StallFor(env::sim::Upto(random_, for_long ? 2 * options_.election : options_.heartbeat));
 }
 
 // Sets all clocks anew, most of them to the allowed extremes. The leader often gets a slow one.

@@ -40,6 +40,7 @@ class Nemesis {
   bool DamageLog();
   bool Note(size_t member, Damage damage, bool done);
   bool Pause(Fault fault);
+  void StallLanes();
   bool Drift();
   bool Transfer(Fault fault);
   bool TransferTo(size_t leader, NodeId to, Fault fault);

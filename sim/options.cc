@@ -183,6 +183,7 @@ RunOptions DrawOptions(uint64_t seed, const Overrides& overrides) {
   if (overrides.members) o.members = *overrides.members;
   if (overrides.clients) o.clients = *overrides.clients;
   if (overrides.group_loops) o.group_loops = *overrides.group_loops;
+  if (o.group_loops > 1) o.connection_loops = seed % 3;
   if (overrides.safety_phase) o.safety_phase = *overrides.safety_phase;
   if (overrides.no_faults || overrides.only) {
     for (bool& on : o.fault_on) on = false;
@@ -216,11 +217,12 @@ std::string RunOptions::ToString() const {
       ms(world.network.latency_min), ms(world.network.latency_max), link.lose, link.duplicate,
       link.delay, ms(world.disk.sync_min), ms(world.disk.sync_max), inline_sync_bytes,
       segment_bytes >> 10, window_bytes >> 10, max_append_bytes, max_cache_bytes);
-  if (group_loops > 1) text = fmt::format("{} group loops; ", group_loops) + text;
+  if (group_loops > 1 || with_users)
+    text = fmt::format("{} group and {} connection loops; ", group_loops, connection_loops) + text;
   if (workload != nullptr) text = workload->describe(*this) + "; " + text;
   if (with_users) {
-    text = fmt::format("{} connection loops, tokens live for {} ms, changes every {} ms; ",
-                       connection_loops, ms(token_life), ms(change_gap_max)) +
+    text = fmt::format("tokens live for {} ms, changes every {} ms; ", ms(token_life),
+                       ms(change_gap_max)) +
            text;
   }
   for (int i = 0; i < kFaults; ++i) {

@@ -9,3 +9,4 @@ cairn_library(sim_mount
 cairn_plug_in(cairn-sim cairn_sim_mount)
 
 cairn_seeds(mount 6 28 --mount)
+cairn_seeds(mount_lanes 1 3 --mount --group-loops 4)

@@ -4,3 +4,4 @@ cairn_library(sim_rights
     cairn_volumes_session cairn_volumes_wiring cairn_zookeeper_client cairn_zookeeper_wiring)
 cairn_plug_in(cairn-sim cairn_sim_rights)
 cairn_seeds(rights 4 24 --rights)
+cairn_seeds(rights_lanes 1 2 --rights --group-loops 4)

@@ -77,10 +77,7 @@ class RightsRun final : public bucket::StoreRun {
     if (!process.alive()) return nullptr;
     const NodeId self = cluster_.id(i);
     const auto all = std::make_shared<Services>();
-    http::Options port;
-    port.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
-    port.site_field = etcd::kStoreField;
-    all->http = http::Server::Create(process.env(), port);
+    all->http = cluster_.NewClientPort(process);
     etcd::EtcdFrontEndOptions options{
         .self = self,
         .speaks = {},

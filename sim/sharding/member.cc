@@ -34,13 +34,9 @@ std::string TextOf(const std::map<int64_t, Changes>& revisions, const sharding::
 
 }  // namespace
 
-Member::Member(env::sim::Process& process, member::Host& host, NodeId self, Crowd& crowd,
-               const sharding::ReshardOptions& reshard)
-    : process_(process), host_(host), crowd_(crowd) {
-  http::Options http;
-  http.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
-  http.site_field = etcd::kStoreField;
-  http_ = http::Server::Create(process.env(), http);
+Member::Member(env::sim::Process& process, member::Host& host, std::unique_ptr<http::Server> port,
+               NodeId self, Crowd& crowd, const sharding::ReshardOptions& reshard)
+    : process_(process), host_(host), crowd_(crowd), http_(std::move(port)) {
   etcd::EtcdFrontEndOptions options{
       .self = self,
       .speaks = {},
@@ -122,6 +118,7 @@ void Member::BackUp(GroupId root) {
   call.invoked = process_.world().now();
   call.floor = crowd_.history.seen_revision;
   backup_ = group->gather()(folder, [this, folder, call](const Status& status) {
+    env::EnterMain();
     process_.SetInspecting(true);
     if (status.ok()) ReadBackup(folder, call);
     process_.SetInspecting(false);

@@ -15,8 +15,8 @@ namespace cairn::sim::shard {
 
 class Member final : private member::GroupObserver {
  public:
-  Member(env::sim::Process& process, member::Host& host, NodeId self, Crowd& crowd,
-         const sharding::ReshardOptions& reshard);
+  Member(env::sim::Process& process, member::Host& host, std::unique_ptr<http::Server> port,
+         NodeId self, Crowd& crowd, const sharding::ReshardOptions& reshard);
   Member(const Member&) = delete;
   Member& operator=(const Member&) = delete;
   ~Member();

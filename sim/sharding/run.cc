@@ -48,12 +48,12 @@ class ShardedRun final : public Simulation {
   std::shared_ptr<void> Serve(size_t i, Process& process, member::Host& host) {
     if (!process.alive()) return nullptr;
     // Shards change only when the run asks for it.
-    auto member =
-        std::make_shared<Member>(process, host, cluster_.id(i), crowd_,
-                                 sharding::ReshardOptions{.piece_bytes = settings_.piece_bytes,
-                                                          .bulk_bytes = settings_.bulk_bytes,
-                                                          .split_load = 1e9,
-                                                          .merge_bytes = 0});
+    auto member = std::make_shared<Member>(
+        process, host, cluster_.NewClientPort(process), cluster_.id(i), crowd_,
+        sharding::ReshardOptions{.piece_bytes = settings_.piece_bytes,
+                                 .bulk_bytes = settings_.bulk_bytes,
+                                 .split_load = 1e9,
+                                 .merge_bytes = 0});
     const auto aim = [this](sharding::Copy& copy) {
       cluster_.checks(copy.group().id())
           .SetCommandObserver(std::bind_front(&ShardedRun::OnCommand, this, copy.group().id()));

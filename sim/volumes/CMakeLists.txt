@@ -4,3 +4,4 @@ cairn_library(sim_volumes
 cairn_plug_in(cairn-sim cairn_sim_volumes)
 
 cairn_seeds(volumes 23 210 --volumes)
+cairn_seeds(volumes_lanes 3 15 --volumes --group-loops 4)

@@ -28,10 +28,9 @@ class Port final : private member::GroupObserver {
  public:
   using Changed = std::function<void(member::GroupMember&)>;
 
-  Port(Process& process, member::Host& host, const etcd::EtcdFrontEndOptions& options,
-       Changed changed)
-      : process_(process), host_(host), changed_(std::move(changed)) {
-    http_ = http::Server::Create(process.env(), HttpOptions());
+  Port(Process& process, member::Host& host, std::unique_ptr<http::Server> server,
+       const etcd::EtcdFrontEndOptions& options, Changed changed)
+      : process_(process), host_(host), changed_(std::move(changed)), http_(std::move(server)) {
     front_end_ = *etcd::EtcdFrontEnd::Make(process.env(), host, *http_, options);
     CHECK(http_->Listen({Connection::ClientAddress(process.host().index())}).ok());
     host.AddObserver(this);
@@ -43,13 +42,6 @@ class Port final : private member::GroupObserver {
   etcd::EtcdFrontEnd& front_end() { return *front_end_; }
 
  private:
-  static http::Options HttpOptions() {
-    http::Options options;
-    options.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
-    options.site_field = etcd::kStoreField;
-    return options;
-  }
-
   void OnOpened(member::GroupMember& group) override {
     if (group.id() != kVolumeGroup) return;
     group.store().observers().commit.Add(this, [this, &group] {
@@ -97,7 +89,7 @@ class VolumesRun final : public Simulation {
     etcd::Limits& limits = options.api.limits;
     limits.election_timeout = options_.election;
     limits.request_timeout = etcd::Limits::RequestTimeout(options_.election);
-    auto port = std::make_shared<Port>(process, host, options,
+    auto port = std::make_shared<Port>(process, host, cluster_.NewClientPort(process), options,
                                        std::bind_front(&VolumesRun::OnChanged, this));
     volumes::ServeVolumes(port->front_end(), options.self,
                           {.tick = milliseconds(100),
