@@ -16,6 +16,7 @@
 #include "src/cluster/monitor/page_files.h"
 #include "src/cluster/monitor/shards.h"
 #include "src/cluster/monitor/stores.h"
+#include "src/env/lanes.h"
 #include "src/net/transport/notice.h"
 #include "src/program/admin/console.h"
 #include "src/program/admin/raft_view.h"
@@ -165,7 +166,10 @@ class FrontEnd final : public StatusService {
     for (const auto& service : services_) service->AddMetrics(page);
     AddServiceCalls(page);
   }
-  void OnStoreBackupSent(GroupId store) override { backups_.NoteStore(store, host_.stores()); }
+  void OnStoreBackupSent(GroupId store) override {
+    env::EnterMain();
+    backups_.NoteStore(store, host_.stores());
+  }
   void OnClusterBackupSent() override { backups_.NoteCluster(host_.stores()); }
 
  private:

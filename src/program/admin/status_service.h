@@ -1,5 +1,5 @@
 // StatusService: runs a member's monitor, and serves its report and the status page on the client
-// port. docs/operating/status.md lists the routes. Lanes may call ClientUrls.
+// port. docs/operating/status.md lists the routes. Lanes may call ClientUrls and OnStoreBackupSent.
 #pragma once
 
 #include <memory>
