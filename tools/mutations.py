@@ -38,7 +38,7 @@ LEDGER = "src/objects/ledger/objects_ledger_test"
 SHARDS = "src/services/sharding/state/sharding_state_test"
 STAMPS = "Machines.AWriteTakesItsTicketOnlyInItsTermAfterItsItemsAndForItsOwnKeys"
 RESHARD = ("src/services/sharding/reshard/sharding_reshard_test",
-           "ReshardTest.ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost")
+           "ReshardTest.ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost/0")
 TABLES = "src/store/mvcc/mvcc_tables_test"
 NEIGHBOURS = "src/replication/replica/replica_neighbours_test"
 

@@ -5,6 +5,8 @@
 
 #include <map>
 
+#include "src/env/lanes.h"
+#include "src/env/sim/loops.h"
 #include "src/services/etcd/state/guard.h"
 #include "src/services/sharding/order/cluster_harness.h"
 #include "src/services/sharding/reshard/tap.h"
@@ -17,11 +19,15 @@ using env::milliseconds;
 using testing::ElementsAre;
 using ReshardRequest = Resharder::ReshardRequest;
 
-class ReshardTest : public ::testing::Test, public ClusterHarness {
+// The parameter is the number of group loops.
+class ReshardTest : public ::testing::TestWithParam<size_t>, public ClusterHarness {
  protected:
   static constexpr size_t kGateway = 3;  // it never fails
 
   ReshardTest() : ClusterHarness(4), resharders_(4) {
+    adjust_ = [this](member::MemberOptions& options, env::sim::Process& process) {
+      options.loops = {&loops_.emplace_back(process), GetParam()};
+    };
     make_above_ = [this](size_t i, env::sim::Process& process) {
       std::shared_ptr<Resharder> made =
           Resharder::Make(process, *processes_[i], *orders_[i], options_);
@@ -153,6 +159,7 @@ class ReshardTest : public ::testing::Test, public ClusterHarness {
     EXPECT_TRUE(Until([&] { return processes_[kGateway]->stores().all().size() == needed; }));
   }
 
+  std::deque<env::sim::SimLoops> loops_;
   ReshardOptions options_{.piece_bytes = 60};
   std::vector<Resharder*> resharders_;
   GroupId root_;
@@ -161,8 +168,9 @@ class ReshardTest : public ::testing::Test, public ClusterHarness {
   int puts_ = 0, last_id_ = 100;
   env::Duration longest_write_{0};
 };
+INSTANTIATE_TEST_SUITE_P(, ReshardTest, testing::Values(1, 3));
 
-TEST_F(ReshardTest, SplitsAndMergesKeepHistoryLeasesAndRequestIds) {
+TEST_P(ReshardTest, SplitsAndMergesKeepHistoryLeasesAndRequestIds) {
   Create();
   etcdserverpb::LeaseGrantRequest grant;
   grant.set_id(7);
@@ -192,7 +200,7 @@ TEST_F(ReshardTest, SplitsAndMergesKeepHistoryLeasesAndRequestIds) {
   ExpectNoUnusedGroups();
 }
 
-TEST_F(ReshardTest, ASuccessorGoesOnWhereverAMemberDies) {
+TEST_P(ReshardTest, ASuccessorGoesOnWhereverAMemberDies) {
   Create({"m"});
   PutSome(30);
   Delete("a", "k");
@@ -216,7 +224,7 @@ TEST_F(ReshardTest, ASuccessorGoesOnWhereverAMemberDies) {
   ExpectNoUnusedGroups();
 }
 
-TEST_F(ReshardTest, ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost) {
+TEST_P(ReshardTest, ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost) {
   Create();
   Put("a-gone");
   PutSome(150);
@@ -237,7 +245,7 @@ TEST_F(ReshardTest, ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost) 
   }
 }
 
-TEST_F(ReshardTest, SealedShardsServeAgainIfANewOneIsLost) {
+TEST_P(ReshardTest, SealedShardsServeAgainIfANewOneIsLost) {
   Create();
   PutSome(60);
   while (root().replacements().empty()) ASSERT_FALSE(Ask({.keys = {"m"}}).done);
@@ -254,7 +262,7 @@ TEST_F(ReshardTest, SealedShardsServeAgainIfANewOneIsLost) {
   ExpectNoUnusedGroups();
 }
 
-TEST_F(ReshardTest, ABackupHasOneRevisionOfAllShardsWhileTheyAreReplaced) {
+TEST_P(ReshardTest, ABackupHasOneRevisionOfAllShardsWhileTheyAreReplaced) {
   options_.bulk_bytes = 0;
   Create({"f", "m"});
   PutSome(30);
@@ -280,7 +288,7 @@ TEST_F(ReshardTest, ABackupHasOneRevisionOfAllShardsWhileTheyAreReplaced) {
   });
 }
 
-TEST_F(ReshardTest, AShardKeepsItsHistoryWhileItsReaderWaitsForOthers) {
+TEST_P(ReshardTest, AShardKeepsItsHistoryWhileItsReaderWaitsForOthers) {
   using reshard::Tap;
   options_.reader_silence = milliseconds(200);
   Create();
@@ -304,7 +312,7 @@ TEST_F(ReshardTest, AShardKeepsItsHistoryWhileItsReaderWaitsForOthers) {
   while (!tap->reached()) ASSERT_EQ(next().message(), "");
 }
 
-TEST_F(ReshardTest, CopiesAndBackupsStopBeforeADiskIsFull) {
+TEST_P(ReshardTest, CopiesAndBackupsStopBeforeADiskIsFull) {
   options_ = {.piece_bytes = 60, .spare_bytes = UINT64_MAX, .spare_share = 1, .look_every = 1};
   Create();
   PutSome(150);
@@ -326,7 +334,7 @@ TEST_F(ReshardTest, CopiesAndBackupsStopBeforeADiskIsFull) {
   EXPECT_EQ(made.value_or(OkStatus()).code(), StatusCode::kResourceExhausted);
 }
 
-TEST_F(ReshardTest, ReadsAtAFollowerSplitAShard) {
+TEST_P(ReshardTest, ReadsAtAFollowerSplitAShard) {
   options_ = {.split_load = 0.01, .look_every = 1};
   Create();
   const GroupId group = root().list().shards.front().group;
@@ -342,8 +350,12 @@ TEST_F(ReshardTest, ReadsAtAFollowerSplitAShard) {
   EXPECT_NE(root().list().Owner("a"), root().list().Owner("z"));
 }
 
-TEST_F(ReshardTest, AHotShardIsSplitAndQuietOnesAreMerged) {
+TEST_P(ReshardTest, AHotShardIsSplitAndQuietOnesAreMerged) {
   options_ = {.split_load = 0.01, .merge_load = 0.002, .look_every = 1, .merge_after = 3};
+  options_.busy_seconds = [this] {
+    const bool idle = GetParam() > 1 && env::CurrentLane() == env::kMainLoop;
+    return idle ? 0 : std::chrono::duration<double>(world_.now().since_start).count();
+  };
   Create();
   while (root().list().shards.size() < 2) {
     ASSERT_LT(puts_, 3000);
