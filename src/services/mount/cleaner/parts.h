@@ -37,6 +37,8 @@ struct FilesCopy {
 };
 
 // The references outlive the cleaner. No callback runs inside the call that takes it.
+//
+// Passes run on the group's lane. After an answer of `files` or `copy`, they go on in the main loop.
 struct CleanerParts {
   using Copied = absl::AnyInvocable<void(Result<std::vector<NewSegment>>)>;
 
@@ -53,7 +55,7 @@ struct CleanerParts {
   std::function<std::optional<FilesCopy>()> files;  // nothing: it does not serve now
   // Stores the bytes of the sources as segments above `floor`. Null on a member without a gateway.
   std::function<void(std::vector<Source>, uint64_t floor, Copied)> copy;
-  uint64_t& copied_bytes;
+  uint64_t& copied_bytes;             // the main loop's
   std::function<bool()> may_upgrade;  // the cluster has agreed on the version of cmd::Upgrade
   std::function<std::optional<int64_t>()> reached_ms;  // as MajorityClock::ReachedMs
   bool has_origin = false;                             // it is a clone, or comes from a backup

@@ -8,6 +8,7 @@
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/member/host_view.h"
+#include "src/env/lanes.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
 #include "src/services/common/strangers.h"
@@ -33,6 +34,13 @@ wire::Farewell::Cause CauseOf(const Status& refusal) {
 
 Coordinator::Coordinator(Parts parts, const GatewayOptions& options)
     : parts_(std::move(parts)), options_(options), tick_(parts_.executor) {
+  for (env::Executor* lane : parts_.host.lanes()) {
+    // With a post to the main loop, the lane would go on serving a mount that has lost its right.
+    lanes_.emplace_back(*lane, [this] {
+      env::StopLanes();
+      Tick();
+    });
+  }
   parts_.host.AddObserver(this);
   Tick();
 }
@@ -47,11 +55,12 @@ Coordinator::~Coordinator() {
 
 void Coordinator::OnOpened(member::GroupMember& group) {
   if (group.kind() != kStoreKind) return;
-  Served& served =
-      served_.emplace(group.id(), Served{group, Machine::Of(group.kind_applier())}).first->second;
+  const env::Lane lane = group.lane();
+  const Served opened{group, Machine::Of(group.kind_applier()), parts_.port[lane]};
+  Served& served = served_.emplace(group.id(), opened).first->second;
   served.machine.SetObserver(
       [this, &served](std::span<const Event> events) { OnEvents(served, events); });
-  group.directory().observers().Add(this, [this] { tick_.Soon([this] { Tick(); }); });
+  group.directory().observers().Add(this, [this, lane] { lanes_[lane].check_rights.Request(); });
 }
 
 void Coordinator::OnClosing(member::GroupMember& group) {
@@ -59,8 +68,9 @@ void Coordinator::OnClosing(member::GroupMember& group) {
   if (served == served_.end()) return;
   std::erase_if(visitors_, [&](const auto& each) {
     if (each.second.group != group.id()) return false;
-    parts_.port.Call(&PortSide::End, each.first,
-                     wire::Farewell{.message = "the member's copy of the file system closes"});
+    served->second.port.Call(
+        &PortSide::End, each.first,
+        wire::Farewell{.message = "the member's copy of the file system closes"});
     return true;
   });
   served->second.machine.SetObserver(nullptr);
@@ -222,7 +232,7 @@ void Coordinator::Attach(LinkId id) {
       lifetime_.Guard([this, id](const Result<std::string>& reply) { Admit(id, reply); }));
 }
 
-// It runs before the next entry is applied, so the link misses no event.
+// It runs alone, and before the next entry is applied, so the link misses no event.
 void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
   const auto found = visitors_.find(id);
   if (found == visitors_.end()) return;
@@ -234,7 +244,7 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
   const Head& head = served.machine.head();
   MeasureDisks();
   UpdateSpace(served);
-  parts_.port.Call(&PortSide::Admit, id,
+  served.port.Call(&PortSide::Admit, id,
                    wire::Welcome{.identity = {head.life, visitor.group.value},
                                  .session = session,
                                  .applied = record.applied,
@@ -243,8 +253,8 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
                                  .ticket = MakeTicket(id, parts_.executor),
                                  .root = record.root,
                                  .squashed = record.squashed},
-                   Tenant{visitor.group, head.floor});
-  parts_.port.Call(&PortSide::SetInlining, id, served.inlining);
+                   Tenant{visitor.group, head.floor}, served.group.lane());
+  served.port.Call(&PortSide::SetInlining, id, served.inlining);
   served.links[session] = id;
   Audit(id, "Mount");
   if (visitor.caller.name.empty())
@@ -252,9 +262,9 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
   Presence& presence = served.presences[session];
   if (visitor.hello.session != session) presence.OnBegun(parts_.executor.Now());
   visitor.link = std::make_unique<SessionLink>(
-      SessionLink::Parts{parts_.executor, served.group.replica(), served.group.store(),
-                         served.machine, options_, stats_, parts_.port, served.space, presence,
-                         visitor.hello.version},
+      SessionLink::Parts{served.group.env().executor, served.group.replica(), served.group.store(),
+                         served.machine, options_, lanes_[served.group.lane()].stats, served.port,
+                         served.space, presence, visitor.hello.version},
       id, session);
   if (visitor.hello.session == session) return;
   log::Info("a mount has begun a session", {{"file_system", served.group.name()},
@@ -266,7 +276,7 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
 void Coordinator::Refuse(LinkId id, wire::Farewell::Cause cause, std::string message) {
   if (cause == wire::Farewell::Cause::kDenied) Audit(id, "Mount", {}, message);
   visitors_.erase(id);
-  parts_.port.Call(&PortSide::End, id, wire::Farewell{cause, std::move(message)});
+  parts_.port[env::kMainLoop].Call(&PortSide::End, id, wire::Farewell{cause, std::move(message)});
 }
 
 SessionLink* Coordinator::FindLink(LinkId id) {
@@ -291,7 +301,10 @@ void Coordinator::Locate(LinkId link, wire::Read read, bool fresh) {
   if (SessionLink* found = FindLink(link)) found->Locate(read, fresh);
 }
 
+void Coordinator::CountFailure() { ++lanes_[env::CurrentLane()].stats.failures; }
+
 void Coordinator::Close(LinkId link) {
+  env::EnterMain();
   const auto left = visitors_.extract(link);
   if (left.empty() || left.mapped().link == nullptr) return;
   auto& links = served_.at(left.mapped().group).links;
@@ -347,7 +360,7 @@ void Coordinator::UpdateSpace(Served& served) {
   if (!tell_space && !tell_inlining) return;
   for (const auto& [session, id] : served.links) {
     if (tell_space) FindLink(id)->SendAlive();
-    if (tell_inlining) parts_.port.Call(&PortSide::SetInlining, id, inlining);
+    if (tell_inlining) served.port.Call(&PortSide::SetInlining, id, inlining);
   }
 }
 

@@ -1,8 +1,12 @@
-// Coordinator: the gateway's side on the main loop. It admits mounts, and follows this member's
-// copies of their file systems.
+// Coordinator: the gateway's side at the stores. It admits mounts, and follows this member's copies of
+// their file systems.
+//
+// Its tables belong to the main loop, and lanes only read them. A Served and its SessionLinks belong to
+// the lane of their group.
 #pragma once
 
 #include <cstddef>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -32,7 +36,7 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
   struct Parts {
     env::Executor& executor;
     member::HostView& host;
-    Bridge<PortSide>& port;
+    Bridges<PortSide>& port;
     std::function<member::GroupMember*()> files;  // as objects::Node::store
   };
 
@@ -43,7 +47,13 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
 
   // Without one, only certificates name users.
   void SetPasswordCheck(PasswordCheck check) { check_password_ = std::move(check); }
-  const GatewayStats& stats() const { return stats_; }
+  // The sum of one counter over all lanes.
+  template <class T>
+  T Total(T GatewayStats::*counter) const {
+    T sum{};
+    for (const OfLane& lane : lanes_) sum += lane.stats.*counter;
+    return sum;
+  }
   size_t links() const { return visitors_.size(); }
 
   void Open(LinkId link, wire::Hello hello, std::string common_name, std::string peer) override;
@@ -51,13 +61,19 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
   void Submit(LinkId link, op::Batch batch, size_t weight) override;
   void Locate(LinkId link, wire::Read read, bool fresh) override;
   void Close(LinkId link) override;
-  void CountFailure() override { ++stats_.failures; }
+  void CountFailure() override;
 
  private:
+  struct OfLane {
+    OfLane(env::Executor& executor, env::Task check) : check_rights(executor, std::move(check)) {}
+    env::TurnTask check_rights;
+    GatewayStats stats;
+  };
   // An open copy of a file system.
   struct Served {
     member::GroupMember& group;
     Machine& machine;
+    Bridge<PortSide>& port;
     std::map<SessionId, LinkId> links = {};
     std::map<SessionId, Presence> presences = {};
     wire::Space space = {};
@@ -112,7 +128,7 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
   const Parts parts_;
   const GatewayOptions options_;
   PasswordCheck check_password_;
-  GatewayStats stats_;
+  std::deque<OfLane> lanes_;
   Disks disks_;
   std::map<GroupId, Served> served_;
   std::map<LinkId, Visitor> visitors_;

@@ -22,8 +22,10 @@ constexpr env::Duration kRefusalCountsFor = env::seconds(10);
 
 }  // namespace
 
-Intake::Intake(PortCommons& port, LinkId link, Tenant tenant, uint64_t applied, Hooks hooks)
+Intake::Intake(PortCommons& port, Bridge<CoordinatorSide>& coordinator, LinkId link, Tenant tenant,
+               uint64_t applied, Hooks hooks)
     : port_(port),
+      coordinator_(coordinator),
       link_(link),
       tenant_(tenant),
       hooks_(std::move(hooks)),
@@ -78,7 +80,7 @@ void Intake::Advance() {
     held_bytes_ -= draft.field_bytes + draft.data_bytes;
     port_.held_bytes -= draft.field_bytes + draft.data_bytes;
     const size_t weight = draft.field_bytes + draft.batch.inline_data.size();
-    port_.coordinator.Call(&CoordinatorSide::Submit, link_, std::move(draft.batch), weight);
+    coordinator_.Call(&CoordinatorSide::Submit, link_, std::move(draft.batch), weight);
   }
   hooks_.progress();
 }
@@ -101,7 +103,7 @@ bool Intake::Begin(Draft& draft) {
     ++uploads_;
     if (MUTATION("mount-item-before-bytes")) {
       const wire::Confirmed early{draft.batch.first + draft.batch.items.size() - 1};
-      port_.coordinator.Call(&CoordinatorSide::Serve, link_, wire::Frame(early), false);
+      coordinator_.Call(&CoordinatorSide::Serve, link_, wire::Frame(early), false);
     }
     draft.write =
         std::make_unique<SegmentWrite>(port_.writer, draft.data, tenant_,
@@ -131,7 +133,7 @@ void Intake::OnWritten(Draft& draft, Result<std::vector<NewSegment>> segments) {
     if (segments.status().code() == StatusCode::kResourceExhausted) {
       port_.full_until = port_.writer.env.executor.Now() + kRefusalCountsFor;
     } else {
-      port_.coordinator.Call(&CoordinatorSide::CountFailure);
+      coordinator_.Call(&CoordinatorSide::CountFailure);
     }
     const auto failed = hooks_.failed;
     return failed(segments.status());

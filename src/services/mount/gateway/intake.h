@@ -21,7 +21,6 @@ namespace cairn::mount {
 struct PortCommons {
   objects::Writer writer;
   GatewayOptions options;
-  Bridge<CoordinatorSide>& coordinator;
   size_t held_bytes = 0;   // of all intakes
   env::Time full_until{};  // the disks have just refused an upload
 };
@@ -34,7 +33,8 @@ class Intake {
     std::function<void(const Status&)> failed;
   };
 
-  Intake(PortCommons& port, LinkId link, Tenant tenant, uint64_t applied, Hooks hooks);
+  Intake(PortCommons& port, Bridge<CoordinatorSide>& coordinator, LinkId link, Tenant tenant,
+         uint64_t applied, Hooks hooks);
   Intake(const Intake&) = delete;
   Intake& operator=(const Intake&) = delete;
   ~Intake() { port_.held_bytes -= held_bytes_; }
@@ -68,6 +68,7 @@ class Intake {
   void OnWritten(Draft& draft, Result<std::vector<NewSegment>> segments);
 
   PortCommons& port_;
+  Bridge<CoordinatorSide>& coordinator_;
   const LinkId link_;
   const Tenant tenant_;
   const Hooks hooks_;

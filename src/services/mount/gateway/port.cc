@@ -79,8 +79,11 @@ class MountPort::Connection final : public wire::Channel::Handler {
 };
 
 MountPort::MountPort(const objects::Writer& writer, env::Network& network,
-                     const GatewayOptions& options, Bridge<CoordinatorSide>& coordinator)
-    : commons_{writer, options, coordinator}, network_(network), tick_(writer.env.executor) {}
+                     const GatewayOptions& options, Bridges<CoordinatorSide>& coordinator)
+    : commons_{writer, options},
+      coordinator_(coordinator),
+      network_(network),
+      tick_(writer.env.executor) {}
 
 MountPort::~MountPort() = default;
 
@@ -117,9 +120,9 @@ void MountPort::OnGreeting(LinkId id, wire::Frame frame) {
   }
   auto* hello = std::get_if<wire::Hello>(&frame);
   if (hello == nullptr) return;
-  commons_.coordinator.Call(&CoordinatorSide::Open, id, std::move(*hello),
-                            connection->channel.stream().PeerCommonName(),
-                            connection->channel.stream().PeerName());
+  coordinator_[env::kMainLoop].Call(&CoordinatorSide::Open, id, std::move(*hello),
+                                    connection->channel.stream().PeerCommonName(),
+                                    connection->channel.stream().PeerName());
   links_[id].control = std::move(connection);
   if (const Status keys = commons_.writer.session.CheckKeys(); !keys.ok())
     return End(id, {wire::Farewell::Cause::kElsewhere, keys.message()});
@@ -133,13 +136,15 @@ void MountPort::Join(std::unique_ptr<Connection> connection, const std::string& 
   Link* link = Find(id);
   if (link == nullptr || !link->intake || link->data || !IsSameTicket(link->ticket, ticket)) return;
   connection->id = id;
-  link->reads = std::make_unique<Reads>(commons_, id, connection->channel);
+  link->reads =
+      std::make_unique<Reads>(commons_, coordinator_[link->lane], id, connection->channel);
   link->data = std::move(connection);
 }
 
 bool MountPort::OnControl(LinkId id, Link& link, wire::Frame frame) {
   if (!link.intake || !IsControlRequest(frame)) return false;
-  commons_.coordinator.Call(&CoordinatorSide::Serve, id, std::move(frame), link.intake->IsStuck());
+  coordinator_[link.lane].Call(&CoordinatorSide::Serve, id, std::move(frame),
+                               link.intake->IsStuck());
   return true;
 }
 
@@ -160,10 +165,11 @@ MountPort::Link* MountPort::Find(LinkId id) {
 
 void MountPort::Drop(LinkId id) {
   greeting_.erase(id);
-  if (links_.erase(id) > 0) commons_.coordinator.Call(&CoordinatorSide::Close, id);
+  if (const auto left = links_.extract(id))
+    coordinator_[left.mapped().lane].Call(&CoordinatorSide::Close, id);
 }
 
-void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant) {
+void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::Lane lane) {
   Link* found = Find(link);
   if (found == nullptr) return;
   const auto progress = [found] { found->data->SetReading(found->intake->HasRoom()); };
@@ -171,10 +177,11 @@ void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant) {
     log::Warn("the bytes of a mount cannot be stored; it will send them again", {{"error", why}});
     End(link, {wire::Farewell::Cause::kElsewhere, why.message()});
   };
+  found->lane = lane;
   found->ticket = welcome.ticket;
   found->may_write = !welcome.read_only;
-  found->intake = std::make_unique<Intake>(commons_, link, tenant, welcome.applied,
-                                           Intake::Hooks{progress, failed});
+  found->intake = std::make_unique<Intake>(commons_, coordinator_[lane], link, tenant,
+                                           welcome.applied, Intake::Hooks{progress, failed});
   found->control->channel.Send(std::move(welcome));
 }
 

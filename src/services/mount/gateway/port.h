@@ -18,7 +18,7 @@ class MountPort final : public PortSide {
  public:
   // `network` and `coordinator` outlive it.
   MountPort(const objects::Writer& writer, env::Network& network, const GatewayOptions& options,
-            Bridge<CoordinatorSide>& coordinator);
+            Bridges<CoordinatorSide>& coordinator);
   ~MountPort();
 
   Result<env::Address> Listen(const env::Address& address);
@@ -27,7 +27,7 @@ class MountPort final : public PortSide {
   // Reads the sources, and stores their bytes as new segments.
   void Copy(std::vector<Source> sources, Tenant tenant, SegmentWrite::Done done);
 
-  void Admit(LinkId link, wire::Welcome welcome, Tenant tenant) override;
+  void Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::Lane lane) override;
   void Send(LinkId link, wire::Frame frame) override;
   void SetInlining(LinkId link, Inlining inlining) override;
   void Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) override;
@@ -43,6 +43,7 @@ class MountPort final : public PortSide {
     std::unique_ptr<Intake> intake;
     std::unique_ptr<Reads> reads;  // with `data`
     bool may_write = false;
+    env::Lane lane = env::kMainLoop;
   };
   struct Copying {
     SegmentWrite::Done done;
@@ -61,6 +62,7 @@ class MountPort final : public PortSide {
   void Tick();
 
   PortCommons commons_;
+  Bridges<CoordinatorSide>& coordinator_;
   env::Network& network_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
   std::map<LinkId, std::unique_ptr<Connection>> greeting_;  // their first frame has not come

@@ -36,7 +36,7 @@ void Reads::Locate(uint64_t number) {
   const Open& open = open_.at(number);
   wire::Read read = open.read;
   read.call = number;
-  port_.coordinator.Call(&CoordinatorSide::Locate, link_, read, open.failures > 0);
+  coordinator_.Call(&CoordinatorSide::Locate, link_, read, open.failures > 0);
 }
 
 void Reads::Fetch(uint64_t call, Result<std::vector<Source>> sources) {
@@ -61,7 +61,7 @@ void Reads::OnRead(uint64_t number, const Result<std::vector<SharedBytes>>& piec
     log::Warn("bytes of a file cannot be read; see `cairn fs fsck`",
               {{"inode", open.read.ino.value}, {"error", pieces.status()}});
     channel_.Send(wire::Data{open.read.call, true});
-    port_.coordinator.Call(&CoordinatorSide::CountFailure);
+    coordinator_.Call(&CoordinatorSide::CountFailure);
   }
   open_bytes_ -= open.read.length;
   open_.erase(number);

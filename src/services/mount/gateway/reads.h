@@ -14,9 +14,10 @@ namespace cairn::mount {
 
 class Reads {
  public:
-  // `channel` outlives it.
-  Reads(PortCommons& port, LinkId link, wire::Channel& channel)
-      : port_(port), link_(link), channel_(channel) {}
+  // The references outlive it.
+  Reads(PortCommons& port, Bridge<CoordinatorSide>& coordinator, LinkId link,
+        wire::Channel& channel)
+      : port_(port), coordinator_(coordinator), link_(link), channel_(channel) {}
 
   // False: it is one too many.
   bool Add(const wire::Read& read);
@@ -37,6 +38,7 @@ class Reads {
   void OnRead(uint64_t number, const Result<std::vector<SharedBytes>>& pieces);
 
   PortCommons& port_;
+  Bridge<CoordinatorSide>& coordinator_;
   const LinkId link_;
   wire::Channel& channel_;
   std::deque<wire::Read> waiting_;

@@ -1,5 +1,5 @@
-// SessionLink: one link of a session, on the main loop. It proposes the mount's requests as numbered
-// steps, repeats them until they are applied, and tells the mount what the entries have done.
+// SessionLink: one link of a session, on its store's loop. It proposes the mount's requests as
+// numbered steps, repeats them until they are applied, and tells the mount what the entries have done.
 #pragma once
 
 #include <cstddef>

@@ -1,11 +1,14 @@
 // A gateway has two sides. The *port* is on the data loop, and has the connections and the bytes of
-// files. The *coordinator* is on the main loop, and has the stores. They share nothing but these
-// calls.
+// files. The *coordinator* has the stores. They share nothing but these calls.
+//
+// A link begins on the main loop. From Admit on, all its calls go to and from the lane of its file
+// system, so they stay in order.
 //
 // Either side may end a link, and ignores what still comes for it.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <string>
 #include <utility>
 #include <vector>
@@ -54,7 +57,7 @@ class CoordinatorSide {
 
 class PortSide {
  public:
-  virtual void Admit(LinkId link, wire::Welcome welcome, Tenant tenant) = 0;
+  virtual void Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::Lane lane) = 0;
   virtual void Send(LinkId link, wire::Frame frame) = 0;
   virtual void SetInlining(LinkId link, Inlining inlining) = 0;
   virtual void Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) = 0;
@@ -92,5 +95,9 @@ class Bridge {
   env::TurnTask flush_;
   Lifetime lifetime_;
 };
+
+// By env::Lane.
+template <class Target>
+using Bridges = std::deque<Bridge<Target>>;
 
 }  // namespace cairn::mount

@@ -7,6 +7,7 @@
 
 #include "src/base/log.h"
 #include "src/cluster/member/service_store.h"
+#include "src/env/lanes.h"
 #include "src/objects/node/node.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/mount/cleaner/cleaner.h"
@@ -64,15 +65,17 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
       if (!network.ok()) return network.status();
       network_ = *std::move(network);
     }
-    to_coordinator_.emplace(*data_, main_);
-    to_port_.emplace(main_, *data_);
+    for (env::Executor* lane : host_.lanes()) {
+      to_coordinator_.emplace_back(*data_, *lane);
+      to_port_.emplace_back(*lane, *data_);
+    }
     coordinator_.emplace(
-        Coordinator::Parts{main_, host_, *to_port_, [this] { return node_.store(); }},
+        Coordinator::Parts{main_, host_, to_port_, [this] { return node_.store(); }},
         options_.gateway);
     port_.emplace(writer, network_ ? *network_ : writer.env.network, options_.gateway,
-                  *to_coordinator_);
-    to_coordinator_->Connect(*coordinator_);
-    to_port_->Connect(*port_);
+                  to_coordinator_);
+    for (auto& bridge : to_coordinator_) bridge.Connect(*coordinator_);
+    for (auto& bridge : to_port_) bridge.Connect(*port_);
     for (const env::Address& address : options_.listen) {
       const Result<env::Address> bound = port_->Listen(address);
       if (!bound.ok()) return bound.status();
@@ -83,22 +86,21 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
 
   void OnOpened(member::GroupMember& group) override {
     if (group.kind() != kStoreKind) return;
-    CleanerParts parts{
-        .executor = main_,
-        .store = group.store(),
-        .replica = group.replica(),
-        .machine = Machine::Of(group.kind_applier()),
-        .cluster = host_.group().cluster().id(),
-        .group = group.id(),
-        .name = group.name(),
-        .self = options_.self,
-        .options = options_.cleaner,
-        .serves = [&group] { return group.serves(); },
-        .files = [this] { return Files(); },
-        .copy = nullptr,
-        .copied_bytes = copied_bytes_,
-        .may_upgrade = [this] { return host_.group().versions().Allows(version::kFifth); },
-        .reached_ms = [&group] { return group.UseClock().ReachedMs(); }};
+    CleanerParts parts{.executor = group.env().executor,
+                       .store = group.store(),
+                       .replica = group.replica(),
+                       .machine = Machine::Of(group.kind_applier()),
+                       .cluster = host_.group().cluster().id(),
+                       .group = group.id(),
+                       .name = group.name(),
+                       .self = options_.self,
+                       .options = options_.cleaner,
+                       .serves = [&group] { return group.serves(); },
+                       .files = [this] { return Files(); },
+                       .copy = nullptr,
+                       .copied_bytes = copied_bytes_,
+                       .may_upgrade = [this] { return MayUpgrade(); },
+                       .reached_ms = [&group] { return group.UseClock().ReachedMs(); }};
     parts.has_origin = !group.record().origin.empty();
     if (port_) parts.copy = std::bind_front(&MountsOnHost::Copy, this, group.id());
     cleaners_.try_emplace(group.id(), std::move(parts), options_.urls);
@@ -119,9 +121,15 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
     });
   }
 
+  // Lanes go on for a moment if the first group cannot be opened again.
+  bool MayUpgrade() {
+    const member::GroupMember* first = host_.Find(kFirstGroup);
+    return first != nullptr && first->versions().Allows(version::kFifth);
+  }
   std::optional<FilesCopy> Files() {
     member::GroupMember* files = node_.store();
     if (files == nullptr) return std::nullopt;
+    env::EnterMain();  // even a read changes its caches
     return FilesCopy{files->store(), files->replica()};
   }
   std::optional<FilesCopy> LedFiles() {
@@ -144,8 +152,8 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
   // The gateway. `network_`, `to_coordinator_` and `port_` are the data loop's.
   env::Executor* data_ = nullptr;
   std::unique_ptr<env::Network> network_;  // null without TLS
-  std::optional<Bridge<CoordinatorSide>> to_coordinator_;
-  std::optional<Bridge<PortSide>> to_port_;
+  Bridges<CoordinatorSide> to_coordinator_;
+  Bridges<PortSide> to_port_;
   std::optional<Coordinator> coordinator_;
   std::optional<MountPort> port_;
   std::map<GroupId, Cleaner> cleaners_;
@@ -162,6 +170,7 @@ void AddStoreKind(member::HostOptions& options) {
     return Machine::Open(parts.store, parts.lessor, parts.alarms, &parts.directory);
   };
   kind.adjust = member::KeepShortHistory;
+  kind.on_lanes = true;
 }
 
 Result<std::unique_ptr<HostedMounts>> HostedMounts::Make(env::Executor& main,

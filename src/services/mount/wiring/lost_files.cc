@@ -32,11 +32,12 @@ constexpr uint32_t kDroppingLeaseSeconds = 10;
 // The keys of their entries. Inodes do not know their names.
 using KnownDirectories = std::map<Ino, std::string>;
 
-// Some entries of one file system.
+// Some entries of one file system. It also reads `files`, so it needs the executor of the main loop.
 class LostPage {
  public:
-  LostPage(member::GroupMember& group, objects::Node& node, KnownDirectories& directories)
-      : group_(group), node_(node), directories_(directories) {}
+  LostPage(env::Executor& executor, member::GroupMember& group, objects::Node& node,
+           KnownDirectories& directories)
+      : group_(group), executor_(executor), node_(node), directories_(directories) {}
 
   // Moves `from` to the next page, or empties it.
   env::Routine<Status> Find(std::string* from);
@@ -61,7 +62,7 @@ class LostPage {
   env::Routine<Status> Lock(std::set<Ino> wanted);
 
   member::GroupMember& group_;
-  env::Executor& executor_ = group_.env().executor;
+  env::Executor& executor_;
   mvcc::Store& store_ = group_.store();
   const Machine& machine_ = Machine::Of(group_.kind_applier());
   objects::Node& node_;
@@ -283,7 +284,7 @@ class LostFiles::Server final : private member::GroupObserver {
     }
     if (id != first) from.clear();
     if (std::exchange(known_, id) != id || from.empty()) directories_.clear();
-    LostPage page(*group, node_, directories_);
+    LostPage page(host_.executor(), *group, node_, directories_);
     status = co_await page.Find(&from);
     if (status.ok() && request.drops()) status = co_await page.Drop(cluster_);
     if (!status.ok()) co_return status;

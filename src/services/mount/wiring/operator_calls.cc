@@ -142,6 +142,9 @@ void OperatorCalls::Dispatch(const Call& call) {
       return WithCopy(call, &OperatorCalls::ChangeSubtree);
     case Verb::kFsck:
       if (request.number != 0) return PollCheck(call, request.number);
+      std::erase_if(checks_, [&](const auto& each) {
+        return call.began - each.second.asked > kAbandonedAfter;
+      });
       return WithCopy(call, &OperatorCalls::BeginCheck);
     case Verb::kRemove:
       return request.number != 0 ? Remove(call) : WithCopy(call, &OperatorCalls::RemoveIfUnused);
@@ -340,8 +343,6 @@ void OperatorCalls::BeginCheck(const Call& call, member::GroupMember& group) {
     return Postpone(call, "its copy of the store `files` does not serve; see `cairn status`",
                     [this, call] { WithCopy(call, &OperatorCalls::BeginCheck); });
   }
-  std::erase_if(checks_,
-                [now](const auto& each) { return now - each.second.asked > kAbandonedAfter; });
   if (checks_.size() >= kMaxChecks) return call.Refuse("too many checks run; try again later");
   const uint64_t id = executor_.random().Next() | 1;
   checks_.emplace(id, Check{group.id(), DiskReading(id), now});

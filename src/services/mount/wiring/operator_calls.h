@@ -63,7 +63,8 @@ class OperatorCalls final : private member::GroupObserver {
 
   void Refresh(const Call& call, std::function<void()> then);
   void Dispatch(const Call& call);
-  // Runs `handler` on this member's copy, once that is recent.
+  // Runs `handler` on this member's copy, once that is recent. It runs alone, but on the copy's lane. So
+  // it must not touch other file systems.
   void WithCopy(const Call& call, Handler handler);
   // Runs `again` in a moment, or fails the call with `why` if its deadline is near.
   void Postpone(const Call& call, const char* why, env::Task again);

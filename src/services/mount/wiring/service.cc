@@ -134,9 +134,10 @@ void RunningMounts::Describe(cairnpb::Vitals* vitals) const {
   const Coordinator* coordinator = hosted_->coordinator();
   if (coordinator == nullptr || count() == 0) return;
   monitor::AddRow({.service = "Mounts",
-                   .requests = coordinator->stats().steps + coordinator->stats().failures,
-                   .failed = coordinator->stats().failures,
-                   .time = coordinator->stats().step_time,
+                   .requests = coordinator->Total(&GatewayStats::steps) +
+                               coordinator->Total(&GatewayStats::failures),
+                   .failed = coordinator->Total(&GatewayStats::failures),
+                   .time = coordinator->Total(&GatewayStats::step_time),
                    .own = {{"mounts", coordinator->links()}},
                    .shared = {{"file systems", count()}}},
                   vitals);
@@ -176,13 +177,15 @@ void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
   if (coordinator == nullptr) return;
   page->Gauge("cairn_fs_links", "Mounts that this member serves",
               static_cast<double>(coordinator->links()));
-  counter("steps", "Commits for those mounts", coordinator->stats().steps);
-  counter("items", "Changes that they have sent", coordinator->stats().items);
-  counter("grants", "Locks that they have got", coordinator->stats().grants);
+  counter("steps", "Commits for those mounts", coordinator->Total(&GatewayStats::steps));
+  counter("items", "Changes that they have sent", coordinator->Total(&GatewayStats::items));
+  counter("grants", "Locks that they have got", coordinator->Total(&GatewayStats::grants));
   counter("revocations", "Locks that they were asked to give back",
-          coordinator->stats().revocations);
-  counter("read_bytes", "Bytes that they have asked for", coordinator->stats().read_bytes);
-  counter("written_bytes", "Bytes that they have written", coordinator->stats().written_bytes);
+          coordinator->Total(&GatewayStats::revocations));
+  counter("read_bytes", "Bytes that they have asked for",
+          coordinator->Total(&GatewayStats::read_bytes));
+  counter("written_bytes", "Bytes that they have written",
+          coordinator->Total(&GatewayStats::written_bytes));
 }
 
 Status RunningMounts::MayResume() const {
