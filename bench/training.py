@@ -39,6 +39,10 @@ def train(context: Context) -> None:
     with members(context, Cluster, "--connection-loops=2", tls=True) as cluster:
         for load in "put", "range":
             context.load(cluster, [load, "--connections=16", "--streams=8", "--keys=10000"])
+    with members(context, Cluster, "--group-loops=2", "--connection-loops=2") as cluster:
+        for store in sharded.create(context, cluster, "plain"), sharded.create(context, cluster, "sharded", 4):
+            for load in "put", "range":
+                context.load(cluster, [load, "--connections=18", "--streams=8", *store], options.seconds / 2)
     with members(context, zookeeper.Ensemble) as cluster:
         context.load(cluster, ["zk-set", "--connections=3", "--total=100", "--preload=10000", "--keys=10000"],
                      extra_s=options.preload_timeout)

@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from typing import Callable, Iterator, Sequence
 
 from . import etcd
-from .cgroups import Groups
+from .cgroups import CPU_FILES, Groups, cpu_quota
 from .context import Context, Outcomes
 from .errors import ShapeFailed
 from .loading import Figures
@@ -30,7 +30,6 @@ DEFAULTS = {"systems": "cairn", "rounds": 3, "seconds": 3.0, "warmup": 1.0, "key
 NINE, THREE, TRANSFERS = "sharded-nine", "sharded-three", "sharded-transfers"
 LATENCY, RELAY, GROWTH = "sharded-latency", "sharded-relay", "sharded-growth"
 TENFOLD = "sharded-tenfold"
-PERIOD_US = 20_000
 # The same clients for every store, on all members.
 CLIENTS = ["--connections=18", "--streams=256"]
 HOT_CLIENTS = ["--connections=18", "--streams=1", "--keys=10"]
@@ -59,9 +58,7 @@ class Capped:
 
     @contextlib.contextmanager
     def slow(self) -> Iterator[None]:
-        quota = max(1000, int(self.share * PERIOD_US))
-        self.groups.write({"cpu.cfs_period_us": str(PERIOD_US), "cpu.cfs_quota_us": str(quota),
-                           "cpu.max": f"{quota} {PERIOD_US}"})
+        self.groups.write(cpu_quota(self.share))
         try:
             yield
         finally:
@@ -73,7 +70,7 @@ def started(context: Context, kind: type[Cluster] = Cluster, system: System | No
     options = context.options
     # A tenth of the machine is for the load generator.
     share = options.cpu_share or min(0.5, (0.9 * len(os.sched_getaffinity(0)) - 0.5) / NineMembers.SIZE)
-    with Groups("cpu", kind.SIZE, ("cpu.cfs_quota_us", "cpu.max")) as groups:
+    with Groups("cpu", kind.SIZE, CPU_FILES) as groups:
         cluster = kind(system or System(context.system.name, [*context.system.command, FLUSHES]), options.disk,
                        options.ports)
         groups.hold(cluster.members)
