@@ -82,7 +82,7 @@ def require_binaries():
 
 def run_cairn(*arguments, environment=None, timeout_s=PATIENCE_S):
     """Runs the binary until it ends."""
-    env = {"PATH": os.environ["PATH"], **(environment or {})}
+    env = {name: value for name, value in INHERITED.items() if not name.startswith("ETCD_")} | (environment or {})
     return subprocess.run([str(BINARY), *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True,
                           env=env, timeout=timeout_s, check=False)
 

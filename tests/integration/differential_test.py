@@ -35,7 +35,7 @@ MAX_TXN_OPS = 128
 def load_messages(folder):
     """The generated classes for our own description of the API."""
     subprocess.run(["protoc", f"-I{ROOT}", f"--python_out={folder}", "proto/etcd/auth.proto", "proto/etcd/kv.proto",
-                    "proto/etcd/rpc.proto"], cwd=ROOT, check=True)
+                    "proto/etcd/lock.proto", "proto/etcd/rpc.proto"], cwd=ROOT, check=True)
     sys.path.insert(0, str(folder))
     from proto.etcd import rpc_pb2
     return rpc_pb2
