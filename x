@@ -395,12 +395,12 @@ cmd_races() {
   configure release
   # Some tests run other builds of the program.
   scripts=$(python3 -B tools/test_files.py build/release -R "^integration_.*${1:-}" |
-    xargs -r grep -LE 'cairn-next|cairn-queue|cairn-portable|cairn_libraries' || true)
+    xargs -r grep -LE 'cairn-next|cairn-queue|cairn-portable|cairn_libraries' | grep -v manual_test || true)
   [ -n "$scripts" ] || die "no integration test matches"
   # shellcheck disable=SC2046,SC2086
   packages $CLIENT_PACKAGES $(test_packages $scripts)
   case "$scripts" in *node_etcd3_test.py* | *_clients_test.py*) node_client ;; esac
-  case "$scripts" in *volumes_* | *closed_* | *audit_*) build release cairn-sqlite ;; esac
+  build release cairn-sqlite
   build tsan cairn
   reports=$PWD/build/tsan/races
   rm -rf "$reports"
@@ -410,7 +410,8 @@ cmd_races() {
     say "$script"
     # Members are often killed, so their exit status would not tell of a race.
     CAIRN_BINARY=$PWD/build/tsan/cairn ETCD_CONNECTION_LOOPS=2 ETCD_GROUP_LOOPS=4 \
-      TSAN_OPTIONS="log_path='$reports/race'" /usr/bin/python3 -B "$script" || failed="$failed $script"
+      TSAN_OPTIONS="log_path='$reports/race' atexit_sleep_ms=0 history_size=4" \
+      /usr/bin/python3 -B "$script" || failed="$failed $script"
   done
   [ -z "$(ls "$reports")" ] || die "ThreadSanitizer has reports in $reports${failed:+; these have failed:$failed}"
   [ -z "$failed" ] || die "no race was seen, but these have failed:$failed"
