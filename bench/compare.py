@@ -55,7 +55,8 @@ def parser() -> argparse.ArgumentParser:
         modes.add_argument(f"--{mode.name}", help=mode.help, **mode.argument)
     result.add_argument("--restart-stores", type=int, default=1000, help="of stores-restart (default 1,000)")
     result.add_argument("--cpu-share", type=float,
-                        help="of a core for each member of --sharded (default: what leaves half a core idle)")
+                        help="of a core for each member of --sharded (default: what leaves half a core idle), "
+                             "or each loop of --cores")
     result.add_argument("--quick", action="store_true",
                         help="a short run, to see that everything works; figures mean little")
     result.add_argument("--self", action="store_true", dest="self_check", help="only the load generator, beside h2load")
