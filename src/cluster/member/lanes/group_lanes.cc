@@ -51,11 +51,12 @@ env::Time GroupLanes::ReadUntil() {
   const env::Lane lane = env::CurrentLane();
   if (lane == env::kMainLoop || std::exchange(readings_[lane].asked, true))
     return readings_[lane].until;
-  scopes_.front().Post([this, lane] {
-    const env::Time now = main_.executor.Now();
+  const auto answer = [this, lane, now = scopes_[lane].Now()] {
     const env::Time until = read_until_ ? std::min(read_until_(), now) : now;
     scopes_[lane].Post([this, lane, until] { readings_[lane] = {until}; });
-  });
+  };
+  // The turn that gets the question may have looked at its sockets long before.
+  queue_.executor().Post([this, answer] { scopes_.front().Post(answer); });
   return readings_[lane].until;
 }
 
