@@ -237,6 +237,16 @@ TEST_P(ReshardTest, ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost) 
     if (lost) Delete("a-", "a.");
     Compact(Put("a"));
     ExpectHistory();
+    // Without a flush, a copy that opens again has the history until it repeats the compaction.
+    for (size_t i = 0; i < 4 && lost; ++i) {
+      member::GroupMember* const source = processes_[i]->Find(plan.from[0].group);
+      if (source == nullptr) continue;
+      mvcc::Store& old = source->store();
+      ASSERT_TRUE(Until([&] { return old.compacted_revision() == compacted_; }));
+      const LogIndex index = old.applied().index;
+      On(i, [&] { old.Flush(); });
+      ASSERT_TRUE(Until([&] { return old.durable().index >= index; }));
+    }
     for (size_t i = 0; i < 4 && lost; ++i)
       On(i, [&] { processes_[i]->Reopen(plan.from[0].group); });
     Fulfil(ask);
