@@ -2,7 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <thread>
+
 #include "src/env/sim/loops.h"
+#include "src/store/mvcc/memory/key_table.h"
 #include "src/store/mvcc/store_harness.h"
 
 namespace cairn::mvcc::memory_budget_test {
@@ -126,6 +129,22 @@ TEST_P(MemoryBudgetTest, AFlushWaitsForRoomWhileReadsGoOnAndCheckpointsFail) {
   EXPECT_EQ(flushed, OkStatus());
   EXPECT_EQ(store->durable(), store->applied());
   EXPECT_FALSE(store->DiskIsNearlyFull());
+}
+
+TEST(SharedValueCacheTest, AnotherLaneMayFillItWithinACall) {
+  constexpr size_t kLimit = kSizes.value_cache_bytes;
+  env::LaneSum sum;
+  const std::jthread other([&sum](const std::stop_token& stop) {
+    for (env::LaneTally held(&sum[2], kLimit); !stop.stop_requested();)
+      held.Set(kLimit - held.own());
+  });
+  ValueCache cache(kLimit, &sum[1]);
+  KeyTable table(kLimit, /*seed=*/1);
+  KeyState* const state = table.Insert("k", table.Hash("k"), 0, {});
+  for (int added = 0; added < 100'000; added += cache.Shrink() ? 1 : 0) {
+    cache.Add(state, "v");
+    ASSERT_EQ(cache.bytes(), state->has_copy ? ValueCache::kBlockBytes : 0);
+  }
 }
 
 // As in a restore, which must end with the error.
