@@ -36,8 +36,12 @@ bool IsCrowded(const std::vector<WriteQueue::Item>& batch) {
   return changes >= 2 && entries >= kCrowdEntries;
 }
 
-bool AnyYields(const std::vector<WriteQueue::Item>& batch) {
-  return std::ranges::any_of(batch, [](const WriteQueue::Item& item) { return item.write.yields; });
+// Beside a busy group every sync is slow, and the loop has the quiet one's messages to pass on. And
+// lanes go on during a sync, so without their frames they would take their peers for dead.
+bool NeedsFreeLoop(const std::vector<WriteQueue::Item>& batch) {
+  return std::ranges::any_of(batch, [](const WriteQueue::Item& item) {
+    return item.write.yields || item.write.done_only_posts;
+  });
 }
 
 }  // namespace
@@ -105,10 +109,9 @@ void WalImpl::Gather() {
 void WalImpl::StartRecord(bool may_inline) {
   queue_.TakeBatch();
   crowded_ = IsCrowded(queue_.batch());
-  // Beside a busy group every sync is slow, and the loop has the quiet one's messages to pass on.
-  const bool last_yielded = std::exchange(yielded_, AnyYields(queue_.batch()));
+  const bool last_needed = std::exchange(needs_free_loop_, NeedsFreeLoop(queue_.batch()));
   BuildRecord();
-  if (EnsureRoom()) WriteRecord(may_inline && !last_yielded && !yielded_);
+  if (EnsureRoom()) WriteRecord(may_inline && !last_needed && !needs_free_loop_);
 }
 
 void WalImpl::BuildRecord() {

@@ -106,10 +106,10 @@ class WalImpl final : public Wal {
   std::map<GroupId, std::shared_ptr<const bool>> mending_;
 
   Phase phase_ = Phase::kReady;
-  bool crowded_ = false;     // the last record held many writes of several groups
-  bool yielded_ = false;     // the last record had a write that yields
-  bool lacks_room_ = false;  // the next segment could not be prepared
-  Status failed_;            // the first error; nothing is written after it
+  bool crowded_ = false;          // the last record held many writes of several groups
+  bool needs_free_loop_ = false;  // the last record had a write that yields, or one of a lane
+  bool lacks_room_ = false;       // the next segment could not be prepared
+  Status failed_;                 // the first error; nothing is written after it
   RecordBuilder builder_;
   Stats stats_;
   SyncObserver observer_;
