@@ -128,7 +128,10 @@ Caller::Pending* Caller::Find(uint64_t id) {
 }
 
 void Caller::Dispatch(Pending& call) {
-  Route& route = routes_[call.target.group];
+  const auto [entry, is_new] = routes_.try_emplace(call.target.group);
+  Route& route = entry->second;
+  // In a search, another member might answer before the own copy's lane. Without a copy, it declines.
+  if (is_new) route.at[IndexOf(Place::kCopy)] = host_.self();
   NodeId& member = route.at[IndexOf(call.target.place)];
   if (member != kNobody) {
     Outgoing& link = LinkTo(member, call.target.group);
@@ -204,7 +207,10 @@ Caller::Outgoing& Caller::LinkTo(NodeId member, GroupId group) {
 void Caller::OnStoresChanged() {
   for (auto& [group, route] : routes_) {
     const member::GroupMember* const own = host_.Find(group);
-    if (own != nullptr && own->serves()) route.at[IndexOf(Place::kCopy)] = kNobody;
+    if (own != nullptr && own->serves()) {
+      route.at[IndexOf(Place::kCopy)] = host_.self();
+      Unpark(route);
+    }
     if (host_.stores().Find(group) == nullptr) SearchSoon(group, route);
   }
 }
@@ -251,7 +257,10 @@ void Caller::OnHere(NodeId member, GroupId group, WireReader& body) {
   if (serves && (copy == kNobody || member == host_.self())) copy = member;
   if (serves && follower == kNobody && (!leads || route.rounds == kMostDoublings))
     follower = member;
-  if (route.at == before) return;
+  if (route.at != before) Unpark(route);
+}
+
+void Caller::Unpark(Route& route) {
   for (const uint64_t id : std::exchange(route.parked, {})) {
     if (Pending* const call = Find(id)) Dispatch(*call);
   }

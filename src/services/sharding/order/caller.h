@@ -69,6 +69,7 @@ class Caller {
   Outgoing& LinkTo(NodeId member, GroupId group);
   Pending* Find(uint64_t id);
   void Dispatch(Pending& call);
+  void Unpark(Route& route);
   // The call leaves its link, and gets a new id.
   void Withdraw(Pending& call);
   void Redirect(Pending& call);

@@ -97,8 +97,6 @@ class CallsTest : public ::testing::TestWithParam<std::pair<size_t, size_t>>,
 TEST_P(CallsTest, FindTheirPlaceAndFollowTheLeader) {
   const size_t leader = Who(Place::kLeader), next = (leader + 1) % 3;
   EXPECT_EQ(leader, LeaderOf(shard_));
-  Who(Place::kLeader, next);  // until all copies have answered, any may be used
-  world_.RunFor(env::milliseconds(100));
   EXPECT_EQ(Who(Place::kCopy, next), next);
   EXPECT_NE(Who(Place::kFollower, leader), leader);
   On(leader, [&] {
