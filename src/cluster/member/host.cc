@@ -313,7 +313,6 @@ void Host::OnStoresChanged() {
 }
 
 bool Host::HasOpenCalls(GroupMember& leaving) {
-  env::EnterMain();
   return std::ranges::any_of(observers_,
                              [&](GroupObserver* o) { return o->HasOpenCalls(leaving); });
 }

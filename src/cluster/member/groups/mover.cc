@@ -67,10 +67,14 @@ void Mover::OnTimer() {
   }
   const raft::NodeStatus status = replica_.status();
   if (status.role == raft::Role::kLeader) return Lead(status);
-  if (!record_.wanted.Has(self_) && AllWantedVote(record_, status.conf) &&
-      status.leader != kNobody && !host_.has_open_calls(record_.group)) {
-    SendNumbers(scope_, status.leader, kDrainedFrame, {record_.group.value, record_.generation});
-  }
+  if (record_.wanted.Has(self_) || !AllWantedVote(record_, status.conf) || status.leader == kNobody)
+    return;
+  const auto drain = [this, leader = status.leader, generation = record_.generation] {
+    if (generation == record_.generation && !host_.has_open_calls(record_.group))
+      SendNumbers(scope_, leader, kDrainedFrame, {record_.group.value, generation});
+  };
+  // Only the main loop hands calls over.
+  scope_.lane() == env::kMainLoop ? drain() : host_.loop.Post(scope_.Guard(drain));
 }
 
 void Mover::Tell(const placement::MapCommand& command) {
