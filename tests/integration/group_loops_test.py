@@ -53,6 +53,10 @@ def ticks_of_lanes(member):
     return ticks
 
 
+def check_no_crash(member):
+    assert member.process.poll() in (None, 0, -signal.SIGKILL), member.log_end(25)
+
+
 class Session(Client):
     """A store's user root at one member. Each `use_` method may be repeated after a failure."""
 
@@ -140,6 +144,7 @@ class Store:
 
         def attempt():
             session = self.sessions[next(numbers) % len(self.sessions)]
+            check_no_crash(session.member)
             try:
                 if len(session.metadata) == 1:
                     session.log_in()
@@ -252,6 +257,7 @@ class GroupLoops(unittest.TestCase):
             results = []
 
             def ended():
+                together(check_no_crash, self.cluster.members)
                 results.append(self.cluster.cairn(*command.split()))
                 return results[-1].returncode == 0 or not any(text in results[-1].stderr for text in PASSING)
             wait_for(ended, command, explain=lambda: str(results[-1]))
