@@ -367,7 +367,7 @@ void Coordinator::UpdateSpace(Served& served) {
 // A mount whose permissions have shrunk must come again, and is judged by the newest users then.
 void Coordinator::Tick() {
   tick_.After(kCoordinatorTick, [this] { Tick(); });
-  if (visitors_.empty()) return;
+  if (visitors_.empty() || parts_.host.Find(kFirstGroup) == nullptr) return;
   MeasureDisks();
   for (auto& [group, served] : served_) UpdateSpace(served);
   for (auto& [id, visitor] : visitors_) {
