@@ -165,9 +165,18 @@ void Callee::Sweep() {
     all.remove_if([](const Served& served) { return served.stream->ended(); });
 }
 
+// It stops all lanes, and each caller asks many times a second.
+void Callee::Hurry(GroupId id) {
+  if (executor_.Now() >= hurry_again_) {
+    hurry_again_ = executor_.Now() + relay::Link::kTick;
+    hurried_.clear();
+  }
+  if (lane_ == env::kMainLoop || hurried_.insert(id).second) host_.Hurry(id);
+}
+
 void Callee::SayWhere(Incoming& link, GroupId id) {
   const Group* const group = Find(link, id);
-  if (group == nullptr || group->member->replica().leader() == kNobody) host_.Hurry(id);
+  if (group == nullptr || group->member->replica().leader() == kNobody) Hurry(id);
   if (group == nullptr) return;
   member::GroupMember& copy = *group->member;
   const uint64_t term = Leads(copy, self_) ? copy.replica().term().value : 0;

@@ -5,6 +5,7 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <set>
 
 #include "src/services/sharding/order/call_link.h"
 
@@ -55,6 +56,7 @@ class Callee {
   void Accept(Group& group, StreamHandler& handler, CallLink& link, uint64_t call,
               const Request& request);
   void SayWhere(Incoming& link, GroupId id);
+  void Hurry(GroupId id);
   void Sweep();
 
   env::Executor& executor_;
@@ -64,6 +66,8 @@ class Callee {
   Groups& groups_;
   env::TurnTask sweep_;
   std::map<GroupId, std::list<Served>> served_;
+  std::set<GroupId> hurried_;
+  env::Time hurry_again_;
 };
 
 }  // namespace cairn::sharding
