@@ -252,6 +252,10 @@ void LocalGroups::OnLogClosed(GroupId id) {
   if (opened.ok()) return;
   log::Error("the default store cannot be opened again; the member restarts", {{"error", opened}});
   Halt(opened);
+  // The main loop ends with this turn. Lanes end theirs later, and their groups count on the first.
+  for (GroupMember* group : OpenGroups()) {
+    if (group->lane() != env::kMainLoop) group->CutOff();
+  }
   restart_();
 }
 
