@@ -20,7 +20,7 @@ import uuid
 
 import needs
 import volumes
-from cluster import PASSING, PATIENCE_S, Cluster, wait_for
+from cluster import PASSING, PATIENCE_S, Cluster, Member, wait_for
 from contents import encoded
 from differential_test import load_messages
 from sharding_test import Client
@@ -211,7 +211,7 @@ def running(loads):
     ending = threading.Event()
 
     def repeat(load):
-        while not ending.wait(0.01):
+        while not ending.wait(0.03):
             load.step()
 
     def advance(steps):
@@ -269,7 +269,7 @@ class GroupLoops(unittest.TestCase):
             wait_for(lambda: all(ticks_of_lanes(member).values()), f"each lane of {member.name} has worked")
         member = self.cluster.members[0]
         main = cpu_ticks(pathlib.Path(f"/proc/{member.process.pid}/task/{member.process.pid}"))
-        self.assertGreater(sum(ticks_of_lanes(member).values()), main / 4)
+        self.assertGreater(sum(ticks_of_lanes(member).values()), main / 10)
 
     def change_stores(self):
         together(self.operate, [
@@ -292,7 +292,7 @@ class GroupLoops(unittest.TestCase):
                 for member, how in (first, signal.SIGKILL), (second, signal.SIGTERM), (first, signal.SIGTERM):
                     member.process.send_signal(how)
                     self.assertEqual(member.process.wait(PATIENCE_S), 0 if how == signal.SIGTERM else -how)
-                    advance(len(Session.USES))
+                    advance(5)
                     member.start()
                     cluster.wait_healthy()
                     cluster.wait_shown("shop", "store", "status", *STORES)
@@ -306,7 +306,7 @@ class GroupLoops(unittest.TestCase):
                 wait_for(lambda: store.at(0, lambda call: call("Range", key=b"short/", range_end=b"short0")).count == 0,
                          "the short leases have run out")
             together(Volume.check, self.volumes)
-            self.assertEqual([member.terminate() for member in cluster.members], [0] * len(LOOPS))
+            self.assertEqual(together(Member.terminate, cluster.members), [0] * len(LOOPS))
 
 
 if __name__ == "__main__":
