@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/env/lanes.h"
+#include "src/net/transport/wire.h"
 
 namespace cairn::member {
 namespace {
@@ -27,7 +28,8 @@ bool LaneSender::Send(NodeId to, transport::Channel channel, transport::Frame fr
     queue_.Drain();
     return (way == nullptr || !way->full) && transport_.Send(to, channel, std::move(frame));
   }
-  if (way == nullptr || way->full) return false;
+  static const size_t kLargest = transport::Options().max_frame_bytes;
+  if (way == nullptr || way->full || transport::PayloadBytes(frame) > kLargest) return false;
   queue_.Add([this, way, moved = std::move(frame)]() mutable {
     if (!way->connected) return;
     way->waiting.push_back(std::move(moved));
