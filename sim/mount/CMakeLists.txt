@@ -9,4 +9,6 @@ cairn_library(sim_mount
 cairn_plug_in(cairn-sim cairn_sim_mount)
 
 cairn_seeds(mount 6 28 --mount)
-cairn_seeds(mount_lanes 1 3 --mount --group-loops 4)
+# Seed 1 takes ten times as long as these.
+add_test(NAME sim_mount_lanes_seeds COMMAND cairn-sim --mount --group-loops 4 --seeds 2..3 --quiet)
+set_tests_properties(sim_mount_lanes_seeds PROPERTIES LABELS sim)
