@@ -71,13 +71,16 @@ void AuthService::Authenticate(const http::CallInfo& info, std::string_view mess
     const Conditions as_root{
         .caller = std::make_shared<const auth::Caller>(auth::Caller{std::string(auth::kRoot)})};
     std::string command;
-    ProposeCommand(
-        methods_.proposer(), command::Kind::kAuthEnable, as_root, deadline,
-        DrawSecret() + kOnlyIfEnabled, &command,
-        [this, request = std::string(bytes), held](const Result<std::string>& set) mutable {
-          if (!set.ok()) return held.Fail(ToEtcdError(set.status()));
-          LogIn(request, held);
-        });
+    ProposeCommand(methods_.proposer(), command::Kind::kAuthEnable, as_root, deadline,
+                   DrawSecret() + kOnlyIfEnabled, &command,
+                   [this, deadline, request = std::string(bytes),
+                    held](const Result<std::string>& set) mutable {
+                     if (!set.ok()) return held.Fail(ToEtcdError(set.status()));
+                     // The leader of a root may answer before this copy has applied the secret.
+                     methods_.CatchUp(deadline, [this, request, held](const Status& fresh) mutable {
+                       fresh.ok() ? LogIn(request, held) : held.Fail(ToEtcdError(fresh));
+                     });
+                   });
   };
   methods_.AfterCatchUp(info, message, std::move(call), std::move(work));
 }
