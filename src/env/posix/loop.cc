@@ -95,7 +95,7 @@ void Loop::Visit(bool wake) {
   LoopSeat* const visitor = LoopSeat::Current();
   if (visitor == nullptr || seat_ == nullptr || visitor == seat_.get()) [[likely]]
     return;
-  CHECK(visitor->alone, "a task uses the executor of another loop without env::Enter");
+  DCHECK(visitor->alone, "a task uses the executor of another loop without env::Enter");
   Enter(seat_->number);
   if (wake) visitor->WakeLater(*seat_);
 }

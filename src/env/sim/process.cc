@@ -231,7 +231,12 @@ void Process::RunTurn() {
       if (alive_ && (item.timer != UINT32_MAX) == timers) RunItem(item);
     }
   }
-  RunTurnEnd();
+  // A real lane may give way to the main loop before its turn ends. It then goes on as above.
+  if (lane() != kMainLoop && world().timing_.Chance(0.1)) {
+    stalled_until_ = Moment() + Upto(world().timing_, world().options_.worker_start_max);
+  } else {
+    RunTurnEnd();
+  }
   core_.busy_until_ = Moment();
   // The loops that have waited go first.
   if (core_.has_lanes_) stalled_until_ = std::max(stalled_until_, Moment() + Duration(1));
