@@ -1,6 +1,8 @@
 # The library that `cairn pair` preloads. It runs in other people's programs, so it has neither sanitizers nor the
 # runtime of C++.
 add_library(cairn_preload MODULE preload.cc)
+# It runs inside other programs, which have no counters for a profile.
+set_target_properties(cairn_preload PROPERTIES CXX_COMPILER_LAUNCHER "")
 set_target_properties(cairn_preload PROPERTIES COMPILE_OPTIONS "" LINK_OPTIONS "" LINKER_LANGUAGE C
   CXX_VISIBILITY_PRESET hidden LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR} DEBUG_POSTFIX "")
 target_compile_options(cairn_preload PRIVATE -O2 -fno-exceptions -fno-rtti -U_FORTIFY_SOURCE -U_GLIBCXX_ASSERTIONS)
