@@ -382,6 +382,20 @@ TEST_F(Mount, KeepsAPinUntilTheKernelForgets) {
   }
 }
 
+TEST_F(Mount, AStaleNameInAnOldKernelKeepsNoDeletedFile) {
+  gateway_->files = 2;
+  ASSERT_TRUE(Start().ok());
+  for (const uint64_t file : {0U, 1U}) {
+    const Ino ino(kFirstFile + file);
+    const bool renamed_elsewhere = file == 1;
+    ASSERT_EQ(Do([&] { client_->Lookup(kRequest, kRootIno, NameOf(file)); }), 0);
+    if (renamed_elsewhere) Do([&] { gateway_->Send(wire::Revoke{{ino}, gateway_->grant}); });
+    ASSERT_EQ(Do([&] { client_->Unlink(kRequest, kRootIno, NameOf(file)); }), 0);
+    world_.RunFor(4 * options_.pin);
+    EXPECT_EQ(gateway_->kept.at(ino), renamed_elsewhere ? LockMode::kNone : LockMode::kPin);
+  }
+}
+
 TEST_F(Mount, AWriteDropsPagesThatAnotherThreadMayHaveReadMeanwhile) {
   gateway_->files = 1;
   ASSERT_TRUE(Start().ok());

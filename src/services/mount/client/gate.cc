@@ -45,7 +45,8 @@ bool Gate::MayBeInUse(Ino ino) const {
 }
 
 void Gate::OnOrphaned(Ino ino) {
-  if (const auto it = known_.find(ino); it != known_.end()) it->second.lasting = true;
+  const auto it = known_.find(ino);
+  if (it != known_.end() && !it->second.may_have_stale_names) it->second.lasting = true;
 }
 
 void Gate::Remember(Ino ino, const Inode& inode) {
@@ -162,6 +163,7 @@ void Gate::OnLost(Ino ino, absl::AnyInvocable<void()> released) {
     Known& known = it->second;
     known.has_stale_pages = known.has_stale_pages || known.has_pages;
     known.mtime = 0;
+    known.may_have_stale_names = true;
     // Mappings do not pass the gate, so they get the drop at once.
     if (known.opens > 0 && known.has_stale_pages) DropPages(ino, known);
     if (known.round > rounds_done_ && MUTATION("mount-revocation-waits-for-drop")) {

@@ -122,6 +122,7 @@ class Gate {
     bool may_be_mapped : 1 = false;  // for writing
     bool nameless : 1 = false;
     bool lasting : 1 = false;  // it has no bytes, or its last name was removed here
+    bool may_have_stale_names : 1 = false;
   };
   // Covers the reads of an open file since its last write.
   struct RecentReads {
