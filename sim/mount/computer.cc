@@ -57,6 +57,10 @@ void Computer::StopPrograms() {
   for (Program& program : life_->programs) program.Stop();
 }
 
+void Computer::ReclaimRemoved() {
+  if (running()) life_->kernel.ReclaimRemoved();
+}
+
 void Computer::Unmount() {
   if (!running()) return;
   life_->device.Tell([this](mount::Client& client) {

@@ -30,6 +30,7 @@ class Computer {
   void Start();
   void Interrupt();
   void StopPrograms();
+  void ReclaimRemoved();
   // These three only while it is idle. The programs make no calls of their own before Work.
   void Work();
   void Play(Act act, const std::string& name = "") { life_->programs.front().Play(act, name); }

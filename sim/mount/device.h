@@ -64,6 +64,7 @@ class Device final : private mount::Kernel {
   mount::Client& client() { return *client_; }
   env::Time now() const { return world_.now(); }
   Random& random() { return random_; }
+  bool CanPrune() const override { return can_prune_; }
 
   // Sends a request, and waits for the reply. The caller sometimes wakes up late.
   Routine Ask(Syscall& call, Send send, Answer* answer);
@@ -120,7 +121,6 @@ class Device final : private mount::Kernel {
     End(request);
   }
   mount::Credentials CallerOf(mount::Request /*request*/) override { return {}; }
-  bool CanPrune() const override { return can_prune_; }
   void Prune(Ino ino) override {
     Push(kPages, {.ino = ino, .done = [](bool) {}, .prune = true});
   }

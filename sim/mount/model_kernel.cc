@@ -57,6 +57,16 @@ void ModelKernel::Shrink() {
   }
 }
 
+void ModelKernel::ReclaimRemoved() {
+  for (const auto& [ino, weak] : std::map(inodes_)) {
+    const InodePtr inode = weak.lock();
+    if (inode == nullptr || inode->is(mount::FileType::kRegular) || tree_.Current(ino).links > 0)
+      continue;
+    inode->names.clear();
+    if (!device_.CanPrune()) Prune(inode);
+  }
+}
+
 void ModelKernel::Prune(const InodePtr& inode) {
   if (!inode->names.empty()) return;
   for (const auto& [ino, weak] : inodes_) {

@@ -56,6 +56,9 @@ class ModelKernel {
   const InodePtr& root() const { return root_; }
   // Forgets some names, and with them inodes.
   void Shrink();
+  // Forgets the stale names that a mount cannot tell from a use, such as a working directory.
+  // Linux keeps them until it needs the memory. Regular files get no such help.
+  void ReclaimRemoved();
 
   // ---- Names (kernel_names.cc)
 

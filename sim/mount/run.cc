@@ -9,6 +9,7 @@
 
 #include "sim/mount/computer.h"
 #include "src/env/sim/loops.h"
+#include "src/objects/ledger/placement.h"
 #include "src/services/mount/cleaner/fsck.h"
 #include "src/services/mount/cleaner/tenancy.h"
 #include "src/services/mount/wiring/hosted_mounts.h"
@@ -519,6 +520,7 @@ class MountRun final : public bucket::StoreRun {
 
   // Space comes back, while the mounts stay. Only dead ones would keep their pins for a day.
   void RestPhase() {
+    for (Computer& computer : computers_) computer.ReclaimRemoved();
     std::string unfinished = "no member has all records";
     const auto rests = [&] {
       const std::optional<mount::Counts> counts = Fsck();
