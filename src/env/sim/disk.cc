@@ -175,11 +175,11 @@ Status Disk::SyncDirectory(const std::string& path) {
   // Makes all changes of this folder durable, and earlier changes of other folders that involve the
   // same names.
   std::vector<bool> take(changes_.size());
+  std::vector<size_t> taken;
   for (size_t i = changes_.size(); i-- > 0;) {
-    take[i] = changes_[i].Touches(directory.get());
-    for (size_t later = i + 1; !take[i] && later < changes_.size(); ++later) {
-      take[i] = take[later] && changes_[i].SharesName(changes_[later]);
-    }
+    const auto shares_name = [&](size_t later) { return changes_[i].SharesName(changes_[later]); };
+    take[i] = changes_[i].Touches(directory.get()) || std::ranges::any_of(taken, shares_name);
+    if (take[i]) taken.push_back(i);
   }
   std::vector<Change> rest;
   for (size_t i = 0; i < changes_.size(); ++i) {
