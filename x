@@ -402,6 +402,7 @@ cmd_races() {
   case "$scripts" in *node_etcd3_test.py* | *_clients_test.py*) node_client ;; esac
   build release cairn-sqlite
   build tsan cairn
+  cp build/release/libcairn-sqlite.so build/tsan/ # packages take it from beside the program
   reports=$PWD/build/tsan/races
   rm -rf "$reports"
   mkdir "$reports"
