@@ -215,7 +215,7 @@ def running(loads):
             load.step()
 
     def advance(steps):
-        for load, goal in [(load, load.count + steps) for load in loads]:
+        for load, goal in [(load, load.count + step + 1) for step in range(steps) for load in loads]:
             wait_for(lambda: [each.result() for each in threads if each.done()] or load.count >= goal,
                      f"progress of {load}")
     with concurrent.futures.ThreadPoolExecutor(len(loads)) as pool:
