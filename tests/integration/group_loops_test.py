@@ -207,7 +207,7 @@ class Chorus:
 
 @contextlib.contextmanager
 def running(loads):
-    """Repeats the `step` of each. It yields a function that waits until all have made so many more."""
+    """Runs each load's `step` in a loop. Yields advance(n), which waits for n more steps of every load."""
     ending = threading.Event()
 
     def repeat(load):

@@ -78,7 +78,7 @@ TEST_F(LanesTest, TheMainLoopAndEnterExcludeAllOthersAndNobodyStarves) {
   const auto alone = [&](Lane n) {
     const auto before = rounds;
     const int seen = common;
-    std::this_thread::sleep_for(microseconds(20));
+    std::this_thread::sleep_for(microseconds(20));  // gives a broken lock time to show
     common = seen + 1;
     ++entered[n];
     EXPECT_EQ(rounds, before);

@@ -129,7 +129,7 @@ void Loop::RunTurn(Duration max_wait) {
     asleep_ = false;
     running_.swap(posted_);
   }
-  // What other loops have requested for the end of their turn comes before their posts and timers.
+  // Turn-end tasks from other loops run before posts and timers, as they would with one loop.
   if (seat_ != nullptr) RunTurnEnd();
   // Takes the wakes requested before this turn. Wakes requested by the handlers below belong to the
   // next turn.

@@ -16,7 +16,7 @@ namespace cairn::member {
 
 class GroupLanes {
  public:
-  // The lanes begin in a later turn. `read_until` is that of GroupOptions, for the main loop.
+  // The lanes start in a later turn. `read_until` is the main loop's GroupOptions::read_until.
   GroupLanes(const env::Env& main, const LoopOptions& options,
              std::function<env::Time()> read_until);
   GroupLanes(const GroupLanes&) = delete;

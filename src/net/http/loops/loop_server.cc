@@ -12,7 +12,7 @@
 namespace cairn::http {
 namespace {
 
-// What the main loop and each lane have of a server.
+// The server's state for one loop: the main loop or a lane.
 struct ServerSide {
   ServerSide(const env::Env& env, const Options& options, SharedCounts* shared)
       : context(env, options),

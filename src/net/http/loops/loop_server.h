@@ -47,7 +47,7 @@ class LoopServer : public Server {
                                                     const Options& options);
 
   // The handlers have got what was in any loop's sockets at this time. Each call asks the loops
-  // anew, so the result is about as old as the call before. What is for a lane has been posted to it.
+  // anew, so the result is about as old as the call before. Calls for lanes may still be queued.
   virtual env::Time ReadUntil() = 0;
 
   // For Sites. Soon, the streams and small calls of these methods of `site` go to one of `lanes`, the

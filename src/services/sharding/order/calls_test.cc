@@ -177,7 +177,7 @@ TEST_P(CallsTest, GoFromLaneToLaneWithoutStoppingOthers) {
 
 TEST_P(CallsTest, AMisleadingIdReachesNoHandlerOnAnotherLane) {
   const size_t leader = Who(Place::kLeader);
-  // As from lane 32, for the class after the shard's.
+  // This id names lane 32 as the caller, and the wrong class of groups.
   const uint64_t id = (0x1a9e << 11 | 32 << 5 | (shard_.value + 1)) << 40;
   ASSERT_TRUE(LinkLabels::HasLabel(id));
   std::string frame;

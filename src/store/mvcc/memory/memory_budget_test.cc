@@ -14,7 +14,7 @@ namespace {
 constexpr StoreOptions kSizes{
     .window_bytes = 256 << 10, .key_table_bytes = 256 << 10, .value_cache_bytes = 1 << 20};
 
-// The stores take turns on so many loops.
+// The parameter is the number of loops.
 class MemoryBudgetTest : public ::testing::TestWithParam<int> {
  protected:
   MemoryBudgetTest() {

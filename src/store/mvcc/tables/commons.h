@@ -35,7 +35,7 @@ class BlockCache {
   size_t SlotOf(uint64_t file, uint64_t offset) const;
 
   std::vector<Slot> slots_;
-  std::array<std::mutex, 256> mutexes_;  // so many that lanes rarely meet
+  std::array<std::mutex, 256> mutexes_;  // enough to keep contention between lanes low
 };
 
 // The indexes and filters in memory. The oldest goes first, unless it was used since its last turn.
