@@ -229,7 +229,8 @@ def tables_of(arguments: Sequence[str]) -> list[tuple[page.Table, argparse.Names
     if not set(names) <= set(TABLES):
         parser().error(f"--page has the tables {', '.join(TABLES)}")
     chosen = [(TABLES[name][0], options_of(arguments, TABLES[name][0])) for name in names]
-    if any(table.peer == "etcd" and not etcd.is_recent(options.etcd) for table, options in chosen):
+    if any((table.peer == "etcd" or table.name == "sharded") and not etcd.is_recent(options.etcd)
+           for table, options in chosen):
         parser().error("--page needs etcd 3.5 or later: name one with --etcd")
     if any(table.name in tables.HEADLINES and has_own_sizes(options, table) for table, options in chosen):
         try:

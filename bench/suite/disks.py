@@ -194,7 +194,7 @@ def space_returning(context: Context) -> Iterator["concurrent.futures.Future[flo
     def wait() -> float:
         while store.extent_bytes() > 1.05 * first and store.folder.exists():
             if time.monotonic() - began > 2 * SPACE_AIM_S:
-                break
+                raise ShapeFailed(f"the space is not back after {2 * SPACE_AIM_S} s")
             time.sleep(1)
         return time.monotonic() - began
     with concurrent.futures.ThreadPoolExecutor(1) as pool, Disks(context) as store:

@@ -59,8 +59,8 @@ def measure_one(context: Context, cluster: Cluster) -> Figures:
 
 def caught_up(leader: Member, joining: Member, rate: float) -> bool:
     """Whether it has applied all but the writes of half a second."""
-    last = leader.metrics().get("etcd_server_proposals_applied_total")
-    here = joining.metrics().get("etcd_server_proposals_applied_total")
+    last = leader.metrics().get("etcd_debugging_mvcc_current_revision")
+    here = joining.metrics().get("etcd_debugging_mvcc_current_revision")
     return here is not None and last is not None and here >= last - rate / 2
 
 

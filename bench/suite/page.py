@@ -16,7 +16,7 @@ FAILED = "failed"
 ROUNDS = 3
 Runs = dict[str, dict[str, list[Figures]]]  # by shape and system
 HEADLINES = "headlines"  # the README's table
-HEADINGS = ["| service | Cairn, and its ratio to the peer | where the peer wins most |", "|---|---|---|"]
+HEADINGS = ["| service | measure | ratio | where the peer wins most | ratio |", "|---|---|---:|---|---:|"]
 
 
 @dataclass(frozen=True)
@@ -118,11 +118,11 @@ def headline_of(table: Table, headline: Headline, runs: Runs, rounds: int) -> st
 
     def told(row: Row) -> str:
         """The first row of a shape says what the others are about."""
-        first, times = first_of(row.shape), ratio(*pairs[row])
+        first = first_of(row.shape)
         subject = "" if row is first else re.split("[,:]| a second", first.text)[0] + ", "
-        return f"{subject}{row.text}: {cell(pairs[row][0])}{f'; {times} times' if times else ''}".replace("**", "")
+        return f"{subject}{row.text} | {ratio(*pairs[row]) or cell(pairs[row][0]) + ' to 0'}".replace("**", "")
     worst = max(pairs, key=lead_of_peer)
-    loss = told(worst) if lead_of_peer(worst) > 1 else "in no row of its table"
+    loss = told(worst) if lead_of_peer(worst) > 1 else "in no row of its table |"
     return f"| {headline.service} | {told(first_of(headline.shape))} | {loss} |"
 
 

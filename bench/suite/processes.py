@@ -8,7 +8,7 @@ import random
 import signal
 import tempfile
 import time
-from typing import Callable, Sequence, TypeVar
+from typing import Callable, Iterable, Sequence, TypeVar
 
 import local_cluster
 
@@ -184,8 +184,16 @@ class Cluster(local_cluster.Cluster[Member]):
 
     def disk_bytes(self) -> int:
         """What the members' files take, all together. A reserve file has no data."""
-        files = (path for path in self.folder.rglob("*") if path.is_file() and path.name != "reserve")
-        return sum(path.stat().st_blocks * 512 for path in files)
+        return bytes_of(path for path in self.folder.rglob("*") if path.name != "reserve")
+
+
+def bytes_of(paths: Iterable[pathlib.Path]) -> int:
+    """Members may delete files meanwhile."""
+    total = 0
+    for path in paths:
+        with contextlib.suppress(FileNotFoundError):
+            total += path.stat().st_blocks * 512 if path.is_file() else 0
+    return total
 
 
 def device_bytes_written(folder: pathlib.Path) -> int:

@@ -11,7 +11,6 @@ later conversion to stripes.
 """
 
 import argparse
-import contextlib
 import functools
 import os
 import pathlib
@@ -28,7 +27,7 @@ from .errors import ShapeFailed, Skipped
 from .loading import Figures
 from .mode import Mode, Prepared, beside
 from .page import MS, OURS, Row, Table
-from .processes import START_TIMEOUT_S, Cluster, Member, free_ports
+from .processes import START_TIMEOUT_S, Cluster, Member, bytes_of, free_ports
 
 THEIRS = "minio"
 PREFIX = pathlib.Path(__file__).resolve().parents[2] / "build/minio"
@@ -41,7 +40,7 @@ LOADS = {"put-4k": ("s3-fill", SMALL, 64), "get-4k": ("s3-get", SMALL, 64), "get
          "get-4m": ("s3-get", LARGE, 4)}
 FILLS = {SMALL: "put-4k", LARGE: "put-4m"}
 CODED = ("coded-put-4m", "coded-get-4m", "coded-get-4m-lost")
-CODING_PATIENCE_S = 90
+CODING_PATIENCE_S = 300
 GOALS = [("put-4k", "cpu_us_per_op", 1 / 8), ("put-4k-lone", "p50_us", 1.5), ("get-4k", "cpu_us_per_op", 1 / 5),
          ("put-4m", "cpu_us_per_op", 1.0), ("put-4m", "mb_per_s", 2 / 3), ("get-4m", "cpu_us_per_op", 0.8),
          ("coded-put-4m", "disk_per_byte", 1.55 / 1.5), ("coded-put-4m", "cpu_us_per_op", 0.7),
@@ -138,15 +137,13 @@ class CodedStore(Store):
                        timeout=START_TIMEOUT_S, env={"PATH": os.environ["PATH"]})
         while True:
             self.settle()
-            if self.disk_bytes() < 1.55 * size or time.monotonic() > deadline:
+            if self.disk_bytes() < 1.55 * size:
                 return (self.usage() - before).cpu_seconds
+            if time.monotonic() > deadline:
+                raise ShapeFailed(f"the objects are not coded after {CODING_PATIENCE_S} s")
 
     def disk_bytes(self) -> int:
-        total = 0
-        for path in self.folder.glob("[1-9]/**/*"):
-            with contextlib.suppress(FileNotFoundError):
-                total += path.stat().st_blocks * 512 if path.is_file() else 0
-        return total
+        return bytes_of(self.folder.glob("[1-9]/**/*"))
 
 
 def objects_of(options: argparse.Namespace, size: int) -> int:

@@ -185,7 +185,8 @@ def large(context: Context, cluster: Cluster) -> Figures:
     return {"import_rate": megabytes / import_s, "scan_rate": megabytes / scan_s, "rss_mb": max(import_mb, scan_mb),
             "peak_rss_mb": member_mb, "open_bytes": max(each[1][1] for each in opens),
             "small_open_us": statistics.median(each[0][0] for each in opens) * 1e6,
-            "open_us": statistics.median(each[1][0] for each in opens) * 1e6, **rates_of_keys(context)}
+            "open_us": statistics.median(each[1][0] for each in opens) * 1e6,
+            **({} if context.options.page_rounds else rates_of_keys(context))}  # the page does not show these
 
 
 def commit_times(link: pathlib.Path, begin: float, end: float, pause_s: float = 0) -> list[float]:
@@ -281,7 +282,7 @@ TABLES = [
 def judge(runs: Runs) -> list[goals.Verdict]:
     medians, verdicts = report.medians_of(runs), []
     for shape, figure, bound, other in BARS:
-        if figures := medians.get(shape, {}).get(OURS):
+        if (figures := medians.get(shape, {}).get(OURS)) and (not other or other in figures):
             value = figures[figure] / (figures[other] if other else 1)
             beside = f", which is {value:.2f} of {other} ({report.number(figures[other])})" if other else ""
             verdicts.append(goals.Verdict(
