@@ -1,5 +1,6 @@
-// SideLoop: a further loop of a process, on a thread of its own. Loops share nothing but
-// Executor::Post, so the simulator can run them on one thread, in an order that its seed decides.
+// SideLoop: a further loop of a process, on a thread of its own. Loops talk through
+// Executor::Post, and lanes also by the rules of lanes.h. So the simulator can run them on one
+// thread, in an order that its seed decides.
 #pragma once
 
 #include <memory>

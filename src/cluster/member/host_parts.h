@@ -1,5 +1,5 @@
 // HostParts: the parts that the process shares with each of its groups. They outlive the groups.
-// They are the main loop's, but a lane may call the functions.
+// They are the main loop's, but a lane may call the functions other than has_open_calls.
 #pragma once
 
 #include <functional>
