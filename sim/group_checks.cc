@@ -6,7 +6,7 @@
 
 #include "src/base/checksum.h"
 #include "src/raft/conf_change/conf_change.h"
-#include "src/replication/replica/command_tag.h"
+#include "src/replication/replica/batch.h"
 
 namespace cairn::sim {
 
@@ -153,10 +153,11 @@ std::optional<LogIndex> GroupChecks::Mirror(Copy& copy, const raft::NodeStatus& 
         configurations_.OnEntry(e.id(), change->conf);
         confs_.try_emplace(e.id(), change->conf);
       }
-      if (e.type == raft::EntryType::kNormal && replica::ReadTag(e.data.view()).has_value()) {
-        const auto [command, is_new] =
-            commands_.try_emplace(e.id(), replica::CommandOf(e.data.view()));
-        if (is_new && command_observer_) command_observer_(command->second);
+      if (!commands_.contains(e.id())) {
+        replica::VisitCommands(e, [&](replica::CommandTag, std::string_view command) {
+          commands_[e.id()].emplace_back(command);
+          if (command_observer_) command_observer_(command);
+        });
       }
       const LogEntry seen{e.id(), Checksum(e.data.view(), static_cast<uint64_t>(e.type))};
       if (e.index.value > copy.log.size()) {
@@ -295,7 +296,9 @@ std::vector<Committed> GroupChecks::CommittedCommands() const {
   const std::vector<LogEntry>& entries = committed_.entries();
   for (size_t i = 0; i < entries.size(); ++i) {
     const auto it = commands_.find(entries[i].id);
-    if (it != commands_.end()) commands.push_back({it->first, it->second, committed_at_[i]});
+    if (it == commands_.end()) continue;
+    for (const std::string& command : it->second)
+      commands.push_back({it->first, command, committed_at_[i]});
   }
   return commands;
 }

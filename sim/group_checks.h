@@ -115,7 +115,7 @@ class GroupChecks {
   std::vector<Copy> copies_;
   CommandObserver command_observer_;
   // Of all entries seen in any log.
-  std::map<raft::EntryId, std::string> commands_;
+  std::map<raft::EntryId, std::vector<std::string>> commands_;
   std::map<raft::EntryId, raft::ConfState> confs_;
   // When each entry of committed_.entries() was first seen as committed.
   std::vector<int64_t> committed_at_;

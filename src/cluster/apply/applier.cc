@@ -93,6 +93,7 @@ replica::StateMachine::Reply Applier::End(Result<std::string> reply) {
     }
     return failed_;
   }
+  ++stats_.commands;
   if (!reply.ok()) ++stats_.refused;
   if (context_->begun()) {
     context_->txn().Commit();
@@ -100,6 +101,11 @@ replica::StateMachine::Reply Applier::End(Result<std::string> reply) {
     store_.Skip(context_->entry());
   }
   kind_.Committed();
+  if (!in_batch_) AfterEntry();
+  return reply;
+}
+
+void Applier::AfterEntry() {
   if (!between_entries_.empty()) [[unlikely]] {
     for (env::Task& work : std::exchange(between_entries_, {})) work();
   }
@@ -107,12 +113,11 @@ replica::StateMachine::Reply Applier::End(Result<std::string> reply) {
     tell_beyond_ = UINT64_MAX;
     std::exchange(growth_observer_, {})();
   }
-  return reply;
 }
 
 void Applier::BetweenEntries(env::Task work) {
   if (!failed_.ok()) return;  // the entry that failed stays half applied
-  if (!busy_) return work();
+  if (!busy_ && !in_batch_) return work();
   between_entries_.push_back(std::move(work));
 }
 
@@ -124,6 +129,24 @@ void Applier::Expect(std::string_view command) {
   if (command.empty()) return;
   const command::Kind kind{static_cast<uint8_t>(command[0])};
   kind_.Expect(kind, command.substr(1));
+}
+
+bool Applier::MayBatch(std::string_view command) const {
+  return !command.empty() &&
+         kind_.MayBatch(command::Kind{static_cast<uint8_t>(command[0])}, command.substr(1));
+}
+
+void Applier::BeginBatch() {
+  if (!failed_.ok()) return;
+  store_.BeginBatch();
+  in_batch_ = true;
+}
+
+void Applier::EndBatch(raft::EntryId id) {
+  if (!failed_.ok()) return;
+  store_.EndBatch(id);
+  in_batch_ = false;
+  AfterEntry();
 }
 
 }  // namespace cairn::apply

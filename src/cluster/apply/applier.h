@@ -75,6 +75,9 @@ class Applier final : public replica::StateMachine {
   }
   void Skip(raft::EntryId id) override;
   void Expect(std::string_view command) override;
+  bool MayBatch(std::string_view command) const override;
+  void BeginBatch() override;
+  void EndBatch(raft::EntryId id) override;
   raft::EntryId applied() const override { return store_.applied(); }
   raft::EntryId durable() const override { return store_.durable(); }
   void Flush() override {
@@ -89,6 +92,7 @@ class Applier final : public replica::StateMachine {
   void RemoveDeparted(const raft::ConfState& now);
   // Ends the entry, unless it has unfinished work.
   Reply End(Result<std::string> reply);
+  void AfterEntry();
 
   mvcc::Store& store_;
   membership::Cluster& cluster_;
@@ -100,6 +104,7 @@ class Applier final : public replica::StateMachine {
   size_t answer_bytes_ = kMaxAnswerBytes;
   std::optional<Context> context_;  // of the current or the last entry
   bool busy_ = false;               // an entry is unfinished: Continue must be called
+  bool in_batch_ = false;
   std::vector<env::Task> between_entries_;
   uint64_t tell_beyond_ = UINT64_MAX;
   env::Task growth_observer_;

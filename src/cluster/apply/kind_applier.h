@@ -39,7 +39,10 @@ class KindApplier : public CommandApplier {
  public:
   // As StateMachine::Expect.
   virtual void Expect(command::Kind /*kind*/, std::string_view /*body*/) {}
-  // The entry is applied and visible to readers. Its client has no reply yet.
+  // As StateMachine::MayBatch. Neither the command nor its completion may then rely on an index of
+  // its own.
+  virtual bool MayBatch(command::Kind /*kind*/, std::string_view /*body*/) const { return false; }
+  // The command is applied and visible to readers. Its client has no reply yet.
   virtual void Committed() {}
 };
 

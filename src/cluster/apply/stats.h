@@ -35,6 +35,7 @@ struct Operations {
 
 struct Stats {
   Operations operations;
+  uint64_t commands = 0;
   uint64_t refused = 0;  // commands that could not be done and changed nothing
   uint64_t leases_granted = 0;
 

@@ -165,7 +165,7 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"snapshot-catchup-entries", kInteger, "", kData,
      "entries kept for a member that is behind; not given: as many as 1 GiB holds"},
     {"snapshot-count", kInteger, "", kData,
-     "entries after which the state is made durable; not given: by size"},
+     "writes after which the state is made durable; not given: by size"},
     {"strict-reconfig-check", kBool, "true", kCluster,
      "changes of the members that endanger the majority are refused"},
     {"tls-max-version", kText, "", kClientTls, "TLS1.2 or TLS1.3; empty: the highest"},

@@ -7,7 +7,7 @@
 
 #include "src/program/config/memory.h"
 #include "src/raft/conf_change/conf_change.h"
-#include "src/replication/replica/command_tag.h"
+#include "src/replication/replica/batch.h"
 #include "src/services/etcd/state/machine.h"
 #include "src/store/mvcc/files/files_home.h"
 #include "src/store/mvcc/files/no_files.h"
@@ -154,6 +154,13 @@ void KeptState::ApplyOne(const raft::Entry& entry) {
     if (!change.ok()) return;
     (void)applier_->ApplyConf(entry.id(), change->conf, CommandIn(change->context), false);
     return;
+  }
+  if (replica::IsBatch(entry)) {
+    applier_->BeginBatch();
+    replica::VisitCommands(entry, [&](replica::CommandTag, std::string_view command) {
+      (void)ApplyCommand(entry.id(), command);
+    });
+    return applier_->EndBatch(entry.id());
   }
   const std::string_view command =
       entry.type == raft::EntryType::kNormal ? CommandIn(entry.data) : std::string_view();

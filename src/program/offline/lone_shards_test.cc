@@ -12,7 +12,7 @@
 #include "src/cluster/datadir/folder_members_harness.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/program/offline/lone_member.h"
-#include "src/replication/replica/command_tag.h"
+#include "src/replication/replica/batch.h"
 #include "src/services/sharding/state/machines_harness.h"
 #include "src/store/auth/records.h"
 #include "src/store/mvcc/files/files_home.h"
@@ -90,13 +90,20 @@ class ShardedSurvivor : public ::testing::Test, public datadir::FolderMembers {
                        .holders = both,
                        .owner = root ? GroupId() : kRoot});
       LogIndex index;
-      for (const std::string& command : commands) {
+      std::vector<SharedBytes> entries;
+      std::string batch;
+      replica::StartBatch({}, &batch);
+      const size_t alone = commands.size() - (root ? 0 : batched_puts_);
+      for (size_t i = 0; i < alone; ++i)
+        entries.push_back(replica::TagCommand(arena, {}, commands[i]));
+      for (size_t i = alone; i < commands.size(); ++i) replica::AddToBatch(commands[i], &batch);
+      if (alone < commands.size()) entries.push_back(SharedBytes::Copy(batch));
+      for (const SharedBytes& data : entries) {
         index = index.Next();
         wal::Write write;
         write.group = group;
         write.hard_state = raft::HardState{Term(1), kNobody, index};
-        write.entries = {
-            {Term(1), index, raft::EntryType::kNormal, replica::TagCommand(arena, {}, command)}};
+        write.entries = {{Term(1), index, raft::EntryType::kNormal, data}};
         log->Append(std::move(write), [](const Status& s) { EXPECT_EQ(s, OkStatus()); });
       }
     }
@@ -120,8 +127,16 @@ class ShardedSurvivor : public ::testing::Test, public datadir::FolderMembers {
   sharding::GroupHarness<sharding::RootMachine> root_{kRoot};
   std::map<GroupId, std::vector<std::string>> logs_;
   int64_t next_ = 0;
+  size_t batched_puts_ = 0;  // the last ones of each shard share an entry
   std::shared_ptr<void> work_;
 };
+
+TEST_F(ShardedSurvivor, EveryCommandOfABatchCounts) {
+  batched_puts_ = 3;
+  ASSERT_NO_FATAL_FAILURE(Write(3));
+  // The low shard's last put. It may lack later ones.
+  EXPECT_THAT(Recover(), HasSubstr("shop: sharded; as of revision " + std::to_string(next_ - 4)));
+}
 
 TEST_F(ShardedSurvivor, UsersAndAlarmsThatOnlyTheShardsHaveComeBack) {
   etcdserverpb::AuthRoleAddRequest role;

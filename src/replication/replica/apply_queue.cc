@@ -4,15 +4,15 @@
 #include <utility>
 
 #include "src/base/mutation.h"
-#include "src/replication/replica/command_tag.h"
+#include "src/replication/replica/batch.h"
 
 namespace cairn::replica {
 namespace {
 
 constexpr env::Duration kSlowApply = env::milliseconds(100);
-// Entries are applied for this long in one turn. The clock is read after each kEntriesBetweenLooks
-// entries. (The state machine bounds the time for one entry.) A shorter time would make smaller
-// batches of the requests that wait for the answers.
+// Entries are applied for this long in one turn. The clock is read after each batch, and after each
+// kEntriesBetweenLooks entries. (The state machine bounds the time for one entry.) With a shorter
+// time, fewer of the requests that wait for the answers would share a write.
 constexpr env::Duration kApplyInTurn = env::milliseconds(2);
 constexpr size_t kEntriesBetweenLooks = 64;
 
@@ -48,7 +48,8 @@ void ApplyQueue::Apply(const raft::Entries& committed) {
     ++begun;
     if (!turns_.running()) return;
     if (unfinished_ || turns_.TimeIsUp()) break;
-    if (begun % kEntriesBetweenLooks == 0 && turns_.NowExact() - began > kApplyInTurn) break;
+    const bool looks = begun % kEntriesBetweenLooks == 0 || IsBatch(entry);
+    if (looks && turns_.NowExact() - began > kApplyInTurn) break;
   }
   const LogIndex applied = machine_.applied().index;
   if (applied != before) node_.Step(raft::Applied{applied});
@@ -72,6 +73,7 @@ void ApplyQueue::ApplyOne(const raft::Entry& entry) {
     commands_.ResolveLost(entry.term);
   }
   bytes_since_flush_ += entry.data.size();
+  if (IsBatch(entry)) return ApplyBatch(entry);
   ++entries_since_flush_;
   if (entry.type == raft::EntryType::kConfChange) {
     confs_.Apply(entry);
@@ -93,6 +95,21 @@ void ApplyQueue::ApplyOne(const raft::Entry& entry) {
   } else {
     unfinished_ = {entry, tag->sequence, ours};
   }
+}
+
+// An answer may stop the replica. The batch is still applied to its end, so that no later task
+// finds half an entry.
+void ApplyQueue::ApplyBatch(const raft::Entry& entry) {
+  machine_.BeginBatch();
+  VisitCommands(entry, [&](CommandTag tag, std::string_view command) {
+    ++entries_since_flush_;
+    const bool ours = commands_.IsPending(tag);
+    StateMachine::Reply reply = machine_.Apply(entry.id(), command, ours);
+    while (!reply.has_value()) reply = machine_.Continue();
+    if (ours && turns_.running()) commands_.Answer(tag.sequence, *std::move(reply));
+  });
+  machine_.EndBatch(entry.id());
+  if (turns_.running()) applied_ = entry.index;
 }
 
 // All linearizable requests wait for a long entry, so it gets as much of a turn as many short ones.

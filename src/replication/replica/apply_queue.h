@@ -51,6 +51,7 @@ class ApplyQueue {
 
   void Apply(const raft::Entries& committed);
   void ApplyOne(const raft::Entry& entry);
+  void ApplyBatch(const raft::Entry& entry);
   void ContinueOne();
   void OnApplied(LogIndex index, bool ours, uint64_t sequence, Result<std::string>&& reply);
   void FlushIfDue();
@@ -68,7 +69,8 @@ class ApplyQueue {
   raft::Entries held_;
   Term last_term_;  // of the last entry that was begun
   LogIndex applied_;
-  uint64_t bytes_since_flush_ = 0, entries_since_flush_ = 0;
+  uint64_t bytes_since_flush_ = 0;
+  uint64_t entries_since_flush_ = 0;  // each command of a batch counts as one
   uint64_t slow_ = 0;
 };
 

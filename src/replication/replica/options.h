@@ -46,7 +46,7 @@ struct Tuning {
   // Asks the state machine to flush when it has not yet made more than this much of the log
   // durable.
   uint64_t max_log_ahead_bytes = 256ull << 20;
-  // The same after this many entries, if set.
+  // The same after this many entries, if set. Each command of a batch counts as one.
   std::optional<uint64_t> flush_entries = {};
   // The newest part of the log is kept for members that are behind or away. It is as large as a
   // snapshot, but within these two limits. A member that lacks more gets a snapshot, which is

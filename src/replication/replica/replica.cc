@@ -7,7 +7,7 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/raft/codec.h"
-#include "src/replication/replica/command_tag.h"
+#include "src/replication/replica/batch.h"
 #include "src/replication/replica/errors.h"
 #include "src/replication/replica/replica_impl.h"
 
@@ -143,11 +143,16 @@ void ReplicaImpl::SendAll(std::vector<raft::Message>& messages) {
 void ReplicaImpl::Write(raft::Persist persist) {
   if (MUTATION("ack-before-fsync")) SendAll(persist.messages);
   uint64_t weight = 0;
+  size_t batched = 0;
   for (const raft::Entry& entry : persist.entries) {
-    weight += WeightOf(entry.data.size());
-    if (entry.type == raft::EntryType::kNormal && ReadTag(entry.data.view())) {
-      machine_.Expect(CommandOf(entry.data.view()));
-    }
+    size_t commands = 0;
+    VisitCommands(entry, [&](CommandTag, std::string_view command) {
+      ++commands;
+      weight += WeightOf(kCommandTagBytes + command.size());
+      machine_.Expect(command);
+    });
+    if (commands == 0) weight += WeightOf(entry.data.size());
+    if (commands > 1) batched += commands - 1;
   }
   if (weight > 0) {
     fair_turns_.NoteWrite(weight);
@@ -159,6 +164,7 @@ void ReplicaImpl::Write(raft::Persist persist) {
                    persist.must_sync,
                    persist.reset,
                    /*yields=*/fair_turns_.beside_writer()};
+  write.further_commands = batched;
   disk_.WriteBegan(persist.must_sync);
   wal_.Append(std::move(write),
               turns_.Guard([this, id = persist.id, term = persist.term,

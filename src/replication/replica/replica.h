@@ -111,7 +111,7 @@ class Replica : public transport::Receiver {
                                                  StateMachine& machine);
 
   // Takes a command. `done` runs once, by `deadline` at the latest. A reply is handed over
-  // before the next entry is applied, so `done` can read the state that the command has left.
+  // before the next command is applied, so `done` can read the state that the command has left.
   virtual void Propose(std::string_view command, env::Time deadline, ProposeDone done) = 0;
   // Whether commands with this many more bytes could be taken now. A caller can check this before
   // it reads a large request.

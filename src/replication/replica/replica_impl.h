@@ -156,6 +156,7 @@ class ReplicaImpl final : public Replica {
   const uint64_t incarnation_;
   LinearizableReads reads_;
   LogRoom room_;
+  CommandAppender appender_;
   ConfProposer confs_;
   ClientCommands commands_;
   ForwardedCommands forwarded_;

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "src/base/check.h"
 #include "src/base/status.h"
 #include "src/raft/types.h"
 
@@ -52,6 +53,15 @@ class StateMachine {
   // Too much is applied that is not durable yet. Nothing more is applied until this is false again,
   // which also slows clients down.
   virtual bool overloaded() const = 0;
+
+  // Asked at the leader: whether the command may share an entry with others. It must be quick to
+  // apply, and all members must know batches.
+  virtual bool MayBatch(std::string_view /*command*/) const { return false; }
+  // Between these two, Apply gets each command of such an entry, all with its id and within one
+  // turn. Each is visible once it has its reply. But applied() counts the entry only at the end, and
+  // no part of it may become durable before.
+  virtual void BeginBatch() { CHECK(false, "this state machine allows no batches"); }
+  virtual void EndBatch(raft::EntryId /*id*/) {}
 };
 
 }  // namespace cairn::replica

@@ -20,6 +20,7 @@ class Throttle {
 
   // Requests a second. nullopt: no limit.
   void Limit(std::optional<uint64_t> rate) { rate_ = rate; }
+  bool limits() const { return rate_.has_value(); }
   // False: this slice is used up. The replica gets a turn when the next one begins.
   bool Allows() { return !rate_ || HasSlice(); }
   // `weight`: see WeightOf.

@@ -69,6 +69,8 @@ struct Write {
   bool yields = false;
   // Its completion only posts a task, so no lane needs to wait for it (src/env/lanes.h).
   bool done_only_posts = false;
+  // Beyond one in each entry. The log only judges by this how busy its groups are.
+  size_t further_commands = 0;
 };
 
 // How far back a group needs the log.

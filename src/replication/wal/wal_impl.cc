@@ -17,8 +17,8 @@ namespace {
 constexpr env::Duration kIdle = env::milliseconds(50);
 // A sync slower than this is worth two thread hops.
 constexpr env::Duration kSlowSync = env::milliseconds(5);
-// After a record with this many entries of several groups, the next one waits this long.
-constexpr size_t kCrowdEntries = 32;
+// After a record with this many commands of several groups, the next one waits this long.
+constexpr size_t kCrowdCommands = 32;
 constexpr env::Duration kGather = env::milliseconds(1);
 
 bool IsEmpty(const Write& write) {
@@ -27,13 +27,13 @@ bool IsEmpty(const Write& write) {
 
 // A single write of a second group does not make the batch crowded.
 bool IsCrowded(const std::vector<WriteQueue::Item>& batch) {
-  size_t changes = 0, entries = 0;
+  size_t changes = 0, commands = 0;
   for (size_t i = 0; i < batch.size(); ++i) {
     if (batch[i].write.yields) return false;
-    entries += batch[i].write.entries.size();
+    commands += batch[i].write.entries.size() + batch[i].write.further_commands;
     if (i > 0 && batch[i].write.group != batch[i - 1].write.group) ++changes;
   }
-  return changes >= 2 && entries >= kCrowdEntries;
+  return changes >= 2 && commands >= kCrowdCommands;
 }
 
 // Beside a busy group every sync is slow, and the loop has the quiet one's messages to pass on. And

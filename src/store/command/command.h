@@ -60,7 +60,8 @@ enum class Kind : uint8_t {
   kClusterUsers = 47,  // auth::Directory::CopyFor
   kStoreMap = 48,      // placement::MapCommand; came with version::kManyGroups
   // 96 to 101 are ZooKeeper's: src/services/zookeeper/machine/commands.h.
-  kRehearsal = 127  // a put in a format that exists only in version::kRehearsal
+  kRehearsal = 127,  // a put in a format that exists only in version::kRehearsal
+  // 255 is part of replica::kBatchMark.
 };
 
 // Replaces *to with the command. A caller that reuses the string avoids allocations.

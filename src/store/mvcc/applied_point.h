@@ -2,6 +2,7 @@
 // live keys. The files hold the same values as of their last flush (DurablePoint).
 //
 // An entry counts once its transaction is committed. Until then, all others see the previous point.
+// In a batch the revisions move with each transaction, and the entry only at the end.
 #pragma once
 
 #include <cstdint>
@@ -37,15 +38,27 @@ class AppliedPoint {
   bool open() const { return open_; }
   void Commit(int64_t revision, int64_t made_keys) {
     open_ = false;
-    point_.applied = open_entry_;
+    if (!in_batch_) point_.applied = open_entry_;
     point_.revision = revision;
     point_.keys += made_keys;
   }
   // The entry changes nothing here.
   void Skip(raft::EntryId entry) {
     CheckNext(entry);
-    point_.applied = entry;
+    if (!in_batch_) point_.applied = entry;
   }
+  // See Store::BeginBatch.
+  void BeginBatch() {
+    CHECK(!within_entry(), "one entry at a time");
+    in_batch_ = true;
+  }
+  void EndBatch(raft::EntryId entry) {
+    in_batch_ = false;
+    Skip(entry);
+  }
+  bool in_batch() const { return in_batch_; }
+  // The store may have changes that entry() does not cover.
+  bool within_entry() const { return open_ || in_batch_; }
 
   // The revision that a spec for `revision` reads at; 0: the newest. `newest` is the last revision
   // that the spec may see.
@@ -75,7 +88,7 @@ class AppliedPoint {
   }
 
   DurablePoint point_;
-  bool open_ = false;
+  bool open_ = false, in_batch_ = false;
   raft::EntryId open_entry_;
 };
 

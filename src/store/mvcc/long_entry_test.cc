@@ -1,4 +1,4 @@
-// An entry that is open over many turns of the loop (WriteTxn::DeleteSome).
+// An entry that is open over many turns of the loop (WriteTxn::DeleteSome), or has many commands.
 #include <gtest/gtest.h>
 
 #include <optional>
@@ -119,6 +119,29 @@ TEST_F(LongEntry, ACrashInTheMiddleLeavesNothingOfIt) {
   EXPECT_EQ(h_.store().revision(), revision_);
   EXPECT_EQ(Count(), 500);
   EXPECT_EQ(h_.Delete("k", "l"), 500) << "the entry is applied again from its start";
+}
+
+TEST(BatchInStore, ReachesTheFilesWholeOrNotAtAll) {
+  for (const bool ends : {false, true}) {
+    StoreHarness h(1, {.window_bytes = 4096});
+    h.Put("before", "v");
+    const raft::EntryId before = h.store().applied(), batch = h.next();
+    h.store().BeginBatch();
+    for (int i = 0; i < 20; ++i) {
+      h.Put("k", std::string(1000, 'v'));
+      EXPECT_EQ(h.Range({.keys = {"k", {}}}).count, 1);
+      EXPECT_EQ(h.store().revision(), 3 + i);
+      h.store().Skip(batch);
+      if (i == 10) h.store().Flush();
+    }
+    EXPECT_EQ(h.store().applied(), before);
+    if (ends) h.store().EndBatch(batch);
+    h.world().RunFor(env::seconds(1));
+    h.Restart(env::sim::CrashKind::kPower);
+    EXPECT_EQ(h.store().applied() == batch, ends);
+    EXPECT_EQ(h.store().revision() == 22, ends);
+    EXPECT_EQ(h.Range({.keys = {"k", {}}}).count, ends ? 1 : 0);
+  }
 }
 
 // The number of keys that a piece looks at is limited too, not only the number that it deletes.

@@ -97,6 +97,11 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
     return txn_;
   }
   void Skip(raft::EntryId entry) override { applied_.Skip(entry); }
+  void BeginBatch() override { applied_.BeginBatch(); }
+  void EndBatch(raft::EntryId entry) override {
+    applied_.EndBatch(entry);
+    sealer_.OnCommit();
+  }
 
   Result<RangeSummary> Range(const RangeSpec& spec, Visitor visit) override {
     return reader_.Range(spec, applied_, applied_.revision(), applied_.keys(), visit);
@@ -136,7 +141,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
     system_.Visit(prefix, visit);
   }
   Status VisitRecords(std::string_view prefix, RecordVisitor visit) override {
-    CHECK(applied() == durable() && !applied_.open(),
+    CHECK(applied() == durable() && !applied_.within_entry(),
           "records are only read before the first entry");
     return VisitRecordsInFiles(*files_, prefix, visit);
   }

@@ -2,7 +2,7 @@
 // in sorted files, and one durable point covers everything. docs/internals/store.md explains it.
 // memory.h and sorted_files.h are the two halves; txn.h makes the changes.
 //
-// Writes come from the log, one transaction for each entry, on the executor's thread. They only
+// Writes come from the log, one transaction for each command, on the executor's thread. They only
 // change memory, because the log has already made them durable. A full window is sealed, and a
 // worker writes it to the files in one atomic step. The same step writes the durable point: the id
 // of the last entry applied, and the system records of that moment. A restart begins there and
@@ -246,7 +246,7 @@ class WriteTxn {
   // without an immediate flush. A restart forgets this request.
   virtual void RemoveHidden() = 0;
 
-  // Ends the transaction. From then on, the entry counts as applied. Call it exactly once.
+  // Ends the transaction. From then on, its command counts as applied. Call it exactly once.
   virtual void Commit() = 0;
 
   // A hint: these few keys are read next. It loads their memory into the processor's cache in
@@ -315,6 +315,11 @@ class Store {
   virtual WriteTxn& Begin(raft::EntryId entry) = 0;
   // The entry changes nothing here (a no-op, a refused command).
   virtual void Skip(raft::EntryId entry) = 0;
+  // For an entry with several commands. Between these two, each command calls Begin or Skip with
+  // the entry's id, and readers see each Commit. But applied() and flushes wait for the end, so the
+  // files hold all of the entry or nothing.
+  virtual void BeginBatch() = 0;
+  virtual void EndBatch(raft::EntryId entry) = 0;
 
   // Too much data waits to be flushed, so clients' writes should wait.
   virtual bool overloaded() const = 0;

@@ -334,7 +334,7 @@ void Txn::Commit() {
   changes_ = 0;
   creates_ = false;
   store_.ahead.Stop();
-  store_.sealer.OnCommit();
+  if (!store_.applied.within_entry()) store_.sealer.OnCommit();
   if (changed) store_.observers.commit.Notify();
 }
 

@@ -24,13 +24,14 @@ Status TimedOutUnknown(bool leader_lost) {
 
 ClientCommands::ClientCommands(const Options& options, size_t max_entry_bytes, uint64_t incarnation,
                                raft::RawNode& node, transport::Sender& sender, ConfProposer& confs,
-                               LogRoom& room, Throttle& throttle, Neighbour& neighbour,
-                               Turns& turns)
+                               CommandAppender& appender, LogRoom& room, Throttle& throttle,
+                               Neighbour& neighbour, Turns& turns)
     : options_(options),
       max_entry_bytes_(max_entry_bytes),
       incarnation_(incarnation),
       node_(node),
       confs_(confs),
+      appender_(appender),
       room_(room),
       throttle_(throttle),
       neighbour_(neighbour),
@@ -75,21 +76,28 @@ bool ClientCommands::Submit() {
   for (const uint64_t sequence : std::exchange(waiting_confs_, {})) {
     if (pending_.IsWaiting(sequence)) SubmitConf(sequence);
   }
+  const auto queue = [this](size_t place) -> const SharedBytes* {
+    if (place >= waiting_.size() || !pending_.IsWaiting(waiting_[place])) return nullptr;
+    return &pending_.Find(waiting_[place])->data;
+  };
   bool any = false;
   // There may be very many. After one that finds no room, the others are not tried.
-  for (; !waiting_.empty() && !room_.full(); waiting_.pop_front()) {
-    PendingCommands::Command* command = pending_.Find(waiting_.front());
-    if (command == nullptr || command->state != PendingCommands::State::kWaiting) continue;
+  while (!waiting_.empty() && !room_.full()) {
+    if (!pending_.IsWaiting(waiting_.front())) {
+      waiting_.pop_front();
+      continue;
+    }
     if (!throttle_.Allows()) return any;
-    const auto id = node_.Propose(command->data);
-    if (!id.ok()) {
+    const Result<size_t> count = appender_.Append(queue);
+    if (!count.ok()) {
       room_.FoundFull();
       return any;
     }
-    command->state = PendingCommands::State::kSent;
-    command->term = id->term;
-    room_.NoteAppended(*id);
-    throttle_.Spend(WeightOf(command->data.size()));
+    const Term term = node_.term();
+    for (size_t i = 0; i < *count; ++i) {
+      pending_.NoteSent(waiting_.front(), term);
+      waiting_.pop_front();
+    }
     any = true;
   }
   return true;

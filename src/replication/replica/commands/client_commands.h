@@ -14,6 +14,7 @@
 #include "src/net/transport/transport.h"
 #include "src/raft/raw_node.h"
 #include "src/replication/replica/command_tag.h"
+#include "src/replication/replica/commands/command_appender.h"
 #include "src/replication/replica/commands/command_forwarder.h"
 #include "src/replication/replica/commands/forward.h"
 #include "src/replication/replica/commands/log_room.h"
@@ -31,8 +32,9 @@ class ClientCommands {
   using Done = PendingCommands::Done;
 
   ClientCommands(const Options& options, size_t max_entry_bytes, uint64_t incarnation,
-                 raft::RawNode& node, transport::Sender& sender, ConfProposer& confs, LogRoom& room,
-                 Throttle& throttle, Neighbour& neighbour, Turns& turns);
+                 raft::RawNode& node, transport::Sender& sender, ConfProposer& confs,
+                 CommandAppender& appender, LogRoom& room, Throttle& throttle, Neighbour& neighbour,
+                 Turns& turns);
 
   // ---- From the client ----
 
@@ -95,6 +97,7 @@ class ClientCommands {
   const uint64_t incarnation_;
   raft::RawNode& node_;
   ConfProposer& confs_;
+  CommandAppender& appender_;
   LogRoom& room_;
   Throttle& throttle_;
   Neighbour& neighbour_;

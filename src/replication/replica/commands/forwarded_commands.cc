@@ -1,7 +1,5 @@
 #include "src/replication/replica/commands/forwarded_commands.h"
 
-#include <utility>
-
 #include "src/base/mutation.h"
 #include "src/replication/replica/command_tag.h"
 
@@ -22,6 +20,7 @@ void ForwardedCommands::OnForward(NodeId from, const Forward& forward) {
   if (!Leads(forward.term)) return;
   BeginTerm(forward.term);
   ForwardRefused refused{options_.group, forward.term, forward.incarnation, {}};
+  fresh_.clear();
   for (const SharedBytes& data : forward.commands) {
     const uint64_t sequence = ReadTag(data.view())->sequence;
     // A copy gets no answer, because the log tells what became of the first. But a refusal may have
@@ -29,10 +28,14 @@ void ForwardedCommands::OnForward(NodeId from, const Forward& forward) {
     const Sight sight = received_.See(forward.incarnation, sequence, forward.settled_below);
     if (sight == Sight::kCopy && !MUTATION("forward-taken-twice")) continue;
     // This only happens if the sender has other limits than this member.
-    if (sight == Sight::kRefused || data.size() > max_entry_bytes_ ||
-        !Take({from, forward.incarnation, sequence, data})) {
+    if (sight == Sight::kRefused || data.size() > max_entry_bytes_) {
       refused.sequences.push_back(sequence);
+    } else {
+      fresh_.push_back(&data);
     }
+  }
+  for (size_t i = AppendNow(fresh_); i < fresh_.size(); ++i) {
+    if (!Hold(*fresh_[i])) refused.sequences.push_back(ReadTag(fresh_[i]->view())->sequence);
   }
   Refuse(from, refused);
   turns_.Request();
@@ -51,26 +54,28 @@ void ForwardedCommands::OnConfForward(NodeId from, const ConfForward& forward) {
                                   options_.refusal(id.status())}));
 }
 
+// Returns how many of the commands are appended. The others must wait.
+size_t ForwardedCommands::AppendNow(std::span<const SharedBytes* const> commands) {
+  if (!held_.empty() || node_.transfer_to() != kNobody) return 0;
+  size_t done = 0;
+  while (done < commands.size() && !room_.full() && throttle_.Allows()) {
+    const Result<size_t> count = appender_.Append([&](size_t place) {
+      return done + place < commands.size() ? commands[done + place] : nullptr;
+    });
+    if (!count.ok()) break;
+    done += *count;
+  }
+  return done;
+}
+
 // False: refused permanently. Commands are kept while the log has no room, and while leadership is
 // being transferred. Soon either another member leads, and the sender sends them there, or this one
 // stays leader.
-bool ForwardedCommands::Take(Held command) {
-  if (held_.empty() && !room_.full() && node_.transfer_to() == kNobody && throttle_.Allows()) {
-    const auto id = Propose(command.data);
-    if (id.status().code() != StatusCode::kResourceExhausted) return id.ok();
-  }
-  if (held_bytes_ + command.data.size() > options_.raft.max_uncommitted_bytes) return false;
-  held_bytes_ += command.data.size();
-  held_.push_back(std::move(command));
+bool ForwardedCommands::Hold(const SharedBytes& command) {
+  if (held_bytes_ + command.size() > options_.raft.max_uncommitted_bytes) return false;
+  held_bytes_ += command.size();
+  held_.push_back(command);
   return true;
-}
-
-Result<raft::EntryId> ForwardedCommands::Propose(const SharedBytes& data) {
-  auto id = node_.Propose(data);
-  if (!id.ok()) return id;
-  room_.NoteAppended(*id);
-  throttle_.Spend(WeightOf(data.size()));
-  return id;
 }
 
 bool ForwardedCommands::Submit() {
@@ -87,18 +92,18 @@ bool ForwardedCommands::Submit() {
     return true;
   }
   bool any = false;
-  for (; !held_.empty() && !room_.full(); held_.pop_front()) {
-    const Held& command = held_.front();
+  while (!held_.empty() && !room_.full()) {
     if (!throttle_.Allows()) return any;
-    const auto id = Propose(command.data);
-    if (id.status().code() == StatusCode::kResourceExhausted) {
+    const Result<size_t> count = appender_.Append(
+        [this](size_t place) { return place < held_.size() ? &held_[place] : nullptr; });
+    if (!count.ok()) {
       room_.FoundFull();
       return any;
     }
-    if (!id.ok()) {
-      Refuse(command.from, {options_.group, term_, command.incarnation, {command.sequence}});
+    for (size_t i = 0; i < *count; ++i) {
+      held_bytes_ -= held_.front().size();
+      held_.pop_front();
     }
-    held_bytes_ -= command.data.size();
     any = true;
   }
   return true;

@@ -3,11 +3,14 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
+#include <vector>
 
 #include "src/base/bytes.h"
 #include "src/base/ring.h"
 #include "src/net/transport/transport.h"
 #include "src/raft/raw_node.h"
+#include "src/replication/replica/commands/command_appender.h"
 #include "src/replication/replica/commands/forward.h"
 #include "src/replication/replica/commands/log_room.h"
 #include "src/replication/replica/commands/received_forwards.h"
@@ -21,13 +24,14 @@ namespace cairn::replica {
 class ForwardedCommands {
  public:
   ForwardedCommands(const Options& options, size_t max_entry_bytes, raft::RawNode& node,
-                    transport::Sender& sender, ConfProposer& confs, LogRoom& room,
-                    Throttle& throttle, Turns& turns)
+                    transport::Sender& sender, ConfProposer& confs, CommandAppender& appender,
+                    LogRoom& room, Throttle& throttle, Turns& turns)
       : options_(options),
         max_entry_bytes_(max_entry_bytes),
         node_(node),
         sender_(sender),
         confs_(confs),
+        appender_(appender),
         room_(room),
         throttle_(throttle),
         turns_(turns) {}
@@ -41,17 +45,10 @@ class ForwardedCommands {
   void Clear() { held_.clear(); }
 
  private:
-  struct Held {
-    NodeId from;
-    uint64_t incarnation = 0;
-    uint64_t sequence = 0;
-    SharedBytes data;
-  };
-
   bool Leads(Term term) const;
   void BeginTerm(Term term);
-  bool Take(Held command);
-  Result<raft::EntryId> Propose(const SharedBytes& data);
+  size_t AppendNow(std::span<const SharedBytes* const> commands);
+  bool Hold(const SharedBytes& command);
   void Refuse(NodeId to, const ForwardRefused& refused);
 
   const Options& options_;
@@ -59,6 +56,7 @@ class ForwardedCommands {
   raft::RawNode& node_;
   transport::Sender& sender_;
   ConfProposer& confs_;
+  CommandAppender& appender_;
   LogRoom& room_;
   Throttle& throttle_;
   Turns& turns_;
@@ -66,8 +64,9 @@ class ForwardedCommands {
   Term term_;  // of received_ and held_
   ReceivedForwards received_;
   // Commands that wait for a transfer of leadership, for room in the log, or for their slice.
-  Ring<Held> held_;
+  Ring<SharedBytes> held_;
   size_t held_bytes_ = 0;
+  std::vector<const SharedBytes*> fresh_;  // of OnForward; a member only to avoid allocations
 };
 
 }  // namespace cairn::replica

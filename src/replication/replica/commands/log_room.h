@@ -20,6 +20,7 @@ class LogRoom {
     // A command of an earlier term may be gone from the log, and would then hold its place forever.
     if (last_.term != term) last_ = {term, LogIndex()};
   }
+  bool counts_entries() const { return end_ != LogIndex(UINT64_MAX); }
   void NoteAppended(raft::EntryId command) {
     last_ = command;
     if (command.index >= end_) full_ = true;

@@ -42,6 +42,24 @@ std::string_view FirstField(std::string_view message, uint32_t field) {
   return {};
 }
 
+// Whether `test` accepts the number and bytes of each string or message in `message`.
+template <class Test>
+bool AllFields(std::string_view message, Test test) {
+  ProtoReader reader(message);
+  while (reader.Next()) {
+    const uint32_t field = reader.key() >> 3;
+    if (reader.key() == ProtoKey(field, ProtoType::kBytes) && !test(field, reader.bytes()))
+      return false;
+  }
+  return reader.ok();
+}
+
+bool Lacks(std::string_view message, uint32_t unwanted) {
+  return AllFields(message, [unwanted](uint32_t field, std::string_view bytes) {
+    return field != unwanted || bytes.empty();
+  });
+}
+
 }  // namespace
 
 std::string_view FirstKey(command::Kind kind, std::string_view body) {
@@ -51,6 +69,23 @@ std::string_view FirstKey(command::Kind kind, std::string_view body) {
   if (kind != command::Kind::kGuarded && kind != kOnce) return {};
   const std::optional<GuardedCommand> guarded = DecodeCommand(kind, body);
   return guarded ? FirstKey(guarded->kind, guarded->body) : std::string_view();
+}
+
+bool HasOnlySingleKeys(command::Kind kind, std::string_view body) {
+  constexpr uint32_t kRangeEnd = 2, kTxnCompare = 1, kCompareRangeEnd = 64, kOpPut = 2, kOpTxn = 4;
+  if (kind == command::Kind::kPut) return true;
+  if (kind == command::Kind::kDeleteRange) return Lacks(body, kRangeEnd);
+  if (kind == command::Kind::kTxn) {
+    return AllFields(body, [](uint32_t field, std::string_view part) {
+      if (field == kTxnCompare) return Lacks(part, kCompareRangeEnd);
+      return AllFields(part, [](uint32_t op, std::string_view request) {
+        return op == kOpPut || (op != kOpTxn && Lacks(request, kRangeEnd));
+      });
+    });
+  }
+  if (kind != command::Kind::kGuarded && kind != kOnce) return false;
+  const std::optional<GuardedCommand> guarded = DecodeCommand(kind, body);
+  return guarded && HasOnlySingleKeys(guarded->kind, guarded->body);
 }
 
 void VisitExpectedKeys(command::Kind kind, std::string_view body, Visitor visit) {

@@ -52,6 +52,33 @@ TEST(ExpectedKeysTest, SingleKeysOfEveryCommandThatChangesKeys) {
   EXPECT_EQ(FirstKey(command::Kind::kTxn, "\x0a\x7f"), "") << "cut off";
 }
 
+TEST(ExpectedKeysTest, ARangeIsFoundWhereverItIs) {
+  const auto single = [](command::Kind kind, const google::protobuf::MessageLite& request) {
+    const std::string body = request.SerializeAsString();
+    std::string wrapped;
+    EncodeCommand({.user = "u", .request_id = "0123456789abcdef"}, kind, body, &wrapped);
+    EXPECT_EQ(HasOnlySingleKeys(kOnce, wrapped.substr(1)), HasOnlySingleKeys(kind, body));
+    return HasOnlySingleKeys(kind, body);
+  };
+  etcdserverpb::TxnRequest txn;
+  txn.add_compare()->set_value("v");
+  txn.add_success()->mutable_request_put()->set_value("v");
+  txn.add_success()->mutable_request_delete_range()->set_key("a");
+  txn.add_failure()->mutable_request_range()->set_key("a");
+  EXPECT_TRUE(single(command::Kind::kTxn, txn));
+  EXPECT_TRUE(single(command::Kind::kPut, txn.success(0).request_put()));
+  EXPECT_TRUE(single(command::Kind::kDeleteRange, txn.success(1).request_delete_range()));
+  EXPECT_FALSE(single(command::Kind::kLeaseRevoke, etcdserverpb::LeaseRevokeRequest()));
+
+  std::vector<etcdserverpb::TxnRequest> wide(4, txn);
+  wide[0].mutable_success(1)->mutable_request_delete_range()->set_range_end("z");
+  wide[1].mutable_compare(0)->set_range_end("z");
+  wide[2].mutable_failure(0)->mutable_request_range()->set_range_end("z");
+  *wide[3].add_failure()->mutable_request_txn() = wide[1];
+  for (const auto& each : wide) EXPECT_FALSE(single(command::Kind::kTxn, each));
+  EXPECT_FALSE(single(command::Kind::kDeleteRange, wide[0].success(1).request_delete_range()));
+}
+
 TEST(ExpectedKeysTest, TheKeyOfAFenceAndThoseOfItsCommand) {
   etcdserverpb::PutRequest put;
   put.set_key("a");

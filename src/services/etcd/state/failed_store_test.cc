@@ -82,6 +82,15 @@ class FailedStore : public ::testing::Test {
   ApplyHarness h_;
 };
 
+TEST_F(FailedStore, AHalfDoneBatchLeavesNothing) {
+  files_error_ = Status(StatusCode::kDataLoss, "a block is damaged");
+  h_.applier().BeginBatch();
+  EXPECT_EQ(Apply(command::Kind::kPut, Put("warm", "2")), OkStatus());
+  const Status reply = Apply(command::Kind::kPut, Put("cold", "2"));
+  h_.applier().EndBatch(h_.harness().next());
+  ExpectStoppedWithout(reply);
+}
+
 TEST_F(FailedStore, AHalfDoneTransactionLeavesNothing) {
   files_error_ = Status(StatusCode::kDataLoss, "a block is damaged");
   etcdserverpb::TxnRequest txn;

@@ -17,7 +17,7 @@ namespace cairn::etcd {
 Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
                  auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
                  GroupId group, std::function<void()> map_changed)
-    : store_(store) {
+    : store_(store), versions_(versions) {
   std::unique_ptr<apply::CommandApplier> chain = std::make_unique<apply::UnknownApplier>();
   chain = std::make_unique<AuthApplier>(directory, std::move(chain));
   if (group == kFirstGroup) {
@@ -49,7 +49,7 @@ Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
 }
 
 std::unique_ptr<LateTxn> Machine::TakeLateTxn() {
-  CHECK(late_ == nullptr || store_.applied().index == last_command_, "a later entry is applied");
+  CHECK(late_ == nullptr || store_.applied().index <= last_command_, "a later entry is applied");
   return std::move(late_);
 }
 
@@ -60,6 +60,10 @@ void Machine::Expect(command::Kind kind, std::string_view body) {
     store_.AnnounceWrite(first);
   if (!store_.expects()) return;
   VisitExpectedKeys(kind, body, [this](std::string_view key) { store_.Expect(key); });
+}
+
+bool Machine::MayBatch(command::Kind kind, std::string_view body) const {
+  return versions_.Allows(version::kFifth) && HasOnlySingleKeys(kind, body);
 }
 
 }  // namespace cairn::etcd

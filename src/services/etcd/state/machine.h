@@ -37,6 +37,7 @@ class Machine : public apply::KindApplier {
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
   void Expect(command::Kind kind, std::string_view body) override;
+  bool MayBatch(command::Kind kind, std::string_view body) const override;
 
   // The wanted reply to a KV command is empty exactly if this is not null. The front end must then
   // begin the real reply from it, inside the command's completion. The store then still shows what
@@ -53,6 +54,7 @@ class Machine : public apply::KindApplier {
 
  private:
   mvcc::Store& store_;
+  const version::Versions& versions_;
   std::unique_ptr<LateTxn> late_;
   Past* past_ = nullptr;  // see KvApplier
   LogIndex last_command_;

@@ -33,6 +33,11 @@ void AddStoreMetrics(member::HostView& host, const std::function<int64_t(GroupId
       [self](const Copy& c) { return c.group.replica().leader() == self; });
   add("cairn_copy_applied_index", "Index of the last entry applied",
       [](const Copy& c) { return c.group.store().applied().index.value; });
+  for (const Copy& c : copies) {
+    page->Counter("cairn_copy_commands_total", "Commands applied; an entry may have several",
+                  static_cast<double>(c.group.applier().stats().commands),
+                  {{"store", c.group.name()}});
+  }
   add("cairn_copy_revision", "The store's revision",
       [](const Copy& c) { return c.store.revision; });
   add("cairn_copy_keys", "Keys there are", [](const Copy& c) { return c.store.keys; });

@@ -11,7 +11,7 @@ namespace {
 constexpr env::Duration kMeasureEvery = env::seconds(1);
 constexpr double kNewestCounts = 0.3;
 // A loop that is busy with something else must not make a quiet group look hot.
-constexpr double kMostSecondsForAnEntry = 250e-6;
+constexpr double kMostSecondsForACommand = 250e-6;
 
 }  // namespace
 
@@ -45,10 +45,10 @@ void LoadMeter::AddBusy(size_t lane, double sum) {
 
 void LoadMeter::Measure(double busy) {
   std::map<GroupId, Use> now;
-  std::map<GroupId, double> entries;
+  std::map<GroupId, double> commands;
   double all = 0;
   for (member::GroupMember* group : host_.OpenGroups()) {
-    const uint64_t applied = group->store().applied().index.value;
+    const uint64_t applied = group->applier().stats().commands;
     const auto before = groups_.find(group->id());
     ShardCopy* const shard = order_.FindShard(group->id());
     const uint64_t reads = shard != nullptr ? shard->reads().work() : 0;
@@ -56,16 +56,16 @@ void LoadMeter::Measure(double busy) {
     if (before == groups_.end() || applied < before->second.applied || reads < before->second.reads)
       continue;
     const bool leads = group->replica().leader() == host_.self();
-    all += entries[group->id()] =
+    all += commands[group->id()] =
         static_cast<double>(applied - before->second.applied) * (leads ? 2 : 1) +
         static_cast<double>(reads - before->second.reads);
   }
-  double each = kMostSecondsForAnEntry;
+  double each = kMostSecondsForACommand;
   if (busy_seconds_)
     each = std::min(each, (busy - std::exchange(busy_, busy)) / std::max(all, 1.0));
   const std::chrono::duration<double> span =
       executor_.Now() - std::exchange(measured_, executor_.Now());
-  for (const auto& [group, count] : entries) {
+  for (const auto& [group, count] : commands) {
     double& load = now[group].load;
     load += kNewestCounts * (std::clamp(count * each / span.count(), 0.0, 1.0) - load);
   }

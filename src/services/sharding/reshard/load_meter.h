@@ -1,7 +1,7 @@
 // LoadMeter: the share of one loop that each of this member's groups takes.
 //
 // Timing each group would slow every request down. So the loops' busy time is divided by the groups'
-// entries, of which a leader's count twice, and by the reads of shards. It is one sum, because the
+// commands, of which a leader's count twice, and by the reads of shards. It is one sum, because the
 // transport and the gateways work for a group on other loops than its own.
 #pragma once
 

@@ -110,6 +110,7 @@ class ShardMachineImpl final : public ShardMachine {
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
   void Expect(command::Kind kind, std::string_view body) override;
+  bool MayBatch(command::Kind kind, std::string_view body) const override;
   void Committed() override {
     if (std::exchange(news_, false)) observers_.Notify();
   }
@@ -205,6 +206,12 @@ void ShardMachineImpl::Expect(command::Kind kind, std::string_view body) {
     if (prepare.has_value()) command = prepare->command;
   }
   Machine::Expect(coding::KindOf(command), command.substr(1));
+}
+
+bool ShardMachineImpl::MayBatch(command::Kind kind, std::string_view body) const {
+  if (kind != kStamped) return Machine::MayBatch(kind, body);
+  const std::optional<Stamped> stamped = DecodeStamped(body);
+  return stamped && Machine::MayBatch(coding::KindOf(stamped->command), stamped->command.substr(1));
 }
 
 class ShardMachineImpl::Freezing final : public apply::LongWork {

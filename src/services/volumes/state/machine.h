@@ -50,6 +50,8 @@ class Machine final : public etcd::Machine {
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
   void Expect(command::Kind kind, std::string_view body) override;
+  // Writers wait for the indexes of commands.
+  bool MayBatch(command::Kind, std::string_view) const override { return false; }
   void Committed() override;
 
   void SetObserver(Observer observer) { observer_ = std::move(observer); }

@@ -36,6 +36,7 @@ void Sealer::Start() {
 void Sealer::DrawLimit() { limit_ = window_bytes_ - executor_.random().Below(window_bytes_ / 2); }
 
 void Sealer::SealNow() {
+  CHECK(!applied_.within_entry(), "a window holds only complete entries");
   const env::Time began = executor_.NowExact();
   wanted_ = false;
   open_bytes_.Set(0);
@@ -63,7 +64,7 @@ void Sealer::OnFlushed() {
 }
 
 void Sealer::Seal() {
-  if (applied_.open()) {
+  if (applied_.within_entry()) {
     wanted_ = true;
   } else {
     SealNow();
@@ -71,7 +72,7 @@ void Sealer::Seal() {
 }
 
 void Sealer::Flush() {
-  if (applied_.entry().index != sealed_.applied.index) Seal();
+  if (applied_.entry().index != sealed_.applied.index || applied_.in_batch()) Seal();
 }
 
 void Sealer::FlushCompactionSoon() {

@@ -40,10 +40,10 @@ class Sealer {
   // Any thread may ask.
   size_t open_bytes() const { return open_bytes_.own(); }
   // What Seal would take out of the open window now.
-  size_t sealable_bytes() const { return applied_.open() ? 0 : open_bytes_.own(); }
-  // Seals the window now, or at the commit if an entry is open.
+  size_t sealable_bytes() const { return applied_.within_entry() ? 0 : open_bytes_.own(); }
+  // Seals the window now, or at the end of the entry that is being applied.
   void Seal();
-  // Does the same, but only if an entry has been applied since the last seal.
+  // Does the same, but only if something has been applied since the last seal.
   void Flush();
 
   // The files can drop what a compaction hides only when their durable point has its revision. So a

@@ -371,7 +371,7 @@ void KvService::Propose(command::Kind kind, const Conditions& conditions, env::T
                  });
 }
 
-// No later entry has been applied yet, so these reads show the state that the transaction saw.
+// No later command has been applied yet, so these reads show the state that the transaction saw.
 void KvService::AnswerLate(http::UnaryCall& call) {
   const std::unique_ptr<LateTxn> late = machine_.TakeLateTxn();
   CHECK(late != nullptr, "an empty reply means that the answer is still to be made");
