@@ -18,6 +18,7 @@ from .context import Context, Outcomes
 from .loading import Figures
 from .loops import thread_nanoseconds
 from .mode import Mode, Prepared, Runs
+from .page import Row, Table
 from .processes import Cluster, Member, System
 from .shapes import Group
 from .stores import Line, Verdict, table
@@ -127,6 +128,12 @@ def prepare(options: argparse.Namespace) -> Prepared:
             [System("cairn", [str(options.cairn.resolve()), "server"])])
 
 
+TABLE = Table("cores", columns={f"{count} loops": str(count) for count in COUNTS[1:]}, options={"rounds": 3}, rows=[
+    Row("CPU for a put: the busiest thread", CPU, "busiest {}"),
+    Row("all threads", CPU, "all {}"),
+    Row("puts a second, with a tenth of a core for each loop", CAPPED, "rate {}"),
+])
+
 MODE = Mode("cores", f"16 shards on 1, 2, 4 and 8 group loops: the CPU of the busiest thread and of all ({CPU}), and "
             f"the rate with a tenth of a core for each loop ({CAPPED}); 2 minutes, status 1 if a goal is missed",
-            DEFAULTS, prepare, judge, table)
+            DEFAULTS, prepare, judge, table, tables=[TABLE])

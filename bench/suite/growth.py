@@ -23,7 +23,7 @@ from .context import Context, Outcomes
 from .errors import ShapeFailed
 from .loading import Figures
 from .mode import Mode, Prepared, Runs
-from .page import OURS
+from .page import OURS, Row, Table
 from .processes import START_TIMEOUT_S, Cluster, System
 
 GROWTH, BOUND = 10, 2.0
@@ -228,7 +228,8 @@ def measure(context: Context, wanted: Sequence[str]) -> Outcomes:
         figures: Figures = {}
         for size, keys in (("few", context.options.keys // GROWTH), ("many", context.options.keys)):
             figures |= {f"{state}_{size}": cost for state, cost in costs_at(context, shape, keys).items()}
-        yield shape, {**figures, "cpu_us_per_op": max(figures.values())}
+        worst = max(figures[f"{state}_many"] / figures[f"{state}_few"] for state in STATES)
+        yield shape, {**figures, "cpu_us_per_op": max(figures.values()), "worst_growth": worst}
 
 
 def judge(runs: Runs) -> list[goals.Verdict]:
@@ -248,5 +249,8 @@ def prepare(options: argparse.Namespace) -> Prepared:
     return shapes.chosen(options.shapes, GROUPS), [System(OURS, [str(options.cairn.resolve()), "server"])]
 
 
+TABLE = Table("growth", rows=[Row(text, shape, "worst_growth") for text, shape in
+                              zip(("a queue", "Kubernetes' churn", "a bucket", "a directory"), SHAPES)])
+
 MODE = Mode("growth", f"CPU at --keys and at a tenth of them, in the shapes {', '.join(SHAPES)}; status 1 if it more "
-            "than doubles", {"keys": 100_000, "rounds": 1}, prepare, judge, goals.table)
+            "than doubles", {"keys": 100_000, "rounds": 1}, prepare, judge, goals.table, tables=[TABLE])

@@ -257,7 +257,7 @@ class Page(unittest.TestCase):
             for line in "| a | 1 |", "| b | 2 |", "| a | 3 |":
                 page.write(root, tables.ETCD, "new rows", line)
             self.assertIn("<!-- table etcd -->\nnew rows\n<!-- end -->", (root / page.PAGE).read_text(encoding="utf-8"))
-            self.assertIn("-|\n| a | 3 |\n| b | 2 |\n<!--", (root / page.README).read_text(encoding="utf-8"))
+            self.assertIn(":|\n| a | 3 |\n| b | 2 |\n<!--", (root / page.README).read_text(encoding="utf-8"))
 
     def test_other_sizes_do_not_reach_the_page(self):
         for arguments, expected in (([], True), (["--disk=/a"], True), (["--quick"], False), (["--keys=9"], False)):
