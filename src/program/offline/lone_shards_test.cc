@@ -134,8 +134,10 @@ class ShardedSurvivor : public ::testing::Test, public datadir::FolderMembers {
 TEST_F(ShardedSurvivor, EveryCommandOfABatchCounts) {
   batched_puts_ = 3;
   ASSERT_NO_FATAL_FAILURE(Write(3));
-  // The low shard's last put. It may lack later ones.
-  EXPECT_THAT(Recover(), HasSubstr("shop: sharded; as of revision " + std::to_string(next_ - 4)));
+  // Both name the last put of a shard.
+  const std::string told = Recover();
+  EXPECT_THAT(told, HasSubstr("as of revision " + std::to_string(next_ - 1) + ","));
+  EXPECT_THAT(told, HasSubstr("After revision " + std::to_string(next_ - 4) + ","));
 }
 
 TEST_F(ShardedSurvivor, UsersAndAlarmsThatOnlyTheShardsHaveComeBack) {
