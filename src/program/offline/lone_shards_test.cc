@@ -91,6 +91,7 @@ class ShardedSurvivor : public ::testing::Test, public datadir::FolderMembers {
                        .owner = root ? GroupId() : kRoot});
       LogIndex index;
       std::vector<SharedBytes> entries;
+      entries.reserve(commands.size());
       std::string batch;
       replica::StartBatch({}, &batch);
       const size_t alone = commands.size() - (root ? 0 : batched_puts_);
