@@ -20,7 +20,7 @@ from .context import Context, Outcomes
 from .errors import ShapeFailed
 from .loading import Figures, Running
 from .mode import Mode, Prepared
-from .page import OURS, Row, Table
+from .page import OURS
 from .processes import START_TIMEOUT_S, Cluster, Member, System, free_ports
 from .shapes import Group
 
@@ -117,12 +117,5 @@ def prepare(options: argparse.Namespace) -> Prepared:
     return plan, [System(OPEN, command, tls=True), System(OURS, command, tls=True, users=True)]
 
 
-TABLE = Table("closed", between={"open": OPEN, "closed": OURS}, options={"seconds": 5.0}, rows=[
-    Row("CPU for a put in a named store, us", "store-put", "cpu_us_per_op"),
-    Row("for a PUT of 4 KiB", "s3-put", "cpu_us_per_op"),
-    Row("for a commit of SQLite", "volume-commit", "cpu_us_per_op"),
-])
-
 MODE = Mode("closed", "compare a closed cluster with an open one; status 1 if it needs over a tenth more CPU", DEFAULTS,
-            prepare, functools.partial(goals.judge, GOALS, OPEN), goals.table, pair=(OPEN, OURS), shows_medians=True,
-            tables=[TABLE])
+            prepare, functools.partial(goals.judge, GOALS, OPEN), goals.table, pair=(OPEN, OURS), shows_medians=True)

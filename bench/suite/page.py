@@ -120,7 +120,8 @@ def headline_of(table: Table, headline: Headline, runs: Runs, rounds: int) -> st
         """The first row of a shape says what the others are about."""
         first = first_of(row.shape)
         subject = "" if row is first else re.split("[,:]| a second", first.text)[0] + ", "
-        return f"{subject}{row.text} | {ratio(*pairs[row]) or cell(pairs[row][0]) + ' to 0'}".replace("**", "")
+        text = re.sub(",? [um]?s$", "", row.text)  # a ratio has no unit
+        return f"{subject}{text} | {ratio(*pairs[row]) or cell(pairs[row][0]) + ' to 0'}".replace("**", "")
     worst = max(pairs, key=lead_of_peer)
     loss = told(worst) if lead_of_peer(worst) > 1 else "in no row of its table |"
     return f"| {headline.service} | {told(first_of(headline.shape))} | {loss} |"

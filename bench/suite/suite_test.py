@@ -230,7 +230,7 @@ class Page(unittest.TestCase):
         def headline(*our_p99):
             return page.headline_of(self.TABLE, page.Headline("keys", "a", "etcd"), self.runs(*our_p99), 3)
         self.assertEqual(headline(1000, 2468, 3000),
-                         "| keys | puts a second | 7.4 (7–74) | puts, p99, ms | 2 (0.81–2.4) |")
+                         "| keys | puts a second | 7.4 (7–74) | puts, p99 | 2 (0.81–2.4) |")
         self.assertIn("in no row", headline(1, 1, 3000))
         self.assertIsNone(headline(1, None, 1))
 
