@@ -62,7 +62,7 @@ class Dispatcher {
     uint32_t working = 0;                    // those that do not wait for maps
     std::array<uint64_t, 2> most_disk = {};  // of Seat::DiskFor, by stage
     double share = 0;
-    // Not empty: nothing of it can work until one of these has more disk.
+    // Not empty: nothing of it can work until one of these has more disk, or a slot.
     std::vector<const Seat*> full = {};
   };
   struct Choice {
@@ -239,7 +239,14 @@ class Dispatcher {
     const env::Duration waited = now_ - *job.waits_since;
     if (waited >= options_.preempt_after) Preempt(job, stage, busy);
     if (contender.working > 0) return;
-    if (busy.empty()) contender.full = full;
+    // Waiting reduces free no slot by themselves, and MakeWayForMaps leaves them half of all.
+    const auto is_blocked = [&](const Seat* seat) {
+      return seat->waiting >= seat->worker->beat.slots() && waiting_ <= slots_ / 2;
+    };
+    if (std::ranges::all_of(busy, is_blocked)) {
+      contender.full = busy;  // first, because a waiting reduce loses the least
+      contender.full.insert(contender.full.end(), full.begin(), full.end());
+    }
     if (std::min(waited, now_ - job.changed) < options_.grace) return;
     const auto lacks_only_memory = [](const Seat* seat) {
       return seat->worker->BusySlots() < seat->worker->beat.slots();
@@ -381,6 +388,7 @@ class Dispatcher {
 
   // A tenth of the slots at most, because the first attempt often wins after all.
   void SecondSlowTasks() {
+    if (worker_table_.counting()) return;  // Admit may not have set a job's memory yet
     if (std::ranges::all_of(seats_, [](const Seat& seat) { return seat.free == 0; })) return;
     uint32_t doubled = 0;
     std::vector<std::pair<const LiveWorker*, const LiveAttempt*>> slow;

@@ -431,6 +431,40 @@ TEST_F(Sharing, OfTwoJobsThatWaitForEachOthersDiskTheYoungerGivesWay) {
   EXPECT_EQ(ReadTask(store(), younger, false, 0)->machine_failures(), 0U);
 }
 
+TEST_F(Sharing, ANewLeaderGivesNoSecondAttemptWithoutMemory) {
+  FakeWorker& slow = AddWorkerWith(2, 1000);
+  FakeWorker& small = AddWorkerWith(1, 100);
+  SubmitWith(2, 284);
+  End(slow, "m0");
+  Pass(env::seconds(4));
+  slow.running.at("m1").set_millis(4000);
+  NewLeader();
+  Pass(2 * options_.grace);
+  EXPECT_THAT(small.Tasks(), IsEmpty());
+}
+
+TEST_F(Sharing, AWaitingReduceLeavesTheOnlyWorkerWithDiskToItsMap) {
+  FakeWorker& full = AddWorkerWith(1, 1000);
+  FakeWorker& roomy = AddWorkerWith(1, 1000);
+  const uint64_t older = Submit(2, 1);
+  Pass();
+  const uint64_t younger = Submit(2, 1, "second");
+  End(full, "m0");
+  End(full, "+m0");
+  for (auto& [id, known] : full.jobs) known.set_disk_bytes(40);
+  full.jobs.at(older).set_map_disk_bytes(30);
+  full.jobs.at(older).set_reduce_disk_bytes(30);
+  full.jobs.at(younger).set_reduce_disk_bytes(95);
+  roomy.jobs.at(older).set_disk_bytes(10);
+  Beat(full);
+  Beat(roomy);
+  End(full, "+m1");
+  End(roomy, "m1");
+  roomy.running.at("r0").add_complaints()->set_attempt(roomy.places.at(0).attempt());
+  Pass(4 * options_.hold);
+  EXPECT_THAT(roomy.Tasks(), ElementsAre("m0"));
+}
+
 class Rights : public Planning {
  protected:
   using Query = objects::WorkerQuery;
