@@ -127,8 +127,8 @@ void Client::OnAnswer(const Status& status, std::string_view response) {
   const bool full =
       status.message().ends_with("database space exceeded") && crowd_.options.DisksFill();
   // Logs are so short here that a copy can fall behind without a fault. A snapshot ends its calls.
-  const bool replaced =
-      status.message().ends_with("server stopped") && crowd_.last_snapshot >= call.invoked;
+  const bool replaced = status.message().ends_with("server stopped") &&
+                        (crowd_.last_snapshot >= call.invoked || crowd_.snapshot_waits());
   if (!answered && began_calm_ && !full && !replaced &&
       !(lost && call.kind == Call::Kind::kOther)) {
     crowd_.violations.Report("errors",

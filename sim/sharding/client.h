@@ -31,6 +31,8 @@ struct Crowd {
   env::Time hurry_until = {};  // until then clients hardly think
   bool stopping = false;
   env::Time last_snapshot = {};  // when a copy was last closed to take one
+  // Whether a copy has stopped for a snapshot, and is not closed yet.
+  std::function<bool()> snapshot_waits = [] { return false; };
 };
 
 class Client {

@@ -55,10 +55,13 @@ Member::Member(env::sim::Process& process, member::Host& host, std::unique_ptr<h
 
 Member::~Member() { host_.RemoveObserver(this); }
 
+bool StoppedForSnapshot(member::GroupMember* group) {
+  return group->replica().health().message().starts_with("a snapshot takes the place");
+}
+
 void Member::OnClosing(member::GroupMember& group) {
   if (group.kind() == placement::kShardedKind) backup_.reset();
-  if (group.replica().health().message().starts_with("a snapshot takes the place"))
-    crowd_.last_snapshot = process_.world().now();
+  if (StoppedForSnapshot(&group)) crowd_.last_snapshot = process_.world().now();
 }
 
 std::optional<std::map<int64_t, Changes>> Member::ChangesFrom(mvcc::Store& store,

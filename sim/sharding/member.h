@@ -46,4 +46,6 @@ class Member final : private member::GroupObserver {
   std::unique_ptr<member::Gathering> backup_;
 };
 
+bool StoppedForSnapshot(member::GroupMember* group);
+
 }  // namespace cairn::sim::shard

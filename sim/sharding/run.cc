@@ -309,6 +309,17 @@ class ShardedRun final : public Simulation {
   // No client may get an error here.
   bool CalmPhase() {
     crowd_.calm = true;
+    crowd_.snapshot_waits = [this] {
+      for (size_t i = 0; i < options_.members; ++i) {
+        if (cluster_.member(i) == nullptr) continue;
+        for (GroupId group = kStoreGroup; group <= cluster_.process(i)->stores().last_group();
+             ++group.value) {
+          member::GroupMember* const copy = cluster_.member(i, group);
+          if (copy != nullptr && StoppedForSnapshot(copy)) return true;
+        }
+      }
+      return false;
+    };
     const auto until_more = [this](std::string_view count, const std::function<void()>& order) {
       const size_t before = counts_[count];
       return Must(fmt::format("without faults, there are no more {}", count), [&] {
