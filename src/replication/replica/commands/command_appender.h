@@ -18,7 +18,7 @@ namespace cairn::replica {
 
 class CommandAppender {
  public:
-  // The tagged command at this place of a queue, or null if there is none.
+  // Returns a waiting command with its tag, or null. Place 0 is the front of the queue.
   using Queue = absl::FunctionRef<const SharedBytes*(size_t place)>;
 
   CommandAppender(size_t max_entry_bytes, raft::RawNode& node, const StateMachine& machine,
