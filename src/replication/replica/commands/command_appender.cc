@@ -7,8 +7,8 @@
 namespace cairn::replica {
 namespace {
 
-// Copying a larger command costs more than its own entry does.
-constexpr size_t kMaxBatchedBytes = 2 << 10;
+// A batch copies its commands, and a large one would save little of the log.
+constexpr size_t kSmallCommandBytes = 2 << 10;
 
 }  // namespace
 
@@ -49,7 +49,7 @@ size_t CommandAppender::Gather(Queue queue) {
 }
 
 bool CommandAppender::MayBatch(const SharedBytes& data) const {
-  return data.size() <= kMaxBatchedBytes && machine_.MayBatch(CommandOf(data.view()));
+  return data.size() <= kSmallCommandBytes && machine_.MayBatch(CommandOf(data.view()));
 }
 
 }  // namespace cairn::replica
