@@ -51,12 +51,15 @@ constexpr Duration kSearchAfter = milliseconds(1);
 constexpr Duration kLongestLook = milliseconds(20);
 constexpr Duration kBlindAfter = seconds(1);
 
-// The library cannot see the reads of stdio, or an event loop's wait. The kernel tells of both.
-bool SleepsOnInput(int pid) {
+Descriptor OpenSyscallFile(int pid) {
   const std::string path = "/proc/" + std::to_string(pid) + "/syscall";
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  return Descriptor(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+}
+
+// The library cannot see the reads of stdio, or an event loop's wait. The kernel tells of both.
+bool SleepsOnInput(int pid, const Descriptor& file) {
   std::array<char, 64> text{};
-  if (!file.is_open() || ::read(file.get(), text.data(), text.size() - 1) <= 0) return false;
+  if (!file.is_open() || ::pread(file.get(), text.data(), text.size() - 1, 0) <= 0) return false;
   char* rest = nullptr;
   const long call = std::strtol(text.data(), &rest, 10);
   if (rest == text.data()) return false;  // it runs
@@ -192,18 +195,23 @@ void ReplayedChild::Read() {
   asked_ = false;
   if (line_.size() > buffer.size()) std::string().swap(line_);  // a state is not kept twice
   if (hasty_ || blind_) return on_answer_(std::exchange(answer_, {}));
+  if (WaitsForInput(/*search=*/false)) return Deliver();
   // Its answer has often given us its core, a moment before it would have waited.
-  if (!WaitsForInput(/*search=*/false)) ::sched_yield();
+  ::sched_yield();
   AwaitNextRead(Duration(0));
 }
 
 bool ReplayedChild::WaitsForInput(bool search) {
-  if (reader_ != 0 && SleepsOnInput(reader_)) return true;
+  if (reader_ != 0 && SleepsOnInput(reader_, reader_syscall_)) return true;
   if (reader_ != 0 && !search) return false;
-  const std::vector<int> tree = ProcessTree(child_->pid());
-  const auto found = std::ranges::find_if(tree, SleepsOnInput);
-  if (found != tree.end()) reader_ = *found;
-  return found != tree.end();
+  for (const int each : ProcessTree(child_->pid())) {
+    Descriptor file = OpenSyscallFile(each);
+    if (!SleepsOnInput(each, file)) continue;
+    reader_ = each;
+    reader_syscall_ = std::move(file);
+    return true;
+  }
+  return false;
 }
 
 void ReplayedChild::AwaitNextRead(Duration waited) {
@@ -217,6 +225,10 @@ void ReplayedChild::AwaitNextRead(Duration waited) {
       return;
     }
   }
+  Deliver();
+}
+
+void ReplayedChild::Deliver() {
   int more = 0;
   ::ioctl(output_.get(), FIONREAD, &more);
   if (more == 0) on_answer_(std::exchange(answer_, {}));  // otherwise Read refuses them

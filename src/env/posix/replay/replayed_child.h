@@ -52,6 +52,7 @@ class ReplayedChild {
   void Read();
   bool WaitsForInput(bool search);
   void AwaitNextRead(Duration waited);
+  void Deliver();
   void Fail(std::string why);
 
   Loop& loop_;
@@ -74,6 +75,7 @@ class ReplayedChild {
   int reader_ = 0;      // the process that was last seen to wait for input
   bool blind_ = false;  // none was, so it is not waited for
   TimerId look_;
+  Descriptor reader_syscall_;  // kept open, because opening costs more than reading
 };
 
 // Programs that this thread starts from now on have the same addresses in each run.
