@@ -116,6 +116,13 @@ Status Host::Listen(const membership::Cluster& cluster) {
   }
   options.formats = {options_.speaks.lowest.value, options_.speaks.highest.value};
   options.agreed_format = [this] { return group().versions().agreed().value; };
+  // An old program halts at the first group's entry of the agreement. The other groups have no such
+  // entry, so there it would skip the commands that it does not know.
+  options.may_send_to_older = [this](uint32_t highest_format, const transport::Frame& frame) {
+    if (GroupOfFrame(frame.kind, frame.head).value_or(kFirstGroup) == kFirstGroup) return true;
+    const GroupMember* first = groups_->Find(kFirstGroup);
+    return first != nullptr && first->versions().agreed().value <= highest_format;
+  };
   options.introduction = [this] {
     const bool begun = log_->rejoining() || group().replica().status().last_index > LogIndex(0);
     return membership::EncodeIntroduction(membership::Introduce(group().cluster(), begun));

@@ -119,6 +119,7 @@ void Outgoing::OnData(std::string_view bytes) {
   }
   state_ = State::kOpen;
   version_ = answer.version;
+  highest_format_ = answer.highest_format;
   interrupted_ = false;
   open_since_ = env_.executor.Now();
   env_.executor.Cancel(timer_);
@@ -169,6 +170,11 @@ void Outgoing::OnClosed(const Status& why) {
   Break(why.ok() ? Status(StatusCode::kUnavailable, "closed by the other side") : why);
 }
 
+bool Outgoing::Withholds(FrameClass frame_class, const Frame& frame) const {
+  return highest_format_ < options_.formats.highest && frame_class == FrameClass::kMessage &&
+         options_.may_send_to_older && !options_.may_send_to_older(highest_format_, frame);
+}
+
 bool Outgoing::Push(FrameClass frame_class, Frame&& frame) {
   if (IsNotice(frame.kind) && (!open() || version_ < kNoticesVersion)) return false;
   const size_t payload = PayloadBytes(frame);
@@ -179,6 +185,10 @@ bool Outgoing::Push(FrameClass frame_class, Frame&& frame) {
   if (state_ != State::kOpen || !fits || payload > options_.max_frame_bytes) {
     ++stats_->frames_dropped;
     return false;
+  }
+  if (Withholds(frame_class, frame)) {
+    ++stats_->frames_dropped;
+    return true;  // as if lost on the way: a sender that tried again would hold up other frames
   }
   const FrameHeader header = EncodeFrameHeader(frame_class, frame, payload, next_frame_++);
   queue_.PushFrame(header, std::move(frame), payload);

@@ -69,6 +69,7 @@ class Outgoing final : private env::StreamHandler {
   void DialAt(env::Time at);
   Status CheckAnswer(const Answer& answer) const;
   std::string ReasonOf(const Answer& answer) const;
+  bool Withholds(FrameClass frame_class, const Frame& frame) const;
   // When to dial after the current connection ended. Also moves to the next address and increases
   // the backoff.
   env::Time NextDial();
@@ -87,6 +88,7 @@ class Outgoing final : private env::StreamHandler {
 
   State state_ = State::kWaiting;
   uint16_t version_ = 0;                 // of the open connection
+  uint32_t highest_format_ = 0;          // of the program at its other end
   std::unique_ptr<env::Stream> stream_;  // null while waiting
   HandshakeReader answer_{HandshakeReader::Kind::kAnswer};
   SendQueue queue_;

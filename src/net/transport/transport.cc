@@ -210,6 +210,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
                         std::to_string(hello.formats.highest) + ": start a newer program there");
     }
     answer->version = version;
+    answer->highest_format = options_.formats.highest;
   }
 
   static std::string Range(VersionRange versions) {

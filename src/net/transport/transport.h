@@ -112,6 +112,9 @@ struct Options {
   // version that the cluster has agreed on. A peer that does not know it is refused.
   FormatRange formats = {};
   std::function<uint32_t()> agreed_format = [] { return 1u; };
+  // A refused peer still accepts our own connections. This says which frames may go to a peer whose
+  // highest format is below ours. Null: all.
+  std::function<bool(uint32_t highest_format, const Frame&)> may_send_to_older = {};
   Advice advice = {};
   // This node does not know its cluster yet. It reports every dialler to OnSought, and refuses it.
   // That is no fault, so neither side warns.

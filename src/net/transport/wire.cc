@@ -85,6 +85,7 @@ std::string EncodeAnswer(const Answer& answer) {
   w.U64(answer.cluster.value);
   w.U64(answer.node.value);
   w.String(std::string_view(answer.reason).substr(0, kMaxReasonBytes));
+  w.U32(answer.highest_format);
   return WithPrelude(kAnswerMagic, answer.versions, body);
 }
 
@@ -150,6 +151,7 @@ bool HandshakeReader::DecodeAnswer(Answer* answer) const {
   answer->cluster = ClusterId(r.U64());
   answer->node = NodeId(r.U64());
   answer->reason = r.String().substr(0, kMaxReasonBytes);
+  answer->highest_format = r.rest().size() >= sizeof(uint32_t) ? r.U32() : kHighestUnnamedFormat;
   return r.ok();
 }
 

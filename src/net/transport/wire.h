@@ -53,6 +53,9 @@ struct Hello {
   std::vector<std::string> urls = {};
 };
 
+// Programs whose answer names no format know none above this one.
+inline constexpr uint32_t kHighestUnnamedFormat = 4;
+
 struct Answer {
   VersionRange versions;
   Verdict verdict = Verdict::kAccepted;
@@ -60,6 +63,7 @@ struct Answer {
   ClusterId cluster;
   NodeId node;
   std::string reason;
+  uint32_t highest_format = kHighestUnnamedFormat;
 };
 
 // The reasons for two verdicts, in the acceptor's words. The dialler makes them again with its own

@@ -179,6 +179,7 @@ TEST(HandshakeTest, HelloAndAnswerComeBackByteByByte) {
   answer.cluster = ClusterId(5);
   answer.node = NodeId(6);
   answer.reason = "no";
+  answer.highest_format = 300;
   const std::string encoded = EncodeAnswer(answer);
   std::string_view view = encoded;
   HandshakeReader answers(HandshakeReader::Kind::kAnswer);
@@ -190,6 +191,7 @@ TEST(HandshakeTest, HelloAndAnswerComeBackByteByByte) {
   EXPECT_EQ(back.cluster, ClusterId(5));
   EXPECT_EQ(back.node, NodeId(6));
   EXPECT_EQ(back.reason, "no");
+  EXPECT_EQ(back.highest_format, 300u);
 }
 
 TEST(HandshakeTest, EachFlippedBitIsNoticed) {

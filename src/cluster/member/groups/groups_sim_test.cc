@@ -40,9 +40,9 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
     End();
   }
 
-  void Run(size_t i) {
-    Start(i, [this](MemberOptions& o, env::sim::Process&) {
-      o.speaks.highest = version::kManyGroups;
+  void Run(size_t i, version::Version speaks = version::kManyGroups) {
+    Start(i, [this, speaks](MemberOptions& o, env::sim::Process&) {
+      o.speaks.highest = speaks;
       o.had_log = had_log_;
       o.alone_at_start = began_alone_;
       o.restart = [this] { ++restarts_; };
@@ -138,6 +138,28 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
   int restarts_ = 0;
   int closed_ = 0;
 };
+
+TEST_F(Groups, AMemberThatWentBackTooLateHearsNothingOfItsStores) {
+  ASSERT_TRUE(Create({"a"}).ok() && Put(2, "a").ok());
+  const auto replace = [&](size_t i, version::Version speaks) {
+    Kill(i, CrashKind::kProcess);
+    Run(i, speaks);
+    world_.RunFor(seconds(5));
+  };
+  replace(2, version::kFifth);
+  Kill(2, CrashKind::kProcess);
+  replace(0, version::kFifth);
+  ASSERT_TRUE(Put(1, "a").ok());  // an old member takes part until the switch
+  replace(1, version::kFifth);
+  ASSERT_TRUE(Until([&] { return members_[0]->versions().Allows(version::kFifth); }));
+  ASSERT_TRUE(Put(0, "a").ok());
+
+  Run(2);
+  ASSERT_TRUE(Until([&] { return Copy(2, "a") != nullptr; }));
+  EXPECT_FALSE(Until([&] { return Copy(2, "a")->replica().leader() != kNobody; }));
+  replace(2, version::kFifth);
+  EXPECT_TRUE(Gets(2, "a", 3));
+}
 
 TEST_F(Groups, StoresAreSeparateAndSurviveAPowerCut) {
   ASSERT_TRUE(Create({"a"}).ok() && Create({"b"}).ok() && Create({"odd", "odd"}).ok());
