@@ -6,7 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "src/base/checksum.h"
 #include "src/base/random.h"
+#include "src/base/wire.h"
 
 namespace cairn::transport::wire_test {
 namespace {
@@ -192,6 +194,22 @@ TEST(HandshakeTest, HelloAndAnswerComeBackByteByByte) {
   EXPECT_EQ(back.node, NodeId(6));
   EXPECT_EQ(back.reason, "no");
   EXPECT_EQ(back.highest_format, 300u);
+}
+
+TEST(HandshakeTest, AnAnswerOfRelease03KnowsFormat4) {
+  Answer answer;
+  answer.highest_format = 9;
+  const std::string today = EncodeAnswer(answer);
+  const std::string body = today.substr(kPreludeBytes, today.size() - kPreludeBytes - 4);
+  std::string old = today.substr(0, 12);  // the magic and the versions
+  WireWriter(&old).U32(static_cast<uint32_t>(body.size()));
+  WireWriter(&old).U64(Checksum(body, Checksum(old)));
+  old += body;
+  std::string_view view = old;
+  HandshakeReader reader(HandshakeReader::Kind::kAnswer);
+  ASSERT_TRUE(*reader.Take(&view));
+  ASSERT_TRUE(reader.DecodeAnswer(&answer));
+  EXPECT_EQ(answer.highest_format, 4u);
 }
 
 TEST(HandshakeTest, EachFlippedBitIsNoticed) {
