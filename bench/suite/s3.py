@@ -146,16 +146,18 @@ class CodedStore(Store):
         return bytes_of(self.folder.glob("[1-9]/**/*"))
 
 
-def objects_of(options: argparse.Namespace, size: int) -> int:
-    return int(options.keys if size == SMALL else max(1, options.large_mb * (1 << 20) // size))
+def objects_of(context: Context, size: int) -> int:
+    if size == SMALL:
+        return max(1, int(context.options.keys * steady.sustained_share(context)))
+    return max(1, int(context.options.large_mb * (1 << 20) // size))
 
 
 def measure_one(context: Context, store: Store, shape: str) -> Figures:
     workload, size, connections = LOADS[shape]
-    objects = objects_of(context.options, size)
+    objects = objects_of(context, size)
     arguments = [workload, f"--connections={connections}", f"--keys={objects}", f"--value-size={size}"]
     if workload == "s3-list":
-        return {"list_s": context.load(store, arguments, extra_s=context.options.preload_timeout)["seconds"]}
+        return {"rate": objects / context.load(store, arguments, extra_s=context.options.preload_timeout)["seconds"]}
     if workload == "s3-fill":
         steady.come_to_rest(store)
         had = store.disk_bytes()
@@ -185,7 +187,7 @@ def measure(context: Context, wanted: Sequence[str]) -> Outcomes:
 
 
 def measure_coded(context: Context, wanted: Sequence[str]) -> Outcomes:
-    objects = objects_of(context.options, LARGE)
+    objects = objects_of(context, LARGE)
     with CodedStore(context.system, context.options.disk, context.options.ports) as store:
         put = measure_one(context, store, "put-4m")
         if context.system.name == OURS:
@@ -203,7 +205,7 @@ def coded_seconds(options: argparse.Namespace, _: Sequence[str]) -> float:
 
 
 def seconds(options: argparse.Namespace, wanted: Sequence[str]) -> float:
-    fills = {"put-4k": 6 + options.keys / 400, "put-4m": 6 + options.large_mb / 100}
+    fills = {"put-4k": 6 + options.keys / 2000, "put-4m": 6 + options.large_mb / 100}
     return float(sum(fills.get(shape, options.seconds + options.warmup) for shape in with_fills(wanted)))
 
 
@@ -223,7 +225,7 @@ TABLE = Table("s3", peer="MinIO", rows=[
     Row("peak memory of a process meanwhile, MB", "put-4m", "peak_rss_mb"),
     Row("**GETs of 4 MiB, MB/s**", "get-4m", "mb_per_s"),
     Row("CPU for each, ms", "get-4m", "cpu_us_per_op", MS),
-    Row("**a list of 100,000 keys, s**", "list", "list_s"),
+    Row("**keys listed a second**", "list", "rate"),
     Row("**4+2 on one machine: bytes on disk for each byte**", "coded-put-4m", "disk_per_byte"),
     Row("CPU for a PUT of 4 MiB and its coding, ms", "coded-put-4m", "cpu_us_per_op", MS),
     Row("coded GETs of 4 MiB: CPU for each, ms", "coded-get-4m", "cpu_us_per_op", MS),

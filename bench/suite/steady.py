@@ -33,10 +33,10 @@ SHAPES = {
     "lease-grant-64x8": ["lease-grant", "--connections=64", "--streams=8"],
     "lease-keepalive-64x8": ["lease-keepalive", "--connections=64", "--streams=8"],
 }
-# Name: a shape from above, and its requests for each key. Both systems do the same work, however long it takes them.
-# The sustained one is long enough for several merges of the store's files.
+SUSTAINED = "put-64x8-sustained"  # long enough for several merges of the store's files
+# Name: a shape from above, and its requests for each key.
 COUNTED = {"txn-64x8-counted": ("txn-64x8", 0.1), "put-1000x1-counted": ("put-1000x1", 0.1),
-           "put-64x8-sustained": ("put-64x8", 2.0), "put-64x8-1k-counted": ("put-64x8-1k", 0.2)}
+           SUSTAINED: ("put-64x8", 2.0), "put-64x8-1k-counted": ("put-64x8-1k", 0.2)}
 FILLED = "filled"  # no load: the members' start after they were filled and killed
 SLOWEST_RATE = 500  # below it, a counted load is given up
 
@@ -67,6 +67,7 @@ def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
                     yield shape, {"restart_s": cluster.start_s}
                 elif shape in COUNTED:
                     load, share = COUNTED[shape]
+                    share *= sustained_share(context) if shape == SUSTAINED else 1
                     yield shape, measure_counted(context, cluster, arguments_of(load, context.options), share)
                 else:
                     yield shape, measure_one(context, cluster, arguments_of(shape, context.options))
@@ -81,6 +82,11 @@ def measure_one(context: Context, cluster: Cluster, arguments: Sequence[str]) ->
     figures = context.load(cluster, arguments)
     used = cluster.usage() - before
     return {**figures, **used.per_operation(figures["ops"]), "peak_rss_mb": cluster.peak_rss_bytes() / 1e6}
+
+
+def sustained_share(context: Context) -> float:
+    """Cairn needs a long load to show its merges. A fifth of it keeps a peer busy for at least as long."""
+    return 0.2 if context.system.name in ("etcd", "zookeeper", "minio") else 1
 
 
 def come_to_rest(cluster: Cluster) -> None:

@@ -28,7 +28,7 @@ VALUE = "--value-size=100"
 LOADS = {"get-64x8": ("zk-get", None), "get-64x8-10k": ("zk-get", 10_000), "set-64x8": ("zk-set", None),
          "set-64x8-10k": ("zk-set", 10_000), "set-64x8-sustained": ("zk-set", None),
          "create-64x8": ("zk-create", None)}
-SUSTAINED = "set-64x8-sustained"  # as many sets as there are nodes
+SUSTAINED = "set-64x8-sustained"  # Cairn gets as many sets as there are nodes
 GOALS = [("create-64x8", "rate", 4.0), ("create-64x8", "cpu_us_per_op", 0.2), ("set-64x8", "rate", 4.0),
          ("set-64x8", "cpu_us_per_op", 0.2), ("get-64x8", "rate", 4.0), ("memory", "rss_mb", 1 / 3)]
 
@@ -95,8 +95,8 @@ def measure(context: Context, wanted: Sequence[str]) -> Outcomes:
                 if context.system.name == THEIRS and workload not in compiled:
                     compiled.add(workload)
                     context.load(cluster, arguments, JAVA_WARMUPS * options.warmup)
-                yield shape, (steady.measure_counted(context, cluster, arguments, 1) if shape == SUSTAINED else
-                              steady.measure_one(context, cluster, arguments))
+                yield shape, (steady.measure_counted(context, cluster, arguments, steady.sustained_share(context))
+                              if shape == SUSTAINED else steady.measure_one(context, cluster, arguments))
             except ShapeFailed as failure:
                 yield shape, failure
 
