@@ -197,6 +197,7 @@ TEST(HandshakeTest, HelloAndAnswerComeBackByteByByte) {
 }
 
 TEST(HandshakeTest, AnAnswerOfRelease03KnowsFormat4) {
+  constexpr size_t kPreludeBytes = 24;
   Answer answer;
   answer.highest_format = 9;
   const std::string today = EncodeAnswer(answer);
