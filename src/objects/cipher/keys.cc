@@ -1,6 +1,7 @@
 #include "src/objects/cipher/keys.h"
 
 #include <absl/strings/escaping.h>
+#include <absl/strings/str_cat.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
@@ -105,7 +106,7 @@ Result<pb::WrappedKeys> AddDataKey(pb::WrappedKeys present, const Result<MasterK
   if (!secrets.ok()) return secrets.status();
   if (!masters.ok()) return masters.status();
   if (present.keys_size() >= kMaxDataKeys)
-    return Invalid("a cluster can have at most " + std::to_string(kMaxDataKeys) + " keys");
+    return Invalid(absl::StrCat("a cluster can have at most ", kMaxDataKeys, " keys"));
   std::string secret(kCipherKeyBytes, '\0');
   random.FillSecret(secret);
   // No extent has so high a number, so no other stream has the key of an extent.
