@@ -1,7 +1,6 @@
 #include "src/services/jobs/spec/spec.h"
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/escaping.h>
 
 #include <algorithm>
 #include <array>
@@ -12,6 +11,7 @@
 #include <tuple>
 #include <utility>
 
+#include "src/base/hex.h"
 #include "src/base/text.h"
 #include "src/services/jobs/spec/glob.h"
 #include "src/services/jobs/spec/ignored.h"
@@ -383,11 +383,13 @@ void ReadTotalOrder(PropertyReader& reader, Spec& spec) {
   if (spec.partitioner != Spec::Partitioner::kTotalOrder || spec.reducers == 0) return;
   std::string list;
   reader.Text(property::kBounds, list);
+  bool all_hex = true;
   for (const std::string_view hex : Split(list, ',')) {
-    if (!hex.empty()) spec.bounds.push_back(absl::HexStringToBytes({hex.data(), hex.size()}));
+    const std::optional<std::string> key = FromHex(hex);
+    all_hex = all_hex && key.has_value();
+    if (key && !key->empty()) spec.bounds.push_back(*key);
   }
-  if (list.find_first_not_of("0123456789abcdef,") != std::string::npos ||
-      spec.bounds.size() >= spec.reducers || !std::ranges::is_sorted(spec.bounds)) {
+  if (!all_hex || spec.bounds.size() >= spec.reducers || !std::ranges::is_sorted(spec.bounds)) {
     reader.Fail(property::kBounds, "it must have sorted keys in hex, fewer than the reducers");
   }
   bool samples = false;

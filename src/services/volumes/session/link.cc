@@ -1,6 +1,7 @@
 #include "src/services/volumes/session/link.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_cat.h>
 
 #include <algorithm>
 #include <array>
@@ -248,9 +249,9 @@ Status CheckConsent(std::string_view password_file_text, const LinkFile& link) {
     return OkStatus();
   if (HasRelativeSocket(link))
     return {StatusCode::kPermissionDenied, "give the full path of each socket in the link file"};
-  const std::string advice =
-      "if you trust this link, add the lines `" + std::string(kLinkWord) + " " + link.volume +
-      "` and `endpoints: " + Join(membership::TextsOf(link.endpoints), ",") + "`";
+  const std::string advice = absl::StrCat(
+      "if you trust this link, add the lines `", std::string(kLinkWord), " ", link.volume,
+      "` and `endpoints: ", Join(membership::TextsOf(link.endpoints), ","), "`");
   return {StatusCode::kPermissionDenied,
           link.insecure_skip_tls_verify
               ? advice + " and `insecure-skip-tls-verify: true` below the password"
