@@ -164,7 +164,8 @@ void Client::Think(std::function<void()> next) {
   idle_ = crowd_.stopping;
   if (idle_) return;
   const bool hurries = process_.world().now() < crowd_.hurry_until;
-  const env::Duration most = hurries ? milliseconds(2) : crowd_.options.think_time_max;
+  const env::Duration usual = crowd_.dawdles ? env::seconds(2) : crowd_.options.think_time_max;
+  const env::Duration most = hurries ? milliseconds(2) : usual;
   process_.Schedule(process_.Now() + env::sim::Upto(random_, most), std::move(next));
 }
 

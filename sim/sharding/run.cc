@@ -322,7 +322,10 @@ class ShardedRun final : public Simulation {
     };
     const auto until_more = [this](std::string_view count, const std::function<void()>& order) {
       const size_t before = counts_[count];
+      const env::Time late = world_.now() + seconds(10);
       return Must(fmt::format("without faults, there are no more {}", count), [&] {
+        // Such a leader keeps only twice its tiny snapshot for a fetch. Clients can outrun that.
+        crowd_.dawdles = options_.max_log_behind_bytes == 0 && world_.now() > late && !AtRest();
         if (counts_[count] == before && AtRest()) order();
         return counts_[count] > before && AtRest();
       });
