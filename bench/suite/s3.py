@@ -157,7 +157,8 @@ def measure_one(context: Context, store: Store, shape: str) -> Figures:
     objects = objects_of(context, size)
     arguments = [workload, f"--connections={connections}", f"--keys={objects}", f"--value-size={size}"]
     if workload == "s3-list":
-        return {"rate": objects / context.load(store, arguments, extra_s=context.options.preload_timeout)["seconds"]}
+        took = context.load(store, arguments, extra_s=context.options.preload_timeout)["seconds"]
+        return {"list_s": took, "rate": objects / took}
     if workload == "s3-fill":
         steady.come_to_rest(store)
         had = store.disk_bytes()
