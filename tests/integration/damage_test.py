@@ -145,7 +145,8 @@ class Damage(unittest.TestCase):
                 # It already serves earlier, because the lost entries may be part of its state.
                 wait_for(lambda m=member: m.metric_is("cairn_log_entries_lost", lambda lost: lost == 0),
                          "the log is whole again", explain=cluster.logs)
-                member.kill()
+                # If no answer came in time, it has cut the entries. A kill could forget that cut.
+                member.terminate()
                 told = self.verify(member)
                 self.assertEqual(told.returncode, 0, told.stdout + told.stderr)
                 member.start()

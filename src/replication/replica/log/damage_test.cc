@@ -221,6 +221,18 @@ TEST_F(ReplicaDamageTest, WhatTheStateHoldsCountsAsHeldAndIsAskedForBeforeItIsCu
   EXPECT_THAT(wal->Lost(kFirstGroup), IsEmpty()) << "nobody has given it";
 }
 
+TEST_F(ReplicaDamageTest, TheMemberThatIsAskedLastHasTimeToAnswer) {
+  LogThatLost(3);
+  machine.StartAt(At(4));
+  Start({NodeId(1), NodeId(2), NodeId(3)});
+  for (int i = 0; i < 1000 && sender.Asked().size() < 4; ++i) loop.Pass(env::milliseconds(10));
+  loop.Pass(env::milliseconds(200));
+  ASSERT_EQ(sender.Asked().size(), 4u);
+  Find({kFirstGroup, false, Entry(1, 3, Data(3))});
+  EXPECT_THAT(wal->Lost(kFirstGroup), IsEmpty());
+  EXPECT_EQ(replica->status().first_index, LogIndex(1)) << "it is mended, not cut";
+}
+
 TEST_F(ReplicaDamageTest, WhatTheStateLacksIsAcknowledgedToNobodyAndNeverCut) {
   LogThatLost(5);
   machine.StartAt(At(4));

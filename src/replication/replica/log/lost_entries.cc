@@ -170,7 +170,8 @@ void LostEntries::OnFound(const EntryFound& found) {
         if (!status.ok()) return turns_.Stop(status);
         Look();
       }));
-  if (!taken) {
+  // The answer may have come just after the entry was cut or overwritten.
+  if (!taken && std::ranges::count(wal_.Lost(options_.group), id) > 0) {
     log::Warn("a member's copy of an entry differs from the one that was lost here",
               {{"index", id.index}, {"term", id.term}, {"group", options_.group.value}});
   }
@@ -215,9 +216,10 @@ void LostEntries::OnWanted(NodeId from, const EntriesWanted& wanted) const {
 // snapshot.
 void LostEntries::CutLost() {
   const raft::EntryId durable = machine_.durable();
-  if (lost_.empty() || lost_.front().index > durable.index || times_asked_ < 2 * Peers().size()) {
-    return;
-  }
+  if (lost_.empty() || lost_.front().index > durable.index) return;
+  // The last question of a round has had its time only when the next round begins.
+  const size_t round = 2 * Peers().size();
+  if (round > 0 && times_asked_ <= round) return;
   CHECK(node_.TermAt(durable.index) == durable.term, "the log and the state match");
   log::Warn(
       "no member has the data of lost entries, but the state holds their effects: the log is cut "
