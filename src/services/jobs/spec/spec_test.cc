@@ -39,6 +39,20 @@ TEST(SpecTest, Defaults) {
   EXPECT_TRUE(spec.ignore_input_key);
 }
 
+TEST(SpecTest, BoundsAreSortedKeysInHex) {
+  const auto with = [](const std::string& bounds) {
+    auto properties = Parse({"-partitioner", "org.apache.hadoop.mapred.lib.TotalOrderPartitioner",
+                             "-numReduceTasks", "3"})
+                          ->properties;
+    properties[std::string(property::kBounds)] = bounds;
+    return MakeSpec(properties);
+  };
+  EXPECT_THAT(with("6a,6B6c")->bounds, ElementsAre("j", "kl"));
+  for (const char* wrong : {"6", "6g", "62,61", "61,62,63"}) {
+    EXPECT_THAT(with(wrong).status().message(), HasSubstr("sorted keys in hex")) << wrong;
+  }
+}
+
 TEST(SpecTest, TakesTheSecondarySortOfHadoopsManual) {
   const Spec spec = SpecOf(
       {"-D",
