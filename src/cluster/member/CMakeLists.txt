@@ -9,8 +9,9 @@ cairn_library(member_parts
 
 cairn_library(member
   SOURCES cluster_duties.cc disk_room.cc groups/controller.cc repair/failure_handler.cc group_member.cc host.cc
-    groups/leader_spread.cc groups/local_groups.cc groups/map_follower.cc groups/mover.cc groups/store_admin.cc
-    groups/urgent_groups.cc lanes/group_lanes.cc lanes/lane_log.cc lanes/lane_sender.cc witness_keeper.cc
+    groups/leader_spread.cc groups/local_groups.cc groups/map_follower.cc groups/mover.cc groups/older_peers.cc
+    groups/store_admin.cc groups/urgent_groups.cc lanes/group_lanes.cc lanes/lane_log.cc lanes/lane_sender.cc
+    witness_keeper.cc
   DEPS cairn_member_parts cairn_witness)
 
 cairn_library(service_store SOURCES service_store.cc store_handle.cc DEPS cairn_member)

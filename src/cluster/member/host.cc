@@ -9,6 +9,7 @@
 #include "src/cluster/member/groups/group_frames.h"
 #include "src/cluster/member/groups/leader_spread.h"
 #include "src/cluster/member/groups/local_groups.h"
+#include "src/cluster/member/groups/older_peers.h"
 #include "src/cluster/member/groups/urgent_groups.h"
 #include "src/cluster/member/lanes/group_lanes.h"
 #include "src/cluster/member/lanes/lane_sender.h"
@@ -116,13 +117,7 @@ Status Host::Listen(const membership::Cluster& cluster) {
   }
   options.formats = {options_.speaks.lowest.value, options_.speaks.highest.value};
   options.agreed_format = [this] { return group().versions().agreed().value; };
-  // An old program halts at the first group's entry of the agreement. The other groups have no such
-  // entry, so there it would skip the commands that it does not know.
-  options.may_send_to_older = [this](uint32_t highest_format, const transport::Frame& frame) {
-    if (GroupOfFrame(frame.kind, frame.head).value_or(kFirstGroup) == kFirstGroup) return true;
-    const GroupMember* first = groups_->Find(kFirstGroup);
-    return first != nullptr && first->versions().agreed().value <= highest_format;
-  };
+  CheckOlderPeers(options);
   options.introduction = [this] {
     const bool begun = log_->rejoining() || group().replica().status().last_index > LogIndex(0);
     return membership::EncodeIntroduction(membership::Introduce(group().cluster(), begun));
@@ -140,6 +135,22 @@ Status Host::Listen(const membership::Cluster& cluster) {
   if (lanes_->any())
     sender_ = (lane_sender_ = std::make_unique<LaneSender>(*sender_, lanes_->queue())).get();
   return OkStatus();
+}
+
+void Host::CheckOlderPeers(transport::Options& options) {
+  const auto send_again = [this](NodeId peer) {
+    if (!ConnectedSince(peer)) return;
+    TellReplicas([peer](replica::Replica& replica) { replica.OnPeerConnected(peer); });
+  };
+  older_peers_ = std::make_unique<OlderPeers>(
+      OlderPeers::Parts{scope_, [this] { return Find(kFirstGroup); }, send_again});
+  options.on_older_connected = [this](NodeId peer, uint32_t highest_format) {
+    older_peers_->OnConnected(peer, version::Version(highest_format));
+  };
+  options.may_send_to_older = [this](NodeId peer, const transport::Frame& frame) {
+    return GroupOfFrame(frame.kind, frame.head).value_or(kFirstGroup) == kFirstGroup ||
+           older_peers_->MaySendTo(peer);
+  };
 }
 
 // Older programs would warn of each probe. But a member that has agreed on nothing yet may need a

@@ -35,6 +35,7 @@ class DiskRoom;
 class LaneSender;
 class LeaderSpread;
 class LocalGroups;
+class OlderPeers;
 class UrgentGroups;
 class WitnessKeeper;
 
@@ -101,6 +102,7 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   Status Start();
   HostParts Parts();
   Status Listen(const membership::Cluster& cluster);
+  void CheckOlderPeers(transport::Options& options);
   bridge::Routes BridgeRoutes();
   void StartParts();
   void MakeClock();
@@ -157,6 +159,7 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   std::unique_ptr<MemberLog> log_;
   std::unique_ptr<MapFollower> map_;
   std::optional<HostParts> parts_;
+  std::unique_ptr<OlderPeers> older_peers_;
   std::unique_ptr<bridge::Bridges> bridges_;
   std::unique_ptr<transport::Transport> transport_;
   std::unique_ptr<transport::Sender> interposed_;  // null unless the options ask for it

@@ -119,7 +119,10 @@ void Outgoing::OnData(std::string_view bytes) {
   }
   state_ = State::kOpen;
   version_ = answer.version;
-  highest_format_ = answer.highest_format;
+  peer_is_older_ = answer.highest_format < options_.formats.highest;
+  if (peer_is_older_ && options_.on_older_connected) {
+    options_.on_older_connected(peer_, answer.highest_format);
+  }
   interrupted_ = false;
   open_since_ = env_.executor.Now();
   env_.executor.Cancel(timer_);
@@ -171,8 +174,8 @@ void Outgoing::OnClosed(const Status& why) {
 }
 
 bool Outgoing::Withholds(FrameClass frame_class, const Frame& frame) const {
-  return highest_format_ < options_.formats.highest && frame_class == FrameClass::kMessage &&
-         options_.may_send_to_older && !options_.may_send_to_older(highest_format_, frame);
+  return peer_is_older_ && frame_class == FrameClass::kMessage && options_.may_send_to_older &&
+         !options_.may_send_to_older(peer_, frame);
 }
 
 bool Outgoing::Push(FrameClass frame_class, Frame&& frame) {

@@ -88,7 +88,7 @@ class Outgoing final : private env::StreamHandler {
 
   State state_ = State::kWaiting;
   uint16_t version_ = 0;                 // of the open connection
-  uint32_t highest_format_ = 0;          // of the program at its other end
+  bool peer_is_older_ = false;           // its highest format is below ours
   std::unique_ptr<env::Stream> stream_;  // null while waiting
   HandshakeReader answer_{HandshakeReader::Kind::kAnswer};
   SendQueue queue_;

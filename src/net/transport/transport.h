@@ -114,7 +114,9 @@ struct Options {
   std::function<uint32_t()> agreed_format = [] { return 1u; };
   // A refused peer still accepts our own connections. This says which frames may go to a peer whose
   // highest format is below ours. Null: all.
-  std::function<bool(uint32_t highest_format, const Frame&)> may_send_to_older = {};
+  std::function<bool(NodeId peer, const Frame&)> may_send_to_older = {};
+  // Runs before that, for each new connection to such a peer. It must not use the transport.
+  std::function<void(NodeId peer, uint32_t highest_format)> on_older_connected = {};
   Advice advice = {};
   // This node does not know its cluster yet. It reports every dialler to OnSought, and refuses it.
   // That is no fault, so neither side warns.

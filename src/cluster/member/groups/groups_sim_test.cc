@@ -5,6 +5,7 @@
 
 #include "src/cluster/apply/common_commands.h"
 #include "src/cluster/member/groups/group_folders.h"
+#include "src/cluster/member/groups/group_frames.h"
 #include "src/cluster/member/trio_harness.h"
 
 namespace cairn::member::groups_sim_test {
@@ -28,6 +29,22 @@ class NoPuts final : public apply::KindApplier {
   apply::CommonApplier common_;
 };
 
+// Loses the first group's frames to one member.
+class WithoutFirstGroup final : public transport::Sender {
+ public:
+  WithoutFirstGroup(transport::Sender& inner, const NodeId& member)
+      : inner_(inner), member_(member) {}
+  bool Send(NodeId to, transport::Channel channel, transport::Frame frame) override {
+    if (to == member_ && GroupOfFrame(frame.kind, frame.head) == kFirstGroup) return true;
+    return inner_.Send(to, channel, std::move(frame));
+  }
+  void Flush() override { inner_.Flush(); }
+
+ private:
+  transport::Sender& inner_;
+  const NodeId& member_;
+};
+
 class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
  protected:
   Groups() : TrioBase(1) {
@@ -43,6 +60,9 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
   void Run(size_t i, version::Version speaks = version::kManyGroups) {
     Start(i, [this, speaks](MemberOptions& o, env::sim::Process&) {
       o.speaks.highest = speaks;
+      o.interpose = [this](transport::Sender& inner) {
+        return std::make_unique<WithoutFirstGroup>(inner, lags_in_first_group_);
+      };
       o.had_log = had_log_;
       o.alone_at_start = began_alone_;
       o.restart = [this] { ++restarts_; };
@@ -59,6 +79,11 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
     });
     ASSERT_TRUE(Until([&] { return processes_[i] != nullptr; })) << opened_[i].ToString();
     processes_[i]->AddObserver(this);
+  }
+  void Replace(size_t i, version::Version speaks) {
+    Kill(i, CrashKind::kProcess);
+    Run(i, speaks);
+    world_.RunFor(seconds(5));
   }
   void OnOpened(GroupMember&) override {}
   void OnClosing(GroupMember&) override { ++closed_; }
@@ -131,6 +156,7 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
         }));
   }
 
+  NodeId lags_in_first_group_;
   bool had_log_ = false;
   bool began_alone_ = false;
   bool open_calls_ = false;
@@ -141,24 +167,47 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
 
 TEST_F(Groups, AMemberThatWentBackTooLateHearsNothingOfItsStores) {
   ASSERT_TRUE(Create({"a"}).ok() && Put(2, "a").ok());
-  const auto replace = [&](size_t i, version::Version speaks) {
-    Kill(i, CrashKind::kProcess);
-    Run(i, speaks);
-    world_.RunFor(seconds(5));
-  };
-  replace(2, version::kFifth);
+  Replace(2, version::kFifth);
   Kill(2, CrashKind::kProcess);
-  replace(0, version::kFifth);
+  Replace(0, version::kFifth);
   ASSERT_TRUE(Put(1, "a").ok());  // an old member takes part until the switch
-  replace(1, version::kFifth);
+  Replace(1, version::kFifth);
   ASSERT_TRUE(Until([&] { return members_[0]->versions().Allows(version::kFifth); }));
   ASSERT_TRUE(Put(0, "a").ok());
 
   Run(2);
   ASSERT_TRUE(Until([&] { return Copy(2, "a") != nullptr; }));
   EXPECT_FALSE(Until([&] { return Copy(2, "a")->replica().leader() != kNobody; }));
-  replace(2, version::kFifth);
+  Replace(2, version::kFifth);
   EXPECT_TRUE(Gets(2, "a", 3));
+}
+
+TEST_F(Groups, AMemberThatWentBackInTimeTakesPartAgain) {
+  ASSERT_TRUE(Create({"a"}).ok());
+  Replace(0, version::kFifth);
+  Replace(2, version::kFifth);
+  Replace(2, version::kManyGroups);
+  lags_in_first_group_ = first_[0].id;  // an open connection no longer needs that group
+  Kill(1, CrashKind::kProcess);
+  world_.RunFor(seconds(5));
+  EXPECT_TRUE(Put(0, "a").ok() && Gets(2, "a", 1));
+}
+
+// The lagging member cannot tell whether the others have switched since.
+TEST_F(Groups, AMemberThatLagsInTheFirstGroupSendsNoEntriesToOneThatWentBack) {
+  ASSERT_TRUE(Create({"a"}).ok() && Put(2, "a").ok());
+  Replace(0, version::kFifth);
+  lags_in_first_group_ = first_[0].id;
+  Replace(2, version::kFifth);
+  Kill(2, CrashKind::kProcess);
+  world_.RunFor(seconds(5));
+  ASSERT_TRUE(Put(0, "a").ok());
+  Kill(1, CrashKind::kProcess);
+
+  Run(2);
+  EXPECT_FALSE(Gets(2, "a", 2));
+  lags_in_first_group_ = kNobody;
+  EXPECT_TRUE(Gets(2, "a", 2));
 }
 
 TEST_F(Groups, StoresAreSeparateAndSurviveAPowerCut) {
