@@ -14,7 +14,7 @@ void OlderPeers::OnConnected(NodeId peer, version::Version highest) {
 
 bool OlderPeers::MaySendTo(NodeId peer) const {
   const Peer& known = peers_.at(peer);
-  return known.passed && !IsTooOld(known);
+  return known.passed && parts_.first() != nullptr && !IsTooOld(known);
 }
 
 void OlderPeers::Check(NodeId peer, uint64_t connection) {

@@ -3,7 +3,8 @@
 // An old program halts at the first group's entry of the agreement. The other groups have no such
 // entry, so there it would skip the commands that it does not know. This member may hold such
 // commands before it has applied the agreement. So it checks each connection with a linearizable
-// read: the cluster must know that the peer is old, which holds up the agreement.
+// read: the cluster must know that the peer is old, which holds up the agreement. The read
+// misses a version that the peer published before it went back, if that is not committed yet.
 #pragma once
 
 #include <cstdint>
