@@ -193,6 +193,20 @@ TEST_F(Groups, AMemberThatWentBackInTimeTakesPartAgain) {
   EXPECT_TRUE(Put(0, "a").ok() && Gets(2, "a", 1));
 }
 
+TEST_F(Groups, AMemberThatWentBackGetsNoEntriesUntilItHasPublishedThat) {
+  ASSERT_TRUE(Create({"a"}).ok());
+  Replace(0, version::kFifth);
+  Replace(2, version::kFifth);
+  lags_in_first_group_ = first_[2].id;
+  Replace(2, version::kManyGroups);
+  Kill(1, CrashKind::kProcess);
+  world_.RunFor(seconds(5));
+  EXPECT_FALSE(Put(0, "a").ok());
+  lags_in_first_group_ = kNobody;
+  world_.RunFor(seconds(10));
+  EXPECT_TRUE(Put(0, "a").ok());
+}
+
 // The lagging member cannot tell whether the others have switched since.
 TEST_F(Groups, AMemberThatLagsInTheFirstGroupSendsNoEntriesToOneThatWentBack) {
   ASSERT_TRUE(Create({"a"}).ok() && Put(2, "a").ok());
