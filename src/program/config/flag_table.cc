@@ -84,7 +84,7 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"force-new-cluster", kBool, "false", kCluster,
      "turn this member, whose cluster has lost its majority for good, into a new cluster of one "
      "(docs/operating/recovery.md)"},
-    {"group-loops", kText, "auto", kMember,
+    {"group-loops", kText, "1", kMember,
      "threads for shards, named stores, volumes and file systems; 1: the main one; auto: one for "
      "every four cores, from 1 to 8"},
     {"grpc-keepalive-interval", kDuration, "2h", kClients,
