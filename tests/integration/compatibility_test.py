@@ -21,7 +21,7 @@ import kept_stores
 from znodes import session
 
 ALLOWANCE_S = 10  # extra time that a new leader gives to each lease
-FORMAT_VERSION = 5
+FORMAT_VERSION = 6
 RELEASED_FORMATS = {"a67cd22": 1, "d9d8fd8": 2, "c1a4816": 3, "f37cf8e2": 4}
 OPENING_S = 60  # time until the leases are read
 LIFTED_LIMIT = "/flags/busy-store-rate: was '5000', is '0'"  # no client can depend on being slowed down

@@ -6,9 +6,9 @@
 
 #include "src/base/types.h"
 
-// Builds with this set to 6 are for upgrade tests: docs/operating/versions.md, "How it is tested".
+// Builds with this set to 7 are for upgrade tests: docs/operating/versions.md, "How it is tested".
 #ifndef CAIRN_FORMAT_VERSION
-#define CAIRN_FORMAT_VERSION 5
+#define CAIRN_FORMAT_VERSION 6
 #endif
 
 namespace cairn::version {
@@ -27,8 +27,10 @@ inline constexpr Version kManyGroups{3};
 inline constexpr Version kObjects{4};
 // What release 0.4.0 adds to the commands and records of the services.
 inline constexpr Version kFifth{5};
+// What release 0.5.0 adds. Each feature names it with a constant of its own, beside its format.
+inline constexpr Version kSixth{6};
 // Stands in for the next version in upgrade tests. Never released.
-inline constexpr Version kRehearsal{6};
+inline constexpr Version kRehearsal{7};
 
 // The versions that a program supports.
 struct Range {
