@@ -52,7 +52,7 @@ foreach(example ${examples})
   get_filename_component(release ${example} DIRECTORY)
   cairn_released_program(raft_example_${release} compatibility/${example} cairn::raft)
 endforeach()
-foreach(release a67cd22 d9d8fd8 c1a4816 f37cf8e2)
+foreach(release a67cd22 d9d8fd8 c1a4816 f37cf8e2 4696c9e3)
   cairn_released_program(replica_names_${release} compatibility/${release}/replica_names.cc cairn_replica)
 endforeach()
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Today's program opens what a release has stored in its sharded stores, objects, jobs, file systems, volumes and
-pairs. compatibility_test.py has the rest."""
+pairs, and the files of its `cairn init`. compatibility_test.py has the rest."""
 
 import datetime
 import json
@@ -12,6 +12,7 @@ import mounts
 import needs
 from cluster import run_cairn, wait_for
 from kept_data import recorded
+from kept_installation import Installation
 from kept_services import COUNTS, Services, body, summary
 from s3_client import MIB, etag_of
 
@@ -153,6 +154,29 @@ class Data(unittest.TestCase):
         self.assertEqual({**found, "jobs": None}, {**expected, "jobs": None})
         services.must("fs", "fsck", "home")
         services.must("objects", "check")
+
+
+class Installed(unittest.TestCase):
+    maxDiff = None
+
+    def test_a_machine_starts_with_its_old_files_and_goes_on(self):
+        self.check(Installation.boot, "later")
+
+    def test_its_repository_is_restored_whole_and_takes_further_backups(self):
+        self.check(Installation.restore, "saved")
+
+    def check(self, start, moment):
+        for record in recorded("installation.json"):
+            with self.subTest(record), Installation(record.parent) as machine:
+                machine.unpack()
+                start(machine)
+                expected = {name: entry for name, entry in json.loads(record.read_text())[moment].items()
+                            if not (HINDRANCE and name.startswith("file "))}
+                self.assertEqual(machine.read(with_files=not HINDRANCE), expected)
+                machine.change("today", with_files=not HINDRANCE)
+                machine.must("backup", *machine.repository)
+                machine.must("repository", "check", *machine.repository)
+                machine.must("objects", "check")
 
 
 if __name__ == "__main__":

@@ -22,9 +22,10 @@ from znodes import session
 
 ALLOWANCE_S = 10  # extra time that a new leader gives to each lease
 FORMAT_VERSION = 6
-RELEASED_FORMATS = {"a67cd22": 1, "d9d8fd8": 2, "c1a4816": 3, "f37cf8e2": 4}
+RELEASED_FORMATS = {"a67cd22": 1, "d9d8fd8": 2, "c1a4816": 3, "f37cf8e2": 4, "4696c9e3": 5}
 OPENING_S = 60  # time until the leases are read
 LIFTED_LIMIT = "/flags/busy-store-rate: was '5000', is '0'"  # no client can depend on being slowed down
+FEWER_THREADS = "/flags/group-loops: was 'auto', is '1'"  # no client can tell
 # These commands had one help. So each listed the flags of the others, which it always refused.
 OWN_FLAGS = {"key": "account read-only jobs buckets prefixes", "bucket": "", "disk": "no-wait cancel fewer-copies",
              "objects": "quick delete-orphans"}
@@ -180,7 +181,7 @@ class Surface(unittest.TestCase):
 
         def lost(now):
             return [f"{release}: {name}" for release, before in records.items() for name in surface.lost(before, now)
-                    if name not in {LIFTED_LIMIT, *NEVER_TAKEN}
+                    if name not in {LIFTED_LIMIT, FEWER_THREADS, *NEVER_TAKEN}
                     and (WITH_ZOOKEEPER or "zookeeper" not in name.lower())]
         now = surface.read()
         with services_surface.Services() as services:

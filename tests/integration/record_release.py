@@ -13,6 +13,7 @@ that the release's format version has:
 - stores.cairn, stores-restored.json: and for a backup of those
 - witness-*.tar.xz, witness.json: and for two machines with a witness
 - services.tar.xz, services.json, restored.json: and for all later services, and for a backup of them
+- installation.tar.xz, installation.json: and for the files of `cairn init`, with a closed cluster and a repository
 - group.tar.xz, group.json: and for two nodes of the library
 - surface.json: what BINARY offers to its users
 - the library's examples that have changed since the last release
@@ -33,6 +34,7 @@ import urllib.error
 import cluster
 import contents
 import kept_data
+import kept_installation
 import kept_nodes
 import kept_services
 import kept_stores
@@ -270,6 +272,11 @@ def record_services(folder):
         write(folder / "restored.json", services.read())
 
 
+def record_installation(folder):
+    with kept_installation.Installation(folder) as machine:
+        write(folder / "installation.json", machine.make())
+
+
 def record_surface(folder, version):
     found = surface.read()
     if version >= 4:
@@ -317,6 +324,8 @@ def main(binary, name):
     if version >= 4:
         record_services(folder)
         kept_nodes.make(cluster.BINARY.parent / "libcairn-c-tls.so.1", surface.ROOT / "examples/python", folder)
+    if version >= 5:
+        record_installation(folder)
     record_data(folder)
 
 

@@ -63,6 +63,33 @@ objects disarm
 backup DIR/backup.cairn
 store create copy --from=DIR/backup.cairn --from-store=shop
 store rm copy --yes
+raft
+store create later
+store shard later m
+volume status sql
+fs status home
+fs subtree home:/anna --quota=1GiB --owner=1000:1000
+fs subtrees home
+fs snapshot home monday
+fs snapshots home
+fs clone home@monday cloned
+fs schedule home --keep=daily=7
+fs rm cloned --yes
+key status jobs
+bucket status photos
+disk status m1
+node tokens
+objects coding
+objects coding 2+3
+objects rotate-key
+user add anna --new-password-file=DIR/words
+user grant anna read fs:home bucket:photos/a
+user status anna
+user ls
+user revoke anna fs:home
+backup --repository=DIR/backups
+store create saved --from-store=shards --repository=DIR/backups
+store rm saved --yes
 """.strip().splitlines()
 
 # These take no --endpoints, or take them before their last words. AT is that flag.
@@ -91,12 +118,22 @@ job log 1
 job kill 2
 objects append s3://photos/lines
 objects append photos
+repository ls --repository=DIR/backups
+repository status --repository=DIR/backups
+repository check --repository=DIR/backups
+repository prune --repository=DIR/backups --keep=last=1 --yes
+restore --repository=DIR/backups --data-dir=DIR/from-repository
+hadoop fs -ls s3://photos
+hadoop fs -ls s3://photos/none
 """.strip().splitlines()
 
 # The methods that no file in proto/cairn has. The release's commands, workers, nodes, mounts and SQLite call them.
 METHODS = [f"/cairnpb.{service}/{method}" for service, methods in {
-    "Objects": "Read Write Figures Resume Drain RemoveDisks Check Disarm Token", "Mount": "Operate Gateways",
-    "Volume": "Session Keep",
+    "Objects": "Read Write Figures Resume Drain RemoveDisks Check Disarm Token AddKey ChangeTokens Coding Release "
+               "Restore RotateKey Tokens",
+    "Mount": "Operate Gateways Fill LostFiles", "Volume": "Session Keep", "Audit": "Strangers",
+    "Backup": "Done Plan Read", "Blocks": "Hold List Read Refill", "Jobs": "Inquire Kill",
+    "Join": "Authority Invite Redeem Renew", "Users": "GetClosed SetClosed",
 }.items() for method in methods.split()]
 
 TAGS = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
@@ -130,6 +167,12 @@ S3 = [
     ("OPTIONS", "old/a", "", {"origin": "https://a.example", "access-control-request-method": "GET"}),
     ("DELETE", "old?cors"), ("PUT", "gone"), ("DELETE", "gone"),
     ("GET", "_cairn/"), ("GET", "_cairn/health"), ("GET", "_cairn/jobs"),
+    ("PUT", "old?policy", '{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": "*", '
+     '"Action": "s3:GetObject", "Resource": "arn:aws:s3:::old/*"}]}'), ("GET", "old?policy"), ("DELETE", "old?policy"),
+    ("PUT", "locked", "", {"x-amz-bucket-object-lock-enabled": "true"}), ("GET", "locked?object-lock"),
+    ("PUT", "locked/a", "a", {"x-amz-object-lock-legal-hold": "ON", "x-amz-object-lock-mode": "GOVERNANCE",
+                              "x-amz-object-lock-retain-until-date": "2100-01-01T00:00:00Z"}),
+    ("HEAD", "locked/a"), ("GET", "locked/a?retention"), ("GET", "locked/a?legal-hold"),
 ]
 
 
@@ -202,7 +245,8 @@ class Services(S3Cluster):
         """These are whole only a moment after read()."""
         shown = {f"GET {path}": self.member.get(path)[1] for path in ("/status/report", "/status/history")}
         shown |= {line: self.cairn(*line.split()).stdout
-                  for line in ("status --json", "store ls --json", "store status shards --json", "volume ls --json")}
+                  for line in ("status --json", "store ls --json", "store status shards --json", "volume ls --json",
+                               *(f"{noun} ls --json" for noun in ("bucket", "disk", "fs", "key", "node", "user")))}
         fields = {name: there(sorted(paths_in(json.loads(text or "{}")))) for name, text in shown.items()}
         return {"figures": {**surface.metrics(self.member), **fields}}
 
