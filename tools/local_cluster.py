@@ -87,8 +87,11 @@ class Process:
         options.setdefault("env", {**self.inherited, **self.environment})
         with open(self.log, "ab") as log:
             # A new session: Ctrl-C only reaches this script, which then ends its processes in order.
-            self.started = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            start_new_session=True, **options)
+            self.started = self.popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                      start_new_session=True, **options)
+
+    def popen(self, command: Sequence[str], **options: Any) -> subprocess.Popen[bytes]:
+        return subprocess.Popen(command, **options)
 
     def running(self) -> bool:
         return self.started is not None and self.started.poll() is None

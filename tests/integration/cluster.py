@@ -22,6 +22,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.append(str(ROOT / "tools"))
 
 import local_cluster
+import process_ends
 from local_cluster import PATIENCE_S, wait_for
 
 BINARY = pathlib.Path(os.environ.get("CAIRN_BINARY", ROOT / "build/release/cairn"))
@@ -87,7 +88,7 @@ def run_cairn(*arguments, environment=None, timeout_s=PATIENCE_S):
                           env=env, timeout=timeout_s, check=False)
 
 
-class Process(local_cluster.Process):
+class Process(process_ends.Judged, local_cluster.Process):
     """A program beside the members."""
 
     inherited = INHERITED
@@ -101,8 +102,9 @@ class Process(local_cluster.Process):
         assert self.running(), f"{self.name} ended with status {self.process.returncode}\n{self.log_text()}"
 
 
-class Member(local_cluster.Member):
+class Member(process_ends.Judged, local_cluster.Member):
     inherited = INHERITED
+    usual_statuses = (3,)  # it was removed from its cluster, which is an order too
 
     def __init__(self, name, client_port, peer_port, folder):
         super().__init__(name, COMMAND, f"127.0.0.1:{client_port}", f"127.0.0.1:{peer_port}", folder)
@@ -203,6 +205,12 @@ class Cluster(local_cluster.Cluster):
         if kind is not None and not issubclass(kind, unittest.SkipTest):
             print(self.logs())
         self.end()
+
+    def end(self):
+        self.kill()
+        complaints = process_ends.complaints(self.folder)
+        super().end()
+        assert not complaints, complaints
 
     def running(self):
         return [m for m in self.members if m.running()]

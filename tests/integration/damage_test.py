@@ -6,7 +6,7 @@ import random
 import shutil
 import unittest
 
-from cluster import CUT_EARLY, Cluster, run_cairn, wait_for
+from cluster import CUT_EARLY, PATIENCE_S, Cluster, run_cairn, wait_for
 from membership_test import GrowingCluster
 
 
@@ -204,8 +204,7 @@ class Damage(unittest.TestCase):
             member.kill()
             (member.data_dir / "member/wal/log").unlink()
             member.start()
-            wait_for(lambda: not member.running(), "it ends", explain=cluster.logs)
-            self.assertEqual(member.process.returncode, 1)
+            self.assertEqual(member.process.wait(PATIENCE_S), 1)
             self.assertIn("the log is gone", member.log_text())
 
     def test_a_member_alone_needs_no_data_of_what_its_state_holds(self):

@@ -211,7 +211,7 @@ class FullDisk(unittest.TestCase):
         try:
             status, body = victim.get("/health")
         except OSError:
-            return not victim.running()
+            return not victim.running() and victim.process.wait() != 0
         return status == 503 and re.search("(?i)no space|disk", body) is not None
 
     @staticmethod

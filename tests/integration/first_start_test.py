@@ -5,7 +5,7 @@ import shutil
 import socket
 import unittest
 
-from cluster import Cluster, free_ports, run_cairn, wait_for
+from cluster import PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
 from membership_test import GrowingCluster
 
 
@@ -20,8 +20,7 @@ class LateCluster(Cluster):
 
 class FirstStart(unittest.TestCase):
     def wait_refused(self, cluster, member, *words):
-        wait_for(lambda: not member.running(), f"{member.name} ends", explain=cluster.logs)
-        self.assertEqual(member.process.returncode, 1, cluster.logs())
+        self.assertEqual(member.process.wait(PATIENCE_S), 1, cluster.logs())
         last = member.log_text().splitlines()[-1]
         for word in words:
             self.assertIn(word, last)
@@ -130,8 +129,7 @@ class FirstStart(unittest.TestCase):
             shutil.rmtree(first.data_dir)
             for _ in range(2):  # with its usual flags, which name only itself
                 first.start()
-                wait_for(lambda: not first.running(), "it ends", explain=cluster.logs)
-                self.assertEqual(first.process.returncode, 3, cluster.logs())
+                self.assertEqual(first.process.wait(PATIENCE_S), 3, cluster.logs())
                 self.assertIn("etcdctl member remove", first.log_text())
             self.assertIn("had lost its data", first.log_text().splitlines()[-1])
             others = cluster.members[1:]
@@ -249,7 +247,7 @@ class LogElsewhere(unittest.TestCase):
                 self.assertEqual(told.returncode, 1, told.stdout + told.stderr)
                 self.assertIn("cannot look into the log's folder", told.stderr)
             member.start()
-            wait_for(lambda: not member.running(), "it ends", explain=cluster.logs)
+            self.assertNotEqual(member.process.wait(PATIENCE_S), 0, cluster.logs())
             self.assertIn("cannot look into the log's folder", member.log_text())
             self.assertTrue(wal.is_symlink())
             away.rename(mounted)
@@ -269,7 +267,7 @@ class LogElsewhere(unittest.TestCase):
             for member, extra, log in zip(swapped, own, reversed(logs)):
                 member.extra = [*extra, f"--wal-dir={log}"]
                 member.start()
-                wait_for(lambda: not member.running(), "it ends", explain=cluster.logs)
+                self.assertNotEqual(member.process.wait(PATIENCE_S), 0, cluster.logs())
                 self.assertIn(f"is not that of member \\\"{member.name}\\\"", member.log_text())
                 for command in (("verify",), ("recover", "--yes")):
                     told = run_cairn(command[0], f"--data-dir={member.data_dir}", f"--wal-dir={log}", *command[1:])

@@ -53,6 +53,8 @@ def children_of(pid):
 class Machine(Process):
     """One process of cairn. As a context, it runs within it."""
 
+    usual_statuses = range(256)  # it ends with its program or its lease
+
     def __init__(self, log, arguments, environment=None):
         super().__init__(log.stem, [*CAIRN, *arguments], log)
         self.environment = environment or {}
@@ -92,6 +94,8 @@ class Machine(Process):
                 pids = children_of(pids[0])
 
             def send(number, first=0):
+                if first == 0:
+                    self.usual_statuses = (*self.usual_statuses, -number)
                 for handle in handles[first:]:
                     with contextlib.suppress(ProcessLookupError):
                         signal.pidfd_send_signal(handle, number)

@@ -13,7 +13,7 @@ import unittest.mock
 
 import cluster
 import contents
-from cluster import BINARY, PATIENCE_S, Cluster, wait_for
+from cluster import BINARY, Cluster, wait_for
 from writer import Writer
 
 NEXT = pathlib.Path(os.environ.get("CAIRN_NEXT_BINARY", BINARY.with_name("cairn-next")))
@@ -111,10 +111,8 @@ class Upgrade(unittest.TestCase):
         def refused():
             return "this program speaks 1 to 6: start the program that this member had before" in member.log_text()
         wait_for(refused, "the older program is refused", explain=members.logs)
-        if member.running():
-            member.kill()
-        else:
-            self.assertEqual(member.process.wait(PATIENCE_S), 1)
+        member.usual_statuses = (1,)  # it may end by itself at this very moment
+        member.kill()
         launch(member, NEXT)
         members.wait_healthy([member])
 
