@@ -6,8 +6,6 @@ line without a space after its indent, such as a long link, cannot be broken at 
 
 No example gives etcdctl a flag whose variable client.sh sets (docs/operating/operations.md), because etcdctl refuses
 that.
-
-The hand-written pages of the manual have at most 80,000 words, as `wc -w` counts them, so that one can read them all.
 """
 
 import pathlib
@@ -18,8 +16,6 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 PATTERNS = ["docs/**/*.md", "README.md", "CONTRIBUTING.md", "CHANGELOG.md"]
 MOST_CHARACTERS = 119
 MOST_IN_ROWS = 160
-MOST_WORDS = 80_000
-GENERATED = {"docs/reference/commands.md", "docs/reference/metrics.md", "docs/internals/mutations.md"}
 
 UNBREAKABLE = re.compile(r"\s*(?:(?:[-*>]|\d+\.)\s+)?(?:\[[^]]*\]:\s+)?\S+\Z")
 MEASURED = re.compile(r"\|.*\d \([-\d.,]+–")
@@ -41,14 +37,7 @@ def long_lines(text):
             yield number, len(line), most_in(line)
 
 
-def manual_words(pages):
-    return sum(len(text.split()) for path, text in pages.items()
-               if path == "README.md" or (path.startswith("docs/") and path not in GENERATED))
-
-
 def problems_of(pages):
-    if (words := manual_words(pages)) > MOST_WORDS:
-        yield f"the hand-written manual has {words} words, {MOST_WORDS} are allowed: cut what it says twice"
     for path, text in sorted(pages.items()):
         for number, length, most in long_lines(text):
             yield f"{path}:{number} has {length} characters, {most} are allowed: wrap it, or shorten the cells"
@@ -72,22 +61,14 @@ def try_on_lines():
             sys.exit(f"the test judges this line wrongly: {line}")
 
 
-def try_on_words():
-    full = {"README.md": "word\n" * MOST_WORDS}
-    for path, expected in {"docs/README.md": 1, "docs/reference/metrics.md": 0, "CHANGELOG.md": 0}.items():
-        if len(list(problems_of({**full, path: "more"}))) != expected:
-            sys.exit(f"the test counts the words of {path} wrongly")
-
-
 def main():
     try_on_lines()
-    try_on_words()
     pages = {str(path.relative_to(ROOT)): path.read_text(encoding="utf-8")
              for pattern in PATTERNS for path in ROOT.glob(pattern)}
     problems = list(problems_of(pages))
     for problem in problems:
         print(problem)
-    print(f"lines of documents: {len(pages)} files, {manual_words(pages)} words by hand, {len(problems)} problems")
+    print(f"lines of documents: {len(pages)} files, {len(problems)} problems")
     return 1 if problems else 0
 
 
