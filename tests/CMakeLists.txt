@@ -17,6 +17,8 @@ foreach(name data_port_table layering system_use file_length docs_lines docs_lin
   add_test(NAME ${name}_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(${name}_test PROPERTIES TIMEOUT 60 LABELS tree)
 endforeach()
+add_test(NAME declared_pages_test COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tools/declared_pages.py --check)
+set_tests_properties(declared_pages_test PROPERTIES TIMEOUT 60 LABELS tree)
 
 # The Raft core as a library (docs/using/library.md).
 add_executable(raft_example ${PROJECT_SOURCE_DIR}/examples/raft/replicated_map.cc)

@@ -1,0 +1,49 @@
+#!/usr/bin/env python3
+"""Writes the parts of the manual that follow from declarations in the source: the layouts of records, the JSON
+gateway's paths, and the map of zoo.cfg. With --check it writes nothing, and fails if one of them is outdated."""
+
+import argparse
+import pathlib
+import re
+import sys
+
+import layouts_page
+from cpp_declarations import ROOT, pairs
+
+GATEWAY = ROOT / "src/services/etcd/json/json_gateway.cc"
+ZOO_CFG = ROOT / "src/services/zookeeper/config/zoo_cfg.cc"
+
+
+def with_table(text: str, head: str, rows: list[str]) -> str:
+    """Replaces the rows of the table that has this first line."""
+    table = "".join(f"{line}\n" for line in (head, "|---|---|", *rows))
+    text, count = re.subn(rf"(?m)^{re.escape(head)}\n(\|.*\n)*", lambda _: table, text)
+    if count != 1 or not rows:
+        sys.exit(f"the manual or the source has lost the table {head}")
+    return text
+
+
+def pages() -> dict[pathlib.Path, str]:
+    keys, zookeeper = ROOT / "docs/using/json-gateway.md", ROOT / "docs/reference/zookeeper-settings.md"
+    paths = [f"| `/v3{path}` | `{method}` |" for method, path in pairs(GATEWAY, "kPaths")]
+    made = {ROOT / "docs/reference/formats/layouts.md": layouts_page.page(),
+            keys: with_table(keys.read_text(encoding="utf-8"), "| path | gRPC method |", paths)}
+    flags = [f"| `{key}` | `--{flag}` |" for key, flag in pairs(ZOO_CFG, "kZooCfgFlags")]
+    losses = [f"| `{key}` | {why} |" for key, why in pairs(ZOO_CFG, "kZooCfgLosses")]
+    text = with_table(zookeeper.read_text(encoding="utf-8"), "| key in `zoo.cfg` | flag with the same meaning |", flags)
+    return {**made, zookeeper: with_table(text, "| key without effect | because |", losses)}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--check", action="store_true")
+    check = parser.parse_args().check
+    for path, text in pages().items():
+        if not check:
+            path.write_text(text, encoding="utf-8")
+        elif path.read_text(encoding="utf-8") != text:
+            sys.exit(f"{path.relative_to(ROOT)} is outdated: run tools/declared_pages.py, and review what has changed")
+
+
+if __name__ == "__main__":
+    main()
