@@ -31,4 +31,19 @@ TEST_F(RaftExampleLog, HasOneUser) {
   EXPECT_EXIT(Log second(path()), testing::ExitedWithCode(1), "is in use");
 }
 
+TEST_F(RaftExampleLog, CutsATornEndButRefusesDamageBeforeAWholeRecord) {
+  const auto second_record = static_cast<std::streamoff>(std::filesystem::file_size(path()));
+  raft::Persist write;
+  write.hard_state.emplace();
+  for (uint64_t term = 1; term <= 3; ++term) {
+    write.hard_state->term = Term(term);
+    Log(path()).Write(write, State());
+  }
+  std::filesystem::resize_file(path(), std::filesystem::file_size(path()) - 1);
+  EXPECT_EQ(Log(path()).Restored().hard_state.term, Term(2));
+
+  std::fstream(path()).seekp(second_record + 4).put('\x7f');  // its length
+  EXPECT_EXIT(Log damaged(path()), testing::ExitedWithCode(1), "is damaged");
+}
+
 }  // namespace

@@ -8,9 +8,7 @@
 //   Story     what happens; if something does not work, the program exits with status 1
 //
 // In a real program each node is a process. Messages go over sockets (src/raft/codec.h encodes
-// them) and ticks come from a timer. State and Node stay as they are. Log needs one improvement
-// first. It takes damage in the middle of the file for an interrupted write, and then drops
-// acknowledged entries (docs/using/library-core.md, "What a disk may lose").
+// them) and ticks come from a timer. State and Node stay as they are.
 #include <fcntl.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -101,6 +99,13 @@ uint32_t Crc32(std::string_view bytes) {
   return ~crc;
 }
 
+// Empty if the record is broken.
+std::string_view ReadRecord(cairn::WireReader& from) {
+  const uint32_t checksum = from.U32();
+  const std::string_view record = from.String();
+  return Crc32(record) == checksum ? record : std::string_view();
+}
+
 int Open(const std::string& path, int flags) {
   const int fd = ::open(path.c_str(), flags | O_CLOEXEC, 0644);
   Must(fd >= 0, "open " + path);
@@ -142,13 +147,18 @@ class Log {
     cairn::WireReader from(file);
     size_t whole = 0;
     for (;;) {
-      const uint32_t checksum = from.U32();
-      const std::string_view record = from.String();
-      if (record.empty() || Crc32(record) != checksum) break;
+      const std::string_view record = ReadRecord(from);
+      if (record.empty()) break;
       TakeRecord(record, /*first=*/whole == 0);
       whole = file.size() - from.rest().size();
     }
     Must(whole > 0, path + " is no log");
+    // A whole record after a broken one means damage, and a cut would drop acknowledged entries.
+    // The broken record's length may be wrong too, so the next one can begin anywhere.
+    for (size_t at = whole + 1; at < file.size(); ++at) {
+      cairn::WireReader later(std::string_view(file).substr(at));
+      Must(ReadRecord(later).empty(), path + " is damaged; replace this node");
+    }
     // A power failure leaves part of the last write, which nobody has acknowledged. Complete
     // records count from now on, so they must be durable, whether or not they were synced before
     // the restart.
