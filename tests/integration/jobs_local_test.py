@@ -299,6 +299,20 @@ class Endings(JobTest):
                 shown += self.next_byte(screen)
         self.assertTrue(shown.endswith(b"\r\033[Kcairn: the job was interrupted\r\n"), shown[-200:])
 
+    def test_the_bar_is_gone_before_the_result_comes(self):
+        master, terminal = pty.openpty()
+        screen = self.enterContext(open(master, "rb", buffering=0))
+        os.mkfifo(gate := self.folder.with_name("gate"))
+        self.start("-reducer", f"cat {gate} -", output="-", stdout=terminal, stderr=terminal)
+        os.close(terminal)
+        shown = b""
+        while b"reduces 0/1" not in shown:
+            shown += self.next_byte(screen)
+        gate.write_text("result\n")
+        while not shown.endswith(b"result"):
+            shown += self.next_byte(screen)
+        self.assertTrue(shown.endswith(b"\r\033[Kresult"), shown[-200:])
+
 
 class Manual(JobTest):
     """Runs the commands as the pages have them."""

@@ -37,13 +37,13 @@ class Display {
   // Writes "cairn: TEXT" above the bar. It may have several lines.
   void Note(std::string_view text);
   void Began(const std::string& id);
+  // Call it before writing to stdout, which may be the same terminal.
+  void ClearBar();
   // Replaces the bar by the counters, and by a line with the time that the job took.
   void Succeeded(const Counters& counters, std::string_view output);
 
  private:
   using Clock = std::chrono::steady_clock;
-
-  void ClearBar();
 
   const bool as_hadoop_;
   const bool terminal_;

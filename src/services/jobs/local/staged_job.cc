@@ -54,7 +54,10 @@ class StagedJob {
 
   int RunWith(Properties properties, Counters* counters) const {
     const Result<Spec> spec = MakeSpec(std::move(properties));
-    return spec.ok() ? runner_.run(*spec, counters) : Fail(spec.status());
+    if (!spec.ok()) return Fail(spec.status());
+    const int status = runner_.run(*spec, counters);
+    runner_.display.ClearBar();  // the job's output, or the next job's id, may follow on stdout
+    return status;
   }
 
   Status Prepare() {
