@@ -67,8 +67,21 @@ class CommandLine(unittest.TestCase):
         result = run_cairn("server", environment={"ETCD_TLS_MIN_VERSION": "TLS1.1"})
         self.assert_refused(result, 2, "ETCD_TLS_MIN_VERSION")
 
-    def test_unknown_command(self):
-        self.assert_refused(run_cairn("sever"), 2, "sever")
+    def test_an_unknown_word_leads_to_the_nearest_name_or_to_a_client(self):
+        for line, words in {"sever": '"sever" (did you mean cairn server?)', "stauts": "cairn status?",
+                            "help Buckets": "cairn bucket?", "repositry": "cairn repository?",
+                            "put a b": "`etcdctl put ", "help get": "etcdctl", "member list": "`etcdctl member list`",
+                            "s3 ls": "`aws ", "zk": "zkCli.sh", "server --datadir=d": "--data-dir?",
+                            "status --entpoint=x": "--endpoints?", "status ---": '"---"; see',
+                            "frobnicate": '"frobnicate"; see', "ps": '"ps"; see'}.items():
+            with self.subTest(line):
+                self.assert_refused(run_cairn(*line.split()), 2, words)
+
+    def test_the_help_names_the_clients_and_begins_with_the_common_flags(self):
+        self.assertRegex(run_cairn("help").stdout, "(?s)etcdctl.*zkCli.sh.*aws s3.*sqlite3")
+        first = next(part for part in run_cairn("help", "server").stdout.split("\n\n") if "\n  --" in part)
+        flags = re.findall(r"^  --([\w-]+)", first, re.MULTILINE)
+        self.assertEqual((flags[:2], len(flags)), (["name", "data-dir"], 20 if WITH_ZOOKEEPER else 19))
 
     def test_help_and_version(self):
         for arguments in (["--help"], ["help"], ["help", "server"], ["server", "--help"], []):

@@ -15,6 +15,7 @@
 #include "src/program/cli/status_command.h"
 #include "src/program/config/data_dir.h"
 #include "src/services/common/config/flags.h"
+#include "src/services/common/config/spelling.h"
 #include "src/services/common/help.h"
 #include "src/services/etcd/api/version.h"
 
@@ -115,22 +116,67 @@ const frontend::Command* FindCommand(std::string_view name) {
   return found != AllCommands().end() ? &*found : nullptr;
 }
 
-// The server's flags are shown as etcd users know them: with their defaults.
-Result<Request> PrintHelp(std::string_view name) {
-  if (name.empty()) return Print(frontend::Overview(AllCommands()));
-  const frontend::Command* command = FindCommand(name);
-  if (command == nullptr)
-    return Invalid("there is no help on " + Quoted(name) + "; see `cairn help`");
-  std::string text = frontend::HelpOf(*command);
-  if (name != "server") return Print(text);
+// What follows a word that is no command: the program that has it, or the nearest command.
+std::string AdviceOnWord(std::string_view word) {
+  constexpr std::pair<std::string_view, std::string_view> kElsewhere[] = {
+      {"put get set del delete txn watch lease lock elect compaction kv etcd etcdctl",
+       "etcdctl reads and writes keys, as in `etcdctl put greeting hello`"},
+      {"member members endpoint alarm move-leader defrag",
+       "etcdctl manages members, as in `etcdctl member list`"},
+      {"s3 s3api aws cp ls mb",
+       "any S3 client reaches objects, as in `aws --endpoint-url URL s3 ls`"},
+      {"zk zookeeper zkcli", "any ZooKeeper client works, as in `zkCli.sh -server HOST:2181`"},
+      {"sql sqlite sqlite3", "sqlite3 opens the link file of a `cairn volume`"},
+      {"umount unmount", "`umount DIR` ends a mount"},
+      {"auth role", "`cairn user` manages users and roles"},
+      {"snapshot", "`cairn backup` saves the cluster, and `cairn fs snapshot` a file system"},
+      {"start", "`cairn server` starts a member"},
+      {"health", "`cairn status` shows the cluster's health"}};
+  const std::string lower = absl::AsciiStrToLower(std::string(word));
+  for (const auto& [words, advice] : kElsewhere) {
+    if (std::ranges::count(Split(words, ' '), lower) > 0) return ": " + std::string(advice);
+  }
+  std::vector<std::string_view> names;
+  names.reserve(AllCommands().size());
+  for (const frontend::Command& command : AllCommands()) names.push_back(command.name);
+  return config::DidYouMean(lower, names, "cairn ");
+}
+
+Status NoSuchCommand(const std::string& complaint, std::string_view word) {
+  return Invalid(complaint + Quoted(word) + AdviceOnWord(word) + "; see `cairn help`");
+}
+
+// Each flag comes once, and as etcd's users know it: with its default.
+std::string ServerFlagsHelp() {
+  const std::vector<std::string_view> common = Split(
+      "name data-dir config-file listen-client-urls advertise-client-urls listen-peer-urls "
+      "initial-advertise-peer-urls initial-cluster initial-cluster-state listen-zookeeper-urls "
+      "listen-s3-urls listen-mount-urls disk cert-file key-file trusted-ca-file "
+      "quota-backend-bytes auto-compaction-retention backup-repository log-level",
+      ' ');
+  const auto lines_of = [](const config::FlagSpec& flag) {
+    const std::string value = (flag.fallback.empty() ? "" : "=") + std::string(flag.fallback);
+    return "  --" + std::string(flag.name) + value + "\n" + frontend::Wrapped("", flag.help, 8);
+  };
+  std::string text = "\nThe most used flags (the others follow by topic):\n";
+  for (const std::string_view name : common) {
+    // A build may leave out a service.
+    if (const config::FlagSpec* flag = AllFlags().Find(name)) text += lines_of(*flag);
+  }
   for (const config::FlagTable::Section& section : AllFlags().Sections()) {
     text += "\n" + std::string(section.heading) + "\n";
     for (const config::FlagSpec& flag : section.flags) {
-      const std::string value = (flag.fallback.empty() ? "" : "=") + std::string(flag.fallback);
-      text += "  --" + std::string(flag.name) + value + "\n" + frontend::Wrapped("", flag.help, 8);
+      if (std::ranges::count(common, flag.name) == 0) text += lines_of(flag);
     }
   }
-  return Print(text);
+  return text;
+}
+
+Result<Request> PrintHelp(std::string_view name) {
+  if (name.empty()) return Print(frontend::Overview(AllCommands()));
+  const frontend::Command* command = FindCommand(name);
+  if (command == nullptr) return NoSuchCommand("there is no help on ", name);
+  return Print(frontend::HelpOf(*command) + (name == "server" ? ServerFlagsHelp() : ""));
 }
 
 Request PrintHelpAsJson() {
@@ -353,7 +399,7 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
   if (name == "server" || name == "witness" || name == "config")
     return ReadServer(name, rest, environment, files, look_up, kVersion);
   const frontend::Command* command = FindCommand(name);
-  if (command == nullptr) return Invalid("no command " + Quoted(name) + "; see `cairn help`");
+  if (command == nullptr) return NoSuchCommand("no command ", name);
   // The words after "--" belong to another program.
   if (std::any_of(rest.begin(), std::ranges::find(rest, "--"), AsksForHelp)) return PrintHelp(name);
   auto request = ReadCall(frontend::Parse(*command, rest, environment), look_up);

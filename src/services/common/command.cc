@@ -9,6 +9,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/services/common/config/spelling.h"
 #include "src/services/common/config/values.h"
 
 namespace cairn::frontend {
@@ -66,6 +67,18 @@ std::string Shown(const Command& command, std::string_view verb = "") {
          std::string(FirstSpelling(verb)) + "`";
 }
 
+Status NoSuchFlag(const Command& command, std::string_view shown) {
+  std::vector<std::string_view> names;
+  for (const FlagGroup& group : command.flags) {
+    for (const Flag& flag : group.flags) {
+      if (!flag.help.empty()) names.push_back(FirstSpelling(flag.names));
+    }
+  }
+  const size_t dashes = std::min(shown.find_first_not_of('-'), shown.size());
+  return Invalid(Shown(command) + " has no flag " + Quoted(shown) +
+                 config::DidYouMean(shown.substr(dashes), names, "--"));
+}
+
 // Sorts the arguments into flags, operands and program.
 Status ReadWords(Invocation& call) {
   const Command& command = *call.command;
@@ -85,7 +98,7 @@ Status ReadWords(Invocation& call) {
       continue;
     }
     const std::string shown = word.substr(0, word.find('='));  // the value may be a secret
-    if (flag == nullptr) return Invalid(Shown(command) + " has no flag " + Quoted(shown));
+    if (flag == nullptr) return NoSuchFlag(command, shown);
     if (flag->value.empty()) {
       const std::optional<bool> on = config::ParseBool(value.value_or("true"));
       if (!on) return Invalid(shown + " is true or false");

@@ -119,7 +119,11 @@ std::string Overview(std::span<const Command> commands) {
         text += Wrapped("  " + std::string(command.name), command.summary, kTextColumn - 1);
     }
   }
-  return text + "\nIf the program is installed as etcd, it takes the server's flags directly.\n";
+  return text + R"(
+To read and write data, use each service's usual client: etcdctl for keys,
+zkCli.sh for ZooKeeper, `aws s3` for objects, and sqlite3 for volumes.
+If the program is installed as etcd, it takes the server's flags directly.
+)";
 }
 
 std::string HelpOf(const Command& command) {

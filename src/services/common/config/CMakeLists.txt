@@ -1,6 +1,6 @@
 find_package(yaml-cpp REQUIRED)
 
-cairn_library(values SOURCES plain_text.cc values.cc DEPS cairn_base absl::strings)
+cairn_library(values SOURCES plain_text.cc spelling.cc values.cc DEPS cairn_base absl::strings)
 cairn_position_independent(cairn_values)
 
 # Reads flags and files of settings, for the process and for each service.

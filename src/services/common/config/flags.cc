@@ -6,6 +6,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/services/common/config/spelling.h"
 #include "src/services/common/config/values.h"
 
 namespace cairn::config {
@@ -79,6 +80,14 @@ Status Take(const FlagSpec& flag, const std::string& shown, std::string_view val
   return values->Set(flag, shown, value);
 }
 
+Status UnknownServerFlag(const FlagTable& table, std::string_view argument, std::string_view name) {
+  std::vector<std::string_view> names;
+  names.reserve(table.all().size());
+  for (const FlagSpec& flag : table.all()) names.push_back(flag.name);
+  return Invalid("unknown flag " + Quoted(argument) + DidYouMean(name, names, "--") +
+                 "; see `cairn help server`");
+}
+
 // Reads the command line alone.
 Status ReadArguments(std::span<const std::string> arguments, FlagValues* values) {
   for (size_t i = 0; i < arguments.size(); ++i) {
@@ -102,9 +111,7 @@ Status ReadArguments(std::span<const std::string> arguments, FlagValues* values)
       continue;
     }
     const FlagSpec* flag = values->table->Find(name);
-    if (flag == nullptr) {
-      return Invalid("unknown flag " + Quoted(argument) + "; see `cairn help server`");
-    }
+    if (flag == nullptr) return UnknownServerFlag(*values->table, argument, name);
     const std::string shown = "--" + std::string(name);
     if (!has_value) {
       if (flag->kind == FlagKind::kBool) {
