@@ -150,6 +150,17 @@ class Member(local_cluster.Member):
             committed=int(metrics.get("etcd_server_proposals_committed_total", 0)),
             applied=int(metrics.get("etcd_server_proposals_applied_total", 0)))
 
+    def writes_per_second(self) -> float | None:
+        """Of the whole cluster. None without an answer, or if the report needs a login.
+
+        Raft's counters do not tell, because one entry may hold many writes.
+        """
+        try:
+            status, report = self.get("/status/report")
+        except OSError:
+            return None
+        return float((json.loads(report).get("load") or {}).get("writes_per_second", 0)) if status == 200 else None
+
 
 class Screen:
     """On a terminal, a status line that is updated in place. Otherwise plain lines."""
@@ -216,21 +227,18 @@ class Supervisor:
 
     def watch(self) -> None:
         """Prints one line per second until the user stops it."""
-        before, when = None, time.monotonic()
+        when = time.monotonic()
         while not self.stopping.wait(max(0.0, when + 1.0 - time.monotonic())):
             self.restart_as_asked()
             states = self.ask_all()
-            now = time.monotonic()
+            when = time.monotonic()
             self.report_changes(states)
             for line in self.workers.newly_ended():
                 self.screen.say(line)
             up = {m: s for m, s in states.items() if s is not None}
             committed = max((s.committed for s in up.values()), default=None)
-            rate = None
-            if before is not None and committed is not None:
-                rate = max(0, committed - before) / (now - when)
+            rate = next((m.writes_per_second() for m, s in up.items() if s.healthy), None)
             self.screen.status(self.line(up, committed, rate))
-            before, when = committed, now
 
     def restart_as_asked(self) -> None:
         """Handles the requests of `./x run --restart`."""
@@ -388,7 +396,9 @@ def etcdctl_agrees(endpoints: str, screen: Screen) -> None:
 
 
 def cairn(member: Member, *arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([member.command[0], *arguments], env={"LANG": "C"}, stdin=subprocess.DEVNULL,
+    # The machine may be busy, and the members have only just started.
+    environment = {"LANG": "C", "ETCDCTL_DIAL_TIMEOUT": "30s", "ETCDCTL_COMMAND_TIMEOUT": "30s"}
+    return subprocess.run([member.command[0], *arguments], env=environment, stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, check=False, start_new_session=True)
 
 
@@ -424,7 +434,7 @@ def s3_commands(member: Member, data: pathlib.Path) -> str:
         return ""
     file, where = data / "s3.env", f"--endpoints={member.client}"
     known = re.search(r"AWS_ACCESS_KEY_ID=(\w+)", file.read_text(encoding="utf-8")) if file.exists() else None
-    listed = cairn(member, "key", "ls", where, "--command-timeout=30s")
+    listed = cairn(member, "key", "ls", where)
     if known is None or (listed.returncode == 0 and not re.search(f"{known[1]} .*jobs", listed.stdout)):
         cairn(member, "key", "rm", "x-run", where)
         added = cairn(member, "key", "add", "x-run", "--jobs", where)

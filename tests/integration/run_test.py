@@ -23,6 +23,7 @@ from cluster import BINARY, ROOT, WITH_ZOOKEEPER, require_binaries, wait_for
 from jobs_workers import why_no_sandbox
 from s3_client import Client, Key
 
+needs.program("curl", "curl")
 needs.program("sqlite3", "sqlite3")
 
 SCRIPT = ROOT / "tools/run_cluster.py"
@@ -110,6 +111,16 @@ class Run(unittest.TestCase):
         self.assertEqual(told.returncode, 0, told.stderr)
         self.assertEqual(self.s3().read("photos/words/part-00000").split(), [b"1", b"a", b"2", b"b"])
 
+    def check_rate(self):
+        """The status line has the cluster's own figure, which counts writes and not Raft's entries."""
+        def agrees():
+            subprocess.run(["curl", "-sZ", "--parallel-immediate", "--noproxy", "*", "-d", '{"key":"eA=="}',
+                            "127.0.0.1:2379/v3/kv/put?[1-200]"], capture_output=True, timeout=120, check=True)
+            with urllib.request.urlopen("http://127.0.0.1:2379/status/history", timeout=60) as answer:
+                rates = [sample["load"]["writes_per_second"] for sample in json.load(answer)]
+            return any(f"  {rate:,.0f} writes/s" in self.text() for rate in rates if rate > 50)
+        wait_for(agrees, "the line shows the rate of the report", explain=self.text)
+
     def check_first_volume(self):
         if BINARY.with_name("libcairn-sqlite.so").exists():  # not in a build with sanitizers
             typed = re.search(r"^SQLite: (.*\n.*)", self.text(), re.MULTILINE)[1]
@@ -131,6 +142,7 @@ class Run(unittest.TestCase):
         self.s3().put("photos/a", b"x" * 5000).ok()
         self.check_first_job()
         self.check_first_volume()
+        self.check_rate()
 
         self.kill("m1")
         self.assertNotIn('{"level"', self.text())
