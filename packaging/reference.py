@@ -27,7 +27,7 @@ Shown = list[tuple[str, list[commands.Flag]]]
 
 def wrapped(text: str, first: str = "") -> str:
     text = re.sub(r"(?<![`\w-])--[a-z][a-z0-9-]*(?=(?:[^`]*`[^`]*`)*[^`]*$)", r"`\g<0>`", text)
-    text = re.sub(r"\bdocs/([\w/-]+/([\w-]+\.md))", r"[\2](../\1)", text)
+    text = re.sub(r"\bdocs/([\w/-]+/([\w-]+\.md)(?:#[\w-]+)?)", r"[\2](../\1)", text)
     text = re.sub(r"<(?=[a-z])", "&lt;", text)
     return textwrap.fill(text, 119, initial_indent=first, subsequent_indent=" " * len(first), break_long_words=False,
                          break_on_hyphens=False)

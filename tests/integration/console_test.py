@@ -25,6 +25,33 @@ from kazoo.security import make_digest_acl
 MARKUP = "<img src=x onerror=alert(1)> &amp; 100% ü#?"
 TAB, ENTER, ESCAPE = "\ue004", "\ue007", "\ue00c"
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+DRAWING = "┌───┐\n│ *a* │\n\n# └─▶ [b](c.md)\n"
+FILLER = "Text.\n\n" * 60
+MANUAL = {"moved.md": "| old | new |\n|---|---|\n| `old/tokens.md` | [TLS](new/tls.md#tokens) |\n", "new/tls.md": f"""\
+# TLS
+```text
+{DRAWING}```
+<!-- hidden -->
+| name | size |
+|---|---:|
+| `a\\|b` &lt;c> | [far](../new/tls.md#word) |
+
+A list:
+1. one
+   - inner
+     line
+2. {MARKUP}
+
+### Limits
+{FILLER}
+<a id="tokens"></a>
+## Tokens of nodes
+{FILLER}
+#### Limits
+{FILLER}
+- <a id="word"></a>**word**
+
+{FILLER}"""}
 browser = Browser()
 
 
@@ -245,6 +272,34 @@ class Open(unittest.TestCase):
         browser.choose("Show more")
         browser.wait_for_text("#rows", "b249")
         self.assertEqual(browser.text("#rows a").splitlines(), ["a/", *keys[250:]])
+
+    def test_the_manual_shows_drawings_and_finds_anchors_and_moved_pages(self):
+        def wait_at_top(selector):
+            wait_for(lambda: browser.run("const y = document.querySelector(arguments[0])?.getBoundingClientRect().top;"
+                                         "return y >= 0 && y < 50", selector), f"{selector} is at the top")
+        browser.open(self.member.client_url() + "/status#/manual")
+        browser.wait_for_text("article a", "ZooKeeper")
+        self.addCleanup(browser.open, "about:blank")
+        browser.run("""const [pages, real] = [arguments[0], fetch];
+            window.fetch = async (url, how) => {
+                const name = String(url).split("status/docs/")[1];
+                return name ? new Response(pages[name], { status: pages[name] ? 200 : 404 }) : real(url, how);
+            }""", MANUAL)
+        for place, selector in (("old/tokens.md", "article h2"), ("old/tokens.md#limits", "article h4"),
+                                ("new/tls.md#limits", "article h3"), ("new/tls.md#limits-1", "article h4")):
+            browser.run("return import('/status/parts.js').then(({ linked }) => linked(arguments[0])[1].click())",
+                        f"see docs/{place}.")
+            wait_at_top(selector)
+        browser.choose("far")
+        wait_at_top("article strong")
+        self.assertEqual(browser.text("pre.drawing"), DRAWING)
+        self.assertEqual(browser.text("article td"), "a|b <c>\nfar")
+        self.assertEqual(browser.text("article ol ul"), "inner line")
+        self.assertIn("<img src=x", browser.text("article ol"))
+        self.assertNotRegex(browser.text("article"), "hidden|<a id")
+        browser.check_layouts("drawing")
+        browser.run("location.hash = '#/manual/old/none.md'")
+        browser.wait_for_text("#page", "did not return this page")
 
     def test_another_site_cannot_make_it_act(self):
         self.s3.put("site/page", b"<p>another site", headers={"content-type": "text/html"}).ok()

@@ -1,43 +1,37 @@
-// Shows the manual that is built into the program. It knows only the Markdown that the manual uses.
+// Shows the manual that is built into the program.
 
-import { html, show } from "./dom.js";
-import { code, manualLink, note, value } from "./parts.js";
+import { show } from "./dom.js";
+import { render, resolve } from "./markdown.js";
+import { manualLink, note } from "./parts.js";
 
-function inline(text, page) {
-  return text.split(/(`[^`]+`|\*\*.+?\*\*|\*\w[^*]*\*|\[[^\]]+\]\([^)]+\))/).flatMap((part, i) => {
-    if (i % 2 === 0) return part;
-    if (part[0] === "`") return code(part.slice(1, -1));
-    if (part.startsWith("**")) return html("strong", {}, inline(part.slice(2, -2), page));
-    if (part[0] === "*") return html("em", {}, part.slice(1, -1));
-    const [, name, target] = part.match(/\[(.*)\]\((.*)\)/);
-    const { pathname, hash } = new URL(target, `file:///docs/${page}`);
-    const inside = /^\/docs\/.*\.md$/.test(pathname);
-    return inside ? manualLink(pathname.slice(1) + hash, inline(name, page)) : inline(name, page);
-  });
-}
+// Messages and alerts of older releases name pages that have moved. This page has a row for each.
+const MOVED = "moved.md";
 
-function block(text, page) {
-  const words = (line) => inline(line.replace(/\s+/g, " "), page);
-  const [, level, name] = text.match(/^(#+) (.*)/) ?? [];
-  const anchor = name?.toLowerCase().replace(/[^\w -]/g, "").replaceAll(" ", "-");
-  if (level) return html(`h${level.length}`, { "data-anchor": anchor }, words(name));
-  if (text[0] === "|") {
-    const row = (line, i) => i !== 1 && html("tr", {}, line.split(/(?<!\\)\|/).slice(1, -1)
-      .map((cell) => html(i === 0 ? "th" : "td", {}, words(cell.replaceAll("\\|", "|")))));
-    return html("div", { class: "card", tabindex: 0 }, html("table", {}, text.split("\n").map(row)));
-  }
-  const [before, ...items] = text.split(/^ *(?:-|\d+\.) /m);
-  if (before) return html("p", {}, words(text));
-  return html(text[0] === "-" ? "ul" : "ol", { start: parseInt(text) }, items.map((x) => html("li", {}, words(x))));
-}
-
-async function load(root, [page, anchor]) {
+async function read(page) {
   const answer = /^[\w/-]+\.md$/.test(page) && await fetch(`status/docs/${page}`).catch(() => null);
-  if (!answer?.ok) return show(root, note("The member does not give this page of the manual."));
-  const blocks = (await answer.text()).split(/^ *```.*\n/m).flatMap((part, i) => (i % 2 ? value(part)
-    : part.split("\n\n").map((text) => text.trim() && block(text.trim(), page))));
-  show(root, html("article", {}, blocks));
-  [...root.querySelectorAll("[data-anchor]")].find((heading) => heading.dataset.anchor === anchor)?.scrollIntoView();
+  return answer?.ok ? answer.text() : "";
+}
+
+// The text of a page, its present name, and the section of that which it has become.
+async function find(page) {
+  const text = await read(page);
+  const row = !text && (await read(MOVED)).split("\n").find((line) => line.startsWith(`| \`${page}\` |`));
+  const target = row && row.match(/\]\(([^)]+)\)/)?.[1];
+  const place = target && resolve(target, MOVED)?.split("#");
+  return place ? [await read(place[0]), ...place] : [text, page];
+}
+
+async function load(root, [wanted, anchor]) {
+  const [text, page, section] = await find(wanted);
+  if (!text) {
+    return show(root, note("The member did not return this page. ", manualLink("README.md", "See all pages")));
+  }
+  show(root, render(text, page));
+  // Within a larger page, the heading "Limits" of a moved page may have become "limits-1".
+  const all = [...root.querySelectorAll("[data-anchor]")];
+  const start = all.findIndex(({ dataset }) => dataset.anchor === section);
+  const fits = ({ dataset: { anchor: name } }) => name === anchor || (section && name.replace(/-\d+$/, "") === anchor);
+  (all.slice(Math.max(start, 0)).find(fits) ?? all[start])?.scrollIntoView();
 }
 
 export function open({ root, path }) {

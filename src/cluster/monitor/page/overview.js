@@ -4,7 +4,7 @@ import { Charts, requestLines } from "./charts.js";
 import { html, show, svg } from "./dom.js";
 import { number, word } from "./format.js";
 import { events, memberTable } from "./members.js";
-import { badge, box, colour, link, manualLink, section, small, tone } from "./parts.js";
+import { badge, box, colour, link, linked, manualLink, section, small, tone } from "./parts.js";
 
 const SIGNS = { good: "M7 12.5l3.5 3.5L17 9", warn: "M12 6.5v7M12 17.5v0", bad: "M8 8l8 8M16 8l-8 8" };
 
@@ -20,7 +20,8 @@ function problem(own, all) {
   return html("li", {}, badge(severity),
     html("div", {},
       html("strong", {}, what),
-      html("p", {}, advice, " ", command && [html("kbd", {}, command), " "], page && manualLink(page)),
+      html("p", {}, advice && linked(advice), " ",
+        command && [html("kbd", {}, command), " "], page && manualLink(page)),
       all.filter(({ cause }) => last && cause === code).map((effect) => small(effect.what))));
 }
 

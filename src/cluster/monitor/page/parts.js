@@ -27,6 +27,9 @@ export const value = (text) => html("pre", { class: "card", tabindex: 0 }, text 
 export const address = (path) => `#/${path.map(encodeURIComponent).join("/").replaceAll("%2F", "/")}`;
 export const link = (path, name = path.at(-1)) => html("a", { href: address(path) }, html("bdi", {}, name));
 export const manualLink = (page, name = "Read more") => link(["manual", page.replace(/^docs\//, "")], name);
+// A message of the member, with links to the pages of the manual that it names.
+export const linked = (text) =>
+  text.split(/(?<![^\s(])(docs\/[\w/-]+\.md(?:#[\w-]+)?)/).map((part, i) => (i % 2 ? manualLink(part, part) : part));
 // This page at another member.
 export const consoleAt = (url) =>
   (/^https?:\/\//.test(url) ? html("a", { href: `${url}/status${location.hash}` }, url) : url);
@@ -63,7 +66,7 @@ export function search(name, submit, text = "") {
 // Says what has failed. After a refusal, `places` gives links to what the user may see instead.
 export async function failure({ status, message }, places = () => []) {
   const others = status === 403 ? await places() : [];
-  return html("p", { class: "card padded", role: "alert" }, sentence(message),
+  return html("p", { class: "card padded", role: "alert" }, linked(sentence(message)),
     others.length > 0 && [" You may read:", ...others.flatMap((place) => [" ", place])]);
 }
 
@@ -104,7 +107,7 @@ export function ask(question, content, verb, act) {
   async function onsubmit(event) {
     event.preventDefault();
     yes.disabled = true;
-    const result = await act().catch(({ status, message }) => html("p", { class: "error" }, sentence(message),
+    const result = await act().catch(({ status, message }) => html("p", { class: "error" }, linked(sentence(message)),
       [0, 503, 504].includes(status) && " It may still take effect."));
     yes.disabled = false;
     if (!(result instanceof Node)) return dialog.close();
