@@ -124,10 +124,16 @@ void ReplicaImpl::HandleReady(raft::Ready ready) {
 void ReplicaImpl::SendAll(std::vector<raft::Message>& messages) {
   for (raft::Message& message : messages) {
     const NodeId to = message.to;
+    const auto* reply = std::get_if<raft::AppendEntriesReply>(&message.body);
+    if (reply != nullptr && !reply->accepted) {
+      log::Debug("raft: AppendEntries refused", {{"group", options_.group.value},
+                                                 {"prev-index", reply->rejected},
+                                                 {"hint-index", reply->hint.index},
+                                                 {"hint-term", reply->hint.term}});
+    }
     // AppendEntries and their acknowledgements may be many, so they have their own channel. Votes,
     // heartbeats and reads never wait for them.
-    const bool bulk = std::holds_alternative<raft::AppendEntries>(message.body) ||
-                      std::holds_alternative<raft::AppendEntriesReply>(message.body);
+    const bool bulk = std::holds_alternative<raft::AppendEntries>(message.body) || reply != nullptr;
     const bool heartbeat = std::holds_alternative<raft::Heartbeat>(message.body);
     raft::EncodedMessage encoded = raft::Encode(options_.group, message);
     transport::Frame frame{static_cast<uint8_t>(FrameKind::kRaft), std::move(encoded.head),
