@@ -15,6 +15,7 @@ SCRIPTS = ROOT / "src/raft/testdata"
 RULES = ROOT / "docs/internals/raft-rules.md"
 OVERVIEW = ROOT / "docs/internals/raft.md"
 FAULTS = ROOT / "docs/internals/faults.md"
+COURSE = ROOT / "docs/using/course.md"
 MUTATIONS = ROOT / "src/base/mutation_list.h"
 LEAST_RULES = 70
 
@@ -98,6 +99,17 @@ def check_overview(text, scripts, tests, exists):
     return errors
 
 
+def check_course(text, scripts, tests, read):
+    """In the table of the lectures' words, each file must have our names, and each test must exist."""
+    table = text.partition("# From the lectures to the code\n")[2].partition("\n#")[0]
+    errors = check_overview(table, scripts, tests, read) if rows(table) else ["the table of words is missing"]
+    for _, (_, ours, file, test) in rows(table)[1:]:
+        words = re.findall(r"\w+", read(file.strip("`")))
+        errors += [f"{file} lacks {name}" for name in NAME.findall(ours) if name.split("::")[-1] not in words]
+        errors += [f"no test {name}" for name in NAME.findall(test) if TEST_NAME.match(name) and name not in tests]
+    return errors
+
+
 def check_faults(text, scripts, tests, mutations):
     """The table of other systems' faults in docs/internals/faults.md. For each fault there must be something that
     finds it."""
@@ -152,12 +164,16 @@ def main():
     def exists(name):
         return (ROOT / name).exists()
 
+    def read(name):
+        return (ROOT / name).read_text() if exists(name) else ""
+
     errors, rules = check(RULES.read_text(), scripts, tests, exists)
     errors = [f"docs/internals/raft-rules.md: {error}" for error in errors]
     if rules < LEAST_RULES:
         errors.append(f"docs/internals/raft-rules.md: only {rules} rules")
     errors += [f"docs/internals/raft.md: {error}"
                for error in check_overview(OVERVIEW.read_text(), scripts, tests, exists)]
+    errors += [f"{COURSE.name}: {error}" for error in check_course(COURSE.read_text(), scripts, tests, read)]
     mutations = set(re.findall(r'^    \{"([\w-]+)"', MUTATIONS.read_text(), re.MULTILINE))
     errors += [f"docs/internals/faults.md: {error}"
                for error in check_faults(FAULTS.read_text(), scripts, tests, mutations)]
