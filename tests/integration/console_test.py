@@ -115,7 +115,7 @@ class Closed(unittest.TestCase):
     def test_keys(self):
         for store in ("shop", "wide", "default"):
             self.log_in("anna", f"stores/{store}")
-            browser.wait_for_text("#keys", "You have no right")
+            browser.wait_for_text("#keys", "You have no permission")
             browser.choose("app/")
             browser.wait_for_text("#keys", "no keys here")
             browser.choose("New key")

@@ -38,7 +38,7 @@ class Descriptors(unittest.TestCase):
             client.request("GET", "/health")
             answer = client.getresponse()
             self.assertEqual((answer.status, answer.read()), (200, b'{"health":"true","reason":""}'))
-            self.assertIn("as many connections as may be", member.log_text())
+            self.assertIn("the connection limit is reached", member.log_text())
             connections.close()
             wait_for(member.healthy, "there is room for others again", explain=cluster.logs)
 

@@ -106,7 +106,7 @@ class Users(S3Case):
             self.assertIn(b" 100", up.recv(100))
             self.root("user", "rm", "bert", "--yes")
             self.expect(UNKNOWN, receive(up))
-            wait_for(lambda: "download is broken off" in self.cluster.members[1].log_text(), "the download ends")
+            wait_for(lambda: "download was aborted" in self.cluster.members[1].log_text(), "the download ends")
             self.assertRaises(BROKEN, receive, down)
 
     def test_jobs_are_private_and_end_with_their_right(self):

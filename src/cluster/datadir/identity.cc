@@ -155,13 +155,12 @@ Status CheckWhoseLog(env::FileSystem& files, const std::string& wal_dir, Identit
   if (!identity->log) identity->log = found;
   if (*identity->log == found) return OkStatus();
   const std::string own = *identity->log == 0 ? "none yet" : log::Hex(*identity->log);
-  return Status(
-      StatusCode::kFailedPrecondition,
-      "the log in " + Quoted(wal_dir) + " (id " + log::Hex(found) + ") is not that of member " +
-          Quoted(identity->name) + " (" + own +
-          "): it is another member's, or an older one, and with it this member would break "
-          "what it has promised; correct --wal-dir or --data-dir, or put the member's own log "
-          "there, or none if that is lost");
+  return Status(StatusCode::kFailedPrecondition,
+                "the log in " + Quoted(wal_dir) + " (id " + log::Hex(found) +
+                    ") is not that of member " + Quoted(identity->name) + " (" + own +
+                    "): it is another member's, or an older one, and with it this member would "
+                    "forget votes and acknowledged writes; correct --wal-dir or --data-dir, or put "
+                    "the member's own log there, or none if that is lost");
 }
 
 std::string ToString(std::span<const membership::Member> members) {

@@ -367,7 +367,7 @@ void Host::AwaitShortManifests() {
 void Host::LookAtMembers() {
   if (restarts_) return;
   if (group().cluster().Removed(options_.self)) {
-    return OnRemoved("it has applied the entry that says so");
+    return OnRemoved("it has applied its own removal");
   }
   peer_addresses_->Refresh();
   followed_ = group().versions().agreed();

@@ -87,8 +87,8 @@ Status MemberLog::Replace(const std::string& why) {
   if (options_.alone_at_start) {
     return {StatusCode::kDataLoss,
             why +
-                "; there is no other member to learn from what was promised: restore the data "
-                "directory from a copy, or see `cairn help recover`"};
+                "; there is no other member to fetch the log from: restore the data directory from "
+                "a copy, or see `cairn help recover`"};
   }
   log::Error(
       "the log is damaged beyond repair; it is put aside, and this member neither votes nor "

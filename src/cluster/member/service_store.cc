@@ -79,7 +79,7 @@ void ServiceStore::WarnIfNoCopyComes() {
     copy_timer_ = {};
     if (group_ != nullptr) return;
     log::Warn(options_.clients +
-              " are refused, because this member has no copy of their store yet; a learner gets "
+              " are refused, because this member has no replica of their store yet; a learner gets "
               "one after `etcdctl member promote`");
   });
 }

@@ -22,7 +22,7 @@ void StoreHandle::Read(env::Time deadline, std::function<Result<std::string>(Gro
 }
 
 Status StoreHandle::DoesNotServe() {
-  return {StatusCode::kUnavailable, "its copy of the store does not serve; see `cairn status`"};
+  return {StatusCode::kUnavailable, "its replica of the store does not serve; see `cairn status`"};
 }
 
 Status StoreHandle::NoAnswer() {

@@ -264,7 +264,7 @@ void CheckStores(const Report& report, Findings& found) {
                      "cairn store status " + names.front()});
   };
   warn("store_no_leader", "no leader, so writes fail there.",
-       "An election takes a few seconds, and needs a majority of the copies.",
+       "An election takes a few seconds, and needs a majority of the replicas.",
        [](const Store& store) { return store.state() == Store::NO_LEADER; });
   warn("store_alarm", "an alarm.", "Remove its cause, and disarm it in that store.",
        [](const Store& store) { return !store.alarms().empty(); });

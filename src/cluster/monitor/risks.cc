@@ -35,7 +35,7 @@ std::string RenewalOf(const Certificate& certificate) {
   if (certificate.flag().ends_with("auto-tls"))
     return "Restart the member once it has expired. That makes a new one.";
   if (certificate.spare())
-    return "Renew this authority, or take it out of the file if nobody needs it.";
+    return "Renew this CA certificate, or take it out of the file if nobody needs it.";
   return "Renew it and replace the file. The member needs no restart.";
 }
 

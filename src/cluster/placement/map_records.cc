@@ -63,9 +63,7 @@ StoreRecord FirstShard(const StoreRecord& root, uint64_t number, const Placement
           .owner = root.group};
 }
 
-Status Overtaken() {
-  return {StatusCode::kAborted, "the store has been given another place since"};
-}
+Status Overtaken() { return {StatusCode::kAborted, "the store has been moved meanwhile"}; }
 
 Status Edit(const Remove&, const Cluster&, StoreRecord*) { return OkStatus(); }
 

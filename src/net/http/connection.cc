@@ -51,9 +51,8 @@ bool ServerContext::FitsAnswer(size_t held, size_t bytes, bool alone) const {
 bool ServerContext::HasRoomForConnection(size_t connections) {
   if (connections < options.max_connections) return true;
   if (!std::exchange(crowded, true)) {
-    log::Warn(
-        "there are as many connections as may be; idle or slow ones are closed, or else new ones",
-        {{"connections", connections}});
+    log::Warn("the connection limit is reached; idle or slow ones are closed, or else new ones",
+              {{"connections", connections}});
   }
   return false;
 }

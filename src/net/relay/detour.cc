@@ -131,7 +131,7 @@ class Detour::Passage final : public http::StreamHandler,
   void TryLater() {
     if (Now() - since_ < detour_->options_.patience)
       return TryAfter(std::min(attempts_++, kLongestPauseMs));
-    OnDone({StatusCode::kUnavailable, "cairn: this member finds no working copy of the store " +
+    OnDone({StatusCode::kUnavailable, "cairn: this member finds no working replica of the store " +
                                           Quoted(site_) + "; see `cairn store status`"});
   }
   void TryAfter(uint32_t ms) {

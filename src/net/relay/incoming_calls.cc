@@ -56,8 +56,8 @@ class IncomingCalls::Call final : public http::FollowingReceiver {
   size_t Pass(Record record, std::string_view bytes) {
     if (bytes.size() > kShortAnswer && link_.backlog() > link_.most_bytes_) {
       OnDone({StatusCode::kUnavailable,
-              "cairn: too many answers wait to be passed on; ask a member that has a copy of this "
-              "store"});
+              "cairn: too many answers wait to be passed on; ask a member that has a replica of "
+              "this store"});
     }
     Write(record, bytes);
     return unread_ += bytes.size();

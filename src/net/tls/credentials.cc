@@ -86,7 +86,7 @@ void Credentials::Refresh(env::Time now) {
   next_look_ = now + kBetweenLooks;
   auto files = Read();
   if (files.ok() && *files == files_) {
-    if (!last_error_.empty()) log::Warn("the certificate files are those in use again");
+    if (!last_error_.empty()) log::Warn("the certificate files match the loaded ones again");
     last_error_.clear();
     return;
   }

@@ -62,9 +62,8 @@ Finding LookAtPem(const PemBlock& block, const NamedFile& file, const FileRole& 
   const std::string& label = block.label;
   if (const FileRole* role = RoleOf(block)) return {std::string(role->name)};
   if (label.ends_with("CERTIFICATE REQUEST")) {
-    return {"a certificate request", &wanted == &kCertificateFile
-                                         ? "give the certificate that an authority signs for it"
-                                         : ""};
+    return {"a certificate request",
+            &wanted == &kCertificateFile ? "give the certificate that a CA signs for it" : ""};
   }
   if (label.ends_with("PUBLIC KEY")) return {"a public key"};
   if (label.starts_with("OPENSSH")) return {"a key for SSH"};

@@ -147,7 +147,7 @@ Result<std::string> SignCertificate(const CertificateRequest& request,
     if (BelongTogether(authority, signer))
       return Issue(request, KeyIn(public_key, PEM_read_bio_PUBKEY), authority.get(), signer);
   }
-  return Invalid("the key belongs to none of the authorities");
+  return Invalid("the key belongs to none of the CAs");
 }
 
 std::optional<Signed> ReadSigned(const std::string& pem, const std::string& authorities) {

@@ -94,7 +94,8 @@ class TransportImpl final : public Transport, private Incoming::Owner {
  private:
   void OnAccept(std::unique_ptr<env::Stream> stream) {
     if (pending_.size() == kMaxPending) {
-      LogIncoming(Log::kCrowded, *pending_.front(), "too many connections wait to say hello");
+      LogIncoming(Log::kCrowded, *pending_.front(),
+                  "too many connections wait for their handshake");
       pending_.front()->Close();
       Bury(std::move(pending_.front()));
       pending_.erase(pending_.begin());
@@ -165,7 +166,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
                         Range(hello.versions) + ": upgrade the older one");
     }
     if (hello.channel == kIntroductionChannel) {
-      return refuse(Verdict::kMalformed, "only a member with data says who is in the cluster");
+      return refuse(Verdict::kMalformed, "only a member with data can list the cluster's members");
     }
     if (hello.channel >= kChannels) {
       return refuse(Verdict::kMalformed, "the hello is too short or names an unknown channel");

@@ -189,7 +189,7 @@ BlockCalls::~BlockCalls() {
   for (auto& [call, answer] : state_->answers) {
     // The process may be ending, and its port may be gone.
     state_->parts.executor.Post([refuse = std::move(answer)] {
-      refuse(Status(StatusCode::kUnavailable, "its copy of the store `files` has closed"));
+      refuse(Status(StatusCode::kUnavailable, "its replica of the store `files` has closed"));
     });
   }
 }

@@ -71,8 +71,9 @@ void Channel::OnClosed(const Status& why) {
   // A client leaves without a word if it dislikes the server's proof.
   if (why.ok() && expected_ == FrameType::kProof) {
     if (proved_.secret.empty()) return End(TokenHasEnded(peer()));
-    return End({StatusCode::kUnauthenticated,
-                peer() + " left without a proof; it may belong to another cluster or store"});
+    return End(
+        {StatusCode::kUnauthenticated,
+         peer() + " left without authenticating; it may belong to another cluster or store"});
   }
   End({StatusCode::kUnavailable, why.ok() ? peer() + " closed the connection" : why.message()});
 }

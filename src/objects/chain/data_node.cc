@@ -257,7 +257,7 @@ void DataNode::Server::Accept(std::unique_ptr<env::Stream> stream) {
     return Refused({StatusCode::kResourceExhausted, "the data port has too many connections"});
   }
   if (is_full || strangers_.size() >= kMaxStrangers) {
-    visitors_.at(*strangers_.begin())->Refuse(" sent no proof, and others wait");
+    visitors_.at(*strangers_.begin())->Refuse(" has not authenticated, and other connections wait");
   }
   const uint64_t number = ++last_visitor_;
   strangers_.insert(number);

@@ -36,7 +36,7 @@ void RangeReader::FetchPage() {
   auto on_page = [this](const Result<catalogpb::ReadReply>& reply) {
     if (!reply.ok()) return Give(Status(StatusCode::kUnavailable, reply.status().message()));
     if (reply->outcome() != catalogpb::OK) {
-      return Give(Status(StatusCode::kNotFound, "its slices have left the trash"));
+      return Give(Status(StatusCode::kNotFound, "its data was deleted, and has been freed"));
     }
     BeginPage(reply->slices());
   };

@@ -129,7 +129,8 @@ struct Ledger::Parts {
   // The commands that may be refused.
   Status Do(const LedgerCommand& command, pb::LedgerReply* reply) {
     if (command.has_start()) return Start(command.start());
-    if (txn.state().store_id() == 0) return Precondition("the ledger has not started");
+    if (txn.state().store_id() == 0)
+      return Precondition("the store `files` is not initialized yet");
     if (command.has_register_node()) return nodes.Register(command.register_node());
     if (command.has_create_extent()) return CreateExtent(command.create_extent(), reply);
     if (command.has_tokens()) return ChangeTokens(store, txn, command.tokens(), reply);

@@ -2,7 +2,9 @@
 
 namespace cairn::objects {
 
-Status DamagedLedger() { return {StatusCode::kDataLoss, "a record of the ledger is damaged"}; }
+Status DamagedLedger() {
+  return {StatusCode::kDataLoss, "a metadata record of extents or disks is damaged"};
+}
 
 bool ParseRecord(std::string_view bytes, google::protobuf::MessageLite* record) {
   return record->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));

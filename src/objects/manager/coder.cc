@@ -71,7 +71,7 @@ env::Routine<Status> PullAndVerify(NodeClient& nodes, ExtentId id, std::span<con
     const Result<std::vector<BlockRange>> found = co_await read;
     if (!found.ok()) co_return found.status();
     if (absl::c_any_of(*found, [](BlockRange range) { return range.begin < kExtentBlocks; }))
-      co_return Status(StatusCode::kDataLoss, "a disk does not give back what it has written");
+      co_return Status(StatusCode::kDataLoss, "a disk cannot read back what it has written");
   }
   co_return OkStatus();
 }

@@ -83,7 +83,7 @@ Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
   if (group == nullptr || group->replica().leader() == kNobody) host_.Hurry(group_id);
   if (group == nullptr) return {StatusCode::kUnavailable, "its copy is not open"};
   if (!group->serves())
-    return {StatusCode::kUnavailable, "its copy is damaged, is moving or has not caught up"};
+    return {StatusCode::kUnavailable, "its replica is damaged, is moving or has not caught up"};
   auto backups = backups_.find(group_id);
   if (backups == backups_.end()) {
     backups =
@@ -110,7 +110,7 @@ Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
     found->second.after = after;
     if (fresh.ok()) return OnFresh(id, unless);
     OnReady(id, BackupPieceOf(BackupPiece::FAILED,
-                              "no leader confirms that its copy is recent: " + fresh.message()));
+                              "no leader confirms that its replica is recent: " + fresh.message()));
   };
   const env::Time deadline = executor_.Now() + patience_;
   if (const auto& before_save = kinds_.at(group->kind()).before_save;

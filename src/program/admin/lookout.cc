@@ -82,7 +82,8 @@ void Lookout::AddMetrics(frontend::MetricsText* page) const {
       page->Gauge(name, help, static_cast<double>((disk.*bytes)()), {{"dir", disk.use()}});
   };
   add_sizes("cairn_disk_free_bytes", "Free space for this directory", &cairnpb::Disk::free_bytes);
-  add_sizes("cairn_disk_total_bytes", "Size of its file system", &cairnpb::Disk::total_bytes);
+  add_sizes("cairn_disk_total_bytes", "Size of this directory's file system",
+            &cairnpb::Disk::total_bytes);
 }
 
 }  // namespace cairn::admin

@@ -90,7 +90,7 @@ void RaftView::Gather(const cairnpb::LogsRequest& request, Done done) {
                                                   "; `cairn store ls` lists them"));
   }
   if (rounds_.size() >= kMostLogRounds)
-    return done(Status(StatusCode::kUnavailable, "too many ask for the logs; try again"));
+    return done(Status(StatusCode::kUnavailable, "too many clients ask for the logs; try again"));
   cairnpb::LogNotice question;
   question.set_round(++last_number_);
   question.set_group((store != nullptr ? store->group : kFirstGroup).value);

@@ -89,16 +89,16 @@ void AddClocksAndBackups(const cairnpb::Report& report, frontend::MetricsText* p
   const auto seconds = [](int64_t ms) { return static_cast<double>(ms) / 1000; };
   for (const cairnpb::Member& member : report.members()) {
     if (!member.has_clock_ahead_ms()) continue;
-    page->Gauge("cairn_clock_ahead_seconds", "How far that member's time is ahead of ours",
+    page->Gauge("cairn_clock_ahead_seconds", "How far the peer's clock is ahead of this member's",
                 seconds(member.clock_ahead_ms()),
                 {{"member", member.name()}, {"member_id", member.id()}});
   }
   page->Gauge("cairn_cluster_backup_timestamp_seconds",
-              "The last backup of all stores at once, since 1970; 0: none",
+              "Unix time of the last backup of the whole cluster; 0: none",
               seconds(report.cluster_backup_ms()));
   const auto add_store = [&](std::string_view name, int64_t backup_ms) {
     page->Gauge("cairn_store_backup_timestamp_seconds",
-                "The last backup that holds this store, since 1970; 0: none", seconds(backup_ms),
+                "Unix time of the last backup that holds this store; 0: none", seconds(backup_ms),
                 {{"store", std::string(name)}});
   };
   add_store(placement::kDefaultStore, report.default_backup_ms());
@@ -181,9 +181,10 @@ class FrontEnd final : public StatusService {
         page->Counter(name, help, static_cast<double>((calls.*value)()), {{"service", service}});
     };
     counter("cairn_service_requests_total", "Requests that have ended", &cairnpb::Calls::count);
-    counter("cairn_service_failures_total", "Those that failed by the cluster's fault",
+    counter("cairn_service_failures_total", "Requests that failed with a server error",
             &cairnpb::Calls::failed);
-    counter("cairn_service_seconds_total", "The time that they took", &cairnpb::Calls::seconds);
+    counter("cairn_service_seconds_total", "Total duration of the requests",
+            &cairnpb::Calls::seconds);
   }
 
   std::string ZoneOf(NodeId member) {

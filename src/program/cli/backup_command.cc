@@ -124,8 +124,9 @@ frontend::Command BackupCommand() {
       "backup",
       frontend::Task::kRecovery,
       "save a running cluster in a repository, or its stores in one file",
-      R"(A backup has all stores with their users, and every write that was acknowledged before the
-command began. `cairn restore` reads it. With users on, this needs the role root of the default store.
+      R"(A backup has all stores with their users, and every write that was acknowledged before
+the command began. `cairn restore` reads it. With authentication on, this needs the role root of
+the default store.
 
 A repository also gets the bytes of objects and files, and only what it lacks. For S3, set
 AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and perhaps AWS_REGION.

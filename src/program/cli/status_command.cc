@@ -91,7 +91,7 @@ member is enough, also without a majority. See docs/operating/status.md.)",
       {{"",
         {{"watch", "", "show it again every second, until Ctrl-C"},
          {"json", "", "print the report as one line of JSON"},
-         {"write-out|w", "json|table", "as etcdctl spells that", "table"}}},
+         {"write-out|w", "json|table", "the output format, as in etcdctl", "table"}}},
        client::ConnectionFlags()},
       "cairn status --watch --endpoints=m1:2379,m2:2379,m3:2379",
       R"(0 if the cluster is healthy. 1 if it serves, but needs attention. 2 if a flag is wrong.

@@ -269,8 +269,8 @@ Status DataDir::Adopt(Identity found, const Config& config) {
           "--initial-cluster-state=existing");
     }
     log::Warn(
-        "--initial-cluster names no place where this member's cluster began; the data directory "
-        "counts",
+        "--initial-cluster names none of this cluster's first members; it is ignored in favour of "
+        "the data directory",
         {{"data-dir", config.data_dir}, {"began-with", datadir::ToString(found.first_members)}});
   }
   if (Status s = CheckLog(config, whose, &found); !s.ok()) return s;

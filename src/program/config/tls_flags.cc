@@ -144,7 +144,7 @@ void WarnOfMissingCertificates(const tls::Settings& settings, Config* config) {
                            : !settings.crl_file.empty()           ? settings.CrlFlag()
                                                                   : "";
   if (flag.empty()) return;
-  config->warnings.push_back(flag + " keeps nobody out who shows no certificate; give " +
+  config->warnings.push_back(flag + " does not refuse clients without a certificate; give " +
                              settings.Flag("client-cert-auth") + " too");
 }
 

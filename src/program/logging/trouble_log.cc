@@ -126,8 +126,8 @@ void TroubleLog::WarnOfNoLeader(const raft::ConfState& conf) const {
        {"missing", missing.empty() ? "none" : Join(missing, ", ")},
        {"what-to-do", majority ? "look for a failed disk or damage in the logs of all members; "
                                  "read docs/operating/repair.md"
-                               : "start the missing members or mend the network; if they are gone "
-                                 "for good, read docs/operating/recovery.md"}});
+                               : "start the missing members or repair the network; if they are "
+                                 "gone for good, read docs/operating/recovery.md"}});
 }
 
 // The part that failed has logged the beginning. Only a restart ends it.

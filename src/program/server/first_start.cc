@@ -141,8 +141,7 @@ void FirstStart::OnAnswer(Other& from, std::string_view bytes) {
     from.answered = true;
   } else {
     if (!std::exchange(from.warned_of, true)) {
-      log::Warn("a member's answer does not count",
-                {{"member", from.name}, {"error", begun.status()}});
+      log::Warn("a member's answer is ignored", {{"member", from.name}, {"error", begun.status()}});
     }
     from.missed = from.addresses.size();
   }

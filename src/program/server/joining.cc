@@ -56,7 +56,7 @@ Result<config::Joined> FindSelf(const config::Config& config,
                    (self->name.empty() ? "" : ", as " + Quoted(self->name)) +
                    ", but there is no data of it in " + Quoted(config.data_dir) +
                    "; correct --data-dir, or remove the member and add it again: it must not "
-                   "return without the promises that it made to the others");
+                   "return without its votes and the writes that it acknowledged");
   }
   for (const membership::Member& listed : config.initial_cluster) {
     if (may_return || listed.name == config.name ||

@@ -6,8 +6,8 @@ namespace cairn::server {
 
 Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config) {
   const auto trouble = [] {
-    return "this process is no member yet: it has no data, and waits for what others "
-           "of --initial-cluster answer; its log says who does not";
+    return "this process is no member yet: it has no data, and waits for the others in "
+           "--initial-cluster; its log says who does not answer";
   };
   const auto metrics = [speaks = config.speaks] {
     return etcd::MetricsPage(speaks, /*has_leader=*/false);

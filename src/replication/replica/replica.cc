@@ -220,7 +220,7 @@ void ReplicaImpl::OnSoftState(const raft::SoftState& state) {
 void ReplicaImpl::OnPromisesLost() {
   const Status why(StatusCode::kDataLoss,
                    "the leader knows of entries acknowledged here that this log does not hold: the "
-                   "disk has lost what it had said to be durable");
+                   "disk has lost synced writes");
   if (options_.promises_lost) options_.promises_lost(why);
   turns_.Stop(why);
 }

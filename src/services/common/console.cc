@@ -47,7 +47,7 @@ auth::Caller ConsoleRequest::InStores() const {
 }
 
 Status NoRight(std::string_view what) {
-  return {StatusCode::kPermissionDenied, std::string("you have no right to ").append(what)};
+  return {StatusCode::kPermissionDenied, std::string("you have no permission to ").append(what)};
 }
 
 ConsoleAnswer ReadStore(member::HostView& host, std::string name, std::string_view kind,

@@ -91,7 +91,7 @@ void AddProcessMetrics(MetricsText* page) {
   page->Gauge("process_open_fds", "Open files", static_cast<double>(stats.open_fds));
   page->Gauge("process_resident_memory_bytes", "Memory in use",
               static_cast<double>(stats.resident_bytes));
-  page->Gauge("process_start_time_seconds", "Start of the process, since 1970",
+  page->Gauge("process_start_time_seconds", "Unix time at which the process started",
               stats.start_time_seconds);
   page->Gauge("process_virtual_memory_bytes", "Address space in use",
               static_cast<double>(stats.virtual_bytes));
@@ -111,9 +111,9 @@ void AddCertificateMetrics(std::span<const tls::Validity> certificates, MetricsT
                    {"subject", each.subject}});
     }
   };
-  add("cairn_certificate_start_timestamp_seconds", "When it becomes valid, since 1970",
+  add("cairn_certificate_start_timestamp_seconds", "Unix time from which the certificate is valid",
       &tls::Validity::begins);
-  add("cairn_certificate_expiry_timestamp_seconds", "Its last valid moment, since 1970",
+  add("cairn_certificate_expiry_timestamp_seconds", "Unix time at which the certificate expires",
       &tls::Validity::ends);
 }
 

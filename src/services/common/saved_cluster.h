@@ -37,7 +37,8 @@ inline constexpr Flag kRepositoryFlag = {"repository", "PLACE",
 inline constexpr Flag kEncryptionKeyFlag = {"encryption-key-file", "FILE",
                                             "has the key or passphrase of the repository"};
 inline constexpr Flag kSavedMasterKeyFlag = {
-    "master-key-file", "FILE", "has the master key of the saved cluster, if that was encrypted"};
+    "master-key-file", "FILE",
+    "file with the master key of the saved cluster, if that was encrypted"};
 inline constexpr Flag kBackupFlag = {"backup", "NUMBER",
                                      "which backup of the repository, if not the newest"};
 

@@ -202,7 +202,7 @@ class Installer {
     options.descriptors = {{2, 2}};
     const ActingAs owner(member_.account());
     const Folder& pki = member_.pki();
-    if (files_.Exists(pki.PathOf("ca.pem"))) Say("Keeping the authorities in " + pki.PathOf(""));
+    if (files_.Exists(pki.PathOf("ca.pem"))) Say("Keeping the CAs in " + pki.PathOf(""));
     if (files_.Exists(member_.data_dir())) Say("Keeping the data in " + member_.data_dir());
     if (Status s = pki.MakeAuthorities(); !s.ok()) return s;
     const Result<std::string> trusted = pki.Read("ca.pem");
@@ -350,8 +350,8 @@ frontend::FlagGroup MachineFlags() {
       {{"address", "HOST", "where others reach this machine; default: its IP address"},
        {"name", "NAME", "its name in the cluster; default: its host name"},
        {"disk", "DIR...", "an empty folder for objects, once for each disk; default: in /var/lib"},
-       {"zone", "NAME", "machines that may fail together; default: its name"},
-       {"no-worker", "", "a member gets no worker for jobs beside it"},
+       {"zone", "NAME", "its failure domain, such as a rack; default: its name"},
+       {"no-worker", "", "do not run a worker for jobs beside the member"},
        {"no-start", "", "write the files, but start no service"},
        {"prefix", "DIR", "keep all files below this folder, without root and systemd"}}};
 }
@@ -367,11 +367,11 @@ Result<int64_t> ReadLifetime(std::string_view text) {
 std::vector<frontend::Command> JoinCommands() {
   frontend::FlagGroup first = MachineFlags();
   first.flags.push_back(
-      {"certificate-lifetime", "TIME", "how long a certificate lasts unrenewed", kDefaultLifetime});
+      {"certificate-lifetime", "TIME", "how long each certificate is valid", kDefaultLifetime});
   return {
       {"init",
        frontend::Task::kCluster,
-       "begin a closed cluster with TLS and all services",
+       "create a cluster with TLS, authentication and all services",
        "Makes the certificates, writes /etc/cairn.yml, and starts a member and a worker. Prints "
        "the commands for two more machines. See docs/operating/setup.md.",
        {{"", "", "", RunInit}},
@@ -380,13 +380,14 @@ std::vector<frontend::Command> JoinCommands() {
       {"invite",
        frontend::Task::kCluster,
        "print the command with which one more machine joins",
-       "Its token works once, while the member that made it runs. A token for a member opens "
+       "The join token works once, while the member that made it runs. A token for a member opens "
        "the whole cluster, so keep it secret. This needs the role root.",
        {{"", "member|data-node|worker", "", RunInvite}},
        {{"",
          {{"ttl", "TIME", "how long the token lasts, up to 24h", "1h"},
           {"address", "HOST",
-           "the new machine's; a node needs this unless it calls from that IP address"}}},
+           "the new machine's address; a data node or worker needs this unless it connects from "
+           "that IP address"}}},
         client::ConnectionFlags()},
        "cairn invite data-node"},
       {"join",

@@ -19,9 +19,9 @@ constexpr auto kPkiFlags = std::to_array<config::FlagSpec>({
     {"certificate-hosts", config::FlagKind::kList, "", config::FlagTopic::kOwn,
      "more names and addresses for this member's certificates, such as a load balancer's"},
     {"certificate-lifetime", config::FlagKind::kDuration, kDefaultLifetime, config::FlagTopic::kOwn,
-     "of the certificates that this member signs"},
+     "lifetime of the certificates that this member signs"},
     {"pki-dir", config::FlagKind::kPath, "", config::FlagTopic::kOwn,
-     "has the authorities from `cairn init`; the member renews the certificates there"},
+     "folder with the CAs from `cairn init`; the member renews the certificates there"},
 });
 
 // Strangers can make these calls, and each waits for the disk.

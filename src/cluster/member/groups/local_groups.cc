@@ -340,7 +340,7 @@ void LocalGroups::Delete(GroupId id) {
         [this, id, removed] { *removed = RemoveGroupFolder(host_.env.files, folder_, id); },
         [this, id, removed] {
           if (!removed->ok()) return Fail(id, *removed);
-          log::Info("a copy of a store is deleted", {{"group", id.value}});
+          log::Info("this member deletes its replica of a store", {{"group", id.value}});
           copies_.erase(id);
           if (!halted_ && Wanted(id) != nullptr) Open(id);
         });

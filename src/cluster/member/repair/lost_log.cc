@@ -116,8 +116,9 @@ Status ForgetRejoin(env::FileSystem& files, const std::string& log_folder) {
 
 std::string HowToAddAnew(NodeId member, const std::string& name,
                          const std::vector<std::string>& peer_urls) {
-  return "it must not return without the promises that it made to the others. Correct --data-dir "
-         "(is its disk mounted?), or remove the member and add it again (etcdctl member remove " +
+  return "it must not return without its votes and the writes that it acknowledged. Correct "
+         "--data-dir (is its disk mounted?), or remove the member and add it again (etcdctl member "
+         "remove " +
          log::Hex(member.value) + "; etcdctl member add " + name +
          " --peer-urls=" + Join(peer_urls, ",") +
          "), and start it with an empty directory and --initial-cluster-state=existing. Where the "

@@ -54,7 +54,7 @@ void OfferedSnapshot::OnIncrementMade(int64_t since,
                                       Result<std::optional<snapshot::Manifest>> made) {
   making_increment_ = false;
   if (!made.ok()) {
-    log::Warn("what is new since a revision could not be offered; everything is",
+    log::Warn("cannot offer an incremental snapshot; offering a full one",
               {{"revision", since}, {"error", made.status()}});
     if (made.status().code() == StatusCode::kDataLoss) member_.check_store();
   }
@@ -64,7 +64,7 @@ void OfferedSnapshot::OnIncrementMade(int64_t since,
   }
   snapshot::Manifest manifest = **std::move(made);
   manifest.since = static_cast<uint64_t>(since);
-  log::Info("what is new since a revision is offered",
+  log::Info("offering an incremental snapshot",
             {{"index", manifest.id.index}, {"revision", since}, {"bytes", manifest.TotalBytes()}});
   server_.Offer(std::move(manifest), mvcc::DataFolder(IncrementFolder(since)));
 }

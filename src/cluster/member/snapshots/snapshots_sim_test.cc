@@ -299,9 +299,9 @@ TEST(SnapshotsSimTest, AFetchGoesOnUnderANewLeader) {
             trio.member(0).replica().status().first_index);
   EXPECT_EQ(trio.TimesLogged("a snapshot is offered"), 2);
   EXPECT_EQ(trio.TimesLogged("fetches it"), 1);
-  EXPECT_FALSE(trio.Logged("what is new since a revision is offered"));
+  EXPECT_FALSE(trio.Logged("offering an incremental snapshot"));
   ASSERT_TRUE(trio.ReopenedAgain(2));
-  EXPECT_TRUE(trio.Logged("what is new since a revision is offered"));
+  EXPECT_TRUE(trio.Logged("offering an incremental snapshot"));
   ASSERT_NO_FATAL_FAILURE(trio.ExpectLevelInTheNextLife(2));
 }
 
@@ -342,7 +342,7 @@ TEST(SnapshotsSimTest, AFetchGoesOnAlthoughTheLogNoLongerContinuesItsSnapshot) {
   ASSERT_TRUE(trio.Reopened());
   EXPECT_EQ(trio.TimesLogged("fetches it"), 1);
   ASSERT_TRUE(trio.ReopenedAgain(2));
-  EXPECT_TRUE(trio.Logged("what is new since a revision is offered"));
+  EXPECT_TRUE(trio.Logged("offering an incremental snapshot"));
   ASSERT_NO_FATAL_FAILURE(trio.ExpectLevelInTheNextLife(2));
 }
 
@@ -374,7 +374,7 @@ TEST(SnapshotsSimTest, TheSourceOfDamagedFilesLearnsOfTheDamage) {
     ASSERT_TRUE(trio.Reopened());
     EXPECT_EQ(trio.reopened, std::vector<size_t>{0});
     EXPECT_EQ(trio.TimesLogged("a member reports"), while_fetched && readable ? 1 : 0);
-    EXPECT_EQ(trio.Logged("could not be offered"), !while_fetched);
+    EXPECT_EQ(trio.Logged("cannot offer an incremental"), !while_fetched);
     trio.Kill(0);
     trio.Begin(0);
     EXPECT_FALSE(trio.member(0).damage().ok());
@@ -409,7 +409,7 @@ TEST(SnapshotsSimTest, AMemberWithMostOfTheStateGetsAnIncrement) {
   trio.Run(seconds(2));
   trio.Heal();
   ASSERT_TRUE(trio.Reopened());
-  EXPECT_TRUE(trio.Logged("what is new since a revision is offered"));
+  EXPECT_TRUE(trio.Logged("offering an incremental snapshot"));
   EXPECT_EQ(trio.TimesLogged("a snapshot is put in use"), 1);
   ASSERT_NO_FATAL_FAILURE(trio.ExpectLevelInTheNextLife(2));
 }
@@ -443,7 +443,7 @@ TEST(SnapshotsSimTest, WhatIsCompactedSinceIsGivenAsAWhole) {
   trio.Run(seconds(2));
   trio.Heal();
   ASSERT_TRUE(trio.Reopened());
-  EXPECT_FALSE(trio.Logged("what is new since a revision is offered"));
+  EXPECT_FALSE(trio.Logged("offering an incremental snapshot"));
   ASSERT_NO_FATAL_FAILURE(trio.ExpectLevelInTheNextLife(2));
 }
 

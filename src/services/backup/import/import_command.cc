@@ -365,7 +365,8 @@ Run it again to go on, or to catch up. The copies are read-only until `finish`.
 It needs the variables that `cairn key create` prints. The source's key is in
 SOURCE_AWS_ACCESS_KEY_ID and SOURCE_AWS_SECRET_ACCESS_KEY. See docs/operating/minio.md.)",
       {{"", kOperands, "copy all buckets, or these, and compare", RunS3Import},
-       {"finish", kOperands, "the same; if all are equal, allow writes", RunS3Import},
+       {"finish", kOperands, "copy and compare once more; if all are equal, allow writes",
+        RunS3Import},
        {"keep", kOperands, "allow writes without asking the source", RunS3Import},
        {"rm", kOperands, "remove the copies of an unfinished import", RunS3Import}},
       {{"",

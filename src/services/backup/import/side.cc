@@ -49,7 +49,7 @@ std::optional<Status> JudgeImportAnswer(const s3::ClientAnswer& answer) {
   if (status == 507) return Status(StatusCode::kResourceExhausted, "the disks are full");
   if ((status != 400 && status != 403) || !answer.body.empty()) return std::nullopt;
   return Status(StatusCode::kFailedPrecondition,
-                status == 403 ? "the access key has no right to it"
+                status == 403 ? "the access key has no permission for it"
                               : "status 400; is it encrypted with a key of its client?");
 }
 

@@ -10,12 +10,12 @@ namespace {
 
 constexpr std::array kBackupFlags = std::to_array<FlagSpec>({
     {"backup-credentials-file", FlagKind::kPath, "", FlagTopic::kOwn,
-     "has the variables AWS_... for a repository in S3 (default: those of the process)"},
+     "file with the variables AWS_... for a repository in S3 (default: those of the process)"},
     {"backup-encryption-key-file", FlagKind::kPath, "", FlagTopic::kOwn,
-     "has the key or passphrase of the repository"},
+     "file with the repository's key or passphrase"},
     {"backup-every", FlagKind::kDuration, "1h", FlagTopic::kOwn, "how often a backup begins"},
     {"backup-keep", FlagKind::kList, "last=10,hourly=24,daily=7,weekly=4", FlagTopic::kOwn,
-     "which of these backups stay, or all"},
+     "retention rule for these backups; all keeps every one"},
     {"backup-limit-rate", FlagKind::kText, "", FlagTopic::kOwn,
      "the most bytes that a backup saves in a second, such as 50MB"},
     {"backup-repository", FlagKind::kPath, "", FlagTopic::kOwn,

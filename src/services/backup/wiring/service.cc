@@ -101,10 +101,10 @@ class Scheduling {
     page->Gauge("cairn_backup_interval_seconds", "The value of --backup-every; 0: no schedule",
                 static_cast<double>(config_.schedule.every_seconds));
     page->Gauge("cairn_backup_scheduled_timestamp_seconds",
-                "When the schedule's last whole backup began, since 1970; 0: none is known",
+                "Unix time at which the last complete scheduled backup began; 0: none",
                 static_cast<double>(last_whole_seconds_));
     page->Counter("cairn_backup_failures_total",
-                  "Backups of the schedule that have failed here, or have gaps",
+                  "Scheduled backups on this member that failed or were incomplete",
                   static_cast<double>(failures_));
   }
 
@@ -171,7 +171,7 @@ void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
          "",
          {cairnpb::Problem::WARNING, "backup_fails",
           "The last backup or prune on " + job.member() + " has failed: " + job.error() + ".",
-          "Mend the cause. The member tries again within five minutes.",
+          "Fix the cause. The member tries again within five minutes.",
           "docs/operating/backup.md#on-a-schedule"}});
   }
 }

@@ -103,9 +103,9 @@ Status ReadUser(const frontend::Invocation& call, Options* to) {
 frontend::FlagGroup ConnectionFlags(std::string_view verbs) {
   return {verbs,
           {{"endpoints", "URLS", "the members to ask, with commas", "127.0.0.1:2379"},
-           {"cacert", "FILE", "the authority that signed the servers' certificates"},
+           {"cacert", "FILE", "the CA that signed the servers' certificates"},
            {"cert", "FILE", "this client's certificate"},
-           {"key", "FILE", "the key of that"},
+           {"key", "FILE", "the private key of that certificate"},
            {"insecure-skip-tls-verify", "", "accept any certificate of a server"},
            {"user", "NAME[:PASSWORD]", "log in; without a password, ask for it"},
            {"password", "PASSWORD", "the user's password; `ps` shows it to everybody"},

@@ -86,7 +86,7 @@ constexpr std::array kEtcdFlags = std::to_array<FlagSpec>({
     {"max-request-bytes", kInteger, "1572864", kClients,
      "bytes of the largest request; at most 16 MiB"},
     {"max-snapshots", kInteger, "5", kNoEffect, "old snapshots are not kept"},
-    {"max-txn-ops", kInteger, "128", kClients, "operations in one transaction"},
+    {"max-txn-ops", kInteger, "128", kClients, "maximum number of operations in one transaction"},
     {"max-wals", kInteger, "5", kNoEffect, "the log keeps what it needs"},
     {"memory-mlock", kBool, "false", kNoEffect, "memory is not locked"},
     {"metrics", kText, "basic", kNoEffect, "there is one set of metrics"},
@@ -105,7 +105,7 @@ constexpr std::array kEtcdFlags = std::to_array<FlagSpec>({
     {"warning-unary-request-duration", kDuration, "300ms", kNoEffect,
      "slow requests are not logged"},
     {"watch-progress-notify-interval", kDuration, "10m", kClients,
-     "a watch that requested it gets its present revision after this long without an event"},
+     "how often an idle watch gets a progress notification, if it has asked for them"},
 });
 
 static_assert(std::ranges::is_sorted(kEtcdFlags, {}, &FlagSpec::name));

@@ -71,7 +71,7 @@ class StoreView final : public ReadView {
     if (!now.ok()) return now.status();
     if (now->has_value()) return **now;
     would_wait_ = true;
-    return Status(StatusCode::kUnavailable, "the disk would have to be waited for");
+    return Status(StatusCode::kUnavailable, "the read would have to wait for the disk");
   }
 
   mvcc::Store& store_;

@@ -359,7 +359,7 @@ class StoreRun {
       if (loop_.Now() - last_hope > 2 * dialer_.options().command_timeout) {
         std::fputs(ScreenOf(store).c_str(), stderr);
         return {StatusCode::kUnavailable, "the move of " + name + " cannot end: " + obstacle +
-                                              ". It goes on by itself once that is mended"};
+                                              ". It goes on by itself once that is fixed"};
       }
       if (loop_.Now() >= report) {
         report = loop_.Now() + kBetweenReports;
@@ -471,16 +471,17 @@ Result<int> RunStoreVerb(const frontend::Invocation& call, const client::Options
 std::vector<frontend::FlagGroup> FlagsWith(std::vector<frontend::Flag> create) {
   create.insert(
       create.end(),
-      {{"closed", "", "begin with users on, and print a password for root; else it is open to all"},
-       {"root-password-file", "FILE", "the same, with the password in this file"},
+      {{"closed", "",
+        "enable authentication, and print a password for root; without this, it is open to all"},
+       {"root-password-file", "FILE", "like --closed, but read root's password from this file"},
        {"from", "FILE", "begin with a backup from `cairn backup`"},
        {"from-store", "NAME", "the store to take from the backup; default: the new one's name"}});
   return {{"create", std::move(create)},
           frontend::RepositoryFlags("create"),
           {"create move",
-           {{"members", "NAMES", "the members that keep a copy, with commas"},
+           {{"members", "NAMES", "the members that keep a replica, comma-separated"},
             {"copies", "N", "let the cluster choose N members, or all; default for create: 3"},
-            {"no-wait", "", "do not wait until all copies work"}}},
+            {"no-wait", "", "do not wait until all replicas serve"}}},
           {"ls status", {client::kJsonFlag}},
           {"rm", {{"yes", "", "do not ask; scripts need this"}}},
           client::ConnectionFlags()};
@@ -491,26 +492,29 @@ frontend::Command StoreCommand() {
       "store",
       frontend::Task::kData,
       "named stores: separate etcds in one cluster",
-      R"(A named store has its own keys, users, leases and quota. With users on, these verbs need
-the role root of the default store. See docs/operating/stores.md and shards.md.
+      R"(A named store has its own keys, users, leases and quota. With authentication on, these
+verbs need the role root of the default store. See docs/operating/stores.md and shards.md.
 
 --from also takes a file of `etcdctl snapshot save`. Write -- before keys that begin with a dash.)",
       {{"create", "NAME...", "make stores", RunStore},
        {"ls", "", "list all stores", RunStore},
-       {"status", "NAME...", "show stores or shards with their copies", RunStore},
-       {"move", "NAME...", "move stores or shards to other members; clients go on", RunStore},
-       {"quota", "NAME SIZE", "set the room for data, as --quota does", RunStore},
-       {"shard", "NAME [KEY...]", "make a plain store sharded for good; clients go on", RunStore},
+       {"status", "NAME...", "show stores or shards with their replicas", RunStore},
+       {"move", "NAME...", "move stores or shards to other members, while they serve", RunStore},
+       {"quota", "NAME SIZE", "set the space quota, as --quota does", RunStore},
+       {"shard", "NAME [KEY...]", "shard a plain store while it serves; this cannot be undone",
+        RunStore},
        {"split", "NAME [KEY...]", "begin shards at the keys, or halve a shard (shop.3)", RunStore},
-       {"merge", "NAME [KEY...]", "undo that, or join a shard with the next one", RunStore},
-       {"balance", "NAME on|off", "let the cluster move, split and merge it", RunStore},
+       {"merge", "NAME [KEY...]", "join the shards at the keys, or a shard with the next one",
+        RunStore},
+       {"balance", "NAME on|off", "let the cluster move, split and merge a store's shards",
+        RunStore},
        {"rm", "NAME...", "delete stores with all their data", RunStore}},
       FlagsWith({{"quota", "SIZE",
-                  "room for data, such as 500MB or 8GiB; also none, and default for the members' "
+                  "the space quota, such as 500MB or 8GiB; also none, and default for the members' "
                   "--quota-backend-bytes"},
-                 {"sharded", "", "keep its keys in several groups, with balancing on"},
+                 {"sharded", "", "spread its keys over several Raft groups, with balancing on"},
                  {"split-at", "KEYS", "further shards begin at these keys, with commas"},
-                 {"prefix", "TEXT", "take only the backup's keys that begin so"},
+                 {"prefix", "TEXT", "restore only the keys with this prefix"},
                  {"skip-hash-check", "", "accept a backup without a hash"},
                  {"bump-revision", "N", "raise the backup's revision by N, and compact there"}}),
       "cairn store create shop --quota=8GiB --closed",

@@ -68,9 +68,9 @@ Result<auth::Permission> ParseRight(std::string_view access, std::string_view wh
   if (!named || name.empty() ||
       (rest != "*" && (name.find('*') != name.npos || prefix.ends_with('*')))) {
     return Invalid(Quoted(what) +
-                   " is no right; write store:NAME[/PREFIX], bucket:NAME[/PREFIX], "
-                   "fs:NAME[/SUBTREE][,root_squash], "
-                   "volume:NAME, zookeeper:/PATH or jobs; only a whole NAME may be *");
+                   " is not a permission; write store:NAME[/PREFIX], bucket:NAME[/PREFIX], "
+                   "fs:NAME[/SUBTREE][,root_squash], volume:NAME, zookeeper:/PATH or jobs; only a "
+                   "whole NAME may be *");
   }
   const std::string of_kind = std::string(auth::kRightsRoot) + kind + "/";
   if (name == "*") return ForPrefix(may, of_kind);

@@ -51,7 +51,7 @@ Printed Add(const Invocation& call, UserCalls& calls) {
   if (Has(calls.users(), name))
     return Status(StatusCode::kAlreadyExists, "the user " + Quoted(name) + " already exists");
   if (Status s = calls.Add(call, name); !s.ok()) return s;
-  return "added " + monitor::Printable(name) + "; it has no rights yet\n";
+  return "added " + monitor::Printable(name) + "; it has no permissions yet\n";
 }
 
 Printed List(const Invocation& call, UserCalls& calls) {
@@ -159,7 +159,7 @@ Printed Revoke(const Invocation& call, UserCalls& calls) {
   if (missing.empty()) return Row(calls, who);
   return Status(StatusCode::kNotFound,
                 Quoted(who) + " itself was not granted " + monitor::Listed(missing) +
-                    "; `cairn user ls` shows the spelling of its rights, and its roles");
+                    "; `cairn user ls` shows the spelling of its permissions, and its roles");
 }
 
 Printed ChangeRole(const Invocation& call, UserCalls& calls) {
@@ -188,27 +188,30 @@ frontend::Command UserCommand() {
   return {
       "user",
       frontend::Task::kCluster,
-      "users and their rights in all services",
-      R"(WHO is a user, or role:NAME. ACCESS is read, write or readwrite. WHAT is store:NAME[/PREFIX],
-bucket:NAME[/PREFIX], fs:NAME[/SUBTREE][,root_squash], volume:NAME, zookeeper:/PATH or jobs.
-The NAME * means all.
+      "users and their permissions in all services",
+      R"(WHO is a user, or role:NAME. ACCESS is read, write or readwrite. WHAT is
+store:NAME[/PREFIX], bucket:NAME[/PREFIX], fs:NAME[/SUBTREE][,root_squash], volume:NAME,
+zookeeper:/PATH or jobs. The NAME * means all.
 
-The rights apply once the cluster is closed. With users on, this command needs the role root.
-See docs/operating/users.md.)",
+The permissions apply once the cluster is closed. With authentication on, this command needs the
+role root. See docs/operating/users.md.)",
       {{"add", "NAME", "add a user", WithUsers<Add>},
-       {"ls", "", "list users and roles with their rights", WithUsers<List>},
-       {"status", "WHO...", "show only these", WithUsers<List>},
-       {"grant", "WHO ACCESS WHAT...", "give rights; a new role is made", WithUsers<Grant>},
-       {"revoke", "WHO WHAT...", "take rights away", WithUsers<Revoke>},
+       {"ls", "", "list users and roles with their permissions", WithUsers<List>},
+       {"status", "WHO...", "show the named users and roles", WithUsers<List>},
+       {"grant", "WHO ACCESS WHAT...", "grant permissions; creates the role if it is new",
+        WithUsers<Grant>},
+       {"revoke", "WHO WHAT...", "revoke permissions", WithUsers<Revoke>},
        {"join", "NAME ROLE", "give a role to a user", WithUsers<ChangeRole>},
-       {"leave", "NAME ROLE", "take it away", WithUsers<ChangeRole>},
+       {"leave", "NAME ROLE", "take a role from a user", WithUsers<ChangeRole>},
        {"passwd", "NAME", "set a new password", WithUsers<SetPassword>},
        {"rm", "WHO", "remove a user with its keys, or a role", WithUsers<Remove>},
-       {"close", "", "show what is open, then refuse all strangers", WithUsers<CloseCluster>},
-       {"open", "", "undo that", WithUsers<OpenCluster>}},
+       {"close", "", "show what is open, then refuse unauthenticated clients",
+        WithUsers<CloseCluster>},
+       {"open", "", "admit unauthenticated clients again", WithUsers<OpenCluster>}},
       {{"add passwd close",
-        {{"new-password-file", "FILE", "do not ask for it; for close, that of root"}}},
-       {"add close", {{"no-password", "", "only a certificate or a key proves this user"}}},
+        {{"new-password-file", "FILE", "read the new password from this file; for close, root's"}}},
+       {"add close",
+        {{"no-password", "", "the user authenticates only with a certificate or an access key"}}},
        {"ls status", {client::kJsonFlag}},
        {"rm close open", {{"yes", "", "do not ask; scripts need this"}}},
        client::ConnectionFlags()},

@@ -18,7 +18,7 @@ void AddStoreMetrics(member::HostView& host, const std::function<int64_t(GroupId
   for (const auto& [id, record] : host.stores().all()) {
     if (host.StatusOf(id).stage == member::CopyStatus::Stage::kNone) continue;
     member::GroupMember* const group = host.Find(id);
-    page->Gauge("cairn_copy_serves", "1: this member's copy of the store takes calls",
+    page->Gauge("cairn_copy_serves", "1: this member's replica of the store serves requests",
                 group != nullptr && group->serves() ? 1 : 0, {{"store", record.name}});
     if (group != nullptr) copies.push_back({*group, group->store().stats()});
   }
@@ -40,14 +40,15 @@ void AddStoreMetrics(member::HostView& host, const std::function<int64_t(GroupId
   }
   add("cairn_copy_revision", "The store's revision",
       [](const Copy& c) { return c.store.revision; });
-  add("cairn_copy_keys", "Keys there are", [](const Copy& c) { return c.store.keys; });
-  add("cairn_copy_data_bytes", "Size of the data",
+  add("cairn_copy_keys", "Live keys in this member's replica",
+      [](const Copy& c) { return c.store.keys; });
+  add("cairn_copy_data_bytes", "Size of this replica's data",
       [](const Copy& c) { return frontend::DataBytes(c.store); });
-  add("cairn_copy_quota_bytes", "Room for data; negative: no limit",
+  add("cairn_copy_quota_bytes", "The store's space quota; negative: no limit",
       [&](const Copy& c) { return quota_of(c.group.id()); });
   add("cairn_copy_alarms", "Alarms that are raised",
       [](const Copy& c) { return c.group.alarms().Get(alarm::Type::kNone).size(); });
-  add("cairn_copy_watches", "Watches at this copy",
+  add("cairn_copy_watches", "Watches that this replica serves",
       [](const Copy& c) { return c.group.watch_hub().stats().watches; });
 }
 

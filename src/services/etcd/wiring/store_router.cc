@@ -214,7 +214,7 @@ void StoreRouter::ServeHttp(const http::HttpRequest& request, http::HttpCall cal
   }
   const bool known = host_.stores().Find(request.site) != nullptr;
   call.Reply(404, kPlainText,
-             known ? "no copy of this store serves on this member\n"
+             known ? "no replica of this store serves on this member\n"
                    : NoSuchStore(request.site).message() + "\n");
 }
 

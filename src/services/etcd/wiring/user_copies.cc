@@ -39,7 +39,7 @@ Status NotEverywhere(const std::map<GroupId, std::string>& stores) {
           "cairn: the users are changed, but this has not reached the store " +
               Quoted(stores.begin()->second) +
               (more > 0 ? " and " + std::to_string(more) + " more" : "") +
-              "; the earlier rights hold there until it works again, see `cairn status`"};
+              "; the earlier permissions hold there until it works again, see `cairn status`"};
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ std::vector<frontend::Flag> HadoopOptions() {
        "HashPartitioner, KeyFieldBasedPartitioner or TotalOrderPartitioner"},
       {"-files|-file|-cacheFile", "PATH",
        "files for the programs' working directory; a list with commas, in which PATH#NAME renames"},
-      {"-archives|-cacheArchive", "PATH", "likewise, but unpacked from zip or tar"},
+      {"-archives|-cacheArchive", "PATH", "like -files, but unpacked from zip or tar"},
       {"-cmdenv", "NAME=VALUE", "a variable for the programs"},
       {"-D|-jobconf", "NAME=VALUE",
        "a property; docs/reference/jobs.md lists them. With cairn.pipefail=true, a failed stage of "
@@ -36,7 +36,7 @@ std::vector<frontend::Flag> HadoopOptions() {
       {"-inputformat", "CLASS",
        "TextInputFormat, CombineTextInputFormat, KeyValueTextInputFormat or NLineInputFormat"},
       {"-outputformat", "CLASS", "TextOutputFormat or NullOutputFormat"},
-      {"-io", "text|keyonlytext", "with the latter, the whole line is the key"},
+      {"-io", "text|keyonlytext", "with keyonlytext, the whole line is the key"},
       {"-lazyOutput", "", "write no empty parts"},
       {"-background", "", "print the job's id and return; only on a cluster"},
       {"-verbose", "", "show each attempt and its stderr"}};

@@ -150,19 +150,22 @@ class RunningJobs final : public frontend::Running {
     };
     gauge("running", "Jobs that have not ended", planner->task_table().live().size());
     gauge("waiting_tasks", "Tasks that wait for a slot or for maps", waiting);
-    gauge("workers", "Workers that beat", planner->worker_table().workers().size());
+    gauge("workers", "Workers that send heartbeats", planner->worker_table().workers().size());
     gauge("slots", "Slots of all workers", planner->worker_table().Slots());
-    gauge("busy_slots", "Slots with an attempt", busy);
+    gauge("busy_slots", "Slots that run a task", busy);
     const auto count = [page](const std::string& name, const char* help, uint64_t value) {
       page->Counter("cairn_jobs_" + name + "_total", help, static_cast<double>(value));
     };
     const PlannerCounts& counts = planner->counts();
     count("attempts", "Attempts that this leader has begun", counts.attempts);
     count("near_maps", "Attempts of maps on a machine with their input", counts.near_maps);
-    count("second_attempts", "Attempts beside a slow one", counts.second_attempts);
+    count("second_attempts", "Speculative attempts, started because a task was slow",
+          counts.second_attempts);
     count("lost_maps", "Maps that must run again because their files are gone", counts.lost_maps);
-    count("preemptions", "Attempts that gave way to another account", counts.preemptions);
-    count("evictions", "Times that a job's files gave way to an older job", counts.evictions);
+    count("preemptions", "Attempts preempted for another account's job", counts.preemptions);
+    count("evictions",
+          "Times that a job's temporary files were deleted to make room for an older job",
+          counts.evictions);
   }
 
  private:

@@ -75,8 +75,8 @@ class WorkerProcess {
   env::FileSystem& files() { return real_.env().files; }
 
   void AddMetrics(frontend::MetricsText* page) const {
-    page->Gauge("cairn_worker_slots", "Tasks that it can run at once", flags_.slots);
-    page->Gauge("cairn_worker_tasks", "Tasks that it runs",
+    page->Gauge("cairn_worker_slots", "Tasks that this worker can run at once", flags_.slots);
+    page->Gauge("cairn_worker_tasks", "Tasks that this worker is running",
                 worker_ != nullptr ? static_cast<double>(worker_->running()) : 0);
   }
 

@@ -70,7 +70,7 @@ void Coordinator::OnClosing(member::GroupMember& group) {
     if (each.second.group != group.id()) return false;
     served->second.port.Call(
         &PortSide::End, each.first,
-        wire::Farewell{.message = "the member's copy of the file system closes"});
+        wire::Farewell{.message = "the member's replica of the file system closes"});
     return true;
   });
   served->second.machine.SetObserver(nullptr);
@@ -83,7 +83,7 @@ void Coordinator::OnStoresChanged() {
     UpdateSpace(served);
     if (served.group.serves()) continue;
     for (const auto& [session, id] : served.links) {
-      FindLink(id)->End(wire::Farewell::Cause::kElsewhere, "the member's copy no longer serves");
+      FindLink(id)->End(wire::Farewell::Cause::kElsewhere, "the member's replica no longer serves");
     }
   }
 }
@@ -204,12 +204,12 @@ void Coordinator::Attach(LinkId id) {
   const auto served = served_.find(record->group);
   if (served == served_.end() || !served->second.group.serves()) {
     parts_.host.Hurry(record->group);
-    return Refuse(id, kElsewhere, "the member has no copy of the file system that serves");
+    return Refuse(id, kElsewhere, "the member has no replica of the file system that serves");
   }
   // It might not know the subtree either, and take the session's right to write away.
   if (!hello.path.empty() && hello.identity.cluster == served->second.machine.head().life &&
       hello.session.value > served->second.machine.head().last_session)
-    return Refuse(id, kElsewhere, "the member's copy of the file system lags");
+    return Refuse(id, kElsewhere, "the member's replica of the file system lags");
   visitor.group = record->group;
   visitor.right = *right;
   const cmd::Attach attach{.cluster = parts_.host.group().cluster().id().value,

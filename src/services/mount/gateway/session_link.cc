@@ -341,7 +341,7 @@ void SessionLink::OnEvent(const Event& event) {
     case Event::Kind::kRevoke:
       return Revoke(event.lock, event.grant, event.mode);
     case Event::Kind::kSuperseded:
-      return End(Cause::kElsewhere, "the session has a newer link");
+      return End(Cause::kElsewhere, "the session has a newer connection");
     case Event::Kind::kTooLate:
       return End(Cause::kElsewhere, "written bytes have waited too long, and must be sent again");
     case Event::Kind::kEnded:

@@ -13,7 +13,7 @@ constexpr size_t kExtentsAtOnce = 8;
 }  // namespace
 
 Status FilesDoNotServe() {
-  return {StatusCode::kUnavailable, "the member's copy of the store `files` does not serve"};
+  return {StatusCode::kUnavailable, "the member's replica of the store `files` does not serve"};
 }
 
 Status DiskReading::FindExtents(mvcc::Store& store) {

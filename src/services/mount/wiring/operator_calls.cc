@@ -167,7 +167,7 @@ void OperatorCalls::WithCopy(const Call& call, Handler handler) {
   const GroupId id = record->group;
   const auto again = [this, call, handler, id] {
     host_.Hurry(id);
-    Postpone(call, "its copy of the file system does not serve; see `cairn status`",
+    Postpone(call, "its replica of the file system does not serve; see `cairn status`",
              [this, call, handler] { WithCopy(call, handler); });
   };
   member::GroupMember* group = host_.Find(id);
@@ -340,7 +340,7 @@ void OperatorCalls::BeginCheck(const Call& call, member::GroupMember& group) {
   const env::Time now = executor_.Now();
   // After a restart, `files` may serve a little later. A check that finds no segments does without it.
   if (node_.store() == nullptr && now - call.began < (call.deadline - call.began) / 2) {
-    return Postpone(call, "its copy of the store `files` does not serve; see `cairn status`",
+    return Postpone(call, "its replica of the store `files` does not serve; see `cairn status`",
                     [this, call] { WithCopy(call, &OperatorCalls::BeginCheck); });
   }
   if (checks_.size() >= kMaxChecks) return call.Refuse("too many checks run; try again later");

@@ -157,7 +157,7 @@ void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
   gauge("data_bytes", "Bytes of files", [](Of fs) { return fs.head().counts.data_bytes(); });
   gauge("dead_bytes", "Overwritten bytes that the cleaner has not freed",
         [](Of fs) { return fs.head().counts.dead_bytes(); });
-  gauge("stashed_bytes", "Bytes of files that are still in the store",
+  gauge("stashed_bytes", "File data that is inline in the store, and not yet in extents",
         [](Of fs) { return fs.head().counts.inline_bytes; });
   gauge("snapshots", "Snapshots", [](Of fs) { return fs.snapshots().all().size(); });
   gauge("last_snapshot_timestamp_seconds", "When the newest snapshot was taken, or 0", [](Of fs) {
@@ -166,7 +166,8 @@ void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
   gauge("held_bytes", "Bytes that only snapshots keep",
         [](Of fs) { return fs.head().counts.held_bytes; });
   gauge("inodes", "Files and directories", [](Of fs) { return fs.head().counts.inodes; });
-  gauge("sessions", "Sessions, also lapsed ones", [](Of fs) { return fs.sessions().size(); });
+  gauge("sessions", "Sessions of mounts, including those whose lease has expired",
+        [](Of fs) { return fs.sessions().size(); });
   gauge("waited_locks", "Locks for which a mount waits",
         [](Of fs) { return fs.head().counts.queues; });
   const auto counter = [page](const std::string& name, const char* help, uint64_t value) {
@@ -177,14 +178,14 @@ void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
   if (coordinator == nullptr) return;
   page->Gauge("cairn_fs_links", "Mounts that this member serves",
               static_cast<double>(coordinator->links()));
-  counter("steps", "Commits for those mounts", coordinator->Total(&GatewayStats::steps));
-  counter("items", "Changes that they have sent", coordinator->Total(&GatewayStats::items));
-  counter("grants", "Locks that they have got", coordinator->Total(&GatewayStats::grants));
-  counter("revocations", "Locks that they were asked to give back",
+  counter("steps", "Commits for this member's mounts", coordinator->Total(&GatewayStats::steps));
+  counter("items", "Changes that mounts have sent", coordinator->Total(&GatewayStats::items));
+  counter("grants", "Locks granted to mounts", coordinator->Total(&GatewayStats::grants));
+  counter("revocations", "Locks that mounts were asked to give back",
           coordinator->Total(&GatewayStats::revocations));
-  counter("read_bytes", "Bytes that they have asked for",
+  counter("read_bytes", "Bytes that mounts have asked to read",
           coordinator->Total(&GatewayStats::read_bytes));
-  counter("written_bytes", "Bytes that they have written",
+  counter("written_bytes", "Bytes that mounts have written",
           coordinator->Total(&GatewayStats::written_bytes));
 }
 

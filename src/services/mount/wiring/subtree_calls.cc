@@ -32,8 +32,10 @@ void OperatorCalls::ChangeSubtree(const Call& call, member::GroupMember& group) 
       EncodeCommand(command), call.deadline,
       lifetime_.Guard([this, call, again, done](const Result<std::string>& reply) {
         if (reply.status().code() != StatusCode::kOutOfRange) return done(reply.status());
-        Postpone(call, "a mount that does not answer has the folder above; try again in 10 s",
-                 again);
+        Postpone(
+            call,
+            "a mount that does not answer holds the lock of the parent folder; try again in 10 s",
+            again);
       }));
 }
 

@@ -13,7 +13,7 @@
 namespace cairn::primary {
 
 inline constexpr std::string_view kAdviceToSkip =
-    "If one request ends every copy, see `cairn pair log` and `cairn pair skip`";
+    "If one request crashes every copy, see `cairn pair log` and `cairn pair skip`";
 
 class Machine {
  public:

@@ -183,7 +183,7 @@ dynamically, and use no threads, timers, files or sockets. See docs/using/pair.m
       {{"", "NAME -- PROGRAM", "", RunPair},
        {"log", "NAME", "print the requests since the last checkpoint, with numbers", RunLogVerb},
        {"skip", "NAME NUMBER",
-        "take back a request that ends every copy, and lose its effect; no copy may run meanwhile",
+        "drop a request that crashes every copy, and lose its effect; stop all copies first",
         RunLogVerb}},
       {{"",
         {{"ttl", "TIME", "how long a backup waits after a crash of the primary", "5s"},

@@ -24,20 +24,22 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
      "a folder for the bytes of objects; may be repeated (default with S3: DATA-DIR.objects)",
      true},
     {"disk-copies", kInteger, "0", kOwn,
-     "copies of each byte while no other machine has disks; 0: up to 3, as far as they fit"},
+     "number of replicas while only this machine has disks; 0: up to 3, as far as they fit"},
     {"listen-data-urls", kList, "", kOwn,
      "the data port, where other members use the disks (default: the peer address, with any free "
      "port)"},
     {"listen-s3-urls", kList, "", kOwn, "where to listen for S3's clients, comma-separated"},
     {"master-key-file", kPath, "", kOwn,
      "encrypt the bytes of objects and files from now on; `openssl rand -hex 32` makes the key"},
-    {"objects-trash-time", kDuration, "2m", kOwn, "how long the bytes of a deleted object stay"},
+    {"objects-trash-time", kDuration, "2m", kOwn,
+     "how long a deleted object's data stays on the disks"},
     {"repair-after", kDuration, "10m", kOwn,
-     "how long a disk may be away before its copies are made again"},
+     "how long a disk may be unreachable before the cluster rebuilds its replicas elsewhere"},
     {"s3-cert-file", kPath, "", kOwn, "the certificate for S3's clients (default: --cert-file)"},
     {"s3-domain", kText, "", kOwn, "also serve BUCKET.DOMAIN/KEY"},
     {"s3-initial-key", kText, "", kOwn, "the id of an access key to make at the first start"},
-    {"s3-initial-secret-file", kPath, "", kOwn, "its first line is the secret of --s3-initial-key"},
+    {"s3-initial-secret-file", kPath, "", kOwn,
+     "file whose first line is the secret of --s3-initial-key"},
     {"s3-key-file", kPath, "", kOwn, "the key of --s3-cert-file"},
     {"s3-lifecycle-day", kDuration, "24h", kOwn,
      "for tests only: how long a day of lifecycle rules lasts"},
@@ -47,7 +49,7 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
     {"scrub-interval", kDuration, "336h", kOwn,
      "how often all bytes of objects are read and checked; 0: never"},
     {"zone", kText, "", kOwn,
-     "machines that may fail together, such as a rack; copies go to different zones (default: the "
+     "this machine's failure domain, such as a rack; replicas go to different zones (default: the "
      "member's name)"},
 });
 

@@ -29,7 +29,7 @@ MaybeError CheckPolicy(std::string_view document, std::string_view account) {
   }
   if (IsPrivate(policy, account)) return std::nullopt;
   return Error{ErrorCode::kAccessControlListNotSupported,
-               "the only ACL is \"private\"; give rights with a bucket policy instead"};
+               "the only ACL is \"private\"; grant permissions with a bucket policy instead"};
 }
 
 }  // namespace

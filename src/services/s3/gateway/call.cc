@@ -392,7 +392,7 @@ void Call::Audit(std::string_view key, int status, std::string_view error) const
 }
 
 void Call::Break(const Error& why) {
-  Log("an S3 download is broken off", why);
+  Log("an S3 download was aborted", why);
   if (HttpStatusOf(why.code) == 403) Audit(request_.key, 403, NameOf(why.code));
   End(kBrokenOff);
   exchange_.Break();

@@ -15,8 +15,8 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
       return {kInvalidAccessKeyId, "the access key or its user does not exist; see `cairn key ls`"};
     case catalogpb::ACCESS_DENIED:
       return {kAccessDenied,
-              "the access key has no right to this, by its limits, its user or account, or the "
-              "bucket's policy"};
+              "the access key has no permission for this; check its limits, its user or account, "
+              "and the bucket's policy"};
     case catalogpb::NOT_UPGRADED:
       return {kNotImplemented, "this needs format version 5; upgrade every member first"};
     case catalogpb::NO_SUCH_BUCKET:
@@ -58,7 +58,7 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
       return {kBucketNotEmpty,
               "the bucket still has objects, versions or delete markers; delete them first"};
     case catalogpb::TOO_MANY_BUCKETS:
-      return {kTooManyBuckets, "the cluster has as many buckets as it may; delete one first"};
+      return {kTooManyBuckets, "the cluster has reached its limit of buckets; delete one first"};
     case catalogpb::PRECONDITION_FAILED:
       return {kPreconditionFailed, "a condition of the request does not hold for the object"};
     case catalogpb::INVALID_WRITE_OFFSET:

@@ -111,7 +111,7 @@ struct UnservedHeader {
 };
 
 constexpr auto kUnservedHeaders = std::to_array<UnservedHeader>({
-    {"x-amz-grant-", "give rights with a bucket policy", "",
+    {"x-amz-grant-", "grant permissions with a bucket policy", "",
      ErrorCode::kAccessControlListNotSupported},
     {"x-amz-storage-class", "the only class is STANDARD", "STANDARD",
      ErrorCode::kInvalidStorageClass},
@@ -319,7 +319,7 @@ MaybeError CheckCannedAcl(std::string_view acl) {
       acl == "public-read")
     return {};
   return Error{ErrorCode::kAccessControlListNotSupported,
-               "the ACL " + Quoted(acl) + " is not served; give rights with a bucket policy"};
+               "the ACL " + Quoted(acl) + " is not served; grant permissions with a bucket policy"};
 }
 
 MaybeError UnsetSetting(const Request& request, std::string_view* element) {

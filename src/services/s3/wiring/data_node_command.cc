@@ -60,9 +60,9 @@ class DataNodeProcess {
  private:
   // The members tell the room and state of each disk.
   void AddMetrics(frontend::MetricsText* page) const {
-    page->Gauge("cairn_node_disks", "Disks in its settings",
+    page->Gauge("cairn_node_disks", "Disks that this data node is configured with",
                 static_cast<double>(flags_.disks.size()));
-    page->Gauge("cairn_node_open_disks", "Disks that it can use",
+    page->Gauge("cairn_node_open_disks", "Disks that this data node can use",
                 static_cast<double>(node_->open_disks()));
   }
 
@@ -210,15 +210,16 @@ frontend::Command DataNodeCommand(std::vector<OwnPath> own_paths) {
   return {
       "data-node",
       frontend::Task::kObjects,
-      "keep bytes of objects on a machine that is no member",
-      "Its disks get their share by themselves. SIGTERM or Ctrl-C stops it. See "
-      "docs/operating/disks.md.",
+      "store objects' data on a machine that is not a member",
+      "Adds this machine's disks to a cluster, which then moves a share of its data to them. "
+      "SIGTERM or Ctrl-C stops it. See docs/operating/disks.md.",
       {{"", "", "", run}},
       {{"",
         {{"token", "FILE", "the file from `cairn node create`; it has this node's name"},
          {"disk", "DIR...", "an empty folder for the bytes; give it once for each disk"},
-         {"zone", "NAME", "machines that may fail together; default: this node's name"},
-         {"data-dir", "DIR", "for a few notes, outside the disks; default: NAME.data-node"},
+         {"zone", "NAME", "its failure domain, such as a rack; default: this node's name"},
+         {"data-dir", "DIR",
+          "a folder for the node's own state, outside the disks; default: NAME.data-node"},
          {"listen-data-urls", "URL",
           "its data port; default: the address by which it reaches the members, with any free "
           "port"},
@@ -229,8 +230,8 @@ frontend::Command DataNodeCommand(std::vector<OwnPath> own_paths) {
         /*lenient=*/true},
        {"",
         {{"listen-s3-urls", "URLS", "where to listen for S3's clients; --disk is then optional"},
-         {"s3-cert-file", "FILE", "the certificate for them"},
-         {"s3-key-file", "FILE", "the key of that"},
+         {"s3-cert-file", "FILE", "the server certificate for S3's clients"},
+         {"s3-key-file", "FILE", "the private key of that certificate"},
          {"s3-domain", "DOMAIN", "also serve BUCKET.DOMAIN/KEY"},
          {"s3-trusted-proxies", "LIST", "networks whose X-Forwarded-For counts in policies"},
          {"s3-region", "NAME", "the only region that signatures may name; default: any"}},

@@ -47,14 +47,15 @@ frontend::FlagGroup NodeFlags() {
 }
 
 frontend::FlagGroup PeerTlsFlags() {
-  return {"",
-          {{"peer-cert-file", "FILE", "its certificate, for the address that it advertises"},
-           {"peer-key-file", "FILE", "the key of that"},
-           {"peer-trusted-ca-file", "FILE", "the members' authority"},
-           {"pki-dir", "DIR", "where `cairn join` has put these; the members then renew them"},
-           {"peer-auto-tls", "", "instead of these, if the members have this flag"}},
-          "If the members use TLS among themselves",
-          /*lenient=*/true};
+  return {
+      "",
+      {{"peer-cert-file", "FILE", "its certificate, for the address that it advertises"},
+       {"peer-key-file", "FILE", "the private key of that certificate"},
+       {"peer-trusted-ca-file", "FILE", "the CA that signed the members' certificates"},
+       {"pki-dir", "DIR", "where `cairn join` has put these; the members then renew them"},
+       {"peer-auto-tls", "", "use a self-signed certificate, if the members have this flag too"}},
+      "If the members use TLS among themselves",
+      /*lenient=*/true};
 }
 
 Status ReadAsSettings(env::FileSystem& files, const frontend::Invocation& call,

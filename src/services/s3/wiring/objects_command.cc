@@ -297,31 +297,33 @@ Result<int> CreateBucket(const Invocation& call) {
   return named.ok() ? AsRoot<RestoreBucket>(call) : named;
 }
 
-constexpr frontend::Flag kLastCopyFlag = {"force", "",
-                                          "even if it may have the last copy of some bytes"};
+constexpr frontend::Flag kLastCopyFlag = {
+    "force", "", "even if the disk may have the last replica of some data"};
 constexpr frontend::Flag kEndpointUrlFlag = {
     "endpoint-url", "URLS", "S3's gateways, with commas; default: AWS_ENDPOINT_URL"};
 
 frontend::Command KeyCommand() {
   return {"key",
           frontend::Task::kObjects,
-          "access keys for S3",
-          "With users on, this needs the role root of the default store. See "
+          "access keys for S3 (for etcd's keys, use etcdctl)",
+          "With authentication on, this needs the role root of the default store. See "
           "docs/operating/objects.md.",
-          {{"create|add", "NAME", "print the two lines that AWS's clients need", AsRoot<AddKey>},
+          {{"create|add", "NAME", "make an access key, and print it as AWS's variables",
+            AsRoot<AddKey>},
            {"ls", "", "list all keys, without their secrets", AsRoot<ListKeys>},
            {"status", "NAME", "show one key", AsRoot<ListKeys>},
            {"rm", "NAME", "remove a key; its buckets stay", AsRoot<RemoveKey>}},
           {{"create",
             {{"account", "NAME", "who owns its buckets", "default"},
-             {"for", "USER", "it has this user's rights, and ends with the user"},
+             {"for", "USER", "the key has this user's permissions, and is removed with the user"},
              {"id", "ID", "its id, instead of a random one"},
              {"secret-file", "FILE", "take its secret from the first line; it may be a pipe"},
-             {"read-only", "", "it may not write"},
-             {"keep-versions", "", "it writes only where versions are kept, and removes none"},
-             {"jobs", "", "it may run jobs, and so programs on the workers"},
+             {"read-only", "", "the key may not write"},
+             {"keep-versions", "",
+              "the key may write only to versioned buckets, and may not delete versions"},
+             {"jobs", "", "the key may run jobs, and thus any program on the workers"},
              {"buckets", "NAMES", "only these buckets, with commas"},
-             {"prefixes", "LIST", "only objects that begin so, in each of those buckets"}}},
+             {"prefixes", "LIST", "only objects with these prefixes, in each of those buckets"}}},
            {"ls status", {client::kJsonFlag}},
            {"rm", {client::kYesFlag}},
            client::ConnectionFlags()},
@@ -334,20 +336,22 @@ frontend::Command BucketCommand() {
       frontend::Task::kObjects,
       "S3's buckets and their quotas",
       R"(`create` and `rm` are clients of S3, and need the variables that `cairn key create`
-prints. With users on, the others need the role root of the default store. So does `create`
+prints. With authentication on, the others need the role root of the default store. So does `create`
 from a backup, which needs no key. See docs/operating/objects.md.)",
       {{"create", "NAME", "make a bucket in the key's account, or from a backup", CreateBucket},
        {"ls", "", "list the buckets of all accounts", AsRoot<ListBuckets>},
        {"status", "NAME", "show one bucket", AsRoot<ListBuckets>},
-       {"quota", "NAME SIZE", "set it to 500MB or 8GiB, say, or none", AsRoot<SetBucketQuota>},
-       {"unlock", "NAME", "give up its restore, and keep what is back", AsRoot<UnlockBucket>},
+       {"quota", "NAME SIZE", "set the quota, such as 500MB or 8GiB, or none",
+        AsRoot<SetBucketQuota>},
+       {"unlock", "NAME", "abort its restore, and keep the objects restored so far",
+        AsRoot<UnlockBucket>},
        {"rm", "NAME", "remove an empty bucket", MakeOrRemoveBucket}},
       {{"create rm", {kEndpointUrlFlag}},
        {"create",
         {{"from", "FILE", "fill it from a file of this cluster's `cairn backup`"},
          {"from-bucket", "NAME", "the bucket to take from the backup; default: the new one's name"},
          frontend::kSavedMasterKeyFlag,
-         {"prefix", "TEXT", "take only the keys that begin so"},
+         {"prefix", "TEXT", "restore only the keys with this prefix"},
          {"account", "NAME", "who owns it; default: the account in the backup"}}},
        frontend::RepositoryFlags("create"),
        {"ls status", {client::kJsonFlag}},
@@ -360,78 +364,83 @@ frontend::Command DiskCommand() {
   return {"disk",
           frontend::Task::kObjects,
           "the disks for objects and files",
-          R"(To add a disk, give --disk to `cairn server` or `cairn data-node`. With users on, this
-needs the role root of the default store. See docs/operating/disks.md.)",
+          R"(To add a disk, give --disk to `cairn server` or `cairn data-node`. With
+authentication on, this needs the role root of the default store. See docs/operating/disks.md.)",
           {{"ls", "", "list all disks", AsRoot<ListDisks>},
            {"status", "NODE [PATH]", "show one disk, or all of a machine", AsRoot<ListDisks>},
-           {"drain", "NODE [PATH]", "move their copies to others, and wait", AsRoot<DrainDisks>},
+           {"drain", "NODE [PATH]", "move the disks' replicas to other disks, and wait",
+            AsRoot<DrainDisks>},
            {"rm", "NODE PATH", "forget a disk that does not answer", AsRoot<RemoveDisks>}},
           {{"ls status", {client::kJsonFlag}},
            {"drain",
-            {{"no-wait", "", "only begin it"},
+            {{"no-wait", "", "start the drain, and return"},
              {"cancel", "", "use the disks again, and forget faults and clones"},
-             {"fewer-copies", "", "even if too few machines stay for all copies"}}},
+             {"fewer-copies", "", "drain even if too few machines remain for all replicas"}}},
            {"rm", {client::kYesFlag, kLastCopyFlag}},
            client::ConnectionFlags()},
           "cairn disk drain m2 /mnt/disk1"};
 }
 
 frontend::Command NodeCommand() {
-  return {"node",
-          frontend::Task::kObjects,
-          "machines with disks, and tokens for data nodes and workers",
-          R"(With users on, this needs the role root of the default store. See
+  return {
+      "node",
+      frontend::Task::kObjects,
+      "machines with disks, and tokens for data nodes and workers",
+      R"(With authentication on, this needs the role root of the default store. See
 docs/operating/tokens.md and disks.md.
 
 Each token has its own secret, and opens only what its kind of process needs.)",
-          {{"create|add", "NAME", "write a token for a data node or a worker", AsRoot<AddNode>},
-           {"ls", "", "list the machines with disks, and their data ports", AsRoot<ListNodes>},
-           {"status", "NAME", "show one machine", AsRoot<ListNodes>},
-           {"rm", "NAME", "end its tokens, and forget its disks, which must have stopped",
-            AsRoot<RemoveNode>},
-           {"tokens", "", "list the tokens", AsRoot<ListTokens>},
-           {"revoke", "NAME [ID]", "end its tokens, or one of them; its disks stay",
-            AsRoot<RevokeTokens>},
-           {"retire-old-tokens", "", "end all tokens of release 0.3.0", AsRoot<RetireOldTokens>}},
-          {{"create",
-            {{"token", "FILE", "a new file for the token; default: NAME.token"},
-             {"for", "KIND",
-              "data-node, worker or gateway; default: whichever of the first two uses it first"}}},
-           {"ls status tokens", {client::kJsonFlag}},
-           {"rm revoke retire-old-tokens", {client::kYesFlag}},
-           {"rm retire-old-tokens",
-            {{"force", "", "even if that loses disks which may have the last copy of some bytes"}}},
-           client::ConnectionFlags()},
-          "cairn node create d1 --token=d1.token"};
+      {{"create|add", "NAME", "write a token for a data node or a worker", AsRoot<AddNode>},
+       {"ls", "", "list the machines with disks, and their data ports", AsRoot<ListNodes>},
+       {"status", "NAME", "show one machine", AsRoot<ListNodes>},
+       {"rm", "NAME", "revoke a stopped node's tokens, and forget its disks", AsRoot<RemoveNode>},
+       {"tokens", "", "list the tokens", AsRoot<ListTokens>},
+       {"revoke", "NAME [ID]", "revoke a node's tokens, or one of them; its disks stay",
+        AsRoot<RevokeTokens>},
+       {"retire-old-tokens", "", "revoke all tokens of release 0.3.0", AsRoot<RetireOldTokens>}},
+      {{"create",
+        {{"token", "FILE", "a new file for the token; default: NAME.token"},
+         {"for", "KIND",
+          "data-node, worker or gateway; default: whichever of the first two uses it first"}}},
+       {"ls status tokens", {client::kJsonFlag}},
+       {"rm revoke retire-old-tokens", {client::kYesFlag}},
+       {"rm retire-old-tokens",
+        {{"force", "", "even if that loses disks which may have the last replica of some data"}}},
+       client::ConnectionFlags()},
+      "cairn node create d1 --token=d1.token"};
 }
 
 frontend::Command ObjectsCommand() {
-  return {"objects",
-          frontend::Task::kObjects,
-          "check objects, append to one, or go on after a restore",
-          R"(`append` is a client of S3, and needs the variables that `cairn key create` prints; see
-docs/using/s3.md. With users on, the others need the role root of the default store. See
+  return {
+      "objects",
+      frontend::Task::kObjects,
+      "check objects, append to one, or go on after a restore",
+      R"(`append` is a client of S3, and needs the variables that `cairn key create` prints; see
+docs/using/s3.md. With authentication on, the others need the role root of the default store. See
 docs/operating/objects.md and disks.md.)",
-          {{"check", "", "read all copies; fail if an object has lost bytes", AsRoot<CheckObjects>},
-           {"coding", "[SCHEME]", "show erasure coding, or set it: auto, off, or 4+2, say",
-            AsRoot<ShowOrSetCoding>},
-           {"drop-lost", "", "delete the objects and files that have lost bytes", AsRoot<DropLost>},
-           {"append", "s3://BUCKET/KEY", "append each line of stdin exactly once", AppendLines},
-           {"rotate-key", "", "change to the last key in the members' --master-key-file",
-            AsRoot<RotateMasterKey>},
-           {"resume", "", "free bytes again after a restore or a recovery", AsRoot<ResumeFreeing>},
-           {"release", "", "free the deleted bytes that backups hold; those backups then lack them",
-            AsRoot<ReleaseHolds>},
-           {"disarm", "", "end the alarms of the store `files`", AsRoot<DisarmFiles>}},
-          {{"check",
-            {{"quick", "", "read only the end of copies that count as good"},
-             {"delete-orphans", "", "delete the files that no record names"}}},
-           {"coding", {{"after", "DURATION", "how long new bytes keep their copies; default: 1h"}}},
-           {"drop-lost", {{"dry-run", "", "only name them"}}},
-           {"append", {kEndpointUrlFlag}},
-           {"drop-lost release", {{"yes", "", "do not ask; scripts need this for drop-lost"}}},
-           client::ConnectionFlags("check coding drop-lost rotate-key resume release disarm")},
-          "tail -F app.log | cairn objects append s3://logs/app"};
+      {{"check", "", "read all replicas; fail if an object has lost bytes", AsRoot<CheckObjects>},
+       {"coding", "[SCHEME]", "show erasure coding, or set it: auto, off, or 4+2, say",
+        AsRoot<ShowOrSetCoding>},
+       {"drop-lost", "", "delete the objects and files that have lost bytes", AsRoot<DropLost>},
+       {"append", "s3://BUCKET/KEY", "append each line of stdin exactly once", AppendLines},
+       {"rotate-key", "", "change to the last key in the members' --master-key-file",
+        AsRoot<RotateMasterKey>},
+       {"resume", "", "resume garbage collection after a restore or a recovery",
+        AsRoot<ResumeFreeing>},
+       {"release", "", "free the deleted bytes that backups hold; those backups then lack them",
+        AsRoot<ReleaseHolds>},
+       {"disarm", "", "clear the alarms of the store `files`", AsRoot<DisarmFiles>}},
+      {{"check",
+        {{"quick", "", "read only the end of replicas that are not known to be damaged"},
+         {"delete-orphans", "", "delete files on the disks that no metadata refers to"}}},
+       {"coding",
+        {{"after", "DURATION",
+          "how long new data stays replicated before it is erasure-coded; default: 1h"}}},
+       {"drop-lost", {{"dry-run", "", "list them, and delete nothing"}}},
+       {"append", {kEndpointUrlFlag}},
+       {"drop-lost release", {{"yes", "", "do not ask; scripts need this for drop-lost"}}},
+       client::ConnectionFlags("check coding drop-lost rotate-key resume release disarm")},
+      "tail -F app.log | cairn objects append s3://logs/app"};
 }
 
 }  // namespace

@@ -71,7 +71,7 @@ Status OperatorCalls::NotServing() const {
           host_.stores().Find(objects::kStoreName) == nullptr
               ? "the cluster has no store `files`; upgrade all members, and start "
                 "one with --listen-s3-urls"
-              : "its copy of the store `files` does not serve; see `cairn status`"};
+              : "its replica of the store `files` does not serve; see `cairn status`"};
 }
 
 void OperatorCalls::Begin(Handler handler, const Call& call) {

@@ -242,14 +242,15 @@ void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
 void AddGatewayMetrics(const GatewayStats& stats, frontend::MetricsText* page) {
   for (const GatewayStats::Operation& operation : stats.operations) {
     for (const auto& [code, count] : operation.answers) {
-      page->Counter("cairn_s3_requests_total", "Answers by HTTP status; 499: broken off",
+      page->Counter("cairn_s3_requests_total", "Responses by HTTP status; 499: aborted",
                     AsMetric(count),
                     {{"operation", std::string(operation.name)}, {"code", std::to_string(code)}});
     }
   }
   for (const GatewayStats::Operation& operation : stats.operations) {
-    page->Histogram("cairn_s3_request_duration_seconds", "From a request to the end of its answer",
-                    operation.time, {{"operation", std::string(operation.name)}});
+    page->Histogram("cairn_s3_request_duration_seconds",
+                    "Time from a request to the end of its response", operation.time,
+                    {{"operation", std::string(operation.name)}});
   }
   page->Gauge("cairn_s3_connections", "Connections of S3's clients to this member",
               AsMetric(stats.connections));
@@ -267,12 +268,14 @@ void AddPortMetrics(const objects::PortCounters& port, frontend::MetricsText* pa
   };
   count("appends", "Appends that this member has sent to chains", port.appends);
   count("failed_chains", "Extents sealed because a disk failed or stalled", port.failed_chains);
-  count("second_reads", "Reads whose first copy was slow, bad or away", port.second_reads);
-  count("damaged_reads", "Reads that found a copy damaged", port.damaged_reads);
+  count("second_reads", "Reads whose first replica was slow, damaged or unreachable",
+        port.second_reads);
+  count("damaged_reads", "Reads that found a damaged replica", port.damaged_reads);
   count("repaired_bytes", "Bytes copied to this member's disks", port.pulled_bytes);
-  count("scrubbed_bytes", "Bytes that scrubs and checks have read there", port.verified_bytes);
+  count("scrubbed_bytes", "Bytes that scrubs and checks have read on this member's disks",
+        port.verified_bytes);
   count("refused_connections", "Connections that the data port refused", port.refused_connections);
-  page->Gauge("cairn_objects_buffered_bytes", "Memory for bytes on their way",
+  page->Gauge("cairn_objects_buffered_bytes", "Memory that buffers data in transit",
               AsMetric(port.buffered_bytes));
 }
 
@@ -282,22 +285,26 @@ void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* pa
   };
   gauge("bytes", "Bytes of objects and open uploads", objects.bytes());
   gauge("extents", "Extents that are in use", objects.extents());
-  gauge("coded_extents", "Extents that are kept as stripes", objects.coded_extents());
-  gauge("disks_may_fail", "Further disks that all bytes would outlast", objects.may_fail().disks());
-  gauge("machines_may_fail", "Likewise for machines", objects.may_fail().machines());
-  gauge("zones_may_fail", "Likewise for zones", objects.may_fail().zones());
-  gauge("wanted_copies", "Copies that each byte should have", objects.wanted_copies());
-  gauge("missing_copies", "Copies of extents that are away, damaged or not made",
+  gauge("coded_extents", "Extents that are erasure-coded", objects.coded_extents());
+  gauge("disks_may_fail", "How many more disks can fail without data loss",
+        objects.may_fail().disks());
+  gauge("machines_may_fail", "How many more machines can fail without data loss",
+        objects.may_fail().machines());
+  gauge("zones_may_fail", "How many more zones can fail without data loss",
+        objects.may_fail().zones());
+  gauge("wanted_copies", "Replicas that each extent should have", objects.wanted_copies());
+  gauge("missing_copies", "Replicas of extents that are unreachable, damaged or not yet made",
         objects.missing_copies());
-  gauge("extents_without_good_copy", "Extents of which no good copy can be reached",
+  gauge("extents_without_good_copy", "Extents without a reachable, undamaged replica",
         objects.extents_without_good_copy());
   gauge("trash_bytes", "Bytes of deleted objects that are not freed yet", objects.trash_bytes());
-  gauge("backup_bytes", "The part of the trash that backups hold", objects.backup_bytes());
+  gauge("backup_bytes", "Bytes of deleted objects that are kept for backups",
+        objects.backup_bytes());
   gauge("frozen", "1: nothing is freed until `cairn objects resume`", objects.frozen());
-  gauge("moving_copies", "Copies on their way to another disk", objects.moving_copies());
-  page->Counter("cairn_objects_moved_copies_total", "Copies moved for drains, zones and balance",
+  gauge("moving_copies", "Replicas that are moving to another disk", objects.moving_copies());
+  page->Counter("cairn_objects_moved_copies_total", "Replicas moved for drains, zones and balance",
                 AsMetric(objects.moved_copies()));
-  page->Counter("cairn_objects_repaired_copies_total", "Missing copies that were made again",
+  page->Counter("cairn_objects_repaired_copies_total", "Missing replicas that were rebuilt",
                 AsMetric(objects.repaired_copies()));
   page->Counter("cairn_objects_bad_blocks_total", "Blocks that scrubs and checks have found bad",
                 AsMetric(objects.bad_blocks()));
@@ -314,16 +321,18 @@ void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* pa
   of_disks("up", "0: the disk is needed, and does not answer", [](const ReportedDisk& disk) {
     return disk.state() != ReportedDisk::AWAY && disk.state() != ReportedDisk::LOST;
   });
-  of_disks("draining", "1: its copies move away, or have all gone", [](const ReportedDisk& disk) {
+  of_disks("draining", "1: the disk is being drained, or is drained", [](const ReportedDisk& disk) {
     return disk.state() == ReportedDisk::DRAINING || disk.state() == ReportedDisk::FAILING ||
            disk.state() == ReportedDisk::DRAINED;
   });
-  of_disks("faults", "Damaged copies, errors and hangs; each scrub halves it",
+  of_disks("faults", "The disk's damaged replicas, errors and hangs; each scrub halves it",
            std::mem_fn(&ReportedDisk::faults));
-  of_disks("used_bytes", "Its copies of sealed extents", std::mem_fn(&ReportedDisk::used_bytes));
-  of_disks("free_bytes", "Roughly what may still be written",
+  of_disks("used_bytes", "Size of the disk's replicas of sealed extents",
+           std::mem_fn(&ReportedDisk::used_bytes));
+  of_disks("free_bytes", "Approximate free space on the disk",
            std::mem_fn(&ReportedDisk::free_bytes));
-  of_disks("total_bytes", "The size of its file system", std::mem_fn(&ReportedDisk::total_bytes));
+  of_disks("total_bytes", "Size of the disk's file system",
+           std::mem_fn(&ReportedDisk::total_bytes));
 }
 
 }  // namespace cairn::s3

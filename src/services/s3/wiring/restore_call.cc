@@ -44,7 +44,8 @@ Status RestoreCall::Begin(std::string_view request, const frontend::RootCall::An
   if (!writes_)
     return {StatusCode::kUnavailable, "it writes no objects; ask a member with --listen-s3-urls"};
   if (node_.store() == nullptr || answers_.size() >= kMostOpenSteps)
-    return {StatusCode::kUnavailable, "its copy of the store `files` is busy, or does not serve"};
+    return {StatusCode::kUnavailable,
+            "its replica of the store `files` is busy, or does not serve"};
   if (Status s = node_.store()->versions().Check(version::kFifth); !s.ok()) return s;
   catalogpb::Write write;
   if (!write.ParseFromArray(request.data(), static_cast<int>(request.size())) ||

@@ -316,7 +316,7 @@ Printed RestoreBucket(RootClient& cluster, const Invocation& call) {
   }
   if (saved->bucket().has_policy())
     frontend::Say(
-        "The bucket had a policy. The new one has none, because rights may have changed.");
+        "The bucket had a policy. The new one has none, because permissions may have changed.");
   const std::string made = "made the bucket " + name + " in the account " + Quoted(account);
   if (restore.lost() == 0) return made + ": " + RestoreSummary(*saved) + "\n";
   return Status(StatusCode::kDataLoss,
@@ -327,8 +327,8 @@ Printed RestoreBucket(RootClient& cluster, const Invocation& call) {
 
 Printed UnlockBucket(RootClient& cluster, const Invocation& call) {
   const std::string& name = call.operands[0];
-  const Status agreed =
-      client::ConfirmAlways(call, "Give up the restore of " + name + ", and keep what is back?");
+  const Status agreed = client::ConfirmAlways(
+      call, "Give up the restore of " + name + ", and keep the objects restored so far?");
   if (!agreed.ok()) return agreed;
   env::posix::RealEnv real;
   RestoreSteps steps(cluster, real.loop(), name);

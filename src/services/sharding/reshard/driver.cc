@@ -298,7 +298,8 @@ env::Routine<Status> Driver::Sample() {
 std::string Driver::Obstacle() const {
   if (!root_.group().record().balanced) return "balancing is off";
   if (IsBusy()) return "shards are being replaced";
-  if (leading_->ticks < leading_->calm_until) return "the last try was given up: " + leading_->why;
+  if (leading_->ticks < leading_->calm_until)
+    return "the last attempt was aborted: " + leading_->why;
   for (const transport::PeerStats& peer : host_.peer_stats()) {
     if (!peer.connected && host_.group().cluster().Find(peer.peer))
       return "a member is unreachable";

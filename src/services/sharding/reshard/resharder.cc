@@ -96,19 +96,20 @@ class MemberResharder final : public Resharder {
     for (const auto& [root, each] : drivers_) {
       const auto driver = each.lock();
       if (driver == nullptr) continue;
-      page->Gauge("cairn_store_shards", "Shards that serve, at each copy of the store's root",
+      page->Gauge("cairn_store_shards",
+                  "Shards that serve; each replica of the store's root reports it",
                   static_cast<double>(driver->root().machine().list().shards.size()),
                   {{"store", driver->root().group().name()}});
     }
     for (const auto& [group, use] : meter_.groups()) {
       const placement::StoreRecord* const store = host_.stores().Find(group);
       if (store == nullptr) continue;
-      page->Gauge("cairn_copy_load", "The share of one loop that this copy takes", use.load,
-                  {{"store", store->name}});
+      page->Gauge("cairn_copy_load", "Fraction of one thread's time that this replica uses",
+                  use.load, {{"store", store->name}});
     }
     page->Counter("cairn_reshards_total", "Splits and merges that this member has begun",
                   static_cast<double>(stats_.begun));
-    page->Counter("cairn_reshards_given_up_total", "Splits and merges that it has given up",
+    page->Counter("cairn_reshards_given_up_total", "Splits and merges that this member has aborted",
                   static_cast<double>(stats_.given_up));
   }
 

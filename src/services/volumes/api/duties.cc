@@ -101,7 +101,8 @@ void Duties::OnQuery(Term term, std::string_view query, replica::Replica::QueryD
   if (acquires) {
     auto tell = [this, answer = std::move(answer)](WriterQueue::Place place) mutable {
       if (place == WriterQueue::Place::kOutdated)
-        return answer(Status(StatusCode::kUnavailable, "the session has gone on elsewhere"));
+        return answer(
+            Status(StatusCode::kUnavailable, "the session has moved to another connection"));
       const bool holds = place == WriterQueue::Place::kHolds;
       answer(LockAnswer(holds ? parts_.machine.last_command().value + 1 : 0));
     };

@@ -49,11 +49,11 @@ class RunningVolumes final : public frontend::Running {
       page->Counter(name, help, static_cast<double>(value));
     };
     const VolumeStats& stats = *stats_;
-    page->Gauge("cairn_volume_sessions", "Sessions that this member's copies serve",
+    page->Gauge("cairn_volume_sessions", "Sessions that this member's replicas serve",
                 static_cast<double>(stats.sessions));
     counter("cairn_volume_requests_total", "Requests that were answered", stats.requests);
     counter("cairn_volume_commits_total", "Commits that this member took", stats.commits);
-    counter("cairn_volume_conflicts_total", "Requests that another commit overtook",
+    counter("cairn_volume_conflicts_total", "Requests that conflicted with another commit",
             stats.conflicts);
     counter("cairn_volume_lock_waits_total", "Writers that had to queue", stats.lock_waits);
     counter("cairn_volume_read_blocks_total", "Blocks that sessions read", stats.blocks_read);

@@ -451,13 +451,16 @@ frontend::Command VolumeCommand() {
   std::vector<frontend::FlagGroup> flags = etcd::stores::FlagsWith(
       {{"link", "FILE", "also write a link file"},
        {"keep", "TIME", "how far back --at can go, such as 12h or 7d; default: 1h"},
-       {"quota", "SIZE", "room for the database and its history; default: none"}});
+       {"quota", "SIZE", "space quota for the database and its history; default: none"}});
   flags.insert(
       flags.end() - 1,
       {{"link",
-        {{"at", "TIME", "only read, and the database as it was then, such as 2027-01-05T09:00Z"},
+        {{"at", "TIME",
+          "open the database read-only, as it was at this time, such as 2027-01-05T09:00Z"},
          {"max-stale", "TIME", "how far reads may lag behind the commits"}}},
-       {"user", {{"new-password-file", "FILE", "a new user without one needs a certificate"}}}});
+       {"user",
+        {{"new-password-file", "FILE",
+          "the new user's password; without it, the user needs a certificate"}}}});
   return {
       "volume",
       frontend::Task::kData,
@@ -470,15 +473,16 @@ default store. Without --user, `import` makes a missing volume. A link file gets
 beside it, unless --password-file names the volume and its endpoints.)",
       {{"create", "NAME...", "make volumes", as_store},
        {"ls", "", "list all volumes", as_store},
-       {"status", "NAME...", "show volumes with their copies", as_store},
+       {"status", "NAME...", "show volumes with their replicas", as_store},
        {"link", "NAME FILE", "write a link file", own},
        {"import", "FILE [NAME]", "move a database in, and leave a link file",
         WithVolumeFlags<ImportFile>},
        {"keep", "NAME [TIME]", "show or set the length of the history", own},
-       {"user", "NAME USER read|write|none", "add a user, change its right, or remove it", own},
-       {"move", "NAME...", "move volumes to other members; programs go on", as_store},
-       {"quota", "NAME SIZE", "set the room, such as 500MB or 8GiB, or none", as_store},
-       {"balance", "NAME on|off", "let the cluster move it", as_store},
+       {"user", "NAME USER read|write|none", "add a user, change its permission, or remove it",
+        own},
+       {"move", "NAME...", "move volumes to other members, while they serve", as_store},
+       {"quota", "NAME SIZE", "set the quota, such as 500MB or 8GiB, or none", as_store},
+       {"balance", "NAME on|off", "let the cluster move a volume to even out the load", as_store},
        {"rm", "NAME...", "delete volumes with all their data", as_store}},
       std::move(flags),
       "cairn volume create shop --link=shop.db --keep=7d",

@@ -97,7 +97,8 @@ Result<std::string> Machine::ApplyRequests(apply::Context& context, std::string_
 Result<std::string> Machine::ApplyExpiry(apply::Context& context, std::string_view body) {
   std::optional<lease::Expire> expire = lease::DecodeExpire(body);
   if (!expire) return command::Malformed();
-  if (expire->term != context.entry().term) return Refusal("a later leader has promised more time");
+  if (expire->term != context.entry().term)
+    return Refusal("a later leader has extended the session");
   return context.Do(std::make_unique<ExpiryJob>(state_, lessor_, *std::move(expire)));
 }
 

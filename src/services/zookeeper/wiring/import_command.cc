@@ -128,9 +128,9 @@ SOURCE and TARGET are lists with commas of HOST:PORT or tls://HOST:PORT.)",
               "a digest user for both sides, best the super user; may be repeated; also as the "
               "variable CAIRN_ZOOKEEPER_AUTH"},
              {"password-file", "FILE", "take the password for --auth USER from its first line"},
-             {"cacert", "FILE", "the authorities that signed the servers' certificates"},
+             {"cacert", "FILE", "the CAs that signed the servers' certificates"},
              {"cert", "FILE", "this client's certificate"},
-             {"key", "FILE", "the key of that"},
+             {"key", "FILE", "the private key of that certificate"},
              {"timeout", "TIME", "give up if a side does not answer for this long", "30s"}}}},
           "cairn import-zookeeper zk1:2181,zk2:2181 --to=cairn1:2181"};
 }

@@ -44,10 +44,12 @@ void AddServer(const Parts& parts, const ThisMember& member, const frontend::Quo
   page->Gauge("etcd_server_is_learner", "1: this member is a learner", Number(member.is_learner()));
   page->Gauge("cairn_raft_term", "The current term", Number(parts.replica.term().value));
   if (replica.data_copies) {
-    page->Gauge("cairn_data_copies", "Copies of new writes that this member knows of",
+    page->Gauge("cairn_data_copies",
+                "Replicas that receive new writes, as far as this member knows",
                 *replica.data_copies);
   }
-  page->Counter("cairn_one_copy_seconds_total", "Time as the leader with a witness and one copy",
+  page->Counter("cairn_one_copy_seconds_total",
+                "Time in which this leader had only a witness, and no second replica",
                 std::chrono::duration<double>(replica.one_copy_time).count());
   page->Counter("etcd_server_leader_changes_seen_total", "Changes of the leader seen here",
                 Number(replica.leader_changes));
@@ -77,7 +79,7 @@ void AddServer(const Parts& parts, const ThisMember& member, const frontend::Quo
                 Number(stats.health_failures));
   page->Gauge("etcd_debugging_auth_revision", "Rises with each change of users and roles",
               Number(parts.directory.revision()));
-  page->Gauge("etcd_server_quota_backend_bytes", "Room for data", Number(quota.limit()));
+  page->Gauge("etcd_server_quota_backend_bytes", "The space quota", Number(quota.limit()));
   for (const alarm::Alarm& alarm : parts.alarms.Get(alarm::Type::kNone)) {
     page->Gauge(
         "etcd_debugging_server_alarms", "1: the member's alarm is raised", 1,
@@ -112,14 +114,15 @@ void AddDisk(const Parts& parts, const Monitored& monitored, const ApiStats& sta
               Number(damage.store));
   page->Gauge("cairn_log_entries_lost", "Entries in the log whose data is damaged",
               Number(damage.entries_lost));
-  page->Gauge("cairn_pleading",
-              "This member neither votes nor acknowledges until a leader has admitted it",
-              Number(damage.rejoining));
+  page->Gauge(
+      "cairn_pleading",
+      "1: this member is new or has lost its log, and may not vote until a leader admits it",
+      Number(damage.rejoining));
   page->Counter("cairn_scrub_rounds_total", "Times that the whole disk was checked",
                 Number(damage.scrub_rounds));
   page->Counter("cairn_scrub_bytes_total", "Approximate number of bytes checked on the disk",
                 Number(damage.scrub_bytes));
-  page->Counter("cairn_scrub_damages_total", "Damaged places found by these checks",
+  page->Counter("cairn_scrub_damages_total", "Damaged places that scrubs have found",
                 Number(damage.scrub_damages));
   page->Counter("cairn_states_hashed_total",
                 "Times that this member hashed its state, to compare it with the other members",
@@ -151,7 +154,8 @@ void AddStore(const Parts& parts, const ApiStats& stats, Page* page) {
   page->Gauge("etcd_debugging_mvcc_slow_watcher_total", "Watches that have events to catch up on",
               Number(watch.behind));
   page->Counter("etcd_debugging_mvcc_events_total", "Events sent to watches", Number(watch.events));
-  page->Gauge("etcd_debugging_mvcc_keys_total", "Keys there are", Number(store.keys));
+  page->Gauge("etcd_debugging_mvcc_keys_total", "Live keys in this member's replica",
+              Number(store.keys));
   page->Gauge("etcd_debugging_mvcc_current_revision", "The store's revision",
               Number(store.revision));
   page->Gauge("etcd_debugging_mvcc_compact_revision", "The revision compacted to",
@@ -177,7 +181,7 @@ void AddLeases(const lease::Lessor& lessor, const lease::Keeper& keeper, Page* p
                     leases.ttl_sum);
   page->Counter("cairn_lease_checkpointed_total", "Checkpoints of leases made as leader",
                 Number(kept.checkpointed));
-  page->Gauge("cairn_leases", "Leases there are", Number(uint64_t{lessor.count()}));
+  page->Gauge("cairn_leases", "Live leases", Number(uint64_t{lessor.count()}));
 }
 
 void AddNetwork(const Parts& parts, const Monitored& monitored, Page* page) {
