@@ -24,10 +24,10 @@ void Incoming::Start() {
   stream_->Start(this);
 }
 
-void Incoming::Accept(NodeId peer, Channel channel, PeerStats* stats, const Answer& answer) {
+void Incoming::Accept(const Hello& hello, PeerStats* stats, const Answer& answer) {
   executor_.Cancel(timer_);
-  peer_ = peer;
-  channel_ = channel;
+  remote_ = {hello.from, hello.formats.highest, hello.lineage};
+  channel_ = static_cast<Channel>(hello.channel);
   stats_ = stats;
   answer_.PushRaw(EncodeAnswer(answer));
   answer_.WriteTo(*stream_);
@@ -55,7 +55,7 @@ void Incoming::Close() {
 
 void Incoming::OnData(std::string_view bytes) {
   if (introduced_) return;
-  if (peer_ == kNobody && !ReadHello(&bytes)) return;
+  if (peer() == kNobody && !ReadHello(&bytes)) return;
   env::MarkSocketAsIo();
   stats_->bytes_received += bytes.size();
   ReceivedFrame frame;
@@ -63,6 +63,11 @@ void Incoming::OnData(std::string_view bytes) {
     const auto whole = frames_.Take(&bytes, &frame);
     if (!whole.ok()) return Break(whole.status());
     if (!*whole) return;
+    if (frame.frame_class == FrameClass::kLineage) {
+      remote_.lineage = codec::Parse<Lineage>(frame.payload.view());
+      if (!remote_.lineage) return Break(Status(StatusCode::kDataLoss, "malformed lineage"));
+      continue;
+    }
     owner_->OnIncomingFrame(*this, std::move(frame));
     if (stream_ == nullptr) return;
   }

@@ -39,7 +39,7 @@ class Incoming final : private env::StreamHandler {
   // Starts to read. A hello must arrive within the handshake timeout.
   void Start();
   // From now on frames arrive and are counted in `stats`, which must outlive the open connection.
-  void Accept(NodeId peer, Channel channel, PeerStats* stats, const Answer& answer);
+  void Accept(const Hello& hello, PeerStats* stats, const Answer& answer);
   // Tells the other side why it is refused. The owner then closes the connection.
   void Refuse(const Answer& answer);
   // Sends the introduction that the other side asked for. The other side closes when it has read
@@ -48,7 +48,8 @@ class Incoming final : private env::StreamHandler {
   // The owner gets no calls afterwards.
   void Close();
 
-  NodeId peer() const { return peer_; }  // kNobody before it is accepted
+  NodeId peer() const { return remote_.id; }  // kNobody before it is accepted
+  const Remote& remote() const { return remote_; }
   Channel channel() const { return channel_; }
   bool introduced() const { return introduced_; }
   std::string RemoteName() const { return remote_name_; }
@@ -70,7 +71,7 @@ class Incoming final : private env::StreamHandler {
   FrameReader frames_;
   SendQueue answer_;
   env::TimerId timer_;  // ends the handshake if it takes too long
-  NodeId peer_;
+  Remote remote_;
   Channel channel_ = Channel::kControl;
   PeerStats* stats_ = nullptr;
   bool introduced_ = false;  // the other side asked who is in the cluster and got an answer

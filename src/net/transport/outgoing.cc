@@ -21,7 +21,7 @@ constexpr size_t kMostReasons = 16;
 }  // namespace
 
 Outgoing::Outgoing(env::Env env, const Options& options, NodeId peer, Channel channel,
-                   std::vector<env::Address> addresses, PeerStats* stats, Owner* owner)
+                   std::vector<env::Address> addresses, PeerStats* stats, Owner* owner, Gate* gate)
     : env_(env),
       options_(options),
       peer_(peer),
@@ -31,6 +31,7 @@ Outgoing::Outgoing(env::Env env, const Options& options, NodeId peer, Channel ch
       addresses_(std::move(addresses)),
       stats_(stats),
       owner_(owner),
+      gate_(gate),
       backoff_(options.min_backoff) {
   CHECK(!addresses_.empty(), "a peer has at least one address");
   DialAt(env_.executor.Now());
@@ -92,6 +93,7 @@ void Outgoing::OnConnected() {
   hello.name = options_.self_name;
   hello.formats = options_.formats;
   hello.urls = options_.self_urls;
+  if (gate_ != nullptr) hello.lineage = told_ = gate_->lineage();
   queue_.PushRaw(EncodeHello(hello));
   blocked_ = !queue_.WriteTo(*stream_);
 }
@@ -119,6 +121,7 @@ void Outgoing::OnData(std::string_view bytes) {
   }
   state_ = State::kOpen;
   version_ = answer.version;
+  theirs_ = answer.lineage;
   peer_is_older_ = answer.highest_format < options_.formats.highest;
   if (peer_is_older_ && options_.on_older_connected) {
     options_.on_older_connected(peer_, answer.highest_format);
@@ -160,7 +163,7 @@ Status Outgoing::CheckAnswer(const Answer& answer) const {
         StatusCode::kFailedPrecondition,
         "the other side is node " + log::Hex(answer.node.value) + ", not " + log::Hex(peer_.value));
   }
-  return OkStatus();
+  return gate_ != nullptr && answer.lineage ? gate_->Judge(peer_, *answer.lineage) : OkStatus();
 }
 
 void Outgoing::OnWritable() {
@@ -171,6 +174,26 @@ void Outgoing::OnWritable() {
 
 void Outgoing::OnClosed(const Status& why) {
   Break(why.ok() ? Status(StatusCode::kUnavailable, "closed by the other side") : why);
+}
+
+// Queues a changed lineage ahead of the frame. False: the frame must not be sent.
+bool Outgoing::PassGate(FrameClass frame_class, const Frame& frame) {
+  if (gate_ == nullptr) return true;
+  if (frame_class == FrameClass::kMessage && !gate_->OnSending(frame)) return false;
+  if (!theirs_) return true;
+  if (Status s = gate_->Judge(peer_, *theirs_); !s.ok()) {
+    // The owner must not hear of the break inside its own call.
+    env_.executor.Cancel(timer_);
+    timer_ = env_.executor.Schedule(env_.executor.Now(), [this, s] { Break(s); });
+    return false;
+  }
+  if (told_ == gate_->lineage()) return true;
+  told_ = gate_->lineage();
+  Frame news{0, codec::Encode(told_), {}};
+  const size_t payload = PayloadBytes(news);
+  const FrameHeader header = EncodeFrameHeader(FrameClass::kLineage, news, payload, next_frame_++);
+  queue_.PushFrame(header, std::move(news), payload);
+  return true;
 }
 
 bool Outgoing::Withholds(FrameClass frame_class, const Frame& frame) const {
@@ -189,7 +212,7 @@ bool Outgoing::Push(FrameClass frame_class, Frame&& frame) {
     ++stats_->frames_dropped;
     return false;
   }
-  if (Withholds(frame_class, frame)) {
+  if (!PassGate(frame_class, frame) || Withholds(frame_class, frame)) {
     ++stats_->frames_dropped;
     return true;  // as if lost on the way: a sender that tried again would hold up other frames
   }

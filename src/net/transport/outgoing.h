@@ -35,7 +35,7 @@ class Outgoing final : private env::StreamHandler {
 
   // Counts sent and lost frames in `stats`. `stats` and `options` must outlive this object.
   Outgoing(env::Env env, const Options& options, NodeId peer, Channel channel,
-           std::vector<env::Address> addresses, PeerStats* stats, Owner* owner);
+           std::vector<env::Address> addresses, PeerStats* stats, Owner* owner, Gate* gate);
   Outgoing(const Outgoing&) = delete;
   Outgoing& operator=(const Outgoing&) = delete;
   ~Outgoing() override;
@@ -69,6 +69,7 @@ class Outgoing final : private env::StreamHandler {
   void DialAt(env::Time at);
   Status CheckAnswer(const Answer& answer) const;
   std::string ReasonOf(const Answer& answer) const;
+  bool PassGate(FrameClass frame_class, const Frame& frame);
   bool Withholds(FrameClass frame_class, const Frame& frame) const;
   // When to dial after the current connection ended. Also moves to the next address and increases
   // the backoff.
@@ -85,12 +86,15 @@ class Outgoing final : private env::StreamHandler {
   std::vector<env::Address> addresses_;
   PeerStats* const stats_;
   Owner* const owner_;
+  Gate* const gate_;  // may be null
 
   State state_ = State::kWaiting;
   uint16_t version_ = 0;                 // of the open connection
   bool peer_is_older_ = false;           // its highest format is below ours
   std::unique_ptr<env::Stream> stream_;  // null while waiting
   HandshakeReader answer_{HandshakeReader::Kind::kAnswer};
+  std::optional<Lineage> theirs_;  // from the answer
+  Lineage told_;                   // ours, as the peer knows it from this connection
   SendQueue queue_;
   uint64_t next_frame_ = 0;  // the number of the next frame on this connection
   bool blocked_ = false;     // waiting for OnWritable

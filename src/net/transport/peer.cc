@@ -7,12 +7,12 @@
 namespace cairn::transport {
 
 Peer::Peer(env::Env env, const Options& options, NodeId id,
-           const std::vector<env::Address>& addresses, Receiver* receiver)
+           const std::vector<env::Address>& addresses, Receiver* receiver, Gate* gate)
     : env_(env), options_(options), id_(id), receiver_(receiver) {
   stats_.peer = id;
   for (size_t c = 0; c < kChannels; ++c) {
     outgoing_[c] = std::make_unique<Outgoing>(env, options, id, static_cast<Channel>(c), addresses,
-                                              &stats_, static_cast<Outgoing::Owner*>(this));
+                                              &stats_, static_cast<Outgoing::Owner*>(this), gate);
   }
 }
 

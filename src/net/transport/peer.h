@@ -20,7 +20,7 @@ inline constexpr size_t kChannels = 2;
 class Peer final : private Outgoing::Owner {
  public:
   Peer(env::Env env, const Options& options, NodeId id, const std::vector<env::Address>& addresses,
-       Receiver* receiver);
+       Receiver* receiver, Gate* gate);
   Peer(const Peer&) = delete;
   Peer& operator=(const Peer&) = delete;
 

@@ -22,10 +22,11 @@ constexpr size_t kMaxPending = 64;
 
 class TransportImpl final : public Transport, private Incoming::Owner {
  public:
-  TransportImpl(env::Env env, Options options, Receiver* receiver)
+  TransportImpl(env::Env env, Options options, Receiver* receiver, Gate* gate)
       : env_(env),
         options_(std::move(options)),
         receiver_(receiver),
+        gate_(gate),
         flush_(env.executor.io(), [this] { Flush(); }),
         bury_(env.executor, [this] { dead_incoming_.clear(), dead_peers_.clear(); }) {}
 
@@ -57,7 +58,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
   void AddPeer(NodeId id, std::vector<env::Address> addresses) override {
     CHECK(id != options_.self && id != kNobody, "a member is no peer of itself");
     if (peers_.contains(id)) return UpdatePeer(id, std::move(addresses));
-    peers_[id] = std::make_unique<Peer>(env_, options_, id, std::move(addresses), receiver_);
+    peers_[id] = std::make_unique<Peer>(env_, options_, id, std::move(addresses), receiver_, gate_);
   }
 
   void UpdatePeer(NodeId id, std::vector<env::Address> addresses) override {
@@ -128,7 +129,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
       return false;
     }
     Peer& peer = *peers_.at(hello.from);
-    from.Accept(hello.from, static_cast<Channel>(hello.channel), peer.mutable_stats(), answer);
+    from.Accept(hello, peer.mutable_stats(), answer);
     if (auto replaced = peer.SetIncoming(std::move(incoming))) Bury(std::move(replaced));
     return true;
   }
@@ -192,6 +193,11 @@ class TransportImpl final : public Transport, private Incoming::Owner {
                                                log::Hex(hello.from.value) +
                                                ": is one configuration used twice?");
     }
+    // This comes first, because another cluster's list of members says nothing about the dialler.
+    if (Status s = JudgeLineage(hello.from, hello.lineage); !s.ok()) {
+      const bool removed = s.code() == StatusCode::kAborted;
+      return refuse(removed ? Verdict::kRemovedNode : Verdict::kWrongLineage, s.message());
+    }
     if (peers_.contains(hello.from)) receiver_->OnAnnounced(hello.from, hello.urls);
     const auto stranger = peers_.contains(hello.from) || hello.from == kNobody
                               ? Receiver::Stranger::kUnknown
@@ -212,6 +218,11 @@ class TransportImpl final : public Transport, private Incoming::Owner {
     }
     answer->version = version;
     answer->highest_format = options_.formats.highest;
+    if (gate_ != nullptr) answer->lineage = gate_->lineage();
+  }
+
+  Status JudgeLineage(NodeId peer, const std::optional<Lineage>& theirs) const {
+    return gate_ != nullptr && theirs ? gate_->Judge(peer, *theirs) : OkStatus();
   }
 
   static std::string Range(VersionRange versions) {
@@ -219,9 +230,15 @@ class TransportImpl final : public Transport, private Incoming::Owner {
   }
 
   void OnIncomingFrame(Incoming& from, ReceivedFrame frame) override {
+    // The peer dials again, and the refusal then tells it the reason.
+    if (Status s = JudgeLineage(from.peer(), from.remote().lineage); !s.ok()) {
+      from.Close();
+      return OnIncomingBroken(from, s);
+    }
     Peer& peer = *peers_.at(from.peer());
     if (frame.frame_class == FrameClass::kMessage) {
       ++peer.mutable_stats()->frames_received;
+      if (gate_ != nullptr && !gate_->OnReceiving(from.remote(), frame.kind, frame.payload)) return;
       receiver_->OnFrame(from.peer(), frame.kind, std::move(frame.payload));
       return;
     }
@@ -309,6 +326,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
   const env::Env env_;
   Options options_;
   Receiver* const receiver_;
+  Gate* const gate_;  // may be null
   std::map<NodeId, std::unique_ptr<Peer>> peers_;
   std::vector<std::unique_ptr<Incoming>> pending_;  // no hello yet, oldest first
   std::vector<std::unique_ptr<Incoming>> dead_incoming_;
@@ -324,9 +342,14 @@ class TransportImpl final : public Transport, private Incoming::Owner {
 
 Result<std::unique_ptr<Transport>> Transport::Create(env::Env env, Options options,
                                                      Receiver* receiver) {
+  return CreateWithGate(env, std::move(options), receiver, nullptr);
+}
+
+Result<std::unique_ptr<Transport>> CreateWithGate(env::Env env, Options options, Receiver* receiver,
+                                                  Gate* gate) {
   CHECK(options.self != kNobody && receiver != nullptr);
   CHECK(options.min_backoff > env::Duration(0) && options.min_backoff <= options.max_backoff);
-  auto transport = std::make_unique<TransportImpl>(env, std::move(options), receiver);
+  auto transport = std::make_unique<TransportImpl>(env, std::move(options), receiver, gate);
   if (Status s = transport->Listen(); !s.ok()) return s;
   return std::unique_ptr<Transport>(std::move(transport));
 }

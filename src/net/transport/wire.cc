@@ -44,6 +44,17 @@ std::string WithPrelude(std::string_view magic, VersionRange versions, const std
   return out;
 }
 
+constexpr std::string_view kLineageTag = "ln";
+
+std::string LineageField(const std::optional<Lineage>& lineage) {
+  return lineage ? std::string(kLineageTag) + codec::Encode(codec::Encode(*lineage)) : "";
+}
+
+std::optional<Lineage> ReadLineageField(const WireReader& from) {
+  if (!from.ok() || !from.rest().starts_with(kLineageTag)) return std::nullopt;
+  return codec::Parse<Lineage>(WireReader(from.rest().substr(kLineageTag.size())).String());
+}
+
 }  // namespace
 
 std::string WrongClusterReason(ClusterId acceptor, ClusterId dialler, const Advice& advice) {
@@ -66,13 +77,15 @@ std::string EncodeHello(const Hello& hello) {
   w.String(std::string_view(hello.name).substr(0, kMaxNameBytes));
   w.U32(hello.formats.lowest);
   w.U32(hello.formats.highest);
+  const std::string lineage = LineageField(hello.lineage);
   size_t fit = 0;
-  for (size_t bytes = body.size() + 1; fit < hello.urls.size(); ++fit) {
+  for (size_t bytes = body.size() + 1 + lineage.size(); fit < hello.urls.size(); ++fit) {
     bytes += 2 + hello.urls[fit].size();
     if (bytes > kMaxHandshakeBody) break;
   }
   w.Varint(fit);
   for (size_t i = 0; i < fit; ++i) w.String(hello.urls[i]);
+  w.Bytes(lineage);
   return WithPrelude(kHelloMagic, hello.versions, body);
 }
 
@@ -86,6 +99,7 @@ std::string EncodeAnswer(const Answer& answer) {
   w.U64(answer.node.value);
   w.String(std::string_view(answer.reason).substr(0, kMaxReasonBytes));
   w.U32(answer.highest_format);
+  w.Bytes(LineageField(answer.lineage));
   return WithPrelude(kAnswerMagic, answer.versions, body);
 }
 
@@ -139,6 +153,7 @@ bool HandshakeReader::DecodeHello(Hello* hello) const {
     for (uint64_t i = 0; i < count && r.ok(); ++i) hello->urls.emplace_back(r.String());
     if (!r.ok()) hello->urls.clear();
   }
+  hello->lineage = ReadLineageField(r);
   return true;
 }
 
@@ -152,6 +167,7 @@ bool HandshakeReader::DecodeAnswer(Answer* answer) const {
   answer->node = NodeId(r.U64());
   answer->reason = r.String().substr(0, kMaxReasonBytes);
   answer->highest_format = r.rest().size() >= sizeof(uint32_t) ? r.U32() : kHighestUnnamedFormat;
+  answer->lineage = ReadLineageField(r);
   return r.ok();
 }
 
@@ -184,7 +200,7 @@ Status FrameReader::ParseHeader() {
   frame_class_ = static_cast<FrameClass>(h[4]);
   kind_ = static_cast<uint8_t>(h[5]);
   payload_checksum_ = Load<uint64_t>(h + 8);
-  if (frame_class_ > FrameClass::kPong || Load<uint16_t>(h + 6) != 0) {
+  if (frame_class_ > FrameClass::kLineage || Load<uint16_t>(h + 6) != 0) {
     return Damaged("frame " + std::to_string(number_) + " is of no class that this version has");
   }
   if (length > max_frame_bytes_) {

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "src/base/bytes.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
+#include "src/net/transport/gate.h"
 #include "src/net/transport/transport.h"
 
 namespace cairn::transport {
@@ -31,6 +33,7 @@ enum class Verdict : uint8_t {
   kOldFormats = 6,
   kRemovedNode = 7,
   kNoClusterYet = 8,
+  kWrongLineage = 9,
 };
 
 // A hello with this channel asks who is in the cluster. Anyone may send it.
@@ -51,6 +54,7 @@ struct Hello {
   FormatRange formats;
   // Where the sender can be reached: as many URLs as fit.
   std::vector<std::string> urls = {};
+  std::optional<Lineage> lineage = {};
 };
 
 // Programs whose answer names no format know none above this one.
@@ -64,6 +68,7 @@ struct Answer {
   NodeId node;
   std::string reason;
   uint32_t highest_format = kHighestUnnamedFormat;
+  std::optional<Lineage> lineage = {};
 };
 
 // The reasons for two verdicts, in the acceptor's words. The dialler makes them again with its own
@@ -94,7 +99,7 @@ class HandshakeReader {
   std::string collected_;
 };
 
-enum class FrameClass : uint8_t { kMessage = 0, kPing = 1, kPong = 2 };
+enum class FrameClass : uint8_t { kMessage = 0, kPing = 1, kPong = 2, kLineage = 3 };
 
 inline constexpr size_t kFrameHeaderBytes = 24;
 using FrameHeader = std::array<char, kFrameHeaderBytes>;

@@ -124,7 +124,7 @@ TEST(FrameTest, OversizeIsRefusedByItsHeaderAlone) {
 
 TEST(FrameTest, UnknownClassIsRefused) {
   Status error;
-  ReadAll(Encode(MakeFrame(1, "x"), 0, static_cast<FrameClass>(3)), 100, &error);
+  ReadAll(Encode(MakeFrame(1, "x"), 0, static_cast<FrameClass>(4)), 100, &error);
   EXPECT_THAT(error.message(), HasSubstr("class"));
 }
 
