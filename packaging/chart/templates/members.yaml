@@ -56,6 +56,7 @@ spec:
             - --data-dir=/var/lib/cairn/data
             - --initial-cluster={{ join "," $cluster }}
             - --initial-cluster-state={{ .Values.clusterState }}
+            - --initial-cluster-needs-all
             - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
             - --initial-advertise-peer-urls={{ $self }}:2380
             - --listen-client-urls={{ $scheme }}://0.0.0.0:2379

@@ -310,6 +310,7 @@ void ReadLog(const FlagValues& values, Reader* reader, Config* config) {
 }
 
 void ReadSwitches(const FlagValues& values, Reader* reader, Config* config) {
+  config->initial_cluster_needs_all = reader->Bool("initial-cluster-needs-all");
   config->force_new_cluster = reader->Bool("force-new-cluster");
   config->cors_origins = values.GetList("cors");
   config->allowed_hosts = values.GetList("host-whitelist");

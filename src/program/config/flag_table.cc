@@ -102,6 +102,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
      "where the other members reach this one, comma-separated"},
     {"initial-cluster", kList, "", kCluster,
      "the first members: name=peer-url,... (default: this member alone)"},
+    {"initial-cluster-needs-all", kBool, "false", kCluster,
+     "begin a new cluster only when all first members answer; not with a witness"},
     {"initial-cluster-state", kText, "new", kCluster,
      "new or existing; whether a member without data begins a cluster or joins one"},
     {"initial-cluster-token", kText, "etcd-cluster", kCluster,

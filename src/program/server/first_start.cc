@@ -162,8 +162,10 @@ void FirstStart::MaybeFinish() {
   const auto settled = [](const Other& o) { return o.answered || o.missed >= o.addresses.size(); };
   if (!std::ranges::all_of(others_, settled)) return;
   const auto answered = static_cast<size_t>(std::ranges::count(others_, true, &Other::answered));
-  // Together with this member, they are a majority.
-  if (begun_ || answered >= config_.initial_cluster.size() / 2) return Finish(begun_);
+  // Together with this member, half of the list is a majority.
+  const bool all = config_.initial_cluster_needs_all;
+  if (begun_ || answered >= (all ? others_.size() : config_.initial_cluster.size() / 2))
+    return Finish(begun_);
   if (env_.executor.Now() < next_warning_) return;
   next_warning_ = env_.executor.Now() + kBetweenWarnings;
   std::vector<std::string> silent;
@@ -173,8 +175,10 @@ void FirstStart::MaybeFinish() {
     silent.push_back(o.name);
     if (!o.last_error.empty()) errors.push_back(o.name + ": " + o.last_error);
   }
-  log::Warn("this member has no data yet; it begins once a majority of --initial-cluster answers",
-            {{"no-answer", Join(silent, ",")}, {"errors", Join(errors, ". ")}});
+  log::Warn(
+      all ? "this member has no data yet; it begins once all of --initial-cluster answer"
+          : "this member has no data yet; it begins once a majority of --initial-cluster answers",
+      {{"no-answer", Join(silent, ",")}, {"errors", Join(errors, ". ")}});
 }
 
 void FirstStart::Finish(Result<bool> result) {

@@ -10,7 +10,7 @@
 //   - The log of one holds an entry: the cluster has begun, perhaps with this member. It starts,
 //     but a leader must readmit it before it promises anything (docs/internals/damage.md).
 //   - No log holds an entry, and those that answer are a majority together with this member: the
-//     cluster begins with them.
+//     cluster begins with them. With --initial-cluster-needs-all, all must answer.
 //   - Fewer answer: it waits. Without them nothing could begin anyway, and one of them may know
 //     what this member has lost.
 //

@@ -23,7 +23,8 @@ constexpr size_t kMembers = member::TrioBase::kMembers;
 
 class Beginners : private member::TrioBase {
  public:
-  explicit Beginners(uint64_t seed) : TrioBase(seed) {}
+  explicit Beginners(uint64_t seed, bool needs_all = false)
+      : TrioBase(seed), needs_all_(needs_all) {}
   ~Beginners() { End(); }
   using TrioBase::Cut;
 
@@ -109,6 +110,7 @@ class Beginners : private member::TrioBase {
     config.cluster = cluster_;
     config.self = first_[i].id;
     config.initial_cluster = first_;
+    config.initial_cluster_needs_all = needs_all_;
     for (size_t j = 0; j < kMembers; ++j) config.initial_cluster[j].name = "m" + std::to_string(j);
     config.name = config.initial_cluster[i].name;
     config.advertise_peer_urls = {*membership::ParseUrl(first_[i].peer_urls.front())};
@@ -116,9 +118,19 @@ class Beginners : private member::TrioBase {
     return config;
   }
 
+  const bool needs_all_;
   std::array<std::unique_ptr<FirstStart>, kMembers> first_starts_;
   std::array<bool, kMembers> has_data_{}, rejoined_{}, down_{};
 };
+
+TEST(FirstStartSim, AMajorityWaitsIfAllAreNeeded) {
+  Beginners trio(1, /*needs_all=*/true);
+  trio.Start(0);
+  trio.Start(1);
+  EXPECT_FALSE(trio.Until(seconds(20), [&] { return trio.Leader().has_value(); }));
+  trio.Start(2);
+  EXPECT_TRUE(trio.Until(seconds(60), [&] { return trio.Leader() && trio.AllWhole(); }));
+}
 
 TEST(FirstStartSim, ThreeThatStartAtAboutTheSameTimeBegin) {
   for (uint64_t seed = 1; seed < 20; ++seed) {
