@@ -48,6 +48,33 @@ class DataDirectory(unittest.TestCase):
             self.assert_does_not_start(member, str(member.data_dir), "of cluster",
                                        "--initial-cluster-token=etcd-cluster")
 
+    def test_a_member_that_was_left_out_of_a_second_restore_stays_apart(self):
+        with Cluster() as cluster:
+            cluster.ensure_created("store", "a")
+            backup = cluster.folder / "backup"
+            saved = cluster.cairn("backup", str(backup))
+            self.assertEqual(saved.returncode, 0, saved.stderr)
+            old = cluster.members[2]
+            for value, members in (("old", cluster.members), ("new", cluster.members[:2])):
+                cluster.kill()
+                for member in members:
+                    shutil.rmtree(member.data_dir)
+                    own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial"))]
+                    restored = run_cairn("restore", str(backup), *own)
+                    self.assertEqual(restored.returncode, 0, restored.stderr)
+                    member.start()
+                cluster.wait_healthy(members)
+                cluster.put_again("k", value, on=members[0])
+                self.assertEqual(cluster.get("k", on=members[-1]), value)
+            old.start()
+            cluster.wait_shown("members-of-different-clusters", "status", status=1)
+            self.assertFalse(old.healthy())
+            old.kill()
+            old.extra.append("--force-new-cluster")
+            old.start()
+            cluster.wait_healthy([old])
+            self.assertEqual(cluster.get("k", on=old), "old")
+
     def test_a_member_that_moved_serves_whatever_its_initial_flags_say(self):
         with Cluster(size=1) as cluster:
             member = cluster.members[0]

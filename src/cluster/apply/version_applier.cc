@@ -49,6 +49,7 @@ Result<std::string> VersionApplier::Agree(Context& context, std::string_view bod
     return context.halt;
   }
   versions_.Agree(context.txn(), *to);
+  cluster_.Changed();
   log::Info("the cluster has agreed on a version of its formats", {{"version", to->value}});
   return std::string();
 }

@@ -15,7 +15,7 @@ namespace cairn::apply {
 
 class VersionApplier final : public CommandApplier {
  public:
-  VersionApplier(version::Versions& versions, const membership::Cluster& cluster,
+  VersionApplier(version::Versions& versions, membership::Cluster& cluster,
                  std::unique_ptr<CommandApplier> next)
       : versions_(versions), cluster_(cluster), next_(std::move(next)) {}
   Result<std::string> Apply(Context& context, command::Kind kind, std::string_view body) override;
@@ -26,7 +26,7 @@ class VersionApplier final : public CommandApplier {
   Result<std::string> Rehearse(Context& context, std::string_view body);
 
   version::Versions& versions_;
-  const membership::Cluster& cluster_;
+  membership::Cluster& cluster_;
   std::unique_ptr<CommandApplier> next_;
 };
 

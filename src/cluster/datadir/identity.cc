@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::string_view kMagic = "cairn-id";
 constexpr uint32_t kVersion = 1;
+constexpr uint32_t kLockingVersion = 2;  // has the same fields: see LockOutOldPrograms
 constexpr uint8_t kComplete = 1;
 constexpr uint8_t kRemoved = 2;
 constexpr uint8_t kAloneNoted = 4;
@@ -63,16 +64,9 @@ Result<Identity> ReadOne(env::FileSystem& files, const std::string& path) {
   return Status(found.status().code(), Quoted(path) + ": " + found.status().message());
 }
 
-}  // namespace
-
-bool Identity::alone() const {
-  return noted_alone.value_or(std::ranges::all_of(
-      first_members, [this](const membership::Member& m) { return m.id == self; }));
-}
-
-std::string EncodeIdentity(const Identity& identity) {
+std::string EncodeAs(uint32_t version, const Identity& identity) {
   std::string bytes =
-      codec::Encode(codec::Always(kMagic), codec::Always(kVersion), codec::Fixed(FlagsOf(identity)),
+      codec::Encode(codec::Always(kMagic), codec::Fixed(version), codec::Fixed(FlagsOf(identity)),
                     codec::Fixed(identity.cluster), codec::Fixed(identity.self), identity.name,
                     identity.token, identity.first_members.size());
   for (const membership::Member& member : identity.first_members)
@@ -81,6 +75,27 @@ std::string EncodeIdentity(const Identity& identity) {
   return codec::WithChecksum(std::move(bytes));
 }
 
+bool LocksOut(env::FileSystem& files, const std::string& path) {
+  const auto bytes = ReadWholeFile(files, path);
+  return bytes.ok() &&
+         bytes->starts_with(codec::Encode(codec::Always(kMagic), codec::Fixed(kLockingVersion)));
+}
+
+// The copy is written first, so it is never older than the file.
+Status WriteBoth(env::FileSystem& files, const std::string& path, std::string_view bytes) {
+  if (Status s = ReplaceFile(files, path + ".copy", bytes); !s.ok()) return s;
+  return ReplaceFile(files, path, bytes);
+}
+
+}  // namespace
+
+bool Identity::alone() const {
+  return noted_alone.value_or(std::ranges::all_of(
+      first_members, [this](const membership::Member& m) { return m.id == self; }));
+}
+
+std::string EncodeIdentity(const Identity& identity) { return EncodeAs(kVersion, identity); }
+
 Result<Identity> DecodeIdentity(std::string_view bytes) {
   if (bytes.size() < kMagic.size() + sizeof(uint64_t) || !bytes.starts_with(kMagic)) {
     return Damaged("it does not begin like one");
@@ -88,9 +103,9 @@ Result<Identity> DecodeIdentity(std::string_view bytes) {
   const std::optional<std::string_view> body = codec::WithoutChecksum(bytes);
   if (!body) return Damaged("its checksum is wrong");
   WireReader in(body->substr(kMagic.size()));
-  if (const uint32_t version = in.U32(); version != kVersion) {
-    return Damaged("its version is " + std::to_string(version) + ", this program reads version " +
-                   std::to_string(kVersion));
+  if (const uint32_t version = in.U32(); version != kVersion && version != kLockingVersion) {
+    return Damaged("its version is " + std::to_string(version) + ", this program reads up to " +
+                   std::to_string(kLockingVersion));
   }
   Identity identity;
   const uint8_t flags = in.U8();
@@ -129,13 +144,17 @@ Result<FoundIdentity> ReadIdentity(env::FileSystem& files, const std::string& da
   return FoundIdentity{*std::move(copy), Status(StatusCode::kDataLoss, first.status().message())};
 }
 
-// The copy is written first, so it is never older than the file.
 Status WriteIdentity(env::FileSystem& files, const std::string& data_dir,
                      const Identity& identity) {
   const std::string path = IdentityPath(data_dir);
-  const std::string bytes = EncodeIdentity(identity);
-  if (Status s = ReplaceFile(files, path + ".copy", bytes); !s.ok()) return s;
-  return ReplaceFile(files, path, bytes);
+  const bool locked = LocksOut(files, path) || LocksOut(files, path + ".copy");
+  return WriteBoth(files, path, EncodeAs(locked ? kLockingVersion : kVersion, identity));
+}
+
+Status LockOutOldPrograms(env::FileSystem& files, const std::string& data_dir) {
+  const auto found = ReadIdentity(files, data_dir);
+  if (!found.ok()) return found.status();
+  return WriteBoth(files, IdentityPath(data_dir), EncodeAs(kLockingVersion, found->identity));
 }
 
 ClusterId DrawClusterId(Random& random) { return ClusterId(random.Next() | 1); }

@@ -59,6 +59,9 @@ Result<FoundIdentity> ReadIdentity(env::FileSystem& files, const std::string& da
 // may still have the old one.
 Status WriteIdentity(env::FileSystem& files, const std::string& data_dir, const Identity& identity);
 
+// Gives both files a version that releases before 0.5.0 refuse. WriteIdentity keeps that version.
+Status LockOutOldPrograms(env::FileSystem& files, const std::string& data_dir);
+
 // `cairn restore` keeps this file in the folder `member` until the identity is written. With it and
 // without an identity, no member starts there.
 inline constexpr std::string_view kRestoreMark = "restoring";

@@ -9,9 +9,9 @@ cairn_library(member_parts
 
 cairn_library(member
   SOURCES cluster_duties.cc disk_room.cc groups/controller.cc repair/failure_handler.cc group_member.cc host.cc
-    groups/leader_spread.cc groups/local_groups.cc groups/map_follower.cc groups/mover.cc groups/older_peers.cc
+    groups/leader_spread.cc groups/local_groups.cc groups/map_follower.cc groups/mover.cc
     groups/store_admin.cc groups/urgent_groups.cc lanes/group_lanes.cc lanes/lane_log.cc lanes/lane_sender.cc
-    witness_keeper.cc
+    lineage_keeper.cc witness_keeper.cc
   DEPS cairn_member_parts cairn_witness)
 
 cairn_library(service_store SOURCES service_store.cc store_handle.cc DEPS cairn_member)
@@ -30,5 +30,5 @@ cairn_test(member_test BACKGROUND
 
 cairn_test(member_groups_test
   SOURCES groups/catalog_test.cc groups/groups_sim_test.cc groups/open_queue_test.cc lanes/lane_io_test.cc
-    store_handle_test.cc
+    lineage_sim_test.cc store_handle_test.cc
   DEPS cairn_service_store cairn_etcd_kind cairn_proto cairn_env_sim)

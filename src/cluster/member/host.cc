@@ -9,10 +9,10 @@
 #include "src/cluster/member/groups/group_frames.h"
 #include "src/cluster/member/groups/leader_spread.h"
 #include "src/cluster/member/groups/local_groups.h"
-#include "src/cluster/member/groups/older_peers.h"
 #include "src/cluster/member/groups/urgent_groups.h"
 #include "src/cluster/member/lanes/group_lanes.h"
 #include "src/cluster/member/lanes/lane_sender.h"
+#include "src/cluster/member/lineage_keeper.h"
 #include "src/cluster/member/repair/lost_log.h"
 #include "src/cluster/member/witness_keeper.h"
 #include "src/cluster/membership/introduction.h"
@@ -46,13 +46,22 @@ void Host::EndLanes() { lanes_->End(); }
 std::span<env::Executor* const> Host::lanes() const { return lanes_->executors(); }
 env::Lane Host::LaneOf(GroupId id) const { return lanes_->LaneOf(id); }
 
-Result<std::unique_ptr<Host>> Host::Open(env::Env env, MemberOptions options) {
+Result<std::unique_ptr<Host>> Host::Open(env::Env env, MemberOptions options,
+                                         std::function<Status()> lock_out_old_programs) {
   std::unique_ptr<Host> host(new Host(env, std::move(options)));
+  host->lineage_ =
+      std::make_unique<LineageKeeper>(env, host->options_, std::move(lock_out_old_programs));
   if (Status s = host->Start(); !s.ok()) return s;
   return host;
 }
 
+uint64_t Host::identity() const {
+  const transport::Lineage& lineage = lineage_->lineage();
+  return lineage.settled ? lineage.identity : 0;
+}
+
 Status Host::Start() {
+  if (Status s = lineage_->Load(); !s.ok()) return s;
   auto log = MemberLog::Open({env_.executor.io(), env_.files, env_.network}, options_);
   if (!log.ok()) return log.status();
   log_ = std::move(log).value();
@@ -117,7 +126,7 @@ Status Host::Listen(const membership::Cluster& cluster) {
   }
   options.formats = {options_.speaks.lowest.value, options_.speaks.highest.value};
   options.agreed_format = [this] { return group().versions().agreed().value; };
-  CheckOlderPeers(options);
+  transport::Gate* const gate = lineage_->Guard(options);
   options.introduction = [this] {
     const bool begun = log_->rejoining() || group().replica().status().last_index > LogIndex(0);
     return membership::EncodeIntroduction(membership::Introduce(group().cluster(), begun));
@@ -126,8 +135,8 @@ Status Host::Listen(const membership::Cluster& cluster) {
   bridges_ = bridge::Bridges::Make(env_.executor, env_.network, bridge::PortKind::kPeer);
   if (options_.speaks.Contains(version::kFifth))
     bridges_->Follow([this] { return BridgeRoutes(); });
-  auto transport = transport::Transport::Create({env_.executor, env_.files, *bridges_},
-                                                std::move(options), this);
+  auto transport = transport::CreateWithGate({env_.executor, env_.files, *bridges_},
+                                             std::move(options), this, gate);
   if (!transport.ok()) return transport.status();
   transport_ = std::move(transport).value();
   sender_ = transport_.get();
@@ -135,22 +144,6 @@ Status Host::Listen(const membership::Cluster& cluster) {
   if (lanes_->any())
     sender_ = (lane_sender_ = std::make_unique<LaneSender>(*sender_, lanes_->queue())).get();
   return OkStatus();
-}
-
-void Host::CheckOlderPeers(transport::Options& options) {
-  const auto send_again = [this](NodeId peer) {
-    if (!ConnectedSince(peer)) return;
-    TellReplicas([peer](replica::Replica& replica) { replica.OnPeerConnected(peer); });
-  };
-  older_peers_ = std::make_unique<OlderPeers>(
-      OlderPeers::Parts{scope_, [this] { return Find(kFirstGroup); }, send_again});
-  options.on_older_connected = [this](NodeId peer, uint32_t highest_format) {
-    older_peers_->OnConnected(peer, version::Version(highest_format));
-  };
-  options.may_send_to_older = [this](NodeId peer, const transport::Frame& frame) {
-    return GroupOfFrame(frame.kind, frame.head).value_or(kFirstGroup) == kFirstGroup ||
-           older_peers_->MaySendTo(peer);
-  };
 }
 
 // Older programs would warn of each probe. But a member that has agreed on nothing yet may need a
@@ -305,9 +298,13 @@ void Host::OnOpened(GroupMember& opened) {
   }
   if (opened.id() == kFirstGroup) {
     if (options_.speaks.Contains(version::kRehearsal)) Rehearse();
+    lineage_->Follow(&opened);
     map_->Follow(&opened);
     peer_addresses_->Follow(opened.replica(), opened.cluster());
-    opened.cluster().SetObserver([this] { look_at_members_.Request(); });
+    opened.cluster().SetObserver([this] {
+      lineage_->RecordAgreedFormat();
+      look_at_members_.Request();
+    });
     NoteWhetherAlone();
     LookAtMembers();
     for (const NodeId stranger : peer_addresses_->strangers()) opened.OnStranger(stranger);
@@ -323,6 +320,7 @@ void Host::OnClosing(GroupMember& closing) {
   rehearsal_.reset();
   peer_addresses_->Unfollow();
   map_->Follow(nullptr);
+  lineage_->Follow(nullptr);
 }
 
 void Host::OnStoresChanged() {
@@ -345,7 +343,6 @@ void Host::LookAtStores() {
   looks_at_stores_ = !stores().all().empty() && !restarts_;
   if (!looks_at_stores_) return;
   scope_.Schedule(scope_.Now() + options_.replica.election_timeout, [this] { LookAtStores(); });
-  if (followed_ < group().versions().agreed()) look_at_members_.Request();
   controller_->Look();
   spread_->Look();
 }
@@ -370,7 +367,6 @@ void Host::LookAtMembers() {
     return OnRemoved("it has applied its own removal");
   }
   peer_addresses_->Refresh();
-  followed_ = group().versions().agreed();
   for (GroupMember* open : OpenGroups()) open->FollowFirstGroup();
 }
 

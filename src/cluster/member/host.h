@@ -34,8 +34,8 @@ class Controller;
 class DiskRoom;
 class LaneSender;
 class LeaderSpread;
+class LineageKeeper;
 class LocalGroups;
-class OlderPeers;
 class UrgentGroups;
 class WitnessKeeper;
 
@@ -44,7 +44,12 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   // Opens the log and the state, listens for peers and begins to take part. A damaged state is
   // replaced while the member runs (docs/internals/damage.md). DataLoss: the disk has damage that
   // this member cannot repair, and nothing was changed.
-  static Result<std::unique_ptr<Host>> Open(env::Env env, MemberOptions options);
+  //
+  // `lock_out_old_programs` durably keeps releases before 0.5.0 from opening the data. It runs
+  // before the logs can hold a format that they lack.
+  static Result<std::unique_ptr<Host>> Open(
+      env::Env env, MemberOptions options,
+      std::function<Status()> lock_out_old_programs = [] { return OkStatus(); });
   ~Host() override;
 
   NodeId self() const override { return options_.self; }
@@ -85,6 +90,9 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   void EndLanes();
 
   const MemberOptions& options() const { return options_; }
+  // Random, and drawn anew by each founding, restore and recovery: docs/internals/identity.md. It is
+  // 0 until this member knows it for certain.
+  uint64_t identity() const;
   wal::Wal& wal() { return log_->wal(); }
   const transport::Transport& transport() const { return *transport_; }
   // The link to this peer is broken, and a third member carries the connections.
@@ -102,7 +110,6 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   Status Start();
   HostParts Parts();
   Status Listen(const membership::Cluster& cluster);
-  void CheckOlderPeers(transport::Options& options);
   bridge::Routes BridgeRoutes();
   void StartParts();
   void MakeClock();
@@ -150,16 +157,15 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   bool restarts_ = false;
   bool short_manifests_ = false;
   bool looks_at_stores_ = false;  // the timer for that runs
-  version::Version followed_;     // the agreed version, as the other groups were told
   NoticeObserver notice_observer_;
   std::map<uint8_t, FrameHandler> frame_handlers_;
   std::map<uint8_t, FrameRouter> frame_routers_;
   std::vector<GroupObserver*> observers_;
   // Declared in order of creation.
+  std::unique_ptr<LineageKeeper> lineage_;
   std::unique_ptr<MemberLog> log_;
   std::unique_ptr<MapFollower> map_;
   std::optional<HostParts> parts_;
-  std::unique_ptr<OlderPeers> older_peers_;
   std::unique_ptr<bridge::Bridges> bridges_;
   std::unique_ptr<transport::Transport> transport_;
   std::unique_ptr<transport::Sender> interposed_;  // null unless the options ask for it

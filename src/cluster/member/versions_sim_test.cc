@@ -133,12 +133,11 @@ TEST_F(VersionsTest, AnOlderProgramIsRefusedOnceTheVersionHasRisen) {
   Start(0, kOld);
   Run();
   EXPECT_EQ(opened_[0].code(), StatusCode::kFailedPrecondition) << opened_[0];
-  // This member only finds it in its log.
+  // This member's state does not hold it yet, but its lineage does.
   Start(1, kOld);
   Run();
-  ASSERT_TRUE(opened_[1].ok()) << opened_[1];
-  const Status health = members_[1]->replica().health();
-  EXPECT_NE(health.message().find("this program speaks 1: start"), std::string::npos) << health;
+  EXPECT_NE(opened_[1].message().find("this program speaks 1: start"), std::string::npos)
+      << opened_[1];
   // With the right programs, all continue.
   Start(0, kNew);
   Start(1, kNew);

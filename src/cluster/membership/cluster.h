@@ -51,6 +51,8 @@ class Cluster {
   // Runs inside Save and Remove, before the transaction ends. The observer should only note that
   // something has changed.
   void SetObserver(std::function<void()> observer) { observer_ = std::move(observer); }
+  // Runs the observer. The entry that raises the format version calls this too.
+  void Changed();
 
  private:
   const ClusterId id_;
@@ -58,8 +60,6 @@ class Cluster {
   const mvcc::Store& store_;
   uint64_t version_ = 1;
   std::function<void()> observer_;
-
-  void Changed();
 };
 
 }  // namespace cairn::membership

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/text.h"
+#include "src/cluster/membership/lineage.h"
 #include "src/cluster/monitor/causes.h"
 #include "src/cluster/monitor/finding.h"
 #include "src/cluster/monitor/objects.h"
@@ -144,6 +145,11 @@ Finding Away(const Report& report, const Member& member) {
                             Span(member.unreached_seconds()) + Because(member)
                       : "The member " + member.name() + " has not taken part yet" + Because(member),
                   "Start the member, or check its machine and the network."};
+  if (member.reason().find(membership::kDifferentClusters) != std::string::npos) {
+    finding.advice = "Delete nothing yet: either side may have the only copy of your data.";
+    finding.page = "docs/operating/repair.md#members-of-different-clusters";
+    return finding;
+  }
   if (!report.has_majority()) return finding;  // the members cannot be changed
   if (down) {
     finding.advice += " If it is gone for good, replace it.";

@@ -31,6 +31,9 @@ class Pair : public member::TrioBase {
   }
   ~Pair() { End(); }
 
+  // For a test that destroys the data on purpose.
+  void StopClients() { histories_.clear(); }
+
   // Null while it is down.
   Witness* witness() { return witness_.get(); }
   bool witness_removed() const { return witness_removed_; }
@@ -46,7 +49,7 @@ class Pair : public member::TrioBase {
     if (i == kWitness) return StartWitness();
     Start(i, [this, i](member::MemberOptions& options, env::sim::Process& process) {
       options.replica = settings_;
-      options.speaks.highest = version::kManyGroups;
+      options.speaks.highest = version::kSixth;
       options.membership.strict_reconfig_check = false;
       options.comparison.first_after = options.comparison.interval = env::seconds(20);
       options.restart = [] { ADD_FAILURE() << "nothing damages a member with data here"; };
@@ -125,6 +128,7 @@ class Pair : public member::TrioBase {
       Options options;
       options.cluster = cluster_;
       options.name = "w";
+      options.highest_version = version::kSixth;
       options.replica = {settings_};
       options.replica.self = first_[kWitness].id;
       options.members = first_;

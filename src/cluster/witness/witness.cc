@@ -8,6 +8,7 @@
 #include "src/cluster/membership/addresses.h"
 #include "src/cluster/membership/majority_clock.h"
 #include "src/cluster/membership/peer_advice.h"
+#include "src/cluster/version/lineages.h"
 #include "src/net/transport/notice.h"
 #include "src/raft/codec.h"
 #include "src/raft/conf_change/conf_change.h"
@@ -16,12 +17,16 @@
 namespace cairn::witness {
 
 Witness::Witness(env::Env env, Options options)
-    : env_(env), options_(std::move(options)), incarnation_(env.executor.random().Next()) {}
+    : env_(env),
+      options_(std::move(options)),
+      incarnation_(env.executor.random().Next()),
+      lineage_(env, env::ParentOf(options_.log_folder)) {}
 
 Witness::~Witness() { env_.executor.Cancel(timer_); }
 
 Result<std::unique_ptr<Witness>> Witness::Open(env::Env env, Options options) {
   std::unique_ptr<Witness> witness(new Witness(env, std::move(options)));
+  if (Status s = witness->lineage_.Load(); !s.ok()) return s;
   Status opened = witness->OpenLog();
   if (opened.code() == StatusCode::kDataLoss) {
     if (Status s = witness->PutLogAside(opened); !s.ok()) return s;
@@ -62,11 +67,13 @@ Status Witness::Listen() {
   options.self_urls = options_.self_urls;
   options.listen = options_.listen;
   options.formats = {version::kManyGroups.value, options_.highest_version.value};
-  auto transport = transport::Transport::Create(env_, std::move(options), this);
+  transport::Gate* const gate = options_.highest_version >= version::kLineages ? this : nullptr;
+  auto transport = transport::CreateWithGate(env_, std::move(options), this, gate);
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
   voters_ = std::make_unique<Voters>(env_.executor, options_.replica, *wal_, *transport_,
                                      [this](const Status& why) { OnFailure(why); });
+  lineage_.SetHistory(voters_->status().noted != raft::EntryId());
   for (const membership::Member& member : options_.members) {
     if (member.id != options_.replica.self) Dial(member.id, member.peer_urls);
   }
@@ -115,6 +122,19 @@ transport::Receiver::Stranger Witness::OnStranger(NodeId node,
                                                   const std::vector<std::string>& urls) {
   const bool room = transport_->stats().size() < raft::conf_change::kMaxMembers;
   return room && Dial(node, urls) ? Stranger::kAdded : Stranger::kUnknown;
+}
+
+Status Witness::Judge(NodeId, const transport::Lineage& theirs) const {
+  if (!membership::Conflict(lineage(), theirs)) return OkStatus();
+  return membership::DifferentClusters(lineage(), theirs);
+}
+
+// A witness never leads, so it need not remember proposals. It takes the first settled identity.
+bool Witness::OnReceiving(const transport::Remote& from, uint8_t, const SharedBytes&) {
+  if (lineage().settled) return true;
+  if (from.lineage && from.lineage->settled) return lineage_.Adopt(*from.lineage).ok();
+  if (!from.lineage || membership::PredatesIdentity(*from.lineage)) lineage_.SetHistory(true);
+  return true;
 }
 
 // Frames of other kinds are about data, and go to all members alike.

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "src/cluster/membership/lineage.h"
 #include "src/cluster/membership/member.h"
 #include "src/cluster/witness/voters.h"
 #include "src/env/env.h"
@@ -36,7 +37,7 @@ struct Options {
   std::function<void()> removed = [] {};  // from the cluster
 };
 
-class Witness final : private transport::Receiver {
+class Witness final : private transport::Receiver, private transport::Gate {
  public:
   // Opens the log and listens. A damaged log is put aside, and the groups admit the witness again.
   static Result<std::unique_ptr<Witness>> Open(env::Env env, Options options);
@@ -66,9 +67,16 @@ class Witness final : private transport::Receiver {
   void OnAnnounced(NodeId node, const std::vector<std::string>& urls) override { Dial(node, urls); }
   void OnRemovedBy(NodeId peer) override;
 
+  const transport::Lineage& lineage() const override { return lineage_.get(); }
+  Status Judge(NodeId peer, const transport::Lineage& theirs) const override;
+  bool OnSending(const transport::Frame&) override { return true; }
+  bool OnReceiving(const transport::Remote& from, uint8_t kind,
+                   const SharedBytes& payload) override;
+
   const env::Env env_;
   const Options options_;
   const uint64_t incarnation_;
+  membership::LineageFile lineage_;
   uint64_t roster_checksum_ = 0;
   int hasty_greetings_ = 50;  // that are left
   Status stopped_;

@@ -42,6 +42,21 @@ TEST_F(WitnessSimTest, ItIsAMemberThatWritesNothingWhileBothCopiesLive) {
   EXPECT_GE(first.comparison_stats().hashes, 2u) << "a comparison waits for the witness";
 }
 
+TEST_F(WitnessSimTest, ItStaysApartFromANewClusterWithTheSameIds) {
+  StopClients();
+  for (size_t i = 0; i <= kWitness; ++i) Kill(i);
+  for (size_t i = 0; i < kWitness; ++i) ASSERT_TRUE(hosts_[i]->disk().Lose("/data"));
+  Heal();
+  world_.RunFor(seconds(20));
+  EXPECT_TRUE(Leader().has_value());
+  const auto refuses = [](const transport::PeerStats& peer) {
+    return !peer.connected &&
+           peer.last_error.find(membership::kDifferentClusters) != std::string::npos;
+  };
+  EXPECT_TRUE(
+      Until([&] { return std::ranges::count_if(witness()->transport().stats(), refuses) == 2; }));
+}
+
 TEST_F(WitnessSimTest, TheOtherMachineCommitsSoonAfterTheLeaderIsKilled) {
   for (int i = 0; i < 5; ++i) {
     const size_t leader = *Leader();

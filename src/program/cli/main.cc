@@ -20,6 +20,7 @@
 
 #include "src/base/log.h"
 #include "src/cluster/member/log_folder.h"
+#include "src/cluster/membership/lineage.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/version/version.h"
 #include "src/env/disk_reads.h"
@@ -92,7 +93,12 @@ Result<bool> ForceNewCluster(const config::Config& config) {
   if (!plan.ok()) return plan.status();
   log::Warn("--force-new-cluster: remove this flag before the next start",
             {{"plan", offline::Describe(*plan)}});
-  if (plan->alone_already) return true;
+  if (plan->alone_already) {
+    // The directory may be a copy, whose original still runs.
+    if (Status s = membership::RenewIdentity(real.env(), config.data_dir + "/member"); !s.ok())
+      return s;
+    return true;
+  }
   plan->stores.commands = RecoverCommands();
   Status outcome;
   const auto making = offline::MakeLoneMember(real.env(), folder, *plan, /*new_cluster=*/false,

@@ -10,6 +10,7 @@
 #include "src/base/text.h"
 #include "src/cluster/member/log_folder.h"
 #include "src/cluster/member/repair/lost_log.h"
+#include "src/cluster/membership/lineage.h"
 
 namespace cairn::config {
 namespace {
@@ -226,6 +227,7 @@ Status DataDir::Begin(Random& random, const Config& config,
                                         "they cannot tell for certain whether it took part");
     if (!s.ok()) return s;
   }
+  if (Status s = membership::ForgetLineage(files_, member_dir_); !s.ok()) return s;
   if (Status s = Save(); !s.ok()) return s;
   // The directory entries that lead to the file must be as durable as the file.
   return files_.SyncDirectory(config.data_dir);
@@ -364,10 +366,11 @@ Result<bool> DataDir::IsNew(env::FileSystem& files, const Config& config) {
 
 // Whether both files hold the current identity.
 bool DataDir::IsSaved() {
-  const std::string bytes = datadir::EncodeIdentity(identity_);
   for (const std::string_view name : {"/identity", "/identity.copy"}) {
     const auto saved = ReadWholeFile(files_, member_dir_ + std::string(name));
-    if (!saved.ok() || *saved != bytes) return false;
+    if (!saved.ok()) return false;
+    const auto decoded = datadir::DecodeIdentity(*saved);
+    if (!decoded.ok() || *decoded != identity_) return false;
   }
   return true;
 }

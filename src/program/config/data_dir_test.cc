@@ -366,6 +366,16 @@ TEST_F(DataDirTest, TheLogOfAnotherMemberIsRefused) {
   EXPECT_TRUE(Open(other).ok());
 }
 
+// Releases before 0.5.0 read only version 1, from either file.
+TEST_F(DataDirTest, OldProgramsStayLockedOutWhenTheIdentityChanges) {
+  StartOnce(Make("m1", {}));
+  EXPECT_EQ(ReadWholeFile(files_, identity_path())->substr(0, 9), "cairn-id\x01");
+  ASSERT_TRUE(datadir::LockOutOldPrograms(files_, data_dir()).ok());
+  StartOnce(Make("m1", {"--force-new-cluster"}));
+  for (const char* suffix : {"", ".copy"})
+    EXPECT_EQ(ReadWholeFile(files_, identity_path() + suffix)->substr(0, 9), "cairn-id\x02");
+}
+
 // Version 0.1.0 took a trailing carriage return as part of the path.
 TEST_F(DataDirTest, TheErrorNamesALogWhereVersion010KeptIt) {
   const std::vector<std::string> arguments = {"--name=m1", "--data-dir=" + data_dir()};

@@ -13,6 +13,7 @@
 #include "src/cluster/member/repair/lost_log.h"
 #include "src/cluster/member/repair/recheck.h"
 #include "src/cluster/membership/commands.h"
+#include "src/cluster/membership/lineage.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/cluster/witness/last_word.h"
 #include "src/program/offline/kept_state.h"
@@ -318,6 +319,7 @@ Status BeginCluster(const std::shared_ptr<Work>& work, bool new_cluster) {
   if (MayHaveLostMembers(plan) || (new_cluster && IsKnownElsewhere(plan))) {
     if (Status s = TakeNewId(env, folder, &work->plan); !s.ok()) return s;
   }
+  if (Status s = membership::RenewIdentity(env, folder.data_dir + "/member"); !s.ok()) return s;
   if (Status s = NoteAllDamage(env, folder, plan); !s.ok()) return s;
   wal::Options options;
   options.directory = LogFolder(folder);

@@ -16,6 +16,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/cluster/datadir/folder_members_harness.h"
 #include "src/cluster/member/repair/lost_log.h"
+#include "src/cluster/membership/lineage.h"
 #include "src/replication/wal/format.h"
 #include "src/store/mvcc/files/files_home.h"
 #include "src/store/mvcc/files/forwarding_files.h"
@@ -329,6 +330,21 @@ TEST_F(LoneMemberTest, ForceKeepsTheIdOnlyWhereNoMemberCanHaveBeenForgotten) {
 
 // --force-new-cluster keeps the cluster's id, so a member that returns with its old data must learn
 // that it was removed. The state may only know it as a first member.
+TEST_F(LoneMemberTest, EachRecoveryDrawsAnIdentity) {
+  ASSERT_NO_FATAL_FAILURE(Fill());
+  uint64_t before = 0;
+  for (const bool new_cluster : {true, false}) {
+    ASSERT_TRUE(Recover(0, new_cluster).ok());
+    Offline(0, [&](env::sim::Process& process) {
+      membership::LineageFile file(process.env(), "/data/member");
+      ASSERT_TRUE(file.Load().ok() && file.get().settled);
+      EXPECT_EQ(file.get().former, before);
+      EXPECT_NE(file.get().identity, before);
+      before = file.get().identity;
+    });
+  }
+}
+
 TEST_F(SurvivorTest, TheOthersAreRemovedForGood) {
   ASSERT_NO_FATAL_FAILURE(Fill());
   ASSERT_TRUE(Recover(0, /*new_cluster=*/false).ok());

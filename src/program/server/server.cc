@@ -189,6 +189,7 @@ Status ServerImpl::Start() {
   log::Info("member started", {{"name", dir_->identity().name},
                                {"member-id", dir_->identity().self},
                                {"cluster-id", dir_->identity().cluster},
+                               {"identity", log::Hex(host_->identity())},
                                {"applied-index", host_->group().store().applied().index}});
   audit::Write(
       audit::Kind::kChange,
@@ -231,7 +232,9 @@ Status ServerImpl::OpenMember() {
       log::Error("cannot record whether other members vote", {{"error", s}});
     }
   };
-  auto host = member::Host::Open(env_, std::move(options));
+  auto host = member::Host::Open(env_, std::move(options), [this] {
+    return datadir::LockOutOldPrograms(env_.files, config_.data_dir);
+  });
   if (!host.ok()) return host.status();
   host_ = std::move(host).value();
   return OkStatus();

@@ -4,6 +4,7 @@
 
 #include "src/base/log.h"
 #include "src/base/quoted.h"
+#include "src/cluster/membership/lineage.h"
 
 namespace cairn::witness {
 
@@ -40,6 +41,7 @@ Result<Directory> Directory::Open(env::FileSystem& files, const config::Config& 
 // A log without an identity may be anybody's. It must be gone for good before there is one.
 Status Directory::Begin(const config::Config& config) {
   if (Status s = env::RemoveTree(*files_, log_folder()); !s.ok()) return s;
+  if (Status s = membership::ForgetLineage(*files_, folder_); !s.ok()) return s;
   if (Status s = env::SyncFoldersAbove(*files_, log_folder()); !s.ok()) return s;
   identity_ = {.cluster = config.joined->cluster,
                .self = config.joined->self,

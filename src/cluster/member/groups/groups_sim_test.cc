@@ -165,63 +165,86 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
   int closed_ = 0;
 };
 
-TEST_F(Groups, AMemberThatWentBackTooLateHearsNothingOfItsStores) {
-  ASSERT_TRUE(Create({"a"}).ok() && Put(2, "a").ok());
-  Replace(2, version::kFifth);
+// An upgrade from the first version to the second.
+class Upgrade : public Groups, public ::testing::WithParamInterface<version::Range> {
+ protected:
+  Upgrade() {
+    for (size_t i = 0; i < kMembers; ++i) Replace(i, old_);
+    EXPECT_TRUE(Create({"a"}).ok() && Put(2, "a").ok());
+  }
+
+  // Member 0 misses the switch in the first group, but takes an entry of the store afterwards.
+  void SwitchWhileOneLags() {
+    Replace(1, new_);
+    Replace(2, new_);
+    Kill(0, CrashKind::kProcess);
+    world_.RunFor(seconds(5));
+    lags_in_first_group_ = first_[0].id;
+    Run(0, new_);
+    std::string publish;
+    command::Encode(command::Kind::kMemberVersion,
+                    version::EncodePublished({first_[0].id, {version::kFirst, new_}}), &publish);
+    ASSERT_TRUE(Await(1, [&](env::Time by, const auto& done) {
+                  members_[1]->replica().Propose(publish, by, done);
+                }).ok());
+    ASSERT_TRUE(Until([&] { return members_[1]->versions().Allows(new_); }));
+    ASSERT_TRUE(Put(1, "a").ok() && Put(0, "a").ok());
+    ASSERT_EQ(members_[0]->versions().agreed(), old_);
+  }
+
+  const version::Version old_ = GetParam().lowest;
+  const version::Version new_ = GetParam().highest;
+};
+INSTANTIATE_TEST_SUITE_P(Versions, Upgrade,
+                         ::testing::Values(version::Range{version::kObjects, version::kSixth},
+                                           version::Range{version::kFifth, version::kSixth},
+                                           version::Range{version::kSixth, version::kRehearsal}));
+
+TEST_P(Upgrade, AMemberThatWentBackTooLateHearsNothingOfItsStores) {
+  Replace(2, new_);
   Kill(2, CrashKind::kProcess);
-  Replace(0, version::kFifth);
+  Replace(0, new_);
   ASSERT_TRUE(Put(1, "a").ok());  // an old member takes part until the switch
-  Replace(1, version::kFifth);
-  ASSERT_TRUE(Until([&] { return members_[0]->versions().Allows(version::kFifth); }));
+  Replace(1, new_);
+  ASSERT_TRUE(Until([&] { return members_[0]->versions().Allows(new_); }));
   ASSERT_TRUE(Put(0, "a").ok());
 
-  Run(2);
+  Run(2, old_);
   ASSERT_TRUE(Until([&] { return Copy(2, "a") != nullptr; }));
-  EXPECT_FALSE(Until([&] { return Copy(2, "a")->replica().leader() != kNobody; }));
-  Replace(2, version::kFifth);
+  EXPECT_FALSE(Until(seconds(10), [&] { return Copy(2, "a")->replica().leader() != kNobody; }));
+  Replace(2, new_);
   EXPECT_TRUE(Gets(2, "a", 3));
 }
 
-TEST_F(Groups, AMemberThatWentBackInTimeTakesPartAgain) {
-  ASSERT_TRUE(Create({"a"}).ok());
-  Replace(0, version::kFifth);
-  Replace(2, version::kFifth);
-  Replace(2, version::kManyGroups);
-  lags_in_first_group_ = first_[0].id;  // an open connection no longer needs that group
-  Kill(1, CrashKind::kProcess);
-  world_.RunFor(seconds(5));
-  EXPECT_TRUE(Put(0, "a").ok() && Gets(2, "a", 1));
-}
-
-TEST_F(Groups, AMemberThatWentBackGetsNoEntriesUntilItHasPublishedThat) {
-  ASSERT_TRUE(Create({"a"}).ok());
-  Replace(0, version::kFifth);
-  Replace(2, version::kFifth);
-  lags_in_first_group_ = first_[2].id;
-  Replace(2, version::kManyGroups);
-  Kill(1, CrashKind::kProcess);
-  world_.RunFor(seconds(5));
-  EXPECT_FALSE(Put(0, "a").ok());
-  lags_in_first_group_ = kNobody;
-  world_.RunFor(seconds(10));
-  EXPECT_TRUE(Put(0, "a").ok());
-}
-
-// The lagging member cannot tell whether the others have switched since.
-TEST_F(Groups, AMemberThatLagsInTheFirstGroupSendsNoEntriesToOneThatWentBack) {
-  ASSERT_TRUE(Create({"a"}).ok() && Put(2, "a").ok());
-  Replace(0, version::kFifth);
+TEST_P(Upgrade, AMemberThatWentBackInTimeTakesPartWithoutTheFirstGroup) {
+  Replace(0, new_);
+  Replace(2, new_);
   lags_in_first_group_ = first_[0].id;
-  Replace(2, version::kFifth);
+  Kill(1, CrashKind::kProcess);
+  Replace(2, old_);
+  EXPECT_TRUE(Put(0, "a").ok() && Gets(2, "a", 2));
+}
+
+// The old program would apply those entries from its own log.
+TEST_P(Upgrade, AMemberWithEntriesFromAfterTheSwitchCannotGoBack) {
+  ASSERT_NO_FATAL_FAILURE(SwitchWhileOneLags());
+  Kill(0, CrashKind::kPower);
+  Start(0, [this](MemberOptions& o, env::sim::Process&) { o.speaks.highest = old_; });
+  EXPECT_TRUE(Until([&] { return opened_[0].code() == StatusCode::kFailedPrecondition; }));
+}
+
+TEST_P(Upgrade, AMemberThatMissedTheSwitchPassesNoLaterEntriesToAnOldProgram) {
+  ASSERT_NO_FATAL_FAILURE(SwitchWhileOneLags());
   Kill(2, CrashKind::kProcess);
   world_.RunFor(seconds(5));
   ASSERT_TRUE(Put(0, "a").ok());
   Kill(1, CrashKind::kProcess);
-
-  Run(2);
-  EXPECT_FALSE(Gets(2, "a", 2));
-  lags_in_first_group_ = kNobody;
-  EXPECT_TRUE(Gets(2, "a", 2));
+  Replace(0, new_);
+  ASSERT_TRUE(hosts_[2]->disk().Lose("/data"));
+  Run(2, old_);
+  world_.RunFor(seconds(10));
+  for (const transport::PeerStats& peer : processes_[2]->peer_stats())
+    EXPECT_EQ(peer.frames_received, 0u);
 }
 
 TEST_F(Groups, StoresAreSeparateAndSurviveAPowerCut) {

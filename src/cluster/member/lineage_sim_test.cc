@@ -1,0 +1,178 @@
+// Clusters with the same flags, and so with the same ids: docs/internals/identity.md.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "src/cluster/member/trio_harness.h"
+#include "src/cluster/membership/lineage.h"
+
+namespace cairn::member::lineage_sim_test {
+namespace {
+
+using env::seconds;
+using env::sim::CrashKind;
+using version::kFifth;
+using version::kSixth;
+
+class Lineages : public ::testing::TestWithParam<int>, public TrioBase {
+ protected:
+  Lineages() : TrioBase(GetParam()) {}
+  ~Lineages() override { End(); }
+
+  void Run(std::initializer_list<size_t> members, version::Version speaks = kSixth) {
+    for (const size_t i : members) {
+      Kill(i, CrashKind::kPower);
+      Start(i, [speaks](MemberOptions& o, env::sim::Process&) {
+        o.speaks.highest = speaks;
+        o.membership.strict_reconfig_check = false;
+      });
+      ASSERT_TRUE(Until([&] { return processes_[i] != nullptr; })) << opened_[i];
+    }
+  }
+  bool Put(size_t i) {
+    return ProposeAndWait(i, command::Kind::kPut, PutOf("k"), seconds(20)).ok();
+  }
+  uint64_t Identity(size_t i) { return processes_[i]->identity(); }
+  bool AllAgree() {
+    return Until([&] {
+      return Identity(0) != 0 && Identity(0) == Identity(1) && Identity(1) == Identity(2);
+    });
+  }
+  size_t AwaitLeader() {
+    size_t i = 0;
+    EXPECT_TRUE(Until([&] {
+      for (i = 0; i < kMembers; ++i) {
+        if (members_[i] != nullptr && members_[i]->replica().leader() == first_[i].id) return true;
+      }
+      return false;
+    }));
+    return i % kMembers;
+  }
+  // All stop, and the first two lose their disks.
+  void LoseMajority() {
+    for (size_t i = 0; i < kMembers; ++i) Kill(i);
+    for (size_t i = 0; i < 2; ++i) ASSERT_TRUE(hosts_[i]->disk().Lose("/data"));
+  }
+  void ExpectThirdStaysApart() {
+    Run({2});
+    const LogIndex last = members_[2]->replica().status().last_index;
+    EXPECT_FALSE(Until(seconds(10), [&] { return members_[2]->replica().leader() != kNobody; }));
+    EXPECT_TRUE(Put(0));
+    EXPECT_EQ(members_[2]->replica().status().last_index, last);
+    EXPECT_TRUE(members_[2]->replica().health().ok());
+    EXPECT_NE(Identity(2), Identity(0));
+    const auto refuses = [](const transport::PeerStats& peer) {
+      return peer.last_error.find(membership::kDifferentClusters) != std::string::npos;
+    };
+    EXPECT_TRUE(Until([&] { return std::ranges::all_of(processes_[2]->peer_stats(), refuses); }));
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Seeds, Lineages, ::testing::Range(1, 4));
+
+TEST_P(Lineages, AMajorityHasAnIdentityWithItsFirstWrite) {
+  Run({0, 1});
+  ASSERT_TRUE(Put(1));
+  const uint64_t identity = Identity(1);
+  EXPECT_NE(identity, 0u);
+  EXPECT_EQ(identity % 2, 0u);
+  Run({0, 1, 2});
+  EXPECT_TRUE(AllAgree());
+  EXPECT_EQ(Identity(2), identity);
+}
+
+TEST_P(Lineages, FoundersAgreeHoweverEarlyTheirLeadersFail) {
+  Run({0, 1, 2});
+  for (int round = 0; round < 3; ++round) {
+    const size_t leader = AwaitLeader();
+    Cut(leader, /*sends=*/round < GetParam());
+    world_.RunFor(env::milliseconds(100));
+    Run({leader});
+    world_.network().HealAll();
+  }
+  EXPECT_TRUE(AllAgree() && Put(0) && Put(1) && Put(2));
+}
+
+TEST_P(Lineages, AnOldMemberStaysApartThoughOneCopyOfItsLineageIsDamaged) {
+  Run({0, 1, 2});
+  ASSERT_TRUE(Put(2));
+  const uint64_t old = Identity(2);
+  LoseMajority();
+  ASSERT_TRUE(hosts_[2]->disk().FlipBit("/data/lineage.copy", 10, 0));
+  Run({0, 1});
+  ASSERT_TRUE(Put(0));
+  ExpectThirdStaysApart();
+  EXPECT_EQ(Identity(2), old);
+}
+
+TEST_P(Lineages, DataFromBeforeIdentitiesStaysApart) {
+  Run({0, 1, 2}, kFifth);
+  ASSERT_TRUE(Put(2) && Put(2));
+  LoseMajority();
+  Run({0, 1});
+  ASSERT_TRUE(Put(0));
+  ExpectThirdStaysApart();
+}
+
+// Whoever is elected, a member serves either all of the old data or none.
+TEST_P(Lineages, EmptyMembersThatMeetTheOldOneBeforeTheirElectionDoNotMixWithIt) {
+  Run({0, 1, 2});
+  ASSERT_TRUE(Put(2) && Put(2));
+  const uint64_t old = Identity(2);
+  LoseMajority();
+  Run({0, 1, 2});
+  world_.RunFor(seconds(10));
+  ASSERT_TRUE(Put(0));
+  EXPECT_EQ(members_[0]->store().revision(), Identity(0) == old ? 4 : 2);
+  EXPECT_EQ(Put(2), Identity(0) == old);
+}
+
+TEST_P(Lineages, ANewClusterCannotTellAnOldMemberThatItWasRemoved) {
+  Run({0, 1, 2});
+  ASSERT_TRUE(Put(2));
+  LoseMajority();
+  Run({0, 1});
+  world_.RunFor(seconds(10));
+  etcdserverpb::MemberRemoveRequest remove;
+  remove.set_id(first_[2].id.value);
+  ASSERT_TRUE(ProposeAndWait(0, command::Kind::kMemberRemove, remove).ok());
+  ExpectThirdStaysApart();
+}
+
+TEST_P(Lineages, AnUpgradedClusterGetsAnIdentityAlsoForAMemberThatIsAway) {
+  Run({0, 1, 2}, kFifth);
+  ASSERT_TRUE(Put(0));
+  Run({1, 2});
+  world_.RunFor(seconds(10));
+  EXPECT_EQ(Identity(2), 0u);
+  Kill(2);
+  Run({0});
+  ASSERT_TRUE(Until([&] { return Identity(0) != 0; }));
+  EXPECT_EQ(Identity(0) % 2, 1u);
+  Run({2});
+  EXPECT_TRUE(AllAgree() && Put(2));
+}
+
+TEST_P(Lineages, AnOlderFounderMayComeLate) {
+  Run({0, 1});
+  ASSERT_TRUE(Put(0));
+  Run({2}, kFifth);
+  ASSERT_TRUE(Put(2) && Put(2));
+  Run({2});
+  EXPECT_TRUE(AllAgree() && Put(2));
+}
+
+TEST(Conflict, OnlyAProposalFromBeforeTheSettlingTermMayDiffer) {
+  const auto proposal = [](uint64_t identity, uint64_t term, bool settled = false) {
+    return transport::Lineage{.identity = identity, .term = Term(term), .settled = settled};
+  };
+  EXPECT_FALSE(membership::Conflict(proposal(1, 1), proposal(2, 2)));
+  EXPECT_TRUE(membership::Conflict(proposal(1, 2), proposal(2, 2)));
+  for (const uint64_t term : {1, 2, 3}) {
+    EXPECT_EQ(membership::Conflict(proposal(1, term), proposal(2, 2, true)), term >= 2);
+    EXPECT_TRUE(membership::Conflict(proposal(1, term, true), proposal(2, 2, true)));
+    EXPECT_FALSE(membership::Conflict(proposal(2, term), proposal(2, 2, true)));
+  }
+}
+
+}  // namespace
+}  // namespace cairn::member::lineage_sim_test
