@@ -12,12 +12,22 @@ void Fields(auto& io, Is<Create> auto& v) {
   const bool sharded = v.owner != GroupId() || !v.origin.empty() || !v.shards.empty();
   io.Tail(sharded, v.owner, v.origin, codec::Rest(v.shards));
 }
-void Fields(auto& io, Is<Remove> auto& v) { io(v.group); }
+void Fields(auto& io, Is<Remove> auto& v) {
+  io(v.group);
+  io.Tail(!v.if_named.empty(), v.if_named);
+}
 void Fields(auto& io, Is<MakeSharded> auto& v) { io(v.group); }
-void Fields(auto& io, Is<SetQuota> auto& v) { io(v.group, codec::Fixed(v.bytes)); }
-void Fields(auto& io, Is<SetBalanced> auto& v) { io(v.group, codec::Loose(v.on)); }
+void Fields(auto& io, Is<SetQuota> auto& v) {
+  io(v.group, codec::Fixed(v.bytes));
+  io.Tail(!v.if_named.empty(), v.if_named);
+}
+void Fields(auto& io, Is<SetBalanced> auto& v) {
+  io(v.group, codec::Loose(v.on));
+  io.Tail(!v.if_named.empty(), v.if_named);
+}
 void Fields(auto& io, Is<Move> auto& v) {
   io(v.group, v.generation, v.wanted, codec::Fixed(v.copies));
+  io.Tail(!v.if_named.empty(), v.if_named);
 }
 void Fields(auto& io, Is<Announce> auto& v) { io(v.group, v.generation, codec::Fixed(v.member)); }
 void Fields(auto& io, Is<Settle> auto& v) { io(v.group, v.generation); }

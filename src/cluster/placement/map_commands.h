@@ -10,8 +10,13 @@
 #include <vector>
 
 #include "src/cluster/placement/store_map.h"
+#include "src/cluster/version/version.h"
 
 namespace cairn::placement {
+
+// MakeSharded gives a store's name to another group, perhaps just before a change arrives. So from
+// this version on, a change may have `if_named`. It then does nothing to a group with another name.
+inline constexpr version::Version kNamedChanges = version::kSixth;
 
 struct Create {
   std::string name;
@@ -28,17 +33,20 @@ struct Create {
 
 struct Remove {
   GroupId group;
+  std::string if_named = {};
 };
 
 struct SetQuota {
   GroupId group;
   int64_t bytes = 0;
+  std::string if_named = {};
 };
 
 // It came with version::kObjects.
 struct SetBalanced {
   GroupId group;
   bool on = false;
+  std::string if_named = {};
 };
 
 struct Move {
@@ -46,6 +54,7 @@ struct Move {
   uint64_t generation = 0;  // only if the store still has this one; 0: in any case
   Placement wanted;
   uint32_t copies = kDefaultCopies;
+  std::string if_named = {};
 };
 
 // A wanted member has opened its copy, and will keep it for as long as this generation wants it.
@@ -75,6 +84,11 @@ struct MakeSharded {
 // The log has a command's position here, counted from 1. So add new ones at the end.
 using MapCommand = std::variant<Create, Remove, SetQuota, Move, Announce, Settle, Replace,
                                 SetBalanced, MakeSharded>;
+
+template <class Command>
+concept NamedChange = requires(Command command) {
+  command.if_named;
+};
 
 std::string EncodeMapCommand(const MapCommand& command);
 // Nothing if the bytes are malformed.

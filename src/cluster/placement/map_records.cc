@@ -65,6 +65,14 @@ StoreRecord FirstShard(const StoreRecord& root, uint64_t number, const Placement
 
 Status Overtaken() { return {StatusCode::kAborted, "the store has been moved meanwhile"}; }
 
+template <class Command>
+bool MeansAnother(const Command& command, const StoreRecord& record) {
+  if constexpr (NamedChange<Command>) {
+    return !command.if_named.empty() && command.if_named != record.name;
+  }
+  return false;
+}
+
 Status Edit(const Remove&, const Cluster&, StoreRecord*) { return OkStatus(); }
 
 Status Edit(const SetQuota& quota, const Cluster&, StoreRecord* record) {
@@ -186,6 +194,7 @@ Result<StoreRecord> MapRecords::After(const Change& change, const Cluster& clust
   const std::optional<std::string> bytes = store_.System(GroupKey(change.group));
   if (!bytes) return Removed();
   StoreRecord record = Decoded(*bytes);
+  if (MeansAnother(change, record)) return record;
   if (Status s = Edit(change, cluster, &record); !s.ok()) return s;
   return record;
 }
@@ -195,6 +204,7 @@ Result<StoreRecord> MapRecords::Apply(const MapCommand& command, const Cluster& 
   Result<StoreRecord> record =
       std::visit([&](const auto& c) { return After(c, cluster); }, command);
   if (!record.ok()) return record;
+  if (std::visit([&](const auto& c) { return MeansAnother(c, *record); }, command)) return record;
   if (std::holds_alternative<Remove>(command)) {
     const StoreMap before = record->kind == kShardedKind ? Read() : StoreMap();
     for (const auto& [group, store] : before.all()) {

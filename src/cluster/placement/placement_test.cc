@@ -88,6 +88,18 @@ TEST_F(PlacementTest, ARootTakesThePlaceOfAPlainStoreOnce) {
   EXPECT_EQ(map.Find("a.0")->owner, root.group);
 }
 
+TEST_F(PlacementTest, ALateChangeOfAPlainStoreLeavesItsShardAlone) {
+  ASSERT_TRUE(Apply(MakeSharded{kGroup}).ok());
+  const std::string before = EncodeMap(records_.Read());
+  for (const MapCommand& late :
+       std::vector<MapCommand>{Remove{kGroup, "a"}, SetQuota{kGroup, 9, "a"},
+                               SetBalanced{kGroup, true, "a"}, Move{kGroup, 0, On({4}), 1, "a"}}) {
+    EXPECT_EQ(Apply(DecodeMapCommand(EncodeMapCommand(late)).value())->name, "a.0");
+    EXPECT_EQ(EncodeMap(records_.Read()), before);
+  }
+  EXPECT_EQ(Apply(Move{kGroup, 0, On({4}), 1, "a.0"})->wanted, On({4}));
+}
+
 TEST_F(PlacementTest, StepsOfAnEarlierMoveAreRefused) {
   const uint64_t earlier = Apply(Move{kGroup, 0, On({4})})->generation;
   const uint64_t later = Apply(Move{kGroup, 0, On({4, 5})})->generation;

@@ -1,7 +1,9 @@
 #include "src/cluster/member/groups/store_admin.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
+#include <variant>
 
 #include "src/base/invalid.h"
 #include "src/base/log.h"
@@ -38,6 +40,14 @@ placement::Placement PlaceWith(placement::Planner& planner, const Where& where,
                                const std::vector<NodeId>& present) {
   return where.members.empty() ? planner.Choose(where.copies, present)
                                : planner.Exactly(where.members);
+}
+
+void RequireName(const std::string& name, placement::MapCommand& command) {
+  std::visit(
+      [&]<class Command>(Command& change) {
+        if constexpr (placement::NamedChange<Command>) change.if_named = name;
+      },
+      command);
 }
 
 }  // namespace
@@ -149,16 +159,28 @@ void StoreAdmin::Submit(env::Time deadline, Done done, MakeCommand make) {
   });
 }
 
+// The store may become a shard before the command is applied. The reply then has the shard's name,
+// and the change is repeated for the new root. Before kNamedChanges, the shard is changed as well.
 void StoreAdmin::Change(std::string name, env::Time deadline, Done done, MakeChange make) {
+  const auto shared = std::make_shared<MakeChange>(std::move(make));
+  Done applied = [this, name, deadline, shared,
+                  done = std::move(done)](Result<StoreRecord> record) mutable {
+    if (!record.ok() || record->name == name) return done(std::move(record));
+    Change(std::move(name), deadline, std::move(done), std::move(*shared));
+  };
   Submit(
-      deadline, std::move(done),
-      [this, name = std::move(name), make = std::move(make)]() mutable -> Result<MapCommand> {
-        if (const StoreRecord* store = map_.map().Find(name)) return make(*store);
-        if (name != placement::kDefaultStore) {
-          return Status(StatusCode::kNotFound, "there is no store " + Quoted(name));
+      deadline, std::move(applied), [this, name = std::move(name), shared]() -> Result<MapCommand> {
+        if (name == placement::kDefaultStore) {
+          return Invalid(
+              "the default store is always on all members, and --quota-backend-bytes is its quota");
         }
-        return Invalid(
-            "the default store is always on all members, and --quota-backend-bytes is its quota");
+        const StoreRecord* const store = map_.map().Find(name);
+        if (store == nullptr)
+          return Status(StatusCode::kNotFound, "there is no store " + Quoted(name));
+        Result<MapCommand> command = (*shared)(*store);
+        if (command.ok() && map_.first()->versions().Allows(placement::kNamedChanges))
+          RequireName(name, *command);
+        return command;
       });
 }
 
