@@ -5,6 +5,7 @@ no call, and so hides no error. The simulator has the crashes."""
 import concurrent.futures
 import contextlib
 import itertools
+import json
 import os
 import shutil
 import subprocess
@@ -124,6 +125,18 @@ class Conversion(unittest.TestCase):
             with self.assertRaisesRegex(grpc.RpcError, "user name is empty"):
                 call("Range", key=b"k")
 
+    def test_a_removal_that_overlaps_it_removes_the_whole_store(self):
+        with Cluster(2) as cluster, grpc.insecure_channel(cluster.members[0].client,
+                                                          [("grpc.enable_http_proxy", 0)]) as channel:
+            store(cluster, "create", "a", "b", "c", "--no-wait")
+            for name in b"a", b"b", b"c":
+                shard, remove = [channel.unary_unary(f"/cairnpb.Stores/{verb}").future(b"\n\1" + name, PATIENCE_S)
+                                 for verb in ("Shard", "Remove")]
+                remove.result()
+                self.assertIn(shard.code(), (grpc.StatusCode.OK, grpc.StatusCode.NOT_FOUND))
+            listed = json.loads(cluster.cairn("store", "ls", "--json").stdout)["stores"]
+            self.assertLessEqual({each["name"] for each in listed}, {"default"})
+
     def test_a_survivor_without_the_root_gets_the_plain_store_back(self):
         with Cluster(2) as cluster, contextlib.closing(sharding_bank.Client(cluster.members[:1], "shop")) as shop:
             survivor = cluster.members[0]
@@ -131,7 +144,8 @@ class Conversion(unittest.TestCase):
             shop.call("kv/put", key=encoded("a"), value=encoded("plain"))
             store(cluster, "shard", "shop")
             store(cluster, "balance", "shop", "off")
-            shop.call("kv/put", key=encoded("z"), value=encoded("sharded"))
+            lease = shop.call("lease/grant", TTL=600)["ID"]
+            shop.call("kv/put", key=encoded("z"), value=encoded("sharded"), lease=lease)
             store(cluster, "move", "shop", "--members=m2")
             store(cluster, "move", "shop.0", "--members=m1,m2")
             wait_for(lambda: len(folders_of(survivor)) == 1, "its copy of the root is deleted")
@@ -144,6 +158,8 @@ class Conversion(unittest.TestCase):
             cluster.wait_shown("shop", "store", "status", "shop")
             shop.close()
             shop.call("kv/put", key=encoded("b"), value=encoded("again"))
+            self.assertEqual(shop.call("lease/keepalive", ID=lease)["result"]["TTL"], "60")
+            shop.call("kv/put", key=encoded("z"), ignore_value=True)  # so that it outlasts the lease
             store(cluster, "shard", "shop", "m")
             self.assertEqual(values(shop), {"a": "plain", "b": "again", "z": "sharded"})
 

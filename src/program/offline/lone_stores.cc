@@ -363,7 +363,7 @@ void AppendToStores(wal::Wal& log, const StoresPlan& plan, const Inspection& fou
   BytesArena arena(0);
   // A plain store may have been frozen for a root that is lost. Otherwise this does nothing.
   std::map<std::string, std::string> commands = plan.commands;
-  commands.emplace(placement::kEtcdKind, sharding::ThawCommand());
+  commands.emplace(placement::kEtcdKind, sharding::ThawCommand(plan.agreed));
   for (const auto& [group, next] : plan.kept) {
     std::vector<raft::Entry> entries = {
         {next.term, next.keep.Next(), raft::EntryType::kConfChange, change}};

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "src/cluster/placement/store_map.h"
+#include "src/cluster/version/version.h"
 #include "src/program/offline/lone_shards.h"
 #include "src/program/offline/offline.h"
 #include "src/replication/wal/wal.h"
@@ -39,6 +40,7 @@ struct StoresPlan {
   std::string sharded_kept, sharded_waiting, sharded_lost;
   // By kind: a command that such a store applies before any new one. The caller may set this.
   std::map<std::string, std::string> commands;
+  version::Version agreed = version::kFirst;  // no new entry may have a later format
 
   std::vector<std::string> KeptKinds() const;
 };

@@ -298,6 +298,15 @@ void Lessor::Checkpoint(mvcc::WriteTxn& txn, int64_t id, int64_t remaining) {
   txn.SetRecord(record_key_, record_);
 }
 
+void Lessor::SetTtl(mvcc::WriteTxn& txn, int64_t id, int64_t ttl) {
+  Entry* entry = FindEntry(id);
+  CHECK(entry != nullptr && ttl >= 1 && ttl <= kMaxTtl);
+  entry->lease.ttl = ttl;
+  entry->lease.remaining = 0;
+  EncodeRecord(id, *entry);
+  txn.SetRecord(record_key_, record_);
+}
+
 void Lessor::OnLeaseChange(mvcc::WriteTxn& txn, std::string_view key, int64_t from, int64_t to) {
   if (from != 0) LetGo(txn, key, from);
   if (to != 0) Hold(txn, key, to);

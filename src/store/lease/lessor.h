@@ -135,6 +135,8 @@ class Lessor final : private mvcc::LeaseObserver {
   // Records how much of the lease's time is left; 0: all of it. Does nothing if there is no such
   // lease.
   void Checkpoint(mvcc::WriteTxn& txn, int64_t id, int64_t remaining);
+  // Gives an existing lease a new TTL, all of which is left. No Keeper may be timing the leases.
+  void SetTtl(mvcc::WriteTxn& txn, int64_t id, int64_t ttl);
 
   // ---- Queries ----
   // The last entry whose effects are all visible here.

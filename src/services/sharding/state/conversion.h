@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/cluster/version/version.h"
 #include "src/services/sharding/state/coding.h"
 #include "src/services/sharding/state/commands.h"
 #include "src/services/sharding/state/feed.h"
@@ -16,10 +17,25 @@ namespace cairn::sharding {
 // The system record of a shard. A plain store gets it when it is frozen.
 inline constexpr std::string_view kShardRecord = "shard";
 
+// A shard notes its leases as endless, because only the root knows their TTLs. From this version on,
+// a thaw sets their TTL. Before, it sets only their remaining time, which a keep-alive undoes.
+inline constexpr version::Version kThawSetsTtls = version::kSixth;
+
+struct Conversion {
+  bool freeze = false;
+  bool sets_ttls = false;
+};
+void Fields(auto& io, Is<Conversion> auto& v) {
+  io(v.freeze);
+  io.Tail(v.sets_ttls, v.sets_ttls);
+}
+
 // For a plain store. It refuses etcd's commands from then on, and waits for its first item.
-inline std::string FreezeCommand() { return coding::Command(kConvert, true); }
+inline std::string FreezeCommand() { return coding::Command(kConvert, Conversion{.freeze = true}); }
 // Makes it plain again, also after items. Only `cairn recover` writes this.
-inline std::string ThawCommand() { return coding::Command(kConvert, false); }
+inline std::string ThawCommand(version::Version agreed) {
+  return coding::Command(kConvert, Conversion{.sets_ttls = agreed >= kThawSetsTtls});
+}
 
 // A piece of what the root takes over from the frozen store. A root with shards ignores it.
 struct Adoption {

@@ -228,13 +228,15 @@ class ShardMachineImpl::Freezing final : public apply::LongWork {
 };
 
 Status ShardMachineImpl::Convert(apply::Context& context, std::string_view body) {
-  bool freeze = false;
-  if (!codec::Decode(body, freeze)) return command::Malformed();
-  if (freeze != plain_) return OkStatus();
+  Conversion conversion;
+  if (!codec::Decode(body, conversion)) return command::Malformed();
+  if (conversion.freeze != plain_) return OkStatus();
   mvcc::WriteTxn& txn = context.txn();
-  if (freeze) return context.Do(std::make_unique<Freezing>(*this)).status();
+  if (conversion.freeze) return context.Do(std::make_unique<Freezing>(*this)).status();
   for (const int64_t id : item_ != 0 ? lessor_.Ids() : std::vector<int64_t>()) {
-    if (lessor_.Find(id)->ttl == lease::kMaxTtl) lessor_.Checkpoint(txn, id, kThawedLeaseTtl);
+    if (lessor_.Find(id)->ttl != lease::kMaxTtl) continue;
+    conversion.sets_ttls ? lessor_.SetTtl(txn, id, kThawedLeaseTtl)
+                         : lessor_.Checkpoint(txn, id, kThawedLeaseTtl);
   }
   parts_.EraseBelow(txn, INT64_MAX);
   txn.EraseSystem(kShardRecord);
