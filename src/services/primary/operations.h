@@ -41,6 +41,12 @@ inline pb::Compare& IfCreatedAt(pb::TxnRequest& txn, std::string key, int64_t re
 inline pb::Compare& IfAbsent(pb::TxnRequest& txn, std::string key) {
   return IfCreatedAt(txn, std::move(key), 0);
 }
+inline void IfModifiedAt(pb::TxnRequest& txn, std::string key, int64_t revision) {
+  pb::Compare& compare = *txn.add_compare();
+  compare.set_key(std::move(key));
+  compare.set_target(pb::Compare::MOD);
+  compare.set_mod_revision(revision);
+}
 inline void IfPresent(pb::TxnRequest& txn, std::string key) {
   IfAbsent(txn, std::move(key)).set_result(pb::Compare::GREATER);
 }

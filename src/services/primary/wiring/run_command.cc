@@ -25,8 +25,6 @@ constexpr int kUnhealthy = 69;  // EX_UNAVAILABLE
 constexpr int kLockLost = 75;   // EX_TEMPFAIL
 constexpr int kRunFailed = 125;
 constexpr size_t kMaxLockNameBytes = 1024;
-// A period's key outlasts it by this much, for machines whose clocks are behind.
-constexpr env::Duration kClaimOutlasts = std::chrono::hours(24);
 
 struct RunOptions {
   env::Duration stop_timeout{0};
@@ -51,34 +49,46 @@ class LockedRun {
       return frontend::Complain(dialer.status().message(), frontend::kBadCommandLine);
     dialer_ = *std::move(dialer);
     store_.emplace(*dialer_, arguments_.lease_time, TellUser);
-    options_.period.count() > 0 ? ClaimPeriod() : AskForLock();
+    options_.period.count() > 0 ? WatchPeriod() : AskForLock();
     real_.loop().Run();
     return *status_;
   }
 
  private:
-  // By this machine's clock, as cron goes by that. Each period has its own key, so a clock that is
-  // far ahead keeps nobody from running today.
-  void ClaimPeriod() {
-    const int64_t now = real_.loop().UnixNanos() / 1'000'000'000;
-    const std::string key = name_ + ".once/" + std::to_string(now - now % options_.period.count());
-    const auto done = [this, key](const Result<bool>& first) {
-      if (!first.ok()) {
+  // Only the lock's holder takes the period, so a process that ends while it waits spends none.
+  void WatchPeriod() {
+    const auto decided = [this](const Result<bool>& ours) {
+      if (status_) return;
+      if (!ours.ok()) {
         return Leave(frontend::Complain(
-            "cannot write the key " + Quoted(key) + ": " + first.status().message(), kRunFailed));
+            "cannot write the key " + Quoted(claim_->key()) + ": " + ours.status().message(),
+            kRunFailed));
       }
-      if (*first) return AskForLock();
       // Cron sends mail for any output, so this is silent.
-      Leave(0);
+      *ours ? Start() : Leave(0);
     };
-    claim_.emplace(*store_, key, env::posix::ProcessName(), options_.period + kClaimOutlasts, done);
+    claim_.emplace(*store_, name_, options_.period, env::posix::ProcessName(),
+                   Claim::Events{.open = [this] { AskForLock(); }, .decided = decided});
   }
 
   void AskForLock() {
-    lock_.emplace(*store_, name_, env::posix::ProcessName(), arguments_.lease_time, TellUser,
-                  Lock::Events{.held = [this] { Start(); },
-                               .renewed = [this] { command_->Extend(Deadline()); },
-                               .failed = [this](const Status& why) { OnLockFailed(why); }});
+    const auto renewed = [this] {
+      if (started_) command_->Extend(Deadline());
+    };
+    lock_.emplace(
+        *store_, name_, env::posix::ProcessName(), arguments_.lease_time,
+        [this](const std::string& line) { TellOfQueue(line); },
+        Lock::Events{.held = [this] { claim_ ? claim_->Take() : Start(); },
+                     .renewed = renewed,
+                     .failed = [this](const Status& why) { OnLockFailed(why); }});
+  }
+
+  // All machines queue for a moment when a period begins. Only a longer wait is worth cron's mail.
+  void TellOfQueue(const std::string& line) {
+    if (!claim_) return TellUser(line);
+    real_.loop().Schedule(real_.loop().NowExact() + arguments_.lease_time / 2, [this, line] {
+      if (!started_ && !status_) TellUser(line);
+    });
   }
 
   // The last tenth of the lease is for processes to die, and for clocks that differ in speed.
