@@ -108,6 +108,19 @@ class Shell(unittest.TestCase):
             -Dcairn.input.combine=true -Dmapreduce.map.skip.maxrecords=1; cat out/part* out/_skipped/*"""),
                          "1\t\n3\t\n2\n")
 
+    def test_a_folder_is_as_new_as_its_newest_file(self):
+        self.sh("echo | fs -put - s3://bucket/dated/a/b/file; fs -mkdir s3://empty; mkdir d; ln -s lost d/link")
+        listed = self.sh("fs -ls -R s3://bucket/dated; fs -ls -d s3://bucket/dated 's3://bucket/dat*' s3://empty 'd/*'")
+        dates = [line.split()[5:7] for line in listed.splitlines()]
+        self.assertEqual(dates[:5], [dates[2]] * 5)
+        self.assertGreaterEqual(min(dates[5], dates[6]), dates[2])
+
+    def test_dots_and_double_slashes_reach_no_key(self):
+        self.sh("""mkdir -p d/e; cd d; touch f; at=s3://bucket/dots; fs -mkdir $at; fs -put . $at; fs -put -f e/.. $at
+            fs -put f $at/./x/..//g; fs -touchz s3://bucket//dots/h; fs -ls -R $at""")
+        self.assertEqual([key for key in self.s3.keys("bucket") if "dots" in key],
+                         ["dots/", "dots/e/", "dots/f", "dots/g", "dots/h"])
+
     def test_a_script_for_hadoop(self):
         (self.folder / "m.sh").write_text('#!/bin/sh\necho reporter:counter:own,runs,1 >&2; sed "s/^/$1$2/"\n')
         for root in ("s3://bucket/hdfs", str(self.cluster.folder / "hdfs")):

@@ -14,6 +14,8 @@ class FileTree : public InputTree {
   using Sink = std::function<Status(std::string_view piece)>;
   using Source = std::function<Status(const Sink&)>;
 
+  // The time for an entry that has come without one, as in Entry::modified. It may take long.
+  virtual Result<int64_t> TimeOf(const std::string& path) = 0;
   virtual Status Read(const std::string& path, const Sink& sink) = 0;
   // The file appears whole or not at all. These two make the folders above.
   virtual Status Write(const std::string& path, const Source& source) = 0;

@@ -79,6 +79,13 @@ Result<std::vector<InputTree::Entry>> LocalTree::List(const std::string& folder)
   return entries;
 }
 
+// A broken link has only its own time.
+Result<int64_t> LocalTree::TimeOf(const std::string& path) {
+  struct stat file {};
+  if (::lstat(path.c_str(), &file) != 0) return FileError("read", path, errno);
+  return int64_t{file.st_mtime};
+}
+
 Status LocalTree::Read(const std::string& path, const Sink& sink) {
   // A named pipe may not have a writer yet.
   const Descriptor file(path == kStandardStream

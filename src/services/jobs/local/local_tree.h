@@ -13,6 +13,7 @@ class LocalTree final : public FileTree {
  public:
   Result<std::optional<Entry>> Find(const std::string& path) override;
   Result<std::vector<Entry>> List(const std::string& folder) override;
+  Result<int64_t> TimeOf(const std::string& path) override;
   Status Read(const std::string& path, const Sink& sink) override;
   Status Write(const std::string& path, const Source& source) override;
   Status MakeFolder(const std::string& path) override;

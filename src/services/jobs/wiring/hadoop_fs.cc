@@ -151,11 +151,14 @@ class FsShell {
   }
   Status ListOne(const FsItem& item) {
     const bool folder = item.IsFolder();
-    const std::string details = absl::StrFormat(
-        "%s %s %s %10s %s ", folder ? "drwxrwxrwx   -" : "-rw-rw-rw-   1", paths_.user, paths_.user,
-        SizeText(folder ? 0 : item.entry->bytes),
-        absl::FormatTime("%Y-%m-%d %H:%M", absl::FromUnixSeconds(item.entry->modified),
-                         absl::LocalTimeZone()));
+    Result<int64_t> modified = item.entry->modified;
+    if (*modified == 0 && !Has("-C")) modified = item.tree->TimeOf(item.path);
+    if (!modified.ok()) return modified.status();
+    const std::string details =
+        absl::StrFormat("%s %s %s %10s %s ", folder ? "drwxrwxrwx   -" : "-rw-rw-rw-   1",
+                        paths_.user, paths_.user, SizeText(folder ? 0 : item.entry->bytes),
+                        absl::FormatTime("%Y-%m-%d %H:%M", absl::FromUnixSeconds(*modified),
+                                         absl::LocalTimeZone()));
     frontend::Say((Has("-C") ? "" : details) + monitor::Printable(item.shown));
     return folder && Recurses() && !Has("-d") ? List(item) : OkStatus();
   }
@@ -198,7 +201,10 @@ class FsShell {
 
   Status Copy(const FsItem& item) {
     if (!item.entry) return item.Missing();
-    FsItem to = TargetIsFolder() ? target_.Below(item.Name(), std::nullopt) : target_;
+    // As with cp, the contents of a folder without a name go straight into the target.
+    const std::string name = item.Name();
+    const bool named = !name.empty() && name != "." && name != "..";
+    FsItem to = named && TargetIsFolder() ? target_.Below(name, std::nullopt) : target_;
     const auto whole = [](const std::string& path) {
       return (IsRemote(path) ? path : PlainPath(path)) + "/";
     };
@@ -323,6 +329,9 @@ Result<std::string> HadoopPaths::Resolve(std::string path, bool local) const {
   const std::string scheme = colon < path.find('/') ? path.substr(0, colon) : "";
   if (scheme == "s3" || scheme == "s3a" || scheme == "s3n") {
     path.replace(0, colon, "s3");
+    // The store would take `.`, `..` and `//` for parts of the key.
+    const size_t key = path.find('/', std::string_view("s3://").size());
+    if (key != std::string::npos) path = path.substr(0, key) + PlainPath(path.substr(key));
   } else if (scheme == "file" || scheme == "hdfs") {
     path.erase(0, colon + 1);
     if (path.starts_with("//")) path.replace(0, path.find('/', 2), "");  // the host

@@ -1,8 +1,10 @@
 #include "src/services/jobs/wiring/store_tree.h"
 
 #include <absl/strings/str_cat.h>
+#include <absl/time/clock.h>
 #include <absl/time/time.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -43,9 +45,16 @@ Result<s3::ClientAnswer> StoreTree::Call(const char* method, const std::string& 
 }
 
 Result<std::vector<InputTree::Entry>> StoreTree::Keys(const std::string& prefix, Extent extent) {
+  std::vector<Entry> entries;
+  const auto keep = [&entries](Entry entry) { entries.push_back(std::move(entry)); };
+  if (Status s = VisitKeys(prefix, extent, keep); !s.ok()) return s;
+  return entries;
+}
+
+Status StoreTree::VisitKeys(const std::string& prefix, Extent extent,
+                            const std::function<void(Entry)>& visit) {
   const ObjectName name(prefix);
   if (name.bucket.empty()) return Invalid("a path must name its bucket, without a pattern");
-  std::vector<Entry> entries;
   for (std::string next;;) {
     s3::NamedValues query = {{"list-type", "2"}, {"prefix", name.key}};
     if (extent == Extent::kFirst) query.emplace_back("max-keys", "1");
@@ -54,19 +63,19 @@ Result<std::vector<InputTree::Entry>> StoreTree::Keys(const std::string& prefix,
     const auto page =
         XmlOf(Call("GET", "s3://" + name.bucket, std::move(query)), "ListBucketResult");
     if (page.status().message().ends_with("(NoSuchBucket)"))
-      return Status(StatusCode::kNotFound, page.status().message());
+      return {StatusCode::kNotFound, page.status().message()};
     if (!page.ok()) return page.status();
     for (const s3::XmlElement& item : page->children) {
       const bool folder = item.name == "CommonPrefixes";
       if (!folder && item.name != "Contents") continue;
       absl::Time modified;
       absl::ParseTime(absl::RFC3339_full, TextIn(item, "LastModified"), &modified, nullptr);
-      entries.push_back({TextIn(item, folder ? "Prefix" : "Key").erase(0, name.key.size()), folder,
-                         std::strtoull(TextIn(item, "Size").c_str(), nullptr, 10),
-                         absl::ToUnixSeconds(modified)});
+      visit({TextIn(item, folder ? "Prefix" : "Key").erase(0, name.key.size()), folder,
+             std::strtoull(TextIn(item, "Size").c_str(), nullptr, 10),
+             absl::ToUnixSeconds(modified)});
     }
     next = TextIn(*page, "NextContinuationToken");
-    if (next.empty() || extent == Extent::kFirst) return entries;
+    if (next.empty() || extent == Extent::kFirst) return OkStatus();
   }
 }
 
@@ -90,9 +99,18 @@ Result<std::vector<InputTree::Entry>> StoreTree::List(const std::string& folder)
     // A copy of it would land outside of its folder.
     if (entry.name.empty() || entry.name == "." || entry.name == "..")
       return Invalid("keys below " + folder +
-                     " have `.`, `..` or two slashes in a row; rename them");
+                     " have `.`, `..` or two slashes in a row; rename them with an S3 client");
   }
   return entries;
+}
+
+// The store keeps no time for a folder. Scripts remove folders that look old, so a folder is as new
+// as its newest object, at any depth.
+Result<int64_t> StoreTree::TimeOf(const std::string& path) {
+  int64_t newest = 0;
+  const auto note = [&newest](const Entry& entry) { newest = std::max(newest, entry.modified); };
+  if (Status s = VisitKeys(path + "/", Extent::kAll, note); !s.ok()) return s;
+  return newest != 0 ? newest : absl::ToUnixSeconds(absl::Now());
 }
 
 Status StoreTree::Read(const std::string& path, const Sink& sink) {

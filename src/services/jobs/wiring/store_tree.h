@@ -17,6 +17,7 @@ class StoreTree final : public FileTree {
 
   Result<std::optional<Entry>> Find(const std::string& path) override;
   Result<std::vector<Entry>> List(const std::string& folder) override;
+  Result<int64_t> TimeOf(const std::string& path) override;
   Status Read(const std::string& path, const Sink& sink) override;
   Status Write(const std::string& path, const Source& source) override;
   Status MakeFolder(const std::string& path) override;
@@ -31,6 +32,8 @@ class StoreTree final : public FileTree {
 
   // The objects whose paths begin so, each with the rest of its key. NotFound: no such bucket.
   Result<std::vector<Entry>> Keys(const std::string& prefix, Extent extent);
+  Status VisitKeys(const std::string& prefix, Extent extent,
+                   const std::function<void(Entry)>& visit);
   Result<s3::ClientAnswer> Call(const char* method, const std::string& path,
                                 s3::NamedValues query = {}, std::string_view body = "",
                                 s3::NamedValues headers = {});
