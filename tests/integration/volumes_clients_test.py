@@ -11,6 +11,7 @@ import random
 import re
 import socket
 import sqlite3
+import struct
 import subprocess
 import sys
 import unittest
@@ -18,7 +19,7 @@ import unittest
 import better_sqlite3
 import needs
 import volumes
-from cluster import PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
+from cluster import BINARY, PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
 from secure import SecureCluster
 from volumes import LIBRARY, one, shell, stats
 
@@ -550,7 +551,7 @@ class Import(OnVolume):
         self.assertEqual(os.stat(f"{file}.password").st_mode & 0o777, 0o600)
         self.assertEqual(shell(alias, ".vfsname", "select count(*) from t"), "cairn\n7")
 
-    def test_it_overwrites_nothing_and_can_be_repeated(self):
+    def test_it_overwrites_nothing(self):
         def refused(text):
             before, done = file.read_bytes(), self.run_import(file, "shop")
             self.assertEqual((done.returncode, file.read_bytes()), (1, before), done)
@@ -568,12 +569,40 @@ class Import(OnVolume):
         old.touch()
         refused("move it away")
         old.unlink()
-        # As a crash before the last step leaves it.
         shell(file, f".backup '{self.link}'")
-        old.hardlink_to(file)
-        done = self.run_import(file, "shop")
+        refused("holds another database")
+
+    def test_only_the_file_that_has_filled_a_volume_resumes(self):
+        first, second = self.folder / "first/twin.db", self.folder / "second/twin.db"
+        first.parent.mkdir()
+        shell(first, "create table t as select 7 x")
+        # This import fails after its commit, because it cannot put the password in place.
+        obstacle = pathlib.Path(f"{first}.password")
+        obstacle.mkdir()
+        volumes.create(CLUSTER, "twin")
+        self.assertIn(obstacle.name, self.run_import(first, "--user=ann:word").stderr)
+        obstacle.rmdir()
+        run("cp", "-a", first.parent, second.parent)
+        self.assertIn("holds another database", self.run_import(second).stderr)
+        done = self.run_import(first)
         self.assertEqual(done.returncode, 0, done)
-        self.assertEqual(shell(file, ".vfsname", "select x from t"), "cairn\n7")
+        self.assertEqual(shell(first, ".vfsname", "select x from t"), "cairn\n7")
+
+    def test_the_acl_stays_and_only_its_writers_get_the_password(self):
+        def acl(writer, reader, group, mask):
+            entries = (1, 6, -1), (2, writer, 1001), (2, reader, 1002), (4, group, -1), (16, mask, -1), (32, 0, -1)
+            return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
+        file, name = self.folder / "listed.db", "system.posix_acl_access"
+        shell(file, "create table t(x)")
+        try:
+            os.setxattr(file, name, acl(6, 4, 4, 6))
+        except OSError as error:
+            self.skipTest(f"no ACLs here: {error}")
+        volumes.create(CLUSTER, "listed")
+        done = self.run_import(file, "--user=ann:word")
+        self.assertEqual(done.returncode, 0, done)
+        self.assertEqual(os.getxattr(file, name), acl(6, 4, 4, 6))
+        self.assertEqual(os.getxattr(f"{file}.password", name), acl(4, 0, 0, 4))
 
 
 class Links(OnVolume):
@@ -631,6 +660,42 @@ class Links(OnVolume):
         link = self.new_link(user="ann", password_file=others)
         self.assertEqual(shell(link, "select count(*) from sqlite_schema"), "0")
 
+    def test_a_password_named_after_the_volume_or_user_goes_to_no_other_members(self):
+        for name in "shop.password", self.folder / "ann.password":
+            (self.folder / name).write_text("dummy\n", encoding="utf-8")
+            link = self.new_link(user="ann", password_file=name)
+            self.assertEqual(shell(link, "select count(*) from sqlite_schema"), "0")
+            pathlib.Path(f"{link}-cairn").unlink()  # release 0.3.0 made none
+        self.assertIn("is not meant for these members", self.error_of(link, ETCDCTL_ENDPOINTS="127.0.0.1:1"))
+        (self.folder / "copy.password").write_text("dummy\n", encoding="utf-8")
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            for name, user in ("shop.db", "shop"), ("other.db", "ann"), ("other.db", "copy"), ("shop", "shop"):
+                other = volumes.write_link(self.folder / name, "shop", [], user=user, password_file=f"{user}.password",
+                                           endpoints=f"127.0.0.1:{listener.getsockname()[1]}", timeout="1s")
+                self.assertRegex(self.error_of(other, CAIRN_SQLITE_LOG=""), "uses this password for others; if you")
+                other.unlink()
+            listener.setblocking(False)
+            self.assertRaises(BlockingIOError, listener.accept)
+
+    def test_the_search_for_other_links_drops_no_lock(self):
+        (self.folder / "shop.password").write_text("dummy\n", encoding="utf-8")
+        local = self.folder / "local.db"
+        self.connect(local).executescript("pragma page_size=512; create table t(x); create table u(x); begin exclusive")
+        self.connect(self.new_link(user="ann", password_file="shop.password"))
+        self.assertIn("locked", shell(local, ".timeout 0", "select * from t", check=False).stderr)
+
+    def test_a_link_that_cannot_be_written_only_reads(self):
+        made, saved = self.folder / "made.db", self.folder / ".snapshots/monday/old.db"
+        self.assertEqual(CLUSTER.cairn("volume", "link", "shop", made).returncode, 0)
+        shell(made, "create table t as select 7 x")
+        saved.parent.mkdir(parents=True)
+        saved.write_bytes(self.link.read_bytes())
+        bound_by_modes = ["setpriv", "--bounding-set=-dac_override"] if os.geteuid() == 0 else []
+        for link, left in (made, "1"), (saved, "1"), (self.link, "0"):
+            link.chmod(0o444)
+            script = 'sqlite3 "$0" "delete from t"; sqlite3 "$0" "select count(*) from t"'
+            self.assertEqual(run(*bound_by_modes, "sh", "-c", script, link), left)
+
     def test_errors_say_what_is_wrong(self):
         CLUSTER.create_store("keys")
         for link, text in ((self.new_link("absent"), "absent"), (self.new_link("keys"), "not a volume"),
@@ -640,8 +705,8 @@ class Links(OnVolume):
                            (self.new_link(user="ann", password_file="lost"), "password-file"),
                            (self.new_link(endpoints=CLUSTER.members[0].client, cacert="lost"), "cacert")):
             with self.subTest(text):
-                self.assertRegex(self.error_of(link), f"cairn: .*{text}.*{link.name}")
-        quiet = {"CAIRN_SQLITE_LOG": ""}
+                self.assertRegex(self.error_of(link, CAIRN_SQLITE_LOG=""), f"cairn: .*{text}.*{link.name}.*anew")
+        quiet = {"CAIRN_SQLITE_LOG": "0"}
         self.assertNotIn("cairn: ", self.error_of(link, **quiet))
         self.assertIn("cairn: ", shell(":memory:", ".log stderr", f"attach '{link}' as v", check=False, **quiet).stderr)
 
@@ -658,6 +723,16 @@ class Links(OnVolume):
 
 
 class Secure(unittest.TestCase):
+    def test_a_link_with_a_password_gets_the_key_of_the_shell_only_if_it_must(self):
+        for extra in [], ["--client-cert-optional"]:
+            with SecureCluster(size=1, extra=["--bcrypt-cost=4", *extra]) as cluster:
+                login, link = cluster.login, cluster.folder / "shop.db"
+                run(BINARY, "volume", "create", "shop", "--closed", f"--link={link}", "--user=root:root",
+                    f"--endpoints={cluster.members[0].client_url()}", "--command-timeout=60s",
+                    environment={"ETCDCTL_CACERT": login.ca, "ETCDCTL_CERT": login.cert, "ETCDCTL_KEY": login.key})
+                self.assertEqual("\nkey:" in link.read_text(encoding="utf-8"), not extra)
+                shell(link, "create table t(x)")
+
     def test_tls_and_users(self):
         with SecureCluster(size=1) as cluster:
             member, login, folder = cluster.members[0], cluster.login, cluster.folder

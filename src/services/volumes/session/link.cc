@@ -98,10 +98,13 @@ Status ReadLinkSetting(const std::string& key, std::string_view value, LinkFile&
     link.insecure_skip_tls_verify = on.value_or(false);
     return on ? OkStatus() : Invalid(key + " is true or false");
   }
+  if (key == "obey-permissions")
+    return Invalid(key + " takes no value; remove the line to turn it off");
   if (key == "password") return Invalid("put the password into a file, and name it: password-file");
   return Invalid(Quoted(key) +
                  " is not a setting; there are endpoints, cacert, cert, key, "
-                 "insecure-skip-tls-verify, user, password-file, at, max-stale, timeout and cache");
+                 "insecure-skip-tls-verify, user, password-file, at, max-stale, timeout, cache and "
+                 "obey-permissions");
 }
 
 Status ReadLinkEndpoints(std::string_view list, LinkFile& link) {
@@ -123,17 +126,6 @@ Status ReadLinkEndpoints(std::string_view list, LinkFile& link) {
 bool HasRelativeSocket(const LinkFile& link) {
   return std::ranges::any_of(link.endpoints, [](const membership::Url& url) {
     return url.port.empty() && !url.host.starts_with('/');
-  });
-}
-
-bool HasAllEndpoints(const LinkFile& allowed, const LinkFile& link) {
-  if (HasRelativeSocket(link)) return false;
-  // Without a check of its certificate, any host can answer in the name of an endpoint.
-  if (link.insecure_skip_tls_verify && !allowed.insecure_skip_tls_verify) return false;
-  return std::ranges::all_of(link.endpoints, [&allowed](const membership::Url& url) {
-    return std::ranges::any_of(allowed.endpoints, [&url](const membership::Url& other) {
-      return other.ToAddress().text == url.ToAddress().text;
-    });
   });
 }
 
@@ -206,6 +198,7 @@ Result<LinkFile> ParseLink(std::string_view text) {
     if (Status s = ReadLinkSetting(key, value, link); !s.ok()) return s;
   }
   if (Status s = ReadLinkEndpoints(settings["endpoints"], link); !s.ok()) return s;
+  link.obey_permissions = settings.contains("obey-permissions");
   if (link.cert.empty() != link.key.empty()) return Invalid("give both cert and key, or none");
   if (link.user.empty() != link.password_file.empty()) {
     return Invalid("give both user and password-file, or none");
@@ -231,6 +224,7 @@ Result<std::string> FormatLink(const LinkFile& link) {
   if (link.max_stale != usual.max_stale) add("max-stale", DurationText(link.max_stale));
   if (link.timeout != usual.timeout) add("timeout", DurationText(link.timeout));
   if (link.cache != usual.cache) add("cache", std::to_string(link.cache));
+  if (link.obey_permissions) text += "obey-permissions:\n";
   const Result<LinkFile> again = ParseLink(text);
   if (!again.ok()) return again.status();
   if (*again != link) {
@@ -239,6 +233,17 @@ Result<std::string> FormatLink(const LinkFile& link) {
         "line break or both kinds of quotes?");
   }
   return text;
+}
+
+bool HasAllEndpoints(const LinkFile& allowed, const LinkFile& link) {
+  if (HasRelativeSocket(link)) return false;
+  // Without a check of its certificate, any host can answer in the name of an endpoint.
+  if (link.insecure_skip_tls_verify && !allowed.insecure_skip_tls_verify) return false;
+  return std::ranges::all_of(link.endpoints, [&allowed](const membership::Url& url) {
+    return std::ranges::any_of(allowed.endpoints, [&url](const membership::Url& other) {
+      return other.ToAddress().text == url.ToAddress().text;
+    });
+  });
 }
 
 Status CheckConsent(std::string_view password_file_text, const LinkFile& link) {

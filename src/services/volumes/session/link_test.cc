@@ -70,6 +70,7 @@ TEST(LinkFile, IsReadAsItWasWritten) {
   link.max_stale = env::milliseconds(250);
   link.timeout = env::seconds(5);
   link.cache = 1 << 20;
+  link.obey_permissions = true;
   EXPECT_EQ(*ParseLink(*FormatLink(link)), link);
   link.user = "ann\nat: 2020-01-01T00:00Z";
   EXPECT_FALSE(FormatLink(link).ok());

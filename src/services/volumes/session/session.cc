@@ -251,7 +251,7 @@ void Session::OnBlocks(const volumes::Read& read, const Reply& reply) {
 
 void Session::Commit(DirtyBlocks& blocks, uint64_t size, Done done) {
   Start(Doing::kCommit, std::move(done));
-  write_ = {.id = NewRandomId(executor_),
+  write_ = {.id = next_id_ != 0 ? std::exchange(next_id_, 0) : NewRandomId(executor_),
             .base = snapshot_.commit,
             .part = 0,
             .last = false,

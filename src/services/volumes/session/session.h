@@ -77,7 +77,12 @@ class Session final : private Channel::Owner {
   // Drops the snapshot and the cache.
   void Forget();
   // For the child after fork: the lock and the connection are the parent's.
-  void BecomeAnother() { channel_.ChangeIdentity(); }
+  void BecomeAnother() {
+    channel_.ChangeIdentity();
+    next_id_ = 0;
+  }
+  // Chooses the id of the next Commit now, so that the caller can record it beforehand.
+  uint64_t ReserveCommitId() { return next_id_ = NewRandomId(executor_); }
 
   // The snapshot. The revision is 0 before the first Begin.
   int64_t revision() const { return snapshot_.commit.revision; }
@@ -144,6 +149,7 @@ class Session final : private Channel::Owner {
   env::Task queued_;
   uint64_t missing_ = 0;  // the block that Read waits for
 
+  uint64_t next_id_ = 0;  // 0: none is reserved
   DirtyBlocks* dirty_ = nullptr;
   std::optional<uint64_t> next_dirty_;
   Write write_;  // the newest part, without its blocks

@@ -9,6 +9,8 @@
 #include <functional>
 #include <utility>
 
+#include "src/services/volumes/session/file_controls.h"
+
 namespace cairn::volumes {
 namespace {
 
@@ -37,12 +39,22 @@ void SetCounter(char* header, uint32_t counter) {
   }
 }
 
+// Of a mount, or of the usual file servers.
+bool IsInSnapshot(const std::string& path) {
+  return std::ranges::any_of(
+      std::array{"/.snapshots/", "/.snapshot/", "/.zfs/snapshot/"},
+      [&path](const char* folder) { return absl::StrContains(path, folder); });
+}
+
 }  // namespace
 
-int Database::Open(std::string_view link, bool immutable) {
+int Database::Open(std::string_view link, bool immutable, bool writable) {
   auto taken = WaitingSession::Take(path_, link);
   if (!taken.ok()) return Fail(taken.status(), SQLITE_CANTOPEN);
   waiting_ = *std::move(taken);
+  // Without that setting, a link on a read-only mount writes, as programs of 0.4.0 expect.
+  const bool obeys = waiting_->link().obey_permissions || IsInSnapshot(path_);
+  read_only_ = waiting_->link().at.has_value() || (obeys && !writable);
   DropInherited();
   // SQLite reads the page size without a lock. That of a parked session will do.
   if (immutable || session().revision() == 0 || session().Cached(0) == nullptr) {
@@ -317,6 +329,12 @@ int Database::Control(int what, void* argument) {
     case SQLITE_FCNTL_VFSNAME:
       *static_cast<char**>(argument) = host_.api.mprintf("%s", host_.vfs.zName);
       return SQLITE_OK;
+    case kGetCommitId:
+      *static_cast<uint64_t*>(argument) = session().commit_id();
+      return SQLITE_OK;
+    case kReserveCommitId:
+      *static_cast<uint64_t*>(argument) = session().ReserveCommitId();
+      return SQLITE_OK;
     case SQLITE_FCNTL_SYNC:
       DropInherited();
       return HasNewCounter() ? Commit(/*can_roll_back=*/true) : SQLITE_OK;
@@ -419,7 +437,9 @@ int Database::Fail(const Status& error, int otherwise) const {
                                             {"--client-cert-file", "cert"},
                                             {"--client-key-file", "key"},
                                             {"--initial-advertise-peer-urls", "endpoints"}});
-  return host_.Log(code, text + " (" + path_ + ")");
+  if (otherwise != SQLITE_CANTOPEN) return host_.Log(code, text + " (" + path_ + ")");
+  return host_.Refuse(code, text + " (check the link file " + path_ +
+                                " and its members, or write it anew with `cairn volume link`)");
 }
 
 }  // namespace cairn::volumes

@@ -33,9 +33,9 @@ class Database final : public OpenFile {
       : host_(host), path_(std::move(path)), dirty_(host.system) {}
 
   // Takes the contents of the link. After an error, only destroy the object. If it is `immutable`,
-  // SQLite never locks the file, so the first snapshot stays.
-  int Open(std::string_view link, bool immutable);
-  bool read_only() const { return waiting_->link().at.has_value(); }
+  // SQLite never locks the file, so the first snapshot stays. `writable`: the link file is.
+  int Open(std::string_view link, bool immutable, bool writable);
+  bool read_only() const { return read_only_; }
 
   int Read(char* to, size_t count, uint64_t at) override;
   int Write(const char* from, size_t count, uint64_t at) override;
@@ -75,6 +75,7 @@ class Database final : public OpenFile {
   const Host& host_;
   const std::string path_;
   std::unique_ptr<WaitingSession> waiting_;
+  bool read_only_ = false;
   bool worth_parking_ = true;
   sqlite3** connection_ = nullptr;
   struct BusyHandler {

@@ -47,7 +47,7 @@ bool IsJournalOfVolume(const char* name) {
 int LogException(const Host& host, int code, const std::exception& error, const char* consequence) {
   char text[400];  // there may be no memory
   std::snprintf(text, sizeof text, "%s: %s", consequence, error.what());
-  return host.Log(code, text);
+  return code == SQLITE_CANTOPEN ? host.Refuse(code, text) : host.Log(code, text);
 }
 
 // No exception may reach SQLite. One leaves the file in any state, so that ends.
@@ -175,10 +175,10 @@ int OpenUnlessMarked(const Host& host, const char* name, sqlite3_file* file, int
   if (*link) MarkAsVolume(names);
   if (*link || marked == names.end()) return code;
   CloseSystemFile(file);
-  return host.Log(SQLITE_CANTOPEN, *marked +
-                                       " was a link file of a volume, and now none can be read " +
-                                       "there; put it back with `cairn volume link`, or remove " +
-                                       MarkerOf(*marked) + " to use a local database");
+  return host.Refuse(SQLITE_CANTOPEN,
+                     *marked + " was a link file of a volume, and now none can be read " +
+                         "there; put it back with `cairn volume link`, or remove " +
+                         MarkerOf(*marked) + " to use a local database");
 }
 
 int OpenAnyFile(const Host& host, const char* name, sqlite3_file* file, int flags, int* opened) {
@@ -191,18 +191,22 @@ int OpenAnyFile(const Host& host, const char* name, sqlite3_file* file, int flag
   if (name == nullptr || (flags & SQLITE_OPEN_MAIN_DB) == 0)
     return host.system.xOpen(&host.system, name, file, flags, opened);
   std::optional<std::string> link;
-  if (const int code = OpenUnlessMarked(host, name, file, flags, opened, &link); !link) return code;
+  int granted = 0;
+  const int code = OpenUnlessMarked(host, name, file, flags, &granted, &link);
+  if (opened != nullptr) *opened = granted;
+  if (!link) return code;
   CloseSystemFile(file);
   const bool immutable = host.api.uri_boolean(name, "immutable", 0) != 0;
   if (!immutable && host.api.uri_boolean(name, "nolock", 0) != 0) {
-    return host.Log(SQLITE_CANTOPEN,
-                    "remove nolock from the URI: without locks, a connection would never see "
-                    "the commits of others (" +
-                        std::string(name) + ")");
+    return host.Refuse(SQLITE_CANTOPEN,
+                       "remove nolock from the URI: without locks, a connection would never see "
+                       "the commits of others (" +
+                           std::string(name) + ")");
   }
   auto database = std::make_unique<Database>(host, name);
-  if (const int failure = database->Open(*link, immutable); failure != SQLITE_OK) return failure;
-  // The members decide who may write, so a link may be on a read-only mount.
+  const bool writable = (granted & SQLITE_OPEN_READONLY) == 0;
+  if (const int failure = database->Open(*link, immutable, writable); failure != SQLITE_OK)
+    return failure;
   if (database->read_only()) {
     flags = (flags & ~(SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)) | SQLITE_OPEN_READONLY;
   }

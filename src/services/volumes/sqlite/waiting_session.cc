@@ -3,14 +3,12 @@
 #include <openssl/ssl.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <utility>
 #include <vector>
 
-#include "src/base/invalid.h"
 #include "src/net/tls/network.h"
-#include "src/services/common/config/plain_text.h"
 #include "src/services/volumes/format/block.h"
+#include "src/services/volumes/sqlite/password_file.h"
 
 namespace cairn::volumes {
 namespace {
@@ -22,46 +20,6 @@ constexpr env::Duration kLongestReconnect = env::milliseconds(250);
 std::vector<std::unique_ptr<WaitingSession>>& ParkedSessions() {
   static auto* const parked = new std::vector<std::unique_ptr<WaitingSession>>;
   return *parked;
-}
-
-std::string InFolder(const std::string& folder, const std::string& path) {
-  return path.empty() || path.starts_with('/') ? path : folder + "/" + path;
-}
-
-Result<std::string> ReadFirstLines(const std::string& path) {
-  env::posix::PosixFileSystem files;
-  auto file = files.Open(path, env::OpenMode::kRead);
-  std::string text(4096, '\0');
-  const Result<size_t> length = file.ok() ? (*file)->ReadAt(0, text) : file.status();
-  if (!length.ok()) return length.status();
-  text.resize(*length);
-  return text;
-}
-
-// Owner and mode prove nothing: a downloaded link is the user's own, and archives keep any mode.
-bool NeedsNoConsent(const std::string& path, const LinkFile& link, const std::string& link_path) {
-  const char* const known = std::getenv(kEndpointsVariable);
-  if (known != nullptr && ListsAllEndpoints(known, link)) return true;
-  const std::string real = env::posix::RealPath(path);
-  if (real == OwnPasswordFile(env::posix::RealPath(link_path))) return true;
-  // Another link's own file goes to the members of that link anyway.
-  const std::string other_path = real.substr(0, real.rfind('.'));
-  if (real != OwnPasswordFile(env::posix::RealPath(other_path))) return false;
-  const Result<std::string> other = ReadFirstLines(other_path);
-  return other.ok() && CheckConsent("\n" + config::PlainText(*other), link).ok();
-}
-
-Result<std::string> ReadPasswordFile(const LinkFile& link, const std::string& link_path) {
-  const std::string path = InFolder(env::ParentOf(link_path), link.password_file);
-  if (path.empty()) return std::string();
-  const Result<std::string> lines = ReadFirstLines(path);
-  if (!lines.ok()) return Invalid("password-file: " + lines.status().message());
-  if (Status s = CheckConsent(*lines, link); !s.ok() && !NeedsNoConsent(path, link, link_path))
-    return Invalid("password-file: " + path + " is not meant for these members; " + s.message());
-  std::string text = config::PlainText(*lines);
-  text.resize(std::min(text.size(), text.find('\n')));
-  if (text.empty()) return Invalid("password-file: the first line of " + path + " is empty");
-  return text;
 }
 
 Result<std::unique_ptr<env::Network>> TlsOfLink(const env::Env& env, const LinkFile& link,

@@ -2,8 +2,11 @@
 
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <linux/limits.h>
+#include <linux/posix_acl.h>
 #include <sqlite3.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -16,6 +19,7 @@
 #include "src/env/posix/descriptor.h"
 #include "src/env/posix/error.h"
 #include "src/env/posix/file.h"
+#include "src/services/volumes/session/file_controls.h"
 #include "src/services/volumes/session/link.h"
 
 namespace cairn::volumes {
@@ -110,6 +114,46 @@ int64_t NumberOf(const LocalDatabase::Connection& connection, const char* sql) {
   return number;
 }
 
+constexpr char kAclAttribute[] = "system.posix_acl_access";
+
+struct FileAccess {
+  static Result<FileAccess> Of(const std::string& path) {
+    struct stat file {};
+    if (::stat(path.c_str(), &file) != 0) return env::posix::FileError("look at", path, errno);
+    std::string bytes(XATTR_SIZE_MAX, '\0');
+    const ssize_t size = ::getxattr(path.c_str(), kAclAttribute, bytes.data(), bytes.size());
+    if (size < 0 && errno != ENODATA && errno != ENOTSUP)
+      return env::posix::FileError("read the ACL of", path, errno);
+    bytes.resize(std::max<ssize_t>(size, 0));
+    return FileAccess{file.st_uid, file.st_gid, file.st_mode & 0666, std::move(bytes)};
+  }
+
+  // Only the users and groups that could write the database may read its password.
+  FileAccess ForPassword() const {
+    FileAccess secret{user, group, (mode & S_IWGRP) != 0 ? 0640U : 0600U, acl};
+    // After a version of 4 bytes, each entry is `tag:u16 permissions:u16 id:u32`, low bytes first.
+    for (size_t at = 4; at + 8 <= acl.size(); at += 8) {
+      const bool writes = acl[at] != ACL_OTHER && (acl[at + 2] & ACL_WRITE) != 0;
+      secret.acl[at + 2] = writes ? ACL_READ : 0;
+    }
+    return secret;
+  }
+
+  // False: errno says why not. The file also loses an ACL that it has inherited from its folder.
+  bool GiveTo(int fd) const {
+    if (::fchown(fd, user, group) != 0) return false;
+    const bool has_acl =
+        acl.empty() ? ::fremovexattr(fd, kAclAttribute) == 0 || errno == ENODATA || errno == ENOTSUP
+                    : ::fsetxattr(fd, kAclAttribute, acl.data(), acl.size(), 0) == 0;
+    return has_acl && ::fchmod(fd, mode) == 0;
+  }
+
+  uid_t user = 0;
+  gid_t group = 0;
+  mode_t mode = 0;
+  std::string acl;  // as the kernel gives it; empty: there is none
+};
+
 }  // namespace
 
 LocalDatabase::~LocalDatabase() {
@@ -145,14 +189,51 @@ Status LocalDatabase::CopyAndCompare() {
       CAIRN_SQLITE(backup_init)(volume->get(), "main", local_.get(), "main");
   // The first step only takes the lock, so a volume that is empty now is so at the commit.
   int code = copy != nullptr ? CAIRN_SQLITE(backup_step)(copy, 0) : SQLITE_NOMEM;
-  if (code == SQLITE_OK && RawDatabase(*volume).size() == 0)
-    code = CAIRN_SQLITE(backup_step)(copy, -1);
+  const bool fills = code == SQLITE_OK && RawDatabase(*volume).size() == 0;
+  Status recorded = fills ? RecordNextCommit(*volume) : OkStatus();
+  if (fills && recorded.ok()) code = CAIRN_SQLITE(backup_step)(copy, -1);
   CAIRN_SQLITE(backup_finish)(copy);
+  if (!recorded.ok()) return recorded;
   if (code != SQLITE_OK && code != SQLITE_DONE)
     return CannotImport(std::string("cannot write the volume: ") + CAIRN_SQLITE(errstr)(code));
   // While the first connection is open, this one gets no cache of it.
   const auto reader = OpenAndRun(new_link(), "cairn", "begin; pragma schema_version");
-  return reader.ok() ? Compare(*reader) : reader.status();
+  if (Status s = reader.ok() ? CheckLastCommit(*reader) : reader.status(); !s.ok()) return s;
+  return Compare(*reader);
+}
+
+// With the inode and the path, a copy of the whole folder does not pass for this file.
+Result<std::string> LocalDatabase::RecordOf(const Connection& volume, int file_control) const {
+  uint64_t commit = 0;
+  if (CAIRN_SQLITE(file_control)(volume.get(), "main", file_control, &commit) != SQLITE_OK)
+    return CannotImport("libcairn-sqlite.so is older than this program; upgrade it");
+  struct stat file {};
+  if (::stat(path_.c_str(), &file) != 0) return env::posix::FileError("look at", path_, errno);
+  return std::to_string(commit) + " " + std::to_string(file.st_ino) + " " + path_ + "\n";
+}
+
+Status LocalDatabase::RecordNextCommit(const Connection& volume) const {
+  const Result<std::string> record = RecordOf(volume, kReserveCommitId);
+  if (!record.ok()) return record.status();
+  env::posix::PosixFileSystem files;
+  // Only a new file is sure to be no symbolic link. If the old one stays, Open reports that.
+  static_cast<void>(files.Remove(record_file()));
+  const auto file = files.Open(record_file(), env::OpenMode::kCreateNew);
+  Status status = file.ok() ? (*file)->WriteAt(0, *record) : file.status();
+  if (status.ok()) status = (*file)->Sync();
+  return status.ok() ? files.SyncDirectory(env::ParentOf(path_)) : status;
+}
+
+// Equal bytes prove nothing: two databases may be copies of each other, or both new.
+Status LocalDatabase::CheckLastCommit(const Connection& volume) const {
+  const Result<std::string> wanted = RecordOf(volume, kGetCommitId);
+  if (!wanted.ok()) return wanted.status();
+  env::posix::PosixFileSystem files;
+  const Result<std::string> found = env::ReadWholeFile(files, record_file());
+  if (!found.ok() && found.status().code() != StatusCode::kNotFound) return found.status();
+  if (found.ok() && *found == *wanted) return OkStatus();
+  return CannotImport(
+      "the volume holds another database; choose a new one with `cairn volume import FILE NAME`");
 }
 
 Status LocalDatabase::Compare(const Connection& volume) {
@@ -171,7 +252,8 @@ Status LocalDatabase::Compare(const Connection& volume) {
   }
   if (equal) return OkStatus();
   return CannotImport(
-      "the volume holds another database; choose a new one with `cairn volume import FILE NAME`");
+      "the database has changed since it was copied; choose a new volume with `cairn volume import "
+      "FILE NAME`");
 }
 
 bool LocalDatabase::IsInUse() const { return IsOpenElsewhere(descriptor_); }
@@ -184,29 +266,28 @@ Status LocalDatabase::Swap() {
   const env::posix::Descriptor staged(::open(folder().c_str(), kFlags | O_DIRECTORY));
   if (!staged.is_open()) return env::posix::FileError("open", folder(), errno);
   env::posix::PosixFileSystem files;
-  struct stat old {};
-  if (::stat(path_.c_str(), &old) != 0) return env::posix::FileError("look at", path_, errno);
+  const Result<FileAccess> old = FileAccess::Of(path_);
+  if (!old.ok()) return old.status();
   if (Status s = files.Exists(old_file()) ? OkStatus() : files.Link(path_, old_file()); !s.ok())
     return s;
   // They are spent. But SQLite would play one that a crash brings back over the link file.
   for (const char* journal : {"-journal", "-wal", "-shm"}) {
     if (Status s = env::RemoveTree(files, path_ + journal); !s.ok()) return s;
   }
-  // Only those who could write the database get the password.
-  const mode_t secret = (old.st_mode & S_IWGRP) != 0 ? 0640 : 0600, plain = old.st_mode & 0666;
-  const std::pair<std::string, mode_t> moves[] = {
-      {OwnPasswordFile(""), secret}, {"", plain}, {MarkerOf(""), plain}};
-  for (const auto& [suffix, mode] : moves) {
+  const std::pair<std::string, FileAccess> moves[] = {
+      {OwnPasswordFile(""), old->ForPassword()}, {"", *old}, {MarkerOf(""), *old}};
+  for (const auto& [suffix, access] : moves) {
     const std::string to = path_ + suffix, name = to.substr(to.rfind('/') + 1);
     if (Status s = files.SyncDirectory(env::ParentOf(path_)); !s.ok()) return s;
     const env::posix::Descriptor file(::openat(staged.get(), name.c_str(), kFlags));
     if (!file.is_open() && errno == ENOENT && !suffix.empty()) continue;
-    if (!file.is_open() || ::fchown(file.get(), old.st_uid, old.st_gid) != 0 ||
-        ::fchmod(file.get(), mode) != 0 || ::fsync(file.get()) != 0)
-      return env::posix::FileError("give the database's owner to", new_link() + suffix, errno);
+    if (!file.is_open() || !access.GiveTo(file.get()) || ::fsync(file.get()) != 0)
+      return env::posix::FileError("give the database's owner and permissions to",
+                                   new_link() + suffix, errno);
     if (::renameat(staged.get(), name.c_str(), AT_FDCWD, to.c_str()) != 0)
       return env::posix::FileError("replace", to, errno);
   }
+  if (Status s = files.Remove(record_file()); !s.ok()) return s;
   return files.SyncDirectory(env::ParentOf(path_));
 }
 

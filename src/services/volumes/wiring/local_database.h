@@ -29,9 +29,10 @@ class LocalDatabase {
   // Where the caller then writes the link file. It has the database's name, in a new folder.
   std::string new_link() const { return folder() + path_.substr(path_.rfind('/')); }
   // Fills an empty volume in one commit. Then reads the volume back, which must equal the file.
+  // A volume with data is accepted only if an earlier import of this very file made its last commit.
   Status CopyAndCompare();
-  // Puts the link file in the database's place, with its owner and mode. After a crash the name has
-  // one of the two.
+  // Puts the link file in the database's place, with its owner, mode and ACL. After a crash the
+  // name has one of the two.
   Status Swap();
   // Whether another program has the locked file open. After Swap, its commits would be lost.
   bool IsInUse() const;
@@ -39,6 +40,11 @@ class LocalDatabase {
 
  private:
   std::string folder() const { return path_ + "-cairn-import"; }
+  // Names this file and the commit that copies it. It is durable before that commit is sent.
+  std::string record_file() const { return path_ + "-cairn-commit"; }
+  Result<std::string> RecordOf(const Connection& volume, int file_control) const;
+  Status RecordNextCommit(const Connection& volume) const;
+  Status CheckLastCommit(const Connection& volume) const;
   Status Compare(const Connection& volume);
 
   const std::string path_;

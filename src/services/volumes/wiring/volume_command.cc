@@ -37,7 +37,8 @@ struct VolumeFlags {
   env::Duration keep{0};  // 0: unchanged
   env::Duration max_stale{0};
   std::optional<int64_t> at;
-  bool imports = false;  // then the link file is not in its place yet
+  bool imports = false;     // then the link file is not in its place yet
+  bool names_cert = false;  // on the command line, rather than in a variable
 };
 
 Result<env::Duration> ReadLength(const std::string& text) {
@@ -53,6 +54,7 @@ Result<VolumeFlags> ReadVolumeFlags(const frontend::Invocation& call) {
   VolumeFlags flags;
   flags.link = call.Get("link");
   flags.imports = call.Is("import");
+  flags.names_cert = call.Has("cert");
   const bool sets_keep = call.Is("keep") && call.operands.size() > 1;
   if (sets_keep || call.Has("keep")) {
     const Result<env::Duration> keep = ReadLength(sets_keep ? call.operands[1] : call.Get("keep"));
@@ -157,12 +159,15 @@ class VolumeClient {
     link.volume = options_.store;
     link.endpoints = Endpoints(of_cluster);
     link.cacert = absolute(options_.ca_file);
-    link.cert = absolute(options_.cert_file);
-    link.key = absolute(options_.key_file);
+    if (NeedsCertificate(flags)) {
+      link.cert = absolute(options_.cert_file);
+      link.key = absolute(options_.key_file);
+    }
     link.insecure_skip_tls_verify = !options_.verify_server;
     link.user = options_.user;
     link.at = flags.at;
     link.max_stale = flags.max_stale;
+    link.obey_permissions = true;
     const bool own_file = !link.user.empty() && !Consents(options_.password_file, link);
     link.password_file = own_file ? OwnPasswordFile(path.substr(path.rfind('/') + 1))
                                   : absolute(options_.password_file);
@@ -224,6 +229,17 @@ class VolumeClient {
   }
 
  private:
+  // The shell's certificate is often root's, and a program with a password must not depend on its
+  // key. But some members admit no client without a certificate.
+  bool NeedsCertificate(const VolumeFlags& flags) {
+    if (options_.cert_file.empty()) return false;
+    if (flags.names_cert || options_.user.empty()) return true;
+    client::Options without = options_;
+    without.cert_file.clear();
+    without.key_file.clear();
+    return !VolumeClient(real_, std::move(without), options_.store).Check(flags).ok();
+  }
+
   static bool IsFile(const std::string& path) {
     return !path.empty() && !env::posix::Pipe::IsNamedBy(path);
   }
