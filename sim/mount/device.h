@@ -19,6 +19,8 @@
 
 namespace cairn::sim::fs {
 
+inline constexpr uint64_t kPageBytes = 64;
+
 // It returns an errno. The model kernel and its programs block, as the real ones do.
 using Routine = env::Routine<int>;
 
@@ -124,7 +126,10 @@ class Device final : private mount::Kernel {
   void Prune(Ino ino) override {
     Push(kPages, {.ino = ino, .done = [](bool) {}, .prune = true});
   }
-  bool IsInGroup(mount::Request /*request*/, uint32_t /*gid*/) override { return false; }
+  uint64_t PageBytes() const override { return kPageBytes; }
+  std::optional<bool> IsInGroup(mount::Request /*request*/, uint32_t /*gid*/) override {
+    return false;
+  }
   void DropAttributes(Ino ino, absl::AnyInvocable<void(bool)> done) override;
   void DropName(Ino directory, std::string name, absl::AnyInvocable<void()> done) override;
   void DropPages(Ino ino, uint64_t offset, uint64_t length,

@@ -18,8 +18,6 @@
 
 namespace cairn::sim::fs {
 
-inline constexpr uint64_t kPageBytes = 64;
-
 class ModelKernel {
  public:
   struct Inode;

@@ -186,7 +186,8 @@ class MountProbe final : public Probe, private mount::Kernel {
   void ReplySize(Request, size_t) override {}
   void ReplyFileLock(Request, const mount::FileLock*) override {}
   void ReplySpace(Request, const mount::wire::Space&) override {}
-  bool IsInGroup(Request, uint32_t) override { return false; }
+  uint64_t PageBytes() const override { return 4096; }
+  std::optional<bool> IsInGroup(Request, uint32_t) override { return false; }
   void DropAttributes(mount::Ino, absl::AnyInvocable<void(bool)> done) override {
     process_.Post([then = std::move(done)]() mutable { then(true); });
   }

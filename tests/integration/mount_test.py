@@ -124,6 +124,44 @@ class TwoMounts(Case):
     def test_appends_land_once_and_whole(self):
         mount_work.check_appends(self.a, self.b, records=100)
 
+    def test_readers_of_a_growing_file_get_only_written_bytes(self):
+        mount_work.check_followers(self.a, self.b, lines=150)
+
+    def test_under_a_file_lock_an_append_knows_its_position(self):
+        files = [self.enterContext(open(side / "f", "ab", buffering=0)) for side in (self.a, self.b)]
+        for count, file in enumerate(files * 2):
+            fcntl.flock(file, fcntl.LOCK_EX)
+            file.write(b"x")
+            self.assertEqual(file.tell(), count + 1)
+            fcntl.flock(file, fcntl.LOCK_UN)
+
+    def test_overwrites_and_mapped_pages_are_saved_at_a_quota(self):
+        self.cluster.fs("create", "small", "--quota=64KiB")
+        self.cluster.fs("create", "large")
+        self.cluster.fs("subtree", "large:/small", "--quota=64KiB")
+        for name, error in (("small", errno.ENOSPC), ("large:/small", errno.EDQUOT)):
+            mount = self.cluster.mount(name)
+            with open(mount / "sparse", "w+b", buffering=0) as file:
+                os.pwrite(file.fileno(), bytes(100_000), MIB)
+                os.fsync(file.fileno())
+                self.fails(error, file.write, b"into a hole")
+                os.pwrite(file.fileno(), b"a", MIB)
+                with mmap.mmap(file.fileno(), 0) as mapped:
+                    mapped[9000], mapped[-1] = b"bc"
+            self.assertEqual(mount.unmount(), 0, mount.log_text())
+            mount.start()
+            self.assertEqual((mount / "sparse").read_bytes().replace(b"\0", b""), b"bac")
+            shell("rm sparse; echo room >new", mount.path)
+            self.assertEqual(mount.unmount(), 0, mount.log_text())
+
+    @needs_linux(5, 13)
+    def test_groups_count_in_a_container(self):
+        mount = self.cluster.mount("home", within=["unshare", "--pid", "--fork", "--kill-child"])
+        script = """touch 7 8; chown 1000:7 7; chown 1000:8 8; chmod 2750 7 8
+                    setpriv --reuid=1000 --regid=1000 --groups=7 setfacl -m u:5:r 7 8; stat -c %a 7 8"""
+        self.assertEqual(shell(script, mount / self.a.name).split(), ["2750", "750"])
+        self.assertEqual(mount.unmount(), 0, mount.log_text())
+
     def test_programs_work_while_a_member_is_killed(self):
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             work = pool.submit(mount_work.check_programs, *self.mounts, "programs", ROOT / "packaging", 4, 1)

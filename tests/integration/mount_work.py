@@ -5,11 +5,13 @@ import concurrent.futures
 import contextlib
 import hashlib
 import itertools
+import operator
 import os
 import random
 import threading
 import time
 
+from cluster import PATIENCE_S
 from mounts import shell
 
 LARGE = 1 << 24
@@ -185,6 +187,49 @@ def check_appends(a, b, records):
             sides.append(writer % 2)
     assert counts == [records] * 4, counts
     return sum(1 for _ in itertools.groupby(sides))
+
+
+def log_lines(lines):
+    return [b"line %d %s\n" % (count, b"." * (count * 37 % 90)) for count in range(lines)]
+
+
+def write_log(path, flags, lines):
+    with open(os.open(path, os.O_WRONLY | flags), "wb", buffering=0) as file:
+        for line in log_lines(lines):
+            file.write(line)
+            if random.random() < 0.4:
+                time.sleep(random.random() / 500)  # lets the readers reach the end
+
+
+def follow_log(path, lines):
+    """Reads the log while it grows, and returns the reads that were wrong. Each repeats some bytes, so that the kernel
+    always uses the last page. A `stat` is another way for the kernel to learn the size."""
+    whole, at, wrong, grown = b"".join(log_lines(lines)), 0, [], time.monotonic()
+    with open(path, "rb", buffering=0) as file:
+        while at < len(whole):
+            if random.random() < 0.3:
+                os.stat(path)
+            first = max(0, at - 10)
+            got = os.pread(file.fileno(), 8192, first)
+            if not whole.startswith(got, first):
+                wrong.append(f"{got[:80]} at {first} of {path}")
+            if first + len(got) > at:
+                at, grown = first + len(got), time.monotonic()
+            assert time.monotonic() < grown + PATIENCE_S, f"{path} ends at {at}"
+            time.sleep(random.random() / 2000)
+    return wrong
+
+
+def check_followers(a, b, lines):
+    """Logs grow by appends and by plain writes. Readers follow on the writer's mount, and then on both."""
+    wrong = []
+    for flags, sides in itertools.product((os.O_APPEND, 0), ((a, a, a, a), (a, b, b))):
+        name = f"{'appended' if flags else 'written'}-for-{len(sides)}"
+        (a / name).touch()
+        readers = [(follow_log, side / name, lines) for side in sides]
+        wrong += sum(in_processes(operator.call, [*readers, (write_log, a / name, flags, lines)])[:-1], [])
+        assert (b / name).read_bytes() == b"".join(log_lines(lines)), name
+    assert not wrong, f"{len(wrong)} reads have returned bytes that nobody wrote: {wrong[:10]}"
 
 
 def contents(path):

@@ -56,8 +56,9 @@ def shell(script, folder, timeout_s=PATIENCE_S):
 class Mount(Process):
     """`cairn mount` in the foreground. `mount / "name"` is a path in it."""
 
-    def __init__(self, name, path, flags):
-        super().__init__(path.name, [BINARY, "mount", "--foreground", name, path, *flags], path.with_suffix(".log"))
+    def __init__(self, name, path, flags, within=()):
+        super().__init__(path.name, [*within, BINARY, "mount", "--foreground", name, path, *flags],
+                         path.with_suffix(".log"))
         self.path = path
         path.mkdir(exist_ok=True)
 
@@ -134,10 +135,10 @@ class MountCluster(Cluster):
         assert done.returncode == 0, f"cairn fs {arguments}: {done.stdout}{done.stderr}\n{self.logs()}"
         return done.stdout
 
-    def mount(self, name, at=0, *flags):
-        """`at`: the number of the member that it tries first."""
+    def mount(self, name, at=0, *flags, within=()):
+        """`at`: the number of the member that it tries first. `within`: a command that starts the mount."""
         self.mounts.append(Mount(name, self.folder / f"mount{len(self.mounts)}",
-                                 [f"--endpoints={self.endpoints(at)}", "--command-timeout=60s", *flags]))
+                                 [f"--endpoints={self.endpoints(at)}", "--command-timeout=60s", *flags], within))
         self.mounts[-1].start()
         return self.mounts[-1]
 

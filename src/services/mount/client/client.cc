@@ -15,6 +15,8 @@ int ChangeAttributes(ClientParts& p, Call& call, item::SetAttributes change, Set
   if (const int error = p.Refusal(ClientParts::Adds::kNothing)) return error;
   const Inode* inode = p.cache.Get(call, change.ino, LockMode::kExclusive);
   if (inode == nullptr) return kLacking;
+  if (p.gate.PassSizeOrTimeOut(call, change.ino, change.size.value_or(inode->size)) != 0)
+    return kLacking;
   // The kernel sends an empty change before it writes a setuid file, and for chown(-1, -1).
   if (change == item::SetAttributes{change.ino}) {
     flags.touches = true;
@@ -79,9 +81,9 @@ void Client::GetAttributes(Request request, Ino ino, bool by_handle) {
                       : by_handle           ? p.gate.PassFile(call, ino, passage)
                                             : p.cache.CountStored(call, ino, seeking);
     if (error != 0) return error;
+    if (p.gate.PassSize(call, ino, inode->size) != 0) return kLacking;
     p.context.kernel.ReplyAttributes(
-        call.request,
-        p.gate.GiveAttributes(ino, by_handle ? Gate::Use::kKernel : Gate::Use::kStat));
+        call.request, p.gate.GiveAttributes(ino, by_handle ? Gate::Use::kRead : Gate::Use::kStat));
     return kReplied;
   });
 }

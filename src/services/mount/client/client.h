@@ -39,6 +39,7 @@ struct WriteFlags {
   bool sync = false;    // O_SYNC or O_DSYNC
   bool kill_suid = false;
   bool mapped = false;
+  bool direct = false;  // O_DIRECT
 };
 
 struct SetFlags {

@@ -40,7 +40,9 @@ struct ScriptedGateway final : wire::Channel::Handler {
     Send(wire::Welcome{{1, 1}, session, applied, 10'000});
   }
   void Answer(const wire::KeepAlive& ask) {
-    Send(wire::Alive{returning ? 0 : ask.call, {.full = full}});
+    Send(wire::Alive{
+        returning ? 0 : ask.call,
+        {.full = full, .upgraded = !full_subtrees.empty(), .full_subtrees = full_subtrees}});
   }
   void Answer(const wire::Release& release) {
     for (const wire::Release::Lock& lock : release.locks) kept[lock.id.ino] = lock.keep;
@@ -53,7 +55,8 @@ struct ScriptedGateway final : wire::Channel::Handler {
   }
   void Answer(const wire::LockRequest& request) {
     for (const wire::LockRequest::Lock& lock : request.locks) {
-      Inode inode{.mode = 0100640, .uid = 1, .gid = 1, .links = 1, .size = 1 << 20};
+      Inode inode{.mode = 0100640, .uid = 1, .gid = 1, .links = 1};
+      inode.stored = inode.size = file_bytes;
       if (lock.id.ino == kRootIno) inode = {.mode = 040777, .links = 2, .size = files};
       Send(wire::Granted{lock.id, lock.mode, ++grant, false, inode});
       if (extra_grant && lock.id.ino != kRootIno)
@@ -74,9 +77,10 @@ struct ScriptedGateway final : wire::Channel::Handler {
     return frames[wire::Frame(Frame()).index()];
   }
 
-  uint64_t files = 0;
+  uint64_t files = 0, file_bytes = 1 << 20;
   uint32_t version = wire::kProtocolVersion;
   bool silent = false, confirms = true, full = false, returning = false, extra_grant = false;
+  std::vector<Ino> full_subtrees;
   std::optional<wire::Farewell> refusal;
   std::string password;
 
@@ -92,7 +96,10 @@ struct ScriptedGateway final : wire::Channel::Handler {
 // It keeps the last reply.
 struct NotingKernel final : Kernel {
   void Reply(Request, int code) override { error = code; }
-  void ReplyAttributes(Request, const Attributes&) override { error = 0; }
+  void ReplyAttributes(Request, const Attributes& given) override {
+    only_for_caller = given.only_for_caller;
+    error = 0;
+  }
   bool ReplyNamed(Request r, const Named& named) override { return ReplyCreated(r, named, opened); }
   bool ReplyOpened(Request r, const Opened& to) override { return ReplyCreated(r, {}, to); }
   bool ReplyCreated(Request, const Named&, const Opened& to) override {
@@ -115,16 +122,21 @@ struct NotingKernel final : Kernel {
   Credentials CallerOf(Request) override { return caller; }
   bool CanPrune() const override { return can_prune; }
   void Prune(Ino ino) override { pruned = ino; }
-  bool IsInGroup(Request, uint32_t) override { return in_group; }
+  uint64_t PageBytes() const override { return 4096; }
+  std::optional<bool> IsInGroup(Request, uint32_t) override { return in_group; }
   void DropAttributes(Ino, absl::AnyInvocable<void(bool)> done) override {
     loop->Post([then = std::move(done)]() mutable { then(true); });
   }
   void DropName(Ino, std::string, env::Task done) override { loop->Post(std::move(done)); }
-  void DropPages(Ino, uint64_t, uint64_t, env::Task done) override { loop->Post(std::move(done)); }
+  void DropPages(Ino, uint64_t, uint64_t, env::Task done) override {
+    loop->Schedule(loop->Now() + drop_time, std::move(done));
+  }
   void StoreByte(Ino, uint64_t, char, env::Task done) override { loop->Post(std::move(done)); }
 
   env::Executor* loop = nullptr;
-  bool in_group = false, can_prune = false;
+  env::Duration drop_time{0};
+  std::optional<bool> in_group = false;
+  bool can_prune = false, only_for_caller = false;
   Credentials caller;
   Ino pruned;
   std::optional<int> error;
@@ -172,8 +184,20 @@ class Mount : public testing::Test {
     kernel_.caller = {uid, uid};
     return Do([&] { client_->Create(kRequest, kRootIno, name, {0644}, flags); });
   }
-  int Write(uint64_t offset) {
-    return Do([&] { client_->Write(kRequest, handle(), offset, "0123456789", {}); });
+  int Write(uint64_t offset, WriteFlags flags = {}) {
+    return Do([&] { client_->Write(kRequest, handle(), offset, "0123456789", flags); });
+  }
+  int ReadFirstPage() {
+    return Do([&] { client_->Read(kRequest, handle(), 0, 4096); });
+  }
+  // Its page has 10 bytes, and padding.
+  void OpenShortFile(int flags) {
+    gateway_->files = 1;
+    gateway_->file_bytes = 10;
+    ASSERT_TRUE(Start().ok());
+    ASSERT_EQ(Create(NameOf(0)), 0);
+    ASSERT_EQ(ReadFirstPage(), 0);
+    ASSERT_EQ(Do([&] { client_->Open(kRequest, Ino(kFirstFile), flags); }), 0);
   }
   int Sync() {
     return Do([&] { client_->Sync(kRequest, handle()); });
@@ -331,6 +355,9 @@ TEST_F(Mount, CreateChecksTheModeOfAFileThatExistsByNow) {
   kernel_.in_group = true;
   EXPECT_EQ(Create(NameOf(0), kOpenReadOnly, 2), 0);
   EXPECT_EQ(Create(NameOf(0), kOpenReadOnly | kOpenTruncate, 2), EACCES);
+  kernel_.in_group.reset();
+  EXPECT_EQ(Create(NameOf(0), kOpenReadOnly, 2), ESTALE) << "the kernel knows the groups";
+  EXPECT_EQ(Create(NameOf(0), kOpenReadWrite, 1), 0);
 }
 
 // The kernel sends these only if its cached names are stale.
@@ -410,6 +437,80 @@ TEST_F(Mount, AWriteDropsPagesThatAnotherThreadMayHaveReadMeanwhile) {
   EXPECT_EQ(drops_after(1, 0), 0u);
   EXPECT_EQ(drops_after(2, 4096), 0u);
   EXPECT_EQ(drops_after(2, 0), 1u);
+}
+
+TEST_F(Mount, AnAppendWaitsUntilThePaddedPageIsGone) {
+  OpenShortFile(kOpenWriteOnly | kOpenAppend);
+  kernel_.drop_time = seconds(2);
+  ASSERT_EQ(Write(10, {.append = true}), kWaits);
+  EXPECT_EQ(Await(seconds(2)), 0);
+  EXPECT_EQ(Write(20, {.append = true}), 0) << "nobody has read the page again";
+  ASSERT_EQ(Do([&] { client_->GetAttributes(kRequest, Ino(kFirstFile), true); }), 0);
+  EXPECT_TRUE(kernel_.only_for_caller) << "the writer raises the size";
+}
+
+TEST_F(Mount, NoReplyTellsOfRemoteGrowthUntilThePaddedPageIsGone) {
+  OpenShortFile(kOpenReadOnly);
+  const Ino ino(kFirstFile);
+  kernel_.drop_time = seconds(6);
+  gateway_->file_bytes = 20;
+  Do([&] { gateway_->Send(wire::Revoke{{ino}, gateway_->grant}); });
+  EXPECT_EQ(Do([&] { client_->GetAttributes(Request(2), ino, false); }), kWaits);
+  EXPECT_EQ(Do([&] { client_->Lookup(Request(3), kRootIno, NameOf(0)); }), kWaits);
+  EXPECT_EQ(Do([&] { client_->Link(Request(4), ino, kRootIno, "link"); }), kWaits);
+  EXPECT_EQ(Create(NameOf(0)), kWaits);
+  EXPECT_EQ(Await(seconds(2)), 0);
+}
+
+TEST_F(Mount, ACachedWriteWaitsOnlyBrieflyForADropThatItMayBlock) {
+  options_.drop_timeout = seconds(2);
+  OpenShortFile(kOpenWriteOnly);
+  kernel_.drop_time = seconds(60);
+  ASSERT_EQ(Write(10), kWaits);
+  EXPECT_EQ(Await(options_.drop_timeout), 0);
+}
+
+TEST_F(Mount, ACachedWriteKeepsTheLastPageUnlessThatWasFetchedAgain) {
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Create("log"), 0);
+  ASSERT_EQ(Write(0), 0);
+  for (const uint64_t drops : {0U, 1U}) {
+    ASSERT_EQ(ReadFirstPage(), 0);
+    ASSERT_EQ(Write(10 + 10 * drops), 0);
+    EXPECT_EQ(client_->stats().pages_dropped, drops);
+  }
+}
+
+TEST_F(Mount, AQuotaRefusesOnlyNetGrowth) {
+  gateway_->full = true;
+  gateway_->full_subtrees = {wire::kWholeFileSystem};
+  gateway_->files = 2;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Create(NameOf(0)), 0);
+  const uint64_t size = gateway_->file_bytes;
+  EXPECT_EQ(Write(size - 10), 0);
+  EXPECT_EQ(Write(size - 9), ENOSPC);
+  const item::SetAttributes cut{.ino = Ino(kFirstFile), .size = size - 10};
+  ASSERT_EQ(Do([&] { client_->SetAttributes(kRequest, cut, {}); }), 0);
+  EXPECT_EQ(Write(size - 10), 0);
+  EXPECT_EQ(Write(size), ENOSPC);
+  ASSERT_EQ(Do([&] { client_->Unlink(kRequest, kRootIno, NameOf(1)); }), 0);
+  EXPECT_EQ(Write(size), 0);
+  world_.RunFor(5 * options_.pin);
+  EXPECT_EQ(Write(size + 10), ENOSPC) << "by now the gateway has counted the removal";
+}
+
+TEST_F(Mount, MappedPagesWithoutRoomAreSavedOrReported) {
+  gateway_->full = true;
+  options_.journal_bytes = 1000;
+  OpenShortFile(kOpenReadWrite);
+  for (int i = 0; i < 100; ++i) ASSERT_EQ(Write(0, {.mapped = true}), 0);
+  EXPECT_EQ(Sync(), 0);
+  EXPECT_EQ(Write(0, {.mapped = true}), ENOSPC);
+  ASSERT_EQ(Do([&] { client_->OpenDirectory(kRequest, kRootIno); }), 0);
+  EXPECT_EQ(Sync(), EIO);
+  Do([&] { client_->Stop(seconds(1), [&](const Status& s) { end_ = s; }); }, seconds(2));
+  EXPECT_EQ(end_.value().code(), StatusCode::kDataLoss);
 }
 
 TEST_F(Mount, SendsNothingNewBeforeTheUpgrade) {

@@ -9,13 +9,14 @@
 namespace cairn::mount {
 
 FileLocking::FileLocking(Context& context, GatewayLink& link, Calls& calls, Journal& journal,
-                         LockCache& locks, Cache& cache, Handles& handles)
+                         LockCache& locks, Cache& cache, Gate& gate, Handles& handles)
     : context_(context),
       link_(link),
       calls_(calls),
       journal_(journal),
       locks_(locks),
       cache_(cache),
+      gate_(gate),
       handles_(handles) {}
 
 // The store grants no lock of an inode that it does not have yet. So a call first awaits this item.
@@ -71,11 +72,12 @@ void FileLocking::Get(Request request, HandleId handle, const FileLock& lock) {
 void FileLocking::Set(Request request, HandleId handle, const FileLock& lock, Client::Locking how) {
   const Handle* opened = handles_.Find(handle);
   const uint64_t birth = opened != nullptr ? BirthItem(opened->ino) : 0;
-  calls_.Start(request, [this, handle, birth, how, wanted = lock,
-                         mode = LockMode::kExclusive](Call& call) mutable {
+  calls_.Start(request, [this, handle, birth, how, wanted = lock, mode = LockMode::kExclusive,
+                         passage = std::optional<Gate::Passage>()](Call& call) mutable {
     const Handle* file = handles_.FindSound(handle);
     if (file == nullptr) return EIO;
     const Ino ino = file->ino;
+    if (passage) return RefreshSize(call, ino, *passage);
     const bool has_locks = owners_.contains({ino, wanted.owner, wanted.flock});
     if (how == Client::Locking::kUnlock && !has_locks) return 0;
     // Nobody gets an exclusive lock there, so shared ones need no record.
@@ -92,7 +94,8 @@ void FileLocking::Set(Request request, HandleId handle, const FileLock& lock, Cl
     if (!FindLiveConflict(call, *locks, wanted, &conflict)) return kLacking;
     if (conflict == nullptr) {
       mode = LockMode::kExclusive;
-      return Change(call, ino, wanted, false, handle);
+      if (const int error = Change(call, ino, wanted, false, handle)) return error;
+      return file->direct_io ? RefreshSize(call, ino, passage.emplace()) : 0;
     }
     if (how == Client::Locking::kTry) return EAGAIN;
     // As on Linux, a `flock` that waits gives its old lock up. Otherwise two upgrades deadlock.
@@ -103,6 +106,13 @@ void FileLocking::Set(Request request, HandleId handle, const FileLock& lock, Cl
     mode = LockMode::kShared;
     return call.Await(blocked_[ino]);
   });
+}
+
+// The kernel derives the position after an append from its own size, and does not ask first. The
+// caller has its file lock by now, so it must not get EINTR.
+int FileLocking::RefreshSize(Call& call, Ino ino, Gate::Passage& passage) {
+  call.signal = Call::Signal::kOnlyFatal;
+  return cache_.Get(call, ino) == nullptr ? kLacking : gate_.PassFile(call, ino, passage);
 }
 
 int FileLocking::Change(Call& call, Ino ino, const FileLock& lock, bool unlock, HandleId handle) {

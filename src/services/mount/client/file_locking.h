@@ -11,6 +11,7 @@
 
 #include "src/services/mount/client/cache.h"
 #include "src/services/mount/client/client.h"
+#include "src/services/mount/client/gate.h"
 #include "src/services/mount/client/handles.h"
 
 namespace cairn::mount {
@@ -18,7 +19,7 @@ namespace cairn::mount {
 class FileLocking {
  public:
   FileLocking(Context& context, GatewayLink& link, Calls& calls, Journal& journal, LockCache& locks,
-              Cache& cache, Handles& handles);
+              Cache& cache, Gate& gate, Handles& handles);
 
   void Get(Request request, HandleId handle, const FileLock& lock);
   void Set(Request request, HandleId handle, const FileLock& lock, Client::Locking how);
@@ -57,6 +58,7 @@ class FileLocking {
   bool FindLiveConflict(Call& call, const FileLocks& locks, const FileLock& lock,
                         const FileLock** conflict);
   int Change(Call& call, Ino ino, const FileLock& lock, bool unlock, HandleId handle);
+  int RefreshSize(Call& call, Ino ino, Gate::Passage& passage);
   void Drop(Owner owner, CallId waiter);
   void WakeBlocked(Ino ino);
 
@@ -66,6 +68,7 @@ class FileLocking {
   Journal& journal_;
   LockCache& locks_;
   Cache& cache_;
+  Gate& gate_;
   Handles& handles_;
 
   absl::btree_map<Owner, Setter> owners_;  // those with locks

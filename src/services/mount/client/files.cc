@@ -1,4 +1,5 @@
 // The requests about open files.
+#include <algorithm>
 #include <cerrno>
 #include <string>
 #include <utility>
@@ -63,7 +64,10 @@ int CreateOrOpen(ClientParts& p, Call& call, const item::Make& make, uint32_t um
     if ((flags & kOpenExclusive) != 0) return EEXIST;
     if (entry->type == FileType::kDirectory) return EISDIR;
     if (entry->type != FileType::kRegular) return ESTALE;
-    if (!p.permissions.May(call, ino, RightsFor(flags))) return EACCES;
+    const std::optional<bool> permitted = p.permissions.Decide(call, ino, RightsFor(flags));
+    if (!permitted) return ESTALE;
+    if (!*permitted) return EACCES;
+    if (const int error = p.gate.PassSize(call, ino, p.cache.InodeOf(ino).size)) return error;
     if (const int error = truncates ? TruncateAtOpen(p, call, ino) : 0) return error;
   }
   const Named named = p.NewName(make.parent, make.name, ino);
@@ -81,23 +85,64 @@ int CreateOrOpen(ClientParts& p, Call& call, const item::Make& make, uint32_t um
   return kReplied;
 }
 
+// Finds how many bytes a write adds at most. It asks the store for holes only if they decide.
+int FindGrowth(ClientParts& p, Call& call, const item::Write& write, Cache::Seeking& seeking,
+               uint64_t* growth) {
+  const Inode& inode = p.cache.InodeOf(write.ino);
+  const uint64_t end = write.offset + write.length;
+  uint64_t hole = write.offset;
+  if (inode.stored == inode.size && p.cache.IsCounted(write.ino)) {
+    hole = inode.size;
+  } else if (hole < inode.size && p.link.space().upgraded &&
+             p.quota.Check(inode, write.length) != 0) {
+    if (const int error = p.cache.Seek(call, write.ino, /*hole=*/true, seeking, &hole))
+      return error;
+  }
+  *growth = end - std::clamp(std::min(hole, inode.size), write.offset, end);
+  return 0;
+}
+
 int WriteBytes(ClientParts& p, Call& call, Handle& file, uint64_t offset, const SharedBytes& bytes,
-               WriteFlags flags) {
-  constexpr auto kAdds = ClientParts::Adds::kSomething;
-  if (const int error = p.Refusal(kAdds)) return error;
+               WriteFlags flags, Cache::Seeking& seeking) {
+  using Adds = ClientParts::Adds;
+  if (const int error = p.Refusal(flags.mapped ? Adds::kNothing : Adds::kSomething)) return error;
   const Inode* inode = p.cache.Get(call, file.ino, LockMode::kExclusive);
   if (inode == nullptr) return kLacking;
+  const uint64_t old_size = inode->size, at = flags.append ? old_size : offset;
+  const item::Write write{file.ino, at, static_cast<uint32_t>(bytes.size())};
+  // On the disks, an overwrite needs room too.
+  uint64_t growth = bytes.size();
+  if (const int error = p.quota.DisksAreFull() ? 0 : FindGrowth(p, call, write, seeking, &growth))
+    return error;
+  if (const int error = p.quota.Check(*inode, growth, flags.mapped)) return error;
   if (const int error = flags.mapped ? 0 : DropPrivileges(p, call, file.ino, flags.kill_suid))
     return error;
-  const uint64_t at = flags.append ? inode->size : offset;
-  const item::Write write{file.ino, at, static_cast<uint32_t>(bytes.size())};
-  if (const int error = p.Change(call, write, kAdds, bytes)) return error;
+  if (const int error = p.Change(call, write, Adds::kNothing, bytes)) return error;
+  p.quota.OnAdded(*inode, growth);
   file.last_item = p.journal.last();
   p.gate.OnWritten(file.ino);
-  if (at == offset) p.gate.OnGrown(file.ino, at + bytes.size());
-  if (!file.direct_io && !flags.mapped) p.gate.OnPagesWritten(call, file.ino, offset, bytes.size());
-  if (file.direct_io || at != offset) p.gate.OnPagesStale(file.ino);
+  if (flags.mapped) {
+    p.gate.OnGrown(file.ino, at + bytes.size());
+    return 0;
+  }
+  p.gate.OnBytesWritten(call, file.ino,
+                        {.offset = at,
+                         .length = bytes.size(),
+                         .old_size = old_size,
+                         .cached = !file.direct_io && !flags.direct,
+                         .append = flags.append,
+                         .misplaced = at != offset});
+  if (file.direct_io && !flags.append) p.gate.OnPagesStale(file.ino);
   return 0;
+}
+
+// The reply to a write raises the kernel's size to `end`.
+int PassWrite(ClientParts& p, Call& call, const Handle& file, uint64_t end, WriteFlags flags) {
+  if (flags.mapped) return 0;
+  const int error = file.direct_io && !flags.direct ? p.gate.PassSize(call, file.ino, end)
+                                                    : p.gate.PassSizeOrTimeOut(call, file.ino, end);
+  if (error == 0) p.gate.OnWriteAnswered(file.ino);
+  return error;
 }
 
 // Returns 0 once the items up to `number` are durable.
@@ -153,6 +198,8 @@ void Client::Read(Request request, HandleId handle, uint64_t offset, size_t size
     p.gate.OnPagesRead(call, file->ino, offset, size);
     Reader::Pieces pieces;
     const Reader::File cached = p.cache.FileOf(file->ino);
+    if (reading.tenure != cached.tenure && offset + size > cached.size)
+      p.gate.OnPadded(file->ino, cached.size, offset + size);
     if (const int error = p.reader.Read(call, cached, handle, offset, size, reading, &pieces))
       return error;
     p.context.kernel.ReplyBytes(call.request, pieces);
@@ -163,20 +210,25 @@ void Client::Read(Request request, HandleId handle, uint64_t offset, size_t size
 void Client::Write(Request request, HandleId handle, uint64_t offset, std::string_view bytes,
                    WriteFlags flags) {
   if (bytes.empty()) return parts_->context.kernel.ReplyWritten(request, 0);
-  parts_->calls.Start(request, [&p = *parts_, handle, offset, data = parts_->arena.Copy(bytes),
-                                flags, number = uint64_t{0}](Call& call) mutable {
+  auto body = [&p = *parts_, handle, offset, data = parts_->arena.Copy(bytes), flags,
+               seeking = Cache::Seeking(), number = uint64_t{0}](Call& call) mutable {
+    Handle* file = number == 0 ? p.handles.FindSound(handle) : p.handles.Find(handle);
+    if (file == nullptr) return EIO;
     if (number == 0) {
-      Handle* file = p.handles.FindSound(handle);
-      if (file == nullptr) return EIO;
-      if (const int error = WriteBytes(p, call, *file, offset, data, flags)) return error;
+      if (const int error = WriteBytes(p, call, *file, offset, data, flags, seeking)) return error;
       number = file->last_item;
       // After EINTR the program would append the bytes again.
-      if (flags.sync) call.signal = Call::Signal::kOnlyFatal;
+      call.signal = Call::Signal::kOnlyFatal;
     }
     if (const int error = flags.sync ? AwaitDurable(p, call, number) : 0) return error;
+    if (const int error = PassWrite(p, call, *file, offset + data.size(), flags)) return error;
     p.context.kernel.ReplyWritten(call.request, data.size());
     return kReplied;
-  });
+  };
+  const Handle* mapped = flags.mapped ? parts_->handles.Find(handle) : nullptr;
+  if (mapped == nullptr) return parts_->calls.Start(request, std::move(body));
+  parts_->calls.Start(request, std::move(body),
+                      [&p = *parts_, ino = mapped->ino] { p.OnMappedPagesLost(ino); });
 }
 
 void Client::Allocate(Request request, HandleId handle, int mode, uint64_t offset,
@@ -194,6 +246,7 @@ void Client::Allocate(Request request, HandleId handle, int mode, uint64_t offse
     if (const int error = p.Refusal(adds)) return error;
     const Inode* inode = p.cache.Get(call, file->ino, LockMode::kExclusive);
     if (inode == nullptr) return kLacking;
+    if (grows && p.gate.PassSizeOrTimeOut(call, file->ino, offset + length) != 0) return kLacking;
     if (const int error = DropPrivileges(p, call, file->ino, !p.permissions.IsRoot(call)))
       return error;
     // Each of the two changes may be repeated, in case the call waits between them.
@@ -203,7 +256,7 @@ void Client::Allocate(Request request, HandleId handle, int mode, uint64_t offse
       file->last_item = p.journal.last();
     }
     if (kind != 0) {
-      if (const int error = p.Change(call, item::Punch{file->ino, offset, length}, adds))
+      if (const int error = p.Change(call, item::Punch{file->ino, offset, length}, Adds::kNothing))
         return error;
       file->last_item = p.journal.last();
     }

@@ -63,12 +63,14 @@ void Gate::Forget(Ino ino, uint64_t lookups) {
   const auto it = known_.find(ino);
   if (it == known_.end() || ino == link_.root()) return;
   it->second.lookups -= std::min(lookups, it->second.lookups);
-  if (it->second.lookups == 0 && it->second.opens == 0) known_.erase(it);
+  if (it->second.lookups > 0 || it->second.opens > 0) return;
+  known_.erase(it);
+  paddings_.erase(ino);
 }
 
 void Gate::OnClosed(Ino ino) {
   if (Known& known = known_.at(ino); --known.opens == 0) {
-    known.may_be_mapped = false;
+    known.may_be_mapped = known.may_get_old_size = false;
     reads_.erase(ino);
   }
   Forget(ino, 0);
@@ -89,6 +91,15 @@ bool Gate::IsShut(Ino ino, const Inode& inode) const {
   return known.has_stale_pages || known.round > rounds_done_ || known.least_size < inode.size;
 }
 
+// The kernel raises its size only when the appending thread wakes up. If attributes bring that size
+// first, their thread clears the rest of the last page, where the next append may be by then.
+bool Gate::IsRaisingSize(Ino ino, const Known& known) const {
+  const auto it = paddings_.find(ino);
+  return it != paddings_.end() && it->second.appended && known.opens > 1 &&
+         !known.may_get_old_size &&
+         context_.executor.Now() < it->second.answered + context_.options.drop_timeout;
+}
+
 Attributes Gate::GiveAttributes(Ino ino, Use use) {
   const Inode& inode = cache_.InodeOf(ino);
   Attributes given{ino, &inode};
@@ -97,9 +108,14 @@ Attributes Gate::GiveAttributes(Ino ino, Use use) {
   Known& known = it->second;
   if (const uint32_t access = AccessHash(inode); known.access != access)
     known.access = use == Use::kSet ? access : 0;
+  if (use == Use::kNewName && known.lookups > 1) known.may_get_old_size = true;
   // The kernel may keep its own attributes only if it is sure to have all that it acts on.
-  const bool can_hide =
-      use == Use::kStat ? known.access != 0 && known.least_size == inode.size : use != Use::kSet;
+  const bool can_keep = known.access != 0 && known.least_size == inode.size;
+  if ((use == Use::kRead || (use == Use::kStat && can_keep)) && IsRaisingSize(ino, known)) {
+    given.only_for_caller = true;
+    return given;
+  }
+  const bool can_hide = use == Use::kStat ? can_keep : use != Use::kSet;
   if (can_hide && known.hidings > 0 && known.has_pages && !known.has_stale_pages &&
       known.mtime != 0 && known.mtime != inode.mtime) {
     --known.hidings;
@@ -164,6 +180,9 @@ void Gate::OnLost(Ino ino, absl::AnyInvocable<void()> released) {
     known.has_stale_pages = known.has_stale_pages || known.has_pages;
     known.mtime = 0;
     known.may_have_stale_names = true;
+    known.lacks_last_page = false;
+    if (const auto padding = paddings_.find(ino); padding != paddings_.end())
+      padding->second.appended = false;
     // Mappings do not pass the gate, so they get the drop at once.
     if (known.opens > 0 && known.has_stale_pages) DropPages(ino, known);
     if (known.round > rounds_done_ && MUTATION("mount-revocation-waits-for-drop")) {
@@ -314,14 +333,46 @@ void Gate::OnPagesRead(const Call& call, Ino ino, uint64_t offset, uint64_t leng
 }
 
 // The kernel sends a file's writes one at a time, so no read before the last one can be in between.
-void Gate::OnPagesWritten(const Call& call, Ino ino, uint64_t offset, uint64_t length) {
-  Known& known = known_[ino];
-  known.has_pages = true;
+bool Gate::TakeOvertakingReads(const Call& call, Ino ino, const Written& write) {
   const auto reads = reads_.extract(ino);
-  if (reads.empty() || MUTATION("mount-read-overtakes-write")) return;
+  if (reads.empty() || MUTATION("mount-read-overtakes-write")) return false;
   const auto [from, to, thread] = reads.mapped();
-  if (thread != 0 && thread == context_.kernel.CallerOf(call.request).thread) return;
-  if (offset < to && from < offset + length) DropPages(ino, known, offset, length);
+  if (thread != 0 && thread == context_.kernel.CallerOf(call.request).thread) return false;
+  return write.offset < to && from < write.offset + write.length;
+}
+
+void Gate::OnBytesWritten(const Call& call, Ino ino, const Written& write) {
+  Known& known = known_[ino];
+  const uint64_t end = write.offset + write.length;
+  const bool overwrites = write.offset < write.old_size;
+  const bool overtaken = TakeOvertakingReads(call, ino, write);
+  known.has_pages = known.has_pages || write.cached;
+  if (const auto it = paddings_.find(ino); it != paddings_.end()) {
+    Padding& padding = it->second;
+    padding.appended = write.append && !write.cached && !write.misplaced;
+    const bool missed = overtaken && (padding.refetched || overwrites);
+    if (padding.is_cached() && end > padding.from && (!write.cached || write.misplaced || missed))
+      DropPadding(ino, known, padding);
+    padding.from = std::max(padding.from, end);
+    padding.refetched = false;
+  }
+  if (overtaken && overwrites) DropPages(ino, known, write.offset, write.length);
+  if (write.misplaced) return OnPagesStale(ino);
+  OnGrown(ino, end);
+}
+
+void Gate::OnWriteAnswered(Ino ino) {
+  Known& known = known_[ino];
+  known.lacks_last_page =
+      CachedPadding(ino) == nullptr && !known.has_stale_pages && known.round <= rounds_done_;
+  if (const auto it = paddings_.find(ino); it != paddings_.end())
+    it->second.answered = context_.executor.Now();
+}
+
+void Gate::OnTruncated(Ino ino, uint64_t size) {
+  Known& known = known_[ino];
+  known.least_size = size;
+  known.lacks_last_page = false;
 }
 
 void Gate::OnPagesStale(Ino ino) {
@@ -343,6 +394,8 @@ void Gate::DropPages(Ino ino, Known& known, uint64_t offset, uint64_t length) {
   if (length == 0) known.has_pages = known.has_stale_pages = false;
   rounds_.emplace_back();
   known.round = rounds_done_ + rounds_.size();
+  if (Padding* padding = length == 0 ? CachedPadding(ino) : nullptr)
+    OnPaddingDropped(*padding, known.round);
   ++context_.stats.pages_dropped;
   context_.kernel.DropPages(ino, offset, length, context_.lifetime.Guard([this] {
     ++rounds_done_;
@@ -367,6 +420,7 @@ int Gate::PassFile(Call& call, Ino ino, Passage& passage) {
       context_.kernel.StoreByte(ino, file.size - 1, error == 0 ? byte[0][0] : '\0', [] {});
       ++context_.stats.sizes_stored;
       known.has_stale_pages = true;
+      known.lacks_last_page = false;
     }
     known.least_size = file.size;
     if (known.has_stale_pages) DropPages(ino, known);
@@ -374,6 +428,56 @@ int Gate::PassFile(Call& call, Ino ino, Passage& passage) {
   }
   if (passage.round <= rounds_done_) return 0;
   return call.Await(rounds_[passage.round - rounds_done_ - 1]);
+}
+
+// ---- Padding ----
+
+Gate::Padding* Gate::CachedPadding(Ino ino) {
+  const auto it = paddings_.find(ino);
+  return it != paddings_.end() && it->second.is_cached() ? &it->second : nullptr;
+}
+
+void Gate::OnPadded(Ino ino, uint64_t size, uint64_t to) {
+  Known& known = known_[ino];
+  Padding& padding = paddings_[ino];
+  const bool cached = padding.is_cached();
+  padding.from = cached ? std::min(padding.from, size) : size;
+  padding.to = cached ? std::max(padding.to, to) : to;
+  // A write keeps an absent page locked unless it fills it. So the first read cannot overtake it.
+  if (!known.lacks_last_page || to - size >= context_.kernel.PageBytes()) padding.refetched = true;
+  known.lacks_last_page = false;
+}
+
+void Gate::DropPadding(Ino ino, Known& known, Padding& padding) {
+  DropPages(ino, known, padding.from, padding.to - padding.from);
+  OnPaddingDropped(padding, known.round);
+}
+
+void Gate::OnPaddingDropped(Padding& padding, uint64_t round) const {
+  const bool pending = std::exchange(padding.round, round) > rounds_done_;
+  padding.safe_size = pending ? std::min(padding.safe_size, padding.from) : padding.from;
+  if (!pending) padding.deadline = {};
+  padding.to = 0;
+}
+
+bool Gate::ExposesPadding(Ino ino, uint64_t size) const {
+  const auto it = paddings_.find(ino);
+  return it != paddings_.end() && it->second.round > rounds_done_ && size > it->second.safe_size;
+}
+
+int Gate::PassSize(Call& call, Ino ino, uint64_t size) {
+  if (!ExposesPadding(ino, size)) return 0;
+  return call.Await(rounds_[paddings_.at(ino).round - rounds_done_ - 1]);
+}
+
+int Gate::PassSizeOrTimeOut(Call& call, Ino ino, uint64_t size) {
+  if (!ExposesPadding(ino, size)) return 0;
+  const env::Time now = context_.executor.Now();
+  env::Time& deadline = paddings_.at(ino).deadline;
+  if (deadline == env::Time{}) deadline = now + context_.options.drop_timeout;
+  if (now >= deadline) return 0;
+  context_.After(deadline - now, [this, id = call.id] { calls_.Wake(id); });
+  return PassSize(call, ino, size);
 }
 
 }  // namespace cairn::mount

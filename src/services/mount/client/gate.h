@@ -7,6 +7,10 @@
 //
 // The kernel drops all pages of a file when it learns a new mtime, also after its own write. So the
 // gate *hides* that mtime from it for a while. Programs still get the true one.
+//
+// The kernel fills the rest of a file's last page with zeros, the *padding*. A reader that has passed
+// the gate copies from that page up to the kernel's latest size. So once the file has bytes in place
+// of the padding, no reply may raise the size until the page is gone.
 #pragma once
 
 #include <absl/container/btree_map.h>
@@ -36,9 +40,18 @@ class Gate {
   // What the kernel does with the attributes in a reply.
   enum class Use : uint8_t {
     kKernel,   // it keeps them, and shows them only until their timeout
+    kRead,     // likewise, and the request is a GETATTR with a handle
     kStat,     // it may also pass them on at once
     kNewName,  // it may apply them late, so they get no timeout
     kSet,      // likewise, but it drops no pages for them
+  };
+
+  struct Written {
+    uint64_t offset, length;
+    uint64_t old_size;
+    bool cached;  // the kernel has put the bytes into its pages
+    bool append;
+    bool misplaced;  // the kernel has assumed another offset
   };
 
   Gate(Context& context, GatewayLink& link, Calls& calls, Cache& cache, Reader& reader);
@@ -64,6 +77,8 @@ class Gate {
 
   bool IsShut(Ino ino, const Inode& inode) const;
   Attributes GiveAttributes(Ino ino, Use use);
+  // Whether a reader could get padding in place of bytes if the kernel learned this size now.
+  bool ExposesPadding(Ino ino, uint64_t size) const;
   // The kernel keeps an ACL, or its absence, until the attributes are dropped.
   void OnAclGiven(Ino ino);
   // These return the timeout, and note what the kernel then has. Inode 0: an absent name.
@@ -79,7 +94,11 @@ class Gate {
   // The kernel unlocks a page before it sends the write to it. If a drop and another thread's read come
   // in between, the page keeps its old bytes. So such a write drops its pages once more.
   void OnPagesRead(const Call& call, Ino ino, uint64_t offset, uint64_t length);
-  void OnPagesWritten(const Call& call, Ino ino, uint64_t offset, uint64_t length);
+  // A read begins that reaches beyond the file's size, up to `to`.
+  void OnPadded(Ino ino, uint64_t size, uint64_t to);
+  // Neither is for the pages of a mapping.
+  void OnBytesWritten(const Call& call, Ino ino, const Written& write);
+  void OnWriteAnswered(Ino ino);
   // The kernel has made the change in its pages too.
   void OnWritten(Ino ino);
   void OnOpenedForMapping(Ino ino) { known_[ino].may_be_mapped = true; }
@@ -88,12 +107,17 @@ class Gate {
   void OnPagesStale(Ino ino);
   // The kernel's size becomes at least, or exactly, this one.
   void OnGrown(Ino ino, uint64_t size);
-  void OnTruncated(Ino ino, uint64_t size) { known_[ino].least_size = size; }
+  void OnTruncated(Ino ino, uint64_t size);
 
   // ---- Waiting. These return 0 once the call may go on.
 
   int PassDirectory(Call& call, Ino ino);
   int PassFile(Call& call, Ino ino, Passage& passage);
+  // Before each reply that tells the kernel a size.
+  int PassSize(Call& call, Ino ino, uint64_t size);
+  // The same for a request that may itself block the drop, so it waits only for `drop_timeout`. A cached
+  // write locks a page that it fills partly, and a truncation keeps dirty pages from being written.
+  int PassSizeOrTimeOut(Call& call, Ino ino, uint64_t size);
 
   // ---- Locks
 
@@ -123,6 +147,20 @@ class Gate {
     bool nameless : 1 = false;
     bool lasting : 1 = false;  // it has no bytes, or its last name was removed here
     bool may_have_stale_names : 1 = false;
+    bool lacks_last_page : 1 = false;   // for certain, ever since the last write
+    bool may_get_old_size : 1 = false;  // from a reply that it applies late
+  };
+  // Of a file whose end the kernel has read.
+  struct Padding {
+    bool is_cached() const { return from < to; }
+
+    uint64_t from = 0, to = 0;  // no drop has begun for this range
+    bool refetched = false;     // the next write may have gone into an earlier copy of the page
+    bool appended = false;      // the last write has bypassed the pages, at the kernel's own size
+    uint64_t round = 0;         // the last drop of padding
+    uint64_t safe_size = 0;     // until that is done
+    env::Time deadline{};       // of PassSizeOrTimeOut for that drop
+    env::Time answered{};       // the last write
   };
   // Covers the reads of an open file since its last write.
   struct RecentReads {
@@ -147,6 +185,11 @@ class Gate {
   uint64_t DropName(Ino directory, Names& names, const std::string& name);
   void RepeatDrop(Ino ino, env::Time deadline, absl::AnyInvocable<void()> done);
   void DropPages(Ino ino, Known& known, uint64_t offset = 0, uint64_t length = 0);
+  void DropPadding(Ino ino, Known& known, Padding& padding);
+  void OnPaddingDropped(Padding& padding, uint64_t round) const;
+  Padding* CachedPadding(Ino ino);
+  bool TakeOvertakingReads(const Call& call, Ino ino, const Written& write);
+  bool IsRaisingSize(Ino ino, const Known& known) const;
 
   Context& context_;
   GatewayLink& link_;
@@ -156,6 +199,7 @@ class Gate {
 
   absl::flat_hash_map<Ino, Known> known_;
   absl::flat_hash_map<Ino, RecentReads> reads_;
+  absl::flat_hash_map<Ino, Padding> paddings_;
   std::map<Ino, Names> names_;  // of directories
   uint64_t rounds_done_ = 0;
   std::deque<Waiters> rounds_;  // the drops of pages in progress

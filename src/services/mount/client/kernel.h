@@ -90,7 +90,9 @@ class Kernel {
 
   virtual Credentials CallerOf(Request request) = 0;
   // Whether the process behind an unanswered request has this supplementary group. It is rarely asked.
-  virtual bool IsInGroup(Request request, uint32_t gid) = 0;
+  // No value: the mount cannot see that process.
+  virtual std::optional<bool> IsInGroup(Request request, uint32_t gid) = 0;
+  virtual uint64_t PageBytes() const = 0;
 
   // ---- Drops. They run off the loop, and `done` runs on the loop, never inside the call. Drops of
   // names and of pages may block until other requests are answered. So attributes, names and pages

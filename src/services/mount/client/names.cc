@@ -37,8 +37,11 @@ class Aftermath {
     begun_ = true;
     call.signal = Call::Signal::kOnlyFatal;
     for (const Ino ino : inodes) {
-      if (const Inode* inode = p.cache.Peek(ino); inode != nullptr && inode->links == 0)
+      if (const Inode* inode = p.cache.Peek(ino); inode != nullptr && inode->links == 0) {
         p.gate.OnOrphaned(ino);
+        if (!p.gate.IsOpen(ino))
+          p.quota.OnRemoved(*inode, p.cache.IsCounted(ino) ? inode->stored : 0);
+      }
       p.GiveUpIfOrphan(ino);
       if (!contended || !p.gate.MayHaveAttributes(ino)) continue;
       if (drops_ == nullptr) drops_ = std::make_shared<int>(0);
@@ -142,7 +145,8 @@ int ListDirectory(ClientParts& p, Call& call, Handle& handle, uint64_t offset, s
   const auto add = [&](std::string_view name, Entry entry) {
     entries.push_back({name, entry, offsets.OffsetOf(name)});
     // A listing takes no locks from others.
-    if (plus && p.locks.Use({entry.ino}))
+    if (plus && p.locks.Use({entry.ino}) &&
+        !p.gate.ExposesPadding(entry.ino, p.cache.InodeOf(entry.ino).size))
       entries.back().named = GiveNamed(p, handle.ino, name, entry.ino);
     return entries.size() < most;
   };
@@ -165,6 +169,8 @@ void Client::Lookup(Request request, Ino directory, std::string_view name) {
       entry = {wire::kSnapshotsIno, FileType::kDirectory};
       if (p.cache.Get(call, entry->ino) == nullptr) return kLacking;
     }
+    if (entry && p.gate.PassSize(call, entry->ino, p.cache.InodeOf(entry->ino).size) != 0)
+      return kLacking;
     // The mount that has just put this small file here is likely to replace it.
     if (entry && entry->type == FileType::kRegular && !p.gate.IsKnown(entry->ino) &&
         p.cache.InodeOf(entry->ino).size <= kMaxWriteBytes &&
@@ -193,6 +199,9 @@ void Client::Link(Request request, Ino ino, Ino directory, std::string_view name
   parts_->calls.Start(request, [&p = *parts_, link = std::move(link)](Call& call) {
     constexpr auto kAdds = ClientParts::Adds::kSomething;
     const bool first = p.gate.IsNameless(link.ino);
+    if (const int error = p.Refusal(kAdds)) return error;
+    if (p.cache.Get(call, link.parent, LockMode::kExclusive) == nullptr) return kLacking;
+    if (p.gate.PassSize(call, link.ino, kMaxFileBytes) != 0) return kLacking;
     // As with a rename, it must not appear without its bytes.
     if (first && p.handles.TakeLoss(link.ino)) return EIO;
     if (const int error =

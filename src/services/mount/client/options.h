@@ -35,6 +35,9 @@ struct ClientOptions {
   // call only once it has waited this long. A wait for a file lock ends at once.
   env::Duration interrupt_after = env::seconds(3);
 
+  // A thread in the kernel that is not blocked is taken to finish its step within this time.
+  env::Duration drop_timeout = env::milliseconds(200);
+
   env::Duration journal_delay = env::milliseconds(5);
   size_t journal_bytes = wire::kMaxUnconfirmedBytes;
 

@@ -14,6 +14,20 @@ namespace {
 
 constexpr size_t kMaxLoggedPaths = 1000;
 
+// The inode whose quota a change uses or frees.
+Ino PlaceOf(const Item& item) {
+  const auto place = [](const auto& change) {
+    if constexpr (requires { change.parent; }) {
+      return change.parent;
+    } else if constexpr (requires { change.ino; }) {
+      return change.ino;
+    } else {
+      return change.to_parent;
+    }
+  };
+  return std::visit(place, item.change);
+}
+
 }  // namespace
 
 ClientParts::ClientParts(env::Executor& executor, env::Network& network, Kernel& kernel,
@@ -27,8 +41,9 @@ ClientParts::ClientParts(env::Executor& executor, env::Network& network, Kernel&
       cache(context, link, calls, journal, locks, reader),
       gate(context, link, calls, cache, reader),
       permissions(kernel, link, cache),
+      quota(context, link),
       handles(journal),
-      file_locking(context, link, calls, journal, locks, cache, handles) {}
+      file_locking(context, link, calls, journal, locks, cache, gate, handles) {}
 
 // ---- Start and end ----
 
@@ -127,6 +142,8 @@ void ClientParts::Sweep() {
   locks.Sweep();
   reader.Sweep();
   gate.Sweep();
+  quota.Sweep();
+  lost_mappings_.clear();
   file_locking.Sweep();
   context.After(link.cache_timeout(), [this] { Sweep(); });
 }
@@ -204,33 +221,26 @@ int ClientParts::Refusal(Adds adds) const {
   if (link.read_only()) return EROFS;
   // The owner of a lost file lock may be writing any file under it.
   if (handles.HasLostFileLock() && !MUTATION("mount-write-after-lost-file-lock")) return EIO;
-  return adds == Adds::kSomething && link.space().full ? ENOSPC : 0;
+  return adds == Adds::kSomething && quota.DisksAreFull() ? ENOSPC : 0;
 }
 
 int ClientParts::Change(Call& call, decltype(Item::change) change, Adds adds,
                         const SharedBytes& data) {
   if (const int error = Refusal(adds)) return error;
   if (const int error = permissions.CheckNames(call, change)) return error;
-  if (const int error = adds == Adds::kSomething ? CheckQuota(call, change) : 0) return error;
   Item item{context.executor.UnixNanos(), std::move(change)};
   if (IsExtended(item) && !link.space().upgraded) return EOPNOTSUPP;
-  return cache.Change(call, std::move(item), data);
-}
-
-int ClientParts::CheckQuota(Call& call, const decltype(Item::change)& change) {
-  if (link.space().full_subtrees.empty()) return 0;
-  const auto place = [](const auto& item) {
-    if constexpr (requires { item.parent; }) {
-      return item.parent;
-    } else if constexpr (requires { item.ino; }) {
-      return item.ino;
-    } else {
-      return item.to_parent;
-    }
-  };
-  const Inode* inode = cache.Get(call, std::visit(place, change), LockMode::kExclusive);
-  if (inode == nullptr) return kLacking;
-  return std::ranges::binary_search(link.space().full_subtrees, inode->subtree) ? EDQUOT : 0;
+  const Inode* place = cache.Get(call, PlaceOf(item));
+  if (place == nullptr) return kLacking;
+  const auto* xattr = std::get_if<item::SetXattr>(&item.change);
+  const uint64_t cost = Quota::kRecordBytes + (xattr != nullptr ? xattr->value.size() : 0);
+  if (const int error = adds == Adds::kSomething ? quota.Check(*place, cost) : 0) return error;
+  // An estimate of the stored bytes may be too high, so it gives no credit.
+  const uint64_t stored = cache.IsCounted(PlaceOf(item)) ? place->stored : 0;
+  if (const int error = cache.Change(call, std::move(item), data)) return error;
+  if (adds == Adds::kSomething) quota.OnAdded(*place, cost);
+  if (place->stored < stored) quota.OnFreed(*place, stored - place->stored);
+  return 0;
 }
 
 Ino ClientParts::NewIno() {
@@ -281,6 +291,18 @@ void ClientParts::GiveUpIfOrphan(Ino ino) {
   if (inode == nullptr || inode->links > 0 || gate.IsOpen(ino)) return;
   locks.GiveUp({ino});
   locks.GiveUp({ino, LockPart::kFileLocks});
+}
+
+void ClientParts::OnMappedPagesLost(Ino ino) {
+  std::set<Ino> harmed = {ino};
+  if (lost_mappings_.insert(ino).second) {
+    log::Error(
+        "changes to a shared mapping are lost, because the file has no room or cannot be written",
+        {{"path", cache.FindPaths(harmed).at(ino)}});
+  }
+  harmed.insert(link.root());
+  handles.OnLoss(harmed);
+  ++lost_items_;
 }
 
 }  // namespace cairn::mount

@@ -13,6 +13,7 @@
 #include "src/services/mount/client/gate.h"
 #include "src/services/mount/client/handles.h"
 #include "src/services/mount/client/permissions.h"
+#include "src/services/mount/client/quota.h"
 
 namespace cairn::mount {
 
@@ -30,7 +31,7 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
 
   // The errno with which a change is refused now, or 0.
   int Refusal(Adds adds) const;
-  // As Cache::Change, with the checks of Refusal. Afterwards journal.last() is the item's number.
+  // As Cache::Change, with the checks of Refusal and Quota. Afterwards journal.last() is the item's number.
   int Change(Call& call, decltype(Item::change) change, Adds adds, const SharedBytes& data = {});
   // The same. It chooses the owner, the ACLs and the inode's number, which it returns in `ino`.
   int Make(Call& call, item::Make make, uint32_t umask, Ino* ino);
@@ -43,6 +44,8 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
   void CloseHandle(HandleId id);
   // An inode without a name goes once no mount has a lock on it.
   void GiveUpIfOrphan(Ino ino);
+  // The kernel forgets dirty pages whose write has failed, and their program may be gone.
+  void OnMappedPagesLost(Ino ino);
 
   Context context;
   GatewayLink link;
@@ -53,6 +56,7 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
   Cache cache;
   Gate gate;
   Permissions permissions;
+  Quota quota;
   Handles handles;
   FileLocking file_locking;
   BytesArena arena;  // for the bytes of writes
@@ -76,15 +80,15 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
   bool MayBeInUse(Ino ino) const override { return gate.MayBeInUse(ino); }
 
   void OnSettled();
-  int CheckQuota(Call& call, const decltype(Item::change)& change);
   void Sweep();
   void LeaveIfDrained();
   void FinishStop();
 
   Client::Done started_, failed_, stopped_;
   bool leaving_ = false;
-  uint64_t lost_items_ = 0;  // of sessions that have lost more than file locks
-  uint64_t last_ino_ = 0;    // the session's counter
+  uint64_t lost_items_ = 0;      // of sessions that have lost more than file locks
+  uint64_t last_ino_ = 0;        // the session's counter
+  std::set<Ino> lost_mappings_;  // that were logged since the last sweep
 };
 
 }  // namespace cairn::mount

@@ -13,14 +13,23 @@ bool Permissions::IsSquashed(const Call& call) const {
   return link_.squashed() && kernel_.CallerOf(call.request).uid == 0;
 }
 
-bool Permissions::IsInGroup(const Call& call, uint32_t gid) const {
-  return gid == CallerOf(call).gid || (!IsSquashed(call) && kernel_.IsInGroup(call.request, gid));
+std::optional<bool> Permissions::IsInGroup(const Call& call, uint32_t gid) const {
+  if (gid == CallerOf(call).gid) return true;
+  if (IsSquashed(call)) return false;
+  return kernel_.IsInGroup(call.request, gid);
 }
 
-bool Permissions::May(const Call& call, Ino ino, uint32_t needed) const {
-  const auto is_in_group = [&](uint32_t gid) { return IsInGroup(call, gid); };
-  return IsRoot(call) || IsPermitted(cache_.InodeOf(ino), cache_.XattrsOf(ino), CallerOf(call).uid,
+std::optional<bool> Permissions::Decide(const Call& call, Ino ino, uint32_t needed) const {
+  if (IsRoot(call)) return true;
+  bool sure = true;
+  const auto is_in_group = [&](uint32_t gid) {
+    const std::optional<bool> member = IsInGroup(call, gid);
+    sure = sure && member.has_value();
+    return member.value_or(false);
+  };
+  const bool permitted = IsPermitted(cache_.InodeOf(ino), cache_.XattrsOf(ino), CallerOf(call).uid,
                                      is_in_group, needed);
+  return sure ? std::optional(permitted) : std::nullopt;
 }
 
 bool Permissions::MayCacheNames(Ino directory) const {
@@ -74,7 +83,8 @@ int Permissions::CheckAttributes(Call& call, const item::SetAttributes& set, boo
                                  bool touches) {
   if (!IsSquashed(call)) return 0;
   if (set.size) return by_handle ? 0 : Check(call, set.ino, kMayWrite);
-  if (set.uid.value_or(kNobodyId) != kNobodyId || (set.gid && !IsInGroup(call, *set.gid)))
+  if (set.uid.value_or(kNobodyId) != kNobodyId ||
+      (set.gid && !IsInGroup(call, *set.gid).value_or(false)))
     return EPERM;
   const int error = CheckOwner(call, set.ino);
   return error == EPERM && touches ? Check(call, set.ino, kMayWrite) : error;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "src/services/mount/client/acl.h"
@@ -20,10 +21,14 @@ class Permissions {
   Credentials CallerOf(const Call& call) const;
   bool IsRoot(const Call& call) const { return CallerOf(call).uid == 0; }
   bool IsSquashed(const Call& call) const;
-  bool IsInGroup(const Call& call, uint32_t gid) const;
+  // No value: the mount cannot see the caller, for example from a container.
+  std::optional<bool> IsInGroup(const Call& call, uint32_t gid) const;
 
-  // The call holds the inode's lock.
-  bool May(const Call& call, Ino ino, uint32_t needed) const;
+  // The call holds the inode's lock. No value: it depends on groups that the mount cannot see.
+  std::optional<bool> Decide(const Call& call, Ino ino, uint32_t needed) const;
+  bool May(const Call& call, Ino ino, uint32_t needed) const {
+    return Decide(call, ino, needed).value_or(false);
+  }
   // Whether the kernel may cache the directory's names, with which root would pass it unasked.
   bool MayCacheNames(Ino directory) const;
 

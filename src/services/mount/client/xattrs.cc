@@ -42,7 +42,7 @@ int ChangeXattr(ClientParts& p, Call& call, item::SetXattr change) {
     change.mode = (inode->mode & 07000) | *mode;
     // As for chmod, only a member of the group keeps its bit.
     if ((inode->mode & 02000) != 0 && !p.permissions.IsRoot(call) &&
-        !p.permissions.IsInGroup(call, inode->gid))
+        !p.permissions.IsInGroup(call, inode->gid).value_or(false))
       *change.mode &= ~02000U;
     if (!IsExtendedAcl(change.value)) change.how = XattrHow::kRemove;
   }

@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <chrono>
 #include <climits>
+#include <cstring>
 #include <fstream>
 #include <utility>
 
@@ -34,7 +35,11 @@ constexpr uint64_t kSpaceUnit = 4096;
 // Older headers lack these.
 constexpr uint32_t kTmpfileRequest = 51;
 constexpr uint32_t kHandleKillprivV2 = 1 << 28;
+constexpr uint32_t kLongSetXattr = 1 << 29, kAclKillsSetgid = 1;
 constexpr int32_t kPruneNotice = 9;
+
+// That of Linux 5.10. Older kernels may apply attributes that a drop has overtaken, which opens the gate.
+constexpr uint32_t kOldestFuseMinor = 32;
 
 // Bypasses libfuse. A notice has no request, but a code.
 bool TellKernel(int fd, uint64_t request, int32_t code, auto body) {
@@ -136,8 +141,24 @@ Status FuseKernel::Mount(Client& client, const std::string& path,
   if (!guard_.emplace(path, *device_).runs())
     return {StatusCode::kResourceExhausted, "cannot start a process; see `ulimit -u`"};
   const int fd = libfuse_.session_fd(session_);
+  if (Status s = AwaitInitialization(); !s.ok()) return s;
   ::fcntl(fd, F_SETFL, O_NONBLOCK);
   watch_.emplace(loop_, fd, EPOLLIN, [this] { ReadRequests(); });
+  return OkStatus();
+}
+
+// The kernel has queued INIT while mounting. Its version counts, because vendors backport FUSE.
+Status FuseKernel::AwaitInitialization() {
+  const ssize_t size = ::read(libfuse_.session_fd(session_), buffer_.data(), kRequestBytes);
+  if (size <= 0 || header_->opcode != FUSE_INIT)
+    return {StatusCode::kAborted, Quoted(path_) + " was unmounted at once"};
+  if (const uint32_t version = arguments<fuse_init_in>().minor; version < kOldestFuseMinor) {
+    return {StatusCode::kFailedPrecondition,
+            "this kernel has FUSE 7." + std::to_string(version) +
+                ", with which a mount could return stale bytes; use Linux 5.10 or later"};
+  }
+  Initialize();
+  Process(static_cast<size_t>(size));
   return OkStatus();
 }
 
@@ -176,7 +197,7 @@ void FuseKernel::Process(size_t bytes) {
   // libfuse would hold a lock of the request, so the client could not reply.
   if (header_->opcode == FUSE_INTERRUPT)
     return OnInterrupt(Request(arguments<fuse_interrupt_in>().unique));
-  if (header_->opcode == FUSE_INIT) Initialize();
+  if (header_->opcode == FUSE_SETXATTR && long_setxattr_) bytes = ShortenSetXattr(bytes);
   // It is a CREATE of the name "/".
   if (header_->opcode == kTmpfileRequest) header_->opcode = FUSE_CREATE;
   fuse_buf request = {};
@@ -185,10 +206,23 @@ void FuseKernel::Process(size_t bytes) {
   libfuse_.session_process_buf(session_, &request);
 }
 
+// libfuse knows only the first two of the four words before the name. Returns the new size.
+size_t FuseKernel::ShortenSetXattr(size_t bytes) {
+  constexpr size_t kTwoWords = 8;
+  char* const extension = reinterpret_cast<char*>(header_ + 1) + kTwoWords;
+  uint32_t flags = 0;
+  std::memcpy(&flags, extension, sizeof flags);
+  in_group_ = (flags & kAclKillsSetgid) == 0;
+  std::memmove(extension, extension + kTwoWords, bytes - sizeof *header_ - 2 * kTwoWords);
+  header_->len = static_cast<uint32_t>(bytes - kTwoWords);
+  return header_->len;
+}
+
 // Debian's libfuse cannot ask for all of these flags. It sees the request afterwards, and the kernel
 // ignores its reply.
 void FuseKernel::Initialize() {
   auto& offer = *reinterpret_cast<fuse_init_in*>(header_ + 1);
+  long_setxattr_ = (offer.flags & kLongSetXattr) != 0;
   // A read-only session cannot record file locks, so the kernel keeps them for this machine alone.
   offer.flags &= FUSE_ASYNC_READ | FUSE_ASYNC_DIO | FUSE_ATOMIC_O_TRUNC | FUSE_AUTO_INVAL_DATA |
                  FUSE_BIG_WRITES | FUSE_CACHE_SYMLINKS | FUSE_DONT_MASK | FUSE_DO_READDIRPLUS |
@@ -199,7 +233,7 @@ void FuseKernel::Initialize() {
   reply.major = 7;
   reply.minor = 33;
   reply.max_readahead = offer.max_readahead;
-  reply.flags = offer.flags;
+  reply.flags = offer.flags | (long_setxattr_ ? kLongSetXattr : 0);
   reply.max_background = wire::kMaxOpenReads;
   reply.congestion_threshold = wire::kMaxOpenReads * 3 / 4;
   reply.max_write = kMaxWriteBytes;
@@ -241,8 +275,11 @@ void FuseKernel::CheckSignals() {
 
 Request FuseKernel::Accept(fuse_req_t request, size_t reply_bytes) {
   const Request number(header_->unique);
-  unanswered_[number] = {
-      request, reply_bytes, header_->opcode, {header_->uid, header_->gid, header_->pid}};
+  unanswered_[number] = {request,
+                         reply_bytes,
+                         header_->opcode,
+                         {header_->uid, header_->gid, header_->pid},
+                         std::exchange(in_group_, {})};
   return number;
 }
 
@@ -357,11 +394,15 @@ void FuseKernel::ReplySpace(Request request, const wire::Space& space) {
   libfuse_.reply_statfs(Take(request).request, &result);
 }
 
-bool FuseKernel::IsInGroup(Request request, uint32_t gid) {
-  fuse_req_t call = unanswered_.at(request).request;
+uint64_t FuseKernel::PageBytes() const { return ::getpagesize(); }
+
+std::optional<bool> FuseKernel::IsInGroup(Request request, uint32_t gid) {
+  const Unanswered& call = unanswered_.at(request);
+  if (call.in_group || !IsInProc(call.caller.thread)) return call.in_group;
   std::vector<gid_t> groups(NGROUPS_MAX);
-  const int count = libfuse_.req_getgroups(call, NGROUPS_MAX, groups.data());
-  groups.resize(static_cast<size_t>(std::clamp(count, 0, NGROUPS_MAX)));
+  const int count = libfuse_.req_getgroups(call.request, NGROUPS_MAX, groups.data());
+  if (count < 0) return std::nullopt;
+  groups.resize(static_cast<size_t>(std::min(count, NGROUPS_MAX)));
   return std::ranges::count(groups, gid) > 0;
 }
 

@@ -65,7 +65,8 @@ class FuseKernel final : public Kernel {
   void ReplyFileLock(Request request, const FileLock* conflict) override;
   void ReplySpace(Request request, const wire::Space& space) override;
   Credentials CallerOf(Request request) override { return unanswered_.at(request).caller; }
-  bool IsInGroup(Request request, uint32_t gid) override;
+  uint64_t PageBytes() const override;
+  std::optional<bool> IsInGroup(Request request, uint32_t gid) override;
   void DropAttributes(Ino ino, absl::AnyInvocable<void(bool known)> done) override;
   void DropName(Ino directory, std::string name, absl::AnyInvocable<void()> done) override;
   void DropPages(Ino ino, uint64_t offset, uint64_t length,
@@ -80,11 +81,14 @@ class FuseKernel final : public Kernel {
     size_t reply_bytes = 0;
     uint32_t opcode = 0;
     Credentials caller{};
+    std::optional<bool> in_group{};  // of the inode; the kernel says so when it sets an ACL
   };
 
   void ReadRequests();
   void Process(size_t bytes);
+  Status AwaitInitialization();
   void Initialize();
+  size_t ShortenSetXattr(size_t bytes);
   void OnInterrupt(Request request);
   void CheckSignals();
   void WidenReadAhead() const;
@@ -98,6 +102,8 @@ class FuseKernel final : public Kernel {
   Client* client_ = nullptr;
   Ino root_;
   bool can_prune_ = false;
+  bool long_setxattr_ = false;
+  std::optional<bool> in_group_;  // for the request that is being read
   env::Task unmounted_;
   std::string path_;
   std::optional<dev_t> device_;

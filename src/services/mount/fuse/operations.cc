@@ -128,7 +128,8 @@ void OnWrite(fuse_req_t request, fuse_ino_t /*ino*/, const char* bytes, size_t s
                     {.append = !mapped && (file->flags & O_APPEND) != 0,
                      .sync = !mapped && (file->flags & O_DSYNC) != 0,
                      .kill_suid = (flags & FUSE_WRITE_KILL_PRIV) != 0,
-                     .mapped = mapped});
+                     .mapped = mapped,
+                     .direct = !mapped && (file->flags & O_DIRECT) != 0});
 }
 
 void AddFiles(fuse_lowlevel_ops& on) {

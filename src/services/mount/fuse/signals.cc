@@ -1,6 +1,7 @@
 #include "src/services/mount/fuse/signals.h"
 
 #include <signal.h>
+#include <unistd.h>
 
 #include <charconv>
 #include <fstream>
@@ -29,11 +30,18 @@ std::optional<uint64_t> SignalSet(std::string_view status, std::string_view labe
   return set;
 }
 
+std::string StatusInProc(const std::string& name) {
+  std::ifstream file("/proc/" + name + "/status");
+  std::string status;
+  std::getline(file, status, '\0');
+  return status;
+}
+
 }  // namespace
 
 PendingSignal PendingSignalIn(std::string_view status) {
   const std::optional<uint64_t> own = SignalSet(status, "\nSigPnd:\t");
-  if (!own) return PendingSignal::kUrgent;
+  if (!own) return PendingSignal::kRoutine;
   const uint64_t pending = (*own | SignalSet(status, "\nShdPnd:\t").value_or(0)) &
                            ~SignalSet(status, "\nSigBlk:\t").value_or(0) & ~kRoutineSignals;
   const uint64_t caught = SignalSet(status, "\nSigCgt:\t").value_or(0);
@@ -42,10 +50,12 @@ PendingSignal PendingSignalIn(std::string_view status) {
 }
 
 PendingSignal PendingSignalOf(uint32_t thread) {
-  std::ifstream file("/proc/" + std::to_string(thread) + "/status");
-  std::string status;
-  std::getline(file, status, '\0');
-  return PendingSignalIn(status);
+  return PendingSignalIn(IsInProc(thread) ? StatusInProc(std::to_string(thread)) : "");
+}
+
+bool IsInProc(uint32_t thread) {
+  const std::string own_line = "\nPid:\t" + std::to_string(::getpid()) + "\n";
+  return thread != 0 && StatusInProc("self").find(own_line) != std::string::npos;
 }
 
 }  // namespace cairn::mount

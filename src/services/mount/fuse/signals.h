@@ -12,8 +12,13 @@ enum class PendingSignal : uint8_t {
   kFatal,
 };
 
-// `status` is the text of /proc/THREAD/status. If it lacks the signals, the result is kUrgent.
+// `status` is the text of /proc/THREAD/status. If it lacks the signals, the result is kRoutine:
+// a needless wait ends with the outage, but a needless EINTR can crash a database.
 PendingSignal PendingSignalIn(std::string_view status);
 PendingSignal PendingSignalOf(uint32_t thread);
+
+// Whether /proc/THREAD is the thread of a request. The kernel gives 0 for a thread outside the
+// mount's namespace of process ids, and /proc may belong to another namespace.
+bool IsInProc(uint32_t thread);
 
 }  // namespace cairn::mount

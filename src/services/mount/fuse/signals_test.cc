@@ -22,8 +22,9 @@ TEST(PendingSignal, DependsOnTheSignalAndItsHandler) {
   EXPECT_EQ(With("100", "2", "0", "2"), PendingSignal::kFatal);  // SIGKILL
 }
 
-TEST(PendingSignal, OfAnUnknownThreadIsUrgent) {
-  EXPECT_EQ(PendingSignalOf(0), PendingSignal::kUrgent);
+TEST(PendingSignal, OfAnUnknownThreadFailsNoCall) {
+  EXPECT_EQ(PendingSignalOf(0), PendingSignal::kRoutine);
+  EXPECT_EQ(PendingSignalIn(""), PendingSignal::kRoutine);
 }
 
 }  // namespace cairn::mount::signals_test

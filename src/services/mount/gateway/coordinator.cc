@@ -345,17 +345,20 @@ void Coordinator::UpdateSpace(Served& served) {
   const uint64_t used = served.machine.head().used_bytes();
   wire::Space space{used + disks_.free_bytes, disks_.free_bytes, counts.inodes,
                     disks_.full || counts.inline_bytes / 2 > options_.max_inline_bytes};
+  space.full = space.full || served.group.replica().DisksAreFull();
   if (record != nullptr && record->quota_bytes > 0) {
     space.total_bytes = static_cast<uint64_t>(record->quota_bytes);
     space.free_bytes =
         std::min(space.free_bytes, space.total_bytes - std::min(space.total_bytes, used));
+    if (!space.full && used >= space.total_bytes) space.full_subtrees = {wire::kWholeFileSystem};
     space.full = space.full || used >= space.total_bytes;
   }
-  space.full = space.full || served.group.replica().DisksAreFull();
   Inlining inlining = disks_.full ? Inlining::kAll : Inlining::kSmall;
   if (!disks_.full && counts.inline_bytes > options_.max_inline_bytes)
     inlining = Inlining::kNothing;
-  const bool tell_space = std::exchange(served.space, space).full != space.full;
+  const bool tell_space =
+      served.space.full != space.full || served.space.full_subtrees != space.full_subtrees;
+  served.space = std::move(space);
   const bool tell_inlining = std::exchange(served.inlining, inlining) != inlining;
   if (!tell_space && !tell_inlining) return;
   for (const auto& [session, id] : served.links) {

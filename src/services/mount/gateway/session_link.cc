@@ -87,7 +87,8 @@ std::vector<Ino> SessionLink::FullSubtrees() const {
 void SessionLink::SendAlive(uint64_t call) {
   wire::Space space = parts_.space;
   space.upgraded = !is_old() && parts_.machine.head().upgraded();
-  space.full_subtrees = told_full_ = FullSubtrees();
+  told_full_ = FullSubtrees();
+  space.full_subtrees.insert(space.full_subtrees.end(), told_full_.begin(), told_full_.end());
   if (const auto own = parts_.machine.subtrees().find(subtree_);
       own != parts_.machine.subtrees().end()) {
     const Subtree& subtree = own->second;

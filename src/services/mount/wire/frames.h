@@ -71,6 +71,8 @@ struct Space {
 
   friend bool operator==(const Space&, const Space&) = default;
 };
+// Among `full_subtrees`, it says that `full` is due only to the quota, so overwrites have room.
+inline constexpr Ino kWholeFileSystem{0};
 
 // ---- From the mount
 
