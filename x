@@ -75,6 +75,8 @@ usage: ./x COMMAND
                      kube-apiserver on a sharded store during splits; needs micromamba; 2 minutes
   endurance --library  the ready node saves and sends a state of 1 GiB while commands go on
   endurance --mount  two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root
+  endurance --mount --kernel
+                     readers beside writers on Debian's own kernel, under qemu
   endurance --s3     the same for S3: many large uploads at once, and ten times the objects
   endurance --services
                      writers on all services; kills, pauses, outages and a wild clock; 20 minutes; as root
@@ -565,6 +567,7 @@ cmd_endurance() {
   if [ "${1:-}" = --mount ]; then
     shift
     packages fio make rsync
+    case "$*" in *--kernel*) packages qemu-system-x86 ;; esac
     build release cairn
     exec python3 -B tests/integration/mount_endurance.py "$@"
   fi

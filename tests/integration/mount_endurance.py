@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 
+import emulated_linux
 import mount_work
 import mounts
 from cluster import ROOT, wait_for
@@ -30,6 +31,11 @@ def coherence(cluster, a, b, options):
 def appends(cluster, a, b, options):
     turns = mount_work.check_appends(a, b, options.appends // 4)
     return f"{options.appends:,} records landed once and whole; the mounts took {turns:,} turns"
+
+
+def followers(cluster, a, b, options):
+    mount_work.check_followers(a, b, options.lines)
+    return f"readers followed 4 logs of {options.lines:,} lines, and got only what was written"
 
 
 def kills(cluster, a, b, options):
@@ -185,24 +191,38 @@ def garbage(cluster, a, b, options):
     return text
 
 
-CHECKS = {check.__name__: check for check in (coherence, appends, kills, programs, files, waits, postgres, garbage)}
+CHECKS = {check.__name__: check
+          for check in (coherence, appends, followers, kills, programs, files, waits, postgres, garbage)}
+SIZES = {"changes": 100_000, "appends": 40_000, "lines": 20_000, "kills": 100, "program-kills": 10, "files": 1_000_000,
+         "garbage-mib": 1024, "members": 3}
+EMULATED_SIZES = {"changes": 160, "appends": 400, "lines": 1000, "members": 1}
+
+
+def run_emulated(options):
+    sizes = [f"--{name}={getattr(options, name.replace('-', '_'))}" for name in SIZES]
+    checks = options.checks or ["coherence", "appends", "followers"]
+    return emulated_linux.run(options.kernel, [os.path.realpath(__file__), *checks, *sizes], limit_s=3600)
 
 
 def main():
     parser = argparse.ArgumentParser(prog="./x endurance --mount", description=__doc__)
     parser.add_argument("checks", nargs="*", metavar="CHECK",
                         help=f"of {', '.join(CHECKS)}; default: all but garbage, which takes up to 15 minutes")
-    for name, default in {"changes": 100_000, "appends": 40_000, "kills": 100, "program-kills": 10, "files": 1_000_000,
-                          "garbage-mib": 1024}.items():
+    parser.add_argument("--kernel", nargs="?", const="linux-image-amd64", metavar="PACKAGE",
+                        help="run the first three checks briefly on this kernel of Debian's, under qemu")
+    for name, default in SIZES.items():
         parser.add_argument(f"--{name}", type=int, default=default, help=f"default {default:,}")
     options = parser.parse_args()
     if unknown := set(options.checks) - set(CHECKS):
         parser.error(f"no check {', '.join(unknown)}")
+    if options.kernel:
+        parser.set_defaults(**EMULATED_SIZES)
+        sys.exit(0 if run_emulated(parser.parse_args()) else "the guest has failed")
     if hindrance := mounts.isolate(limit_s=24 * 3600):
         sys.exit(f"this cannot run here: {hindrance}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     for name in options.checks or list(CHECKS)[:-1]:
-        with MountCluster(limit_s=7200) as cluster:
+        with MountCluster(options.members, limit_s=7200) as cluster:
             cluster.fs("create", NAME)
             a, b, began = cluster.mount(NAME, 0), cluster.mount(NAME, 1), time.monotonic()
             print(f"{name}: {CHECKS[name](cluster, a, b, options)}; {time.monotonic() - began:.0f} s", flush=True)
