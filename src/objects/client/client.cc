@@ -29,8 +29,9 @@ class TurnClient final : public BatchingClient {
               const membership::MajorityClock& clock) override {
     link_.Attach(replica, store, files, clock);
   }
-  void Follow(const auth::Directory& directory, const version::Versions& versions) override {
-    link_.Follow(directory, versions);
+  void Follow(const auth::Directory& directory, const version::Versions& versions,
+              ClusterId cluster) override {
+    link_.Follow(directory, versions, cluster);
   }
   void SetServes(bool serves) override { link_.SetServes(serves); }
   void Detach() override { link_.Detach(); }

@@ -71,8 +71,9 @@ class Client {
   // `clock` sets the time of every batch of writes and of every search for expired objects.
   virtual void Attach(replica::Replica& replica, mvcc::Store& store, mvcc::SortedFiles* files,
                       const membership::MajorityClock& clock) = 0;
-  // After Attach, with the group's. Without it, there are no users, and all formats are allowed.
-  virtual void Follow(const auth::Directory&, const version::Versions&) {}
+  // After Attach, with the group's. Without it, there are no users, all formats are allowed, and
+  // objects expire also after a restore.
+  virtual void Follow(const auth::Directory&, const version::Versions&, ClusterId) {}
   // Follows GroupMember::serves(). False after Attach.
   virtual void SetServes(bool serves) = 0;
   // The group closes. Requests that it has taken fail.

@@ -211,7 +211,7 @@ TEST_F(ClientTest, APolicyWaitsUntilAllMembersKnowIt) {
   Start();
   const auth::Directory directory;
   const version::Versions versions(store(), {version::kFirst, version::kFifth});
-  client_->Follow(directory, versions);
+  client_->Follow(directory, versions, ClusterId(1));
   catalogpb::Write write = CreateBucket("b");
   catalogpb::Policy::Statement& statement = *write.mutable_set_policy()->add_statements();
   statement.set_deny(true);

@@ -9,6 +9,7 @@
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/deferred_work.h"
 #include "src/objects/catalog/reads.h"
+#include "src/objects/ledger/expiry.h"
 #include "src/replication/replica/replica.h"
 #include "src/store/alarm/alarms.h"
 
@@ -93,9 +94,11 @@ void StoreProxy::Attach(replica::Replica& replica, mvcc::Store& store, mvcc::Sor
   group_ = std::make_unique<Group>(replica, store, files, clock);
 }
 
-void StoreProxy::Follow(const auth::Directory& directory, const version::Versions& versions) {
+void StoreProxy::Follow(const auth::Directory& directory, const version::Versions& versions,
+                        ClusterId cluster) {
   group_->directory = &directory;
   group_->versions = &versions;
+  group_->cluster = cluster;
 }
 
 void StoreProxy::SetServes(bool serves) {
@@ -281,6 +284,10 @@ void StoreProxy::Answer(Call call) {
   }
   auto& [read, reply] = std::get<StoreCall::Read>(call->request);
   if (read.has_find_expired()) {
+    if (group_->cluster && !MayDeleteByAge(group_->store, *group_->cluster)) {
+      reply.set_outcome(catalogpb::CHANGED);  // as when no pass is due
+      return End(std::move(call), std::string());
+    }
     const std::optional<int64_t> reached = group_->clock.ReachedMs();
     if (!reached) return End(std::move(call), ClocksInDoubt());
     read.mutable_find_expired()->set_time(*reached);

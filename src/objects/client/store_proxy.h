@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -55,7 +56,8 @@ class StoreProxy {
 
   void Attach(replica::Replica& replica, mvcc::Store& store, mvcc::SortedFiles* files,
               const membership::MajorityClock& clock);
-  void Follow(const auth::Directory& directory, const version::Versions& versions);
+  void Follow(const auth::Directory& directory, const version::Versions& versions,
+              ClusterId cluster);
   void SetServes(bool serves);
   void Detach();
   void Take(StoreCalls calls);
@@ -79,6 +81,7 @@ class StoreProxy {
     const membership::MajorityClock& clock;
     const auth::Directory* directory = nullptr;
     const version::Versions* versions = nullptr;
+    std::optional<ClusterId> cluster;
     bool serves = false;
     bool sweeping = false;
     // Calls that wait for the replica or for the disk, by ticket.

@@ -145,7 +145,7 @@ void HostedNode::FollowStore() {
   if (client() != nullptr) {
     store.opened = [this](member::GroupMember& group) {
       client()->Attach(group.replica(), group.store(), group.files(), group.UseClock());
-      client()->Follow(group.directory(), group.versions());
+      client()->Follow(group.directory(), group.versions(), cluster_);
     };
     store.closing = [this] { client()->Detach(); };
   }

@@ -188,6 +188,7 @@ void Planner::Sweep() {
     const bool crowded = task_table_.by_age().size() > options_.max_kept;
     const int64_t age = parts_.clock.ReachedMs().value_or(0) - ended;
     if (age < MillisOf(crowded ? options_.keep_at_least : options_.keep)) return;
+    if (!crowded && !parts_.may_delete_by_age()) return;
     command.set_forget(id);
   } else {
     return;

@@ -33,6 +33,7 @@ class Planner {
     const membership::MajorityClock& clock;
     const auth::Directory* directory = nullptr;
     const version::Versions* versions = nullptr;
+    std::function<bool()> may_delete_by_age = [] { return true; };
   };
 
   Planner(Parts parts, const PlannerOptions& options);

@@ -54,7 +54,9 @@ class Planning : public ::testing::Test, public JobsHarness {
         done(Apply(command));
       });
     };
-    planner_.emplace(Planner::Parts{executor(), store(), propose, clock_}, options_);
+    Planner::Parts parts{executor(), store(), propose, clock_};
+    parts.may_delete_by_age = [this] { return !restored_; };
+    planner_.emplace(parts, options_);
     for (FakeWorker& worker : workers_) Beat(worker);
   }
   void Pass(env::Duration time = env::milliseconds(20)) {
@@ -146,6 +148,7 @@ class Planning : public ::testing::Test, public JobsHarness {
   PlannerOptions options_;
   int lost_orders_ = 0;
   std::deque<FakeWorker> workers_;
+  bool restored_ = false;
   std::optional<Planner> planner_;
 };
 
@@ -324,7 +327,11 @@ TEST_F(Planning, NothingStaysForEver) {
   Pass(env::seconds(3));
   EXPECT_EQ(Job(abandoned).id() + Job(older).id(), 0u);
   EXPECT_EQ(Job(newer).id(), newer);
+  restored_ = true;
   Pass(env::seconds(7));
+  EXPECT_EQ(Job(newer).id(), newer);
+  restored_ = false;
+  Pass(env::seconds(3));
   EXPECT_EQ(JobsRecords(), 1u);
   EXPECT_EQ(Purge(), 1000u);
 }

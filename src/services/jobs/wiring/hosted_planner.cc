@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/cluster/member/host_view.h"
+#include "src/objects/ledger/expiry.h"
 #include "src/objects/ledger/tokens.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/jobs/planner/planner.h"
@@ -34,8 +35,8 @@ void AddToStoreKind(member::HostOptions& options) {
 // It has a planner for each term in which this member leads.
 class HostedPlanner::Copy {
  public:
-  Copy(member::GroupMember& group, NodeId self, const PlannerOptions& options)
-      : group_(group), self_(self), options_(options) {
+  Copy(member::GroupMember& group, ClusterId cluster, NodeId self, const PlannerOptions& options)
+      : group_(group), cluster_(cluster), self_(self), options_(options) {
     machine().SetObserver([this](const RecordChange& change) {
       if (planner_) planner_->OnChange(change);
     });
@@ -79,12 +80,14 @@ class HostedPlanner::Copy {
     const auto propose = [&replica, &executor](const std::string& command, QueryAnswer done) {
       replica.Propose(command, executor.Now() + kPlannerPatience, std::move(done));
     };
+    const auto may_delete = [this] { return objects::MayDeleteByAge(group_.store(), cluster_); };
     planner_.emplace(Planner::Parts{executor, group_.store(), propose, group_.UseClock(),
-                                    &group_.directory(), &group_.versions()},
+                                    &group_.directory(), &group_.versions(), may_delete},
                      options_);
   }
 
   member::GroupMember& group_;
+  const ClusterId cluster_;
   const NodeId self_;
   const PlannerOptions options_;
   Term term_;
@@ -96,8 +99,9 @@ HostedPlanner::HostedPlanner(env::Executor& executor, member::HostView& host, No
                              const PlannerOptions& options) {
   member::ServiceStore::Options store;
   store.name = objects::kStoreName;
-  store.opened = [this, self, options](member::GroupMember& group) {
-    copy_ = std::make_unique<Copy>(group, self, options);
+  store.opened = [this, cluster = host.group().cluster().id(), self,
+                  options](member::GroupMember& group) {
+    copy_ = std::make_unique<Copy>(group, cluster, self, options);
   };
   store.closing = [this] { copy_.reset(); };
   store_.emplace(executor, host, std::move(store));

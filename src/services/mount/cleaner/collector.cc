@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/objects/ledger/expiry.h"
 #include "src/services/mount/cleaner/snapshotter.h"
 #include "src/services/mount/cleaner/tenancy.h"
 
@@ -198,8 +199,13 @@ Collector::Pass Collector::FollowSchedule(Job&) {
   const Snapshots& snapshots = parts_.machine.snapshots();
   if (snapshots.state().schedule.keep.empty()) co_return OkStatus();
   const std::optional<int64_t> now_ms = parts_.reached_ms();
-  const std::optional<Command> next =
-      now_ms ? NextBySchedule(snapshots, *now_ms / 1000) : std::nullopt;
+  std::optional<Command> next = now_ms ? NextBySchedule(snapshots, *now_ms / 1000) : std::nullopt;
+  // A look at `files` enters the main loop, so it is taken only when it matters.
+  if (next && std::holds_alternative<cmd::RemoveSnapshot>(*next)) {
+    const std::optional<FilesCopy> files = parts_.files();
+    next = NextBySchedule(snapshots, *now_ms / 1000,
+                          files && objects::MayDeleteByAge(files->store, parts_.cluster));
+  }
   if (!next) co_return OkStatus();
   if (const auto* take = std::get_if<cmd::TakeSnapshot>(&*next)) {
     const auto taken = co_await FlushAndSnapshot(parts_.executor, parts_.replica, parts_.machine,

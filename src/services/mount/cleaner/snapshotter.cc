@@ -60,7 +60,7 @@ env::Routine<Result<std::vector<SessionId>>> FlushAndSnapshot(env::Executor& exe
   co_return late;
 }
 
-std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now) {
+std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now, bool may_remove) {
   const Schedule& schedule = snapshots.state().schedule;
   const Result<Retention> rule = Retention::Parse(schedule.keep);
   if (!rule.ok()) return std::nullopt;
@@ -72,7 +72,7 @@ std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now) {
     times.push_back(at->second.time);
   }
   const std::vector<bool> keeps = rule->Keeps(times);
-  for (size_t i = keeps.size(); i-- > 0;) {
+  for (size_t i = keeps.size(); may_remove && i-- > 0;) {
     if (!keeps[i]) return cmd::RemoveSnapshot{numbers[i], schedule.keep};
   }
   for (const int64_t time : times) {

@@ -18,7 +18,8 @@ env::Routine<Result<std::vector<SessionId>>> FlushAndSnapshot(env::Executor& exe
                                                               env::Time deadline);
 
 // What the schedule wants at `now`, in seconds since 1970. It removes a snapshot only once
-// its successor exists.
-std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now);
+// its successor exists, and only if `may_remove`.
+std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now,
+                                      bool may_remove = true);
 
 }  // namespace cairn::mount

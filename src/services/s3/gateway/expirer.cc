@@ -16,7 +16,8 @@ env::Future<Result<catalogpb::ReadReply>> ReadAsOperator(objects::Client& client
   return reply;
 }
 
-// An outcome other than OK is no error: the bucket is gone, or another gateway is ahead.
+// An outcome other than OK is no error: the bucket is gone, another gateway is ahead, or the store
+// is frozen.
 env::Routine<Status> ExpireBucket(objects::Client& client, const std::string& bucket,
                                   env::Duration day, background::Job& job) {
   catalogpb::Read read;

@@ -233,7 +233,8 @@ void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
     risks->push_back({"the bytes of deleted objects are not freed",
                       "objects",
                       {cairnpb::Problem::NOTE, "objects_frozen",
-                       "Since a restore or a recovery, the bytes of deleted objects are not freed.",
+                       "Since a restore or a recovery, the bytes of deleted objects are not freed. "
+                       "No object, snapshot or job expires.",
                        "Check your objects. If you will not try another backup, run:",
                        "docs/operating/objects.md#backups", "cairn objects resume"}});
   }
