@@ -136,7 +136,8 @@ class Service final : public StoresService {
                                   volume ? 0 : request.bump_revision(),
                                   {},
                                   std::string(sharded ? placement::kEtcdKind : kind),
-                                  sharded};
+                                  sharded,
+                                  ClusterRootHash()};
     if (request.root_password().empty()) {
       if (upload != 0) return BuildSeed(store, upload, options, deadline, call);
       if (sharded) return CreateWithShards(store, request, deadline, call);
@@ -153,6 +154,14 @@ class Service final : public StoresService {
                                           closed.root_hash = *hash;
                                           BuildSeed(store, upload, closed, deadline, call);
                                         });
+  }
+
+  // In a closed cluster, its users guard each new store anyway.
+  std::optional<std::string> ClusterRootHash() {
+    const auth::Directory& users = host_.group().directory();
+    const auth::User* root = users.FindUser(auth::kRoot);
+    if (!users.enabled() || users.closed() || root == nullptr) return std::nullopt;
+    return root->password_hash;
   }
 
   void CreateWithShards(member::NewStore store, const StoreRequest& request, env::Time deadline,

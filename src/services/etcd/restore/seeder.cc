@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "src/base/invalid.h"
 #include "src/base/log.h"
@@ -33,9 +34,24 @@ Status UnknownUpload() {
 void CloseWithRoot(const std::string& password_hash, BackupRecords* records) {
   const std::string root(auth::kRoot);
   std::erase_if(records->users, [&](const auto& user) { return user.name == root; });
-  records->users.push_back({.name = root, .password_hash = password_hash, .roles = {root}});
+  records->users.push_back({.name = root,
+                            .password_hash = password_hash,
+                            .no_password = password_hash.empty(),
+                            .roles = {root}});
   records->auth.enabled = true;
   records->auth.revision += 1;
+}
+
+// The users of a default store are those of a cluster. As a store's own, removed ones would return,
+// and `cairn user rm` would not reach the others.
+void DropUsers(mvcc::Store& store) {
+  std::vector<std::string> keys = {std::string(auth::kStateKey), std::string(auth::kClosedKey)};
+  for (const std::string_view prefix : {auth::kUserPrefix, auth::kRolePrefix})
+    store.VisitSystem(prefix,
+                      [&](std::string_view key, std::string_view) { keys.emplace_back(key); });
+  mvcc::WriteTxn& txn = store.Begin({Term(1), store.applied().index.Next()});
+  for (const std::string& key : keys) txn.EraseSystem(key);
+  txn.Commit();
 }
 
 Status NotOneStore() {
@@ -88,6 +104,7 @@ struct Seeder::Job {
         mvcc::Family::kSystem, mvcc::kSystemRecordPrefix + std::string(auth::kStateKey), &record);
     if (!has_users.ok()) return has_users.status();
     if (*has_users) records.auth = auth::DecodeState(record);
+    was_default = (*first)->name() == placement::kDefaultStore;
     const auto second = reader->NextStore();
     return second.ok() && *second ? NotOneStore() : second.status();
   }
@@ -130,6 +147,7 @@ struct Seeder::Job {
   uint64_t upload = 0, seed = 0, root_seed = 0, size = 0;
   std::string folder;
   bool busy = false;
+  bool was_default = false;  // the saved store
   BackupRecords records;
   std::optional<mvcc::FilesHome> home;
   std::unique_ptr<mvcc::SortedFiles> files;  // until the store owns them
@@ -196,9 +214,16 @@ env::Routine<Status> Seeder::MakeSeed(Options options) {
   if (!written.ok()) co_return written;
 
   // Leases, alarms and users.
-  if (!options.root_hash.empty()) CloseWithRoot(options.root_hash, &job_->records);
+  const bool loses_guard = job_->was_default && job_->records.auth.enabled;
+  if (job_->was_default) job_->records.auth = {};
+  if (!options.root_hash.empty()) {
+    CloseWithRoot(options.root_hash, &job_->records);
+  } else if (loses_guard && options.cluster_root_hash) {
+    CloseWithRoot(*options.cluster_root_hash, &job_->records);
+  }
   auto store = mvcc::Store::Open(env_.executor, std::move(job_->files), {});
   if (!store.ok()) co_return store.status();
+  if (job_->was_default) DropUsers(**store);
   const LeasedKeys none;
   WriteRecords(job_->records, job_->history ? job_->history->leased_keys() : none, **store);
   job_->history.reset();

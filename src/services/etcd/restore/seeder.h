@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "src/cluster/member/snapshots/file_sets.h"
@@ -28,6 +29,9 @@ class Seeder {
     std::string root_hash = {};
     std::string kind = std::string(placement::kEtcdKind);  // that the backup must have
     bool sharded = false;
+    // The password hash of the cluster's root, if its users guard only the default store. A copy of
+    // a guarded default store gets this root, so that it is not open. Empty: root has no password.
+    std::optional<std::string> cluster_root_hash = {};
   };
   struct Seed {
     uint64_t number;

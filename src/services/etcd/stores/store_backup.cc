@@ -114,8 +114,10 @@ Result<std::string> SendStoreBackup(env::FileSystem& files, const frontend::Invo
   for (const cairnpb::BackupStore& other : stores) {
     if (other.name() != name) others.push_back(other.name());
   }
-  if (others.empty()) return std::string();
-  return "These stores of the backup are left out: " + monitor::Listed(others) + ".\n";
+  const std::string users =
+      name == placement::kDefaultStore ? "The saved cluster's users are left out.\n" : "";
+  if (others.empty()) return users;
+  return users + "These stores of the backup are left out: " + monitor::Listed(others) + ".\n";
 }
 
 }  // namespace cairn::etcd::stores
