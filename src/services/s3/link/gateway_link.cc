@@ -1,5 +1,7 @@
 #include "src/services/s3/link/gateway_link.h"
 
+#include <absl/strings/str_replace.h>
+
 #include <algorithm>
 #include <initializer_list>
 #include <utility>
@@ -217,7 +219,12 @@ void GatewayLink::OnData(std::string_view bytes) {
 void GatewayLink::OnClosed(const Status& why) {
   stream_.reset();
   if (!failure_.ok()) return;
-  failure_ = {StatusCode::kUnavailable, why.ok() ? "it has closed the connection" : why.message()};
+  std::string reason = why.ok() ? "it has closed the connection" : why.message();
+  const bool distrusted =
+      absl::StrReplaceAll({{"--trusted-ca-file", "AWS_CA_BUNDLE"}}, &reason) > 0;
+  if (distrusted && options_.foreign && !dialer_->options().ca_file.empty())
+    reason += "; if client.sh has set that to the cluster's own CA, unset it";
+  failure_ = {StatusCode::kUnavailable, reason};
 }
 
 }  // namespace cairn::s3
