@@ -324,7 +324,7 @@ class EncryptionTest(unittest.TestCase):
             shutil.rmtree(member.data_dir)
             shutil.rmtree(member.disk)
             own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
-            self.assertEqual(run_cairn("restore", place, *own).returncode, 0)
+            self.assertIn("need the master key", run_cairn("restore", place, *own).stdout)
             member.extra.remove(member.key_flag)
             member.start()
             wait_for(lambda: not (member.data_dir / "member/refill").exists(), "the bytes are back", explain=site.logs)

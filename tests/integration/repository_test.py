@@ -4,14 +4,19 @@ cluster with all services."""
 
 import json
 import random
+import re
 import shutil
 import subprocess
+import types
 import unittest
 
 import needs
-from cluster import BINARY, run_cairn, wait_for
+from certificates import Authority
+from cluster import BINARY, Cluster, free_ports, run_cairn, wait_for
 from s3_client import MIB
 from s3_cluster import STEADY_MS, S3Cluster, aws_environment
+from s3_imports import configure
+from secure import switch_users_on
 
 needs.program("openssl", "openssl")
 
@@ -73,6 +78,13 @@ class RepositoryTest(unittest.TestCase):
                                 "AWS_CA_BUNDLE": f"{target.authority.path('ca')}.pem"}
             self.assertIn("the bucket does not exist", self.back_up(cluster, *flags, status=1))
             target.client().put("backups").ok()
+            self.assertIn("a bucket of this cluster", self.back_up(target, *flags, status=1))
+            # The shell names another CA, as after client.sh. The file replaces its variables.
+            credentials = cluster.folder / "backup.env"
+            credentials.write_text("".join(f"{name}={value}\n" for name, value in self.environment.items()))
+            self.environment["AWS_CA_BUNDLE"] = f"{Authority(cluster.folder / 'other').path('ca')}.pem"
+            self.assertIn("AWS_CA_BUNDLE", self.back_up(cluster, *flags, status=1))
+            flags += (f"--credentials-file={credentials}",)
             for _ in range(2):
                 self.back_up(cluster, *flags)
             first, second = self.listed(*flags)
@@ -81,10 +93,14 @@ class RepositoryTest(unittest.TestCase):
             self.assertIn("--yes", self.cairn("repository", "prune", "--keep=last=1", *flags, status=1))
             self.cairn("repository", "prune", "--keep=last=1", "--yes", *flags)
             self.assertIn("1 backup is sound", self.cairn("repository", "check", *flags))
-            self.assertIn("it is encrypted", self.cairn("repository", "ls", flags[0], status=1))
-            self.lose_all_and_restore(cluster, *flags)
+            self.assertIn("it is encrypted", self.cairn("repository", "ls", flags[0], flags[2], status=1))
+            self.assertIn("--backup-repository=", self.lose_all_and_restore(cluster, *flags))
             self.back_up(cluster, *flags)
             self.assertLess(self.listed(*flags)[-1]["added"], 50_000)
+            self.assertIn("several clusters", self.cairn("restore", *flags, f"--data-dir={cluster.folder}/x", status=1))
+            self.cairn("bucket", "create", "again", "--from-bucket=bucket", "--prefix=5", *flags,
+                       f"--endpoints={cluster.members[0].client}")
+            self.assertEqual([backup["pinned_by"] for backup in self.listed(*flags)], [None, None])
 
     def test_a_killed_backup_and_a_damaged_file_spoil_no_other_backup(self):
         with S3Cluster(size=1, extra=["--objects-trash-time=100ms"]) as cluster:
@@ -109,6 +125,10 @@ class RepositoryTest(unittest.TestCase):
                 file.write(b"rot")
             self.assertIn(f"{largest.name} is damaged", self.cairn("repository", "check", place, status=1))
             self.back_up(cluster, place)
+            self.assertEqual([backup["state"] for backup in self.listed(place)], ["damaged", "unfinished", "whole"])
+            self.cairn("repository", "keep", "1", place)
+            self.assertIn("is kept", self.cairn("repository", "rm", "1", "--yes", place, status=1))
+            self.cairn("repository", "release", "1", place)
             self.cairn("repository", "rm", "1", "2", "--yes", place)
             self.assertFalse(largest.exists())
             self.cairn("repository", "check", place)
@@ -137,6 +157,7 @@ class RepositoryTest(unittest.TestCase):
                 self.cairn(*restore, remedies[cause])
                 aside.rename(pack)
             self.assertEqual(causes, set(remedies))
+            self.assertEqual(self.listed(place)[0]["pinned_by"], "restore")
 
     def test_the_schedule_outlasts_its_member_and_names_a_store_that_it_cannot_read(self):
         cluster = S3Cluster(election_ms=STEADY_MS)
@@ -163,6 +184,43 @@ class RepositoryTest(unittest.TestCase):
                 self.assertEqual(member.terminate(), 0)
             self.assertIn("or the whole one", self.cairn("restore", place, f"--data-dir={cluster.folder}/x", status=1))
             self.assertIn("LACKS the store scratch", self.lose_all_and_restore(cluster, place, "--backup=latest"))
+
+    def test_nothing_expires_after_a_restore_until_the_operator_resumes(self):
+        def snapshots():
+            return set(re.findall(r"auto-[-0-9]+", cluster.cairn("fs", "snapshots", "home").stdout))
+
+        with S3Cluster(size=1) as cluster:
+            fill(cluster)
+            cluster.ensure_created("fs", "home")
+            cluster.wait_shown("", "fs", "schedule", "home", "--keep=last=1", "--every=1s")
+            place = f"--repository={cluster.folder}/backups"
+            self.back_up(cluster, place)
+            cluster.members[0].extra.append("--s3-lifecycle-day=1s")
+            self.lose_all_and_restore(cluster, place)
+            configure(cluster.client(), "bucket", "lifecycle",
+                      "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>"
+                      "<Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>").ok()
+            count = len(snapshots())
+            wait_for(lambda: len(snapshots()) >= count + 3, "two such days have passed, and no snapshot has gone")
+            self.assertEqual(len(cluster.client().keys("bucket")), len(BODIES))
+            cluster.wait_shown("freed", "objects", "resume")
+            wait_for(lambda: len(snapshots()) == 1 and not cluster.client().keys("bucket"), "both rules apply")
+
+    def test_a_copy_of_the_default_store_is_guarded_but_has_no_former_user(self):
+        def read(login):
+            return cluster.etcdctl(f"--user={login}", "get", "key", on=store, check=False).stdout
+
+        port = f"127.0.0.1:{free_ports(1)[0]}"
+        store = types.SimpleNamespace(endpoint=lambda: port)
+        with Cluster(size=1, extra=["--bcrypt-cost=4", f"--listen-store=old=http://{port}"]) as cluster:
+            cluster.put_again("key", "saved")
+            switch_users_on(cluster.etcdctl_until_it_passes)
+            place = f"--repository={cluster.folder}/backups"
+            self.back_up(cluster, place, "--user=root:root")
+            self.cairn("store", "create", "old", "--from-store=default", place, "--user=root:root",
+                       f"--endpoints={cluster.members[0].client}")
+            wait_for(lambda: "saved" in read("root:root"), "root reads the copy")
+            self.assertEqual([read("ann:ann"), read("")], ["", ""])
 
     def test_wrong_command_lines_say_what_to_do(self):
         for words, advice in (("backup ls --repository=r", "`cairn repository`"),

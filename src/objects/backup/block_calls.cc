@@ -8,6 +8,7 @@
 #include "src/cluster/membership/majority_clock.h"
 #include "src/objects/backup/steps.h"
 #include "src/objects/block_ranges.h"
+#include "src/objects/catalog/reads.h"
 #include "src/objects/chain/filler.h"
 
 namespace cairn::objects {
@@ -60,6 +61,20 @@ env::Routine<Status> HoldBlocks(ManagerContext& context, const blockspb::HoldReq
     co_return OkStatus();
   (void)co_await SetHold(context, request.id(), 0);
   co_return ended;
+}
+
+Result<std::string> AnswerHold(mvcc::Store& store, const blockspb::HoldRequest& request) {
+  if (request.bucket().empty()) return std::string();
+  catalogpb::Read read;
+  read.mutable_caller()->set_is_operator(true);
+  read.set_bucket(request.bucket());
+  read.set_key(request.key());
+  read.mutable_get()->set_head(true);
+  const Result<catalogpb::ReadReply> found = ReadAtOnce(store, read);
+  if (!found.ok()) return found.status();
+  blockspb::HoldReply reply;
+  reply.set_has_object(found->outcome() == catalogpb::OK);
+  return reply.SerializeAsString();
 }
 
 // The collector has counted its live blocks since it last lost a reference.
@@ -159,8 +174,10 @@ struct BlockCalls::State {
       co_return co_await ReadBlocks(context, fetcher, node, blocks);
     Status status = MalformedBlockCall();
     blockspb::HoldRequest hold;
-    if (kind == Kind::kHold && ParseRecord(bytes, &hold))
+    if (kind == Kind::kHold && ParseRecord(bytes, &hold)) {
       status = co_await HoldBlocks(context, hold);
+      if (status.ok()) co_return AnswerHold(parts.store, hold);
+    }
     blockspb::RefillRequest refill;
     if (kind == Kind::kRefill && ParseRecord(bytes, &refill))
       status = co_await RefillExtent(context, caller, refill);

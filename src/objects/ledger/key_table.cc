@@ -8,11 +8,6 @@
 #include "src/store/command/command.h"
 
 namespace cairn::objects {
-namespace {
-
-constexpr std::string_view kKeyHolderPrefix = "ledger/holder/";
-
-}  // namespace
 
 // Ledger::Open has checked the record.
 pb::WrappedKeys ReadWrappedKeys(const mvcc::Store& store) {

@@ -12,6 +12,7 @@
 namespace cairn::objects {
 
 inline constexpr std::string_view kLedgerKeysRecord = "ledger/keys";
+inline constexpr std::string_view kKeyHolderPrefix = "ledger/holder/";
 
 // Without keys if the store is not encrypted.
 pb::WrappedKeys ReadWrappedKeys(const mvcc::Store& store);

@@ -84,6 +84,8 @@ class ClusterBackups final : public BackupService {
     cairnpb::BackupHead& head = *plan.mutable_head();
     head.set_format_version(host_.group().versions().agreed().value);
     head.set_unix_seconds(host_.group().UseClock().NowMs() / 1000);  // prunes go by it
+    head.set_identity(host_.identity());
+    head.set_upgraded(host_.identity() % 2 == 1);  // see kUpgradedBit in lineage_keeper.cc
     plan.set_cluster(host_.group().cluster().id().value);
     plan.set_applied_index(host_.group().store().applied().index.value);
     head.set_last_group(host_.stores().last_group().value);

@@ -11,12 +11,17 @@
 #include "src/program/cli/backup_output.h"
 #include "src/program/cli/backup_sources.h"
 #include "src/program/cli/services.h"
+#include "src/services/backup/transfer/needed_key.h"
 #include "src/services/backup/transfer/save.h"
 #include "src/services/backup/transfer/store_fetcher.h"
 #include "src/services/common/client/output.h"
 
 namespace cairn::cli {
 namespace {
+
+void WarnOfLostKey(const backup::NeededKey& key, backup::Cluster& cluster) {
+  if (Status s = key.CheckKept(); !s.ok()) cluster.Report("cairn: warning: " + s.message());
+}
 
 class FileBackup final : private backup::PieceSink {
  public:
@@ -43,6 +48,7 @@ class FileBackup final : private backup::PieceSink {
     if (Status s = output_.Write(writer_.End()); !s.ok()) return s;
     if (Status s = output_.Finish(); !s.ok()) return s;
     fetcher.NoteDone();
+    WarnOfLostKey(key_, cluster);
     return saved;
   }
 
@@ -52,7 +58,10 @@ class FileBackup final : private backup::PieceSink {
     size_before_ = output_.size();
     return output_.Write(writer_.Store(store));
   }
-  Status Add(std::string_view piece) override { return output_.Write(writer_.Piece(piece)); }
+  Status Add(std::string_view piece) override {
+    key_.AddPiece(piece);
+    return output_.Write(writer_.Piece(piece));
+  }
   Status Undo(const std::string& why) override {
     if (output_.is_pipe()) return {StatusCode::kAborted, why};
     writer_ = before_;
@@ -62,6 +71,7 @@ class FileBackup final : private backup::PieceSink {
   BackupOutput& output_;
   archive::Writer writer_, before_;  // the second is from before the current store
   uint64_t size_before_ = 0;
+  backup::NeededKey key_;
 };
 
 int BackUpToFile(backup::Cluster& cluster, const std::string& path) {
@@ -98,6 +108,7 @@ Result<int> BackUpToRepository(backup::Cluster& cluster, const frontend::Invocat
   frontend::Say("saved backup " + std::to_string(made->id.number) + " in " + Quoted(access->place) +
                 ": " + monitor::Counted(made->stores.size(), "store", "stores") + ", " +
                 monitor::Size(made->bytes) + "; it adds " + monitor::Size(made->added_bytes));
+  WarnOfLostKey(backup::NeededKey::Of(**repository, *made), cluster);
   if (made->whole()) return 0;
   return client::Failed(
       {StatusCode::kUnavailable, "it lacks " + GapsOf(*made) + "; see `cairn status`"});
@@ -137,6 +148,7 @@ standard output. See docs/operating/backup.md.)",
       {{"",
         {frontend::kRepositoryFlag,
          frontend::kEncryptionKeyFlag,
+         frontend::kCredentialsFlag,
          kLimitRateFlag,
          {"full", "", "write everything again, and rely on no earlier backup"}}},
        client::ConnectionFlags()},

@@ -1,16 +1,22 @@
 #include "src/program/cli/backup_sources.h"
 
+#include <absl/time/clock.h>
+
 #include <cstdio>
 #include <utility>
 
+#include "src/base/checksum.h"
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/pipe.h"
 #include "src/program/cli/root_client.h"
+#include "src/services/backup/repository/choice.h"
+#include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/pool.h"
 #include "src/services/backup/transfer/decrypted.h"
 #include "src/services/backup/transfer/saved.h"
+#include "src/services/backup/transfer/store_fetcher.h"
 
 namespace cairn::cli {
 namespace {
@@ -53,12 +59,13 @@ class RemoteCluster final : public backup::Cluster {
 };
 
 // It may be a pipe, so that the key need not be on a disk.
-Result<std::string> ReadPassphrase(const std::string& path) {
+Result<std::string> ReadSecretFile(const std::string& path) {
   const auto pipe = env::posix::Pipe::Open(path, env::posix::Pipe::Direction::kIn);
   if (!pipe.ok()) return pipe.status();
   std::string text(backup::kMostKeyFileBytes + 1, '\0');
   const Result<size_t> size = (*pipe)->Read(text);
-  return size.ok() ? backup::PassphraseIn(text.substr(0, *size)) : size.status();
+  if (!size.ok()) return size.status();
+  return text.substr(0, *size);
 }
 
 }  // namespace
@@ -76,12 +83,18 @@ Result<backup::Access> ReadAccess(const frontend::Invocation& call) {
     if (backup::IsUrl(access.place) && variable.starts_with("AWS_"))
       access.variables.push_back(variable);
   }
+  if (call.Has("credentials-file")) {
+    const Result<std::string> text = ReadSecretFile(call.Get("credentials-file"));
+    if (!text.ok()) return Invalid("--credentials-file: " + text.status().message());
+    access.variables = backup::VariablesIn(*text);
+  }
   if (const auto place = access.Reach(RealFiles(), nullptr); !place.ok())
     return Invalid("--repository: " + place.status().message());
   if (archive::IsArchive(RealFiles(), access.place))
     return Invalid(Quoted(access.place) + " is a file of `cairn backup`, and no repository");
   if (!call.Has("encryption-key-file")) return access;
-  const Result<std::string> passphrase = ReadPassphrase(call.Get("encryption-key-file"));
+  const Result<std::string> key = ReadSecretFile(call.Get("encryption-key-file"));
+  const Result<std::string> passphrase = key.ok() ? backup::PassphraseIn(*key) : key;
   if (!passphrase.ok()) return Invalid("--encryption-key-file: " + passphrase.status().message());
   access.passphrase = *passphrase;
   return access;
@@ -94,7 +107,7 @@ Result<std::unique_ptr<backup::Repository>> OpenRepository(const backup::Access&
 
 Status CheckRepositoryFlags(const frontend::Invocation& call) {
   for (const std::string flag :
-       {"encryption-key-file", "backup", "limit-rate", "full", "without"}) {
+       {"encryption-key-file", "credentials-file", "backup", "limit-rate", "full", "without"}) {
     if (call.Has(flag) && !call.Has("repository"))
       return Invalid("--" + flag + " needs --repository");
   }
@@ -108,9 +121,29 @@ Result<std::unique_ptr<backup::Cluster>> ReachCluster(const frontend::Invocation
   return std::unique_ptr<backup::Cluster>(std::move(cluster));
 }
 
+Result<uint64_t> PinForRestore(const backup::Repository& repository, backup::BackupId id,
+                               const std::string& purpose) {
+  const uint64_t restore = Checksum(purpose) | 1;
+  const Status pinned =
+      backup::PinBackup(repository, id, restore, absl::ToUnixSeconds(absl::Now()));
+  if (pinned.ok()) return restore;
+  if (pinned.code() == StatusCode::kNotFound) return pinned;
+  std::fprintf(stderr, "cairn: cannot pin the backup, so let nothing prune it meanwhile: %s\n",
+               monitor::Printable(pinned.message()).c_str());
+  return uint64_t{0};
+}
+
 namespace {
 
-Result<std::shared_ptr<frontend::SavedCluster>> OpenAsSaved(const frontend::Invocation& call) {
+// 0: it is not known.
+uint64_t IdentityOfCluster(const frontend::Invocation& call) {
+  RemoteCluster cluster(call, /*patient=*/true);
+  const auto plan = backup::StoreFetcher(cluster, /*held=*/true).Plan();
+  return plan.ok() ? plan->head().identity() : 0;
+}
+
+Result<std::shared_ptr<frontend::SavedCluster>> OpenAsSaved(const frontend::Invocation& call,
+                                                            std::function<void()>* on_success) {
   if (Status s = CheckRepositoryFlags(call); !s.ok()) return s;
   if (call.Has("from")) {
     if (call.Has("repository")) return Invalid("give --from or --repository, not both");
@@ -123,8 +156,21 @@ Result<std::shared_ptr<frontend::SavedCluster>> OpenAsSaved(const frontend::Invo
   const Result<backup::Access> access = ReadAccess(call);
   auto repository = access.ok() ? OpenRepository(*access) : access.status();
   if (!repository.ok()) return repository.status();
-  Result<backup::Manifest> manifest = (*repository)->Choose(call.Get("backup"));
+  Result<backup::Manifest> manifest =
+      backup::Choose(**repository, call.Get("backup"), [&call] { return IdentityOfCluster(call); });
   if (!manifest.ok()) return manifest.status();
+  const Result<uint64_t> restore =
+      PinForRestore(**repository, manifest->id,
+                    codec::Encode(call.command->name, call.operands, call.Get("endpoints"),
+                                  call.Variable("ETCDCTL_ENDPOINTS")));
+  if (!restore.ok()) return restore.status();
+  if (*restore != 0) {
+    // A pin that cannot be removed expires.
+    *on_success = [place = *access, own = *restore] {
+      if (const auto again = OpenRepository(place); again.ok())
+        (void)backup::UnpinRestore(**again, own);
+    };
+  }
   return backup::SavedInRepository(*std::move(repository), *std::move(manifest));
 }
 
@@ -138,8 +184,9 @@ bool ReadsSavedBytes(const frontend::Command& command) {
 
 }  // namespace
 
-Result<std::shared_ptr<frontend::SavedCluster>> OpenBackup(const frontend::Invocation& call) {
-  auto saved = OpenAsSaved(call);
+Result<std::shared_ptr<frontend::SavedCluster>> OpenBackup(const frontend::Invocation& call,
+                                                           std::function<void()>* on_success) {
+  auto saved = OpenAsSaved(call, on_success);
   if (!saved.ok() || *saved == nullptr || !ReadsSavedBytes(*call.command)) return saved;
   return backup::Decrypted(*saved, call.Get("master-key-file"), RealFiles(),
                            call.Variable("TMPDIR"));

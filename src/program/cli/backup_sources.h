@@ -1,6 +1,7 @@
 // How commands reach the cluster, a repository, and one backup.
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "src/services/backup/transfer/cluster.h"
@@ -24,7 +25,12 @@ Status CheckRepositoryFlags(const frontend::Invocation& call);
 // It reports to stderr. With `patient`, its calls outlast an election.
 Result<std::unique_ptr<backup::Cluster>> ReachCluster(const frontend::Invocation& call,
                                                       bool patient);
-// See frontend::Invocation::open_backup.
-Result<std::shared_ptr<frontend::SavedCluster>> OpenBackup(const frontend::Invocation& call);
+// Keeps prunes away from a backup, and returns Pin::restore. `purpose` is the same for each attempt
+// of a restore. If the repository takes no pin, it warns and returns 0.
+Result<uint64_t> PinForRestore(const backup::Repository& repository, backup::BackupId id,
+                               const std::string& purpose);
+// See frontend::Invocation::open_backup. It may set `on_success`, which unpins the backup.
+Result<std::shared_ptr<frontend::SavedCluster>> OpenBackup(const frontend::Invocation& call,
+                                                           std::function<void()>* on_success);
 
 }  // namespace cairn::cli

@@ -518,7 +518,8 @@ int RunVerb(frontend::Invocation call) {
     if (!cluster.ok()) return cluster.status();
     return std::unique_ptr<frontend::RootClient>(*std::move(cluster));
   };
-  call.open_backup = [&call] { return OpenBackup(call); };
+  std::function<void()> on_success = [] {};
+  call.open_backup = [&] { return OpenBackup(call, &on_success); };
   // For a data node.
   logging::LogNames names;
   const auto audit_log = logging::AuditLog::Open({.outputs = {},
@@ -528,6 +529,7 @@ int RunVerb(frontend::Invocation call) {
                                                  UnixNow, names);
   if (!audit_log.ok()) return Complain(audit_log.status().message(), kBadCommandLine);
   const Result<int> status = call.verb->run(call);
+  if (status.ok() && *status == 0) on_success();
   if (status.ok()) return *status;
   const Status mistake = WithHelp(status.status(), *call.command);
   return Complain(monitor::Printable(mistake.message()), kBadCommandLine);

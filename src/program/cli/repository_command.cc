@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <set>
 #include <utility>
 
 #include "src/base/invalid.h"
@@ -9,6 +10,8 @@
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
 #include "src/program/cli/backup_sources.h"
+#include "src/services/backup/repository/choice.h"
+#include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/upkeep.h"
 #include "src/services/backup/transfer/refill.h"
 #include "src/services/common/client/output.h"
@@ -35,51 +38,77 @@ Printed CreateRepository(const Invocation&, const Repository& repository) {
   return std::string(repository.is_new() ? "created the repository\n" : "it exists already\n");
 }
 
-client::Listing NoBackups() {
-  return client::Listing({"BACKUP", "TIME-UTC", "CLUSTER", "MADE-BY", "SIZE", "ADDED", "STATE"});
+std::string StateOf(const Manifest& manifest, bool finished, bool damaged) {
+  if (!finished) return "unfinished";
+  if (damaged) return "damaged";
+  return manifest.whole() ? "whole" : "lacks " + GapsOf(manifest);
 }
 
-void AddBackup(const std::string& name, const Manifest& manifest, bool finished,
-               client::Listing* to) {
-  const std::string state = manifest.whole() ? "whole" : "lacks " + GapsOf(manifest);
-  to->Add({name, TimeOf(manifest), log::Hex(manifest.cluster),
-           monitor::Printable(manifest.scheduled_by.empty() ? "command" : manifest.scheduled_by),
-           client::SizeCell(manifest.bytes), client::SizeCell(manifest.added_bytes),
-           finished ? state : "unfinished"});
+// Lists `shown`, which is a part of `contents`.
+Result<client::Listing> ListingOf(const Repository& repository, const backup::Contents& contents,
+                                  const backup::Contents& shown) {
+  using Cell = client::Listing::Cell;
+  const Result<backup::Marks> marks = backup::Marks::Read(repository);
+  if (!marks.ok()) return marks.status();
+  const Result<std::set<backup::BackupId>> damaged = backup::KnownDamaged(repository, shown);
+  if (!damaged.ok()) return damaged.status();
+  client::Listing listing({"BACKUP", "TIME-UTC", "CLUSTER", "MADE-BY", "SIZE", "ADDED", "STATE",
+                           "IDENTITY", "PINNED-BY"});
+  const Cell none("-", "null");
+  for (auto each = shown.rbegin(); each != shown.rend(); ++each) {
+    const auto& [id, stages] = *each;
+    const Result<Manifest> manifest = repository.Read(id, stages);
+    const StatusCode code = manifest.status().code();
+    const std::string pinner = marks->IsKept(id) ? "keep" : "restore";
+    const Cell pin = marks->IsPinned(id) ? Cell(pinner) : none;
+    if (manifest.ok()) {
+      listing.Add(
+          {NameIn(contents, id), TimeOf(*manifest), log::Hex(manifest->cluster),
+           monitor::Printable(manifest->scheduled_by.empty() ? "command" : manifest->scheduled_by),
+           client::SizeCell(manifest->bytes), client::SizeCell(manifest->added_bytes),
+           StateOf(*manifest, stages.finished(), damaged->contains(id)),
+           manifest->identity == 0 ? none : Cell(log::Hex(manifest->identity)), pin});
+    } else if (code == StatusCode::kDataLoss) {
+      listing.Add(
+          {NameIn(contents, id), none, none, none, none, none, std::string("damaged"), none, pin});
+    } else if (code != StatusCode::kNotFound) {
+      return manifest.status();
+    }
+  }
+  return listing;
 }
 
 Printed ListBackups(const Invocation& call, const Repository& repository) {
   const Result<backup::Contents> contents = repository.List();
   if (!contents.ok()) return contents.status();
-  client::Listing listing = NoBackups();
-  for (auto each = contents->rbegin(); each != contents->rend(); ++each) {
-    const auto& [id, stages] = *each;
-    const Result<Manifest> manifest = repository.Read(id, stages);
-    const StatusCode code = manifest.status().code();
-    const client::Listing::Cell none("-", "null");
-    if (manifest.ok()) {
-      AddBackup(NameIn(*contents, id), *manifest, stages.finished(), &listing);
-    } else if (code == StatusCode::kDataLoss) {
-      listing.Add({NameIn(*contents, id), none, none, none, none, none, std::string("damaged")});
-    } else if (code != StatusCode::kNotFound) {
-      return manifest.status();
-    }
-  }
-  return call.On("json") ? client::JsonList("backups", listing.objects()) : listing.Table();
+  const Result<client::Listing> listing = ListingOf(repository, *contents, *contents);
+  if (!listing.ok()) return listing.status();
+  return call.On("json") ? client::JsonList("backups", listing->objects()) : listing->Table();
 }
 
 Printed ShowBackup(const Invocation& call, const Repository& repository) {
-  const Result<Manifest> manifest = repository.Choose(Join(call.operands, ""));
+  const Result<backup::Contents> contents = repository.List();
+  if (!contents.ok()) return contents.status();
+  std::string name = Join(call.operands, "");
+  // Looking does no harm, so the newest of any cluster will do.
+  for (const auto& [id, stages] : *contents) {
+    if (stages.finished() && (name.empty() || name == "latest")) name = NameIn(*contents, id);
+  }
+  const Result<Manifest> manifest = backup::Choose(repository, name);
   if (!manifest.ok()) return manifest.status();
-  client::Listing head = NoBackups(), stores({"STORE", "KIND", "SIZE"});
-  AddBackup(std::to_string(manifest->id.number), *manifest, /*finished=*/true, &head);
+  backup::Contents shown;
+  shown[manifest->id].has[backup::kDone] = true;
+  const Result<client::Listing> head = ListingOf(repository, *contents, shown);
+  if (!head.ok()) return head.status();
+  if (head->objects().empty()) return Status(StatusCode::kNotFound, "it has just been removed");
+  client::Listing stores({"STORE", "KIND", "SIZE"});
   for (const backup::SavedStore& saved : manifest->stores) {
     cairnpb::BackupStore store;
     if (store.ParseFromString(saved.description))
       stores.Add({saved.name, store.kind(), client::SizeCell(saved.bytes)});
   }
-  if (!call.On("json")) return head.Table() + "\n" + stores.Table();
-  std::string json = head.objects().front();
+  if (!call.On("json")) return head->Table() + "\n" + stores.Table();
+  std::string json = head->objects().front();
   json.back() = ',';
   return json + client::JsonList("stores", stores.objects()).substr(1);
 }
@@ -102,30 +131,45 @@ Printed CheckBackups(const Invocation&, const Repository& repository) {
     return Status(StatusCode::kDataLoss,
                   "these files have good copies, so " + sound + " sound. Look after the storage");
   }
-  return Status(StatusCode::kDataLoss,
-                sound + " sound, and these are damaged: " + Join(checked->damaged, " ") +
-                    ". Make a new backup, and then `cairn repository rm` them");
+  return Status(
+      StatusCode::kDataLoss,
+      sound + " sound, and these are damaged: " + Join(checked->damaged, " ") +
+          ". Make a new backup, which replaces the bad files, and then `cairn repository rm` them");
+}
+
+std::string BackupsInWords(const std::vector<backup::BackupId>& ids) {
+  std::string which = monitor::Counted(ids.size(), "backup", "backups") + (ids.empty() ? "" : ":");
+  for (const backup::BackupId id : ids) which += " " + std::to_string(id.number);
+  return which;
+}
+
+Result<std::vector<backup::BackupId>> RemoveEach(const Repository& repository,
+                                                 const std::vector<backup::BackupId>& ids) {
+  for (const backup::BackupId id : ids) {
+    if (Status s = repository.Remove(id); !s.ok()) return s;
+  }
+  return ids;
 }
 
 Printed RemoveAndSweep(const Invocation& call, const Repository& repository,
                        const std::vector<backup::BackupId>& ids) {
-  std::string which = monitor::Counted(ids.size(), "backup", "backups") + (ids.empty() ? "" : ":");
-  for (const backup::BackupId id : ids) which += " " + std::to_string(id.number);
+  const std::string which = BackupsInWords(ids);
   if (call.On("dry-run")) return "would remove " + which + "\n";
   if (Status s = ids.empty() ? OkStatus() : client::ConfirmAlways(call, "Remove " + which + "?");
       !s.ok()) {
     return s;
   }
-  for (const backup::BackupId id : ids) {
-    if (Status s = repository.Remove(id); !s.ok()) return s;
-  }
-  frontend::Say("removed " + which);
+  const auto removed =
+      call.Is("rm") ? RemoveEach(repository, ids) : backup::RemoveUnpinned(repository, ids);
+  if (!removed.ok()) return removed.status();
+  frontend::Say("removed " + BackupsInWords(*removed));
   const Result<uint64_t> packs = backup::Sweep(repository);
   if (!packs.ok()) return packs.status();
   return "removed " + monitor::Counted(*packs, "file", "files") + " that no backup needs\n";
 }
 
-Printed RemoveBackups(const Invocation& call, const Repository& repository) {
+Result<std::vector<backup::BackupId>> NamedBackups(const Invocation& call,
+                                                   const Repository& repository) {
   const Result<backup::Contents> contents = repository.List();
   if (!contents.ok()) return contents.status();
   std::vector<backup::BackupId> ids;
@@ -134,7 +178,45 @@ Printed RemoveBackups(const Invocation& call, const Repository& repository) {
     if (!id.ok()) return id.status();
     ids.push_back(*id);
   }
-  return RemoveAndSweep(call, repository, ids);
+  return ids;
+}
+
+Printed RemoveBackups(const Invocation& call, const Repository& repository) {
+  const auto ids = NamedBackups(call, repository);
+  const auto marks = ids.ok() ? backup::Marks::Read(repository) : ids.status();
+  if (!marks.ok()) return marks.status();
+  for (const backup::BackupId id : *ids) {
+    const std::string name = "the backup " + std::to_string(id.number);
+    if (marks->IsKept(id))
+      return Status(StatusCode::kFailedPrecondition,
+                    name + " is kept; `cairn repository release` it first");
+    if (marks->IsPinned(id))
+      std::fprintf(stderr, "cairn: an unfinished restore needs %s\n", name.c_str());
+  }
+  return RemoveAndSweep(call, repository, *ids);
+}
+
+Printed KeepBackups(const Invocation& call, const Repository& repository) {
+  std::vector<backup::BackupId> ids;
+  for (const std::string& name : call.operands) {
+    const Result<Manifest> manifest = backup::Choose(repository, name);
+    if (!manifest.ok()) return manifest.status();
+    if (Status s = backup::PinBackup(repository, manifest->id, /*restore=*/0, /*now=*/0); !s.ok())
+      return s;
+    ids.push_back(manifest->id);
+  }
+  return "keeping " + BackupsInWords(ids) + "\n";
+}
+
+Printed ReleaseBackups(const Invocation& call, const Repository& repository) {
+  const auto ids = NamedBackups(call, repository);
+  const auto marks = ids.ok() ? backup::Marks::Read(repository) : ids.status();
+  if (!marks.ok()) return marks.status();
+  for (const backup::Pin& pin : marks->pins) {
+    if (std::ranges::count(*ids, pin.backup) == 0) continue;
+    if (Status s = ClearMark(repository, PinMark(pin)); !s.ok()) return s;
+  }
+  return "released " + BackupsInWords(*ids) + "\n";
 }
 
 Printed PruneBackups(const Invocation& call, const Repository& repository) {
@@ -173,11 +255,15 @@ perhaps AWS_REGION. See docs/operating/backup.md.)",
         WithRepository<CheckBackups>},
        {"prune", "--repository=PLACE --keep=RULE", "remove the backups that a rule does not keep",
         WithRepository<PruneBackups>},
+       {"keep", "NUMBER... --repository=PLACE", "let no prune remove these backups",
+        WithRepository<KeepBackups>},
+       {"release", "NUMBER... --repository=PLACE", "undo that, and end the pins of their restores",
+        WithRepository<ReleaseBackups>},
        {"rm", "NUMBER... --repository=PLACE", "remove these backups",
         WithRepository<RemoveBackups>},
        {"refill", "--repository=PLACE", "give the running cluster the bytes that its disks lack",
         WithRepository<RefillCluster>}},
-      {{"", {frontend::kRepositoryFlag, frontend::kEncryptionKeyFlag}},
+      {{"", {frontend::kRepositoryFlag, frontend::kEncryptionKeyFlag, frontend::kCredentialsFlag}},
        {"ls status", {client::kJsonFlag}},
        {"prune", {{"keep", "RULE", "such as last=3,hourly=24,daily=7,weekly=4,monthly=12"}}},
        {"prune rm",

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "src/base/invalid.h"
+#include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/env/posix/pipe.h"
@@ -13,7 +14,10 @@
 #include "src/program/cli/backup_sources.h"
 #include "src/program/cli/services.h"
 #include "src/program/offline/restore_archive.h"
+#include "src/services/backup/repository/choice.h"
+#include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/upkeep.h"
+#include "src/services/backup/transfer/needed_key.h"
 #include "src/services/backup/transfer/saved.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/restore.h"
@@ -37,6 +41,22 @@ std::string NotesOf(const offline::RestoredArchive& restored) {
          NotesOn(kinds, &frontend::OutsideData::after_going_back);
 }
 
+std::string NoteOnKey(const backup::NeededKey& key) {
+  if (key.id() == 0) return "";
+  return "Objects and files need the master key " + log::Hex(key.id()) +
+         ". Give each member a --master-key-file with it.\n";
+}
+
+// A backup has no flags, and a cluster that lacks these would run without backups.
+std::string NoteOnSchedule(const backup::Manifest& manifest, const backup::Access& access) {
+  const std::string every = manifest.every_seconds == 0
+                                ? ""
+                                : " --backup-every=" + std::to_string(manifest.every_seconds) + "s";
+  return "The schedule of backups is not restored. Unless this is a trial, give each member\n"
+         "--backup-repository=" +
+         access.place + every + " and your other --backup-* flags.\n";
+}
+
 // The member may run in another folder.
 backup::Access WithRealPaths(backup::Access access) {
   if (!backup::IsUrl(access.place)) access.place = env::posix::RealPath(access.place);
@@ -54,7 +74,8 @@ Status RefuseGapsIfAvoidable(const backup::Repository& repository, const backup:
   if (!contents.ok() || newest.whole()) return contents.status();
   for (const auto& [id, stages] : *contents) {
     const Result<backup::Manifest> other = repository.Read(id, stages);
-    if (!stages.finished() || !other.ok() || !other->whole()) continue;
+    if (!stages.finished() || !other.ok() || !other->whole() || !Continues(newest, *other))
+      continue;
     return {StatusCode::kFailedPrecondition,
             "the newest backup, of " + TimeOf(newest) + ", lacks " + GapsOf(newest) +
                 ". Take it with --backup=" + NameIn(*contents, newest.id) +
@@ -113,8 +134,11 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
                                           const RestoreFlags& flags) {
   const auto repository = OpenRepository(*flags.repository);
   if (!repository.ok()) return repository.status();
-  Result<backup::Manifest> manifest = (*repository)->Choose(flags.backup);
+  Result<backup::Manifest> manifest = backup::Choose(**repository, flags.backup);
   if (!manifest.ok()) return manifest.status();
+  const Result<uint64_t> restore = PinForRestore(
+      **repository, manifest->id, codec::Encode(options.identity.self, options.folder.data_dir));
+  if (!restore.ok()) return restore.status();
   const std::vector<backup::SavedStore> all = manifest->stores;
   const Result<std::string> warning = PrepareBackup(**repository, flags, &*manifest);
   if (!warning.ok()) return warning;
@@ -139,14 +163,23 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
   for (const backup::SavedStore& store : all) {
     if (manifest->Find(store.name) == nullptr) restored->left_out.push_back(store.name);
   }
-  const std::string told = Describe(*restored) + *warning;
-  if (std::ranges::count(KindsOf(*restored), objects::kStoreName) == 0) return told;
+  const backup::Access access = WithRealPaths(*flags.repository);
+  const std::string told =
+      Describe(*restored) + *warning +
+      (restored->stores.empty() ? ""
+                                : NoteOnKey(backup::NeededKey::Of(**repository, *manifest)) +
+                                      NoteOnSchedule(*manifest, access));
+  if (std::ranges::count(KindsOf(*restored), objects::kStoreName) == 0) {
+    if (*restore != 0) (void)backup::UnpinRestore(**repository, *restore);  // or else it expires
+    return told;
+  }
   const Status noted =
-      env::ReplaceFile(real.env().files, note, codec::Encode(WithRealPaths(*flags.repository)));
+      env::ReplaceFile(real.env().files, note, codec::Encode(backup::RefillNote{access, *restore}));
   return told + (noted.ok() ? "The members then fetch the bytes of objects and files.\n" : "") +
          "Run `cairn repository refill`: it returns when all bytes are back, and reports damage.\n"
          "Then check each file system with `cairn fs fsck`.\n"
-         "Nothing is freed until `cairn objects resume`. Data nodes and workers need new tokens.\n";
+         "Nothing is freed until `cairn objects resume`, and no object or snapshot expires.\n"
+         "Data nodes and workers need new tokens.\n";
 }
 
 }  // namespace
@@ -179,6 +212,8 @@ Result<std::string> RunRestore(env::posix::RealEnv& real, datadir::RestoreOption
       whole ? offline::RestoreArchive(real.env(), std::move(options), std::move(archive), done)
             : etcd::restore::Restore(real.env(), std::move(options), done);
   real.loop().Run();
+  if (outcome.ok() && whole && pipe == nullptr && flags.store.empty())
+    *outcome += NoteOnKey(backup::NeededKey::Of(real.env().files, flags.backup));
   return outcome;
 }
 

@@ -13,6 +13,7 @@
 #include "src/cluster/archive/state.h"
 #include "src/services/backup/repository/place.h"
 #include "src/services/backup/transfer/cluster.h"
+#include "src/store/mvcc/codec.h"
 
 namespace cairn::backup {
 
@@ -104,9 +105,11 @@ class FakeCluster final : public Cluster {
 
   ClusterData data;
   std::map<uint64_t, std::set<uint32_t>> lost;
-  uint64_t id = 7, applied_index = 100;
+  uint64_t id = 7, identity = 70, applied_index = 100;
   env::Duration call_time{0};
-  bool files_are_down = false, drops_holds = false;
+  bool files_are_down = false, drops_holds = false, upgraded = false;
+  std::map<std::string, std::string> records;  // of both stores
+  std::string stamp;
   std::atomic<uint64_t> blocks_read = 0;
 
  private:
@@ -122,6 +125,8 @@ class FakeCluster final : public Cluster {
     plan.set_cluster(id);
     plan.set_applied_index(applied_index);
     plan.mutable_head()->set_last_group(2);
+    plan.mutable_head()->set_identity(identity);
+    plan.mutable_head()->set_upgraded(upgraded);
     plan.mutable_head()->set_unix_seconds(1'800'000'000 + Now().since_start / env::seconds(1));
     for (const uint64_t group : {1, 2}) {
       cairnpb::BackupPlan::Source& source = *plan.add_sources();
@@ -137,10 +142,14 @@ class FakeCluster final : public Cluster {
     using cairnpb::BackupPiece;
     std::vector<std::string> pieces;
     for (const auto& [key, value] : data.keys) archive::AppendEntry("\1" + key, value, &pieces);
+    for (const auto& [key, value] : records)
+      archive::AppendEntry(std::string{3, mvcc::kSystemRecordPrefix} + key, value, &pieces);
     archive::AppendEntry("\4", "point", &pieces);
     BackupPiece piece;
     piece.set_outcome(request.number() < pieces.size() ? BackupPiece::PIECE : BackupPiece::END);
     if (request.number() < pieces.size()) piece.set_data(pieces[request.number()]);
+    piece.set_stamp(stamp);
+    if (!stamp.empty() && request.unless() == stamp) piece.set_outcome(BackupPiece::UNCHANGED);
     if (request.group() == 2 && files_are_down) piece.set_outcome(BackupPiece::FAILED);
     return piece.SerializeAsString();
   }

@@ -1,7 +1,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "proto/cairn/ledger.pb.h"
+#include "src/base/log.h"
 #include "src/services/backup/backup_harness.h"
+#include "src/services/backup/repository/choice.h"
+#include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/tree.h"
 #include "src/services/backup/repository/upkeep.h"
 #include "src/services/backup/transfer/refill.h"
@@ -50,10 +54,12 @@ class BackupTest : public testing::Test {
     if (!repository.ok()) return repository.status();
     const auto expired = Expired(**repository, *Retention::Parse(rule), [](auto&) { return true; });
     if (!expired.ok()) return expired.status();
-    for (const BackupId id : *expired) {
-      if (Status s = (*repository)->Remove(id); !s.ok()) return s;
-    }
+    if (Status s = RemoveUnpinned(**repository, *expired).status(); !s.ok()) return s;
     return Sweep(**repository, /*most_packs=*/8).status();
+  }
+  Status BackUpBySchedule() {
+    cluster_.Pause(env::seconds(60));
+    return Schedule({"m1", 60, *Retention::Parse("last=1")}).Look(cluster_, **Open(), 0);
   }
   void RemoveFinished() {
     const auto repository = *Open();
@@ -75,7 +81,7 @@ class BackupTest : public testing::Test {
   // Wrong data fails the test. An error is returned.
   Status Restores(const ClusterData& data, const std::string& backup = "") {
     auto repository = *Open();
-    const Result<Manifest> manifest = repository->Choose(backup);
+    const Result<Manifest> manifest = Choose(*repository, backup);
     if (!manifest.ok()) return manifest.status();
     const auto saved = SavedInRepository(std::move(repository), *manifest);
     for (const char* store : {"default", "files"}) {
@@ -236,6 +242,7 @@ TEST_F(BackupTest, TheNextBackupGoesOnWhereOneWasKilled) {
 }
 
 TEST_F(BackupTest, AnyDamagedOrMissingFileIsNamedAndTheNextBackupIsSound) {
+  cluster_.stamp = "unchanged";
   ASSERT_TRUE(BackUp().ok());
   const MemoryFiles sound = files_;
   for (const auto& [name, bytes] : sound) {
@@ -270,9 +277,9 @@ TEST_F(BackupTest, APruneNoticesAMissingPackAndKeepsSoundBackupsUntilThereIsANew
   AddBlocks(3, 0, 1);
   ASSERT_EQ(files_.erase(PackFile({BackUp()->id.run, 0})), 1u);
   ASSERT_TRUE(BackUp().ok());
-  for (const char* rule : {"last=3", "last=1"})
-    EXPECT_THAT(Prune(rule).message(), HasSubstr("is missing"));
-  EXPECT_TRUE((*Open())->Choose("1").ok());
+  EXPECT_THAT(Prune("last=1").message(), HasSubstr("is missing"));
+  EXPECT_EQ(Prune("last=1"), OkStatus());
+  EXPECT_TRUE(Choose(**Open(), "1").ok());
   ASSERT_TRUE(BackUp().ok());
   EXPECT_EQ(Prune("last=1"), OkStatus());
   EXPECT_EQ(Restores(cluster_.data), OkStatus());
@@ -315,13 +322,13 @@ TEST_F(BackupTest, BytesThatTheClusterHasLostStayInTheRepositoryAndComeBack) {
   cluster_.lost = cluster_.data.blocks;
   cluster_.lost[3].erase(0);
   EXPECT_EQ(BackUp()->missing_bytes, objects::kBlockDataBytes);
-  ASSERT_TRUE((*Open())->Remove((*Open())->Choose("1")->id).ok());
+  ASSERT_TRUE((*Open())->Remove(Choose(**Open(), "1")->id).ok());
   ASSERT_TRUE(BackUp(nullptr, {.full = true}).ok());
   EXPECT_EQ(Refill(cluster_, **Open(), 0).status().code(), StatusCode::kDataLoss);
   EXPECT_EQ(*FirstLacking(cluster_), 4u);
 }
 
-TEST_F(BackupTest, AnEmptyClusterWithTheOldIdNeitherPrunesNorHidesTheOldBackups) {
+TEST_F(BackupTest, AClusterThatWentBackNeitherPrunesNorHidesItsLaterState) {
   ASSERT_TRUE(BackUp().ok());
   const ClusterData old = std::exchange(cluster_.data, {});
   for (const uint64_t index : {5, 50, 500}) {
@@ -331,6 +338,139 @@ TEST_F(BackupTest, AnEmptyClusterWithTheOldIdNeitherPrunesNorHidesTheOldBackups)
   }
   EXPECT_THAT(Restores(old).message(), HasSubstr("choose one with --backup"));
   EXPECT_EQ(Restores(old, "1"), OkStatus());
+}
+
+TEST_F(BackupTest, AClusterWithTheSameIdAndSizeIsStillAnother) {
+  ASSERT_EQ(BackUpBySchedule(), OkStatus());
+  const ClusterData old = cluster_.data;
+  cluster_.identity = 80;
+  Change();
+  for (int i = 0; i < 2; ++i) ASSERT_EQ(BackUpBySchedule(), OkStatus());
+  EXPECT_THAT(CheckAll().sound, ElementsAre("3", "1"));
+  for (const char* name : {"", "latest"})
+    EXPECT_THAT(Restores(old, name).message(), HasSubstr("several clusters"));
+  EXPECT_EQ(Restores(old, log::Hex(70)), OkStatus());
+  EXPECT_EQ(Choose(**Open(), "", [] { return 70; })->id.number, 1u);
+  EXPECT_FALSE(Choose(**Open(), "", [] { return 90; }).ok());
+}
+
+TEST_F(BackupTest, OnlyAnUpgradedClusterContinuesBackupsWithoutAnIdentityAndNonePrunesThem) {
+  cluster_.identity = 0;
+  for (int i = 0; i < 2; ++i) ASSERT_EQ(BackUpBySchedule(), OkStatus());
+  const MemoryFiles before = files_;
+  cluster_.identity = 70;
+  Change();
+  for (const bool upgraded : {false, true}) {
+    files_ = before;
+    cluster_.upgraded = upgraded;
+    for (int i = 0; i < 2; ++i) ASSERT_EQ(BackUpBySchedule(), OkStatus());
+    EXPECT_THAT(CheckAll().sound, ElementsAre("4", "2", "1"));
+    EXPECT_EQ(Restores(cluster_.data).ok(), upgraded);
+  }
+}
+
+TEST_F(BackupTest, APinThatMeetsAPruneAtAnyMomentHoldsOrFails) {
+  const BackupId id = BackUp()->id;
+  const ClusterData first = cluster_.data;
+  Change();
+  ASSERT_TRUE(BackUp().ok());
+  bool pinned = false;
+  AtEachCall([&] { return pinned = PinBackup(**Open(), id, 5, 0).ok(), true; },
+             [&](MemoryPlace::Hook hook) {
+               pinned = false;
+               EXPECT_EQ(Prune("last=1", std::move(hook)), OkStatus());
+               EXPECT_EQ(Restores(first, "1").ok(), pinned);
+             });
+}
+
+TEST_F(BackupTest, ARestoresPinEndsWithItOrExpiresAndAKeptBackupStays) {
+  for (const uint64_t restore : {0, 5, 7}) {
+    const BackupId id = BackUp()->id;
+    ASSERT_EQ(PinBackup(**Open(), id, restore, /*now=*/0), OkStatus());
+  }
+  const auto left = [&] {
+    EXPECT_TRUE(Prune("last=1").ok() && Prune("last=1").ok());
+    return CheckAll().sound;
+  };
+  ASSERT_TRUE(BackUp().ok());
+  EXPECT_THAT(left(), ElementsAre("4", "3", "2", "1"));
+  ASSERT_EQ(UnpinRestore(**Open(), 7), OkStatus());
+  EXPECT_THAT(left(), ElementsAre("4", "2", "1"));
+  cluster_.Pause(env::seconds(kRestorePinSeconds));
+  ASSERT_TRUE(BackUp().ok());
+  EXPECT_THAT(left(), ElementsAre("5", "1"));
+}
+
+TEST_F(BackupTest, OnlyADamagedPackIsWrittenAgainAndItsMarkGoesWithIt) {
+  ASSERT_TRUE(BackUp().ok());
+  AddBlocks(3, 0, 2);
+  const Manifest second = *BackUp();
+  char& byte = files_.at(PackFile({second.id.run, 0}))[50];
+  for (const bool damaged : {true, false, true}) {
+    byte ^= 1;
+    EXPECT_EQ(CheckAll().damaged.size(), damaged ? 1u : 0u);
+    EXPECT_EQ(KnownDamaged(**Open(), *(*Open())->List())->contains(second.id), damaged);
+    EXPECT_NE(FindBytes(**Open(), second).ok(), damaged);
+  }
+  cluster_.blocks_read = 0;
+  ASSERT_TRUE(BackUp().ok());
+  EXPECT_EQ(cluster_.blocks_read, 2u);
+  ASSERT_EQ(Prune("last=1"), OkStatus());
+  EXPECT_TRUE(Marks::Read(**Open())->damaged.empty());
+  EXPECT_EQ(Restores(cluster_.data), OkStatus());
+}
+
+TEST_F(BackupTest, TheMarkOfAnOlderCheckStillMakesTheNextBackupFull) {
+  ASSERT_TRUE(BackUp().ok());
+  files_["backups/distrusted-1"] = "\n";
+  const uint64_t blocks = cluster_.blocks_read;
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(BackUp().ok());
+  EXPECT_EQ(cluster_.blocks_read, 2 * blocks);
+}
+
+TEST_F(BackupTest, AFullBackupBecomesTheBaseOnlyWhenItHasFinished) {
+  for (uint64_t extent = 3; extent < 30; ++extent) AddBlocks(extent, 0, 1);
+  ASSERT_TRUE(BackUp().ok());
+  cluster_.call_time = env::seconds(15);
+  cluster_.blocks_read = 0;
+  FakeCluster same;
+  same.data = cluster_.data;
+  bool met = false;
+  const auto meet = [&] {
+    return cluster_.blocks_read < 25 || std::exchange(met, true) || Save(same, **Open(), {}).ok();
+  };
+  const Manifest full = *BackUp(meet, {.full = true});
+  EXPECT_TRUE(met);
+  EXPECT_EQ(same.blocks_read, 0u);
+  EXPECT_TRUE(BackUp()->windows.root.blob == full.windows.root.blob);
+  EXPECT_TRUE(Marks::Read(**Open())->full.empty());
+}
+
+TEST_F(BackupTest, ABackupWhoseMasterKeyIsLostSaysSoAndPushesOutNoOther) {
+  objects::pb::WrappedKeys keys;
+  keys.set_master(0xabc);
+  cluster_.records["ledger/keys"] = keys.SerializeAsString();
+  const auto hold = [&](uint64_t session, uint64_t master) {
+    objects::pb::KeyHolder holder;
+    holder.set_session(session);
+    holder.add_masters(master);
+    cluster_.records["ledger/holder/" + std::to_string(session)] = holder.SerializeAsString();
+  };
+  hold(9, 0xabc);
+  ASSERT_EQ(BackUpBySchedule(), OkStatus());
+  hold(10, 0xdef);
+  EXPECT_THAT(BackUpBySchedule().message(), HasSubstr("master key " + log::Hex(0xabc)));
+  EXPECT_THAT(CheckAll().sound, ElementsAre("2", "1"));
+}
+
+TEST(ScheduleWatchTest, ItReportsOnlyAScheduleThatStandsStill) {
+  const auto at = [](int seconds) { return env::Time() + env::seconds(seconds); };
+  ScheduleWatch watch(60, at(0));
+  EXPECT_FALSE(watch.Observe(0, at(180)));
+  EXPECT_TRUE(watch.Observe(0, at(300)));
+  EXPECT_FALSE(watch.Observe(1, at(301)));
+  EXPECT_TRUE(watch.Observe(1, at(600)));
+  EXPECT_FALSE(ScheduleWatch(0, at(0)).Observe(0, at(600)));
 }
 
 TEST_F(BackupTest, TheRateIsLimited) {
@@ -354,7 +494,7 @@ TEST_F(BackupTest, OneMemberKeepsTheScheduleAndAnotherStepsIn) {
     }
   }
   EXPECT_THAT(CheckAll().sound, ElementsAre("11", "10", "1"));
-  EXPECT_EQ(repository->Choose("")->scheduled_by, "m2");
+  EXPECT_EQ(Choose(*repository, "")->scheduled_by, "m2");
 }
 
 TEST(RetentionTest, ItKeepsTheNewestOfEachPeriod) {

@@ -36,15 +36,20 @@ inline constexpr Flag kRepositoryFlag = {"repository", "PLACE",
                                          "a folder with backups, or https://HOST/BUCKET/PREFIX"};
 inline constexpr Flag kEncryptionKeyFlag = {"encryption-key-file", "FILE",
                                             "has the key or passphrase of the repository"};
+inline constexpr Flag kCredentialsFlag = {
+    "credentials-file", "FILE",
+    "has the variables AWS_... for the repository, in place of the shell's"};
 inline constexpr Flag kSavedMasterKeyFlag = {
     "master-key-file", "FILE",
     "file with the master key of the saved cluster, if that was encrypted"};
 inline constexpr Flag kBackupFlag = {"backup", "NUMBER",
-                                     "which backup of the repository, if not the newest"};
+                                     "which backup, if not the newest; or a cluster's identity"};
 
 // The flags that choose a backup of a repository. --from=FILE is each command's own.
 inline FlagGroup RepositoryFlags(std::string_view verbs) {
-  return {verbs, {kRepositoryFlag, kEncryptionKeyFlag, kBackupFlag}, "From a repository"};
+  return {verbs,
+          {kRepositoryFlag, kEncryptionKeyFlag, kCredentialsFlag, kBackupFlag},
+          "From a repository"};
 }
 
 }  // namespace cairn::frontend

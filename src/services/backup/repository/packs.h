@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <list>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -27,6 +28,7 @@ struct NewPacks {
   const uint64_t run = RandomNumber();
   std::atomic<uint32_t> count = 0;
   std::atomic<uint64_t> bytes = 0;  // that are durable
+  std::set<PackId> damaged = {};    // earlier packs, whose blobs must be written again
 };
 
 class PackWriter {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +29,12 @@ class Place {
   virtual Result<std::vector<std::string>> List(const std::string& folder) = 0;
   // Durable too. Ok if there is no such file.
   virtual Status Remove(const std::string& name) = 0;
+
+  struct Object {
+    std::string bucket, key;
+  };
+  // Where S3 keeps this file. Nothing: the place is a folder.
+  virtual std::optional<Object> ObjectOf(const std::string& /*name*/) const { return std::nullopt; }
 };
 
 // `files` outlives the place. Calls end with Cancelled once `gives_up`.

@@ -4,7 +4,6 @@
 #include <compare>
 #include <cstdint>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "src/base/fields.h"
@@ -59,9 +58,14 @@ void Fields(auto& io, Is<SavedStore> auto& v) {
   io(v.name, v.description, v.stamp, v.bytes, v.tree);
 }
 
+// The backups of one cluster whose history has never gone back.
+struct Series {
+  uint64_t cluster = 0, identity = 0, restarts = 0;
+  friend auto operator<=>(const Series&, const Series&) = default;
+};
+
 struct Manifest {
-  // Backups of one cluster whose history has never gone back.
-  std::pair<uint64_t, uint64_t> series() const { return {cluster, restarts}; }
+  Series series() const { return {cluster, identity, restarts}; }
   bool whole() const { return missing_stores.empty() && missing_bytes == 0; }
   const SavedStore* Find(std::string_view name) const {
     for (const SavedStore& store : stores) {
@@ -74,7 +78,8 @@ struct Manifest {
   int64_t unix_seconds = 0;  // when it began; while it is unfinished, when this was written
   std::string scheduled_by;  // a member's name; empty: a command made it
   uint64_t cluster = 0;
-  uint64_t restarts = 0;  // how often a cluster with this id began anew
+  // Rises when `applied_index` falls, as after a return to old images of all disks.
+  uint64_t restarts = 0;
   uint64_t applied_index = 0;
   std::string head;  // a cairnpb::BackupHead
   std::vector<SavedStore> stores;
@@ -83,6 +88,11 @@ struct Manifest {
   uint64_t missing_bytes = 0;  // of objects and files
   uint64_t bytes = 0;          // of all data, before compression
   uint64_t added_bytes = 0;    // of its own packs
+
+  // Copies of fields of `head`. They are stored there, where programs of 0.4.0 skip them.
+  uint64_t identity = 0;
+  bool upgraded = false;
+  uint64_t every_seconds = 0;
 };
 void Fields(auto& io, Is<Manifest> auto& v) {
   io(v.unix_seconds, v.scheduled_by, v.cluster, v.restarts, v.applied_index, v.head, v.stores,

@@ -7,9 +7,9 @@
 #include <array>
 #include <cinttypes>
 #include <cstdio>
-#include <set>
 #include <utility>
 
+#include "proto/cairn/backup.pb.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
 
@@ -21,10 +21,6 @@ constexpr uint64_t kMostManifestBytes = 32 << 20;
 constexpr std::array kConfigFiles = {"config", "config.copy"};
 constexpr std::array<const char*, kStages> kStageSuffixes = {".begun", ".progress", "", ".copy"};
 
-std::string FileOf(BackupId id, Stage stage) {
-  return absl::StrFormat("backups/%08u-%016x%s", id.number, id.run, kStageSuffixes[stage]);
-}
-
 Status Refusal(std::string message) {
   return {StatusCode::kFailedPrecondition, std::move(message)};
 }
@@ -32,6 +28,10 @@ Status Refusal(std::string message) {
 bool IsAbsent(const Status& status) { return status.code() == StatusCode::kNotFound; }
 
 }  // namespace
+
+std::string FileOf(BackupId id, Stage stage) {
+  return absl::StrFormat("backups/%08u-%016x%s", id.number, id.run, kStageSuffixes[stage]);
+}
 
 std::string NameIn(const Contents& contents, BackupId id) {
   const auto first = contents.lower_bound({id.number, UINT64_MAX});
@@ -150,8 +150,13 @@ Result<Manifest> Repository::Read(BackupId id, Stage stage) const {
   const Result<std::string> bytes = ReadFile(FileOf(id, stage), cipher_);
   if (!bytes.ok()) return bytes.status();
   Manifest manifest;
-  if (!codec::Decode(*bytes, manifest)) return Damaged(FileOf(id, stage));
+  cairnpb::BackupHead head;
+  if (!codec::Decode(*bytes, manifest) || !head.ParseFromString(manifest.head))
+    return Damaged(FileOf(id, stage));
   manifest.id = id;
+  manifest.identity = head.identity();
+  manifest.upgraded = head.upgraded();
+  manifest.every_seconds = head.every_seconds();
   return manifest;
 }
 
@@ -161,6 +166,18 @@ Result<Manifest> Repository::Read(BackupId id, const Stages& stages) const {
   if (first.ok()) return first;
   Result<Manifest> copy = Read(id, kCopy);
   return IsAbsent(copy.status()) ? first : copy;
+}
+
+Result<std::vector<Manifest>> Repository::ReadFinished(const Contents& contents) const {
+  std::vector<Manifest> all;
+  for (const auto& [id, stages] : contents) {
+    if (!stages.finished()) continue;
+    Result<Manifest> manifest = Read(id, stages);
+    if (IsAbsent(manifest.status()) || manifest.status().code() == StatusCode::kDataLoss) continue;
+    if (!manifest.ok()) return manifest.status();
+    all.push_back(*std::move(manifest));
+  }
+  return all;
 }
 
 Status Repository::Write(const Manifest& manifest, Stage stage) const {
@@ -181,53 +198,6 @@ Result<BackupId> Repository::Find(const Contents& contents, std::string_view nam
   }
   return Explain({StatusCode::kNotFound,
                   "it has no backup " + Quoted(name) + "; `cairn repository ls` lists them"});
-}
-
-Result<Manifest> Repository::Choose(std::string_view name) const {
-  const Result<Contents> contents = List();
-  if (!contents.ok()) return contents.status();
-  if (!name.empty() && name != "latest") {
-    const Result<BackupId> id = Find(*contents, name);
-    if (!id.ok()) return id.status();
-    if (contents->at(*id).finished()) return Read(*id, contents->at(*id));
-    return Explain(Refusal("the backup " + std::string(name) + " is unfinished; take another"));
-  }
-  std::optional<Manifest> newest;
-  std::set<std::pair<uint64_t, uint64_t>> series;
-  for (const auto& [id, stages] : *contents) {
-    if (!stages.finished()) continue;
-    const Result<Manifest> manifest = Read(id, stages);
-    if (!manifest.ok() && !newest) return manifest;
-    if (!manifest.ok() || !series.insert(manifest->series()).second) continue;
-    if (!newest) newest = *manifest;
-    // After a disaster, an empty cluster may have been started with the old schedule.
-    if (manifest->bytes / 2 <= newest->bytes) continue;
-    return Explain(Refusal("its newest backup, " + NameIn(*contents, newest->id) +
-                           ", is of another cluster than " + NameIn(*contents, id) +
-                           ", and much smaller; choose one with --backup"));
-  }
-  if (newest) return *newest;
-  return Explain({StatusCode::kNotFound, "it has no finished backup"});
-}
-
-Result<uint64_t> Repository::ReadDistrusted() const {
-  const auto names = place_->List("backups");
-  if (!names.ok()) return Explain(names.status());
-  uint64_t highest = 0, number = 0;
-  for (const std::string& name : *names) {
-    if (std::sscanf(name.c_str(), "distrusted-%" SCNu64, &number) == 1)
-      highest = std::max(highest, number);
-  }
-  return highest;
-}
-
-Status Repository::Distrust(BackupId damaged) const {
-  const Result<uint64_t> before = ReadDistrusted();
-  if (!before.ok() || *before >= damaged.number) return before.status();
-  const Result<Contents> contents = List();
-  if (!contents.ok() || contents->empty()) return contents.status();
-  return Explain(
-      place_->Put("backups/distrusted-" + std::to_string(contents->begin()->first.number), "\n"));
 }
 
 Result<std::string> Repository::ReadFile(const std::string& name, const Cipher& cipher) const {

@@ -36,6 +36,7 @@ struct Stages {
 // The newest first.
 using Contents = std::map<BackupId, Stages, std::greater<>>;
 
+std::string FileOf(BackupId id, Stage stage);
 // The number, and also the run if another backup has the same number.
 std::string NameIn(const Contents& contents, BackupId id);
 
@@ -62,17 +63,12 @@ class Repository {
   Result<Manifest> Read(BackupId id, Stage stage) const;
   // The last stage of that backup. It takes the copy if need be.
   Result<Manifest> Read(BackupId id, const Stages& stages) const;
+  // The finished backups, the newest first, except those whose manifests are damaged or have gone.
+  Result<std::vector<Manifest>> ReadFinished(const Contents& contents) const;
   Status Write(const Manifest& manifest, Stage stage) const;
   // Removes the stages before `end`. A backup that still runs then fails.
   Status Remove(BackupId id, Stage end = kStages) const;
   Result<BackupId> Find(const Contents& contents, std::string_view name) const;
-  // The finished backup with this name. Empty or "latest": the newest, unless that seems a mistake.
-  Result<Manifest> Choose(std::string_view name) const;
-
-  // No backup builds on those up to this number, because one of them is damaged.
-  Result<uint64_t> ReadDistrusted() const;
-  // Raises it over all that may share files with this one.
-  Status Distrust(BackupId damaged) const;
 
   Status Explain(const Status& error) const;
   Status Damaged(std::string_view file, std::string_view how = "damaged") const;

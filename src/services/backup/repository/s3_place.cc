@@ -23,20 +23,27 @@ std::optional<Status> JudgeS3Answer(const s3::ClientAnswer& answer) {
   return std::nullopt;
 }
 
+// A proxy may answer with status 200 and a page of its own.
+Status CheckStored(const Result<s3::ClientAnswer>& answer) {
+  if (!answer.ok() || answer->Header("etag")) return answer.status();
+  return {StatusCode::kUnavailable,
+          "its answer to an upload has no ETag, so the file may be lost; check proxies on the way"};
+}
+
 class Bucket final : public Place {
  public:
   Bucket(std::string bucket, std::string prefix, std::unique_ptr<S3Client> client)
       : bucket_(std::move(bucket)), prefix_(std::move(prefix)), client_(std::move(client)) {}
 
   Status Put(const std::string& name, std::string_view bytes) override {
-    return client_->Call({"PUT", PathOf(name)}, bytes).status();
+    return CheckStored(client_->Call({"PUT", PathOf(name)}, bytes));
   }
 
   Status PutIfAbsent(const std::string& name, std::string_view bytes) override {
     // Some stores ignore the condition, and some refuse it.
     if (Status s = Get(name, 0, 1).status(); s.code() != StatusCode::kNotFound) return s;
     const Status put =
-        client_->Call({"PUT", PathOf(name), {}, {{"if-none-match", "*"}}}, bytes).status();
+        CheckStored(client_->Call({"PUT", PathOf(name), {}, {{"if-none-match", "*"}}}, bytes));
     if (put.code() == StatusCode::kUnimplemented) return Put(name, bytes);
     return put.code() == StatusCode::kAlreadyExists ? OkStatus() : put;
   }
@@ -75,6 +82,10 @@ class Bucket final : public Place {
   Status Remove(const std::string& name) override {
     const Status removed = client_->Call({"DELETE", PathOf(name)}).status();
     return removed.code() == StatusCode::kNotFound ? OkStatus() : removed;
+  }
+
+  std::optional<Object> ObjectOf(const std::string& name) const override {
+    return Object{bucket_, prefix_ + name};
   }
 
  private:

@@ -46,7 +46,8 @@ Result<std::string_view> TreeReader::Get(std::string_view key) {
 }
 
 TreeWriter::TreeWriter(NewPacks& packs, BlobReader& blobs, const Tree& base)
-    : base_(blobs, base.written > 2 * base.bytes ? Tree() : base),
+    : damaged_(packs.damaged),
+      base_(blobs, base.written > 2 * base.bytes ? Tree() : base),
       leaves_(packs),
       branches_(packs) {
   tree_.written = base_.tree().written;
@@ -77,7 +78,7 @@ Status TreeWriter::EndNode(size_t level) {
   const std::string sha256(s3::Hash(s3::Algorithm::kSha256, node.bytes).view());
   Result<Child> child = InBase(level, node.last_key);
   if (!child.ok()) return child.status();
-  if (child->sha256 != sha256) {
+  if (child->sha256 != sha256 || damaged_.contains(child->blob.pack)) {
     PackWriter& pack = level == 0 ? leaves_ : branches_;
     child = Child{pack.Add(node.bytes), sha256};
     tree_.written += child->blob.length;

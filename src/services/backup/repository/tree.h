@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstddef>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -64,6 +65,7 @@ class TreeWriter {
   Status EndNode(size_t level);
   Result<Child> InBase(size_t level, std::string_view last_key);
 
+  const std::set<PackId>& damaged_;
   TreeReader base_;
   PackWriter leaves_, branches_;  // apart, because the next backup reads only the branches
   std::vector<OpenNode> open_;    // by level

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/windows.h"
 
 namespace cairn::backup {
@@ -18,9 +19,13 @@ class Walk {
   // Gets each blob, and the outcome of reading it.
   using Visitor = std::function<void(const Blob&, const Status&)>;
 
-  // Without `reads_data`, it reads only the blobs that name other packs.
-  Walk(const Repository& repository, bool reads_data, Visitor visit)
-      : blobs_(repository), reads_data_(reads_data), visit_(std::move(visit)) {}
+  // Without `reads_data`, it reads only the blobs that name other packs. A backup that needs
+  // one of the packs `suspect` counts as damaged.
+  Walk(const Repository& repository, bool reads_data, Visitor visit, std::set<PackId> suspect = {})
+      : blobs_(repository),
+        reads_data_(reads_data),
+        visit_(std::move(visit)),
+        suspect_(std::move(suspect)) {}
 
   // It goes on after damage, and returns DataLoss at the end.
   Status Through(const Manifest& manifest) {
@@ -39,6 +44,7 @@ class Walk {
 
   Status Node(const Blob& blob, size_t levels, bool of_windows) {
     if (levels == 0 || seen_.contains(blob)) return OkStatus();
+    if (suspect_.contains(blob.pack)) return blobs_.Damaged(blob);
     if (levels == 1 && !of_windows) return reads_data_ ? Seen(blob, Data(blob)) : Data(blob);
     const auto entries = ReadNode(blobs_, blob);
     Status status = entries.status();
@@ -70,6 +76,7 @@ class Walk {
   }
 
   Status Data(const Blob& blob) {
+    if (suspect_.contains(blob.pack)) return blobs_.Damaged(blob);
     const Status status = reads_data_ ? blobs_.Read(blob).status() : OkStatus();
     visit_(blob, status);
     return status;
@@ -88,6 +95,7 @@ class Walk {
   BlobReader blobs_;
   const bool reads_data_;
   const Visitor visit_;
+  const std::set<PackId> suspect_;
   std::map<Blob, bool> seen_;
 };
 
@@ -110,6 +118,10 @@ Status RemoveAbandoned(const Repository& repository) {
 
 // The packs of some folders, and whether a backup names each, or may yet name it.
 struct ListedPacks {
+  bool Covers(PackId pack) const {
+    return FolderOf(pack) >= first_folder && FolderOf(pack) < end_folder;
+  }
+
   uint32_t first_folder = 0, end_folder = 0;
   std::map<PackId, bool> named = {};
 };
@@ -127,23 +139,52 @@ Status ListNext(const Repository& repository, size_t most, ListedPacks* packs) {
   return OkStatus();
 }
 
-// A pack that is not listed is new, or missing.
-Status MarkPack(const Repository& repository, PackId pack, ListedPacks* packs) {
-  if (FolderOf(pack) < packs->first_folder || FolderOf(pack) >= packs->end_folder)
-    return OkStatus();
+// Returns whether the pack has turned out to be missing. One that is not listed may also be new.
+bool NamePack(const Repository& repository, PackId pack, ListedPacks* packs) {
+  if (!packs->Covers(pack)) return false;
   const bool listed = !packs->named.insert_or_assign(pack, true).second;
-  if (!listed &&
-      repository.place().Get(PackFile(pack), 0, 1).status().code() == StatusCode::kNotFound) {
-    return repository.Damaged(PackFile(pack), "missing");
+  return !listed &&
+         repository.place().Get(PackFile(pack), 0, 1).status().code() == StatusCode::kNotFound;
+}
+
+// Bad packs, and what is wrong with each.
+using Damage = std::map<PackId, Status>;
+
+Walk NamingWalk(const Repository& repository, ListedPacks* packs, Damage* found) {
+  return {repository, /*reads_data=*/false,
+          [&repository, packs, found](const Blob& blob, const Status& read) {
+            if (read.code() == StatusCode::kDataLoss) found->emplace(blob.pack, read);
+            if (NamePack(repository, blob.pack, packs))
+              found->emplace(blob.pack, repository.Damaged(PackFile(blob.pack), "missing"));
+          }};
+}
+
+// Finds missing packs and damaged branches, without reading the data.
+Result<Damage> LookForDamage(const Repository& repository, const std::vector<Manifest>& backups) {
+  Damage found;
+  for (ListedPacks packs; !backups.empty() && packs.end_folder < kPackFolders;) {
+    if (Status s = ListNext(repository, kMostListedPacks, &packs); !s.ok()) return s;
+    Walk walk = NamingWalk(repository, &packs, &found);
+    for (const Manifest& backup : backups) {
+      if (Status s = walk.Through(backup); !s.ok() && s.code() != StatusCode::kDataLoss) return s;
+    }
+  }
+  return found;
+}
+
+// Sets `news` to the error of a pack that had no mark yet.
+Status MarkDamage(const Repository& repository, const Damage& found, Marks* marks, Status* news) {
+  for (const auto& [pack, error] : found) {
+    if (!marks->damaged.insert(pack).second) continue;
+    if (Status s = SetMark(repository, DamageMark(pack)); !s.ok()) return s;
+    if (news != nullptr) *news = error;
   }
   return OkStatus();
 }
 
-Status MarkNamed(const Repository& repository, ListedPacks* packs) {
-  Status missing;
-  Walk walk(repository, /*reads_data=*/false, [&](const Blob& blob, const Status&) {
-    if (Status s = MarkPack(repository, blob.pack, packs); !s.ok()) missing = s;
-  });
+Status NameAllPacks(const Repository& repository, ListedPacks* packs, Marks* marks, Status* news) {
+  Damage found;
+  Walk walk = NamingWalk(repository, packs, &found);
   // While one backup is read, another may begin on it, and it may go. So list until nothing changes.
   for (std::optional<Contents> walked;;) {
     const Result<Contents> contents = repository.List();
@@ -158,19 +199,45 @@ Status MarkNamed(const Repository& repository, ListedPacks* packs) {
       }
       const auto manifest =
           stages.finished() ? repository.Read(id, stages) : repository.Read(id, kBegun);
-      missing = OkStatus();
-      Status status = manifest.ok() ? walk.Through(*manifest) : manifest.status();
-      if (status.ok()) status = missing;
-      if (status.ok()) continue;
+      found.clear();
+      const Status status = manifest.ok() ? walk.Through(*manifest) : manifest.status();
+      if (status.ok() && found.empty()) continue;
       const Result<Contents> now = repository.List();
       if (now.ok() && (!now->contains(id) || now->at(id) != stages)) continue;
+      if (Status s = MarkDamage(repository, found, marks, news); !s.ok()) return s;
+      if (status.ok()) continue;  // the missing packs name no others
       if (status.code() != StatusCode::kDataLoss) return status;
-      if (Status s = repository.Distrust(id); !s.ok()) return s;
       return {status.code(), status.message() + ". No space is freed while the backup " +
                                  NameIn(*contents, id) + " exists; run `cairn repository check`"};
     }
     walked = *contents;
   }
+}
+
+// Adds to `expired`, and returns the newest backup of the series that is whole and sound, if any.
+const Manifest* ApplyRule(const frontend::Retention& rule,
+                          const std::vector<const Manifest*>& series,
+                          const std::set<BackupId>& damaged, std::vector<BackupId>* expired) {
+  // A backup competes only with those that are at least as good.
+  enum Grade : uint8_t { kDamaged, kGaps, kSound };
+  const auto grade_of = [&](const Manifest* backup) {
+    if (damaged.contains(backup->id)) return kDamaged;
+    return backup->whole() ? kSound : kGaps;
+  };
+  const auto first_sound = std::ranges::find(series, kSound, grade_of);
+  const Manifest* sound = first_sound == series.end() ? nullptr : *first_sound;
+  for (const Grade grade : {kDamaged, kGaps, kSound}) {
+    std::vector<const Manifest*> rivals = series;
+    std::erase_if(rivals, [&](const Manifest* each) { return grade_of(each) < grade; });
+    std::vector<int64_t> times(rivals.size());
+    std::ranges::transform(rivals, times.begin(), &Manifest::unix_seconds);
+    const std::vector<bool> kept = rule.Keeps(times);
+    for (size_t i = 0; i < rivals.size(); ++i) {
+      const bool replaced = grade != kDamaged || (sound != nullptr && sound->id > rivals[i]->id);
+      if (grade_of(rivals[i]) == grade && !kept[i] && replaced) expired->push_back(rivals[i]->id);
+    }
+  }
+  return sound;
 }
 
 }  // namespace
@@ -184,7 +251,13 @@ Result<Checked> Check(const Repository& repository,
         std::ranges::count(all, status.message()) == 0)
       all.push_back(status.message());
   };
+  Result<Marks> marks = Marks::Read(repository);
+  if (!marks.ok()) return marks.status();
+  Damage found;
+  std::set<PackId> read_again;  // of those with a mark
   Walk walk(repository, /*reads_data=*/true, [&](const Blob& blob, const Status& status) {
+    if (status.code() == StatusCode::kDataLoss) found.emplace(blob.pack, status);
+    if (status.ok() && marks->damaged.contains(blob.pack)) read_again.insert(blob.pack);
     note(status);
     checked.bytes += blob.length;
     progress(checked);
@@ -195,6 +268,7 @@ Result<Checked> Check(const Repository& repository,
   for (const auto& [id, stages] : *contents) {
     if (!stages.finished()) continue;
     const size_t earlier_problems = checked.problems.size();
+    found.clear();
     note(repository.Read(id, kDone).status());
     if (stages.has[kCopy]) note(repository.Read(id, kCopy).status());
     const Result<Manifest> manifest = repository.Read(id, stages);
@@ -208,68 +282,95 @@ Result<Checked> Check(const Repository& repository,
         continue;
       }
       if (!status.ok() && status.code() != StatusCode::kDataLoss) return status;
-      if (!status.ok()) note(repository.Distrust(id));
+      note(MarkDamage(repository, found, &*marks, nullptr));
     }
     (status.ok() ? checked.sound : checked.damaged).push_back(NameIn(*contents, id));
   }
+  if (!checked.damaged.empty()) return checked;
+  // Somebody has put good files back. In a read-only repository, the marks stay.
+  for (const PackId pack : read_again) (void)ClearMark(repository, DamageMark(pack));
   return checked;
 }
 
 Status FindBytes(const Repository& repository, Manifest manifest) {
   manifest.stores.clear();
-  Status missing;
-  for (ListedPacks packs; missing.ok() && packs.end_folder < kPackFolders;) {
-    if (Status s = ListNext(repository, kMostListedPacks, &packs); !s.ok()) return s;
-    Walk walk(repository, /*reads_data=*/false, [&](const Blob& blob, const Status&) {
-      if (missing.ok()) missing = MarkPack(repository, blob.pack, &packs);
-    });
-    if (Status s = walk.Through(manifest); !s.ok()) return s;
+  const Result<Damage> found = LookForDamage(repository, {manifest});
+  if (!found.ok()) return found.status();
+  if (!found->empty()) return found->begin()->second;
+  const Result<Marks> marks = Marks::Read(repository);
+  if (!marks.ok() || marks->damaged.empty()) return marks.status();
+  return Walk(
+             repository, /*reads_data=*/false, [](const Blob&, const Status&) {}, marks->damaged)
+      .Through(manifest);
+}
+
+Result<std::set<BackupId>> NeedingAny(const Repository& repository, const std::set<PackId>& packs,
+                                      const std::vector<Manifest>& backups) {
+  std::set<BackupId> needing;
+  if (packs.empty()) return needing;
+  Walk walk(
+      repository, /*reads_data=*/false, [](const Blob&, const Status&) {}, packs);
+  for (const Manifest& backup : backups) {
+    const Status status = walk.Through(backup);
+    if (status.ok()) continue;
+    if (status.code() != StatusCode::kDataLoss) return status;
+    needing.insert(backup.id);
   }
-  return missing;
+  return needing;
+}
+
+Result<std::set<BackupId>> KnownDamaged(const Repository& repository, const Contents& contents) {
+  const Result<Marks> marks = Marks::Read(repository);
+  if (!marks.ok()) return marks.status();
+  if (marks->damaged.empty()) return std::set<BackupId>();
+  const Result<std::vector<Manifest>> all = repository.ReadFinished(contents);
+  return all.ok() ? NeedingAny(repository, marks->damaged, *all) : all.status();
 }
 
 Result<std::vector<BackupId>> Expired(const Repository& repository, const frontend::Retention& rule,
                                       const std::function<bool(const Manifest&)>& counts) {
   const Result<Contents> contents = repository.List();
   if (!contents.ok()) return contents.status();
-  const Result<uint64_t> distrusted = repository.ReadDistrusted();
-  if (!distrusted.ok()) return distrusted.status();
-  struct Series {
-    bool has_trusted = false;
-    std::vector<std::pair<BackupId, bool>> all;  // and whether it is whole
-    std::vector<int64_t> times, whole_times;
-  };
-  std::map<std::pair<uint64_t, uint64_t>, Series> by_series;
-  for (const auto& [id, stages] : *contents) {
-    if (!stages.finished()) continue;
-    const Result<Manifest> manifest = repository.Read(id, stages);
-    if (!manifest.ok() || !counts(*manifest)) continue;  // Sweep reports the error
-    Series& series = by_series[manifest->series()];
-    series.has_trusted |= *distrusted == 0 || (manifest->whole() && id.number > *distrusted);
-    series.times.push_back(manifest->unix_seconds);
-    if (manifest->whole()) series.whole_times.push_back(manifest->unix_seconds);
-    series.all.emplace_back(id, manifest->whole());
-  }
-  std::vector<BackupId> expired;
-  for (const auto& [key, series] : by_series) {
-    if (!series.has_trusted) continue;
-    const std::vector<bool> kept = rule.Keeps(series.times);
-    const std::vector<bool> kept_whole = rule.Keeps(series.whole_times);
-    for (size_t i = 0, whole = 0; i < series.all.size(); ++i) {
-      if (!(series.all[i].second ? kept_whole[whole++] : kept[i]))
-        expired.push_back(series.all[i].first);
+  Result<Marks> marks = Marks::Read(repository);
+  if (!marks.ok()) return marks.status();
+  Result<std::vector<Manifest>> all = repository.ReadFinished(*contents);
+  if (!all.ok()) return all.status();
+  std::erase_if(*all, std::not_fn(counts));
+  std::map<Series, std::vector<const Manifest*>> by_series;
+  for (const Manifest& each : *all) by_series[each.series()].push_back(&each);
+  while (true) {
+    Result<std::set<BackupId>> damaged = NeedingAny(repository, marks->damaged, *all);
+    if (!damaged.ok()) return damaged.status();
+    for (const Manifest& each : *all) {
+      if (each.id.number <= marks->distrusted) damaged->insert(each.id);
     }
+    std::vector<BackupId> expired;
+    std::vector<Manifest> successors;
+    for (const auto& [key, series] : by_series) {
+      const size_t before = expired.size();
+      const Manifest* sound = ApplyRule(rule, series, *damaged, &expired);
+      std::erase_if(expired, [&](BackupId id) { return marks->IsPinned(id); });
+      if (sound != nullptr && expired.size() > before) successors.push_back(*sound);
+    }
+    // A backup must have all its files before it pushes out another.
+    const Result<Damage> found = LookForDamage(repository, successors);
+    if (!found.ok()) return found.status();
+    std::ranges::sort(expired);
+    if (found->empty()) return expired;
+    for (const auto& [pack, error] : *found) marks->damaged.insert(pack);
   }
-  std::ranges::sort(expired);
-  return expired;
 }
 
 Result<uint64_t> Sweep(const Repository& repository, size_t most_packs) {
   if (Status s = RemoveAbandoned(repository); !s.ok()) return s;
+  if (Status s = ClearStaleMarks(repository); !s.ok()) return s;
+  Result<Marks> marks = Marks::Read(repository);
+  if (!marks.ok()) return marks.status();
   uint64_t removed = 0;
+  Status news;
   for (ListedPacks packs; packs.end_folder < kPackFolders;) {
     if (Status s = ListNext(repository, most_packs, &packs); !s.ok()) return s;
-    if (Status s = MarkNamed(repository, &packs); !s.ok()) return s;
+    if (Status s = NameAllPacks(repository, &packs, &*marks, &news); !s.ok()) return s;
     if (Status s = repository.CheckIdentity(); !s.ok()) return s;
     for (const auto& [pack, named] : packs.named) {
       if (named) continue;
@@ -277,8 +378,14 @@ Result<uint64_t> Sweep(const Repository& repository, size_t most_packs) {
         return repository.Explain(s);
       ++removed;
     }
+    for (const PackId pack : marks->damaged) {
+      if (!packs.Covers(pack) || packs.named[pack]) continue;
+      if (Status s = ClearMark(repository, DamageMark(pack)); !s.ok()) return s;
+    }
   }
-  return removed;
+  if (news.ok()) return removed;
+  return Status(news.code(),
+                news.message() + ". The next backup replaces it; run `cairn repository check`");
 }
 
 }  // namespace cairn::backup

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,21 +21,29 @@ struct Checked {
   std::vector<std::string> sound, damaged;  // names of backups
   std::vector<std::string> problems;        // the first ones
 };
-// Reads every blob of every finished backup. After new damage, the next backup is a full one.
+// Reads every blob of every finished backup. It marks damaged packs, so that the next backup
+// replaces them.
 Result<Checked> Check(const Repository& repository,
                       const std::function<void(const Checked&)>& progress);
 
-// A quick look: DataLoss if a pack with bytes of objects or files is missing.
+// A quick look: DataLoss if a pack with bytes of objects or files is missing, or marked as damaged.
 Status FindBytes(const Repository& repository, Manifest manifest);
 
+// The backups that need one of these packs. Without any, it reads nothing.
+Result<std::set<BackupId>> NeedingAny(const Repository& repository, const std::set<PackId>& packs,
+                                      const std::vector<Manifest>& backups);
+// The backups that need a pack that is marked as damaged.
+Result<std::set<BackupId>> KnownDamaged(const Repository& repository, const Contents& contents);
+
 // The backups that `rule` does not keep, among those that `counts`. Each series counts by itself. A
-// backup with gaps never pushes out a whole one. After damage, all stay until there is a new one.
+// backup with gaps never pushes out a whole one. A damaged one pushes out none, and stays until
+// there is a later sound one. Pinned ones stay. Remove the result with RemoveUnpinned.
 Result<std::vector<BackupId>> Expired(const Repository& repository, const frontend::Retention& rule,
                                       const std::function<bool(const Manifest&)>& counts);
 
 // Removes abandoned backups, and the packs that no backup names. Returns how many packs. It holds
-// about `most_packs` names in memory, and makes several passes for more. A missing pack is damage,
-// as for Check.
+// about `most_packs` names in memory, and makes several passes for more. It marks a missing pack as
+// Check does, and reports it once.
 Result<uint64_t> Sweep(const Repository& repository, size_t most_packs = kMostListedPacks);
 
 }  // namespace cairn::backup

@@ -70,7 +70,7 @@ Status BlockSaver::AddWindow(Window window) {
   size_t stored = 0;
   for (size_t i = 0; parts.ok() && i < parts->size(); ++i) {
     const BlockSet has = SetOf((*parts)[i].blocks);
-    if ((has & window.lacked).none()) continue;
+    if ((has & window.lacked).none() || packs_.damaged.contains((*parts)[i].index.pack)) continue;
     window.parts.push_back((*parts)[i]);
     window.lacked &= ~has;
     stored += has.count();

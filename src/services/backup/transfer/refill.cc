@@ -57,14 +57,11 @@ class Refilling {
   Status FindTrees() {
     const Result<Contents> contents = repository_.List();
     if (!contents.ok()) return contents.status();
-    for (const auto& [id, stages] : *contents) {
-      if (!stages.finished()) continue;
-      const Result<Manifest> manifest = repository_.Read(id, stages);
-      const StatusCode code = manifest.status().code();
-      if (code == StatusCode::kNotFound || code == StatusCode::kDataLoss) continue;
-      if (!manifest.ok()) return manifest.status();
-      if (trees_.empty() || trees_.back().root.blob != manifest->windows.root.blob)
-        trees_.push_back(manifest->windows);
+    const Result<std::vector<Manifest>> all = repository_.ReadFinished(*contents);
+    if (!all.ok()) return all.status();
+    for (const Manifest& each : *all) {
+      if (trees_.empty() || trees_.back().root.blob != each.windows.root.blob)
+        trees_.push_back(each.windows);
     }
     if (!trees_.empty()) return OkStatus();
     return repository_.Explain({StatusCode::kNotFound, "it has no backup that can be read"});

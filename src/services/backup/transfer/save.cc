@@ -6,6 +6,7 @@
 
 #include "src/cluster/archive/state.h"
 #include "src/objects/node/store_kind.h"
+#include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/upkeep.h"
 #include "src/services/backup/transfer/block_saver.h"
 #include "src/services/backup/transfer/store_fetcher.h"
@@ -20,6 +21,21 @@ constexpr env::Duration kLeastBetweenNotes = env::seconds(1), kMostBetweenNotes 
 
 bool NamesBytes(const std::string& kind) {
   return kind == objects::kStoreName || kind == mount::kStoreKind;
+}
+
+// The best first, which is usually the newest. An unfinished full backup lacks most bytes, so it is
+// last. Once it has finished it is first, because the backups that ran beside it use the old files.
+std::vector<BackupId> PossibleBases(const Contents& contents, const Marks& marks) {
+  std::vector<BackupId> ids;
+  for (const auto& [id, stages] : contents) {
+    const bool has_trees = stages.finished() || (stages.has[kBegun] && stages.has[kProgress]);
+    if (has_trees && id.number > marks.distrusted) ids.push_back(id);
+  }
+  std::ranges::stable_sort(ids, {}, [&](BackupId id) {
+    if (!marks.full.contains(id)) return 1;
+    return contents.at(id).finished() ? 0 : 2;
+  });
+  return ids;
 }
 
 class Saving final : private PieceSink {
@@ -48,6 +64,7 @@ class Saving final : private PieceSink {
     // A prune removes what stays here.
     if (status.ok() || !has_progress_) (void)repository_.Remove(made_.id, kDone);
     if (!status.ok()) return status;
+    for (const BackupId id : passed_full_) (void)ClearMark(repository_, FullMark(id));
     if (made_.whole()) fetcher_.NoteDone();
     return made_;
   }
@@ -57,13 +74,17 @@ class Saving final : private PieceSink {
   Result<bool> Announce() {
     const Result<Contents> contents = repository_.List();
     if (!contents.ok()) return contents.status();
-    const Result<uint64_t> distrusted = repository_.ReadDistrusted();
-    if (!distrusted.ok()) return distrusted.status();
+    const Result<Marks> marks = Marks::Read(repository_);
+    if (!marks.ok()) return marks.status();
+    packs_.damaged = marks->damaged;
     const uint64_t last = contents->empty() ? 0 : contents->begin()->first.number;
-    if (Status s = Plan({std::max(last, *distrusted) + 1, packs_.run}); !s.ok()) return s;
-    const auto sources = ChooseBase(*contents, options_.full ? last : *distrusted);
+    if (Status s = Plan({std::max(last, marks->distrusted) + 1, packs_.run}); !s.ok()) return s;
+    if (Status s = CountRestarts(*contents); !s.ok()) return s;
+    const auto sources = ChooseBase(*contents, *marks);
     if (!sources.ok()) return sources.status();
     if (Status s = repository_.Write(base_, kBegun); !s.ok()) return s;
+    if (Status s = options_.full ? SetMark(repository_, FullMark(made_.id)) : OkStatus(); !s.ok())
+      return s;
     const Result<Contents> now = repository_.List();
     if (!now.ok()) return now.status();
     const bool stay = std::ranges::all_of(*sources, [&](BackupId id) {
@@ -89,34 +110,58 @@ class Saving final : private PieceSink {
     made_.scheduled_by = options_.scheduled_by;
     made_.cluster = plan_.cluster();
     made_.applied_index = plan_.applied_index();
+    made_.identity = plan_.head().identity();
+    made_.upgraded = plan_.head().upgraded();
+    made_.every_seconds = options_.every_seconds;
+    plan_.mutable_head()->set_every_seconds(options_.every_seconds);
     made_.head = plan_.head().SerializeAsString();
     return OkStatus();
   }
 
-  // Takes each tree from the newest backup of this cluster that has it, also from an unfinished one.
-  // A cluster without any takes another's, because it may have been restored from that.
-  Result<std::vector<BackupId>> ChooseBase(const Contents& contents, uint64_t distrusted) {
-    base_ = made_;
-    std::vector<BackupId> sources;
-    std::optional<Manifest> foreign;
-    bool known = false;
+  bool IsOwn(const Manifest& earlier) const {
+    return earlier.cluster == made_.cluster &&
+           (earlier.identity == made_.identity || (made_.upgraded && earlier.identity == 0));
+  }
+
+  // Programs of 0.4.0 know no identity. They still tell clusters apart if each counts from its own.
+  Status CountRestarts(const Contents& contents) {
+    made_.restarts = made_.upgraded ? 0 : made_.identity;
     for (const auto& [id, stages] : contents) {
-      if (!stages.finished() && !(stages.has[kBegun] && stages.has[kProgress])) continue;
+      const Result<Manifest> earlier = repository_.Read(id, stages);
+      if (earlier.status().code() == StatusCode::kUnavailable) return earlier.status();
+      if (!earlier.ok() || !IsOwn(*earlier)) continue;
+      made_.restarts = earlier->restarts + (made_.applied_index < earlier->applied_index ? 1 : 0);
+      break;
+    }
+    return OkStatus();
+  }
+
+  // Takes each tree from the best backup of this cluster that has it, also from an unfinished one.
+  // A cluster without any takes another's, because it may have been restored from that.
+  Result<std::vector<BackupId>> ChooseBase(const Contents& contents, const Marks& marks) {
+    base_ = made_;
+    passed_full_.clear();
+    std::vector<BackupId> sources;
+    if (options_.full) return sources;
+    std::optional<Manifest> foreign;
+    bool known = false, complete = false;
+    for (const BackupId id : PossibleBases(contents, marks)) {
+      const Stages& stages = contents.at(id);
+      const bool new_full = stages.finished() && marks.full.contains(id);
+      if (complete && !new_full) break;
       const Result<Manifest> earlier = repository_.Read(id, stages);
       if (earlier.status().code() == StatusCode::kUnavailable) return earlier.status();
       if (!earlier.ok()) continue;
-      if (earlier->cluster != made_.cluster) {
-        if (!foreign && id.number > distrusted) foreign = *earlier;
+      if (!IsOwn(*earlier)) {
+        if (!foreign) foreign = *earlier;
         continue;
       }
-      if (!std::exchange(known, true))
-        made_.restarts = earlier->restarts + (made_.applied_index < earlier->applied_index ? 1 : 0);
-      if (id.number <= distrusted) break;
-      if (BuildOn(*earlier)) sources.push_back(id);
-      if (stages.finished() && earlier->missing_stores.empty()) break;
+      known = true;
+      if (new_full) passed_full_.push_back(id);
+      if (!complete && BuildOn(*earlier)) sources.push_back(id);
+      complete |= stages.finished() && earlier->missing_stores.empty();
     }
     if (!known && foreign && BuildOn(*foreign)) sources.push_back(foreign->id);
-    base_.restarts = made_.restarts;
     return sources;
   }
 
@@ -134,9 +179,15 @@ class Saving final : private PieceSink {
   // The hold begins first, and the blocks are listed last. So they include all that the stores name.
   Status SaveAll() {
     if (HasBytes(plan_)) {
-      const Status held = Hold(kLongestSilenceSeconds);
+      const Result<blockspb::HoldReply> held = Hold(kLongestSilenceSeconds);
       holds_ = held.ok();
-      if (!holds_) cluster_.Report("objects and files cannot be saved: " + held.message());
+      if (!holds_) cluster_.Report("objects and files cannot be saved: " + held.status().message());
+      if (holds_ && held->has_object()) {
+        return repository_.Explain(
+            {StatusCode::kFailedPrecondition,
+             "it is a bucket of this cluster, and would be lost with it; give a folder, or "
+             "https://HOST/BUCKET/PREFIX of another store"});
+      }
     }
     for (int place = 0; place < plan_.sources_size(); ++place) {
       if (Status s = SaveStore(place); !s.ok()) return s;
@@ -160,6 +211,7 @@ class Saving final : private PieceSink {
     }
     const SavedStore* before = base_.Find(store.name());
     store_ = before != nullptr ? *before : SavedStore();
+    if (Status s = ForgetStampIfDamaged(); !s.ok()) return s;
     const Result<FetchedStore> got = fetcher_.Fetch(plan_, place, *this, store_.stamp);
     if (!got.ok() || got->outcome == FetchedStore::kRemoved) return got.status();
     if (got->outcome == FetchedStore::kUnreadable) {
@@ -178,6 +230,15 @@ class Saving final : private PieceSink {
     made_.stores.push_back(store_);
     made_.bytes += store_.bytes;
     return OkStatus();
+  }
+
+  // Without its stamp, the store is read again although it is unchanged.
+  Status ForgetStampIfDamaged() {
+    Manifest only;
+    only.stores = {store_};
+    const auto damaged = NeedingAny(repository_, packs_.damaged, {only});
+    if (damaged.ok() && !damaged->empty()) store_.stamp.clear();
+    return damaged.status();
   }
 
   Status Begin(const cairnpb::BackupStore&) override {
@@ -222,17 +283,22 @@ class Saving final : private PieceSink {
     return repository_.Write(progress, kProgress);
   }
 
-  Status Hold(uint32_t seconds) {
+  Result<blockspb::HoldReply> Hold(uint32_t seconds) {
     blockspb::HoldRequest request;
     request.set_id(packs_.run);
     request.set_seconds(seconds);
     request.set_renews(holds_ && seconds > 0);
-    return cluster_.Call("/cairnpb.Blocks/Hold", request.SerializeAsString()).status();
+    // The announcement has a random name, so the cluster has it only if it keeps the repository.
+    if (const auto object = repository_.place().ObjectOf(FileOf(made_.id, kBegun))) {
+      request.set_bucket(object->bucket);
+      request.set_key(object->key);
+    }
+    return cluster_.Ask<blockspb::HoldReply>("/cairnpb.Blocks/Hold", request);
   }
 
   Status Renew() {
     renewed_ = cluster_.Now();
-    const Status held = Hold(kLongestSilenceSeconds);
+    const Status held = Hold(kLongestSilenceSeconds).status();
     if (held.ok()) return held;
     return {held.code(),
             "the cluster no longer keeps the bytes for this backup: " + held.message()};
@@ -264,6 +330,7 @@ class Saving final : private PieceSink {
   BlobReader blobs_;
   cairnpb::BackupPlan plan_;
   Manifest base_, made_;
+  std::vector<BackupId> passed_full_;  // this backup takes their place as the best base
   env::Time began_, renewed_, next_note_;
   bool holds_ = false, has_progress_ = false;
   // Of the current store:

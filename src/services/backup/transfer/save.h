@@ -13,6 +13,7 @@ struct SaveOptions {
   uint64_t bytes_a_second = 0;  // 0: no limit
   bool full = false;            // it builds on no earlier backup
   std::string scheduled_by = {};
+  uint64_t every_seconds = 0;  // of that member's schedule
 };
 
 // The result may have gaps, whose reasons are reported. After an error or a crash, the next backup

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "src/base/log.h"
+#include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/upkeep.h"
+#include "src/services/backup/transfer/needed_key.h"
 #include "src/services/backup/transfer/save.h"
 #include "src/services/backup/transfer/store_fetcher.h"
 
@@ -23,34 +25,37 @@ Status Schedule::Look(Cluster& cluster, const Repository& repository, size_t ran
   const Result<cairnpb::BackupPlan> plan = StoreFetcher(cluster, /*held=*/true).Plan();
   pause_ = env::seconds(std::min<int64_t>(options_.every_seconds, 15));
   if (!plan.ok()) return plan.status();
-  const auto wait = SecondsToWait(repository, plan->cluster(), plan->head().unix_seconds(), rank);
+  const auto wait = SecondsToWait(repository, *plan, rank);
   if (!wait.ok()) return wait.status();
   if (*wait > 0) {
     pause_ = env::seconds(*wait);
     return OkStatus();
   }
-  const Result<Manifest> made =
-      Save(cluster, repository, {options_.bytes_a_second, /*full=*/false, options_.member});
+  const Result<Manifest> made = Save(cluster, repository,
+                                     {options_.bytes_a_second, /*full=*/false, options_.member,
+                                      static_cast<uint64_t>(options_.every_seconds)});
   const bool whole = made.ok() && made->whole();
   if (whole) {
     last_whole_seconds_ = made->unix_seconds;
     log::Info("saved a backup", {{"number", made->id.number}, {"new-bytes", made->added_bytes}});
   }
-  // Also after a failure, because the place may be full.
-  if (options_.keep && !cluster.stops() && cluster.Now() >= next_prune_)
-    pruned_ = Prune(cluster, repository, plan->cluster());
+  if (made.ok()) has_key_ = NeededKey::Of(repository, *made).CheckKept();
+  // Also after a failure, because the place may be full. But a backup that nobody may be able to
+  // decrypt must not push out others.
+  if (options_.keep && has_key_.ok() && !cluster.stops() && cluster.Now() >= next_prune_)
+    pruned_ = Prune(cluster, repository, plan->head().identity());
   const int64_t seconds =
       std::min(options_.every_seconds, whole ? INT64_MAX : kLongestRetrySeconds);
   pause_ = std::max(began + env::seconds(seconds) - cluster.Now(), env::Duration(0));
   if (!made.ok()) return made.status();
-  if (whole) return pruned_;
+  if (whole) return has_key_.ok() ? pruned_ : has_key_;
   return {StatusCode::kUnavailable,
           "the backup " + std::to_string(made->id.number) + " lacks " + GapsOf(*made)};
 }
 
-Result<int64_t> Schedule::SecondsToWait(const Repository& repository, uint64_t cluster, int64_t now,
-                                        size_t rank) {
-  const int64_t every = options_.every_seconds;
+Result<int64_t> Schedule::SecondsToWait(const Repository& repository,
+                                        const cairnpb::BackupPlan& plan, size_t rank) {
+  const int64_t every = options_.every_seconds, now = plan.head().unix_seconds();
   const int64_t step = std::clamp<int64_t>(every / 12, 2, 30);
   const int64_t grace = step * static_cast<int64_t>(rank + 1);
   const Result<Contents> contents = repository.List();
@@ -59,7 +64,8 @@ Result<int64_t> Schedule::SecondsToWait(const Repository& repository, uint64_t c
   int64_t wait = std::exchange(looked_, true) ? 0 : 2 * static_cast<int64_t>(rank);
   for (const auto& [id, stages] : *contents) {
     const Result<Manifest> last = repository.Read(id, stages);
-    if (!last.ok() || last->cluster != cluster || last->scheduled_by.empty()) continue;
+    if (!last.ok() || last->scheduled_by.empty()) continue;
+    if (last->cluster != plan.cluster() || last->identity != plan.head().identity()) continue;
     const int64_t age = now - last->unix_seconds;
     const bool own = last->scheduled_by == options_.member;
     if (age < -kClockSlackSeconds) continue;
@@ -75,19 +81,25 @@ Result<int64_t> Schedule::SecondsToWait(const Repository& repository, uint64_t c
   return wait;
 }
 
-// Backups that a command has made stay, and so do those of other clusters.
-Status Schedule::Prune(Cluster& cluster, const Repository& repository, uint64_t id) {
+// Backups that a command has made stay, and so do those of other clusters. One without an identity
+// may be of any cluster that had the same flags.
+Status Schedule::Prune(Cluster& cluster, const Repository& repository, uint64_t identity) {
   const env::Time began = cluster.Now();
-  const auto expired = Expired(repository, *options_.keep, [id](const Manifest& manifest) {
-    return manifest.cluster == id && !manifest.scheduled_by.empty();
+  const auto expired = Expired(repository, *options_.keep, [identity](const Manifest& manifest) {
+    return identity != 0 && manifest.identity == identity && !manifest.scheduled_by.empty();
   });
   if (!expired.ok()) return expired.status();
-  for (const BackupId old : *expired) {
-    if (Status s = repository.Remove(old); !s.ok()) return s;
-  }
+  if (Status s = RemoveUnpinned(repository, *expired).status(); !s.ok()) return s;
   const Status swept = Sweep(repository).status();
   next_prune_ = began + 50 * (cluster.Now() - began);
   return swept;
+}
+
+std::optional<env::Duration> ScheduleWatch::Observe(int64_t last_whole_seconds, env::Time now) {
+  if (std::exchange(last_whole_seconds_, last_whole_seconds) != last_whole_seconds) changed_ = now;
+  const env::Duration limit = env::seconds(3 * every_seconds_ + kSignOfLifeSeconds);
+  if (every_seconds_ == 0 || now - changed_ <= limit) return std::nullopt;
+  return now - changed_;
 }
 
 }  // namespace cairn::backup

@@ -11,6 +11,7 @@
 #include <string>
 #include <utility>
 
+#include "proto/cairn/backup.pb.h"
 #include "src/services/backup/repository/repository.h"
 #include "src/services/backup/transfer/cluster.h"
 #include "src/services/common/retention.h"
@@ -36,16 +37,32 @@ class Schedule {
   int64_t last_whole_seconds() const { return last_whole_seconds_; }
 
  private:
-  Result<int64_t> SecondsToWait(const Repository& repository, uint64_t cluster, int64_t now,
+  Result<int64_t> SecondsToWait(const Repository& repository, const cairnpb::BackupPlan& plan,
                                 size_t rank);
-  Status Prune(Cluster& cluster, const Repository& repository, uint64_t id);
+  Status Prune(Cluster& cluster, const Repository& repository, uint64_t identity);
 
   const Options options_;
   env::Duration pause_{0};
   env::Time next_prune_;
-  Status pruned_;
+  Status pruned_, has_key_;
   int64_t last_whole_seconds_ = 0;
   bool looked_ = false;
+};
+
+// Notices that backups have stopped. A schedule that hangs in a dead folder reports no failure.
+class ScheduleWatch {
+ public:
+  // 0: there is no schedule.
+  ScheduleWatch(int64_t every_seconds, env::Time now)
+      : every_seconds_(every_seconds), changed_(now) {}
+
+  // Takes Schedule::last_whole_seconds. Returns for how long that has stood still, if it is too long.
+  std::optional<env::Duration> Observe(int64_t last_whole_seconds, env::Time now);
+
+ private:
+  const int64_t every_seconds_;
+  int64_t last_whole_seconds_ = 0;
+  env::Time changed_;
 };
 
 }  // namespace cairn::backup

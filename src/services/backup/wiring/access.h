@@ -33,7 +33,15 @@ std::vector<std::string> VariablesIn(std::string_view file);
 // Such as "50MB" or "50MiB/s". Empty or "0": no limit.
 Result<uint64_t> ParseRate(std::string_view text);
 
-// `cairn restore` leaves an Access in this file. The member fetches the bytes, and removes it.
+struct RefillNote {
+  Access access;
+  uint64_t restore = 0;  // as in its Pin; 0: it has none
+};
+void Fields(auto& io, Is<RefillNote> auto& v) {
+  io(v.access);
+  io.Tail(v.restore != 0, v.restore);
+}
+// `cairn restore` leaves its note in this file. The member fetches the bytes, and removes it.
 std::string RefillNoteIn(const std::string& data_dir);
 
 }  // namespace cairn::backup

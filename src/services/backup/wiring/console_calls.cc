@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "src/services/backup/repository/upkeep.h"
+
 namespace cairn::backup {
 namespace {
 
@@ -40,16 +42,18 @@ class BackupLister {
     if (!repository.ok()) return repository.status();
     const Result<Contents> contents = (*repository)->List();
     if (!contents.ok()) return contents.status();
+    const auto damaged = KnownDamaged(**repository, *contents);
+    if (!damaged.ok()) return damaged.status();
     std::vector<std::string> rows;
     for (const auto& [id, stages] : *contents) {
       if (rows.size() == kNewest) break;
       const Result<Manifest> backup = (*repository)->Read(id, stages);
       frontend::JsonObject row;
       row.Text("name", NameIn(*contents, id));
-      row.Text("state", !stages.finished() ? "unfinished"
-                        : !backup.ok()     ? "damaged"
-                        : backup->whole()  ? "whole"
-                                           : "has_gaps");
+      row.Text("state", !stages.finished()                      ? "unfinished"
+                        : !backup.ok() || damaged->contains(id) ? "damaged"
+                        : backup->whole()                       ? "whole"
+                                                                : "has_gaps");
       if (backup.ok()) {
         row.Number("time_ms", backup->unix_seconds * 1000).Text("by", backup->scheduled_by);
         row.Number("bytes", backup->bytes).Number("added_bytes", backup->added_bytes);

@@ -5,8 +5,11 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/risks.h"
+#include "src/cluster/monitor/words.h"
 #include "src/services/backup/import/import_command.h"
+#include "src/services/backup/repository/marks.h"
 #include "src/services/backup/transfer/refill.h"
 #include "src/services/backup/wiring/backup_flags.h"
 #include "src/services/backup/wiring/console_calls.h"
@@ -17,6 +20,7 @@ namespace cairn::backup {
 namespace {
 
 constexpr char kBackupJob[] = "back up";
+constexpr char kLateJob[] = "back up in time";
 // The leader fetches the bytes. Other members step in if it makes no progress for this long.
 constexpr env::Duration kLongestRefillStall = env::seconds(60);
 // What looks like a loss may be a disk that is away.
@@ -39,6 +43,8 @@ class Fetching {
     if (!first.ok()) return first.status();
     if (*first == 0) {
       log::Info("the bytes of all objects and files are back");
+      if (Status s = Unpin(cluster); !s.ok())
+        log::Warn("the restored backup stays pinned; see `cairn repository ls`", {{"error", s}});
       return env::RemoveTree(files_, note_);
     }
     const env::Time now = cluster.Now();
@@ -54,15 +60,29 @@ class Fetching {
   }
 
  private:
-  Status Fetch(Cluster& cluster) {
-    const Result<std::string> note = env::ReadWholeFile(files_, note_);
-    if (!note.ok()) return note.status();
-    const std::optional<Access> access = codec::Parse<Access>(*note);
-    if (!access)
-      return {StatusCode::kDataLoss, note_ + " is damaged; run `cairn repository refill`"};
-    const auto repository =
-        access->Open(files_, Repository::Mode::kOpen, [&] { return cluster.stops(); });
+  Result<RefillNote> ReadNote() const {
+    const Result<std::string> bytes = env::ReadWholeFile(files_, note_);
+    if (!bytes.ok()) return bytes.status();
+    if (const auto note = codec::Parse<RefillNote>(*bytes)) return *note;
+    return Status(StatusCode::kDataLoss, note_ + " is damaged; run `cairn repository refill`");
+  }
+
+  Result<std::unique_ptr<Repository>> Open(const RefillNote& note, Cluster& cluster) const {
+    return note.access.Open(files_, Repository::Mode::kOpen,
+                            [&cluster] { return cluster.stops(); });
+  }
+
+  Status Fetch(Cluster& cluster) const {
+    const Result<RefillNote> note = ReadNote();
+    const auto repository = note.ok() ? Open(*note, cluster) : note.status();
     return repository.ok() ? Refill(cluster, **repository, 0).status() : repository.status();
+  }
+
+  Status Unpin(Cluster& cluster) const {
+    const Result<RefillNote> note = ReadNote();
+    if (!note.ok() || note->restore == 0) return note.status();
+    const auto repository = Open(*note, cluster);
+    return repository.ok() ? UnpinRestore(**repository, note->restore) : repository.status();
   }
 
   env::FileSystem& files_;
@@ -78,7 +98,9 @@ class Scheduling {
       : files_(process.env.files),
         note_(process.config.data_dir + "/member/repository"),
         config_(std::move(config)),
-        schedule_(config_.schedule) {}
+        schedule_(config_.schedule),
+        executor_(process.env.executor),
+        watch_(config_.schedule.every_seconds, executor_.Now()) {}
 
   Status Pass(Cluster& cluster, MemberJob::Turn& turn) {
     Status status = repository_ == nullptr ? Open(cluster) : OkStatus();
@@ -94,6 +116,16 @@ class Scheduling {
   }
 
   // On the main loop.
+  void Describe(cairnpb::Vitals* vitals) const {
+    const auto silence = watch_.Observe(last_whole_seconds_, executor_.Now());
+    if (!silence) return;
+    background::JobReport late;
+    late.name = kLateJob;
+    late.failures = 1;
+    late.error =
+        "no whole backup for " + monitor::Span(static_cast<uint64_t>(*silence / env::seconds(1)));
+    monitor::AddBackground({late}, vitals);
+  }
   void AddConsoleCalls(frontend::ConsoleCalls& calls) const {
     AddBackupCalls(files_, config_, calls);
   }
@@ -130,6 +162,8 @@ class Scheduling {
   const std::string note_;
   const config::BackupConfig config_;
   Schedule schedule_;
+  env::Executor& executor_;
+  mutable ScheduleWatch watch_;
   std::unique_ptr<Repository> repository_;
   std::atomic<int64_t> last_whole_seconds_ = 0, failures_ = 0;
 };
@@ -151,6 +185,7 @@ class MemberBackups final : public frontend::Running {
   }
   void Describe(cairnpb::Vitals* vitals) const override {
     for (const MemberJob& job : jobs_) job.Describe(vitals);
+    scheduling_.Describe(vitals);
   }
   void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
     scheduling_.AddConsoleCalls(calls);
@@ -172,6 +207,15 @@ void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
          {cairnpb::Problem::WARNING, "backup_fails",
           "The last backup or prune on " + job.member() + " has failed: " + job.error() + ".",
           "Fix the cause. The member tries again within five minutes.",
+          "docs/operating/backup.md#on-a-schedule"}});
+  }
+  for (const cairnpb::BackgroundJob& job : report.background()) {
+    if (job.name() != kLateJob) continue;
+    return risks->push_back(
+        {"backups are late",
+         "",
+         {cairnpb::Problem::WARNING, "backup_late", job.member() + " has seen " + job.error() + ".",
+          "Check that the repository answers. If backups take this long, raise --backup-every.",
           "docs/operating/backup.md#on-a-schedule"}});
   }
 }

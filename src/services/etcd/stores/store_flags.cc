@@ -117,7 +117,7 @@ Result<StoreFlags> ReadStoreFlags(const frontend::Invocation& call) {
     if (call.Has(flag) && !flags.from_backup)
       return Invalid("--" + flag + " needs --from or --repository");
   }
-  for (const std::string flag : {"backup", "encryption-key-file"}) {
+  for (const std::string flag : {"backup", "encryption-key-file", "credentials-file"}) {
     if (call.Has(flag) && !call.Has("repository"))
       return Invalid("--" + flag + " needs --repository");
   }
