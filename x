@@ -611,7 +611,8 @@ cmd_lint() {
   say "lint: format"
   sources | xargs -r clang-format-14 --dry-run -Werror
   say "lint: scripts"
-  shellcheck -s sh x .ci/run packaging/check-mounts packaging/*mount.*cairn packaging/debian/*.post* packaging/debian/*.pre*
+  shellcheck -s sh x .ci/run packaging/*mounts packaging/cairn-generator packaging/*mount.*cairn \
+    packaging/debian/*.post* packaging/debian/*.pre*
   say "lint: Python"
   git ls-files --cached --others --exclude-standard -- '*.py' | xargs flake8
   mypy --no-error-summary bench packaging tools examples/python/cairn_raft.py

@@ -56,7 +56,9 @@ def add_program(deb: Deb, binary: pathlib.Path) -> None:
     deb.add("usr/bin/cairn", binary, 0o755)
     for unit in ("cairn.service", "cairn-data-node.service", "cairn-worker.service"):
         deb.add(f"usr/lib/systemd/system/{unit}", HERE / unit)
-    deb.add("usr/libexec/cairn/check-mounts", HERE / "check-mounts", 0o755)
+    deb.add("usr/lib/systemd/system-generators/cairn-generator", HERE / "cairn-generator", 0o755)
+    for script in ("await-unmounts", "check-mounts"):
+        deb.add(f"usr/libexec/cairn/{script}", HERE / script, 0o755)
     for helper in ("mount.cairn", "umount.fuse.cairn"):
         deb.add(f"usr/sbin/{helper}", HERE / helper, 0o755)
     for file in (HERE / "cairn.yml", HERE / "monitoring/alerts.yml", HERE / "monitoring/grafana.json"):
