@@ -10,6 +10,29 @@ namespace cairn::sim::fs {
 
 namespace item = mount::item;
 
+namespace {
+
+bool WritesBytes(const mount::Item& item, const PlainTree::Node& before,
+                 const PlainTree::Node& after) {
+  return std::holds_alternative<item::Write>(item.change) ||
+         std::holds_alternative<item::Punch>(item.change) || before.bytes != after.bytes;
+}
+
+// Whether the step from `now` to `after` destroys something that its mount has not `seen`.
+bool Overwrites(const mount::Item& item, const PlainTree::Node& seen, const PlainTree::Node& now,
+                const PlainTree::Node& after) {
+  const bool deletes = now.links > 0 && after.links == 0;
+  const auto takes_name = [&](const auto& entry) {
+    return after.Find(entry.first) != entry.second && seen.Find(entry.first) != entry.second;
+  };
+  return ((deletes || WritesBytes(item, now, after)) && now.written != seen.written) ||
+         (after.mode != now.mode && now.mode != seen.mode) ||
+         (after.xattr != now.xattr && now.xattr != seen.xattr) ||
+         std::ranges::any_of(now.entries, takes_name);
+}
+
+}  // namespace
+
 // Works out the nodes after a change. Its functions return whether the rules allow that.
 class PlainTree::Planner {
  public:
@@ -125,9 +148,11 @@ const PlainTree::Node& PlainTree::Current(Ino ino) const {
 }
 
 PlainTree::Node PlainTree::After(Ino ino, Stamp stamp) const {
-  for (const Version& version : versions_.at(ino))
-    if (version.node.stamp == stamp) return version.node;
-  return versions_.at(ino).front().node;
+  // A replay may give a change another result, so the last one counts.
+  const std::vector<Version>& versions = versions_.at(ino);
+  for (size_t i = versions.size(); i-- > 0;)
+    if (versions[i].node.stamp == stamp) return versions[i].node;
+  return versions.front().node;
 }
 
 size_t PlainTree::CountNamed() const {
@@ -152,17 +177,23 @@ void PlainTree::OnChange(Syscall* call, SessionId session, const mount::Item& it
   if (!std::visit(planner, item.change))
     return violations_.Report("tree", name + " succeeds, but a plain tree refuses it");
 
-  Change& change = changes_[item.time] = {call->kernel, session};
-  for (auto& [ino, node] : planner.after) {
-    const Node& before = change.before[ino] = Current(ino);
-    if (const auto it = changes_.find(before.stamp); it != changes_.end())
-      it->second.built_on = it->second.built_on || it->second.session != session;
-    node.stamp = item.time;
-    versions_[ino].push_back({std::move(node), item.time, item.time});
-  }
+  Change& change = changes_[item.time] = {call->kernel, session, item, call->bytes};
+  Install(change, std::move(planner.after), item.time);
   sessions_[session].changes.push_back(item.time);
   call->changes.push_back(item.time);
   ++counts_["changes"];
+}
+
+void PlainTree::Install(Change& change, Nodes after, Stamp from) {
+  change.before.clear();
+  for (auto& [ino, node] : after) {
+    const Node& before = change.before[ino] = Current(ino);
+    if (const auto it = changes_.find(before.stamp); it != changes_.end())
+      it->second.built_on = it->second.built_on || it->second.session != change.session;
+    node.stamp = change.item.time;
+    if (WritesBytes(change.item, before, node)) node.written = node.stamp;
+    versions_[ino].push_back({std::move(node), from, change.item.time});
+  }
 }
 
 void PlainTree::OnRefused(const Syscall& call, int error) {
@@ -314,22 +345,26 @@ void PlainTree::TakeBack(Stamp stamp, Stored stored) {
     return before.second.links > 0 || stored(before.first).has_value();
   });
   if (change.promised) Promise(stamp);
-  for (const auto& [ino, before] : change.before) {
-    change.after[ino] = Current(ino);
-    versions_[ino].push_back({before, Tick()});
-  }
+  for (const auto& [ino, before] : change.before) versions_[ino].push_back({before, Tick()});
 }
 
 void PlainTree::MakeAgain(Stamp stamp) {
   Change& change = changes_.at(stamp);
   change.lost = false;
-  for (const auto& [ino, after] : change.after) {
-    if (Current(ino).stamp != change.before.at(ino).stamp) {
+  Planner planner(*this, change.bytes);
+  if (!std::visit(planner, change.item.change))
+    return violations_.Report("replay",
+                              fmt::format("a plain tree refuses change {} by now", stamp));
+  for (const auto& [ino, after] : planner.after) {
+    const auto seen = change.before.find(ino);
+    if (seen == change.before.end() || Overwrites(change.item, seen->second, Current(ino), after)) {
       violations_.Report("replay", fmt::format("change {} is replayed over change {} of inode {:x}",
                                                stamp, Current(ino).stamp, ino.value));
+    } else if (seen->second.stamp != Current(ino).stamp) {
+      ++counts_["merged changes"];
     }
-    versions_[ino].push_back({after, Tick(), stamp});
   }
+  Install(change, std::move(planner.after), Tick());
   ++counts_["replayed changes"];
 }
 

@@ -47,6 +47,7 @@ class PlainTree {
     Ino Find(const std::string& name) const;
 
     Stamp stamp = 0;
+    Stamp written = 0;  // the last change of its bytes
     uint32_t mode = 0;  // 0: it does not exist
     uint32_t links = 0;
     Ino parent{};
@@ -107,8 +108,9 @@ class PlainTree {
   struct Change {
     size_t kernel = 0;
     SessionId session{};
+    mount::Item item{};
+    std::string bytes{};  // of a write
     Nodes before{};
-    Nodes after{};  // only once it was taken back
     Stamp returned = INT64_MAX;
     bool promised = false;
     bool built_on = false;  // by another session
@@ -141,6 +143,7 @@ class PlainTree {
   void KeepUpTo(Session& session, Stamp kept, Stored stored);
   void TakeBack(Stamp stamp, Stored stored);
   void MakeAgain(Stamp stamp);
+  void Install(Change& change, Nodes after, Stamp from);
 
   Violations& violations_;
   Counts& counts_;

@@ -60,6 +60,7 @@ class MountRun final : public bucket::StoreRun {
                   "interrupted calls",
                   "lost changes",
                   "lost sessions",
+                  "merged changes",
                   "outages",
                   "replayed changes",
                   "reported losses",
@@ -108,7 +109,6 @@ class MountRun final : public bucket::StoreRun {
       if (copy == nullptr || copy->store().applied().index <= watched_) continue;
       watched_ = copy->store().applied().index;
       const mount::Machine& machine = MachineOf(i);
-      NoteSnapshots(i);
       const auto stored = [&](Ino ino) -> std::optional<Stamp> {
         const Inspection inspection(cluster_.host(i));
         mount::Node node;
@@ -133,6 +133,7 @@ class MountRun final : public bucket::StoreRun {
           tree_.OnReplayed(id, stored);
         if (session.taken == 0) tree_.OnBack(id);
       }
+      NoteSnapshots(i);
     }
   }
 
@@ -284,7 +285,7 @@ class MountRun final : public bucket::StoreRun {
       if (host == nullptr) return false;
       for (const auto& [group, record] : host->stores().all())
         if (record.name == kFileSystem) home_ = record.group;
-      if (home_ != GroupId()) return Copy(0) != nullptr && MachineOf(0).head().upgraded();
+      if (home_ != GroupId()) return Copy(0) != nullptr && MachineOf(0).head().merges;
       env::sim::Process& process = *cluster_.host(0).process();
       process.Post([&process, host] {
         host->admin().Create({std::string(kFileSystem),
@@ -694,19 +695,23 @@ class MountRun final : public bucket::StoreRun {
     return EndTrial(computer);
   }
 
-  // A mount lapses with an unsent change, and another only looks at that file.
+  // A mount lapses with an unsent change, and another only looks at that file. Or both make a name
+  // of their own in one directory.
   bool Replay(const Stage& stage) {
     Computer& computer = stage.computer;
-    if (!Play(stage.rival, Act::kOpen, "trial") || !Play(computer, Act::kPunch) ||
+    const bool names = random_.Chance(0.5);
+    const Act change = names ? Act::kMake : Act::kPunch;
+    if (!Play(stage.rival, Act::kOpen, "trial") || !Play(computer, change, "early") ||
         !Play(computer, Act::kSync))
       return false;
     const SessionId session = computer.session();
     Isolate(computer);
-    computer.Play(Act::kPunch);
-    if (!Play(stage.rival, Act::kStat) || !EndTrial(computer) || !Play(computer, Act::kSync))
+    computer.Play(change, "ours");
+    if (!Play(stage.rival, names ? Act::kMake : Act::kStat, "theirs") || !EndTrial(computer) ||
+        !Play(computer, Act::kSync))
       return false;
     if (ended_.contains(session) && settings_.gateway.revoke_limit > world_.now().since_start)
-      violations_.Report("replay", "a reader has ended a session");
+      violations_.Report("replay", "a session has ended without a conflict");
     return violations_.empty();
   }
 

@@ -35,7 +35,7 @@ Collector::Pass Collector::Open(Job& job) {
   if (!fresh.ok()) co_return fresh;
   // Only a cmd::Fill may open it. This one marks it as incomplete.
   if (parts_.has_origin && parts_.machine.head().life == 0) {
-    if (!parts_.may_upgrade()) co_return OkStatus();
+    if (!parts_.allows(version::kFifth)) co_return OkStatus();
     const Command mark = cmd::Fill();
     co_return co_await parts_.Propose(mark);
   }
@@ -58,7 +58,7 @@ Collector::Pass Collector::Open(Job& job) {
     job.Advance(segments.size());
   }
   const cmd::Open open{parts_.cluster.value, parts_.executor.random().Next() | 1,
-                       parts_.executor.UnixNanos(), parts_.may_upgrade()};
+                       parts_.executor.UnixNanos(), parts_.allows(version::kFifth)};
   co_return co_await parts_.Propose(open);
 }
 
@@ -72,8 +72,10 @@ Collector::Pass Collector::AwaitFill(Job&) {
 }
 
 Collector::Pass Collector::Upgrade(Job& job) {
-  const cmd::Upgrade upgrade;
-  for (; parts_.machine.head().counted != UINT64_MAX && parts_.may_upgrade(); job.Advance()) {
+  if (!parts_.allows(version::kFifth)) co_return OkStatus();
+  const cmd::Upgrade upgrade{.merges = parts_.allows(kMergeVersion)};
+  const Head& head = parts_.machine.head();
+  for (; head.counted != UINT64_MAX || (upgrade.merges && !head.merges); job.Advance()) {
     const Status counted = co_await parts_.Propose(upgrade);
     if (!counted.ok()) co_return counted;
   }

@@ -55,8 +55,8 @@ struct CleanerParts {
   std::function<std::optional<FilesCopy>()> files;  // nothing: it does not serve now
   // Stores the bytes of the sources as segments above `floor`. Null on a member without a gateway.
   std::function<void(std::vector<Source>, uint64_t floor, Copied)> copy;
-  uint64_t& copied_bytes;             // the main loop's
-  std::function<bool()> may_upgrade;  // the cluster has agreed on the version of cmd::Upgrade
+  uint64_t& copied_bytes;                              // the main loop's
+  std::function<bool(version::Version)> allows;        // the cluster has agreed on that format
   std::function<std::optional<int64_t>()> reached_ms;  // as MajorityClock::ReachedMs
   bool has_origin = false;                             // it is a clone, or comes from a backup
 

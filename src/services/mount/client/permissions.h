@@ -40,8 +40,6 @@ class Permissions {
   int CheckXattr(Call& call, Ino ino, std::string_view name, uint32_t needed);
 
  private:
-  static constexpr uint32_t kNobodyId = 65534;
-
   int CheckOwner(Call& call, Ino ino);
   int CheckRemoval(Call& call, Ino directory, std::string_view name);
 

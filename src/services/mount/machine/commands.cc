@@ -45,7 +45,7 @@ void Fields(auto& io, Is<Forget> auto& v) { io(v.segments); }
 void Fields(auto& io, Is<Reap> auto& v) { io(v.orphans, v.remains); }
 void Fields(auto& io, Is<Relocate::Moves> auto& v) { io(v.ino, v.chunk, v.pieces); }
 void Fields(auto& io, Is<Relocate> auto& v) { io(v.moves, v.segments); }
-void Fields(auto&, Is<Upgrade> auto&) {}
+void Fields(auto& io, Is<Upgrade> auto& v) { io.Tail(v.merges, v.merges); }
 void Fields(auto&, Is<Flush> auto&) {}
 void Fields(auto& io, Is<TakeSnapshot> auto& v) { io(v.name, v.time, v.scheduled); }
 void Fields(auto& io, Is<RemoveSnapshot> auto& v) { io(v.number, v.rule); }

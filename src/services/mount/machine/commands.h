@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "src/cluster/version/version.h"
 #include "src/objects/extent.h"
 #include "src/services/mount/machine/chunk.h"
 #include "src/services/mount/tree/item.h"
@@ -19,6 +20,7 @@ namespace cairn::mount {
 // No store can have this name, so the kind reserves none.
 inline constexpr std::string_view kStoreKind = "file_system";
 inline constexpr command::Kind kMountCommand{128};
+inline constexpr version::Version kMergeVersion = version::kSixth;
 
 // A segment that the file system has claimed in the store `files`.
 struct NewSegment {
@@ -154,7 +156,10 @@ struct Relocate {
 };
 // Needs version::kFifth. From the first one on, a lock request ends no session. Each also adds some
 // more inodes to Head::record_bytes.
-struct Upgrade {};
+struct Upgrade {
+  // Needs kMergeVersion. From then on, only a conflict stops a returning journal: see conflicts.h.
+  bool merges = false;
+};
 
 // ---- Snapshots. These need version::kFifth.
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/mutation.h"
+#include "src/services/mount/machine/conflicts.h"
 #include "src/store/lease/lessor.h"
 
 namespace cairn::mount {
@@ -231,15 +232,17 @@ bool Locks::ClearWay(LockId id, LockState& lock, const Holder& waiter, bool take
 }
 
 void Locks::Grant(LockId id, LockState& lock, const Holder& waiter) {
-  if (const std::optional<TakenLock> taken = FindTaken(waiter.session, id)) {
+  if (std::optional<TakenLock> taken = FindTaken(waiter.session, id)) {
     if (metadata_.sessions().at(waiter.session).awaited == id) {
       metadata_.ChangeSession(waiter.session).awaited.reset();
       metadata_.events().push_back({Event::Kind::kResend, waiter.session});
     }
-    if (taken->changes != lock.changes && !MUTATION("mount-replay-over-change")) return;
+    taken->foreign |= AspectsSince(lock, taken->changes);
+    if (taken->foreign != 0 && taken->since == 0) return;
+    lock.holders.push_back({waiter.session, taken->mode, taken->grant});
+    if (taken->foreign != 0) return metadata_.Put(TakenKey(waiter.session, id), *taken);
     // The mount's cache is right again, so it need not hear of this.
     ForgetTaken(waiter.session, id);
-    lock.holders.push_back({waiter.session, taken->mode, taken->grant});
     if (taken->wanted != LockMode::kNone) AddWaiter(lock, {waiter.session, taken->wanted});
     return;
   }
@@ -288,11 +291,18 @@ void Locks::Take(SessionId session, LockId id) {
 }
 
 void Locks::TakeFrom(Holder& holder, LockId id, LockState& lock) {
-  Session& session = metadata_.ChangeSession(holder.session);
-  if (session.taken == kMaxTakenLocks) return End(holder.session);
-  ++session.taken;
-  lock.changes = std::max<uint64_t>(lock.changes, 1);
-  TakenLock taken{std::exchange(holder.mode, LockMode::kNone), holder.grant, lock.changes};
+  // A session that has got a changed lock back still has its record.
+  const std::optional<TakenLock> earlier = FindTaken(holder.session, id);
+  if (!earlier) {
+    Session& session = metadata_.ChangeSession(holder.session);
+    if (session.taken == kMaxTakenLocks) return End(holder.session);
+    ++session.taken;
+  }
+  const Head& head = metadata_.head();
+  TakenLock taken = earlier.value_or(
+      TakenLock{.grant = holder.grant, .since = head.merges ? head.last_number : 0});
+  taken.mode = std::exchange(holder.mode, LockMode::kNone);
+  taken.changes = lock.changes = std::max<uint64_t>(lock.changes, 1);
   const auto waiting = std::ranges::find(lock.waiters, holder.session, &Holder::session);
   if (waiting != lock.waiters.end()) {
     taken.wanted = waiting->mode;
@@ -323,10 +333,16 @@ void Locks::ReleaseTaken(SessionId session, const op::Release& release, TakenLoc
     taken.mode = std::min(taken.mode, release.keep);
     return metadata_.Put(TakenKey(session, release.id), taken);
   }
+  // The journal has no more unlocks for this file, so a program still believes in its file lock.
+  if (release.id.part == LockPart::kFileLocks &&
+      std::ranges::count(metadata_.sessions().at(session).overridden, release.id.ino) > 0)
+    return End(session);
   ForgetTaken(session, release.id);
   if (Node* node = nodes_.Find(release.id.ino)) {
     LockState& lock = node->lock(release.id.part);
-    std::erase_if(lock.waiters, [&](const Holder& waiter) { return waiter.session == session; });
+    const auto is_own = [&](const Holder& each) { return each.session == session; };
+    std::erase_if(lock.waiters, is_own);
+    if (taken.foreign != 0) std::erase_if(lock.holders, is_own);
     if (release.keep == LockMode::kPin)
       lock.holders.push_back({session, release.keep, taken.grant});
     Settle(release.id);
@@ -340,11 +356,11 @@ Locks::Regain Locks::RequestBack(SessionId session, LockId id) {
   Node* node = nodes_.Find(id.ino);
   if (node == nullptr) return Regain::kChanged;
   LockState& lock = node->lock(id.part);
-  if (lock.changes != taken->changes && !MUTATION("mount-replay-over-change"))
-    return Regain::kChanged;
+  if (lock.changes != taken->changes && taken->since == 0) return Regain::kChanged;
+  if (Holds(lock, session, LockMode::kShared)) return Regain::kDone;
   AddWaiter(lock, {session, taken->mode});
   Settle(id);
-  return FindTaken(session, id) ? Regain::kWaits : Regain::kDone;
+  return Holds(lock, session, LockMode::kShared) ? Regain::kDone : Regain::kWaits;
 }
 
 Locks::Regain Locks::RegainIfTaken(SessionId session, LockId id) {

@@ -3,7 +3,8 @@
 //
 // A lapsed holder cannot be asked, so a waiter may take that one lock. The session then gets no lease
 // until its mount has released the lock too. If an item of its journal needs the lock before that, it
-// gets it back, unless another session has changed the records meanwhile.
+// gets it back. If another session has changed the records meanwhile, the lock still counts as taken,
+// because the mount's cache is stale.
 #pragma once
 
 #include <cstdint>
@@ -44,6 +45,7 @@ class Locks {
   // For an item. kDone also if the lock was not taken. After kWaits, an event kResend follows.
   enum class Regain : uint8_t { kDone, kWaits, kChanged };
   Regain RegainIfTaken(SessionId session, LockId id);
+  std::optional<TakenLock> FindTaken(SessionId session, LockId id);
   static bool Holds(const LockState& lock, SessionId session, LockMode mode);
 
   // At the end of an entry, before Nodes::Save. Serves the waiters behind sessions that have lapsed
@@ -58,7 +60,6 @@ class Locks {
   void Grant(LockId id, LockState& lock, const Holder& waiter);
 
   void TakeFrom(Holder& holder, LockId id, LockState& lock);
-  std::optional<TakenLock> FindTaken(SessionId session, LockId id);
   void ForgetTaken(SessionId session, LockId id);
   void ReleaseTaken(SessionId session, const op::Release& release, TakenLock taken);
   Regain RequestBack(SessionId session, LockId id);

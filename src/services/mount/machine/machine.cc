@@ -261,7 +261,7 @@ Result<std::string> Machine::Do(const cmd::Prune&) {
   return std::string();
 }
 
-Result<std::string> Machine::Do(const cmd::Upgrade&) {
+Result<std::string> Machine::Do(const cmd::Upgrade& upgrade) {
   Metadata& metadata = tables_.metadata;
   Head& now = metadata.head();
   const auto rest =
@@ -273,6 +273,7 @@ Result<std::string> Machine::Do(const cmd::Upgrade&) {
                });
   metadata.Note(rest.status());
   now.counted = rest.ok() && *rest ? NumberIn(**rest, 0) : UINT64_MAX;
+  now.merges = now.merges || upgrade.merges;
   return std::string();
 }
 

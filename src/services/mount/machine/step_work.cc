@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
@@ -30,6 +32,17 @@ bool GivesToRoot(const Item& item) {
     return false;
   };
   return std::visit(names_root, item.change);
+}
+
+Item WithRootSquashed(Item item) {
+  const auto squash = [](auto& change) {
+    if constexpr (requires { change.uid; }) {
+      if (change.uid == 0U) change.uid = kNobodyId;
+      if (change.gid == 0U) change.gid = kNobodyId;
+    }
+  };
+  std::visit(squash, item.change);
+  return item;
 }
 
 }  // namespace
@@ -65,7 +78,7 @@ bool StepWork::Do(const op::Batch& batch) {
       return false;
     }
     EndCount();
-    if (*item_ == batch.items.size() || !MayGoOn() || !ApplyItem(batch.items[*item_])) break;
+    if (*item_ == batch.items.size() || !MayGoOn() || !AdmitItem(batch.items[*item_])) break;
     tables_.metadata.ChangeSession(step_.session).applied = batch.first + *item_;
     ++*item_;
   }
@@ -74,14 +87,15 @@ bool StepWork::Do(const op::Batch& batch) {
   return true;
 }
 
-bool StepWork::ApplyItem(const Item& item) {
+bool StepWork::AdmitItem(const Item& item) {
   const Session& session = tables_.metadata.sessions().at(step_.session);
-  making_ = std::holds_alternative<item::Make>(item.change);
   if (session.read_only) {
     Punish("it may only read", EROFS);
     return false;
   }
-  if (session.squashed && GivesToRoot(item)) {
+  // The mount may have accepted the item before `root_squash` was switched on.
+  const bool squashes = session.squashed && GivesToRoot(item);
+  if (squashes && !tables_.metadata.head().merges) {
     Punish("it may not act as root", EPERM);
     return false;
   }
@@ -89,25 +103,57 @@ bool StepWork::ApplyItem(const Item& item) {
     Punish("it reuses an inode's number", EEXIST);
     return false;
   }
-  regain_ = Locks::Regain::kDone;
-  const int error = Apply(item, step_.session, *this);
-  if (regain_ == Locks::Regain::kChanged) {
+  return squashes ? ApplyItem(WithRootSquashed(item)) : ApplyItem(item);
+}
+
+bool StepWork::ApplyItem(const Item& item) {
+  const Session& session = tables_.metadata.sessions().at(step_.session);
+  const auto* lock = std::get_if<item::SetFileLock>(&item.change);
+  // An overridden file lock does no harm if the mount has only read under it.
+  const bool unguarded = lock == nullptr && !session.overridden.empty();
+  attempt_ = {.item = &item, .merging = unguarded};
+  const int error = unguarded ? kLacking : Apply(item, step_.session, *this);
+  attempt_.item = nullptr;
+  if (attempt_.regain == Locks::Regain::kWaits) return false;
+  if (attempt_.regain == Locks::Regain::kChanged || (error != 0 && attempt_.merging)) {
     log::Warn("a mount loses its session, because another has changed its files while it was away",
               {{"session", step_.session.value}, {"host", session.host}});
     tables_.locks.End(step_.session);
+    return false;
   }
-  if (regain_ != Locks::Regain::kDone) return false;
   // The last pin may go before the unlock that closing the file has sent.
-  const auto* lock = std::get_if<item::SetFileLock>(&item.change);
   if (error != 0 && (lock == nullptr || tables_.nodes.Find(lock->ino) != nullptr))
     Punish(error == kLacking ? "it lacks a lock" : "its item breaks a rule", error);
   return MayGoOn();
 }
 
 bool StepWork::Has(LockId id, LockMode mode) {
-  regain_ = tables_.locks.RegainIfTaken(step_.session, id);
+  attempt_.regain = tables_.locks.RegainIfTaken(step_.session, id);
   Node* node = tables_.nodes.Find(id.ino);
   return node != nullptr && Locks::Holds(node->lock(id.part), step_.session, mode);
+}
+
+Aspects StepWork::ForeignChanges(LockId id) {
+  const Aspects foreign = tables_.locks.FindTaken(step_.session, id).value_or(TakenLock()).foreign;
+  attempt_.merging = attempt_.merging || foreign != 0;
+  return MUTATION("mount-replay-over-change") ? 0 : foreign;
+}
+
+// To give an inode this name, another mount needs the inode's lock. So it is enough that the session
+// had that lock before it lost the directory, and that the inode's names have not changed since.
+bool StepWork::IsEntryUnchanged(Ino directory, Entry entry) {
+  const std::optional<TakenLock> taken = tables_.locks.FindTaken(step_.session, {directory});
+  if (!taken) return true;
+  if (GetInode(entry.ino, LockMode::kExclusive) == nullptr) return false;
+  return std::ranges::any_of(
+      tables_.nodes.Find(entry.ino)->content.holders, [&](const Holder& holder) {
+        return holder.session == step_.session && holder.grant <= taken->since;
+      });
+}
+
+void StepWork::CountChange(LockState& lock, Aspects changed) {
+  ++lock.changes;
+  if (tables_.metadata.head().merges) NoteAspects(lock, changed);
 }
 
 void StepWork::Punish(const char* offence, int error) {
@@ -173,12 +219,24 @@ bool StepWork::Do(const op::Goodbye&) {
 const Inode* StepWork::GetInode(Ino ino, LockMode mode) {
   const Node* node = tables_.nodes.Find(ino);
   const bool holds = MUTATION("mount-session-unchecked") || Has({ino}, mode);
-  return holds && node != nullptr ? &node->inode : nullptr;
+  if (!holds || node == nullptr) return nullptr;
+  const Aspects foreign = ForeignChanges({ino});
+  // A rename only walks through its target's ancestors, wherever those are by now.
+  const bool ancestor =
+      mode == LockMode::kShared && std::holds_alternative<item::Rename>(attempt_.item->change);
+  if (foreign == 0 || ancestor) return &node->inode;
+  const Footprint footprint =
+      FootprintOf(*attempt_.item, ino, node->inode, ino == attempt_.replaced);
+  return (foreign & footprint.conflicts) == 0 ? &node->inode : nullptr;
 }
 
 bool StepWork::GetEntry(Ino directory, std::string_view name, std::optional<Entry>* entry) {
   if (!tables_.metadata.Get(EntryKey(directory, name), &entry->emplace())) entry->reset();
-  return !tables_.metadata.failed();
+  if (!*entry) return !tables_.metadata.failed();
+  const auto* rename = std::get_if<item::Rename>(&attempt_.item->change);
+  if (rename != nullptr && directory == rename->to_parent && name == rename->to_name)
+    attempt_.replaced = (*entry)->ino;
+  return !tables_.metadata.failed() && IsEntryUnchanged(directory, **entry);
 }
 
 const Xattrs* StepWork::GetXattrs(Ino ino) {
@@ -186,8 +244,19 @@ const Xattrs* StepWork::GetXattrs(Ino ino) {
 }
 
 const FileLocks* StepWork::GetFileLocks(Ino ino) {
-  if (!Has({ino, LockPart::kFileLocks}, LockMode::kExclusive)) return nullptr;
+  const LockId id{ino, LockPart::kFileLocks};
+  const Footprint footprint = FootprintOf(std::get<item::SetFileLock>(attempt_.item->change));
+  // Another mount may delete or replace a file that this one has only read.
+  if (tables_.metadata.head().merges && footprint.changes != aspect::kExclusiveLock &&
+      tables_.nodes.Find(ino) == nullptr)
+    return nullptr;
+  if (!Has(id, LockMode::kExclusive)) return nullptr;
   if (!tables_.metadata.Get(KeyOf(Table::kFileLocks, ino.value), &file_locks_)) file_locks_.clear();
+  if ((ForeignChanges(id) & footprint.conflicts) == 0) return &file_locks_;
+  // The lock is recorded all the same, because only later items tell whether it has guarded a change.
+  const auto is_own = [this](const FileLock& lock) { return lock.session == step_.session; };
+  std::erase_if(attempt_.overriding.emplace(file_locks_), is_own);
+  std::erase_if(file_locks_, std::not_fn(is_own));
   return &file_locks_;
 }
 
@@ -199,14 +268,18 @@ void StepWork::AddInode(Ino ino, Inode inode) {
 }
 
 void StepWork::PutInode(Ino ino, Inode inode) {
-  Node& node = tables_.nodes.SetInode(ino, std::move(inode));
-  if (node.content.changes > 0) ++node.content.changes;
+  if (Node& node = *tables_.nodes.Find(ino); node.content.changes > 0) {
+    CountChange(node.content,
+                FootprintOf(*attempt_.item, ino, node.inode, ino == attempt_.replaced).changes);
+  }
+  tables_.nodes.SetInode(ino, std::move(inode));
 }
 
 void StepWork::PutEntry(Ino directory, std::string_view name, std::optional<Entry> entry) {
   const std::string key = EntryKey(directory, name);
   tables_.snapshots.Preserve(key, /*goes=*/!entry);
-  if (entry) return tables_.metadata.Put(key, *entry, /*fresh=*/making_);
+  const bool fresh = std::holds_alternative<item::Make>(attempt_.item->change);
+  if (entry) return tables_.metadata.Put(key, *entry, fresh);
   tables_.metadata.Delete(key);
 }
 
@@ -218,8 +291,17 @@ void StepWork::PutXattrs(Ino ino, Xattrs xattrs) {
 }
 
 void StepWork::PutFileLocks(Ino ino, FileLocks locks) {
-  if (tables_.nodes.Find(ino)->file_locks.changes > 0)
-    ++tables_.nodes.Change(ino)->file_locks.changes;
+  if (tables_.nodes.Find(ino)->file_locks.changes > 0) {
+    CountChange(tables_.nodes.Change(ino)->file_locks,
+                FootprintOf(std::get<item::SetFileLock>(attempt_.item->change)).changes);
+  }
+  std::vector<Ino>& overridden = tables_.metadata.ChangeSession(step_.session).overridden;
+  if (attempt_.overriding) {
+    if (std::ranges::count(overridden, ino) == 0) overridden.push_back(ino);
+    locks.insert(locks.end(), attempt_.overriding->begin(), attempt_.overriding->end());
+  } else if (std::ranges::count(locks, step_.session, &FileLock::session) == 0) {
+    std::erase(overridden, ino);
+  }
   const std::string key = KeyOf(Table::kFileLocks, ino.value);
   if (!locks.empty()) return tables_.metadata.Put(key, locks);
   tables_.metadata.Delete(key);

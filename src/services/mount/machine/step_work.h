@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/services/mount/machine/commands.h"
+#include "src/services/mount/machine/conflicts.h"
 #include "src/services/mount/machine/contents.h"
 #include "src/services/mount/machine/locks.h"
 #include "src/services/mount/machine/nodes.h"
@@ -41,6 +42,15 @@ class StepWork final : private Records {
   bool Go();
 
  private:
+  // The state of one call of Apply.
+  struct Attempt {
+    const Item* item = nullptr;
+    Locks::Regain regain = Locks::Regain::kDone;  // of the last lock that it has asked for
+    bool merging = false;  // it has met another mount's changes, so a failure is a conflict
+    Ino replaced{};        // by a Rename
+    std::optional<FileLocks> overriding{};  // the others' file locks, if Apply must not see them
+  };
+
   bool MayGoOn() const;
   bool Do(const op::Batch& batch);
   bool Do(const op::LockRequest& request);
@@ -52,9 +62,14 @@ class StepWork final : private Records {
   bool Do(const op::Flushed& flushed);
   bool Do(const op::Offer& offer);
   // False: the batch ends before this item.
+  bool AdmitItem(const Item& item);
   bool ApplyItem(const Item& item);
   // Whether the session has the lock, or gets it back now.
   bool Has(LockId id, LockMode mode);
+  // What others have changed under a lock that the session has got back.
+  Aspects ForeignChanges(LockId id);
+  bool IsEntryUnchanged(Ino directory, Entry entry);
+  void CountChange(LockState& lock, Aspects changed);
   // Around a change of its bytes, these make a file's Inode::stored exact.
   void BeginCount(Ino ino);
   void EndCount();
@@ -76,10 +91,9 @@ class StepWork final : private Records {
   MachineTables& tables_;
   const cmd::Step step_;
   size_t op_ = 0;
-  std::optional<size_t> item_;                   // the next one, while a batch is being applied
-  Erasure erasure_;                              // of the last item
-  bool making_ = false;                          // the item is a Make, so its name is new
-  Locks::Regain regain_ = Locks::Regain::kDone;  // of the last lock that the item has asked for
+  std::optional<size_t> item_;  // the next one, while a batch is being applied
+  Erasure erasure_;             // of the last item
+  Attempt attempt_;
   Ino counted_;
   uint64_t other_bytes_ = 0;  // of all files but that
   Xattrs xattrs_;

@@ -55,6 +55,7 @@ struct Head {
   uint64_t counted = 0;       // the inodes below this number are in `record_bytes`
   uint64_t record_bytes = 0;  // see RecordBytes
   uint64_t flushes = 0;       // counts cmd::Flush
+  bool merges = false;        // see cmd::Upgrade
 
   bool upgraded() const { return counted > 0; }
   bool incomplete() const { return life == 0 && upgraded(); }  // see cmd::Fill
@@ -65,7 +66,8 @@ void Fields(auto& io, Is<Head> auto& v) {
   io(v.cluster, v.life, v.last_session, v.last_number, v.last_segment, v.floor, v.swept, v.counts);
   const bool snapshots = v.flushes > 0 || v.counts.held_bytes > 0;
   io.Tail(v.upgraded() || snapshots, v.counted, v.record_bytes);
-  io.Tail(snapshots, v.flushes, v.counts.held_bytes);
+  io.Tail(snapshots || v.merges, v.flushes, v.counts.held_bytes);
+  io.Tail(v.merges, v.merges);
 }
 
 // What an inode's records count towards the quota. A directory pays for its names.
@@ -107,6 +109,8 @@ struct Session {
   Ino subtree{};                    // of that
   std::string right{};              // these two as in cmd::Attach
   bool squashed = false;
+  // Its journal has locked these files, and another mount had a conflicting file lock meanwhile.
+  std::vector<Ino> overridden{};
 
   bool Reaches(const Inode& inode) const { return subtree == Ino() || subtree == inode.subtree; }
   // No mount has it: see cmd::MakeSubtree.
@@ -115,21 +119,28 @@ struct Session {
 void Fields(auto& io, Is<Session> auto& v) {
   io(v.user, v.host, v.lease_seconds, v.read_only, v.lapsed, v.evicted, v.link, v.step, v.applied,
      v.last_ino);
-  const bool narrow = v.root != kRootIno || !v.right.empty() || v.squashed;
+  const bool narrow = v.root != kRootIno || !v.right.empty() || v.squashed || !v.overridden.empty();
   io.Tail(v.taken > 0 || v.returning || v.flushed > 0 || narrow, v.taken, v.returning, v.awaited);
   io.Tail(v.flushed > 0 || narrow, v.flushed);
   io.Tail(narrow, v.root, v.subtree, v.right, v.squashed);
+  io.Tail(!v.overridden.empty(), v.overridden);
 }
 
 // A lock that was taken from a session while its mount could not be asked. The record goes when the
-// mount releases the lock, or when an item gets it back.
+// mount releases the lock, or when an item gets it back unchanged.
 struct TakenLock {
   LockMode mode = LockMode::kNone;
   uint64_t grant = 0;
   uint64_t changes = 0;               // the lock's, at that time
   LockMode wanted = LockMode::kNone;  // a request that must wait until this record goes
+  // These two need Head::merges.
+  uint64_t since = 0;    // Head::last_number when it was first taken; 0: any change is a conflict
+  uint32_t foreign = 0;  // the Aspects that others had changed when the session got it back
 };
-void Fields(auto& io, Is<TakenLock> auto& v) { io(v.mode, v.grant, v.changes, v.wanted); }
+void Fields(auto& io, Is<TakenLock> auto& v) {
+  io(v.mode, v.grant, v.changes, v.wanted);
+  io.Tail(v.since > 0, v.since, v.foreign);
+}
 
 struct Holder {
   SessionId session;
@@ -141,8 +152,9 @@ void Fields(auto& io, Is<Holder> auto& v) { io(v.session, v.mode, v.grant); }
 // Sessions that have ended count as absent, and go with the lock's next change.
 struct LockState {
   std::vector<Holder> holders;
-  std::vector<Holder> waiters;  // in order
-  uint64_t changes = 0;         // counts the items under it, from 1 when it is first taken
+  std::vector<Holder> waiters;           // in order
+  uint64_t changes = 0;                  // counts the items under it, from 1 when it is first taken
+  std::vector<uint64_t> last_changes{};  // that count at the last change of each aspect
 };
 void Fields(auto& io, Is<LockState> auto& v) { io(v.holders, v.waiters); }
 
@@ -167,6 +179,8 @@ void Fields(auto& io, Is<Node> auto& v) {
   io(v.inode, v.content, v.file_locks);
   io.Tail(v.content.changes > 0 || v.file_locks.changes > 0, v.content.changes,
           v.file_locks.changes);
+  io.Tail(!v.content.last_changes.empty() || !v.file_locks.last_changes.empty(),
+          v.content.last_changes, v.file_locks.last_changes);
 }
 
 struct Segment {

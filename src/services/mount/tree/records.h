@@ -43,6 +43,9 @@ inline constexpr uint32_t kMaxLinks = 65000;        // of a file; directories ha
 inline constexpr uint32_t kMaxWriteBytes = 1 << 20;
 inline constexpr uint64_t kMaxFileBytes = INT64_MAX;
 
+// The user and the group into which `root_squash` turns root.
+inline constexpr uint32_t kNobodyId = 65534;
+
 // Nanoseconds since 1970. A mount clamps times that do not fit.
 using Timestamp = int64_t;
 

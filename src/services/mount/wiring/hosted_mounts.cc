@@ -99,7 +99,7 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
                        .files = [this] { return Files(); },
                        .copy = nullptr,
                        .copied_bytes = copied_bytes_,
-                       .may_upgrade = [this] { return MayUpgrade(); },
+                       .allows = [this](version::Version format) { return Allows(format); },
                        .reached_ms = [&group] { return group.UseClock().ReachedMs(); }};
     parts.has_origin = !group.record().origin.empty();
     if (port_) parts.copy = std::bind_front(&MountsOnHost::Copy, this, group.id());
@@ -122,9 +122,9 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
   }
 
   // Lanes go on for a moment if the first group cannot be opened again.
-  bool MayUpgrade() {
+  bool Allows(version::Version format) {
     const member::GroupMember* first = host_.Find(kFirstGroup);
-    return first != nullptr && first->versions().Allows(version::kFifth);
+    return first != nullptr && first->versions().Allows(format);
   }
   std::optional<FilesCopy> Files() {
     member::GroupMember* files = node_.store();
