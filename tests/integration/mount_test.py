@@ -426,11 +426,18 @@ class Faults(Case):
         writer.check(self.a)
 
     def test_a_loss_is_named_and_fails_umount_and_the_exit(self):
-        (self.a / "folder").mkdir()
-        with open(self.a / "folder/f", "wb", buffering=0) as file:
-            os.fsync(file.fileno())
-            self.member.kill()
-            file.write(b"lost")
+        shell("mkdir folder; touch folder/f folder/removed", self.a.path)
+        folder = os.open(self.a / "folder", os.O_PATH)
+        # The first mount loses the listing that has the folder's name.
+        (self.cluster.mount("home") / "other").touch()
+        for name in (".", "f", "removed"):
+            os.utime(name, dir_fd=folder)
+        # A mount takes changes until it notices the silence.
+        self.member.pause()
+        os.chmod("f", 0o600, dir_fd=folder)
+        os.unlink("removed", dir_fd=folder)
+        os.close(folder)
+        self.member.kill()
         with self.a.paused():
             self.member.start()
             self.cluster.fs("evict", "home", "1")
@@ -438,7 +445,42 @@ class Faults(Case):
                               text=True, timeout=PATIENCE_S, check=False)
         self.assertEqual((done.returncode, self.a.process.wait(PATIENCE_S)), (1, 1), done.stderr)
         self.assertIn("may be lost", done.stderr)
-        self.assertIn("/folder/f", self.a.log_text())
+        for path in ("/folder/f", "/folder/removed"):
+            self.assertIn(path, self.a.log_text())
+
+    def map_and_change(self):
+        script = ("import mmap, sys; f = open(sys.argv[1], 'r+b'); m = mmap.mmap(f.fileno(), 0); m[:] = b'new'; "
+                  "print(flush=True); sys.stdin.read()")
+        shell("printf old >mapped; sync mapped", self.a.path)
+        self.enterContext(subprocess.Popen([sys.executable, "-c", script, self.a / "mapped"], stdin=subprocess.PIPE,
+                                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)).stdout.readline()
+
+    def test_a_shutdown_saves_mapped_pages_before_the_member_stops(self):
+        self.map_and_change()
+        systemctl = self.cluster.folder / "systemctl"
+        systemctl.write_text("#!/bin/sh\necho $STATE\n")
+        systemctl.chmod(0o755)
+        script = [ROOT / "packaging/await-unmounts"]
+        env = {"PATH": f"{self.cluster.folder}:{os.environ['PATH']}", "MAINPID": str(self.member.process.pid)}
+        subprocess.run(script, env={**env, "STATE": "running"}, check=True, timeout=PATIENCE_S)
+        stop = self.enterContext(subprocess.Popen(script, env={**env, "STATE": "stopping"}, stdout=subprocess.PIPE))
+        self.addCleanup(stop.kill)
+        self.assertIn(b"serving until", stop.stdout.readline())
+        with self.a.paused():
+            self.a.process.terminate()
+            self.a.process.send_signal(signal.SIGHUP)
+            self.assertIsNone(stop.poll())
+        self.assertEqual([stop.wait(PATIENCE_S), self.a.process.wait(PATIENCE_S)], [0, 0], self.a.log_text())
+        self.assertEqual((self.cluster.mount("home") / "mapped").read_text(), "new")
+
+    def test_a_second_signal_names_the_mapped_file(self):
+        self.map_and_change()
+        self.member.kill()
+        self.a.process.terminate()
+        wait_for(lambda: "received signal" in self.a.log_text(), "the mount begins to save")
+        self.a.process.terminate()
+        self.assertEqual(self.a.process.wait(PATIENCE_S), 1)
+        self.assertIn("/mapped", self.a.log_text())
 
     def test_a_paused_mount_is_fenced(self):
         b = self.cluster.mount("home")
@@ -454,6 +496,19 @@ class Faults(Case):
             with contextlib.suppress(OSError):
                 file.close()
         self.assertEqual([(mount / "f").read_text() for mount in (self.a, b)], ["new", "new"])
+
+
+class Units(unittest.TestCase):
+    @unittest.skipUnless(shutil.which("systemd-escape"), "it needs systemd")
+    def test_services_follow_their_disks_but_no_mount_of_cairn(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "fstab").write_text("/dev/sdz /srv/far\\040disk ext4 _netdev\ncairn:home /mnt/own cairn _netdev\n"
+                                      "/mnt/own/a /srv/own none bind,_netdev\n")
+        shell(f"SYSTEMD_FSTAB=fstab {ROOT}/packaging/cairn-generator .", folder)
+        for unit in ("cairn.service", "cairn-data-node.service"):
+            order = shell(f"grep -h ^After= {ROOT}/packaging/{unit} {unit}.d/*", folder)
+            self.assertIn(r"After=srv-far\x20disk.mount", order)
+            self.assertNotRegex(order, "remote-fs|own")
 
 
 @needs_mounts

@@ -50,6 +50,8 @@ class Cache::Editor final : public Records {
   }
   void PutEntry(Ino directory, std::string_view name, std::optional<Entry> entry) override {
     Listing& listing = cache_.DirectoryOf(directory).listing;
+    if (std::optional<Entry> old; listing.Find(name, &old) && old)
+      cache_.last_places_[old->ino] = {directory, std::string(name)};
     cache_.names_ -= listing.size();
     listing.Put(name, entry);
     cache_.names_ += listing.size();
@@ -109,14 +111,25 @@ void Cache::OnGranted(wire::Granted& granted) {
   }
 }
 
-void Cache::OnLost(LockId id) {
+void Cache::OnLost(LockId id, absl::FunctionRef<bool(Ino)> is_known_to_kernel) {
   if (id.part == LockPart::kFileLocks) {
     file_locks_.erase(id.ino);
     return;
   }
   const auto it = nodes_.find(id.ino);
-  if (it->second.directory != nullptr) names_ -= it->second.directory->listing.size();
+  if (const Directory* directory = it->second.directory.get()) {
+    names_ -= directory->listing.size();
+    directory->listing.VisitKnown([&](std::string_view name, Entry entry) {
+      if (nodes_.contains(entry.ino) || is_known_to_kernel(entry.ino))
+        last_places_[entry.ino] = {id.ino, std::string(name)};
+    });
+  }
   nodes_.erase(it);
+  if (!is_known_to_kernel(id.ino)) last_places_.erase(id.ino);
+}
+
+void Cache::OnForgottenByKernel(Ino ino) {
+  if (!nodes_.contains(ino)) last_places_.erase(ino);
 }
 
 const Inode* Cache::Get(Call& call, Ino ino, LockMode mode) {
@@ -139,6 +152,7 @@ std::map<Ino, std::string> Cache::FindPaths(std::set<Ino>& inodes) const {
       place = std::min(place, std::pair(parent, name));
     });
   }
+  for (const auto& [ino, place] : last_places_) places.try_emplace(ino, place.first, place.second);
   std::map<Ino, std::string> paths;
   for (Ino at : std::set(inodes)) {
     std::string& path = paths[at];
@@ -177,6 +191,9 @@ void Cache::DropFileLocksOf(SessionId session) {
 }
 
 int Cache::Change(Call& call, Item item, const SharedBytes& data) {
+  // In an outage, another mount may get in the way of a change. An unlock only makes that less likely.
+  const auto* lock = std::get_if<item::SetFileLock>(&item.change);
+  if ((lock == nullptr || !lock->unlock) && !journal_.IsLinked(call)) return kLacking;
   if (!journal_.HasRoom(call, data.size())) return kLacking;
   Editor editor(*this, call);
   if (const int error = Apply(item, link_.session(), editor)) return error;

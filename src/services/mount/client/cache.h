@@ -15,6 +15,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "src/services/mount/client/journal.h"
 #include "src/services/mount/client/listing.h"
@@ -67,7 +68,8 @@ class Cache {
   void DropFileLocksOf(SessionId session);
 
   void OnGranted(wire::Granted& granted);
-  void OnLost(LockId id);
+  void OnLost(LockId id, absl::FunctionRef<bool(Ino)> is_known_to_kernel);
+  void OnForgottenByKernel(Ino ino);
   void KeepWithinLimits();
 
  private:
@@ -116,6 +118,8 @@ class Cache {
 
   absl::node_hash_map<Ino, Node> nodes_;
   absl::node_hash_map<Ino, FileLocks> file_locks_;
+  // The last directory and name of inodes in use whose entries have left the cache. Only for FindPaths.
+  absl::node_hash_map<Ino, std::pair<Ino, std::string>> last_places_;
   uint64_t last_version_ = 0;
   env::Time stats_files_until_;  // so long, a walk counts as one that looks at each file
   size_t names_ = 0;             // in all listings

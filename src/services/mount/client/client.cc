@@ -53,7 +53,7 @@ void Client::Stop(env::Duration patience, Done stopped) {
   parts_->Stop(patience, std::move(stopped));
 }
 
-void Client::LogUnconfirmed() const { parts_->LogUnconfirmed(); }
+void Client::StopWaiting() { parts_->FinishStop(); }
 bool Client::read_only() const { return parts_->link.read_only(); }
 Ino Client::root() const { return parts_->link.root(); }
 const ClientStats& Client::stats() const { return parts_->context.stats; }
@@ -68,7 +68,9 @@ void Client::SetGateways(std::vector<env::Address> gateways) {
 void Client::Interrupt(Request request, bool fatal) { parts_->calls.Interrupt(request, fatal); }
 void Client::Forget(Ino ino, uint64_t lookups) {
   parts_->gate.Forget(ino, lookups);
-  if (!parts_->gate.IsKnown(ino)) parts_->locks.Unpin(ino);
+  if (parts_->gate.IsKnown(ino)) return;
+  parts_->cache.OnForgottenByKernel(ino);
+  parts_->locks.Unpin(ino);
 }
 
 void Client::GetAttributes(Request request, Ino ino, bool by_handle) {

@@ -64,11 +64,12 @@ class Client {
   // `failed` runs if the mount cannot go on later: the file system was removed or restored. All
   // requests then get EIO. If only the user is refused, the mount keeps trying.
   void Start(Done started, Done failed);
-  // Waits until the journal is durable, and ends the session. Waiting and new requests get ENOTCONN.
+  // Collects the dirty pages of mappings. From then on, waiting and new requests get ENOTCONN. It waits
+  // until the journal is durable, and ends the session.
   // DataLoss: changes were lost since Start, or `patience` ran out first. The message counts them.
   void Stop(env::Duration patience, Done stopped);
-  // Names the files whose changes would be lost if the process ended now.
-  void LogUnconfirmed() const;
+  // After Stop: its patience ends now.
+  void StopWaiting();
 
   // After Start. Changes then get EROFS.
   bool read_only() const;

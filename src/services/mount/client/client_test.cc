@@ -280,6 +280,22 @@ TEST_F(Mount, ALossFailsTheSyncOfOtherFilesAndTheStop) {
   EXPECT_EQ(end_.value().code(), StatusCode::kDataLoss);
 }
 
+TEST_F(Mount, ChangesAndCloseWaitOnceTheLinkIsDown) {
+  ASSERT_TRUE(Start().ok());
+  gateway_->confirms = false;
+  ASSERT_EQ(Create("new"), 0);
+  gateway_->refusal.emplace();
+  EndSession(wire::Farewell::Cause::kElsewhere);
+  EXPECT_EQ(Do([&] { client_->Lookup(kRequest, kRootIno, "new"); }), 0) << "the lease lasts";
+  EXPECT_EQ(Write(0), kWaits);
+  EXPECT_EQ(Do([&] { client_->Flush(Request(2), handle(), 0); }), kWaits);
+  gateway_->refusal.reset();
+  EXPECT_EQ(Await(seconds(1)), 0) << "the write";
+  EXPECT_EQ(Do([] {}), kWaits);
+  EndSession(wire::Farewell::Cause::kSessionEnded);
+  EXPECT_EQ(kernel_.error, EIO) << "the close";
+}
+
 TEST_F(Mount, StaysWithAGatewayThatWithholdsTheLease) {
   ASSERT_TRUE(Start().ok());
   gateway_->silent = true;

@@ -303,8 +303,8 @@ void Client::Sync(Request request, HandleId handle) {
 }
 
 void Client::Flush(Request request, HandleId handle, uint64_t lock_owner) {
-  parts_->calls.Start(request, [&p = *parts_, handle, lock_owner,
-                                deadline = std::optional<env::Time>()](Call& call) mutable {
+  auto body = [&p = *parts_, handle, lock_owner, syncs = parts_->context.options.sync_close,
+               deadline = std::optional<env::Time>()](Call& call) mutable {
     const Handle* file = p.handles.Find(handle);
     if (file == nullptr) return EBADF;
     if (!deadline && p.file_locking.HasLocks(file->ino, lock_owner)) {
@@ -318,10 +318,12 @@ void Client::Flush(Request request, HandleId handle, uint64_t lock_owner) {
         p.file_locking.HasLocks(file->ino, lock_owner)) {
       return kLacking;
     }
-    if (p.context.options.sync_close && !p.journal.IsSettled(call, file->last_item))
-      return kLacking;
+    // A program that ends during an outage would never hear of a loss.
+    syncs = syncs || !p.link.linked();
+    if (syncs && !p.journal.IsSettled(call, file->last_item)) return kLacking;
     return p.handles.FindSound(handle) == nullptr ? EIO : 0;
-  });
+  };
+  parts_->calls.Start(request, std::move(body));
 }
 
 void Client::Release(Request request, HandleId handle) {

@@ -61,6 +61,11 @@ class Handles {
     const auto it = handles_.find(id);
     return it == handles_.end() ? nullptr : &it->second;
   }
+  std::set<Ino> OpenInodes() const {
+    std::set<Ino> inodes;
+    for (const auto& [id, handle] : handles_) inodes.insert(handle.ino);
+    return inodes;
+  }
   // Null also if the handle has lost a write or a file lock. Its calls then get EIO.
   Handle* FindSound(HandleId id) {
     Handle* handle = Find(id);

@@ -27,6 +27,11 @@ std::set<Ino> Journal::Unconfirmed() const {
   return inodes;
 }
 
+bool Journal::IsLinked(Call& call) {
+  if (!link_.linked()) call.Await(awaiting_link_);
+  return link_.linked();
+}
+
 bool Journal::HasRoom(Call& call, size_t data_bytes) {
   const size_t limit =
       std::min(context_.options.journal_bytes, wire::kMaxUnconfirmedBytes - kLargestItemBytes);
@@ -100,6 +105,7 @@ void Journal::Hurry() {
 bool Journal::OnLinked(uint64_t applied) {
   if (applied < settled_ - before_session_ || !OnConfirmed(applied)) return false;
   sent_ = settled_;
+  calls_.Wake(awaiting_link_);
   Hurry();
   return true;
 }

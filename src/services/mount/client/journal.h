@@ -35,6 +35,7 @@ class Journal {
   std::set<Ino> Unconfirmed() const;
 
   // These return false if the call has to wait.
+  bool IsLinked(Call& call);
   bool HasRoom(Call& call, size_t data_bytes);
   bool IsSettled(Call& call, uint64_t number);
 
@@ -73,6 +74,7 @@ class Journal {
   std::optional<item::Write> open_write_;  // the last item, if no link has carried it yet
   bool timer_set_ = false;
 
+  Waiters awaiting_link_;
   Waiters awaiting_room_;
   absl::btree_map<uint64_t, Waiters> awaiting_item_;
   std::vector<std::pair<uint64_t, uint64_t>> lost_;  // first and last

@@ -12,8 +12,6 @@
 namespace cairn::mount {
 namespace {
 
-constexpr size_t kMaxLoggedPaths = 1000;
-
 // The inode whose quota a change uses or frees.
 Ino PlaceOf(const Item& item) {
   const auto place = [](const auto& change) {
@@ -70,14 +68,30 @@ void ClientParts::OnFailed(const Status& why) {
 
 void ClientParts::Stop(env::Duration patience, Client::Done stopped) {
   stopped_ = std::move(stopped);
+  context.After(patience, [this] { FinishStop(); });
+  // Only the kernel has the dirty pages of a mapping. A drop makes it write them.
+  for (const Ino ino : handles.OpenInodes()) {
+    if (!gate.MayBeMapped(ino)) continue;
+    writing_back_.insert(ino);
+    context.kernel.DropPages(ino, 0, 0, context.lifetime.Guard([this, ino] {
+      writing_back_.erase(ino);
+      Drain();
+    }));
+  }
+  Drain();
+}
+
+void ClientParts::Drain() {
+  if (!writing_back_.empty()) return;
   calls.Refuse(ENOTCONN);
   journal.Hurry();
-  context.After(patience, [this] { FinishStop(); });
   LeaveIfDrained();
 }
 
 void ClientParts::LeaveIfDrained() {
-  if (!stopped_ || journal.settled() < journal.last() || std::exchange(leaving_, true)) return;
+  if (!stopped_ || !writing_back_.empty() || journal.settled() < journal.last() ||
+      std::exchange(leaving_, true))
+    return;
   // The Goodbye only spares others the wait for the lease's end, so it is not worth a long wait.
   const bool has_session = link.session() != SessionId();
   link.Leave();
@@ -88,8 +102,9 @@ void ClientParts::FinishStop() {
   if (!stopped_) return;
   link.Close();
   LogUnconfirmed();
+  calls.Refuse(ENOTCONN);
   const uint64_t earlier = MUTATION("mount-exit-forgets-loss") ? 0 : lost_items_;
-  const uint64_t lost = earlier + (journal.last() - journal.settled());
+  const uint64_t lost = earlier + writing_back_.size() + (journal.last() - journal.settled());
   std::exchange(stopped_, nullptr)(
       lost == 0 ? OkStatus()
                 : Status(StatusCode::kDataLoss,
@@ -120,14 +135,12 @@ void ClientParts::OnSessionEnded(std::string_view why) {
 
 std::set<Ino> ClientParts::LogUnconfirmed() const {
   std::set<Ino> inodes = journal.Unconfirmed();
+  inodes.insert(writing_back_.begin(), writing_back_.end());
   if (inodes.empty()) return inodes;
   std::vector<std::string> paths;
   for (auto& [ino, path] : cache.FindPaths(inodes)) paths.push_back(std::move(path));
   std::ranges::sort(paths);
-  for (size_t i = 0; i < std::min(paths.size(), kMaxLoggedPaths); ++i)
-    log::Error("a change may be lost", {{"path", paths[i]}});
-  if (paths.size() > kMaxLoggedPaths)
-    log::Error("changes of more files may be lost", {{"files", paths.size() - kMaxLoggedPaths}});
+  for (const std::string& path : paths) log::Error("a change may be lost", {{"path", path}});
   inodes.insert(link.root());
   return inodes;
 }
@@ -154,6 +167,10 @@ bool ClientParts::OnLinked(uint64_t applied) {
   if (!journal.OnLinked(applied)) return false;
   calls.SetDenied(false);
   locks.OnLinked();
+  // The store gives root's unconfirmed files to nobody, so the cache must fetch them again.
+  if (!std::exchange(squashed_, link.squashed()) && squashed_) {
+    for (const Ino ino : journal.Unconfirmed()) locks.GiveUp({ino});
+  }
   OnSettled();
   return true;
 }
@@ -209,7 +226,7 @@ void ClientParts::Inspect(Ino ino) {
 }
 
 void ClientParts::OnLost(LockId id, absl::AnyInvocable<void()> released) {
-  cache.OnLost(id);
+  cache.OnLost(id, [this](Ino ino) { return gate.IsKnown(ino); });
   if (id.part == LockPart::kContent) return gate.OnLost(id.ino, std::move(released));
   file_locking.OnLost(id.ino);
   released();

@@ -25,9 +25,7 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
 
   void Start(Client::Done started, Client::Done failed);
   void Stop(env::Duration patience, Client::Done stopped);
-
-  // Names the inodes that unconfirmed items change. Returns them, with the directories above them.
-  std::set<Ino> LogUnconfirmed() const;
+  void FinishStop();
 
   // The errno with which a change is refused now, or 0.
   int Refusal(Adds adds) const;
@@ -81,11 +79,15 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
 
   void OnSettled();
   void Sweep();
+  void Drain();
   void LeaveIfDrained();
-  void FinishStop();
+  // Names the inodes that unconfirmed items change. Returns them, with the directories above them.
+  std::set<Ino> LogUnconfirmed() const;
 
   Client::Done started_, failed_, stopped_;
+  std::set<Ino> writing_back_;  // Stop waits for their dirty pages
   bool leaving_ = false;
+  bool squashed_ = false;        // on the last link
   uint64_t lost_items_ = 0;      // of sessions that have lost more than file locks
   uint64_t last_ino_ = 0;        // the session's counter
   std::set<Ino> lost_mappings_;  // that were logged since the last sweep

@@ -159,15 +159,13 @@ class MountProcess {
   // A service manager sends one signal after `umount`, and that must not end the drain.
   void OnSignal(int signal) {
     if (!started_) return GiveUp({StatusCode::kCancelled, "a signal has come"});
-    if (!std::exchange(signalled_, true)) {
-      log::Info("received signal; saving the changes. Another one gives them up",
+    // systemd ends a login session with SIGTERM and SIGHUP together.
+    if (signal == SIGHUP || !std::exchange(signalled_, true)) {
+      log::Info("received signal; saving the changes. A second TERM or INT gives them up",
                 {{"signal", signal}});
       return Stop();
     }
-    client_->LogUnconfirmed();
-    log::Error("stopped; the latest changes may be lost");
-    status_ = frontend::kFailed;
-    loop().Stop();
+    client_->StopWaiting();
   }
 
   MountArguments arguments_;
