@@ -132,12 +132,14 @@ class Service final : public StoresService {
                                  .where = *where,
                                  .quota_bytes = request.quota_bytes()};
     const uint64_t upload = request.upload();
-    const Seeder::Options options{!request.skip_hash_check(),
-                                  volume ? 0 : request.bump_revision(),
-                                  {},
-                                  std::string(sharded ? placement::kEtcdKind : kind),
-                                  sharded,
-                                  ClusterRootHash()};
+    const Seeder::Options options{
+        !request.skip_hash_check(),
+        volume ? 0 : request.bump_revision(),
+        {},
+        std::string(sharded ? placement::kEtcdKind : kind),
+        sharded,
+        ClusterRootHash(),
+        host_.group().directory().enabled() && host_.group().directory().closed()};
     if (request.root_password().empty()) {
       if (upload != 0) return BuildSeed(store, upload, options, deadline, call);
       if (sharded) return CreateWithShards(store, request, deadline, call);

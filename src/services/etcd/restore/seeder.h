@@ -32,6 +32,8 @@ class Seeder {
     // The password hash of the cluster's root, if its users guard only the default store. A copy of
     // a guarded default store gets this root, so that it is not open. Empty: root has no password.
     std::optional<std::string> cluster_root_hash = {};
+    // Its users guard every store. With neither this nor a hash, such a copy keeps the saved root.
+    bool cluster_is_closed = false;
   };
   struct Seed {
     uint64_t number;
