@@ -2,11 +2,13 @@
 """Backups into a repository, as an operator meets them (docs/operating/backup.md). repository_disaster_test.py has a
 cluster with all services."""
 
+import http.server
 import json
 import random
 import re
 import shutil
 import subprocess
+import threading
 import types
 import unittest
 
@@ -32,6 +34,27 @@ def fill(cluster):
 
 def own_flags(member):
     return [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
+
+
+class SwallowingProxy(http.server.BaseHTTPRequestHandler):
+    """An empty bucket, which answers uploads with status 200 and stores nothing."""
+    protocol_version = "HTTP/1.1"
+
+    def answer(self, status, body):
+        self.send_response_only(status)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def do_GET(self):
+        if "list-type" in self.path:
+            self.answer(200, b"<ListBucketResult></ListBucketResult>")
+        else:
+            self.answer(404, b"<Error><Code>NoSuchKey</Code></Error>")
+
+    def do_PUT(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.answer(200, b"<html>Please log in</html>")
 
 
 class RepositoryTest(unittest.TestCase):
@@ -182,8 +205,41 @@ class RepositoryTest(unittest.TestCase):
             cluster.wait_status(r"has\s+failed.*scratch")
             for member in cluster.running():
                 self.assertEqual(member.terminate(), 0)
-            self.assertIn("or the whole one", self.cairn("restore", place, f"--data-dir={cluster.folder}/x", status=1))
+            for choice in ([], [f"--backup={self.listed(place)[0]['identity']}"]):
+                self.assertIn("or the whole one",
+                              self.cairn("restore", place, *choice, f"--data-dir={cluster.folder}/x", status=1))
             self.assertIn("LACKS the store scratch", self.lose_all_and_restore(cluster, place, "--backup=latest"))
+
+    def test_an_emptied_cluster_with_the_same_flags_prunes_only_its_own_backups(self):
+        def whole():
+            return {backup["backup"]: backup["identity"] for backup in self.listed(place) if backup["state"] == "whole"}
+
+        cluster = Cluster(size=1)
+        member, place = cluster.members[0], f"--repository={cluster.folder}/backups"
+        member.extra += [f"--backup-repository={cluster.folder}/backups", "--backup-every=1s", "--backup-keep=last=1"]
+        with cluster:
+            wait_for(whole, "the schedule saves", explain=cluster.logs)
+            member.kill()
+            old = whole()
+            shutil.rmtree(member.data_dir)
+            member.start()
+            new = wait_for(lambda: whole().items() - old.items(), "the empty cluster saves", explain=cluster.logs)
+            wait_for(lambda: new - whole().items(), "it prunes", explain=cluster.logs)
+            member.kill()
+            self.assertLessEqual(old.items(), whole().items())
+            self.assertEqual(len(set(whole().values())), 2)
+            restore = ("restore", place, f"--data-dir={cluster.folder}/x")
+            self.assertIn("several clusters", self.cairn(*restore, status=1))
+            self.cairn(*restore, f"--backup={old.popitem()[1]}")
+
+    def test_an_upload_without_an_etag_has_failed(self):
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), SwallowingProxy))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        self.environment = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_REGION": "us-east-1",
+                            "AWS_EC2_METADATA_DISABLED": "true"}
+        place = f"--repository=http://127.0.0.1:{server.server_port}/bucket"
+        self.assertIn("has no ETag", self.cairn("repository", "create", place, status=1))
 
     def test_nothing_expires_after_a_restore_until_the_operator_resumes(self):
         def snapshots():
@@ -210,6 +266,12 @@ class RepositoryTest(unittest.TestCase):
         def read(login):
             return cluster.etcdctl(f"--user={login}", "get", "key", on=store, check=False).stdout
 
+        def check_copy(*login):
+            self.cairn("store", "create", "old", "--from-store=default", place, *login,
+                       f"--endpoints={cluster.members[0].client}")
+            wait_for(lambda: "saved" in read("root:root"), "root reads the copy")
+            self.assertEqual([read("ann:ann"), read("")], ["", ""])
+
         port = f"127.0.0.1:{free_ports(1)[0]}"
         store = types.SimpleNamespace(endpoint=lambda: port)
         with Cluster(size=1, extra=["--bcrypt-cost=4", f"--listen-store=old=http://{port}"]) as cluster:
@@ -217,10 +279,14 @@ class RepositoryTest(unittest.TestCase):
             switch_users_on(cluster.etcdctl_until_it_passes)
             place = f"--repository={cluster.folder}/backups"
             self.back_up(cluster, place, "--user=root:root")
-            self.cairn("store", "create", "old", "--from-store=default", place, "--user=root:root",
-                       f"--endpoints={cluster.members[0].client}")
-            wait_for(lambda: "saved" in read("root:root"), "root reads the copy")
-            self.assertEqual([read("ann:ann"), read("")], ["", ""])
+            check_copy("--user=root:root")
+            # A new cluster has no root of its own to give.
+            cluster.members[0].kill()
+            shutil.rmtree(cluster.members[0].data_dir)
+            cluster.members[0].start()
+            cluster.wait_healthy()
+            cluster.ensure_created("store", "other")
+            check_copy()
 
     def test_wrong_command_lines_say_what_to_do(self):
         for words, advice in (("backup ls --repository=r", "`cairn repository`"),

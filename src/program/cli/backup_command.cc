@@ -11,7 +11,7 @@
 #include "src/program/cli/backup_output.h"
 #include "src/program/cli/backup_sources.h"
 #include "src/program/cli/services.h"
-#include "src/services/backup/transfer/needed_key.h"
+#include "src/services/backup/repository/needed_key.h"
 #include "src/services/backup/transfer/save.h"
 #include "src/services/backup/transfer/store_fetcher.h"
 #include "src/services/common/client/output.h"

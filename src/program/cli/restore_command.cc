@@ -16,8 +16,8 @@
 #include "src/program/offline/restore_archive.h"
 #include "src/services/backup/repository/choice.h"
 #include "src/services/backup/repository/marks.h"
+#include "src/services/backup/repository/needed_key.h"
 #include "src/services/backup/repository/upkeep.h"
-#include "src/services/backup/transfer/needed_key.h"
 #include "src/services/backup/transfer/saved.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/restore.h"
@@ -108,7 +108,8 @@ Status LeaveOut(const RestoreFlags& flags, backup::Manifest* manifest) {
 // Returns a warning. An operator who has not named the backup gets an error instead.
 Result<std::string> PrepareBackup(const backup::Repository& repository, const RestoreFlags& flags,
                                   backup::Manifest* manifest) {
-  const bool named = !flags.backup.empty();
+  // An identity names only a cluster.
+  const bool named = !flags.backup.empty() && flags.backup != log::Hex(manifest->identity);
   if (Status s = named ? OkStatus() : RefuseGapsIfAvoidable(repository, *manifest); !s.ok())
     return s;
   if (Status s = LeaveOut(flags, manifest); !s.ok()) return s;

@@ -5,7 +5,7 @@ cairn_library(backup
     repository/s3_place.cc repository/tree.cc repository/upkeep.cc repository/windows.cc transfer/block_saver.cc
     transfer/cluster.cc transfer/refill.cc transfer/save.cc transfer/saved.cc transfer/schedule.cc
     transfer/store_fetcher.cc repository/s3_client.cc transfer/decrypted.cc repository/choice.cc repository/marks.cc
-    transfer/needed_key.cc
+    repository/needed_key.cc
   DEPS cairn_archive cairn_blocks_proto cairn_monitor cairn_retention cairn_s3_link absl::str_format absl::time ${ZSTD}
     cairn_objects_cipher)
 cairn_library(s3_import SOURCES import/import_command.cc import/pass.cc import/side.cc import/version_copy.cc

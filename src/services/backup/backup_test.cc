@@ -460,7 +460,55 @@ TEST_F(BackupTest, ABackupWhoseMasterKeyIsLostSaysSoAndPushesOutNoOther) {
   ASSERT_EQ(BackUpBySchedule(), OkStatus());
   hold(10, 0xdef);
   EXPECT_THAT(BackUpBySchedule().message(), HasSubstr("master key " + log::Hex(0xabc)));
+  cluster_.drops_holds = true;
+  EXPECT_FALSE(BackUpBySchedule().ok());
+  ASSERT_EQ(Prune("last=1"), OkStatus());
   EXPECT_THAT(CheckAll().sound, ElementsAre("2", "1"));
+  cluster_.drops_holds = false;
+  hold(11, 0xabc);
+  ASSERT_EQ(BackUpBySchedule(), OkStatus());
+  EXPECT_EQ(CheckAll().sound.size(), 1u);
+}
+
+TEST_F(BackupTest, DamageIsAlsoMarkedForOlderProgramsWhileTheyMaySave) {
+  cluster_.identity = 0;
+  ASSERT_EQ(files_.erase(PackFile({BackUp()->id.run, 0})), 1u);
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_THAT(CheckAll().damaged, ElementsAre("1"));
+    EXPECT_EQ(Marks::Read(**Open())->distrusted, 1u);
+    ASSERT_TRUE(BackUp().ok());
+  }
+}
+
+TEST_F(BackupTest, AScheduleWithoutAnIdentityReportsBackupsThatPileUp) {
+  cluster_.identity = 0;
+  cluster_.data = {};
+  for (size_t i = 0; i <= kMostOverdueBackups; ++i) ASSERT_EQ(BackUpBySchedule(), OkStatus());
+  EXPECT_THAT(BackUpBySchedule().message(), HasSubstr("cairn repository prune"));
+  ASSERT_EQ(Prune("last=1"), OkStatus());
+  EXPECT_EQ(BackUpBySchedule(), OkStatus());
+}
+
+TEST_F(BackupTest, TheClockOfAnotherClusterEndsNoPinAndNoRunningBackup) {
+  Manifest running = *BackUp();
+  const BackupId pinned = std::exchange(running.id, BackupId{2, 2});
+  ASSERT_EQ(PinBackup(**Open(), pinned, 5, /*now=*/0), OkStatus());
+  ASSERT_EQ((*Open())->Write(running, kBegun), OkStatus());
+  cluster_.Pause(env::seconds(2 * kRestorePinSeconds));
+  for (const bool foreign : {true, false}) {
+    cluster_.identity = foreign ? 80 : running.identity;
+    ASSERT_EQ(BackUpBySchedule(), OkStatus());
+    EXPECT_EQ(Marks::Read(**Open())->IsPinned(pinned), foreign);
+    EXPECT_EQ(files_.contains(FileOf(running.id, kBegun)), foreign);
+  }
+}
+
+TEST_F(BackupTest, TheChoiceAmongClustersNamesGaps) {
+  ASSERT_TRUE(BackUp().ok());
+  cluster_.identity = 80;
+  cluster_.files_are_down = true;
+  ASSERT_TRUE(BackUp().ok());
+  EXPECT_THAT(Choose(**Open(), "").status().message(), HasSubstr("LACKS the store files"));
 }
 
 TEST(ScheduleWatchTest, ItReportsOnlyAScheduleThatStandsStill) {

@@ -37,7 +37,7 @@ Status AskWhichCluster(const Contents& contents, const std::vector<Manifest>& ne
     offers.push_back("--backup=" + NameIn(contents, each.id) + " (" + TimeOf(each) + ", " +
                      monitor::Size(each.bytes) + ", " +
                      (each.identity == 0 ? "no identity" : "identity " + log::Hex(each.identity)) +
-                     ")");
+                     (each.whole() ? "" : "; it LACKS " + GapsOf(each)) + ")");
   }
   return {StatusCode::kFailedPrecondition,
           "it has backups of several clusters; choose one with --backup. The newest of each: " +
@@ -46,9 +46,23 @@ Status AskWhichCluster(const Contents& contents, const std::vector<Manifest>& ne
 
 }  // namespace
 
+bool IsSameCluster(const Manifest& later, const Manifest& earlier) {
+  return later.cluster == earlier.cluster &&
+         (later.identity == earlier.identity || (later.upgraded && earlier.identity == 0));
+}
+
 bool Continues(const Manifest& later, const Manifest& earlier) {
-  return later.series() == earlier.series() ||
-         (later.upgraded && earlier.series() == Series{later.cluster, 0, later.restarts});
+  return IsSameCluster(later, earlier) && later.restarts == earlier.restarts;
+}
+
+int64_t LatestTimeOfCluster(const Repository& repository, const Contents& contents,
+                            const Manifest& backup) {
+  for (const auto& [id, stages] : contents) {
+    if (id <= backup.id) break;
+    const Result<Manifest> later = repository.Read(id, stages);
+    if (later.ok() && IsSameCluster(*later, backup)) return later->unix_seconds;
+  }
+  return backup.unix_seconds;
 }
 
 Result<Manifest> Choose(const Repository& repository, std::string_view name,

@@ -10,8 +10,14 @@
 
 namespace cairn::backup {
 
-// Whether `later` continues the history of `earlier`, perhaps across an upgrade.
+// Whether one cluster has made both, perhaps across an upgrade.
+bool IsSameCluster(const Manifest& later, const Manifest& earlier);
+// Whether its history has also not gone back between them.
 bool Continues(const Manifest& later, const Manifest& earlier);
+// The time of the newest backup of the cluster that has made `backup`. Ages count up to this,
+// because the clock of another cluster may be ahead.
+int64_t LatestTimeOfCluster(const Repository& repository, const Contents& contents,
+                            const Manifest& backup);
 
 // `name` is a backup's number, or a cluster's identity, which stands for its newest backup. Empty or
 // "latest" means the newest of the only cluster. If there are several, `own_identity` may name the one

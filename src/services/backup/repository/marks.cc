@@ -6,6 +6,8 @@
 #include <cinttypes>
 #include <cstdio>
 
+#include "src/services/backup/repository/choice.h"
+
 namespace cairn::backup {
 namespace {
 
@@ -28,13 +30,11 @@ void ParseMark(const std::string& file, Marks* marks) {
     marks->distrusted = std::max(marks->distrusted, number);
 }
 
-// The repository's clock: the time of its newest backup, or 0.
-int64_t TimeOfNewest(const Repository& repository, const Contents& contents) {
-  for (const auto& [id, stages] : contents) {
-    if (const auto manifest = repository.Read(id, stages); manifest.ok())
-      return manifest->unix_seconds;
-  }
-  return 0;
+// The clock for the pins of a backup, or 0 if its manifest is unreadable.
+int64_t TimeForPins(const Repository& repository, const Contents& contents, BackupId id) {
+  if (!contents.contains(id)) return 0;
+  const Result<Manifest> pinned = repository.Read(id, contents.at(id));
+  return pinned.ok() ? LatestTimeOfCluster(repository, contents, *pinned) : 0;
 }
 
 // A prune that has missed the pin has removed the copy before, and now removes only the original. So
@@ -73,6 +73,8 @@ std::string DamageMark(PackId pack) {
   return absl::StrFormat("backups/damaged-%016x-%08x", pack.run, pack.number);
 }
 
+std::string DistrustMark(uint64_t number) { return "backups/distrusted-" + std::to_string(number); }
+
 std::string FullMark(BackupId id) { return FileOf(id, kDone) + ".full"; }
 
 Status SetMark(const Repository& repository, const std::string& mark) {
@@ -87,7 +89,8 @@ Status PinBackup(const Repository& repository, BackupId id, uint64_t restore, in
   const Result<Contents> contents = repository.List();
   if (!contents.ok()) return contents.status();
   // The clock of a new machine may be far behind.
-  const Pin pin{id, restore, restore == 0 ? 0 : std::max(now, TimeOfNewest(repository, *contents))};
+  const Pin pin{id, restore,
+                restore == 0 ? 0 : std::max(now, TimeForPins(repository, *contents, id))};
   if (Status s = SetMark(repository, PinMark(pin)); !s.ok()) return s;
   if (repository.Read(id, kCopy).ok()) return OkStatus();
   if (Status s = OutrunPrune(repository, id); s.code() != StatusCode::kNotFound) return s;
@@ -137,10 +140,11 @@ Status ClearStaleMarks(const Repository& repository) {
   if (!marks.ok() || (marks->pins.empty() && marks->full.empty())) return marks.status();
   const Result<Contents> contents = repository.List();
   if (!contents.ok()) return contents.status();
-  const int64_t given_up = TimeOfNewest(repository, *contents) - kRestorePinSeconds;
   for (const Pin& pin : marks->pins) {
-    if (contents->contains(pin.backup) && (pin.restore == 0 || pin.unix_seconds > given_up))
-      continue;
+    const bool given_up =
+        pin.restore != 0 &&
+        pin.unix_seconds <= TimeForPins(repository, *contents, pin.backup) - kRestorePinSeconds;
+    if (contents->contains(pin.backup) && !given_up) continue;
     if (Status s = ClearMark(repository, PinMark(pin)); !s.ok()) return s;
   }
   for (const BackupId id : marks->full) {

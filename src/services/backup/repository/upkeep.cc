@@ -4,7 +4,9 @@
 #include <map>
 #include <utility>
 
+#include "src/services/backup/repository/choice.h"
 #include "src/services/backup/repository/marks.h"
+#include "src/services/backup/repository/needed_key.h"
 #include "src/services/backup/repository/windows.h"
 
 namespace cairn::backup {
@@ -103,13 +105,12 @@ class Walk {
 Status RemoveAbandoned(const Repository& repository) {
   const Result<Contents> contents = repository.List();
   if (!contents.ok()) return contents.status();
-  std::optional<int64_t> newest;
   for (const auto& [id, stages] : *contents) {
-    if (newest && !stages.has[kBegun] && !stages.has[kProgress]) continue;
+    if (!stages.has[kBegun] && !stages.has[kProgress]) continue;
     const Result<Manifest> manifest = repository.Read(id, stages);
     if (!manifest.ok()) continue;
-    if (!newest) newest = manifest->unix_seconds;
-    if (manifest->unix_seconds >= *newest - kLongestSilenceSeconds) continue;
+    const int64_t now = LatestTimeOfCluster(repository, *contents, *manifest);
+    if (manifest->unix_seconds >= now - kLongestSilenceSeconds) continue;
     if (stages.has[kDone] && !stages.has[kCopy]) continue;  // it may be finishing just now
     if (Status s = repository.Remove(id, kDone); !s.ok()) return s;
   }
@@ -172,8 +173,26 @@ Result<Damage> LookForDamage(const Repository& repository, const std::vector<Man
   return found;
 }
 
+// Programs of 0.4.0 ignore the marks of packs. Without the mark that they know, they would build on
+// the damage, and prune the sound backups.
+Status MaybeDistrust(const Repository& repository) {
+  const Result<Contents> contents = repository.List();
+  if (!contents.ok()) return contents.status();
+  for (const auto& [id, stages] : *contents) {
+    const Result<Manifest> newest = repository.Read(id, stages);
+    if (newest.status().code() == StatusCode::kUnavailable) return newest.status();
+    if (!newest.ok()) continue;
+    if (newest->identity != 0) break;
+    return SetMark(repository, DistrustMark(contents->begin()->first.number));
+  }
+  return OkStatus();
+}
+
 // Sets `news` to the error of a pack that had no mark yet.
 Status MarkDamage(const Repository& repository, const Damage& found, Marks* marks, Status* news) {
+  const auto is_marked = [&](const auto& each) { return marks->damaged.contains(each.first); };
+  if (std::ranges::all_of(found, is_marked)) return OkStatus();
+  if (Status s = MaybeDistrust(repository); !s.ok()) return s;
   for (const auto& [pack, error] : found) {
     if (!marks->damaged.insert(pack).second) continue;
     if (Status s = SetMark(repository, DamageMark(pack)); !s.ok()) return s;
@@ -212,6 +231,19 @@ Status NameAllPacks(const Repository& repository, ListedPacks* packs, Marks* mar
     }
     walked = *contents;
   }
+}
+
+// The backups that nobody may be able to decrypt.
+Result<std::set<BackupId>> WithoutMasterKey(const Repository& repository,
+                                            const std::vector<Manifest>& backups) {
+  std::set<BackupId> ids;
+  for (const Manifest& backup : backups) {
+    const NeededKey key = NeededKey::Of(repository, backup);
+    // Damage is left to LookForDamage and Check.
+    if (!key.skipped().ok() && key.skipped().code() != StatusCode::kDataLoss) return key.skipped();
+    if (!key.CheckKept().ok()) ids.insert(backup.id);
+  }
+  return ids;
 }
 
 // Adds to `expired`, and returns the newest backup of the series that is whole and sound, if any.
@@ -338,11 +370,13 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
   std::erase_if(*all, std::not_fn(counts));
   std::map<Series, std::vector<const Manifest*>> by_series;
   for (const Manifest& each : *all) by_series[each.series()].push_back(&each);
+  std::set<BackupId> keyless;
   while (true) {
     Result<std::set<BackupId>> damaged = NeedingAny(repository, marks->damaged, *all);
     if (!damaged.ok()) return damaged.status();
     for (const Manifest& each : *all) {
-      if (each.id.number <= marks->distrusted) damaged->insert(each.id);
+      if (each.id.number <= marks->distrusted || keyless.contains(each.id))
+        damaged->insert(each.id);
     }
     std::vector<BackupId> expired;
     std::vector<Manifest> successors;
@@ -352,7 +386,11 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
       std::erase_if(expired, [&](BackupId id) { return marks->IsPinned(id); });
       if (sound != nullptr && expired.size() > before) successors.push_back(*sound);
     }
-    // A backup must have all its files before it pushes out another.
+    // A backup must have its master key and all its files before it pushes out another.
+    const Result<std::set<BackupId>> more = WithoutMasterKey(repository, successors);
+    if (!more.ok()) return more.status();
+    keyless.insert(more->begin(), more->end());
+    if (!more->empty()) continue;
     const Result<Damage> found = LookForDamage(repository, successors);
     if (!found.ok()) return found.status();
     std::ranges::sort(expired);

@@ -6,6 +6,7 @@
 
 #include "src/cluster/archive/state.h"
 #include "src/objects/node/store_kind.h"
+#include "src/services/backup/repository/choice.h"
 #include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/upkeep.h"
 #include "src/services/backup/transfer/block_saver.h"
@@ -118,18 +119,13 @@ class Saving final : private PieceSink {
     return OkStatus();
   }
 
-  bool IsOwn(const Manifest& earlier) const {
-    return earlier.cluster == made_.cluster &&
-           (earlier.identity == made_.identity || (made_.upgraded && earlier.identity == 0));
-  }
-
   // Programs of 0.4.0 know no identity. They still tell clusters apart if each counts from its own.
   Status CountRestarts(const Contents& contents) {
     made_.restarts = made_.upgraded ? 0 : made_.identity;
     for (const auto& [id, stages] : contents) {
       const Result<Manifest> earlier = repository_.Read(id, stages);
       if (earlier.status().code() == StatusCode::kUnavailable) return earlier.status();
-      if (!earlier.ok() || !IsOwn(*earlier)) continue;
+      if (!earlier.ok() || !IsSameCluster(made_, *earlier)) continue;
       made_.restarts = earlier->restarts + (made_.applied_index < earlier->applied_index ? 1 : 0);
       break;
     }
@@ -152,7 +148,7 @@ class Saving final : private PieceSink {
       const Result<Manifest> earlier = repository_.Read(id, stages);
       if (earlier.status().code() == StatusCode::kUnavailable) return earlier.status();
       if (!earlier.ok()) continue;
-      if (!IsOwn(*earlier)) {
+      if (!IsSameCluster(made_, *earlier)) {
         if (!foreign) foreign = *earlier;
         continue;
       }

@@ -4,8 +4,8 @@
 
 #include "src/base/log.h"
 #include "src/services/backup/repository/marks.h"
+#include "src/services/backup/repository/needed_key.h"
 #include "src/services/backup/repository/upkeep.h"
-#include "src/services/backup/transfer/needed_key.h"
 #include "src/services/backup/transfer/save.h"
 #include "src/services/backup/transfer/store_fetcher.h"
 
@@ -39,16 +39,15 @@ Status Schedule::Look(Cluster& cluster, const Repository& repository, size_t ran
     last_whole_seconds_ = made->unix_seconds;
     log::Info("saved a backup", {{"number", made->id.number}, {"new-bytes", made->added_bytes}});
   }
-  if (made.ok()) has_key_ = NeededKey::Of(repository, *made).CheckKept();
-  // Also after a failure, because the place may be full. But a backup that nobody may be able to
-  // decrypt must not push out others.
-  if (options_.keep && has_key_.ok() && !cluster.stops() && cluster.Now() >= next_prune_)
-    pruned_ = Prune(cluster, repository, plan->head().identity());
+  const Status has_key = whole ? NeededKey::Of(repository, *made).CheckKept() : OkStatus();
+  // Also after a failure, because the place may be full.
+  if (options_.keep && !cluster.stops() && cluster.Now() >= next_prune_)
+    pruned_ = Prune(cluster, repository, *plan);
   const int64_t seconds =
       std::min(options_.every_seconds, whole ? INT64_MAX : kLongestRetrySeconds);
   pause_ = std::max(began + env::seconds(seconds) - cluster.Now(), env::Duration(0));
   if (!made.ok()) return made.status();
-  if (whole) return has_key_.ok() ? pruned_ : has_key_;
+  if (whole) return has_key.ok() ? pruned_ : has_key;
   return {StatusCode::kUnavailable,
           "the backup " + std::to_string(made->id.number) + " lacks " + GapsOf(*made)};
 }
@@ -83,16 +82,25 @@ Result<int64_t> Schedule::SecondsToWait(const Repository& repository,
 
 // Backups that a command has made stay, and so do those of other clusters. One without an identity
 // may be of any cluster that had the same flags.
-Status Schedule::Prune(Cluster& cluster, const Repository& repository, uint64_t identity) {
+Status Schedule::Prune(Cluster& cluster, const Repository& repository,
+                       const cairnpb::BackupPlan& plan) {
+  const uint64_t identity = plan.head().identity();
   const env::Time began = cluster.Now();
-  const auto expired = Expired(repository, *options_.keep, [identity](const Manifest& manifest) {
-    return identity != 0 && manifest.identity == identity && !manifest.scheduled_by.empty();
+  const auto expired = Expired(repository, *options_.keep, [&](const Manifest& manifest) {
+    return manifest.cluster == plan.cluster() && manifest.identity == identity &&
+           !manifest.scheduled_by.empty();
   });
   if (!expired.ok()) return expired.status();
-  if (Status s = RemoveUnpinned(repository, *expired).status(); !s.ok()) return s;
+  if (Status s = identity == 0 ? OkStatus() : RemoveUnpinned(repository, *expired).status();
+      !s.ok())
+    return s;
   const Status swept = Sweep(repository).status();
   next_prune_ = began + 50 * (cluster.Now() - began);
-  return swept;
+  if (!swept.ok() || identity != 0 || expired->size() <= kMostOverdueBackups) return swept;
+  return {StatusCode::kFailedPrecondition,
+          std::to_string(expired->size()) +
+              " backups are overdue, because the schedule prunes none before format version 6; "
+              "finish the upgrade, and run `cairn repository prune`"};
 }
 
 std::optional<env::Duration> ScheduleWatch::Observe(int64_t last_whole_seconds, env::Time now) {

@@ -18,6 +18,10 @@
 
 namespace cairn::backup {
 
+// A cluster without an identity prunes nothing. Its schedule reports that beyond this many overdue
+// backups, so that an ordinary rolling upgrade stays healthy.
+inline constexpr size_t kMostOverdueBackups = 30;
+
 class Schedule {
  public:
   struct Options {
@@ -39,12 +43,12 @@ class Schedule {
  private:
   Result<int64_t> SecondsToWait(const Repository& repository, const cairnpb::BackupPlan& plan,
                                 size_t rank);
-  Status Prune(Cluster& cluster, const Repository& repository, uint64_t identity);
+  Status Prune(Cluster& cluster, const Repository& repository, const cairnpb::BackupPlan& plan);
 
   const Options options_;
   env::Duration pause_{0};
   env::Time next_prune_;
-  Status pruned_, has_key_;
+  Status pruned_;
   int64_t last_whole_seconds_ = 0;
   bool looked_ = false;
 };

@@ -1,4 +1,4 @@
-#include "src/services/backup/transfer/needed_key.h"
+#include "src/services/backup/repository/needed_key.h"
 
 #include <algorithm>
 
@@ -28,11 +28,12 @@ NeededKey NeededKey::Of(const Repository& repository, const Manifest& manifest) 
   TreeReader tree(blobs, store->tree);
   for (const std::string_view name : {objects::kLedgerKeysRecord, objects::kKeyHolderPrefix}) {
     const std::string prefix = EntryOfRecord(name);
-    for (auto rest = tree.Seek(prefix);
-         rest.ok() && !rest->empty() && rest->front().key.starts_with(prefix);
+    auto rest = tree.Seek(prefix);
+    for (; rest.ok() && !rest->empty() && rest->front().key.starts_with(prefix);
          rest = tree.Seek(rest->front().key + '\0')) {
       key.AddEntry(rest->front().key, rest->front().value);
     }
+    if (!rest.ok()) key.skipped_ = rest.status();
   }
   return key;
 }

@@ -1,5 +1,5 @@
-// NeededKey: the master key that a backup needs, as the records of its store `files` tell. It only
-// serves advice, so it skips what it cannot read.
+// NeededKey: the master key that a backup needs, as the records of its store `files` tell. It skips
+// what it cannot read.
 #pragma once
 
 #include <cstdint>
@@ -25,6 +25,8 @@ class NeededKey {
   uint64_t id() const { return id_; }
   // FailedPrecondition: when the backup was made, no key file had the key any more.
   Status CheckKept() const;
+  // The error, if a part of a repository was skipped.
+  const Status& skipped() const { return skipped_; }
 
  private:
   struct Holder {
@@ -34,6 +36,7 @@ class NeededKey {
   void AddEntry(std::string_view key, std::string_view value);
 
   uint64_t id_ = 0;
+  Status skipped_;
   std::map<std::string, Holder> holders_;  // by name
 };
 
