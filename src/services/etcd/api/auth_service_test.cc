@@ -547,6 +547,23 @@ TEST_F(FollowerTest, AnswersAUserThatItDoesNotKnowYet) {
   }
 }
 
+TEST_F(FollowerTest, TakesATokenBeforeItKnowsThatUsersAreOn) {
+  Enable();
+  for (const std::string scheme : {"", "Bearer "}) {
+    ApiHarness h;
+    h.OnServer([&] { h.replica().read_delay = env::milliseconds(500); });
+    RangeRequest range;
+    range.set_key("a1");
+    const uint64_t call = h.Begin("/etcdserverpb.KV/Range", range.SerializeAsString(),
+                                  {{"authorization", scheme + root_[0].second}});
+    h.world().RunFor(env::milliseconds(100));
+    Follow(h);
+    h.world().RunFor(env::seconds(2));
+    ASSERT_NE(h.Answer(call), nullptr) << scheme;
+    EXPECT_TRUE(h.Answer(call)->ok()) << scheme << h.Answer(call)->status();
+  }
+}
+
 // People need the status most when there is no leader, so strangers learn at once that they need a
 // password.
 TEST_F(AuthServiceTest, RefusesStrangersAtOnceIfThereIsNoLeader) {

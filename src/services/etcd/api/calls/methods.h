@@ -143,11 +143,11 @@ class Methods {
             !FenceMustWait(needs, info)) ||
            needs == Needs::kNothing || needs == Needs::kLogin;
   }
-  // Then authentication may be on, and this member not know it yet. A header with a scheme, such as
-  // "Basic", may be a proxy's, and must not cost each call a question to the leader.
+  // Then authentication may be on, and this member not know it yet. A header with another scheme
+  // than "Bearer" is a proxy's, and must not cost each call a question to the leader.
   static bool HasLoggedIn(const http::CallInfo& info) {
-    const std::string& header = info.metadata[kAuthorization];
-    return !info.metadata[kToken].empty() || (!header.empty() && header.find(' ') == header.npos);
+    const std::string_view token = Callers::TokenOf(info);
+    return !token.empty() && token.find(' ') == token.npos;
   }
   // A request id waits as a fence does. Ranges ignore both.
   bool FenceMustWait(Needs needs, const http::CallInfo& info) const {
