@@ -215,6 +215,20 @@ class Closed(unittest.TestCase):
                 self.assertRaises(AssertionError, mounts.shell, first, site.folder)
                 self.assertRaisesRegex(AssertionError, "Permission denied", mounts.shell, second, site.folder)
 
+    @unittest.skipIf(HINDRANCE, HINDRANCE)
+    def test_a_right_for_keys_opens_no_other_service(self):
+        with Site() as site:
+            site.ensure_created("fs", "home")
+            for line in ("close --yes", "add app"):
+                site.user(line)
+            self.assertNotIn("fs:", site.user("grant app readwrite store:default"))
+            self.assertIn("would open other services", site.user("grant app read store:default//cairn/", status=2))
+            login, place = f"--user=app:{PASSWORD}", site.folder / "refused"
+            place.mkdir()
+            self.assertIn("fs:home", run_cairn("mount", "home", place, f"--endpoints={site.endpoints()}", login).stderr)
+            site.user("grant app read fs:home")
+            self.assertRaises(OSError, (site.mount("home", 0, login).path / "a").touch)
+
     def test_a_revocation_names_the_store_that_lacks_it(self):
         with Site(3) as site:
             site.ensure_created("store", "lone", "--members=m3")

@@ -4,6 +4,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/cluster/apply/file_rights.h"
 #include "src/store/command/command.h"
 
 namespace cairn::apply {
@@ -48,6 +49,9 @@ Result<std::string> VersionApplier::Agree(Context& context, std::string_view bod
     context.halt = version::DoesNotSpeak(*to, versions_.speaks());
     return context.halt;
   }
+  // This comes first, because the directory's observers judge running mounts after each grant.
+  if (versions_.agreed() < kSeparateFileRights && *to >= kSeparateFileRights)
+    KeepFileRights(users_, context.txn());
   versions_.Agree(context.txn(), *to);
   cluster_.Changed();
   log::Info("the cluster has agreed on a version of its formats", {{"version", to->value}});

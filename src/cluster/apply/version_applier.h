@@ -10,14 +10,15 @@
 #include "src/cluster/apply/kind_applier.h"
 #include "src/cluster/membership/cluster.h"
 #include "src/cluster/version/versions.h"
+#include "src/store/auth/directory.h"
 
 namespace cairn::apply {
 
 class VersionApplier final : public CommandApplier {
  public:
-  VersionApplier(version::Versions& versions, membership::Cluster& cluster,
+  VersionApplier(version::Versions& versions, membership::Cluster& cluster, auth::Directory& users,
                  std::unique_ptr<CommandApplier> next)
-      : versions_(versions), cluster_(cluster), next_(std::move(next)) {}
+      : versions_(versions), cluster_(cluster), users_(users), next_(std::move(next)) {}
   Result<std::string> Apply(Context& context, command::Kind kind, std::string_view body) override;
 
  private:
@@ -27,6 +28,7 @@ class VersionApplier final : public CommandApplier {
 
   version::Versions& versions_;
   membership::Cluster& cluster_;
+  auth::Directory& users_;
   std::unique_ptr<CommandApplier> next_;
 };
 

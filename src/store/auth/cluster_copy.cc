@@ -13,7 +13,10 @@ namespace {
 // What is left of a permission in the scope.
 std::optional<Permission> Narrow(Permission permission, const Directory::Scope& scope) {
   const std::string& prefix = scope.key;
-  if (scope.kind == Directory::Scope::Kind::kFileSystem) {
+  const bool by_keys = scope.kind == Directory::Scope::Kind::kFileSystemByKeys;
+  // A role for all keys below "/" was not meant for other services.
+  if (!by_keys && !permission.key.starts_with(kRightsRoot)) return std::nullopt;
+  if (by_keys || scope.kind == Directory::Scope::Kind::kFileSystem) {
     // The rights to a subtree, and those with root_squash, keep their keys.
     if (permission.key.starts_with(prefix + '/') || permission.key.starts_with(prefix + ','))
       return permission;
@@ -21,8 +24,6 @@ std::optional<Permission> Narrow(Permission permission, const Directory::Scope& 
     if (!Intervals(std::vector{range}).Contain({scope.key, {}})) return std::nullopt;
     return Permission{permission.access, std::string(kOwnFileSystem), {}};
   }
-  // A role for all keys below "/" was not meant for other services.
-  if (!permission.key.starts_with(kRightsRoot)) return std::nullopt;
   if (scope.kind == Directory::Scope::Kind::kAll) return permission;
   std::string &key = permission.key, &end = permission.range_end;
   if (end.empty() ? key <= prefix : end != kOpenEnd && end <= prefix + '\0') return std::nullopt;

@@ -195,9 +195,10 @@ class Directory {
   // What a group needs of the cluster's users.
   struct Scope {
     enum class Kind : uint8_t {
-      kAll,         // all users, and their permissions below kRightsRoot
-      kPrefix,      // those with permissions below `key`, which is cut off
-      kFileSystem,  // those with any permission that covers `key`
+      kAll,               // all users, and their permissions below kRightsRoot
+      kPrefix,            // those with permissions below `key`, which is cut off
+      kFileSystem,        // those with a permission below kRightsRoot that covers `key`
+      kFileSystemByKeys,  // those with any permission that covers `key`
     };
     Kind kind = Kind::kAll;
     std::string key = {};

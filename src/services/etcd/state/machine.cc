@@ -28,7 +28,7 @@ Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms
   chain = std::make_unique<KvApplier>(lessor, late_, past_, std::move(chain));
   chain = std::make_unique<AlarmApplier>(alarms, std::move(chain));
   if (group == kFirstGroup) {
-    chain = std::make_unique<apply::VersionApplier>(versions, cluster, std::move(chain));
+    chain = std::make_unique<apply::VersionApplier>(versions, cluster, directory, std::move(chain));
   }
   chain_ = std::make_unique<GuardApplier>(directory, lessor, std::move(chain));
   once_ = std::make_unique<OnceApplier>(*chain_, late_, past_);

@@ -76,6 +76,7 @@ Status ShowAndAsk(const frontend::Invocation& call, UserCalls& calls, bool has_u
   frontend::Say(*refused + (calls.users().empty() ? "" : "\n" + users->Table()) +
                 "\nAfterwards, each client needs a user with a right. Access keys and public "
                 "buckets stay as\nthey are: see `cairn key ls` and `cairn status`.");
+  if (has_users) frontend::Say("A right for keys then opens no file system: mounts need fs:NAME.");
   return client::ConfirmAlways(call, "Close the cluster?");
 }
 
@@ -119,7 +120,9 @@ client::Printed CloseCluster(const frontend::Invocation& call, UserCalls& calls)
 
 client::Printed OpenCluster(const frontend::Invocation& call, UserCalls& calls) {
   const Status asked = client::ConfirmAlways(
-      call, "Open ZooKeeper, and all stores and volumes without users of their own, to everybody?");
+      call,
+      "Open ZooKeeper, and all stores and volumes without users of their own, to everybody? "
+      "A right for all keys then opens the file systems too.");
   if (!asked.ok()) return asked;
   if (const auto done = calls.cluster().Tell(kSetClosedCall, {}); !done.ok()) return done.status();
   return std::string("the users now guard only the default store and the file systems\n");

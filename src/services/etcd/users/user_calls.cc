@@ -11,6 +11,7 @@
 #include "src/env/posix/terminal.h"
 #include "src/services/common/client/options.h"
 #include "src/services/etcd/api/errors.h"
+#include "src/services/etcd/users/closing.h"
 #include "src/services/etcd/users/right.h"
 #include "src/store/auth/rights.h"
 
@@ -73,6 +74,10 @@ Result<std::vector<auth::Permission>> UserCalls::PermissionsOf(const std::string
 
 Result<client::Listing> UserCalls::Describe(const std::vector<std::string>& names) {
   client::Listing listing({"NAME", "ROLES", "RIGHTS"});
+  const auto is_open = [this] {
+    const Result<bool> closed = IsClosed(*this);
+    return !closed.ok() || !*closed;
+  };
   for (const std::string& name : names) {
     const bool is_role = name.starts_with("role:");
     const std::string own = is_role ? name.substr(name.find(':') + 1) : OwnRole(name);
@@ -90,7 +95,8 @@ Result<client::Listing> UserCalls::Describe(const std::vector<std::string>& name
         rights.push_back(DescribeRight(each));
         const mvcc::KeyRange keys{each.key, each.range_end};
         if (!each.key.starts_with(auth::kRightsRoot) &&
-            auth::Intervals(std::vector{keys}).Contain({auth::FileSystemRight("a"), {}}))
+            auth::Intervals(std::vector{keys}).Contain({auth::FileSystemRight("a"), {}}) &&
+            is_open())
           rights.back() += " and so fs:*";
       }
     }

@@ -10,6 +10,7 @@
 #include "src/services/etcd/users/closing.h"
 #include "src/services/etcd/users/right.h"
 #include "src/services/etcd/users/user_calls.h"
+#include "src/store/auth/rights.h"
 
 namespace cairn::etcd::users {
 namespace {
@@ -134,6 +135,12 @@ Printed Grant(const Invocation& call, UserCalls& calls) {
   const std::string& who = call.operands[0];
   const auto permissions = ParseRights(call.operands[1], std::span(call.operands).subspan(2));
   if (!permissions.ok()) return permissions.status();
+  for (const std::string& what : std::span(call.operands).subspan(2)) {
+    if (!what.starts_with("store:default/" + std::string(auth::kRightsRoot))) continue;
+    return Invalid(Quoted(what) +
+                   " would open other services, because the keys below /cairn/ stand for their "
+                   "rights; name the service, as in fs:NAME, or choose another prefix");
+  }
   if (Status s = PrepareRole(calls, who); !s.ok()) return s;
   for (const auth::Permission& permission : *permissions) {
     if (Status s = calls.Grant(RoleFor(who), permission); !s.ok()) return s;

@@ -6,6 +6,7 @@
 
 #include "src/base/fields.h"
 #include "src/base/quoted.h"
+#include "src/cluster/apply/file_rights.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/env/lanes.h"
 #include "src/store/auth/rights.h"
@@ -16,11 +17,12 @@ namespace {
 constexpr uint8_t kUsersQuestionNotice = 140, kUsersAnswerNotice = 141;
 constexpr env::Duration kBetweenUserCopies = env::milliseconds(50);
 
-auth::Directory::Scope ScopeOf(const member::GroupMember& group) {
+auth::Directory::Scope ScopeOf(const member::GroupMember& group, bool keys_open_files) {
   using enum auth::Directory::Scope::Kind;
   const std::string& kind = group.kind();
   if (kind == "files") return {};
-  if (kind == "file_system") return {kFileSystem, auth::FileSystemRight(group.name())};
+  if (kind == "file_system")
+    return {keys_open_files ? kFileSystemByKeys : kFileSystem, auth::FileSystemRight(group.name())};
   if (kind == "zookeeper") return {kPrefix, std::string(auth::kZooKeeperRights)};
   if (kind == placement::kVolumeKind) return {kPrefix, auth::VolumeRights(group.name())};
   return {kPrefix, auth::StoreRights(group.name())};
@@ -128,8 +130,9 @@ void UserCopies::Send(member::GroupMember& group) {
   if (own.cluster() != nullptr && own.copy_mark().origin + distance == group.cluster().id().value)
     secret = own.cluster()->token_secret();
   const auth::Directory& users = host_.group().directory();
+  const auto scope = ScopeOf(group, apply::KeysOpenFiles(users, host_.group().versions()));
   command::Encode(command::Kind::kClusterUsers,
-                  users.CopyFor(group.cluster().id().value, ScopeOf(group), secret), &command);
+                  users.CopyFor(group.cluster().id().value, scope, secret), &command);
   // The root of a sharded store has its own way into the log.
   const auto api = apis_.find(group.id());
   const frontend::Proposer direct(group.replica());

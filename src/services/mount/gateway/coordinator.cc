@@ -7,6 +7,7 @@
 #include "src/base/audit.h"
 #include "src/base/log.h"
 #include "src/base/quoted.h"
+#include "src/cluster/apply/file_rights.h"
 #include "src/cluster/member/host_view.h"
 #include "src/env/lanes.h"
 #include "src/objects/ledger/ledger.h"
@@ -140,8 +141,7 @@ Status Coordinator::Allows(const Visitor& visitor, const std::string& right, boo
   }
   if (!directory.enabled()) return OkStatus();
   const std::string key = right.empty() ? auth::FileSystemRight(visitor.hello.name) : right;
-  return write ? directory.MayWrite(visitor.caller, {key, {}})
-               : directory.MayRead(visitor.caller, {key, {}});
+  return apply::MayUseFiles(directory, parts_.host.group().versions(), visitor.caller, key, write);
 }
 
 std::optional<Coordinator::Right> Coordinator::ChooseRight(const Visitor& visitor) const {
@@ -191,7 +191,8 @@ void Coordinator::Attach(LinkId id) {
                       : "the user " + Quoted(visitor.caller.name) +
                             " needs a role with read or readwrite on the key " +
                             Quoted(auth::FileSystemRight(hello.name)) +
-                            (hello.path.empty() ? "" : ", or on that of the subtree"));
+                            (hello.path.empty() ? "" : ", or on that of the subtree") +
+                            "; `cairn user grant` gives that as " + Quoted("fs:" + hello.name));
   }
   const placement::StoreRecord* record = parts_.host.stores().Find(hello.name);
   if (record == nullptr || record->kind != kStoreKind) {

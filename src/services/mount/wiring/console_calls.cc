@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "src/cluster/apply/file_rights.h"
 #include "src/services/mount/machine/machine.h"
 #include "src/services/mount/wiring/operator_calls.h"
 #include "src/store/auth/rights.h"
@@ -36,8 +37,10 @@ Result<std::string> FileSystemAsJson(const frontend::ConsoleRequest& request,
 frontend::ConsoleAnswer ShowFileSystem(member::HostView& host,
                                        const frontend::ConsoleRequest& request) {
   const std::string name = request.Get("target");
-  if (!host.group().directory().MayRead(request.user, {auth::FileSystemRight(name), {}}).ok())
-    co_return frontend::NoRight("read this file system");
+  const Status allowed =
+      apply::MayUseFiles(host.group().directory(), host.group().versions(), request.user,
+                         auth::FileSystemRight(name), /*write=*/false);
+  if (!allowed.ok()) co_return frontend::NoRight("read this file system");
   const auto reading = frontend::ReadStore(host, name, kStoreKind, request.deadline,
                                            std::bind_front(FileSystemAsJson, request));
   co_return co_await reading;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "src/cluster/apply/file_rights.h"
 #include "src/services/etcd/state/apply_harness.h"
 
 namespace cairn::etcd::version_applier_test {
@@ -57,6 +58,77 @@ TEST_F(VersionApplierTest, AVersionIsAgreedOnceAllSpeakIt) {
   EXPECT_TRUE(Agree(Version(2)).ok());
   EXPECT_EQ(h_.versions().agreed(), Version(2));
   EXPECT_EQ(Agree(Version(3)).status().code(), StatusCode::kFailedPrecondition);
+}
+
+class FileRightsTest : public VersionApplierTest {
+ protected:
+  using Access = auth::Access;
+
+  void Begin(bool closed) {
+    Speak(kRehearsing);
+    ASSERT_TRUE(Publish(kMember, kRehearsing).ok() && Agree(version::kFifth).ok());
+    AddUser("root", {});
+    mvcc::WriteTxn& txn = h_.store().Begin(h_.harness().next());
+    EXPECT_TRUE(users().Enable(txn, "").ok() && users().SetClosed(txn, closed).ok());
+    txn.Commit();
+  }
+  void AddUser(const std::string& name, const std::vector<auth::Permission>& permissions) {
+    mvcc::WriteTxn& txn = h_.store().Begin(h_.harness().next());
+    EXPECT_TRUE(users().AddUser(txn, name, "", true).ok() && users().AddRole(txn, name).ok() &&
+                users().GrantRole(txn, name, name).ok());
+    for (const auth::Permission& each : permissions)
+      EXPECT_TRUE(users().GrantPermission(txn, name, each).ok());
+    txn.Commit();
+  }
+  // For the file systems "a" and "z".
+  std::string RightsOf(const std::string& user) {
+    std::string letters;
+    for (const char* key : {"/cairn/fs/a", "/cairn/fs/z"}) {
+      letters += apply::MayUseFiles(users(), h_.versions(), {user}, key, false).ok() ? 'r' : '-';
+      letters += apply::MayUseFiles(users(), h_.versions(), {user}, key, true).ok() ? 'w' : '-';
+    }
+    return letters;
+  }
+  auth::Directory& users() { return h_.directory(); }
+
+  const auth::Permission slash_{Access::kReadWrite, "/", "0"};
+};
+
+TEST_F(FileRightsTest, TheUpgradeKeepsThemAndLaterRangesOpenNothing) {
+  Begin(/*closed=*/true);
+  AddUser("all", {slash_});
+  AddUser("some", {{Access::kRead, "/", "/cairn/fs/m"}});
+  AddUser("both", {{Access::kRead, "/", std::string(auth::kOpenEnd)},
+                   {Access::kWrite, "/cairn/fs/", "/cairn/fs0"}});
+  AddUser("none", {{Access::kRead, "/app/", "/app0"}, {Access::kRead, "/d", "z"}});
+  const auto all = [&] {
+    std::string letters;
+    for (const char* user : {"root", "all", "some", "both", "none"})
+      letters += RightsOf(user) + " ";
+    return letters;
+  };
+  const std::string before = "rwrw rwrw r--- rwrw ---- ";
+  EXPECT_EQ(all(), before);
+  users().observers().Add(this, [&] { EXPECT_EQ(all(), before); });
+  EXPECT_TRUE(Agree(apply::kSeparateFileRights).ok());
+  users().observers().Remove(this);
+  Speak(kRehearsing);
+  EXPECT_EQ(all(), before);
+  EXPECT_EQ(users().FindRole("all")->permissions.back(),
+            (auth::Permission{Access::kReadWrite, "/cairn/fs/", "/cairn/fs0"}));
+
+  AddUser("later", {slash_, {Access::kRead, "/cairn/fs/z", ""}});
+  EXPECT_TRUE(Agree(version::kRehearsal).ok());
+  EXPECT_EQ(RightsOf("later"), "--r-");
+}
+
+TEST_F(FileRightsTest, AnOpenClusterKeepsEtcdsRolesAsTheyAre) {
+  Begin(/*closed=*/false);
+  AddUser("all", {slash_});
+  const std::string before = users().Export();
+  EXPECT_TRUE(Agree(apply::kSeparateFileRights).ok());
+  EXPECT_EQ(users().Export(), before);
+  EXPECT_EQ(RightsOf("all"), "rwrw");
 }
 
 TEST_F(VersionApplierTest, TheAgreedVersionNeverFalls) {
