@@ -292,6 +292,20 @@ class EncryptionTest(unittest.TestCase):
                                     ({f"{HEADER}-customer-algorithm": "AES256"}, 501)):
                 self.assertEqual(s3.put("bucket/no", SECRET, headers=headers).status, status, headers)
 
+    def test_a_rotation_rescues_an_overwritten_file_and_refuses_a_misplaced_key(self):
+        with Site() as site:
+            s3, member, new = site.client(), site.members[0], secrets.token_hex(32)
+            s3.put("bucket").ok()
+            s3.put("bucket/k", marked(70_000)).ok()
+            member.key_file.write_text(f"{secrets.token_hex(32)}\n{new}\n")
+            site.wait_status(r"do\s+not\s+restart")
+            self.assertIn("make a new backup", site.must("objects", "rotate-key"))
+            site.start_again(member)
+            self.expect_object(s3, "bucket/k", marked(70_000))
+            self.assertIn("already", site.must("objects", "rotate-key"))
+            member.key_file.write_text(f"{secrets.token_hex(32)}\n{new}\n")
+            self.assertIn("move it to the end", site.must("objects", "rotate-key", status=1))
+
     def test_a_crash_in_a_rotation_loses_nothing_and_a_backup_needs_the_key_of_its_time(self):
         with Site() as site, Site(encrypted=False) as plain:
             s3, member, new = site.client(), site.members[0], secrets.token_hex(32)

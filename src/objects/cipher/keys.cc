@@ -102,18 +102,28 @@ uint64_t DataKeyOf(const pb::WrappedKeys& keys, uint64_t extent) {
 
 Result<pb::WrappedKeys> AddDataKey(pb::WrappedKeys present, const Result<MasterKeys>& masters,
                                    env::Executor& random) {
-  const Result<std::string> secrets = UnwrapSecrets(present, masters);
-  if (!secrets.ok()) return secrets.status();
+  const Result<DataKeys> keys = DataKeys::Unwrap(present, masters);
+  if (!keys.ok()) return keys.status();
   if (!masters.ok()) return masters.status();
+  return keys->Rewrap(std::move(present), masters->back(), random);
+}
+
+Result<pb::WrappedKeys> DataKeys::Rewrap(pb::WrappedKeys present, const MasterKey& master,
+                                         env::Executor& random) const {
+  std::string secrets;
+  for (const pb::WrappedKeys::Key& key : present.keys()) {
+    if (!Has(key.id())) return Status(StatusCode::kUnavailable, "a data key is not in memory");
+    secrets += secrets_.at(key.id());
+  }
   if (present.keys_size() >= kMaxDataKeys)
     return Invalid(absl::StrCat("a cluster can have at most ", kMaxDataKeys, " keys"));
   std::string secret(kCipherKeyBytes, '\0');
   random.FillSecret(secret);
   // No extent has so high a number, so no other stream has the key of an extent.
   present.add_keys()->set_id(random.random().Next() | uint64_t{1} << 63);
-  present.set_master(masters->back().id);
-  present.set_secrets(ApplyKeyWrap(/*wraps=*/true, masters->back(), *secrets + secret));
-  CHECK(UnwrapSecrets(present, masters).ok(), "all bytes depend on this record");
+  present.set_master(master.id);
+  present.set_secrets(ApplyKeyWrap(/*wraps=*/true, master, secrets + secret));
+  CHECK(UnwrapSecrets(present, MasterKeys{master}).ok(), "all bytes depend on this record");
   return present;
 }
 

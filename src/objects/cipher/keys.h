@@ -38,6 +38,10 @@ class DataKeys {
   // PermissionDenied says what is wrong with `masters`.
   static Result<DataKeys> Unwrap(const pb::WrappedKeys& keys, const Result<MasterKeys>& masters);
 
+  // As AddDataKey, but it needs no earlier master key. Unavailable: it lacks a key of `present`.
+  Result<pb::WrappedKeys> Rewrap(pb::WrappedKeys present, const MasterKey& master,
+                                 env::Executor& random) const;
+
   bool Has(uint64_t id) const { return secrets_.contains(id); }
   uint64_t newest() const { return newest_; }
   // For ApplyKeyStream. It must have the data key `id`.

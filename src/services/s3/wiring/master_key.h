@@ -3,8 +3,10 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "src/base/lifetime.h"
+#include "src/objects/cipher/keys.h"
 #include "src/objects/node/node.h"
 #include "src/services/common/service.h"
 
@@ -18,22 +20,34 @@ Status CheckMasterKeyFile(const frontend::Process& process, const objects::NodeO
 
 class KeyRotation {
  public:
-  // `node` outlives this object.
-  KeyRotation(const env::Env& env, objects::Node& node, std::string file)
-      : env_(env), node_(node), file_(std::move(file)) {}
+  // `node` outlives this object. With disks or clients, it `has_data_loop`.
+  KeyRotation(const env::Env& env, objects::Node& node, std::string file, bool has_data_loop)
+      : env_(env),
+        node_(node),
+        file_(std::move(file)),
+        has_keyring_(has_data_loop && !file_.empty()) {}
 
   frontend::RootCall AsRootCall();
 
  private:
   using Answer = frontend::RootCall::Answer;
 
-  void Begin(env::Time deadline, const Answer& answer, bool has_waited);
-  void Rotate(member::GroupMember& files, env::Time deadline, const Answer& answer,
-              bool has_waited);
+  struct Request {
+    env::Time deadline;
+    Answer answer;
+    objects::DataKeys in_memory = {};
+    bool has_waited = false;
+  };
+
+  void FetchKeys(Request request);
+  void Begin(const Request& request);
+  void Rotate(member::GroupMember& files, Request request);
 
   const env::Env env_;
   objects::Node& node_;
   const std::string file_;
+  const bool has_keyring_;
+  std::vector<Request> fetching_;
   Lifetime lifetime_;
 };
 

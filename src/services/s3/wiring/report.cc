@@ -226,7 +226,9 @@ void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
          {cairnpb::Problem::WARNING, "objects_key_missing",
           "The master key " + report.objects().master_key() + " is missing on " +
               monitor::Listed(std::vector<std::string>(names.begin(), names.end())) + ".",
-          "Add it to --master-key-file there. Objects and files cannot be used without it.",
+          "Add it to --master-key-file there. If it is lost, do not restart any member: only their "
+          "memory still opens objects and files. Give all the same new key, run `cairn objects "
+          "rotate-key`, and make a new backup.",
           "docs/operating/encryption.md#a-missing-key"}});
   }
   if (report.objects().frozen()) {

@@ -17,6 +17,7 @@
 #include "src/net/tls/network.h"
 #include "src/objects/backup/block_calls.h"
 #include "src/services/s3/config/s3_flags.h"
+#include "src/services/s3/wiring/calls.h"
 #include "src/services/s3/wiring/console_calls.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
 #include "src/services/s3/wiring/master_key.h"
@@ -115,7 +116,8 @@ class RunningS3 final : public frontend::Running {
         hosted_(std::move(hosted)),
         calls_(process.env.executor, process.host, hosted_->node()),
         resume_checks_(process.objects.resume_checks),
-        rotation_(process.env, hosted_->node(), s3.master_key_file),
+        rotation_(process.env, hosted_->node(), s3.master_key_file,
+                  has_disks_ || hosted_->has_gateway() || process.config.writes_objects),
         restore_(process.env.executor, hosted_->node(),
                  hosted_->has_gateway() || process.config.writes_objects) {}
 
