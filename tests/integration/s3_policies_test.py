@@ -133,6 +133,51 @@ class Policies(S3Case):
             self.expect("400 MalformedPolicy", self.put_policy(text=text))
         self.expect(DENIED, self.anybody("GET", "secret"))
 
+    def test_a_statement_that_cannot_match_is_refused(self):
+        def when(test, key, value="a"):
+            return {"Condition": {test: {key: value}}}
+
+        def negated(name, statement):
+            return {("Not" + key if key == name else key): value for key, value in statement.items()}
+        both = {"Action": ["s3:GetObject", "s3:ListBucket"]}
+        for word, statement in (
+                (f"{self.bucket}/*", self.rule("Deny", "DeleteObject", "")),
+                ("no resource", self.rule("Deny", "GetObject", "/")),
+                ("no resource", self.rule("Allow", "ListBucket")),
+                ("ListBucket", self.rule("Deny", "", **both)),
+                ("s3:prefix", self.rule("Deny", "*", **when("StringLike", "s3:prefix"))),
+                ("GetObject", self.rule("Allow", "", "*", **both, **when("StringNotLike", "s3:prefix"))),
+                ("have no", self.rule("Deny", "DeleteObject", **when("StringEquals", "s3:RequestObjectTag/a"))),
+                ("never", self.rule("Deny", "*", **when("StringEquals", "aws:SecureTransport", "no"))),
+                ("nobody", negated("Principal", self.rule("Deny", "*"))),
+                ("no action", negated("Action", self.rule("Deny", "*"))),
+                ("no resource", negated("Resource", self.rule("Deny", "GetObject")))):
+            answer = self.put_policy(statement)
+            self.expect("400 MalformedPolicy", answer, statement)
+            self.assertIn(word, answer.one("Message"))
+        self.put_policy(self.rule("Allow", "", **both), negated("Resource", self.rule("Deny", "GetObject", "/p*")),
+                        self.rule("Deny", "", "*", **both, **when("StringLikeIfExists", "s3:prefix"))).ok()
+
+    def test_a_deny_of_tagging_binds_every_way_to_set_tags(self):
+        tags, tagged, new = {"x-amz-tagging": "scan=clean"}, self.path("tagged"), self.path("new")
+        self.s3.put(tagged, headers=tags).ok()
+        self.put_policy(self.rule("Deny", "PutObjectTagging")).ok()
+        for answer in (self.s3.put(new, headers=tags), self.s3.copy(tagged, new),
+                       self.s3.request("POST", new, query={"uploads": ""}, headers=tags),
+                       self.s3.put(tagged, b"<Tagging><TagSet/></Tagging>", query={"tagging": ""})):
+            self.expect(DENIED, answer)
+        self.s3.put(new).ok()
+
+    def test_a_wide_allow_gives_no_way_around_a_deny(self):
+        self.put_policy(self.rule("Allow", "*", "*"), self.rule("Deny", "GetObject", "/secret"),
+                        self.rule("Deny", "DeleteObject")).ok()
+        self.anybody("GET", "public/%C3%A4?versionId=null").ok()
+        for method, target in (("GET", "secret?versionId=null"), ("DELETE", "secret?versionId=null"),
+                               ("PUT", "?policy"), ("DELETE", "?policy")):
+            self.expect(DENIED, self.anybody(method, target), target)
+        self.expect(DENIED, self.guest.delete(self.path("secret"), query={"versionId": "null"}))
+        self.expect(DENIED, self.guest.delete(self.bucket, query={"policy": ""}))
+
     def test_patterns_that_take_too_long_deny(self):
         self.put_policy(self.rule("Deny", "*", "/*" + "a" * 500 + "b")).ok()
         self.s3.put(self.path("c" * 1000)).ok()

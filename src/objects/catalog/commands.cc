@@ -5,6 +5,7 @@
 
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/locks.h"
+#include "src/objects/catalog/policy.h"
 #include "src/objects/catalog/restore.h"
 #include "src/objects/ledger/ledger.h"
 
@@ -155,6 +156,12 @@ void SetBatchTime(int64_t time, int64_t reached, std::string* command) {
   later.AppendToString(command);
 }
 
+void SetStrictRights(std::string* command) {
+  catalogpb::Batch later;
+  later.set_strict_rights(true);
+  later.AppendToString(command);
+}
+
 bool HasExpiry(std::string_view command) {
   catalogpb::Batch batch;
   return ParseRecord(command.substr(1), &batch) &&
@@ -187,6 +194,14 @@ bool NeedsFifthFormat(const Write& write) {
   const catalogpb::AccessKey& key = write.add_access_key();
   if (!key.user().empty() || key.keep_versions() || key.chosen() || key.initial()) return true;
   return write.has_set_policy() || write.create_upload().has_conditions();
+}
+
+bool NeedsStrictRights(const Write& write) {
+  return std::ranges::any_of(write.set_policy().statements(), [](const auto& statement) {
+    return std::ranges::any_of(statement.conditions(), [](const auto& condition) {
+      return condition.key() == kPrincipalType;
+    });
+  });
 }
 
 uint64_t SlicesOf(const catalogpb::Body& body) {

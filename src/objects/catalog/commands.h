@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "proto/cairn/objects.pb.h"
+#include "src/cluster/version/version.h"
 #include "src/store/command/command.h"
 
 namespace cairn::objects {
@@ -16,10 +17,14 @@ inline constexpr command::Kind kCatalogBatch{112};
 // The body is a catalogpb::Sweep, and the reply is empty.
 inline constexpr command::Kind kCatalogSweep{113};
 
+// Batch.strict_rights, and conditions on aws:PrincipalType.
+inline constexpr version::Version kStrictRights = version::kSixth;
+
 std::string EncodeBatch(const catalogpb::Batch& batch);
 bool IsBatch(std::string_view command);
-// These two take an encoded batch.
+// These three take an encoded batch.
 void SetBatchTime(int64_t time, int64_t reached, std::string* command);
+void SetStrictRights(std::string* command);
 bool HasExpiry(std::string_view command);
 std::string EncodeSweep(int64_t time);
 
@@ -29,6 +34,8 @@ const catalogpb::Body* BodyOf(const catalogpb::Write& write);
 bool AddsData(const catalogpb::Write& write);
 // Whether members before version::kFifth would apply it differently.
 bool NeedsFifthFormat(const catalogpb::Write& write);
+// The same for kStrictRights.
+bool NeedsStrictRights(const catalogpb::Write& write);
 // The most slices that writing the body adds.
 uint64_t SlicesOf(const catalogpb::Body& body);
 // Roughly the number of objects and slices that the write changes. At most kMaxBatchWeight.

@@ -102,6 +102,10 @@ class PolicyJudge {
     if (key == "aws:securetransport") return caller.tls() ? "true" : "false";
     if (key == "aws:sourceip" && !caller.address().empty()) return caller.address();
     if (key == "aws:username" && !asked_.key.user().empty()) return asked_.key.user();
+    if (key == kPrincipalType) {
+      if (caller.anonymous()) return "Anonymous";
+      return asked_.key.user().empty() ? "Account" : "User";
+    }
     if (key == "s3:prefix" && asked_.action >= Action::ListBucket &&
         asked_.action <= Action::ListBucketMultipartUploads) {
       return asked_.scope;
@@ -140,6 +144,9 @@ class PolicyJudge {
 
 // A stranger can fulfil any other condition.
 bool KeepsStrangersOut(const PolicyCondition& condition) {
+  if (condition.key() == kPrincipalType && condition.test() == PolicyCondition::EQUALS)
+    return (std::ranges::count(condition.values(), std::string_view("Anonymous")) > 0) ==
+           condition.negated();
   if (condition.negated() || condition.if_exists()) return false;
   if (condition.key() == "aws:username") return condition.test() != PolicyCondition::IS_MISSING;
   return condition.test() == PolicyCondition::IN_NETWORK &&

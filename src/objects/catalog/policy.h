@@ -22,6 +22,8 @@ inline bool IsOnBucket(Action::Name action) {
 // The keys of conditions on tags begin so.
 inline constexpr std::string_view kExistingTag = "s3:existingobjecttag/";
 inline constexpr std::string_view kRequestTag = "s3:requestobjecttag/";
+// Its values are Anonymous, User and Account.
+inline constexpr std::string_view kPrincipalType = "aws:principaltype";
 
 struct PolicyQuestion {
   const catalogpb::Caller& caller;

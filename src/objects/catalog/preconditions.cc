@@ -74,7 +74,8 @@ catalogpb::Outcome Preconditions::NewVersion(const catalogpb::Write& write, std:
   const bool changes_hold =
       write.lock().has_legal_hold() && write.lock().legal_hold() != upload.lock().legal_hold();
   if ((write.lock().has_mode() && !May(Action::PutObjectRetention, key)) ||
-      (changes_hold && !May(Action::PutObjectLegalHold, key))) {
+      (changes_hold && !May(Action::PutObjectLegalHold, key)) ||
+      (!request_tags->empty() && IsDenied(Action::PutObjectTagging, key))) {
     return catalogpb::ACCESS_DENIED;
   }
   const std::string& version = write.origin().version();

@@ -59,7 +59,7 @@ class Preconditions {
   catalogpb::Outcome CreateBucket(std::string_view name);
   catalogpb::Outcome Put(const catalogpb::Write& write, uint64_t size);
   catalogpb::Outcome PutPart(const catalogpb::Write& write, uint64_t size);
-  // After Enter: whether the bucket takes the lock and the origin of a new version.
+  // After Enter: whether the bucket takes the tags, the lock and the origin of a new version.
   catalogpb::Outcome NewVersion(const catalogpb::Write& write, std::string_view key);
   // After Enter and FindObject.
   catalogpb::Outcome Replace(const catalogpb::Conditions& conditions,
@@ -67,6 +67,8 @@ class Preconditions {
 
   // For policies. Set it before Enter. Null: they are not known yet.
   const TagList* request_tags = &catalogpb::SetTags::default_instance().tags();
+  // False for a batch without `strict_rights`, which all members must apply as release 0.4 does.
+  bool strict = true;
 
   catalogpb::AccessKey access_key;
   catalogpb::Bucket bucket;
@@ -81,6 +83,10 @@ class Preconditions {
 
  private:
   bool HasOwnRight(Action::Name action, std::string_view bucket_name, GrantScope scope) const;
+  bool IsImporting() const;
+  PolicyAnswer Ask(Action::Name action, GrantScope scope, std::optional<uint64_t> version);
+  // For a request that has the effect of `action` under another name. It needs no Allow for that.
+  bool IsDenied(Action::Name action, GrantScope scope);
   catalogpb::Outcome Sequence(const catalogpb::Write& write);
   catalogpb::Outcome Quota(uint64_t added, uint64_t freed) const;
 

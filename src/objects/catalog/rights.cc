@@ -151,18 +151,37 @@ bool Preconditions::HasOwnRight(Action::Name action, std::string_view bucket_nam
 
 bool Preconditions::May(Action::Name action, GrantScope scope, std::optional<uint64_t> version) {
   if (caller_.is_operator()) return true;
+  // Without versioning, the version null is just the object.
+  if (version && bucket.versioning() == catalogpb::UNVERSIONED && IsDenied(action, scope))
+    return false;
   if (version) action = ActionOnVersion(action);
   if (access_key.keep_versions() && CanDestroy(action, bucket)) return false;
-  // The policy that an import brings along must not stop it.
-  if (!caller_.import_source().empty() && bucket.imported().running())
-    return HasOwnRight(Action::PutBucketPolicy, bucket.name(), "");
+  if (IsImporting()) return HasOwnRight(Action::PutBucketPolicy, bucket.name(), "");
   const bool own = HasOwnRight(action, bucket.name(), scope);
   if (!bucket.has_policy() || action == Action::CreateBucket) return own;
   // No policy locks out those who must be able to mend it.
   if (own && IsOnPolicy(action) && MayReadAllBuckets()) return true;
+  // Otherwise an Allow of s3:Put* would give the whole bucket away.
+  if (strict && !own && IsOnPolicy(action) && IsChange(action)) return false;
   if (!IsWithinLimits(access_key, action, bucket.name(), scope)) return false;
+  const PolicyAnswer answer = Ask(action, scope, version);
+  return answer == PolicyAnswer::kSilent ? own : answer == PolicyAnswer::kAllows;
+}
+
+// The policy that an import brings along must not stop it.
+bool Preconditions::IsImporting() const {
+  return !caller_.import_source().empty() && bucket.imported().running();
+}
+
+bool Preconditions::IsDenied(Action::Name action, GrantScope scope) {
+  return strict && bucket.has_policy() && !caller_.is_operator() && !IsImporting() &&
+         !IsOnBucket(action) && Ask(action, scope, std::nullopt) == PolicyAnswer::kDenies;
+}
+
+PolicyAnswer Preconditions::Ask(Action::Name action, GrantScope scope,
+                                std::optional<uint64_t> version) {
   if (policy_bucket_ != bucket.id() && !records_.Find(catalog_keys::Policy(bucket.id()), &policy_))
-    return false;
+    return PolicyAnswer::kDenies;
   policy_bucket_ = bucket.id();
 
   std::optional<Preconditions> tagged;  // another one, so that `object` stays as it is
@@ -173,9 +192,8 @@ bool Preconditions::May(Action::Name action, GrantScope scope, std::optional<uin
     }
     return tagged->object.tags();
   };
-  const PolicyAnswer answer = AskPolicy(policy_, {caller_, access_key, action, bucket.name(), scope,
-                                                  all_below_, request_tags, existing_tags});
-  return answer == PolicyAnswer::kSilent ? own : answer == PolicyAnswer::kAllows;
+  return AskPolicy(policy_, {caller_, access_key, action, bucket.name(), scope, all_below_,
+                             request_tags, existing_tags});
 }
 
 catalogpb::Outcome Preconditions::Enter(std::string_view bucket_name, GrantScope scope,

@@ -53,6 +53,7 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
   if (IsForOperator(write) && !write.caller().is_operator()) return catalogpb::ACCESS_DENIED;
   if (full_ && AddsData(write)) return catalogpb::NO_SPACE;
   Preconditions preconditions(records_, write.caller());
+  preconditions.strict = strict_rights_;
   switch (write.op_case()) {
     case Write::kAddAccessKey:
       return AddAccessKey(*write.mutable_add_access_key());

@@ -226,6 +226,30 @@ TEST_F(ClientTest, APolicyWaitsUntilAllMembersKnowIt) {
   EXPECT_EQ(Try(Put("k", "v")), catalogpb::ACCESS_DENIED);
 }
 
+TEST_F(ClientTest, WritesAreJudgedStrictlyOnceAllMembersDoSo) {
+  Start();
+  const auth::Directory directory;
+  version::Versions versions(store(), {version::kFirst, kStrictRights});
+  versions.Follow(version::kFifth);
+  client_->Follow(directory, versions);
+  catalogpb::Write policy = CreateBucket("b"), tagged = Put("k", "v");
+  tagged.mutable_put()->add_tags()->set_name("scanned");
+  catalogpb::Policy::Statement& statement = *policy.mutable_set_policy()->add_statements();
+  statement.set_deny(true);
+  statement.set_everybody(true);
+  statement.add_actions("putobjecttagging");
+  statement.add_resources("*");
+  EXPECT_EQ(Await(Send(policy))->outcome(), catalogpb::OK);
+  EXPECT_EQ(Await(Send(tagged))->outcome(), catalogpb::OK);
+  statement.add_conditions()->set_key("aws:principaltype");
+  EXPECT_EQ(Await(Send(policy))->outcome(), catalogpb::NOT_UPGRADED);
+
+  versions.Follow(kStrictRights);
+  EXPECT_EQ(Await(Send(tagged))->outcome(), catalogpb::ACCESS_DENIED);
+  EXPECT_EQ(Try(tagged), catalogpb::OK) << "an earlier entry is replayed as it was applied";
+  EXPECT_EQ(Await(Send(policy))->outcome(), catalogpb::OK);
+}
+
 TEST_F(ClientTest, AHeavyTurnTakesSeveralCommands) {
   Start();
   std::vector<Answer<WriteReply>> writes(5);

@@ -205,6 +205,11 @@ void StoreProxy::Send(Call call) {
     }
     if (group_->versions != nullptr && !group_->versions->Allows(version::kFifth))
       EmptyWrites(unstamped->bytes, NeedsFifthFormat, catalogpb::NOT_UPGRADED, &emptied);
+    if (group_->versions != nullptr && !group_->versions->Allows(kStrictRights)) {
+      EmptyWrites(unstamped->bytes, NeedsStrictRights, catalogpb::NOT_UPGRADED, &emptied);
+    } else if (IsBatch(unstamped->bytes)) {
+      SetStrictRights(&unstamped->bytes);
+    }
     if (Status s = Stamp(unstamped->bytes); !s.ok()) return End(std::move(call), s);
   }
   const StoreCall& sent = *call;

@@ -11,6 +11,7 @@
 #include "src/base/quoted.h"
 #include "src/cluster/membership/ip_address.h"
 #include "src/objects/catalog/policy.h"
+#include "src/services/s3/gateway/policy_fit.h"
 #include "src/services/s3/protocol/encoding.h"
 
 namespace cairn::s3 {
@@ -41,9 +42,12 @@ constexpr auto kConditionOperators = std::to_array<ConditionOperator>({
     {"Null", StatementCondition::IS_MISSING},
 });
 
-constexpr auto kOtherConditionKeys =
-    std::to_array<std::string_view>({"aws:referer", "aws:securetransport", "aws:sourceip",
-                                     "aws:username", "s3:delimiter", "s3:prefix"});
+// False if no request has this value.
+bool CanEqual(std::string_view key, std::string_view value) {
+  if (key == "aws:securetransport") return value == "true" || value == "false";
+  return key != objects::kPrincipalType || value == "Anonymous" || value == "User" ||
+         value == "Account";
+}
 
 // Each member has one colon outside of strings.
 size_t CountJsonMembers(std::string_view text) {
@@ -160,6 +164,7 @@ class PolicyReader {
       Refuse("a Statement needs one each of Effect, Principal, Action and Resource");
     if (statement->not_principal() && !statement->deny())
       Refuse("NotPrincipal needs the effect Deny");
+    if (fault_.empty()) fault_ = FindMisfit(*statement, bucket_);
   }
 
   void ReadPrincipals(const Json& written, Statement* statement) {
@@ -188,15 +193,8 @@ class PolicyReader {
     if (written == "*") return written;
     const std::string lower = absl::AsciiStrToLower(written);
     std::string pattern = lower.starts_with("s3:") ? lower.substr(3) : "";
-    for (int action = 1; action < catalogpb::Action::Name_ARRAYSIZE; ++action) {
-      if (catalogpb::Action::Name_IsValid(action) &&
-          objects::MatchesPattern(pattern,
-                                  absl::AsciiStrToLower(catalogpb::Action::Name_Name(action)))) {
-        return pattern;
-      }
-    }
-    Unknown("action", written);
-    return {};
+    if (ActionsMatching(pattern).empty()) Unknown("action", written);
+    return pattern;
   }
 
   // With a misspelled bucket, a Deny would protect nothing.
@@ -213,12 +211,9 @@ class PolicyReader {
   std::string ConditionKey(const std::string& written) {
     std::string key = absl::AsciiStrToLower(written);
     for (const std::string_view tag : {objects::kExistingTag, objects::kRequestTag}) {
-      if (key.starts_with(tag)) return std::string(tag) + written.substr(tag.size());
+      if (key.starts_with(tag)) key = std::string(tag) + written.substr(tag.size());
     }
-    const bool is_header =
-        key.starts_with("s3:") && std::ranges::count(kHeadersOfConditions, key.substr(3)) > 0;
-    if (!is_header && std::ranges::count(kOtherConditionKeys, key) == 0)
-      Unknown("condition key", written);
+    if (!IsConditionKey(key)) Unknown("condition key", written);
     return key;
   }
 
@@ -246,6 +241,8 @@ class PolicyReader {
           absl::AsciiStrToLower(&value);
           if (value != "true" && value != "false") Refuse(written + " needs true or false");
         }
+        if (known->test == StatementCondition::EQUALS && !CanEqual(condition.key(), value))
+          Refuse(Quoted(key) + " is never " + Quoted(value));
         // The gateway leaves this slash out too.
         if (condition.key() == "s3:x-amz-copy-source" && value.starts_with('/')) value.erase(0, 1);
         condition.add_values(std::move(value));

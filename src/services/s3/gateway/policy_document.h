@@ -15,6 +15,7 @@ inline constexpr auto kHeadersOfConditions =
                                      "x-amz-server-side-encryption", "x-amz-storage-class"});
 
 // It refuses whatever it does not understand, because an ignored element could open the bucket.
+// The catalog stores the result, so a stricter reader does not affect the policies that it has.
 MaybeError ParseBucketPolicy(std::string_view text, std::string_view bucket,
                              catalogpb::Policy* policy);
 

@@ -91,13 +91,6 @@ std::optional<std::string_view> CannedAclOf(const Request& request) {
   return field ? field : request.Header("x-amz-acl");
 }
 
-catalogpb::Read QuestionOf(const Call& call) {
-  catalogpb::Read read = call.NewRead();
-  // The operation itself refuses a bad version.
-  std::ignore = ReadVersion(call.request().Query("versionId"), read.mutable_may());
-  return read;
-}
-
 void IfPublic(Call& call, env::Task then) {
   catalogpb::Read read = QuestionOf(call);
   read.set_action(read.key().empty() ? Action::ListBucket : Action::GetObject);
@@ -141,6 +134,13 @@ void DescribeCaller(const Request& request, const GatewayOptions& options,
     const bool copies = name == "x-amz-copy-source" && !ParseCopySource(*value, &source);
     add("s3:", name, copies ? source.bucket + "/" + source.key : std::string(*value));
   }
+}
+
+catalogpb::Read QuestionOf(const Call& call) {
+  catalogpb::Read read = call.NewRead();
+  // The operation itself refuses a bad version.
+  std::ignore = ReadVersion(call.request().Query("versionId"), read.mutable_may());
+  return read;
 }
 
 void ScreenCall(Call& call, bool anonymous, env::Task then) {

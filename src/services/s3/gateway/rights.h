@@ -10,6 +10,8 @@ catalogpb::Action::Name ActionOf(Operation operation);
 // Adds what the conditions of policies may ask about.
 void DescribeCaller(const Request& request, const GatewayOptions& options,
                     catalogpb::Caller* caller);
+// A read that only asks whether the caller may do the call's action.
+catalogpb::Read QuestionOf(const Call& call);
 // Runs `then`, mostly at once. But a stranger's write must not reach the disks or the log unless a
 // policy may allow it. And the ACL public-read is taken only where it is true already.
 void ScreenCall(Call& call, bool anonymous, env::Task then);

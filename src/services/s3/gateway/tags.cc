@@ -6,6 +6,7 @@
 #include "src/base/quoted.h"
 #include "src/services/s3/gateway/document.h"
 #include "src/services/s3/gateway/operations.h"
+#include "src/services/s3/gateway/rights.h"
 #include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/limits.h"
 
@@ -107,6 +108,8 @@ env::Routine<> PutObjectTagging(Call& call) {
     return ReadTagging(root, kMaxObjectTags, write.mutable_set_tags()->mutable_tags());
   };
   co_await ReadXml(call, "Tagging", parse);
+  // The catalog takes a write without tags for DeleteObjectTagging, so ask for this action first.
+  if (write.set_tags().tags().empty()) co_await call.Read(QuestionOf(call));
   co_await SaveTags(call, std::move(write), 200);
 }
 
