@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """`cairn import-s3`, from another Cairn. s3_minio.py imports from MinIO."""
 
+import json
 import unittest
 
 from s3_client import Key
 from s3_cluster import STEADY_MS, S3Cluster
-from s3_imports import LOCKED, import_through_kills, retain, run_with_key
+from s3_imports import LOCKED, TAGS, configure, import_through_kills, retain, run_with_key, versions_of
 
 
 class Import(unittest.TestCase):
@@ -19,6 +20,53 @@ class Import(unittest.TestCase):
 
     def test_it_is_equal_after_kills_and_writes(self):
         import_through_kills(self.source.client(), self.target)
+
+    def test_it_asks_before_it_removes_a_locked_version_or_a_large_share(self):
+        url, there, here = self.source.url(), self.source.client(), self.target.client()
+        there.put("many").ok()
+        configure(there, "many", "tagging", TAGS).ok()
+        there.put("vault", headers=LOCKED).ok()
+        for n in range(12):
+            there.put(f"many/{n}").ok()
+            locked = there.put("vault/k", headers=retain("GOVERNANCE")).ok().headers["x-amz-version-id"]
+        self.expect(0, "vault: equal", url)
+
+        there.delete("many/0").ok()
+        for n in range(1, 12):
+            there.put(f"many/{n}", b"an overwrite is no removal").ok()
+        self.expect(0, "many/0: removed", url)
+
+        there.delete_keys("many", list("1234")).ok()
+        there.delete("many", query={"tagging": ""}).ok()
+        there.delete("vault/k", query={"versionId": locked}, headers={"x-amz-bypass-governance-retention": "true"}).ok()
+        self.expect(1, "lacks 4 of the copy's 11 versions", "finish", url, "many")
+        self.expect(1, "(1 locked)", url, "vault")
+
+        def copy():
+            tags = here.get("many", query={"tagging": ""})
+            return len(here.keys("many")), len(versions_of(here, "vault")), tags.status
+        self.assertEqual(copy(), (11, 12, 200))
+        self.expect(0, "many: removed 4 versions", "finish", url, "--yes")
+        self.assertEqual(copy(), (7, 11, 404))
+
+    def test_a_policy_of_minio_keeps_its_meaning(self):
+        there, here = self.source.client(), self.target.client()
+        there.put("site", headers=LOCKED).ok()
+        there.put("site/open").ok()
+        configure(there, "site", "policy", json.dumps({"Statement": [
+            {"Effect": effect, "Principal": {"AWS": [who]}, "Action": [f"s3:{action}"],
+             "Resource": [f"arn:aws:s3:::site/{key}"]} for effect, who, action, key in (
+                ("Allow", "*", "GetObject", "*"), ("Deny", "*", "GetObject", "private"),
+                ("Deny", "*", "PutObject", "*"), ("Allow", "*", "DeleteObjectVersion", "*"),
+                ("Allow", "arn:aws:iam::guests:root", "*", "*"))]})).ok()
+        self.expect(0, "binds only unsigned requests", "finish", self.source.url(), "--from-minio")
+        here.put("site/private").ok()
+        for status, method, key in ((200, "GET", "open"), (403, "GET", "private"), (403, "DELETE", "open")):
+            version = here.head(f"site/{key}").ok().headers["x-amz-version-id"]
+            for query in ("", f"?versionId={version}"):
+                self.assertEqual(here.send(here.unsigned(method, f"/site/{key}{query}")).status, status, key + query)
+        guest = self.target.client(key=self.target.add_key("guest", "--account=guests"))
+        self.assertEqual(guest.get("site/private").status, 403)
 
     def test_bad_input_and_giving_up(self):
         url, there, here = self.source.url(), self.source.client(), self.target.client()

@@ -24,7 +24,7 @@ ODD_KEYS = ("a b+c%20&<d>?", "dir/", "dir/x", "dir-", "dir.y", "dir0", "grüße/
 RULES = ("<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter>"
          "<Expiration><Days>30</Days></Expiration></Rule></LifecycleConfiguration>")
 POLICY = json.dumps({"Version": "2012-10-17", "Statement": [
-    {"Effect": "Allow", "Principal": {"AWS": ["*"]}, "Action": ["s3:GetObject"],
+    {"Effect": "Allow", "Principal": {"AWS": ["*"]}, "Action": ["s3:GetObject", "s3:GetObjectVersion"],
      "Resource": ["arn:aws:s3:::plain/dir/*"]}]})
 TAGS = "<Tagging><TagSet><Tag><Key>team</Key><Value>a b</Value></Tag></TagSet></Tagging>"
 
@@ -83,7 +83,8 @@ def contents_of(s3, bucket):
                        ("lifecycle", "Rule/*/*"), ("tagging", "TagSet/Tag/*")):
         yield name, sorted(s3.get(bucket, query={name: ""}).all(path))
     policy = s3.get(bucket, query={"policy": ""})
-    yield policy.status == 200 and json.loads(policy.body)
+    yield policy.status == 200 and [{**statement, "Action": sorted(statement["Action"])}
+                                    for statement in json.loads(policy.body)["Statement"]]
     for version in versions_of(s3, bucket):
         path, name = f"{bucket}/{version['Key']}", version["VersionId"]
         query = {"versionId": name}
@@ -178,7 +179,8 @@ def import_through_kills(source, cluster):
         try:
             for word in (b"partNumber=2", b"PUT /versions/many/200 "):
                 with Tripwire(target.address, word) as proxy, subprocess.Popen(
-                        [BINARY, "import-s3", url, f"--endpoint-url=http://127.0.0.1:{proxy.server_address[1]}"],
+                        [BINARY, "import-s3", url, "--yes",
+                         f"--endpoint-url=http://127.0.0.1:{proxy.server_address[1]}"],
                         env=environment_of(cluster, source.key), stdout=subprocess.PIPE,
                         stderr=subprocess.STDOUT) as run:
                     while not proxy.tripped.wait(0.1) and run.poll() is None:
@@ -201,7 +203,7 @@ def import_through_kills(source, cluster):
     middle = [version for version in versions_of(source, "versions") if version["Key"] == "many/0"][1]
     source.delete("versions/many/0", query={"versionId": middle["VersionId"]}).ok()
 
-    done = run_with_key(cluster, "import-s3", "finish", url, source_key=source.key)
+    done = run_with_key(cluster, "import-s3", "finish", url, "--yes", source_key=source.key)
     assert done.returncode == 0 and done.stdout.count(": equal") == len(BUCKETS), done.stdout + done.stderr
     assert "copied" in done.stderr and " MiB\n" not in done.stderr, f"it has begun anew:\n{done.stderr}"
     for bucket in BUCKETS:

@@ -8,8 +8,9 @@ cairn_library(backup
     repository/needed_key.cc
   DEPS cairn_archive cairn_blocks_proto cairn_monitor cairn_retention cairn_s3_link absl::str_format absl::time ${ZSTD}
     cairn_objects_cipher)
-cairn_library(s3_import SOURCES import/import_command.cc import/pass.cc import/side.cc import/version_copy.cc
-  DEPS cairn_backup cairn_client cairn_service)
+cairn_library(s3_import
+  SOURCES import/import_command.cc import/minio_policy.cc import/pass.cc import/side.cc import/version_copy.cc
+  DEPS cairn_backup cairn_boost_json cairn_client cairn_service)
 cairn_library(backup_service
   SOURCES wiring/access.cc wiring/backup_flags.cc wiring/member_job.cc wiring/own_cluster.cc wiring/service.cc
     wiring/console_calls.cc

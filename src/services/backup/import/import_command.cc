@@ -1,7 +1,9 @@
-// The import removes what the source lacks. That is safe because the target lets it write only to
-// buckets that it has made, and lets nobody else write there until it is finished.
+// The import removes what the source lacks. The target lets it write only to buckets that it has made,
+// and lets nobody else write there until it is finished. But people often leave a store because it is
+// failing, so the import asks before it removes a locked version or a large share.
 #include "src/services/backup/import/import_command.h"
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
@@ -12,6 +14,7 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
+#include "src/services/backup/import/minio_policy.h"
 #include "src/services/backup/import/pass.h"
 #include "src/services/common/client/output.h"
 #include "src/services/s3/protocol/encoding.h"
@@ -23,7 +26,7 @@ namespace {
 
 constexpr std::array<const char*, 5> kImportedSettings = {"tagging", "cors", "lifecycle",
                                                           "encryption", "policy"};
-constexpr int kMostCatchUps = 5, kMostComparisons = 2, kMostSampledKeys = 100;
+constexpr int kMostCatchUps = 5, kMostComparisons = 2;
 constexpr uint64_t kMostImportThreads = 64;
 
 using BucketTimes = std::map<std::string, int64_t>;
@@ -49,8 +52,10 @@ void TellOfBucket(const std::string& bucket, const std::string& text) {
   frontend::Complain(monitor::Printable(bucket + ": " + text), 0);
 }
 
-Status BucketIsNew() {
-  return Invalid("the source has made it anew; use `cairn import-s3 rm` or `keep` for it");
+// In a small bucket, a few ordinary deletions are more than a tenth.
+bool IsLargeShare(uint64_t part, uint64_t all) {
+  constexpr uint64_t kFew = 3;
+  return part > all / (part > kFew ? 10 : 2);
 }
 
 class S3Import {
@@ -86,6 +91,7 @@ class S3Import {
     if (Status s = Connect(); !s.ok()) return s;
     if (Status s = ChooseBuckets(); !s.ok()) return s;
     if (!copies()) return GiveUp();
+    if (Status s = RecognizeSource(); !s.ok()) return s;
     std::vector<std::string> unequal;
     for (const std::string& bucket : buckets_) {
       const Status imported = Import(bucket);
@@ -109,6 +115,13 @@ class S3Import {
 
  private:
   enum class State : uint8_t { kMissing, kRunning, kFinished, kOther };
+
+  struct BucketProgress {
+    Removals allowed;            // for the next pass
+    uint64_t unasked = 0;        // versions that were allowed since the last question
+    bool trusts_source = false;  // it still has its objects, so a missing setting was deleted
+    std::set<std::string> told;
+  };
 
   bool copies() const { return !call_.Is("keep") && !call_.Is("rm"); }
   Side TargetOf(const std::string& bucket) const {
@@ -139,6 +152,21 @@ class S3Import {
           source.status().message(), {{"AWS_ENDPOINT_URL", "the URL"}, {"AWS_", "SOURCE_AWS_"}}));
     }
     source_ = *std::move(source);
+    return OkStatus();
+  }
+
+  Status RecognizeSource() {
+    const auto answer = source_->Call({"GET", "/"});
+    if (!answer.ok()) return answer.status();
+    server_ = absl::AsciiStrToLower(std::string(answer->Header("server").value_or("")));
+    if (call_.On("from-minio") || server_.starts_with("minio")) server_ = "minio";
+    if (server_ == "minio" && !buckets_.empty()) {
+      frontend::Complain(
+          "MinIO does not list an object a/b while any version of the object a exists. Such "
+          "objects are neither copied nor compared; if your programs make them, copy them by name "
+          "after `finish`",
+          0);
+    }
     return OkStatus();
   }
 
@@ -195,34 +223,41 @@ class S3Import {
                    "; remove it, or name the other buckets");
   }
 
-  // A source that has lost its disks must not empty the copy. Some stores change a bucket's date with
-  // its settings, so the date alone proves nothing.
-  Status CheckIsSameBucket(const Side& source, const Side& target) const {
-    const auto copy = copy_created_.find(target.bucket);
-    if (copy == copy_created_.end() || copy->second == created_.at(target.bucket))
-      return OkStatus();
-    KeyLister here(target);
-    const Side latest{source.client, source.bucket, {}, /*versioned=*/false};
-    for (int tried = 0; tried < kMostSampledKeys; ++tried) {
-      const Result<std::string> key = here.Peek();
-      if (!key.ok() || (key->empty() && tried == 0)) return key.status();
-      if (key->empty()) break;
-      const auto kept = here.Take(*key), there = KeyLister(latest, *key).Take(*key);
-      if (!kept.ok() || !there.ok()) return kept.ok() ? there.status() : kept.status();
-      if (!there->empty() && there->back().time == kept->back().time) return OkStatus();
+  Result<std::string> PolicyOf(const Side& source) {
+    Result<std::string> text = source.Setting("policy");
+    if (!text.ok() || text->empty() || server_ == "cairn" || server_ == "amazons3") return text;
+    if (server_ != "minio") {
+      TellOnce(
+          source.bucket,
+          "its policy is judged by Amazon's rules here: a Deny for * also binds the owner, and "
+          "versions have actions of their own. For a MinIO behind a proxy, give --from-minio");
+      return text;
     }
-    return BucketIsNew();
+    const Result<TranslatedPolicy> translated = TranslateMinioPolicy(*text);
+    if (!translated.ok()) return translated.status();
+    for (const std::string& change : translated->changes)
+      TellOnce(source.bucket, "its policy is rewritten to mean what it does at MinIO: " + change);
+    return translated->text;
   }
 
-  Status CopySetting(const Side& source, const Side& target, const std::string& name) const {
-    const Result<std::string> document = source.Setting(name), present = target.Setting(name);
+  void TellOnce(const std::string& bucket, const std::string& text) {
+    if (progress_.told.insert(text).second) TellOfBucket(bucket, text);
+  }
+
+  Status CopySetting(const Side& source, const Side& target, const std::string& name) {
+    const Result<std::string> document = name == "policy" ? PolicyOf(source) : source.Setting(name);
     if (!document.ok()) return document.status();
+    const Result<std::string> present = target.Setting(name);
     if (!present.ok() || *present == *document) return present.status();
+    if (document->empty()) {
+      if (!progress_.trusts_source) return OkStatus();
+      TellOfBucket(target.bucket, "removing its " + name + ", which the source no longer has");
+    }
     const char* method = document->empty() ? "DELETE" : "PUT";
     return target_->Call(target.For(method, "", {{name, ""}}), *document).status();
   }
 
-  Status CopySettings(Side& source, const Side& target) const {
+  Status CopySettings(Side& source, const Side& target) {
     const Result<std::string> versioning = source.Setting("versioning");
     if (!versioning.ok()) return versioning.status();
     s3::XmlElement root;
@@ -238,7 +273,7 @@ class S3Import {
     } else if (const auto present = target.Setting("versioning"); !present.ok()) {
       return present.status();
     } else if (present->find("<Status>") != std::string::npos) {
-      return BucketIsNew();
+      return Invalid("the source has made it anew; use `cairn import-s3 rm` or `keep` for it");
     }
     for (const std::string name : kImportedSettings) {
       const Status s = skipped_.contains(name) ? OkStatus() : CopySetting(source, target, name);
@@ -267,10 +302,47 @@ class S3Import {
     options_.on_failure = [&](const std::string& key, const Status& why) {
       TellOfBucket(target.bucket + "/" + key, why.message());
     };
+    options_.on_removal = [&](const ListedVersion& copy) {
+      TellOfBucket(target.bucket + "/" + copy.key,
+                   "removed" + (copy.id.empty() ? "" : " the version " + copy.id) +
+                       ", as the source no longer has it");
+    };
+    options_.may_remove =
+        call_.On("yes") ? Removals{UINT64_MAX, UINT64_MAX} : std::exchange(progress_.allowed, {});
     Result<PassCounts> counts = RunImportPass(source, target, options_);
-    if (counts.ok() && counts->copied > 0) options_.on_progress(*counts);
-    if (!counts.ok() || counts->failed == 0) return counts;
-    return Invalid(monitor::Counted(counts->failed, "key has", "keys have") + " failed");
+    if (!counts.ok()) return counts;
+    if (counts->copied > 0) options_.on_progress(*counts);
+    if (counts->removed > 0)
+      frontend::Say(target.bucket + ": removed " +
+                    monitor::Counted(counts->removed, "version", "versions"));
+    if (counts->failed > 0)
+      return Invalid(monitor::Counted(counts->failed, "key has", "keys have") + " failed");
+    if (Status s = AllowRemovals(target.bucket, *counts); !s.ok()) return s;
+    return counts;
+  }
+
+  // Decides whether the next pass may remove what this one has withheld.
+  Status AllowRemovals(const std::string& bucket, const PassCounts& counts) {
+    const Removals& wanted = counts.withheld;
+    if (wanted.versions == 0) return OkStatus();
+    progress_.unasked += wanted.versions;
+    if (wanted.locked > 0 || IsLargeShare(progress_.unasked, counts.present)) {
+      TellOfBucket(
+          bucket,
+          "the source lacks " + monitor::Grouped(wanted.versions) + " of the copy's " +
+              monitor::Counted(counts.present, "version", "versions") + " (" +
+              monitor::Grouped(wanted.locked) + " locked), such as " +
+              Quoted(counts.withheld_example) +
+              (options_.doubts_overwrites ? "; by the bucket's date, it has made it anew" : ""));
+      if (!client::ConfirmAlways(call_, "Remove them from the copy too?").ok()) {
+        return Invalid(
+            "they are kept, because the source may be damaged. If so, end with `cairn import-s3 "
+            "keep`; if they were deleted on purpose, give --yes");
+      }
+      progress_.unasked = 0;
+    }
+    progress_.allowed = wanted;
+    return OkStatus();
   }
 
   Status Import(const std::string& bucket) {
@@ -278,7 +350,10 @@ class S3Import {
     Side source{*source_, bucket};
     const Side target = TargetOf(bucket);
     if (Status s = Create(target); !s.ok()) return s;
-    if (Status s = CheckIsSameBucket(source, target); !s.ok()) return s;
+    progress_ = BucketProgress();
+    // Some stores change a bucket's date with its settings, so the date alone proves nothing.
+    options_.doubts_overwrites =
+        copy_created_.contains(bucket) && copy_created_.at(bucket) != created_.at(bucket);
     if (Status s = CopySettings(source, target); !s.ok()) return s;
     NameWhatIsLeftOut(source);
     options_.depth = Depth::kLists;
@@ -288,6 +363,7 @@ class S3Import {
       if (!counts.ok()) return counts.status();
       if (counts->differing >= std::exchange(behind, counts->differing)) break;
     }
+    progress_.trusts_source = true;
     options_.depth = call_.On("compare-bytes") ? Depth::kBytes : Depth::kDetails;
     for (int i = 1;; ++i) {
       if (Status s = CopySettings(source, target); !s.ok()) return s;
@@ -337,6 +413,8 @@ class S3Import {
   const frontend::Invocation& call_;
   std::string url_, id_;  // of the source
   std::set<std::string> skipped_;
+  std::string server_;  // what the source calls itself, in lower case
+  BucketProgress progress_;
   PassOptions options_;
   std::unique_ptr<S3Client> source_, target_;
   BucketTimes created_;  // all buckets of the source
@@ -373,8 +451,9 @@ SOURCE_AWS_ACCESS_KEY_ID and SOURCE_AWS_SECRET_ACCESS_KEY. See docs/operating/mi
         {{"endpoint-url", "URLS", "S3's gateways, with commas; default: AWS_ENDPOINT_URL"},
          {"parallel", "N", "how many keys are copied at once", "8"},
          {"compare-bytes", "", "at the end, read all bytes again on both sides"},
-         {"skip", "LIST", "leave out a bucket's tagging, cors, lifecycle, encryption or policy"}}},
-       {"keep rm", {{"yes", "", "do not ask; scripts need this"}}}},
+         {"from-minio", "", "the source is a MinIO, although a proxy hides that"},
+         {"skip", "LIST", "leave out a bucket's tagging, cors, lifecycle, encryption or policy"},
+         {"yes", "", "do not ask, even before removing locked versions or a large share"}}}},
       "cairn import-s3 http://127.0.0.1:9100 photos --endpoint-url=http://127.0.0.1:9000",
       "0 if it is done, and all buckets were equal. 1 if not, also while the source changes. 2 if "
       "the command line is wrong."};

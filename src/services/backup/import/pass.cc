@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <chrono>
 #include <future>
+#include <map>
 #include <mutex>
+#include <set>
+#include <span>
 
 #include "src/services/backup/import/version_copy.h"
 #include "src/services/s3/protocol/encoding.h"
@@ -14,6 +17,8 @@ namespace {
 constexpr std::chrono::seconds kBetweenImportLines{5};
 constexpr uint64_t kMostOutagesInARow = 8;
 
+using LostVersions = std::set<const ListedVersion*>;
+
 struct KeyWork {
   std::string key;                             // empty: none is left
   std::vector<ListedVersion> wanted, present;  // the oldest first
@@ -23,6 +28,14 @@ struct KeyWork {
 bool IsCopyOf(const ListedVersion& copy, const ListedVersion& version) {
   return copy.id == version.IdAtTarget() && copy.time == version.time &&
          copy.etag == version.etag && copy.size == version.size && copy.marker == version.marker;
+}
+
+// One version null replaces the other, so readers see no gap.
+const ListedVersion* ReplacementOf(const ListedVersion& copy,
+                                   std::span<const ListedVersion> missing) {
+  if (!copy.id.empty()) return nullptr;
+  const auto found = std::ranges::find(missing, std::string(), &ListedVersion::id);
+  return found != missing.end() ? &*found : nullptr;
 }
 
 // Those of copies that failed or were killed.
@@ -72,6 +85,7 @@ class ImportPass {
       const bool full = done.code() == StatusCode::kResourceExhausted;
       if (!listed.ok() || full || outages_ >= kMostOutagesInARow) stopped_ = done;
       if (!stopped_.ok()) return;
+      counts_.present += work.present.size();
       counts_.versions += work.wanted.size();
       for (const ListedVersion& version : work.wanted) counts_.bytes += version.size;
       if (!done.ok() && done.code() != StatusCode::kNotFound &&
@@ -131,6 +145,7 @@ class ImportPass {
       if (there.ok() || there.code() == StatusCode::kAlreadyExists) return OkStatus();
       if (there.code() == StatusCode::kUnavailable) return there;
     }
+    std::vector<ListedVersion> stale;
     auto next = work.wanted.begin();
     for (const ListedVersion& copy : work.present) {
       if (next != work.wanted.end() && IsCopyOf(copy, *next)) {
@@ -141,17 +156,77 @@ class ImportPass {
           continue;
         }
       }
-      work.differs = true;
-      // One version null replaces the other, so readers see no gap.
-      const auto is_null = [](const ListedVersion& version) { return version.id.empty(); };
-      if (is_null(copy) && std::any_of(next, work.wanted.end(), is_null)) continue;
-      if (Status s = target_.client.Call(target_.For("DELETE", copy)).status(); !s.ok()) return s;
+      stale.push_back(copy);
     }
-    for (; next != work.wanted.end(); ++next) {
-      work.differs = true;
-      if (Status s = Copy(*next); !s.ok()) return s;
+    const std::span<const ListedVersion> missing(next, work.wanted.end());
+    if (stale.empty() && missing.empty()) return OkStatus();
+    work.differs = true;
+    return Exchange(stale, missing);
+  }
+
+  Status Exchange(const std::vector<ListedVersion>& stale, std::span<const ListedVersion> missing) {
+    const Result<LostVersions> lost = options_.empties ? LostVersions() : FindLost(stale, missing);
+    if (!lost.ok()) return lost.status();
+    const Result<bool> allowed = MaybeAllow(*lost);
+    if (!allowed.ok() || !*allowed) return allowed.status();
+    for (const ListedVersion& copy : stale) {
+      if (ReplacementOf(copy, missing) == nullptr) {
+        if (Status s = target_.client.Call(target_.For("DELETE", copy)).status(); !s.ok()) return s;
+      }
+      if (!lost->contains(&copy)) continue;
+      const std::lock_guard lock(counting_);
+      ++counts_.removed;
+      options_.on_removal(copy);
+    }
+    for (const ListedVersion& version : missing) {
+      if (Status s = Copy(version); !s.ok()) return s;
     }
     return OkStatus();
+  }
+
+  // Those of `stale` that will not come back. If others only make way for a moment, the source must
+  // first prove that it can deliver all that is missing.
+  Result<LostVersions> FindLost(const std::vector<ListedVersion>& stale,
+                                std::span<const ListedVersion> missing) const {
+    std::map<std::string, const ListedVersion*> by_id;
+    for (const ListedVersion& version : missing) by_id[version.IdAtTarget()] = &version;
+    LostVersions lost;
+    bool makes_way = false;
+    for (const ListedVersion& copy : stale) {
+      const ListedVersion* const successor = by_id[copy.id];
+      if (successor != nullptr && IsCopyOf(copy, *successor)) {
+        makes_way = makes_way || !copy.id.empty();
+      } else if (successor == nullptr || !copy.id.empty() || successor->time < copy.time ||
+                 options_.doubts_overwrites) {
+        lost.insert(&copy);
+      }
+    }
+    if (!makes_way) return lost;
+    for (const ListedVersion& version : missing) {
+      if (Status s = source_.Md5(version).status(); !s.ok()) return s;
+    }
+    return lost;
+  }
+
+  // Takes them from the allowance, or counts them as withheld.
+  Result<bool> MaybeAllow(const LostVersions& lost) {
+    uint64_t locked = 0;
+    for (const ListedVersion* copy : lost) {
+      const Result<VersionDetails> details =
+          copy->marker ? VersionDetails() : target_.Describe(*copy);
+      if (!details.ok()) return details.status();
+      if (details->locked) ++locked;
+    }
+    const std::lock_guard lock(counting_);
+    if (lost.size() <= allowance_.versions && locked <= allowance_.locked) {
+      allowance_.versions -= lost.size();
+      allowance_.locked -= locked;
+      return true;
+    }
+    counts_.withheld.versions += lost.size();
+    counts_.withheld.locked += locked;
+    counts_.withheld_example = (*lost.begin())->key;
+    return false;
   }
 
   Status Copy(const ListedVersion& version) {
@@ -176,7 +251,13 @@ class ImportPass {
     if (options_.depth == PassOptions::Depth::kBytes) {
       const auto there = source_.Md5(version), here = target_.Md5(copy);
       if (!there.ok() || !here.ok()) return there.ok() ? here.status() : there.status();
-      if (*there != *here) return false;
+      if (*there != *here) {
+        // The copy was checked when it was made, so only the ETag can speak for the source.
+        if (s3::Hex(there->view()) == version.etag) return false;
+        return Status(StatusCode::kDataLoss,
+                      "the source now has other bytes for the same version, and may be damaged; "
+                      "the copy is kept");
+      }
     }
     for (const auto& [name, document] : Corrections(*wanted, *present)) {
       *differs = true;
@@ -220,6 +301,7 @@ class ImportPass {
 
   std::mutex counting_;
   PassCounts counts_;
+  Removals allowance_ = options_.may_remove;
   uint64_t outages_ = 0;
   Status stopped_;
 };

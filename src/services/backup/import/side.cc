@@ -109,11 +109,14 @@ Result<VersionDetails> Side::Describe(const ListedVersion& version) const {
   };
   details.encrypted = !word("x-amz-server-side-encryption").empty();
   details.legal_hold = word("x-amz-object-lock-legal-hold");
+  details.locked = details.legal_hold == "ON";
   details.mode = word("x-amz-object-lock-mode");
   if (!details.mode.empty()) {
     const auto until = s3::ParseXmlMillis(word("x-amz-object-lock-retain-until-date"));
     if (!until) return NotLikeS3("retention");
     details.until = s3::XmlTime(*until);
+    const int64_t now = s3::ParseHttpTime(head->Header("date").value_or("")).value_or(0);
+    details.locked = details.locked || *until / 1000 > now;
   }
   // Other stores may count tags only for a GET.
   const bool counts_tags = word("server") == "MINIO" || word("server") == "CAIRN";

@@ -39,6 +39,7 @@ struct VersionDetails {
   s3::NamedValues headers, tags;        // sorted
   std::string mode, until, legal_hold;  // empty: it has none
   bool encrypted = false;
+  bool locked = false;  // now, by the clock of its store
 };
 
 struct Side {
