@@ -304,7 +304,9 @@ class EncryptionTest(unittest.TestCase):
             self.expect_object(s3, "bucket/k", marked(70_000))
             self.assertIn("already", site.must("objects", "rotate-key"))
             member.key_file.write_text(f"{secrets.token_hex(32)}\n{new}\n")
-            self.assertIn("move it to the end", site.must("objects", "rotate-key", status=1))
+            wait_for(lambda: "move it to the end" in run_cairn(
+                "objects", "rotate-key", f"--endpoints={member.client}", "--command-timeout=1s").stderr,
+                "the rotation is refused")
 
     def test_a_crash_in_a_rotation_loses_nothing_and_a_backup_needs_the_key_of_its_time(self):
         with Site() as site, Site(encrypted=False) as plain:

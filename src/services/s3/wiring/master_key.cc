@@ -121,7 +121,8 @@ void KeyRotation::Rotate(member::GroupMember& files, Request request) {
                    monitor::Printable(monitor::Listed(others))));
   }
   if (next->master() == present.master()) {
-    if (request.has_waited) return answer(AnswerWithoutRotation(present, *masters));
+    const Result<std::string> unchanged = AnswerWithoutRotation(present, *masters);
+    if (request.has_waited || !unchanged.ok()) return answer(unchanged);
     // The others read their files every two seconds, and may not have told of a new key yet.
     constexpr env::Duration kNewsTime = env::milliseconds(2500);
     request.deadline = request.deadline + kNewsTime;
