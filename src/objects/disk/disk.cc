@@ -19,6 +19,8 @@ namespace {
 
 constexpr uint64_t kMostReserveBytes = uint64_t{10} << 30;
 constexpr uint64_t kLogReserveBytes = uint64_t{1} << 30;
+// Repair and coding write a few new files before the old ones go.
+constexpr uint64_t kWorkReserveBytes = uint64_t{256} << 20;
 constexpr env::Duration kMeasureInterval = env::seconds(1);
 // Others may fill the file system too, so a busy disk looks more often.
 constexpr uint64_t kMeasureAfterBytes = uint64_t{32} << 20;
@@ -112,6 +114,7 @@ class FolderDisk final : public Disk {
 
  private:
   std::unique_ptr<CopyWriter> Begin(CopyId copy, bool repair, CopyWriter::OnProgress progress);
+  uint64_t ReserveBytes(bool for_repair) const;
   void AdvanceAll();
   void Advance(const CopyInProgressPtr& writing);
   void WriteWaiting(const CopyInProgressPtr& writing);
@@ -213,12 +216,20 @@ void FolderDisk::Open(OnStatus done) {
       });
 }
 
-DiskRoom FolderDisk::room() const {
+uint64_t FolderDisk::ReserveBytes(bool for_repair) const {
   const uint64_t total = claim_.space.total_bytes;
+  const uint64_t usual = std::min(total / 20, kMostReserveBytes);
+  const uint64_t for_log = claim_.beside_log ? kLogReserveBytes : 0;
+  // A file system needs some room to punch holes.
+  if (for_repair) return std::max(usual / 8, for_log);
+  const bool holds_an_extent = total > uint64_t{kExtentBlocks} * kBlockBytes;
+  return std::max(usual, for_log + (holds_an_extent ? std::min(total / 5, kWorkReserveBytes) : 0));
+}
+
+DiskRoom FolderDisk::room() const {
   const uint64_t free = LessOrZero(claim_.space.free_bytes, begun_bytes_ - measured_bytes_);
-  const uint64_t reserve =
-      std::max(std::min(total / 20, kMostReserveBytes), claim_.beside_log ? kLogReserveBytes : 0);
-  return {total, free, LessOrZero(free, reserve), claim_.device};
+  return {claim_.space.total_bytes, free, LessOrZero(free, ReserveBytes(/*for_repair=*/false)),
+          claim_.device};
 }
 
 void FolderDisk::MeasureLater() {
@@ -321,7 +332,7 @@ void FolderDisk::WriteHeldBack() {
 void FolderDisk::WriteWaiting(const CopyInProgressPtr& writing) {
   CopyInProgress& w = *writing;
   const uint64_t bytes = w.WaitingBytes();
-  if (bytes > room().room_bytes) {
+  if (bytes > LessOrZero(room().free_bytes, ReserveBytes(w.repair))) {
     return End(writing, Status(StatusCode::kResourceExhausted, "the disk " + path() + " is full"));
   }
   begun_bytes_ += bytes;

@@ -40,7 +40,7 @@ struct DiskOptions {
 struct DiskRoom {
   uint64_t total_bytes = 0;
   uint64_t free_bytes = 0;
-  uint64_t room_bytes = 0;  // what may still be written: the free bytes less the reserve
+  uint64_t room_bytes = 0;  // what chains may still write: the free bytes less the reserve
   uint64_t device = 0;      // the same for all disks on one file system
 };
 
@@ -103,7 +103,7 @@ class Disk {
   virtual std::unique_ptr<CopyWriter> Create(CopyId copy, CopyWriter::OnProgress progress) = 0;
   // Begins a copy for a repair. Appends go upwards, and may leave holes. Progress only means that
   // the memory is free. Until it is published, the copy is neither listed nor read, and it vanishes
-  // with its writer or in a crash.
+  // with its writer or in a crash. It may use the reserve, but for the log's part.
   virtual std::unique_ptr<CopyWriter> Receive(CopyId copy, CopyWriter::OnProgress progress) = 0;
 
   // Whole blocks, which are not verified: a hole reads as zeros. NotFound: no such copy.

@@ -322,6 +322,22 @@ TEST_F(DiskTest, AFullDiskRefusesWritesUntilSpaceIsFreed) {
   EXPECT_EQ(Write(kOther, 10).error, StatusCode::kOk);
 }
 
+TEST_F(DiskTest, ARepairMayUseTheReserveButNotThatOfTheLog) {
+  const auto repair = [&](uint32_t generation) {
+    const CopyId copy{kOther.extent, generation};
+    Writer& writer = Begin(copy, /*repair=*/true);
+    writer.handle->Append(0, Blocks(copy, 0, 3));
+    Settle();
+    return writer.error;
+  };
+  host.disk().faults().capacity_bytes = (1 << 30) + 5 * kBlockBytes;
+  options.log_path = "/mnt/wal";
+  ASSERT_EQ(Restart(), StatusCode::kOk);
+  EXPECT_EQ(Write(kCopy, 1).error, StatusCode::kResourceExhausted);
+  EXPECT_EQ(repair(2), StatusCode::kOk);
+  EXPECT_EQ(repair(3), StatusCode::kResourceExhausted);
+}
+
 TEST_F(DiskTest, TheReserveDependsOnTheSizeAndOnTheLog) {
   const auto reserve_mib = [&](uint64_t total_gib, const char* log_path) {
     host.disk().faults().capacity_bytes = total_gib << 30;
@@ -330,7 +346,8 @@ TEST_F(DiskTest, TheReserveDependsOnTheSizeAndOnTheLog) {
     return (disk->room().free_bytes - disk->room().room_bytes) >> 20;
   };
   EXPECT_EQ(reserve_mib(10, "/node/wal"), 512u);
-  EXPECT_EQ(reserve_mib(10, "/mnt/wal"), 1024u);
+  EXPECT_EQ(reserve_mib(10, "/mnt/wal"), 1024u + 256);
+  EXPECT_EQ(reserve_mib(2, "/node/wal"), 256u);
   EXPECT_EQ(reserve_mib(1000, "/mnt/wal"), 10240u);
 }
 
