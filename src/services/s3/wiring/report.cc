@@ -205,7 +205,7 @@ void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
          "access keys",
          {cairnpb::Problem::NOTE, "keys_open",
           "Anybody who reaches etcd's port can make an access key for S3, and run jobs with it.",
-          "Switch users on in the default store.", "docs/operating/objects.md#access-keys"}});
+          "Run `cairn user close`.", "docs/operating/objects.md#access-keys"}});
   }
   AddRisksOfTokens(report.objects(), risks);
   if (const auto& named = report.objects().public_buckets(); !named.empty()) {
