@@ -135,6 +135,8 @@ Site::Site(uint64_t seed, Shape shape) : shape_(shape), machines_(shape.machines
   Apply(command);
   command.set_refuse_twins(true);
   Apply(command);
+  command.set_share_machines(true);
+  Apply(command);
   command.mutable_open_session()->set_ttl_seconds(10);
   session_ = Apply(command).session();
   for (size_t i = 0; i < shape.machines; ++i) StartMachine(i, {});

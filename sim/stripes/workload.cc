@@ -310,7 +310,8 @@ class StripesRun {
     if (purged && due.coded() && !scheme.coded() &&
         due.width() * due_columns.size() <= 2 * blocks.size())
       return "is not coded";
-    if (purged && scheme.width() * columns.size() > 3 * blocks.size())
+    // Three copies are no substitute for three fragments of parity.
+    if (purged && scheme.parity < 3 && scheme.width() * columns.size() > 3 * blocks.size())
       return "is larger than copies";
     for (const pb::Copy& copy : extent.copies()) {
       const objects::FoundDisk at = objects::FindDisk(nodes, copy.disk());

@@ -17,7 +17,8 @@ class Causes {
     if (code == "store_no_leader") return OfStores(cairnpb::Store::NO_LEADER);
     if (code == "one_copy" && Has("member_down")) return "member_down";
     if (code == "requests_fail" && Has("no_majority")) return "no_majority";
-    if (code == "objects_lack_copies" || code == "objects_counting") {
+    if (code == "objects_lack_copies" || code == "objects_counting" ||
+        code == "objects_share_machines") {
       for (const char* disks : {"objects_disk_away", "objects_disk_lost"}) {
         if (Has(disks)) return Of(disks).empty() ? disks : Of(disks);
       }

@@ -1,6 +1,7 @@
 #include "src/cluster/monitor/objects.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -39,7 +40,8 @@ void CheckDisksOfObjects(const Objects& objects, Findings& found) {
        objects.extents_without_good_copy() > 0
            ? "Bring it back. It may have the only copy of some bytes."
            : "Bring it back, put an empty one in its place, or run `cairn disk rm`.");
-  warn(Objects::Disk::FULL, "objects_disk_full", "full.", "Delete objects, or add a disk.");
+  warn(Objects::Disk::FULL, "objects_disk_full", "full.",
+       "Add a disk to its machine, drain it, or delete objects.");
   const bool full =
       std::ranges::count(objects.disks(), Objects::Disk::FULL, &Objects::Disk::state) > 0;
   if (full && objects.backup_bytes() > 0) {
@@ -61,14 +63,26 @@ void CheckDisksOfObjects(const Objects& objects, Findings& found) {
   }
 }
 
+bool KeepsCopies(const Objects::Disk& disk) {
+  return disk.state() != Objects::Disk::REMOVED && disk.state() != Objects::Disk::DRAINING &&
+         disk.state() != Objects::Disk::DRAINED;
+}
+
+// Whether fewer machines may fail than their number and the copies would allow.
+bool CopiesShareMachines(const Objects& objects) {
+  std::set<std::string> machines;
+  for (const Objects::Disk& disk : objects.disks()) {
+    if (KeepsCopies(disk)) machines.insert(disk.member());
+  }
+  const Objects::Tolerance& may = objects.may_fail();
+  return may.machines() < may.disks() && size_t{may.machines()} + 1 < machines.size();
+}
+
 // Nobody expects more of one member with one disk, so that is only a note.
 void CheckSingleCopy(const cairnpb::Report& report, Findings& found) {
   const Objects& objects = report.objects();
   if (objects.wanted_copies() != 1 || objects.disks().empty()) return;
-  const auto disks = std::ranges::count_if(objects.disks(), [](const Objects::Disk& disk) {
-    return disk.state() != Objects::Disk::REMOVED && disk.state() != Objects::Disk::DRAINING &&
-           disk.state() != Objects::Disk::DRAINED;
-  });
+  const auto disks = std::ranges::count_if(objects.disks(), KeepsCopies);
   WarnOfObjects(
       "objects_one_copy",
       "The bytes of objects and files have only one copy. A disk that fails loses them.",
@@ -89,14 +103,21 @@ void CheckCopiesOfObjects(const Objects& objects, Findings& found) {
          "docs/operating/disks.md#lost-bytes", "cairn objects drop-lost --dry-run"});
   }
   if (objects.missing_copies() > 0) {
-    WarnOfObjects("objects_lack_copies",
-                  "The bytes of objects lack " +
-                      Counted(objects.missing_copies(), "copy", "copies") + " of extents.",
-                  "They are made again by themselves, if enough machines have a disk with room.",
-                  found);
+    WarnOfObjects(
+        "objects_lack_copies",
+        "The bytes of objects lack " + Counted(objects.missing_copies(), "copy", "copies") +
+            " of extents.",
+        "They are made again by themselves, if a disk without one has room. Otherwise add a disk.",
+        found);
   } else if (objects.counting() && objects.extents() > 0) {
     WarnOfObjects("objects_counting", "A disk has come or gone, and its copies are being counted.",
                   "Wait a moment.", found);
+  } else if (CopiesShareMachines(objects)) {
+    WarnOfObjects(
+        "objects_share_machines",
+        "Some copies or fragments share a machine, so " +
+            Counted(objects.may_fail().machines(), "machine", "machines") + " may fail.",
+        "They spread if other machines have room. If this lasts, add a disk or a machine.", found);
   }
 }
 

@@ -53,6 +53,18 @@ TEST(Objects, OneCopyIsAWarningWhereverMoreCouldBeExpected) {
   EXPECT_EQ(WarningsOf(report), "");
 }
 
+TEST(Objects, CopiesOnOneMachineAreAWarningOnceThereIsAnother) {
+  cairnpb::Report report;
+  cairnpb::Objects& objects = *report.mutable_objects();
+  objects.mutable_may_fail()->set_disks(2);
+  objects.add_disks()->set_member("a");
+  EXPECT_EQ(WarningsOf(report), "");
+  objects.add_disks()->set_member("b");
+  EXPECT_EQ(WarningsOf(report), "objects_share_machines");
+  objects.mutable_may_fail()->set_machines(1);
+  EXPECT_EQ(WarningsOf(report), "");
+}
+
 TEST(Objects, HoldsOfBackupsAreAProblemOnlyWithAFullDisk) {
   cairnpb::Report report;
   cairnpb::Objects& objects = *report.mutable_objects();

@@ -90,6 +90,7 @@ constexpr std::array kAccessRows = std::to_array<AccessRow>({
     {Deed::kLedger,      42, "loss",           { kNo,  kNo,  kNo,  kNo}},
     {Deed::kLedger,      60, "coding",         { kNo,  kNo,  kNo,  kNo}},
     {Deed::kLedger,      61, "recode",         { kNo,  kNo,  kNo,  kNo}},
+    {Deed::kLedger,      62, "share_machines", { kNo,  kNo,  kNo,  kNo}},
     {Deed::kLedger,      70, "add_key",        { kNo,  kNo,  kNo,  kNo}},
     {Deed::kLedger,      71, "note_holder",    { kNo,  kNo,  kNo,  kNo}},
     {Deed::kLedger,      80, "tokens",         { kNo,  kNo,  kNo,  kNo}},

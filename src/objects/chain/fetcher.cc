@@ -7,6 +7,7 @@
 #include <cstring>
 #include <utility>
 
+#include "src/base/log.h"
 #include "src/library/node/timer.h"
 #include "src/objects/chain/served_disk.h"
 #include "src/objects/disk/blocks.h"
@@ -132,7 +133,16 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
 
   void NoteDamage(const Place& place) {
     ++port_.counters.damaged_reads;
-    if (!fetcher_.for_repair()) fetcher_.on_damage_({chain_->extent, place.generation}, place.disk);
+    if (!fetcher_.for_repair())
+      return fetcher_.on_damage_({chain_->extent, place.generation}, place.disk);
+    // A pull has no session with the ledger, which logs what other readers report.
+    if (const auto left_out = fetcher_.damage_lines_.Allow(port_.executor.Now())) {
+      log::Warn("a source of a new copy is damaged, unless its blocks were just freed",
+                {{"node", place.address.text},
+                 {"disk", log::Hex(place.disk.value)},
+                 {"extent", chain_->extent.number},
+                 {"left_out", *left_out}});
+    }
   }
 
   void KeepGoodBlocks(uint32_t first, std::string_view bytes) {

@@ -9,6 +9,7 @@
 
 #include "src/base/bytes.h"
 #include "src/base/status.h"
+#include "src/env/log_limit.h"
 #include "src/objects/chain/budget.h"
 #include "src/objects/chain/caller.h"
 #include "src/objects/chain/port.h"
@@ -64,6 +65,7 @@ class Fetcher {
   ServedDisks* local_;
   Budget* memory_;
   OnDamage on_damage_;
+  env::LogLimit damage_lines_;
   Caller caller_;
   env::Duration usual_latency_{0};
   // Disks that were slow or away, and until when they are asked last.

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/objects/ledger/stripes.h"
 
@@ -47,9 +48,30 @@ void EraseCopies(pb::ExtentRecord* record, Predicate erased) {
   copies.erase(std::remove_if(copies.begin(), copies.end(), erased), copies.end());
 }
 
+// A good file with the same content as `copy`, on a machine with at least two files more. A repair
+// makes such a stand-in while the machine of `copy` is lost. Null: there is none.
+pb::Copy* FindStandIn(pb::ExtentRecord* record, const NodeRecords& nodes, const pb::Copy& copy) {
+  const FoundDisk home = FindDisk(nodes, copy.disk());
+  if (!SharesMachines(nodes) || home.disk == nullptr || !Stays(*home.disk) ||
+      FindGoodCopy(record, copy.disk()) != nullptr)
+    return nullptr;
+  pb::Copy* newest = nullptr;
+  for (pb::Copy& other : *record->mutable_copies()) {
+    if (other.state() != pb::Copy::GOOD || FragmentOf(other) != FragmentOf(copy)) continue;
+    const pb::NodeRecord* node = FindDisk(nodes, other.disk()).node;
+    if (node != nullptr && GoodFilesOn(*node, *record) > GoodFilesOn(*home.node, *record) + 1)
+      newest = &other;
+  }
+  return newest;
+}
+
 // For a complete file on a disk that is up. One that adds nothing does not count, and so goes the way
-// of a damaged one. Otherwise it would stay for ever, or stand in for another machine's copy.
-void Admit(const pb::ExtentRecord& record, const NodeRecords& nodes, pb::Copy* copy) {
+// of a damaged one. Otherwise it would stay for ever.
+void Admit(pb::ExtentRecord& record, const NodeRecords& nodes, pb::Copy* copy) {
+  if (record.has_stripe() || HasAllCopies(record, nodes)) {
+    if (pb::Copy* stand_in = FindStandIn(&record, nodes, *copy))
+      stand_in->set_state(pb::Copy::DAMAGED);
+  }
   if (record.has_stripe()) {
     const bool twice = absl::c_any_of(record.copies(), [&](const pb::Copy& other) {
       return other.state() == pb::Copy::GOOD &&
@@ -59,10 +81,11 @@ void Admit(const pb::ExtentRecord& record, const NodeRecords& nodes, pb::Copy* c
   }
   const pb::NodeRecord* node = FindDisk(nodes, copy->disk()).node;
   bool surplus = GoodCopies(record) >= kMaxCopies;
+  const bool needed = SharesMachines(nodes) && !HasAllCopies(record, nodes);
   uint32_t beside = 0;
   for (const pb::Copy& other : record.copies()) {
     if (other.state() != pb::Copy::GOOD || FindDisk(nodes, other.disk()).node != node) continue;
-    surplus |= other.disk() == copy->disk() || ++beside >= CopiesOnAMachine(nodes);
+    surplus |= other.disk() == copy->disk() || (!needed && ++beside >= CopiesOnAMachine(nodes));
   }
   copy->set_state(surplus ? pb::Copy::DAMAGED : pb::Copy::GOOD);
 }
@@ -111,7 +134,7 @@ ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
   Indexed indexed;
   if (!IsDead(record)) {
     const uint32_t good = GoodCopies(record);
-    indexed.stripe = record.stripe();
+    indexed.stripe = record.has_stripe() ? record.stripe() : record.spread();
     indexed.good = record.has_stripe() && good > 0 ? kMaxCopies : std::min(good, kMaxCopies);
     if (good < (record.has_stripe() ? SchemeOf(record).parity + 1 : kMaxCopies))
       indexed.weak = good;
@@ -218,6 +241,13 @@ void ExtentTable::Damage(const Command::Damage& damage) {
   Entry* entry = Change(damage.extent());
   pb::Copy* copy = FindCopy(&entry->record, damage.disk(), damage.generation());
   if (!MaybeMarkDamaged(copy)) return;
+  // Readers, scrubs and disks all report here, and each copy gets this far once.
+  if (const FoundDisk at = FindDisk(nodes_.all(), damage.disk()); at.disk != nullptr) {
+    log::Warn("a copy of an extent is damaged", {{"node", at.node->name()},
+                                                 {"path", at.disk->path()},
+                                                 {"extent", damage.extent()},
+                                                 {"good_copies", GoodCopies(entry->record)}});
+  }
   nodes_.AddFault(damage.disk());
   txn_.ChangeState().set_bad_blocks(txn_.state().bad_blocks() + damage.blocks());
   entry->collect = HasAllCopies(entry->record, nodes_.all());
@@ -357,8 +387,9 @@ void ExtentTable::EndCopy(const Command::EndCopy& end) {
   pb::Copy* old = FindGoodCopy(&record, replaced);
   if (old != nullptr) old->set_state(pb::Copy::DAMAGED);
   Admit(record, nodes_.all(), copy);
-  // Another copy may have gone meanwhile.
-  if (old != nullptr && !HasAllCopies(record, nodes_.all())) {
+  // Another copy may have gone meanwhile, or have returned to the new one's machine.
+  if (old != nullptr && (!HasAllCopies(record, nodes_.all()) ||
+                         FindStandIn(&record, nodes_.all(), *old) != nullptr)) {
     Admit(record, nodes_.all(), old);
   }
 }
@@ -474,6 +505,9 @@ bool ExtentTable::DropSurplus(pb::ExtentRecord* record) {
   for (pb::Copy& copy : *record->mutable_copies()) {
     if (copy.state() == pb::Copy::GOOD || copy.state() == pb::Copy::DROPPED) continue;
     if (IsMove(copy) || IsRecoding(copy)) continue;
+    // Its machine may return, and it is then worth more than its stand-in.
+    if (copy.state() == pb::Copy::AWAY && FindStandIn(record, nodes_.all(), copy) != nullptr)
+      continue;
     const bool replaced = absl::c_any_of(record->copies(), [&](const pb::Copy& other) {
       return other.disk() == copy.disk() && other.state() == pb::Copy::GOOD &&
              FragmentOf(other) == FragmentOf(copy);
@@ -494,6 +528,9 @@ void ExtentTable::Save() {
       for (pb::Copy& copy : *record.mutable_copies()) copy.set_state(pb::Copy::DROPPED);
     }
     if (record.has_stripe()) *record.mutable_stripe() = MeasureStripe(record, nodes_.all());
+    record.clear_spread();
+    if (const pb::Stripe spread = MeasureSpread(record, nodes_.all()); spread.disks() > 0)
+      *record.mutable_spread() = spread;
     if (entry.collect && (record.session() == 0 || MUTATION("objects-free-while-held"))) {
       record.set_queued(record.queued() + 1);
       record.set_waiting(true);
@@ -510,7 +547,8 @@ void ExtentTable::Save() {
 }
 
 void ExtentTable::CountStripe(const pb::Stripe& stripe, bool adding) {
-  auto& all = *txn_.ChangeState().mutable_stripes();
+  pb::LedgerState& state = txn_.ChangeState();
+  auto& all = stripe.scheme() != 0 ? *state.mutable_stripes() : *state.mutable_spreads();
   const auto found = absl::c_find_if(all, [&](const pb::Stripe& s) { return AreAlike(s, stripe); });
   pb::Stripe& alike = found != all.end() ? *found : (*all.Add() = stripe);
   alike.set_extents(adding ? alike.extents() + 1 : alike.extents() - 1);
@@ -528,7 +566,8 @@ void ExtentTable::Reindex(uint64_t extent, const Indexed& from, const Indexed& t
     }
     if (side.weak != other.weak && side.weak != Indexed::kDead)
       txn_.Mark(LedgerKey::Weak(side.weak, extent), adding);
-    if (side.stripe.scheme() != 0 && !AreAlike(side.stripe, other.stripe))
+    if ((side.stripe.scheme() != 0 || side.stripe.disks() != 0) &&
+        !AreAlike(side.stripe, other.stripe))
       CountStripe(side.stripe, adding);
     if (side.recoding && !other.recoding) {
       txn_.ChangeState().set_recoding_extents(moved(txn_.state().recoding_extents()));

@@ -50,7 +50,7 @@ class ExtentTable {
     bool waiting = false;
     bool moving = false;
     bool recoding = false;
-    pb::Stripe stripe;
+    pb::Stripe stripe;              // or the spread of its copies
     std::vector<uint64_t> keepers;  // the disks of the copies that count
     uint32_t blocks = 0;
   };

@@ -182,6 +182,8 @@ struct Ledger::Parts {
       txn.ChangeState().set_awaits_machines(false);
     } else if (command.has_refuse_twins()) {
       txn.ChangeState().set_refuses_twins(true);
+    } else if (command.has_share_machines()) {
+      nodes.ShareMachines();
     } else if (command.has_coding()) {
       *txn.ChangeState().mutable_coding() = command.coding();
     } else if (command.has_saved()) {

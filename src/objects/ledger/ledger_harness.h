@@ -223,7 +223,7 @@ class LedgerHarness {
   // Compares all indexes and counters with the records that they stand for.
   void CheckAccounting() {
     std::map<uint64_t, uint64_t> references, copies, blocks;
-    uint64_t moving = 0;
+    uint64_t moving = 0, spreads = 0;
     const std::set<uint64_t> copied = CopiedLists();
     uint64_t named = 0;
     for (const auto& [key, value] : Table('r')) {
@@ -243,14 +243,18 @@ class LedgerHarness {
       ASSERT_TRUE(extent.ParseFromString(value));
       EXPECT_EQ(extent.references(), references[number]);
       references.erase(number);
-      const uint32_t good = std::min(GoodCopies(extent), kMaxCopies);
-      if (!IsDead(extent)) ++extents[good];
-      if (!IsDead(extent) && good < kMaxCopies) index(LedgerKey::Weak(good, number));
+      const uint32_t good = GoodCopies(extent);
+      const uint32_t all = extent.has_stripe() ? WantedCopiesOf(extent, {}) : kMaxCopies;
+      if (!IsDead(extent)) {
+        ++extents[extent.has_stripe() && good > 0 ? kMaxCopies : std::min(good, kMaxCopies)];
+        if (good < all) index(LedgerKey::Weak(good, number));
+        spreads += extent.has_spread();
+      }
       if (extent.waiting()) index(LedgerKey::Queued(number));
       for (const pb::Copy& copy : extent.copies()) {
         copies[copy.disk()] += index(LedgerKey::OnDisk(copy.disk(), number));
         const bool kept = copy.state() == pb::Copy::GOOD || copy.state() == pb::Copy::AWAY;
-        blocks[copy.disk()] += kept ? extent.live_blocks() : 0;
+        blocks[copy.disk()] += kept ? BlocksOfEachCopy(extent) : 0;
         moving += IsMove(copy);
       }
     }
@@ -261,6 +265,8 @@ class LedgerHarness {
     for (const auto& [disk, count] : blocks) EXPECT_EQ(Disk(disk).blocks(), count);
     const pb::LedgerState now = state();
     EXPECT_EQ(now.moving_copies(), moving);
+    for (const pb::Stripe& spread : now.spreads()) spreads -= spread.extents();
+    EXPECT_EQ(spreads, 0u);
     EXPECT_EQ(now.named_bytes(), named);
     EXPECT_EQ(now.queued_extents(), indexes['q'].size());
     EXPECT_TRUE(std::equal(extents.begin(), extents.end(), now.extents().begin()));

@@ -152,6 +152,7 @@ Status NodeTable::Register(const pb::NodeRecord& started) {
   node->set_standalone(started.standalone());
   *node->mutable_unusable() = started.unusable();
   node->set_disk_copies(started.disk_copies());
+  node->set_shares_machines(txn_.state().shares_machines());
   changed_.insert(started.name());
 
   // It claims no disk of another any more.
@@ -211,6 +212,22 @@ void NodeTable::Drain(const pb::LedgerCommand::Drain& drain) {
 
 void NodeTable::AddFault(uint64_t disk) {
   if (pb::DiskRecord* record = Change(disk)) record->set_faults(record->faults() + 1);
+}
+
+// The surveys of the new turns record the spread of the extents that exist.
+void NodeTable::ShareMachines() {
+  if (txn_.state().shares_machines()) return;
+  txn_.ChangeState().set_shares_machines(true);
+  for (pb::NodeRecord& node : nodes_) {
+    node.set_shares_machines(true);
+    changed_.insert(node.name());
+    const bool shares_zone =
+        node.disks_size() > 1 || std::ranges::count(nodes_, node.zone(), &pb::NodeRecord::zone) > 1;
+    for (pb::DiskRecord& disk : *node.mutable_disks()) {
+      if (shares_zone && disk.state() == pb::DiskRecord::UP && disk.copies() > 0)
+        disk.set_turn(txn_.NextId());
+    }
+  }
 }
 
 void NodeTable::HalveFaults() {

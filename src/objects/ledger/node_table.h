@@ -30,6 +30,7 @@ class NodeTable {
   void Update(const pb::LedgerCommand::UpdateDisks& update);
   void Drain(const pb::LedgerCommand::Drain& drain);
   void AddFault(uint64_t disk);
+  void ShareMachines();
   void HalveFaults();
   // At the end of an entry. Forgets the removed disks that no extent names.
   void Save();

@@ -5,6 +5,8 @@
 #include <absl/numeric/int128.h>
 
 #include <algorithm>
+#include <compare>
+#include <set>
 #include <string_view>
 #include <utility>
 
@@ -25,29 +27,76 @@ bool IsSound(FoundDisk found) { return found.disk->drain() == pb::DiskRecord::NO
 
 bool IsMachine(const pb::NodeRecord& node) { return absl::c_any_of(node.disks(), Stays); }
 
-// Whether a copy on `one` would fail together with another. `by_disk`: there is only one machine.
-bool IsBeside(const std::vector<FoundDisk>& disks, FoundDisk one, bool by_disk) {
-  return absl::c_any_of(disks, [&](FoundDisk other) {
-    return by_disk ? other.disk == one.disk : other.node == one.node;
+bool IsAmong(std::span<const uint64_t> disks, FoundDisk one) {
+  return absl::c_linear_search(disks, one.disk->id());
+}
+
+// How many of the disks are not the first of their machine.
+size_t CountSharing(const std::vector<FoundDisk>& disks) {
+  std::set<const pb::NodeRecord*> machines;
+  for (const FoundDisk disk : disks) machines.insert(disk.node);
+  return disks.size() - machines.size();
+}
+
+// How many of that many files find no machine of their own, even if all machines take one.
+uint32_t NeededSharing(uint32_t files, const NodeRecords& nodes) {
+  return files - std::min(files, CountMachines(nodes));
+}
+
+// Whether `one` is a further disk, with which at most `sharing` are not the first of their machine.
+bool MayJoin(const std::vector<FoundDisk>& disks, FoundDisk one, size_t sharing) {
+  return std::ranges::count(disks, one.disk, &FoundDisk::disk) == 0 &&
+         (std::ranges::count(disks, one.node, &FoundDisk::node) == 0 ||
+          CountSharing(disks) < sharing);
+}
+
+// What speaks against a disk, the weightiest first. A zone without a file has only machines without
+// one, so it wins.
+struct Drawbacks {
+  bool full = false;
+  bool makes_machine_vital = false;  // the stripe would no longer outlast that machine
+  ptrdiff_t on_machine = 0;
+  bool begins_anew = false;
+  bool failing = false;
+  ptrdiff_t in_zone = 0;
+
+  friend auto operator<=>(const Drawbacks&, const Drawbacks&) = default;
+};
+
+bool HasFile(FoundDisk found, const pb::ExtentRecord& extent, pb::Copy::State state) {
+  return absl::c_any_of(extent.copies(), [&](const pb::Copy& copy) {
+    return copy.state() == state && copy.disk() == found.disk->id();
   });
 }
 
-// Adds a disk with room that is beside no other, in a zone with the fewest. The chance of each
-// is its share of the free space.
-bool AddDisk(const NodeRecords& nodes, DiskFilter allowed, Random& random,
-             std::vector<FoundDisk>* taken, bool of_stripe = false) {
+void WeighForRepair(const pb::ExtentRecord& extent, FoundDisk found, Drawbacks* drawbacks) {
+  // A damaged file gives its room back.
+  if (HasFile(found, extent, pb::Copy::DAMAGED)) drawbacks->full = false;
+  drawbacks->makes_machine_vital =
+      extent.has_stripe() && std::cmp_equal(drawbacks->on_machine, SchemeOf(extent).parity);
+  drawbacks->begins_anew = !HasFile(found, extent, pb::Copy::PENDING);
+  drawbacks->failing = !IsSound(found);
+}
+
+// Adds a disk with the least drawbacks. The chance of each is its share of the free space. Chains
+// are part of the log's format, and so is each draw that this makes for them.
+bool AddDisk(const NodeRecords& nodes, DiskFilter allowed, size_t sharing, Random& random,
+             std::vector<FoundDisk>* taken, const pb::ExtentRecord* repaired = nullptr) {
   FoundDisk best;
-  ptrdiff_t fewest = PTRDIFF_MAX;
+  std::optional<Drawbacks> least;
   uint64_t weights = 0;
-  const bool by_disk = of_stripe ? CountMachines(nodes) == 1 : CopiesOnAMachine(nodes) > 1;
   for (const pb::NodeRecord& node : nodes) {
+    const ptrdiff_t on_machine = std::ranges::count(*taken, &node, &FoundDisk::node);
     const ptrdiff_t in_zone =
         absl::c_count_if(*taken, [&](FoundDisk disk) { return disk.node->zone() == node.zone(); });
     for (const pb::DiskRecord& disk : node.disks()) {
       const FoundDisk found{&node, &disk};
-      if (!found.up() || disk.full() || !allowed(found) || in_zone > fewest) continue;
-      if (IsOrderedOut(disk) || IsBeside(*taken, found, by_disk)) continue;
-      if (std::exchange(fewest, in_zone) != in_zone) weights = 0;
+      if (!found.up() || IsOrderedOut(disk) || !MayJoin(*taken, found, sharing) || !allowed(found))
+        continue;
+      Drawbacks drawbacks{.full = disk.full(), .on_machine = on_machine, .in_zone = in_zone};
+      if (repaired != nullptr) WeighForRepair(*repaired, found, &drawbacks);
+      if (least && drawbacks > *least) continue;
+      if (std::exchange(least, drawbacks) != drawbacks) weights = 0;
       const uint64_t weight = 1 + (disk.free_bytes() >> 20);
       weights += weight;
       if (random.Below(weights) < weight) best = found;
@@ -114,33 +163,70 @@ std::vector<FoundDisk> CountingDisks(const pb::ExtentRecord& extent, const NodeR
 // The same, and a disk of each further machine that has a damaged copy.
 std::vector<FoundDisk> KeepingDisks(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
   std::vector<FoundDisk> disks = CountingDisks(extent, nodes);
-  const bool by_disk = CopiesOnAMachine(nodes) > 1;
+  const uint32_t sharing = NeededSharing(WantedCopies(nodes), nodes);
   for (const pb::Copy& copy : extent.copies()) {
     const FoundDisk found = FindDisk(nodes, copy.disk());
     if (IsFragment(copy.generation())) continue;
-    if (copy.state() == pb::Copy::DAMAGED && found.up() && !IsBeside(disks, found, by_disk)) {
+    if (copy.state() == pb::Copy::DAMAGED && found.up() && MayJoin(disks, found, sharing)) {
       disks.push_back(found);
     }
   }
   return disks;
 }
 
+// The fewest good files of any machine that is about to have a disk again. A reboot must not make
+// the other machines double their copies. A stripe without parity cannot wait for it.
+uint32_t FewestOnAwaitedMachine(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  uint32_t fewest = UINT32_MAX;
+  if (extent.has_stripe() && GoodCopies(extent) == 1) return fewest;
+  for (const pb::NodeRecord& node : nodes) {
+    const auto is_awaited = [&](const pb::DiskRecord& disk) {
+      const FoundDisk found{&node, &disk};
+      return IsSound(found) &&
+             (found.up() ? !found.surveyed() : disk.state() == pb::DiskRecord::AWAY);
+    };
+    if (absl::c_any_of(node.disks(), is_awaited))
+      fewest = std::min(fewest, GoodFilesOn(node, extent));
+  }
+  return fewest;
+}
+
+bool IsSilentMachine(const pb::NodeRecord& node) {
+  return IsMachine(node) &&
+         std::ranges::count(node.disks(), pb::DiskRecord::UP, &pb::DiskRecord::state) == 0;
+}
+
 // A disk that has not shown its files may already have the generation that a new copy would get.
 std::optional<uint64_t> ChooseTarget(const pb::ExtentRecord& extent, const NodeRecords& nodes,
-                                     std::vector<FoundDisk> taken) {
-  const auto begun = [&](FoundDisk found) {
-    return found.surveyed() && absl::c_any_of(extent.copies(), [&](const pb::Copy& copy) {
-             return copy.state() == pb::Copy::PENDING && copy.disk() == found.disk->id();
-           });
+                                     std::vector<FoundDisk> taken, size_t sharing,
+                                     std::span<const uint64_t> avoided) {
+  const uint32_t most = FewestOnAwaitedMachine(extent, nodes);
+  const bool leaves_stripe = extent.has_stripe() && !HasUsableStripe(extent);
+  // Clients write on without a dead machine. Its stand-ins leave them the last tenth of each disk,
+  // unless one more loss would lose bytes.
+  const bool spares_room = GoodCopies(extent) > 1 && absl::c_any_of(nodes, IsSilentMachine);
+  const auto allowed = [&](FoundDisk found) {
+    if (!found.surveyed() || IsAmong(avoided, found)) return false;
+    const uint32_t beside = leaves_stripe ? 0 : GoodFilesOn(*found.node, extent);
+    const bool tight =
+        found.disk->full() || 10 * found.disk->blocks() >= 9 * CapacityOf(*found.disk);
+    if (spares_room && beside > 0 && tight && !HasFile(found, extent, pb::Copy::DAMAGED))
+      return false;
+    return beside <= most;
   };
-  const auto sound = [](FoundDisk found) { return found.surveyed() && IsSound(found); };
-  const auto any = [](FoundDisk found) { return found.surveyed(); };
   Random random(extent.random());
-  const auto add = [&](DiskFilter allowed) {
-    return AddDisk(nodes, allowed, random, &taken, HasUsableStripe(extent));
-  };
-  if (!add(begun) && !add(sound) && !add(any)) return std::nullopt;
+  if (!AddDisk(nodes, allowed, sharing, random, &taken, &extent)) return std::nullopt;
   return taken.back().disk->id();
+}
+
+// The `disk_copies` of a machine that is not alone. In a new store, it was only the first to start.
+uint32_t KeptDiskCopies(const std::string& name, const pb::LedgerState& state,
+                        const NodeRecords& nodes, uint32_t chosen) {
+  const auto own = std::ranges::find(nodes, name, &pb::NodeRecord::name);
+  if (own == nodes.end() || !SharesMachines(nodes) || state.awaits_machines() ||
+      CountMachines(nodes) >= own->disk_copies())
+    return 0;
+  return chosen == 0 || chosen >= own->disk_copies() ? own->disk_copies() : 0;
 }
 
 }  // namespace
@@ -164,6 +250,13 @@ uint32_t CountMachines(const NodeRecords& nodes) {
   return static_cast<uint32_t>(absl::c_count_if(nodes, IsMachine));
 }
 
+uint32_t CountDisks(const NodeRecords& nodes) {
+  uint32_t disks = 0;
+  for (const pb::NodeRecord& node : nodes)
+    disks += static_cast<uint32_t>(absl::c_count_if(node.disks(), Stays));
+  return disks;
+}
+
 uint32_t CopiesOnAMachine(const NodeRecords& nodes) {
   if (CountMachines(nodes) != 1 || MUTATION("objects-one-machine-one-copy")) return 1;
   return std::clamp(absl::c_find_if(nodes, IsMachine)->disk_copies(), 1u, kMaxCopies);
@@ -171,9 +264,20 @@ uint32_t CopiesOnAMachine(const NodeRecords& nodes) {
 
 uint32_t WantedCopies(const NodeRecords& nodes) {
   const uint32_t machines = CountMachines(nodes);
-  if (machines != 1) return std::clamp(machines, 1u, kMaxCopies);
-  const auto disks = absl::c_count_if(absl::c_find_if(nodes, IsMachine)->disks(), Stays);
-  return std::min(static_cast<uint32_t>(disks), CopiesOnAMachine(nodes));
+  if (machines == 1) return std::min(CountDisks(nodes), CopiesOnAMachine(nodes));
+  uint32_t copies = machines;
+  for (const pb::NodeRecord& node : nodes) {
+    if (node.shares_machines() && node.disk_copies() > copies && IsMachine(node))
+      copies = std::min(node.disk_copies(), CountDisks(nodes));
+  }
+  return std::clamp(copies, 1u, kMaxCopies);
+}
+
+uint32_t GoodFilesOn(const pb::NodeRecord& node, const pb::ExtentRecord& extent) {
+  return static_cast<uint32_t>(absl::c_count_if(extent.copies(), [&](const pb::Copy& copy) {
+    return copy.state() == pb::Copy::GOOD &&
+           std::ranges::count(node.disks(), copy.disk(), &pb::DiskRecord::id) > 0;
+  }));
 }
 
 uint32_t PlanDiskCopies(const pb::NodeRecord& started, const pb::LedgerState& state,
@@ -186,7 +290,8 @@ uint32_t PlanDiskCopies(const pb::NodeRecord& started, const pb::LedgerState& st
   uint64_t blocks = 0;
   for (const pb::NodeRecord& node : nodes) {
     const bool own = node.name() == started.name();
-    if (!own && absl::c_any_of(node.disks(), is_elsewhere)) return 0;
+    if (!own && absl::c_any_of(node.disks(), is_elsewhere))
+      return KeptDiskCopies(started.name(), state, nodes, chosen);
     // A restore may give the machine another name.
     if (own || IsMachine(node)) copies = std::max(copies, node.disk_copies());
     for (const pb::DiskRecord& disk : node.disks()) blocks += disk.blocks();
@@ -260,23 +365,27 @@ void DescribeChain(const pb::ExtentRecord& extent, const NodeRecords& nodes,
 
 Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent& request,
                                           const NodeRecords& nodes) {
-  const uint32_t wanted = WantedCopies(nodes);
+  // A second copy on one of two machines comes last, so that it never stands in for the other.
+  const uint32_t copies = WantedCopies(nodes), machines = CountMachines(nodes);
+  const uint32_t wanted = machines > 1 ? std::min(copies, machines) : copies;
+  uint32_t sharing = NeededSharing(wanted, nodes);
   const uint32_t least = wanted == kMaxCopies || (wanted == 2 && request.never_alone()) ? 2 : 1;
   Random random(request.random());
   std::vector<FoundDisk> chain;
   const auto fill = [&](uint32_t length, bool avoiding) {
     const auto allowed = [&](FoundDisk found) {
-      return !avoiding || !absl::c_linear_search(request.avoid(), found.disk->id());
+      return !found.disk->full() &&
+             (!avoiding || !absl::c_linear_search(request.avoid(), found.disk->id()));
     };
     const auto sound = [&](FoundDisk found) { return allowed(found) && IsSound(found); };
     const auto own = [&](FoundDisk found) {
       return found.node->name() == request.node() && sound(found);
     };
     if (chain.empty() && (nodes.size() <= wanted || !IsAboveShare(request.node(), nodes))) {
-      AddDisk(nodes, own, random, &chain);
+      AddDisk(nodes, own, sharing, random, &chain);
     }
-    while (chain.size() < length &&
-           (AddDisk(nodes, sound, random, &chain) || AddDisk(nodes, allowed, random, &chain))) {
+    while (chain.size() < length && (AddDisk(nodes, sound, sharing, random, &chain) ||
+                                     AddDisk(nodes, allowed, sharing, random, &chain))) {
     }
   };
   fill(wanted, /*avoiding=*/true);
@@ -290,20 +399,25 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
   if (chain.size() < least) {
     return Status(StatusCode::kUnavailable, Reason::kOther, "too few machines with disks are up");
   }
+  if (copies > wanted) {
+    sharing = copies - wanted;
+    fill(copies, /*avoiding=*/true);
+  }
   std::vector<uint64_t> disks;
   disks.reserve(chain.size());
   for (const FoundDisk found : chain) disks.push_back(found.disk->id());
   return disks;
 }
 
-std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes,
+                                   std::span<const uint64_t> avoided) {
   const bool empty = extent.session() != 0 ? extent.blocks() == 0 : extent.references() == 0;
   const uint32_t good = GoodCopies(extent), wanted = WantedCopies(nodes);
   if (!extent.sealed() || empty || HasAllCopies(extent, nodes)) return std::nullopt;
   std::vector<FoundDisk> counting = CountingDisks(extent, nodes);
   if (HasUsableStripe(extent)) {
     if (good > 1 && counting.size() >= SchemeOf(extent).width()) return std::nullopt;
-    return ChooseTarget(extent, nodes, std::move(counting));
+    return ChooseTarget(extent, nodes, std::move(counting), SIZE_MAX, avoided);
   }
   if (good > 1 && counting.size() >= wanted) return std::nullopt;
   // Too few fragments are worth copying only when no other can return.
@@ -312,11 +426,14 @@ std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRec
   if (sources.empty() ||
       (!absl::c_all_of(sources, is_up) && !BlocksOutOfReach(extent, nodes).empty()))
     return std::nullopt;
+  const size_t sharing = CopiesOnAMachine(nodes) > 1 ? SIZE_MAX : NeededSharing(wanted, nodes);
   // Machines without any copy come first, because even a partial one helps there.
   if (std::vector<FoundDisk> keeping = KeepingDisks(extent, nodes); keeping.size() < wanted) {
-    if (const auto target = ChooseTarget(extent, nodes, std::move(keeping))) return target;
+    const auto target = ChooseTarget(extent, nodes, std::move(keeping), sharing, avoided);
+    if (target && !FindDisk(nodes, *target).disk->full()) return target;
   }
-  return ChooseTarget(extent, nodes, std::move(counting));
+  return ChooseTarget(extent, nodes, std::move(counting),
+                      SharesMachines(nodes) ? SIZE_MAX : sharing, avoided);
 }
 
 uint32_t FragmentToRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
@@ -331,13 +448,17 @@ uint32_t FragmentToRepair(const pb::ExtentRecord& extent, const NodeRecords& nod
   return Fragment{SchemeOf(extent), index}.bits();
 }
 
-std::vector<uint64_t> SpreadDisks(uint32_t count, uint64_t seed, const NodeRecords& nodes) {
-  const auto sound = [](FoundDisk found) { return found.surveyed() && IsSound(found); };
+std::vector<uint64_t> SpreadDisks(uint32_t count, uint64_t seed, const NodeRecords& nodes,
+                                  std::span<const uint64_t> avoided) {
+  const auto sound = [&](FoundDisk found) {
+    return found.surveyed() && IsSound(found) && !IsAmong(avoided, found);
+  };
+  const uint32_t sharing = NeededSharing(count, nodes);
   Random random(seed);
   std::vector<FoundDisk> taken;
   std::vector<uint64_t> disks;
   while (disks.size() < count) {
-    if (!AddDisk(nodes, sound, random, &taken, /*of_stripe=*/true)) return {};
+    if (!AddDisk(nodes, sound, sharing, random, &taken)) return {};
     disks.push_back(taken.back().disk->id());
   }
   return disks;
@@ -346,16 +467,20 @@ std::vector<uint64_t> SpreadDisks(uint32_t count, uint64_t seed, const NodeRecor
 bool WantsPartialCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk) {
   const std::vector<FoundDisk> keeping = KeepingDisks(extent, nodes);
   return !HasUsableStripe(extent) && keeping.size() < WantedCopies(nodes) &&
-         !IsBeside(keeping, FindDisk(nodes, disk), CopiesOnAMachine(nodes) > 1);
+         MayJoin(keeping, FindDisk(nodes, disk), NeededSharing(WantedCopies(nodes), nodes));
 }
 
 Result<uint64_t> PlanRefill(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
   // A repair on another disk would drop the refill's copy.
-  if (const auto disk = PlanRepair(extent, nodes)) return *disk;
-  if (const auto disk = ChooseTarget(extent, nodes, {})) return *disk;
-  if (LacksRoom(nodes))
+  std::optional<uint64_t> disk = PlanRepair(extent, nodes);
+  if (!disk) disk = ChooseTarget(extent, nodes, {}, /*sharing=*/0, {});
+  if (!disk)
+    return Status(StatusCode::kUnavailable, "no disk for objects is up; give a member --disk");
+  // A restore must leave the reserve to the coding that follows it.
+  const FoundDisk found = FindDisk(nodes, *disk);
+  if (found.disk->full() && !HasFile(found, extent, pb::Copy::DAMAGED))
     return Status(StatusCode::kResourceExhausted, "the disks for objects are full; add one");
-  return Status(StatusCode::kUnavailable, "no disk for objects is up; give a member --disk");
+  return *disk;
 }
 
 bool ShouldRetire(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
@@ -363,10 +488,14 @@ bool ShouldRetire(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
   if (good < static_cast<uint32_t>(extent.copies_size())) return true;
   std::vector<FoundDisk> sound = CountingDisks(extent, nodes);
   if (absl::c_any_of(sound, [](FoundDisk found) { return IsOrderedOut(*found.disk); })) return true;
+  const uint32_t wanted = WantedCopies(nodes), sharing = NeededSharing(wanted, nodes);
+  if (CountSharing(sound) > sharing) return true;  // a machine has come
   std::erase_if(sound, [](FoundDisk found) { return !IsSound(found); });
-  if (sound.size() >= WantedCopies(nodes)) return false;
-  const std::optional<uint64_t> further = ChooseTarget(extent, nodes, std::move(sound));
-  return further.has_value() && IsSound(FindDisk(nodes, *further));
+  const auto takes = [](FoundDisk found) {
+    return found.surveyed() && IsSound(found) && !found.disk->full();
+  };
+  Random random(extent.random());
+  return sound.size() < wanted && AddDisk(nodes, takes, sharing, random, &sound);
 }
 
 }  // namespace cairn::objects

@@ -72,19 +72,19 @@ std::vector<BlockRange> UndecodableBlocks(Scheme scheme, std::span<const BlockRa
 }  // namespace
 
 uint32_t WidestStripe(const NodeRecords& nodes) {
-  if (const uint32_t machines = CountMachines(nodes); machines != 1) return machines;
-  uint32_t disks = 0;
-  for (const pb::NodeRecord& node : nodes)
-    disks += static_cast<uint32_t>(absl::c_count_if(node.disks(), Stays));
-  return disks;
+  const uint32_t machines = CountMachines(nodes);
+  return machines == 1 ? CountDisks(nodes) : machines;
 }
 
-Scheme ChooseScheme(const pb::Coding& coding, const NodeRecords& nodes) {
+Scheme ChooseScheme(const pb::Coding& coding, const NodeRecords& nodes, uint32_t widest) {
+  const auto fits = [&](Scheme scheme) {
+    return scheme.width() <= widest && SchemeFits(scheme, nodes);
+  };
   if (!coding.on()) return {};
   if (const Scheme chosen = Scheme::Of(coding.scheme()); chosen.coded())
-    return SchemeFits(chosen, nodes) ? chosen : Scheme();
+    return fits(chosen) ? chosen : Scheme();
   for (const Scheme usual : {Scheme{6, 3}, Scheme{4, 2}, Scheme{2, 2}}) {
-    if (SchemeFits(usual, nodes) && usual.width() < usual.data * WantedCopies(nodes)) return usual;
+    if (fits(usual) && usual.width() < usual.data * WantedCopies(nodes)) return usual;
   }
   return {};
 }
@@ -104,6 +104,12 @@ pb::Stripe MeasureStripe(const pb::ExtentRecord& extent, const NodeRecords& node
   return stripe;
 }
 
+pb::Stripe MeasureSpread(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  if (extent.has_stripe() || !SharesMachines(nodes)) return {};
+  const pb::Stripe spread = MeasureStripe(extent, nodes);
+  return spread.zones() < spread.disks() ? spread : pb::Stripe();
+}
+
 bool AreAlike(const pb::Stripe& a, const pb::Stripe& b) {
   return a.scheme() == b.scheme() && a.disks() == b.disks() && a.machines() == b.machines() &&
          a.zones() == b.zones();
@@ -118,12 +124,15 @@ pb::Stripe FindWeakest(const pb::LedgerState& state, const NodeRecords& nodes) {
   pb::Stripe weakest;
   weakest.set_disks(good);
   weakest.set_machines(std::min(good, CountMachines(nodes)));
-  weakest.set_zones(zones - std::min(zones, wanted - good));
-  for (const pb::Stripe& stripe : state.stripes()) {
+  weakest.set_zones(state.shares_machines() ? std::min(zones, good)
+                                            : zones - std::min(zones, wanted - good));
+  const auto lower = [&](const pb::Stripe& stripe) {
     weakest.set_disks(std::min(weakest.disks(), stripe.disks()));
     weakest.set_machines(std::min(weakest.machines(), stripe.machines()));
     weakest.set_zones(std::min(weakest.zones(), stripe.zones()));
-  }
+  };
+  absl::c_for_each(state.stripes(), lower);
+  absl::c_for_each(state.spreads(), lower);
   return weakest;
 }
 

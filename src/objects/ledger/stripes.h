@@ -33,11 +33,14 @@ inline pb::Coding UsualCoding() {
 // One fragment fits on each machine, or on each disk of the only machine. Those that are away count.
 uint32_t WidestStripe(const NodeRecords& nodes);
 // Of new stripes; whole copies if there are to be none. No zone gets more fragments than the parity.
-Scheme ChooseScheme(const pb::Coding& coding, const NodeRecords& nodes);
+Scheme ChooseScheme(const pb::Coding& coding, const NodeRecords& nodes,
+                    uint32_t widest = UINT32_MAX);
 // What it takes to put the good fragments out of reach.
 pb::Stripe MeasureStripe(const pb::ExtentRecord& extent, const NodeRecords& nodes);
+// The same for whole copies. All 0: each has a zone of its own, or the ledger does not record this.
+pb::Stripe MeasureSpread(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 bool AreAlike(const pb::Stripe& a, const pb::Stripe& b);
-// The least of each figure. Whole copies are taken to be in as many zones as they can.
+// The least of each figure. Before format version 6, copies are taken to have reached their zones.
 pb::Stripe FindWeakest(const pb::LedgerState& state, const NodeRecords& nodes);
 
 // A copy or fragment that answers. The ranges count within its file.

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string_view>
 
@@ -21,6 +22,9 @@ constexpr size_t kCodingPage = 128;
 constexpr int kAgeSamples = 8;
 constexpr env::Duration kLongestCodingRest = env::seconds(600);
 constexpr int kRestPerCodingPass = 9;
+constexpr env::Duration kShortCodingRest = env::seconds(2);
+// After fewer refusals, the collector may just be about to make room.
+constexpr int kLastingRefusals = 2;
 
 // The margin keeps an extent from going back and forth.
 bool SavesEnough(Scheme scheme, const std::vector<BlockRange>& live) {
@@ -39,6 +43,53 @@ bool OutlastsAZone(Scheme scheme, const std::vector<uint64_t>& disks, const Node
          });
 }
 
+bool HasFullDisk(const std::vector<uint64_t>& disks, const NodeRecords& nodes) {
+  return absl::c_any_of(disks, [&](uint64_t id) { return FindDisk(nodes, id).disk->full(); });
+}
+
+bool IsPartlyFull(const pb::NodeRecord& node) {
+  return absl::c_any_of(node.disks(), [](const pb::DiskRecord& disk) {
+    return disk.state() == pb::DiskRecord::UP && Stays(disk) && disk.full();
+  });
+}
+
+bool IsShortOfRoom(const pb::NodeRecord& node) {
+  return absl::c_any_of(node.disks(), [](const pb::DiskRecord& disk) {
+    return disk.state() == pb::DiskRecord::UP && Stays(disk) &&
+           (disk.full() || 4 * disk.blocks() > 3 * CapacityOf(disk));
+  });
+}
+
+bool IsOnFullestDisk(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  double fullest = 0, own = 0;
+  for (const pb::NodeRecord& node : nodes) {
+    for (const pb::DiskRecord& disk : node.disks()) {
+      if (disk.state() != pb::DiskRecord::UP || !disk.full()) continue;
+      const double fill =
+          static_cast<double>(disk.blocks()) / static_cast<double>(1 + disk.total_bytes());
+      fullest = std::max(fullest, fill);
+      if (std::ranges::count(extent.copies(), disk.id(), &pb::Copy::disk) > 0)
+        own = std::max(own, fill);
+    }
+  }
+  return own >= fullest;
+}
+
+// While a zone is away, copies could be in fewer zones than the stripe may lose.
+bool KeepsZones(const pb::Stripe& stripe, const std::vector<uint64_t>& disks,
+                const NodeRecords& nodes) {
+  std::set<std::string_view> all, used;
+  for (const pb::NodeRecord& node : nodes) {
+    if (absl::c_any_of(node.disks(), Stays)) all.insert(node.zone());
+  }
+  for (const uint64_t disk : disks) used.insert(FindDisk(nodes, disk).node->zone());
+  return used.size() >= std::min({size_t{stripe.zones()}, all.size(), disks.size()});
+}
+
+uint64_t SeedOfRecode(const pb::ExtentRecord& extent) {
+  return extent.random() + extent.generation() + 1;
+}
+
 // Stripes that grow into copies leave the last tenth of each disk to clients.
 bool HasRoomForCopies(const pb::ExtentRecord& extent, const std::vector<uint64_t>& disks,
                       const NodeRecords& nodes) {
@@ -50,9 +101,10 @@ bool HasRoomForCopies(const pb::ExtentRecord& extent, const std::vector<uint64_t
 }
 
 // Has each of `to` pull its file, and then read it past the page cache.
-env::Routine<Status> PullAndVerify(NodeClient& nodes, ExtentId id, std::span<const Place> to,
+env::Routine<Status> PullAndVerify(ManagerContext& context, ExtentId id, std::span<const Place> to,
                                    std::vector<Place> from, const std::vector<BlockRange>& live) {
   if (from.empty()) co_return Status(StatusCode::kUnavailable, "no copy is up");
+  NodeClient& nodes = context.parts.nodes;
   std::vector<env::Future<Status>> pulls(to.size());
   for (size_t i = 0; i < to.size(); ++i) {
     // A disk that has a source needs no network for it.
@@ -63,9 +115,11 @@ env::Routine<Status> PullAndVerify(NodeClient& nodes, ExtentId id, std::span<con
   std::vector<env::Future<Result<std::vector<BlockRange>>>> reads(to.size());
   for (size_t i = 0; i < to.size(); ++i) {
     const Status pulled = co_await pulls[i];
+    std::vector<BlockRange> blocks = ColumnsOf(Fragment::Of(to[i].generation).scheme, live);
+    context.refusals.Note(FindDisk(context.nodes(), to[i].disk.value), CountBlocks(blocks), pulled,
+                          context.now());
     if (!pulled.ok()) co_return pulled;
-    nodes.Verify(id, to[i], ColumnsOf(Fragment::Of(to[i].generation).scheme, live),
-                 reads[i].Setter());
+    nodes.Verify(id, to[i], std::move(blocks), reads[i].Setter());
   }
   for (const auto& read : reads) {
     const Result<std::vector<BlockRange>> found = co_await read;
@@ -95,27 +149,87 @@ void Coder::NoteChanges() {
     old_up_to_ = young_.front().first;
   scheme_ = ChooseScheme(state.coding(), context_.nodes()).code();
   widest_ = WidestStripe(context_.nodes());
-  const std::string situation =
-      absl::StrCat(scheme_, " ", widest_, " ", state.coding().after_ms(), " ", state.cluster());
+  short_of_room_ = scheme_ != 0 && absl::c_any_of(context_.nodes(), IsShortOfRoom);
+  needs_reserve_ = short_of_room_ && HasFullDisk(SpreadDisks(Scheme::Of(scheme_).width(),
+                                                             /*seed=*/0, context_.nodes()),
+                                                 context_.nodes());
+  const std::string situation = absl::StrCat(scheme_, " ", widest_, " ", state.coding().after_ms(),
+                                             " ", state.cluster(), short_of_room_ ? " short" : "");
   // A command of a former leader may have begun a conversion, which keeps the extent from moving.
   const bool unattended = running_.empty() && state.recoding_extents() > 0;
   if (std::exchange(situation_, situation) != situation || unattended) job_.Hurry();
 }
 
 bool Coder::MayCode(uint64_t number, const pb::ExtentRecord& extent) const {
-  return scheme_ != 0 && !extent.has_stripe() && number <= old_up_to_ && extent.session() == 0 &&
+  if (needs_reserve_ && fullest_first_ && !IsOnFullestDisk(extent, context_.nodes())) return false;
+  return scheme_ != 0 && !extent.has_stripe() && (number <= old_up_to_ || short_of_room_) &&
+         extent.session() == 0 &&
          extent.live_blocks() >= context_.state().coding().least_blocks() && repairs_.empty() &&
          HasAllCopies(extent, context_.nodes());
 }
 
 bool Coder::ShouldUncode(const pb::ExtentRecord& extent) const {
-  const pb::Stripe& stripe = extent.stripe();
-  if (stripe.disks() == 0) return false;
-  const uint32_t width = SchemeOf(extent).width();
-  const bool crowded = stripe.machines() < stripe.disks() && CountMachines(context_.nodes()) > 1;
-  const bool sparse = width * extent.fragment_blocks() > kMaxCopies * extent.live_blocks() &&
-                      WantedCopies(context_.nodes()) == kMaxCopies;
-  return width > widest_ || crowded || sparse;
+  if (extent.stripe().disks() == 0) return false;
+  const NodeRecords& nodes = context_.nodes();
+  const Scheme scheme = SchemeOf(extent);
+  const uint32_t width = scheme.width(), disks = CountDisks(nodes), copies = WantedCopies(nodes);
+  const auto leaves = [&](const pb::Copy& copy) {
+    const pb::DiskRecord* disk = FindDisk(nodes, copy.disk()).disk;
+    return disk != nullptr && disk->drain() == pb::DiskRecord::ORDERED;
+  };
+  // Such a drain has no other way to end, and its operator has given --fewer-copies.
+  if (width > disks && absl::c_any_of(extent.copies(), leaves)) return true;
+  // Once repaired, the stripe outlasts more disks than copies would.
+  if (std::min(width, disks) >= scheme.data + copies) return false;
+  const bool sparse =
+      width * extent.fragment_blocks() > kMaxCopies * extent.live_blocks() && copies == kMaxCopies;
+  if (width <= widest_ && !sparse) return false;
+  // A repair would abandon the conversion.
+  return !PlanRepair(extent, nodes,
+                     context_.refusals.Avoided(extent.fragment_blocks(), context_.now()));
+}
+
+Status Coder::PlanStripe(const pb::ExtentRecord& extent, const std::vector<BlockRange>& live,
+                         Recode* recode) const {
+  const NodeRecords& nodes = context_.nodes();
+  const pb::Coding& coding = context_.state().coding();
+  const Scheme best = ChooseScheme(coding, nodes);
+  if (!best.coded() || !SavesEnough(best, live)) return OkStatus();
+  for (Scheme scheme = best; scheme.coded() && SavesEnough(scheme, live);
+       scheme = ChooseScheme(coding, nodes, scheme.width() - 1)) {
+    const uint32_t blocks = CountBlocks(ColumnsOf(scheme, live));
+    const std::vector<uint64_t> avoided = context_.refusals.Avoided(blocks, context_.now());
+    const std::vector<uint64_t> disks =
+        SpreadDisks(scheme.width(), SeedOfRecode(extent), nodes, avoided);
+    if (!disks.empty() && OutlastsAZone(scheme, disks, nodes)) {
+      recode->set_scheme(scheme.code());
+      recode->set_fragment_blocks(blocks);
+      recode->mutable_disks()->Add(disks.begin(), disks.end());
+      return OkStatus();
+    }
+    // A narrower stripe takes more room for good, so it is better to wait while that is harmless.
+    if ((avoided.empty() && absl::c_none_of(nodes, IsPartlyFull)) ||
+        avoided != context_.refusals.Avoided(blocks, context_.now(), kLastingRefusals))
+      return OkStatus();
+  }
+  return {
+      StatusCode::kResourceExhausted,
+      absl::StrCat("coding waits, because too few disks are up and have room for a fragment of ",
+                   best.name(), "; add a disk, or delete objects")};
+}
+
+Status Coder::PlanCopies(const pb::ExtentRecord& extent, Recode* recode) const {
+  const NodeRecords& nodes = context_.nodes();
+  const std::vector<uint64_t> disks =
+      SpreadDisks(WantedCopies(nodes), SeedOfRecode(extent), nodes,
+                  context_.refusals.Avoided(extent.live_blocks(), context_.now()));
+  // The status names the disks that are away or full.
+  if (disks.empty() || HasFullDisk(disks, nodes) || !KeepsZones(extent.stripe(), disks, nodes))
+    return OkStatus();
+  if (!HasRoomForCopies(extent, disks, nodes))
+    return {StatusCode::kResourceExhausted, "its copies would fill the disks; add a machine"};
+  recode->mutable_disks()->Add(disks.begin(), disks.end());
+  return OkStatus();
 }
 
 env::Routine<Status> Coder::Pass() {
@@ -130,7 +244,8 @@ env::Routine<Status> Coder::Pass() {
   do {
     co_await extents.Next();
     for (const auto& record : extents) {
-      while (running_.size() >= context_.Width() / 2) co_await running_.OneEnded();
+      while (running_.size() >= (needs_reserve_ ? 1 : context_.Width() / 2))
+        co_await running_.OneEnded();
       const uint64_t number = LedgerKey::LastNumber(record.key);
       std::optional<pb::ExtentRecord> extent = context_.FindExtent(number);
       if (!extent) continue;
@@ -142,9 +257,12 @@ env::Routine<Status> Coder::Pass() {
     }
   } while (!extents.empty());
   co_await running_.AllEnded();
-  // A drain may wait for those that go back.
-  const env::Duration rest =
-      std::min<env::Duration>(age() / kAgeSamples, uncodes ? env::seconds(5) : kLongestCodingRest);
+  const bool refused = context_.refusals.Avoided(kExtentBlocks, context_.now()) !=
+                       context_.refusals.Avoided(kExtentBlocks, context_.now(), kLastingRefusals);
+  fullest_first_ = !needs_reserve_ || !fullest_first_ || job_.done() > 0 || refused;
+  // A drain may wait for those that go back, and a client for room.
+  const env::Duration rest = std::min<env::Duration>(
+      age() / kAgeSamples, uncodes || short_of_room_ ? kShortCodingRest : kLongestCodingRest);
   const env::Duration longest = std::min(kLongestCodingRest, context_.options.repair_after);
   job_.PauseFor(job_.done() > 0 || situation != situation_
                     ? env::Duration(0)
@@ -167,23 +285,14 @@ env::Routine<Status> Coder::Convert(uint64_t number, const pb::ExtentRecord& ext
     recode.set_generation(SerialOf(left->generation()));
     co_return co_await context_.Propose(command);
   }
-  const Scheme scheme = Scheme::Of(extent.has_stripe() ? 0 : scheme_);
-  const uint32_t count = scheme.coded() ? scheme.width() : WantedCopies(context_.nodes());
-  const uint64_t seed = extent.random() + extent.generation() + 1;
-  const std::vector<uint64_t> disks = SpreadDisks(count, seed, context_.nodes());
-  // The status names the disks that are away or full.
-  if (disks.empty() || (scheme.coded() && !OutlastsAZone(scheme, disks, context_.nodes())))
-    co_return OkStatus();
-  if (!scheme.coded() && !HasRoomForCopies(extent, disks, context_.nodes()))
-    co_return Status(StatusCode::kResourceExhausted,
-                     "its copies would fill the disks; add a machine");
-  for (const uint64_t disk : disks) recode.add_disks(disk);
+  // The records alone say whether copies have a place, which spares the scan of the references.
+  Status planned = extent.has_stripe() ? PlanCopies(extent, &recode) : OkStatus();
+  if (extent.has_stripe() && recode.disks().empty()) co_return planned;
   // All fragments get this one list, so they agree on the fillers.
   const Result<std::vector<BlockRange>> live = co_await context_.ReadLiveBlocks(number);
-  if (!live.ok() || live->empty() || (scheme.coded() && !SavesEnough(scheme, *live)))
-    co_return live.status();
-  recode.set_scheme(scheme.code());
-  recode.set_fragment_blocks(scheme.coded() ? CountBlocks(ColumnsOf(scheme, *live)) : 0);
+  if (!live.ok() || live->empty()) co_return live.status();
+  if (!extent.has_stripe()) planned = PlanStripe(extent, *live, &recode);
+  if (recode.disks().empty()) co_return planned;
   pb::LedgerReply reply;
   const Status begun = co_await context_.Propose(command, &reply);
   if (!begun.ok()) co_return begun.code() == StatusCode::kFailedPrecondition ? OkStatus() : begun;
@@ -211,11 +320,10 @@ env::Routine<Status> Coder::MakeFiles(const Recode& recode, const pb::ExtentReco
   std::vector<Place> from = SourcesOf(extent, to[0].generation, context_.nodes());
   const std::span<const Place> all(to);
   const size_t decoded = scheme.coded() ? 1 : 0;
-  const Status made =
-      co_await PullAndVerify(context_.parts.nodes, id, all.subspan(decoded), from, live);
+  const Status made = co_await PullAndVerify(context_, id, all.subspan(decoded), from, live);
   if (!made.ok() || decoded == 0) co_return made;
   from.assign(to.begin() + scheme.parity, to.end());
-  co_return co_await PullAndVerify(context_.parts.nodes, id, all.first(1), from, live);
+  co_return co_await PullAndVerify(context_, id, all.first(1), from, live);
 }
 
 }  // namespace cairn::objects

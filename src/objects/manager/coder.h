@@ -1,5 +1,5 @@
 // Coder: converts extents from copies to stripes. It converts them back if they are mostly dead, or
-// if they no longer fit the machines.
+// if they no longer fit the machines, but only to copies that outlast as much.
 #pragma once
 
 #include <cstdint>
@@ -24,6 +24,10 @@ class Coder {
   env::Duration age() const;
   bool MayCode(uint64_t number, const pb::ExtentRecord& extent) const;
   bool ShouldUncode(const pb::ExtentRecord& extent) const;
+  // These set the scheme and the disks. Without disks, the conversion waits.
+  Status PlanStripe(const pb::ExtentRecord& extent, const std::vector<BlockRange>& live,
+                    Recode* recode) const;
+  Status PlanCopies(const pb::ExtentRecord& extent, Recode* recode) const;
   env::Routine<Status> Pass();
   env::Routine<> Perform(uint64_t number, pb::ExtentRecord extent);
   env::Routine<Status> Convert(uint64_t number, const pb::ExtentRecord& extent);
@@ -34,7 +38,12 @@ class Coder {
   const Repairs& repairs_;
   // As of the last tick.
   uint32_t scheme_ = 0, widest_ = 0;
+  bool short_of_room_ = false;  // so extents do not wait for their age
+  bool needs_reserve_ = false;  // each stripe has a fragment on a full disk
   std::string situation_;
+  // A stripe takes room on more disks than it frees. So in the reserve, the extents of the fullest
+  // disk go first, unless the last pass has found none.
+  bool fullest_first_ = true;
   // The ledger has no times. So a leader notes when it saw which number.
   std::deque<std::pair<uint64_t, env::Time>> young_;
   uint64_t old_up_to_ = 0;

@@ -15,6 +15,7 @@
 #include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/records.h"
 #include "src/objects/manager/manager.h"
+#include "src/objects/manager/refusals.h"
 
 namespace cairn::objects {
 
@@ -50,6 +51,7 @@ class ManagerContext {
 
   const Manager::Parts parts;
   const ManagerOptions options;
+  Refusals refusals;
 
  private:
   struct Seen {

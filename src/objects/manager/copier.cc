@@ -53,6 +53,8 @@ env::Routine<Status> PullCopy(ManagerContext& context, uint64_t number, const pb
   context.parts.nodes.Pull({number, extent->random()}, PlaceOf(copy, context.nodes()),
                            std::move(sources), std::move(live), manner, pull.Setter());
   const Status pulled = co_await pull;
+  context.refusals.Note(FindDisk(context.nodes(), copy.disk()), BlocksOfEachCopy(*extent), pulled,
+                        context.now());
   const bool lacks_blocks = wants_rest && pulled.code() == StatusCode::kDataLoss;
   const bool ignored = MUTATION("objects-failed-move-counts") && moves;
   if (!pulled.ok() && !lacks_blocks && !ignored) co_return pulled;

@@ -14,6 +14,7 @@
 #include "src/objects/ledger/ledger_harness.h"
 #include "src/objects/manager/figures.h"
 #include "src/objects/manager/manager.h"
+#include "src/objects/stripe.h"
 
 namespace cairn::objects {
 
@@ -31,6 +32,7 @@ class FakeNodes final : public NodeClient {
     uint64_t total_bytes = 1 << 30;
     bool stalled = false, read_only = false;
     uint64_t errors = 0;
+    bool has_reserve = true;  // otherwise a pull fails without `free_bytes`
   };
 
   explicit FakeNodes(env::Executor& executor) : executor_(executor) {}
@@ -83,16 +85,15 @@ class FakeNodes final : public NodeClient {
     Order(
         to, std::move(done),
         [this, extent, to, from, live, partial = manner.partial](FakeDisk& disk) {
+          if (disk.free_bytes == 0 && !disk.has_reserve)
+            return Status(StatusCode::kResourceExhausted, "full");
           Blocks blocks;
+          const Scheme scheme = Fragment::Of(to.generation).scheme;
           for (const BlockRange range : live) {
             for (uint32_t block = range.begin; block < range.end; ++block) {
-              const auto has = [&](const Place& place) {
-                return disks[place.disk.value].up &&
-                       Has(place.disk.value, {extent, place.generation}, block);
-              };
-              const bool found = std::any_of(from.begin(), from.end(), has);
+              const bool found = CanGive(from, extent, block);
               if (!found && !partial) return Status(StatusCode::kDataLoss, "");
-              if (found) blocks.insert(block);
+              if (found) blocks.insert(scheme.ColumnOf(block));
             }
           }
           disk.files.try_emplace({extent, to.generation}, blocks);
@@ -128,6 +129,19 @@ class FakeNodes final : public NodeClient {
 
  private:
   static Status Away() { return {StatusCode::kUnavailable, "away"}; }
+  bool CanGive(const std::vector<Place>& from, ExtentId extent, uint32_t block) {
+    std::set<uint32_t> indexes;
+    for (const Place& place : from) {
+      const Fragment fragment = Fragment::Of(place.generation);
+      const uint64_t disk = place.disk.value;
+      if (!disks[disk].up ||
+          !Has(disk, {extent, place.generation}, fragment.scheme.ColumnOf(block)))
+        continue;
+      indexes.insert(fragment.index);
+      if (indexes.size() >= fragment.scheme.data) return true;
+    }
+    return false;
+  }
   void Order(const Place& place, Confirm done, std::function<Status(FakeDisk&)> work,
              env::Duration time = {}) {
     Later(
@@ -142,12 +156,14 @@ class FakeNodes final : public NodeClient {
 
 class ManagerTest : public testing::Test, public LedgerHarness {
  protected:
-  explicit ManagerTest(uint64_t machines = 3) : LedgerHarness(0) {
+  explicit ManagerTest(uint64_t machines = 3, bool shares_machines = true) : LedgerHarness(0) {
     log::SetSink([](auto...) {}, log::Level::kError);
     for (uint64_t i = 1; i <= machines; ++i) AddDisk(i, i);
     pb::LedgerCommand command;
     command.set_end_awaiting(true);
     if (machines > 1) Must(command);
+    command.set_share_machines(true);
+    if (shares_machines) Must(command);
     StartManager();
   }
   void TearDown() override { CheckAccounting(); }

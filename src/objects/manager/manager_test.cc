@@ -343,7 +343,7 @@ TEST_F(ManagerTest, ACopyThatReturnsAsTheFourthIsDeleted) {
   ExpectIdle();
 }
 
-TEST_F(ManagerTest, TwoCopiesOnOneMachineCountAsOne) {
+TEST_F(ManagerTest, OfTwoCopiesOnOneMachineOneMovesOn) {
   const Made extent = Store(1);
   AddDisk(4, 4);
   nodes_.disks[3].up = false;
@@ -356,7 +356,8 @@ TEST_F(ManagerTest, TwoCopiesOnOneMachineCountAsOne) {
   node.add_disks()->set_id(3);
   Must(command);
   Run(10);
-  EXPECT_EQ(Files(extent), "1.1:0 2.1:0 4.2:0");
+  EXPECT_EQ(Extent(extent.id).copies_size(), 3);
+  EXPECT_EQ(ZonesOf(extent.id, ReadNodes(store())), 3u);
   ExpectIdle();
 }
 

@@ -35,9 +35,13 @@ class MovePlan {
   bool calm() const { return calm_; }
   // Whether some extent may be better off elsewhere, for its zones or for balance.
   bool MayImprove() const;
+  // There are several machines, and some disk has room.
+  bool MaySpread() const;
   bool IsBusy(uint64_t disk) const;
 
   std::optional<Move> Drain(const pb::ExtentRecord& extent) const;
+  // Takes a file from a machine that has several.
+  std::optional<Move> Spread(const pb::ExtentRecord& extent) const;
   std::optional<Move> Improve(const pb::ExtentRecord& extent) const;
 
  private:
@@ -46,20 +50,38 @@ class MovePlan {
     size_t node = 0, zone = 0;
     double blocks = 0, capacity = 1;
     pb::DiskRecord::Drain drain = pb::DiskRecord::NONE;
+    bool open = false;  // it has room, but may be failing
     bool takes = false;
+    uint64_t free_blocks = 0;
     size_t incoming = 0;
 
     double fill() const { return blocks / capacity; }
   };
   using Holders = absl::InlinedVector<const Slot*, kMaxCopies>;
+  // For the disk that gets a file.
+  struct Limits {
+    size_t on_machine = 0, in_zone = 0;  // other holders, at most
+    bool idle = false;
+    bool may_be_failing = false;
+  };
 
+  // The holders other than `from` that are near `place`.
+  static Limits Around(const Holders& holders, const Slot& from, const Slot& place);
+  // How many of that many files some machine must take.
+  size_t MostOnAMachine(size_t files) const;
+  bool MayDrop(const Holders& holders, const Slot& from) const;
   // The disks of the good copies, the fullest first. Empty: none of them may move now.
   Holders HoldersOf(const pb::ExtentRecord& extent) const;
-  // The emptiest disk that could stand in for `from`. Its zone has at most `in_zone` other holders.
-  const Slot* Successor(const Holders& holders, const Slot& from, size_t in_zone, bool idle) const;
+  // The emptiest disk that could stand in for `from`.
+  const Slot* Successor(const pb::ExtentRecord& extent, const Holders& holders, const Slot& from,
+                        Limits limits) const;
+  // The one that is farthest from the other holders.
+  const Slot* FarthestSuccessor(const pb::ExtentRecord& extent, const Holders& holders,
+                                const Slot& from, size_t most_on_machine,
+                                bool may_be_failing) const;
 
   uint32_t wanted_;
-  bool by_disk_;                     // there is only one machine
+  std::vector<size_t> staying_;      // how many disks, for each machine that stays
   size_t machines_ = 0, zones_ = 0;  // with a disk that takes copies
   bool drains_ = false, calm_ = true;
   std::vector<Slot> slots_;  // the disks that are up, the emptiest first

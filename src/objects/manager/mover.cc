@@ -18,6 +18,17 @@ constexpr int kRestPerIdlePass = 9;
 // An operator waits for a drain.
 constexpr env::Duration kLongestRestOfDrains = env::seconds(5);
 constexpr int kLongestRestInRepairWaits = 6;
+constexpr int kSpreadsInARepairWait = 4;
+
+// Whether the files of some extent share a machine, although there may be one with fewer.
+bool SomeShareAMachine(const ManagerContext& context) {
+  const uint32_t machines = CountMachines(context.nodes());
+  const auto shares = [machines](const pb::Stripe& spread) {
+    return spread.machines() < std::min(spread.disks(), machines);
+  };
+  return absl::c_any_of(context.state().stripes(), shares) ||
+         absl::c_any_of(context.state().spreads(), shares);
+}
 
 }  // namespace
 
@@ -38,8 +49,9 @@ void Mover::NoteChanges() {
     }
   }
   absl::c_sort(draining);
-  if (draining != draining_) {
-    drains_are_stuck_ = false;
+  const bool shared = std::exchange(shares_, SomeShareAMachine(context_));
+  if (draining != draining_ || (shares_ && !shared)) {
+    stuck_ = false;
     improves_ = false;  // the rest of a pass could take days
   } else if (last_turn == last_turn_ && full_disks == full_disks_) {
     return;
@@ -51,25 +63,32 @@ void Mover::NoteChanges() {
   job_.Hurry();
 }
 
+bool Mover::IsPressing(const MovePlan& plan) const {
+  return plan.drains() || (shares_ && plan.MaySpread());
+}
+
 // While a disk is away, the others only seem to be too full.
 bool Mover::MayImprove(const MovePlan& plan) const {
   return plan.calm() && repairs_.empty() && plan.MayImprove();
 }
 
 std::optional<Move> Mover::Choose(const MovePlan& plan, const pb::ExtentRecord& extent) const {
+  if (context_.frozen()) return plan.Spread(extent);
   if (const std::optional<Move> move = plan.drains() ? plan.Drain(extent) : std::nullopt) {
     return move;
   }
+  if (const std::optional<Move> move = shares_ ? plan.Spread(extent) : std::nullopt) return move;
   return improves_ ? plan.Improve(extent) : std::nullopt;
 }
 
 env::Routine<Status> Mover::Pass() {
-  // A frozen store would keep the old copies.
-  if (context_.frozen()) co_return OkStatus();
+  // A frozen store would keep the old copies. Only a further machine is worth that.
+  if (context_.frozen() && !shares_) co_return OkStatus();
   const MovePlan plan(context_.nodes(), {});
-  improves_ = (!plan.drains() || drains_are_stuck_) && MayImprove(plan);
+  improves_ = (!IsPressing(plan) || stuck_) && MayImprove(plan);
   // A former leader may have left moves behind.
-  if (!plan.drains() && !improves_ && context_.state().moving_copies() == 0) co_return OkStatus();
+  if (!IsPressing(plan) && !improves_ && context_.state().moving_copies() == 0)
+    co_return OkStatus();
 
   env::Duration read_time{0};
   for (uint64_t from = 1; from != 0;) {
@@ -83,10 +102,12 @@ env::Routine<Status> Mover::Pass() {
   }
   co_await running_.AllEnded();
 
-  const bool moved = job_.done() > 0, drains = MovePlan(context_.nodes(), {}).drains();
-  drains_are_stuck_ = drains && !moved;
-  const env::Duration longest =
-      drains ? kLongestRestOfDrains : kLongestRestInRepairWaits * context_.options.repair_after;
+  const MovePlan after(context_.nodes(), {});
+  const bool moved = job_.done() > 0;
+  stuck_ = IsPressing(after) && !moved;
+  const env::Duration wait = context_.options.repair_after;
+  env::Duration longest = shares_ ? wait / kSpreadsInARepairWait : kLongestRestInRepairWaits * wait;
+  if (after.drains()) longest = kLongestRestOfDrains;
   rest_ = moved ? env::Duration(0) : std::min(4 * rest_ + context_.options.tick, longest);
   job_.PauseFor(moved ? rest_ : rest_ + kRestPerIdlePass * read_time);
   co_return OkStatus();
@@ -95,7 +116,7 @@ env::Routine<Status> Mover::Pass() {
 env::Routine<uint64_t> Mover::Find(uint64_t from, std::vector<uint64_t>* found) {
   const MovePlan plan(context_.nodes(), moves_);
   improves_ = improves_ && MayImprove(plan);
-  if (!improves_ && !plan.drains() && context_.state().moving_copies() <= moves_.size())
+  if (!improves_ && !IsPressing(plan) && context_.state().moving_copies() <= moves_.size())
     co_return 0;
   pb::ExtentRecord extent;
   size_t count = 0;
@@ -123,9 +144,11 @@ bool Mover::Begin(uint64_t number) {
   std::optional<Move> move = Move();
   if (absl::c_none_of(extent->copies(), IsMove)) {
     const MovePlan plan(context_.nodes(), moves_);
-    move = context_.frozen() ? std::nullopt : Choose(plan, *extent);
+    move = Choose(plan, *extent);
     if (!move) return true;
     if (plan.IsBusy(move->to)) return false;
+  } else if (context_.frozen()) {
+    return true;  // restored records may not know that this move has ended
   }
   running_.Start(number, Perform(number, *move));
   return true;

@@ -1,4 +1,4 @@
-// Mover: moves good copies: away from drained disks, into further zones, and to emptier disks.
+// Mover: moves good copies: off drained disks, to further machines and zones, and to emptier disks.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +18,8 @@ class Mover {
   void NoteChanges();
 
  private:
+  // Drains and shared machines come before zones and balance.
+  bool IsPressing(const MovePlan& plan) const;
   bool MayImprove(const MovePlan& plan) const;
   std::optional<Move> Choose(const MovePlan& plan, const pb::ExtentRecord& extent) const;
   env::Routine<Status> Pass();
@@ -31,8 +33,9 @@ class Mover {
 
   ManagerContext& context_;
   const Repairs& repairs_;
-  bool improves_ = false;          // otherwise this pass only drains
-  bool drains_are_stuck_ = false;  // so they do not keep the other moves waiting
+  bool improves_ = false;  // otherwise this pass only drains and spreads
+  bool stuck_ = false;     // pressing moves are, so they do not keep the others waiting
+  bool shares_ = false;    // at the last tick, some extent could use more machines
   env::Duration rest_{0};
   // The disks at the last tick.
   uint64_t last_turn_ = 0;

@@ -1,6 +1,8 @@
 #include <algorithm>
 #include <optional>
+#include <vector>
 
+#include "src/base/log.h"
 #include "src/objects/manager/audit.h"
 #include "src/objects/manager/passes.h"
 #include "src/objects/stripe.h"
@@ -9,6 +11,7 @@ namespace cairn::objects {
 namespace {
 
 constexpr size_t kPlannedAtOnce = 64;
+constexpr int kTargetsInAPass = 4;  // for one extent
 
 // How many extents have fewer good copies than that.
 uint64_t CountWeaker(const pb::LedgerState& state, uint32_t good) {
@@ -27,12 +30,31 @@ uint32_t MostWantedCopies(const ManagerContext& context) {
   return most;
 }
 
+std::vector<uint64_t> DisksToAvoid(const ManagerContext& context, const pb::ExtentRecord& extent) {
+  std::vector<uint64_t> disks = context.refusals.Avoided(BlocksOfEachCopy(extent), context.now());
+  if (!context.frozen() || GoodCopies(extent) <= 1) return disks;
+  // A frozen store gets no room back, and needs its reserve for coding once it resumes.
+  for (const pb::NodeRecord& node : context.nodes()) {
+    for (const pb::DiskRecord& disk : node.disks()) {
+      if (disk.full()) disks.push_back(disk.id());
+    }
+  }
+  return disks;
+}
+
 env::Routine<> RepairExtent(ManagerContext& context, uint64_t number, background::Job& job) {
-  const std::optional<pb::ExtentRecord> extent = context.FindExtent(number);
-  const std::optional<uint64_t> disk = extent ? PlanRepair(*extent, context.nodes()) : std::nullopt;
-  if (!disk) co_return;
-  const Status copied = co_await CopyExtent(context, number, *disk, /*replaces=*/0);
-  copied.ok() ? job.Advance() : job.Note(OfExtent(number, copied));
+  std::optional<pb::ExtentRecord> extent;
+  Status copied;
+  for (int target = 0; target < kTargetsInAPass; ++target) {
+    extent = context.FindExtent(number);
+    const std::optional<uint64_t> disk =
+        extent ? PlanRepair(*extent, context.nodes(), DisksToAvoid(context, *extent))
+               : std::nullopt;
+    if (!disk) co_return;
+    copied = co_await CopyExtent(context, number, *disk, /*replaces=*/0);
+    copied.ok() ? job.Advance() : job.Note(OfExtent(number, copied));
+    if (copied.ok() || std::ranges::count(DisksToAvoid(context, *extent), *disk) == 0) break;
+  }
   const auto is_up = [&](const pb::Copy& c) { return FindDisk(context.nodes(), c.disk()).up(); };
   if (copied.code() == StatusCode::kDataLoss &&
       std::ranges::all_of(ReadableCopies(*extent), is_up) && extent->lost().empty() &&
@@ -63,6 +85,8 @@ env::Routine<Status> RepairCopies(ManagerContext& context, Repairs* repairs, bac
     good = weak.empty() ? good + 1 : 0;
   }
   co_await repairs->AllEnded();
+  if (job.done() > 0)
+    log::Info("missing copies of extents were made again", {{"copies", job.done()}});
   job.done() > 0 ? job.PauseFor({}) : job.Rest();
   co_return OkStatus();
 }

@@ -5,7 +5,7 @@
 #include <span>
 #include <utility>
 
-#include "src/base/mutation.h"
+#include "src/base/log.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/passes.h"
@@ -16,10 +16,10 @@ namespace {
 constexpr size_t kSurveyedAtOnce = 128;
 constexpr uint64_t kNoEnd = UINT64_MAX;
 
-// Once there are several machines, only the first good copy of each counts.
+// Before format version 6, only the first good copy on each of several machines counts.
 bool IsSecondOnItsMachine(const pb::ExtentRecord& extent, const pb::Copy& copy,
                           const NodeRecords& nodes) {
-  if (extent.has_stripe() || MUTATION("objects-one-machine-counts-thrice")) return false;
+  if (extent.has_stripe() || SharesMachines(nodes)) return false;
   const pb::NodeRecord* node = FindDisk(nodes, copy.disk()).node;
   const auto first = absl::c_find_if(extent.copies(), [&](const pb::Copy& other) {
     return other.state() == pb::Copy::GOOD && FindDisk(nodes, other.disk()).node == node;
@@ -41,6 +41,7 @@ std::optional<pb::LedgerCommand::Survey::Item> CompareCopies(uint64_t number,
   bool differs = up && extent.owed();
   // The disk may be in another zone or machine now.
   differs |= extent.has_stripe() && !AreAlike(extent.stripe(), MeasureStripe(extent, nodes));
+  differs |= !AreAlike(extent.spread(), MeasureSpread(extent, nodes));
   std::vector<uint32_t> known;
   for (const pb::Copy& copy : extent.copies()) {
     if (copy.disk() != disk.id()) continue;
@@ -132,6 +133,14 @@ Result<uint64_t> CompareSome(const ManagerContext& context, const DiskSurvey& su
   return next;
 }
 
+void LogAbsentFiles(const DiskSurvey& survey, const pb::LedgerCommand::Survey& found) {
+  uint64_t absent = 0;
+  for (const auto& item : found.items()) absent += item.absent().size();
+  if (absent == 0) return;
+  log::Warn("copies of extents are missing from a disk, and count as damaged",
+            {{"node", survey.node.text}, {"path", survey.disk.path()}, {"copies", absent}});
+}
+
 }  // namespace
 
 env::Routine<Status> SurveyDisk(ManagerContext& context, DiskSurvey* survey, background::Job& job) {
@@ -147,6 +156,7 @@ env::Routine<Status> SurveyDisk(ManagerContext& context, DiskSurvey* survey, bac
       } else {
         const Status recorded = co_await context.Propose(command);
         if (!recorded.ok()) co_return recorded;
+        LogAbsentFiles(*survey, command.survey());
       }
       survey->from = *next;
     }

@@ -86,7 +86,7 @@ class HostedNode final : public Node {
   void LookAfter(env::Duration pause);
   void Propose(std::string_view command, Manager::Applied done);
   void Submit(const pb::LedgerCommand& command, std::function<void(const Status&)> done);
-  void RefuseTwins();
+  void EnableNewRules();
   void FollowRoutes();
   void FollowRoster();
   void StartLedger();
@@ -188,7 +188,7 @@ void HostedNode::Look() {
   if (awaits_clocks) LookAfter(kProposalRetry);
   SetReady(!awaits_clocks && (options_.disks.empty() || registered_ > 0));
   if (disks_.store_id == key_.store) Register();
-  RefuseTwins();
+  EnableNewRules();
 }
 
 // Only members are trusted to carry the connections of others.
@@ -243,15 +243,21 @@ void HostedNode::Submit(const pb::LedgerCommand& command, std::function<void(con
           });
 }
 
-// Replicas of older releases would accept the commands that the ledger refuses from then on.
-void HostedNode::RefuseTwins() {
+// Replicas of older releases would apply the later commands by the old rules.
+void HostedNode::EnableNewRules() {
   member::GroupMember& group = serving_->group;
   if (group.replica().leader() != options_.self || !group.versions().Allows(version::kFifth))
     return;
-  if (ReadLedgerState(group.store()).refuses_twins()) return;
+  const pb::LedgerState state = ReadLedgerState(group.store());
   pb::LedgerCommand command;
-  command.set_refuse_twins(true);
-  Propose(EncodeCommand(command), [](const Result<std::string>&) {});
+  if (!state.refuses_twins()) {
+    command.set_refuse_twins(true);
+    Propose(EncodeCommand(command), [](const Result<std::string>&) {});
+  }
+  if (!state.shares_machines() && group.versions().Allows(kSharedMachines)) {
+    command.set_share_machines(true);
+    Propose(EncodeCommand(command), [](const Result<std::string>&) {});
+  }
 }
 
 void HostedNode::StartLedger() {

@@ -60,8 +60,8 @@ Status MayDrain(const objects::Figures& figures, const std::vector<uint64_t>& ch
     const objects::Scheme scheme = objects::Scheme::Of(stripe.scheme());
     if (fewer_copies || scheme.width() <= objects::WidestStripe(after)) continue;
     return NotNow("stripes of " + scheme.name() +
-                  " would no longer fit, and become copies, which need more room; add a disk or a "
-                  "machine first, or give --fewer-copies");
+                  " would no longer fit, and share machines or become copies, which need more "
+                  "room; add a disk or a machine first, or give --fewer-copies");
   }
   const uint32_t wanted = objects::WantedCopies(after);
   if (wanted < figures.wanted_copies) {
@@ -70,6 +70,13 @@ Status MayDrain(const objects::Figures& figures, const std::vector<uint64_t>& ch
     return NotNow("each byte would then have " + monitor::Counted(wanted, "copy", "copies") +
                   " instead of " + std::to_string(figures.wanted_copies) +
                   "; add a disk or a machine first, or give --fewer-copies");
+  }
+  // The first machine may keep as many copies as there were on several.
+  const uint32_t spanned = std::min(objects::CountMachines(figures.nodes), objects::kMaxCopies);
+  if (const uint32_t left = objects::CountMachines(after); left < spanned && !fewer_copies) {
+    return NotNow("each byte would then be on " + monitor::Counted(left, "machine", "machines") +
+                  " instead of " + std::to_string(spanned) +
+                  "; add a machine first, or give --fewer-copies");
   }
   if (leaving <= room) return OkStatus();
   return NotNow(monitor::Size(leaving) + " would have to move, but the other disks have " +
