@@ -15,7 +15,7 @@ option(CAIRN_EXPENSIVE_CHECKS "Check costly invariants in every program, and not
 # Never in a build that anybody uses: src/base/mutation.h.
 option(CAIRN_MUTATIONS "Known bugs that the simulator can switch on, to show that it finds them" OFF)
 option(CAIRN_JOIN_SOURCES "Compile the sources of each target as one file" ON)
-# For other projects (docs/using/library-build.md).
+# For other projects (docs/using/library.md#building).
 include(CMakeDependentOption)
 option(CAIRN_RAFT_ONLY "Nothing but the Raft core, for which no package need be installed" OFF)
 cmake_dependent_option(CAIRN_SERVER "The program cairn beside the library" ${PROJECT_IS_TOP_LEVEL} "NOT CAIRN_RAFT_ONLY" OFF)

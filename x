@@ -26,7 +26,7 @@ FUZZ_PACKAGES="clang libclang-rt-dev lld llvm"
 # The server that `./x bench` measures beside ours, the load generator that it measures its own beside, and what makes
 # certificates for both.
 BENCH_PACKAGES="etcd-server nghttp2-client openssl"
-# On two idle cores, from a fast machine to a slow one (docs/internals/build.md).
+# On two idle cores, from a fast machine to a slow one (docs/internals/adding.md#the-build).
 BUILD_TIME="5 to 12 minutes"
 TEST_TIME="5 to 11 minutes"
 RETEST_TIME="1 to 3"
@@ -421,7 +421,7 @@ cmd_races() {
 }
 
 cmd_package() {
-  [ $# -eq 0 ] || die "package takes no options; docs/operating/install.md says what it makes"
+  [ $# -eq 0 ] || die "package takes no options; docs/operating/setup.md#installing says what it makes"
   # shellcheck disable=SC2086
   packages $BUILD_PACKAGES
   from=package
@@ -435,7 +435,7 @@ cmd_package() {
 }
 
 cmd_profile() {
-  [ $# -eq 0 ] || die "profile takes no options; docs/internals/build.md says what it does"
+  [ $# -eq 0 ] || die "profile takes no options; docs/internals/adding.md#the-build says what it does"
   packages openssl
   build release cairn-load
   build training cairn

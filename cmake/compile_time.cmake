@@ -1,4 +1,4 @@
-# What makes the build fast: large units and precompiled headers. docs/internals/build.md has the reasons and figures.
+# What makes the build fast: large units and precompiled headers. docs/internals/adding.md#the-build has the reasons and figures.
 
 # GCC would spend a sixth of its time on collecting its own garbage. If memory allows, it begins only at 800 MB.
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND PROJECT_IS_TOP_LEVEL)

@@ -1,4 +1,4 @@
-# Raft for other programs (docs/using/library-build.md): the targets cairn::*, and what is installed.
+# Raft for other programs (docs/using/library.md#building): the targets cairn::*, and what is installed.
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 

@@ -1,4 +1,4 @@
-# The presets training and package compile through packaging/pgo.py (docs/internals/build.md).
+# The presets training and package compile through packaging/pgo.py (docs/internals/adding.md#the-build).
 set(CAIRN_PROFILE "" CACHE STRING "generate or use a profile; GCC and Ninja only")
 if(NOT CAIRN_PROFILE)
   return()

@@ -1,4 +1,4 @@
-# docs/internals/fuzzing.md
+# docs/internals/testing.md#fuzzing
 set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc json.cc jwt.cc log.cc peer.cc protobuf.cc
   tables.cc)
 set(libraries cairn_alarm cairn_auth_credentials cairn_bolt cairn_boost_json cairn_env_sim cairn_http cairn_lease

@@ -59,7 +59,7 @@ void Store(std::string& bytes, size_t at, Number number) {
   std::memcpy(bytes.data() + at, &number, sizeof number);
 }
 
-// Sets the length and the checksum in the prelude (docs/reference/formats/peer.md).
+// Sets the length and the checksum in the prelude (docs/reference/formats/wire.md#peers).
 std::optional<HandshakeReader> Handshake(HandshakeReader::Kind kind, std::string_view input) {
   constexpr size_t kLengthAt = 12, kChecksumAt = 16, kBodyAt = 24;
   std::string bytes(input);

@@ -1,4 +1,4 @@
-// Target: hands any bytes to a parser, and checks what comes out. docs/internals/fuzzing.md
+// Target: hands any bytes to a parser, and checks what comes out. docs/internals/testing.md#fuzzing
 #pragma once
 
 #include <cstdint>

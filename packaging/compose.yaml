@@ -1,4 +1,4 @@
-# Three members on one machine, for trying Cairn: docs/operating/containers.md.
+# Three members on one machine, for trying Cairn: docs/operating/setup.md#containers.
 name: cairn
 
 x-member: &member

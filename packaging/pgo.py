@@ -1,4 +1,4 @@
-"""Profile-guided builds with GCC (docs/internals/build.md).
+"""Profile-guided builds with GCC (docs/internals/adding.md#the-build).
 
   pgo.py generate|use ARCHIVE HASH COMPILER ARGUMENT...    CMake's launcher; a new HASH makes Ninja compile again
   pgo.py store ARCHIVE FOLDER COMPILER                     packs the counts that a training run has left in FOLDER

@@ -100,11 +100,11 @@ class Cluster {
   void NoteDamagedFile(size_t i, const std::string& path);
   bool was_damaged(size_t i) const { return nodes_[i]->was_damaged; }
   // Whether the other members are intact and form a majority without this one. Otherwise the
-  // cluster may not recover: see docs/internals/damage.md.
+  // cluster may not recover: see docs/internals/snapshots.md#damage.
   bool OthersWhole(size_t i) const;
   // Empties the disk of a member that is down. Returns false if that is not allowed now, because
-  // the others must be able to tell that it has run before (docs/internals/damage.md, "Everything
-  // lost").
+  // the others must be able to tell that it has run before (docs/internals/snapshots.md,
+  // "Everything lost").
   bool LoseAll(size_t i);
   size_t repairs() const { return repairs_; }  // repairs of damage that was noticed
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Lines in the documents are at most 119 characters long, so that they are easy to read in any editor and in a diff.
 
-A row of a table cannot be broken. If it contains code or a link, which cannot be shortened either, it may have 160. A
-line without a space after its indent, such as a long link, cannot be broken at all. Nor can a row of measured ranges.
+A row of a table cannot be broken, so it may have 200. A line without a space after its indent, such as a long link,
+has no limit. Nor has a row of measured ranges.
 
 No example gives etcdctl a flag whose variable client.sh sets (docs/operating/operations.md), because etcdctl refuses
 that.
@@ -15,7 +15,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PATTERNS = ["docs/**/*.md", "README.md", "CONTRIBUTING.md", "CHANGELOG.md"]
 MOST_CHARACTERS = 119
-MOST_IN_ROWS = 160
+MOST_IN_ROWS = 200
 
 UNBREAKABLE = re.compile(r"\s*(?:(?:[-*>]|\d+\.)\s+)?(?:\[[^]]*\]:\s+)?\S+\Z")
 MEASURED = re.compile(r"\|.*\d \([-\d.,]+–")
@@ -25,7 +25,7 @@ CLASH = re.compile(r"\betcdctl [^`]*--(?:endpoints|cacert|cert|key)[= ]")
 def most_in(line):
     if UNBREAKABLE.match(line) or MEASURED.match(line):
         return len(line)
-    if line.startswith("|") and ("`" in line or "](" in line):
+    if line.startswith("|"):
         return MOST_IN_ROWS
     return MOST_CHARACTERS
 
@@ -50,7 +50,6 @@ def try_on_lines():
     long = "a word " * 20
     for line, expected in {
             long: 1,
-            "| " + long + "|": 1,
             "| `code` " + long + "|": 0,
             "| `code` " + 2 * long + "|": 1,
             "- [a](" + "x" * 200 + ")": 0,

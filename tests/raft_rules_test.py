@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Checks that everything exists that these pages refer to: docs/internals/raft-rules.md (what covers each rule of
-Raft), docs/internals/raft.md (code and tests) and docs/internals/faults.md (what finds known faults of other systems).
+Raft), docs/internals/raft.md (code and tests) and docs/internals/testing.md (what finds known faults of other systems).
 
 The test also fails if no script or test covers a rule, and if no rule names a script. A file name alone does not count,
 because it runs nothing. The test is first tried on bad tables.
@@ -14,7 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 SCRIPTS = ROOT / "src/raft/testdata"
 RULES = ROOT / "docs/internals/raft-rules.md"
 OVERVIEW = ROOT / "docs/internals/raft.md"
-FAULTS = ROOT / "docs/internals/faults.md"
+FAULTS = ROOT / "docs/internals/testing.md"
 COURSE = ROOT / "docs/using/course.md"
 MUTATIONS = ROOT / "src/base/mutation_list.h"
 LEAST_RULES = 70
@@ -111,10 +111,10 @@ def check_course(text, scripts, tests, read):
 
 
 def check_faults(text, scripts, tests, mutations):
-    """The table of other systems' faults in docs/internals/faults.md. For each fault there must be something that
+    """The table of other systems' faults in docs/internals/testing.md. For each fault there must be something that
     finds it."""
     errors = []
-    for _, cells in rows(text):
+    for _, cells in rows(text.split("# Faults that others had\n")[1].partition("\n## ")[0]):
         names = NAME.findall(cells[-1])
         if cells[0] != "fault" and not names:
             errors.append(f"nothing finds: {cells[0]}")
@@ -175,7 +175,7 @@ def main():
                for error in check_overview(OVERVIEW.read_text(), scripts, tests, exists)]
     errors += [f"{COURSE.name}: {error}" for error in check_course(COURSE.read_text(), scripts, tests, read)]
     mutations = set(re.findall(r'^    \{"([\w-]+)"', MUTATIONS.read_text(), re.MULTILINE))
-    errors += [f"docs/internals/faults.md: {error}"
+    errors += [f"docs/internals/testing.md: {error}"
                for error in check_faults(FAULTS.read_text(), scripts, tests, mutations)]
     for error in errors:
         print(error)

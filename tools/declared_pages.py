@@ -24,7 +24,7 @@ def with_table(text: str, head: str, rows: list[str]) -> str:
 
 
 def pages() -> dict[pathlib.Path, str]:
-    keys, zookeeper = ROOT / "docs/using/json-gateway.md", ROOT / "docs/reference/zookeeper-settings.md"
+    keys, zookeeper = ROOT / "docs/using/requests.md", ROOT / "docs/using/zookeeper.md"
     paths = [f"| `/v3{path}` | `{method}` |" for method, path in pairs(GATEWAY, "kPaths")]
     made = {ROOT / "docs/reference/formats/layouts.md": layouts_page.page(),
             keys: with_table(keys.read_text(encoding="utf-8"), "| path | gRPC method |", paths)}

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs libFuzzer on our parsers. docs/internals/fuzzing.md says what to do with a finding.
+"""Runs libFuzzer on our parsers. docs/internals/testing.md#fuzzing says what to do with a finding.
 
 The exit status is 1 if a target has found a fault."""
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""An auction that keeps its state in memory, and knows nothing of Cairn (docs/using/pair.md).
+"""An auction that keeps its state in memory, and knows nothing of Cairn (docs/using/survive.md#cairn-pair).
 
     cairn pair auction --save-line SAVE -- python3 auction.py
     curl -d 'bid 120' http://127.0.0.1:7000/

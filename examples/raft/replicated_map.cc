@@ -1,5 +1,5 @@
-// A replicated map on Cairn's Raft core. Copy what you need; docs/using/library-core.md explains
-// it.
+// A replicated map on Cairn's Raft core. Copy what you need; docs/using/library.md#the-raft-core
+// explains it.
 //
 //   State     the result of the log's entries: a map, and the members of the group
 //   Log       a node's file: a state, and everything written since

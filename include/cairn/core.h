@@ -1,5 +1,6 @@
 // The Raft core: the protocol without log, network, clock or thread. You give cairn::raft::RawNode
-// events, and it says what to write, send and apply. docs/using/library-core.md is its tutorial.
+// events, and it says what to write, send and apply. docs/using/library.md#the-raft-core is its
+// tutorial.
 //
 // If you would rather write a state machine only, use cairn/node.h.
 #pragma once

@@ -1,6 +1,6 @@
 // The ready node: Raft with its log on disk, its network and its timers. You write a StateMachine,
 // and a group of Nodes keeps equal copies of it. docs/using/library.md is the tutorial, and
-// docs/using/library-node.md the reference.
+// docs/using/library.md#the-ready-node the reference.
 //
 // Threads:
 //

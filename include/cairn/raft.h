@@ -1,7 +1,8 @@
-// The C interface to Cairn's Raft (C99). docs/using/library-c.md explains it. It has two faces:
+// The C interface to Cairn's Raft (C99). docs/using/library.md#c-and-python explains it. It has two
+// faces:
 //
 //   cairn_node_*  the ready node, with log, network and timers; the rules of cairn/node.h hold
-//   cairn_core_*  the protocol alone; the rules of docs/using/library-core.md hold
+//   cairn_core_*  the protocol alone; the rules of docs/using/library.md#the-raft-core hold
 //
 // Conventions:
 //

@@ -1,4 +1,4 @@
-// TLS between ready nodes. Link cairn::raft_tls for it (docs/using/library-node.md#tls).
+// TLS between ready nodes. Link cairn::raft_tls for it (docs/using/library.md#tls).
 #pragma once
 
 #include <memory>

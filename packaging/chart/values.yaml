@@ -2,7 +2,7 @@
 image: ""
 imagePullSecrets: []
 
-# To change the number later, see docs/operating/containers.md.
+# To change the number later, see docs/operating/setup.md#containers.
 members: 3
 # `existing` for members that join a running cluster.
 clusterState: new

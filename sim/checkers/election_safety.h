@@ -18,8 +18,8 @@ class ElectionSafety {
   // `voter` sends a granted vote.
   void OnVote(size_t voter, Term term, size_t candidate);
   // `voter` had lost its promises, and the leader of `term` readmits it. In later terms it may vote
-  // again, even where it had voted before (docs/internals/damage.md). In `term` its vote belongs to
-  // this leader. In earlier terms it may only repeat what it said.
+  // again, even where it had voted before (docs/internals/snapshots.md#damage). In `term` its vote
+  // belongs to this leader. In earlier terms it may only repeat what it said.
   void Readmitted(size_t voter, Term term);
   void OnView(const NodeView& view) {
     if (view.role == raft::Role::kLeader) OnLeader(view.node, view.term);

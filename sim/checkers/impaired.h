@@ -1,5 +1,5 @@
 // Impaired: a node that has lost its promises or log data makes only promises that it can keep
-// (docs/internals/damage.md).
+// (docs/internals/snapshots.md#damage).
 //
 // - While it asks to rejoin, it neither votes nor acknowledges.
 // - It acknowledges nothing from the first entry whose data its disk has lost, unless its state

@@ -5,7 +5,8 @@
 //
 // A leader also commits only what a majority has acknowledged to it. In a joint configuration that
 // applies to both halves (dissertation 4.3). A node that has lost its promises acknowledges nothing
-// (docs/internals/damage.md). So it does not count, whatever log it reports to the leader.
+// (docs/internals/snapshots.md#damage). So it does not count, whatever log it reports to the
+// leader.
 #pragma once
 
 #include <map>

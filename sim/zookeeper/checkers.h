@@ -1,5 +1,5 @@
-// The checkers of a run with ZooKeeper's clients. docs/internals/zookeeper-simulation.md lists
-// their rules.
+// The checkers of a run with ZooKeeper's clients.
+// docs/internals/testing.md#simulating-zookeepers-clients lists their rules.
 #pragma once
 
 #include <span>

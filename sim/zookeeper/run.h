@@ -1,4 +1,5 @@
-// One simulated run with ZooKeeper's clients (docs/internals/zookeeper-simulation.md).
+// One simulated run with ZooKeeper's clients
+// (docs/internals/testing.md#simulating-zookeepers-clients).
 #pragma once
 
 #include "sim/run.h"

@@ -1,5 +1,6 @@
-// The audit log: who changed something, was refused, or used data (docs/operating/audit.md).
-// Services do not know where the lines go; the process sets the sink once.
+// The audit log: who changed something, was refused, or used data
+// (docs/operating/security.md#the-audit-log). Services do not know where the lines go; the process
+// sets the sink once.
 #pragma once
 
 #include <cstdint>

@@ -8,7 +8,8 @@ namespace cairn::env {
 namespace {
 
 constexpr uint64_t kSectorBytes = 512;
-// The unit in which the system reads and writes, on common file systems (docs/internals/damage.md).
+// The unit in which the system reads and writes, on common file systems
+// (docs/internals/snapshots.md#damage).
 constexpr uint64_t kBlockBytes = 4096;
 
 Result<std::string> ReadWhole(FileSystem& files, const std::string& path, bool around) {

@@ -1,5 +1,5 @@
 // Routine: a coroutine with a result, for work that waits. Future: the result of a callback, for a
-// routine to wait for. docs/internals/background.md has an example.
+// routine to wait for. docs/internals/loop.md#background-work has an example.
 //
 // Use them on one thread. Destroying a routine cancels it where it waits, and with it all that it
 // waits for. So an owner needs no guards.

@@ -1,5 +1,5 @@
-// The encoding of a Message: docs/reference/formats/raft-messages.md. Entry data is not copied on
-// the way in. On the way out only small pieces are copied, where a copy is cheaper than one more
+// The encoding of a Message: docs/reference/formats/wire.md#raft-messages. Entry data is not copied
+// on the way in. On the way out only small pieces are copied, where a copy is cheaper than one more
 // piece.
 #pragma once
 

@@ -88,7 +88,7 @@ TEST(CodecTest, RoundTripsEveryKind) {
   }
 }
 
-// The example in docs/reference/formats/raft-messages.md.
+// The example in docs/reference/formats/wire.md#raft-messages.
 TEST(CodecTest, WritesTheDocumentedBytes) {
   AppendEntries a{.prev = {Term(2), LogIndex(5)}, .entries = {}, .commit = LogIndex(4), .round = 2};
   Add(a, {Term(3), LogIndex(6), EntryType::kNormal, SharedBytes::Copy("ab")});

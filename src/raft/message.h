@@ -94,9 +94,9 @@ struct InstallSnapshotReply {
   bool accepted = false;
 };
 
-// A follower that has lost its promises (docs/internals/damage.md) sends this instead of every
-// acknowledgement. The leader must not count it towards any majority until it is readmitted. The
-// node draws a new `number` at each start, never 0. `match` is as in AppendEntriesReply.
+// A follower that has lost its promises (docs/internals/snapshots.md#damage) sends this instead of
+// every acknowledgement. The leader must not count it towards any majority until it is readmitted.
+// The node draws a new `number` at each start, never 0. `match` is as in AppendEntriesReply.
 struct RejoinRequest {
   uint64_t number = 0;
   LogIndex match;

@@ -104,9 +104,9 @@ struct Restored {
   // The kConfChange entries in the log above `applied`, in order. They are needed because a
   // configuration takes effect as soon as its entry is in the log (dissertation 4.1).
   std::vector<Entry> conf_entries = {};
-  // A random number if this node has lost its earlier promises (docs/internals/damage.md),
-  // otherwise 0. Such a node gives no vote and no acknowledgement until a leader has readmitted it:
-  // Ready::readmitted.
+  // A random number if this node has lost its earlier promises
+  // (docs/internals/snapshots.md#damage), otherwise 0. Such a node gives no vote and no
+  // acknowledgement until a leader has readmitted it: Ready::readmitted.
   uint64_t plea = 0;
   // The time on the lease clock at the start (see Clock).
   uint64_t clock = 0;
@@ -154,8 +154,8 @@ struct PeerLost {
   NodeId peer;
 };
 
-// What this node must not do because its disk is damaged (docs/internals/damage.md). Replaces the
-// previous restriction.
+// What this node must not do because its disk is damaged (docs/internals/snapshots.md#damage).
+// Replaces the previous restriction.
 struct Restriction {
   // False: the node does not campaign, and a leader hands over, because it could not serve clients.
   bool may_lead = true;

@@ -1,5 +1,5 @@
-// How a leader readmits a node that has lost its promises (docs/internals/damage.md, "Identity or
-// hard state lost").
+// How a leader readmits a node that has lost its promises (docs/internals/snapshots.md, "Identity
+// or hard state lost").
 //
 //   follower  sends a RejoinRequest instead of every acknowledgement and heartbeat reply
 //   leader    stops counting it, but keeps sending to it; appends an entry after the request,
@@ -8,7 +8,7 @@
 //
 // The node may have forgotten what it promised, but none of that matters any more. A majority
 // without it has acknowledged an entry that is newer than all its promises, and it no longer votes
-// in that entry's term. docs/internals/damage.md has the proof.
+// in that entry's term. docs/internals/snapshots.md#damage has the proof.
 #include <algorithm>
 
 #include "src/base/mutation.h"

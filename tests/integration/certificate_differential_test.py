@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Cairn accepts the certificates that Debian's etcd accepts, and refuses the others. docs/operating/tls.md lists the
+"""Cairn accepts the certificates that Debian's etcd accepts, and refuses the others. docs/operating/security.md lists the
 exceptions.
 
 Each case says what is right, so the test also fails if both are wrong.

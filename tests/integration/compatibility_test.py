@@ -49,7 +49,7 @@ class Data(unittest.TestCase):
         self.opens_whole("data.tar.xz")
 
     def test_it_opens_whole_though_the_family_latest_is_behind(self):
-        """RocksDB could leave the files in this state (docs/reference/formats/store.md)."""
+        """RocksDB could leave the files in this state (docs/reference/formats/disk.md#store)."""
         self.opens_whole("latest-behind.tar.xz")
 
     @unittest.skipUnless(WITH_ZOOKEEPER, "the recorded data needs this service")

@@ -5,7 +5,7 @@ import contextlib
 from cluster import BINARY, Process
 from s3_cluster import S3Cluster
 
-# docs/reference/formats/extents.md
+# docs/reference/formats/disk.md#extents
 BLOCK, BLOCK_DATA = 4096, 4088
 JOINED = "has joined its cluster"
 

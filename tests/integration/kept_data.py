@@ -1,6 +1,6 @@
 """Stores a member's data directory in a small archive, from which it can be unpacked byte for byte and served again.
 
-The unused end of a log segment is filled with 8 bytes per sector that do not compress (docs/reference/formats/wal.md).
+The unused end of a log segment is filled with 8 bytes per sector that do not compress (docs/reference/formats/disk.md).
 The archive leaves them out, and unpacking computes them again.
 """
 

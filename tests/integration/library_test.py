@@ -73,7 +73,7 @@ class Counters(contextlib.ExitStack):
         return tuple(map(int, wait_for(attempt, f"{word} at {i}", explain=(self.folder / "log").read_text).groups()))
 
     def rejoins(self, i):
-        """docs/reference/formats/node.md"""
+        """docs/reference/formats/disk.md#ready-node"""
         return (self.folder / str(i) / "node").read_bytes()[20] != 0
 
 
@@ -297,7 +297,7 @@ class LibraryTest(unittest.TestCase):
                 self.assertEqual(json.loads(insist(lambda: read(group, i))), {"saved": 1, "logged": 2, group: 3})
 
         def cluster_ids(group):
-            """docs/reference/formats/node.md"""
+            """docs/reference/formats/disk.md#ready-node"""
             return {(self.folder / group / i / "node").read_bytes()[21:29] for i in "12"}
 
         shared = cluster_ids("a")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Snapshots through real mounts, as docs/operating/snapshots.md describes them."""
+"""Snapshots through real mounts, as docs/operating/file-systems.md#snapshots describes them."""
 
 import errno
 import json

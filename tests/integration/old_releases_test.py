@@ -31,7 +31,7 @@ XXH3.argtypes, XXH3.restype = (ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64
 
 
 def hello(cluster_id, formats):
-    """docs/reference/formats/peer.md"""
+    """docs/reference/formats/wire.md#peers"""
     body = struct.pack("<QQQBB3sII", cluster_id, 7, 8, 0, 3, b"old", *formats)
     prelude = b"\x89CAIRNH\n" + struct.pack("<HHI", 1, 2, len(body))
     return prelude + struct.pack("<Q", XXH3(body, len(body), XXH3(prelude, len(prelude), 0))) + body

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What ./x package makes from the targets cairn-portable and cairn_libraries, used as docs/operating/install.md
+"""What ./x package makes from the targets cairn-portable and cairn_libraries, used as docs/operating/setup.md
 says."""
 
 import functools

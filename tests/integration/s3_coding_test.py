@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Erasure coding on real disks and machines (docs/operating/erasure-coding.md)."""
+"""Erasure coding on real disks and machines (docs/operating/disks.md#erasure-coding)."""
 
 import contextlib
 import random

@@ -22,7 +22,7 @@ HELLO, PROOF, PING = 1, 3, 10
 
 
 def ping(token_file, count):
-    """Whether a member answers a first call that is signed with this count (docs/reference/formats/data-port.md)."""
+    """Whether a member answers a first call that is signed with this count (docs/reference/formats/wire.md)."""
     token = dict(re.findall(r"(?m)^(\w+): (.*)", token_file.read_text()))
     secret, nonce = bytes.fromhex(token["secret"]), random.randbytes(32) + struct.pack("<Q", int(token["id"]))
     with socket.create_connection(token["members"].split(":"), PATIENCE_S) as link, link.makefile("rb") as answers:

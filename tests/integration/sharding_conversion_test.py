@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`cairn store shard` makes a plain store a sharded one while it serves (docs/operating/shards.md). Plain gRPC repeats
+"""`cairn store shard` makes a plain store a sharded one while it serves (docs/operating/stores.md). Plain gRPC repeats
 no call, and so hides no error. The simulator has the crashes."""
 
 import concurrent.futures

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Splitting, merging, balancing and saving a sharded store (docs/operating/shards.md)."""
+"""Splitting, merging, balancing and saving a sharded store (docs/operating/stores.md#splitting-and-balancing)."""
 
 import contextlib
 import json

@@ -58,7 +58,7 @@ def varint(number):
 
 
 class RawSession:
-    """Speaks the protocol of docs/reference/formats/volumes.md, to stop where the library never would."""
+    """Speaks the protocol of docs/reference/formats/records.md#volumes, to stop where the library never would."""
     BEGIN, READ, WRITE, END = 0, 1, 2, 4
 
     def __init__(self, test, member, volume, first_tag=1, token=""):

@@ -16,7 +16,7 @@ using mvcc::Family;
 const std::string kTombstone(1, '\0');
 
 // Whether reads at `bound` or later do not need this change. See "Compaction" in
-// docs/reference/formats/store.md.
+// docs/reference/formats/disk.md#store.
 bool IsHidden(const std::vector<Change>& changes, size_t i, int64_t bound) {
   if (changes[i].revision >= bound) return false;
   const bool replaced = i + 1 < changes.size() && changes[i + 1].revision <= bound;

@@ -1,5 +1,5 @@
 // An archive is the file that `cairn backup` writes: a head, and then one store after another, each
-// in pieces. docs/reference/formats/backup.md has the bytes.
+// in pieces. docs/reference/formats/backup.md#backup-file has the bytes.
 //
 // It is written and read from front to back, one block at a time. All calls block.
 #pragma once

@@ -1,4 +1,4 @@
-// The parts of a saved store (docs/reference/formats/backup.md).
+// The parts of a saved store (docs/reference/formats/backup.md#backup-file).
 #pragma once
 
 #include <cstdint>

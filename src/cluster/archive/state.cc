@@ -25,8 +25,8 @@ Family FamilyOf(uint8_t part) {
   return part == kVersionsPart ? Family::kVersions : Family::kRevisions;
 }
 
-// The records of members, versions and the map (docs/reference/formats/commands.md). A restored
-// cluster gets new ones.
+// The records of members, versions and the map (docs/reference/formats/records.md#commands). A
+// restored cluster gets new ones.
 bool IsOfCluster(std::string_view name) {
   constexpr std::array<std::string_view, 5> kPrefixes = {"member/", "removed/", "version/",
                                                          "group/", "store/"};

@@ -1,5 +1,5 @@
-// The state of one store as pieces of an archive (docs/reference/formats/backup.md). Every kind of
-// store keeps its whole state in its sorted files, so this code knows no kind.
+// The state of one store as pieces of an archive (docs/reference/formats/backup.md#backup-file).
+// Every kind of store keeps its whole state in its sorted files, so this code knows no kind.
 //
 // All calls block.
 #pragma once

@@ -1,5 +1,5 @@
 // Runner: the clock of some background jobs. Job: work that is done in passes, one at a time.
-// docs/internals/background.md has an example. Use them on the executor's thread.
+// docs/internals/loop.md#background-work has an example. Use them on the executor's thread.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Identity: who the member in a data directory is (docs/reference/formats/identity.md).
+// Identity: who the member in a data directory is (docs/reference/formats/disk.md#identity).
 #pragma once
 
 #include <cstdint>

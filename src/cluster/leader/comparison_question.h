@@ -1,5 +1,5 @@
 // The question that members ask their leader to compare their states, and its answer.
-// docs/reference/formats/comparison.md is the specification.
+// docs/reference/formats/wire.md#comparison is the specification.
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 //
 // Each member regularly asks the leader what to hash. The leader chooses a revision, every member
 // hashes its store at that revision, and the leader compares the hashes
-// (docs/reference/formats/comparison.md).
+// (docs/reference/formats/wire.md#comparison).
 //
 // - If a member differs from a majority, it treats its store as damaged and fetches a new one.
 // - If no majority agrees, nobody knows which state is right. The leader raises the alarm CORRUPT

@@ -3,7 +3,7 @@
 //
 // A damaged state is rebuilt from the log if the log holds everything since the beginning.
 // Otherwise another member has to send it. Until then the store is empty, and a stand-in replaces
-// the applier (docs/internals/damage.md).
+// the applier (docs/internals/snapshots.md#damage).
 #pragma once
 
 #include <memory>

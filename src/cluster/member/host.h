@@ -1,7 +1,7 @@
 // Host: the parts that a process has once, whatever its groups: the log, the transport, the
 // addresses of its peers and the scrubber. It passes each frame to its group. The first group holds
 // the default store, the cluster's members and the map of the other stores
-// (docs/internals/groups.md).
+// (docs/internals/leadership.md#groups).
 //
 // The process makes one Host on the real world, and the simulator makes several on simulated ones.
 // So simulations run the code that ships. Services see only its HostView.
@@ -42,8 +42,8 @@ class WitnessKeeper;
 class Host final : public HostView, private transport::Receiver, private GroupObserver {
  public:
   // Opens the log and the state, listens for peers and begins to take part. A damaged state is
-  // replaced while the member runs (docs/internals/damage.md). DataLoss: the disk has damage that
-  // this member cannot repair, and nothing was changed.
+  // replaced while the member runs (docs/internals/snapshots.md#damage). DataLoss: the disk has
+  // damage that this member cannot repair, and nothing was changed.
   //
   // `lock_out_old_programs` durably keeps releases before 0.5.0 from opening the data. It runs
   // before the logs can hold a format that they lack.
@@ -90,8 +90,9 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   void EndLanes();
 
   const MemberOptions& options() const { return options_; }
-  // Random, and drawn anew by each founding, restore and recovery: docs/internals/identity.md. It is
-  // 0 until this member knows it for certain.
+  // Random, and drawn anew by each founding, restore and recovery:
+  // docs/internals/leadership.md#a-clusters-identity. It is 0 until this member knows it for
+  // certain.
   uint64_t identity() const;
   wal::Wal& wal() { return log_->wal(); }
   const transport::Transport& transport() const { return *transport_; }

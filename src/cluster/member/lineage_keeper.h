@@ -1,5 +1,5 @@
 // LineageKeeper: keeps the data of different clusters apart, and new formats away from old programs.
-// docs/internals/identity.md has the reasons for these rules:
+// docs/internals/leadership.md#a-clusters-identity has the reasons for these rules:
 //
 // - A leader of the first group proposes an identity. A member records it before it takes that
 //   leader's entries. It is settled when the leader commits one of them.

@@ -1,4 +1,5 @@
-// Clusters with the same flags, and so with the same ids: docs/internals/identity.md.
+// Clusters with the same flags, and so with the same ids:
+// docs/internals/leadership.md#a-clusters-identity.
 #include <gtest/gtest.h>
 
 #include <algorithm>

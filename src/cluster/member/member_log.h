@@ -1,7 +1,7 @@
 // MemberLog: the log of this process, which all its groups share. It also knows whether an earlier
 // log was lost, and with it what this member had promised. Then the member asks to rejoin: it
-// neither votes nor acknowledges until a leader has readmitted it (docs/internals/damage.md,
-// raft/rejoin.cc).
+// neither votes nor acknowledges until a leader has readmitted it
+// (docs/internals/snapshots.md#damage, raft/rejoin.cc).
 #pragma once
 
 #include <memory>

@@ -1,4 +1,4 @@
-// The commands that change the members (docs/reference/formats/commands.md).
+// The commands that change the members (docs/reference/formats/records.md#commands).
 #pragma once
 
 #include <optional>

@@ -1,6 +1,6 @@
 // Introduction: what a member tells a process that wants to join, namely who belongs to the
 // cluster. transport::IntroductionClient receives these bytes. Format:
-// docs/reference/formats/peer.md, "Introduction".
+// docs/reference/formats/wire.md, "Introduction".
 #pragma once
 
 #include <string>

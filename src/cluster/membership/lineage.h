@@ -1,4 +1,5 @@
-// How members and witnesses record and compare their lineages: docs/internals/identity.md.
+// How members and witnesses record and compare their lineages:
+// docs/internals/leadership.md#a-clusters-identity.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// The commands that change the map of stores (docs/reference/formats/groups.md). Changes of a store
-// name its group, so a late one cannot hit a newer store of the same name.
+// The commands that change the map of stores (docs/reference/formats/records.md#map-of-stores).
+// Changes of a store name its group, so a late one cannot hit a newer store of the same name.
 #pragma once
 
 #include <cstdint>

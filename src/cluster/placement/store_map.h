@@ -1,6 +1,6 @@
 // The map of stores: which stores a cluster has beside the default one, and where their copies are.
-// It is part of the first group's state. docs/internals/groups.md explains it, and
-// docs/reference/formats/groups.md has the bytes.
+// It is part of the first group's state. docs/internals/leadership.md#groups explains it, and
+// docs/reference/formats/records.md#map-of-stores has the bytes.
 #pragma once
 
 #include <cstddef>

@@ -4,7 +4,8 @@
 
 namespace cairn::version {
 
-// Programs that speak this version record and tell their lineage: docs/internals/identity.md.
+// Programs that speak this version record and tell their lineage:
+// docs/internals/leadership.md#a-clusters-identity.
 inline constexpr Version kLineages = kSixth;
 
 }  // namespace cairn::version

@@ -52,8 +52,8 @@ class Versions {
   Version agreed_;  // a copy of the record, so that a write need not read it
 };
 
-// The bodies of the commands, see docs/reference/formats/commands.md. Decoding returns nothing for
-// malformed bytes.
+// The bodies of the commands, see docs/reference/formats/records.md#commands. Decoding returns
+// nothing for malformed bytes.
 struct Published {
   NodeId member;
   Range speaks;

@@ -1,5 +1,5 @@
 // What a witness and the members with data tell each other beside Raft's messages. Any of it may be
-// lost. Format: docs/reference/formats/witness.md.
+// lost. Format: docs/reference/formats/wire.md#witnesses.
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 // A group begins here with its first message. If the log knows nothing of it, the witness either
 // never promised anything in it, or has forgotten that. One number in the log tells which: the
 // *horizon*. A group up to the horizon may have been forgotten, so it begins with a rejoin request
-// (docs/internals/damage.md). A new log has no horizon, and all groups ask to rejoin.
+// (docs/internals/snapshots.md#damage). A new log has no horizon, and all groups ask to rejoin.
 //
 // No timer runs for a group. A witness does nothing on its own, so the core gets its ticks when the
 // next input arrives.

@@ -1,4 +1,4 @@
-// Members that move. The tests follow the steps in docs/using/library-node.md.
+// Members that move. The tests follow the steps in docs/using/library.md#the-ready-node.
 #include "src/library/node/group_harness.h"
 
 namespace cairn::node::addresses_sim_test {

@@ -1,6 +1,6 @@
 // Clients: each client's last number and answer, so that a repeated command is applied once
-// (dissertation 6.3). It is part of the replicated state. docs/reference/formats/node.md has the
-// bytes.
+// (dissertation 6.3). It is part of the replicated state. docs/reference/formats/disk.md#ready-node
+// has the bytes.
 #pragma once
 
 #include <cstdint>

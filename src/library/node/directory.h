@@ -1,5 +1,6 @@
-// Directory: the files of a node beside its log. docs/reference/formats/node.md describes them, and
-// what a crash leaves. All calls block. It keeps nothing but the lock, so workers may use it too.
+// Directory: the files of a node beside its log. docs/reference/formats/disk.md#ready-node
+// describes them, and what a crash leaves. All calls block. It keeps nothing but the lock, so
+// workers may use it too.
 //
 // Errors: DataLoss for damage, InvalidArgument for a later format, otherwise those of the disk.
 #pragma once
@@ -19,7 +20,8 @@ namespace cairn::node {
 
 struct Identity {
   NodeId self;
-  // The node may have made promises that it does not know any more (docs/internals/damage.md).
+  // The node may have made promises that it does not know any more
+  // (docs/internals/snapshots.md#damage).
   bool rejoining = false;
   Charter charter;
 };

@@ -7,7 +7,7 @@
 // both sides have the other's address, and one wrong address cannot lead into a foreign group.
 //
 //   - The group has begun: the node asks to rejoin. So it counts for nothing until a leader has
-//     readmitted it (docs/internals/damage.md).
+//     readmitted it (docs/internals/snapshots.md#damage).
 //   - All answer that they have not begun: nobody relies on a promise, so nobody asks to rejoin. If
 //     none of them has a group, the lowest id founds one with a random id. It saves that id before
 //     anybody hears of it. Then it calls the others, and they join.

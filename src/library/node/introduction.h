@@ -1,5 +1,5 @@
-// Introduction: what a node answers to anybody who asks at its port. docs/reference/formats/node.md
-// has the bytes.
+// Introduction: what a node answers to anybody who asks at its port.
+// docs/reference/formats/disk.md#ready-node has the bytes.
 #pragma once
 
 #include <optional>

@@ -199,8 +199,8 @@ TEST(NodeSim, ADirectoryOfAnotherNodeOrFormatIsRefused) {
   ExpectFailure(trio.Info(3).health, Outcome::kInvalid, "has format 2");
 }
 
-// Later releases must read these bytes, which follow docs/reference/formats/node.md. Never change
-// them.
+// Later releases must read these bytes, which follow docs/reference/formats/disk.md#ready-node.
+// Never change them.
 TEST(NodeSim, FormatOneIsRead) {
   const auto u64 = [](char low) { return low + std::string(7, '\0'); };
   const std::string addresses = "\1" + u64(1) + "\7n1:7000";

@@ -1,4 +1,5 @@
-// Who is in a group, and where. The bytes are described in docs/reference/formats/node.md.
+// Who is in a group, and where. The bytes are described in
+// docs/reference/formats/disk.md#ready-node.
 #pragma once
 
 #include <map>

@@ -1,5 +1,5 @@
 // Sealed files: a magic, a version, a body of any size and a checksum
-// (docs/reference/formats/node.md). All calls block, and need one small buffer.
+// (docs/reference/formats/disk.md#ready-node). All calls block, and need one small buffer.
 #pragma once
 
 #include <absl/functional/function_ref.h>

@@ -1,5 +1,5 @@
 // SnapshotTransfer: offers the newest snapshot to nodes that are behind the log, and fetches one
-// when this node is. docs/reference/formats/snapshot.md has the protocol.
+// when this node is. docs/reference/formats/wire.md#snapshots has the protocol.
 #pragma once
 
 #include <functional>

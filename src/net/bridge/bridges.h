@@ -1,6 +1,6 @@
 // Bridges: a network whose connections go through a third member while their own link is broken.
 // Its users keep their handshakes, their order of bytes and their backpressure.
-// docs/reference/formats/bridge.md has the bytes.
+// docs/reference/formats/wire.md#bridges has the bytes.
 //
 // An address whose dials get no answer is probed through a third member, and then directly. Only if
 // the first works and the second fails do dials use the bridge. So a dead process fails as fast as

@@ -1,6 +1,6 @@
 // Link: records between two members, in both directions, over frames that may be lost. Each record
 // arrives once and in order, or the link breaks. Nothing is sent again.
-// docs/reference/formats/relay.md has the bytes.
+// docs/reference/formats/wire.md#relay has the bytes.
 //
 // Few bytes are on their way at a time, so that Raft's messages do not wait behind them.
 #pragma once

@@ -1,5 +1,5 @@
 // Gate: lets a transport's owner decide whom it talks to, by where each side's data comes from
-// (docs/internals/identity.md).
+// (docs/internals/leadership.md#a-clusters-identity).
 //
 // The transport carries the lineage in the handshake, and repeats it ahead of the first frame after
 // each change. So a receiver always knows the lineage that the sender had when it sent a frame.

@@ -1,5 +1,5 @@
 // IntroductionClient: a process that is not a member yet asks members, at their peer ports, who is
-// in the cluster. Format: docs/reference/formats/peer.md, "Introduction". The caller interprets the
+// in the cluster. Format: docs/reference/formats/wire.md, "Introduction". The caller interprets the
 // answer.
 //
 // Use it on the executor's thread.

@@ -1,6 +1,6 @@
 // Transport: sends frames between the members of a cluster over streams. It knows members,
-// connections and queues; its users interpret the frames. docs/reference/formats/peer.md describes
-// the format.
+// connections and queues; its users interpret the frames. docs/reference/formats/wire.md#peers
+// describes the format.
 //
 // Each member dials two connections to every other member, one per channel. It sends only on
 // connections that it dialled and receives only on those that it accepted. So heartbeats and votes

@@ -1,5 +1,5 @@
-// The encoding of docs/reference/formats/peer.md: hello, answer and frame headers. The readers
-// extract them from a stream, however it is split into pieces.
+// The encoding of docs/reference/formats/wire.md#peers: hello, answer and frame headers. The
+// readers extract them from a stream, however it is split into pieces.
 #pragma once
 
 #include <array>

@@ -1,4 +1,4 @@
-// The keys of the catalog's records. docs/reference/formats/catalog.md lists them.
+// The keys of the catalog's records. docs/reference/formats/records.md#catalog lists them.
 #pragma once
 
 #include <cstdint>

@@ -16,7 +16,7 @@ namespace cairn::objects {
 
 inline constexpr uint32_t kMaxFillBlocks = 256;
 
-// The fields of the call Fill (docs/reference/formats/data-port.md).
+// The fields of the call Fill (docs/reference/formats/wire.md#data-port).
 struct FillCall {
   enum class Step : uint8_t { kAppend, kAppendLast, kPublish, kDiscard };
 

@@ -1,4 +1,4 @@
-// The frames of the data port, and their fields (docs/reference/formats/data-port.md).
+// The frames of the data port, and their fields (docs/reference/formats/wire.md#data-port).
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // Port: what the users of the data port on one loop have in common. The protocol is in
-// docs/reference/formats/data-port.md.
+// docs/reference/formats/wire.md#data-port.
 #pragma once
 
 #include <cstddef>

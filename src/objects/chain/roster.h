@@ -1,5 +1,5 @@
 // Roster: the tokens that work, as one process knows them, and the secrets by which they prove
-// themselves (docs/reference/formats/data-port.md#secrets).
+// themselves (docs/reference/formats/wire.md#secrets).
 #pragma once
 
 #include <cstdint>

@@ -28,7 +28,7 @@ constexpr size_t kSlicesInATurn = 64;
 constexpr env::Duration kBetweenComparisons = env::milliseconds(1);
 constexpr int kMaxUnreportedObjects = 1024;
 constexpr env::Duration kWaitForPoll = env::milliseconds(50);
-// In a key within a bucket (docs/reference/formats/catalog.md).
+// In a key within a bucket (docs/reference/formats/records.md#catalog).
 constexpr size_t kBucketAt = 1, kKindAt = 9;
 
 // The empty list if the record is no owner. Nothing if it is damaged.

@@ -1,5 +1,5 @@
 // Inspections: the questions about the ledger that Client::Inspect answers. They are bytes, so a
-// process outside the members can ask them too (docs/reference/formats/data-port.md).
+// process outside the members can ask them too (docs/reference/formats/wire.md#data-port).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Blocks, as they are in memory, on the network and on a disk: kBlockDataBytes of data, and then a
-// checksum. It fits only one place in one extent (docs/reference/formats/extents.md).
+// checksum. It fits only one place in one extent (docs/reference/formats/disk.md#extents).
 // Any thread may call these functions.
 #pragma once
 

@@ -1,5 +1,5 @@
-// Disk: the copies of extents in one folder (docs/reference/formats/extents.md). It knows no store
-// and no network, and deletes nothing by itself.
+// Disk: the copies of extents in one folder (docs/reference/formats/disk.md#extents). It knows no
+// store and no network, and deletes nothing by itself.
 //
 // Use it on one loop. Only its workers wait for the disk, and reads have workers of their own. No
 // callback runs inside the call that takes it, nor after the Disk is destroyed. A callback may

@@ -1,6 +1,6 @@
-// The blocks of fragments (docs/reference/formats/extents.md). A fragment of data has the extent's
-// own blocks. Parity also covers half of each checksum, so a decoded block proves itself. Any thread
-// may call these functions.
+// The blocks of fragments (docs/reference/formats/disk.md#extents). A fragment of data has the
+// extent's own blocks. Parity also covers half of each checksum, so a decoded block proves itself.
+// Any thread may call these functions.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // The gate for all that deletes objects, snapshots or jobs by their dates
-// (docs/operating/deletion.md).
+// (docs/operating/backup.md#automatic-deletion).
 #pragma once
 
 #include "src/objects/ledger/ledger.h"

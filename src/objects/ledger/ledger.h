@@ -1,6 +1,6 @@
 // Ledger: the part of the store `files` that knows where bytes are, and who needs them. The state
 // machine of that store owns one, and calls it inside its own commands. Use it on the store's loop.
-// docs/reference/formats/ledger.md has the records and rules.
+// docs/reference/formats/records.md#ledger has the records and rules.
 //
 // The ledger's keys begin with 'L', and its system records with "ledger/". It grants all leases.
 //

@@ -1,4 +1,4 @@
-// The ledger's keys, and access to its records (docs/reference/formats/ledger.md).
+// The ledger's keys, and access to its records (docs/reference/formats/records.md#ledger).
 #pragma once
 
 #include <cstddef>

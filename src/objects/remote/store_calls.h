@@ -1,5 +1,5 @@
 // The calls by which a process outside the members uses the store `files`
-// (docs/reference/formats/data-port.md#the-store). This is the member's end, and their encoding.
+// (docs/reference/formats/wire.md#the-store). This is the member's end, and their encoding.
 #pragma once
 
 #include <memory>

@@ -20,7 +20,7 @@ struct Token {
 // 1 to 63 letters, digits, dots, dashes and underscores.
 Status CheckNodeName(std::string_view name);
 
-// The text of a token file (docs/reference/formats/data-port.md#tokens).
+// The text of a token file (docs/reference/formats/wire.md#tokens).
 std::string FormatToken(const Token& token);
 // InvalidArgument says what is wrong, and never shows a part of the text.
 Result<Token> ParseToken(std::string_view text);

@@ -13,8 +13,8 @@
 namespace cairn::admin {
 namespace {
 
-// Notices (docs/reference/formats/peer.md). Each is a number that pairs them, and then the call's
-// message.
+// Notices (docs/reference/formats/wire.md#peers). Each is a number that pairs them, and then the
+// call's message.
 constexpr uint8_t kBackupReadFrame = 144, kBackupPieceFrame = 145;
 
 class ClusterBackups final : public BackupService {

@@ -1,8 +1,9 @@
 // BackupTimes: when the cluster, and each store, was last backed up through any member.
 //
 // Members pass all of them on with their vitals, and each keeps the newest times in a file
-// (docs/reference/formats/identity.md). So the times outlive restarts and the member that sent the
-// backup, and need neither a majority nor a format version. Nothing but warnings depends on them.
+// (docs/reference/formats/disk.md#identity). So the times outlive restarts and the member that sent
+// the backup, and need neither a majority nor a format version. Nothing but warnings depends on
+// them.
 #pragma once
 
 #include <cstdint>

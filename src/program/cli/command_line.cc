@@ -37,7 +37,7 @@ frontend::Command ServerCommand() {
           "run a member of a cluster, with etcd's flags",
           R"(Runs one member until SIGTERM or SIGINT. Each flag can also be set as an environment
 variable (ETCD_DATA_DIR for --data-dir) or in the file given with --config-file. Flags take
-precedence over variables. See docs/reference/configuration.md.)",
+precedence over variables. See docs/operating/operations.md#configuration.)",
           {{"", "[flags]", ""}},
           {},
           "cairn server --name=m1 --data-dir=/var/lib/cairn",

@@ -45,7 +45,8 @@ frontend::Command RaftCommand() {
           frontend::Task::kCluster,
           "show each member's log, term and vote",
           R"(Shows the Raft group of the default store, or of another store or shard. It needs no
-majority. To see a member that is cut off, name it in --endpoints. See docs/operating/raft.md.)",
+majority. To see a member that is cut off, name it in --endpoints.
+See docs/operating/status.md#looking-at-raft.)",
           {{"", "[STORE]", "", RunRaft}},
           {{"",
             {{"watch", "", "show it again every second, until Ctrl-C"},

@@ -297,8 +297,8 @@ Status DataDir::CheckLog(const Config& config, const std::string& whose, Identit
   }
   if (Status s = datadir::CheckWhoseLog(files_, wal_dir_, identity); !s.ok()) return s;
   // A member of a larger cluster that lost its log begins a new one and is readmitted
-  // (docs/internals/damage.md). If the log has a directory of its own, the flag may be wrong and
-  // the log may still exist.
+  // (docs/internals/snapshots.md#damage). If the log has a directory of its own, the flag may be
+  // wrong and the log may still exist.
   const bool own_place = wal_dir_ == member_dir_ + "/wal";
   const auto rejoin = member::FindRejoin(files_, wal_dir_);
   if (!rejoin.ok()) return rejoin.status();

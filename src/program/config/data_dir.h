@@ -1,16 +1,16 @@
 // DataDir: the data directory of one member, and the member's identity.
 //
 //   <data-dir>/member/LOCK      held while a process uses the folder
-//   <data-dir>/member/identity  the member's identity (docs/reference/formats/identity.md)
+//   <data-dir>/member/identity  the member's identity (docs/reference/formats/disk.md#identity)
 //   <data-dir>/member/wal/      the log, unless --wal-dir puts it elsewhere
 //   <data-dir>/member/store/    the state machine's files
 //
 // The identity is written first. It is marked complete once the member listens and may begin.
 //
 // A member whose folder is complete may have voted and acknowledged entries. If its log is missing,
-// that is a loss, which the other members repair if there are any (docs/internals/damage.md). A
-// member whose folder is incomplete has never sent anything, so the folder may still be given to
-// another member.
+// that is a loss, which the other members repair if there are any
+// (docs/internals/snapshots.md#damage). A member whose folder is incomplete has never sent
+// anything, so the folder may still be given to another member.
 #pragma once
 
 #include <memory>

@@ -1,5 +1,5 @@
 // What `cairn recover` does with a sharded store whose groups may disagree. It makes new groups from
-// one common revision (docs/internals/sharding-recovery.md).
+// one common revision (docs/internals/sharding.md#recovery).
 #pragma once
 
 #include <map>

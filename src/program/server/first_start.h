@@ -8,7 +8,8 @@
 //   - They have begun another cluster: it is refused, because it would begin a second one.
 //   - It has published itself, or was removed: it has run before and is refused, as by etcd.
 //   - The log of one holds an entry: the cluster has begun, perhaps with this member. It starts,
-//     but a leader must readmit it before it promises anything (docs/internals/damage.md).
+//     but a leader must readmit it before it promises anything
+//     (docs/internals/snapshots.md#damage).
 //   - No log holds an entry, and those that answer are a majority together with this member: the
 //     cluster begins with them. With --initial-cluster-needs-all, all must answer.
 //   - Fewer answer: it waits. Without them nothing could begin anyway, and one of them may know

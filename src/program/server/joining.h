@@ -3,9 +3,9 @@
 // have been added before (MemberAdd), with the peer URLs that it advertises.
 //
 // The member that answers may lag behind, and not know that this one has run before and lost its
-// data. So every joining member asks to be readmitted (docs/internals/damage.md): it votes and
-// acknowledges only after a leader has admitted it. That costs a new member nothing, since it has
-// to catch up first.
+// data. So every joining member asks to be readmitted (docs/internals/snapshots.md#damage): it
+// votes and acknowledges only after a leader has admitted it. That costs a new member nothing,
+// since it has to catch up first.
 //
 // Runs on the executor's thread.
 #pragma once

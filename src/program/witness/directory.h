@@ -1,5 +1,5 @@
-// Directory: the data directory of a witness (docs/reference/formats/witness.md). Nothing in it is
-// precious. Whatever is missing or damaged, the other members can replace.
+// Directory: the data directory of a witness (docs/reference/formats/wire.md#witnesses). Nothing in
+// it is precious. Whatever is missing or damaged, the other members can replace.
 #pragma once
 
 #include <memory>

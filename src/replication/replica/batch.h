@@ -1,6 +1,6 @@
 // A batch: one entry with several commands of one process, whose numbers follow each other. They
 // share the entry's head, checksum and bookkeeping. The format is in
-// docs/reference/formats/commands.md.
+// docs/reference/formats/records.md#commands.
 #pragma once
 
 #include <cstddef>

@@ -1,6 +1,7 @@
 // FairTurns: makes a busy replica yield to a much lighter one of its process
-// (docs/operating/sharing.md). It bounds what the replica does at once, never what it does in a
-// second. Work that is put off continues in the loop's next turn, so no timer leaves the loop idle.
+// (docs/operating/capacity.md#what-stores-share). It bounds what the replica does at once, never
+// what it does in a second. Work that is put off continues in the loop's next turn, so no timer
+// leaves the loop idle.
 //
 // A replica without neighbours does not even read the clock for this.
 #pragma once

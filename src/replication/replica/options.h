@@ -86,9 +86,9 @@ struct Options {
   std::optional<raft::EntryId> installed = {};
   std::function<void()> installed_known = {};
 
-  // Not Ok: the state machine is damaged and is being replaced (docs/internals/damage.md). The
-  // replica votes and acknowledges, but does not campaign, apply or answer, and health() says why.
-  // The machine must remain `overloaded`.
+  // Not Ok: the state machine is damaged and is being replaced
+  // (docs/internals/snapshots.md#damage). The replica votes and acknowledges, but does not
+  // campaign, apply or answer, and health() says why. The machine must remain `overloaded`.
   Status damage = {};
   // Not 0: this replica has lost the promises that it made before the restart. It asks to rejoin
   // with this random number until a leader has readmitted it (raft/rejoin.cc). Then `readmitted`

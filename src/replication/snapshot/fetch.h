@@ -1,5 +1,5 @@
 // Fetch: copies a snapshot of another member into a folder, piece by piece. It continues where an
-// earlier attempt of this process stopped. docs/reference/formats/snapshot.md has the rules.
+// earlier attempt of this process stopped. docs/reference/formats/wire.md#snapshots has the rules.
 //
 // The owner empties the folder when it starts, and after an error of the disk. Data that a failed
 // sync leaves in the page cache can be read, but never reaches the disk.

@@ -1,4 +1,4 @@
-// The messages between two members about a snapshot: docs/reference/formats/snapshot.md.
+// The messages between two members about a snapshot: docs/reference/formats/wire.md#snapshots.
 //
 // Here a snapshot is a folder of files that do not change, and the id of the last entry that they
 // include. Only the state machine knows what the files hold. The core decides who gets a snapshot

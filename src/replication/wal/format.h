@@ -1,5 +1,5 @@
 // The bytes of the log on the disk: layouts, checksums and fill, as in
-// docs/reference/formats/wal.md. Nothing here accesses a file.
+// docs/reference/formats/disk.md#log. Nothing here accesses a file.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // Decides whether records in a segment's bytes are intact, torn or damaged, by the table in
-// docs/reference/formats/wal.md. These are pure functions.
+// docs/reference/formats/disk.md#log. These are pure functions.
 #pragma once
 
 #include <cstdint>

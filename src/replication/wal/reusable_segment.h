@@ -1,6 +1,6 @@
 // Reusable segments need no new fill for their next use. Each notes the first and last word of its
 // sectors as it found them, and its file shows such old sectors as fill. So the rest of the log sees
-// no difference. docs/reference/formats/wal.md, "Reusable segments".
+// no difference. docs/reference/formats/disk.md, "Reusable segments".
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // The files of segments: preparing one for use, putting one aside, and the file `log`. These
 // functions block, so they run on a worker, except when the log is opened. The order of their steps
 // guarantees that a segment in use is always complete and has a durable name:
-// docs/reference/formats/wal.md, "Files".
+// docs/reference/formats/disk.md, "Files".
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // Wal: the durable log of a process, shared by all its groups. It has pre-allocated, recycled
 // segments and one writer. A single fdatasync serves all waiting writes of all groups.
-// docs/reference/formats/wal.md describes the format, and what each kind of damage means.
+// docs/reference/formats/disk.md#log describes the format, and what each kind of damage means.
 //
 // Append buffers a write, which goes to the disk at the end of the executor's turn. The loop writes
 // small batches itself, which saves two thread hops; a worker writes the others. While one sync
@@ -132,7 +132,7 @@ class Wal {
                                                 size_t max_bytes) = 0;
 
   // Entries that the log knows but whose data is damaged, in order of index. They were found when
-  // the log was opened, by Read or by Check. docs/internals/damage.md
+  // the log was opened, by Read or by Check. docs/internals/snapshots.md#damage
   virtual std::vector<raft::EntryId> Lost(GroupId group) const = 0;
   // Writes the data of a lost entry again, in its place. `done` gets Ok when the data is durable.
   // It also gets Ok if the process had no free descriptor. Then the entry stays lost, and the

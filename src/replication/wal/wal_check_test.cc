@@ -318,8 +318,8 @@ TEST_F(BadBlockTest, TheFileLogHasItsContentsTwice) {
   }
 }
 
-// A block with both heads of a record is damaged (docs/reference/formats/wal.md). This must cost
-// exactly what the document says.
+// A block with both heads of a record is damaged (docs/reference/formats/disk.md#log). This must
+// cost exactly what the document says.
 TEST_F(BadBlockTest, ABlockWithBothHeadsOfASmallRecordIsDamageAndNothingWorse) {
   Build();
   for (uint64_t at = kFirstRecord; at < end; at += 4096) {

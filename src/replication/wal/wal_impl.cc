@@ -316,7 +316,7 @@ Result<std::vector<raft::Entry>> WalImpl::Read(GroupId group, LogIndex first, Lo
   return std::move(batch.entries);
 }
 
-// ---- Damage (docs/internals/damage.md) ----
+// ---- Damage (docs/internals/snapshots.md#damage) ----
 
 std::vector<raft::EntryId> WalImpl::Lost(GroupId group) const {
   std::vector<raft::EntryId> ids;

@@ -1,4 +1,4 @@
-# Repositories of backups (docs/reference/formats/repository.md).
+# Repositories of backups (docs/reference/formats/backup.md#repository).
 find_library(ZSTD zstd REQUIRED)
 cairn_library(backup
   SOURCES repository/cipher.cc repository/folder_place.cc repository/packs.cc repository/repository.cc

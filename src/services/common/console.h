@@ -1,5 +1,5 @@
-// What a service's pages in the console ask the member (docs/operating/console.md). The process
-// finds out who calls, and writes the audit log. The service judges the rights.
+// What a service's pages in the console ask the member (docs/operating/status.md#the-console). The
+// process finds out who calls, and writes the audit log. The service judges the rights.
 #pragma once
 
 #include <concepts>

@@ -1,5 +1,5 @@
-// Lock: waits for a lock and holds it, with the keys of `etcdctl lock` (docs/using/locks.md). It also
-// notices when somebody deletes its key.
+// Lock: waits for a lock and holds it, with the keys of `etcdctl lock`
+// (docs/using/requests.md#locks-and-elections). It also notices when somebody deletes its key.
 #pragma once
 
 #include <cstdint>

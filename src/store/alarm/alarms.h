@@ -1,7 +1,7 @@
 // Alarms: warnings that apply to the whole cluster. Each alarm is a record in the store, next to
 // the keys. Only log entries change these records, so every member has the same alarms at the same
-// entry. docs/reference/formats/commands.md says what an alarm forbids. Each state machine enforces
-// that.
+// entry. docs/reference/formats/records.md#commands says what an alarm forbids. Each state machine
+// enforces that.
 //
 // Use on the executor's thread only.
 #pragma once
@@ -33,7 +33,7 @@ std::string Name(Type type);
 // The text that etcd shows for an alarm in Status.errors.
 std::string ToString(const Alarm& alarm);
 
-// The commands that raise and disarm an alarm (docs/reference/formats/commands.md).
+// The commands that raise and disarm an alarm (docs/reference/formats/records.md#commands).
 std::string RaiseCommand(const Alarm& alarm);
 std::string DisarmCommand(const Alarm& alarm);
 

@@ -6,7 +6,7 @@
 // are checked elsewhere.
 //
 // The users of the default store are those of the cluster. Once that is closed, the directory of every
-// other group also has a copy of them: docs/internals/users.md.
+// other group also has a copy of them: docs/internals/store.md#users.
 //
 // Invariants:
 // - Permissions are judged on the applied state. A change counts from the entry on that makes it.

@@ -1,4 +1,4 @@
-// The directory's records in the store: docs/reference/formats/commands.md.
+// The directory's records in the store: docs/reference/formats/records.md#commands.
 #pragma once
 
 #include <string>

@@ -55,7 +55,7 @@ enum class Kind : uint8_t {
   kRoleDelete = 32,            // etcdserverpb.AuthRoleDeleteRequest
   kRoleGrantPermission = 33,   // etcdserverpb.AuthRoleGrantPermissionRequest
   kRoleRevokePermission = 34,  // etcdserverpb.AuthRoleRevokePermissionRequest
-  // These came with version::kFifth: docs/internals/users.md.
+  // These came with version::kFifth: docs/internals/store.md#users.
   kSetClosed = 46,     // a message whose field 1 is a bool
   kClusterUsers = 47,  // auth::Directory::CopyFor
   kStoreMap = 48,      // placement::MapCommand; came with version::kManyGroups

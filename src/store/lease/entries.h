@@ -1,5 +1,5 @@
-// Log entries about leases that the leader proposes on its own. docs/reference/formats/commands.md,
-// "Leases", is the specification.
+// Log entries about leases that the leader proposes on its own.
+// docs/reference/formats/records.md#commands, "Leases", is the specification.
 //
 // Both kinds name the term in which they were decided. An entry of any other term changes nothing.
 // A leader decides by its own clock, and the next leader has since promised more time to clients.

@@ -2,9 +2,9 @@
 // one key. Therefore the first few keys are *packed* into one piece of memory as long as they are
 // short together. Every other key has its own.
 //
-// The records have the same structure (docs/reference/formats/commands.md). Packed keys are part of
-// the lease's own record, so one step deletes them together with the lease. Each other key has a
-// record. The log alone decides where a key is stored.
+// The records have the same structure (docs/reference/formats/records.md#commands). Packed keys are
+// part of the lease's own record, so one step deletes them together with the lease. Each other key
+// has a record. The log alone decides where a key is stored.
 //
 // A value type. Use on the executor's thread only.
 #pragma once

@@ -2,10 +2,10 @@
 // every member at the same entry. The lessor has no clock. Only the leader knows when a lease ends
 // (keeper.h), and its decision comes back as a log entry.
 //
-// The leases are records in the store (docs/reference/formats/commands.md). Each change writes its
-// record in the entry's transaction, and Load reads them all. In memory, a lease takes about 60
-// bytes, and each key that it holds takes its own size once more. Ending a lease with few keys
-// costs one record, one step in each of its tables, and the deletion of its keys. This matters
+// The leases are records in the store (docs/reference/formats/records.md#commands). Each change
+// writes its record in the entry's transaction, and Load reads them all. In memory, a lease takes
+// about 60 bytes, and each key that it holds takes its own size once more. Ending a lease with few
+// keys costs one record, one step in each of its tables, and the deletion of its keys. This matters
 // because a million leases may end within a second.
 //
 // Use on the executor's thread only. Errors of the store are those of WriteTxn. All other errors

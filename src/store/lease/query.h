@@ -1,5 +1,5 @@
 // Questions that members ask the leader about leases (Replica::AskLeader), and its answers.
-// docs/reference/formats/leases.md is the specification.
+// docs/reference/formats/wire.md#leases is the specification.
 #pragma once
 
 #include <cstdint>

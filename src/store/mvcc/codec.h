@@ -1,6 +1,6 @@
 // How keys, versions and the durable point are encoded in the sorted files.
-// docs/reference/formats/store.md is the specification. To change what any of these bytes mean, add
-// a new format number there.
+// docs/reference/formats/disk.md#store is the specification. To change what any of these bytes
+// mean, add a new format number there.
 //
 // A version is stored under its key and revision. The key is escaped, so that the revision can
 // follow it:

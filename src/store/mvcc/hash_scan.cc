@@ -240,7 +240,7 @@ Result<bool> HashScanImpl::Step(size_t max_versions, size_t max_bytes) {
     if (versions > 0 && (versions >= max_versions || bytes >= max_bytes)) return true;
     ++versions;
     // Hidden versions do not count, because the files of different members have different ones.
-    // docs/reference/formats/store.md says which are hidden.
+    // docs/reference/formats/disk.md#store says which are hidden.
     if ((at.main >= compacted_ || !hidden_) && !piece.Load()) break;
     if (at.main >= compacted_ || (!hidden_ && piece.meta().live())) {
       bytes += key_.size() + piece.value().size();

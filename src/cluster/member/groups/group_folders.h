@@ -1,4 +1,5 @@
-// Where a member keeps the groups other than the first (docs/reference/formats/groups.md):
+// Where a member keeps the groups other than the first
+// (docs/reference/formats/records.md#map-of-stores):
 //
 //   groups/catalog      the newest map that the member knows, and which copies ask to rejoin
 //   groups/ID           the state of a group, laid out like the first group's folder

@@ -1,6 +1,6 @@
 // Mover: brings the configuration of a named store's group to what the map wants. Each copy has
-// one, which is idle unless the store is moving. docs/internals/groups.md says why the steps are
-// safe.
+// one, which is idle unless the store is moving. docs/internals/leadership.md#groups says why the
+// steps are safe.
 //
 //   who            step
 //   a new copy     announces itself in the map

@@ -1,7 +1,8 @@
 // FailureHandler: what a member does when a part of one of its groups fails while it runs. The
 // replica stops, as it does when the log's disk fails. The handler records on the disk what is
 // damaged. For a damaged state the group is opened again. For a damaged log, which all groups
-// share, the whole member restarts. docs/internals/damage.md says which damage is repaired how.
+// share, the whole member restarts. docs/internals/snapshots.md#damage says which damage is
+// repaired how.
 //
 // On the executor's thread.
 #pragma once

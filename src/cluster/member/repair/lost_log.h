@@ -1,6 +1,6 @@
 // What a member does when its log is gone or cannot be read. It puts the remains aside and begins a
 // new log. It also records that a leader must readmit it before it promises anything again: the
-// rejoin request (docs/internals/damage.md, "Identity or hard state lost").
+// rejoin request (docs/internals/snapshots.md, "Identity or hard state lost").
 //
 //   wal.plea         exists until the member is readmitted; says why
 //   wal.damaged      the log that was put aside since the rejoin request began, for inspection

@@ -1,5 +1,5 @@
 // A set of files is marked as damaged after one failed read, and that failure may pass. These
-// functions repeat what has failed (docs/internals/damage.md).
+// functions repeat what has failed (docs/internals/snapshots.md#damage).
 #pragma once
 
 #include "src/base/status.h"

@@ -1,5 +1,6 @@
 // Rejoin: whether a group on this member has lost its promises. It then neither votes nor
-// acknowledges until a leader has readmitted it (docs/internals/damage.md, raft/rejoin.cc).
+// acknowledges until a leader has readmitted it (docs/internals/snapshots.md#damage,
+// raft/rejoin.cc).
 //
 // The first group's rejoin request is recorded beside the log, because the member must know it
 // before it trusts anything else. The rejoin requests of the other groups are in the catalog.

@@ -1,6 +1,6 @@
 // Scrubber: slowly reads everything that this member has on its disk, again and again, and verifies
 // the checksums. It also compares data that the store holds twice. So damage is found and repaired
-// from the other members before a second fault adds to it (docs/internals/damage.md).
+// from the other members before a second fault adds to it (docs/internals/snapshots.md#damage).
 //
 // On the executor's thread. Workers read the disk in bounded pieces, with a pause after each, to
 // stay within the configured rate.

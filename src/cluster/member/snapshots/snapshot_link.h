@@ -1,5 +1,5 @@
 // SnapshotLink: sends the messages between members about snapshots
-// (docs/reference/formats/snapshot.md). Any of them may be lost.
+// (docs/reference/formats/wire.md#snapshots). Any of them may be lost.
 #pragma once
 
 #include <string>

@@ -1,8 +1,8 @@
 // SnapshotSearch: asks the other members for a snapshot, one after another, until one is in use.
 //
 // A leader offers a snapshot to a member whose log lacks something. In two other cases it does not
-// know that anything is missing (docs/internals/damage.md). Either this member's files are damaged,
-// or its log has lost an entry that the others have cut from theirs.
+// know that anything is missing (docs/internals/snapshots.md#damage). Either this member's files
+// are damaged, or its log has lost an entry that the others have cut from theirs.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // The frames by which a replica hands commands to the leader. Format:
-// docs/reference/formats/raft-messages.md, "Forwarded commands".
+// docs/reference/formats/wire.md, "Forwarded commands".
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
-// LostEntries: entries whose data this log has lost (docs/internals/damage.md). Until the data is
-// restored, or the entries are cut, the core must not lead or acknowledge as if it had them. Other
-// members are asked for the data.
+// LostEntries: entries whose data this log has lost (docs/internals/snapshots.md#damage). Until the
+// data is restored, or the entries are cut, the core must not lead or acknowledge as if it had
+// them. Other members are asked for the data.
 //
 // A lost entry restricts the member no more than necessary. A leader needs the entries that it has
 // not applied yet, and somebody must have those that the state machine does not hold durably.

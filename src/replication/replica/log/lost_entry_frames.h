@@ -1,5 +1,6 @@
-// Frames about entries whose data one member has lost and another has (docs/internals/damage.md).
-// The member that lost the data still knows the ids, and asks by them.
+// Frames about entries whose data one member has lost and another has
+// (docs/internals/snapshots.md#damage). The member that lost the data still knows the ids, and asks
+// by them.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
 // The frames of queries: questions that change nothing in the log and that only a leader can
-// answer, such as keeping a lease alive. Format: docs/reference/formats/raft-messages.md,
+// answer, such as keeping a lease alive. Format: docs/reference/formats/wire.md#raft-messages,
 // "Questions to the leader".
 #pragma once
 

@@ -441,7 +441,8 @@ frontend::Command ImportS3Command() {
 Run it again to go on, or to catch up. The copies are read-only until `finish`.
 
 It needs the variables that `cairn key create` prints. The source's key is in
-SOURCE_AWS_ACCESS_KEY_ID and SOURCE_AWS_SECRET_ACCESS_KEY. See docs/operating/minio.md.)",
+SOURCE_AWS_ACCESS_KEY_ID and SOURCE_AWS_SECRET_ACCESS_KEY.
+See docs/operating/migration.md#moving-from-minio.)",
       {{"", kOperands, "copy all buckets, or these, and compare", RunS3Import},
        {"finish", kOperands, "copy and compare once more; if all are equal, allow writes",
         RunS3Import},

@@ -1,4 +1,4 @@
-// The records of a repository (docs/reference/formats/repository.md).
+// The records of a repository (docs/reference/formats/backup.md#repository).
 #pragma once
 
 #include <compare>

@@ -1,5 +1,6 @@
 // Repository: the key and the manifests of the backups at one place. It has no locks:
-// docs/reference/formats/repository.md says why backups and prunes may run at once, and be killed.
+// docs/reference/formats/backup.md#repository says why backups and prunes may run at once, and be
+// killed.
 //
 // All calls block, and any number of threads may make them. Errors name the repository. DataLoss: a
 // file is damaged or missing.

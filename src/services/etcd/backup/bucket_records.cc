@@ -191,7 +191,7 @@ VersionLister::VersionLister(SortedFiles& files, int64_t compacted)
   cursor_->Seek("");
 }
 
-// docs/reference/formats/store.md says which versions are hidden.
+// docs/reference/formats/disk.md#store says which versions are hidden.
 Result<bool> VersionLister::Step(size_t bytes, RevisionOrder* versions) {
   std::string unescaped;
   for (size_t read = 0; cursor_->Valid(); cursor_->Next()) {

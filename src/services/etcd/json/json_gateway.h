@@ -1,6 +1,6 @@
 // The JSON gateway: offers every method of the API under /v3 and /v3beta, like etcd's grpc-gateway.
 // A client sends the request as JSON with POST. The gateway calls the method's gRPC handler within
-// the process. docs/using/json-gateway.md describes the interface for clients.
+// the process. docs/using/requests.md#the-json-gateway describes the interface for clients.
 //
 // Requests: the body is one JSON object. For a method with a request stream, it is any number of
 // objects, and the end of the body ends the request half.

@@ -28,7 +28,7 @@ inline constexpr command::Kind kOnce{35};
 inline constexpr command::Kind kForgetRequests{36};
 inline constexpr size_t kRequestIdBytes = 16;
 
-// Refers to bytes of others. docs/reference/formats/commands.md describes the message.
+// Refers to bytes of others. docs/reference/formats/records.md#commands describes the message.
 struct Guard {
   // auth::Caller: who asks. Empty: nobody in particular.
   std::string_view user = {};

@@ -1,5 +1,6 @@
 // RequestRecords: the writes that clients have given an id, so that a repetition changes nothing
-// (docs/using/request-ids.md). They are records in the store, and only entries add or end them.
+// (docs/using/requests.md#request-ids). They are records in the store, and only entries add or end
+// them.
 #pragma once
 
 #include <absl/container/btree_map.h>

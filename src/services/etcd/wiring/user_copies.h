@@ -1,5 +1,5 @@
 // UserCopies: brings the users of a closed cluster into the log of each group, and finds out when all
-// groups have them. docs/internals/users.md says why.
+// groups have them. docs/internals/store.md#users says why.
 #pragma once
 
 #include <functional>

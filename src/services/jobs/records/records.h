@@ -1,4 +1,5 @@
-// The keys of the records of jobs, and how to read them. docs/reference/formats/jobs.md lists them.
+// The keys of the records of jobs, and how to read them. docs/reference/formats/records.md#jobs
+// lists them.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // A map's file as a worker keeps it: the ranges, and then an index of them. Also the call with which
-// a reducer fetches its range (docs/reference/formats/jobs.md).
+// a reducer fetches its range (docs/reference/formats/records.md#jobs).
 #pragma once
 
 #include <cstdint>

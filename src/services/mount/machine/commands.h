@@ -1,5 +1,5 @@
-// The commands in a file system's log (docs/reference/formats/mount.md). Each may arrive late or
-// twice.
+// The commands in a file system's log (docs/reference/formats/records.md#file-systems). Each may
+// arrive late or twice.
 #pragma once
 
 #include <cstdint>

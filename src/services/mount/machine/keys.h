@@ -1,5 +1,5 @@
-// The keys of a file system's store (docs/reference/formats/mount.md). Each is the letter of a
-// table, and then numbers of 8 bytes that sort as numbers do.
+// The keys of a file system's store (docs/reference/formats/records.md#file-systems). Each is the
+// letter of a table, and then numbers of 8 bytes that sort as numbers do.
 #pragma once
 
 #include <cstdint>

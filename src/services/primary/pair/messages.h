@@ -1,4 +1,4 @@
-// The messages between clients and copies (docs/reference/formats/pair.md).
+// The messages between clients and copies (docs/reference/formats/records.md#pairs).
 #pragma once
 
 #include <cstdint>

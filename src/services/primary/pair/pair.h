@@ -1,4 +1,4 @@
-// Pair: one copy of a program that has a primary and backups (docs/using/pair.md).
+// Pair: one copy of a program that has a primary and backups (docs/using/survive.md#cairn-pair).
 //
 // A copy begins as a Backup, and may become the Primary. A primary that loses its place kills its
 // program, which may have run requests that are not in the log. It then begins again as a backup.

@@ -1,5 +1,5 @@
 // How a backup passes requests on to the primary: as gRPC calls to the primary's own port
-// (docs/reference/formats/pair.md).
+// (docs/reference/formats/records.md#pairs).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The keys of a pair, and the batches of its log (docs/reference/formats/pair.md).
+// The keys of a pair, and the batches of its log (docs/reference/formats/records.md#pairs).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// `cairn pair` (docs/using/pair.md).
+// `cairn pair` (docs/using/survive.md#cairn-pair).
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
@@ -179,7 +179,7 @@ more, with all members in --endpoints. The program answers each line on stdin wi
 stdout. Clients POST a line to any copy.
 
 The primary logs each line with its time, and the backups replay them. The program must be linked
-dynamically, and use no threads, timers, files or sockets. See docs/using/pair.md.)",
+dynamically, and use no threads, timers, files or sockets. See docs/using/survive.md#cairn-pair.)",
       {{"", "NAME -- PROGRAM", "", RunPair},
        {"log", "NAME", "print the requests since the last checkpoint, with numbers", RunLogVerb},
        {"skip", "NAME NUMBER",

@@ -1,4 +1,4 @@
-// `cairn pair log` and `cairn pair skip` (docs/using/pair.md).
+// `cairn pair log` and `cairn pair skip` (docs/using/survive.md#cairn-pair).
 #pragma once
 
 #include "src/services/common/command.h"

@@ -1,4 +1,4 @@
-// `cairn run` (docs/using/run.md).
+// `cairn run` (docs/using/survive.md#cairn-run).
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
@@ -239,7 +239,7 @@ machines, with all members in --endpoints: one runs the command, and the others 
 
 The command and all its children are killed before the lock can be lost, so it must stay in the
 foreground. It gets signals, the terminal, and the fencing token in CAIRN_FENCE, ETCD_LOCK_KEY and
-ETCD_LOCK_REV. See docs/using/run.md.)",
+ETCD_LOCK_REV. See docs/using/survive.md#cairn-run.)",
       {{"", "--lock=NAME -- COMMAND", "", RunWithLock}},
       {{"",
         {{"lock", "NAME", "the lock; `etcdctl lock NAME` takes the same one"},

@@ -1,4 +1,5 @@
-// The headers with which `cairn import-s3` fills a bucket (docs/reference/formats/catalog.md).
+// The headers with which `cairn import-s3` fills a bucket
+// (docs/reference/formats/records.md#catalog).
 #pragma once
 
 #include <algorithm>

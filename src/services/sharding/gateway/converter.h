@@ -1,5 +1,5 @@
 // One member's part in making a plain store a sharded one, once the map has given it a root.
-// docs/internals/resharding.md has the steps.
+// docs/internals/sharding.md#replacing-shards has the steps.
 #pragma once
 
 #include "src/services/etcd/wiring/etcd_front_end.h"

@@ -1,6 +1,6 @@
 // Gateways: etcd's API for all sharded stores, on one member. It takes the calls of clients, and
 // answers those that the gateways of all members send to the shards here.
-// docs/internals/sharding-gateway.md explains it.
+// docs/internals/sharding.md#the-gateway explains it.
 //
 // It belongs to the main loop.
 #pragma once

@@ -1,4 +1,4 @@
-// The calls of a gateway to the shards (docs/reference/formats/sharding-gateway.md).
+// The calls of a gateway to the shards (docs/reference/formats/wire.md#gateways).
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // Calls: the way from any member to the leader of a group, or to one of its copies. The caller needs
 // no copy itself. All calls of a turn to one member leave in one frame, and so do their answers.
-// docs/reference/formats/sharding-calls.md has the bytes.
+// docs/reference/formats/wire.md#shards has the bytes.
 //
 // A call looks for its place until its deadline: it waits for a group that opens or elects, and
 // follows leaders and moves. Calls to this member take the same way. Calls may overtake each other.

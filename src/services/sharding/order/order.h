@@ -7,8 +7,9 @@
 //       shard.Keep(std::move(reads));
 //     });
 //
-// docs/internals/sharding-order.md explains it. Order and the extensions run on the main loop. A copy,
-// its handlers and all its callbacks run on the lane of its group (src/env/lanes.h).
+// docs/internals/sharding.md#one-order-of-revisions explains it. Order and the extensions run on
+// the main loop. A copy, its handlers and all its callbacks run on the lane of its group
+// (src/env/lanes.h).
 #pragma once
 
 #include <absl/functional/any_invocable.h>

@@ -1,5 +1,5 @@
 // The cut: the highest revision at which one member's copies of a root and its shards agree. Each
-// may be ahead of the others. docs/internals/sharding-recovery.md has the rules.
+// may be ahead of the others. docs/internals/sharding.md#recovery has the rules.
 #pragma once
 
 #include <absl/functional/function_ref.h>

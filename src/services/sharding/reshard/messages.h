@@ -1,5 +1,5 @@
-// The calls between members for replacing shards (docs/reference/formats/resharding.md). All of them
-// may be repeated.
+// The calls between members for replacing shards (docs/reference/formats/wire.md#resharding). All
+// of them may be repeated.
 #pragma once
 
 #include <cstdint>

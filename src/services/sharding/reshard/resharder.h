@@ -1,5 +1,6 @@
 // Resharder: one member's part in splitting and merging shards, and in the backups of sharded stores.
-// docs/internals/resharding.md explains both. A backup begins with GroupMember::gather of a root.
+// docs/internals/sharding.md#replacing-shards explains both. A backup begins with
+// GroupMember::gather of a root.
 //
 // Use it on the main loop. Its parts at each copy run on that copy's lane.
 #pragma once

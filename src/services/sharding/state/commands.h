@@ -1,5 +1,5 @@
-// The commands in the logs of a root and its shards (docs/reference/formats/sharding.md). Here a
-// *command* always includes its first byte, so it can go to Replica::Propose as it is.
+// The commands in the logs of a root and its shards (docs/reference/formats/records.md#shards).
+// Here a *command* always includes its first byte, so it can go to Replica::Propose as it is.
 //
 // A command that needs a revision is *stamped*: the leader puts the revision and its term in front.
 //

@@ -1,5 +1,5 @@
 // The commands by which a plain store becomes the first shard of a new root
-// (docs/internals/resharding.md). They need no stamp, and may be repeated.
+// (docs/internals/sharding.md#replacing-shards). They need no stamp, and may be repeated.
 #pragma once
 
 #include <cstdint>

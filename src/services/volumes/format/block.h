@@ -1,5 +1,5 @@
 // Blocks, patches and checksums. A volume is a file of blocks, and the members know no more of it.
-// docs/reference/formats/volumes.md has the bytes.
+// docs/reference/formats/records.md#volumes has the bytes.
 //
 // A block that was never written, or was cut off, is all zeros. Members cut only whole blocks: the
 // writer decides what the last one holds beyond the end of the file.

@@ -1,5 +1,5 @@
 // The messages of a session: a program's gRPC stream to any member. docs/internals/volumes.md says why
-// the protocol is safe, and docs/reference/formats/volumes.md has the bytes.
+// the protocol is safe, and docs/reference/formats/records.md#volumes has the bytes.
 //
 // Each call names the volume in the metadata kVolumeField. With a password, the program first calls
 // etcd's Authenticate (src/services/etcd/api/login_messages.h), and puts the token into kTokenField.

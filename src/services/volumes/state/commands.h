@@ -1,5 +1,5 @@
-// The commands of a volume (docs/reference/formats/volumes.md). Each has the time of the member that
-// proposes it, because applying must not read a clock.
+// The commands of a volume (docs/reference/formats/records.md#volumes). Each has the time of the
+// member that proposes it, because applying must not read a clock.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The keys of a volume, and how to read them (docs/reference/formats/volumes.md).
+// The keys of a volume, and how to read them (docs/reference/formats/records.md#volumes).
 //
 // The errors here are those of the store, and DataLoss for a value that cannot be decoded. The
 // revision 0 is the newest.

@@ -1,5 +1,5 @@
 // ZooKeeper's configuration file, zoo.cfg. Its keys become flags
-// (docs/reference/zookeeper-settings.md).
+// (docs/using/zookeeper.md#settings-and-monitoring).
 #pragma once
 
 #include "src/base/status.h"

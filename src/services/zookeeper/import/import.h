@@ -1,5 +1,5 @@
 // Copies the tree of a running ZooKeeper into Cairn, as a client of both
-// (docs/operating/zookeeper-import.md).
+// (docs/operating/migration.md#moving-from-zookeeper).
 //
 // The import has no state of its own. Each run begins by comparing both trees, so it may be killed
 // at any time. The target refuses the writes of all other clients until a run has finished.

@@ -1,4 +1,5 @@
-// The commands of ZooKeeper's store. docs/reference/formats/zookeeper.md is the specification.
+// The commands of ZooKeeper's store. docs/reference/formats/records.md#zookeeper is the
+// specification.
 //
 // Encode makes a whole command. Decode takes what follows the byte for the kind, and returns false
 // if that is malformed. Views point into those bytes.

@@ -1,5 +1,5 @@
-// The keys and values in which the store holds the tree. docs/reference/formats/zookeeper.md is the
-// specification.
+// The keys and values in which the store holds the tree.
+// docs/reference/formats/records.md#zookeeper is the specification.
 #pragma once
 
 #include <array>

@@ -1,6 +1,6 @@
 // The numbers and records of ZooKeeper's client protocol, for servers and clients alike. Views
-// point into the bytes that were read. docs/reference/formats/zookeeper.md describes the operations
-// of the import.
+// point into the bytes that were read. docs/reference/formats/records.md#zookeeper describes the
+// operations of the import.
 #pragma once
 
 #include <cstdint>

@@ -110,7 +110,7 @@ frontend::Command ImportCommand() {
           "copy the nodes of a ZooKeeper into a running cluster",
           R"(Copies all nodes of a running ZooKeeper, and follows their changes. Ephemeral nodes are
 left out. You may stop it at any time and start it again. Cairn refuses the writes of other clients
-until a run with --finish has succeeded. See docs/operating/zookeeper-import.md.
+until a run with --finish has succeeded. See docs/operating/migration.md#moving-from-zookeeper.
 
 SOURCE and TARGET are lists with commas of HOST:PORT or tls://HOST:PORT.)",
           {{"", "[SOURCE] --to=TARGET", "", RunImport}},

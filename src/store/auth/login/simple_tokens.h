@@ -1,5 +1,6 @@
 // SimpleTokens: tokens signed with the cluster's secret, for --auth-token=simple. So every member
-// accepts them, and none has to remember them. docs/reference/formats/tokens.md has the format.
+// accepts them, and none has to remember them. docs/reference/formats/wire.md#simple-tokens has the
+// format.
 #pragma once
 
 #include <string>

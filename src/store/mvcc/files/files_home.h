@@ -1,5 +1,5 @@
 // FilesHome: knows which set of sorted files in a member's folder is in use, and replaces it by
-// another in one step. See docs/reference/formats/store.md, "Which set of files is in use".
+// another in one step. See docs/reference/formats/disk.md, "Which set of files is in use".
 //
 // It has one owner. Its calls block on the disk.
 #pragma once

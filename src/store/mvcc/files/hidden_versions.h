@@ -1,6 +1,6 @@
 // HiddenVersions: decides which versions a merge of sorted files leaves out, because a compaction
-// hides them. docs/reference/formats/store.md says what is hidden, and why any part of it may be
-// missing.
+// hides them. docs/reference/formats/disk.md#store says what is hidden, and why any part of it may
+// be missing.
 #pragma once
 
 #include <cstdint>

@@ -30,7 +30,7 @@ std::pair<std::string, std::string> Encode(const std::pair<std::string, Revision
   return entry;
 }
 
-// Removes what is hidden, exactly as docs/reference/formats/store.md defines it.
+// Removes what is hidden, exactly as docs/reference/formats/disk.md#store defines it.
 Versions NotHidden(const Versions& all, int64_t bound) {
   Versions left;
   for (const auto& [at, live] : all) {

@@ -1,6 +1,6 @@
 // Increment: everything that a store's files hold above a revision, as a separate set of sorted
 // files. It is for a member that has everything up to that revision.
-// docs/reference/formats/store.md, "Increments", describes the format.
+// docs/reference/formats/disk.md, "Increments", describes the format.
 //
 // There is no increment if anything above that revision is compacted. The files may then hold no
 // trace of a key that was deleted since, and the member would keep the key.

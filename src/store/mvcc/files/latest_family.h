@@ -1,5 +1,5 @@
 // The family `latest` repeats for each key what `versions` says about its newest version. This file
-// deals with whether `latest` is right (docs/reference/formats/store.md, "Whether latest is
+// deals with whether `latest` is right (docs/reference/formats/disk.md, "Whether latest is
 // right"):
 // - the mark in the files that says so
 // - a comparison of both families

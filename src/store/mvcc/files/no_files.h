@@ -1,6 +1,6 @@
 // NoFiles: sorted files that are empty and refuse every change. A member uses them while its own
-// files are damaged and not replaced yet (docs/internals/damage.md), so that its other parts still
-// have a store.
+// files are damaged and not replaced yet (docs/internals/snapshots.md#damage), so that its other
+// parts still have a store.
 #pragma once
 
 #include <memory>

@@ -6,8 +6,8 @@
 // Tables (tables/table_files.h) implement it. So does the reader of the sets of earlier releases
 // (rocksdb/rocksdb_files.h).
 //
-// No batch deletes what a compaction hides (docs/reference/formats/store.md). The files leave it
-// out whenever they are merged (DropHiddenBelow).
+// No batch deletes what a compaction hides (docs/reference/formats/disk.md#store). The files leave
+// it out whenever they are merged (DropHiddenBelow).
 //
 // Threads: Get and NewCursor on any thread. One batch at a time may be written meanwhile. A cursor
 // belongs to one thread, and sees the files as they were when it was made.

@@ -299,7 +299,7 @@ TEST_F(SortedFilesTest, MergesDropWhatIsHiddenAndNothingElse) {
   EXPECT_LT(All(Family::kRevisions).size(), 20u);
 }
 
-// Older programs deleted hidden versions one by one (docs/reference/formats/store.md).
+// Older programs deleted hidden versions one by one (docs/reference/formats/disk.md#store).
 TEST_F(SortedFilesTest, VersionsThatWereDeletedAreGoneOnWith) {
   std::string encoded;
   const auto commit = [&](const std::vector<int64_t>& versions,

@@ -1,5 +1,5 @@
 // Reads the sets of files that releases up to 0.3 wrote with RocksDB, so that they can be checked and
-// converted (tables/conversion.h). docs/reference/formats/store.md has their layout.
+// converted (tables/conversion.h). docs/reference/formats/disk.md#store has their layout.
 #pragma once
 
 #include <memory>

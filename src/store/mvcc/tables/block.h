@@ -1,5 +1,6 @@
 // A block: entries in the order of their keys. A key leaves out what it shares with the one before,
-// except at the restarts, where a search begins. docs/reference/formats/tables.md has the bytes.
+// except at the restarts, where a search begins. docs/reference/formats/disk.md#tables has the
+// bytes.
 #pragma once
 
 #include <absl/container/inlined_vector.h>

@@ -1,6 +1,6 @@
 // Converts a set of another kind into tables. They are a draft in the same folder, until one write
 // of the manifest makes them the set. A crash or an error before that write leaves the old files,
-// which are still whole. See docs/reference/formats/tables.md.
+// which are still whole. See docs/reference/formats/disk.md#tables.
 #pragma once
 
 #include <memory>

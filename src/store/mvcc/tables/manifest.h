@@ -1,4 +1,4 @@
-// The manifest says which runs a set has. docs/reference/formats/tables.md has
+// The manifest says which runs a set has. docs/reference/formats/disk.md#tables has
 // the bytes.
 #pragma once
 

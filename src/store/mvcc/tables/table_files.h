@@ -1,6 +1,6 @@
 // TableFiles: SortedFiles as runs of sorted tables, on env::FileSystem. Members and the simulator
-// run this same code. docs/internals/store.md explains it, and docs/reference/formats/tables.md has
-// the bytes.
+// run this same code. docs/internals/store.md explains it, and
+// docs/reference/formats/disk.md#tables has the bytes.
 #pragma once
 
 #include <memory>

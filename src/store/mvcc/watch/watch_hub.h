@@ -1,6 +1,6 @@
 // WatchHub: all watches of a member. It reads the store's changes once for all watches that are up
 // to date, and again for those that are behind. It knows nothing of gRPC or HTTP.
-// docs/internals/watches.md explains it.
+// docs/internals/store.md#watches explains it.
 //
 // The hub has one *position*. A watch is *synced* if it has been given everything up to there. A
 // transaction that commits only asks for a turn-end task. That task reads what came after the

@@ -1,5 +1,5 @@
 // Fence: the lock that a client's write depends on. The write changes nothing once that lock is
-// lost. docs/using/locks.md explains why.
+// lost. docs/using/requests.md#locks-and-elections explains why.
 //
 // A client names it in the metadata `cairn-fence: KEY@REVISION`: the key that the lock's owner has,
 // and a revision at which the owner had the lock. In KEY, `%` and two hexadecimal digits stand for a

@@ -1,5 +1,5 @@
 // RequestId: a client's name for one write, in the metadata `cairn-request-id`. A write that is
-// repeated with it is applied once (docs/using/request-ids.md).
+// repeated with it is applied once (docs/using/requests.md#request-ids).
 #pragma once
 
 #include <cstdint>

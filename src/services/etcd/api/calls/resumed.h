@@ -1,6 +1,6 @@
 // The state of a call that goes on at another member (http::Suspended;
-// docs/reference/formats/relay.md). It begins with the caller, because a watch or a wait for a lock
-// may outlive its token.
+// docs/reference/formats/wire.md#relay). It begins with the caller, because a watch or a wait for a
+// lock may outlive its token.
 #pragma once
 
 #include <memory>

@@ -1,5 +1,5 @@
 // AlarmApplier: refuses the commands that a raised alarm forbids
-// (docs/reference/formats/commands.md). It also raises and disarms alarms.
+// (docs/reference/formats/records.md#commands). It also raises and disarms alarms.
 #pragma once
 
 #include <memory>
