@@ -1,12 +1,38 @@
 #!/usr/bin/env python3
 """`cairn import-s3`, from another Cairn. s3_minio.py imports from MinIO."""
 
+import http.client
+import http.server
 import json
+import threading
 import unittest
 
 from s3_client import Key
 from s3_cluster import STEADY_MS, S3Cluster
 from s3_imports import LOCKED, TAGS, configure, import_through_kills, retain, run_with_key, versions_of
+
+
+class DamagedSource(http.server.BaseHTTPRequestHandler):
+    """A proxy for the store at `server.store`. It replaces the bodies and header values in `server.damage`."""
+
+    def do_GET(self):
+        link, damage = http.client.HTTPConnection(self.server.store), self.server.damage
+        link.request(self.command, self.path, headers=dict(self.headers))
+        answer = link.getresponse()
+        body = answer.read()
+        link.close()
+        body = damage.get(body, body)
+        headers = {name.lower(): damage.get(value, value) for name, value in answer.getheaders()}
+        if self.command == "GET":
+            headers.update({"content-length": len(body), "transfer-encoding": None})
+        self.send_response_only(answer.status)
+        for name, value in headers.items():
+            if value is not None:
+                self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_HEAD, protocol_version, disable_nagle_algorithm = do_GET, "HTTP/1.1", True
 
 
 class Import(unittest.TestCase):
@@ -48,6 +74,39 @@ class Import(unittest.TestCase):
         self.assertEqual(copy(), (11, 12, 200))
         self.expect(0, "many: removed 4 versions", "finish", url, "--yes")
         self.assertEqual(copy(), (7, 11, 404))
+
+    def test_a_damaged_source_spoils_neither_bytes_nor_locks(self):
+        there, here = self.source.client(), self.target.client()
+        proxy = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), DamagedSource))
+        proxy.store, proxy.damage = there.address, {}
+        threading.Thread(target=proxy.serve_forever, args=(0.02,), daemon=True).start()
+        self.addCleanup(proxy.shutdown)
+        url, note = f"http://127.0.0.1:{proxy.server_port}", {"x-amz-meta-note": "old"}
+        there.put("plain").ok()
+        there.put("plain/k", b"good", headers=note).ok()
+        there.put("vault", headers=LOCKED).ok()
+        there.put("vault/k", b"good",
+                  headers={**note, **retain("COMPLIANCE"), "x-amz-object-lock-legal-hold": "ON"}).ok()
+        self.expect(0, "vault: equal", url)
+
+        def copy():
+            headers = here.head("vault/k").ok().headers
+            return (here.read("plain/k"), here.read("vault/k"), headers["x-amz-meta-note"],
+                    headers["x-amz-object-lock-mode"], headers["x-amz-object-lock-legal-hold"])
+
+        # Another header makes the import copy the version again.
+        for damage, text, *flags in (
+                ({b"good": b"evil"}, "other bytes", "--compare-bytes", "--yes"),
+                ({b"good": b"go", "old": "new"}, "1 key has failed", "--yes"),
+                ({b"good": b"evil", "old": "new"}, "other bytes", "--yes"),
+                ({"COMPLIANCE": None}, "weaker lock"), ({"COMPLIANCE": "GOVERNANCE"}, "weaker lock"),
+                ({"ON": None}, "weaker lock"), ({"COMPLIANCE": None, "old": "new"}, "weaker lock")):
+            with self.subTest(damage=damage):
+                proxy.damage = damage
+                self.expect(1, text, url, *flags)
+                self.assertEqual(copy(), (b"good", b"good", "old", "COMPLIANCE", "ON"))
+        self.expect(0, "vault: equal", url, "--yes")
+        self.assertEqual(copy(), (b"good", b"good", "new", None, "ON"))
 
     def test_a_policy_of_minio_keeps_its_meaning(self):
         there, here = self.source.client(), self.target.client()

@@ -83,6 +83,7 @@ class S3Import {
       }
       skipped_.emplace(name);
     }
+    options_.may_weaken_locks = call_.On("yes");
     options_.may_decrypt = skipped_.contains("encryption");
     return OkStatus();
   }
@@ -454,7 +455,7 @@ See docs/operating/migration.md#moving-from-minio.)",
          {"compare-bytes", "", "at the end, read all bytes again on both sides"},
          {"from-minio", "", "the source is a MinIO, although a proxy hides that"},
          {"skip", "LIST", "leave out a bucket's tagging, cors, lifecycle, encryption or policy"},
-         {"yes", "", "do not ask, even before removing locked versions or a large share"}}}},
+         {"yes", "", "do not ask, even before removing locks, locked versions or a large share"}}}},
       "cairn import-s3 http://127.0.0.1:9100 photos --endpoint-url=http://127.0.0.1:9000",
       "0 if it is done, and all buckets were equal. 1 if not, also while the source changes. 2 if "
       "the command line is wrong."};

@@ -38,6 +38,19 @@ const ListedVersion* ReplacementOf(const ListedVersion& copy,
   return found != missing.end() ? &*found : nullptr;
 }
 
+Status SourceBytesChanged() {
+  return {StatusCode::kDataLoss,
+          "the source now has other bytes for the same version, and may be damaged; "
+          "the copy is kept"};
+}
+
+// A hold that somebody has lifted reads OFF. Dates have one width, so they compare as text.
+bool WeakensLock(const VersionDetails& wanted, const VersionDetails& present) {
+  return present.locked && (wanted.until < present.until ||
+                            (present.mode == "COMPLIANCE" && wanted.mode != present.mode) ||
+                            (present.legal_hold == "ON" && wanted.legal_hold.empty()));
+}
+
 // Those of copies that failed or were killed.
 Status AbortUploads(const Side& target) {
   for (;;) {
@@ -191,10 +204,13 @@ class ImportPass {
     std::map<std::string, const ListedVersion*> by_id;
     for (const ListedVersion& version : missing) by_id[version.IdAtTarget()] = &version;
     LostVersions lost;
+    std::set<const ListedVersion*> checked;
     bool makes_way = false;
     for (const ListedVersion& copy : stale) {
       const ListedVersion* const successor = by_id[copy.id];
       if (successor != nullptr && IsCopyOf(copy, *successor)) {
+        if (Status s = CheckCopyingAgain(*successor, copy); !s.ok()) return s;
+        checked.insert(successor);
         makes_way = makes_way || !copy.id.empty();
       } else if (successor == nullptr || !copy.id.empty() || successor->time < copy.time ||
                  options_.doubts_overwrites) {
@@ -203,9 +219,29 @@ class ImportPass {
     }
     if (!makes_way) return lost;
     for (const ListedVersion& version : missing) {
+      if (checked.contains(&version)) continue;
       if (Status s = source_.Md5(version).status(); !s.ok()) return s;
     }
     return lost;
+  }
+
+  // The copy may be the last good one, so the source must still have its lock and its bytes.
+  Status CheckCopyingAgain(const ListedVersion& version, const ListedVersion& copy) const {
+    if (version.marker) return OkStatus();
+    const auto wanted = source_.Describe(version), present = target_.Describe(copy);
+    if (!wanted.ok() || !present.ok()) return wanted.ok() ? present.status() : wanted.status();
+    if (Status s = CheckLock(*wanted, *present); !s.ok()) return s;
+    const Result<s3::Digest> there = source_.Md5(version);
+    if (!there.ok() || s3::Hex(there->view()) == version.etag) return there.status();
+    const Result<s3::Digest> here = target_.Md5(copy);
+    return !here.ok() || *here == *there ? here.status() : SourceBytesChanged();
+  }
+
+  Status CheckLock(const VersionDetails& wanted, const VersionDetails& present) const {
+    if (options_.may_weaken_locks || !WeakensLock(wanted, present)) return OkStatus();
+    return {StatusCode::kFailedPrecondition,
+            "the source now has a weaker lock for the same version, and may be damaged; the copy "
+            "keeps its lock. If it was changed on purpose, give --yes"};
   }
 
   // Takes them from the allowance, or counts them as withheld.
@@ -254,11 +290,10 @@ class ImportPass {
       if (*there != *here) {
         // The copy was checked when it was made, so only the ETag can speak for the source.
         if (s3::Hex(there->view()) == version.etag) return false;
-        return Status(StatusCode::kDataLoss,
-                      "the source now has other bytes for the same version, and may be damaged; "
-                      "the copy is kept");
+        return SourceBytesChanged();
       }
     }
+    if (Status s = CheckLock(*wanted, *present); !s.ok()) return s;
     for (const auto& [name, document] : Corrections(*wanted, *present)) {
       *differs = true;
       const auto put = target_.client.Call(target_.For("PUT", copy, {{name, ""}}), document);

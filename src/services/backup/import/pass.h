@@ -37,6 +37,7 @@ struct PassOptions {
   Depth depth = Depth::kLists;  // of the comparison
   bool empties = false;         // the source counts as empty, and is not asked
   bool may_decrypt = false;
+  bool may_weaken_locks = false;
   Removals may_remove;
   bool doubts_overwrites = false;  // an object that a newer one replaces counts as removed
   uint64_t threads = 1;
