@@ -25,6 +25,15 @@ constexpr version::Version kSeenMasters = version::kSixth;
 Result<std::string> AnswerWithoutRotation(const objects::pb::WrappedKeys& present,
                                           const objects::MasterKeys& masters) {
   const std::string id = log::Hex(present.master());
+  // Before kSeenMasters, a rotation recorded no ids. But each added one data key, so their number
+  // tells how many lines may be retired keys.
+  const auto others = absl::c_count_if(
+      masters, [&](const objects::MasterKey& each) { return each.id != present.master(); });
+  if (present.seen_masters().empty() && others > 0 && others < present.keys_size()) {
+    return "the master key is " + id +
+           " already, so keep the last line of --master-key-file; for another, add a line at its "
+           "end\n";
+  }
   for (const objects::MasterKey& master : masters) {
     if (master.id == present.master() || absl::c_linear_search(present.seen_masters(), master.id))
       continue;
@@ -72,15 +81,20 @@ void KeyRotation::FetchKeys(Request request) {
   const objects::Writer writer = node_.writer();
   // The answer belongs to the main loop, so the request stays here.
   fetching_.push_back(std::move(request));
-  writer.env.executor.Post([this, &session = writer.session] {
+  auto on_keys = lifetime_.Guard([this](const objects::DataKeys& keys) {
+    for (Request& each : std::exchange(fetching_, {})) {
+      each.in_memory = keys;
+      Begin(each);
+    }
+  });
+  // The data loop outlives this object, so its task must not use `this`.
+  writer.env.executor.Post([on_keys, &main_loop = env_.executor,
+                            &session = writer.session]() mutable {
     const objects::Keyring* const keyring = session.keyring();
-    env_.executor.Post(
-        lifetime_.Guard([this, keys = keyring != nullptr ? keyring->keys() : objects::DataKeys()] {
-          for (Request& each : std::exchange(fetching_, {})) {
-            each.in_memory = keys;
-            Begin(each);
-          }
-        }));
+    main_loop.Post([on_keys = std::move(on_keys),
+                    keys = keyring != nullptr ? keyring->keys() : objects::DataKeys()]() mutable {
+      on_keys(keys);
+    });
   });
 }
 
