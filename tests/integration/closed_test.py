@@ -222,7 +222,9 @@ class Closed(unittest.TestCase):
             for line in ("close --yes", "add app"):
                 site.user(line)
             self.assertNotIn("fs:", site.user("grant app readwrite store:default"))
-            self.assertIn("would open other services", site.user("grant app read store:default//cairn/", status=2))
+            for prefix in ("", "f", "fs/home", "bucket/b/", "zookeeper/a", "jobs"):
+                self.assertIn("would open other", site.user(f"grant app read store:default//cairn/{prefix}", status=2))
+            site.user("grant app read store:default//cairn/myapp/ store:default//cairn/stores/")
             login, place = f"--user=app:{PASSWORD}", site.folder / "refused"
             place.mkdir()
             self.assertIn("fs:home", run_cairn("mount", "home", place, f"--endpoints={site.endpoints()}", login).stderr)

@@ -1,12 +1,16 @@
 #include "src/services/etcd/users/user_calls.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
+#include "proto/cairn/monitor.pb.h"
 #include "proto/etcd/auth.pb.h"
 #include "src/base/invalid.h"
 #include "src/base/proto.h"
 #include "src/base/text.h"
+#include "src/cluster/apply/file_rights.h"
+#include "src/cluster/monitor/monitor.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/terminal.h"
 #include "src/services/common/client/options.h"
@@ -32,6 +36,16 @@ client::Listing::Cell ListCell(std::vector<std::string> items) {
   const std::string shown = items.empty() ? "-" : monitor::Printable(Join(items, ", "));
   for (std::string& item : items) item = Quoted(item);
   return {shown, "[" + Join(items, ",") + "]"};
+}
+
+// As apply::KeysOpenFiles. Without an answer it says yes, so that an audit misses no right.
+bool AskIfKeysOpenFiles(UserCalls& calls) {
+  const Result<bool> closed = IsClosed(calls);
+  if (!closed.ok() || !*closed) return true;
+  const Result<std::string> answer = calls.cluster().Ask(std::string(monitor::kReportMethod), {});
+  cairnpb::Report report;
+  return !answer.ok() || !report.ParseFromString(*answer) ||
+         report.format_version() < apply::kSeparateFileRights.value;
 }
 
 }  // namespace
@@ -74,9 +88,10 @@ Result<std::vector<auth::Permission>> UserCalls::PermissionsOf(const std::string
 
 Result<client::Listing> UserCalls::Describe(const std::vector<std::string>& names) {
   client::Listing listing({"NAME", "ROLES", "RIGHTS"});
-  const auto is_open = [this] {
-    const Result<bool> closed = IsClosed(*this);
-    return !closed.ok() || !*closed;
+  std::optional<bool> known;
+  const auto keys_open_files = [&] {
+    if (!known) known = AskIfKeysOpenFiles(*this);
+    return *known;
   };
   for (const std::string& name : names) {
     const bool is_role = name.starts_with("role:");
@@ -96,7 +111,7 @@ Result<client::Listing> UserCalls::Describe(const std::vector<std::string>& name
         const mvcc::KeyRange keys{each.key, each.range_end};
         if (!each.key.starts_with(auth::kRightsRoot) &&
             auth::Intervals(std::vector{keys}).Contain({auth::FileSystemRight("a"), {}}) &&
-            is_open())
+            keys_open_files())
           rights.back() += " and so fs:*";
       }
     }
