@@ -161,13 +161,18 @@ env::Routine<Status> Refill::EndCopy(bool lacks_blocks) {
 
 // Makes a good copy of damaged ones. The manager may be pausing after its failed repairs.
 env::Routine<Status> Refill::Merge() {
+  Status copied;
   for (const env::Time deadline = context_.now() + kRefillPatience;;) {
     const std::optional<pb::ExtentRecord> extent = FindLacking();
     if (!extent) co_return OkStatus();
     const Result<uint64_t> disk = PlanRefill(*extent, context_.nodes());
     if (!disk.ok()) co_return disk.status();
-    if (context_.now() >= deadline) co_return RefillDisturbed();
-    const Status copied = co_await CopyExtent(context_, id_.number, *disk, /*replaces=*/0);
+    if (context_.now() >= deadline) {
+      // The caller repeats a disturbed refill, which makes no room on a disk.
+      if (copied.code() == StatusCode::kResourceExhausted) co_return copied;
+      co_return RefillDisturbed();
+    }
+    copied = co_await CopyExtent(context_, id_.number, *disk, /*replaces=*/0);
     if (!copied.ok()) co_await env::Sleep(context_.parts.executor, kRefillRetry);
   }
 }
