@@ -53,6 +53,15 @@ bool IsPartlyFull(const pb::NodeRecord& node) {
   });
 }
 
+// Such a disk soon takes fragments again, or counts as lost.
+bool AwaitsADisk(const pb::NodeRecord& node) {
+  return absl::c_any_of(node.disks(), [&](const pb::DiskRecord& disk) {
+    const FoundDisk found{&node, &disk};
+    return disk.drain() == pb::DiskRecord::NONE &&
+           (found.up() ? !found.surveyed() : disk.state() == pb::DiskRecord::AWAY);
+  });
+}
+
 bool IsShortOfRoom(const pb::NodeRecord& node) {
   return absl::c_any_of(node.disks(), [](const pb::DiskRecord& disk) {
     return disk.state() == pb::DiskRecord::UP && Stays(disk) &&
@@ -207,8 +216,9 @@ Status Coder::PlanStripe(const pb::ExtentRecord& extent, const std::vector<Block
       recode->mutable_disks()->Add(disks.begin(), disks.end());
       return OkStatus();
     }
-    // A narrower stripe takes more room for good, so it is better to wait while that is harmless.
+    // A narrower stripe takes more room for good, so the coder waits while that is harmless or brief.
     if ((avoided.empty() && absl::c_none_of(nodes, IsPartlyFull)) ||
+        absl::c_any_of(nodes, AwaitsADisk) ||
         avoided != context_.refusals.Avoided(blocks, context_.now(), kLastingRefusals))
       return OkStatus();
   }

@@ -1,6 +1,7 @@
 // Repair and coding while machines are few, lost or full.
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/manager_harness.h"
+#include "src/objects/manager/move_plan.h"
 
 namespace cairn::objects::placement_test {
 
@@ -261,6 +262,46 @@ TEST_F(PlacementTest, CodingSaysWhyItWaitsOrTakesTheSchemeThatHasRoom) {
       << reports[0].error;
   Code(0);
   EXPECT_EQ(SchemeName(extent), "2+2");
+}
+
+TEST_F(PlacementTest, ARebootBesideAFullDiskNarrowsNoStripe) {
+  Build(6, 1);
+  const Made extent = StoreLarge();
+  uint64_t rebooting = 1;
+  while (std::ranges::count(extent.disks, 10 * rebooting) > 0) ++rebooting;
+  nodes_.disks[extent.disks.front()].free_bytes = 0;
+  Power(rebooting, false);
+  Run(15);
+  Code(0);
+  EXPECT_FALSE(Extent(extent.id).has_stripe());
+  Power(rebooting, true);
+  Run(20);
+  EXPECT_EQ(SchemeName(extent), "4+2");
+}
+
+TEST_F(PlacementTest, SpreadingLeavesTheLastTenthToClients) {
+  Build(1, 3);
+  const Made extent = Store(1);
+  AddMachine(2, 1, /*free_bytes=*/0);
+  Run(10);
+  NodeRecords nodes = ReadNodes(store());
+  pb::DiskRecord& small = *nodes[1].mutable_disks(0);
+  small.set_full(false);
+  small.set_free_bytes(uint64_t{100} * kBlockBytes);
+  small.set_blocks(800);
+  EXPECT_TRUE(MovePlan(nodes, {}).Spread(Extent(extent.id)).has_value());
+  small.set_blocks(1000);
+  EXPECT_FALSE(MovePlan(nodes, {}).Spread(Extent(extent.id)).has_value());
+}
+
+TEST_F(PlacementTest, ARefillLeavesTheReserveAlone) {
+  Build(1, 1);
+  pb::ExtentRecord lacking = Extent(Store(1).id);
+  lacking.clear_copies();
+  NodeRecords nodes = ReadNodes(store());
+  EXPECT_TRUE(PlanRefill(lacking, nodes).ok());
+  nodes[0].mutable_disks(0)->set_full(true);
+  EXPECT_EQ(PlanRefill(lacking, nodes).status().code(), StatusCode::kResourceExhausted);
 }
 
 TEST_F(PlacementTest, EachDamagedOrMissingCopyIsLoggedOnce) {

@@ -9,6 +9,7 @@
 
 #include "src/objects/node/node_harness.h"
 #include "src/services/s3/wiring/calls.h"
+#include "src/services/s3/wiring/disk_orders.h"
 
 namespace cairn::s3::operator_calls_test {
 namespace {
@@ -47,6 +48,28 @@ TEST_F(OperatorCallsTest, AlarmsCanBeEndedOnAMemberThatHasStartedUnderThem) {
   EXPECT_EQ(Call(calls::kDisarm), OkStatus());
   ASSERT_TRUE(Until([&] { return StoreOf(0) != nullptr; }));
   EXPECT_EQ(Call(calls::kFigures), OkStatus());
+}
+
+TEST(DiskOrders, DrainingTheSecondMachineNeedsConsentEvenIfAllCopiesStay) {
+  objects::Figures figures;
+  uint64_t id = 0;
+  for (const char* name : {"a", "b"}) {
+    objects::pb::NodeRecord& node = figures.nodes.emplace_back();
+    node.set_name(name);
+    node.set_shares_machines(true);
+    for (int i = 0; i < 3; ++i) {
+      objects::pb::DiskRecord& disk = *node.add_disks();
+      disk.set_id(++id);
+      disk.set_state(objects::pb::DiskRecord::UP);
+    }
+  }
+  figures.nodes[0].set_disk_copies(3);
+  figures.wanted_copies = 3;
+  diskspb::Choice choice;
+  choice.set_node("b");
+  EXPECT_EQ(OrderDrain(figures, choice).status().code(), StatusCode::kFailedPrecondition);
+  choice.set_fewer_copies(true);
+  EXPECT_TRUE(OrderDrain(figures, choice).ok());
 }
 
 }  // namespace
