@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Cairn accepts the certificates that Debian's etcd accepts, and refuses the others. docs/operating/security.md lists the
-exceptions.
+"""Cairn accepts the certificates that Debian's etcd accepts, and refuses the others. docs/operating/security.md lists
+the exceptions.
 
 Each case says what is right, so the test also fails if both are wrong.
 """

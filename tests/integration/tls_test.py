@@ -98,7 +98,7 @@ class Tls(unittest.TestCase):
                          f"{member.name} uses the new files", explain=cluster.logs)
 
     def test_an_authority_is_replaced_by_one_of_the_same_name(self):
-        """The steps of docs/operating/security.md. After each, a member starts again, so that it needs new handshakes."""
+        """The steps of docs/operating/security.md. After each, a member restarts, so that it needs new handshakes."""
         old, new = self.authority, Authority(self.folder / "new")
         trusted = self.folder / "ca.pem"
         shutil.copytree(self.folder, self.folder / "old")
