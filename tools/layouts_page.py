@@ -34,6 +34,9 @@ TIE = "\0"  # a space at which no line ends
 SIMPLE = {"bool": "flag", "string": "string", "string_view": "string", "Status": "Status"}
 TEMPLATES = {"vector": "list", "set": "list", "deque": "list", "btree_set": "list", "InlinedVector": "list",
              "map": "map", "btree_map": "map", "optional": "optional", "pair": ""}
+DATA_PORT = ROOT / "src/objects/chain"  # its EncodeFields gives all numbers a fixed width
+# Variants whose number is written by hand.
+COUNTED_FROM_ONE = {("map_commands.cc", "MapCommand"), ("records.cc", "Batch")}
 # Fields that a function computes, so that no declaration has their type.
 COMPUTED = {"EncodeMap(v.map)": "map:string", "codec::Always(kKind)": "kind:u8",
             "codec::Fixed(lowest.value)": "lowest:u32", "codec::Fixed(highest.value)": "highest:u32"}
@@ -95,7 +98,7 @@ class Source:
     def field(self, expression: str) -> str:
         if expression in COMPUTED:
             return COMPUTED[expression]
-        forms = []
+        forms = ["Fixed"] if self.path.parent == DATA_PORT else []
         while wrapped := re.fullmatch(r"(?:codec::)?(Fixed|Rest|Loose|Always)\((.*)\)", expression):
             forms.append(wrapped[1])
             expression = wrapped[2]
@@ -145,7 +148,7 @@ class Source:
             names = cpp.split(found[2], ",", "<", ">")
             own = {name for name, _ in records}
             if sum(re.sub(r".*[:<]|>", "", name) in own for name in names) > len(names) * 0.6:
-                first = 1 if ".index() + 1" in code else 0
+                first = 1 if (self.path.name, found[1]) in COUNTED_FROM_ONE else 0
                 records.insert(0, (found[1], one_of([self.type(name, False) for name in names], first)))
         records += [(name, f"values {values}") for name, values in self.enums.items()]
         width = max(len(name) for name, _ in records)

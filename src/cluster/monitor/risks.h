@@ -1,5 +1,5 @@
-// Risks: what will cause an outage or a loss unless somebody acts. docs/operating/status.md has the
-// limits.
+// Risks: what will cause an outage or a loss unless somebody acts. docs/operating/monitoring.md has
+// the limits.
 //
 // A risk is a note while everything works, so that a script that waits for a healthy cluster goes
 // on. It is a warning once some clients fail or are about to, and it is never critical.

@@ -493,7 +493,7 @@ frontend::Command StoreCommand() {
       frontend::Task::kData,
       "named stores: separate etcds in one cluster",
       R"(A named store has its own keys, users, leases and quota. With authentication on, these
-verbs need the role root of the default store. See docs/operating/stores.md and shards.md.
+verbs need the role root of the default store. See docs/operating/stores.md.
 
 --from also takes a file of `etcdctl snapshot save`. Write -- before keys that begin with a dash.)",
       {{"create", "NAME...", "make stores", RunStore},

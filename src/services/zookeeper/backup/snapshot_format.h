@@ -1,4 +1,4 @@
-// ZooKeeper's snapshot files. docs/operating/zookeeper-backup.md has their layout.
+// ZooKeeper's snapshot files. docs/reference/formats/backup.md has their layout.
 #pragma once
 
 #include <cstddef>

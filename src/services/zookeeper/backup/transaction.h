@@ -1,4 +1,4 @@
-// The transactions in ZooKeeper's logs. docs/operating/zookeeper-backup.md has their layout.
+// The transactions in ZooKeeper's logs. docs/reference/formats/backup.md has their layout.
 #pragma once
 
 #include <cstdint>
