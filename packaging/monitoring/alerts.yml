@@ -147,7 +147,11 @@ groups:
           description: Bring back the disks that are away; see docs/operating/objects.md.
 
       - alert: CairnObjectsLackCopies
-        expr: max by (job) (cairn_objects_missing_copies{job=~".*cairn.*"}) > 0
+        # Repair may put a lost machine's copies beside others. Then none is missing, but fewer machines may fail.
+        expr: |
+          max by (job) (cairn_objects_missing_copies{job=~".*cairn.*"}) > 0
+          or max by (job) (cairn_objects_machines_may_fail{job=~".*cairn.*"})
+          < max by (job) (max_over_time(cairn_objects_machines_may_fail{job=~".*cairn.*"}[7d]))
         for: 30m
         labels: {severity: warning}
         annotations:
