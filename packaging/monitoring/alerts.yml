@@ -155,8 +155,8 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The objects of {{ $labels.job }} still lack copies."
-          description: Run cairn disk ls, and bring back or replace a disk; see docs/operating/disks.md.
+          summary: "The objects of {{ $labels.job }} lack copies, or survive fewer lost machines than before."
+          description: Run cairn disk ls, and bring back or replace a disk or machine; see docs/operating/disks.md.
 
       - alert: CairnObjectsDiskLow
         expr: |
