@@ -208,6 +208,7 @@ class Cluster(local_cluster.Cluster):
 
     def end(self):
         self.kill()
+        process_ends.kill_remaining(self.folder)
         complaints = process_ends.complaints(self.folder)
         super().end()
         assert not complaints, complaints

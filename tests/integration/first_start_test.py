@@ -111,6 +111,8 @@ class FirstStart(unittest.TestCase):
             # That member may not know the other's name yet, but it knows that the cluster has already started.
             wait_for(lambda: any(words in lost.log_text() for words in ("has been started before", "is to readmit it")),
                      "it is not taken for a new one", explain=cluster.logs)
+            if "has been started before" in lost.log_text():
+                self.wait_refused(cluster, lost, "has been started before")
             holds.start()
             cluster.wait_healthy([holds, lacks])
             self.assertEqual(cluster.get("k", on=lacks), "new")

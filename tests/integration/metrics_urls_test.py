@@ -58,9 +58,12 @@ class MetricsUrls(unittest.TestCase):
     def test_a_taken_address_is_named(self):
         with Cluster(size=1) as cluster:
             taken = cluster.members[0].client
-            with self.assertRaisesRegex(AssertionError, "ended with status 1"):
-                with Cluster(size=1, extra=[f"--listen-metrics-urls=http://{taken}"]):
-                    pass
+            other = Cluster(size=1, extra=[f"--listen-metrics-urls=http://{taken}"])
+            self.addCleanup(other.end)
+            (member,) = other.members
+            member.start()
+            self.assertEqual(member.process.wait(PATIENCE_S), 1, member.log_text())
+            self.assertIn(taken, member.log_text().splitlines()[-1])
 
     def expect_waiting(self, address):
         self.assertEqual(fetch(address, "/livez")[0], 200)

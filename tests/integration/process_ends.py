@@ -52,6 +52,14 @@ class Judged:
         return Run(self, command, **options)
 
 
+def kill_remaining(folder):
+    """Kills the runs that have their logs in `folder`. They might end by themselves once it is deleted."""
+    for run in list(UNJUDGED):
+        if run.owner.log.is_relative_to(folder) and run.poll() is None:
+            run.kill()
+            run.wait()
+
+
 def complaints(folder=None):
     """About the runs that have their logs in `folder`, or about all. Each is made once."""
     ended = [run for run in UNJUDGED

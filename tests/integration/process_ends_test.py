@@ -45,6 +45,12 @@ class Ends(unittest.TestCase):
             self.assertEqual(started(cluster, "exec sleep 600").terminate(), -signal.SIGTERM)
             self.assertEqual(started(cluster, "exit 1").process.wait(), 1)
 
+    def test_a_process_does_not_outlive_its_clusters_folder(self):
+        with Cluster(size=0) as cluster:
+            process = started(cluster, "exec sleep 600")
+            self.addCleanup(process.kill)
+        self.assertFalse(process.running())
+
     def test_a_process_outside_of_any_cluster_fails_the_script(self):
         script = ("from process_ends_test import *; process = Process('lone', ['false'], pathlib.Path(os.devnull));"
                   "process.start(); until_ended(process)")

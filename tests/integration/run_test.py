@@ -87,6 +87,7 @@ class Run(unittest.TestCase):
     def stop(self):
         self.runner.send_signal(signal.SIGINT)
         self.assertEqual(self.runner.wait(60), 0, self.text())
+        self.assertNotRegex(self.text(), r"was killed by signal (?!9 )", "a member has crashed")
 
     def etcdctl(self, *arguments):
         return subprocess.run(["etcdctl", "--endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379", *arguments],
