@@ -108,6 +108,11 @@ Collector::Pass Collector::ReapOrphans(Job& job) {
 }
 
 Collector::Pass Collector::ReapRemains(Job& job) {
+  for (; !parts_.machine.head().abandoned.empty(); job.Advance()) {
+    const cmd::Reap reap;
+    const Status reaped = co_await parts_.Propose(reap);
+    if (!reaped.ok()) co_return reaped;
+  }
   if (parts_.machine.head().counts.remains == 0) co_return OkStatus();
   background::Pages remains = parts_.Read(Table::kRemains, kInodesAtOnce);
   for (;; job.Advance()) {

@@ -10,6 +10,13 @@ namespace {
 constexpr size_t kCheckedAtOnce = 256;
 constexpr size_t kMaxPathBytes = 4096;
 
+// Whether cmd::Reap will come to this record of a taken lock.
+bool IsAbandoned(const Head& head, std::string_view key) {
+  return std::ranges::any_of(head.abandoned, [key](std::string_view from) {
+    return from <= key && NumberIn(from, 0) == NumberIn(key, 0);
+  });
+}
+
 }  // namespace
 
 Result<FsckReport> Fsck::Run(mvcc::Store& store, IsKept is_kept, LostBlocks lost) {
@@ -136,7 +143,7 @@ bool Fsck::VisitRecord(const mvcc::KeyValue& kv) {
     }
     case Table::kTaken: {
       const auto session = sessions_.find(SessionId(ino.value));
-      return session != sessions_.end() && session->second-- > 0;
+      return session != sessions_.end() ? session->second-- > 0 : IsAbandoned(head_, kv.key);
     }
     case Table::kDead:
       ++report_.counts.dead;

@@ -18,6 +18,7 @@ constexpr size_t kMaxStepsInFlight = 4;
 constexpr size_t kStepWeight = 96 << 10;
 // A mount's own limits keep it well below this: its journal, and a release of all its locks.
 constexpr size_t kMaxQueuedWeight = 8 * wire::kMaxUnconfirmedBytes;
+constexpr size_t kTakenLocksPerPage = 4096;
 constexpr env::Duration kRepeatStepsAfter = env::milliseconds(20);
 
 using Cause = wire::Farewell::Cause;
@@ -32,6 +33,7 @@ SessionLink::SessionLink(const Parts& parts, LinkId id, SessionId session)
       root_(parts.machine.sessions().at(session).root),
       subtree_(parts.machine.sessions().at(session).subtree),
       confirmed_(parts.machine.sessions().at(session).applied),
+      next_taken_(KeyOf(Table::kTaken, session.value)),
       propose_(parts.executor, [this] { ProposeSteps(); }),
       repeat_(parts.executor) {
   if (Status s = RepeatRevocations(); !s.ok()) Fail(s);
@@ -39,16 +41,20 @@ SessionLink::SessionLink(const Parts& parts, LinkId id, SessionId session)
   AskForJournal();
 }
 
+// A mount may have lost all its locks. Each page waits for earlier releases, so that neither the loop
+// nor a keep-alive is held up. A lock that is taken later has an event of its own.
 Status SessionLink::RevokeTakenLocks() {
-  if (parts_.machine.sessions().at(session_).taken == 0) return OkStatus();
+  if (parts_.machine.sessions().at(session_).taken == 0) next_taken_.reset();
+  if (!next_taken_ || revocations_.size() + control_.size() >= kTakenLocksPerPage)
+    return OkStatus();
   bool whole = true;
-  const auto read = ReadPage(parts_.store, KeyOf(Table::kTaken, session_.value),
-                             KeyOf(Table::kTaken, session_.value + 1), SIZE_MAX - 1,
-                             [&](const mvcc::KeyValue& kv) {
+  const auto read = ReadPage(parts_.store, *next_taken_, KeyOf(Table::kTaken, session_.value + 1),
+                             kTakenLocksPerPage, [&](const mvcc::KeyValue& kv) {
                                TakenLock taken;
                                whole = DecodeRecord(kv.value, &taken) && whole;
                                if (whole) Revoke(LockIn(kv.key), taken.grant, LockMode::kPin);
                              });
+  if (read.ok()) next_taken_ = *read;
   return whole ? read.status() : DamagedRecord();
 }
 
@@ -370,6 +376,7 @@ void SessionLink::OnStep() {
     parts_.stats.step_time += parts_.executor.Now() - sent_.front().since;
     for (env::Task& applied : sent_.front().applied) applied();
   }
+  if (Status s = RevokeTakenLocks(); !s.ok()) return Fail(s);
   if (!control_.empty() || !batches_.empty()) propose_.Request();
 }
 

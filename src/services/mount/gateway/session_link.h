@@ -153,6 +153,7 @@ class SessionLink {
   std::deque<SentStep> sent_;
   std::map<LockId, Revocation> revocations_;  // that the mount has not answered
   std::set<LockId> blocked_;                  // requests that wait until it may take
+  std::optional<std::string> next_taken_;     // the key at which RevokeTakenLocks goes on
   bool kept_alive_ = false;                   // so the mount has got the Welcome
   bool repeating_ = false;
   bool ended_ = false;

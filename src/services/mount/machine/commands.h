@@ -138,7 +138,8 @@ struct Sweep {
 struct Forget {
   std::vector<uint64_t> segments{};
 };
-// Deletes those of the orphans that have no holder, and some chunks of deleted inodes.
+// Deletes those of the orphans that have no holder, some chunks of deleted inodes, and some records
+// of Head::abandoned.
 struct Reap {
   std::vector<Ino> orphans{};
   std::vector<Ino> remains{};

@@ -147,6 +147,45 @@ TEST_F(Merging, ALateGrantDoesNotHideThatANameWasReplaced) {
   EXPECT_FALSE(Replay({}, {Move("f", "x")}));
 }
 
+TEST_F(Merging, ManyTakenLocksCostNoJournalAndAreReapedInPages) {
+  constexpr uint64_t kRounds = 65, kFiles = 128;  // with two locks each
+  Mount away = Attach();
+  Take(away, kRoot, kExclusive);
+  std::vector<std::vector<Op>> takes(kRounds);
+  for (std::vector<Op>& take : takes) {
+    std::vector<Change> makes;
+    std::vector<Op> requests;
+    for (uint64_t i = 0; i < kFiles; ++i) {
+      const item::Make make = NewFile(away, std::to_string(away.inodes) + ".txt");
+      const LockId content{make.ino}, record{make.ino, LockPart::kFileLocks};
+      makes.emplace_back(make);
+      requests.emplace_back(op::LockRequest{record, kExclusive});
+      for (const LockId id : {content, record}) {
+        take.emplace_back(op::LockRequest{id, kShared});
+        take.emplace_back(op::Take{id});
+      }
+    }
+    Journal(away, std::move(makes));
+    ASSERT_EQ(Step(away, std::move(requests)), OkStatus());
+  }
+  Expire(away);
+  for (std::vector<Op>& take : takes) ASSERT_EQ(Step(b_, std::move(take)), OkStatus());
+  ASSERT_TRUE(machine().sessions().contains(away.session));
+  EXPECT_EQ(machine().sessions().at(away.session).taken, 2 * kRounds * kFiles);
+  Resend(away, {NewFile(away, "late")});
+  EXPECT_EQ(machine().sessions().at(away.session).applied, away.items);
+
+  ASSERT_EQ(Step(away, {op::Goodbye()}), OkStatus());
+  ASSERT_EQ(Run(cmd::Reap()), OkStatus());
+  EXPECT_THAT(Check(), testing::IsEmpty());
+  for (int page = 0; page < 16; ++page) {
+    EXPECT_FALSE(machine().head().abandoned.empty());
+    ASSERT_EQ(Run(cmd::Reap()), OkStatus());
+  }
+  // From now on, the fixture's fsck objects to any record that is left.
+  EXPECT_TRUE(machine().head().abandoned.empty());
+}
+
 TEST_F(Merging, ANewSubtreeAndRootSquashCostNoJournal) {
   ASSERT_EQ(Run(cmd::MakeSubtree{"/anna"}), OkStatus());
   ASSERT_EQ(Run(cmd::Attach{.cluster = kCluster,

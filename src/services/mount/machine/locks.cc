@@ -19,8 +19,10 @@ constexpr uint64_t kMaxSessionNumber = (uint64_t{1} << (63 - kInoCounterBits)) -
 // Members keep them in memory.
 constexpr size_t kMaxSessions = 16384;
 
-// One entry deletes their records when the session ends. It ends before it has more.
-constexpr uint64_t kMaxTakenLocks = 16384;
+// The entry that ends a session deletes up to so many records of taken locks, and leaves a larger
+// number to cmd::Reap. Without Head::merges, the session ends before it has more.
+constexpr uint64_t kTakenLocksPerEnd = 16384;
+constexpr size_t kTakenLocksPerReap = 1024;
 
 // A few milliseconds of work.
 constexpr size_t kLocksWantedBackAtOnce = 256;
@@ -144,7 +146,9 @@ void Locks::Evict(SessionId id) {
 void Locks::End(SessionId id) {
   const Session& session = metadata_.sessions().at(id);
   metadata_.Note(lessor_.Remove(metadata_.raw(), LeaseOf(id, session)).status());
-  if (session.taken > 0) {
+  if (session.taken > kTakenLocksPerEnd) {
+    metadata_.head().abandoned.push_back(KeyOf(Table::kTaken, id.value));
+  } else if (session.taken > 0) {
     const std::string from = KeyOf(Table::kTaken, id.value),
                       to = KeyOf(Table::kTaken, id.value + 1);
     metadata_.Note(metadata_.raw().DeleteRange({from, to}).status());
@@ -295,7 +299,7 @@ void Locks::TakeFrom(Holder& holder, LockId id, LockState& lock) {
   const std::optional<TakenLock> earlier = FindTaken(holder.session, id);
   if (!earlier) {
     Session& session = metadata_.ChangeSession(holder.session);
-    if (session.taken == kMaxTakenLocks) return End(holder.session);
+    if (session.taken == kTakenLocksPerEnd && !metadata_.head().merges) return End(holder.session);
     ++session.taken;
   }
   const Head& head = metadata_.head();
@@ -325,6 +329,20 @@ void Locks::ForgetTaken(SessionId session, LockId id) {
   Session& record = metadata_.ChangeSession(session);
   --record.taken;
   if (record.awaited == id) record.awaited.reset();
+}
+
+void Locks::ReapAbandoned() {
+  std::vector<std::string>& abandoned = metadata_.head().abandoned;
+  if (abandoned.empty()) return;
+  std::string& from = abandoned.back();
+  const std::string end = KeyOf(Table::kTaken, NumberIn(from, 0) + 1);
+  const auto rest =
+      ReadPage(metadata_.store(), from, end, kTakenLocksPerReap, [](const mvcc::KeyValue&) {});
+  if (!rest.ok()) return metadata_.Note(rest.status());
+  const std::string to = rest->value_or(end);
+  metadata_.Note(metadata_.raw().DeleteRange({from, to}).status());
+  from = to;
+  if (to == end) abandoned.pop_back();
 }
 
 void Locks::ReleaseTaken(SessionId session, const op::Release& release, TakenLock taken) {

@@ -46,6 +46,8 @@ class Locks {
   enum class Regain : uint8_t { kDone, kWaits, kChanged };
   Regain RegainIfTaken(SessionId session, LockId id);
   std::optional<TakenLock> FindTaken(SessionId session, LockId id);
+  // Deletes some of the records that Head::abandoned names.
+  void ReapAbandoned();
   static bool Holds(const LockState& lock, SessionId session, LockMode mode);
 
   // At the end of an entry, before Nodes::Save. Serves the waiters behind sessions that have lapsed

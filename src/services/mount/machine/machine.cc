@@ -214,6 +214,7 @@ Result<std::string> Machine::Do(const cmd::Forget& forget) {
 }
 
 Result<std::string> Machine::Do(const cmd::Reap& reap) {
+  tables_.locks.ReapAbandoned();
   for (const Ino ino : reap.orphans) tables_.nodes.Change(ino);
   size_t work = 0;
   for (const Ino ino : reap.remains) {

@@ -56,6 +56,8 @@ struct Head {
   uint64_t record_bytes = 0;  // see RecordBytes
   uint64_t flushes = 0;       // counts cmd::Flush
   bool merges = false;        // see cmd::Upgrade
+  // For each ended session that has left TakenLock records, the key at which cmd::Reap goes on.
+  std::vector<std::string> abandoned{};
 
   bool upgraded() const { return counted > 0; }
   bool incomplete() const { return life == 0 && upgraded(); }  // see cmd::Fill
@@ -68,6 +70,7 @@ void Fields(auto& io, Is<Head> auto& v) {
   io.Tail(v.upgraded() || snapshots, v.counted, v.record_bytes);
   io.Tail(snapshots || v.merges, v.flushes, v.counts.held_bytes);
   io.Tail(v.merges, v.merges);
+  io.Tail(!v.abandoned.empty(), v.abandoned);
 }
 
 // What an inode's records count towards the quota. A directory pays for its names.
