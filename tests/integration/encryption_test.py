@@ -304,7 +304,7 @@ class EncryptionTest(unittest.TestCase):
             self.expect_object(s3, "bucket/k", marked(70_000))
             self.assertIn("already", site.must("objects", "rotate-key"))
             member.key_file.write_text(f"{secrets.token_hex(32)}\n{new}\n")
-            wait_for(lambda: "move it to the end" in run_cairn(
+            wait_for(lambda: "move it to the end. If it is a retired one" in run_cairn(
                 "objects", "rotate-key", f"--endpoints={member.client}", "--command-timeout=1s").stderr,
                 "the rotation is refused")
 

@@ -25,22 +25,14 @@ constexpr version::Version kSeenMasters = version::kSixth;
 Result<std::string> AnswerWithoutRotation(const objects::pb::WrappedKeys& present,
                                           const objects::MasterKeys& masters) {
   const std::string id = log::Hex(present.master());
-  // Before kSeenMasters, a rotation recorded no ids. But each added one data key, so their number
-  // tells how many lines may be retired keys.
-  const auto others = absl::c_count_if(
-      masters, [&](const objects::MasterKey& each) { return each.id != present.master(); });
-  if (present.seen_masters().empty() && others > 0 && others < present.keys_size()) {
-    return "the master key is " + id +
-           " already, so keep the last line of --master-key-file; for another, add a line at its "
-           "end\n";
-  }
   for (const objects::MasterKey& master : masters) {
     if (master.id == present.master() || absl::c_linear_search(present.seen_masters(), master.id))
       continue;
     return Status(StatusCode::kFailedPrecondition,
                   "nothing was changed, because --master-key-file ends with the key in use, " + id +
                       "; keep that line. If " + log::Hex(master.id) +
-                      " is the new key, move it to the end");
+                      " is the new key, move it to the end. If it is a retired one, move it out of "
+                      "the file, and keep it for earlier backups");
   }
   return "the master key is " + id + " already; for another, add a line to --master-key-file\n";
 }
