@@ -60,6 +60,8 @@ Result<std::optional<std::string>> FindRejoin(env::FileSystem& files,
                       " that this member must be readmitted; move that file to " + Quoted(path));
   }
   auto why = env::ReadWholeFile(files, path);
+  if (why.ok() && why->empty())
+    return std::optional<std::string>("the disk had no room for its reason");
   if (why.ok()) return std::optional(*std::move(why));
   if (files.Exists(path)) return std::optional<std::string>("its reason cannot be read");
   if (why.status().code() == StatusCode::kNotFound) return std::optional<std::string>();
@@ -88,7 +90,14 @@ Status NoteRejoin(env::FileSystem& files, const std::string& log_folder, std::st
     if (!s.ok()) return s;
     if (Status synced = files.SyncDirectory(log_folder); !synced.ok()) return synced;
   }
-  return env::ReplaceFile(files, RejoinPath(log_folder), why);
+  Status written = env::ReplaceFile(files, RejoinPath(log_folder), why);
+  // An empty file needs no block, and keeps a restarted member from voting just as well. The caller
+  // still gets the error, because the member cannot rejoin without room.
+  if (written.code() == StatusCode::kResourceExhausted &&
+      files.Open(RejoinPath(log_folder), env::OpenMode::kCreate).ok()) {
+    if (Status s = files.SyncDirectory(log_folder); !s.ok()) return s;
+  }
+  return written;
 }
 
 Status PutLogAside(env::FileSystem& files, const std::string& log_folder, std::string_view why,

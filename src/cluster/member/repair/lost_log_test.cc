@@ -116,6 +116,27 @@ TEST_F(LostLogTest, ALogThatIsBeingMovedAsideDoesNotCountAsNew) {
   EXPECT_FALSE(files_.Exists(log_ + "/wal.damaged.new"));
 }
 
+TEST_F(LostLogTest, AFullDiskStillRecordsTheRejoin) {
+  env::sim::World world(1);
+  env::sim::Host& host = world.AddHost("m");
+  host.Start([&](env::sim::Process& process) {
+    env::FileSystem& files = process.env().files;
+    ASSERT_TRUE(files.CreateDirectories("/wal").ok());
+    ASSERT_TRUE(files.SyncDirectory("/").ok());
+    host.disk().faults().capacity_bytes = 0;
+    EXPECT_EQ(NoteRejoin(files, "/wal", "why").code(), StatusCode::kResourceExhausted);
+  });
+  world.RunFor(env::seconds(1));
+  host.Kill(env::sim::CrashKind::kPower);
+  bool found = false;
+  host.Start([&](env::sim::Process& process) {
+    const auto rejoin = FindRejoin(process.env().files, "/wal");
+    found = rejoin.ok() && rejoin->has_value();
+  });
+  world.RunFor(env::seconds(1));
+  EXPECT_TRUE(found);
+}
+
 TEST_F(LostLogTest, AnUnreadableLogDoesNotCountAsMissing) {
   std::filesystem::create_symlink(root_ + "/not mounted", log_);
   EXPECT_EQ(LookAtLogFolder(files_, log_).status().code(), StatusCode::kFailedPrecondition);
