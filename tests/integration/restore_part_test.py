@@ -101,6 +101,27 @@ class Parts(unittest.TestCase):
         self.assertEqual(self.cluster.client().keys("half"), self.cluster.client().keys("old")[:-1])
         self.cairn("bucket", "unlock", "old", "--yes", status=1)
 
+    def test_a_deny_comes_back_under_the_new_name_and_an_allow_does_not(self):
+        def statement(effect, *resources):
+            return {"Effect": effect, "Principal": "*", "Action": "s3:GetObject",
+                    "Resource": [f"arn:aws:s3:::{each}" for each in resources]}
+        client, keys = self.cluster.client(), ("open", "secret", "a/deep")
+        policies = {"guarded": [statement("Allow", "guarded/*"), statement("Deny", "guarded/secret", "gu*/deep")],
+                    "odd": statement("Deny", "*dd/secret")}
+        for bucket, statements in policies.items():
+            client.put(bucket).ok()
+            self.s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": statements}))
+        for key in keys:
+            client.put(f"guarded/{key}", b"1").ok()
+        backup = self.backup()
+        self.cairn("bucket", "create", "renamed", backup, "--from-bucket=guarded")
+        self.assertEqual([client.get(f"renamed/{key}").status for key in keys], [200, 403, 403])
+        self.assertEqual(json.loads(self.s3.get_bucket_policy(Bucket="renamed")["Policy"]),
+                         {"Statement": [statement("Deny", "renamed/secret", "renamed*/deep")]})
+        self.assertIn("stays locked", self.cairn("bucket", "create", "even", backup, "--from-bucket=odd", status=1))
+        self.assertEqual(client.get("even").status, 409)
+        self.cairn("bucket", "unlock", "even", "--yes")
+
     def test_a_prefix_and_wrong_flags(self):
         create = "bucket", "create", "some", self.backup()
         self.assertRegex(self.cairn(*create, status=1), "it has .*old.*--from-bucket")

@@ -243,8 +243,12 @@ catalogpb::Outcome CatalogWrites::SetPolicy(Preconditions& preconditions, const 
   const bool removes = write.set_policy().statements().empty();
   const Outcome outcome = preconditions.Enter(
       write.bucket(), "", removes ? Action::DeleteBucketPolicy : Action::PutBucketPolicy);
-  if (outcome == catalogpb::OK) records_.SetPolicy(write.set_policy(), &preconditions.bucket);
-  return outcome;
+  // A restore sets the saved Deny statements before the bucket opens.
+  const bool restores =
+      outcome == catalogpb::RESTORING && strict_rights_ && write.caller().is_operator();
+  if (outcome != catalogpb::OK && !restores) return outcome;
+  records_.SetPolicy(write.set_policy(), &preconditions.bucket);
+  return catalogpb::OK;
 }
 
 // ---- Locks

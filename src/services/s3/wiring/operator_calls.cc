@@ -111,8 +111,13 @@ void OperatorCalls::Write(member::GroupMember& files, const Call& call) {
   if (write.has_fifth_key()) write.set_allocated_add_access_key(write.release_fifth_key());
   if (!parsed ||
       (write.op_case() != Write::kAddAccessKey && write.op_case() != Write::kRemoveAccessKey &&
-       write.op_case() != Write::kSetQuota)) {
+       write.op_case() != Write::kSetQuota && write.op_case() != Write::kSetPolicy)) {
     return call.answer(MalformedCall());
+  }
+  if (write.has_set_policy()) {
+    constexpr version::Version kRestoredDenials = version::kSixth;
+    if (Status s = files.versions().Check(kRestoredDenials); !s.ok()) return call.answer(s);
+    batch.set_strict_rights(true);
   }
   if (objects::NeedsFifthFormat(write)) {
     if (Status s = files.versions().Check(version::kFifth); !s.ok()) return call.answer(s);

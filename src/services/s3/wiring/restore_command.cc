@@ -43,12 +43,26 @@ class RestoreSteps {
     step.set_id(loop_.random().Next() | 1);
     step.set_after(std::exchange(last_, step.id()));
     catalogpb::Write write;
-    write.set_bucket(name_);
     *write.mutable_restore() = std::move(step);
+    return Submit(calls::kRestore, std::move(write));
+  }
+
+  // An Allow stays behind, because it may have been revoked since the backup.
+  Status SendDenials(const SavedBucket& saved) {
+    const Result<catalogpb::Policy> denials = saved.DenialsFor(name_);
+    if (!denials.ok() || denials->statements().empty()) return denials.status();
+    catalogpb::Write write;
+    *write.mutable_set_policy() = *denials;
+    return Submit(calls::kWrite, std::move(write));
+  }
+
+ private:
+  Status Submit(const std::string& path, catalogpb::Write write) {
+    write.set_bucket(name_);
     const std::string request = write.SerializeAsString();
     const env::Time until = loop_.NowExact() + patience_;
     while (true) {
-      const auto reply = ParsedReply<catalogpb::WriteReply>(cluster_.Ask(calls::kRestore, request));
+      const auto reply = ParsedReply<catalogpb::WriteReply>(cluster_.Ask(path, request));
       const Status status = reply.ok() ? StatusOf(reply->outcome()) : reply.status();
       if (status.ok()) patience_ = kStepPatience;
       if (status.code() != StatusCode::kUnavailable || loop_.NowExact() >= until) return status;
@@ -56,7 +70,6 @@ class RestoreSteps {
     }
   }
 
- private:
   static Status StatusOf(catalogpb::Outcome outcome) {
     switch (outcome) {
       case catalogpb::OK:
@@ -134,10 +147,10 @@ class BucketRestore {
     return TakeOver([&] { return TryToBegin(account); });
   }
 
-  Status Finish() {
+  Status Finish(bool may_open) {
     const auto add = [this](catalogpb::ObjectRecord record) { return Add(std::move(record)); };
     if (Status s = saved_.Versions(add); !s.ok()) return s;
-    step_.set_ends(lost() == 0);  // a mirror would take the holes for deletions
+    step_.set_ends(may_open && lost() == 0);  // a mirror would take the holes for deletions
     return Flush();
   }
 
@@ -304,7 +317,8 @@ Printed RestoreBucket(RootClient& cluster, const Invocation& call) {
   const std::string account = call.Has("account") ? call.Get("account") : saved->bucket().account();
   BucketRestore restore(steps, real.loop(), **backup, *saved);
   if (Status s = restore.Begin(account); !s.ok()) return s;
-  if (Status s = restore.Finish(); !s.ok()) {
+  const Status guarded = steps.SendDenials(*saved);
+  if (Status s = restore.Finish(/*may_open=*/guarded.ok()); !s.ok()) {
     return Status(
         StatusCode::kAborted,
         s.message() + ". While `cairn bucket ls` says restoring, run this again to go on");
@@ -314,9 +328,17 @@ Printed RestoreBucket(RootClient& cluster, const Invocation& call) {
       frontend::Say(
           "The lifecycle rules are disabled, so that they delete nothing that came back.");
   }
+  if (!guarded.ok()) {
+    return Status(StatusCode::kFailedPrecondition,
+                  "the bucket stays locked, because its policy's Deny statements cannot be set: " +
+                      guarded.message() +
+                      ". Finish any upgrade and run this again, or run `cairn bucket unlock " +
+                      name + "` and set a policy");
+  }
   if (saved->bucket().has_policy())
     frontend::Say(
-        "The bucket had a policy. The new one has none, because permissions may have changed.");
+        "The bucket keeps only its policy's Deny statements, because permissions may have "
+        "changed.");
   const std::string made = "made the bucket " + name + " in the account " + Quoted(account);
   if (restore.lost() == 0) return made + ": " + RestoreSummary(*saved) + "\n";
   return Status(StatusCode::kDataLoss,

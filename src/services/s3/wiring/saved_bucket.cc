@@ -1,5 +1,7 @@
 #include "src/services/s3/wiring/saved_bucket.h"
 
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
 #include <optional>
 #include <utility>
 
@@ -23,6 +25,18 @@ Status BadSavedRecord() {
 // Whether `key` is of the same kind as `example`, whose last `bytes` are its own.
 bool IsLike(std::string_view key, std::string_view example, size_t bytes) {
   return key.starts_with(example.substr(0, example.size() - bytes));
+}
+
+// The part before the first slash matches the old name. A star in it can also match a part of a key,
+// and only a star at its end does that alike under every name.
+Status RenameResource(const std::string& name, std::string* pattern) {
+  const std::string head = pattern->substr(0, pattern->find('/'));
+  if (!head.ends_with('*') && head.find('*') != std::string::npos) {
+    return {StatusCode::kFailedPrecondition,
+            "the resource " + Quoted(*pattern) + " cannot be renamed"};
+  }
+  pattern->replace(0, head.size(), head.ends_with('*') ? name + "*" : name);
+  return OkStatus();
 }
 
 }  // namespace
@@ -59,6 +73,7 @@ Result<SavedBucket> SavedBucket::Load(frontend::SavedCluster& backup, const std:
 
 bool SavedBucket::Keep(std::string_view key, std::string_view value, const std::string& prefix) {
   const uint64_t id = bucket_.id();
+  if (key == catalog_keys::Policy(id)) return true;
   if (!key.starts_with(catalog_keys::Contents(id)))
     return IsLike(key, objects::LedgerKey::Page(0, 0).view(), sizeof(uint64_t) + sizeof(uint32_t));
   if (IsLike(key, catalog_keys::Setting(id, 0), 1))
@@ -153,6 +168,37 @@ Result<catalogpb::PartChecksums> SavedBucket::PartChecksums(const catalogpb::Obj
   if (!value.ok()) return value.status();
   if (*value && !objects::ParseRecord(**value, &checksums)) return BadSavedRecord();
   return checksums;
+}
+
+// It does not parse the text as a policy, because today's reader may refuse a stored statement.
+Result<catalogpb::Policy> SavedBucket::DenialsFor(const std::string& name) const {
+  catalogpb::Policy saved, denials;
+  if (!bucket_.has_policy()) return denials;
+  if (Status s = Read(catalog_keys::Policy(bucket_.id()), &saved); !s.ok()) return s;
+  boost::json::error_code failure;
+  boost::json::value document = boost::json::parse(saved.text(), failure);
+  if (!document.is_object()) return BadSavedRecord();
+  boost::json::value& list = document.get_object()["Statement"];
+  boost::json::array texts = list.is_array() ? list.get_array() : boost::json::array(1, list);
+  if (std::ssize(texts) != saved.statements_size()) return BadSavedRecord();
+  boost::json::array& kept = list.emplace_array();
+  size_t next = 0;
+  for (catalogpb::Policy::Statement& statement : *saved.mutable_statements()) {
+    boost::json::object* const text = texts[next++].if_object();
+    if (text == nullptr) return BadSavedRecord();
+    if (!statement.deny()) continue;
+    boost::json::array& resources =
+        (*text)[statement.not_resource() ? "NotResource" : "Resource"].emplace_array();
+    for (std::string& pattern : *statement.mutable_resources()) {
+      if (Status s = name == bucket_.name() ? OkStatus() : RenameResource(name, &pattern); !s.ok())
+        return s;
+      resources.emplace_back(boost::json::string("arn:aws:s3:::" + pattern));
+    }
+    kept.emplace_back(*text);
+    *denials.add_statements() = statement;
+  }
+  denials.set_text(boost::json::serialize(document));
+  return denials;
 }
 
 }  // namespace cairn::s3

@@ -34,6 +34,8 @@ class SavedBucket {
   Status Slices(const objects::pb::SliceList& list,
                 absl::FunctionRef<Status(objects::Slice)> visit) const;
   Result<catalogpb::PartChecksums> PartChecksums(const catalogpb::Object& object) const;
+  // The Deny statements of its policy, for a bucket with this name. Perhaps there are none.
+  Result<catalogpb::Policy> DenialsFor(const std::string& name) const;
 
  private:
   bool Keep(std::string_view key, std::string_view value, const std::string& prefix);
