@@ -145,8 +145,14 @@ class Backup(unittest.TestCase):
             restored = tree(client)
             for path in before.keys() - {"/", "/short"}:
                 self.assertTrue(restored[path] == before[path], path)
-            self.assertGreater(client.set("/", b"new").mzxid, last_zxid)
+            token = client.set("/", b"new").mzxid
+            self.assertGreater(token, last_zxid)
         self.assertEqual(self.open("restore", backup).status, 409)
+
+        self.start()
+        with session(self.address) as client:
+            self.assertIsNone(self.page("restore", backup)["error"])
+            self.assertGreater(client.set("/", b"again").mzxid, token)
 
     def test_zookeeper_reads_our_file_and_we_read_its_own(self):
         self.start("--zookeeper-sweep-interval=1h")

@@ -129,7 +129,8 @@ env::Routine<Status> Restore::Import() {
   if (!opened.ok()) co_return opened;
 
   stage_ = Stage::kLoading;  // the import may open although the write fails
-  const int64_t zxid = importing::ZxidAbove(pass_->zxid());
+  const int64_t zxid = importing::ZxidAbove(pass_->zxid()) +
+                       importing::ZxidsSkippedAt(service_.executor.UnixNanos());
   const std::vector<Call> begin = {call::ImportBegin(zxid)};
   const Status begun = co_await session_->Write(begin);
   if (session_->refusal() == Error::kNotEmpty) {

@@ -53,8 +53,9 @@ Status ImportSnapshot(const env::Env& env, const importing::RunTurn& turn, const
   if (!sound.ok()) return {sound.code(), Quoted(place.path) + ": " + sound.message()};
   options.say("the backup is sound; it has no change after zxid 0x" + log::Hex(check.zxid()));
   turn(env::Duration(0));  // the loop's clock has stood still meanwhile
+  const int64_t skipped = importing::ZxidsSkippedAt(env.executor.UnixNanos());
   importing::Side target("the target", env, turn, options.target,
-                         [&] { return importing::BeginImport(target, check.zxid()); });
+                         [&] { return importing::BeginImport(target, check.zxid(), skipped); });
   importing::SnapshotCalls calls((*tree)->NewPass());
   if (Status s = importing::LoadNodes(target, calls); !s.ok()) return s;
   options.say("restored " + std::to_string(calls.nodes()) + " nodes. Clients can write now" +
