@@ -81,6 +81,13 @@ class Shell(unittest.TestCase):
     def test_a_large_file_goes_in_parts(self):
         self.sh("head -c 17M /dev/urandom | tee big | fs -put - s3://bucket/big; fs -cat s3://bucket/big | cmp - big")
 
+    def test_a_move_keeps_metadata_and_tags(self):
+        self.s3.put("bucket/here/a +%b", b"1", headers={"x-amz-meta-by": "ann", "x-amz-tagging": "k=v"}).ok()
+        self.sh("fs -mv s3://bucket/here s3://bucket/there")
+        moved = self.s3.get("bucket/there/a +%b").ok()
+        self.assertEqual((moved.body, moved.headers["x-amz-meta-by"], moved.headers["x-amz-tagging-count"]),
+                         (b"1", "ann", "1"))
+
     def test_a_file_goes_without_the_folder_of_the_same_name(self):
         for key in ("a", "a/kept", "b", "b/kept"):
             self.s3.put(f"bucket/twins/{key}", b"1").ok()

@@ -57,7 +57,7 @@ Result<int> RunFs(const frontend::Invocation& call) {
                              .note = [](const std::string& text) { frontend::Complain(text, 0); }});
   if (!gateway.ok()) return RunHadoopFs(call.arguments.subspan(1), *paths, gateway.status());
   StoreTree store(**gateway);
-  return RunHadoopFs(call.arguments.subspan(1), *paths, Result<FileTree*>(&store));
+  return RunHadoopFs(call.arguments.subspan(1), *paths, Result<StoreTree*>(&store));
 }
 
 Result<int> SayHadoopVersion(const frontend::Invocation& /*call*/) {

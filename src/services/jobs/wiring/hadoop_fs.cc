@@ -59,7 +59,7 @@ struct FsItem {
 
 class FsShell {
  public:
-  FsShell(const HadoopPaths& paths, const Result<FileTree*>& store)
+  FsShell(const HadoopPaths& paths, const Result<StoreTree*>& store)
       : paths_(paths), store_(store) {}
 
   Result<int> Run(std::span<const std::string> words);
@@ -80,9 +80,9 @@ class FsShell {
   Result<FsItem> ItemOf(const std::string& word, bool local) {
     const Result<std::string> path = paths_.Resolve(word, local);
     if (!path.ok()) return path.status();
-    const Result<FileTree*> tree = IsRemote(*path) ? store_ : Result<FileTree*>(&local_);
-    if (!tree.ok()) return tree.status();
-    return FsItem{*tree, *path, word, std::nullopt};
+    if (!IsRemote(*path)) return FsItem{&local_, *path, word, std::nullopt};
+    if (!store_.ok()) return store_.status();
+    return FsItem{*store_, *path, word, std::nullopt};
   }
 
   // Adds a missing item if nothing matches.
@@ -228,6 +228,8 @@ class FsShell {
     if (to.entry && (to.IsFolder() != from.IsFolder() || (!to.IsFolder() && !Has("-f"))))
       return to.Error("File exists");
     copied_.push_back(from.path + (from.IsFolder() ? "/" : ""));
+    // Only a move within the store comes here.
+    if (!from.IsFolder() && name_ == "mv") return (*store_)->Copy(from.path, to.path);
     if (!from.IsFolder()) return to.tree->Write(to.path, from.tree->SourceOf(from.path));
     if (Status s = to.entry ? OkStatus() : to.tree->MakeFolder(to.path); !s.ok()) return s;
     return from.ForEachChild(
@@ -269,7 +271,7 @@ class FsShell {
   }
 
   const HadoopPaths& paths_;
-  const Result<FileTree*>& store_;
+  const Result<StoreTree*>& store_;
   LocalTree local_;
   std::string name_;  // of the verb, without its dash
   std::set<std::string> options_;
@@ -349,7 +351,7 @@ Result<std::string> HadoopPaths::Resolve(std::string path, bool local) const {
 }
 
 Result<int> RunHadoopFs(std::span<const std::string> words, const HadoopPaths& paths,
-                        const Result<FileTree*>& store) {
+                        const Result<StoreTree*>& store) {
   return FsShell(paths, store).Run(words);
 }
 

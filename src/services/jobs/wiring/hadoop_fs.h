@@ -5,7 +5,7 @@
 #include <span>
 #include <string>
 
-#include "src/services/jobs/local/file_tree.h"
+#include "src/services/jobs/wiring/store_tree.h"
 
 namespace cairn::jobs {
 
@@ -21,6 +21,6 @@ struct HadoopPaths {
 // `words` begin with the verb, such as "-ls". An error in `store` counts only for an s3:// path. Returns the
 // exit status.
 Result<int> RunHadoopFs(std::span<const std::string> words, const HadoopPaths& paths,
-                        const Result<FileTree*>& store);
+                        const Result<StoreTree*>& store);
 
 }  // namespace cairn::jobs

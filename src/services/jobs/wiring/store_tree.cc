@@ -10,6 +10,7 @@
 
 #include "src/base/invalid.h"
 #include "src/services/jobs/api/object_tree.h"
+#include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/xml.h"
 
 namespace cairn::jobs {
@@ -168,6 +169,13 @@ Status StoreTree::Write(const std::string& path, const Source& source) {
   aborting_ = !status.ok();
   if (aborting_) static_cast<void>(Call("DELETE", path, {{"uploadId", *upload}}));
   return status;
+}
+
+Status StoreTree::Copy(const std::string& from, const std::string& to) {
+  const std::string source =
+      s3::PercentEncoded(from.substr(from.find('/') + 1), s3::UrlPart::kPath);
+  return XmlOf(Call("PUT", to, {}, "", {{"x-amz-copy-source", source}}), "CopyObjectResult")
+      .status();
 }
 
 Status StoreTree::MakeFolder(const std::string& path) {

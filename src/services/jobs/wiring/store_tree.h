@@ -23,6 +23,8 @@ class StoreTree final : public FileTree {
   Status MakeFolder(const std::string& path) override;
   Status RemoveOne(const std::string& path) override;
   Status Remove(const std::string& path) override;
+  // Copies one object within the store, with its metadata and tags.
+  Status Copy(const std::string& from, const std::string& to);
 
   // Whether a call has left something to clear up, which should go on after a first signal.
   bool aborting() const { return aborting_; }
