@@ -352,7 +352,8 @@ class EncryptionTest(unittest.TestCase):
             self.expect_object(s3, "bucket/first", body)
             self.assertEqual(site.found(SECRET), {})
 
-            plain.must(*restore)
+            self.assertIn("would store them plain", plain.must(*restore, status=1))
+            plain.must(*restore, "--allow-plain")
             self.expect_object(plain.client(), "bucket/first", body, encrypted=False)
             self.assertEqual(plain.client().get("bucket", query={"encryption": ""}).status, 404)
 

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "proto/cairn/monitor.pb.h"
 #include "src/base/checksum.h"
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
@@ -174,6 +175,17 @@ Result<std::shared_ptr<frontend::SavedCluster>> OpenAsSaved(const frontend::Invo
   return backup::SavedInRepository(*std::move(repository), *std::move(manifest));
 }
 
+Status CheckClusterEncrypts(const frontend::Invocation& call) {
+  RemoteCluster cluster(call, /*patient=*/true);
+  const Result<std::string> reply = cluster.Call("/cairnpb.Objects/Figures", "");
+  if (!reply.ok()) return reply.status();
+  cairnpb::Objects figures;
+  if (figures.ParseFromString(*reply) && !figures.master_key().empty()) return OkStatus();
+  return {StatusCode::kFailedPrecondition,
+          "the saved bytes are encrypted, but this cluster would store them plain; start its "
+          "members with --master-key-file, or give --allow-plain"};
+}
+
 // A command without the flag reads only records.
 bool ReadsSavedBytes(const frontend::Command& command) {
   return std::ranges::any_of(command.flags, [](const frontend::FlagGroup& group) {
@@ -188,8 +200,12 @@ Result<std::shared_ptr<frontend::SavedCluster>> OpenBackup(const frontend::Invoc
                                                            std::function<void()>* on_success) {
   auto saved = OpenAsSaved(call, on_success);
   if (!saved.ok() || *saved == nullptr || !ReadsSavedBytes(*call.command)) return saved;
-  return backup::Decrypted(*saved, call.Get("master-key-file"), RealFiles(),
-                           call.Variable("TMPDIR"));
+  bool was_encrypted = false;
+  auto plain = backup::Decrypted(*saved, call.Get("master-key-file"), RealFiles(),
+                                 call.Variable("TMPDIR"), &was_encrypted);
+  if (!plain.ok() || !was_encrypted || call.On("allow-plain")) return plain;
+  if (Status s = CheckClusterEncrypts(call); !s.ok()) return s;
+  return plain;
 }
 
 }  // namespace cairn::cli

@@ -75,8 +75,9 @@ Result<objects::pb::WrappedKeys> ReadSavedKeys(frontend::SavedCluster& saved,
 
 Result<std::shared_ptr<frontend::SavedCluster>> Decrypted(
     std::shared_ptr<frontend::SavedCluster> saved, const std::string& master_key_file,
-    env::FileSystem& files, const std::string& folder) {
+    env::FileSystem& files, const std::string& folder, bool* was_encrypted) {
   Result<objects::pb::WrappedKeys> wrapped = ReadSavedKeys(*saved, files, folder);
+  *was_encrypted = wrapped.ok() && !wrapped->keys().empty();
   if (!wrapped.ok() && master_key_file == "none") return saved;
   auto keys = objects::DataKeys::Unwrap(wrapped.ok() ? *wrapped : objects::pb::WrappedKeys(),
                                         objects::ReadMasterKeys(files, master_key_file));

@@ -12,6 +12,6 @@ namespace cairn::backup {
 // `files` is used only in this call, and `folder` is as for SavedRecords.
 Result<std::shared_ptr<frontend::SavedCluster>> Decrypted(
     std::shared_ptr<frontend::SavedCluster> saved, const std::string& master_key_file,
-    env::FileSystem& files, const std::string& folder);
+    env::FileSystem& files, const std::string& folder, bool* was_encrypted);
 
 }  // namespace cairn::backup
