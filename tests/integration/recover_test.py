@@ -67,16 +67,21 @@ class Recover(unittest.TestCase):
             again = run_cairn("recover", f"--data-dir={survivor.data_dir}")
             self.assertEqual(again.returncode, 2, "a member runs in it")
 
-    def test_a_second_time_there_is_nothing_to_do(self):
+    def test_a_second_time_only_the_identity_changes(self):
         with Cluster() as cluster:
             survivor, _ = self.lose_majority(cluster)
             self.assertEqual(run_cairn("recover", f"--data-dir={survivor.data_dir}", "--yes").returncode, 0)
             survivor.start()  # with its usual flags
             self.check_alone(cluster, survivor)
             survivor.kill()
+            lineage = survivor.data_dir / "member/lineage"
+            before = lineage.read_bytes()
             again = run_cairn("recover", f"--data-dir={survivor.data_dir}", "--yes")
             self.assertEqual(again.returncode, 0)
             self.assertIn("there is nothing to do", again.stdout)
+            self.assertNotEqual(lineage.read_bytes(), before)
+            survivor.start()
+            cluster.wait_healthy([survivor])
 
     def test_others_without_data_do_not_begin_a_second_cluster(self):
         with Cluster() as cluster:

@@ -423,8 +423,19 @@ int Recover(const FolderFlags& flags) {
       offline::RealFolder(flags.data_dir, flags.wal_dir, env::posix::MemoryLimit());
   auto plan = offline::PlanLoneMember(real.env(), folder, flags.peer_urls, flags.skip_sharded);
   if (!plan.ok()) return CannotLookAt(plan.status());
-  std::fputs(offline::Describe(*plan).c_str(), stdout);
   const std::string place = offline::DescribePlace(*plan);
+  if (plan->alone_already && flags.yes) {
+    // The directory may be a copy, whose original still runs.
+    if (Status s = membership::RenewIdentity(real.env(), folder.data_dir + "/member"); !s.ok())
+      return Complain(s.message(), kCannotStart);
+    const std::string told = offline::Describe(plan->found) +
+                             "\nThis member is the only one already: there is nothing to do but to "
+                             "renew its cluster's identity, which is done.\n" +
+                             place;
+    std::fputs(told.c_str(), stdout);
+    return 0;
+  }
+  std::fputs(offline::Describe(*plan).c_str(), stdout);
   if (plan->alone_already) {
     std::fputs(place.c_str(), stdout);
     return 0;
