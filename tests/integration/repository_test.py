@@ -205,10 +205,11 @@ class RepositoryTest(unittest.TestCase):
             cluster.wait_status(r"has\s+failed.*scratch")
             for member in cluster.running():
                 self.assertEqual(member.terminate(), 0)
-            for choice in ([], [f"--backup={self.listed(place)[0]['identity']}"]):
+            for choice in ([], ["--backup=latest"], [f"--backup={self.listed(place)[0]['identity']}"]):
                 self.assertIn("or the whole one",
                               self.cairn("restore", place, *choice, f"--data-dir={cluster.folder}/x", status=1))
-            self.assertIn("LACKS the store scratch", self.lose_all_and_restore(cluster, place, "--backup=latest"))
+            last = [each["backup"] for each in self.listed(place) if each["state"] == "lacks the store scratch"][-1]
+            self.assertIn("LACKS the store scratch", self.lose_all_and_restore(cluster, place, f"--backup={last}"))
 
     def test_an_emptied_cluster_with_the_same_flags_prunes_only_its_own_backups(self):
         def whole():

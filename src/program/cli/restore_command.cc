@@ -108,8 +108,9 @@ Status LeaveOut(const RestoreFlags& flags, backup::Manifest* manifest) {
 // Returns a warning. An operator who has not named the backup gets an error instead.
 Result<std::string> PrepareBackup(const backup::Repository& repository, const RestoreFlags& flags,
                                   backup::Manifest* manifest) {
-  // An identity names only a cluster.
-  const bool named = !flags.backup.empty() && flags.backup != log::Hex(manifest->identity);
+  // An identity names only a cluster, and "latest" whichever backup is the newest.
+  const bool named = !flags.backup.empty() && flags.backup != "latest" &&
+                     flags.backup != log::Hex(manifest->identity);
   if (Status s = named ? OkStatus() : RefuseGapsIfAvoidable(repository, *manifest); !s.ok())
     return s;
   if (Status s = LeaveOut(flags, manifest); !s.ok()) return s;
