@@ -2,6 +2,7 @@
 """Encryption at rest, as docs/operating/encryption.md describes it."""
 
 import contextlib
+import json
 import os
 import random
 import secrets
@@ -297,9 +298,16 @@ class EncryptionTest(unittest.TestCase):
             s3, member, new = site.client(), site.members[0], secrets.token_hex(32)
             s3.put("bucket").ok()
             s3.put("bucket/k", marked(70_000)).ok()
+            place = f"--repository={site.folder}/backups"
+            site.must("backup", place)
             member.key_file.write_text(f"{secrets.token_hex(32)}\n{new}\n")
             site.wait_status(r"do\s+not\s+restart")
+            site.must("backup", place)
             self.assertIn("make a new backup", site.must("objects", "rotate-key"))
+            site.must("backup", place)
+            # Perhaps nobody can decrypt the second backup, so it must not displace the first.
+            self.assertEqual(run_cairn("repository", "prune", place, "--keep=last=2", "--yes").returncode, 0)
+            self.assertEqual(len(json.loads(run_cairn("repository", "ls", place, "--json").stdout)["backups"]), 3)
             site.start_again(member)
             self.expect_object(s3, "bucket/k", marked(70_000))
             self.assertIn("already", site.must("objects", "rotate-key"))

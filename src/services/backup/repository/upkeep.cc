@@ -371,6 +371,7 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
   std::map<Series, std::vector<const Manifest*>> by_series;
   for (const Manifest& each : *all) by_series[each.series()].push_back(&each);
   std::set<BackupId> keyless;
+  bool knows_keys = false;
   while (true) {
     Result<std::set<BackupId>> damaged = NeedingAny(repository, marks->damaged, *all);
     if (!damaged.ok()) return damaged.status();
@@ -387,10 +388,13 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
       if (sound != nullptr && expired.size() > before) successors.push_back(*sound);
     }
     // A backup must have its master key and all its files before it pushes out another.
-    const Result<std::set<BackupId>> more = WithoutMasterKey(repository, successors);
-    if (!more.ok()) return more.status();
-    keyless.insert(more->begin(), more->end());
-    if (!more->empty()) continue;
+    if (!expired.empty() && !knows_keys) {
+      const Result<std::set<BackupId>> without = WithoutMasterKey(repository, *all);
+      if (!without.ok()) return without.status();
+      keyless = *without;
+      knows_keys = true;
+      if (!keyless.empty()) continue;
+    }
     const Result<Damage> found = LookForDamage(repository, successors);
     if (!found.ok()) return found.status();
     std::ranges::sort(expired);
