@@ -268,6 +268,15 @@ class Closed(unittest.TestCase):
             for store in ("shop", "big"):
                 self.assertEqual([new.puts(store, token) for token in ("", new.token(store, "anna"))], [False, True])
 
+            place = f"--repository={site.folder}/backups"
+            site.wait_shown("", "backup", place)
+            for source, saved, store in ((backup, "shop", "default"), (place, "big", "big")):
+                alone = stack.push(Site())
+                own = [f for f in alone.members[0].flags() if f.startswith(("--name", "--data-dir", "--initial-"))]
+                self.assertIn("only root", run_cairn("restore", source, f"--store={saved}", *own).stdout)
+                alone.__enter__()
+                self.assertEqual([alone.puts(store, each) for each in ("", alone.token(store, "root"))], [False, True])
+
     def test_a_recovered_store_waits_for_the_users(self):
         with Site(2) as site:
             survivor = site.members[0]

@@ -105,6 +105,26 @@ Status LeaveOut(const RestoreFlags& flags, backup::Manifest* manifest) {
   return Invalid("a file system comes back alone with `cairn fs create --repository`");
 }
 
+// A store that comes back alone needs the root of a closed cluster, who is in the default store.
+// Returns a warning if that store is damaged, which must not keep the other from coming back.
+Result<std::string> AddStoreOfUsers(const backup::Repository& repository, backup::Manifest all,
+                                    backup::Manifest* manifest) {
+  const std::string name(placement::kDefaultStore);
+  if (manifest->Find(name) != nullptr) return std::string();
+  std::erase_if(all.stores, [&](const auto& store) { return store.name != name; });
+  if (all.stores.empty()) return std::string();
+  const archive::Input trial = backup::AsArchive(repository, all);
+  std::string buffer(1 << 20, '\0');
+  Result<size_t> read = trial(buffer);
+  while (read.ok() && *read > 0) read = trial(buffer);
+  if (read.status().code() == StatusCode::kDataLoss)
+    return std::string(
+        "The saved users are damaged, so it is OPEN unless the store has its own.\n");
+  if (!read.ok()) return read.status();
+  manifest->stores.insert(manifest->stores.begin(), all.stores.front());
+  return std::string();
+}
+
 // Returns a warning. An operator who has not named the backup gets an error instead.
 Result<std::string> PrepareBackup(const backup::Repository& repository, const RestoreFlags& flags,
                                   backup::Manifest* manifest) {
@@ -113,11 +133,14 @@ Result<std::string> PrepareBackup(const backup::Repository& repository, const Re
                      flags.backup != log::Hex(manifest->identity);
   if (Status s = named ? OkStatus() : RefuseGapsIfAvoidable(repository, *manifest); !s.ok())
     return s;
+  backup::Manifest all = *manifest;
   if (Status s = LeaveOut(flags, manifest); !s.ok()) return s;
-  std::string warning;
+  const Result<std::string> on_users = AddStoreOfUsers(repository, std::move(all), manifest);
+  if (!on_users.ok()) return on_users.status();
+  std::string warning = *on_users;
   if (!manifest->whole()) {
-    warning = "This backup LACKS " + GapsOf(*manifest) +
-              ". An earlier one may have it: see `cairn repository ls`.\n";
+    warning += "This backup LACKS " + GapsOf(*manifest) +
+               ". An earlier one may have it: see `cairn repository ls`.\n";
   }
   if (manifest->Find(objects::kStoreName) == nullptr) return warning;
   const Status found = backup::FindBytes(repository, *manifest);

@@ -10,10 +10,12 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/cluster/archive/parts.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/cluster/version/versions.h"
 #include "src/services/etcd/restore/without_keys.h"
+#include "src/store/auth/records.h"
 #include "src/store/mvcc/files/files_home.h"
 
 namespace cairn::offline {
@@ -21,6 +23,31 @@ namespace {
 
 // Must change whenever a program makes another state or another map of the same file.
 constexpr std::string_view kArchiveSalt = "cairn: a restored archive";
+
+std::string RootUserKey() { return std::string(auth::kUserPrefix).append(auth::kRoot); }
+
+// Reads the default store. No value: its users did not guard the other stores.
+Result<std::optional<auth::User>> ReadClosingRoot(archive::Reader& reader) {
+  const std::string records{static_cast<char>(archive::kRecordsPart), mvcc::kSystemRecordPrefix};
+  bool closed = false;
+  std::string root;
+  const auto note = [&](std::string_view key, std::string_view value) {
+    if (!key.starts_with(records)) return OkStatus();
+    key.remove_prefix(records.size());
+    if (key == auth::kClosedKey) closed = true;
+    if (key == RootUserKey()) root = value;
+    return OkStatus();
+  };
+  while (true) {
+    const Result<std::string_view> piece = reader.NextPiece();
+    if (!piece.ok()) return piece.status();
+    if (piece->empty()) break;
+    if (!piece->starts_with(records.front())) continue;
+    if (Status s = archive::VisitEntries(*piece, note); !s.ok()) return reader.Explain(s);
+  }
+  if (!closed || root.empty()) return std::optional<auth::User>();
+  return std::optional(auth::DecodeUser(root));
+}
 
 class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
  public:
@@ -88,6 +115,10 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
         if (Status s = WriteStore(**store); !s.ok()) return s;
       } else {
         restored_.left_out.push_back((*store)->name());
+        if (GroupId((*store)->group()) != kFirstGroup) continue;
+        const auto root = ReadClosingRoot(*reader_);
+        if (!root.ok()) return root.status();
+        closing_root_ = *root;
       }
     }
     if (restored_.stores.empty())
@@ -99,7 +130,8 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     const std::string origin =
         Join({std::string(kArchiveSalt), std::to_string(reader_->checksum()),
               std::to_string(options_.bump_revision), archive_.store, restored_.witness},
-             ",");
+             ",") +
+        (closing_root_ ? ",closed" : "");
     member_.Finish([this](mvcc::Store& store) { WriteCluster(store); }, groups_, origin,
                    [this](const Status& status) { Finish(status); });
     return OkStatus();
@@ -212,11 +244,28 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
         std::max(version::kManyGroups, version::Version(reader_->head().format_version()))};
     version::Versions versions(store, speaks);
     const membership::Cluster cluster(options_.identity.cluster, store, {});
+    const auto saved_auth = store.System(auth::kStateKey);
+    const auth::State auth_state = saved_auth ? auth::DecodeState(*saved_auth) : auth::State();
     mvcc::WriteTxn& txn = store.Begin({Term(1), store.applied().index.Next()});
+    if (closing_root_ && !auth_state.enabled) KeepRoot(*closing_root_, auth_state, txn);
     versions.Agree(txn, speaks.highest);
     for (const auto& [id, count] : copies_) version::Versions::Publish(txn, id, speaks);
     CHECK(placement::MapRecords(store).Apply(placement::Replace{map_}, cluster, txn).ok());
     txn.Commit();
+  }
+
+  // A store of a closed cluster must not come back open. Unless it is the default store now, only
+  // closing the new cluster guards it.
+  void KeepRoot(auth::User root, auth::State state, mvcc::WriteTxn& txn) {
+    const bool closes = restored_.stores.front().kind != placement::kEtcdKind;
+    state.enabled = true;
+    root.since = ++state.revision;
+    root.id = closes ? root.since : 0;
+    root.roles = {std::string(auth::kRoot)};
+    txn.SetSystem(auth::kStateKey, auth::Encode(state));
+    txn.SetSystem(RootUserKey(), auth::Encode(root));
+    if (closes) txn.SetSystem(auth::kClosedKey, {});
+    restored_.kept_root = true;
   }
 
   void Finish(Status status) {
@@ -239,6 +288,7 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
   std::optional<archive::Reader> reader_;
   std::map<NodeId, size_t> copies_;  // how many each member with data has so far
   std::set<std::string> old_names_;
+  std::optional<auth::User> closing_root_;  // of a default store that is left out
   placement::StoreMap map_;
   std::map<GroupId, raft::EntryId> groups_;  // this member's other copies, with their last entries
   RestoredArchive restored_;
@@ -275,7 +325,10 @@ std::string Describe(const RestoredArchive& restored) {
   if (!restored.only.empty() && restored.only != placement::kDefaultStore) {
     out += restored.stores.front().kind == placement::kEtcdKind
                ? "It is the default store of the new cluster.\n"
-               : "The default store of the new cluster is empty, and has no users.\n";
+               : "The default store of the new cluster is empty.\n";
+    out += restored.kept_root
+               ? "Of the saved cluster's users it has only root, with the saved password.\n"
+               : "It has none of the saved cluster's users.\n";
   }
   if (!restored.left_out.empty())
     out += "These stores are left out: " + monitor::Listed(restored.left_out) + ".\n";

@@ -41,6 +41,7 @@ struct RestoredArchive {
   std::string only;     // ArchiveOptions::store
   std::string witness;  // if it is this member, nothing was written
   datadir::MadeMember member;
+  bool kept_root = false;  // the root of the saved cluster guards the store `only`
 };
 // What was restored, and what to do next. For people.
 std::string Describe(const RestoredArchive& restored);
