@@ -497,6 +497,22 @@ class Faults(Case):
                 file.close()
         self.assertEqual([(mount / "f").read_text() for mount in (self.a, b)], ["new", "new"])
 
+    def test_a_mount_returns_after_another_took_all_its_locks(self):
+        names = [str(number) for number in range(17000)]
+        for name in names:
+            os.mknod(self.a / name)
+        b = self.cluster.mount("home")
+        with open(self.a / "f", "wb", buffering=0) as file:
+            # With this lock, the write below fails if the session has ended.
+            fcntl.flock(file, fcntl.LOCK_EX)
+            os.fsync(file.fileno())
+            with self.a.paused():
+                self.assertEqual({path.stat().st_size for path in b.path.iterdir()}, {0})
+                (b / names[-1]).write_text("new")
+            file.write(b"kept")
+            os.fsync(file.fileno())
+        self.assertEqual([(b / "f").read_text(), (self.a / names[-1]).read_text()], ["kept", "new"])
+
 
 class Units(unittest.TestCase):
     @unittest.skipUnless(shutil.which("systemd-escape"), "it needs systemd")
