@@ -231,7 +231,7 @@ TEST_F(ClientTest, WritesAreJudgedStrictlyOnceAllMembersDoSo) {
   const auth::Directory directory;
   version::Versions versions(store(), {version::kFirst, kStrictRights});
   versions.Follow(version::kFifth);
-  client_->Follow(directory, versions);
+  client_->Follow(directory, versions, ClusterId(1));
   catalogpb::Write policy = CreateBucket("b"), tagged = Put("k", "v");
   tagged.mutable_put()->add_tags()->set_name("scanned");
   catalogpb::Policy::Statement& statement = *policy.mutable_set_policy()->add_statements();
