@@ -5,13 +5,15 @@ A mutation is a known bug with a name (src/base/mutation.h). Seeds run one after
 find. The median number of seeds per find shows how good the tests are at detecting this bug. A mutation that nothing
 finds is a gap in the tests; the exit status is then 1.
 
-Three searches look for a mutation, one after another until one finds it: the simulator, the random worlds of the core
-(src/raft/world_test.cc), and a test written for it. --by selects one of them. --write generates
+Three searches look for a mutation, one after another until one finds it: a test written for it, the simulator, and the
+random worlds of the core (src/raft/world_test.cc). --by selects one of them. --write generates
 docs/internals/mutations.md, and --describe only its list of all mutations.
 """
 
 import argparse
 import concurrent.futures
+import functools
+import json
 import os
 import pathlib
 import re
@@ -20,7 +22,6 @@ import statistics
 import subprocess
 import sys
 import textwrap
-import threading
 import time
 from typing import Callable, Optional
 
@@ -138,6 +139,9 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--write", type=pathlib.Path, metavar="FILE",
                         help="write the results of all mutations to FILE, as docs/internals/mutations.md has them")
     parser.add_argument("--describe", action="store_true", help="only renew that page's list, from the sources")
+    parser.add_argument("--resume", type=pathlib.Path, metavar="FILE",
+                        help="add each find to FILE, and do not search again for those that it has")
+    parser.add_argument("--programs", action="store_true", help="only list the programs that must be built")
     args = parser.parse_args(arguments)
     if args.write and args.names:
         parser.error("--write replaces the whole page, so it measures all mutations: leave the names out")
@@ -147,6 +151,11 @@ def parse(arguments: list[str]) -> argparse.Namespace:
 def known(binary: str) -> dict[str, str]:
     out = subprocess.run([binary, "--list-mutations"], check=True, capture_output=True, text=True).stdout
     return dict(line.split(": ", 1) for line in out.splitlines())
+
+
+@functools.cache
+def passes(*command: str) -> bool:
+    return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
 # The first seed that fails, and what found it. None if no seed fails.
@@ -167,9 +176,9 @@ class Search:
     def run(self, args: argparse.Namespace) -> "Search":
         begun = time.monotonic()
         searches: dict[str, Callable[[], None]] = {
+            "unit": self.run_unit,
             "sim": lambda: self.search(args, self.simulate),
-            "worlds": lambda: self.search(args, self.run_worlds),
-            "unit": self.run_unit}
+            "worlds": lambda: self.search(args, self.run_worlds)}
         for where, search in searches.items():
             if args.by in (where, "any") and not self.gaps:
                 search()
@@ -185,9 +194,12 @@ class Search:
         if done.returncode == 0:
             return None
         text = done.stdout + done.stderr
-        found = re.search(r"Replay: \./x sim --seed (\d+)", text)
+        found = re.search(r"Replay: \./x sim --seed (\d+)(.*) --mutation", text)
         if not found:
             sys.exit(f"{self.name}: the simulator failed and names no seed:\n{text}")
+        control = ["--seed", found.group(1), *found.group(2).split()]
+        if not passes(args.binary, *control):
+            sys.exit(f"{self.name}: ./x sim {' '.join(control)} fails without it too")
         return int(found.group(1)), self.finder(text)
 
     def run_worlds(self, args: argparse.Namespace, first: int, last: int) -> Find:
@@ -206,10 +218,10 @@ class Search:
             return
         binary, test = UNITS[self.name]
         command = [f"build/mutations/{binary}", f"--gtest_filter={test}"]
-        if subprocess.run(command, capture_output=True, check=False).returncode != 0:
+        if not passes(*command):
             sys.exit(f"{self.name}: {test} fails without it too")
         environment = {**os.environ, "CAIRN_MUTATION": self.name}
-        if subprocess.run(command, capture_output=True, env=environment, check=False).returncode != 0:
+        if subprocess.run([*command, "--gtest_fail_fast"], capture_output=True, env=environment).returncode != 0:
             self.gaps.append(1)
             self.by.append(test)
 
@@ -273,7 +285,7 @@ SECTIONS = {
     "sim": ("The simulator finds these", "Its members run the code that ships.", SEEDS_HEAD),
     "worlds": ("The random worlds of the core find these",
                "The simulator meets what these need too seldom, or never. 600 worlds take about a second.", SEEDS_HEAD),
-    "unit": ("One test finds each of these", "No random run is likely to meet what these need.",
+    "unit": ("One test finds each of these", "Random runs seldom meet what these need.",
              "| mutation | test |\n|---|---|\n"),
 }
 
@@ -325,8 +337,31 @@ def with_list(text: str, bugs: dict[str, str]) -> str:
                       f"{len(bugs) - len(unmeasured)} of them, on the code of its date.", "", *lines, ""])
 
 
+def search_all(names: list[str], args: argparse.Namespace) -> list[Search]:
+    searches = {name: Search(name) for name in names}
+    if args.resume and args.resume.exists():
+        for find in map(json.loads, args.resume.read_text(encoding="utf-8").splitlines()):
+            if find["name"] in searches:
+                vars(searches[find["name"]]).update(find)
+    pool = concurrent.futures.ThreadPoolExecutor(args.jobs)
+    try:
+        running = [pool.submit(search.run, args) for search in searches.values() if not search.gaps]
+        for done in concurrent.futures.as_completed(running):
+            search = done.result()
+            print(search.line(), flush=True)
+            if args.resume and search.gaps:
+                with open(args.resume, "a", encoding="utf-8") as finds:
+                    print(json.dumps(vars(search)), file=finds)
+    finally:
+        pool.shutdown(cancel_futures=True)
+    return list(searches.values())
+
+
 def main(arguments: list[str]) -> int:
     args = parse(arguments)
+    if args.programs:
+        print("cairn-sim raft_world_test", *sorted({os.path.basename(binary) for binary, _ in UNITS.values()}))
+        return 0
     if args.describe:
         PAGE.write_text(with_list(PAGE.read_text(encoding="utf-8"), declared()), encoding="utf-8")
         return 0
@@ -335,13 +370,7 @@ def main(arguments: list[str]) -> int:
     for name in names:
         if name not in all_names:
             sys.exit(f"no mutation \"{name}\"; there are:\n  " + "\n  ".join(all_names))
-    lock = threading.Lock()
-    searches = []
-    with concurrent.futures.ThreadPoolExecutor(args.jobs) as pool:
-        for search in pool.map(lambda name: Search(name).run(args), names):
-            with lock:
-                print(search.line(), flush=True)
-            searches.append(search)
+    searches = search_all(names, args)
     missed = [search.name for search in searches if not search.gaps]
     if args.write:
         facts = report.machine(ROOT, {})
