@@ -88,6 +88,7 @@ usage: ./x COMMAND
   fmt                format all sources
   lint [--all]       format, layers, file lengths, scripts, clang-tidy (on changed .cc files; --all: on all)
   ci [--all]         lint and test --all, then the tests of changed folders with sanitizers (--all: of all folders)
+  release [STEP]     all that must pass before a release, in steps that resume (./x release --help); as root
   deps               install the Debian packages that building and testing need
   clean              remove build/ (data/ stays)
 END
@@ -246,12 +247,20 @@ build() {
   NINJA_STATUS="[%f/%t $preset] " cmake --build "build/$preset" -j "$(jobs)" --target "$@" >&2
 }
 
-# ctest's summary is the last thing that is printed, and its status is ours.
+# Also notes what the tests have skipped, for the last line of counting_gaps.
 run_ctest() {
   preset=$1
   shift
   # shellcheck disable=SC2086
-  $gently ctest --test-dir "build/$preset" --output-on-failure -j "$(jobs)" "$@"
+  $gently ctest --test-dir "build/$preset" --output-on-failure -j "$(jobs)" "$@" &&
+    python3 -B tools/gaps.py "build/$preset"
+}
+
+# counting_gaps COMMAND...
+counting_gaps() {
+  rm -f build/gaps.txt 2>/dev/null || true # prepare_folder explains a folder that belongs to somebody else
+  "$@"
+  python3 -B tools/gaps.py
 }
 
 cmd_run() {
@@ -473,9 +482,9 @@ cmd_soak() {
 }
 
 cmd_mutations() {
-  build mutations cairn-sim raft_world_test raft_test auth_test lease_test etcd_state_test tls_test mvcc_test \
-    mvcc_files_test mvcc_tables_test wal_test replica_test replica_neighbours_test witness_test member_test http_test objects_ledger_test \
-    sharding_state_test sharding_order_test sharding_reshard_test objects_manager_test
+  packages python3
+  # shellcheck disable=SC2046
+  build mutations $(python3 -B tools/mutations.py --programs)
   exec python3 tools/mutations.py "$@"
 }
 
@@ -652,8 +661,14 @@ cmd_ci() {
 command=${1:-help}
 [ $# -eq 0 ] || shift
 case "$command" in
-  run | races | package | profile | sim | model | soak | witness | mutations | fuzz | bench | endurance | engines | fmt | ci) "cmd_$command" "$@" ;;
-  test | lint) "cmd_$command" "${1:-}" ;;
+  run | races | package | profile | sim | model | soak | witness | mutations | fuzz | bench | endurance | engines | fmt) "cmd_$command" "$@" ;;
+  test) counting_gaps cmd_test "${1:-}" ;;
+  ci) counting_gaps cmd_ci "$@" ;;
+  lint) cmd_lint "${1:-}" ;;
+  release)
+    packages git python3
+    exec python3 -B tools/release.py "$@"
+    ;;
   build)
     preset=${1:-release}
     build "$preset"

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 
+import gaps
 from test_files import files_by_test
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -88,7 +89,9 @@ def main() -> None:
             runs.append(pool.submit(passes, options.until, build, name))
     results = {name: run.result() for (name, _), run in zip(tests, runs)}
     if left := [name for name, _ in tests if results.get(name) is None]:
-        print(f"The time is up. {len(left)} of {len(tests)} tests have passed only without sanitizers:", *left)
+        print(f"The time is up. {len(left)} of {len(tests)} tests have passed only without sanitizers.")
+        for name in left:
+            gaps.note(name, gaps.UNSANITIZED)
     if failed := [name for name, result in results.items() if result is False]:
         sys.exit(f"These tests have failed with sanitizers: {' '.join(failed)}")
 

@@ -23,6 +23,7 @@ sys.path.append(str(ROOT / "tools"))
 
 import local_cluster
 import process_ends
+import retries
 from local_cluster import PATIENCE_S, wait_for
 
 BINARY = pathlib.Path(os.environ.get("CAIRN_BINARY", ROOT / "build/release/cairn"))
@@ -39,10 +40,6 @@ INHERITED = {name: os.environ[name] for name in ("PATH", "ETCD_CONNECTION_LOOPS"
 ELECTION_MS = 1000
 # The log is cut early, so that it does not hold what a member lacks that was away or has lost its state.
 CUT_EARLY = ("--snapshot-count=200", "--snapshot-catchup-entries=50")
-# Errors that go away while leadership moves, which can also happen without a cause on a busy machine. The request must
-# be tried again.
-PASSING = ("leader changed", "no leader", "timed out", "deadline exceeded", "connection refused", "Unavailable", "EOF",
-           "too many requests", "unhealthy cluster", "not enough started", "cannot change now")
 # Below the range from which the system chooses ports for connections (32768 and above). Otherwise a connection could
 # take a port before its member listens there. Browsers refuse some ports up to 10080. `./x run` uses 22181 and up.
 PORT_BLOCKS = range(11_000, 22_000, 50)
@@ -273,8 +270,7 @@ class Cluster(local_cluster.Cluster):
         """Runs `cairn user`. The command leaves it to its caller to try again after an election or a stall."""
         def definite():
             result = self.cairn("user", *arguments)
-            passing = any(text in result.stderr for text in (*PASSING, "has not reached the store"))
-            return None if result.returncode != 0 and passing else result
+            return None if retries.wanted(result) else result
         return wait_for(definite, f"a definite answer to {arguments[:3]}", explain=self.logs)
 
     def wait_shown(self, pattern, *arguments, status=0):
@@ -289,7 +285,10 @@ class Cluster(local_cluster.Cluster):
         """Runs `cairn KIND create`. Tries again after any error, because the cluster may still be young."""
         def exists():
             result = self.cairn(kind, "create", name, *flags)
-            return result.returncode == 0 or "exists" in result.stderr
+            created = result.returncode == 0 or "exists" in result.stderr
+            if not created:
+                retries.count(result.stderr)
+            return created
         wait_for(exists, f"the {kind} {name} is created", explain=self.logs)
 
     def create_store(self, name):
@@ -305,8 +304,7 @@ class Cluster(local_cluster.Cluster):
         """
         def definite():
             result = self.etcdctl(*arguments, on=on, text_in=text_in, check=False)
-            told = result.stdout + result.stderr
-            return None if result.returncode != 0 and any(p in told for p in PASSING) else result
+            return None if retries.wanted(result) else result
         return wait_for(definite, f"a definite answer to {arguments[:3]}", explain=self.logs)
 
     def put_again(self, key, value, on=None):
@@ -329,8 +327,8 @@ class Cluster(local_cluster.Cluster):
                 with urllib.request.urlopen(request, timeout=30) as answer:
                     answer.read()
                 return True
-            except (OSError, http.client.HTTPException):
-                continue
+            except (OSError, http.client.HTTPException) as error:
+                retries.count(error)
         return False
 
     def get(self, key, *options, on=None):

@@ -20,7 +20,8 @@ import uuid
 
 import needs
 import volumes
-from cluster import PASSING, PATIENCE_S, Cluster, Member, wait_for
+import retries
+from cluster import PATIENCE_S, Cluster, Member, wait_for
 from contents import encoded
 from differential_test import load_messages
 from sharding_test import Client
@@ -259,7 +260,7 @@ class GroupLoops(unittest.TestCase):
             def ended():
                 together(check_no_crash, self.cluster.members)
                 results.append(self.cluster.cairn(*command.split()))
-                return results[-1].returncode == 0 or not any(text in results[-1].stderr for text in PASSING)
+                return not retries.wanted(results[-1])
             wait_for(ended, command, explain=lambda: str(results[-1]))
             self.assertTrue(results[-1].returncode == 0 or len(results) > 1, results)
 

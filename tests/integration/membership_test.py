@@ -8,7 +8,8 @@ import threading
 import unittest
 import urllib.request
 
-from cluster import BINARY, CUT_EARLY, PASSING, PATIENCE_S, Cluster, Member, encode_json, free_ports, wait_for
+import retries
+from cluster import BINARY, CUT_EARLY, PATIENCE_S, Cluster, Member, encode_json, free_ports, wait_for
 
 REMOVED = 3  # exit status
 
@@ -99,7 +100,7 @@ class GrowingCluster(Cluster):
             others = [f"{m.name}=http://{m.peer}" for m in self.members if m.peer in members]
             member.initial_cluster = ",".join([*others, f"{member.name}=http://{member.peer}"])
             return True
-        if any(passing in text for passing in PASSING):
+        if retries.wanted(result):
             return False
         raise AssertionError(text)
 
@@ -111,7 +112,7 @@ class GrowingCluster(Cluster):
             text = result.stdout + result.stderr
             if result.returncode == 0 or "not found" in text:
                 return True
-            if any(passing in text for passing in PASSING):
+            if retries.wanted(result):
                 return False
             raise AssertionError(text)
         wait_for(removed, f"{member.name} is removed", explain=self.logs)
@@ -248,7 +249,7 @@ class Membership(unittest.TestCase):
                 def told():
                     result = cluster.etcdctl("member", *arguments, check=False)
                     self.assertNotEqual(result.returncode, 0, arguments)
-                    if words not in result.stderr and any(p in result.stdout + result.stderr for p in PASSING):
+                    if words not in result.stderr and retries.wanted(result):
                         return None
                     return result.stderr
                 self.assertIn(words, wait_for(told, f"{arguments} is refused", explain=cluster.logs))

@@ -9,6 +9,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 
 ENDING = {signal.SIGKILL, signal.SIGTERM, signal.SIGINT}
 CRASHES = {signal.SIGABRT, signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE, signal.SIGTRAP, signal.SIGSYS}
@@ -18,15 +19,19 @@ UNJUDGED = []
 class Run(subprocess.Popen):
     """One run of `owner`, a process that may be started several times."""
 
+    last_disturbance = 0.0  # when the test last started or signalled any process; see retries.py
+
     def __init__(self, owner, command, **options):
         super().__init__(command, **options)
         self.owner = owner
         self.end_is_expected = None  # the first order or wait() decides
         UNJUDGED.append(self)
+        Run.last_disturbance = time.monotonic()
 
     def send_signal(self, sig):
         if sig in ENDING and self.end_is_expected is None:
             self.end_is_expected = self.poll() is None
+        Run.last_disturbance = time.monotonic()
         super().send_signal(sig)
 
     def wait(self, timeout=None):

@@ -15,6 +15,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NodeExistsError
 
 import mounts
+import retries
 import volumes
 from cluster import PATIENCE_S, free_ports, wait_for
 from contents import EVERYTHING, encoded, text
@@ -52,6 +53,7 @@ class Everything(JobsCluster, mounts.MountCluster):
                 return [call()]
             except errors as error:
                 last = error
+                retries.count(error)
                 return None
         return wait_for(attempt, "an answer", explain=lambda: f"{last!r}\n{self.logs()}")[0]
 

@@ -377,10 +377,9 @@ TEST(PosixNetworkTest, NamesAreResolvedBesideTheLoop) {
   loop.RunTurn(milliseconds(1));
 }
 
+// The sanitizer opens pipes to look at memory, and would have no descriptors either.
+#ifndef __SANITIZE_ADDRESS__
 TEST(PosixNetworkTest, OutOfDescriptorsPausesAcceptingAndSaysSoOnce) {
-#ifdef __SANITIZE_ADDRESS__
-  GTEST_SKIP() << "the sanitizer opens pipes to look at memory, and has no descriptors either";
-#endif
   int warnings = 0;
   log::SetSink([&](log::Level, std::string_view, std::span<const log::Field>) { ++warnings; },
                log::Level::kWarn);
@@ -416,6 +415,7 @@ TEST(PosixNetworkTest, OutOfDescriptorsPausesAcceptingAndSaysSoOnce) {
   EXPECT_TRUE(TurnUntil(loop, [&] { return accepted.size() == 2; }));
   log::SetSink(nullptr, log::Level::kWarn);
 }
+#endif
 
 TEST(AddressTest, Parses) {
   EXPECT_EQ(ParseAddress(Address{"127.0.0.1:80"})->host, "127.0.0.1");

@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+"""The bookkeeping of `./x release`, and the count of what tests leave out. The steps are invented."""
+
+import contextlib
+import io
+import pathlib
+import sys
+import tempfile
+import unittest
+from unittest import mock
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tools"))
+
+import gaps
+import release
+
+CTEST_LOG = """Start testing
+1/3 Testing: whole
+OK
+2/3 Testing: mounts
+OK (skipped=12)
+3/3 Testing: files
+[  SKIPPED ] FileTest.Full (0 ms)
+[  SKIPPED ] 1 test, listed below:
+"""
+
+
+class Proof(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(mock.patch.object(gaps, "NOTES", self.folder / "gaps"))
+        self.tree = self.enterContext(mock.patch.object(release, "committed_tree", return_value="tree"))
+        self.output = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        self.ran = []
+
+    def prove(self, *names, **scripts):
+        def step_of(name):
+            def action(step):
+                self.ran.append(name)
+                step.call("sh", "-c", scripts[name])
+            action.__name__ = name
+            return release.Step(action, self.folder)
+        return release.prove(list(map(step_of, scripts)), names, "tree")
+
+    def test_it_goes_on_after_a_failure_and_resumes_with_that_step(self):
+        self.assertFalse(self.prove(a="false", b="true"))
+        self.assertEqual(self.output.getvalue().splitlines()[-1], "1 of 2 steps have passed; still to pass: a")
+        self.assertTrue(self.prove(a="true", b="true"))
+        self.assertEqual(self.ran, ["a", "b", "a"])
+
+    def test_a_named_step_runs_again_and_can_lose_its_result(self):
+        self.assertTrue(self.prove(a="true", b="true"))
+        self.assertFalse(self.prove("a", a="false", b="true"))
+        self.assertEqual([path.name for path in self.folder.glob("*.passed")], ["b.passed"])
+
+    def test_a_skip_fails_its_step_and_no_other(self):
+        self.prove(a="echo 'OK (skipped=1)'", b=f"printf 'x\\t{gaps.SKIPPED}\\t1\\n' >{gaps.NOTES}", c="true")
+        self.assertIn("still to pass: a b\n", self.output.getvalue())
+
+    def test_a_step_does_not_count_if_the_tree_changed_meanwhile(self):
+        self.tree.return_value = "another"
+        with self.assertRaises(SystemExit):
+            self.prove(a="true")
+        self.assertEqual(list(self.folder.glob("*.passed")), [])
+
+    def test_the_last_line_counts_skipped_cases(self):
+        self.assertEqual(gaps.summary(), "all tests passed, with nothing skipped")
+        gaps.note_ctest_log(CTEST_LOG)
+        self.assertEqual(gaps.summary(), "skipped cases: mounts files\nall tests passed, with 13 skipped cases")
+
+    def test_every_simulator_gets_fresh_seeds(self):
+        for options in ([], ["--mount"], ["--sharding", "--group-loops", "4"]):
+            self.assertIn(options, release.simulators())
+
+
+if __name__ == "__main__":
+    unittest.main()

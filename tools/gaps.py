@@ -1,0 +1,69 @@
+#!/usr/bin/env python3
+"""Counts what a run of tests has left out.
+
+ctest calls a program passed even if it has skipped all its cases, and hides its output. So `./x` notes the gaps after
+each run of ctest, and counts them in its last line. `./x release` allows none.
+"""
+
+import argparse
+import collections
+import pathlib
+import re
+
+NOTES = pathlib.Path(__file__).resolve().parent.parent / "build/gaps.txt"
+SKIPPED, RETRIED, UNSANITIZED = "skipped cases", "retries without a fault", "tests not run with sanitizers"
+SIGNS = (
+    (SKIPPED, r"^OK \(skipped=(\d+)"),  # unittest
+    (SKIPPED, r"^\[  SKIPPED \] (\d+) tests?, listed below"),  # GoogleTest
+    (RETRIED, r"^(\d+) retries without a fault:"),  # tests/integration/retries.py
+)
+
+
+def in_output(text: str) -> collections.Counter[str]:
+    """How many gaps of each kind the output of test programs admits."""
+    found: collections.Counter[str] = collections.Counter()
+    for kind, sign in SIGNS:
+        found[kind] += sum(map(int, re.findall(sign, text, re.MULTILINE)))
+    return +found
+
+
+def note(test: str, kind: str, count: int = 1) -> None:
+    with open(NOTES, "a", encoding="utf-8") as notes:
+        notes.write(f"{test}\t{kind}\t{count}\n")
+
+
+def note_ctest_log(log: str) -> None:
+    _, *parts = re.split(r"(?m)^\d+/\d+ Testing: (.*)$", log)
+    for test, output in zip(parts[::2], parts[1::2]):
+        for kind, count in in_output(output).items():
+            note(test, kind, count)
+
+
+def noted() -> dict[str, collections.Counter[str]]:
+    """For each kind that has occurred, the counts by test."""
+    found: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
+    for line in NOTES.read_text(encoding="utf-8").splitlines() if NOTES.exists() else []:
+        test, kind, count = line.split("\t")
+        found[kind][test] += int(count)
+    return dict(found)
+
+
+def summary() -> str:
+    found = noted()
+    details = [f"{kind}: {' '.join(tests)}" for kind, tests in found.items()]
+    counts = ", ".join(f"{tests.total()} {kind}" for kind, tests in found.items())
+    return "\n".join([*details, f"all tests passed, with {counts or 'nothing skipped'}"])
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("folder", nargs="?", type=pathlib.Path,
+                        help="note the gaps of ctest's last run in this folder; without it, print the summary")
+    if folder := parser.parse_args().folder:
+        note_ctest_log((folder / "Testing/Temporary/LastTest.log").read_text(errors="replace"))
+    else:
+        print(summary())
+
+
+if __name__ == "__main__":
+    main()

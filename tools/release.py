@@ -1,0 +1,170 @@
+#!/usr/bin/env python3
+"""Runs everything that must pass before a release. It needs root, and about a day on two cores.
+
+A step that has passed for the committed tree is not run again, so the same command resumes after an interruption.
+A step fails if a test in it was skipped.
+"""
+
+import argparse
+import concurrent.futures
+import os
+import pathlib
+import random
+import re
+import shlex
+import subprocess
+import sys
+from collections.abc import Callable
+
+import gaps
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+# 0.4.0. docs/internals/adding.md#a-release says when this changes.
+PREVIOUS_RELEASE = "4696c9e3"
+SEEDS = 200
+LIVES_MINUTES = 90
+UPGRADE_MINUTES = 20
+
+
+class StepFailed(Exception):
+    pass
+
+
+class Step:
+    """One step of the proof of one tree. Its log, and the mark that it has passed, lie in `folder`."""
+
+    def __init__(self, action: Callable[["Step"], None], folder: pathlib.Path) -> None:
+        self.action, self.name = action, action.__name__
+        self.log = folder / f"{self.name}.log"
+        self.mark = folder / f"{self.name}.passed"
+
+    def call(self, *command: object) -> None:
+        words = [str(word) for word in command]
+        with open(self.log, "a", encoding="utf-8") as log:
+            print("$", shlex.join(words), file=log, flush=True)
+            status = subprocess.run(words, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=log, stderr=log).returncode
+        if status != 0:
+            raise StepFailed(f"{shlex.join(words)} ended with status {status}")
+
+    def run(self) -> None:
+        print(f"{self.name}: running, see {os.path.relpath(self.log)}", flush=True)
+        self.log.parent.mkdir(parents=True, exist_ok=True)
+        self.log.write_text("")
+        self.mark.unlink(missing_ok=True)
+        gaps.NOTES.unlink(missing_ok=True)
+        self.action(self)
+        if kinds := {*gaps.noted(), *gaps.in_output(self.log.read_text(errors="replace"))}:
+            raise StepFailed(f"it has {' and '.join(sorted(kinds))}")
+
+
+def lint(step: Step) -> None:
+    """format, layers, scripts, and clang-tidy on all files"""
+    step.call("./x", "lint", "--all")
+
+
+def tests(step: Step) -> None:
+    """all unit and integration tests, and the fixed seeds"""
+    step.call("./x", "test", "--all")
+
+
+def simulators() -> list[list[str]]:
+    """The options of each simulator that has fixed seeds."""
+    return [options.split() for path in sorted(ROOT.glob("sim/**/CMakeLists.txt"))
+            for options in re.findall(r"(?m)^\s*cairn_seeds\(\w+ \d+ \d+(.*)\)", path.read_text(encoding="utf-8"))]
+
+
+def seeds(step: Step) -> None:
+    """fresh seeds of each simulator"""
+    step.call("./x", "sim", "--help")  # builds it
+    first = random.randrange(10**6, 10**12)
+    command = ["build/release/sim/cairn-sim", f"--seeds={first}..{first + SEEDS - 1}", "--quiet", "--twice-every=50"]
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        list(pool.map(lambda options: step.call(*command, *options), simulators()))
+
+
+def lives(step: Step) -> None:
+    """random lives of real clusters"""
+    step.call("./x", "lives", f"--minutes={LIVES_MINUTES}")
+
+
+def upgrade(step: Step) -> None:
+    """lives that begin on the previous release's own binary, and upgrade one machine at a time"""
+    old = ROOT / f"build/previous/{PREVIOUS_RELEASE}"
+    if not old.exists():
+        step.call("git", "clone", "--no-checkout", ROOT, old)
+    step.call("git", "-C", old, "checkout", "--force", "--detach", PREVIOUS_RELEASE)
+    step.call("./x", "deps")
+    step.call("cmake", "-S", old, "--preset=release")
+    step.call("cmake", "--build", old / "build/release", "--target", "cairn", "cairn-sqlite")
+    step.call("./x", "lives", f"--minutes={UPGRADE_MINUTES}", f"--previous={old}/build/release/cairn")
+
+
+def mutations(step: Step) -> None:
+    """a test finds each planted bug"""
+    step.call("./x", "mutations", "--finds=1", f"--resume={step.log.with_suffix('.jsonl')}")
+
+
+def sanitizers(step: Step) -> None:
+    """unit tests and simulators with AddressSanitizer and UndefinedBehaviorSanitizer"""
+    step.call("./x", "test", "asan")
+
+
+def races(step: Step) -> None:
+    """the integration tests on members with several loops and ThreadSanitizer"""
+    step.call("./x", "races")
+
+
+def fuzzers(step: Step) -> None:
+    """random input for each parser"""
+    step.call("./x", "fuzz")
+
+
+ACTIONS = (lint, tests, seeds, lives, upgrade, mutations, sanitizers, races, fuzzers)
+
+
+def committed_tree() -> str:
+    """The id of the tree in the checkout. A result would prove nothing about files that no commit has."""
+    if changes := subprocess.check_output(["git", "status", "--short"], cwd=ROOT, text=True):
+        sys.exit(f"./x release proves a commit. Commit or remove these changes first:\n{changes.rstrip()}")
+    return subprocess.check_output(["git", "rev-parse", "--short=12", "HEAD^{tree}"], cwd=ROOT, text=True).strip()
+
+
+def prove(steps: list[Step], names: list[str], tree: str) -> bool:
+    """Runs the named steps, or else those that have not passed. One night should show all failures, so it goes on."""
+    chosen = [step for step in steps if (step.name in names if names else not step.mark.exists())]
+    for step in chosen:
+        try:
+            step.run()
+        except StepFailed as failure:
+            print(f"{step.name}: FAILED: {failure}", flush=True)
+            continue
+        if committed_tree() != tree:
+            sys.exit(f"the checkout has changed during the step {step.name}: start again")
+        step.mark.touch()
+        print(f"{step.name}: passed", flush=True)
+    left = [step.name for step in steps if not step.mark.exists()]
+    rest = f"; still to pass: {' '.join(left)}" if left else ""
+    print(f"{len(steps) - len(left)} of {len(steps)} steps have passed{rest}")
+    return all(step.mark.exists() for step in chosen)
+
+
+def main() -> int:
+    known = {action.__name__: action.__doc__ for action in ACTIONS}
+    parser = argparse.ArgumentParser(
+        prog="./x release", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
+        epilog="steps:\n" + "\n".join(f"  {name:12}{what}" for name, what in known.items()))
+    parser.add_argument("steps", nargs="*", metavar="STEP", help="run only these, even if they have passed")
+    names = parser.parse_args().steps
+    if unknown := [name for name in names if name not in known]:
+        parser.error(f"there is no step {unknown[0]}; choose from {', '.join(known)}")
+    if not names and os.geteuid() != 0:
+        sys.exit("./x release needs root, because the tests of mounts, disks and packages would be skipped otherwise")
+    tree = committed_tree()
+    return 0 if prove([Step(action, ROOT / "build/proof" / tree) for action in ACTIONS], names, tree) else 1
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit("interrupted; the same command resumes with this step")
