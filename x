@@ -63,6 +63,7 @@ usage: ./x COMMAND
   model [options]    search small worlds of the core, an extent and a sharded store (./x model --help)
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
   bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
+  lives [options]    real clusters under random steps of operators, and faults (./x lives --help); as root
   endurance          clients that want more memory than a member has (./x endurance --help); as root
   endurance --backup total loss with MinIO and Cairn as targets, 200 kills, and 10 GB beside restic
   endurance --bank   a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
@@ -74,12 +75,9 @@ usage: ./x COMMAND
   endurance --kubernetes
                      kube-apiserver on a sharded store during splits; needs micromamba; 2 minutes
   endurance --library  the ready node saves and sends a state of 1 GiB while commands go on
-  endurance --mount  two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root
-  endurance --mount --kernel
-                     readers beside writers on Debian's own kernel, under qemu
+  endurance --mount  two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root; --kernel: in qemu
   endurance --s3     the same for S3: many large uploads at once, and ten times the objects
-  endurance --services
-                     writers on all services; kills, pauses, outages and a wild clock; 20 minutes; as root
+  endurance --services  another name for lives --minutes=20
   endurance --primary
                      500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes
   endurance --sqlite random SQL on a volume while programs and members fail; 2 GiB imported and scanned
@@ -512,6 +510,13 @@ cmd_bench() {
   exec python3 -B bench/compare.py "$@"
 }
 
+cmd_lives() {
+  # shellcheck disable=SC2086
+  packages $CLIENT_PACKAGES iproute2 libfaketime openssl python3-kazoo
+  case "$*" in *--binary* | *--help*) ;; *) build release cairn cairn-sqlite ;; esac
+  exec env PYTHONPATH=tests /usr/bin/python3 -B -m lives "$@"
+}
+
 cmd_endurance() {
   if [ "${1:-}" = --library ]; then
     shift
@@ -528,9 +533,7 @@ cmd_endurance() {
   fi
   if [ "${1:-}" = --services ]; then
     shift
-    packages iproute2 libfaketime python3-kazoo
-    build release cairn cairn-sqlite
-    exec /usr/bin/python3 -B tests/integration/services_endurance.py "$@"
+    cmd_lives --minutes=20 "$@"
   fi
   if [ "${1:-}" = --backup ]; then
     shift
@@ -661,7 +664,7 @@ cmd_ci() {
 command=${1:-help}
 [ $# -eq 0 ] || shift
 case "$command" in
-  run | races | package | profile | sim | model | soak | witness | mutations | fuzz | bench | endurance | engines | fmt) "cmd_$command" "$@" ;;
+  run | races | package | profile | sim | model | soak | witness | mutations | fuzz | bench | lives | endurance | engines | fmt) "cmd_$command" "$@" ;;
   test) counting_gaps cmd_test "${1:-}" ;;
   ci) counting_gaps cmd_ci "$@" ;;
   lint) cmd_lint "${1:-}" ;;

@@ -1,0 +1,186 @@
+"""Drives real clusters through random steps of operators and random faults, while clients use all services.
+
+It checks that acknowledged data is there, that nobody has more permissions than were granted, that the newest backup
+restores, and that HEALTHY is true. Each life has namespaces of its own, so this needs root.
+See docs/internals/testing.md#lives."""
+
+import argparse
+import collections
+import concurrent.futures
+import dataclasses
+import itertools
+import json
+import os
+import pathlib
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+from . import ROOT, plan as plans
+from .model import RUNNER
+from .steps import STEPS
+
+# A life ends with the first process of its namespace. That is a shell, which no mount can hold up.
+ISOLATED = ["setpriv", "--pdeathsig=KILL", "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child",
+            "--mount-proc", "sh", "-c", '"$@"; exit', "sh"]
+
+
+@dataclasses.dataclass
+class Outcome:
+    folder: pathlib.Path
+    check: str | None  # the one that has failed
+    text: str
+    round: int = 0
+    cpu_s: float = 0
+    counts: dict = dataclasses.field(default_factory=dict)
+
+
+class Campaign:
+    def __init__(self, options):
+        self.options = options
+        self.counts = collections.Counter()
+        self.lock = threading.Lock()
+
+    def play(self, plan):
+        folder = pathlib.Path(tempfile.mkdtemp(prefix=f"{plan.seed}-", dir=self.options.folder))
+        (folder / "plan.json").write_text(plan.to_json())
+        (folder / "story.txt").touch()
+        binaries = filter(None, [self.options.binary, self.options.previous])
+        with open(folder / "runner.log", "wb") as log:
+            subprocess.run([*ISOLATED, sys.executable, "-Bm", "lives.life", folder, *binaries], check=False,
+                           stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
+                           env={"PATH": f"{os.environ['PATH']}:/usr/sbin", "PYTHONPATH": ROOT / "tests"})
+        if not (folder / "outcome.json").exists():
+            return Outcome(folder, RUNNER, (folder / "runner.log").read_text())
+        return Outcome(folder, **json.loads((folder / "outcome.json").read_text()))
+
+    def show_failure(self, title, outcome):
+        previous = f" --previous={self.options.previous}" if self.options.previous else ""
+        print(f"{(outcome.folder / 'story.txt').read_text()}"
+              f"{title} in round {outcome.round}, check '{outcome.check}': {outcome.text}\n"
+              f"  logs:   {outcome.folder}\n"
+              f"  replay: ./x lives --replay={outcome.folder}/plan.json --binary={self.options.binary}{previous}")
+
+    def shorten(self, plan, failure):
+        found = []
+
+        def fails(shorter):
+            outcome = self.play(shorter)
+            if outcome.check is None:
+                shutil.rmtree(outcome.folder)
+            elif outcome.check == failure.check:
+                found.append(outcome)
+            else:
+                print(f"seed {plan.seed}: a shorter life fails the check '{outcome.check}'; see {outcome.folder}")
+            return outcome.check == failure.check
+        played = dataclasses.replace(plan, rounds=plan.rounds[:failure.round])
+        shortest = plans.shorten(played, fails, self.options.shorten)
+        if found:
+            self.show_failure(f"seed {plan.seed}, shortened to {len(shortest.moves())} of {len(played.moves())} steps, "
+                              "fails", found[-1])
+        else:
+            print(f"seed {plan.seed}: no shorter life was found")
+
+    def judge(self, plan):
+        began_s = time.monotonic()
+        outcome = self.play(plan)
+        with self.lock:
+            self.counts.update(outcome.counts)
+            self.counts["failed" if outcome.check else "passed"] += 1
+            self.counts["unplayed"] += sum(map(len, plan.rounds[outcome.round:]))
+        if outcome.check:
+            self.show_failure(f"seed {plan.seed} FAILED", outcome)
+            if self.options.shorten and outcome.check != RUNNER:
+                self.shorten(plan, outcome)
+        else:
+            print(f"seed {plan.seed} passed: {len(plan.moves())} steps in {time.monotonic() - began_s:.0f} s, "
+                  f"with {outcome.cpu_s:.0f} s of CPU")
+            if not self.options.keep:
+                shutil.rmtree(outcome.folder)
+
+    def plans(self):
+        options = self.options
+        if options.replay:
+            yield plans.Plan.from_json(options.replay.read_text())
+            return
+        steps = {name: step for name, step in STEPS.items() if name in options.only or not step.weight}
+        until_s = time.monotonic() + 60 * options.minutes
+        for seed in itertools.count(options.seed):
+            yield plans.draw(seed, steps, options.rounds, upgrades=bool(options.previous))
+            if time.monotonic() >= until_s:
+                return
+
+    def run(self):
+        waiting = self.plans()
+
+        def next_plan():
+            with self.lock:
+                return next(waiting, None)
+
+        def work(_):
+            for plan in iter(next_plan, None):
+                self.judge(plan)
+        with concurrent.futures.ThreadPoolExecutor(self.options.jobs) as pool:
+            list(pool.map(work, range(self.options.jobs)))
+
+    def summary(self):
+        counts = self.counts
+        missed = [name for name, step in STEPS.items()
+                  if not counts[f"step {name}"] and (step.weight or self.options.previous)]
+        return (f"{sum(counts[f'step {name}'] for name in STEPS)} steps, {counts['interruptions']} killed commands, "
+                f"{counts['writes']} writes, {counts['reads']} reads, {counts['probes']} tries of permissions, "
+                f"{counts['restores']} restores, {counts['warnings']} awaited warnings, "
+                f"{counts['coded']} lives with stripes\n"
+                f"{counts['passed']} lives passed, {counts['failed']} failed; {counts['skipped']} steps skipped, "
+                f"{counts['unplayed']} left after failures, {counts['starved']} errors put down to a starved machine, "
+                f"{len(missed)} kinds of steps not reached{': ' if missed else ''}{' '.join(missed)}")
+
+
+def parse_options():
+    def path(text):
+        return pathlib.Path(text).resolve()
+    parser = argparse.ArgumentParser(prog="./x lives", description=__doc__, epilog=f"Steps: {', '.join(STEPS)}.")
+    add = parser.add_argument
+    add("--seed", type=int, default=random.randrange(10**9), help="of the first life; default: a fresh one")
+    add("--minutes", type=float, default=0, help="begin lives with the next seeds for this long; default: one life")
+    add("--jobs", type=int, default=min(len(os.sched_getaffinity(0)), 4),
+        help="lives side by side; default: one for each core, up to 4")
+    add("--rounds", type=int, default=12, help="of one or two steps, in each life; default: 12")
+    add("--only", type=lambda text: text.split(","), default=list(STEPS), metavar="STEPS", help="draw only these")
+    add("--binary", type=path, default=os.environ.get("CAIRN_BINARY", str(ROOT / "build/release/cairn")),
+        help="the cairn to test, with libcairn-sqlite.so beside it")
+    add("--previous", "--upgrade-from", type=path, metavar="BINARY",
+        help="each life begins on this release, and upgrades one machine at a time")
+    add("--replay", type=path, metavar="PLAN", help="play the plan.json of an earlier life")
+    add("--shorten", type=int, default=6, metavar="N", help="try up to N shorter lives after a failure; default: 6")
+    add("--folder", type=path, default=ROOT / "build/lives", help="for plans and logs; default: build/lives")
+    add("--keep", action="store_true", help="also keep the logs of lives that pass")
+    options = parser.parse_args()
+    if unknown := set(options.only) - set(STEPS):
+        parser.error(f"there is no step {min(unknown)}; --help lists them")
+    for binary in filter(None, [options.binary, options.previous]):
+        for file in (binary, binary.with_name("libcairn-sqlite.so")):
+            if not file.exists():
+                parser.error(f"{file} is missing; build the targets cairn and cairn-sqlite")
+    if os.geteuid() != 0 or not os.path.exists("/dev/fuse"):
+        parser.error("lives need root and /dev/fuse, for their namespaces, disks and mounts")
+    return options
+
+
+def main():
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # the lives end with this process
+    sys.stdout.reconfigure(line_buffering=True)
+    campaign = Campaign(parse_options())
+    campaign.options.folder.mkdir(parents=True, exist_ok=True)
+    campaign.run()
+    print(campaign.summary())
+    return 1 if campaign.counts["failed"] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

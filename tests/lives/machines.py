@@ -1,0 +1,213 @@
+"""The processes and disks of a cluster. Each machine has a loopback address of its own, with the usual ports."""
+
+import base64
+import collections
+import contextlib
+import http.client
+import itertools
+import json
+import random
+import select
+import shutil
+import subprocess
+
+import local_cluster
+import process_ends
+from cluster import CUT_EARLY, Process
+from s3_client import BROKEN
+
+ADDRESSES = [f"127.0.0.{number}" for number in range(1, 100)]
+DISK_SIZES_MIB = (500, 700, 1000)
+CALL_TIMEOUT_S = 30
+ELECTION_MS = 2000
+
+
+def password_of(user):
+    return f"{user}-secret"
+
+
+class Machine:
+    """What members and data nodes share."""
+
+    def equip(self, site, address):
+        self.site, self.address, self.binary = site, address, site.binary
+        self.disks, self.disk_numbers = [], itertools.count(1)
+        for _ in range(site.shape.disks):
+            self.add_disk()
+
+    def add_disk(self):
+        device = self.site.folder / f"{self.name}.disk{next(self.disk_numbers)}"
+        device.mkdir()
+        size = random.Random(f"{self.site.world.seed} {device.name}").choice(DISK_SIZES_MIB)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}m", "disk", device], check=True)
+        self.disks.append(device / "cairn")
+        self.disks[-1].mkdir()
+
+    def storage_flags(self):
+        zones = self.site.shape.zones
+        return [*(f"--disk={disk}" for disk in self.disks), *self.site.peer_flags(),
+                f"--listen-data-urls={self.site.scheme}://{self.address}:2382",
+                *([f"--zone=z{ADDRESSES.index(self.address) % zones}"] if zones else [])]
+
+
+class Member(Machine, process_ends.Judged, local_cluster.Member):
+    inherited = {}
+
+    def __init__(self, site, name, address):
+        super().__init__(name, [], f"{address}:2379", f"{address}:2380", site.folder)
+        self.equip(site, address)
+        self.log = site.world.logs / f"{name}.log"
+        self.client_scheme = self.peer_scheme = site.scheme
+        self.ssl_context, self.election_ms = site.tls, ELECTION_MS
+        self.s3, self.zookeeper = f"{address}:9000", f"{address}:2181"
+        self.state = "new"
+        self.idle = collections.deque()
+
+    def flags(self):
+        scheme = self.site.scheme
+        return [self.binary, "server", *super().flags(), *self.storage_flags(), *self.site.settings(),
+                f"--initial-cluster-state={self.state}", f"--listen-s3-urls={scheme}://{self.s3}",
+                f"--listen-zookeeper-urls={self.zookeeper}", f"--listen-mount-urls={scheme}://{self.address}:9400"]
+
+    def connection(self):
+        with contextlib.suppress(IndexError):
+            while True:
+                link = self.idle.pop()
+                if link.sock and not select.select([link.sock], [], [], 0)[0]:
+                    return link
+                link.close()
+        if self.ssl_context:
+            return http.client.HTTPSConnection(self.client, context=self.ssl_context)
+        return http.client.HTTPConnection(self.client)
+
+    def call(self, path, request=None, headers=None, timeout_s=CALL_TIMEOUT_S):
+        """JSON over a kept connection. OSError has the text of a refusal."""
+        link = self.connection()
+        link.timeout = timeout_s
+        try:
+            link.request("POST" if request else "GET", path, request and json.dumps(request).encode(), headers or {})
+            link.sock.settimeout(timeout_s)
+            answer = link.getresponse()
+            body = answer.read()
+        except BROKEN as error:
+            link.close()
+            raise OSError(f"{self.name}: {error!r}") from error
+        self.idle.append(link)
+        if answer.status != 200:
+            raise OSError(f"{self.name}: {answer.status} {body.decode(errors='replace')}")
+        return json.loads(body)
+
+    def report(self):
+        """None if it gives none."""
+        login = base64.b64encode(f"root:{password_of('root')}".encode()).decode()
+        headers = {"authorization": f"Basic {login}"} if self.site.root else {}
+        with contextlib.suppress(OSError):
+            return self.call("/status/report?stores=all", headers=headers, timeout_s=3)
+        return None
+
+
+class Node(Process):
+    """A process that joins with a node token."""
+
+    def __init__(self, site, name):
+        super().__init__(name, [], site.world.logs / f"{name}.log")
+        self.site, self.binary = site, site.binary
+        self.token, self.data_dir = None, site.folder / name
+
+
+class DataNode(Machine, Node):
+    def __init__(self, site, name, address):
+        super().__init__(site, name)
+        self.equip(site, address)
+
+    def flags(self):
+        return [self.binary, "data-node", f"--token={self.token}", f"--data-dir={self.data_dir}",
+                *self.storage_flags()]
+
+
+class Worker(Node):
+    def flags(self):
+        return [self.binary, "worker", f"--token={self.token}", f"--scratch={self.data_dir}", "--slots=2",
+                "--isolation=none", *self.site.peer_flags()]
+
+
+class Site:
+    """One cluster. A life has a second one while it tries a backup."""
+
+    def __init__(self, world, binary, root=None):
+        self.world, self.shape, self.folder = world, world.shape, world.folder
+        self.binary = binary  # of commands, clients and new machines
+        self.root = root  # the operator's user; None while the cluster is open
+        self.members, self.data_nodes, self.workers = [], [], []
+        self.scheme = "https" if self.shape.tls else "http"
+        self.tls = world.authority.ssl_context() if self.shape.tls else None
+        self.cluster_token = world.new_name("cluster")
+        self.key_file = self.folder / f"{self.cluster_token}.key"
+        self.repair_after = self.shape.repair_after
+        self.write_keys(world.master_keys)
+
+    def new_member(self, prefix="m"):
+        return Member(self, self.world.new_name(prefix), next(self.world.addresses))
+
+    def new_data_node(self):
+        return DataNode(self, self.world.new_name("d"), next(self.world.addresses))
+
+    def machines(self):
+        return self.members + self.data_nodes
+
+    def nodes(self):
+        return self.data_nodes + self.workers
+
+    def processes(self):
+        return self.members + self.nodes()
+
+    def write_keys(self, keys):
+        draft = self.key_file.with_suffix(".new")
+        draft.touch(0o600)
+        draft.write_text("".join(f"{key}\n" for key in keys))
+        draft.rename(self.key_file)
+
+    def peer_flags(self):
+        return self.world.authority.server_flags("machine", "--peer-")[:3] if self.tls else []
+
+    def settings(self):
+        """The flags that all members share."""
+        shape = self.shape
+        flags = [f"--connection-loops={shape.connection_loops}", f"--group-loops={shape.group_loops}",
+                 f"--repair-after={self.repair_after}", f"--initial-cluster-token={self.cluster_token}",
+                 "--objects-trash-time=20s", "--s3-lifecycle-day=100s", "--bcrypt-cost=4", "--log-format=text"]
+        if shape.tls:
+            flags += self.world.authority.server_flags("machine")[:2]
+        if shape.encrypted:
+            flags.append(f"--master-key-file={self.key_file}")
+        if shape.scheduled_backups:
+            flags += [f"--backup-repository={self.world.repository}", "--backup-every=20s", "--backup-keep=last=2"]
+        if shape.short_log:
+            flags += CUT_EARLY
+        if shape.leader_lease:
+            flags.append("--leader-lease")
+        return flags
+
+    def any_member(self):
+        return random.choice(self.members)
+
+    def endpoints(self):
+        members = list(self.members)
+        random.shuffle(members)
+        return ",".join(member.client_url() for member in members)
+
+    def environment(self, user):
+        """For cairn and etcdctl."""
+        variables = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "ETCDCTL_ENDPOINTS": self.endpoints(),
+                     "ETCDCTL_COMMAND_TIMEOUT": f"{CALL_TIMEOUT_S}s", "ETCDCTL_DIAL_TIMEOUT": "5s"}
+        if user:
+            variables["ETCDCTL_USER"] = f"{user}:{password_of(user)}"
+        if self.tls:
+            variables["ETCDCTL_CACERT"] = variables["AWS_CA_BUNDLE"] = self.world.authority.path("ca.pem")
+        return variables
+
+
+def empty(folder):
+    with contextlib.suppress(FileNotFoundError):
+        shutil.rmtree(folder)
+    folder.mkdir(0o700)

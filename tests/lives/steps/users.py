@@ -1,0 +1,95 @@
+"""Users, permissions and policies (docs/operating/users.md). checks.py tries them after the round."""
+
+import contextlib
+
+from .. import policies
+from ..admin import Refused
+from ..model import moment
+from ..plan import step
+from ..services import access_key
+
+
+def close_cluster(admin, world):
+    admin.cairn("user", "close", "--yes", f"--new-password-file={admin.password_file('root')}",
+                done="user name is empty|--user")
+    world.site.root = "root"
+
+
+def add_key(admin, name, *flags):
+    admin.cairn("key", "add", name, f"--id={access_key(name).id}", f"--secret-file={admin.password_file(name)}", *flags,
+                done="exists")
+
+
+def held_by(world, user):
+    return [what for who, what in world.grants.keys() if who == user and any(world.grants.possible((who, what)))]
+
+
+def draw_permission(admin, world):
+    """For a client's data, for something wider, or for something beside it."""
+    client = admin.choose([client for client in world.clients if client.kind.target and not client.read_only])
+    target = client.kind.target.format(client.name)
+    kind = target.partition(":")[0]
+    if kind == "zookeeper":
+        return admin.choose(["zookeeper:/", target.rstrip("/"), f"{target}other"])
+    choices = [f"{kind}:*", f"{kind}:{client.name}"]
+    if kind == "store":
+        choices += [target, target.removesuffix("app/")]
+    if kind in ("store", "bucket"):
+        choices.append(f"{target}other")
+    # In the previous release, wide permissions for the default store are known to open file systems.
+    return admin.choose(choices) if world.is_upgraded() or kind != "store" else target
+
+
+def give(admin, world, user):
+    for _ in range(3):
+        permission, access = draw_permission(admin, world), admin.choose(["read", "readwrite"])
+        with world.grants.writing((user, permission), access):
+            admin.cairn("user", "grant", user, access, permission)
+
+
+@step(needs="users", lock="users")
+def add_user(admin, world):
+    admin.require(len(world.users) < 4, "there are enough users")
+    user = admin.take([world.new_name("user")])
+    admin.cairn("user", "add", user, f"--new-password-file={admin.password_file(user)}", done="exists")
+    add_key(admin, user, f"--for={user}")
+    world.users[user] = moment()
+    give(admin, world, user)
+    if admin.random.random() < 0.25:
+        with world.grants.writing((user, "root"), "readwrite"):
+            admin.cairn("user", "join", user, "root")
+
+
+@step(weight=2, needs="users", lock="users")
+def grant(admin, world):
+    give(admin, world, admin.take(world.users))
+
+
+@step(weight=2, needs="users", lock="users")
+def revoke(admin, world):
+    user = admin.take(world.users)
+    permission = admin.choose(held_by(world, user))
+    absent, in_doubt = "not granted", None in world.grants.possible((user, permission))
+    with world.grants.writing((user, permission), None), contextlib.suppress(Refused):
+        admin.cairn("user", "leave" if permission == "root" else "revoke", user, permission, done=absent,
+                    refused=in_doubt and absent)
+
+
+@step(needs="users", lock="users")
+def remove_user(admin, world):
+    user = admin.take(world.users)
+    with contextlib.ExitStack() as writes:
+        for permission in held_by(world, user):
+            writes.enter_context(world.grants.writing((user, permission), None))
+        admin.cairn("user", "rm", user, "--yes", done="no user")
+    del world.users[user]
+    world.removed_users.append(user)
+
+
+@step(lock="policy", on_previous=False)
+def set_policy(admin, world):
+    statements = policies.draw(admin.random)
+    document = policies.document(statements)
+    admin.tell(f"aws s3api put-bucket-policy --bucket {policies.BUCKET} --policy '{document}'")
+    with world.policies.writing(policies.BUCKET, statements), policies.requests(world) as request:
+        request("PUT", body=document.encode(), query={"policy": ""})
