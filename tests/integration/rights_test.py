@@ -69,6 +69,9 @@ S3_BODIES = {
     "DeleteObjects": "<Delete><Object><Key>a/key</Key></Object></Delete>", "PutObjectTagging": TAGS,
     "PutBucketTagging": TAGS, "PutObjectLegalHold": "<LegalHold><Status>OFF</Status></LegalHold>",
     "PutObjectRetention": "<Retention/>",
+    "PutPublicAccessBlock": "<PublicAccessBlockConfiguration/>",
+    "PutBucketOwnershipControls": "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerPreferred</ObjectOwnership>"
+                                  "</Rule></OwnershipControls>",
     "PutObjectLockConfiguration": "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
                                   "</ObjectLockConfiguration>",
     "CompleteMultipartUpload": f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{'0' * 32}</ETag>"

@@ -22,7 +22,10 @@ LOCKED = {"x-amz-bucket-object-lock-enabled": "true"}
 BUCKETS = ("locked", "plain", "versions")
 ODD_KEYS = ("a b+c%20&<d>?", "dir/", "dir/x", "dir-", "dir.y", "dir0", "grüße/€")
 RULES = ("<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter>"
-         "<Expiration><Days>30</Days></Expiration></Rule></LifecycleConfiguration>")
+         "<Expiration><Days>30</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions></Expiration>"
+         "<DelMarkerExpiration><Days>7</Days></DelMarkerExpiration><NoncurrentVersionExpiration>"
+         "<NewerNoncurrentVersions>3</NewerNoncurrentVersions></NoncurrentVersionExpiration>"
+         "</Rule></LifecycleConfiguration>")
 POLICY = json.dumps({"Version": "2012-10-17", "Statement": [
     {"Effect": "Allow", "Principal": {"AWS": ["*"]}, "Action": ["s3:GetObject", "s3:GetObjectVersion"],
      "Resource": ["arn:aws:s3:::plain/dir/*"]}]})

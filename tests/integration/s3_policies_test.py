@@ -4,6 +4,7 @@
 import email.utils
 import hmac
 import json
+import time
 import unittest
 
 from s3_client import Key, b64
@@ -115,13 +116,90 @@ class Policies(S3Case):
         self.assertEqual(self.guest.read(path), b"x")
         self.expect(DENIED, self.guest.get(self.path("secret")))
 
+    def test_numbers_limit_lists_and_links(self):
+        for test, denied in (("Equals", [5]), ("NotEquals", [4, 6]), ("LessThan", [4]), ("LessThanEquals", [4, 5]),
+                             ("GreaterThan", [6]), ("GreaterThanEquals", [5, 6])):
+            self.put_policy(self.rule("Deny", "ListBucket", "", Condition={f"Numeric{test}": {"s3:max-keys": 5}})).ok()
+            self.assertEqual([n for n in (4, 5, 6)
+                              if self.s3.get(self.bucket, query={"max-keys": f"0{n}"}).status == 403], denied, test)
+        self.put_policy(self.rule("Deny", "*", Condition={"NumericGreaterThan": {"s3:signatureAge": "600000"}})).ok()
+        for age_s, status in ((0, 200), (700, 403)):
+            link = self.s3.presign("GET", self.path("secret"), expires_s=9000, skew_s=-age_s)
+            self.assertEqual(self.s3.send(link).status, status)
+
+    def test_a_cap_on_retentions_binds_every_way_to_set_one(self):
+        def lock(days):
+            until = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + days * 86400))
+            return {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-retain-until-date": until}
+        self.bucket += "-locked"
+        self.s3.put(self.bucket, headers={"x-amz-bucket-object-lock-enabled": "true"}).ok()
+        path, above = self.path("k"), {"NumericGreaterThan": {"s3:object-lock-remaining-retention-days": "10"}}
+        for action in ("PutObject", "PutObjectRetention"):
+            self.put_policy(self.rule("Deny", action, Condition=above)).ok()
+            self.s3.put(path, headers=lock(9.9)).ok()
+            self.expect(DENIED, self.s3.put(path, headers=lock(10.1)))
+            self.expect(DENIED, self.s3.copy(path, self.path("copy"), lock(11)))
+            upload = self.s3.begin(path)
+            parts = [(1, self.s3.put_part(path, upload, 1, b"x").ok().headers["etag"])]
+            self.expect(DENIED, self.s3.complete(path, upload, parts, lock(11)))
+        body = "<Retention><Mode>{}</Mode><RetainUntilDate>{}</RetainUntilDate></Retention>".format(*lock(11).values())
+        self.expect(DENIED, self.s3.put(path, body.encode(), query={"retention": ""}))
+
+    def test_conditions_on_the_names_of_tags_and_on_a_version(self):
+        for quantifier, allowed in (("ForAllValues", ["", "a=1"]), ("ForAnyValue", ["a=1", "c=1&a=1"])):
+            self.put_policy(self.rule("Allow", "PutObject", Condition={
+                f"{quantifier}:StringEquals": {"s3:RequestObjectTagKeys": ["a", "b"]}})).ok()
+            self.assertEqual([tags for tags in ("", "a=1", "c=1&a=1", "c=1")
+                              if self.anybody("PUT", "k", {"x-amz-tagging": tags}).status == 200], allowed)
+        self.s3.put(self.bucket, VERSIONING, query={"versioning": ""}).ok()
+        old, new = (self.s3.put(self.path("k")).ok().headers["x-amz-version-id"] for _ in range(2))
+        self.put_policy(self.rule("Deny", "*ObjectVersion", Condition={"StringEquals": {"s3:VersionId": old}})).ok()
+        self.expect(DENIED, self.s3.delete(self.path("k"), query={"versionId": old}))
+        self.s3.delete(self.path("k"), query={"versionId": new}).ok()
+
+    def test_blocks_and_ownership_controls_are_enforced(self):
+        def block(name):
+            body = f"<PublicAccessBlockConfiguration><{name}>true</{name}></PublicAccessBlockConfiguration>"
+            self.s3.put(self.bucket, body.encode(), query=setting).ok()
+            self.assertEqual(self.other.get(self.bucket, query=setting).one(name), "true")
+
+        def publish():
+            grant = (b"<AccessControlPolicy><AccessControlList><Grant><Grantee><URI>"
+                     b"http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee><Permission>READ</Permission>"
+                     b"</Grant></AccessControlList></AccessControlPolicy>")
+            return {self.s3.put(self.path("secret"), headers={"x-amz-acl": "public-read"}).status,
+                    self.s3.put(self.path("secret"), grant, query={"acl": ""}).status}
+        setting, public = {"publicAccessBlock": ""}, self.rule("Allow", "*", "*")
+        self.assertEqual(publish(), {400})
+        block("BlockPublicPolicy")
+        self.expect(DENIED, self.put_policy(public))
+        block("BlockPublicAcls")
+        self.put_policy(public).ok()
+        self.assertEqual(publish(), {403})
+        self.expect(DENIED, self.anybody("DELETE", "?publicAccessBlock"))
+        block("RestrictPublicBuckets")
+        self.expect(DENIED, self.anybody("GET", "secret"))
+        self.expect(DENIED, self.guest.put(self.path("secret")))
+        self.s3.delete(self.bucket, query=setting).ok()
+        self.expect("404 NoSuchPublicAccessBlockConfiguration", self.s3.get(self.bucket, query=setting))
+        self.assertEqual(publish(), {200})
+        self.s3.put(self.bucket, b"<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership>"
+                    b"</Rule></OwnershipControls>", query={"ownershipControls": ""}).ok()
+        self.assertEqual(publish(), {400})
+        self.s3.put(self.path("k"), headers={"x-amz-acl": "bucket-owner-full-control",
+                                             "x-amz-storage-class": "REDUCED_REDUNDANCY"}).ok()
+        self.s3.delete(self.bucket, query={"ownershipControls": ""}).ok()
+        self.assertEqual(publish(), {200})
+
     def test_what_is_not_understood_is_refused(self):
         good = self.rule("Allow", "GetObject")
         for word, change in (("Conditions", {"Conditions": {}}), ("allow", {"Effect": "allow"}),
                              ("s3:Read", {"Action": "s3:Read"}), ("empty", {"Action": []}),
                              ("one each", {"NotAction": "s3:*"}), ("Service", {"Principal": {"Service": "*"}}),
                              ("anna", {"Principal": {"AWS": "anna"}}), ("other", {"Resource": "arn:aws:s3:::other/*"}),
-                             ("variable", {"Resource": good["Resource"] + "${aws:username}"}),
+                             ("variable", {"Resource": good["Resource"] + "${aws:usrname}"}),
+                             ("GetObject, so", {"Effect": "Deny", "Action": "s3:GetObjectAttributes"}),
+                             ("whole number", {"Condition": {"NumericLessThan": {"s3:signatureAge": "1h"}}}),
                              ("DateLessThan", {"Condition": {"DateLessThan": {"aws:CurrentTime": "2020"}}}),
                              ("aws:SourceVpc", {"Condition": {"StringEquals": {"aws:SourceVpc": "a"}}}),
                              ("/33", {"Condition": {"NotIpAddress": {"aws:SourceIp": "192.0.2.0/33"}}}),

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <string_view>
 
+#include "src/base/checksum.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/locks.h"
 #include "src/objects/catalog/policy.h"
+#include "src/objects/catalog/records.h"
 #include "src/objects/catalog/restore.h"
 #include "src/objects/ledger/ledger.h"
 
@@ -99,6 +101,13 @@ bool IsSetting(const catalogpb::Setting& setting) {
          setting.ByteSizeLong() <= kMaxSettingBytes;
 }
 
+bool IsExtendedSetting(const catalogpb::Setting& setting) {
+  return std::ranges::any_of(setting.lifecycle(), [](const catalogpb::LifecycleRule& rule) {
+    return rule.all_versions() || rule.marker_days() != 0 ||
+           (rule.kept_versions() != 0 && rule.noncurrent_days() == 0);
+  });
+}
+
 bool IsImport(const Write& write) {
   const catalogpb::Origin& origin = write.origin();
   return IsKey(write.caller().import_source()) && origin.time() >= 0 &&
@@ -174,6 +183,8 @@ std::string EncodeSweep(int64_t time) {
   return Encoded(kCatalogSweep, sweep);
 }
 
+uint64_t SerialOfSecret(std::string_view secret) { return Checksum(secret) | uint64_t{1} << 63; }
+
 const catalogpb::Body* BodyOf(const Write& write) {
   if (write.has_put()) return &write.put().body();
   if (write.has_put_part()) return &write.put_part().body();
@@ -196,7 +207,23 @@ bool NeedsFifthFormat(const Write& write) {
   return write.has_set_policy() || write.create_upload().has_conditions();
 }
 
+bool IsExtendedOperation(const Write& write) {
+  return write.has_extended() || write.has_set_access_block() || write.has_remove_access_block() ||
+         write.has_set_ownership();
+}
+
+bool HasExtendedRules(const Write& write) {
+  return IsExtendedSetting(write.set_setting()) ||
+         std::ranges::any_of(write.set_policy().statements(),
+                             &catalogpb::Policy::Statement::extended);
+}
+
 bool NeedsStrictRights(const Write& write) {
+  const catalogpb::Bucket& restored = write.restore().create();
+  if (IsExtendedOperation(write) || HasExtendedRules(write) || restored.has_access_block() ||
+      restored.ownership() != catalogpb::Ownership::Unset ||
+      std::ranges::any_of(write.restore().settings(), IsExtendedSetting))
+    return true;
   return std::ranges::any_of(write.set_policy().statements(), [](const auto& statement) {
     return std::ranges::any_of(statement.conditions(), [](const auto& condition) {
       return condition.key() == kPrincipalType;
@@ -230,6 +257,11 @@ bool IsWellFormed(const Write& write) {
       return IsAccessKey(write.add_access_key());
     case Write::kRemoveAccessKey:
       return IsName(write.remove_access_key());
+    case Write::kExtended:
+      return HasExtendedRules(write.extended());
+    case Write::kSetAccessBlock:
+    case Write::kRemoveAccessBlock:
+    case Write::kSetOwnership:
     case Write::kSetQuota:
     case Write::kCreateBucket:
     case Write::kDeleteBucket:

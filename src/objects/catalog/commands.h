@@ -17,7 +17,7 @@ inline constexpr command::Kind kCatalogBatch{112};
 // The body is a catalogpb::Sweep, and the reply is empty.
 inline constexpr command::Kind kCatalogSweep{113};
 
-// Batch.strict_rights, and conditions on aws:PrincipalType.
+// Batch.strict_rights, and the writes that NeedsStrictRights names.
 inline constexpr version::Version kStrictRights = version::kSixth;
 
 std::string EncodeBatch(const catalogpb::Batch& batch);
@@ -28,6 +28,9 @@ void SetStrictRights(std::string* command);
 bool HasExpiry(std::string_view command);
 std::string EncodeSweep(int64_t time);
 
+// The serial of an access key whose secret the operator has chosen.
+uint64_t SerialOfSecret(std::string_view secret);
+
 // Null if this kind of write has none.
 const catalogpb::Body* BodyOf(const catalogpb::Write& write);
 // Whether a full store refuses it. Access keys may always be added, because deleting needs one.
@@ -36,6 +39,10 @@ bool AddsData(const catalogpb::Write& write);
 bool NeedsFifthFormat(const catalogpb::Write& write);
 // The same for kStrictRights.
 bool NeedsStrictRights(const catalogpb::Write& write);
+// Members before kStrictRights do not know its operation, and answer MALFORMED.
+bool IsExtendedOperation(const catalogpb::Write& write);
+// They would misread its policy or lifecycle rules, so a gateway sends it in Write.extended.
+bool HasExtendedRules(const catalogpb::Write& write);
 // The most slices that writing the body adds.
 uint64_t SlicesOf(const catalogpb::Body& body);
 // Roughly the number of objects and slices that the write changes. At most kMaxBatchWeight.

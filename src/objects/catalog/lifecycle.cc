@@ -84,7 +84,7 @@ class PassPage {
       newer_ = 0;
       kept_.clear();
     }
-    if (rules_.EndsVersion(record, newer_, now_)) {
+    if (rules_.EndsVersion(record, newer_, now_) || rules_.EndsAllVersions(key_, record, now_)) {
       Add(object.id()).set_newer(newer_);
     } else if (!object.delete_marker()) {
       kept_.emplace_back(kv.key);
@@ -153,13 +153,26 @@ bool Lifecycle::EndsVersion(const catalogpb::ObjectRecord& version, uint32_t new
   return std::ranges::any_of(setting_.lifecycle(), [&](const catalogpb::LifecycleRule& rule) {
     if (!RuleCovers(rule, version.key(), version)) return false;
     if (object.superseded() != 0) {
-      return rule.noncurrent_days() != 0 && newer >= rule.kept_versions() &&
+      if (rule.noncurrent_days() == 0)
+        return rule.kept_versions() != 0 && newer >= rule.kept_versions();
+      return newer >= rule.kept_versions() &&
              After(object.superseded(), rule.noncurrent_days()) <= now;
     }
     // It is a marker. Removing one that hides a version would bring that back.
     return version.older() == 0 &&
            (rule.lone_markers() ||
             (rule.days() != 0 && After(object.modified(), rule.days()) <= now));
+  });
+}
+
+bool Lifecycle::EndsAllVersions(std::string_view key, const catalogpb::ObjectRecord& record,
+                                int64_t now) const {
+  const catalogpb::Object& object = record.object();
+  if (object.superseded() != 0) return false;
+  return std::ranges::any_of(setting_.lifecycle(), [&](const catalogpb::LifecycleRule& rule) {
+    if (!object.delete_marker() && !rule.all_versions()) return false;
+    const uint32_t days = object.delete_marker() ? rule.marker_days() : rule.days();
+    return days != 0 && RuleCovers(rule, key, record) && After(object.modified(), days) <= now;
   });
 }
 

@@ -24,6 +24,9 @@ class Lifecycle {
   bool EndsObject(std::string_view key, const catalogpb::ObjectRecord& object, int64_t now) const;
   // For an older version or a marker. `newer` noncurrent versions come before it.
   bool EndsVersion(const catalogpb::ObjectRecord& version, uint32_t newer, int64_t now) const;
+  // Whether `record` is the key's latest version, and takes all others with it.
+  bool EndsAllVersions(std::string_view key, const catalogpb::ObjectRecord& record,
+                       int64_t now) const;
   bool Ends(const catalogpb::Upload& upload, int64_t now) const;
   // The first key from `key` on that has the prefix of a rule, if there is one.
   std::optional<std::string_view> FirstRuled(std::string_view key) const;

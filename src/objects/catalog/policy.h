@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
+#include <string>
 #include <string_view>
 
 #include "proto/cairn/objects.pb.h"
@@ -24,6 +26,24 @@ inline constexpr std::string_view kExistingTag = "s3:existingobjecttag/";
 inline constexpr std::string_view kRequestTag = "s3:requestobjecttag/";
 // Its values are Anonymous, User and Account.
 inline constexpr std::string_view kPrincipalType = "aws:principaltype";
+inline constexpr std::string_view kRequestTagKeys = "s3:requestobjecttagkeys";
+inline constexpr std::string_view kCannedAcl = "s3:x-amz-acl";
+inline constexpr std::string_view kVersionId =
+    "s3:versionid";  // its values are the catalog's numbers
+inline constexpr std::string_view kLockMode = "s3:object-lock-mode";
+inline constexpr std::string_view kLegalHold = "s3:object-lock-legal-hold";
+inline constexpr std::string_view kRetentionDays = "s3:object-lock-remaining-retention-days";
+// A gateway of release 0.4 does not tell these four. Then a Deny with them applies, and an Allow does not.
+inline constexpr std::string_view kMaxKeys = "s3:max-keys";
+inline constexpr std::string_view kAuthType = "s3:authtype";
+inline constexpr std::string_view kSignatureAge = "s3:signatureage";
+inline constexpr std::string_view kSignatureVersion = "s3:signatureversion";
+
+struct RequestedLock {
+  // Null: not known yet, so a change will be judged again.
+  const catalogpb::Lock* lock = &catalogpb::Lock::default_instance();
+  int64_t now = 0;
+};
 
 struct PolicyQuestion {
   const catalogpb::Caller& caller;
@@ -35,6 +55,9 @@ struct PolicyQuestion {
   bool all_below;               // it asks for all objects that begin with `scope`
   const TagList* request_tags;  // null: not known yet, so the request will be judged again
   absl::FunctionRef<const TagList&()> existing_tags;
+  std::optional<uint64_t> version = {};
+  RequestedLock request_lock = {};
+  std::span<const std::string> roles = {};  // of the key's user
 };
 
 enum class PolicyAnswer : uint8_t { kSilent, kAllows, kDenies };
@@ -43,6 +66,8 @@ enum class PolicyAnswer : uint8_t { kSilent, kAllows, kDenies };
 PolicyAnswer AskPolicy(const catalogpb::Policy& policy, const PolicyQuestion& question);
 bool IsPublic(const catalogpb::Policy& policy);
 
+// False if `text` has a ${...} that is not known, or not closed.
+bool KnowsVariablesIn(std::string_view text);
 bool MatchesPattern(std::string_view pattern, std::string_view text);
 // As in Policy::Condition::IN_NETWORK.
 bool IsInNetwork(std::string_view address, std::string_view network);

@@ -57,6 +57,8 @@ class Preconditions {
   // Each of these begins with Enter. `size` is that of the body.
   // `bucket` has the id 0 if it must still be made.
   catalogpb::Outcome CreateBucket(std::string_view name);
+  catalogpb::Outcome CreateBucketFor(const std::string& account,
+                                     std::string_view name);  // as the operator
   catalogpb::Outcome Put(const catalogpb::Write& write, uint64_t size);
   catalogpb::Outcome PutPart(const catalogpb::Write& write, uint64_t size);
   // After Enter: whether the bucket takes the tags, the lock and the origin of a new version.
@@ -65,8 +67,12 @@ class Preconditions {
   catalogpb::Outcome Replace(const catalogpb::Conditions& conditions,
                              std::optional<uint64_t> append_at) const;
 
+  // ACCESS_DENIED if the caller's gateway is too old to know `outcome`.
+  catalogpb::Outcome Refusal(catalogpb::Outcome outcome) const;
+
   // For policies. Set it before Enter. Null: they are not known yet.
   const TagList* request_tags = &catalogpb::SetTags::default_instance().tags();
+  RequestedLock request_lock;
   // False for a batch without `strict_rights`, which all members must apply as release 0.4 does.
   bool strict = true;
 
@@ -87,6 +93,7 @@ class Preconditions {
   PolicyAnswer Ask(Action::Name action, GrantScope scope, std::optional<uint64_t> version);
   // For a request that has the effect of `action` under another name. It needs no Allow for that.
   bool IsDenied(Action::Name action, GrantScope scope);
+  catalogpb::Outcome JudgeAcl(Action::Name action) const;
   catalogpb::Outcome Sequence(const catalogpb::Write& write);
   catalogpb::Outcome Quota(uint64_t added, uint64_t freed) const;
 

@@ -13,6 +13,7 @@
 #include "src/objects/catalog/lists.h"
 #include "src/objects/catalog/preconditions.h"
 #include "src/objects/catalog/records.h"
+#include "src/objects/catalog/versions.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/losses.h"
 #include "src/objects/ledger/slices.h"
@@ -82,6 +83,7 @@ class CatalogRead {
 
   Result<Unfinished> Begin(const auth::Directory* directory) {
     records_.directory = directory;
+    preconditions_.request_lock.lock = nullptr;
     reply_->set_outcome(Answer());
     const catalogpb::Bucket& entered = preconditions_.bucket;
     reply_->set_account(entered.id() != 0 ? entered.account()

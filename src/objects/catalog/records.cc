@@ -73,7 +73,8 @@ void CatalogRecords::SetPolicy(const catalogpb::Policy& policy, catalogpb::Bucke
   const std::string key = catalog_keys::Policy(bucket->id());
   bucket->has_policy() ? Put(key, policy) : Delete(key);
   const std::string listed = std::string(catalog_keys::kPublic) + bucket->name();
-  bucket->is_public() ? txn_->SetSystem(listed, "") : txn_->EraseSystem(listed);
+  const bool open = bucket->is_public() && !bucket->access_block().restrict_policy();
+  open ? txn_->SetSystem(listed, "") : txn_->EraseSystem(listed);
 }
 
 uint64_t CatalogRecords::NewId() {

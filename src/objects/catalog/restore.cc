@@ -64,6 +64,8 @@ class RestoreStep {
     bucket_.set_quota(saved.quota());
     bucket_.set_versioning(saved.versioning());
     if (saved.has_lock()) *bucket_.mutable_lock() = saved.lock();
+    if (saved.has_access_block()) *bucket_.mutable_access_block() = saved.access_block();
+    bucket_.set_ownership(saved.ownership());
     catalogpb::RestoreState& state = *bucket_.mutable_restore();
     state.set_running(true);
     state.set_source(saved.restore().source());

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "src/objects/catalog/keys.h"
+#include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/preconditions.h"
 #include "src/store/auth/directory.h"
 
@@ -30,6 +31,11 @@ Action::Name ActionOnVersion(Action::Name action) {
 bool IsOnPolicy(Action::Name action) {
   return action == Action::GetBucketPolicy || action == Action::PutBucketPolicy ||
          action == Action::DeleteBucketPolicy || action == Action::GetBucketPolicyStatus;
+}
+
+// Whoever may do it can open the bucket to everybody.
+bool CanPublish(Action::Name action) {
+  return (IsOnPolicy(action) && IsChange(action)) || action == Action::PutBucketPublicAccessBlock;
 }
 
 // Tags count, because a lifecycle rule may delete by them.
@@ -130,7 +136,8 @@ bool Preconditions::HasOwnRight(Action::Name action, std::string_view bucket_nam
                                 GrantScope scope) const {
   if (caller_.anonymous()) return false;
   // These open the way to all else, so they need all of the bucket.
-  const bool governs = IsOnPolicy(action) || action == Action::BypassGovernanceRetention;
+  const bool governs =
+      IsOnPolicy(action) || CanPublish(action) || action == Action::BypassGovernanceRetention;
   if (governs) scope = "";
   if (!IsWithinLimits(access_key, action, bucket_name, scope)) return false;
   if (access_key.user().empty())
@@ -162,9 +169,12 @@ bool Preconditions::May(Action::Name action, GrantScope scope, std::optional<uin
   // No policy locks out those who must be able to mend it.
   if (own && IsOnPolicy(action) && MayReadAllBuckets()) return true;
   // Otherwise an Allow of s3:Put* would give the whole bucket away.
-  if (strict && !own && IsOnPolicy(action) && IsChange(action)) return false;
+  if (strict && !own && CanPublish(action)) return false;
   if (!IsWithinLimits(access_key, action, bucket.name(), scope)) return false;
   const PolicyAnswer answer = Ask(action, scope, version);
+  const bool outsider = caller_.anonymous() || access_key.account() != bucket.account();
+  if (!own && outsider && bucket.is_public() && bucket.access_block().restrict_policy())
+    return false;
   return answer == PolicyAnswer::kSilent ? own : answer == PolicyAnswer::kAllows;
 }
 
@@ -192,8 +202,12 @@ PolicyAnswer Preconditions::Ask(Action::Name action, GrantScope scope,
     }
     return tagged->object.tags();
   };
+  const auth::Directory* users = access_key.user().empty() ? nullptr : ClusterUsers(records_);
+  const auth::User* user = users != nullptr ? users->FindUser(access_key.user()) : nullptr;
+  std::span<const std::string> roles;
+  if (user != nullptr) roles = user->roles;
   return AskPolicy(policy_, {caller_, access_key, action, bucket.name(), scope, all_below_,
-                             request_tags, existing_tags});
+                             request_tags, existing_tags, version, request_lock, roles});
 }
 
 catalogpb::Outcome Preconditions::Enter(std::string_view bucket_name, GrantScope scope,
@@ -217,7 +231,35 @@ catalogpb::Outcome Preconditions::Enter(std::string_view bucket_name, GrantScope
     return catalogpb::IMPORTING;
   }
   const bool locked = bucket.restore().running() && (IsChange(action) || !caller_.is_operator());
-  return locked ? catalogpb::RESTORING : catalogpb::OK;
+  return locked ? catalogpb::RESTORING : JudgeAcl(action);
+}
+
+catalogpb::Outcome Preconditions::JudgeAcl(Action::Name action) const {
+  const bool disabled = bucket.ownership() == catalogpb::Ownership::BucketOwnerEnforced;
+  const bool blocked = bucket.access_block().block_acls();
+  if (!IsChange(action) || !(disabled || blocked)) return catalogpb::OK;
+  bool sets_acl = action == Action::PutObjectAcl || action == Action::PutBucketAcl;
+  for (const catalogpb::Header& fact : caller_.facts()) {
+    if (fact.name() != kCannedAcl) continue;
+    if (blocked && fact.value() == "public-read") return Refusal(catalogpb::PUBLIC_ACCESS_BLOCKED);
+    sets_acl |= fact.value() != "private" && fact.value() != "bucket-owner-full-control";
+  }
+  return disabled && sets_acl ? Refusal(catalogpb::ACLS_DISABLED) : catalogpb::OK;
+}
+
+catalogpb::Outcome Preconditions::Refusal(catalogpb::Outcome outcome) const {
+  const bool known = caller_.is_operator() || caller_.signing() != catalogpb::Caller::UNTOLD;
+  return known ? outcome : catalogpb::ACCESS_DENIED;
+}
+
+catalogpb::Outcome Preconditions::CreateBucketFor(const std::string& account,
+                                                  std::string_view name) {
+  if (!caller_.is_operator()) return catalogpb::ACCESS_DENIED;
+  if (account.size() > kMaxNameBytes) return catalogpb::MALFORMED;
+  access_key.set_account(account);
+  if (!records_.FindBucket(name, &bucket)) bucket.Clear();
+  return bucket.id() == 0 || bucket.account() == account ? catalogpb::OK
+                                                         : catalogpb::ALREADY_EXISTS;
 }
 
 catalogpb::Outcome Preconditions::EnterBelow(std::string_view bucket_name,

@@ -50,12 +50,18 @@ void MoveHashes(Op& from, Record* to) {
 
 catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
   if (!IsWellFormed(write)) return catalogpb::MALFORMED;
+  if (!strict_rights_ && IsExtendedOperation(write)) return catalogpb::MALFORMED;
   if (IsForOperator(write) && !write.caller().is_operator()) return catalogpb::ACCESS_DENIED;
   if (full_ && AddsData(write)) return catalogpb::NO_SPACE;
   Preconditions preconditions(records_, write.caller());
   preconditions.strict = strict_rights_;
+  preconditions.request_lock = {&write.lock(), now_};
   switch (write.op_case()) {
+    case Write::kExtended:
+      return Apply(*write.mutable_extended(), reply);
     case Write::kAddAccessKey:
+      if (strict_rights_ && write.replaces_key())
+        return ReplaceAccessKey(*write.mutable_add_access_key());
       return AddAccessKey(*write.mutable_add_access_key());
     case Write::kRemoveAccessKey:
       return RemoveAccessKey(write.remove_access_key());
@@ -73,6 +79,11 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
       return SetPolicy(preconditions, write);
     case Write::kSetLockRule:
       return SetLockRule(preconditions, write);
+    case Write::kSetAccessBlock:
+    case Write::kRemoveAccessBlock:
+      return SetAccessBlock(preconditions, write);
+    case Write::kSetOwnership:
+      return SetOwnership(preconditions, write);
     case Write::kSetLock:
       return SetLock(preconditions, write);
     case Write::kSetTags:
@@ -133,7 +144,7 @@ catalogpb::Outcome CatalogWrites::AddAccessKey(catalogpb::AccessKey& key) {
   state.set_access_keys(state.access_keys() + 1);
   key.set_created(now_);
   // Gateways cache a secret with its serial. A key that comes back unchanged must work at once.
-  key.set_serial(key.chosen() ? Checksum(key.secret()) | uint64_t{1} << 63 : records_.NewId());
+  key.set_serial(key.chosen() ? SerialOfSecret(key.secret()) : records_.NewId());
   records_.Put(catalog_keys::AccessKey(key.id()), key);
   other.Clear();
   other.set_id(key.id());
@@ -154,6 +165,23 @@ catalogpb::Outcome CatalogWrites::RemoveAccessKey(const std::string& id_or_name)
   return catalogpb::OK;
 }
 
+// The old key goes only if nothing can stop the new one.
+catalogpb::Outcome CatalogWrites::ReplaceAccessKey(catalogpb::AccessKey& key) {
+  const auth::Directory* users = ClusterUsers(records_);
+  if (!key.user().empty() && (users == nullptr || users->FindUser(key.user()) == nullptr))
+    return catalogpb::NO_SUCH_USER;
+  for (const std::string& record :
+       {catalog_keys::AccessKey(key.id()), catalog_keys::AccessKey(key.name()),
+        catalog_keys::AccessKeyName(key.id())}) {
+    catalogpb::AccessKey other;
+    if (records_.Find(record, &other) && other.name() != key.name())
+      return catalogpb::ALREADY_EXISTS;
+  }
+  key.clear_initial();
+  RemoveAccessKey(key.name());
+  return AddAccessKey(key);
+}
+
 catalogpb::Outcome CatalogWrites::SetQuota(Preconditions& preconditions, const Write& write) {
   const Outcome outcome = preconditions.Enter(write.bucket(), "", Action::PutBucketPolicy);
   if (outcome != catalogpb::OK) return outcome;
@@ -163,7 +191,9 @@ catalogpb::Outcome CatalogWrites::SetQuota(Preconditions& preconditions, const W
 }
 
 catalogpb::Outcome CatalogWrites::CreateBucket(Preconditions& preconditions, const Write& write) {
-  const Outcome outcome = preconditions.CreateBucket(write.bucket());
+  const Outcome outcome = strict_rights_ && !write.account().empty()
+                              ? preconditions.CreateBucketFor(write.account(), write.bucket())
+                              : preconditions.CreateBucket(write.bucket());
   if (outcome != catalogpb::OK) return outcome;
   catalogpb::Bucket& bucket = preconditions.bucket;
   if (write.origin().ends()) {
@@ -247,7 +277,32 @@ catalogpb::Outcome CatalogWrites::SetPolicy(Preconditions& preconditions, const 
   const bool restores =
       outcome == catalogpb::RESTORING && strict_rights_ && write.caller().is_operator();
   if (outcome != catalogpb::OK && !restores) return outcome;
+  if (preconditions.bucket.access_block().block_policy() && IsPublic(write.set_policy()))
+    return preconditions.Refusal(catalogpb::PUBLIC_ACCESS_BLOCKED);
   records_.SetPolicy(write.set_policy(), &preconditions.bucket);
+  return catalogpb::OK;
+}
+
+catalogpb::Outcome CatalogWrites::SetAccessBlock(Preconditions& preconditions, const Write& write) {
+  const Outcome outcome =
+      preconditions.Enter(write.bucket(), "", Action::PutBucketPublicAccessBlock);
+  if (outcome != catalogpb::OK) return outcome;
+  catalogpb::Bucket& bucket = preconditions.bucket;
+  bucket.clear_access_block();
+  if (write.has_set_access_block()) *bucket.mutable_access_block() = write.set_access_block();
+  // This saves the bucket, and corrects the list of public ones.
+  catalogpb::Policy policy;
+  records_.Find(catalog_keys::Policy(bucket.id()), &policy);
+  records_.SetPolicy(policy, &bucket);
+  return catalogpb::OK;
+}
+
+catalogpb::Outcome CatalogWrites::SetOwnership(Preconditions& preconditions, const Write& write) {
+  const Outcome outcome =
+      preconditions.Enter(write.bucket(), "", Action::PutBucketOwnershipControls);
+  if (outcome != catalogpb::OK) return outcome;
+  preconditions.bucket.set_ownership(write.set_ownership());
+  records_.SaveBucket(preconditions.bucket);
   return catalogpb::OK;
 }
 
@@ -433,6 +488,24 @@ catalogpb::Outcome CatalogWrites::SetTags(Preconditions& preconditions, Write& w
   return catalogpb::OK;
 }
 
+// A latest marker goes last, so no reader ever sees a version come back.
+bool CatalogWrites::RemoveHistory(Preconditions& preconditions, const Write& write,
+                                  std::string_view key, int* budget) {
+  const uint64_t bucket = preconditions.bucket.id();
+  for (catalogpb::History history; records_.Find(catalog_keys::History(bucket, key), &history);
+       --*budget) {
+    catalogpb::ObjectRecord version;
+    const auto find = [&](uint64_t id) {
+      return records_.Find(catalog_keys::Version(bucket, key, id), &version);
+    };
+    if (*budget == 0 || !find(history.newest())) return false;
+    if (version.object().superseded() == 0 && version.older() != 0 && !find(version.older()))
+      return false;
+    if (!VersionsOf(preconditions, write, key).Remove(version, {.reached = reached_})) return false;
+  }
+  return true;
+}
+
 // Objects, tags and rules may all have changed since the page was read.
 catalogpb::Outcome CatalogWrites::Expire(Preconditions& preconditions, const Write& write) {
   const Outcome outcome = preconditions.Enter(write.bucket(), "", Action::DeleteObjectVersion);
@@ -445,6 +518,7 @@ catalogpb::Outcome CatalogWrites::Expire(Preconditions& preconditions, const Wri
     return catalogpb::CHANGED;
 
   const Lifecycle rules(records_, preconditions.bucket, page.day());
+  int budget = kMaxDeleteTargets;
   for (const catalogpb::Expire::Target& target : page.targets()) {
     const std::string& key = target.key();
     if (target.is_upload()) {
@@ -453,13 +527,25 @@ catalogpb::Outcome CatalogWrites::Expire(Preconditions& preconditions, const Wri
       }
     } else if (records_.Find(catalog_keys::Version(preconditions.bucket.id(), key, target.id()),
                              &preconditions.object)) {
-      if (rules.EndsVersion(preconditions.object, target.newer(), now_)) {
+      if (rules.EndsAllVersions(key, preconditions.object, now_)) {
+        RemoveHistory(preconditions, write, key, &budget);
+      } else if (rules.EndsVersion(preconditions.object, target.newer(), now_)) {
         VersionsOf(preconditions, write, key).Remove(preconditions.object, {.reached = reached_});
       }
     } else if (preconditions.FindObject(key) &&
                (rules.EndsObject(key, preconditions.object, now_) ||
                 MUTATION("objects-expiry-not-judged-again"))) {
-      VersionsOf(preconditions, write, key).Delete(&preconditions.object);
+      const bool removed =
+          rules.EndsAllVersions(key, preconditions.object, now_) &&
+          RemoveHistory(preconditions, write, key, &budget) &&
+          VersionsOf(preconditions, write, key).Remove(preconditions.object, {.reached = reached_});
+      if (!removed && budget > 0)
+        VersionsOf(preconditions, write, key).Delete(&preconditions.object);
+    }
+    // The entry must stay short. The pass stays where it is, and so finds the rest again.
+    if (budget == 0) {
+      records_.SaveBucket(preconditions.bucket);
+      return catalogpb::OK;
     }
   }
   pass.set_from(page.next());

@@ -37,6 +37,9 @@ class CatalogWrites {
 
   Outcome AddAccessKey(catalogpb::AccessKey& key);
   Outcome RemoveAccessKey(const std::string& id_or_name);
+  Outcome ReplaceAccessKey(catalogpb::AccessKey& key);
+  Outcome SetAccessBlock(Preconditions& preconditions, const Write& write);
+  Outcome SetOwnership(Preconditions& preconditions, const Write& write);
   Outcome SetQuota(Preconditions& preconditions, const Write& write);
   Outcome CreateBucket(Preconditions& preconditions, const Write& write);
   Outcome DeleteBucket(Preconditions& preconditions, const Write& write);
@@ -63,6 +66,9 @@ class CatalogWrites {
   KeyVersions VersionsOf(Preconditions& preconditions, const Write& write, std::string_view key);
   void Publish(Preconditions& preconditions, const Write& write, catalogpb::ObjectRecord& record,
                Reply* reply);
+  // Removes the older versions and markers of a key, at most `budget`. False: some are left.
+  bool RemoveHistory(Preconditions& preconditions, const Write& write, std::string_view key,
+                     int* budget);
   void EndUpload(Preconditions& preconditions, bool completed);
 
   CatalogRecords& records_;

@@ -292,6 +292,10 @@ class S3Import {
     tell("notification", "<Event>", "notifications");
     tell("replication", "<Rule>", "rules for replication");
     tell("versioning", "<Exclude", "exceptions from versioning");
+    const Result<std::string> block = source.Setting("publicAccessBlock");
+    if (block.ok() && block->find("<PublicAccessBlock") != block->npos &&
+        block->find(">true<") != block->npos)
+      TellOfBucket(source.bucket, "its public access block is left out; set it after `finish`");
   }
 
   Result<PassCounts> Pass(const Side& source, const Side& target, const std::string& doing) {

@@ -114,7 +114,8 @@ Result<TranslatedPolicy> TranslateMinioPolicy(const std::string& text) {
     if (*stays) kept.push_back(statement);
   }
   // Each Allow gets the condition too. Otherwise any access key would have it without the Deny.
-  if (std::ranges::any_of(kept, IsDeny)) {
+  // And a variable would give users what MinIO gives to nobody.
+  if (std::ranges::any_of(kept, IsDeny) || text.find("${") != text.npos) {
     changes.insert("it binds only unsigned requests");
     for (json::value& statement : kept)
       ObjectIn(ObjectIn(statement.get_object(), "Condition"), "StringEquals")["aws:PrincipalType"] =

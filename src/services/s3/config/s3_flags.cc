@@ -36,6 +36,8 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
     {"repair-after", kDuration, "10m", kOwn,
      "how long a disk may be unreachable before the cluster rebuilds its replicas elsewhere"},
     {"s3-cert-file", kPath, "", kOwn, "the certificate for S3's clients (default: --cert-file)"},
+    {"s3-cors-origins", kList, "", kOwn,
+     "origins whose pages may call buckets that have no CORS rules; each may have one *"},
     {"s3-domain", kText, "", kOwn, "also serve BUCKET.DOMAIN/KEY"},
     {"s3-initial-key", kText, "", kOwn, "the id of an access key to make at the first start"},
     {"s3-initial-secret-file", kPath, "", kOwn,
@@ -107,6 +109,7 @@ void ReadGateway(const FlagValues& values, Common* member, Reader* reader, S3Con
   s3->listen = ToAddresses(urls);
   if (!urls.empty()) s3->url = urls.front().text;
   s3->domain = absl::AsciiStrToLower(ReadName("s3-domain", "s3.example.com", reader));
+  s3->cors_origins = values.GetList("s3-cors-origins");
   s3->region = ReadName("s3-region", "us-east-1", reader);
   ReadGatewayTls(urls, *member, reader, s3);
   for (const std::string& proxy : values.GetList("s3-trusted-proxies")) {

@@ -18,6 +18,7 @@ struct S3Config {
   std::string url;                   // of the first address
   tls::Settings tls;                 // of the gateway
   std::string domain, region;
+  std::vector<std::string> cors_origins;
   std::vector<std::string> trusted_proxies;  // as from IpNetworkBytes
   std::string initial_key, initial_secret;
   env::Duration lifecycle_day{0};

@@ -101,6 +101,14 @@ env::Routine<> CreateBucket(Call& call) {
     tagging.mutable_set_setting()->mutable_tags()->Swap(&tags);
     co_await call.Write(std::move(tagging));
   }
+  const std::string ownership(call.request().Header("x-amz-object-ownership").value_or(""));
+  catalogpb::Ownership::Rule rule{};
+  if (catalogpb::Ownership::Rule_Parse(ownership, &rule)) {
+    // Release 0.4 has ignored this header, so a refusal must not fail its clients.
+    catalogpb::Write owning = call.NewWrite();
+    owning.set_set_ownership(rule);
+    co_await call.TryWrite(std::move(owning));
+  }
   call.Reply(200, call.Fields().Add("Location", "/" + call.request().bucket));
 }
 

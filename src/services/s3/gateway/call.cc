@@ -4,6 +4,7 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/base/quoted.h"
+#include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/policy.h"
 #include "src/objects/client/session.h"
@@ -56,6 +57,7 @@ void Call::Start(const http::RawRequest& raw) {
   }
   if (auto error = ParseRequest(raw, context_.options.domain, &request_)) return Fail(*error);
   if (request_.bucket == "_cairn" && FindOwnPath() == nullptr) return AnswerUnsigned();
+  if (RedirectToPage(*this)) return;
   if (raw.method != "OPTIONS" && !request_.Header("origin")) return Begin();
   ApplyCors(*this, [this](NamedValues fields) {
     cors_fields_ = std::move(fields);
@@ -182,6 +184,7 @@ MaybeError Call::Verify(const KnownSecret& known) {
     audited_.user = known.user;
   }
   const int64_t now = context_.executor.UnixNanos() / 1'000'000'000;
+  DescribeSignature(credentials_, now * 1000, &caller_);
   return context_.verifier.Verify(request_, credentials_, known.secret, now, &payload_);
 }
 
@@ -299,6 +302,11 @@ void Call::Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> uploa
     if (write.has_set_policy())
       audited_.request =
           objects::IsPublic(write.set_policy()) ? R"({"public":true})" : R"({"public":false})";
+  }
+  if (objects::HasExtendedRules(write)) {
+    catalogpb::Write wrapper;
+    wrapper.mutable_extended()->Swap(&write);
+    write.Swap(&wrapper);
   }
   if (!upload) return context_.client.Write(std::move(write), std::move(done));
   // The callback cannot own it, because the client may outlive Extents.

@@ -68,6 +68,17 @@ NamedValues FieldsOfRule(const catalogpb::CorsRule& rule, const Request& request
   return fields;
 }
 
+catalogpb::CorsRule RuleForAllRequests(const std::vector<std::string>& origins) {
+  catalogpb::CorsRule rule;
+  rule.mutable_origins()->Add(origins.begin(), origins.end());
+  for (const std::string_view method : kCorsMethods) rule.add_methods(std::string(method));
+  rule.add_headers("*");
+  // Browsers ignore the * for a request with credentials, and an upload in parts needs the ETag.
+  rule.add_exposed("ETag");
+  rule.add_exposed("*");
+  return rule;
+}
+
 MaybeError ReadCorsElement(const XmlElement& element, catalogpb::CorsRule* rule) {
   const std::string text(Trim(element.text));
   if (element.name == "AllowedOrigin" || element.name == "AllowedHeader") {
@@ -110,6 +121,9 @@ void ApplyCors(Call& call, absl::AnyInvocable<void(NamedValues)> then) {
     for (const catalogpb::CorsRule& rule : reply.setting().cors()) {
       if (fields.empty()) fields = FieldsOfRule(rule, call.request());
     }
+    const std::vector<std::string>& origins = call.context().options.cors_origins;
+    if (reply.setting().cors().empty() && !origins.empty())
+      fields = FieldsOfRule(RuleForAllRequests(origins), call.request());
     if (preflight && fields.empty()) {
       return call.Fail(ErrorCode::kAccessForbidden,
                        "no CORS rule of the bucket allows this origin, method and headers");

@@ -88,9 +88,16 @@ MaybeError ReadAction(const XmlElement& action, const XmlElement& element, Lifec
     rule->set_lone_markers(text == "true");
     return std::nullopt;
   }
-  const bool keeps = path == "NoncurrentVersionExpiration/NewerNoncurrentVersions";
-  const auto set = keeps                       ? &LifecycleRule::set_kept_versions
-                   : path == "Expiration/Days" ? &LifecycleRule::set_days
+  if (path == "Expiration/ExpiredObjectAllVersions" && (text == "true" || text == "false")) {
+    rule->set_all_versions(text == "true");
+    return std::nullopt;
+  }
+  // The second is MinIO's earlier name.
+  const bool keeps = path == "NoncurrentVersionExpiration/NewerNoncurrentVersions" ||
+                     path == "NoncurrentVersionExpiration/MaxNoncurrentVersions";
+  const auto set = keeps                                ? &LifecycleRule::set_kept_versions
+                   : path == "Expiration/Days"          ? &LifecycleRule::set_days
+                   : path == "DelMarkerExpiration/Days" ? &LifecycleRule::set_marker_days
                    : path == "NoncurrentVersionExpiration/NoncurrentDays"
                        ? &LifecycleRule::set_noncurrent_days
                    : path == "AbortIncompleteMultipartUpload/DaysAfterInitiation"
@@ -125,13 +132,14 @@ MaybeError CheckRule(const LifecycleRule& rule) {
   };
   const bool picks = !rule.tags().empty() || rule.has_larger_than() || rule.has_smaller_than();
   if (rule.days() != 0 && rule.date() != 0) return refuse("has both Days and Date");
-  if (rule.kept_versions() != 0 && rule.noncurrent_days() == 0)
-    return refuse("needs NoncurrentDays");
-  if (picks && (rule.upload_days() != 0 || rule.lone_markers())) {
+  if (rule.all_versions() && rule.days() == 0)
+    return refuse("needs Days for ExpiredObjectAllVersions");
+  if (picks && (rule.upload_days() != 0 || rule.lone_markers() || rule.marker_days() != 0)) {
     return refuse("can choose uploads and delete markers only by a prefix");
   }
   if (rule.days() == 0 && rule.date() == 0 && !rule.has_lone_markers() &&
-      rule.noncurrent_days() == 0 && rule.upload_days() == 0) {
+      rule.noncurrent_days() == 0 && rule.upload_days() == 0 && rule.kept_versions() == 0 &&
+      rule.marker_days() == 0) {
     return refuse("has no action");
   }
   return std::nullopt;
@@ -170,11 +178,15 @@ void WriteActions(const LifecycleRule& rule, XmlWriter& xml) {
     xml.Open("Expiration");
     if (rule.days() != 0) xml.Number("Days", rule.days());
     if (rule.date() != 0) xml.Text("Date", XmlTime(rule.date()));
+    if (rule.all_versions()) xml.Bool("ExpiredObjectAllVersions", true);
     if (rule.has_lone_markers()) xml.Bool("ExpiredObjectDeleteMarker", rule.lone_markers());
     xml.Close();
   }
-  if (rule.noncurrent_days() != 0) {
-    xml.Open("NoncurrentVersionExpiration").Number("NoncurrentDays", rule.noncurrent_days());
+  if (rule.marker_days() != 0)
+    xml.Open("DelMarkerExpiration").Number("Days", rule.marker_days()).Close();
+  if (rule.noncurrent_days() != 0 || rule.kept_versions() != 0) {
+    xml.Open("NoncurrentVersionExpiration");
+    if (rule.noncurrent_days() != 0) xml.Number("NoncurrentDays", rule.noncurrent_days());
     if (rule.kept_versions() != 0) xml.Number("NewerNoncurrentVersions", rule.kept_versions());
     xml.Close();
   }
@@ -192,6 +204,8 @@ MaybeError ReadLifecycleRules(const XmlElement& root, catalogpb::Setting* settin
   }
   std::set<std::string> ids;
   for (const XmlElement& written : root.children) {
+    if (written.name == "ExpiryUpdatedAt" && root.Child("Rule") != nullptr)
+      continue;  // MinIO's note
     LifecycleRule& rule = *setting->add_lifecycle();
     rule.set_id(std::string(written.TextOf("ID").value_or("")));
     if (rule.id().empty()) rule.set_id("unnamed-" + std::to_string(setting->lifecycle_size()));

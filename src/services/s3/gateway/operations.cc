@@ -46,6 +46,12 @@ void RunOperation(Call& call) {
     case kPutBucketPolicy:
     case kDeleteBucketPolicy:      return call.Run(ChangeBucketPolicy(call));
     case kGetBucketPolicyStatus:   return call.Run(GetBucketPolicyStatus(call));
+    case kGetPublicAccessBlock:    return call.Run(GetAccessBlock(call));
+    case kPutPublicAccessBlock:
+    case kDeletePublicAccessBlock: return call.Run(ChangeAccessBlock(call));
+    case kGetBucketOwnershipControls: return call.Run(GetOwnership(call));
+    case kPutBucketOwnershipControls:
+    case kDeleteBucketOwnershipControls: return call.Run(ChangeOwnership(call));
     case kGetBucketAcl:
     case kGetObjectAcl:            return call.Run(GetAcl(call));
     case kPutBucketAcl:

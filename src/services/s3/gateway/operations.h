@@ -42,6 +42,12 @@ env::Routine<> DeleteObjectTagging(Call& call);
 env::Routine<> GetAcl(Call& call);
 env::Routine<> PutAcl(Call& call);
 
+// access_controls.cc. A change is a put or a delete.
+env::Routine<> GetAccessBlock(Call& call);
+env::Routine<> ChangeAccessBlock(Call& call);
+env::Routine<> GetOwnership(Call& call);
+env::Routine<> ChangeOwnership(Call& call);
+
 // lists.cc
 env::Routine<> ListObjects(Call& call);
 env::Routine<> ListObjectsV2(Call& call);
@@ -70,6 +76,8 @@ std::unique_ptr<Progress> StoreContent(Call& call, catalogpb::Write write, BodyP
 
 // page.cc. False: the request is not for the page, and has no answer yet.
 bool ServePage(Call& call);
+// Sends a browser that asks for / without a signature to the page. False: as above.
+bool RedirectToPage(Call& call);
 
 // post.cc
 bool IsForm(const Request& request);

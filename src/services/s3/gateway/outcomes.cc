@@ -39,6 +39,11 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
     case catalogpb::LOCKED:
       return {kAccessDenied,
               "object lock protects this version; HEAD shows its retention and legal hold"};
+    case catalogpb::PUBLIC_ACCESS_BLOCKED:
+      return {kAccessDenied, "the bucket's public access block forbids this; change that first"};
+    case catalogpb::ACLS_DISABLED:
+      return {kAccessControlListNotSupported,
+              "the bucket's ownership is BucketOwnerEnforced, so it takes no ACL; leave it out"};
     case catalogpb::NO_OBJECT_LOCK:
       return {kInvalidRequest,
               "the bucket has no object lock; turn it on with PutObjectLockConfiguration"};

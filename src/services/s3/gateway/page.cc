@@ -4,6 +4,16 @@
 
 namespace cairn::s3 {
 
+bool RedirectToPage(Call& call) {
+  const Request& request = call.request();
+  if (call.context().options.page_file == nullptr || request.raw.method != "GET" ||
+      !request.bucket.empty() || !request.query.empty() || request.Header("authorization") ||
+      !request.Header("accept").value_or("").starts_with("text/html"))
+    return false;
+  call.Reply(302, call.Fields().Add("Location", "/_cairn/"));
+  return true;
+}
+
 bool ServePage(Call& call) {
   const auto& find = call.context().options.page_file;
   const std::string_view key = call.request().key;

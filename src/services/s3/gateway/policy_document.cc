@@ -1,17 +1,20 @@
 #include "src/services/s3/gateway/policy_document.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
 
 #include <algorithm>
-#include <boost/json/parse.hpp>
+#include <boost/json/parser.hpp>
 #include <boost/json/serialize.hpp>
 #include <string>
 #include <vector>
 
 #include "src/base/quoted.h"
+#include "src/base/text.h"
 #include "src/cluster/membership/ip_address.h"
 #include "src/objects/catalog/policy.h"
 #include "src/services/s3/gateway/policy_fit.h"
+#include "src/services/s3/gateway/records.h"
 #include "src/services/s3/protocol/encoding.h"
 
 namespace cairn::s3 {
@@ -27,6 +30,7 @@ struct ConditionOperator {
   std::string_view name;
   StatementCondition::Test test;
   bool negated = false;
+  int shift = 0;  // added to a number
 };
 
 constexpr auto kConditionOperators = std::to_array<ConditionOperator>({
@@ -38,15 +42,23 @@ constexpr auto kConditionOperators = std::to_array<ConditionOperator>({
     {"StringNotLike", StatementCondition::LIKE, true},
     {"IpAddress", StatementCondition::IN_NETWORK},
     {"NotIpAddress", StatementCondition::IN_NETWORK, true},
+    {"NumericEquals", StatementCondition::EQUALS},
+    {"NumericNotEquals", StatementCondition::EQUALS, true},
+    {"NumericLessThan", StatementCondition::LESS},
+    {"NumericLessThanEquals", StatementCondition::LESS, false, 1},
+    {"NumericGreaterThan", StatementCondition::GREATER},
+    {"NumericGreaterThanEquals", StatementCondition::GREATER, false, -1},
     {"Bool", StatementCondition::EQUALS},
     {"Null", StatementCondition::IS_MISSING},
 });
 
-// False if no request has this value.
-bool CanEqual(std::string_view key, std::string_view value) {
-  if (key == "aws:securetransport") return value == "true" || value == "false";
-  return key != objects::kPrincipalType || value == "Anonymous" || value == "User" ||
-         value == "Account";
+bool SuitsKey(const ConditionOperator& test, const KeyOfCondition& key) {
+  using enum KeyOfCondition::Type;
+  if (test.test == StatementCondition::IS_MISSING) return true;
+  if (test.name.starts_with("Numeric")) return key.type == kNumber;
+  if (key.type == kVersion || key.type == kNumber)
+    return test.test == StatementCondition::EQUALS && test.name != "Bool";
+  return (test.test == StatementCondition::IN_NETWORK) == (key.type == kAddress);
 }
 
 // Each member has one colon outside of strings.
@@ -71,8 +83,14 @@ class PolicyReader {
   void Read(std::string_view text, catalogpb::Policy* policy) {
     if (text.size() > kMaxPolicyBytes) return Refuse("it has more than 20 KiB");
     boost::json::error_code failure;
-    const Json root = boost::json::parse({text.data(), text.size()}, failure);
-    if (failure) return Refuse("it is not JSON: " + failure.message());
+    boost::json::parser parser;
+    const size_t parsed = parser.write(text.data(), text.size(), failure);
+    if (failure) {
+      const auto line = 1 + std::ranges::count(text.substr(0, parsed), '\n');
+      return Refuse("it is not JSON: " + failure.message() + " in its line " +
+                    std::to_string(line));
+    }
+    const Json root = parser.release();
     // The parser would keep only one of them.
     if (CountJsonMembers(text) != CountJsonMembers(boost::json::serialize(root)))
       return Refuse("an object has the same name twice");
@@ -83,6 +101,9 @@ class PolicyReader {
       } else if (name == "Version") {
         const std::string version = Text(name, *value);
         if (version != "2012-10-17" && version != "2008-10-17") Unknown("version", version);
+        // At Amazon, this version takes a variable for plain text.
+        if (version == "2008-10-17" && text.find("${") != text.npos)
+          Refuse("variables need the Version 2012-10-17");
       } else if (name != "Id" && name != "ID") {  // MinIO writes the second
         Unknown("element", name);
       }
@@ -120,12 +141,18 @@ class PolicyReader {
 
   std::string Text(const std::string& name, const Json& value) {
     if (value.is_bool()) return value.get_bool() ? "true" : "false";
+    if (value.is_int64()) return std::to_string(value.get_int64());
     if (!value.is_string()) {
       Refuse(Quoted(name) + " needs a string");
       return {};
     }
-    std::string text(value.get_string().data(), value.get_string().size());
-    if (text.find("${") != std::string::npos) Unknown("variable in", text);
+    return {value.get_string().data(), value.get_string().size()};
+  }
+
+  std::string TextWithVariables(const std::string& name, const Json& value, Statement* statement) {
+    std::string text = Text(name, value);
+    if (text.find("${") != text.npos) statement->set_extended(true);
+    if (!objects::KnowsVariablesIn(text)) Unknown("variable in", text);
     return text;
   }
 
@@ -151,7 +178,7 @@ class PolicyReader {
         ++resources;
         statement->set_not_resource(negated);
         for (const Json* item : Items(name, *value))
-          statement->add_resources(ResourcePattern(Text(name, *item)));
+          statement->add_resources(ResourcePattern(TextWithVariables(name, *item, statement)));
       } else if (name == "Condition") {
         if (value->is_object() && value->get_object().empty()) continue;
         for (const auto& [test, keys] : Members(name, *value))
@@ -176,24 +203,34 @@ class PolicyReader {
   }
 
   void AddPrincipal(std::string_view name, Statement* statement) {
-    constexpr std::string_view kIam = "arn:aws:iam::", kUser = "user/";
+    constexpr std::string_view kIam = "arn:aws:iam::";
+    constexpr size_t kAccountDigits = 12;
     if (name == "*") return statement->set_everybody(true);
-    if (name.starts_with(kIam) && name.find('*') == std::string_view::npos) {
+    if (name.size() == kAccountDigits && ParseNumber(name))
+      return statement->add_accounts(std::string(name));
+    if (name.starts_with(kIam) && name.find('*') == name.npos && name.find("${") == name.npos) {
       std::string_view rest = name.substr(kIam.size());
       const std::string_view account = TakeUntil(':', rest);
       if (rest == "root" && !account.empty()) return statement->add_accounts(std::string(account));
-      if (rest.starts_with(kUser) && rest != kUser && account.empty())
-        return statement->add_users(std::string(rest.substr(kUser.size())));
+      const std::string_view kind = TakeUntil('/', rest);
+      // Users and roles belong to the cluster, so Amazon's account and path say nothing here.
+      if (!account.empty()) rest.remove_prefix(rest.rfind('/') + 1);
+      if (kind == "user" && !rest.empty()) return statement->add_users(std::string(rest));
+      if (kind == "role" && !rest.empty()) {
+        statement->set_extended(true);
+        return statement->add_roles(std::string(rest));
+      }
     }
     Refuse("the principal " + Quoted(name) +
-           " must be *, arn:aws:iam:::user/NAME or arn:aws:iam::ACCOUNT:root");
+           " must be *, arn:aws:iam:::user/NAME, arn:aws:iam:::role/NAME or "
+           "arn:aws:iam::ACCOUNT:root");
   }
 
   std::string ActionPattern(const std::string& written) {
     if (written == "*") return written;
     const std::string lower = absl::AsciiStrToLower(written);
     std::string pattern = lower.starts_with("s3:") ? lower.substr(3) : "";
-    if (ActionsMatching(pattern).empty()) Unknown("action", written);
+    if (ActionsMatching(pattern).empty() && !IsForeignAction(pattern)) Unknown("action", written);
     return pattern;
   }
 
@@ -208,45 +245,84 @@ class PolicyReader {
     return pattern;
   }
 
-  std::string ConditionKey(const std::string& written) {
+  static std::string ConditionKey(const std::string& written) {
     std::string key = absl::AsciiStrToLower(written);
     for (const std::string_view tag : {objects::kExistingTag, objects::kRequestTag}) {
       if (key.starts_with(tag)) key = std::string(tag) + written.substr(tag.size());
     }
-    if (!IsConditionKey(key)) Unknown("condition key", written);
-    return key;
+    return key == "aws:userid" ? "aws:username" : key;
+  }
+
+  // Sets all but the key and the values. Null: it is not known.
+  static const ConditionOperator* ReadOperator(std::string_view name,
+                                               StatementCondition* condition) {
+    constexpr std::string_view kIfExists = "IfExists";
+    const size_t size = name.size();
+    const bool for_all = name.starts_with("ForAllValues:");
+    if (for_all || name.starts_with("ForAnyValue:")) {
+      condition->set_quantifier(for_all ? StatementCondition::FOR_ALL_VALUES
+                                        : StatementCondition::FOR_ANY_VALUE);
+      name.remove_prefix(name.find(':') + 1);
+    }
+    condition->set_if_exists(for_all || name.ends_with(kIfExists));
+    if (name.ends_with(kIfExists)) name.remove_suffix(kIfExists.size());
+    const auto known = std::ranges::find(kConditionOperators, name, &ConditionOperator::name);
+    if (known == kConditionOperators.end() || (name == "Null" && name.size() != size))
+      return nullptr;
+    condition->set_test(known->test);
+    condition->set_negated(known->negated);
+    return &*known;
+  }
+
+  std::string ConditionValue(const ConditionOperator& test, const KeyOfCondition& key,
+                             std::string text) {
+    using enum KeyOfCondition::Type;
+    constexpr int64_t kLargest = int64_t{1} << 60;
+    if (test.name == "Bool" || test.name == "Null") {
+      absl::AsciiStrToLower(&text);
+      if (text != "true" && text != "false")
+        Refuse(std::string(test.name) + " needs true or false");
+      if (test.name == "Null") return text;
+    }
+    if (key.type == kAddress) {
+      std::string network = membership::IpNetworkBytes(text);
+      if (network.empty()) Unknown("network", text);
+      return network;
+    }
+    if (int64_t number = 0; key.type == kNumber) {
+      if (!absl::SimpleAtoi(text, &number) || number < 0)
+        Refuse(Quoted(key.name) + " needs a whole number from 0 on, not " + Quoted(text));
+      return std::to_string(std::clamp<int64_t>(number, 0, kLargest) + test.shift);
+    }
+    if (key.type == kVersion) {
+      const std::optional<uint64_t> version = VersionOfText(text);
+      if (!version || text.find("${") != text.npos) Unknown("version id", text);
+      return std::to_string(version.value_or(0));
+    }
+    if (test.test == StatementCondition::EQUALS && !key.values.empty() &&
+        std::ranges::count(Split(key.values, ' '), text) == 0)
+      Refuse(Quoted(key.name) + " is never " + Quoted(text));
+    // The gateway leaves this slash out too.
+    if (key.name == "s3:x-amz-copy-source" && text.starts_with('/')) text.erase(0, 1);
+    return text;
   }
 
   void ReadConditions(const std::string& written, const Json& keys, Statement* statement) {
-    constexpr std::string_view kIfExists = "IfExists";
-    std::string_view name = written;
-    if (name.ends_with(kIfExists) && !name.starts_with("Null"))
-      name.remove_suffix(kIfExists.size());
-    const auto known = std::ranges::find(kConditionOperators, name, &ConditionOperator::name);
-    if (known == kConditionOperators.end()) return Unknown("condition operator", written);
-    const bool networks = known->test == StatementCondition::IN_NETWORK;
-    for (const auto& [key, values] : Members(written, keys)) {
+    for (const auto& [name, values] : Members(written, keys)) {
       StatementCondition& condition = *statement->add_conditions();
-      condition.set_test(known->test);
-      condition.set_negated(known->negated);
-      condition.set_if_exists(name != written);
-      condition.set_key(ConditionKey(key));
-      if (name != "Null" && networks != (condition.key() == "aws:sourceip"))
-        Unknown("operator " + written + " for", key);
-      for (const Json* item : Items(key, *values)) {
-        const std::string text = Text(key, *item);
-        std::string value = networks ? membership::IpNetworkBytes(text) : text;
-        if (networks && value.empty()) Unknown("network", text);
-        if (name == "Bool" || name == "Null") {
-          absl::AsciiStrToLower(&value);
-          if (value != "true" && value != "false") Refuse(written + " needs true or false");
-        }
-        if (known->test == StatementCondition::EQUALS && !CanEqual(condition.key(), value))
-          Refuse(Quoted(key) + " is never " + Quoted(value));
-        // The gateway leaves this slash out too.
-        if (condition.key() == "s3:x-amz-copy-source" && value.starts_with('/')) value.erase(0, 1);
-        condition.add_values(std::move(value));
-      }
+      const ConditionOperator* const test = ReadOperator(written, &condition);
+      if (test == nullptr) return Unknown("condition operator", written);
+      condition.set_key(ConditionKey(name));
+      const KeyOfCondition* const key = FindKeyOfCondition(condition.key());
+      if (key == nullptr) return Unknown("condition key", name);
+      if (!SuitsKey(*test, *key)) Unknown("operator " + written + " for", name);
+      const bool single = condition.quantifier() == StatementCondition::SINGLE;
+      if (key->type == KeyOfCondition::Type::kTexts && single && test->name != "Null")
+        Refuse(Quoted(name) + " has several values, so it needs ForAnyValue: or ForAllValues:");
+      if (key->extended || !single) statement->set_extended(true);
+      for (const Json* item : Items(name, *values))
+        condition.add_values(
+            ConditionValue(*test, *key, TextWithVariables(name, *item, statement)));
     }
   }
 

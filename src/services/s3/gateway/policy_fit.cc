@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 
 #include "src/base/quoted.h"
 #include "src/objects/catalog/policy.h"
@@ -26,36 +27,91 @@ bool IsAclAction(Action::Name action) {
 bool IsCopyAction(Action::Name action) {
   return IsPutAction(action) || action == Action::GetObject || action == Action::GetObjectVersion;
 }
+bool IsLockAction(Action::Name action) {
+  return action == Action::PutObject || action == Action::PutObjectRetention ||
+         action == Action::PutObjectLegalHold;
+}
+bool IsVersionAction(Action::Name action) {
+  const std::string& name = Action::Name_Name(action);
+  return name.find("ObjectVersion") != name.npos || name.ends_with("Retention") ||
+         name.ends_with("LegalHold");
+}
 
-struct KeyOfCondition {
-  std::string_view name;  // after a slash at its end, the name of a tag follows
-  bool (*comes_with)(Action::Name);
-};
+using KeyType = KeyOfCondition::Type;
 
 constexpr auto kKeysOfConditions = std::to_array<KeyOfCondition>({
-    {objects::kPrincipalType, IsAnyAction},
+    {objects::kPrincipalType, IsAnyAction, KeyType::kText, false, "Anonymous User Account"},
     {"aws:referer", IsAnyAction},
-    {"aws:securetransport", IsAnyAction},
-    {"aws:sourceip", IsAnyAction},
+    {"aws:securetransport", IsAnyAction, KeyType::kText, false, "true false"},
+    {"aws:sourceip", IsAnyAction, KeyType::kAddress},
     {"aws:username", IsAnyAction},
     {"s3:delimiter", IsListAction},
     {"s3:prefix", IsListAction},
     {objects::kExistingTag, IsObjectAction},
     {objects::kRequestTag, IsPutAction},
-    {"s3:x-amz-acl", IsAclAction},
+    {objects::kCannedAcl, IsAclAction},
     {"s3:x-amz-copy-source", IsCopyAction},
     {"s3:x-amz-metadata-directive", IsPutAction},
     {"s3:x-amz-server-side-encryption", IsPutAction},
     {"s3:x-amz-storage-class", IsPutAction},
+    {objects::kRequestTagKeys, IsPutAction, KeyType::kTexts, true},
+    {objects::kVersionId, IsVersionAction, KeyType::kVersion, true},
+    {objects::kLockMode, IsLockAction, KeyType::kText, true, "GOVERNANCE COMPLIANCE"},
+    {objects::kLegalHold, IsLockAction, KeyType::kText, true, "ON OFF"},
+    {objects::kRetentionDays, IsLockAction, KeyType::kNumber, true},
+    {objects::kMaxKeys, IsListAction, KeyType::kNumber, true},
+    {objects::kAuthType, IsAnyAction, KeyType::kText, true, "REST-HEADER REST-QUERY-STRING POST"},
+    {objects::kSignatureAge, IsAnyAction, KeyType::kNumber, true},
+    {objects::kSignatureVersion, IsAnyAction, KeyType::kText, true, "AWS AWS4-HMAC-SHA256"},
+    // Dispatch refuses requests with these headers, so a policy always finds them missing.
+    {"s3:x-amz-server-side-encryption-aws-kms-key-id", IsPutAction},
+    {"s3:x-amz-server-side-encryption-customer-algorithm", IsCopyAction},
+    {"s3:x-amz-grant-full-control", IsAclAction},
+    {"s3:x-amz-grant-read", IsAclAction},
+    {"s3:x-amz-grant-read-acp", IsAclAction},
+    {"s3:x-amz-grant-write", IsAclAction},
+    {"s3:x-amz-grant-write-acp", IsAclAction},
+    {"s3:x-amz-website-redirect-location", IsPutAction},
 });
 
-const KeyOfCondition* FindKeyOfCondition(std::string_view key) {
-  for (const KeyOfCondition& known : kKeysOfConditions) {
-    if (known.name.ends_with('/') ? key.starts_with(known.name) && key != known.name
-                                  : key == known.name)
-      return &known;
+struct ForeignAction {
+  std::string_view name;
+  // Nothing: Cairn refuses all such requests. Unnamed: no bucket's policy is asked about them.
+  std::optional<Action::Name> judged_as = {};
+};
+
+constexpr auto kForeignActions = std::to_array<ForeignAction>({
+    {"deletebucketwebsite"},
+    {"getbucketlogging", Action::ListBucket},
+    {"getbucketwebsite", Action::ListBucket},
+    {"getobjectattributes", Action::GetObject},
+    {"getobjectversionattributes", Action::GetObjectVersion},
+    {"getobjectversionforreplication"},
+    {"getreplicationconfiguration"},
+    {"headbucket", Action::ListBucket},
+    {"listallmybuckets", Action::Unnamed},
+    {"putbucketlogging"},
+    {"putbucketwebsite"},
+    {"putreplicationconfiguration"},
+    {"replicatedelete"},
+    {"replicateobject"},
+    {"replicatetags"},
+    {"restoreobject"},
+});
+
+// A statement cannot withhold a foreign action alone if its requests pass under another name.
+std::string MisfitOfForeign(const Policy::Statement& statement,
+                            const std::vector<Action::Name>& named) {
+  if (statement.deny() == statement.not_action()) return {};
+  for (const ForeignAction& foreign : kForeignActions) {
+    if (!foreign.judged_as || std::ranges::count(statement.actions(), foreign.name) == 0) continue;
+    const Action::Name own = *foreign.judged_as;
+    const std::string name = "s3:" + std::string(foreign.name);
+    if (own == Action::Unnamed) return "a bucket's policy cannot deny " + name + "; leave it out";
+    if (std::ranges::count(named, own) == 0)
+      return name + " is judged as s3:" + Action::Name_Name(own) + ", so name that too";
   }
-  return nullptr;
+  return {};
 }
 
 // The part of each pattern before its first slash is known to match the bucket.
@@ -114,7 +170,18 @@ std::vector<Action::Name> ActionsMatching(std::string_view pattern) {
   return actions;
 }
 
-bool IsConditionKey(std::string_view key) { return FindKeyOfCondition(key) != nullptr; }
+bool IsForeignAction(std::string_view pattern) {
+  return std::ranges::count(kForeignActions, pattern, &ForeignAction::name) > 0;
+}
+
+const KeyOfCondition* FindKeyOfCondition(std::string_view key) {
+  for (const KeyOfCondition& known : kKeysOfConditions) {
+    if (known.name.ends_with('/') ? key.starts_with(known.name) && key != known.name
+                                  : key == known.name)
+      return &known;
+  }
+  return nullptr;
+}
 
 std::string FindMisfit(const Policy::Statement& statement, const std::string& bucket) {
   if (statement.not_principal() && statement.everybody())
@@ -128,9 +195,11 @@ std::string FindMisfit(const Policy::Statement& statement, const std::string& bu
     for (const Action::Name action : actions) {
       if (std::erase(unnamed, action) > 0) named.push_back(action);
     }
-    if (!each_must_fit || statement.not_action()) continue;
+    if (!each_must_fit || statement.not_action() || actions.empty()) continue;
     if (std::string misfit = MisfitOf(actions, statement, bucket); !misfit.empty()) return misfit;
   }
+  if (std::string misfit = MisfitOfForeign(statement, named); !misfit.empty()) return misfit;
+  if (named.empty() && !statement.not_action()) return {};
   return MisfitOf(statement.not_action() ? unnamed : named, statement, bucket);
 }
 

@@ -13,6 +13,7 @@
 #include "src/services/s3/gateway/document.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/policy_document.h"
+#include "src/services/s3/protocol/encoding.h"
 
 namespace cairn::s3 {
 namespace {
@@ -27,14 +28,17 @@ constexpr auto kActionsOfOperations = std::to_array<std::pair<std::string_view, 
     {"DeleteBucketCors", Action::PutBucketCORS},
     {"DeleteBucketEncryption", Action::PutEncryptionConfiguration},
     {"DeleteBucketLifecycle", Action::PutLifecycleConfiguration},
+    {"DeleteBucketOwnershipControls", Action::PutBucketOwnershipControls},
     {"DeleteBucketTagging", Action::PutBucketTagging},
     {"DeleteObjects", Action::DeleteObject},
+    {"DeletePublicAccessBlock", Action::PutBucketPublicAccessBlock},
     {"GetBucketCors", Action::GetBucketCORS},
     {"GetBucketEncryption", Action::GetEncryptionConfiguration},
     {"GetBucketLifecycleConfiguration", Action::GetLifecycleConfiguration},
     {"GetBucketSetting", Action::ListBucket},
     {"GetObjectAttributes", Action::GetObject},
     {"GetObjectLockConfiguration", Action::GetBucketObjectLockConfiguration},
+    {"GetPublicAccessBlock", Action::GetBucketPublicAccessBlock},
     {"HeadBucket", Action::ListBucket},
     {"HeadObject", Action::GetObject},
     {"ListBuckets", Action::Unnamed},
@@ -48,6 +52,7 @@ constexpr auto kActionsOfOperations = std::to_array<std::pair<std::string_view, 
     {"PutBucketEncryption", Action::PutEncryptionConfiguration},
     {"PutBucketLifecycleConfiguration", Action::PutLifecycleConfiguration},
     {"PutObjectLockConfiguration", Action::PutBucketObjectLockConfiguration},
+    {"PutPublicAccessBlock", Action::PutBucketPublicAccessBlock},
     {"UploadPart", Action::PutObject},
     {"UploadPartCopy", Action::PutObject},
 });
@@ -91,21 +96,35 @@ std::optional<std::string_view> CannedAclOf(const Request& request) {
   return field ? field : request.Header("x-amz-acl");
 }
 
+}  // namespace
+
 void IfPublic(Call& call, env::Task then) {
   catalogpb::Read read = QuestionOf(call);
   read.set_action(read.key().empty() ? Action::ListBucket : Action::GetObject);
   read.clear_caller();
   read.mutable_caller()->set_anonymous(true);
   read.mutable_caller()->set_tls(true);
-  call.TryRead(std::move(read), [&call, then = std::move(then)](
-                                    const catalogpb::ReadReply& reply) mutable {
-    if (reply.outcome() == catalogpb::OK) return then();
-    call.Fail(ErrorCode::kAccessControlListNotSupported,
-              "public-read needs a bucket policy that lets everybody read this; set that first");
-  });
+  read.mutable_caller()->set_signing(catalogpb::Caller::UNSIGNED);
+  call.TryRead(std::move(read),
+               [&call, then = std::move(then)](const catalogpb::ReadReply& reply) mutable {
+                 if (reply.outcome() == catalogpb::OK) return then();
+                 call.Fail(ErrorCode::kAccessControlListNotSupported,
+                           "public-read needs a bucket policy that lets everybody read this; set "
+                           "that first, for example with `mc anonymous set download ALIAS/" +
+                               call.request().bucket + "`; see docs/using/s3-policies.md");
+               });
 }
 
-}  // namespace
+void DescribeSignature(const Credentials& credentials, int64_t now_ms, catalogpb::Caller* caller) {
+  using enum Credentials::Form;
+  const Credentials::Form form = credentials.form;
+  caller->set_signature_v2(form == kHeaderV2 || form == kQueryV2 || form == kPolicyV2);
+  if (form == kHeader || form == kHeaderV2) return caller->set_signing(catalogpb::Caller::HEADER);
+  caller->set_signing(form == kQuery || form == kQueryV2 ? catalogpb::Caller::LINK
+                                                         : catalogpb::Caller::FORM);
+  // Version 2 does not say when it was signed, so it counts as older than any limit.
+  caller->set_signature_age(std::max<int64_t>(now_ms - credentials.signed_at * 1000, 0));
+}
 
 catalogpb::Action::Name ActionOf(Operation operation) {
   static const auto kActions = FindAllActions();
@@ -116,6 +135,7 @@ void DescribeCaller(const Request& request, const GatewayOptions& options,
                     catalogpb::Caller* caller) {
   caller->set_address(membership::IpAddressBytes(request.raw.peer));
   caller->set_tls(request.raw.encrypted);
+  caller->set_signing(catalogpb::Caller::UNSIGNED);
   LookBehindProxies(request, options.trusted_proxies, caller);
   const auto add = [caller](std::string_view service, std::string_view name,
                             std::optional<std::string_view> value) {
@@ -126,6 +146,8 @@ void DescribeCaller(const Request& request, const GatewayOptions& options,
   };
   add("aws:", "referer", request.Header("referer"));
   add("s3:", "delimiter", request.Query("delimiter"));
+  if (const auto limit = ParseNumber(request.Query("max-keys").value_or("")))
+    add("", objects::kMaxKeys, std::to_string(std::min<uint64_t>(*limit, INT64_MAX)));
   for (const std::string_view name : kHeadersOfConditions) {
     const auto value = name == "x-amz-acl" ? CannedAclOf(request) : request.Header(name);
     if (!value) continue;

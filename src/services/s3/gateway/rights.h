@@ -10,6 +10,9 @@ catalogpb::Action::Name ActionOf(Operation operation);
 // Adds what the conditions of policies may ask about.
 void DescribeCaller(const Request& request, const GatewayOptions& options,
                     catalogpb::Caller* caller);
+void DescribeSignature(const Credentials& credentials, int64_t now_ms, catalogpb::Caller* caller);
+// Fails the call unless everybody may read its object, or list its bucket.
+void IfPublic(Call& call, env::Task then);
 // A read that only asks whether the caller may do the call's action.
 catalogpb::Read QuestionOf(const Call& call);
 // Runs `then`, mostly at once. But a stranger's write must not reach the disks or the log unless a

@@ -1,6 +1,8 @@
 // Versions, tags, lifecycle rules, CORS, forms and records, as a client sees them.
+#include "src/objects/catalog/policy.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/services/s3/gateway/gateway_harness.h"
+#include "src/services/s3/gateway/policy_document.h"
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/protocol/times.h"
 
@@ -193,6 +195,68 @@ TEST_F(Settings, RulesThinOutManyVersions) {
               "Expiration>"))}});
   PassDays(3);
   EXPECT_EQ(Versions(), "hidden:x* hidden:0 many:4* many:3 many:2 ");
+}
+
+TEST_F(Settings, MiniosRulesEndAllVersionsOrKeepSome) {
+  SetVersioning("Enabled");
+  for (const std::string key : {"all", "gone", "good", "kept"}) {
+    for (const char* body : {"1", "22", "333"}) Expect({{{"PUT /box/" + key, {}, body}}});
+  }
+  // More than one entry may remove.
+  catalogpb::Write write;
+  write.set_bucket("box");
+  for (int i = 0; i < 520; ++i) write.mutable_delete_objects()->add_targets()->set_key("gone");
+  for (int i = 0; i < 2; ++i) ASSERT_EQ(Write(0, write)->outcome(), catalogpb::OK);
+  const std::string all = "<ExpiredObjectAllVersions>true</ExpiredObjectAllVersions>";
+  const std::string markers = "<DelMarkerExpiration><Days>2</Days></DelMarkerExpiration>";
+  const std::string keep =
+      "<NoncurrentVersionExpiration><NewerNoncurrentVersions>1</NewerNoncurrentVersions></"
+      "NoncurrentVersionExpiration>";
+  Expect({{Rules(Rule("<Expiration>" + all + "</Expiration>")), 400},
+          {Rules(Rule("<Prefix>a</Prefix><Expiration><Days>2</Days>" + all + "</Expiration>") +
+                 Rule("<Prefix>g</Prefix>" + markers) + Rule("<Prefix>k</Prefix>" + keep))},
+          {{"GET /box?lifecycle"}, 200, {all, markers, keep}}});
+  PassDays(1);
+  EXPECT_EQ(Versions("&prefix=a") + Versions("&prefix=k"), "all:3* all:2 all:1 kept:3* kept:2 ");
+  PassDays(3);
+  EXPECT_EQ(Versions(), "good:3* good:2 good:1 kept:3* kept:2 ");
+}
+
+TEST_F(Settings, ARuleForAllVersionsNeitherRemovesNorUncoversALockedOne) {
+  SetVersioning("Enabled");
+  Expect(
+      {{{"PUT /box?object-lock",
+         {},
+         "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></"
+         "ObjectLockConfiguration>"}},
+       {{"PUT /box/k", {{"x-amz-object-lock-legal-hold", "ON"}}, "1"}},
+       {{"PUT /box/k", {}, "22"}},
+       {Rules(Rule(
+           "<Expiration><Days>1</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions></"
+           "Expiration><DelMarkerExpiration><Days>1</Days></DelMarkerExpiration>"))}});
+  PassDays(5);
+  EXPECT_EQ(Versions(), "k:x* k:1 ");
+}
+
+// A data node of release 0.4 does not say how a request was signed.
+TEST(Policies, ADenyHoldsIfTheGatewayDoesNotTellItsFact) {
+  catalogpb::Policy policy;
+  ASSERT_FALSE(
+      ParseBucketPolicy(R"({"Statement": {"Effect": "Deny", "Principal": "*", "Action": "s3:*",
+      "Resource": "*", "Condition": {"NumericGreaterThan": {"s3:signatureAge": 1000}}}})",
+                        "box", &policy));
+  const objects::TagList tags;
+  const auto existing = [&tags]() -> const objects::TagList& { return tags; };
+  catalogpb::Caller caller;
+  const auto ask = [&] {
+    return objects::AskPolicy(
+        policy, {caller, catalogpb::AccessKey::default_instance(), catalogpb::Action::GetObject,
+                 "box", "k", false, &tags, existing});
+  };
+  EXPECT_EQ(ask(), objects::PolicyAnswer::kDenies);
+  caller.set_signing(catalogpb::Caller::LINK);
+  EXPECT_EQ(ask(), objects::PolicyAnswer::kSilent);
+  EXPECT_TRUE(policy.statements(0).extended());
 }
 
 // A page of the pass has 1,000 records, so the first one ends among the young versions.

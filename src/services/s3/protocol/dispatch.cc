@@ -72,6 +72,12 @@ constexpr std::array<OperationRow, kOperations> kOperationRows = {{
     {"PutBucketPolicy", "PUT", Resource::kBucket, "policy"},
     {"DeleteBucketPolicy", "DELETE", Resource::kBucket, "policy"},
     {"GetBucketPolicyStatus", "GET", Resource::kBucket, "policyStatus"},
+    {"GetPublicAccessBlock", "GET", Resource::kBucket, "publicAccessBlock"},
+    {"PutPublicAccessBlock", "PUT", Resource::kBucket, "publicAccessBlock"},
+    {"DeletePublicAccessBlock", "DELETE", Resource::kBucket, "publicAccessBlock"},
+    {"GetBucketOwnershipControls", "GET", Resource::kBucket, "ownershipControls"},
+    {"PutBucketOwnershipControls", "PUT", Resource::kBucket, "ownershipControls"},
+    {"DeleteBucketOwnershipControls", "DELETE", Resource::kBucket, "ownershipControls"},
     {"GetBucketLifecycleConfiguration", "GET", Resource::kBucket, "lifecycle"},
     {"PutBucketLifecycleConfiguration", "PUT", Resource::kBucket, "lifecycle"},
     {"DeleteBucketLifecycle", "DELETE", Resource::kBucket, "lifecycle"},
@@ -88,7 +94,6 @@ struct SettingRow {
 constexpr auto kSettingRows = std::to_array<SettingRow>({
     {"logging", std::nullopt, "BucketLoggingStatus"},
     {"notification", std::nullopt, "NotificationConfiguration"},
-    {"ownershipControls", ErrorCode::kOwnershipControlsNotFoundError},
     {"website", ErrorCode::kNoSuchWebsiteConfiguration},
 });
 
@@ -98,7 +103,7 @@ constexpr auto kUnservedSubResources = std::to_array<std::string_view>({
     "abac", "accelerate", "analytics", "annotation", "annotationName", "append",
     "events", "intelligent-tiering", "inventory", "metadataAnnotationTable",
     "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable", "metadataTable",
-    "metrics", "publicAccessBlock", "renameObject", "replication", "requestPayment",
+    "metrics", "renameObject", "replication", "requestPayment",
     "restore", "select", "session", "torrent"});
 // clang-format on
 
@@ -121,27 +126,30 @@ constexpr auto kUnservedHeaders = std::to_array<UnservedHeader>({
     {"x-amz-rename-source", "copy the object, and delete the old one"},
 });
 
+using OperationSet = __uint128_t;
+
 template <class... Operations>
-constexpr uint64_t SetOf(Operations... operations) {
-  return (uint64_t{0} | ... | (uint64_t{1} << static_cast<int>(operations)));
+constexpr OperationSet SetOf(Operations... operations) {
+  return (OperationSet{0} | ... | (OperationSet{1} << static_cast<int>(operations)));
 }
-static_assert(kOperations <= 64);
+static_assert(kOperations <= 128);
 
 // These change what a write does, so only the writes that obey them may have them.
 struct WriteHeader {
   std::string_view name;
-  uint64_t operations;
+  OperationSet operations;
 };
 
-constexpr uint64_t kObjectMakers =
+constexpr OperationSet kObjectMakers =
     SetOf(Operation::kPutObject, Operation::kCopyObject, Operation::kCreateMultipartUpload,
           Operation::kCompleteMultipartUpload);
-constexpr uint64_t kLockTakers = SetOf(Operation::kPutObject, Operation::kPostObject,
-                                       Operation::kCopyObject, Operation::kCreateMultipartUpload);
+constexpr OperationSet kLockTakers =
+    SetOf(Operation::kPutObject, Operation::kPostObject, Operation::kCopyObject,
+          Operation::kCreateMultipartUpload);
 // Some clients repeat an upload's lock in these.
-constexpr uint64_t kUploadSteps =
+constexpr OperationSet kUploadSteps =
     SetOf(Operation::kUploadPart, Operation::kUploadPartCopy, Operation::kCompleteMultipartUpload);
-constexpr uint64_t kOriginTakers =
+constexpr OperationSet kOriginTakers =
     SetOf(Operation::kPutObject, Operation::kCompleteMultipartUpload, Operation::kDeleteObject);
 constexpr auto kWriteHeaders = std::to_array<WriteHeader>({
     {"content-range", SetOf()},
@@ -161,7 +169,7 @@ constexpr auto kWriteHeaders = std::to_array<WriteHeader>({
      SetOf(Operation::kPutObject, Operation::kCopyObject, Operation::kCreateMultipartUpload)},
     {"x-amz-write-offset-bytes", SetOf(Operation::kPutObject)},
     {"x-cairn-append", SetOf(Operation::kPutObject)},
-    {kImportSource, ~uint64_t{0}},
+    {kImportSource, ~OperationSet{0}},
     {kImportEtag, kOriginTakers},
     {kImportFinished, SetOf(Operation::kCreateBucket)},
     {kImportTime, kOriginTakers | SetOf(Operation::kCreateBucket)},
@@ -169,7 +177,7 @@ constexpr auto kWriteHeaders = std::to_array<WriteHeader>({
     {"x-cairn-producer", SetOf(Operation::kPutObject)},
     {"x-cairn-sequence", SetOf(Operation::kPutObject)},
 });
-constexpr uint64_t kVersionChangers =
+constexpr OperationSet kVersionChangers =
     SetOf(Operation::kDeleteObject, Operation::kPutObjectAcl, Operation::kPutObjectTagging,
           Operation::kDeleteObjectTagging, Operation::kPutObjectRetention,
           Operation::kPutObjectLegalHold);
@@ -246,6 +254,8 @@ MaybeError Refine(const Request& request, bool writes, Operation* operation) {
 
 MaybeError CheckServed(std::string_view name, std::string_view value) {
   if (!name.starts_with("x-") || value.empty()) return {};
+  // It asks for less than STANDARD gives.
+  if (name == "x-amz-storage-class" && value == "REDUCED_REDUNDANCY") return {};
   if (name == "x-amz-acl") return CheckCannedAcl(value);
   if ((name.starts_with("x-cairn-") || name.starts_with("x-amz-object-lock-")) &&
       std::ranges::count(kWriteHeaders, name, &WriteHeader::name) == 0) {

@@ -62,6 +62,12 @@ enum class Operation : uint8_t {
   kPutBucketPolicy,
   kDeleteBucketPolicy,
   kGetBucketPolicyStatus,
+  kGetPublicAccessBlock,
+  kPutPublicAccessBlock,
+  kDeletePublicAccessBlock,
+  kGetBucketOwnershipControls,
+  kPutBucketOwnershipControls,
+  kDeleteBucketOwnershipControls,
   kGetBucketLifecycle,
   kPutBucketLifecycle,
   kDeleteBucketLifecycle,
@@ -75,7 +81,7 @@ inline constexpr std::string_view kEncryptionHeader = "x-amz-server-side-encrypt
 std::string_view NameOf(Operation operation);  // such as "PutObject"
 
 // After Ok, the request has no sub-resource and no header that would have to be ignored. So these
-// are refused here: SSE-C, KMS, grants, most ACLs, storage classes but STANDARD and
+// are refused here: SSE-C, KMS, grants, most ACLs, most storage classes and
 // redirects. So are an offset, tags, a copy source, a version or a condition on a write that does not
 // take it. The name for CreateBucket is valid.
 //

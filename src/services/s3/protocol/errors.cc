@@ -60,6 +60,7 @@ constexpr auto kErrorRows = std::to_array<ErrorRow>({
     {"NoSuchKey", 404},
     {"NoSuchLifecycleConfiguration", 404},
     {"NoSuchObjectLockConfiguration", 404},
+    {"NoSuchPublicAccessBlockConfiguration", 404},
     {"NoSuchTagSet", 404},
     {"NoSuchUpload", 404},
     {"NoSuchVersion", 404},

@@ -57,6 +57,7 @@ enum class ErrorCode : uint8_t {
   kNoSuchKey,
   kNoSuchLifecycleConfiguration,
   kNoSuchObjectLockConfiguration,
+  kNoSuchPublicAccessBlockConfiguration,
   kNoSuchTagSet,
   kNoSuchUpload,
   kNoSuchVersion,

@@ -126,6 +126,7 @@ class DataLoopHandler {
     visit.caller.set_is_operator(visit.request.root);
     visit.caller.set_address(membership::IpAddressBytes(visit.request.peer));
     visit.caller.set_tls(visit.request.tls);
+    visit.caller.set_signing(catalogpb::Caller::UNSIGNED);
     if (visit.request.user_id != 0) {
       const std::string account = "default";
       const Status taken = co_await TakeConsoleKey(visit, account);

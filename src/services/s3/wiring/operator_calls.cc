@@ -30,6 +30,32 @@ Result<std::string> OnlyReplyOf(const Result<std::string>& applied) {
   return batch.replies(0).SerializeAsString();
 }
 
+// The reads and writes that `cairn apply` needs, and the policy of a restored bucket.
+constexpr version::Version kOperatorSettings = version::kSixth;
+
+bool ChangesSettings(const catalogpb::Write& write) {
+  return write.has_create_bucket() || write.has_set_versioning() || write.has_set_lock_rule() ||
+         write.has_set_setting() || write.has_set_policy() || write.has_set_access_block() ||
+         (write.has_add_access_key() && write.replaces_key());
+}
+
+bool AsksForSettings(const catalogpb::Read& read) {
+  return read.has_get_bucket() || read.has_get_policy() || read.has_get_setting() ||
+         read.has_get_access_key();
+}
+
+// For an access key, the outcome only tells whether the caller's id and serial are right.
+Result<std::string> ReadSettingsOf(member::GroupMember& files, catalogpb::Read read) {
+  if (Status s = files.versions().Check(kOperatorSettings); !s.ok()) return s;
+  read.mutable_caller()->set_is_operator(!read.has_get_access_key());
+  catalogpb::ReadReply reply;
+  const auto begun =
+      objects::BeginRead(files.store(), read, /*waits=*/true, &reply, &files.directory());
+  if (!begun.ok()) return begun.status();
+  reply.clear_access_keys();
+  return reply.SerializeAsString();
+}
+
 }  // namespace
 
 OperatorCalls::OperatorCalls(env::Executor& executor, member::HostView& host, objects::Node& node)
@@ -88,8 +114,9 @@ void OperatorCalls::Begin(Handler handler, const Call& call) {
 
 void OperatorCalls::Read(member::GroupMember& files, const Call& call) {
   catalogpb::Read read;
-  if (!read.ParseFromString(call.request) || !(read.list_access_keys() || read.list_buckets()))
-    return call.answer(MalformedCall());
+  if (!read.ParseFromString(call.request)) return call.answer(MalformedCall());
+  if (AsksForSettings(read)) return call.answer(ReadSettingsOf(files, std::move(read)));
+  if (!read.list_access_keys() && !read.list_buckets()) return call.answer(MalformedCall());
   read.mutable_caller()->set_is_operator(true);
   Result<catalogpb::ReadReply> reply = objects::ReadAtOnce(files.store(), read);
   if (!reply.ok()) return call.answer(reply.status());
@@ -111,12 +138,11 @@ void OperatorCalls::Write(member::GroupMember& files, const Call& call) {
   if (write.has_fifth_key()) write.set_allocated_add_access_key(write.release_fifth_key());
   if (!parsed ||
       (write.op_case() != Write::kAddAccessKey && write.op_case() != Write::kRemoveAccessKey &&
-       write.op_case() != Write::kSetQuota && write.op_case() != Write::kSetPolicy)) {
+       write.op_case() != Write::kSetQuota && !ChangesSettings(write))) {
     return call.answer(MalformedCall());
   }
-  if (write.has_set_policy()) {
-    constexpr version::Version kRestoredDenials = version::kSixth;
-    if (Status s = files.versions().Check(kRestoredDenials); !s.ok()) return call.answer(s);
+  if (ChangesSettings(write)) {
+    if (Status s = files.versions().Check(kOperatorSettings); !s.ok()) return call.answer(s);
     batch.set_strict_rights(true);
   }
   if (objects::NeedsFifthFormat(write)) {

@@ -87,6 +87,7 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
   GatewayOptions& gateway = options.gateway;
   gateway.region = s3.region;
   gateway.domain = s3.domain;
+  gateway.cors_origins = s3.cors_origins;
   gateway.trusted_proxies = s3.trusted_proxies;
   gateway.initial_key = s3.initial_key;
   gateway.initial_secret = s3.initial_secret;
