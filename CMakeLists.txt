@@ -87,7 +87,7 @@ set(folders
   cluster/archive cluster/leader cluster/witness cluster/member cluster/datadir
   objects services
   program/config program/offline program/logging program/admin program/server
-  program/witness program/cli)
+  program/witness program/declare program/cli)
 list(TRANSFORM folders PREPEND src/)
 list(PREPEND folders proto)
 # Another project's tests are its own.

@@ -60,6 +60,8 @@ SYSTEM_ALLOWED = {
     "src/program/cli/main.cc":
         ({"csignal", "sys/resource.h", "unistd.h"},
          "the process itself: limit of open files, environment, names of signals"),
+    "src/program/cli/standalone_command.cc":
+        ({"csignal", "sys/stat.h", "unistd.h"}, "the process itself: it becomes the server, with private sockets"),
     "src/program/config/memory.cc": ({"unistd.h"}, "how much memory the machine has"),
     "src/program/logging/audit_log.cc":
         ({"condition_variable", "csignal", "fcntl.h", "mutex", "sys/stat.h", "thread", "unistd.h"},

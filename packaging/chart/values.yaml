@@ -16,6 +16,18 @@ services:
   s3: true
   mount: true
 
+# Buckets, users, keys and stores that must exist before a pod is ready: docs/operating/apply.md.
+apply:
+  # The text of a file for `cairn apply`, as from --set-file apply.file=FILE.
+  file: ""
+  # A Secret. The file finds its entries as /secrets/NAME.
+  secret: ""
+  # Further flags of `cairn apply`.
+  flags: []
+  resources:
+    requests: {cpu: 10m, memory: 16Mi}
+    limits: {memory: 256Mi}
+
 # Each member's volume for its log and stores. Without a class, the cluster's default is used.
 data:
   size: 20Gi

@@ -11,9 +11,11 @@ import argparse
 import contextlib
 import functools
 import json
+import os
 import pathlib
 import re
 import shutil
+import signal
 import socket
 import ssl
 import subprocess
@@ -145,6 +147,7 @@ class Release(Containers):
     def __init__(self, network, kubernetes, namespace, *values):
         super().__init__()
         self.network, self.kubernetes, self.namespace, self.specs = network, kubernetes, namespace, {}
+        self.sidecars = {}
         kubernetes.ask("POST", "namespaces", {"metadata": {
             "name": namespace, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
         self.install("image=cairn:test", "workers.count=1", "workers.tokenSecret=tokens", *values)
@@ -168,20 +171,26 @@ class Release(Containers):
 
     def volume(self, volume):
         name = volume.get("persistentVolumeClaim", {}).get("claimName") or volume.get("secret", {}).get("secretName")
-        return make_volume(self.folder / (name or tempfile.mkdtemp(dir=self.folder)))
+        folder = make_volume(self.folder / (name or tempfile.mkdtemp(dir=self.folder)))
+        if "configMap" in volume:
+            path = f"namespaces/{self.namespace}/configmaps/{volume['configMap']['name']}"
+            for file, text in self.kubernetes.ask("GET", path)["data"].items():
+                (folder / file).write_text(text)
+        return folder
 
     def describe(self, name):
         def expand(text):
             return re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], text)
         pod, variables = self.pod(name), {}
-        [spec] = pod["containers"]
+        spec, *self.sidecars[name] = pod["containers"]
         self.specs[name] = spec
         for each in spec["env"]:
             field = each.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath")
             variables[each["name"]] = name if field == "metadata.name" else expand(each["value"])
         volumes = {volume["name"]: self.volume(volume) for volume in pod["volumes"]}
         return (list(map(expand, spec["args"])), variables,
-                {mount["mountPath"]: volumes[mount["name"]] for mount in spec["volumeMounts"]})
+                {mount["mountPath"]: volumes[mount["name"]] for each in pod["containers"]
+                 for mount in each["volumeMounts"]})
 
     def probe(self, member, kind):
         spec = self.specs[member.name]
@@ -198,6 +207,20 @@ class Release(Containers):
         made = self.members[0].execute("sh", "-c", f"cd /tmp && cairn node add {worker.name} >&2 && cat *.token")
         assert made.returncode == 0, made.stderr
         (make_volume(self.folder / "tokens") / worker.name).write_text(made.stdout)
+
+    def apply(self):
+        """Runs the second container of each pod, all at once."""
+        def passes(member):
+            return member.execute(*self.sidecars[member.name][0]["readinessProbe"]["exec"]["command"]).returncode == 0
+        assert not any(map(passes, self.members)), "a pod is ready too early"
+        with contextlib.ExitStack() as stack:
+            for member in self.members:
+                sidecar = subprocess.Popen([*member.inside, *self.sidecars[member.name][0]["command"]],
+                                           start_new_session=True)
+                stack.enter_context(sidecar)
+                stack.callback(os.killpg, sidecar.pid, signal.SIGKILL)
+            self.wait(lambda: all(map(passes, self.members)), "ready with the file applied")
+        assert "declared" in self.members[0].execute("cairn", "bucket", "ls").stdout
 
     def grow(self):
         peer = f"http://{self.members[0].host.replace('-0.', '-3.')}:2380"
@@ -259,8 +282,8 @@ def main():
         if only in (None, "chart"):
             print("the chart", flush=True)
             kubernetes.helm("lint", "--strict", "--set=image=cairn:test", ROOT / "packaging/chart")
-            with Release(network, kubernetes, "plain") as cluster:
-                cluster.check(kinds, cluster.grow)
+            with Release(network, kubernetes, "plain", "apply.file=buckets: [declared]") as cluster:
+                cluster.check(kinds, cluster.apply, cluster.grow)
         if only in (None, "tls"):
             print("the chart with TLS", flush=True)
             with TlsRelease(network, kubernetes) as cluster:

@@ -10,5 +10,5 @@ ADDRESS = "127.0.0.1:9000"
 
 def example(heading, address=ADDRESS, page=PAGE.name):
     """The first block of code below a heading."""
-    section = PAGE.with_name(page).read_text(encoding="utf-8").split(f"# {heading}\n")[1]
+    section = (PAGE.parent / page).read_text(encoding="utf-8").split(f"# {heading}\n")[1]
     return re.search(r"^```\w*\n(.*?)^```", section, re.MULTILINE | re.DOTALL)[1].replace(ADDRESS, address)

@@ -2,6 +2,7 @@
 {{- $domain := include "cairn.domain" . }}
 {{- $self := printf "%s://$(POD).%s" $scheme $domain }}
 {{- $disks := until (int .Values.disks.count) }}
+{{- $apply := .Values.apply | default dict }}
 {{- $cluster := list }}
 {{- range until (int .Values.members) }}
 {{- $pod := printf "%s-%d" $.Release.Name . }}
@@ -28,10 +29,22 @@ spec:
   template:
     metadata:
       labels: {{- include "cairn.memberLabels" . | nindent 8 }}
+      {{- if $apply.file }}
+      annotations:
+        kubectl.kubernetes.io/default-container: member
+        # A changed file replaces the pods one by one, so a wrong one stops at the first.
+        checksum/apply: {{ toJson $apply.file | sha256sum | quote }}
+      {{- end }}
     spec:
       {{- include "cairn.pod" . | nindent 6 }}
         {{- with .Values.tlsSecret }}
         - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
+        {{- if $apply.file }}
+        - {name: apply, configMap: {name: {{ .Release.Name }}-apply}}
+        {{- with $apply.secret }}
+        - {name: secrets, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
         {{- end }}
       {{- if .Values.spreadBy }}
       affinity:
@@ -109,6 +122,35 @@ spec:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
             timeoutSeconds: 5
+        {{- if $apply.file }}
+        # It needs a majority of running members. So it cannot be an init container or a postStart hook, which would
+        # hold those up, and it dials its pod by a name that DNS has before the pod is ready.
+        - name: apply
+          image: {{ quote .Values.image }}
+          resources: {{ $apply.resources | default dict | toJson }}
+          {{- include "cairn.container" . | nindent 10 }}
+            - {name: apply, mountPath: /apply, readOnly: true}
+            {{- if $apply.secret }}
+            - {name: secrets, mountPath: /secrets, readOnly: true}
+            {{- end }}
+          command:
+            - sh
+            - -c
+            - |
+              trap 'exit 0' TERM
+              cairn apply /apply/apply.yml --wait=1h "$@" &
+              wait $! || exit
+              touch /tmp/applied
+              sleep infinity &
+              wait
+            - apply
+          args: {{ $apply.flags | default list | toJson }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          readinessProbe:
+            exec: {command: [test, -e, /tmp/applied]}
+            periodSeconds: 5
+            timeoutSeconds: 5
+        {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {{- include "cairn.claim" .Values.data | nindent 8 }}

@@ -8,10 +8,12 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/program/cli/apply_command.h"
 #include "src/program/cli/backup_command.h"
 #include "src/program/cli/raft_command.h"
 #include "src/program/cli/repository_command.h"
 #include "src/program/cli/services.h"
+#include "src/program/cli/standalone_command.h"
 #include "src/program/cli/status_command.h"
 #include "src/program/config/data_dir.h"
 #include "src/services/common/config/flags.h"
@@ -371,6 +373,8 @@ std::span<const frontend::Command> AllCommands() {
                                           RecoverCommand(),    HelpCommand(),    VersionCommand()};
     for (const frontend::Service& service : AllServices())
       all.insert(all.end(), service.commands.begin(), service.commands.end());
+    all.push_back(ApplyCommand());
+    all.push_back(StandaloneCommand());
     return all;
   }();
   return kCommands;

@@ -44,7 +44,28 @@ std::string Spelling(std::string_view key) {
   return kind + (tree ? ":/" : rest.empty() ? ":*" : ":") + rest;
 }
 
+// Whether `what` names keys of the default store that count as rights for another service.
+bool OpensOtherService(std::string_view what) {
+  constexpr std::string_view kDefaultStore = "store:default/";
+  if (!what.starts_with(kDefaultStore)) return false;
+  const std::string_view prefix = what.substr(kDefaultStore.size());
+  if (!prefix.starts_with(auth::kRightsRoot)) return false;
+  for (std::string root : {auth::FileSystemRight(""), auth::StoreRights(""), auth::VolumeRights(""),
+                           auth::BucketRights(""), std::string(auth::kZooKeeperRights) + '/'}) {
+    if (root.ends_with("//")) root.pop_back();  // the slash after the empty name
+    if (root.starts_with(prefix) || prefix.starts_with(root)) return true;
+  }
+  return auth::kJobsRight.starts_with(prefix);
+}
+
 }  // namespace
+
+Status CheckGrantable(std::string_view what) {
+  if (!OpensOtherService(what)) return OkStatus();
+  return Invalid(Quoted(what) +
+                 " would open other services, because these keys below /cairn/ stand for their "
+                 "rights; name the service, as in fs:NAME, or choose another prefix");
+}
 
 Result<auth::Permission> ParseRight(std::string_view access, std::string_view what) {
   const auto* const word = std::ranges::find(kAccessWords, access);

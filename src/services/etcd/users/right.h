@@ -11,6 +11,8 @@ namespace cairn::etcd::users {
 
 // `access` is read, write or readwrite. InvalidArgument says what to write.
 Result<auth::Permission> ParseRight(std::string_view access, std::string_view what);
+// Refuses a right that grants more than it says. Revoking one is fine.
+Status CheckGrantable(std::string_view what);
 // Both words. It also shows permissions that only etcdctl can make.
 std::string DescribeRight(const auth::Permission& permission);
 

@@ -131,29 +131,12 @@ Status PrepareRole(UserCalls& calls, const std::string& who) {
   return calls.Change("UserGrantRole", {who, role});
 }
 
-// Whether `what` names keys of the default store that count as rights for another service.
-bool OpensOtherService(std::string_view what) {
-  constexpr std::string_view kDefaultStore = "store:default/";
-  if (!what.starts_with(kDefaultStore)) return false;
-  const std::string_view prefix = what.substr(kDefaultStore.size());
-  if (!prefix.starts_with(auth::kRightsRoot)) return false;
-  for (std::string root : {auth::FileSystemRight(""), auth::StoreRights(""), auth::VolumeRights(""),
-                           auth::BucketRights(""), std::string(auth::kZooKeeperRights) + '/'}) {
-    if (root.ends_with("//")) root.pop_back();  // the slash after the empty name
-    if (root.starts_with(prefix) || prefix.starts_with(root)) return true;
-  }
-  return auth::kJobsRight.starts_with(prefix);
-}
-
 Printed Grant(const Invocation& call, UserCalls& calls) {
   const std::string& who = call.operands[0];
   const auto permissions = ParseRights(call.operands[1], std::span(call.operands).subspan(2));
   if (!permissions.ok()) return permissions.status();
   for (const std::string& what : std::span(call.operands).subspan(2)) {
-    if (!OpensOtherService(what)) continue;
-    return Invalid(Quoted(what) +
-                   " would open other services, because these keys below /cairn/ stand for their "
-                   "rights; name the service, as in fs:NAME, or choose another prefix");
+    if (Status s = CheckGrantable(what); !s.ok()) return s;
   }
   if (Status s = PrepareRole(calls, who); !s.ok()) return s;
   for (const auth::Permission& permission : *permissions) {

@@ -1,0 +1,212 @@
+#include "src/program/cli/standalone_command.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/cluster/membership/url.h"
+#include "src/env/posix/child.h"
+#include "src/env/posix/error.h"
+#include "src/env/posix/file.h"
+#include "src/program/cli/apply_command.h"
+#include "src/program/declare/minio_variables.h"
+#include "src/services/common/client/output.h"
+
+namespace cairn::cli {
+namespace {
+
+// An empty store there would look like a loss of all objects, and MinIO would take our folders for buckets.
+Status CheckNoMinioData(env::FileSystem& files, const std::string& folder) {
+  std::vector<std::string> places = {folder};
+  if (const auto names = files.List(folder); names.ok()) {
+    for (const std::string& name : *names) places.push_back(folder + "/" + name);
+  }
+  for (const std::string& place : places) {
+    if (!files.Exists(place + "/.minio.sys")) continue;
+    return Invalid(
+        place +
+        " has MinIO's data, which Cairn cannot read, and leaves untouched. Give Cairn an empty "
+        "volume, and copy the objects with `cairn import-s3`; see docs/operating/migration.md");
+  }
+  return OkStatus();
+}
+
+// Whoever can reach these sockets is the operator.
+Status MakeSocketFolder(const std::string& path) {
+  if (::mkdir(path.c_str(), S_IRWXU) != 0 && errno != EEXIST)
+    return Invalid(env::posix::FileError("create", path, errno).message() +
+                   "; set TMPDIR to a writable folder");
+  struct stat found {};
+  if (::lstat(path.c_str(), &found) == 0 && S_ISDIR(found.st_mode) && found.st_uid == ::geteuid() &&
+      (found.st_mode & (S_IRWXG | S_IRWXO)) == 0)
+    return OkStatus();
+  return Invalid(path + " is not private to this user; remove it, or set TMPDIR");
+}
+
+class Standalone {
+ public:
+  Standalone(const frontend::Invocation& call, declare::MinioSettings settings)
+      : call_(call), folder_(call.operands[0]), settings_(std::move(settings)) {}
+
+  Result<int> Run() {
+    if (folder_.empty() || folder_.find_first_of("{,") != folder_.npos ||
+        folder_.find("://") != folder_.npos)
+      return Invalid("give one plain folder; for several disks or machines, use `cairn server`");
+    if (!call_.Variable("ETCD_CONFIG_FILE").empty())
+      return Invalid("ETCD_CONFIG_FILE would hide this command's settings; use `cairn server`");
+    for (const std::string& path : call_.All("apply")) {
+      if (Status s = declare::ReadDeclaration(path, SourcesOf(call_), &settings_.declared); !s.ok())
+        return s;
+    }
+    if (Status s = ChoosePorts(); !s.ok()) return s;
+    if (Status s = CheckNoMinioData(files_, folder_); !s.ok()) return client::Failed(s);
+    if (Status s = MakeSocketFolder(sockets_); !s.ok()) return client::Failed(s);
+    for (const std::string& warning : settings_.warnings) frontend::Complain(warning, 0);
+    // A container's first process ignores signals without a handler. The child ends with this process.
+    for (const int signal : {SIGTERM, SIGINT}) std::signal(signal, [](int) { ::_exit(0); });
+    if (Result<int> status = Prepare(); !status.ok() || *status != 0) return status;
+    return BecomeServer();
+  }
+
+ private:
+  std::string Given(std::string_view flag, const std::string& fallback) const {
+    return call_.Has(flag) ? call_.Get(flag) : fallback;
+  }
+
+  Status ChoosePorts() {
+    const std::string certs = Given("certs-dir", call_.Variable("HOME") + "/.minio/certs");
+    const bool has_certs = files_.Exists(certs + "/public.crt");
+    if (!has_certs && call_.Has("certs-dir"))
+      return Invalid("--certs-dir needs the files public.crt and private.key");
+    if (has_certs) {
+      settings_.flags.push_back("--s3-cert-file=" + certs + "/public.crt");
+      settings_.flags.push_back("--s3-key-file=" + certs + "/private.key");
+    }
+    const std::string scheme =
+        has_certs || !call_.Variable("ETCD_S3_CERT_FILE").empty() ? "https://" : "http://";
+    std::vector<std::string> urls = {Given("address", settings_.address)};
+    if (std::string console = Given("console-address", settings_.console_address);
+        settings_.browser && !console.empty())
+      urls.push_back(std::move(console));
+    // Not in the data's folder, because a volume that a desktop shares with a container takes no sockets.
+    const std::string temporary =
+        call_.Variable("TMPDIR").empty() ? "/dev/shm" : call_.Variable("TMPDIR");
+    for (std::string& url : urls) {
+      const auto parsed =
+          membership::ParseUrl(scheme + (url.starts_with(':') ? "0.0.0.0" : "") + url);
+      if (!parsed.ok()) return Invalid(Quoted(url) + " is not an address such as :9000");
+      url = parsed->text;
+      if (sockets_.empty()) sockets_ = temporary + "/cairn-" + parsed->port;
+    }
+    settings_.flags.push_back("--listen-s3-urls=" + Join(urls, ","));
+    return OkStatus();
+  }
+
+  std::vector<std::string> ServerWords(const std::string& socket,
+                                       const std::string& more_urls) const {
+    std::vector<std::string> words = {
+        "cairn",
+        "server",
+        "--data-dir=" + folder_ + "/cairn.data",
+        "--disk=" + folder_ + "/cairn.objects",
+        "--listen-client-urls=" + socket + (more_urls.empty() ? "" : "," + more_urls),
+        "--listen-peer-urls=unix://" + sockets_ + "/peer",
+        "--listen-data-urls=http://127.0.0.1:0"};
+    if (call_.Variable("ETCD_ADVERTISE_CLIENT_URLS").empty())
+      words.push_back("--advertise-client-urls=" + socket);
+    if (call_.Variable("ETCD_LOG_FORMAT").empty() && !call_.On("json"))
+      words.emplace_back("--log-format=text");
+    return words;
+  }
+
+  Result<int> Prepare() {
+    // With a name of its own, the changes cannot reach another process that has the same port.
+    const std::string socket = "unix://" + sockets_ + "/start-" + std::to_string(::getpid());
+    env::posix::ChildOptions options;
+    options.program = program_;
+    options.argv = ServerWords(socket, "");
+    options.argv.emplace_back("--log-level=error");
+    options.descriptors = {{1, 1}, {2, 2}};
+    for (const std::string& variable : call_.environment) {
+      if (!variable.starts_with("ETCD_LISTEN_") && !variable.starts_with("ETCD_S3_") &&
+          !variable.starts_with("NOTIFY_SOCKET="))
+        options.environment.push_back(variable);
+    }
+    const auto child = env::posix::Child::Start(options);
+    if (!child.ok()) return client::Failed(child.status());
+    const frontend::Command command = ApplyCommand();
+    // An upgrade may convert the data first.
+    const frontend::Invocation apply{.command = &command,
+                                     .verb = command.verbs.data(),
+                                     .environment = call_.environment,
+                                     .flags = {{"endpoints", socket}, {"wait", "1h"}}};
+    Result<int> status = ApplyDeclaration(settings_.declared, apply,
+                                          [&child] { return (*child)->Poll().has_value(); });
+    (*child)->Signal(SIGTERM);
+    (*child)->Wait();
+    return status;
+  }
+
+  int BecomeServer() {
+    const std::string socket = "unix://" + sockets_ + "/client";
+    std::vector<std::string> words = ServerWords(socket, call_.Variable("ETCD_LISTEN_CLIENT_URLS"));
+    words.insert(words.end(), settings_.flags.begin(), settings_.flags.end());
+    std::vector<char*> argv;
+    argv.reserve(words.size() + 1);
+    for (std::string& word : words) argv.push_back(word.data());
+    argv.push_back(nullptr);
+    frontend::Say("commands of `cairn` reach this member with --endpoints=" + socket);
+    // A signal now waits for the server's watcher.
+    sigset_t signals;
+    sigemptyset(&signals);
+    for (const int signal : {SIGTERM, SIGINT}) sigaddset(&signals, signal);
+    ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+    ::execv(program_.c_str(), argv.data());
+    return client::Failed(env::posix::FileError("run", program_, errno));
+  }
+
+  const frontend::Invocation& call_;
+  const std::string folder_;
+  const std::string program_ = env::posix::RealPath("/proc/self/exe");
+  declare::MinioSettings settings_;
+  env::posix::PosixFileSystem files_;
+  std::string sockets_;
+};
+
+Result<int> RunStandalone(const frontend::Invocation& call) {
+  Result<declare::MinioSettings> settings =
+      declare::ReadMinioVariables(call.environment, SourcesOf(call));
+  if (!settings.ok()) return settings.status();
+  return Standalone(call, *std::move(settings)).Run();
+}
+
+}  // namespace
+
+frontend::Command StandaloneCommand() {
+  return {
+      "standalone",
+      frontend::Task::kObjects,
+      "serve S3 from one folder, in place of `minio server`",
+      R"(Runs one member until SIGTERM or SIGINT. It reads MinIO's variables, such as MINIO_ROOT_USER,
+MINIO_ROOT_PASSWORD and MINIO_DEFAULT_BUCKETS. It opens only S3's ports, and only when the key and the
+buckets exist. It refuses a folder with MinIO's own data. See docs/operating/apply.md.)",
+      {{"", "DIR", "", RunStandalone}},
+      {{"",
+        {{"address", "ADDRESS", "where to serve S3; default: :9000"},
+         {"console-address", "ADDRESS", "a second port, for the page that browses buckets"},
+         {"certs-dir|S", "DIR", "use TLS, with public.crt and private.key from here"},
+         {"apply", "FILE", "also apply this file first, as `cairn apply` does"},
+         {"json", "", "log in JSON"},
+         {"quiet", "", ""}}}},
+      "cairn standalone /data --console-address :9001",
+      "as for `cairn server`."};
+}
+
+}  // namespace cairn::cli

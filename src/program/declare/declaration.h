@@ -1,0 +1,81 @@
+// Declaration: what a cluster should have. Whatever it leaves out stays as it is.
+//
+//     file, or MinIO's variables  -->  Declaration  --Apply-->  cluster
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proto/cairn/objects.pb.h"
+#include "src/base/status.h"
+#include "src/store/auth/directory.h"
+
+namespace cairn::declare {
+
+struct Named {
+  std::string name;
+  std::string where;  // for errors, such as "a.yml, line 3"
+};
+
+struct Bucket : Named {
+  std::optional<std::string> account;
+  std::optional<uint64_t> quota;  // 0: none
+  std::optional<bool> versioning, object_lock, block_public_access;
+  std::optional<catalogpb::Policy> policy;  // empty: the bucket is private
+  bool keeps_own_policy = false;            // `policy` replaces only one from AnonymousPolicy
+  std::vector<catalogpb::Setting> settings;
+};
+
+struct Key : Named {
+  catalogpb::AccessKey key;
+  bool only_if_missing = false;
+};
+
+struct Role : Named {
+  std::vector<auth::Permission> permissions;
+};
+
+struct User : Role {
+  std::optional<std::string> password;
+  std::vector<std::string> roles;
+};
+
+// Also a volume or a file system. They share their names.
+struct Store : Named {
+  enum class Kind : uint8_t { kKeys, kVolume, kFileSystem };
+
+  Kind kind = Kind::kKeys;
+  std::optional<uint64_t> quota;  // 0: none
+  std::optional<bool> sharded;
+};
+
+struct Declaration {
+  std::optional<User> root;  // set: the cluster is closed
+  std::vector<Role> roles;
+  std::vector<User> users;
+  std::vector<Store> stores;
+  std::vector<Bucket> buckets;
+  std::vector<Key> keys;
+};
+
+struct Sources {
+  std::function<Result<std::string>(const std::string& path)> file;
+  std::function<std::string(const std::string& name)> variable;  // empty if it is not set
+
+  // The first line of a file. No error has the path, which may be a secret in the wrong place.
+  Result<std::string> SecretIn(const std::string& path) const;
+};
+
+// Adds to `all`, and reads all secrets. It checks everything that needs no cluster. An error names its line.
+Status ReadDeclaration(const std::string& path, const Sources& sources, Declaration* all);
+
+// Whether two keys cannot both exist. A key is removed by its id or its name, so all four must differ.
+bool Collide(const catalogpb::AccessKey& a, const catalogpb::AccessKey& b);
+// `access` is download, upload, public or none, as for `mc anonymous set`.
+Result<catalogpb::Policy> AnonymousPolicy(std::string_view access, const std::string& bucket);
+
+}  // namespace cairn::declare

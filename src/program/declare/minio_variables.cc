@@ -1,0 +1,146 @@
+#include "src/program/declare/minio_variables.h"
+
+#include <absl/strings/str_split.h>
+
+#include <algorithm>
+#include <initializer_list>
+#include <set>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/services/common/config/values.h"
+#include "src/services/s3/config/s3_flags.h"
+#include "src/services/s3/protocol/names.h"
+
+namespace cairn::declare {
+namespace {
+
+class VariableReader {
+ public:
+  VariableReader(std::span<const std::string> environment, const Sources& sources)
+      : sources_(sources) {
+    for (const std::string& variable : environment) {
+      const size_t equals = variable.find('=');
+      if (variable.starts_with("MINIO_") && equals + 1 < variable.size())
+        unused_.insert(variable.substr(0, equals));
+    }
+  }
+
+  Result<MinioSettings> Read() {
+    if (Status s = ReadRootKey(); !s.ok()) return s;
+    if (Status s = ReadBuckets(); !s.ok()) return s;
+    const std::string console_port = First({"MINIO_CONSOLE_PORT_NUMBER"});
+    settings_.address = First({"MINIO_ADDRESS"}, ":" + First({"MINIO_API_PORT_NUMBER"}, "9000"));
+    settings_.console_address =
+        First({"MINIO_CONSOLE_ADDRESS"}, console_port.empty() ? "" : ":" + console_port);
+    settings_.browser = config::ParseBool(First({"MINIO_BROWSER"})).value_or(true);
+    AddFlag("s3-region", First({"MINIO_SITE_REGION", "MINIO_REGION_NAME", "MINIO_REGION"}));
+    AddFlag("s3-domain", First({"MINIO_DOMAIN"}));
+    AddFlag("s3-cors-origins", First({"MINIO_API_CORS_ALLOW_ORIGIN"},
+                                     sources_.variable("ETCD_S3_CORS_ORIGINS").empty() ? "*" : ""));
+    // Ignoring these would take a protection away.
+    for (const std::string& name : unused_) {
+      if (name.starts_with("MINIO_KMS_"))
+        return Invalid(name + " would encrypt nothing; set ETCD_MASTER_KEY_FILE in its place");
+      if (name == "MINIO_CONFIG_ENV_FILE")
+        return Invalid(name + " is not read; give that file to the container as its env_file");
+    }
+    if (!unused_.empty())
+      settings_.warnings.push_back("these variables have no effect: " +
+                                   Join({unused_.begin(), unused_.end()}, ", "));
+    return std::move(settings_);
+  }
+
+ private:
+  std::string First(std::initializer_list<std::string> names, const std::string& fallback = "") {
+    std::string value;
+    for (const std::string& name : names) {
+      unused_.erase(name);
+      if (value.empty()) value = sources_.variable(name);
+    }
+    return value.empty() ? fallback : value;
+  }
+
+  void AddFlag(const std::string& name, const std::string& value) {
+    if (!value.empty()) settings_.flags.push_back("--" + name + "=" + value);
+  }
+
+  // A file comes before its variable, and a bare name is one of Docker's secrets.
+  Result<std::string> Secret(std::initializer_list<std::string> names) {
+    for (const std::string& name : names) {
+      const std::string path = First({name + "_FILE"});
+      std::string plain = First({name});
+      if (path.empty() && plain.empty()) continue;
+      if (path.empty()) return plain;
+      const Result<std::string> secret =
+          sources_.SecretIn(path.find('/') == path.npos ? "/run/secrets/" + path : path);
+      if (!secret.ok()) return Invalid(name + "_FILE: " + secret.status().message());
+      return std::string(Trim(*secret));
+    }
+    return std::string();
+  }
+
+  Status ReadRootKey() {
+    const Result<std::string> id = Secret({"MINIO_ROOT_USER", "MINIO_ACCESS_KEY"});
+    if (!id.ok()) return id.status();
+    const Result<std::string> secret = Secret({"MINIO_ROOT_PASSWORD", "MINIO_SECRET_KEY"});
+    if (!secret.ok()) return secret.status();
+    Key& root = settings_.declared.keys.emplace_back();
+    root.name = "minio-root";
+    root.where = "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD";
+    if (id->empty() != secret->empty()) return Invalid(root.where + " go together; set both");
+    // A start that has lost its variables must not open the data to a well-known password.
+    root.only_if_missing = id->empty();
+    if (id->empty())
+      settings_.warnings.push_back(
+          root.where +
+          " are not set, so the root key stays as it is; in a new folder, both are minioadmin");
+    root.key.set_name(root.name);
+    root.key.set_id(id->empty() ? "minioadmin" : *id);
+    root.key.set_secret(secret->empty() ? "minioadmin" : *secret);
+    root.key.set_account("default");
+    root.key.set_chosen(true);
+    const Status checked = config::CheckChosenKey(root.key.id(), root.key.secret());
+    return checked.ok() ? checked : Invalid(root.where + ": " + checked.message());
+  }
+
+  Status ReadBuckets() {
+    const std::string variable = "MINIO_DEFAULT_BUCKETS";
+    std::vector<Bucket>& buckets = settings_.declared.buckets;
+    // In a compose file's list of variables, quotes become part of the value.
+    const std::vector<std::string> items =
+        absl::StrSplit(First({variable}), absl::ByAnyChar(",; \t\r\n\"'"), absl::SkipEmpty());
+    for (const std::string& item : items) {
+      const auto refuse = [&](const std::string& why) {
+        return Invalid(variable + ": " + Quoted(item) + ": " + why);
+      };
+      Bucket bucket;
+      bucket.name = item.substr(0, item.find(':'));
+      bucket.where = variable;
+      bucket.keeps_own_policy = true;
+      if (const auto error = s3::CheckBucketName(bucket.name)) return refuse(error->message);
+      if (item.size() > bucket.name.size() + 1) {
+        const auto policy = AnonymousPolicy(item.substr(bucket.name.size() + 1), bucket.name);
+        if (!policy.ok()) return refuse(policy.status().message());
+        bucket.policy = *policy;
+      }
+      if (std::ranges::count(buckets, bucket.name, &Named::name) == 0)
+        buckets.push_back(std::move(bucket));
+    }
+    return OkStatus();
+  }
+
+  const Sources& sources_;
+  std::set<std::string> unused_;
+  MinioSettings settings_;
+};
+
+}  // namespace
+
+Result<MinioSettings> ReadMinioVariables(std::span<const std::string> environment,
+                                         const Sources& sources) {
+  return VariableReader(environment, sources).Read();
+}
+
+}  // namespace cairn::declare

@@ -1,0 +1,210 @@
+// Plans buckets with their settings, and access keys.
+#include <algorithm>
+#include <utility>
+
+#include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/policy.h"
+#include "src/program/declare/plan.h"
+#include "src/services/s3/gateway/outcomes.h"
+#include "src/services/s3/wiring/verbs.h"
+
+namespace cairn::declare {
+namespace {
+
+bool AreEqual(const google::protobuf::MessageLite& a, const google::protobuf::MessageLite& b) {
+  return a.SerializeAsString() == b.SerializeAsString();
+}
+
+// Without what the store sets, or does not tell.
+catalogpb::AccessKey LimitsOf(catalogpb::AccessKey key) {
+  key.clear_secret();
+  key.clear_created();
+  key.clear_user_id();
+  return key;
+}
+
+bool IsAnonymousPolicy(const std::string& text, const std::string& bucket) {
+  return std::ranges::any_of(
+      Split("none download upload public", ' '),
+      [&](std::string_view access) { return AnonymousPolicy(access, bucket)->text() == text; });
+}
+
+class ObjectsPlanner {
+ public:
+  ObjectsPlanner(frontend::RootClient& cluster, Plan* plan) : cluster_(cluster), plan_(*plan) {}
+
+  Status PlanBucket(const Bucket& wanted) {
+    catalogpb::Read read;
+    read.set_bucket(wanted.name);
+    read.set_get_bucket(true);
+    const auto found = Read(read);
+    if (!found.ok()) return found.status();
+    const catalogpb::Bucket present =
+        found->buckets().empty() ? catalogpb::Bucket() : found->buckets(0);
+    if (present.id() == 0) {
+      catalogpb::Write write;
+      write.set_create_bucket(true);
+      write.set_account(wanted.account.value_or("default"));
+      Change(wanted, "create", write);
+    } else if (wanted.account.value_or(present.account()) != present.account()) {
+      return Conflict(wanted, "the bucket belongs to the account " + Quoted(present.account()));
+    } else if (present.has_lock() && (wanted.object_lock == false || wanted.versioning == false)) {
+      return Conflict(wanted, "the bucket has object lock, so that and versioning stay on");
+    }
+    PlanSwitches(wanted, present);
+    if (Status s = wanted.policy ? PlanPolicy(wanted, *wanted.policy, present) : OkStatus();
+        !s.ok())
+      return s;
+    for (const catalogpb::Setting& setting : wanted.settings) {
+      read.set_get_setting(setting.kind());
+      const auto stored = Read(read);
+      if (!stored.ok()) return stored.status();
+      if (AreEqual(stored->setting(), setting)) continue;
+      catalogpb::Write write;
+      *write.mutable_set_setting() = setting;
+      Change(wanted,
+             setting.cors().empty() ? "set the lifecycle rules of" : "set the CORS rules of",
+             write);
+    }
+    return OkStatus();
+  }
+
+  Status PlanKeys(const std::vector<Key>& keys) {
+    catalogpb::Read read;
+    read.set_list_access_keys(true);
+    const auto listed = Read(read);
+    if (!listed.ok()) return listed.status();
+    for (const Key& wanted : keys) {
+      const catalogpb::AccessKey* present = nullptr;
+      for (const catalogpb::AccessKey& key : listed->access_keys()) {
+        if (Collide(key, wanted.key))
+          return Conflict(wanted, "the key " + Quoted(key.name()) + " has this id or name already");
+        if (key.name() == wanted.name) present = &key;
+      }
+      if (Status s = PlanKey(wanted, present); !s.ok()) return s;
+    }
+    return OkStatus();
+  }
+
+ private:
+  Result<catalogpb::ReadReply> Read(const catalogpb::Read& read) {
+    return s3::ParsedReply<catalogpb::ReadReply>(
+        cluster_.Ask(s3::calls::kRead, read.SerializeAsString()));
+  }
+
+  void Add(const Named& thing, std::string text, const catalogpb::Write& write) {
+    plan_.push_back(
+        {thing.where, std::move(text), [&cluster = cluster_, request = write.SerializeAsString()] {
+           const auto reply =
+               s3::ParsedReply<catalogpb::WriteReply>(cluster.Tell(s3::calls::kWrite, request));
+           if (!reply.ok() || reply->outcome() == catalogpb::OK) return reply.status();
+           if (reply->outcome() == catalogpb::NO_SUCH_USER)
+             return Status(StatusCode::kUnavailable,
+                           "the store `files` does not know its user yet");
+           return Invalid(s3::ErrorOfOutcome(reply->outcome()).message);
+         }});
+  }
+
+  void Change(const Bucket& bucket, const std::string& verb, catalogpb::Write write) {
+    write.set_bucket(bucket.name);
+    Add(bucket, verb + " the bucket " + bucket.name, write);
+  }
+
+  void PlanSwitches(const Bucket& wanted, const catalogpb::Bucket& present) {
+    catalogpb::Write write;
+    if (wanted.quota && *wanted.quota != present.quota()) {
+      write.set_set_quota(*wanted.quota);
+      Change(wanted, "set the quota " + QuotaText(write.set_quota()) + " for", write);
+    }
+    if (const bool on = present.versioning() == catalogpb::ENABLED; wanted.versioning == !on) {
+      write.set_set_versioning(on ? catalogpb::SUSPENDED : catalogpb::ENABLED);
+      Change(wanted, on ? "suspend versioning in" : "enable versioning in", write);
+    }
+    if (wanted.object_lock == true && !present.has_lock()) {
+      write.mutable_set_lock_rule();
+      Change(wanted, "enable object lock in", write);
+    }
+    if (!wanted.block_public_access) return;
+    const bool blocks = *wanted.block_public_access;
+    catalogpb::AccessBlock& block = *write.mutable_set_access_block();
+    block.set_block_acls(blocks);
+    block.set_ignore_acls(blocks);
+    block.set_block_policy(blocks);
+    block.set_restrict_policy(blocks);
+    if (!AreEqual(block, present.access_block()))
+      Change(wanted, blocks ? "block public access to" : "lift the public access block of", write);
+  }
+
+  Status PlanPolicy(const Bucket& wanted, const catalogpb::Policy& policy,
+                    const catalogpb::Bucket& present) {
+    catalogpb::Read read;
+    read.set_bucket(wanted.name);
+    read.set_get_policy(true);
+    const auto stored = Read(read);
+    if (!stored.ok() || stored->policy() == policy.text()) return stored.status();
+    const bool is_own = !IsAnonymousPolicy(stored->policy(), wanted.name),
+               closes = policy.statements().empty(), opens = objects::IsPublic(policy);
+    const bool blocked =
+        opens && wanted.block_public_access.value_or(present.access_block().block_policy());
+    if (wanted.keeps_own_policy && (is_own || blocked)) {
+      frontend::Complain(wanted.where + ": " + wanted.name +
+                             " keeps the policy or public access block that a client has set",
+                         0);
+      return OkStatus();
+    }
+    if (blocked)
+      return Conflict(wanted,
+                      "the bucket blocks public policies; declare `block-public-access: false`");
+    // Removing it could also remove a Deny.
+    if (closes && is_own)
+      return present.is_public() ? Conflict(wanted,
+                                            "the bucket is public by a policy of its own; declare "
+                                            "another `policy`, or delete it")
+                                 : OkStatus();
+    catalogpb::Write write;
+    *write.mutable_set_policy() = policy;
+    Change(wanted,
+           closes  ? "end anonymous access to"
+           : opens ? "set a public policy for"
+                   : "set the policy of",
+           write);
+    return OkStatus();
+  }
+
+  Status PlanKey(const Key& wanted, const catalogpb::AccessKey* present) {
+    const bool exists = present != nullptr;
+    if (exists && wanted.only_if_missing) return OkStatus();
+    if (exists && !present->chosen() && present->id() != wanted.key.id())
+      return Conflict(wanted, "a key of this name exists, with a random id; choose another name");
+    catalogpb::Read read;
+    read.set_get_access_key(true);
+    read.mutable_caller()->set_access_key(wanted.key.id());
+    read.mutable_caller()->set_key_serial(objects::SerialOfSecret(wanted.key.secret()));
+    const auto proof = Read(read);
+    if (!proof.ok()) return proof.status();
+    if (exists && proof->outcome() == catalogpb::OK &&
+        AreEqual(LimitsOf(*present), LimitsOf(wanted.key)))
+      return OkStatus();
+    catalogpb::Write write;
+    *write.mutable_fifth_key() = wanted.key;
+    write.set_replaces_key(exists);
+    Add(wanted, (exists ? "update the key " : "create the key ") + wanted.name, write);
+    return OkStatus();
+  }
+
+  frontend::RootClient& cluster_;
+  Plan& plan_;
+};
+
+}  // namespace
+
+Status PlanObjects(const Declaration& all, frontend::RootClient& cluster, Plan* plan) {
+  ObjectsPlanner planner(cluster, plan);
+  for (const Bucket& bucket : all.buckets) {
+    if (Status s = planner.PlanBucket(bucket); !s.ok()) return s;
+  }
+  // Keys come last, so a client whose key works also finds its buckets.
+  return all.keys.empty() ? OkStatus() : planner.PlanKeys(all.keys);
+}
+
+}  // namespace cairn::declare

@@ -1,0 +1,171 @@
+#!/usr/bin/env python3
+"""`cairn apply`, and `cairn standalone` with the command and the health checks of its image."""
+
+import concurrent.futures
+import json
+import os
+import pathlib
+import re
+import shlex
+import subprocess
+import tempfile
+import unittest
+
+import needs
+
+needs.program("curl", "curl")
+
+from cluster import BINARY, PATIENCE_S, ROOT, Process, free_ports, run_cairn, wait_for
+from s3_client import Client, Key
+from s3_cluster import STEADY_MS, S3Cluster
+from s3_manual import example
+
+PAGE = "../operating/apply.md"
+SECRETS = {"ROOT_PASSWORD": "hush-root", "GALLERY_SECRET": "hush-gallery", "OTHER": "hush-other\n"}
+CLOSED = "closed: {root-password-env: ROOT_PASSWORD}\n"
+UNCHANGED = "nothing to change\n"
+
+
+class Apply(unittest.TestCase):
+    """Its tests share a cluster, to which three processes have applied the manual's file at once."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(S3Cluster(election_ms=STEADY_MS, extra=["--bcrypt-cost=4"]))
+        (cls.cluster.folder / "anna.password").write_text("hush-anna\r\n", encoding="utf-8-sig")
+        cls.manual = example("The file", page=PAGE)
+        cls.foreseen = [cls.apply(cls.manual, "--dry-run") for _ in range(2)]
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            cls.done = "".join(pool.map(lambda member: cls.apply(cls.manual, member=member), range(3)))
+
+    @classmethod
+    def apply(cls, text, *flags, member=0, status=0, encoding="utf-8"):
+        path = cls.cluster.folder / f"{member}.yml"
+        path.write_text(text, encoding=encoding)
+        done = run_cairn("apply", path, f"--endpoints={cls.cluster.members[member].endpoint()}",
+                         "--command-timeout=60s", "--wait=5m", *flags, environment=SECRETS, timeout_s=300)
+        assert done.returncode == status and "hush" not in done.stdout + done.stderr, (text, done)
+        return done.stderr if status else done.stdout
+
+    def test_it_does_what_it_has_shown_and_then_nothing(self):
+        self.assertEqual(*self.foreseen)
+        self.assertIn("would create the file system home", self.foreseen[0])
+        self.assertIn("done: create the bucket photos", self.done)
+        wait_for(lambda: self.apply(self.manual, "--dry-run") == UNCHANGED, "each member has reported the stores")
+        self.assertNotIn("bucket", self.apply(self.manual.replace("\n", "\r\n"), encoding="utf-16"))
+        self.assertEqual(self.apply(CLOSED), UNCHANGED)
+        s3 = self.cluster.client(key=Key("gallery", "hush-gallery"))
+        self.assertEqual(s3.get("photos", query={"lifecycle": ""}).ok().one("Rule/*/NoncurrentDays"), "30")
+        self.assertEqual(s3.put("photos/k").status, 403)
+        s3.send(s3.unsigned("GET", "/assets")).ok()
+        self.assertEqual(self.cluster.cairn("key", "ls").returncode, 1)
+
+    def test_changed_secrets_and_settings_replace_the_old_ones(self):
+        text = CLOSED + ("users: {bob: {password-env: GALLERY_SECRET}}\nkeys: {web: {secret-env: GALLERY_SECRET}}\n"
+                         "buckets: {site: {anonymous: public}}\n")
+        self.apply(text)
+        old = self.cluster.client(key=Key("web", "hush-gallery"))
+        old.put("site/k").ok()
+        self.assertEqual(self.apply(text.replace("GALLERY_SECRET", "OTHER").replace("public", "none")),
+                         "done: change the password of bob\ndone: end anonymous access to the bucket site\n"
+                         "done: update the key web\n")
+        self.assertEqual({old.get("site/k").status, old.send(old.unsigned("GET", "/site/k")).status}, {403})
+        self.cluster.client(key=Key("web", "hush-other")).get("site/k").ok()
+
+    def test_a_wrong_file_names_its_line_and_changes_nothing(self):
+        first = CLOSED + "roles: [never]\n"
+        for status, section, line, words in (
+                (2, "buckets", "abc: {qouta: 1GB}", "did you mean quota"), (2, "buckets", "abc: {quota: }", "value"),
+                (2, "buckets", "abc: {policy: '{,'}", "not JSON"), (2, "buckets", "abc: {policy: &a {b: *a}}", "deep"),
+                (2, "buckets", "abc: {lifecycle: {Status: Enabled, Prefix: , Expiration: {Days: 1}}}", "Prefix"),
+                (2, "buckets", "[abc, abc]", "twice"), (2, "users", "- 'ann\nkeys: {}", "never closed"),
+                (2, "users", "a: {password: hush}", "password-file"), (2, "users", "a: {password:hush}", "setting"),
+                (2, "users", "a: {password-env: hush}", "variable"), (2, "users", "a: {password-file: hush}", "exist"),
+                (2, "users", "a: {permissions: read bucket:a bucket:b}", "list"),
+                (2, "keys", "abc: {secret-env: OTHER, buckets: []}", "1 to 100"), (2, "keys", "[a]\n---\na: b", ""),
+                (1, "keys", "abc: {secret-env: OTHER, user: nobody}", "no user"), (1, "volumes", "shop:", "no volume"),
+                (1, "buckets", "photos: {anonymous: download}", "blocks public")):
+            self.assertRegex(self.apply(f"{first}{section}:\n  {line}\n", status=status),
+                             f"line 4: .*{words}" if words else "line 6: a second document")
+        self.assertEqual(self.apply(first, "--dry-run"), "would create the role never\n")
+
+    def test_a_policy_knows_users_by_variable_and_by_role(self):
+        homes = json.loads(example("Variables", page="s3-policies.md").replace("photos", "homes"))
+        role = {"Effect": "Deny", "Principal": {"AWS": "arn:aws:iam::123456789012:role/team/readers"},
+                "Action": "s3:DeleteObject", "Resource": "*"}
+        self.apply(CLOSED + "users: ['a*']\nkeys: {star: {user: 'a*', secret-env: OTHER}}\nbuckets: " +
+                   json.dumps({"homes": {"block-public-access": True, "policy": {"Statement": [homes, role]}}}))
+        anna = self.cluster.client(key=Key("gallery", "hush-gallery"))
+        star = self.cluster.client(key=Key("star", "hush-other"))
+        anna.put("homes/home/anna/k").ok()
+        star.delete("homes/home/a*/k").ok()
+        for answer in (star.get("homes/home/anna/k"), anna.delete("homes/home/anna/k"),
+                       anna.send(anna.unsigned("PUT", "/homes/home//k"))):
+            self.assertEqual(answer.status, 403)
+
+
+class Standalone(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.ports = free_ports(2)
+        compose = example("In place of MinIO's container", page=PAGE)
+        for old, new in (("9000", self.ports[0]), ('":9001"', f"127.0.0.1:{self.ports[1]}"),
+                         ("/data", self.folder / "data")):
+            compose = compose.replace(old, str(new))
+        self.compose = dict(re.findall(r"(\w+): (.+)", compose))
+        self.words = [*shlex.split(self.compose["command"]), f"--address=127.0.0.1:{self.ports[0]}"]
+        self.server = Process("standalone", [str(BINARY), *self.words], self.folder / "log")
+        self.addCleanup(self.server.kill)
+
+    def passes(self, command):
+        environment = {"PATH": os.environ["PATH"], "MC_HOST_local": f"http://127.0.0.1:{self.ports[0]}"}
+        return subprocess.run(command, shell=True, env=environment, capture_output=True, timeout=PATIENCE_S,
+                              check=False).returncode == 0
+
+    def start(self, **variables):
+        self.server.kill()
+        self.server.environment = {"TMPDIR": str(self.folder), **variables}
+        self.server.start()
+        wait_for(lambda: self.passes(self.compose["test"]), "it is healthy", explain=self.server.log_text)
+
+    def client(self, *key, port=0):
+        client = Client(f"127.0.0.1:{self.ports[port]}", Key(*key))
+        self.addCleanup(client.close)
+        return client
+
+    def test_the_manuals_compose_file_through_crashes_and_new_passwords(self):
+        self.start(**{name: value for name, value in self.compose.items() if name.startswith("MINIO_")})
+        s3, page, body = self.client("admin", "change-this"), self.client("", "", port=1), bytes(100_000)
+        answer = s3.put("assets/k", body, headers={"x-amz-acl": "public-read", "origin": "http://app.test"}).ok()
+        self.assertEqual(answer.headers["access-control-allow-origin"], "*")
+        for path, status in (("/assets/k", 200), ("/uploads", 403), ("/", 403), ("/metrics", 403), ("/status", 403)):
+            self.assertEqual(page.send(page.unsigned("GET", path)).status, status, path)
+        self.assertTrue(self.passes(f"curl -fL -H 'Accept: text/html' {page.address}"))
+        script = re.search(r"RUN (printf .*?) >/usr/bin/mc", (ROOT / "packaging/Dockerfile").read_text(), re.DOTALL)[1]
+        wait_for(lambda: self.passes(f"{script} | sh -s ready local"), "mc ready passes")
+        sockets = self.folder / f"cairn-{self.ports[0]}"
+        self.assertEqual(sockets.stat().st_mode & 0o77, 0)
+        self.assertIn("minio-root", run_cairn("key", "ls", f"--endpoints=unix://{sockets}/client").stdout)
+
+        (self.folder / "secret").write_text("hush-later\n")
+        for variables in ({"MINIO_ACCESS_KEY": "other", "MINIO_SECRET_KEY_FILE": str(self.folder / "secret")}, {}):
+            self.start(**variables)
+            for key in (("admin", "change-this"), ("minioadmin", "minioadmin")):
+                self.assertEqual(self.client(*key).get("uploads").status, 403)
+            self.assertEqual(self.client("other", "hush-later").read("assets/k"), body)
+        self.assertEqual(self.server.terminate(), 0)
+        self.assertFalse(self.passes(f"{script} | sh -s ready local"))
+        self.assertNotRegex(self.server.log_text(), "hush|change-this")
+
+    def test_a_refused_start_writes_nothing(self):
+        (self.folder / "data/.minio.sys").mkdir(parents=True)
+        for status, words, variables in ((1, "import-s3", {}), (2, "set both", {"MINIO_ROOT_USER": "abc"}),
+                                         (2, "download", {"MINIO_DEFAULT_BUCKETS": "abc:open"}),
+                                         (2, "encrypt", {"MINIO_KMS_SECRET_KEY": "a:b"})):
+            done = run_cairn(*self.words, environment={"TMPDIR": str(self.folder), **variables})
+            self.assertEqual((done.returncode, words in done.stderr), (status, True), done.stderr)
+        self.assertEqual([path.name for path in self.folder.rglob("*")], ["data", ".minio.sys"])
+
+
+if __name__ == "__main__":
+    unittest.main()
