@@ -8,6 +8,7 @@
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/base/quoted.h"
 #include "src/store/auth/records.h"
 
@@ -118,6 +119,7 @@ Status Edit(const Move& move, const Cluster& cluster, StoreRecord* record) {
   record->generation += 1;
   record->copies = move.copies;
   if (move.wanted == record->wanted) return OkStatus();
+  if (record->moving()) PROBE("keys", "a moving store is moved elsewhere");
   // A move adds all wanted members before it removes one.
   const size_t before = record->moving() ? record->least_voters : record->wanted.voters();
   record->least_voters = static_cast<uint32_t>(std::min(before, move.wanted.members.size()));
@@ -135,6 +137,7 @@ Status Edit(const Announce& announce, const Cluster&, StoreRecord* record) {
 
 Status Edit(const Settle& settle, const Cluster&, StoreRecord* record) {
   if (settle.generation != record->generation && !MUTATION("move-ended-by-an-earlier-one")) {
+    RARE_PROBE("keys", "the end of a move comes after the next move");
     return Overtaken();
   }
   record->holders = record->wanted.members;

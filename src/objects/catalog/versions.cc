@@ -5,6 +5,7 @@
 
 #include "src/base/checksum.h"
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/objects/catalog/bodies.h"
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/records.h"
@@ -133,6 +134,7 @@ void KeyVersions::Promote() {
   catalogpb::ObjectRecord next = Load(history_.newest());
   next.mutable_object()->clear_superseded();
   if (next.object().delete_marker()) return Save(next);
+  PROBE("s3", "an older version becomes the object again");
   Unlink(next);
   next.clear_key();
   next.clear_older();

@@ -8,6 +8,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
@@ -288,6 +289,7 @@ void ExtentTable::SurveyFiles(uint64_t disk, const Command::Survey::Item& item, 
     pb::Copy* copy = FindCopy(&record, disk, generation);
     if (copy == nullptr) {
       if (MUTATION("objects-restore-ignores-fragments") && IsFragment(generation)) continue;
+      PROBE("stripes", "a disk has a file that the ledger does not know");
       // Nobody knows which blocks this file has, but those with a right checksum are right.
       AddCopy(&record, disk, generation, pb::Copy::DAMAGED);
       MakeStray(&*record.mutable_copies()->rbegin());
@@ -376,6 +378,7 @@ void ExtentTable::EndCopy(const Command::EndCopy& end) {
   if (FragmentOf(*copy).scheme != SchemeOf(entry->record)) {
     // A whole copy takes over from a stripe, unless that has come back meanwhile.
     if (GoodCopies(entry->record) > 0) return MakeStray(copy);
+    PROBE("stripes", "a whole copy takes over from a stripe");
     ChangeScheme(0, 0, &entry->record);
   }
   pb::LedgerState& state = txn_.ChangeState();

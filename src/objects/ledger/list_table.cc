@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/objects/ledger/slices.h"
 
 namespace cairn::objects {
@@ -294,6 +295,7 @@ void ListTable::Purge(uint64_t trash_end) {
       state.set_trash_begin(position);
       state.set_purged_slices(slices);
     } else {
+      PROBE("s3", "trash is purged out of turn");
       state.set_unheld_begin(position);
       state.set_unheld_purged_slices(slices);
     }
@@ -304,6 +306,7 @@ size_t ListTable::PurgeStep(const pb::SliceList& list, uint64_t* position, uint3
   size_t work = 1;
   pb::PinRecord pin;
   if (*slices == 0 && txn_.Get(LedgerKey::Pin(list.id()), &pin)) {
+    RARE_PROBE("s3", "the purge meets a pinned list");
     *pin.mutable_dropped() = list;
     txn_.Put(LedgerKey::Pin(list.id()), pin);
   } else {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/objects/catalog/limits.h"
 #include "src/services/jobs/core/counters.h"
 #include "src/services/jobs/records/entry.h"
@@ -57,6 +58,7 @@ void WarnOnce(const std::string& warning, jobspb::Job* job) {
 // records, and go with the next report or with the job.
 void BeginReducesAgain(jobspb::Job* job) {
   if (MUTATION("jobs-mixed-map-runs")) return;
+  PROBE("jobs", "a lost map gives another output");
   job->set_reduce_round(job->reduce_round() + 1);
   jobspb::Stage& reduces = *job->mutable_reduces();
   reduces.clear_done();
@@ -80,6 +82,7 @@ class ReportTaker {
     if (std::ranges::any_of(task_.history(), is_this)) return jobspb::Reply::ACCEPTED;
     if (job_.state() != jobspb::Job::RUNNING) return jobspb::Reply::REFUSED;
     if (!IsWanted()) {
+      PROBE("jobs", "an attempt reports too late");
       if (MUTATION("jobs-loser-counts")) {
         AddCounters(report_.success().counters(), stage().mutable_counters());
         entry_.SaveJob(job_);
@@ -160,6 +163,7 @@ class ReportTaker {
   void Close(Task::State state, bool same_output) {
     jobspb::Stage& sums = stage();
     if (task_.state() == Task::LOST) {
+      PROBE("jobs", "a lost map runs again");
       sums.set_done(sums.done() - 1);
       sums.set_outputs(sums.outputs() - static_cast<uint32_t>(task_.parts_size()));
       sums.set_output_bytes(sums.output_bytes() - PartBytes());

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/services/mount/machine/conflicts.h"
 #include "src/store/lease/lessor.h"
 
@@ -185,7 +186,10 @@ void Locks::Release(SessionId session, const op::Release& release) {
   std::vector<Holder>& holders = node->lock(release.id.part).holders;
   const auto holder = std::ranges::find(holders, session, &Holder::session);
   if (holder == holders.end()) return;
-  if (holder->grant != release.grant && !MUTATION("mount-old-release-accepted")) return;
+  if (holder->grant != release.grant && !MUTATION("mount-old-release-accepted")) {
+    RARE_PROBE("mount", "a release comes after a newer grant");
+    return;
+  }
   holder->mode = std::min(holder->mode, release.keep);
   if (holder->mode == LockMode::kNone) holders.erase(holder);
   Settle(release.id);
@@ -222,6 +226,7 @@ bool Locks::ClearWay(LockId id, LockState& lock, const Holder& waiter, bool take
     if (!metadata_.IsAlive(holder.session)) continue;
     const bool yields = Yields(metadata_.sessions().at(holder.session), id);
     if (yields && takes) {
+      PROBE("mount", "a lock is taken from its holder");
       TakeFrom(holder, id, lock);
       continue;
     }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/services/primary/operations.h"
 
 namespace cairn::primary {
@@ -94,7 +95,10 @@ void LogWriter::OnAppended(uint64_t number, bool was_first, Result<pb::TxnRespon
     if (primary.empty() || primary[0].create_revision() != revision_)
       return Refuse({StatusCode::kAborted, "its key `primary` is gone"});
     // Nobody else writes during this reign, so the batch has arrived twice.
-    if (!KeysOf(*answer, 1).empty()) return Commit(number);
+    if (!KeysOf(*answer, 1).empty()) {
+      PROBE("pair", "a batch arrives twice");
+      return Commit(number);
+    }
     if (was_first) return Refuse({StatusCode::kAborted, "somebody has deleted the end of its log"});
   }
   // The reason is not known yet, or it has overtaken the batch before it.

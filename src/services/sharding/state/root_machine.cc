@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/cluster/apply/after_work.h"
 #include "src/cluster/apply/common_commands.h"
 #include "src/services/etcd/state/request_records.h"
@@ -222,6 +223,7 @@ void RootMachineImpl::PushToAll(apply::Context& context, Item::Kind kind, std::s
   std::vector<GroupId> groups = GroupsOf(list_.shards);
   for (const Replacement& replacement : replacements_) {
     if (replacement.sealed == 0 || MUTATION("shard-new-shard-skips-item")) continue;
+    PROBE("sharding", "an item comes between a seal and its switch");
     for (const Shard& shard : replacement.to) groups.push_back(shard.group);
   }
   feeds_.Push(context.txn(), groups, context.revision(), kind, body);
@@ -301,7 +303,10 @@ bool RootMachineImpl::VotesStillHold(const Commit& commit) const {
 Result<std::string> RootMachineImpl::ApplyCommit(apply::Context& context, std::string_view body) {
   const std::optional<Commit> commit = DecodeCommit(body);
   if (!commit.has_value()) return command::Malformed();
-  if (!VotesStillHold(*commit)) return Refuse(Refusal::kYield);
+  if (!VotesStillHold(*commit)) {
+    PROBE("sharding", "the votes of a commit no longer hold");
+    return Refuse(Refusal::kYield);
+  }
   const std::string item = codec::Encode(commit->id, commit->path);
   feeds_.Push(context.txn(), commit->shards, context.revision(), Item::Kind::kFinish, item);
   return codec::Encode(context.revision());
@@ -395,6 +400,7 @@ Status RootMachineImpl::Step(apply::Context& context, GroupId id, Replacement::S
     feeds_.Hold(txn, shard.group, 0);
   }
   if (step == kAbandoned) {
+    RARE_PROBE("sharding", "a sealed replacement is abandoned");
     // The seal has dropped the parts. This also gives the shards an item that opens them.
     RaiseHorizon(context, revision);
     return OkStatus();

@@ -5,6 +5,7 @@
 
 #include "src/base/check.h"
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/cluster/apply/after_work.h"
 #include "src/cluster/apply/common_commands.h"
 #include "src/services/etcd/state/appliers/alarm_applier.h"
@@ -289,6 +290,7 @@ Result<std::string> ShardMachineImpl::ApplyPrepare(apply::Context& context, cons
     const auto found = requests().Find(guard);
     if (!found.ok()) return found.status();
     if (found->has_value()) {
+      PROBE("sharding", "a committed transaction is prepared again");
       Vote vote;
       vote.repeated = (*found)->past;
       return Encode(vote);

@@ -7,6 +7,7 @@
 #include "src/base/fields.h"
 #include "src/base/invalid.h"
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/cluster/apply/common_commands.h"
 #include "src/services/etcd/state/guard.h"
 #include "src/services/volumes/state/history.h"
@@ -126,6 +127,7 @@ class Machine::Undoing final : public apply::LongWork {
     auto before = ReadUpload(context.store(), upload.previous);
     if (!before.ok()) return Ended(context, before.status());
     if (!*before) return Ended(context, {StatusCode::kDataLoss, "volume: an upload lacks a part"});
+    PROBE("volumes", "an undo goes back to an earlier part");
     Upload rest = **std::move(before);
     rest.undoing = true;
     if (MUTATION("volumes-part-passes-undo")) rest.next_part = upload.next_part;
@@ -206,7 +208,10 @@ Result<std::string> Machine::ApplyWrite(apply::Context& context, Write write, Ti
   if (continues && upload_->undoing && !MUTATION("volumes-part-passes-undo")) return Overtaken();
   const uint32_t next_part = continues ? upload_->next_part : 1;
   if (write.part > next_part) return Status(StatusCode::kUnavailable, "an earlier part is missing");
-  if (write.part < next_part && !write.last) return std::string();
+  if (write.part < next_part && !write.last) {
+    RARE_PROBE("volumes", "a part is in the log twice");
+    return std::string();
+  }
   if (continues) {
     const bool rises = write.blocks.empty() || write.blocks.front().index >= upload_->next_block;
     if (write.part < next_part || write.size != upload_->size || !rises)
@@ -222,6 +227,7 @@ Result<std::string> Machine::ApplyAbort(apply::Context& context, const Abort& ab
   if (abort.base != head_.commit || (upload_ && upload_->id != abort.id)) return Overtaken();
   progress_ = Progress{by, /*finished=*/true};
   if (upload_) return context.Do(std::make_unique<Undoing>(*this, time_ms));
+  PROBE("volumes", "an abort overtakes its commit");
   return Ended(context, SetEmptyCommit(context, abort.id, time_ms));
 }
 

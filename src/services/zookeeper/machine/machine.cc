@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/services/zookeeper/machine/requests_job.h"
 #include "src/services/zookeeper/tree/path.h"
 #include "src/store/lease/entries.h"
@@ -88,6 +89,7 @@ Result<std::string> Machine::ApplyRequests(apply::Context& context, std::string_
   const std::optional<SessionRecord> session = state_.sessions.Find(requests_.session);
   if (!session || (session->owner != requests_.owner && !MUTATION("zk-attach-without-tag"))) {
     state_.EndEntry(context);
+    PROBE("zookeeper", "a write comes after its session has ended or moved");
     return Refusal("the session has ended or moved");
   }
   const RequestsJob::Terms terms{context.reply_wanted, alarms_.IsRaised(alarm::Type::kNoSpace)};

@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "src/base/mutation.h"
+#include "src/base/probe.h"
 #include "src/services/zookeeper/tree/acl.h"
 #include "src/services/zookeeper/tree/path.h"
 #include "src/services/zookeeper/wire/stored_owner.h"
@@ -295,6 +296,8 @@ void Tree::Sweep(std::string_view path, int64_t mzxid, int64_t pzxid) {
   const Stat stat = entry.node().ToStat();
   if (entry.node().swept && stat.num_children == 0 && stat.mzxid == mzxid && stat.pzxid == pzxid) {
     Remove(entry, draft_.Load(ParentOf(path)));
+  } else {
+    RARE_PROBE("zookeeper", "a node changes before its sweep");
   }
 }
 
