@@ -5,6 +5,7 @@
 #include "src/base/check.h"
 #include "src/base/mutation.h"
 #include "src/base/wire.h"
+#include "src/cluster/apply/entry_auditor.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/conf_record.h"
 #include "src/store/auth/directory.h"
@@ -106,6 +107,8 @@ replica::StateMachine::Reply Applier::End(Result<std::string> reply) {
 }
 
 void Applier::AfterEntry() {
+  if (entry_auditor != nullptr) [[unlikely]]
+    entry_auditor->AfterEntry(store_);
   if (!between_entries_.empty()) [[unlikely]] {
     for (env::Task& work : std::exchange(between_entries_, {})) work();
   }

@@ -28,12 +28,25 @@ Result<FsckReport> Fsck::Run(mvcc::Store& store, IsKept is_kept, LostBlocks lost
   }
 }
 
+FsckReport Fsck::OfRecords(absl::FunctionRef<void(std::string_view prefix, mvcc::Visitor)> read) {
+  Fsck fsck;
+  const auto visit = [&fsck](const mvcc::KeyValue& kv) { fsck.Visit(kv); };
+  fsck.phase_ = Phase::kSegments;
+  read(KeyOf(Table::kSegments), visit);
+  fsck.phase_ = Phase::kRecords;
+  read("", visit);
+  fsck.phase_ = Phase::kInodes;
+  while (*fsck.Step()) {
+  }
+  return std::move(fsck.report_);
+}
+
 // Segments come first, so that each chunk knows whether its bytes are lost. In the order of the keys,
 // all that counts towards an inode comes before it, and its indexes come after it.
 Result<bool> Fsck::Step() {
   if (phase_ == Phase::kBegin) {
     const std::string from = KeyOf(Table::kSegments), to = EndOf(Table::kSegments);
-    auto scan = store_.Scan({.keys = {from, to}});
+    auto scan = store_->Scan({.keys = {from, to}});
     if (!scan.ok()) return scan.status();
     scan_ = *std::move(scan);
     phase_ = Phase::kSegments;
@@ -82,7 +95,7 @@ Status Fsck::AskForSegments() {
     if (!kept.ok()) return kept.status();
     if (*kept) continue;
     Segment now;
-    const Result<bool> named = ReadRecord(store_, KeyOf(Table::kSegments, number), &now);
+    const Result<bool> named = ReadRecord(*store_, KeyOf(Table::kSegments, number), &now);
     if (!named.ok()) return named.status();
     tally.lost = *named;
   }

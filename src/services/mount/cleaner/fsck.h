@@ -35,7 +35,7 @@ class Fsck {
 
   // Destroy it before the store.
   Fsck(mvcc::Store& store, IsKept is_kept, LostBlocks lost)
-      : store_(store), is_kept_(std::move(is_kept)), lost_(std::move(lost)) {}
+      : store_(&store), is_kept_(std::move(is_kept)), lost_(std::move(lost)) {}
 
   // Works for a millisecond or two. Returns whether there is more to do. The first call chooses the
   // revision, and asks nothing of the object store. Errors are those of the stores' files.
@@ -44,6 +44,8 @@ class Fsck {
 
   // All steps at once.
   static Result<FsckReport> Run(mvcc::Store& store, IsKept is_kept, LostBlocks lost = {});
+  // The same for records outside a store. `read` visits those with a prefix, in order.
+  static FsckReport OfRecords(absl::FunctionRef<void(std::string_view prefix, mvcc::Visitor)> read);
 
  private:
   // All that the other tables say of an inode.
@@ -71,6 +73,8 @@ class Fsck {
   };
   enum class Phase : uint8_t { kBegin, kSegments, kRecords, kInodes, kEnd };
 
+  Fsck() : store_(nullptr) {}
+
   void Visit(const mvcc::KeyValue& kv);
   bool VisitSegment(const mvcc::KeyValue& kv);
   bool VisitRecord(const mvcc::KeyValue& kv);
@@ -91,7 +95,7 @@ class Fsck {
   void Complain(std::string line);
   void Complain(Ino ino, const char* problem) { faults_.emplace(ino, problem); }
 
-  mvcc::Store& store_;
+  mvcc::Store* const store_;  // null in OfRecords
   const IsKept is_kept_;
   const LostBlocks lost_;
   Phase phase_ = Phase::kBegin;

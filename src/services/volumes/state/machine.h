@@ -1,10 +1,6 @@
 // Machine: the state machine of a volume. It takes its own commands, refuses etcd's for keys, and
 // leaves users and alarms to etcd's machine. docs/internals/volumes.md explains it.
-//
-// Invariants:
-// - Without an upload, the newest blocks are those of the head, and none lies beyond its size.
-// - An upload's base is the head. It ends only together with a new head: its own, or an empty commit.
-// - Nothing is compacted beyond the head or a pin.
+// invariants.cc says what holds after each entry.
 //
 // Besides the errors of rights and alarms, a request's are:
 //
