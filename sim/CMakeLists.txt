@@ -1,11 +1,21 @@
 find_package(CLI11 REQUIRED)
 find_package(fmt REQUIRED)
 
+# Each state machine has its invariants beside it. They are compiled only here, so that servers do not pay for them.
+set(machines cluster/placement objects/catalog objects/ledger services/etcd/state services/jobs/records
+  services/mount/cleaner services/primary/pair services/sharding/state services/volumes/state
+  services/zookeeper/machine)
+list(TRANSFORM machines REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1/invariants.cc")
+cairn_library(sim_invariants
+  SOURCES ${PROJECT_SOURCE_DIR}/src/store/mvcc/audit.cc ${machines} invariants.cc
+  DEPS cairn_env_sim cairn_jobs_records cairn_member cairn_mount_cleaner cairn_objects_catalog cairn_pair_records
+    cairn_sharding_state cairn_volumes_state cairn_zookeeper_machine absl::strings)
+
 cairn_library(sim
   SOURCES administrator.cc client.cc cluster.cc coverage.cc group_checks.cc leadership_trial.cc lossy_link.cc
     member_changes.cc nemesis.cc options.cc run.cc simulation.cc stores.cc transactions.cc users.cc users_run.cc
     watchers.cc
-  DEPS cairn_sim_checkers cairn_env_sim cairn_first_start cairn_etcd_wiring cairn_proto fmt::fmt)
+  DEPS cairn_sim_checkers cairn_sim_invariants cairn_env_sim cairn_first_start cairn_etcd_wiring cairn_proto fmt::fmt)
 
 # cairn_seeds(NAME FIRST MORE OPTION...): `./x test` runs the FIRST seeds, and `./x test --all` MORE after them.
 # Each simulator gets the same CPU time, about 4 and 35 seconds on a fast machine.
@@ -30,7 +40,7 @@ cairn_optimize_little(cairn-sim)
 # The checkers, and the workload of each service (workload.h).
 cairn_add_subfolders()
 
-cairn_test(sim_test SOURCES coverage_test.cc lossy_link_test.cc DEPS cairn_sim)
+cairn_test(sim_test SOURCES coverage_test.cc excuses_test.cc invariants_test.cc lossy_link_test.cc DEPS cairn_sim)
 
 # From 200 seeds on, a run also checks that every fault came about (coverage.h).
 cairn_seeds(keys 19 200)

@@ -266,9 +266,12 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
 
 void Cluster::Open(size_t i, Process& process) {
   Node& node = *nodes_[i];
-  process.OnDeath([i, &node] {
+  process.OnDeath([this, i, &node] {
     node.first_start.reset();
-    for (GroupChecks* group : std::exchange(node.open, {})) group->OnClosed(i);
+    for (GroupChecks* group : std::exchange(node.open, {})) {
+      invariants_.OnClosed(group->member(i));
+      group->OnClosed(i);
+    }
     if (node.process) node.process->EndLanes();
     node.loop_server = nullptr;
     node.attached.reset();
@@ -289,7 +292,9 @@ void Cluster::Open(size_t i, Process& process) {
 }
 
 void Cluster::Fail(size_t i, Process& process, const Status& why) {
-  if (process.alive() && !nodes_[i]->disk_trouble) {
+  if (process.alive() && nodes_[i]->disk_trouble) {
+    excuses_.Excuse("failed starts on a faulty disk");
+  } else if (process.alive()) {
     violations_.Report("recovery",
                        "member " + std::to_string(i) + " does not open: " + why.ToString());
   }
@@ -483,6 +488,7 @@ void Cluster::OnOpened(size_t i, member::GroupMember& group) {
   Node& node = *nodes_[i];
   node.open.push_back(&ChecksOf(group.record()));
   node.open.back()->OnOpened(i, group, node.process->wal());
+  invariants_.OnOpened(group, *node.host->observed());
   // It may acknowledge what it has found before this turn ends.
   node.open.back()->Observe(i, *node.host->observed());
   if (group.id() != kFirstGroup) return;
@@ -498,6 +504,7 @@ void Cluster::OnClosing(size_t i, member::GroupMember& group) {
   if (store != nullptr && !store->HasCopyOn(node.id)) closing.OnMovedAway(i);
   closing.CheckWritesEnded(i);
   closing.OnClosed(i);
+  invariants_.OnClosed(&group);
   std::erase(node.open, &closing);
   if (group.id() == kFirstGroup) node.member = nullptr;
 }

@@ -10,7 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "sim/excuses.h"
 #include "sim/group_checks.h"
+#include "sim/invariants.h"
 #include "sim/lossy_link.h"
 #include "sim/options.h"
 #include "src/cluster/member/host.h"
@@ -91,7 +93,10 @@ class Cluster {
   bool Stopped(size_t i);
   // The disk is known to be faulty. Until it is healed, it is not a violation if the member stops
   // or fails to open.
-  void SetDiskTrouble(size_t i, bool on) { nodes_[i]->disk_trouble = on; }
+  void SetDiskTrouble(size_t i, bool on) {
+    nodes_[i]->disk_trouble = on;
+    if (!on) excuses_.OnDiskSound(i, world_.now());
+  }
   bool disk_trouble(size_t i) const { return nodes_[i]->disk_trouble; }
 
   // The member is damaged until it is seen running with everything intact.
@@ -109,6 +114,8 @@ class Cluster {
   size_t repairs() const { return repairs_; }  // repairs of damage that was noticed
 
   LinkFaults& link_faults() { return link_faults_; }
+  Excuses& excuses() { return excuses_; }
+  const Invariants& invariants() const { return invariants_; }
 
   // The leader that most members with the highest term follow. Nothing if there is none.
   std::optional<size_t> Leader();
@@ -193,6 +200,9 @@ class Cluster {
   const RunOptions& options_;
   LinkFaults link_faults_;
   Violations& violations_;
+  // Two cuts or pauses in a row, and the longest stall of a disk.
+  Excuses excuses_{2 * options_.fault_length_max + 6 * options_.election};
+  Invariants invariants_{violations_};
   Extension extension_;
   std::map<GroupId, GroupChecks> groups_;
   GroupChecks* first_ = nullptr;

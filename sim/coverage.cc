@@ -12,6 +12,8 @@ size_t Of(const RunResult& result, Fault fault) {
 }  // namespace
 
 void Coverage::Add(const RunResult& result) {
+  for (const auto& [name, count] : result.skipped) skipped_[name] += count;
+  for (const auto& [name, count] : result.excused) excused_[name] += count;
   if (result.workload != nullptr) {
     workload_ = result.workload;
     ++runs_with_workload_;
@@ -37,11 +39,22 @@ void Coverage::Add(const RunResult& result) {
 }
 
 std::vector<std::string> Coverage::Missing() const {
+  std::vector<std::string> missing = Absent(/*all=*/false);
+  if (runs_ < kRunsForFaults) return missing;
+  if (lost_stores_ * kRunsForOneLoss > runs_)
+    missing.emplace_back("many runs in which a store lost its majority");
+  if (idle_ * kRunsForOneIdle > runs_)
+    missing.emplace_back("many runs in which next to no request succeeded under faults");
+  return missing;
+}
+
+std::vector<std::string> Coverage::Absent(bool all) const {
+  const auto enough = [all](size_t runs, size_t least) { return runs >= (all ? 1 : least); };
   std::vector<std::string> missing;
   const auto need = [&](size_t seen, const std::string& what) {
     if (seen == 0) missing.push_back(what);
   };
-  if (runs_ >= kRunsForTrials) {
+  if (enough(runs_, kRunsForTrials)) {
     for (int i = 0; i < kTrials; ++i) {
       const auto trial = static_cast<Trial>(i);
       if (trial == Trial::kNone) continue;
@@ -49,7 +62,7 @@ std::vector<std::string> Coverage::Missing() const {
            std::string("the trial ") + TrialName(trial) + " was never held");
     }
   }
-  if (runs_ >= kRunsForFaults) {
+  if (enough(runs_, kRunsForFaults)) {
     for (int i = 0; i < kFaults; ++i) {
       need(faults_[static_cast<size_t>(i)],
            std::string("the fault ") + FaultName(static_cast<Fault>(i)) + " never came about");
@@ -61,12 +74,9 @@ std::vector<std::string> Coverage::Missing() const {
     need(member_changes_, "the members never changed");
     need(repairs_, "nothing was ever repaired");
     need(reopened_, "no group was ever closed on purpose");
-    need(lost_stores_ * kRunsForOneLoss <= runs_, "many runs in which a store lost its majority");
-    need(idle_ * kRunsForOneIdle <= runs_,
-         "many runs in which next to no request succeeded under faults");
     need(members_and_damage_, "changes of the members and damage never met in a run");
   }
-  if (runs_with_users_ >= kRunsForUsers) {
+  if (enough(runs_with_users_, kRunsForUsers)) {
     need(access_.denied, "no user was ever denied anything");
     need(access_.invalid_tokens, "no token was ever invalid");
     need(access_.expired_tokens, "no token ever expired");
@@ -74,8 +84,14 @@ std::vector<std::string> Coverage::Missing() const {
     need(access_.events, "no watch ever showed an event");
     need(access_.ended_watches, "no watch ever ended with its permission");
   }
-  if (workload_ != nullptr && runs_with_workload_ >= workload_->runs_for_coverage) {
+  if (workload_ != nullptr && enough(runs_with_workload_, workload_->runs_for_coverage)) {
     for (const auto& [name, count] : counts_) need(count, "there were no " + std::string(name));
+  }
+  const std::string_view simulator = workload_ != nullptr ? workload_->name : "keys";
+  if (!enough(runs_ + runs_with_workload_, kRunsForProbes)) return missing;
+  for (const base::Probe* probe = probes_; probe != nullptr; probe = probe->next) {
+    if (probe->simulator == simulator && (all || probe->required) && !probe->reached)
+      missing.push_back("it never happened that " + std::string(probe->branch));
   }
   return missing;
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sim/run.h"
+#include "src/base/probe.h"
 
 namespace cairn::sim {
 
@@ -23,12 +24,24 @@ class Coverage {
   static constexpr size_t kRunsForTrials = 100;
   static constexpr size_t kRunsForFaults = 200;
   static constexpr size_t kRunsForUsers = 50;
+  static constexpr size_t kRunsForProbes = 200;
+
+  // `probes`: the first of a list. Only those count that name the simulator of the runs.
+  explicit Coverage(const base::Probe* probes = nullptr) : probes_(probes) {}
 
   void Add(const RunResult& result);
   // One line for everything that should have occurred in this many runs and did not.
   std::vector<std::string> Missing() const;
+  // The same for everything that did not occur, however few the runs were.
+  std::vector<std::string> NotReached() const { return Absent(/*all=*/true); }
+  const Counts& skipped() const { return skipped_; }
+  const Counts& excused() const { return excused_; }
 
  private:
+  std::vector<std::string> Absent(bool all) const;
+
+  const base::Probe* probes_;
+  Counts skipped_, excused_;
   size_t runs_ = 0;
   size_t idle_ = 0;                       // runs with few requests
   std::array<size_t, kTrials> trials_{};  // runs that held each trial

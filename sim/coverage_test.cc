@@ -119,5 +119,31 @@ TEST(CoverageTest, ACountOfAWorkloadThatStaysZero) {
   EXPECT_EQ(Of(10, no_locks).Missing(), Lines{"there were no locks"});
 }
 
+void Branch(bool usual) {
+  if (usual) {
+    PROBE("test", "the usual came");
+  } else {
+    RARE_PROBE("test", "the rare came");
+  }
+}
+
+TEST(CoverageTest, ProbesAreKnownBeforeTheyAreReached) {
+  Workload workload{};
+  workload.name = "test";
+  RunResult run;
+  run.workload = &workload;
+  run.skipped = {{"trials", 1}};
+  Coverage coverage(base::Probe::first);
+  for (size_t i = 1; i < Coverage::kRunsForProbes; ++i) coverage.Add(run);
+  EXPECT_EQ(coverage.Missing(), Lines());
+  EXPECT_EQ(coverage.NotReached().size(), 2u);
+  coverage.Add(run);
+  EXPECT_EQ(coverage.Missing(), Lines{"it never happened that the usual came"});
+  Branch(/*usual=*/true);
+  EXPECT_EQ(coverage.Missing(), Lines());
+  EXPECT_EQ(coverage.NotReached(), Lines{"it never happened that the rare came"});
+  EXPECT_EQ(coverage.skipped().at("trials"), Coverage::kRunsForProbes);
+}
+
 }  // namespace
 }  // namespace cairn::sim::coverage_test

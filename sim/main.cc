@@ -205,18 +205,33 @@ std::optional<Seeds> SeedsToRun(const Arguments& a) {
   return seeds;
 }
 
+// Returns their sum.
+size_t PrintCounts(std::string_view title, const Counts& counts) {
+  size_t sum = 0;
+  for (const auto& [name, count] : counts) {
+    fmt::print("{}: {} {}\n", title, count, name);
+    sum += count;
+  }
+  return sum;
+}
+
 // Returns the exit code.
 int RunSeeds(Seeds seeds, const Arguments& arguments) {
   const auto begin = std::chrono::steady_clock::now();
   uint64_t failed = 0;
-  Coverage coverage;
+  Coverage coverage(base::Probe::first);
   for (uint64_t s = seeds.first; s <= seeds.last; ++s) {
     failed += RunSeed(s, arguments, &coverage) != 0 ? 1 : 0;
     if (arguments.stop && failed > 0) seeds.last = s;
   }
   const double took =
       std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count();
-  fmt::print("{} seeds, {} failed, {:.1f} s\n", seeds.last - seeds.first + 1, failed, took);
+  const size_t skipped = PrintCounts("skipped", coverage.skipped());
+  const size_t excused = PrintCounts("excused", coverage.excused());
+  const std::vector<std::string> not_reached = coverage.NotReached();
+  if (seeds.last > seeds.first) {  // a single seed leaves out most things
+    for (const std::string& what : not_reached) fmt::print("not reached: {}\n", what);
+  }
   // Fixed options or a mutation may make some things impossible, so coverage is not checked then.
   bool vacuous = false;
   if (arguments.extra.empty()) {
@@ -225,6 +240,8 @@ int RunSeeds(Seeds seeds, const Arguments& arguments) {
       vacuous = true;
     }
   }
+  fmt::print("{} seeds, {} failed, {} skipped, {} excused, {} not reached, {:.1f} s\n",
+             seeds.last - seeds.first + 1, failed, skipped, excused, not_reached.size(), took);
   return failed == 0 && !vacuous ? 0 : 1;
 }
 

@@ -292,9 +292,11 @@ bool Nemesis::TroubleDisk(Fault fault) {
     disk.faults().sync_slowdown = 2 + random_.Double() * std::min(200.0, most);
   } else if (fault == Fault::kDiskFull) {
     disk.faults().capacity_bytes = disk.used_bytes() + random_.Below(20'000);
+    cluster_.excuses().OnDiskFull(i, world_.now());
     cluster_.SetDiskTrouble(i, true);
   } else if (fault == Fault::kDiskNearlyFull) {
     disk.faults().capacity_bytes = disk.used_bytes() + disk.used_bytes() / random_.Between(10, 40);
+    cluster_.excuses().OnDiskFull(i, world_.now());
     cluster_.SetDiskTrouble(i, true);
   } else {
     disk.faults().sync_error = 0.3;
@@ -440,6 +442,7 @@ void Nemesis::Heal() {
   on_ = false;
   changes_.Stop();
   cluster_.CancelReopenings();
+  cluster_.excuses().OnHealed(world_.now());
   world_.network().HealAll();
   world_.network().options().spike_chance = 0;
   cluster_.link_faults() = {};

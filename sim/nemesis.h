@@ -23,6 +23,7 @@ class Nemesis {
   size_t faults() const;
   // The number of faults by kind. A fault that was not possible at its moment does not count.
   const std::array<size_t, kFaults>& counts() const { return counts_; }
+  bool HasInjected(Fault fault) const { return counts_[static_cast<size_t>(fault)] > 0; }
   const std::array<size_t, kDamages>& damages() const { return damages_; }
   size_t member_changes() const { return changes_.done(); }
   std::string Summary() const;

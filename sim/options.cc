@@ -38,11 +38,6 @@ int64_t RunOptions::clock_drift_ppm_max() const {
   return int64_t{lease_drift_percent} * 1'000'000 / (200 - lease_drift_percent) - 1;
 }
 
-bool RunOptions::DisksFill() const {
-  return fault_on[static_cast<int>(Fault::kDiskFull)] ||
-         fault_on[static_cast<int>(Fault::kDiskNearlyFull)];
-}
-
 bool RunOptions::AnyFault() const {
   for (const bool on : fault_on) {
     if (on) return true;

@@ -132,7 +132,6 @@ struct RunOptions {
   // differ by more than the leases' allowed drift.
   int64_t clock_drift_ppm_max() const;
   bool AnyFault() const;
-  bool DisksFill() const;  // so new data may be refused
   std::string ToString() const;
 };
 

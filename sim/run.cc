@@ -107,6 +107,7 @@ class KeysRun final : public Simulation {
     if (Recover()) cluster_.CheckMembers();
     if (violations_.empty()) FinalChecks();
     if (violations_.empty()) CheckStores();
+    if (stores_.counts().lost) cluster_.excuses().Excuse("runs in which a store lost its majority");
   }
 
   bool FinishStores() {
@@ -127,6 +128,7 @@ class KeysRun final : public Simulation {
     trial_ = TryLeadership(world_, cluster_, options_, world_.random().Fork(),
                            [this](Duration time, Condition done) { return Until(time, done); });
     if (!trial_.failure.empty()) return Stalls("leadership", trial_.failure);
+    if (trial_.trial != Trial::kNone && !trial_.held) cluster_.excuses().Skip("trials of a leader");
     if (!BreakLink()) return false;
     clients_.ResetProgress();
     if (!Must("a client gets no more answers", [&] { return clients_.AllMadeProgress(1); }))
@@ -165,8 +167,8 @@ class KeysRun final : public Simulation {
     CheckExactlyOnce(history, applied, violations);
     CheckRevisions(history, violations);
     CheckLinearizability(history, clients.keys(), violations);
-    const bool drift = options_.fault_on[static_cast<int>(Fault::kClockDrift)] ||
-                       trial_.trial == Trial::kClocksApart;
+    const bool drift =
+        nemesis().HasInjected(Fault::kClockDrift) || trial_.trial == Trial::kClocksApart;
     return CheckLeases(history, log, reference, drift ? options_.clock_drift_ppm_max() : 0,
                        violations);
   }

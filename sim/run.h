@@ -39,9 +39,10 @@ struct RunResult {
   bool with_users = false;
   AccessCounts access;  // in a run with users
   const Workload* workload = nullptr;
-  Counts counts;        // in a run with a workload
-  std::string summary;  // one line about what happened
-  std::string members;  // their final state, if something went wrong
+  Counts counts;            // in a run with a workload
+  Counts skipped, excused;  // see Excuses
+  std::string summary;      // one line about what happened
+  std::string members;      // their final state, if something went wrong
 };
 
 // `log`: also prints the members' log lines to stderr, with the virtual time and the member.

@@ -51,6 +51,7 @@ RunResult Simulation::Go(bool log) {
     if (MendLink()) AfterFaults();
   }
   CheckHistory();
+  if (cluster_.invariants().entries() == 0) Stalls("vacuity", "no invariant was checked");
   RunResult result = Report();
   // Processes use parts of the derived class, which are destroyed before the world.
   EndClients();
@@ -73,6 +74,8 @@ RunResult Simulation::Report() {
   result.counts = counts_;
   if (!violations_.empty()) result.members = cluster_.Describe();
   Summarize(result);
+  result.skipped = cluster_.excuses().skipped();
+  result.excused = cluster_.excuses().excused();
   result.summary += "; " + nemesis().Summary();
   return result;
 }

@@ -56,9 +56,10 @@ class UsersRun final : public Simulation {
 
   // The members count a token's age from its login with their wall clocks, and its last use with
   // their steady ones.
-  TokenLife Life() const {
+  TokenLife Life() {
     const int64_t life = options_.token_life.count();
-    if (options_.fault_on[static_cast<int>(Fault::kClockJump)]) {
+    if (nemesis().HasInjected(Fault::kClockJump)) {  // nobody sets such a clock right again
+      cluster_.excuses().Skip("checks of the life of tokens, after a clock has jumped");
       return {.least = 0, .most = std::numeric_limits<int64_t>::max()};
     }
     return {.least = life - life / 10, .most = life + life / 10};

@@ -161,17 +161,20 @@ class MountRun final : public bucket::StoreRun {
   }
 
   // Returns the counts, or nothing if no member is up to date.
-  std::optional<mount::Counts> Fsck() {
+  std::optional<mount::Counts> Fsck(bool repaired = false) {
     const std::optional<size_t> i = UpToDate();
     if (!i) return std::nullopt;
     current_ = *i;
     const Inspection inspection(cluster_.host(*i));
     const mount::FsckReport report =
         *mount::Fsck::Run(Copy(*i)->store(), [&](const mount::NewSegment& segment) {
-          // Failed reads mark whole copies as damaged. RestPhase waits for their repair.
           mount::LostBlocks readable;
-          if (options_.fault_on[static_cast<int>(Fault::kReadErrors)])
-            readable[segment.slice.extent.number] = {};
+          Result<bool> kept = mount::IsKept(store().store(), home_, segment, readable);
+          // Failed reads mark whole copies as damaged. RestPhase waits for their repair.
+          if (!kept.ok() || *kept || repaired || !nemesis().HasInjected(Fault::kReadErrors))
+            return kept;
+          cluster_.excuses().Excuse("segments that waited for their repair after failed reads");
+          readable[segment.slice.extent.number] = {};
           return mount::IsKept(store().store(), home_, segment, readable);
         });
     if (report.problems > 0) violations_.Report("fsck", report.lines.front());
@@ -537,6 +540,7 @@ class MountRun final : public bucket::StoreRun {
     };
     // This also compares the records of `files` with the disks.
     if (!UntilRecords(patience(), is_repaired)) Stalls("rest", "an extent in use has no good copy");
+    if (violations_.empty()) Fsck(/*repaired=*/true);
   }
 
   std::string Unfinished(const mount::Counts& counts) {

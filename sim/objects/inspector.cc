@@ -44,28 +44,14 @@ env::sim::Disk& Inspector::MediumOf(const Records& records, uint64_t disk) {
 // ---- At every moment ----
 
 void Inspector::Check(const Records& records) {
-  CheckReferences(records);
+  CheckHolds(records);
   for (const auto& [extent, live] : records.LiveBlocks()) {
     ever_named_.insert(extent);
-    if (!records.extents.contains(extent)) {
-      return violations_.Report("references", fmt::format("extent {} has no record", extent));
-    }
     CheckBlocks(records, extent, live);
   }
 }
 
-void Inspector::CheckReferences(const Records& records) {
-  for (const Named& slice : records.owned) {
-    if (records.references.count(slice) >= records.owned.count(slice)) continue;
-    return violations_.Report("references", "no reference for " + slice.ToString());
-  }
-  std::map<uint64_t, uint64_t> counted;
-  for (const Named& reference : records.references) ++counted[reference.extent];
-  for (const auto& [extent, record] : records.extents) {
-    if (record.references() == counted[extent]) continue;
-    return violations_.Report("references", fmt::format("extent {} counts {} and has {}", extent,
-                                                        record.references(), counted[extent]));
-  }
+void Inspector::CheckHolds(const Records& records) {
   // A run begins only one backup or freeze, so this one has lasted since the last look.
   if (records.state.holds().empty() && records.state.cluster() != 0) return kept_.clear();
   const auto is_saved = [](const pb::BackupHold& hold) { return hold.last_list() != 0; };

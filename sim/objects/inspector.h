@@ -1,4 +1,4 @@
-// Inspector: compares the records with each other, and with the files on the simulated disks. It
+// Inspector: compares the records with the holds of backups, and with the files on the simulated disks. It
 // also damages those files, because it must know which damage is the product's own.
 #pragma once
 
@@ -33,7 +33,7 @@ class Inspector {
   std::optional<size_t> EmptyDisk(const Records& records, Random& random);
 
  private:
-  void CheckReferences(const Records& records);
+  void CheckHolds(const Records& records);
   void CheckBlocks(const Records& records, uint64_t extent, const std::set<uint32_t>& live);
   std::string UnfinishedCopies(const Records& records, uint64_t extent,
                                const std::set<uint32_t>& live);

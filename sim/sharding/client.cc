@@ -123,12 +123,12 @@ void Client::OnAnswer(const Status& status, std::string_view response) {
   const bool answered = status.ok() || IsRefusal(status);
   // A late repetition may have lost its answer to a compaction or a change of rights.
   const bool lost = status.code() == StatusCode::kAlreadyExists;
-  // The news of a full disk outlasts it by a moment.
-  const bool full =
-      status.message().ends_with("database space exceeded") && crowd_.options.DisksFill();
+  const bool full = began_calm_ && status.message().ends_with("database space exceeded") &&
+                    crowd_.excuses.MaybeExcuseNoSpace(call.invoked, process_.world().now());
   // Logs are so short here that a copy can fall behind without a fault. A snapshot ends its calls.
   const bool replaced = status.message().ends_with("server stopped") &&
                         (crowd_.last_snapshot >= call.invoked || crowd_.snapshot_waits());
+  if (began_calm_ && replaced) crowd_.excuses.Excuse("calls that a snapshot has ended");
   if (!answered && began_calm_ && !full && !replaced &&
       !(lost && call.kind == Call::Kind::kOther)) {
     crowd_.violations.Report("errors",
@@ -164,8 +164,7 @@ void Client::Think(std::function<void()> next) {
   idle_ = crowd_.stopping;
   if (idle_) return;
   const bool hurries = process_.world().now() < crowd_.hurry_until;
-  const env::Duration usual = crowd_.dawdles ? env::seconds(2) : crowd_.options.think_time_max;
-  const env::Duration most = hurries ? milliseconds(2) : usual;
+  const env::Duration most = hurries ? milliseconds(2) : crowd_.options.think_time_max;
   process_.Schedule(process_.Now() + env::sim::Upto(random_, most), std::move(next));
 }
 

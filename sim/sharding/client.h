@@ -10,6 +10,7 @@
 #include "sim/checkers/violations.h"
 #include "sim/connection.h"
 #include "sim/counts.h"
+#include "sim/excuses.h"
 #include "sim/options.h"
 #include "sim/sharding/history.h"
 
@@ -23,13 +24,13 @@ struct Crowd {
   History& history;
   Violations& violations;
   Counts& counts;
+  Excuses& excuses;
   // The chances of the client's jobs, in the order of Client::Work.
   std::vector<uint64_t> weights = {};
   std::string root_token = {}, user_token = {};  // empty without users
   bool calm = false;  // no fault is left, so every call must get an answer
   bool may_compact = true;
   env::Time hurry_until = {};  // until then clients hardly think
-  bool dawdles = false;        // clients think for seconds
   bool stopping = false;
   env::Time last_snapshot = {};  // when a copy was last closed to take one
   // Whether a copy has stopped for a snapshot, and is not closed yet.

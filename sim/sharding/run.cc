@@ -37,6 +37,12 @@ class ShardedRun final : public Simulation {
         settings_(settings) {
     const auto adjust = [](size_t, member::MemberOptions& member) {
       member.replica.ticks_per_heartbeat = 2;  // the ticks of so many groups would be most turns
+      // Such a run keeps no log for a member that is behind. But a move ends under load only if the
+      // log stays while its snapshot is fetched, and no server can switch that off.
+      if (member.replica.max_log_behind_bytes == 0) {
+        member.replica.max_entries_behind = 0;
+        member.replica.max_log_behind_bytes = replica::Tuning().max_log_behind_bytes;
+      }
       sharding::AddStoreKinds(member);
     };
     cluster_.SetExtension({adjust, std::bind_front(&ShardedRun::Serve, this)});
@@ -322,10 +328,7 @@ class ShardedRun final : public Simulation {
     };
     const auto until_more = [this](std::string_view count, const std::function<void()>& order) {
       const size_t before = counts_[count];
-      const env::Time late = world_.now() + seconds(10);
       return Must(fmt::format("without faults, there are no more {}", count), [&] {
-        // Such a leader keeps only twice its tiny snapshot for a fetch. Clients can outrun that.
-        crowd_.dawdles = options_.max_log_behind_bytes == 0 && world_.now() > late && !AtRest();
         if (counts_[count] == before && AtRest()) order();
         return counts_[count] > before && AtRest();
       });
@@ -383,7 +386,10 @@ class ShardedRun final : public Simulation {
     const std::optional<size_t> a = LeaderOf(root_),
                                 b = LeaderOf(
                                     list_.shards[random_.Below(list_.shards.size())].group);
-    if (!a || !b || a == b) return true;
+    if (!a || !b || a == b) {
+      cluster_.excuses().Skip("trials of a broken link, for lack of two leaders");
+      return true;
+    }
     ++counts_["broken links"];
     crowd_.calm = false;
     world_.network().Block(cluster_.host(*a), cluster_.host(*b));
@@ -400,7 +406,7 @@ class ShardedRun final : public Simulation {
   const bool begins_plain_ = settings_.sharded != Settings::Sharded::kAtOnce;
   const GroupId root_{kStoreGroup.value + (begins_plain_ ? 1 : 0)};
   History history_;
-  Crowd crowd_{options_, history_, violations_, counts_, settings_.weights};
+  Crowd crowd_{options_, history_, violations_, counts_, cluster_.excuses(), settings_.weights};
   std::map<size_t, std::weak_ptr<Member>> members_;
   std::deque<Client> clients_;
   std::deque<Watcher> watchers_;

@@ -9,6 +9,7 @@
 #include "src/objects/chain/new_extents.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/disk/disk.h"
+#include "src/objects/ledger/invariants.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/records.h"
 #include "src/objects/manager/manager.h"
@@ -91,6 +92,11 @@ struct Site::Leader final : objects::LedgerClient {
         ledger->Apply(context, objects::kLedgerCommand, std::string_view(command).substr(1));
     CHECK(context.store_failure.ok());
     context.txn().Commit();
+    audit.Follow(*store);
+    if (manager) {  // earlier commands are replayed, and were checked before
+      objects::CheckLedgerInvariants(audit, objects::ReadLedgerState(*store), lessor, {});
+      CHECK(audit.broken().empty(), "the ledger breaks the rule: " + audit.broken());
+    }
     return reply;
   }
 
@@ -117,6 +123,7 @@ struct Site::Leader final : objects::LedgerClient {
   objects::Port port;
   std::unique_ptr<mvcc::Store> store;
   apply::Stats stats;
+  mvcc::Audit audit;
   lease::Lessor lessor{*store};
   std::unique_ptr<objects::Ledger> ledger = *objects::Ledger::Open(*store, lessor);
   membership::MajorityClock clock{port.executor};

@@ -59,6 +59,7 @@ void Program::HoldLock() { Start(Plan::kHold, 0); }
 void Program::Start(Plan plan, size_t reads) {
   busy_ = true;
   plan_ = plan;
+  started_ = process_.world().now();
   reads_ = reads;
   const bool locks = plan == Plan::kWrite || plan == Plan::kHold;
   // A member's clock may run slowly, so it may take its copy for younger than it is.
@@ -169,7 +170,7 @@ void Program::Finish(const Status& status) {
       ++setting_.counts["lost snapshots"];
       break;
     case StatusCode::kResourceExhausted:
-      if (setting_.options.DisksFill()) break;
+      if (setting_.excuses.MaybeExcuseNoSpace(started_, process_.world().now())) break;
       [[fallthrough]];
     default:
       setting_.violations.Report("errors", "a program gets " + status.ToString());

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "sim/counts.h"
+#include "sim/excuses.h"
 #include "sim/options.h"
 #include "sim/volumes/ledger.h"
 #include "src/env/sim/process.h"
@@ -23,6 +24,7 @@ class Program final : private volumes::DirtyBlocks {
     Ledger& ledger;
     Violations& violations;
     Counts& counts;
+    Excuses& excuses;
     std::function<void(size_t blocks)> committing;  // the best moment for a fault
   };
 
@@ -70,6 +72,7 @@ class Program final : private volumes::DirtyBlocks {
   Status last_;
 
   Plan plan_ = Plan::kRead;
+  env::Time started_;
   size_t reads_ = 0;  // that are left
   uint64_t next_block_ = 0;
   std::optional<env::Duration> read_pause_;  // otherwise random, as are the blocks

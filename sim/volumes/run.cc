@@ -185,7 +185,11 @@ class VolumesRun final : public Simulation {
   void Launch(Client& client, const volumes::SessionOptions& session, void (Program::*first)()) {
     StartClient(*client.host, client.program, [this, &client, session, first](Process& process) {
       const Program::Setting setting{
-          options_, ledger_, violations_, counts_,
+          options_,
+          ledger_,
+          violations_,
+          counts_,
+          cluster_.excuses(),
           std::bind_front(&VolumesRun::OnCommitting, this, std::ref(*client.host))};
       client.program.emplace(process, setting, session);
       if (first != nullptr) (*client.program.*first)();

@@ -15,7 +15,7 @@ std::string Show(const Model::Answer& answer) {
 }  // namespace
 
 void CheckAnswers(const Dialogue& dialogue, const Replay& replay, Violations& violations,
-                  bool disks_fill) {
+                  Excuses& excuses) {
   if (!replay.sessions().contains(dialogue.welcome.session)) return;
   const auto& writes = replay.sessions().at(dialogue.welcome.session).writes;
   int64_t seen = dialogue.hello.last_zxid;  // the state that the last request has met or left
@@ -37,7 +37,10 @@ void CheckAnswers(const Dialogue& dialogue, const Replay& replay, Violations& vi
     } else {
       // The refusal may be lost, as any other error may.
       const bool adds = e.request.op != Op::kDelete && e.request.op != Op::kCloseSession;
-      if (disks_fill && adds && (!e.answer || e.answer->error == Error::kSystemError)) continue;
+      if (adds && !e.answer && excuses.MayLackSpace(e.asked, env::Time::Never())) continue;
+      if (adds && e.answer && e.answer->error == Error::kSystemError &&
+          excuses.MaybeExcuseNoSpace(e.asked, e.answered))
+        continue;
       if (e.answer) return report("answers", "it is answered, but the log does not apply it");
       gap = true;
       continue;

@@ -4,6 +4,7 @@
 
 #include <span>
 
+#include "sim/excuses.h"
 #include "sim/zookeeper/dialogue.h"
 #include "sim/zookeeper/ledger.h"
 #include "sim/zookeeper/replay.h"
@@ -12,7 +13,7 @@ namespace cairn::sim::zk {
 
 // Each reply is the model's, and the requests of a connection take effect in their order.
 void CheckAnswers(const Dialogue& dialogue, const Replay& replay, Violations& violations,
-                  bool disks_fill = false);
+                  Excuses& excuses);
 // A read shows everything that any client was told before the read arrived. Without `linearizable`,
 // only a sync must.
 void CheckFreshness(std::span<const Dialogue> dialogues, bool linearizable, Violations& violations);

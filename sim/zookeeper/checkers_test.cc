@@ -45,7 +45,8 @@ class CheckersTest : public ::testing::Test {
   // The checkers that object.
   std::string Verdict() {
     CheckSession(dialogue_, replay_, violations_);
-    CheckAnswers(dialogue_, replay_, violations_);
+    Excuses none;
+    CheckAnswers(dialogue_, replay_, violations_, none);
     CheckEvents(dialogue_, replay_.model(), violations_);
     CheckFreshness({&dialogue_, 1}, /*linearizable=*/true, violations_);
     CheckRecipes(ledger_, {&dialogue_, 1}, replay_.model(), violations_);

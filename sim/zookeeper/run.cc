@@ -109,7 +109,7 @@ class ZooKeeperRun final : public Simulation {
     const std::vector<Dialogue> dialogues = Decode(transcripts_, violations_);
     for (const Dialogue& dialogue : dialogues) {
       CheckSession(dialogue, replay, violations_);
-      CheckAnswers(dialogue, replay, violations_, options_.DisksFill());
+      CheckAnswers(dialogue, replay, violations_, cluster_.excuses());
       CheckEvents(dialogue, replay.model(), violations_);
       counts_["requests"] += dialogue.exchanges.size();
       counts_["watch events"] += dialogue.events.size();
