@@ -161,7 +161,7 @@ void Client::Stream(std::string path, std::string request, Requests requests, On
       [done = std::move(done)](const Result<std::string>& end) mutable { done(end.status()); }}));
 }
 
-void Client::Get(std::string path, client::HttpGet::Done done) {
+void Client::Get(std::string path, client::HttpFetch::Done done) {
   SendGet(std::move(path), /*may_repeat=*/true, std::move(done));
 }
 
@@ -183,13 +183,13 @@ void Client::Send(const std::shared_ptr<Request>& request) {
   });
 }
 
-void Client::SendGet(std::string path, bool may_repeat, client::HttpGet::Done done) {
+void Client::SendGet(std::string path, bool may_repeat, client::HttpFetch::Done done) {
   LogIn([this, path = std::move(path), may_repeat,
          done = std::move(done)](const Status& logged_in) mutable {
     if (!logged_in.ok()) return done(logged_in);
     const client::Options& options = dialer_.options();
-    const client::HttpGet::Request request{HostOf(endpoint_), path, *token_,
-                                           options.dial_timeout + options.command_timeout};
+    const client::HttpFetch::Request request{HostOf(endpoint_), path, *token_,
+                                             options.dial_timeout + options.command_timeout};
     const auto get = gets_.emplace(gets_.end());
     auto on_answer = [this, get, request, may_repeat,
                       done = std::move(done)](Result<client::HttpAnswer> answer) mutable {
@@ -199,8 +199,8 @@ void Client::SendGet(std::string path, bool may_repeat, client::HttpGet::Done do
       Forget(request.token);
       SendGet(request.path, /*may_repeat=*/false, std::move(done));
     };
-    *get = std::make_unique<client::HttpGet>(dialer_.env().executor, dialer_.DialHttp(endpoint_),
-                                             request, std::move(on_answer));
+    *get = std::make_unique<client::HttpFetch>(dialer_.env().executor, dialer_.DialHttp(endpoint_),
+                                               request, std::move(on_answer));
   });
 }
 

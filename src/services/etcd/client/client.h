@@ -20,7 +20,7 @@
 #include "src/base/status.h"
 #include "src/cluster/membership/url.h"
 #include "src/services/common/client/dialer.h"
-#include "src/services/common/client/http_get.h"
+#include "src/services/common/client/http_fetch.h"
 
 namespace cairn::etcd {
 
@@ -50,7 +50,7 @@ class Client {
               OnDone done);
   // Gets a route such as "/health", with the token in the header Authorization. An answer with any
   // HTTP status counts as success.
-  void Get(std::string path, client::HttpGet::Done done);
+  void Get(std::string path, client::HttpFetch::Done done);
 
  private:
   struct Request;
@@ -61,7 +61,7 @@ class Client {
   void OnLoggedIn(const Result<std::string>& answer);
   void Forget(const std::string& refused_token);
   void Send(const std::shared_ptr<Request>& request);
-  void SendGet(std::string path, bool may_repeat, client::HttpGet::Done done);
+  void SendGet(std::string path, bool may_repeat, client::HttpFetch::Done done);
   Channel& ChannelWith(const std::string& token);
 
   client::Dialer& dialer_;
@@ -69,7 +69,7 @@ class Client {
   std::optional<std::string> token_;  // empty text: calls need none
   std::vector<OnDone> awaiting_login_;
   std::list<std::unique_ptr<Channel>> channels_;  // only the last one takes new calls
-  std::list<std::unique_ptr<client::HttpGet>> gets_;
+  std::list<std::unique_ptr<client::HttpFetch>> gets_;
 };
 
 }  // namespace cairn::etcd
