@@ -6,6 +6,7 @@
 #include "src/services/etcd/backup/records.h"
 #include "src/store/alarm/alarms.h"
 #include "src/store/auth/records.h"
+#include "src/store/auth/signed_on.h"
 
 namespace cairn::etcd::backup {
 namespace {
@@ -35,6 +36,8 @@ Result<Settings> ReadSettings(SortedFiles& files) {
       settings.auth = auth::DecodeState(record);
     } else if (key.starts_with(auth::kUserPrefix)) {
       auth::User user = auth::DecodeUser(record);
+      // etcd's format has no place for its end, so it would stay for good.
+      if (!auth::SignOnSecret(&user).empty()) continue;
       settings.users.push_back(
           Encode(User{std::string(key.substr(auth::kUserPrefix.size())),
                       std::move(user.password_hash), user.no_password, std::move(user.roles)}));

@@ -77,6 +77,7 @@ class EtcdFrontEnd final : private member::GroupObserver {
   void AddFrontedKind(const std::string& kind, FrontedKind fronted);
   // Ends the APIs of that kind. Call it before anything that they refer to is destroyed.
   void RemoveFrontedKind(const std::string& kind);
+  UserCopies& user_copies() { return *user_copies_; }
   StoreRouter& router() { return router_; }
   http::Server& http() { return http_; }
   const Limits& limits() const { return options_.api.limits; }

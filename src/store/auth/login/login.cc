@@ -9,7 +9,9 @@
 #include "src/env/file.h"
 #include "src/store/auth/login/jwt.h"
 #include "src/store/auth/login/simple_tokens.h"
+#include "src/store/auth/login/temporary_password.h"
 #include "src/store/auth/rights.h"
+#include "src/store/auth/signed_on.h"
 
 namespace cairn::auth {
 namespace {
@@ -134,6 +136,9 @@ void Login::CheckPassword(std::string_view user, std::string_view password, Chec
 
 void Login::CheckOne(const std::string& user, std::string_view password, Checked done) {
   const User* const found = directory_.FindUser(user);
+  if (found != nullptr &&
+      IsTemporaryPassword(password, SignOnSecret(found), executor_.UnixNanos() / 1'000'000))
+    return done(Caller{user, found->since});
   // Earlier versions have restored users without a password together with a hash from etcd.
   if (found == nullptr || found->no_password || found->password_hash.empty()) {
     return done(Status(StatusCode::kInvalidArgument, Reason::kAuthFailed,

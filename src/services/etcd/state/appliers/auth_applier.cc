@@ -3,6 +3,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/store/auth/rights.h"
+#include "src/store/auth/signed_on.h"
 #include "src/store/command/command.h"
 
 namespace cairn::etcd {
@@ -94,6 +95,10 @@ Status TakeCopy(Directory& directory, apply::Context& context, std::string_view 
   return directory.TakeCopy(context.txn(), body) ? OkStatus() : command::Malformed();
 }
 
+Status EndSignOns(Directory& directory, apply::Context& context, std::string_view body) {
+  return auth::ApplyEndOfSignOns(directory, context.store(), context.txn(), body);
+}
+
 using Change = Status (*)(Directory& directory, apply::Context& context, std::string_view body);
 
 // Null: the command is not about users.
@@ -126,7 +131,7 @@ Change ChangeOf(command::Kind kind) {
     case command::Kind::kRoleRevokePermission:
       return ParseAndDo<etcdserverpb::AuthRoleRevokePermissionRequest>;
     default:
-      return nullptr;
+      return kind == auth::kEndSignOns ? EndSignOns : nullptr;
   }
 }
 
@@ -134,6 +139,8 @@ Change ChangeOf(command::Kind kind) {
 
 Result<std::string> AuthApplier::Apply(apply::Context& context, command::Kind kind,
                                        std::string_view body) {
+  if (kind == auth::kSignOn)
+    return auth::ApplySignOn(directory_, context.store(), context.txn(), body);
   const Change change = ChangeOf(kind);
   if (change == nullptr) return next_->Apply(context, kind, body);
   if (Status s = change(directory_, context, body); !s.ok()) return s;
