@@ -71,6 +71,7 @@ class FilesMachine final : public apply::KindApplier {
 
     CatalogRecords records = Begin(context);
     records.directory = directory_;
+    records.now = batch_.time();
     CatalogWrites writes(records, *ledger_, batch_, alarms_.IsRaised(alarm::Type::kNoSpace));
     replies_.Clear();
     for (catalogpb::Write& write : *batch_.mutable_writes()) {

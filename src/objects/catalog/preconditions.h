@@ -89,6 +89,12 @@ class Preconditions {
 
  private:
   bool HasOwnRight(Action::Name action, std::string_view bucket_name, GrantScope scope) const;
+  bool FindKey();
+  // Whether the policy of a temporary key, if it has one, allows this.
+  bool KeyAllows(Action::Name action, std::string_view bucket_name, GrantScope scope,
+                 std::optional<uint64_t> version = {});
+  PolicyAnswer Ask(const catalogpb::Policy& policy, Action::Name action,
+                   std::string_view bucket_name, GrantScope scope, std::optional<uint64_t> version);
   bool IsImporting() const;
   PolicyAnswer Ask(Action::Name action, GrantScope scope, std::optional<uint64_t> version);
   // For a request that has the effect of `action` under another name. It needs no Allow for that.

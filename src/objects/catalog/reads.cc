@@ -13,6 +13,7 @@
 #include "src/objects/catalog/lists.h"
 #include "src/objects/catalog/preconditions.h"
 #include "src/objects/catalog/records.h"
+#include "src/objects/catalog/temporary_keys.h"
 #include "src/objects/catalog/versions.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/losses.h"
@@ -81,7 +82,8 @@ class CatalogRead {
         preconditions_(records_, read.has_check() ? read.check().write().caller() : read.caller()) {
   }
 
-  Result<Unfinished> Begin(const auth::Directory* directory) {
+  Result<Unfinished> Begin(const auth::Directory* directory, int64_t now) {
+    records_.now = now;
     records_.directory = directory;
     preconditions_.request_lock.lock = nullptr;
     reply_->set_outcome(Answer());
@@ -118,6 +120,8 @@ class CatalogRead {
       case Read::kGetAccessKey:
         *reply_->add_access_keys() = preconditions_.access_key;
         return catalogpb::OK;
+      case Read::kAssumeRole:
+        return IssueTemporaryKey(records_, read_, reply_);
       case Read::kListAccessKeys:
         return List(ListAccessKeys(store_, reply_));
       case Read::kListBuckets:
@@ -152,7 +156,8 @@ class CatalogRead {
     if (read_.has_list_access_keys()) {
       return read_.caller().is_operator() ? catalogpb::OK : catalogpb::ACCESS_DENIED;
     }
-    if (read_.has_get_access_key() || read_.has_list_buckets()) return preconditions_.Identify();
+    if (read_.has_get_access_key() || read_.has_assume_role() || read_.has_list_buckets())
+      return preconditions_.Identify();
     GrantScope scope = read_.key();
     if (read_.has_find_expired() && !read_.caller().is_operator()) return catalogpb::ACCESS_DENIED;
     if ((read_.has_get_bucket() && !IsChange(read_.action())) || read_.has_get_setting())
@@ -368,8 +373,9 @@ bool IsList(const catalogpb::Read& read) {
 }
 
 Result<Unfinished> BeginRead(mvcc::Store& store, const catalogpb::Read& read, bool waits,
-                             catalogpb::ReadReply* reply, const auth::Directory* directory) {
-  return CatalogRead(store, read, waits, reply).Begin(directory);
+                             catalogpb::ReadReply* reply, const auth::Directory* directory,
+                             int64_t now) {
+  return CatalogRead(store, read, waits, reply).Begin(directory, now);
 }
 
 Result<catalogpb::ReadReply> ReadAtOnce(mvcc::Store& store, const catalogpb::Read& read) {

@@ -24,10 +24,11 @@ struct Unfinished {
 
 bool IsList(const catalogpb::Read& read);
 
-// Judges `read` and begins its answer. If it `waits` for the disk, no key is cold.
+// Judges `read` and begins its answer. If it `waits` for the disk, no key is cold. `now` is for
+// temporary keys.
 Result<Unfinished> BeginRead(mvcc::Store& store, const catalogpb::Read& read, bool waits,
                              catalogpb::ReadReply* reply,
-                             const auth::Directory* directory = nullptr);
+                             const auth::Directory* directory = nullptr, int64_t now = 0);
 
 // The same in one call, for commands of the operator and for tests.
 Result<catalogpb::ReadReply> ReadAtOnce(mvcc::Store& store, const catalogpb::Read& read);

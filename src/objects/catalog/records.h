@@ -40,6 +40,8 @@ class CatalogRecords : private apply::Records<ProtoFormat<DamagedCatalog>> {
 
   // That of the store's group. Without it, the keys of users are refused.
   const auth::Directory* directory = nullptr;
+  // Temporary keys end by this time. It is 0 for jobs, which go on after the end of their key.
+  int64_t now = 0;
 
   using Records::failure;
   using Records::Note;

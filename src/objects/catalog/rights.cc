@@ -1,5 +1,6 @@
 // The part of Preconditions that judges callers. An action must be within the limits of the key, and
 // the bucket's policy must not deny it. Then the policy, or the key's user or account, must allow it.
+// The policy of a temporary key is one of its limits.
 #include "src/store/auth/rights.h"
 
 #include <algorithm>
@@ -8,6 +9,7 @@
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/preconditions.h"
+#include "src/objects/catalog/temporary_keys.h"
 #include "src/store/auth/directory.h"
 
 namespace cairn::objects {
@@ -84,6 +86,7 @@ const auth::Directory* ClusterUsers(const CatalogRecords& records) {
 bool IsListedFor(const catalogpb::AccessKey& key, const auth::Directory* directory,
                  const catalogpb::Bucket& bucket) {
   if (!IsWithinLimits(key, Action::ListBucket, bucket.name(), std::nullopt)) return false;
+  if (key.has_policy() && !ShowsBucket(key.policy(), bucket.name())) return false;
   if (key.user().empty()) return key.id().empty() || key.account() == bucket.account();
   const auth::Directory* users = directory->cluster();
   return users != nullptr && HasRightInBucket(*users, key.user(), bucket.name(), false);
@@ -104,11 +107,27 @@ Action::Name ActionOfSetting(catalogpb::Setting::Kind kind, bool changes) {
   }
 }
 
+// Members of release 0.4 do not see the token, so a batch that they apply too must ignore it.
+bool Preconditions::FindKey() {
+  if (caller_.session_token().empty() || !strict)
+    return records_.Find(catalog_keys::AccessKey(caller_.access_key()), &access_key);
+  return FindTemporaryKey(records_, caller_.session_token(), &access_key) &&
+         access_key.id() == caller_.access_key() && records_.now < access_key.until();
+}
+
+// An import locks its bucket and passes that bucket's policy, and no action stands for that.
+bool Preconditions::KeyAllows(Action::Name action, std::string_view bucket_name, GrantScope scope,
+                              std::optional<uint64_t> version) {
+  return !access_key.has_policy() ||
+         (caller_.import_source().empty() &&
+          Ask(access_key.policy(), action, bucket_name, scope, version) == PolicyAnswer::kAllows);
+}
+
 catalogpb::Outcome Preconditions::Identify() {
   if (caller_.is_operator()) return catalogpb::OK;
   if (caller_.anonymous()) return catalogpb::ACCESS_DENIED;
-  bool known = records_.Find(catalog_keys::AccessKey(caller_.access_key()), &access_key) &&
-               (caller_.key_serial() == 0 || caller_.key_serial() == access_key.serial());
+  bool known =
+      FindKey() && (caller_.key_serial() == 0 || caller_.key_serial() == access_key.serial());
   if (known && !access_key.user().empty()) {
     const auth::Directory* users = ClusterUsers(records_);
     const auth::User* user = users != nullptr ? users->FindUser(access_key.user()) : nullptr;
@@ -119,6 +138,7 @@ catalogpb::Outcome Preconditions::Identify() {
 
 // A key with limits of its own gets no jobs through its user, unless it asks for them.
 bool Preconditions::MayUseJobs() const {
+  if (access_key.has_policy()) return false;
   if (access_key.user().empty()) return access_key.jobs();
   const bool limited =
       access_key.read_only() || access_key.keep_versions() || !access_key.grants().empty();
@@ -162,6 +182,7 @@ bool Preconditions::May(Action::Name action, GrantScope scope, std::optional<uin
   if (version && bucket.versioning() == catalogpb::UNVERSIONED && IsDenied(action, scope))
     return false;
   if (version) action = ActionOnVersion(action);
+  if (!KeyAllows(action, bucket.name(), scope, version)) return false;
   if (access_key.keep_versions() && CanDestroy(action, bucket)) return false;
   if (IsImporting()) return HasOwnRight(Action::PutBucketPolicy, bucket.name(), "");
   const bool own = HasOwnRight(action, bucket.name(), scope);
@@ -184,6 +205,9 @@ bool Preconditions::IsImporting() const {
 }
 
 bool Preconditions::IsDenied(Action::Name action, GrantScope scope) {
+  if (access_key.has_policy() && !IsOnBucket(action) &&
+      Ask(access_key.policy(), action, bucket.name(), scope, std::nullopt) == PolicyAnswer::kDenies)
+    return true;
   return strict && bucket.has_policy() && !caller_.is_operator() && !IsImporting() &&
          !IsOnBucket(action) && Ask(action, scope, std::nullopt) == PolicyAnswer::kDenies;
 }
@@ -193,7 +217,12 @@ PolicyAnswer Preconditions::Ask(Action::Name action, GrantScope scope,
   if (policy_bucket_ != bucket.id() && !records_.Find(catalog_keys::Policy(bucket.id()), &policy_))
     return PolicyAnswer::kDenies;
   policy_bucket_ = bucket.id();
+  return Ask(policy_, action, bucket.name(), scope, version);
+}
 
+PolicyAnswer Preconditions::Ask(const catalogpb::Policy& policy, Action::Name action,
+                                std::string_view bucket_name, GrantScope scope,
+                                std::optional<uint64_t> version) {
   std::optional<Preconditions> tagged;  // another one, so that `object` stays as it is
   const auto existing_tags = [&]() -> const TagList& {
     if (!tagged) {
@@ -206,8 +235,8 @@ PolicyAnswer Preconditions::Ask(Action::Name action, GrantScope scope,
   const auth::User* user = users != nullptr ? users->FindUser(access_key.user()) : nullptr;
   std::span<const std::string> roles;
   if (user != nullptr) roles = user->roles;
-  return AskPolicy(policy_, {caller_, access_key, action, bucket.name(), scope, all_below_,
-                             request_tags, existing_tags, version, request_lock, roles});
+  return AskPolicy(policy, {caller_, access_key, action, bucket_name, scope, all_below_,
+                            request_tags, existing_tags, version, request_lock, roles});
 }
 
 catalogpb::Outcome Preconditions::Enter(std::string_view bucket_name, GrantScope scope,
@@ -217,8 +246,9 @@ catalogpb::Outcome Preconditions::Enter(std::string_view bucket_name, GrantScope
   }
   if (!records_.FindBucket(bucket_name, &bucket)) {
     bucket.Clear();
-    return HasOwnRight(action, bucket_name, scope) ? catalogpb::NO_SUCH_BUCKET
-                                                   : catalogpb::ACCESS_DENIED;
+    const bool may =
+        HasOwnRight(action, bucket_name, scope) && KeyAllows(action, bucket_name, scope);
+    return may ? catalogpb::NO_SUCH_BUCKET : catalogpb::ACCESS_DENIED;
   }
   const bool expected =
       caller_.expected_owner().empty() || caller_.expected_owner() == bucket.account();

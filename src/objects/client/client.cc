@@ -33,6 +33,7 @@ class TurnClient final : public BatchingClient {
               ClusterId cluster) override {
     link_.Follow(directory, versions, cluster);
   }
+  void SetSignOn(const SignOnByToken& sign_on) override { link_.SetSignOn(sign_on); }
   void SetServes(bool serves) override { link_.SetServes(serves); }
   void Detach() override { link_.Detach(); }
 

@@ -18,6 +18,8 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -57,6 +59,15 @@ struct ClientOptions {
   env::Duration sweep_interval = std::chrono::seconds(1);
 };
 
+// A user that a provider's token has proved, and until when that counts.
+struct WebIdentity {
+  std::string user;
+  int64_t until = 0;  // milliseconds since 1970
+};
+// Signs the token's subject on, for at most `seconds`. `done` runs once, perhaps inside the call.
+using SignOnByToken =
+    std::function<void(std::string token, uint32_t seconds, Done<WebIdentity> done)>;
+
 class Client {
  public:
   // Make and destroy it on the main loop, while the data loop does not run. Both executors outlive
@@ -74,6 +85,8 @@ class Client {
   // After Attach, with the group's. Without it, there are no users, all formats are allowed, and
   // objects expire also after a restore.
   virtual void Follow(const auth::Directory&, const version::Versions&, ClusterId) {}
+  // For AssumeRole.web_token. Without it, all such tokens are refused.
+  virtual void SetSignOn(const SignOnByToken&) {}
   // Follows GroupMember::serves(). False after Attach.
   virtual void SetServes(bool serves) = 0;
   // The group closes. Requests that it has taken fail.

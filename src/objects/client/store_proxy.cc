@@ -9,6 +9,7 @@
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/deferred_work.h"
 #include "src/objects/catalog/reads.h"
+#include "src/objects/catalog/temporary_keys.h"
 #include "src/objects/ledger/expiry.h"
 #include "src/replication/replica/replica.h"
 #include "src/store/alarm/alarms.h"
@@ -288,6 +289,14 @@ void StoreProxy::Answer(Call call) {
     return End(std::move(call), std::move(seen));
   }
   auto& [read, reply] = std::get<StoreCall::Read>(call->request);
+  const catalogpb::Caller& caller =
+      read.has_check() ? read.check().write().caller() : read.caller();
+  const bool temporary = read.has_assume_role() || !caller.session_token().empty();
+  if (temporary && group_->versions != nullptr && !group_->versions->Allows(kTemporaryKeys)) {
+    reply.set_outcome(catalogpb::NOT_UPGRADED);
+    return End(std::move(call), std::string());
+  }
+  if (read.has_assume_role() && !call->has_end) return AssumeRole(std::move(call));
   if (read.has_find_expired()) {
     if (group_->cluster && !MayDeleteByAge(group_->store, *group_->cluster)) {
       reply.set_outcome(catalogpb::CHANGED);  // as when no pass is due
@@ -297,8 +306,8 @@ void StoreProxy::Answer(Call call) {
     if (!reached) return End(std::move(call), ClocksInDoubt());
     read.mutable_find_expired()->set_time(*reached);
   }
-  Result<Unfinished> rest =
-      BeginRead(group_->store, read, call->fetches >= kMaxFetches, &reply, group_->directory);
+  Result<Unfinished> rest = BeginRead(group_->store, read, call->fetches >= kMaxFetches, &reply,
+                                      group_->directory, temporary ? group_->clock.NowMs() : 0);
   if (!rest.ok()) return End(std::move(call), rest.status());
   if (rest->listing != nullptr) return BeginList(std::move(call), std::move(rest->listing));
   if (rest->cold_key.empty()) return End(std::move(call), std::string());
@@ -313,6 +322,44 @@ void StoreProxy::Answer(Call call) {
     cold.fetches = kMaxFetches;
     again();
   }
+}
+
+// A key's life counts from a time that errs early, and ends by one that errs late. So a minority
+// of wrong clocks cannot lengthen it.
+void StoreProxy::AssumeRole(Call call) {
+  catalogpb::AssumeRole& asked =
+      *std::get<StoreCall::Read>(call->request).read.mutable_assume_role();
+  const uint32_t seconds = std::min(asked.seconds(), kMaxSessionSeconds);
+  call->has_end = true;
+  if (asked.web_token().empty()) {
+    const std::optional<int64_t> reached = group_->clock.ReachedMs();
+    if (!reached) return End(std::move(call), ClocksInDoubt());
+    asked.set_until(*reached + int64_t{seconds} * 1000);
+    return Answer(std::move(call));
+  }
+  if (!sign_on_) return End(std::move(call), NotServed());
+  const uint64_t ticket = Park(std::move(call));
+  sign_on_(asked.web_token(), seconds,
+           group_->lifetime.Guard([this, ticket](const Result<WebIdentity>& who) {
+             OnSignedOn(std::move(Unpark(ticket).front()), who);
+           }));
+}
+
+void StoreProxy::OnSignedOn(Call call, const Result<WebIdentity>& who) {
+  auto& [read, reply] = std::get<StoreCall::Read>(call->request);
+  if (!who.ok()) {
+    reply.set_outcome(catalogpb::ACCESS_DENIED);
+    reply.set_sign_on_code(static_cast<uint32_t>(who.status().code()));
+    reply.set_sign_on_error(who.status().message());
+    return End(std::move(call), std::string());
+  }
+  read.mutable_caller()->set_is_operator(true);
+  read.mutable_assume_role()->set_user(who->user);
+  read.mutable_assume_role()->set_until(who->until);
+  // The user is newer than the call's ReadIndex, so it needs another.
+  StoreCalls again;
+  again.push_back(std::move(call));
+  Take(std::move(again));
 }
 
 void StoreProxy::BeginList(Call call, std::unique_ptr<Listing> listing) {

@@ -41,6 +41,7 @@ struct StoreCall {
   // For StoreProxy.
   env::Time deadline;
   int fetches = 0;
+  bool has_end = false;  // of the temporary key that it asks for
 };
 using StoreCalls = std::vector<std::unique_ptr<StoreCall>>;
 
@@ -58,6 +59,7 @@ class StoreProxy {
               const membership::MajorityClock& clock);
   void Follow(const auth::Directory& directory, const version::Versions& versions,
               ClusterId cluster);
+  void SetSignOn(const SignOnByToken& sign_on) { sign_on_ = sign_on; }
   void SetServes(bool serves);
   void Detach();
   void Take(StoreCalls calls);
@@ -101,6 +103,8 @@ class StoreProxy {
   StoreCalls Unpark(uint64_t ticket);
   void Work();
   void Answer(Call call);
+  void AssumeRole(Call call);
+  void OnSignedOn(Call call, const Result<WebIdentity>& who);
   void BeginList(Call call, std::unique_ptr<Listing> listing);
   void StepList();
   void End(Call call, Result<std::string> answer);
@@ -111,6 +115,7 @@ class StoreProxy {
   env::Executor& executor_;
   const ClientOptions options_;
   Return give_back_;
+  SignOnByToken sign_on_;
   std::deque<Call> waiting_;  // until the group serves
   StoreCalls ended_;
   uint64_t tickets_ = 0;

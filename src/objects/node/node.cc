@@ -59,6 +59,9 @@ class HostedNode final : public Node {
       all.push_back("--master-key-file: no disk is used until encryption begins; " + unencrypted_);
     return all;
   }
+  void SetSignOn(const SignOnByToken& sign_on) override {
+    if (client() != nullptr) client()->SetSignOn(sign_on);
+  }
   const PortCounters& counters() const override { return counters_; }
   void AddReports(background::JobReports* reports) const override {
     if (serving_ && serving_->manager) serving_->manager->AddReports(reports);

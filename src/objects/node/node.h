@@ -71,6 +71,8 @@ class Node {
   // Only with NodeOptions::writes. It is the data loop's: between Start and Stop, reach it by Post
   // alone.
   virtual Writer writer() = 0;
+  // See Client. It also serves the gateways of data nodes.
+  virtual void SetSignOn(const SignOnByToken& sign_on) = 0;
   virtual void Start() = 0;
   // Waits for the data loop's current turn, which is its last.
   virtual void Stop() = 0;

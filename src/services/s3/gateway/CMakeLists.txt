@@ -4,6 +4,7 @@ cairn_library(s3_gateway
     acl.cc buckets.cc call.cc conditions.cc copy.cc cors.cc delete.cc document.cc expirer.cc gateway.cc get.cc
     hash_queue.cc lifecycle.cc lists.cc locks.cc multipart.cc object_reader.cc operations.cc outcomes.cc pace.cc page.cc
     post.cc put.cc records.cc policy_document.cc policy_fit.cc rights.cc settings.cc tags.cc transfers.cc encryption.cc
+    sts.cc
   DEPS cairn_background cairn_boost_json cairn_url cairn_s3_form cairn_s3_protocol cairn_objects_client cairn_http
     absl::flat_hash_map)
 

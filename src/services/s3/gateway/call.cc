@@ -14,6 +14,8 @@
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/gateway/rights.h"
+#include "src/services/s3/gateway/sts.h"
+#include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/import.h"
 
 namespace cairn::s3 {
@@ -66,6 +68,8 @@ void Call::Start(const http::RawRequest& raw) {
 }
 
 void Call::Begin() {
+  for_sts_ = IsForSts(request_);
+  if (for_sts_) return ServeSts(*this);
   if (IsForm(request_)) {
     operation_ = static_cast<size_t>(Operation::kPostObject);
     return PostObject(*this);
@@ -118,7 +122,24 @@ void Call::AcceptForm(std::string key, NamedValues fields, env::Task then) {
   });
 }
 
+void Call::AcceptSts(std::string_view body, env::Task then) {
+  // Clients sign this hash, but most do not send it.
+  const std::string hash = Hex(Hash(Algorithm::kSha256, body).view());
+  request_.link_headers.emplace_back("x-amz-content-sha256", hash);
+  if (auto error = ReadCredentials(request_, &credentials_)) return Fail(*error);
+  if (credentials_.form != Credentials::Form::kHeader ||
+      request_.Header("x-amz-content-sha256") != hash) {
+    return Fail(ErrorCode::kAccessDenied,
+                "STS needs a signature of version 4 in the header, which covers the body");
+  }
+  Authenticate(std::move(then));
+}
+
 void Call::Authenticate(env::Task then) {
+  if (auto error = ReadSessionToken(request_, credentials_, &caller_)) return Fail(*error);
+  // Other services know neither the time nor the format version, so the catalog judges first.
+  if (!caller_.session_token().empty() && request_.bucket == "_cairn")
+    return FetchSecret(std::move(then));
   const auto known = context_.secrets.find(
       absl::string_view(credentials_.access_key.data(), credentials_.access_key.size()));
   // Only the store's present secret can prove a signature wrong.
@@ -163,6 +184,7 @@ void Call::FetchSecret(env::Task then) {
   }
   catalogpb::Read read;
   read.mutable_caller()->set_access_key(std::string(credentials_.access_key));
+  read.mutable_caller()->set_session_token(caller_.session_token());
   read.set_get_access_key(true);
   Read(std::move(read), [this, then = std::move(then)](const catalogpb::ReadReply& reply) mutable {
     const catalogpb::AccessKey& key = reply.access_keys(0);
@@ -339,7 +361,7 @@ void Call::Fail(const Error& error, http::AnswerFields& fields) {
   audited_.error = NameOf(error.code);
   if (error.code == ErrorCode::kInternalError) Log("an S3 request has failed", error);
   Reply(HttpStatusOf(error.code), fields.Add("Content-Type", "application/xml"),
-        ErrorDocument(error, request_.raw_path, id_));
+        for_sts_ ? StsErrorDocument(error, id_) : ErrorDocument(error, request_.raw_path, id_));
 }
 
 void Call::Fail(catalogpb::Outcome outcome) {
@@ -352,6 +374,7 @@ void Call::Fail(catalogpb::Outcome outcome) {
   }
   if (outcome == catalogpb::NO_SUCH_ACCESS_KEY) {
     context_.secrets.erase(std::string(credentials_.access_key));
+    if (!caller_.session_token().empty()) return Fail(TemporaryKeyHasEnded());
   }
   Fail(ErrorOfOutcome(outcome));
 }
@@ -385,7 +408,9 @@ void Call::Audit(std::string_view key, int status, std::string_view error) const
   // It may have taken effect without a good answer. But no stranger may cause such a line.
   const bool counts = status < 300 || (status >= kBrokenOff && !audited_.access_key.empty());
   audit::Kind kind = changes && counts ? audit::Kind::kChange : audit::Kind::kAccess;
-  if (status == 403) kind = audit::Kind::kRefusal;
+  if (status == 403 || error == NameOf(ErrorCode::kExpiredToken) ||
+      error == NameOf(ErrorCode::kInvalidIdentityToken))
+    kind = audit::Kind::kRefusal;
   if (!audit::Wants(kind)) return;
   audit::Write(kind, {.service = own != nullptr ? std::string_view(own->name) : "s3",
                       .call = name,
@@ -397,6 +422,12 @@ void Call::Audit(std::string_view key, int status, std::string_view error) const
                       .request = audited_.request,
                       .error = status >= 400 && error.empty() ? std::to_string(status)
                                                               : std::string(error)});
+}
+
+void Call::AuditIssued(const catalogpb::AccessKey& key) {
+  audited_.changes = true;
+  audited_.user = key.user();
+  audited_.request = "{\"temporary-key\":" + Quoted(key.id()) + '}';
 }
 
 void Call::Break(const Error& why) {

@@ -76,6 +76,8 @@ class Call final : public http::AnswerMaker {
   // For a form, which is signed in its body. Its `fields` take the place of the request's headers.
   // `then` runs if the signature is right, and all fields are served.
   void AcceptForm(std::string key, NamedValues fields, env::Task then);
+  // The same for a request to STS, whose signature covers `body`.
+  void AcceptSts(std::string_view body, env::Task then);
 
   // ---- The store. If it does not answer, the call fails, and `then` does not run.
 
@@ -122,6 +124,9 @@ class Call final : public http::AnswerMaker {
   void Break(const Error& why);
   // Tells the audit log of `key`. The end of the call does so for the request's own.
   void Audit(std::string_view key, int status, std::string_view error) const;
+  // For a request to STS: what the audit log calls it, and the key that it has got.
+  void AuditAs(std::string_view action) { audited_.method = action; }
+  void AuditIssued(const catalogpb::AccessKey& key);
 
  private:
   template <class Message>
@@ -175,6 +180,7 @@ class Call final : public http::AnswerMaker {
   std::unique_ptr<catalogpb::Write> extras_;  // from the headers of locks and imports, if any
   size_t operation_ = kOperations;
   bool ended_ = false;
+  bool for_sts_ = false;
   // For the audit log. These are copies, because a call that is broken off has no views.
   struct {
     std::string peer, method, user, access_key, request;

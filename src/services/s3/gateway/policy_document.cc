@@ -73,6 +73,21 @@ size_t CountJsonMembers(std::string_view text) {
   return members;
 }
 
+// Programs write one policy for S3 and other services, whose names have become empty patterns.
+// What matches nothing does no harm where it allows. Where it forbids, it may be misspelled.
+std::string FindSessionMisfit(const Statement& statement) {
+  for (const std::string& action : statement.actions()) {
+    if (action.empty()) continue;
+    if (statement.deny() != statement.not_action() && ActionsMatching(action).empty() &&
+        action != "listallmybuckets")
+      return "the action " + Quoted("s3:" + action) + " is not understood";
+    if (statement.deny() != statement.not_resource() &&
+        std::ranges::count(statement.resources(), std::string_view()) > 0)
+      return "a forbidden resource must be *, or begin with arn:aws:s3:::";
+  }
+  return {};
+}
+
 // After a fault it reads on, and keeps the first.
 class PolicyReader {
  public:
@@ -112,6 +127,8 @@ class PolicyReader {
   }
 
  private:
+  bool for_session() const { return bucket_.empty(); }
+
   void Refuse(std::string why) {
     if (fault_.empty()) fault_ = std::move(why);
   }
@@ -187,6 +204,12 @@ class PolicyReader {
         Unknown("element", name);
       }
     }
+    if (for_session()) {
+      if (effects != 1 || principals != 0 || actions != 1 || resources != 1)
+        Refuse("a Statement needs one each of Effect, Action and Resource, and no Principal");
+      statement->set_everybody(true);
+      return Refuse(FindSessionMisfit(*statement));
+    }
     if (effects != 1 || principals != 1 || actions != 1 || resources != 1)
       Refuse("a Statement needs one each of Effect, Principal, Action and Resource");
     if (statement->not_principal() && !statement->deny())
@@ -230,6 +253,7 @@ class PolicyReader {
     if (written == "*") return written;
     const std::string lower = absl::AsciiStrToLower(written);
     std::string pattern = lower.starts_with("s3:") ? lower.substr(3) : "";
+    if (for_session() && lower.find(':') != std::string::npos) return pattern;
     if (ActionsMatching(pattern).empty() && !IsForeignAction(pattern)) Unknown("action", written);
     return pattern;
   }
@@ -239,6 +263,7 @@ class PolicyReader {
     constexpr std::string_view kArn = "arn:aws:s3:::";
     if (written == "*") return written;
     std::string pattern = written.starts_with(kArn) ? written.substr(kArn.size()) : "";
+    if (for_session()) return pattern;
     if (!objects::MatchesPattern(pattern.substr(0, pattern.find('/')), bucket_)) {
       Refuse("the resource " + Quoted(written) + " is not within " + std::string(kArn) + bucket_);
     }
@@ -342,6 +367,12 @@ MaybeError ParseBucketPolicy(std::string_view text, std::string_view bucket,
   }
   policy->set_text(std::string(text));
   return std::nullopt;
+}
+
+MaybeError ParseSessionPolicy(std::string_view text, catalogpb::Policy* policy) {
+  MaybeError error = ParseBucketPolicy(text, {}, policy);
+  policy->clear_text();
+  return error;
 }
 
 }  // namespace cairn::s3

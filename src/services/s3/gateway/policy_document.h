@@ -18,5 +18,7 @@ inline constexpr auto kHeadersOfConditions =
 // The catalog stores the result, so a stricter reader does not affect the policies that it has.
 MaybeError ParseBucketPolicy(std::string_view text, std::string_view bucket,
                              catalogpb::Policy* policy);
+// The policy of a temporary key has no Principal, and may name any bucket.
+MaybeError ParseSessionPolicy(std::string_view text, catalogpb::Policy* policy);
 
 }  // namespace cairn::s3

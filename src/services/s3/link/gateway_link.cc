@@ -89,7 +89,9 @@ Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
   }
   const std::string region = AwsVariable(environment, {"AWS_REGION", "AWS_DEFAULT_REGION"});
   if (!region.empty()) key.region = region;
-  const std::string token = options.foreign ? AwsVariable(environment, {"AWS_SESSION_TOKEN"}) : "";
+  // The variable may be left over from another key. Only the ids of our temporary keys begin so.
+  const bool has_token = options.foreign || key.access_key.starts_with("ASIA");
+  const std::string token = has_token ? AwsVariable(environment, {"AWS_SESSION_TOKEN"}) : "";
   if (std::ranges::any_of(key.access_key + region + token,
                           [](char c) { return c <= ' ' || c > '~'; })) {
     return Invalid("AWS_ACCESS_KEY_ID and AWS_REGION must be one word each");

@@ -50,11 +50,12 @@ bool AreDistinctNames(std::string_view names) {
 MaybeError FinishVersion4(std::string_view credential, Credentials* credentials) {
   credentials->access_key = TakeUntil('/', credential);
   credentials->scope = credential;
+  const std::string_view end = credentials->for_sts ? "/sts/aws4_request" : kScopeEnd;
   if (credentials->access_key.empty() || credential.size() > kMaxScopeBytes ||
       credential.find('/') != 8 || std::ranges::count(credential, '/') != 3 ||
-      !credential.ends_with(kScopeEnd)) {
+      !credential.ends_with(end)) {
     return MalformedCredentials(*credentials,
-                                "the credential must be KEY/DATE/REGION/s3/aws4_request");
+                                "the credential must be KEY/DATE/REGION" + std::string(end));
   }
   if (!AreDistinctNames(credentials->signed_headers)) {
     return MalformedCredentials(*credentials, "SignedHeaders must name each signed header once");
@@ -135,17 +136,21 @@ MaybeError ReadLinkOfVersion2(const Request& request, Credentials* credentials) 
 
 }  // namespace
 
+bool IsForSts(const Request& request) {
+  return request.bucket.empty() && request.raw.method == "POST" &&
+         (request.Query("Action") || request.Header("content-type")
+                                         .value_or("")
+                                         .starts_with("application/x-www-form-urlencoded"));
+}
+
 MaybeError ReadCredentials(const Request& request, Credentials* credentials) {
-  *credentials = {};
+  *credentials = {.for_sts = IsForSts(request)};
   const std::string_view header = request.Header("authorization").value_or("");
   const bool link = request.Query("X-Amz-Algorithm") || request.Query("X-Amz-Credential") ||
                     request.Query("X-Amz-Signature");
   const bool link_of_2 = request.Query("AWSAccessKeyId") || request.Query("Signature");
   if ((!header.empty() && (link || link_of_2)) || (link && link_of_2)) {
     return Error{ErrorCode::kInvalidArgument, "the request has two signatures"};
-  }
-  if (!request.Header("x-amz-security-token").value_or("").empty()) {
-    return Error{ErrorCode::kExpiredToken, "there are no sessions; unset AWS_SESSION_TOKEN"};
   }
   if (!header.empty()) return ReadAuthorization(request, header, credentials);
   if (link) return ReadLink(request, credentials);

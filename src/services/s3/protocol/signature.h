@@ -26,7 +26,11 @@ struct Credentials {
   std::string_view signature = {};
   int64_t signed_at = 0;   // seconds since 1970
   int64_t expires_at = 0;  // of a link
+  bool for_sts = false;    // its scope names that service in place of s3
 };
+
+// Whether it is for the Security Token Service, which shares the port.
+bool IsForSts(const Request& request);
 
 // Checks only the form. A request without a signature gets AccessDenied, and Form::kNone.
 MaybeError ReadCredentials(const Request& request, Credentials* credentials);

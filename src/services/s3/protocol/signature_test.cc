@@ -86,7 +86,7 @@ TEST_F(Signatures, EachFaultHasItsError) {
   EXPECT_EQ(with("AWS4-HMAC-SHA256", "AWS"), "InvalidArgument");
   EXPECT_EQ(with("AWS4-HMAC", "AWS4-ECDSA-P256"), "NotImplemented");
   EXPECT_EQ(with("x-amz-content-sha256:", "other:"), "InvalidRequest");
-  EXPECT_EQ(with("range:", "x-amz-security-token:"), "ExpiredToken");
+  EXPECT_EQ(with("range:", "x-amz-security-token:"), "AccessDenied");  // it must be signed
   EXPECT_EQ(with(".txt", ".txt?X-Amz-Signature=1"), "InvalidArgument");
   for (const int sign : {1, -1}) {
     EXPECT_EQ(Check(get_, kNow + sign * 900), "Ok");

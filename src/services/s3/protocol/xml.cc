@@ -141,10 +141,14 @@ MaybeError ParseXml(std::string_view document, std::string_view root_name, XmlEl
   return {};
 }
 
-XmlWriter::XmlWriter(std::string_view root) : out_("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n") {
-  Open(root, root == "Error" || root == "PostResponse"
-                 ? ""
-                 : "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"");
+XmlWriter::XmlWriter(std::string_view root)
+    : XmlWriter(root, root == "Error" || root == "PostResponse"
+                          ? ""
+                          : "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"") {}
+
+XmlWriter::XmlWriter(std::string_view root, std::string_view attributes)
+    : out_("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n") {
+  Open(root, attributes);
 }
 
 XmlWriter& XmlWriter::Open(std::string_view name, std::string_view attributes) {

@@ -31,6 +31,7 @@ class XmlWriter {
  public:
   // Begins with the declaration. The root gets S3's namespace, unless it is Error or PostResponse.
   explicit XmlWriter(std::string_view root);
+  XmlWriter(std::string_view root, std::string_view attributes);
 
   XmlWriter& Open(std::string_view name, std::string_view attributes = {});
   XmlWriter& Close();

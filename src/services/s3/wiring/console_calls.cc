@@ -8,12 +8,15 @@
 
 #include "src/base/invalid.h"
 #include "src/cluster/membership/ip_address.h"
+#include "src/objects/catalog/temporary_keys.h"
 #include "src/objects/node/node.h"
 #include "src/services/s3/gateway/outcomes.h"
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/protocol/client.h"
 #include "src/services/s3/protocol/encoding.h"
+#include "src/store/auth/login/base64.h"
 #include "src/store/auth/login/digest.h"
+#include "src/store/auth/signed_on.h"
 
 namespace cairn::s3 {
 namespace {
@@ -48,9 +51,30 @@ env::Routine<Result<catalogpb::ReadReply>> ReadCatalog(ConsoleVisit& visit, cata
   co_return reply;
 }
 
+// A user from a provider is made anew again and again, and would leave a stored key behind each
+// time. FailedPrecondition: it is a local user.
+env::Routine<Status> TakeTemporaryKey(ConsoleVisit& visit) {
+  catalogpb::Read read;
+  read.mutable_assume_role()->set_user(visit.request.user.name);
+  read.mutable_assume_role()->set_seconds(objects::kMaxSessionSeconds);
+  visit.caller.set_is_operator(true);
+  const Result<catalogpb::ReadReply> issued = co_await ReadCatalog(visit, read);
+  visit.caller.clear_is_operator();
+  if (!issued.ok()) co_return issued.status();
+  visit.caller.set_access_key(issued->access_keys(0).id());
+  visit.caller.set_session_token(issued->session_token());
+  visit.secret = issued->access_keys(0).secret();
+  co_return OkStatus();
+}
+
 // Goes on with the key of the user, or else with that of `account`.
 env::Routine<Status> TakeConsoleKey(ConsoleVisit& visit, const std::string& account) {
   const frontend::ConsoleRequest& request = visit.request;
+  if (request.user_id != 0 &&
+      request.user.name.find(auth::kProviderSeparator) != std::string::npos) {
+    const Status taken = co_await TakeTemporaryKey(visit);
+    if (taken.code() != StatusCode::kFailedPrecondition) co_return taken;
+  }
   catalogpb::Write write;
   write.mutable_caller()->set_is_operator(true);
   catalogpb::AccessKey& key = *write.mutable_add_access_key();
@@ -225,6 +249,8 @@ ConsoleAnswer SignLink(const std::string& region, ConsoleVisit& visit) {
   link.query.emplace_back("response-content-disposition",
                           "attachment; filename*=UTF-8''" + PercentEncoded(file, UrlPart::kPath));
   if (read.get().has_version()) link.query.emplace_back("versionId", request.Get("version"));
+  if (!visit.caller.session_token().empty())
+    link.query.emplace_back("X-Amz-Security-Token", auth::ToBase64(visit.caller.session_token()));
   Signer signer({request.Get("host"), visit.caller.access_key(), visit.secret, region});
   const int64_t now = visit.writer.env.executor.UnixNanos() / 1'000'000'000;
   co_return Quoted(signer.Presign(std::move(link), now, static_cast<int64_t>(seconds)));
