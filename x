@@ -73,7 +73,7 @@ usage: ./x COMMAND
   endurance --append 16 producers append a million lines to one object, while members are killed
   endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
   endurance --kubernetes
-                     kube-apiserver on a sharded store during splits; needs micromamba; 2 minutes
+                     kube-apiserver on a sharded store during splits, and as a provider; needs micromamba; 2 minutes
   endurance --library  the ready node saves and sends a state of 1 GiB while commands go on
   endurance --mount  two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root; --kernel: in qemu
   endurance --s3     the same for S3: many large uploads at once, and ten times the objects
@@ -561,8 +561,9 @@ cmd_endurance() {
   fi
   if [ "${1:-}" = --kubernetes ]; then
     shift
-    packages openssl
+    packages openssl awscli python3-boto3 python3-cryptography python3-jwt
     build release cairn
+    python3 -B tests/integration/sign_on_kubernetes.py "$@"
     exec python3 -B tests/integration/sharding_kubernetes.py "$@"
   fi
   if [ "${1:-}" = --jobs ]; then

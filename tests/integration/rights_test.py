@@ -17,17 +17,19 @@ import unittest
 
 import needs
 
-needs.modules("python3-grpcio", "grpc")
+needs.modules("python3-cryptography python3-grpcio python3-jwt", "cryptography", "grpc", "jwt")
 
 from closed_cluster import (OK, REFUSED, Caller, ClosedCluster, MountLink, as_json, as_proto, definite, jute,
                             outcome_of, sized)
-from cluster import PATIENCE_S, ROOT
-from s3_client import Key, Signer, b64
+from cluster import PATIENCE_S, ROOT, wait_for
+from providers import Issuer, log_in, trust
+from s3_client import Key, Signer, b64, token_field
 
 PAGE = "docs/reference/rights.md"
 SECTIONS = {part.partition("\n")[0]: part for part in (ROOT / PAGE).read_text().split("\n## ")}
 LEVELS = re.findall(r"^\| (\w+) \|[^|]*\|$", SECTIONS["Callers"], re.M)[1:]
 CALLERS = dict(re.findall(r"^\| (\w+) \| (\w+) \|.*\|$", SECTIONS["Callers"], re.M)[1:])
+ONLY_KEYS = ("temporary", "narrowed", "orphaned")
 STORES = ("default", "shop", "shards", "ledger")
 # These do for a refusal if root gets the same. Error -119: no import is running.
 NOT_OFFERED = re.compile(r"UNIMPLEMENTED|is (not )?a volume|has no hash|only be changed through|error -119")
@@ -107,7 +109,7 @@ def form(key):
     if key:
         signer = Signer(key, "us-east-1", time.time())
         fields |= {"x-amz-algorithm": "AWS4-HMAC-SHA256", "x-amz-credential": signer.credential,
-                   "x-amz-date": signer.time}
+                   "x-amz-date": signer.time, **token_field(key)}
         conditions = [{name: value} for name, value in {"bucket": "data", **fields}.items()]
         fields["policy"] = b64(json.dumps({"expiration": "2200-01-01T00:00:00Z", "conditions": conditions}).encode())
         fields["x-amz-signature"] = hmac.digest(signer.secret, fields["policy"].encode(), "sha256").hex()
@@ -115,7 +117,27 @@ def form(key):
                    for name, value in {**fields, "file": "x"}.items()).encode() + b"--b--\r\n"
 
 
-def make_callers(cluster):
+def make_temporary_callers(cluster, issuer, callers):
+    def signed_on(subject):
+        user, password, key = log_in(cluster, issuer.token(subject, "writers"))
+        tokens = {store: wait_for(functools.partial(cluster.log_in, user, store, password), f"{store} knows {user}")
+                  for store in STORES}
+        return Caller(user, password, "client", tokens, key)
+
+    def assumed(parent, **parameters):
+        client = cluster.client(key=callers[parent].key)
+        return client.send(client.sts(**parameters)).temporary_key()
+    reads = json.dumps({"Statement": [{"Effect": "Allow", "Action": ["s3:Get*", "s3:List*"], "Resource": "*"},
+                                      {"Effect": "Deny", "Action": "s3:GetBucketPolicy*", "Resource": "*"}]})
+    made = {"federated": signed_on("root"), "departed": signed_on("departed"),
+            "temporary": Caller(key=assumed("writer")),
+            "narrowed": Caller(key=assumed("root", Policy=reads)),
+            "orphaned": Caller(key=assumed("removed"))}
+    cluster.must("user", "rm", made["departed"].user, "--yes")
+    return made
+
+
+def make_callers(cluster, issuer):
     def within(prefix):
         return [f"{place}/{prefix}" for place in ("store:default", "store:shop", "store:shards", "bucket:data",
                                                   "zookeeper:")]
@@ -131,6 +153,7 @@ def make_callers(cluster):
     for name, granted in rights.items():
         cluster.add_user(name, *granted)
     callers = {name: proofs(name) for name in ("root", *rights)}
+    callers |= make_temporary_callers(cluster, issuer, callers)
     cluster.must("user", "rm", "removed", "--yes")
     for name in ("unknown", "writer", "root@tenant"):
         cluster.sign(name)
@@ -147,8 +170,10 @@ def make_callers(cluster):
 class Rights(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cluster = cls.cluster = cls.enterClassContext(
-            ClosedCluster(extra=["--zookeeper-words=*", "--zookeeper-reconfig", "--zookeeper-skip-acl"]))
+        issuer = cls.issuer = cls.enterClassContext(Issuer())
+        cluster = cls.cluster = cls.enterClassContext(trust(
+            ClosedCluster(extra=["--zookeeper-words=*", "--zookeeper-reconfig", "--zookeeper-skip-acl"]),
+            {"corp": {"issuer": issuer.url, "audience": "cairn", "roles": {"writers": "user:writer"}}}))
         # Some are older than the closing, and some younger.
         cluster.ensure_created("store", "shop")
         cluster.ensure_created("store", "tenant", f"--root-password-file={cluster.password_file('tenant')}")
@@ -156,7 +181,7 @@ class Rights(unittest.TestCase):
         cluster.close()
         cluster.ensure_created("store", "shards", "--sharded", "--split-at=a/l")
         cluster.ensure_created("volume", "ledger")
-        cls.callers = make_callers(cluster)
+        cls.callers = make_callers(cluster, issuer)
         cls.root = cls.callers["root"]
         methods = re.findall(r'grpc_server_started_total\{grpc_method="(\w+)",grpc_service="(.*?)"',
                              cluster.member.get("/metrics")[1])
@@ -168,8 +193,9 @@ class Rights(unittest.TestCase):
                  for call in re.findall("`(.*?)`", cell)}
         self.assertEqual(set(calls), set(table), f"these calls differ between the program and {PAGE}")
         wrong = []
+        callers = [name for name in CALLERS if name not in ONLY_KEYS or section in ("S3", "STS", "Jobs")]
         for call in table if only is None else only:
-            outcomes = {name: definite(make, self.callers[name], call) for name in CALLERS}
+            outcomes = {name: definite(make, self.callers[name], call) for name in callers}
             for name, outcome in outcomes.items():
                 may = LEVELS.index(levels.get(name, CALLERS[name])) >= LEVELS.index(table[call])
                 absent = NOT_OFFERED.search(outcome) and outcome == outcomes["root"]
@@ -313,7 +339,7 @@ class Rights(unittest.TestCase):
         if caller.key is None or "content-type" in request.headers:
             del request.headers["authorization"]
         answer = client.send(request)
-        if answer.status == 403 or b"AccessDenied" in answer.body:
+        if answer.status == 403 or b"AccessDenied" in answer.body or b"ExpiredToken" in answer.body:
             return REFUSED
         return {200: OK, 503: "UNAVAILABLE"}.get(answer.status, f"{answer.status} {answer.body[:200]}")
 
@@ -342,6 +368,16 @@ class Rights(unittest.TestCase):
         # Each account has buckets of its own.
         self.walk("S3", forms, make, only=["ListBuckets", "CreateBucket"], idle="user", tenant="whole")
         self.walk("S3", forms, make, only=[name for name in forms if name not in ("ListBuckets", "CreateBucket")])
+
+    def test_sts(self):
+        def make(caller, action):
+            client = self.cluster.client(key=caller.key)
+            request = client.sts(action, WebIdentityToken=self.issuer.token("guest", "writers"))
+            if caller.key is None:
+                request.headers.pop("authorization", None)
+            return {200: OK, 400: REFUSED, 403: REFUSED, 503: "UNAVAILABLE"}[client.send(request).status]
+        self.walk("STS", declared("src/services/s3/gateway/sts.cc", r'action_ [!=]= "(\w+)"'), make, idle="user",
+                  tenant="user", federated="anybody", temporary="anybody", narrowed="anybody")
 
     def test_jobs(self):
         found = declared("src/services/jobs/api/api.cc", r"(?:Run\(Serve|inquiry\.set_|inquiry\.mutable_)(\w+)",

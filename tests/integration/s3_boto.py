@@ -14,8 +14,9 @@ for name in [name for name in os.environ if name.startswith("AWS_")]:
 os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
 
 
-def boto_client(url, key, attempts=10, authority=None):
+def boto_client(url, key, attempts=10, authority=None, service="s3"):
     """Use it as a context. `authority` is the file that checks the certificate of an https URL."""
     config = botocore.config.Config(retries={"total_max_attempts": attempts}, read_timeout=PATIENCE_S, proxies={})
-    return contextlib.closing(boto3.client("s3", "us-east-1", endpoint_url=url, aws_access_key_id=key.id,
-                                           aws_secret_access_key=key.secret, config=config, verify=authority))
+    return contextlib.closing(boto3.client(service, "us-east-1", endpoint_url=url, aws_access_key_id=key.id,
+                                           aws_secret_access_key=key.secret, config=config, verify=authority,
+                                           aws_session_token=getattr(key, "token", None)))

@@ -17,6 +17,7 @@ from xml.sax.saxutils import escape
 from cluster import PATIENCE_S
 
 Key = collections.namedtuple("Key", "id secret")
+TemporaryKey = collections.namedtuple("TemporaryKey", "id secret token")
 MIB = 1 << 20
 UNSIGNED = "UNSIGNED-PAYLOAD"
 # What a request raises if its member dies.
@@ -44,12 +45,16 @@ def query_text(query):
     return "&".join(f"{name}={value}" for name, value in pairs)
 
 
+def token_field(key, name="x-amz-security-token"):
+    return {name: key.token} if isinstance(key, TemporaryKey) else {}
+
+
 class Signer:
     """Signatures of version 4, for one request."""
 
-    def __init__(self, key, region, at):
+    def __init__(self, key, region, at, service="s3"):
         self.time = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(at))
-        self.scope = f"{self.time[:8]}/{region}/s3/aws4_request"
+        self.scope = f"{self.time[:8]}/{region}/{service}/aws4_request"
         self.credential = f"{key.id}/{self.scope}"
         self.secret = b"AWS4" + key.secret.encode()
         for part in self.scope.split("/"):
@@ -106,9 +111,15 @@ class Answer:
     def one(self, path):
         return next(iter(self.all(path)), None)
 
+    def temporary_key(self):
+        return TemporaryKey(*(self.ok().one(f"*/Credentials/{name}")
+                              for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")))
+
     def outcome(self):
         """Such as "200" or "404 NoSuchKey"."""
-        return f"{self.status} {self.one('Code')}" if self.status >= 400 and self.body else str(self.status)
+        if self.status < 400 or not self.body:
+            return str(self.status)
+        return f"{self.status} {self.one('Code') or self.one('Error/Code')}"
 
 
 class Request:
@@ -150,12 +161,12 @@ class Client:
                 return connection
             connection.close()  # the member has closed it
 
-    def sign(self, method, path, body=b"", query=None, headers=None, payload=None, skew_s=0):
+    def sign(self, method, path, body=b"", query=None, headers=None, payload=None, skew_s=0, service="s3"):
         """`body`: bytes, or pieces of bytes. With pieces, the caller gives the payload hash and the length."""
-        signer = Signer(self.key, self.region, time.time() + skew_s)
+        signer = Signer(self.key, self.region, time.time() + skew_s, service)
         path, query, payload = "/" + quote(path, "/"), query or {}, payload or sha256(body)
         headers = {"host": self.address, "x-amz-date": signer.time, "x-amz-content-sha256": payload,
-                   **{name.lower(): str(value) for name, value in (headers or {}).items()}}
+                   **token_field(self.key), **{name.lower(): str(value) for name, value in (headers or {}).items()}}
         signature = signer.request(method, path, query, headers, payload)
         headers["authorization"] = (f"AWS4-HMAC-SHA256 Credential={signer.credential}, "
                                     f"SignedHeaders={';'.join(sorted(headers))}, Signature={signature}")
@@ -167,9 +178,18 @@ class Client:
         signer = Signer(self.key, self.region, time.time() + skew_s)
         path, headers = "/" + quote(path, "/"), {"host": self.address}
         query = {"X-Amz-Algorithm": "AWS4-HMAC-SHA256", "X-Amz-Credential": signer.credential,
-                 "X-Amz-Date": signer.time, "X-Amz-Expires": expires_s, "X-Amz-SignedHeaders": "host"}
+                 "X-Amz-Date": signer.time, "X-Amz-Expires": expires_s, "X-Amz-SignedHeaders": "host",
+                 **token_field(self.key, "X-Amz-Security-Token")}
         query["X-Amz-Signature"] = signer.request(method, path, query, headers, UNSIGNED)
         return self.unsigned(method, f"{path}?{query_text(query)}", body)
+
+    def sts(self, action="AssumeRole", **parameters):
+        """Returns the request. Only AssumeRole is signed."""
+        request = self.sign("POST", "", query_text({"Action": action, **parameters}).encode(), service="sts",
+                            headers={"content-type": "application/x-www-form-urlencoded"})
+        if action != "AssumeRole":
+            del request.headers["authorization"]
+        return request
 
     def unsigned(self, method, target, body=b""):
         return Request(method, target, {"host": self.address, "content-length": str(len(body))}, body, None)

@@ -14,6 +14,7 @@
 #include "src/services/primary/wiring/service.h"
 #include "src/services/s3/wiring/service.h"
 #include "src/services/sharding/wiring/service.h"
+#include "src/services/signon/service.h"
 #include "src/services/volumes/wiring/service.h"
 #include "src/services/zookeeper/wiring/service.h"
 
@@ -39,7 +40,7 @@ std::span<const frontend::Service> AllServices() {
         etcd::AsService(),    zookeeper::AsService(), s3::AsService({jobs::ApiPath({})}),
         mount::AsService(),   volumes::AsService(),   jobs::AsService(),
         primary::AsService(), sharding::AsService(),  backup::AsService(),
-        pki::AsService()};
+        pki::AsService(),     signon::AsService()};
     for (const auto make : AddedServices()) all.push_back(make());
     return all;
   }();

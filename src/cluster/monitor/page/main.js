@@ -16,6 +16,7 @@ import * as objects from "./objects.js";
 import * as overview from "./overview.js";
 import { badge, consoleAt, link } from "./parts.js";
 import * as raft from "./raft.js";
+import * as signOn from "./sign_on.js";
 import * as volumes from "./volumes.js";
 
 const REFRESH_MS = 1000;
@@ -97,7 +98,9 @@ function enter(state) {
   byId("logout").hidden = state === "login" || !member.hasSession();
   show(byId("live"), state === "live" &&
     [link([""], badge(report.health)), html("time", {}, `Live ${clock(report.time_ms)}`)]);
-  if (asks) byId("user").focus();
+  if (!asks) return;
+  byId("user").focus();
+  signOn.offer();
 }
 
 function showFailure({ status, message }) {
@@ -166,4 +169,4 @@ window.addEventListener("hashchange", () => {
   scrollTo(0, 0);
 });
 document.addEventListener("visibilitychange", () => wake());
-follow();
+signOn.finish().then(follow);

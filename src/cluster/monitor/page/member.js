@@ -43,6 +43,7 @@ async function send(method, path, authorization = kept[KEY], form) {
 }
 
 export const get = (path) => send("GET", path);
+export const post = (path, form) => send("POST", path, "", new URLSearchParams(form));
 export const hasSession = () => KEY in kept;
 
 // A call of a service (console.h). `bytes` are parameters in the form of bytes.js.
