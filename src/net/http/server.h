@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "src/base/duration_histogram.h"
+#include "src/base/memory_pool.h"
 #include "src/base/status.h"
 #include "src/env/env.h"
 
@@ -277,6 +278,7 @@ struct Options {
   uint32_t max_concurrent_streams = 1u << 20;  // for each connection
   size_t connection_budget_bytes = 64 << 20;
   size_t server_budget_bytes = 512 << 20;
+  MemoryPool::Share memory = {};  // the server may exceed its budget by the credit of this
   env::Duration keepalive_min_time = env::seconds(5);  // more frequent pings are strikes
   // An idle client is pinged after this time.
   env::Duration keepalive_interval = env::seconds(7200);
