@@ -14,7 +14,8 @@ struct Memory {
   size_t file_blocks = 0;   // the cache of the tables' blocks
   size_t file_indexes = 0;  // that of their indexes and filters
 
-  size_t clients = 0;  // http::Options: incoming requests, and answers that wait for their readers
+  // Incoming requests, and answers that wait for their readers. MemoryPool lends at most as much.
+  size_t clients = 0;
   size_t answers = 0;  // etcd::Limits: answers being made
   size_t watches = 0;  // the same
   // replica::Options: writes in progress. The log's newest part gets the same again.

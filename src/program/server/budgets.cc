@@ -1,8 +1,10 @@
 #include "src/program/server/budgets.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "src/program/config/descriptors.h"
+#include "src/services/common/metrics_text.h"
 
 namespace cairn::server {
 namespace {
@@ -29,7 +31,7 @@ config::Memory MemoryOf(const config::Config& config) {
       config::MemoryGiven(config.memory_limit, config::PhysicalMemoryBytes()), buffers);
 }
 
-frontend::Budget BudgetOf(const config::Config& config, size_t weight) {
+frontend::Budget BudgetOf(const config::Config& config, size_t weight, MemoryPool& pool) {
   size_t all = 0;
   for (const auto& setup : config.services) all += setup->weight;
   CHECK(all >= weight && all > 0);
@@ -42,7 +44,30 @@ frontend::Budget BudgetOf(const config::Config& config, size_t weight) {
       .answer_bytes = memory.answers,
       .watch_bytes = memory.watches,
       .buffer_bytes = memory.buffers,
-      .memory_limit = config.memory_limit > 0 ? std::min(machine, config.memory_limit) : machine};
+      .memory_limit = config.memory_limit > 0 ? std::min(machine, config.memory_limit) : machine,
+      .pool = &pool};
+}
+
+void AddMemoryMetrics(const MemoryPool& pool, frontend::MetricsText* page) {
+  using Stats = MemoryPool::Stats;
+  const std::vector<Stats> all = pool.stats();
+  const auto gauge = [&](const char* name, const char* help, size_t Stats::*value) {
+    for (const Stats& each : all)
+      page->Gauge(name, help, static_cast<double>(each.*value), {{"service", each.service}});
+  };
+  const auto counter = [&](const char* name, const char* help, uint64_t Stats::*value) {
+    for (const Stats& each : all)
+      page->Counter(name, help, static_cast<double>(each.*value), {{"service", each.service}});
+  };
+  gauge("cairn_client_memory_used_bytes", "Memory that a service holds for its clients",
+        &Stats::used_bytes);
+  gauge("cairn_client_memory_limit_bytes", "The service's own part, and what it may borrow now",
+        &Stats::limit_bytes);
+  counter("cairn_client_memory_waits_total", "Requests and answers that had to wait for memory",
+          &Stats::waits);
+  counter("cairn_client_memory_refusals_total",
+          "Requests that failed and connections that were closed for lack of memory",
+          &Stats::refusals);
 }
 
 http::Options HttpForClients(const config::Config& config, const frontend::Budget& budget) {

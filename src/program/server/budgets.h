@@ -3,6 +3,7 @@
 
 #include <cstddef>
 
+#include "src/base/memory_pool.h"
 #include "src/net/http/server.h"
 #include "src/program/config/config.h"
 #include "src/program/config/memory.h"
@@ -12,7 +13,8 @@ namespace cairn::server {
 
 config::Memory MemoryOf(const config::Config& config);
 // For the service of this weight, among those of `config`.
-frontend::Budget BudgetOf(const config::Config& config, size_t weight);
+frontend::Budget BudgetOf(const config::Config& config, size_t weight, MemoryPool& pool);
+void AddMemoryMetrics(const MemoryPool& pool, frontend::MetricsText* page);
 
 http::Options HttpForClients(const config::Config& config, const frontend::Budget& budget);
 http::Options HttpForMetrics(const config::Config& config);

@@ -149,6 +149,7 @@ class ServerImpl final : public Server {
   const http::ConnectionLoops loops_;
   http::LoopServer* loop_server_ = nullptr;  // of the client port, if it has connection loops
   config::Config config_;
+  MemoryPool memory_{MemoryOf(config_).clients};  // outlives the services and their loops
   logging::LogNames& names_;
   admin::Lookout& lookout_;
   env::Task free_ports_;
@@ -241,21 +242,26 @@ Status ServerImpl::OpenMember() {
 }
 
 Status ServerImpl::OpenClientPort() {
-  const frontend::Budget budget = BudgetOf(config_, etcd::SetupOf(config_.etcd).weight);
-  auto http = NewHttpServer(admin::ToHttpOptions(config_.etcd, HttpForClients(config_, budget)));
+  const frontend::Budget budget = BudgetOf(config_, etcd::SetupOf(config_.etcd).weight, memory_);
+  http::Options options = admin::ToHttpOptions(config_.etcd, HttpForClients(config_, budget));
+  options.memory = memory_.Add("etcd", options.server_budget_bytes);
+  auto http = NewHttpServer(options);
   if (!http.ok()) return http.status();
   port_.emplace(client_env_, config_, *std::move(http));
   return port_->Open(
       *host_, budget,
       {[this](NodeId member, GroupId store) { return status_->ClientUrls(member, store); },
        [this](GroupId store) { status_->OnStoreBackupSent(store); },
-       [this](frontend::MetricsText* page) { status_->AddMetrics(page); }});
+       [this](frontend::MetricsText* page) {
+         status_->AddMetrics(page);
+         AddMemoryMetrics(memory_, page);
+       }});
 }
 
 Status ServerImpl::StartServices() {
   for (const auto& setup : config_.services) {
     if (!setup->start) continue;
-    const frontend::Budget budget = BudgetOf(config_, setup->weight);
+    const frontend::Budget budget = BudgetOf(config_, setup->weight, memory_);
     auto running = setup->start(
         {.env = client_env_,
          .loops = *loops_.source,

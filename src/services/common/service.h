@@ -25,6 +25,9 @@ namespace cairnpb {
 class Report;
 class Vitals;
 }  // namespace cairnpb
+namespace cairn {
+class MemoryPool;
+}
 namespace cairn::audit {
 struct Details;
 }
@@ -66,6 +69,8 @@ struct Budget {
   size_t watch_bytes = 0;
   size_t buffer_bytes = 0;    // bulk data on its way; 0 unless a Setup asks for it
   uint64_t memory_limit = 0;  // or else the machine's memory
+  // A service adds its part here when it starts, to lend it and to borrow more.
+  MemoryPool* pool = nullptr;
 };
 
 // The member's part of the object store. S3's service has its flags, and fills this in when it starts.

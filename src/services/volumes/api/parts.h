@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "src/base/memory_pool.h"
 #include "src/cluster/background/runner.h"
 #include "src/cluster/version/versions.h"
 #include "src/env/executor.h"
@@ -68,6 +69,7 @@ struct VolumeParts {
   std::function<void(const Status&)> read_failed;
   VolumeTimes times;
   std::shared_ptr<VolumeStats> stats;
+  MemoryPool::Share memory;  // that of the client port
 
   env::Time Deadline() const { return executor.Now() + times.request_timeout; }
   uint64_t UnixMs() const { return static_cast<uint64_t>(executor.UnixNanos() / 1'000'000); }

@@ -83,8 +83,10 @@ void SessionStream::OnMessage(std::string_view message) {
   if (api_ == nullptr) return;
   if (inbox_.size() >= kMostWaiting) return Finish(Invalid("too many requests are unanswered"));
   VolumeStats::Count& held = parts().stats->held_bytes;
-  if (held > kMostHeldBytes && message.size() > kLargeBytes)
+  if (held > kMostHeldBytes && message.size() > kLargeBytes) {
+    parts().memory.CountRefusal();
     return Finish({StatusCode::kResourceExhausted, "too many commits wait on this member"});
+  }
   const env::Time now = parts().executor.Now();
   if (inbox_.empty() && !beginning_ && proposed_.empty()) quiet_since_ = now;
   Waiting& waiting = inbox_.emplace_back(Waiting{.message = std::string(message), .came = now});

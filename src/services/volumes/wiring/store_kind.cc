@@ -91,7 +91,8 @@ void ServeVolumes(etcd::EtcdFrontEnd& front_end, NodeId self, const VolumeTimes&
                            .read_failed =
                                [&group](const Status& why) { group.failures().OnReadFailed(why); },
                            .times = times,
-                           .stats = stats}));
+                           .stats = stats,
+                           .memory = store.site().options().memory}));
   });
 }
 
