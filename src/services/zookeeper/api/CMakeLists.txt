@@ -7,5 +7,6 @@ cairn_library(zookeeper_api
 
 # These also cover the tree and the state machine.
 cairn_test(zookeeper_api_test
-  SOURCES authentication_test.cc child_lists_test.cc nodes_test.cc session_test.cc watch_table_test.cc
+  SOURCES authentication_test.cc child_lists_test.cc memory_test.cc nodes_test.cc session_test.cc
+    watch_table_test.cc
   DEPS cairn_zookeeper_wiring cairn_etcd_kind cairn_env_sim cairn_proto)

@@ -30,6 +30,7 @@ Connection::Connection(Owner& owner, ConnectionCommons& all, uint64_t id,
 
 void Connection::OnData(std::string_view bytes) {
   if (!open()) return;
+  moved_bytes_ += bytes.size();
   const uint64_t before = inbox_.received();
   if (!inbox_.Add(bytes, all_.executor.Now())) return OnUnframed();
   facts_.traffic.received += inbox_.received() - before;
@@ -39,6 +40,7 @@ void Connection::OnData(std::string_view bytes) {
     if (conversation_ == nullptr) return Close();
   }
   if (conversation_ != nullptr) conversation_->OnHeard();
+  UpdateReading();
   Send();
 }
 
@@ -65,6 +67,7 @@ void Connection::OnWritable() {
 
 void Connection::OnTick() {
   if (stage_ == Stage::kClosed) return;
+  CountStall();
   const env::Time now = all_.executor.Now();
   if (facts_.session == 0) {
     if (now - accepted_ > (lingers() ? kTick : kHandshakePatience)) Close();
@@ -81,14 +84,39 @@ void Connection::OnTick() {
   Account();
 }
 
+void Connection::CountStall() {
+  if (moved_bytes_ < kSmallBytes && (!output_.empty() || receives_admitted())) {
+    ++stalled_ticks_;
+  } else {
+    stalled_ticks_ = 0;
+    moved_bytes_ = 0;
+  }
+}
+
 void Connection::Send() {
   Wake();
   Account();
-  if (all_.bytes > all_.options.memory_bytes) owner_.OnMemoryExceeded();
+  if (all_.bytes > all_.limit()) owner_.OnMemoryExceeded();
 }
 
-bool Connection::short_of_output() const {
-  return all_.output_bytes > all_.options.memory_bytes / 4;
+bool Connection::MaybeTakeRoom(Place& place) const {
+  return std::exchange(place.called, false) ||
+         (place.queue.waiting.empty() && !all_.IsFull(place.queue));
+}
+
+void Connection::AwaitRoom(Place& place) {
+  if (std::exchange(place.waits, true)) return;
+  place.queue.waiting.push_back(id_);
+  all_.options.memory.CountWait();
+}
+
+void Connection::OnRoom(const MemoryQueue& queue) {
+  Place& place = &queue == &all_.requests ? requests_ : replies_;
+  place.waits = false;
+  place.called = true;
+  &place == &requests_ ? UpdateReading() : conversation_->Work();
+  place.called = false;
+  Account();
 }
 
 void Connection::Wake() {
@@ -108,7 +136,9 @@ void Connection::Account() {
   const size_t bytes =
       inbox_.bytes() + output_.capacity() + (conversation_ ? conversation_->bytes() : 0);
   charged_.Set(closed() ? 0 : bytes);
-  charged_output_.Set(closed() ? 0 : output_.size());
+  replies_.charged.Set(closed() ? 0 : output_.size() + reserved_reply_bytes_);
+  const size_t input = inbox_.frames().size() + (receives_admitted() ? inbox_.arriving_bytes() : 0);
+  requests_.charged.Set(open() && inbox_.popped() < admitted_frames_ ? input : 0);
 }
 
 void Connection::Answered(size_t count) {
@@ -154,17 +184,34 @@ void Connection::SendAndListen() {
   Flush();
   if (stage_ == Stage::kFinishing && output_.empty() && !lingers()) return Close();
   if (was_congested && !congested()) WorkLater();
-  const bool short_of_memory = all_.bytes > all_.options.memory_bytes / 2;
-  const bool wanted =
-      inbox_.frames().size() < (short_of_memory ? kLeastWaitingBytes : kWaitingRequestBytes);
-  if (open() && std::exchange(reading_, wanted) != wanted) stream_->SetReading(wanted);
+  UpdateReading();
   Account();
+}
+
+void Connection::UpdateReading() {
+  if (!open()) return;
+  const size_t most = all_.bytes > all_.limit() / 2 ? kLeastWaitingBytes : kWaitingRequestBytes;
+  const bool wanted = receives_admitted() || (inbox_.frames().size() < most && MaybeAdmitRequest());
+  if (std::exchange(reading_, wanted) != wanted) stream_->SetReading(wanted);
+}
+
+bool Connection::MaybeAdmitRequest() {
+  // A peer that has not even connected as a client must not reserve room with a mere length.
+  if (conversation_ == nullptr || inbox_.arriving_bytes() <= kSmallBytes) return true;
+  if (!MaybeTakeRoom(requests_)) {
+    AwaitRoom(requests_);
+    return false;
+  }
+  admitted_frames_ = inbox_.received() + 1;
+  return true;
 }
 
 void Connection::Flush() {
   if (output_.empty() || blocked_since_ || (conversation_ && !conversation_->MaySend())) return;
   const std::string_view rest = std::string_view(output_).substr(written_);
-  written_ += stream_->Write({&rest, 1});
+  const size_t taken = stream_->Write({&rest, 1});
+  written_ += taken;
+  moved_bytes_ += taken;
   if (written_ == output_.size()) {
     written_ = 0;
     return Recycle(output_);

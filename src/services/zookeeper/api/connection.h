@@ -2,9 +2,13 @@
 //
 // All output of a turn leaves at its end, in one write. A closed connection is destroyed then too,
 // so anybody may close one at any time.
+//
+// After an event, thousands may read or write large nodes at once. So large requests and large replies
+// each have a part of the memory, and wait in a queue when that is full. Small ones never wait.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,17 +37,31 @@ class Conversation {
   virtual size_t bytes() const = 0;  // of memory
 };
 
+// The memory for large requests, or that for replies.
+struct MemoryQueue {
+  const size_t divisor;  // it is full beyond this fraction of all memory
+  size_t bytes = 0;
+  std::deque<uint64_t> waiting = {};  // ids of connections, which may be gone
+};
+
 // All connections use these together.
 struct ConnectionCommons {
+  size_t limit() const { return options.memory_bytes + options.memory.credit(); }
+  size_t LimitOf(const MemoryQueue& queue) const { return limit() / queue.divisor; }
+  bool IsFull(const MemoryQueue& queue) const { return queue.bytes > LimitOf(queue); }
+
   env::Executor& executor;
   const Options& options;
   Traffic traffic = {};
-  size_t bytes = 0, output_bytes = 0;  // of memory; each connection keeps a Tally of its part
+  size_t bytes = 0;  // of memory; each connection keeps a Tally of its part
+  // A buffer may take twice its contents, and watches need room too.
+  MemoryQueue requests{8}, replies{4};
 };
 
 class Connection final : private env::StreamHandler {
  public:
   static constexpr env::Duration kTick = env::milliseconds(200);
+  static constexpr size_t kSmallBytes = 16 << 10;  // of a request or a reply
 
   class Owner {
    public:
@@ -77,8 +95,12 @@ class Connection final : private env::StreamHandler {
   void Send();
   // Enough output waits. Conversation::Work runs again when there is room.
   bool congested() const { return output_.size() - written_ >= kCongestedBytes; }
-  // The output of all connections takes a good part of the memory.
-  bool short_of_output() const;
+  // Whether the next reply may be large. If it has to be, call AwaitRoomForReply after a no.
+  // Conversation::Work then runs when the answer is yes.
+  bool MaybeTakeRoomForReply() { return MaybeTakeRoom(replies_); }
+  void AwaitRoomForReply() { AwaitRoom(replies_); }
+  // Keeps room for a reply that takes several turns to make. 0 gives it back.
+  void ReserveForReply(size_t bytes) { reserved_reply_bytes_ = bytes; }
   // Runs Conversation::Work in a later turn.
   void WorkLater();
   // Takes the first frames out of the inbox, and counts their replies.
@@ -97,6 +119,13 @@ class Connection final : private env::StreamHandler {
   void Start() { stream_->Start(this); }
   void OnTick();
   void EndTurn();
+  // The owner has taken the connection from the front of `queue`, which has room.
+  void OnRoom(const MemoryQueue& queue);
+  size_t BytesIn(const MemoryQueue& queue) const {
+    return (&queue == &all_.requests ? requests_ : replies_).charged.own();
+  }
+  // For seconds, the client has not read its replies, or not gone on with a large request.
+  bool stalled() const { return stalled_ticks_ >= kStalledTicks; }
   bool closed() const { return stage_ == Stage::kClosed; }
   bool has_conversation() const { return conversation_ != nullptr; }
   size_t memory_bytes() const { return charged_.own(); }
@@ -106,6 +135,17 @@ class Connection final : private env::StreamHandler {
  private:
   enum class Stage : uint8_t { kOpen, kFinishing, kClosed };
   static constexpr size_t kCongestedBytes = 256 << 10;
+  // Ticks do not come while the member stands still, so that does not count against a client.
+  static constexpr int kStalledTicks = 10;
+
+  // This connection's part in a MemoryQueue.
+  struct Place {
+    explicit Place(MemoryQueue& in) : queue(in), charged(&in.bytes) {}
+    MemoryQueue& queue;
+    Tally charged;
+    bool waits = false;
+    bool called = false;  // within OnRoom, until it has taken the room
+  };
 
   void OnData(std::string_view bytes) override;
   void OnWritable() override;
@@ -114,6 +154,13 @@ class Connection final : private env::StreamHandler {
   bool lingers() const { return !open() && conversation_ != nullptr && facts_.session == 0; }
   void OnUnframed();
   void SendAndListen();
+  void UpdateReading();
+  // Whether the rest of the request that is arriving may be read. If not, OnRoom follows.
+  bool MaybeAdmitRequest();
+  bool receives_admitted() const { return inbox_.received() < admitted_frames_; }
+  bool MaybeTakeRoom(Place& place) const;
+  void AwaitRoom(Place& place);
+  void CountStall();
   void Flush();
   void Account();
   void Wake();
@@ -132,7 +179,12 @@ class Connection final : private env::StreamHandler {
   size_t written_ = 0;
   std::optional<env::Time> blocked_since_;  // the socket is full
   bool woken_ = false, work_posted_ = false;
-  Tally charged_{&all_.bytes}, charged_output_{&all_.output_bytes};
+  uint64_t admitted_frames_ = 0;  // up to and with the last large request that has got room
+  size_t reserved_reply_bytes_ = 0;
+  int stalled_ticks_ = 0;
+  size_t moved_bytes_ = 0;  // in either direction, during those ticks
+  Tally charged_{&all_.bytes};
+  Place requests_{all_.requests}, replies_{all_.replies};
   std::shared_ptr<Conversation> conversation_;  // null before the first frame
 };
 

@@ -5,13 +5,24 @@
 #include "src/base/log.h"
 
 namespace cairn::zookeeper {
+namespace {
+
+constexpr std::string_view kClientHasStalled =
+    "it has stopped reading or sending, and others need its memory";
+constexpr std::string_view kClientHasMost =
+    "the memory for clients is used up, and this one has the most requests, replies or watches";
+
+}  // namespace
 
 Connections::Connections(env::Executor& executor, const Options& options, Handlers handlers)
     : all_{executor, options},
       handlers_(std::move(handlers)),
       turn_end_(executor, [this] { OnTurnEnd(); }) {}
 
-Connections::~Connections() { all_.executor.Cancel(tick_); }
+Connections::~Connections() {
+  all_.executor.Cancel(tick_);
+  all_.executor.Cancel(call_);
+}
 
 void Connections::Accept(std::unique_ptr<env::Stream> stream) {
   Connection::Owner& owner = *this;
@@ -53,6 +64,44 @@ void Connections::OnTick() {
   if (by_id_.empty()) return;
   tick_ = all_.executor.Schedule(all_.executor.Now() + Connection::kTick, [this] { OnTick(); });
   for (const auto& [id, connection] : by_id_) connection->OnTick();
+  CloseStalled(all_.replies);
+  CloseStalled(all_.requests);
+  ReviewMemory();
+}
+
+// Each keeps its connection while nobody waits, unless it fills the memory for replies by itself.
+void Connections::CloseStalled(const MemoryQueue& queue) {
+  if (!all_.IsFull(queue)) return;
+  const size_t most = queue.waiting.empty() ? all_.LimitOf(all_.replies) : Connection::kSmallBytes;
+  for (const auto& [id, connection] : by_id_) {
+    if (!connection->stalled() || connection->BytesIn(queue) <= most) continue;
+    CloseForMemory(*connection, kClientHasStalled);
+  }
+}
+
+void Connections::CloseForMemory(Connection& connection, std::string_view why) {
+  Warn(why, connection.peer(), all_.limit());
+  all_.options.memory.CountRefusal();
+  connection.Close();
+}
+
+void Connections::CallWaiting(MemoryQueue& queue) {
+  // One that queues again waits for the next turn.
+  for (size_t left = queue.waiting.size(); left > 0 && MayCallNext(queue); --left) {
+    const auto found = by_id_.find(queue.waiting.front());
+    queue.waiting.pop_front();
+    if (found != by_id_.end()) found->second->OnRoom(queue);
+  }
+}
+
+void Connections::ReviewMemory() {
+  all_.options.memory.SetUsed(all_.bytes);
+  if (call_ != env::TimerId() || !(MayCallNext(all_.requests) || MayCallNext(all_.replies))) return;
+  call_ = all_.executor.Schedule(all_.executor.Now(), [this] {
+    call_ = {};
+    CallWaiting(all_.requests);
+    CallWaiting(all_.replies);
+  });
 }
 
 void Connections::OnWoken(Connection& connection) {
@@ -72,6 +121,7 @@ void Connections::OnTurnEnd() {
     if (connection->closed()) Destroy(*connection);
   }
   woken_.clear();
+  ReviewMemory();
 }
 
 void Connections::Destroy(Connection& connection) {
@@ -89,15 +139,15 @@ void Connections::EndConversations() {
 }
 
 void Connections::OnMemoryExceeded() {
-  while (all_.bytes > all_.options.memory_bytes) {
-    Connection* largest = by_id_.begin()->second.get();
+  const auto rank = [](const Connection& c) {
+    return std::pair(c.stalled() && c.memory_bytes() > Connection::kSmallBytes, c.memory_bytes());
+  };
+  while (all_.bytes > all_.limit()) {
+    Connection* first = by_id_.begin()->second.get();
     for (const auto& [id, connection] : by_id_) {
-      if (connection->memory_bytes() > largest->memory_bytes()) largest = connection.get();
+      if (rank(*connection) > rank(*first)) first = connection.get();
     }
-    Warn(
-        "the memory for clients is used up, and this one has the most requests, replies or watches",
-        largest->peer(), all_.options.memory_bytes);
-    largest->Close();
+    CloseForMemory(*first, rank(*first).first ? kClientHasStalled : kClientHasMost);
   }
 }
 

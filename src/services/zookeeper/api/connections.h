@@ -39,7 +39,7 @@ class Connections final : private Connection::Owner {
 
  private:
   void OnWoken(Connection& connection) override;
-  // Closes the largest connections until the rest fits.
+  // Closes connections until the rest fits: stalled ones first, and the largest first.
   void OnMemoryExceeded() override;
   void OnFrameTooLarge(const Connection& connection) override;
   std::string AnswerWord(std::string_view word) override { return handlers_.word(word); }
@@ -49,6 +49,15 @@ class Connections final : private Connection::Owner {
 
   // Closes the oldest connection that has not sent a frame. False: there is none.
   bool CloseSilent();
+  // Takes the memory of `queue` back from stalled clients, as far as others need it.
+  void CloseStalled(const MemoryQueue& queue);
+  void CloseForMemory(Connection& connection, std::string_view why);
+  bool MayCallNext(const MemoryQueue& queue) const {
+    return !queue.waiting.empty() && !all_.IsFull(queue);
+  }
+  void CallWaiting(MemoryQueue& queue);
+  // Tells the pool what is used, and lets those who wait go on in the next turn.
+  void ReviewMemory();
   void OnTick();
   void OnTurnEnd();
   void Destroy(Connection& connection);
@@ -62,7 +71,7 @@ class Connections final : private Connection::Owner {
   uint64_t silent_after_ = 0;  // no connection up to this id is silent
   std::vector<Connection*> woken_;
   env::TurnTask turn_end_;
-  env::TimerId tick_;
+  env::TimerId tick_, call_;
   env::LogLimit warnings_;
 };
 

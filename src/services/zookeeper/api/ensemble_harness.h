@@ -218,6 +218,7 @@ class EnsembleTest : public ::testing::Test, protected member::TrioBase {
   }
   size_t Follower() { return (Leader() + 1) % kMembers; }
 
+  MemoryPool pool_{8 << 20};
   HostedFrontEndOptions settings_;
 
  private:

@@ -37,6 +37,11 @@ class Inbox {
   // The whole frames with their lengths, and the bytes behind them.
   std::string_view frames() const { return {buffer_.data() + begin_, end_ - begin_}; }
   std::string_view unframed() const { return std::string_view(buffer_).substr(end_); }
+  // The size that the frame at unframed() will have. 0: its length has not arrived.
+  size_t arriving_bytes() const {
+    if (unframed().size() < sizeof(int32_t)) return 0;
+    return sizeof(int32_t) + static_cast<uint32_t>(JuteReader(unframed()).Int());
+  }
   bool empty() const { return begin_ == end_; }
   // The first frame without its length, and when it arrived.
   std::string_view front() const { return JuteReader(frames()).String(); }

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "src/base/memory_pool.h"
 #include "src/env/time.h"
 
 namespace cairn::zookeeper {
@@ -45,6 +46,7 @@ struct Options {
   // The process's own limits bound these.
   size_t max_connections = 10'000;
   size_t memory_bytes = 256 << 20;  // for requests, replies and watches of all clients
+  MemoryPool::Share memory{};       // lends more
 };
 
 }  // namespace cairn::zookeeper

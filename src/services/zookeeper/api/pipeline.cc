@@ -24,8 +24,6 @@ constexpr size_t kCommandRequests = 512, kCommandBytes = 512 << 10;
 constexpr env::Duration kWrongPasswordPause = env::milliseconds(250);
 // Time for a person to type `addauth`. A stranger must not keep ephemeral nodes for ever.
 constexpr env::Duration kLoginPatience = env::seconds(30), kOwnersLoginPatience = env::seconds(3);
-constexpr size_t kSmallDataBytes = 16 << 10;
-constexpr env::Duration kMemoryPatience = env::seconds(5);
 
 }  // namespace
 
@@ -235,13 +233,12 @@ bool Pipeline::Read(const Request& request) {
   const bool restores = request.op == Op::kSetWatches || request.op == Op::kSetWatches2;
   read_zxid_ = restores ? connection_.facts().last_zxid : machine.zxid();
   ReadTerms terms{.may_wait = head_ == Head::kFetched};
-  // After an event, thousands may read the same large node. They take turns rather than be closed.
-  if (connection_.short_of_output() &&
-      service_.executor.Now() - connection_.inbox().arrival() < kMemoryPatience) {
-    terms.max_data_bytes = kSmallDataBytes;
-  }
+  if (!connection_.MaybeTakeRoomForReply()) terms.max_data_bytes = Connection::kSmallBytes;
   ReadProgress progress = BeginRead(context(), request, terms, answer_);
-  if (progress.too_large) return false;
+  if (progress.too_large) {
+    connection_.AwaitRoomForReply();
+    return false;
+  }
   if (progress.on_disk) {
     answer_ = {};
     const auto fetched = [this] { head_ = Head::kFetched; };
@@ -249,6 +246,7 @@ bool Pipeline::Read(const Request& request) {
   } else if (progress.rest != nullptr) {
     head_ = Head::kWaiting;
     long_read_ = std::move(progress.rest);
+    connection_.ReserveForReply(progress.expected_bytes);
     Begin();
   } else {
     EndRead();
@@ -261,6 +259,7 @@ bool Pipeline::RunSlice() {
   const bool more = long_read_->Step(answer_) && answer_.failure.ok();
   if (!more) {
     long_read_.reset();
+    connection_.ReserveForReply(0);
     connection_.output().append(std::exchange(answer_.events, {}));
     EndRead();
     ReleaseEvents();

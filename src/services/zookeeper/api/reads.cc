@@ -9,6 +9,8 @@ namespace cairn::zookeeper {
 namespace {
 
 constexpr size_t kUsualNameBytes = 64;
+// The size of its reply is unknown in advance. Java's client takes no more than this by default.
+constexpr size_t kMultiReadBytes = 1 << 20;
 
 // The requests that read one node first.
 ReadProgress ReadNode(const ReadContext& context, Op op, JuteReader& r, ReadTerms terms,
@@ -54,7 +56,8 @@ ReadProgress ReadNode(const ReadContext& context, Op op, JuteReader& r, ReadTerm
   if (lists) {
     const auto stat = op == Op::kGetChildren2 ? std::optional(node.ToStat()) : std::nullopt;
     return {.rest = ListChildren(context, path, context.machine.store().revision(),
-                                 node.counters.children, stat, w)};
+                                 node.counters.children, stat, w),
+            .expected_bytes = node.counters.children * kUsualNameBytes};
   }
   Write(w, node.ToStat());
   return {};
@@ -102,7 +105,8 @@ ReadProgress Dispatch(const ReadContext& context, const Request& request, JuteRe
     case Op::kSetWatches2:
       return {.rest = RestoreWatches(context, request)};
     case Op::kMultiRead:
-      return {.rest = ReadMany(context, request)};
+      if (kMultiReadBytes > terms.max_data_bytes) return {.too_large = true};
+      return {.rest = ReadMany(context, request), .expected_bytes = kMultiReadBytes};
     case Op::kGetEphemerals:
       return {.rest = ListEphemerals(context, r.String())};
     default:

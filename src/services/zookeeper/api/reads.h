@@ -52,6 +52,7 @@ struct ReadProgress {
   // Nothing was done, because of ReadTerms::max_data_bytes.
   bool too_large = false;
   std::unique_ptr<LongRead> rest{};
+  size_t expected_bytes = 0;  // of the reply that `rest` makes
 };
 
 bool IsRead(Op op);
