@@ -23,6 +23,8 @@ constexpr env::Duration kLongestLinger = env::seconds(30);
 constexpr size_t kKeptInputBytes = 16 << 10;
 // As many as one sendmsg takes.
 constexpr size_t kMostLentPieces = 1024;
+// While memory is short. The connection tries to write at least once in this time.
+constexpr env::Duration kUnreadAnswerTimeout = env::seconds(3);
 
 // All its output goes through `pieces_`, and none through `out_`.
 class ExchangeSession final : public Http1Session {
@@ -38,6 +40,7 @@ class ExchangeSession final : public Http1Session {
   void Fill(std::string& out, size_t limit) override;
   std::span<const std::string_view> Lend(size_t limit) override;
   void OnWritten(size_t bytes) override;
+  bool OnTimer() override;
   size_t Backlog() const override { return unsent_; }
 
   void ReadBody();
@@ -92,6 +95,16 @@ bool ExchangeSession::OnData(std::string_view bytes) {
   // The parser has no limit for the line that begins a chunk.
   if (body_open() && Parses() && input_.size() > server_.options.max_header_bytes) Refuse(400);
   return true;
+}
+
+// Otherwise clients that do not read would use up the budget, and all others would be refused.
+bool ExchangeSession::OnTimer() {
+  const bool unread = !serving() && connection_.unwritten() &&
+                      server_.env.executor.Now() - last_progress_ >= kUnreadAnswerTimeout;
+  if (!unread || server_.stats.budget_used <= server_.options.server_budget_bytes / 2)
+    return Http1Session::OnTimer();
+  server_.exchanges->OnAnswerDropped();
+  return false;
 }
 
 void ExchangeSession::ContinueUpload() {

@@ -86,6 +86,8 @@ class ExchangeHandler {
   // `status` is HTTP's: 400 (malformed), 408 (the body has stalled), 431 (the head is too long),
   // 501 (Transfer-Encoding) or 503 (no memory).
   virtual void OnRefused(int status, Exchange exchange) = 0;
+  // Memory is short, so the server closes a connection whose client does not read a complete answer.
+  virtual void OnAnswerDropped() {}
 
  protected:
   ~ExchangeHandler() = default;

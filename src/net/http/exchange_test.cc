@@ -268,7 +268,10 @@ TEST_F(Exchanges, TheNumberOfFieldsHasALimit) {
 }
 
 TEST_F(Exchanges, NoneBeginsWhileUnsentAnswersExceedTheBudget) {
-  on_request_ = [this] { exchange_.Reply(200, {}, std::string(21 << 20, 'x')); };
+  on_request_ = [this] {
+    exchange_.Begin(200, {}, 22 << 20);  // a complete answer would give way
+    exchange_.Send(std::vector{SharedBytes::Copy(std::string(21 << 20, 'x'))});
+  };
   client_->SetReading(false);
   Send(kGet);
   on_request_ = [this] { exchange_.Reply(200, {}); };

@@ -18,8 +18,7 @@ http::Options ServerOptionsOf(const GatewayOptions& options) {
   http::Options server;
   server.max_header_bytes = kMaxHeadBytes;
   server.max_connections = options.max_connections;
-  // For the first read of each body that waits, and for unsent answers. Extents no longer counts the
-  // last pieces of a download.
+  // For the first read of each body that waits, and for unsent answers.
   server.server_budget_bytes = std::max<size_t>(2 * options.memory_bytes, 1 << 20);
   return server;
 }
@@ -35,6 +34,7 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
                 std::bind_front(ExpireObjects, std::ref(env.executor), std::ref(client),
                                 options.lifecycle_day)),
         server_(http::NewExchangeServer(env, ServerOptionsOf(options), this)) {
+    context_.server = server_.get();
     for (size_t i = 0; i < kOperations; ++i) {
       context_.counts[i].name = NameOf(static_cast<Operation>(i));
     }
@@ -68,9 +68,26 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
     Call& call = *owned;
     exchange.Attach(std::move(owned));
     if (!exchange.ended()) call.Start(request);
+    ReportMemoryLater();
   }
 
+  // Unsent bytes leave without an event here, so the gateway polls while it holds any.
+  void ReportMemoryLater() {
+    if (std::exchange(reports_memory_, true)) return;
+    const auto report = [this] {
+      reports_memory_ = false;
+      const size_t used = context_.transfers.used_bytes() + server_->stats().budget_used;
+      context_.options.memory.SetUsed(used);
+      if (used > 0 || context_.totals.requests_in_flight > 0) ReportMemoryLater();
+    };
+    context_.executor.Schedule(context_.executor.Now() + env::milliseconds(100),
+                               context_.lifetime.Guard(report));
+  }
+
+  void OnAnswerDropped() override { context_.options.memory.CountRefusal(); }
+
   void OnRefused(int status, http::Exchange exchange) override {
+    if (status == 503) context_.options.memory.CountRefusal();
     const Error error = ErrorOfRefusal(status);
     const std::string id = NewRequestId(context_);
     exchange.Reply(HttpStatusOf(error.code),
@@ -82,6 +99,7 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
   env::Routine<> initial_key_ = AddInitialKey(context_);
   background::Runner runner_;
   background::Job expire_;
+  bool reports_memory_ = false;
   const std::unique_ptr<http::Server> server_;  // owns the calls, so it goes first
 };
 

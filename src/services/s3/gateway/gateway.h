@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "src/base/duration_histogram.h"
+#include "src/base/memory_pool.h"
 #include "src/base/status.h"
 #include "src/cluster/background/report.h"
 #include "src/env/env.h"
@@ -40,6 +41,7 @@ struct GatewayOptions {
   // For bodies that wait to be hashed or parsed. Extents has a budget of its own. Each large
   // upload needs 128 KiB of it to begin, and gets 503 if it has waited for `patience`.
   size_t memory_bytes = 32 << 20;
+  MemoryPool::Share memory;  // lends more
   env::Duration patience = env::seconds(15);
   size_t hash_workers = 2;  // threads; they start with the first large body
   // A download that lasts longer gives its slices to the session. Keep it at half of the trash's

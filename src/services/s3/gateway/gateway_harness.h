@@ -184,6 +184,7 @@ class GatewaysBase : public objects::NodesBase, public testing::Test {
     return bytes;
   }
 
+  MemoryPool pool_{8 << 20};
   GatewayOptions options_;  // set them before Begin
   std::array<Gateway*, kMembers> gateways_ = {};
 

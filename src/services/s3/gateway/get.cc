@@ -1,6 +1,7 @@
 // GetObject and its relatives. A small object costs one read of the store, and one of a disk.
 #include <algorithm>
 #include <array>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -113,7 +114,8 @@ class ObjectSender final : public Progress {
 
   // Extents counts the pieces against its memory until it is asked for more.
   void OnDrained() override {
-    if (std::exchange(awaits_client_, false)) Pull();
+    if (!std::exchange(awaits_client_, false)) return;
+    last_byte_.empty() ? Pull() : Finish({&last_byte_, 1});
   }
 
   void Pull() {
@@ -127,15 +129,37 @@ class ObjectSender final : public Progress {
 
  private:
   void Send(const ObjectReader::Pieces& pieces) {
-    const int status = StatusOfFound(found_, partial_);
     if (!std::exchange(begun_, true)) {
-      call_.exchange().Begin(status, FieldsOfFound(call_, found_, partial_), found_.length());
+      call_.exchange().Begin(StatusOfFound(found_, partial_),
+                             FieldsOfFound(call_, found_, partial_), found_.length());
     }
     GatewayContext& context = call_.context();
-    for (const SharedBytes& piece : pieces) context.totals.object_bytes_sent += piece.size();
-    call_.exchange().Send(pieces);
-    if (reader_.at_end()) return call_.End(status);
+    size_t bytes = 0;
+    for (const SharedBytes& piece : pieces) bytes += piece.size();
+    context.totals.object_bytes_sent += bytes;
+    if (!reader_.at_end()) {
+      call_.exchange().Send(pieces);
+    } else if (bytes > kSmallBodyBytes &&
+               context.server->stats().budget_used > context.options.memory_bytes / 4) {
+      SendAllButLastByte(pieces);
+    } else {
+      return Finish(pieces);
+    }
     awaits_client_ = true;
+  }
+
+  // The last byte ends the call, and Extents then stops counting the unsent pieces. Clients that do
+  // not read would fill the memory with those. Holding it back costs a write, so only when much is unsent.
+  void SendAllButLastByte(ObjectReader::Pieces pieces) {
+    SharedBytes& last = pieces.back();
+    last_byte_ = last.Slice(last.size() - 1, 1);
+    last = last.Slice(0, last.size() - 1);
+    call_.exchange().Send(pieces);
+  }
+
+  void Finish(std::span<const SharedBytes> pieces) {
+    call_.exchange().Send(pieces);
+    call_.End(StatusOfFound(found_, partial_));
   }
 
   Call& call_;
@@ -143,6 +167,7 @@ class ObjectSender final : public Progress {
   const bool partial_;
   ObjectReader reader_;
   std::optional<RightsWatch> rights_;
+  SharedBytes last_byte_;
   bool begun_ = false;
   bool awaits_client_ = false;
 };

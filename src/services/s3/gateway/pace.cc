@@ -22,7 +22,7 @@ MaybeError Pace::OnReceived(size_t bytes, size_t kept) {
   received_ += bytes;
   if (kept <= kSmallBodyBytes) return std::nullopt;
   if (kept > ticket_.bytes()) ticket_.Resize(std::min(admitted_bytes_, kept));
-  if (!ticket_.overdrawn()) return std::nullopt;
+  if (!ticket_.MaybeRefuse()) return std::nullopt;
   return Error{ErrorCode::kSlowDown,
                "this member has no memory for the rest of the body; try again"};
 }

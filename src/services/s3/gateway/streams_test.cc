@@ -103,6 +103,7 @@ TEST_F(Streams, ASlowDiskStopsTheReading) {
 
 TEST_F(Streams, LargeUploadsWaitForMemoryAndSmallOnesDoNot) {
   options_.memory_bytes = 128 << 10;
+  options_.memory = pool_.Add("s3", options_.memory_bytes);
   options_.patience = seconds(1);
   Begin();
   // A document stays in memory until it is whole.
@@ -119,6 +120,8 @@ TEST_F(Streams, LargeUploadsWaitForMemoryAndSmallOnesDoNot) {
   first.Send("a");
   EXPECT_EQ(AnswerOn(first).status, 400);
   EXPECT_EQ(AnswerOn(second).status, 200);
+  EXPECT_EQ(pool_.stats()[0].waits, 2u);
+  EXPECT_EQ(pool_.stats()[0].refusals, 1u);
 }
 
 TEST_F(Streams, SlowBodiesKeepNobodyWaiting) {
@@ -202,15 +205,38 @@ TEST_F(Streams, TheFailuresOfAnotherServiceAreCountedApart) {
   EXPECT_EQ(stats.failed_requests, failed);
 }
 
-TEST_F(Streams, TheUnsentEndsOfDownloadsHaveALimit) {
-  options_.memory_bytes = 128 << 10;
+TEST_F(Streams, PausedDownloadsHoldLittleAndLockNobodyOut) {
+  options_.memory_bytes = 512 << 10;
+  options_.memory = pool_.Add("s3", options_.memory_bytes);
   Begin();
-  Expect({{{"PUT /box/k", {}, std::string(500'000, 'a')}}});
-  for (int i = 0; i < 12; ++i) {
-    Open(Message({"GET /box/k"})).SetReading(false);
+  const std::string bytes = RandomBytes(500'000);
+  Expect({{{"PUT /box/k", {}, bytes}}});
+  std::vector<Wire*> paused(12);
+  for (Wire*& wire : paused) {
+    wire = &Open(Message({"GET /box/k"}));
+    wire->SetReading(false);
     world_.RunFor(milliseconds(100));
   }
-  Expect({{{"GET /box"}, 503, {"SlowDown"}}});
+  Expect({{{"GET /box"}}, {{"GET /box/k"}, 200, {"=" + bytes}}});
+  EXPECT_GT(pool_.stats()[0].used_bytes, 0u);
+  for (Wire* wire : paused) wire->SetReading(true);
+  for (Wire* wire : paused) EXPECT_TRUE(AnswerOn(*wire).body == bytes);
+  EXPECT_TRUE(Until([&] { return pool_.stats()[0].used_bytes == 0; }));
+}
+
+TEST_F(Streams, UnreadAnswersGiveWayWhenMemoryIsShort) {
+  options_.memory_bytes = 512 << 10;
+  options_.memory = pool_.Add("s3", options_.memory_bytes);
+  const auto serve = [](Call& call) { call.Reply(200, call.Fields(), std::string(600'000, 'a')); };
+  options_.own_paths = {{.name = "other", .serve = serve}};
+  Begin();
+  for (int i = 0; i < 4; ++i) {
+    Open(Message({"GET /_cairn/other"})).SetReading(false);
+    world_.RunFor(milliseconds(100));
+  }
+  world_.RunFor(seconds(6));
+  Expect({{{"GET /box"}}});
+  EXPECT_EQ(pool_.stats()[0].refusals, 3u) << "one may stay";
 }
 
 TEST_F(Streams, ASlowDownloadKeepsItsBytesAlive) {

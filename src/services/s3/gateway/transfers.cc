@@ -23,10 +23,12 @@ void Transfers::Ticket::Await(size_t bytes, absl::AnyInvocable<void(bool)> done)
   done_ = std::move(done);
   const bool first = transfers_.waiting_.empty();
   place_ = transfers_.waiting_.insert(transfers_.waiting_.end(), this);
-  if (first && transfers_.used_bytes_ + bytes_ <= transfers_.memory_bytes_) return EndWait(true);
+  if (first && transfers_.used_bytes_ + bytes_ <= transfers_.limit()) return EndWait(true);
+  transfers_.share_.CountWait();
   env::Executor& executor = transfers_.executor_;
   timer_ = executor.Schedule(executor.Now() + transfers_.patience_, [this] {
     timer_ = {};
+    transfers_.share_.CountRefusal();
     EndWait(false);
   });
 }
@@ -36,6 +38,12 @@ void Transfers::Ticket::Resize(size_t bytes) {
   transfers_.used_bytes_ += bytes;
   transfers_.used_bytes_ -= std::exchange(bytes_, bytes);
   if (!transfers_.waiting_.empty()) transfers_.admit_.Request();
+}
+
+bool Transfers::Ticket::MaybeRefuse() const {
+  if (transfers_.used_bytes_ <= transfers_.limit() + transfers_.memory_bytes_) return false;
+  transfers_.share_.CountRefusal();
+  return true;
 }
 
 void Transfers::Ticket::EndWait(bool admit) {
@@ -49,8 +57,9 @@ void Transfers::Ticket::EndWait(bool admit) {
   std::exchange(done_, nullptr)(admit);
 }
 
-Transfers::Transfers(env::Executor& executor, size_t memory_bytes, env::Duration patience)
-    : executor_(executor), memory_bytes_(memory_bytes), patience_(patience) {}
+Transfers::Transfers(env::Executor& executor, size_t memory_bytes, MemoryPool::Share share,
+                     env::Duration patience)
+    : executor_(executor), memory_bytes_(memory_bytes), share_(share), patience_(patience) {}
 
 size_t Transfers::window() const {
   constexpr size_t kMostBytes = 1 << 20;
@@ -58,7 +67,7 @@ size_t Transfers::window() const {
 }
 
 void Transfers::AdmitWaiting() {
-  while (!waiting_.empty() && used_bytes_ + waiting_.front()->bytes_ <= memory_bytes_) {
+  while (!waiting_.empty() && used_bytes_ + waiting_.front()->bytes_ <= limit()) {
     waiting_.front()->EndWait(true);
   }
 }

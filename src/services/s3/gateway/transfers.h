@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <list>
 
+#include "src/base/memory_pool.h"
 #include "src/env/executor.h"
 
 namespace cairn::s3 {
@@ -31,8 +32,8 @@ class Transfers {
     size_t bytes() const { return bytes_; }
     // Changes an admitted share. Growing never waits, but may make others wait.
     void Resize(size_t bytes);
-    // The shares have grown to more than twice the memory.
-    bool overdrawn() const { return transfers_.used_bytes_ / 2 > transfers_.memory_bytes_; }
+    // True, which counts as a refusal: the shares exceed twice the memory and the credit.
+    bool MaybeRefuse() const;
 
    private:
     friend class Transfers;
@@ -46,16 +47,20 @@ class Transfers {
     env::TimerId timer_;
   };
 
-  Transfers(env::Executor& executor, size_t memory_bytes, env::Duration patience);
+  Transfers(env::Executor& executor, size_t memory_bytes, MemoryPool::Share share,
+            env::Duration patience);
 
   // How many bytes one streaming body may hold now.
   size_t window() const;
+  size_t used_bytes() const { return used_bytes_; }
 
  private:
+  size_t limit() const { return memory_bytes_ + share_.credit(); }
   void AdmitWaiting();
 
   env::Executor& executor_;
   const size_t memory_bytes_;
+  const MemoryPool::Share share_;
   const env::Duration patience_;
   size_t used_bytes_ = 0;
   size_t running_ = 0;

@@ -94,7 +94,11 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
   gateway.page_file = monitor::PageFile;
   gateway.lifecycle_day = s3.lifecycle_day;
   gateway.max_connections = ConnectionsOfEach(process.budget);
-  gateway.memory_bytes = process.budget.buffer_bytes / 5 * 2;
+  const frontend::Budget& budget = process.budget;
+  // Writes of records need only a little of the service's part for clients.
+  const size_t spare =
+      budget.client_bytes - std::min(budget.client_bytes, options.node.client.max_open_bytes);
+  gateway.memory_bytes = spare + (s3.listen.empty() ? 0 : budget.buffer_bytes / 5 * 2);
   gateway.pin_after = std::min(gateway.pin_after, s3.trash_time / 2);
   return options;
 }
@@ -211,6 +215,8 @@ Result<std::unique_ptr<frontend::Running>> StartS3(const S3Config& s3,
   }
   if (Status s = CheckMasterKeyFile(process, options.node); !s.ok()) return s;
   options.gateway.own_paths = own_paths;
+  if (!s3.disks.empty())
+    options.gateway.memory = process.budget.pool->Add("s3", options.gateway.memory_bytes);
   auto hosted = HostedGateway::Build(process.loops, process.host, std::move(options));
   if (!hosted.ok()) return hosted.status();
   process.objects = {(*hosted)->shared_node(), process.budget, s3.trash_time, {}};
