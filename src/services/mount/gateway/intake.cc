@@ -43,8 +43,8 @@ bool Intake::IsFull(const Draft& draft) const {
 }
 
 bool Intake::HasRoom() const {
-  return held_bytes_ == 0 || (held_bytes_ < port_.options.link_memory_bytes &&
-                              port_.held_bytes < port_.options.memory_bytes);
+  return held_bytes_ == 0 ||
+         (held_bytes_ < port_.options.link_memory_bytes && port_.held_bytes < port_.intake_limit());
 }
 
 bool Intake::IsStuck() const {
@@ -82,6 +82,7 @@ void Intake::Advance() {
     const size_t weight = draft.field_bytes + draft.batch.inline_data.size();
     coordinator_.Call(&CoordinatorSide::Submit, link_, std::move(draft.batch), weight);
   }
+  port_.ReportMemory();
   hooks_.progress();
 }
 

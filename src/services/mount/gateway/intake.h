@@ -3,6 +3,7 @@
 // the link ends, and the mount sends its journal again.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -19,9 +20,16 @@ namespace cairn::mount {
 
 // The links of a port share this.
 struct PortCommons {
+  size_t limit() const { return options.memory_bytes + options.memory.credit(); }
+  size_t read_limit() const { return limit() / 2; }
+  // Mounts that do not read must not slow down those that write.
+  size_t intake_limit() const { return limit() - std::min(read_bytes, read_limit()); }
+  void ReportMemory() const { options.memory.SetUsed(held_bytes + read_bytes); }
+
   objects::Writer writer;
   GatewayOptions options;
   size_t held_bytes = 0;   // of all intakes
+  size_t read_bytes = 0;   // being read, or waiting for a socket
   env::Time full_until{};  // the disks have just refused an upload
 };
 

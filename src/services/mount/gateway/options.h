@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "src/base/memory_pool.h"
 #include "src/env/time.h"
 
 namespace cairn::mount {
@@ -18,9 +19,11 @@ struct GatewayOptions {
   size_t batch_items = 256;
   size_t batch_data_bytes = 4 << 20;
   size_t max_uploads = 4;  // of a link; meanwhile the next batch grows
-  // Reading pauses while so much waits for the disks, for one link or for all.
+  // Reading pauses while so much waits for the disks, for one link or for all. Reads count
+  // against the second limit too, and may take half of it.
   size_t link_memory_bytes = 16 << 20;
   size_t memory_bytes = 64 << 20;
+  MemoryPool::Share memory{};  // lends more
 
   // A batch with no more data than this takes it along in its entry. That is one sync in place of
   // three. It ends when the file system has `max_inline_bytes` that the cleaner has not moved.

@@ -71,7 +71,10 @@ class MountPort::Connection final : public wire::Channel::Handler {
   wire::Channel channel;
 
   void SetReading(bool on) {
-    if (std::exchange(reading, on) != on) channel.SetReading(on);
+    if (std::exchange(reading, on) == on) return;
+    channel.SetReading(on);
+    const PortCommons& all = port_.commons_;
+    if (!on && all.held_bytes >= all.intake_limit()) all.options.memory.CountWait();
   }
 
  private:
@@ -189,7 +192,9 @@ void MountPort::Send(LinkId link, wire::Frame frame) {
   Link* found = Find(link);
   if (found == nullptr) return;
   found->control->channel.Send(frame);
-  if (found->control->channel.unsent_bytes() > kMaxUnsentControlBytes) Drop(link);
+  if (found->control->channel.unsent_bytes() <= kMaxUnsentControlBytes) return;
+  commons_.options.memory.CountRefusal();
+  Drop(link);
 }
 
 void MountPort::SetInlining(LinkId link, Inlining inlining) {
@@ -235,6 +240,7 @@ void MountPort::Tick() {
     if (now - link.control->heard >= kSilentLeases * commons_.options.lease) silent.push_back(id);
   }
   for (const LinkId id : silent) Drop(id);
+  commons_.ReportMemory();
   ticking_ = !greeting_.empty() || !links_.empty();
   if (ticking_) tick_.After(env::seconds(1), [this] { Tick(); });
 }

@@ -22,14 +22,34 @@ bool Reads::Add(const wire::Read& read) {
   return true;
 }
 
+// A link may always have one read, so it never waits for another mount. Beyond that it holds no more
+// than stays free for the others.
+bool Reads::MaybeTakeRoom() {
+  const size_t own = charged_.own();
+  if (own >= kReadWindowBytes || open_.size() >= wire::kMaxOpenReads) return false;
+  if (own > 0 && charged_.all() + own >= port_.read_limit()) {
+    if (!std::exchange(wait_counted_, true)) port_.options.memory.CountWait();
+    return false;
+  }
+  wait_counted_ = false;
+  charged_.Add(waiting_.front().length);
+  return true;
+}
+
+// The channel reports that it has drained only if the socket was full.
+void Reads::Flush() {
+  channel_.Flush();
+  BeginMore();
+}
+
 void Reads::BeginMore() {
-  for (; !waiting_.empty() && open_bytes_ + channel_.unsent_bytes() < kReadWindowBytes &&
-         open_.size() < wire::kMaxOpenReads;
-       waiting_.pop_front()) {
+  charged_.Set(open_bytes_ + channel_.unsent_bytes());
+  for (; !waiting_.empty() && MaybeTakeRoom(); waiting_.pop_front()) {
     open_[++last_number_] = {waiting_.front(), port_.writer.env.executor.Now()};
     open_bytes_ += waiting_.front().length;
     Locate(last_number_);
   }
+  port_.ReportMemory();
 }
 
 void Reads::Locate(uint64_t number) {
@@ -65,9 +85,7 @@ void Reads::OnRead(uint64_t number, const Result<std::vector<SharedBytes>>& piec
   }
   open_bytes_ -= open.read.length;
   open_.erase(number);
-  // The channel reports that it has drained only if the socket was full.
-  if (!waiting_.empty()) channel_.Flush();
-  BeginMore();
+  flush_.Request();
 }
 
 }  // namespace cairn::mount

@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "src/base/tally.h"
 #include "src/services/mount/gateway/intake.h"
 #include "src/services/mount/wire/channel.h"
 
@@ -34,6 +35,8 @@ class Reads {
     std::unique_ptr<SourceRead> transfer{};
   };
 
+  bool MaybeTakeRoom();
+  void Flush();
   void Locate(uint64_t number);
   void OnRead(uint64_t number, const Result<std::vector<SharedBytes>>& pieces);
 
@@ -45,6 +48,9 @@ class Reads {
   std::map<uint64_t, Open> open_;  // by a number of our own, because a mount's may repeat
   uint64_t last_number_ = 0;
   size_t open_bytes_ = 0;
+  Tally charged_{&port_.read_bytes};  // those, and the unsent ones
+  bool wait_counted_ = false;         // of the first in `waiting_`
+  env::TurnTask flush_{port_.writer.env.executor, [this] { Flush(); }};
 };
 
 }  // namespace cairn::mount

@@ -243,6 +243,8 @@ Result<std::unique_ptr<frontend::Running>> StartMounts(const config::MountConfig
     return tls::Wrap(env, settings, limits);
   };
   options.gateway.memory_bytes = std::max<size_t>(budget.buffer_bytes / 5, 4 << 20);
+  if (!mounts.listen.empty())
+    options.gateway.memory = budget.pool->Add("mount", options.gateway.memory_bytes);
   // An operator who wants deleted bytes back sooner wants the same of overwritten ones.
   CleanerOptions& cleaner = options.cleaner;
   cleaner.quiet = std::clamp<env::Duration>(trash_time / 2, env::seconds(1), cleaner.quiet);
