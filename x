@@ -67,6 +67,7 @@ usage: ./x COMMAND
   endurance          clients that want more memory than a member has (./x endurance --help); as root
   endurance --backup total loss with MinIO and Cairn as targets, 200 kills, and 10 GB beside restic
   endurance --bank   a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
+  endurance --bursts the same lists, watches and paused readers for Cairn and etcd 3.5; 2 minutes; as root
   endurance --containers
                      the Helm chart and the compose file, with new addresses; needs micromamba; 5 minutes; as root
   endurance --disks  disks that rot, fill, hang, come and go, and a simulated month of 100 disks; as root
@@ -545,6 +546,11 @@ cmd_endurance() {
     shift
     build release cairn
     exec python3 -B tests/integration/sharding_bank.py "$@"
+  fi
+  if [ "${1:-}" = --bursts ]; then
+    shift
+    case "$*" in *--cairn*) ;; *) build release cairn ;; esac
+    exec python3 -B bench/bursts.py "$@"
   fi
   if [ "${1:-}" = --disks ]; then
     shift

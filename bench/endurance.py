@@ -12,7 +12,6 @@ import http.client
 import pathlib
 import re
 import socket
-import struct
 import subprocess
 import sys
 import tempfile
@@ -24,6 +23,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT))
 
 from bench.suite.errors import ShapeFailed, Skipped
+from bench.suite.grpc_client import DATA, field, frame, greeting, head, prefixed
 from bench.suite.limited import MemoryGroups
 from bench.suite.loading import Running
 from bench.suite.processes import Member, free_ports
@@ -37,21 +37,6 @@ EVERYTHING = b"\0"
 MAX_REQUEST_BYTES = 16 << 20  # allows JSON bodies of 34 MB
 # An ordinary application: small puts and linearizable reads, of keys that nobody else has.
 STEADY = ["mixed", "--reads=0.5", "--connections=8", "--streams=64", "--rate=1000", "--keys=1000", "--key-size=8"]
-
-
-def varint(number: int) -> bytes:
-    out = bytearray()
-    while number > 127:
-        out.append(number & 127 | 128)
-        number >>= 7
-    return bytes([*out, number])
-
-
-def field(number: int, value: int | bytes) -> bytes:
-    """A field of a protobuf message: a number, or bytes."""
-    if isinstance(value, int):
-        return varint(number << 3) + varint(value)
-    return varint(number << 3 | 2) + varint(len(value)) + value
 
 
 def everything(order: int = 0, target: int = 0, limit: int = 0, keys_only: int = 0) -> bytes:
@@ -74,21 +59,12 @@ class Idler:
         self.socket = socket.socket()
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer)
         self.socket.settimeout(5)
-        fields = {":method": "POST", ":scheme": "http", ":path": path, ":authority": "x",
-                  "content-type": "application/grpc", "te": "trailers"}
-        # HPACK: literals without indexing.
-        head = b"".join(b"\0" + bytes([len(n)]) + n.encode() + bytes([len(v)]) + v.encode() for n, v in fields.items())
-        said = b"".join(struct.pack(">BI", 0, len(message)) + message for message in messages)[:cut]
-        frames = [self.frame(4, 0, 0, struct.pack(">HI", 4, 2**31 - 1)), self.frame(8, 0, 0, struct.pack(">I", 2**30)),
-                  self.frame(1, 4, 1, head)]
-        frames += [self.frame(0, 0, 1, said[at:at + 16384]) for at in range(0, len(said), 16384)]
+        said = b"".join(map(prefixed, messages))[:cut]
+        frames = [greeting(2**31 - 1), head(1, path)]
+        frames += [frame(DATA, 0, 1, said[at:at + 16384]) for at in range(0, len(said), 16384)]
         self.socket.connect((host, int(port)))
         with contextlib.suppress(OSError):  # it may be refused in the middle
-            self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"".join(frames))
-
-    @staticmethod
-    def frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
-        return struct.pack(">I", len(payload))[1:] + bytes([kind, flags]) + struct.pack(">I", stream) + payload
+            self.socket.sendall(b"".join(frames))
 
     def close(self) -> None:
         self.socket.close()

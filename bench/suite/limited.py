@@ -20,6 +20,13 @@ class MemoryGroups(Groups):
         self.write({"memory.limit_in_bytes": str(limit_bytes), "memory.max": str(limit_bytes)})
 
 
+def showing_limit(limit_bytes: int) -> list[str]:
+    """A command behind this sees the limit as that of its cgroup, but nothing enforces it. It needs root."""
+    script = ("mount -t tmpfs limit /sys/fs/cgroup && mkdir /sys/fs/cgroup/memory && "
+              f'echo {limit_bytes} | tee /sys/fs/cgroup/memory.max >/sys/fs/cgroup/memory/memory.max && exec "$@"')
+    return ["unshare", "--mount", "sh", "-c", script, "sh"]
+
+
 def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
     for shape in shapes:
         try:
