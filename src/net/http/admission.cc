@@ -45,7 +45,7 @@ Admission::~Admission() {
 // All admitted requests together may use a quarter of the memory, and so may all waiting ones. The
 // rest is for answers and small requests. A single request may be larger.
 bool Admission::HasMemoryFor(size_t bytes) const {
-  const size_t most = std::min(server_.options.server_budget_bytes / 4, kMostBytes);
+  const size_t most = std::min(server_.options.server_limit_bytes() / 4, kMostBytes);
   return bytes_ == 0 || bytes_ + bytes <= most;
 }
 
@@ -67,10 +67,11 @@ void Admission::Enter(size_t bytes, Place* place) {
 }
 
 bool Admission::MayWait() const {
-  return (waiting_.size() + 1) * kStreamWindow <= server_.options.server_budget_bytes / 4;
+  return (waiting_.size() + 1) * kStreamWindow <= server_.options.server_limit_bytes() / 4;
 }
 
 void Admission::Wait(CallRef call, size_t bytes) {
+  server_.options.memory.CountWait();
   waiting_.push_back(
       {call, bytes, server_.env.executor.Now() + server_.options.large_request_patience});
   server_.request_flush();
@@ -95,6 +96,7 @@ void Admission::Review() {
     // If the request's own connection has no room, others may pass it.
     if (room.ok() && session->LetIn(request.call)) return true;
     if (now < request.until) return false;
+    server_.options.memory.CountRefusal();
     session->RefuseWaiting(request.call, room);
     return true;
   });

@@ -35,17 +35,29 @@ ServerContext::ServerContext(const env::Env& e, const Options& o)
 
 ServerContext::~ServerContext() = default;
 
-bool ServerContext::Fits(size_t held, size_t bytes, size_t most) const {
-  const size_t used = stats.budget_used + unseen_bytes + bytes;
+size_t ServerContext::CountedBytes() const {
+  const size_t answers =
+      std::min(stats.unsent_bytes + unseen_bytes, options.server_limit_bytes() / 4 * 3);
+  return stats.budget_used - stats.unsent_bytes + answers;
+}
+
+bool ServerContext::Fits(size_t held, size_t bytes) const {
+  const size_t most = options.server_limit_bytes();
+  const size_t used = CountedBytes() + bytes;
   if (used > most || held + bytes > options.connection_budget_bytes) return false;
   // A connection may hold at most as much as is still free. So busy connections get equal shares,
   // and one more share stays free.
   return held == 0 || held + bytes <= most - used;
 }
 
-bool ServerContext::FitsAnswer(size_t held, size_t bytes, bool alone) const {
-  const size_t most = options.server_budget_bytes / 4 * 3;
-  return Fits(held, bytes, most) || (alone && stats.budget_used + unseen_bytes + bytes <= most);
+// Answers keep a quarter too, because calls must be answered before their requests free anything.
+Room::Usage ServerContext::AnswerUsage() {
+  if (update_unseen) update_unseen();
+  const size_t credit = options.memory.credit();
+  const size_t all = options.server_budget_bytes + credit;
+  return {.unsent = stats.unsent_bytes + unseen_bytes,
+          .limit = all - std::min(stats.budget_used - stats.unsent_bytes, all / 4 * 3),
+          .client_limit = options.connection_budget_bytes + credit / 2};
 }
 
 bool ServerContext::HasRoomForConnection(size_t connections) {
@@ -166,7 +178,7 @@ void Connection::Flush(std::string& scratch) {
       const std::string_view rest = std::string_view(unwritten_).substr(unwritten_begin_);
       const size_t taken = stream_->Write({&rest, 1});
       CountSent(taken);
-      Release(taken);
+      ReleaseAnswer(taken);
       unwritten_begin_ += taken;
       if (taken > 0) write_progress_ = server_.env.executor.Now();
       if (taken < rest.size()) break;
@@ -199,7 +211,7 @@ void Connection::Flush(std::string& scratch) {
     written += taken;
     if (taken < piece.size()) {
       unwritten_.assign(piece.substr(taken));
-      Charge(unwritten_.size());
+      ChargeAnswer(unwritten_.size());
       write_progress_ = server_.env.executor.Now();
       break;
     }
@@ -238,6 +250,7 @@ void Connection::Close() {
   if (session_ != nullptr) session_->OnConnectionClosed();
   session_.reset();
   stream_->SetReading(false);
+  ReleaseAnswer(unsent_);
   Release(charged_);
   if (server_.forwarding != nullptr) server_.forwarding->OnClosed(*this);
   MarkDirty();  // the owner finds it there and destroys it
@@ -273,16 +286,41 @@ void Connection::CountSent(size_t bytes) {
 }
 
 bool Connection::TryCharge(size_t bytes) {
-  if (!server_.Fits(charged_, bytes, server_.options.server_budget_bytes)) return false;
+  if (!Fits(bytes)) {
+    server_.options.memory.CountRefusal();
+    return false;
+  }
   Charge(bytes);
   return true;
 }
 
-bool Connection::TryChargeAnswer(size_t bytes, bool alone) {
-  // On a connection loop, the main loop has decided already.
-  if (server_.forwarding == nullptr && !server_.FitsAnswer(charged_, bytes, alone)) return false;
+void Connection::ChargeAnswer(size_t bytes) {
   Charge(bytes);
+  unsent_ += bytes;
+  server_.stats.unsent_bytes += bytes;
+}
+
+void Connection::ReleaseAnswer(size_t bytes) {
+  if (bytes == 0) return;
+  Release(bytes);
+  unsent_ -= bytes;
+  server_.stats.unsent_bytes -= bytes;
+  server_.room.OnFreed();
+}
+
+bool Connection::MaybeCloseStalled(env::Duration time) {
+  if (!unwritten() || server_.env.executor.Now() - write_progress_ < time) return false;
+  NoteStalled();
+  Close();
   return true;
+}
+
+void Connection::NoteStalled() {
+  server_.options.memory.CountRefusal();
+  const auto left_out = server_.stall_limit.Allow(server_.env.executor.Now());
+  if (!left_out) return;
+  log::Warn("ended calls that their client does not read, because others wait for the memory",
+            {{"remote-addr", peer_}, {"left-out", *left_out}});
 }
 
 void Connection::Charge(size_t bytes) {

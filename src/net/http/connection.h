@@ -10,6 +10,7 @@
 #include "src/env/log_limit.h"
 #include "src/net/http/admission.h"
 #include "src/net/http/local_call.h"
+#include "src/net/http/room.h"
 #include "src/net/http/router.h"
 #include "src/net/http/server.h"
 #include "src/net/http/session.h"
@@ -35,8 +36,8 @@ class Forwarding {
   virtual void OnRead(Connection& connection) = 0;
   // A large request waits for Session::LetIn.
   virtual void OnLarge(const Http2Stream& stream) = 0;
-  // Part of an answer has left the queue of a call that is still open.
-  virtual void OnSent(const Connection& connection, CallRef call, size_t bytes) = 0;
+  // Part of an answer has left the queue of a call that is still open, or its window has changed.
+  virtual void OnSent(const Connection& connection, CallRef call, size_t bytes, size_t window) = 0;
   // A gRPC call has ended.
   virtual void OnHandled(const Http2Stream& stream, StatusCode code) = 0;
 
@@ -51,15 +52,11 @@ struct ServerContext {
   ServerContext& operator=(const ServerContext&) = delete;
   ~ServerContext();
 
-  // Much of the memory budget is in use. Clients that do not read are disconnected.
-  bool UnderPressure() const { return stats.budget_used > options.server_budget_bytes / 4; }
-  // Answers have nearly used up their part of the budget. Clients that do not read are disconnected
-  // much sooner.
-  bool Full() const { return stats.budget_used > options.server_budget_bytes / 8 * 5; }
-  // Whether a connection that has `held` may charge `bytes` more, if all may have `most`.
-  bool Fits(size_t held, size_t bytes, size_t most) const;
-  // The same for an answer. If it is `alone` in waiting, it may exceed the connection's budget.
-  bool FitsAnswer(size_t held, size_t bytes, bool alone) const;
+  // Whether a connection whose requests hold `held` may charge `bytes` more for them.
+  bool Fits(size_t held, size_t bytes) const;
+  // What counts against requests. Answers count up to three quarters of the budget.
+  size_t CountedBytes() const;
+  Room::Usage AnswerUsage();
 
   // Logs the first lack of room, and NoteConnections logs when there is room again.
   bool HasRoomForConnection(size_t connections);
@@ -77,6 +74,7 @@ struct ServerContext {
   LocalCalls local_calls{env.executor, options};
   ServerStats stats;
   size_t unseen_bytes = 0;        // other lanes use this much of the budget, beyond `stats`
+  env::Task update_unseen;        // empty without lanes
   TimingWheel call_timers;        // deadlines of calls
   TimingWheel connection_timers;  // idle connections; coarse
   std::unique_ptr<Http2Shared> http2;
@@ -88,7 +86,12 @@ struct ServerContext {
   Gatekeeper gatekeeper;                 // may be empty
   env::LogLimit tls_limit;
   env::LogLimit host_limit;
+  env::LogLimit stall_limit;
   Admission admission{*this};
+  // Calls Session::EndStalled for all connections, at the end of the turn or later.
+  absl::AnyInvocable<void(env::Duration)> end_stalled;
+  Room room{env.executor, options.memory, [this] { return AnswerUsage(); },
+            [this](env::Duration time) { end_stalled(time); }};
   // Takes the makers of calls that have ended. They are destroyed at the end of the turn, because
   // one of them may be calling this.
   void Retire(std::unique_ptr<AnswerMaker> maker) {
@@ -150,15 +153,22 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   bool peer_has_closed() const { return stream_->PeerHasClosed(); }
   // Call this when Fill has something to write or finished() has become true.
   void MarkDirty();
-  // Charges memory that a client causes. Returns false, and charges nothing, if that exceeds the
-  // connection's or the server's budget.
+  // Whether a request's bytes fit into the connection's and the server's budget.
+  bool Fits(size_t bytes) const { return server_.Fits(charged_ - unsent_, bytes); }
+  // Charges them if they fit. Otherwise the caller must refuse the request.
   bool TryCharge(size_t bytes);
-  // The same for an answer, see ServerContext::FitsAnswer.
-  bool TryChargeAnswer(size_t bytes, bool alone);
   // Charges the memory unconditionally.
   void Charge(size_t bytes);
   void Release(size_t bytes);
   size_t charged() const { return charged_; }
+  // The same for answers. The Room has decided about them.
+  void ChargeAnswer(size_t bytes);
+  void ReleaseAnswer(size_t bytes);
+  size_t unsent() const { return unsent_; }
+  // Closes it, and destroys the session, if the socket has taken nothing for this long.
+  bool MaybeCloseStalled(env::Duration time);
+  // Counts and logs a call or a connection that has lost its memory to others.
+  void NoteStalled();
   // Whether the socket has not accepted all output yet.
   bool unwritten() const { return !unwritten_.empty() || lent_unwritten_; }
   // Backpressure by the session: an HTTP/1.1 session pauses while it serves a request.
@@ -190,6 +200,7 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   std::string unwritten_;  // not accepted by the socket yet; charged
   size_t unwritten_begin_ = 0;
   size_t charged_ = 0;
+  size_t unsent_ = 0;  // the part of that which answers use
   env::Time opened_;
   env::Time write_progress_;  // the last time that the socket took unwritten output
   env::Time due_;             // the client is slow from then on

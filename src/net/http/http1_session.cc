@@ -359,12 +359,21 @@ std::string Http1Session::Head(int status, std::string_view type) {
   return head;
 }
 
-bool Http1Session::Push(std::string bytes) {
-  if (bytes.empty()) return true;
-  if (!connection_.TryChargeAnswer(bytes.size(), /*alone=*/out_.bytes() == 0)) return false;
+void Http1Session::Push(std::string bytes) {
+  if (bytes.empty()) return;
+  connection_.ChargeAnswer(bytes.size());
   out_.Push(std::move(bytes), /*raw=*/true);
   connection_.MarkDirty();
-  return true;
+}
+
+// What is sent into a full socket may stay for long, like a message beyond a stream's window.
+bool Http1Session::HasRoom(CallRef ref, size_t bytes) {
+  if (!Current(ref)) return true;
+  const bool full = connection_.unwritten();
+  const Room::Flow flow{Backlog(), full ? 0 : kSocketWindow, /*streaming=*/full};
+  if (AskToSend(NumberOf(ref), flow, bytes) == Room::Verdict::kGo) return true;
+  wants_room_ = true;
+  return false;
 }
 
 void Http1Session::HttpReply(CallRef ref, int status, std::string_view type, std::string body) {
@@ -372,7 +381,8 @@ void Http1Session::HttpReply(CallRef ref, int status, std::string_view type, std
   std::string head = Head(status, type);
   head += "\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n";
   const bool head_only = parser_.has_value() && parser_->verb == "HEAD";
-  if (!Push(std::move(head)) || (!head_only && !Push(std::move(body)))) keep_alive_ = false;
+  Push(std::move(head));
+  if (!head_only) Push(std::move(body));
   EndAnswer();
 }
 
@@ -383,10 +393,8 @@ void Http1Session::HttpBegin(CallRef ref, int status, std::string_view type) {
   if (!chunked) keep_alive_ = false;
   std::string head = Head(status, type);
   head += chunked ? "\r\nTransfer-Encoding: chunked\r\n\r\n" : "\r\n\r\n";
-  const bool pushed = Push(std::move(head));
-  // Otherwise the client would read the next answer as part of this one.
-  if (!pushed) keep_alive_ = false;
-  if (!pushed || parser_->verb == "HEAD") EndAnswer();
+  Push(std::move(head));
+  if (parser_->verb == "HEAD") EndAnswer();
 }
 
 size_t Http1Session::HttpSend(CallRef ref, std::string piece) {
@@ -398,18 +406,13 @@ size_t Http1Session::HttpSend(CallRef ref, std::string piece) {
     piece.insert(0, size, static_cast<size_t>(n));
     piece += "\r\n";
   }
-  if (!Push(std::move(piece))) {
-    // The missing last chunk tells the client that the answer is incomplete.
-    keep_alive_ = false;
-    EndAnswer();
-    return 0;
-  }
+  Push(std::move(piece));
   return out_.bytes();
 }
 
 void Http1Session::HttpEnd(CallRef ref) {
   if (!Current(ref) || !streaming()) return;
-  if (answer_ == Answer::kInChunks && !Push("0\r\n\r\n")) keep_alive_ = false;
+  if (answer_ == Answer::kInChunks) Push("0\r\n\r\n");
   EndAnswer();
 }
 
@@ -421,6 +424,8 @@ void Http1Session::HttpBreak(CallRef ref) {
 }
 
 void Http1Session::EndAnswer() {
+  Forget(NumberOf(CurrentRef()));
+  wants_room_ = false;
   answer_ = Answer::kNone;
   if_client_waits_.clear();
   if (body_open() && !parser_->upload) AbandonBody();
@@ -441,14 +446,15 @@ void Http1Session::Fill(std::string& out, size_t limit) {
   }
   const size_t size = std::min(out_.bytes(), limit);
   out_.Take(size, out);
-  connection_.Release(size);
+  connection_.ReleaseAnswer(size);
   UpdateReading();
   if (size == 0) return;
   if (!serving()) last_progress_ = server_.env.executor.Now();
   if (server_.forwarding != nullptr) {
     // The main loop counts neither the head nor the framing of chunks.
     if (!streaming() || unsent_pieces_ <= out_.bytes()) return;
-    server_.forwarding->OnSent(connection_, CurrentRef(), unsent_pieces_ - out_.bytes());
+    server_.forwarding->OnSent(connection_, CurrentRef(), unsent_pieces_ - out_.bytes(),
+                               kSocketWindow);
     unsent_pieces_ = out_.bytes();
   } else {
     TellDrainedLater();
@@ -456,7 +462,7 @@ void Http1Session::Fill(std::string& out, size_t limit) {
 }
 
 void Http1Session::TellDrainedLater() {
-  if (Backlog() > 0 || !streaming() || maker_ == nullptr) return;
+  if (Backlog() > 0 || !(streaming() || wants_room_) || maker_ == nullptr) return;
   server_.env.executor.Post([ref = CurrentRef()] {
     Session* session = ref.session();
     if (session != nullptr) static_cast<Http1Session*>(session)->TellDrained(ref);
@@ -464,7 +470,9 @@ void Http1Session::TellDrainedLater() {
 }
 
 void Http1Session::TellDrained(CallRef ref) {
-  if (Current(ref) && streaming() && maker_ != nullptr && Backlog() == 0) maker_->OnDrained();
+  if (!Current(ref) || maker_ == nullptr) return;
+  wants_room_ = Backlog() > 0;
+  if (!wants_room_) maker_->OnDrained();
 }
 
 // A client that is still reading its answer is not idle. If it has stopped reading, the

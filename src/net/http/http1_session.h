@@ -18,7 +18,8 @@ namespace cairn::http {
 class Http1Session : public Session {
  public:
   explicit Http1Session(Connection& connection, RawHead* raw_head = nullptr)
-      : connection_(connection),
+      : Session(connection.server().env.executor, &connection.server().room),
+        connection_(connection),
         server_(connection.server()),
         raw_head_(raw_head),
         last_progress_(server_.env.executor.Now()) {}
@@ -37,14 +38,17 @@ class Http1Session : public Session {
   void StartDrain() override;
   void WantFlush() override { connection_.MarkDirty(); }
   const Connection* connection() const override { return &connection_; }
-  size_t Backlog() const override { return out_.bytes(); }
+  void EndStalled(CallRef, env::Duration time) override { connection_.MaybeCloseStalled(time); }
+  // The bytes of answers that the connection has not taken yet.
+  virtual size_t Backlog() const { return out_.bytes(); }
   env::Time IdleSince() const override {
     return serving() || Backlog() > 0 || collects_body() ? env::Time::Never() : last_progress_;
   }
   bool AwaitsClient() const override { return serving() ? AwaitsRequest() : collects_body(); }
   bool HasServed() const override { return request_number_ != 0; }
 
-  void Reply(CallRef, std::string, bool) override {}
+  bool HasRoom(CallRef ref, size_t bytes) override;
+  void Reply(CallRef, std::string) override {}
   size_t Send(CallRef, std::string) override { return 0; }
   void Finish(CallRef, const Status&) override {}
   void Begin(CallRef, uint64_t, bool) override {}
@@ -69,6 +73,8 @@ class Http1Session : public Session {
   // The limit for pipelined bytes that wait while a request is served. Above it, the session stops
   // reading.
   static constexpr size_t kPipelineBytes = 64 << 10;
+  // HTTP/1 has no window. A socket that is not full is assumed to take this much.
+  static constexpr size_t kSocketWindow = 128 << 10;
   // How long a refused client has to read the reason. Its further bytes are dropped.
   static constexpr env::Duration kLinger = env::seconds(2);
   static constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
@@ -99,7 +105,8 @@ class Http1Session : public Session {
   CallRef CurrentRef() const { return slot_.Ref(0, request_number_); }
   bool Current(CallRef ref) const { return serving() && ref.stream() == request_number_; }
   // A request is served when its body is complete, unless its handler accepts an open body.
-  virtual bool Parses() const { return !serving() || body_open(); }
+  // The next one waits until little is unsent, so a client that does not read costs little.
+  virtual bool Parses() const { return body_open() || (!serving() && Backlog() <= kPipelineBytes); }
   // The client has not sent a complete request, or the handler has not started to answer an open
   // body. An upload is awaited unless we hold it back.
   bool AwaitsRequest() const {
@@ -121,7 +128,10 @@ class Http1Session : public Session {
   void CallHandler();
   // Tells the maker that an open body has grown.
   void ContinueBody();
-  virtual void SendAnswerStart() { start_sent_ = Push(std::string(kAnswerStart)); }
+  virtual void SendAnswerStart() {
+    Push(std::string(kAnswerStart));
+    start_sent_ = true;
+  }
   void OnClientWaits();
   // Acts on what the parser has just read of an upload: its header or a piece.
   virtual void ContinueUpload();
@@ -132,7 +142,7 @@ class Http1Session : public Session {
   void RefuseHost();
   // Ends the current request with an error, and then the connection.
   virtual void Refuse(int status);
-  bool Push(std::string bytes);
+  void Push(std::string bytes);
   std::string Head(int status, std::string_view type);
   // The first and the last lines of a head, without the end of the last one.
   void AppendStatusAndDate(int status, std::string& head);
@@ -144,7 +154,7 @@ class Http1Session : public Session {
   env::Time PatientUntil() const { return serving_since_ + server_.options.half_closed_patience; }
   bool Patient() const { return server_.env.executor.Now() < PatientUntil(); }
   void TellDrainedLater();
-  void TellDrained(CallRef ref);
+  void TellDrained(CallRef ref) override;
 
   Connection& connection_;
   ServerContext& server_;
@@ -158,6 +168,7 @@ class Http1Session : public Session {
   int32_t request_number_ = 0;
   Request request_ = Request::kNone;
   Answer answer_ = Answer::kNone;
+  bool wants_room_ = false;  // OnDrained is due even if the answer has not begun
   bool keep_alive_ = false;
   bool closing_ = false;                    // close after sending the queued output
   bool start_sent_ = false;                 // kAnswerStart, for the next head

@@ -307,74 +307,37 @@ TEST_F(IdleTest, TooManyPings) {
   EXPECT_TRUE(peer_.closed);
 }
 
-// The client never opens its window for the stream. That is tolerated until memory is short.
-TEST_F(IdleTest, ClientThatOpensNoWindowIsClosedUnderPressure) {
-  options_.server_budget_bytes = 18 << 20;
+// The client never opens its window for the stream. That is tolerated until another call waits.
+TEST_F(IdleTest, AStreamWithoutWindowIsResetOnlyWhenOthersNeedItsMemory) {
+  options_.server_budget_bytes = 4 << 20;
   Start(Hello() +
         Headers(1, {{":method", "GET"}, {":scheme", "http"}, {":path", "/x"}, {":authority", "s"}},
                 true));
+  Send(Headers(3, GrpcFields("/t.T/Later")) + Frame(kData, kEndStream, 3, Message("")));
   world_.RunFor(env::seconds(200));
-  EXPECT_FALSE(peer_.closed);
-  EXPECT_GT(server_->stats().budget_used, size_t{2} << 20);
-  Send(Headers(3, {{":method", "GET"}, {":scheme", "http"}, {":path", "/x"}, {":authority", "s"}},
-               true));
-  EXPECT_GT(server_->stats().budget_used, size_t{5} << 20);
-  EXPECT_FALSE(peer_.closed);
-  world_.RunFor(env::seconds(121));
-  EXPECT_TRUE(peer_.closed);
-  EXPECT_EQ(server_->stats().budget_used, 0u);
-}
-
-// When clients have used up nearly all memory, they are disconnected sooner.
-TEST_F(IdleTest, ClientsThatOpenNoWindowAreClosedSoonOnceTheMemoryIsUsedUp) {
-  options_.server_budget_bytes = 9 << 20;
-  const std::string request =
-      Hello() +
-      Headers(1, {{":method", "GET"}, {":scheme", "http"}, {":path", "/x"}, {":authority", "s"}},
-              true);
-  Start(request);
-  world_.RunFor(env::seconds(50));
-  EXPECT_FALSE(peer_.closed);
-  Peer other;
-  c_.process()->Post([&] {
-    other.waiting = request;
-    other.stream = c_.process()->env().network.Connect({"s:1"});
-    other.stream->Start(&other);
-  });
+  EXPECT_EQ(peer_.frames.Find(kRst, 1), nullptr);
+  s_.process()->Post([this] { EXPECT_FALSE(held_.HasRoom(1 << 20)); });
   world_.RunFor(env::seconds(12));
-  EXPECT_TRUE(peer_.closed);
-  EXPECT_FALSE(other.closed) << "there is room again";
-  c_.process()->Post([&] { other.stream.reset(); });
+  EXPECT_NE(peer_.frames.Find(kRst, 1), nullptr);
+  EXPECT_FALSE(peer_.closed);
+  EXPECT_EQ(server_->stats().unsent_bytes, 0u);
+  s_.process()->Post([this] { EXPECT_TRUE(held_.HasRoom(1 << 20)); });
   world_.RunFor(env::seconds(1));
 }
 
-// The time limit for a client that reads nothing starts with its answer. This includes short
-// errors.
-TEST_F(IdleTest, ShortAnswerThatNobodyTakesHasItsTimeUnderPressure) {
-  options_.server_budget_bytes = 18 << 20;
-  const std::string closed_window = Frame(kSettings, 0, 0, std::string("\0\4", 2) + U32(0));
-  Start(Hello() + closed_window);
-  world_.RunFor(env::seconds(200));
-  Peer other;  // uses up the memory
-  c_.process()->Post([&] {
-    other.waiting = Hello() + closed_window;
-    for (const uint32_t s : {1u, 3u}) {
-      other.waiting += Headers(
-          s, {{":method", "GET"}, {":scheme", "http"}, {":path", "/x"}, {":authority", "s"}}, true);
-    }
-    other.stream = c_.process()->env().network.Connect({"s:1"});
-    other.stream->Start(&other);
+TEST_F(IdleTest, AStopWaitsUntilTheClientHasReadItsLastAnswer) {
+  Start(Hello() + Headers(1, GrpcFields("/t.T/Later")) + Frame(kData, kEndStream, 1, Message("")));
+  s_.process()->Post([this] {
+    server_->Shutdown(env::seconds(60), [] {});
+    held_.Reply("the last one");
   });
-  world_.RunFor(env::seconds(1));
-  EXPECT_GT(server_->stats().budget_used, size_t{5} << 20);
-  Send(Headers(
-      1, {{":method", "GET"}, {":scheme", "http"}, {":path", "/none"}, {":authority", "s"}}, true));
-  ASSERT_NE(peer_.frames.Find(kHeaders, 1), nullptr);
-  EXPECT_EQ(peer_.frames.Data(1), "");
-  world_.RunFor(env::seconds(40));
-  EXPECT_FALSE(peer_.closed);
-  c_.process()->Post([&] { other.stream.reset(); });
-  world_.RunFor(env::seconds(1));
+  world_.RunFor(env::seconds(5));
+  ASSERT_NE(peer_.frames.End(1), nullptr);
+  Send(Frame(kPing, kAck, 0, peer_.frames.Find(kPing, 0)->payload));
+  EXPECT_FALSE(peer_.closed) << "that ping came before the answer";
+  ASSERT_EQ(peer_.frames.frames.back().type, kPing);
+  Send(Frame(kPing, kAck, 0, peer_.frames.frames.back().payload));
+  EXPECT_TRUE(peer_.closed);
 }
 
 // A client that is still reading its answer must not be disconnected as idle.

@@ -12,8 +12,7 @@ namespace cairn::http {
 LocalSession::LocalSession(env::Executor& executor, const Options& options, Method& method,
                            const CallInfo& info, LocalReceiver* receiver,
                            FollowingReceiver* follower)
-    : Session(executor.lane()),
-      executor_(executor),
+    : Session(executor, /*room=*/nullptr, executor.lane()),
       started_(executor.Now()),
       max_message_bytes_(options.max_request_bytes),
       method_(method),
@@ -104,7 +103,11 @@ void LocalSession::Drained() {
   if (!done_ && maker_ != nullptr) maker_->OnDrained();
 }
 
-void LocalSession::Reply(CallRef ref, std::string message, bool) {
+bool LocalSession::HasRoom(CallRef, size_t bytes) { return done_ || receiver_->HasRoom(bytes); }
+
+bool LocalSession::Reserve(CallRef, size_t bytes) { return done_ || receiver_->Reserve(bytes); }
+
+void LocalSession::Reply(CallRef ref, std::string message) {
   if (done_) return;
   ++method_.stats.messages_sent;
   receiver_->OnMessage(std::move(message));
@@ -115,14 +118,6 @@ size_t LocalSession::Send(CallRef, std::string message) {
   if (done_) return 0;
   ++method_.stats.messages_sent;
   return receiver_->OnMessage(std::move(message));
-}
-
-bool LocalSession::TrySend(CallRef ref, std::span<const std::string_view> pieces,
-                           size_t max_unsent) {
-  size_t size = 0;
-  for (const std::string_view piece : pieces) size += piece.size();
-  if (!done_ && follower_ != nullptr && !follower_->HasRoomFor(size)) return false;
-  return Session::TrySend(ref, pieces, max_unsent);
 }
 
 void LocalSession::Finish(CallRef, const Status& status) {

@@ -31,9 +31,10 @@ class LocalSession final : public Session, public LocalCall {
   void HalfClose() override;
   void Drained() override;
 
-  void Reply(CallRef ref, std::string message, bool wrote) override;
+  bool HasRoom(CallRef ref, size_t bytes) override;
+  bool Reserve(CallRef ref, size_t bytes) override;
+  void Reply(CallRef ref, std::string message) override;
   size_t Send(CallRef ref, std::string message) override;
-  bool TrySend(CallRef ref, std::span<const std::string_view> pieces, size_t max_unsent) override;
   void Finish(CallRef ref, const Status& status) override;
   size_t UnsentBytes(CallRef ref) const override;
   bool Cancelled(CallRef ref) const override;
@@ -53,7 +54,6 @@ class LocalSession final : public Session, public LocalCall {
   CallInfo Info() const;
   void Count(StatusCode code) { method_.stats.CountHandled(code, executor_.Now() - started_); }
 
-  env::Executor& executor_;
   const env::Time started_;
   const size_t max_message_bytes_;
   Method& method_;  // may be gone once the call is done

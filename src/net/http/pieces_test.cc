@@ -81,17 +81,21 @@ TEST_F(PiecesTest, AnEmptyAnswerEndsWithBegin) {
   EXPECT_THAT(events_, ElementsAre("destroyed"));
 }
 
-TEST_F(PiecesTest, AnAnswerBrokenOffCarriesItsStatus) {
-  auto raw = Start();
-  held_[0].Begin(100'000);
-  held_[0].Send("some");
-  ASSERT_TRUE(Until([&] { return raw->frames.Data(1).size() == 9; }));
-  held_[0].Fail(Status(StatusCode::kDataLoss, "a damaged file"));
-  ASSERT_TRUE(Until([&] { return raw->frames.End(1) != nullptr; }));
-  EXPECT_EQ(raw->frames.End(1)->headers.status, StatusCode::kDataLoss);
-  EXPECT_EQ(raw->frames.Data(1).size(), 9u);
-  ASSERT_TRUE(Until([&] { return events_.back() == "destroyed"; }));
-  raw.reset();
+// Trailers after half a message would reach Go's clients as "unexpected EOF".
+TEST_F(PiecesTest, AnAnswerBrokenOffIsResetAndOnlyAReadMayBeRepeated) {
+  for (const bool wrote : {false, true}) {
+    held_.clear();
+    events_.clear();
+    auto raw = Start();
+    held_[0].Begin(100'000, wrote);
+    held_[0].Send("some");
+    ASSERT_TRUE(Until([&] { return raw->frames.Data(1).size() == 9; }));
+    held_[0].Fail(Status(StatusCode::kUnavailable, "the store has moved"));
+    ASSERT_TRUE(Until([&] { return raw->frames.Find(kRst, 1) != nullptr; }));
+    EXPECT_EQ(raw->frames.Find(kRst, 1)->payload, U32(wrote ? 2 : 7));  // INTERNAL, REFUSED
+    EXPECT_EQ(raw->frames.End(1), nullptr);
+    ASSERT_TRUE(Until([&] { return !events_.empty() && events_.back() == "destroyed"; }));
+  }
   ExpectHealthy();
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <utility>
 
 #include "src/base/check.h"
@@ -19,6 +20,10 @@ class ServerImpl final : public Server {
       : context_(env, options), flush_(env.executor, [this] { Flush(); }) {
     context_.request_flush = [this] { flush_.Request(); };
     context_.close_idle_connection = [this] { return CloseIdleConnection(); };
+    context_.end_stalled = [this](env::Duration time) {
+      stall_timeout_ = time;
+      flush_.Request();
+    };
   }
 
   ~ServerImpl() override {
@@ -150,8 +155,17 @@ class ServerImpl final : public Server {
     return connections;
   }
 
+  void EndStalled(env::Duration time) {
+    for (const Connection* connection : InOrder()) {
+      Session* const session = connection->session();
+      if (session != nullptr && connection->unsent() > 0)
+        session->EndStalled(session->self(), time);
+    }
+  }
+
   // Runs at the end of a turn, so that each connection needs only one write.
   void Flush() {
+    if (const auto time = std::exchange(stall_timeout_, std::nullopt)) EndStalled(*time);
     DestroyRetired();
     context_.admission.Review();
     flushing_.swap(context_.dirty);
@@ -168,6 +182,7 @@ class ServerImpl final : public Server {
       doomed_.clear();
     }
     context_.NoteConnections(connections_.size());
+    if (context_.forwarding == nullptr) context_.options.memory.SetUsed(context_.stats.budget_used);
     if (!context_.dirty.empty()) flush_.Request();
     if (context_.draining && connections_.empty() && shutdown_done_) {
       if (grace_timer_.value != 0) context_.env.executor.Cancel(grace_timer_);
@@ -193,6 +208,7 @@ class ServerImpl final : public Server {
   env::Time none_idle_at_ = env::Time::Never();
   std::vector<Connection*> flushing_, doomed_;
   std::string scratch_;
+  std::optional<env::Duration> stall_timeout_;  // EndStalled is due
   env::Task shutdown_done_;
   env::TimerId grace_timer_;
   env::TurnTask flush_;

@@ -3,9 +3,8 @@
 //
 // Memory: each byte of an unfinished request or an unsent answer is charged to a budget of the
 // server and one of its connection. Flow-control windows only open when the budget has room, so no
-// client can make the process grow. No connection may hold more than is left for the others. Unsent
-// answers leave a quarter of the budget to requests, so clients that do not read cannot lock out
-// others.
+// client can make the process grow. Unsent answers leave a quarter of the budget to requests, so
+// clients that do not read cannot lock out others. Handlers ask before they send: see CallOutput.
 //
 // A request that exceeds a limit of Options gets the documented gRPC or HTTP error. This affects
 // only its own stream or connection.
@@ -87,7 +86,7 @@ struct Suspended {
 class AnswerMaker {
  public:
   virtual ~AnswerMaker() = default;
-  // unsent_bytes() has dropped to zero. Called in a later turn than the last Send.
+  // Asking for room is worth another try. See CallOutput.
   virtual void OnDrained() {}
   // More of the request's body has arrived. Only called if a handler of HandleHttpStream has run
   // without the complete body. `body` is everything so far and is valid until the next call.
@@ -107,13 +106,38 @@ inline constexpr uint64_t kMaxMessageBytes = INT32_MAX;
 // The server stops taking an upload while about this much of it is handed out and not consumed.
 inline constexpr size_t kUploadWindow = 1 << 20;
 
-// Answers a unary call once, immediately or later.
-class UnaryCall {
+// What all kinds of calls have in common. There is one way to send: ask HasRoom, and then make the
+// data and send it. After a no, the call's handler or maker gets OnDrained in a later turn, and asks
+// again. OnDrained also comes when all that Send has queued has left, so it may find nothing to do.
+//
+// Data that was asked for never fails for lack of room. A handler may send without asking what is
+// short, or what it cannot make later, such as the answer to a write. That ends the call only if its
+// connection or the server is already beyond its whole budget.
+class CallOutput {
  public:
-  UnaryCall() = default;
-  explicit UnaryCall(CallRef ref) : ref_(ref) {}
-  // `message` is the encoded response without gRPC's prefix. If too much data for this client is
-  // unsent, the call fails with RESOURCE_EXHAUSTED.
+  CallOutput() = default;
+  explicit CallOutput(CallRef ref) : ref_(ref) {}
+  // Whether about `bytes` may be sent now. True if the call has ended, which drops all data.
+  bool HasRoom(size_t bytes);
+  // The same question for the memory that the work on a large answer needs. After a yes, the call
+  // has `bytes` in total until it ends. So the calls of a burst take turns.
+  bool Reserve(size_t bytes);
+  size_t unsent_bytes() const;
+  // The call has ended: it was answered, the client has reset the stream or gone, or its deadline
+  // has passed. Any work for it can stop.
+  bool cancelled() const;
+  CallRef ref() const { return ref_; }
+
+ protected:
+  CallRef ref_;
+};
+
+// Answers a unary call once, immediately or later.
+class UnaryCall : public CallOutput {
+ public:
+  using CallOutput::CallOutput;
+  // `message` is the encoded response without gRPC's prefix. Beyond the budget, the call fails with
+  // RESOURCE_EXHAUSTED.
   void Reply(std::string message);
   // The same for a call that has changed data. It fails with UNAVAILABLE instead, which does not
   // imply that nothing happened.
@@ -126,53 +150,24 @@ class UnaryCall {
   void Attach(std::unique_ptr<AnswerMaker> maker);
   // For an answer that is too large to keep whole. Begin takes its exact length, at most
   // kMaxMessageBytes. Send adds bytes in pieces of any size, and the last byte ends the call. Fail
-  // breaks off the answer.
-  //
-  // Send returns the number of unsent bytes, and the caller must limit them. If they exceed the
-  // connection's budget, the call ends with RESOURCE_EXHAUSTED, or with UNAVAILABLE if it has
-  // changed data.
+  // then resets the stream, because a status cannot follow half a message. `wrote`: the reset must
+  // not invite the client to repeat the call.
   void Begin(uint64_t size, bool wrote = false);
-  size_t Send(std::string piece);
-  size_t unsent_bytes() const;
-  // The call has ended: it was answered, the client has reset the stream or gone, or its deadline
-  // has passed. Any work for it can stop.
-  bool cancelled() const;
-  CallRef ref() const { return ref_; }
-
- private:
-  CallRef ref_;
+  size_t Send(std::string piece);  // returns unsent_bytes()
 };
 
 // Sends the messages of a streaming call.
-class StreamCall {
+class StreamCall : public CallOutput {
  public:
-  StreamCall() = default;
-  explicit StreamCall(CallRef ref) : ref_(ref) {}
-  // Queues one message and returns the number of unsent bytes on this stream. The caller must limit
-  // them. If they exceed the connection's budget, the call ends with RESOURCE_EXHAUSTED.
+  using CallOutput::CallOutput;
+  // Queues one message and returns unsent_bytes(). Beyond the budget, the call ends with
+  // RESOURCE_EXHAUSTED.
   size_t Send(std::string message);
-  // Queues one message, given in pieces, if there is room. That requires at most `max_unsent`
-  // unsent bytes on this stream afterwards, or none before, and enough budget. Returns false if
-  // nothing was queued.
-  //
-  // After a failure, OnDrained tells when to try again, if this stream has unsent data. Otherwise
-  // other streams hold the memory, and the caller must try again later. A message above
-  // Options::max_sent_message_bytes may never fit.
-  //
-  // If the call has ended, messages are accepted and dropped. A successful TrySend does not cause
+  // HasRoom and Send in one, for a message in pieces. False: nothing was queued. A success causes no
   // OnDrained, so streams that never fill up are not woken.
-  bool TrySend(std::span<const std::string_view> pieces, size_t max_unsent);
-  // Requests OnDrained for when everything on this stream is sent. Returns false if nothing is
-  // unsent.
-  bool AwaitDrained();
+  bool TrySend(std::span<const std::string_view> pieces);
   void Finish(const Status& status);
   void Abort(const Status& status);  // like UnaryCall::Abort
-  size_t unsent_bytes() const;
-  bool cancelled() const;
-  CallRef ref() const { return ref_; }
-
- private:
-  CallRef ref_;
 };
 
 // Receives the messages of a streaming call. Destroyed when the stream ends for any reason.
@@ -184,7 +179,7 @@ class StreamHandler {
   // The call was ended by the client, its deadline, a malformed message or a broken connection. Not
   // called after Finish.
   virtual void OnCancelled() = 0;
-  virtual void OnDrained() {}  // unsent_bytes() is zero; called in a later turn than the last Send
+  virtual void OnDrained() {}  // like AnswerMaker's
   // Gives the call up, so that another handler goes on with it. This one must not use the call
   // afterwards, and is destroyed. nullopt: it cannot do that, or not now.
   virtual std::optional<Suspended> Suspend() { return std::nullopt; }
@@ -201,6 +196,10 @@ class LocalReceiver {
   virtual void OnBegin(uint64_t size) = 0;
   virtual size_t OnPiece(std::string piece) = 0;
   virtual size_t unsent_bytes() const = 0;
+  // Like CallOutput's. After a no, the receiver owes LocalCall::Drained. One that passes the answer
+  // on to a client asks that client's call.
+  virtual bool HasRoom(size_t /*bytes*/) { return unsent_bytes() == 0; }
+  virtual bool Reserve(size_t /*bytes*/) { return true; }
   // The last event. It may come within any call on the LocalCall, which must not be destroyed then.
   virtual void OnDone(const Status& status) = 0;
 };
@@ -210,8 +209,6 @@ class FollowingReceiver : public LocalReceiver {
  public:
   // Comes instead of OnDone, and the same rule holds.
   virtual void OnSuspended(Suspended suspended) = 0;
-  // False makes StreamCall::TrySend fail: other calls hold the memory for answers.
-  virtual bool HasRoomFor(size_t /*bytes*/) const { return true; }
 };
 
 class LocalCall {
@@ -221,7 +218,7 @@ class LocalCall {
   // For a unary method, call this exactly once. `message` is not used after the call.
   virtual void Send(std::string_view message) = 0;
   virtual void HalfClose() = 0;
-  // Call this when the reader has taken everything. The handler is notified.
+  // Call this when the reader has taken everything, or has room again. The handler is notified.
   virtual void Drained() = 0;
 };
 
@@ -239,10 +236,9 @@ struct HttpRequest {
   std::string_view site = {};             // as in CallInfo
 };
 
-class HttpCall {
+class HttpCall : public CallOutput {
  public:
-  HttpCall() = default;
-  explicit HttpCall(CallRef ref) : ref_(ref) {}
+  using CallOutput::CallOutput;
   void Reply(int status, std::string_view content_type, std::string body);
   void Attach(std::unique_ptr<AnswerMaker> maker);  // like UnaryCall::Attach
   // A streamed answer in chunks: call Begin, then Send any number of times, then End. Send returns
@@ -255,12 +251,6 @@ class HttpCall {
   // The maker of an upload is done with this many bytes of its pieces. It may call this within
   // OnUpload or later. Until then the bytes are charged to the connection.
   void Consume(size_t bytes);
-  size_t unsent_bytes() const;
-  bool cancelled() const;
-  CallRef ref() const { return ref_; }
-
- private:
-  CallRef ref_;
 };
 
 // `message` is only valid during the call.
@@ -310,11 +300,12 @@ struct Options {
   std::string site_field;
   std::string site_domain;
 
+  // With what the server can borrow now.
+  size_t server_limit_bytes() const { return server_budget_bytes + memory.credit(); }
   // An HTTP body may contain a message as JSON. Base64 turns 3 bytes into 4 characters, and escapes
   // take more.
   size_t max_body_bytes() const { return 2 * max_request_bytes; }
-  // Messages to clients up to this size can always be sent, if not now then later. The rest of the
-  // answers' budget is for data that other clients leave unsent for a long time.
+  // A message is queued whole, so a larger one would take the memory of all other clients.
   size_t max_sent_message_bytes() const { return server_budget_bytes / 2; }
 };
 
@@ -324,6 +315,7 @@ struct ServerStats {
   uint64_t requests = 0;  // messages from clients, and HTTP requests
   uint64_t bytes_received = 0, bytes_sent = 0;
   size_t budget_used = 0;
+  size_t unsent_bytes = 0;  // the part of that which answers use
 };
 
 // Counters of one gRPC method, for the grpc_server_* metrics.

@@ -313,67 +313,50 @@ TEST_F(ServerTest, UnsentBytesAreToldAndDrained) {
 }
 
 // The stream was full and has sent everything. Before OnDrained runs, another small message is
-// sent. The handler must still be notified.
-TEST_F(ServerTest, AMessageRightBehindTheLastByteDoesNotSwallowDrained) {
-  if (TestLoops() > 0) GTEST_SKIP() << "OnDrained runs at the moment when nothing is unsent";
+// sent. The handler must still be notified. With connection loops, there is no such moment.
+TEST_F(ServerTest, OnOneLoopAMessageRightBehindTheLastByteDoesNotSwallowDrained) {
   auto raw = Raw();
   raw->Send(Hello() + Headers(1, GrpcFields("/t.T/Record")) + Frame(kData, 0, 1, Message("a")));
   ASSERT_TRUE(Until([&] { return events_.size() == 1; }));
   events_.clear();
-  const std::string large(100'000, 'x');  // more than a stream's first window
+  const std::string large(200'000, 'x');  // much more than a stream's first window
   const std::string_view first[] = {large}, small[] = {"small"};
-  EXPECT_TRUE(recorded_.TrySend(first, 1'000));
-  EXPECT_FALSE(recorded_.TrySend(small, 1'000));
+  EXPECT_TRUE(recorded_.TrySend(first));
+  EXPECT_FALSE(recorded_.TrySend(small));
   raw->Send(Frame(kWindowUpdate, 0, 0, U32(1 << 20)) + Frame(kWindowUpdate, 0, 1, U32(1 << 20)));
   ASSERT_TRUE(Until([&] { return recorded_.unsent_bytes() == 0; }));
   EXPECT_THAT(events_, IsEmpty());
-  EXPECT_TRUE(recorded_.TrySend(small, SIZE_MAX));
+  EXPECT_TRUE(recorded_.TrySend(small));
   ASSERT_TRUE(Until([&] { return !events_.empty(); })) << "nobody says that there is room";
   EXPECT_THAT(events_, ElementsAre("drained"));
   EXPECT_EQ(recorded_.unsent_bytes(), 0u);
 }
 
-TEST_F(ServerTest, DrainedIsToldToWhoAsksForIt) {
-  auto raw = Raw();
-  raw->Send(Hello() + Headers(1, GrpcFields("/t.T/Record")) + Frame(kData, 0, 1, Message("a")));
-  ASSERT_TRUE(Until([&] { return events_.size() == 1; }));
-  events_.clear();
-  EXPECT_FALSE(recorded_.AwaitDrained());
-  const std::string_view small[] = {"small"};
-  EXPECT_TRUE(recorded_.TrySend(small, SIZE_MAX));
-  EXPECT_TRUE(recorded_.AwaitDrained());
-  ASSERT_TRUE(Until([&] { return !events_.empty(); }));
-  EXPECT_THAT(events_, ElementsAre("drained"));
-  EXPECT_FALSE(recorded_.AwaitDrained());
-}
-
-TEST_F(ServerTest, TrySendTakesWhatFitsAndSaysNoToTheRest) {
+TEST_F(ServerTest, AStreamQueuesLittleMoreThanItsWindow) {
   auto raw = Raw();
   raw->Send(Hello() + Headers(1, GrpcFields("/t.T/Record")));
   ASSERT_TRUE(Until([&] { return !recorded_.cancelled(); }));
-  // The first message may exceed the limit. The pieces form one message.
+  // The first message may exceed the window. The pieces form one message.
   const std::string large(100'000, 'x');
   const std::string_view first[] = {"a", large, "b"};
-  EXPECT_TRUE(recorded_.TrySend(first, 1'000));
+  EXPECT_TRUE(recorded_.TrySend(first));
+  EXPECT_FALSE(recorded_.TrySend(first));
   EXPECT_EQ(recorded_.unsent_bytes(), 100'007u);
   const std::string_view small[] = {"sm", "", "all"};
-  EXPECT_FALSE(recorded_.TrySend(small, 100'000));
-  EXPECT_EQ(recorded_.unsent_bytes(), 100'007u);
-  EXPECT_TRUE(recorded_.TrySend(small, 100'017));
-  EXPECT_FALSE(recorded_.TrySend(small, 100'017));
-  EXPECT_EQ(recorded_.Send("sent"), 100'026u);
-  // Small messages are joined.
-  for (int i = 0; i < 20'000; ++i) ASSERT_TRUE(recorded_.TrySend(small, 1 << 20));
+  int taken = 0;
+  while (recorded_.TrySend(small)) ++taken;
+  EXPECT_GT(taken, 1000);
+  EXPECT_LT(recorded_.unsent_bytes(), 132'000u);
   raw->Send(Frame(kWindowUpdate, 0, 0, U32(1 << 20)) + Frame(kWindowUpdate, 0, 1, U32(1 << 20)));
   ASSERT_TRUE(Until([&] { return !events_.empty(); }));
   EXPECT_THAT(events_, ElementsAre("drained"));
-  std::string expected = Message("a" + large + "b") + Message("small") + Message("sent");
-  for (int i = 0; i < 20'000; ++i) expected += Message("small");
+  std::string expected = Message("a" + large + "b");
+  for (int i = 0; i < taken; ++i) expected += Message("small");
   ASSERT_TRUE(Until([&] { return raw->frames.Data(1).size() >= expected.size(); }));
   EXPECT_TRUE(raw->frames.Data(1) == expected);
   raw.reset();
   ASSERT_TRUE(Until([&] { return recorded_.cancelled(); }));
-  EXPECT_TRUE(recorded_.TrySend(small, 0));  // accepted and dropped
+  EXPECT_TRUE(recorded_.TrySend(small));  // accepted and dropped
   ExpectHealthy();
 }
 
@@ -634,9 +617,9 @@ TEST_F(SmallBudgetTest, ClientsThatDoNotReadShutOutNobody) {
   const std::string_view pieces[] = {event};
   for (size_t taken = 1; taken > 0;) {
     taken = 0;
-    for (StreamCall& call : calls) taken += call.TrySend(pieces, 1 << 30) ? 1 : 0;
+    for (StreamCall& call : calls) taken += call.TrySend(pieces) ? 1 : 0;
   }
-  EXPECT_GT(server_->stats().budget_used, options_.server_budget_bytes / 2);
+  EXPECT_GT(server_->stats().budget_used, options_.server_budget_bytes / 8);
   auto other = Client();
   const std::string large(50'000, 'l');
   for (int i = 0; i < 3; ++i) EXPECT_EQ(Call(*other, "/t.T/Echo", large).message, large);
@@ -661,7 +644,8 @@ TEST_F(SmallBudgetTest, AnswersThatNobodyReadsAreBounded) {
   auto other = Client();
   for (int i = 0; i < 50; ++i) {
     EXPECT_EQ(Call(*other, "/t.T/Echo", "unharmed").message, "unharmed");
-    EXPECT_LE(server_->stats().budget_used, options_.connection_budget_bytes + 400'000);
+    // Its requests have a share of their own, so that unread answers do not stop them.
+    EXPECT_LE(server_->stats().budget_used, 2 * options_.connection_budget_bytes + 400'000);
   }
   other.reset();
   raw.reset();
@@ -678,7 +662,7 @@ TEST_F(SmallBudgetTest, WhatWasWrittenIsNotCalledRefused) {
     raw->Send(Headers(s, GrpcFields("/t.T/Later")) + Frame(kData, kEndStream, s, Message("")));
   }
   ASSERT_TRUE(Until([&] { return held_.size() == 3; }));
-  for (int i = 0; i < 10; ++i) recorded_.Send(std::string(100'000, 'm'));
+  for (int i = 0; i < 11; ++i) recorded_.Send(std::string(100'000, 'm'));
   held_[0].ReplyToWrite(std::string(40, 'r'));
   held_[1].ReplyToWrite(std::string(100'000, 'r'));
   held_[2].Reply(std::string(100'000, 'r'));
@@ -701,17 +685,19 @@ TEST_F(SmallBudgetTest, AStreamThatIsNotReadIsEnded) {
   for (int i = 0; i < 30; ++i) recorded_.Send(std::string(100'000, 'm'));
   EXPECT_TRUE(recorded_.cancelled());
   EXPECT_THAT(events_, IsEmpty());  // not called from within Send
-  ASSERT_TRUE(Until([&] { return events_.size() == 2; }));
-  EXPECT_THAT(events_, ElementsAre("cancelled", "destroyed"));
+  ASSERT_TRUE(Until([&] { return !events_.empty(); }));
+  EXPECT_EQ(events_[0], "cancelled");
+  // The status follows whole messages.
+  raw->Send(Frame(kWindowUpdate, 0, 0, U32(4 << 20)) + Frame(kWindowUpdate, 0, 1, U32(4 << 20)));
   ASSERT_TRUE(Until([&] { return raw->frames.End(1) != nullptr; }));
+  EXPECT_EQ(raw->frames.Data(1).size(), 11u * 100'005);
   EXPECT_EQ(raw->frames.End(1)->headers.status, StatusCode::kResourceExhausted);
   raw.reset();
   ExpectHealthy();
 }
 
-// While too many answers are unsent, the client's window is withheld. A reset that frees room
-// returns it.
-TEST_F(SmallBudgetTest, AResetOfALongQueueGivesTheWithheldWindowBack) {
+// Otherwise unread watches would stop the keep-alives on their connection.
+TEST_F(SmallBudgetTest, UnreadAnswersDoNotCloseTheConnectionsWindow) {
   auto raw = Greeted();
   raw->Send(Headers(1, GrpcFields("/t.T/Record")));
   ASSERT_TRUE(Until([&] { return !recorded_.cancelled(); }));
@@ -727,9 +713,7 @@ TEST_F(SmallBudgetTest, AResetOfALongQueueGivesTheWithheldWindowBack) {
   }
   raw->Send(bytes);
   ASSERT_TRUE(Until([&] { return raw->frames.End(199) != nullptr; }));
-  const size_t before = raw->frames.Count(kWindowUpdate, 0);
-  raw->Send(Frame(kRst, 0, 1, U32(8)));
-  ASSERT_TRUE(Until([&] { return raw->frames.Count(kWindowUpdate, 0) > before; }));
+  ASSERT_TRUE(Until([&] { return raw->frames.Count(kWindowUpdate, 0) > 1; }));
   raw.reset();
   ExpectHealthy();
 }
@@ -741,13 +725,13 @@ TEST_F(SmallBudgetTest, TrySendStopsAtTheBudgetAndTheStreamLives) {
   const std::string large(100'000, 'm');
   const std::string_view pieces[] = {large};
   int taken = 0;
-  while (taken < 100 && recorded_.TrySend(pieces, 1 << 30)) ++taken;
-  EXPECT_EQ(taken, 10);  // 1 MiB in total
+  while (taken < 100 && recorded_.TrySend(pieces)) ++taken;
+  EXPECT_EQ(taken, 1);
   EXPECT_FALSE(recorded_.cancelled());
   raw->Send(Frame(kWindowUpdate, 0, 0, U32(4 << 20)) + Frame(kWindowUpdate, 0, 1, U32(4 << 20)));
   ASSERT_TRUE(Until([&] { return !events_.empty(); }));
   EXPECT_THAT(events_, ElementsAre("drained"));
-  EXPECT_TRUE(recorded_.TrySend(pieces, 1 << 30));
+  EXPECT_TRUE(recorded_.TrySend(pieces));
   raw.reset();
   ExpectHealthy();
 }

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "src/net/http/connection.h"
+
 namespace cairn::http {
 namespace {
 
@@ -43,6 +45,19 @@ Session* SessionAtEnd(CallRef ref, const Status* error = nullptr) {
   return session;
 }
 
+void ReplyOrRefuse(CallRef ref, std::string&& message, bool wrote) {
+  Session* const session = SessionAtEnd(ref);
+  if (session == nullptr) return;
+  if (session->Refuses(message.size())) return session->Finish(ref, NoRoomForAnswer(wrote));
+  session->Reply(ref, std::move(message));
+}
+
+// Whether a call goes on sending without asking, although the budget is used up.
+bool Floods(Session& session, CallRef ref, size_t bytes) {
+  const size_t unsent = session.UnsentBytes(ref) + bytes;
+  return unsent > kSmallMessage && !session.Cancelled(ref) && session.Refuses(unsent);
+}
+
 }  // namespace
 
 SessionSlotHolder::SessionSlotHolder(Session* session, env::Lane lane)
@@ -58,20 +73,49 @@ SessionSlotHolder::~SessionSlotHolder() {
   SlotPool::Instance().Return(slot_);
 }
 
-bool Session::TrySend(CallRef ref, std::span<const std::string_view> pieces, size_t max_unsent) {
+void Session::SendJoined(CallRef ref, std::span<const std::string_view> pieces, size_t size) {
   std::string message;
+  message.reserve(size);
   for (const std::string_view piece : pieces) message.append(piece);
-  const size_t unsent = UnsentBytes(ref);
-  if (unsent > 0 && unsent + message.size() > max_unsent) return false;
   Send(ref, std::move(message));
-  return true;
+}
+
+size_t Session::HeldBytes() const { return connection()->unsent(); }
+
+void Session::Wake(uint64_t call) {
+  executor_.Post([ref = RefOf(call)] {
+    if (Session* session = ref.session()) session->TellDrained(ref);
+  });
+}
+
+void Session::EndStalledLater(uint64_t call, env::Duration time) {
+  executor_.Post([ref = RefOf(call), time] {
+    if (Session* session = ref.session()) session->EndStalled(ref, time);
+  });
+}
+
+bool CallOutput::HasRoom(size_t bytes) {
+  Session* s = ref_.session();
+  return s == nullptr || s->HasRoom(ref_, bytes);
+}
+bool CallOutput::Reserve(size_t bytes) {
+  Session* s = ref_.session();
+  return s == nullptr || s->Reserve(ref_, bytes);
+}
+size_t CallOutput::unsent_bytes() const {
+  const Session* s = ref_.session();
+  return s == nullptr ? 0 : s->UnsentBytes(ref_);
+}
+bool CallOutput::cancelled() const {
+  const Session* s = ref_.session();
+  return s == nullptr || s->Cancelled(ref_);
 }
 
 void UnaryCall::Reply(std::string message) {
-  if (Session* s = SessionAtEnd(ref_)) s->Reply(ref_, std::move(message), /*wrote=*/false);
+  ReplyOrRefuse(ref_, std::move(message), /*wrote=*/false);
 }
 void UnaryCall::ReplyToWrite(std::string message) {
-  if (Session* s = SessionAtEnd(ref_)) s->Reply(ref_, std::move(message), /*wrote=*/true);
+  ReplyOrRefuse(ref_, std::move(message), /*wrote=*/true);
 }
 void UnaryCall::Fail(const Status& status) {
   if (Session* s = SessionAtEnd(ref_, &status)) s->Finish(ref_, status);
@@ -87,28 +131,25 @@ void UnaryCall::Begin(uint64_t size, bool wrote) {
 }
 size_t UnaryCall::Send(std::string piece) {
   Session* s = ref_.session();
-  return s == nullptr ? 0 : s->SendPiece(ref_, std::move(piece));
-}
-size_t UnaryCall::unsent_bytes() const {
-  const Session* s = ref_.session();
-  return s == nullptr ? 0 : s->UnsentBytes(ref_);
-}
-bool UnaryCall::cancelled() const {
-  const Session* s = ref_.session();
-  return s == nullptr || s->Cancelled(ref_);
+  if (s == nullptr) return 0;
+  if (Floods(*s, ref_, piece.size())) s->Finish(ref_, NoRoomForAnswer(/*wrote=*/true));
+  return s->SendPiece(ref_, std::move(piece));
 }
 
 size_t StreamCall::Send(std::string message) {
   Session* s = ref_.session();
-  return s == nullptr ? 0 : s->Send(ref_, std::move(message));
+  if (s == nullptr) return 0;
+  if (Floods(*s, ref_, message.size())) s->Fail(ref_, NoRoomForAnswer(/*wrote=*/false));
+  return s->Send(ref_, std::move(message));
 }
-bool StreamCall::TrySend(std::span<const std::string_view> pieces, size_t max_unsent) {
+bool StreamCall::TrySend(std::span<const std::string_view> pieces) {
   Session* s = ref_.session();
-  return s == nullptr || s->TrySend(ref_, pieces, max_unsent);
-}
-bool StreamCall::AwaitDrained() {
-  Session* s = ref_.session();
-  return s != nullptr && s->AwaitDrained(ref_);
+  if (s == nullptr) return true;
+  size_t size = 0;
+  for (const std::string_view piece : pieces) size += piece.size();
+  if (!s->HasRoom(ref_, size)) return false;
+  s->SendJoined(ref_, pieces, size);
+  return true;
 }
 void StreamCall::Finish(const Status& status) {
   if (Session* s = SessionAtEnd(ref_, &status)) s->Finish(ref_, status);
@@ -116,17 +157,13 @@ void StreamCall::Finish(const Status& status) {
 void StreamCall::Abort(const Status& status) {
   if (Session* s = SessionAtEnd(ref_, &status)) s->Abort(ref_, status);
 }
-size_t StreamCall::unsent_bytes() const {
-  const Session* s = ref_.session();
-  return s == nullptr ? 0 : s->UnsentBytes(ref_);
-}
-bool StreamCall::cancelled() const {
-  const Session* s = ref_.session();
-  return s == nullptr || s->Cancelled(ref_);
-}
 
 void HttpCall::Reply(int status, std::string_view content_type, std::string body) {
-  if (Session* s = ref_.session()) s->HttpReply(ref_, status, content_type, std::move(body));
+  Session* s = ref_.session();
+  if (s == nullptr) return;
+  if (!s->Refuses(body.size())) return s->HttpReply(ref_, status, content_type, std::move(body));
+  s->HttpReply(ref_, 503, "text/plain; charset=utf-8",
+               "too many answers to this client are unsent\n");
 }
 void HttpCall::Attach(std::unique_ptr<AnswerMaker> maker) {
   if (Session* s = ref_.session()) s->Attach(ref_, std::move(maker));
@@ -136,7 +173,9 @@ void HttpCall::Begin(int status, std::string_view content_type) {
 }
 size_t HttpCall::Send(std::string piece) {
   Session* s = ref_.session();
-  return s == nullptr ? 0 : s->HttpSend(ref_, std::move(piece));
+  if (s == nullptr) return 0;
+  if (Floods(*s, ref_, piece.size())) s->HttpBreak(ref_);
+  return s->HttpSend(ref_, std::move(piece));
 }
 void HttpCall::End() {
   if (Session* s = ref_.session()) s->HttpEnd(ref_);
@@ -146,14 +185,6 @@ void HttpCall::Break() {
 }
 void HttpCall::Consume(size_t bytes) {
   if (Session* s = ref_.session()) s->HttpConsume(ref_, bytes);
-}
-size_t HttpCall::unsent_bytes() const {
-  const Session* s = ref_.session();
-  return s == nullptr ? 0 : s->UnsentBytes(ref_);
-}
-bool HttpCall::cancelled() const {
-  const Session* s = ref_.session();
-  return s == nullptr || s->Cancelled(ref_);
 }
 
 }  // namespace cairn::http

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "src/env/lanes.h"
+#include "src/net/http/room.h"
 #include "src/net/http/server.h"
 
 namespace cairn::http {
@@ -62,14 +63,13 @@ class CallNote {
   virtual void OnEnded(const Status& status) = 0;
 };
 
-class Session {
+class Session : public Room::Client {
  public:
-  explicit Session(env::Lane lane = env::kMainLoop) : slot_(this, lane) {}
-  Session(const Session&) = delete;
-  Session& operator=(const Session&) = delete;
-  virtual ~Session() = default;
+  // `room` is null if the answers stay within the process.
+  Session(env::Executor& executor, Room* room, env::Lane lane = env::kMainLoop)
+      : Client(room), executor_(executor), slot_(this, lane) {}
 
-  // ---- For the connection, if the session has one. None of these destroys the session. ----
+  // ---- For the connection, if the session has one. Only EndStalled may destroy it. ----
 
   // False if the connection must be closed. The output of Fill is still sent.
   virtual bool OnData(std::string_view /*bytes*/) { return true; }
@@ -89,6 +89,9 @@ class Session {
   virtual bool OnTimer() { return true; }
   // Finishes the calls in progress and accepts no new ones.
   virtual void StartDrain() {}
+  // Ends the call, or all for self(), if the client has taken nothing of it for this long. It
+  // may close the connection, and so destroy the session.
+  virtual void EndStalled(CallRef, env::Duration /*time*/) {}
   // Requests another call of Fill.
   virtual void WantFlush() {}
   virtual const Connection* connection() const { return nullptr; }
@@ -99,25 +102,31 @@ class Session {
   virtual bool AwaitsClient() const { return false; }
   // Whether it has ever begun to serve a call.
   virtual bool HasServed() const { return true; }
-  // The bytes in the queues of all answers.
-  virtual size_t Backlog() const { return 0; }
   env::Lane lane() const { return slot_.lane(); }
   // Refers to the session itself, not to a call.
   CallRef self() const { return slot_.Ref(0, 0); }
   CallRef Ref(uint32_t index, int32_t stream) const { return slot_.Ref(index, stream); }
+  // The call's number in the Room.
+  static uint64_t NumberOf(CallRef ref) {
+    return uint64_t{ref.index()} << 32 | static_cast<uint32_t>(ref.stream());
+  }
 
   // ---- For calls. These do nothing if the call of `ref` is over. ----
 
-  virtual void Reply(CallRef ref, std::string message, bool wrote) = 0;
+  // Like CallOutput's.
+  virtual bool HasRoom(CallRef ref, size_t bytes) = 0;
+  virtual bool Reserve(CallRef ref, size_t bytes) {
+    return Cancelled(ref) || AskToReserve(NumberOf(ref), bytes);
+  }
+  // The functions that send take everything. Their callers have decided that it fits.
+  virtual void Reply(CallRef ref, std::string message) = 0;
   virtual size_t Send(CallRef ref, std::string message) = 0;
-  // Like StreamCall's. Sessions override it if they can avoid copies.
-  virtual bool TrySend(CallRef ref, std::span<const std::string_view> pieces, size_t max_unsent);
-  // Like StreamCall's. Sessions override it if OnDrained does not always follow by itself.
-  virtual bool AwaitDrained(CallRef ref) { return UnsentBytes(ref) > 0; }
+  // For StreamCall::TrySend: one message of `size` bytes. Sessions override it to avoid a copy.
+  virtual void SendJoined(CallRef ref, std::span<const std::string_view> pieces, size_t size);
   virtual void Finish(CallRef ref, const Status& status) = 0;  // also for a unary call that fails
   // Ends the call and drops unsent data.
   virtual void Abort(CallRef ref, const Status& status) { Finish(ref, status); }
-  // The same, but the status is still sent.
+  // Like Finish, against the will of the handler. That gets OnCancelled in a later turn.
   virtual void Fail(CallRef ref, const Status& status) { Finish(ref, status); }
   virtual size_t UnsentBytes(CallRef ref) const = 0;
   virtual bool Cancelled(CallRef ref) const = 0;
@@ -170,9 +179,20 @@ class Session {
   std::unique_ptr<CallNote> TakeNote(CallRef ref) { return std::move(notes_[ref.index()].second); }
 
  protected:
+  CallRef RefOf(uint64_t call) const {
+    return Ref(static_cast<uint32_t>(call >> 32), static_cast<int32_t>(call));
+  }
+  // Calls OnDrained, now or when nothing of the call is unsent.
+  virtual void TellDrained(CallRef) {}
+
+  env::Executor& executor_;
   SessionSlotHolder slot_;
 
  private:
+  size_t HeldBytes() const override;
+  void Wake(uint64_t call) final;
+  void EndStalledLater(uint64_t call, env::Duration time) final;
+
   std::vector<std::pair<int32_t, std::unique_ptr<CallNote>>> notes_;  // by index, with the stream
 };
 

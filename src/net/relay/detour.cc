@@ -107,6 +107,8 @@ class Detour::Passage final : public http::StreamHandler,
   void OnBegin(uint64_t size) override { unary_.Begin(size, /*wrote=*/true); }
   size_t OnPiece(std::string piece) override { return unary_.Send(std::move(piece)); }
   size_t unsent_bytes() const override { return stream_.unsent_bytes(); }
+  bool HasRoom(size_t bytes) override { return stream_.HasRoom(bytes); }
+  bool Reserve(size_t bytes) override { return stream_.Reserve(bytes); }
   void OnDone(const Status& status) override {
     if (detour_ == nullptr) return;
     stream_.Finish(detour_->guide_.Translate(status));

@@ -1,15 +1,22 @@
 // IncomingCalls: the end of a link at the member that has the store.
+//
+// The other end queues whatever arrives for its clients. So this end decides what may be sent. It has
+// a Room of its own, in which an answer counts as unsent until the client has taken it.
 #pragma once
 
 #include <absl/container/btree_map.h>
 
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/base/types.h"
+#include "src/net/http/room.h"
 #include "src/net/http/server.h"
 #include "src/net/relay/link.h"
 
@@ -29,14 +36,14 @@ class Destination {
 
 class IncomingCalls final : public Link {
  public:
-  // The references must outlive this object. `most_bytes`: of answers that wait to be sent.
+  // The references must outlive this object.
   IncomingCalls(env::Executor& executor, NodeId from, uint64_t id, SendFrame send,
-                const std::vector<std::string>& metadata, size_t most_bytes,
-                Destination& destination);
+                const http::Options& options, Destination& destination);
   ~IncomingCalls() override;
 
  private:
   class Call;
+  class Client;
 
   void OnRecord(Record record, uint64_t call, WireReader& body) override;
   void OnBroken() override;
@@ -46,17 +53,25 @@ class IncomingCalls final : public Link {
   bool HasCalls() const override { return !calls_.empty(); }
   void Open(uint64_t id, WireReader& body);
   void Erase(uint64_t call);
+  http::Room::Usage AnswerUsage() const;
+  std::shared_ptr<Client> ClientAt(std::string_view peer);
+  // Runs `step` in a later task, with this call or with http::Room::kAllCalls.
+  void Later(uint64_t call, std::function<void(Call&)> step);
 
   env::Executor& executor_;
   const NodeId from_;
-  const std::vector<std::string>& metadata_;
-  const size_t most_bytes_;
+  const http::Options& options_;
+  const std::vector<std::string>& metadata_ = options_.metadata;
   Destination& destination_;
   std::vector<uint64_t> unconfirmed_;  // calls that may owe a confirmation
   std::vector<uint64_t> ended_;        // they are destroyed at the end of the turn
   env::TurnTask sweep_;
   std::vector<std::string> values_;  // of the metadata; a member only to avoid allocations
+  size_t unread_ = 0;                // of all calls
+  http::Room room_;
+  std::map<std::string, std::weak_ptr<Client>, std::less<>> clients_;  // by address
   absl::btree_map<uint64_t, std::unique_ptr<Call>> calls_;
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::relay

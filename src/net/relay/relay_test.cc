@@ -31,7 +31,7 @@ class Numbering final : public http::StreamHandler {
     OnDrained();
   }
   void OnDrained() override {
-    for (; floods_ && count_ < 100 && call_.unsent_bytes() < 500'000; ++count_)
+    for (; floods_ && count_ < 100 && call_.HasRoom(100'000); ++count_)
       call_.Send(std::string(100'000, 'x'));
   }
   void OnHalfClose() override { call_.Finish(OkStatus()); }
@@ -54,8 +54,9 @@ struct Client final : http::LocalReceiver {
   }
   void OnBegin(uint64_t) override { answers.emplace_back(); }
   size_t OnPiece(std::string piece) override {
+    if (!reads) unread += piece.size();
     answers.back() += piece;
-    return 0;
+    return unread;
   }
   size_t unsent_bytes() const override { return unread; }
   void OnDone(const Status& status) override { end = status; }
@@ -262,11 +263,44 @@ TEST_F(RelayTest, AClientThatDoesNotReadPausesOnlyItsStream) {
   Client& client = Call("/t/Number", "flood", env::Duration(0));
   client.reads = false;
   EXPECT_EQ(Call("/t/Do", "x", seconds(30)).end, OkStatus());
-  EXPECT_EQ(client.answers.size(), 5u);
+  EXPECT_EQ(client.answers.size(), 2u);
   client.reads = true;
   client.unread = 0;
-  Run([&] { client.call->Drained(); });
+  Run([&] { client.call->Drained(); }, seconds(1));
   EXPECT_EQ(client.answers.size(), 100u);
+}
+
+TEST_F(RelayTest, ManyStreamsThatCatchUpTakeTurns) {
+  MoveTo(1);
+  for (int i = 0; i < 20; ++i) Call("/t/Number", "flood", env::Duration(0)).reads = false;
+  world_.RunFor(seconds(2));
+  size_t unread = 0;
+  for (const Client& client : clients_) unread += client.unread;
+  EXPECT_LT(unread, 1'300'000u);
+  Client& last = clients_.back();
+  EXPECT_TRUE(last.answers.empty());
+  Run(
+      [&] {
+        last.reads = true;
+        for (size_t i = 0; i < 19; ++i) clients_[i].call.reset();
+      },
+      seconds(2));
+  EXPECT_EQ(last.answers.size(), 100u);
+}
+
+TEST_F(RelayTest, ALargeAnswerCountsUntilItsClientHasTakenIt) {
+  MoveTo(1);
+  Client& client = Call("/t/Do", "hold");
+  client.reads = false;
+  const std::string answer = std::string(2 << 20, 'x') + "y";
+  Run([&] { members_[1].held.Reply(answer); });
+  Call("/t/Do", "hold");
+  Run([&] { EXPECT_FALSE(members_[1].held.HasRoom(1 << 20)); });
+  client.unread = 0;
+  Run([&] { client.call->Drained(); });
+  EXPECT_EQ(client.end, OkStatus());
+  EXPECT_TRUE(client.answers.at(0) == answer);
+  Run([&] { EXPECT_TRUE(members_[1].held.HasRoom(1 << 20)); });
 }
 
 TEST_F(RelayTest, AnAnswerInPiecesMayExceedTheWindow) {
@@ -305,7 +339,7 @@ TEST_F(RelayTest, AnEventForManyStreamsWaitsForRoom) {
   for (int i = 0; i < 30; ++i) Call("/t/Number", ".");
   const std::string event(200'000, 'x');
   const std::string_view pieces[] = {event};
-  const auto send = [&](http::StreamCall stream) { return stream.TrySend(pieces, SIZE_MAX); };
+  const auto send = [&](http::StreamCall stream) { return stream.TrySend(pieces); };
   for (int i = 0; i < 30; ++i) Run([&] { std::erase_if(members_[1].streams, send); });
   for (const Client& client : clients_) EXPECT_TRUE(!client.end && client.answers.size() == 1);
 }

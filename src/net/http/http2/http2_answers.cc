@@ -4,18 +4,24 @@
 
 #include "src/base/check.h"
 #include "src/net/http/grpc.h"
-#include "src/net/http/unsent.h"
 
 namespace cairn::http {
+namespace {
 
-void Http2Answers::Reply(Http2Stream& stream, std::string&& message, bool wrote) {
+// The reset from which gRPC's clients derive the status that is nearest to `code`. Only
+// REFUSED_STREAM gives UNAVAILABLE, and it allows them to repeat the call.
+h2::Error ResetFor(StatusCode code, bool wrote) {
+  if (code == StatusCode::kCancelled || code == StatusCode::kDeadlineExceeded)
+    return h2::Error::kCancel;
+  if (code == StatusCode::kUnavailable && !wrote) return h2::Error::kRefusedStream;
+  return h2::Error::kInternal;
+}
+
+}  // namespace
+
+void Http2Answers::Reply(Http2Stream& stream, std::string&& message) {
   DCHECK(stream.kind == Http2Stream::Kind::kUnary);
-  if (message.size() <= kShortAnswer) {
-    output_.QueueAnyway(stream, std::move(message), /*raw=*/false);
-  } else if (!output_.Queue(stream, std::move(message), /*raw=*/false)) {
-    FailCall(stream, NoRoomForReply(wrote));
-    return;
-  }
+  output_.Queue(stream, std::move(message), /*raw=*/false);
   ++stream.method->stats.messages_sent;
   Finish(stream, OkStatus());
 }
@@ -25,7 +31,7 @@ void Http2Answers::Begin(Http2Stream& stream, uint64_t size, bool wrote) {
   CHECK_LE(size, kMaxMessageBytes);
   std::string prefix(kGrpcPrefixBytes, '\0');
   WriteGrpcPrefix(prefix.data(), static_cast<uint32_t>(size));
-  output_.QueueAnyway(stream, std::move(prefix), /*raw=*/true);
+  output_.Queue(stream, std::move(prefix), /*raw=*/true);
   output_.PushGrpc(stream);
   stream.answer.left = size;
   stream.answer.wrote = wrote;
@@ -37,10 +43,7 @@ size_t Http2Answers::SendPiece(Http2Stream& stream, std::string&& piece) {
   CHECK(stream.out.headers_sent, "Begin comes first");
   CHECK_LE(piece.size(), stream.answer.left);
   stream.answer.left -= piece.size();
-  if (!piece.empty() && !output_.Queue(stream, std::move(piece), /*raw=*/true)) {
-    FailCall(stream, NoRoomForPiece(stream.answer.wrote));
-    return 0;
-  }
+  if (!piece.empty()) output_.Queue(stream, std::move(piece), /*raw=*/true);
   if (stream.answer.left == 0) {
     ++stream.method->stats.messages_sent;
     Finish(stream, OkStatus());
@@ -50,28 +53,24 @@ size_t Http2Answers::SendPiece(Http2Stream& stream, std::string&& piece) {
   return stream.out.queue.bytes();
 }
 
-bool Http2Answers::Send(Http2Stream& stream, std::string&& message) {
+void Http2Answers::Send(Http2Stream& stream, std::string&& message) {
   DCHECK(stream.kind == Http2Stream::Kind::kStreaming);
-  if (!output_.Queue(stream, std::move(message), /*raw=*/false)) {
-    FailCall(stream, NoRoomForMessage());
-    stream.answer.cancel_due = true;
-    return false;
-  }
+  output_.Queue(stream, std::move(message), /*raw=*/false);
   ++stream.method->stats.messages_sent;
   output_.PushGrpc(stream);
-  return true;
 }
 
-bool Http2Answers::TrySend(Http2Stream& stream, std::span<const std::string_view> pieces,
-                           size_t max_unsent) {
+void Http2Answers::SendJoined(Http2Stream& stream, std::span<const std::string_view> pieces,
+                              size_t size) {
   DCHECK(stream.kind == Http2Stream::Kind::kStreaming);
-  if (!output_.QueuePieces(stream, pieces, max_unsent)) return false;
+  output_.QueueJoined(stream, pieces, size);
   ++stream.method->stats.messages_sent;
   output_.PushGrpc(stream);
-  return true;
 }
 
 void Http2Answers::Finish(Http2Stream& stream, const Status& status) {
+  if (stream.answer.left > 0)
+    return BreakOff(stream, status.code(), ResetFor(status.code(), stream.answer.wrote));
   MarkAnswered(stream);
   stream.Disarm();
   stream.answer.status = status.code();
@@ -86,11 +85,21 @@ void Http2Answers::Finish(Http2Stream& stream, const Status& status) {
 }
 
 void Http2Answers::Abort(Http2Stream& stream, const Status& status) {
+  BreakOff(stream, status.code(), h2::Error::kCancel);
+}
+
+// etcd's clients resume their watches after INTERNAL, but not after CANCELLED.
+void Http2Answers::EndStalled(Http2Stream& stream) {
+  if (!stream.answered()) stream.answer.cancel_due = true;
+  BreakOff(stream, StatusCode::kInternal, h2::Error::kInternal);
+}
+
+void Http2Answers::BreakOff(Http2Stream& stream, StatusCode code, h2::Error error) {
   DropData(stream);
-  CountHandled(stream, status.code());
+  if (!stream.answered()) CountHandled(stream, code);
   stream.Disarm();
   MarkAnswered(stream);
-  wire_.Reset(stream, h2::Error::kCancel);
+  wire_.Reset(stream, error);
 }
 
 void Http2Answers::HttpReply(Http2Stream& stream, int status, std::string_view type,
@@ -98,10 +107,7 @@ void Http2Answers::HttpReply(Http2Stream& stream, int status, std::string_view t
   if (stream.out.headers_sent) return;
   const auto length = static_cast<int64_t>(body.size());
   const bool body_follows = length > 0 && stream.head.verb != "HEAD";
-  if (body_follows && !output_.Queue(stream, std::move(body), /*raw=*/true)) {
-    SimpleHttpAnswer(stream, 503, kNoRoomForHttpReply);
-    return;
-  }
+  if (body_follows) output_.Queue(stream, std::move(body), /*raw=*/true);
   MarkAnswered(stream);
   output_.SubmitHttpHeaders(stream, status, type, length);
 }
@@ -114,12 +120,7 @@ void Http2Answers::HttpBegin(Http2Stream& stream, int status, std::string_view t
 
 size_t Http2Answers::HttpSend(Http2Stream& stream, std::string&& piece) {
   if (!stream.out.headers_sent) return 0;
-  if (!output_.Queue(stream, std::move(piece), /*raw=*/true)) {
-    // A status can no longer follow, so the client sees the stream break off.
-    MarkAnswered(stream);
-    wire_.Reset(stream, h2::Error::kEnhanceYourCalm);
-    return 0;
-  }
+  output_.Queue(stream, std::move(piece), /*raw=*/true);
   wire_.Schedule(stream);
   return stream.out.queue.bytes();
 }
@@ -137,7 +138,7 @@ void Http2Answers::HttpBreak(Http2Stream& stream) {
 
 void Http2Answers::FailCall(Http2Stream& stream, const Status& status) {
   if (stream.answered()) return;
-  DropData(stream);
+  input_.Drop(stream);
   Finish(stream, status);
 }
 
@@ -168,6 +169,7 @@ void Http2Answers::RefuseStream(Http2Stream& stream) {
 }
 
 void Http2Answers::OnClosed(Http2Stream& stream) {
+  client_.Forget(Session::NumberOf(stream.ref));
   DropData(stream);
   if (!stream.grpc() || stream.answered()) return;
   CountHandled(stream, StatusCode::kCancelled);
@@ -177,7 +179,7 @@ void Http2Answers::OnClosed(Http2Stream& stream) {
 void Http2Answers::SimpleHttpAnswer(Http2Stream& stream, int status, std::string_view text) {
   const bool body_follows = stream.head.verb != "HEAD";
   const auto length = static_cast<int64_t>(text.size());
-  if (body_follows) output_.QueueAnyway(stream, std::string(text), /*raw=*/true);
+  if (body_follows) output_.Queue(stream, std::string(text), /*raw=*/true);
   MarkAnswered(stream);
   output_.SubmitHttpHeaders(stream, status, "text/plain; charset=utf-8", length);
 }
@@ -198,6 +200,7 @@ void Http2Answers::CountHandled(Http2Stream& stream, StatusCode code) {
 void Http2Answers::MarkAnswered(Http2Stream& stream) {
   stream.answer.complete = true;
   stream.place.Leave();
+  client_.Forget(Session::NumberOf(stream.ref));
   server_.Retire(std::move(stream.maker));
 }
 

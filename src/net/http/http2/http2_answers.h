@@ -17,18 +17,18 @@ namespace cairn::http {
 
 class Http2Answers {
  public:
-  Http2Answers(ServerContext& server, Http2Wire& wire, Http2Input& input, Http2Output& output)
-      : server_(server), wire_(wire), input_(input), output_(output) {}
+  Http2Answers(ServerContext& server, Room::Client& client, Http2Wire& wire, Http2Input& input,
+               Http2Output& output)
+      : server_(server), client_(client), wire_(wire), input_(input), output_(output) {}
 
   // ---- For handlers, as in UnaryCall, StreamCall and HttpCall. The stream is not answered yet.
 
-  void Reply(Http2Stream& stream, std::string&& message, bool wrote);
+  void Reply(Http2Stream& stream, std::string&& message);
   void Begin(Http2Stream& stream, uint64_t size, bool wrote);
   size_t SendPiece(Http2Stream& stream, std::string&& piece);
-  // False if the call has failed instead. Its handler must then be notified in a later turn.
-  bool Send(Http2Stream& stream, std::string&& message);
-  bool TrySend(Http2Stream& stream, std::span<const std::string_view> pieces, size_t max_unsent);
-  // The trailers are sent after the queued data.
+  void Send(Http2Stream& stream, std::string&& message);
+  void SendJoined(Http2Stream& stream, std::span<const std::string_view> pieces, size_t size);
+  // The trailers are sent after the queued data. Within a message, it resets the stream instead.
   void Finish(Http2Stream& stream, const Status& status);
   void Abort(Http2Stream& stream, const Status& status);
   void HttpReply(Http2Stream& stream, int status, std::string_view type, std::string&& body);
@@ -42,6 +42,8 @@ class Http2Answers {
   void FailCall(Http2Stream& stream, const Status& status);
   // Like FailCall, when the client has caused it. A streaming handler is notified.
   void CancelCall(Http2Stream& stream, const Status& status);
+  // Takes the memory of a stream that its client does not read. It may be answered already.
+  void EndStalled(Http2Stream& stream);
   // Answers with plain text, or breaks off an answer that has already started.
   void FailHttp(Http2Stream& stream, int status, std::string_view text);
   // Ends a stream whose request is malformed (RFC 9113, section 8.1.1).
@@ -52,6 +54,8 @@ class Http2Answers {
   void OnClosed(Http2Stream& stream);
 
  private:
+  // Drops the unsent data and resets the stream. The call counts as ended with `code`.
+  void BreakOff(Http2Stream& stream, StatusCode code, h2::Error error);
   void SimpleHttpAnswer(Http2Stream& stream, int status, std::string_view text);
   void DropData(Http2Stream& stream);
   void CountHandled(Http2Stream& stream, StatusCode code);
@@ -59,6 +63,7 @@ class Http2Answers {
   void MarkAnswered(Http2Stream& stream);
 
   ServerContext& server_;
+  Room::Client& client_;
   Http2Wire& wire_;
   Http2Input& input_;
   Http2Output& output_;

@@ -40,7 +40,10 @@ Status Http2Input::Reserve(Http2Stream& stream, size_t size) {
     room = server_.admission.MayEnter(stream.head.site, size);
     if (room.ok() && TakeRoom(stream, size)) return OkStatus();
   }
-  if (!server_.admission.MayWait()) return room.ok() ? NoMemoryForRequest() : room;
+  if (!server_.admission.MayWait()) {
+    server_.options.memory.CountRefusal();
+    return room.ok() ? NoMemoryForRequest() : room;
+  }
   if (!Charge(stream, kStreamWindow)) return NoMemoryForRequest();
   stream.in.awaited_room = size;
   server_.admission.Wait(stream.ref, size);
@@ -49,13 +52,12 @@ Status Http2Input::Reserve(Http2Stream& stream, size_t size) {
 
 bool Http2Input::TakeRoom(Http2Stream& stream, size_t size) {
   const size_t more = size - stream.in.charge;
-  if (server_.forwarding != nullptr) {
-    connection_.Charge(more);  // the main loop has found the room
-  } else if (connection_.TryCharge(more)) {
+  // On a connection loop, the main loop has found the room.
+  if (server_.forwarding == nullptr) {
+    if (!connection_.Fits(more)) return false;
     server_.admission.Enter(size, &stream.place);
-  } else {
-    return false;
   }
+  connection_.Charge(more);
   stream.in.charge = size;
   stream.in.bytes.reserve(size);
   return true;

@@ -6,53 +6,29 @@
 
 namespace cairn::http {
 
-bool Http2Output::TakeBudget(size_t size) {
-  return connection_.TryChargeAnswer(size, /*alone=*/backlog_.bytes() == 0);
+void Http2Output::Charge(Http2Stream& stream, size_t size) {
+  if (stream.out.queue.bytes() == 0) stream.out.progress = server_.env.executor.Now();
+  connection_.ChargeAnswer(size);
+  wire_.ForgivePings();
 }
 
-bool Http2Output::Queue(Http2Stream& stream, std::string message, bool raw) {
-  const size_t size = message.size() + (raw ? 0 : kGrpcPrefixBytes);
-  if (!TakeBudget(size)) return false;
-  Enqueue(stream, std::move(message), raw);
-  return true;
-}
-
-void Http2Output::QueueAnyway(Http2Stream& stream, std::string message, bool raw) {
-  connection_.Charge(message.size() + (raw ? 0 : kGrpcPrefixBytes));
-  Enqueue(stream, std::move(message), raw);
-}
-
-void Http2Output::Enqueue(Http2Stream& stream, std::string&& message, bool raw) {
-  backlog_.OnQueued(message.size() + (raw ? 0 : kGrpcPrefixBytes));
+void Http2Output::Queue(Http2Stream& stream, std::string message, bool raw) {
+  Charge(stream, message.size() + (raw ? 0 : kGrpcPrefixBytes));
   stream.out.queue.Push(std::move(message), raw);
-  stream.out.tell_drained = stream.handler != nullptr || stream.maker != nullptr;
-  wire_.ForgivePings();
+  stream.out.tell_drained = true;
 }
 
-bool Http2Output::QueuePieces(Http2Stream& stream, std::span<const std::string_view> pieces,
-                              size_t max_unsent) {
-  size_t size = kGrpcPrefixBytes;
-  for (const std::string_view piece : pieces) size += piece.size();
-  const size_t waiting = stream.out.queue.bytes();
-  if ((waiting > 0 && waiting + size > max_unsent) || !TakeBudget(size)) {
-    stream.out.tell_drained = true;
-    return false;
-  }
-  backlog_.OnQueued(size);
+void Http2Output::QueueJoined(Http2Stream& stream, std::span<const std::string_view> pieces,
+                              size_t size) {
+  Charge(stream, kGrpcPrefixBytes + size);
   char prefix[kGrpcPrefixBytes];
-  WriteGrpcPrefix(prefix, static_cast<uint32_t>(size - kGrpcPrefixBytes));
-  stream.out.queue.Append({prefix, sizeof prefix}, pieces, size);
-  wire_.ForgivePings();
-  return true;
+  WriteGrpcPrefix(prefix, static_cast<uint32_t>(size));
+  stream.out.queue.Append({prefix, sizeof prefix}, pieces, kGrpcPrefixBytes + size);
 }
 
 void Http2Output::Drop(Http2Stream& stream) {
-  const size_t bytes = stream.out.queue.bytes();
-  connection_.Release(bytes);
-  backlog_.OnDropped(bytes);
+  connection_.ReleaseAnswer(stream.out.queue.bytes());
   stream.out.queue.Clear();
-  // There may be room again: Fill then returns the credit.
-  if (withheld_bytes_ > 0) connection_.MarkDirty();
 }
 
 void Http2Output::PushGrpc(Http2Stream& stream) {
@@ -134,24 +110,30 @@ void Http2Output::WriteData(Http2Stream& stream, size_t size, std::string& out) 
   h2::AppendHead({size, h2::Type::kData, flags, static_cast<uint32_t>(stream.id())}, out);
   if (size == 0) return;
   stream.out.queue.Take(size, out);
-  connection_.Release(size);
-  backlog_.OnSent(size);
+  connection_.ReleaseAnswer(size);
+  progress_ = stream.out.progress = server_.env.executor.Now();
   // Each piece clears the ping strikes, as in grpc-go's servers. Its clients ping once a round trip
   // during a long answer, to measure the connection.
   wire_.ForgivePings();
   if (stream.answered()) return;
   if (server_.forwarding != nullptr) {
-    server_.forwarding->OnSent(connection_, stream.ref, size);
+    ReportSent(stream, size);
   } else if (stream.out.queue.bytes() == 0 && stream.out.tell_drained) {
     stream.out.tell_drained = false;
     drained_.push_back(stream.ref);
   }
 }
 
-void Http2Output::Credit(size_t bytes) {
-  withheld_bytes_ += bytes;
-  if (backlog_.bytes() > server_.options.connection_budget_bytes / 2) return;
-  wire_.ConsumeConnection(std::exchange(withheld_bytes_, 0));
+void Http2Output::ReportSent(const Http2Stream& stream, size_t bytes) {
+  if (server_.forwarding == nullptr || stream.answered()) return;
+  server_.forwarding->OnSent(connection_, stream.ref, bytes, wire_.SendWindow(stream));
+}
+
+// On a slow link, a stream with an open window may wait long for its turn. That is no stall.
+bool Http2Output::Stalled(const Http2Stream& stream, env::Duration time) const {
+  const env::Time now = server_.env.executor.Now();
+  if (stream.out.queue.bytes() == 0 || now - stream.out.progress < time) return false;
+  return wire_.SendWindow(stream) == 0 || (!connection_.unwritten() && now - progress_ >= time);
 }
 
 }  // namespace cairn::http

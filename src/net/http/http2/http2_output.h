@@ -11,7 +11,6 @@
 
 #include "src/net/http/connection.h"
 #include "src/net/http/frames/hpack.h"
-#include "src/net/http/http2/http2_backlog.h"
 #include "src/net/http/http2/http2_stream.h"
 #include "src/net/http/http2/http2_wire.h"
 
@@ -20,17 +19,13 @@ namespace cairn::http {
 class Http2Output {
  public:
   Http2Output(Connection& connection, Http2Wire& wire)
-      : connection_(connection), server_(connection.server()), wire_(wire), backlog_(server_) {}
+      : connection_(connection), server_(connection.server()), wire_(wire) {}
 
   // ---- Data. A message gets a gRPC prefix unless it is `raw`.
 
-  // False, and nothing is queued, if the budgets do not allow it.
-  bool Queue(Http2Stream& stream, std::string message, bool raw);
-  // Like StreamCall::TrySend.
-  bool QueuePieces(Http2Stream& stream, std::span<const std::string_view> pieces,
-                   size_t max_unsent);
-  // Ignores the budgets, for short data that the client must get.
-  void QueueAnyway(Http2Stream& stream, std::string message, bool raw);
+  void Queue(Http2Stream& stream, std::string message, bool raw);
+  // Like Session::SendJoined.
+  void QueueJoined(Http2Stream& stream, std::span<const std::string_view> pieces, size_t size);
   void Drop(Http2Stream& stream);
 
   // ---- Headers.
@@ -47,18 +42,17 @@ class Http2Output {
   bool Write(Http2Stream& stream, std::string& out);
   // The calls that wait for OnDrained and whose queues have emptied.
   std::vector<CallRef> TakeDrained() { return std::exchange(drained_, {}); }
-  // Returns the connection window for received bytes, unless too many answers are unsent.
-  void Credit(size_t bytes);
-
-  size_t backlog() const { return backlog_.bytes(); }
-  env::Time NextTimer() const { return backlog_.NextTimer(); }
-  // False if the client has read nothing for too long.
-  bool OnTimer(env::Time now) { return backlog_.OnTimer(now); }
+  // How much of the stream's answer the client would take now.
+  size_t WindowOf(const Http2Stream& stream) const {
+    return connection_.unwritten() ? 0 : wire_.SendWindow(stream);
+  }
+  // Tells the main loop, if this is a connection loop.
+  void ReportSent(const Http2Stream& stream, size_t bytes);
+  // Whether the client has taken none of the stream's unsent data for this long.
+  bool Stalled(const Http2Stream& stream, env::Duration time) const;
 
  private:
-  bool TakeBudget(size_t size);
-  // For data that is already charged.
-  void Enqueue(Http2Stream& stream, std::string&& message, bool raw);
+  void Charge(Http2Stream& stream, size_t size);
   void AppendGrpcHeaders(std::string& out);
   void WriteHeaders(Http2Stream& stream, std::string& out);
   void WriteData(Http2Stream& stream, size_t size, std::string& out);
@@ -67,8 +61,7 @@ class Http2Output {
   Connection& connection_;
   const ServerContext& server_;
   Http2Wire& wire_;
-  AnswerBacklog backlog_;
-  size_t withheld_bytes_ = 0;  // window not returned yet, because too many answers are unsent
+  env::Time progress_;  // when any stream last sent data
   h2::HpackEncoder encoder_;
   h2::HpackEncoder::Slot grpc_type_, grpc_ok_;
   std::vector<CallRef> drained_;

@@ -31,13 +31,14 @@ void Http2Shared::Recycle(std::unique_ptr<Http2Stream> stream) {
 }
 
 Http2Session::Http2Session(Connection& connection)
-    : connection_(connection),
+    : Session(connection.server().env.executor, &connection.server().room),
+      connection_(connection),
       server_(connection.server()),
       frames_(*this, MaxBlockBytes(server_.options) / h2::kMaxFrame),
       wire_(connection),
       input_(connection, wire_),
       output_(connection, wire_),
-      answers_(server_, wire_, input_, output_),
+      answers_(server_, *this, wire_, input_, output_),
       dispatcher_(connection, streams_, wire_, input_, answers_),
       reader_(server_.options, wire_, input_, answers_, dispatcher_) {}
 
@@ -50,7 +51,7 @@ bool Http2Session::OnData(std::string_view bytes) {
   h2::Error error = frames_.Read(bytes);
   if (error == h2::Error::kNone) error = OnEndOfRead();
   if (error != h2::Error::kNone) wire_.Fail(error);
-  if (finished()) connection_.MarkDirty();
+  if (finished() || server_.draining) connection_.MarkDirty();
   return !wire_.failed();
 }
 
@@ -72,12 +73,12 @@ h2::Error Http2Session::OnEndOfRead() {
 }
 
 void Http2Session::Fill(std::string& out, size_t limit) {
-  output_.Credit(0);
   while (out.size() < limit) {
     Http2Stream* stream = wire_.NextTurn(out);
     if (stream == nullptr) break;
     if (output_.Write(*stream, out)) OnLastFrameSent(*stream);
   }
+  if (streams_.empty()) wire_.MaybeAskForReceipt(out);
   std::vector<CallRef> drained = output_.TakeDrained();
   if (drained.empty()) return;
   // In a later turn, or a client that reads as fast as its handler writes would block the others.
@@ -96,14 +97,25 @@ void Http2Session::OnConnectionClosed() {
 }
 
 env::Time Http2Session::NextTimer() const {
-  return std::min({wire_.NextTimer(), output_.NextTimer(), reader_.NextTimer(), block_deadline_});
+  return std::min({wire_.NextTimer(), reader_.NextTimer(), block_deadline_});
 }
 
 bool Http2Session::OnTimer() {
   const env::Time now = server_.env.executor.Now();
   if (block_deadline_ <= now || !wire_.OnTimer(now)) return false;
   reader_.FailStalled(streams_, now);
-  return output_.OnTimer(now);
+  return true;
+}
+
+void Http2Session::EndStalled(CallRef ref, env::Duration time) {
+  if (connection_.MaybeCloseStalled(time)) return;
+  const auto end = [&](Http2Stream* stream) {
+    if (stream == nullptr || !output_.Stalled(*stream, time)) return;
+    connection_.NoteStalled();
+    answers_.EndStalled(*stream);
+  };
+  if (NumberOf(ref) != Room::kAllCalls) return end(streams_.Find(ref));
+  for (size_t i = 0; i < streams_.end_index(); ++i) end(streams_.At(i));
 }
 
 bool Http2Session::AwaitsClient() const {
@@ -215,7 +227,7 @@ h2::Error Http2Session::OnDataFrame(uint32_t id, std::string_view data, size_t c
                                     bool end_stream) {
   if (id > wire_.last_stream()) return h2::Error::kProtocol;
   if (!wire_.UseConnectionWindow(counted)) return h2::Error::kFlowControl;
-  output_.Credit(counted);
+  wire_.ConsumeConnection(counted);
   if (Http2Stream* stream = streams_.WithId(id)) {
     Receive(*stream, data, counted, end_stream);
   } else if (!wire_.MayBeReset(id)) {
@@ -244,16 +256,27 @@ h2::Error Http2Session::OnWindowUpdate(uint32_t id, uint32_t bytes) {
   if (id == 0) return wire_.OnConnectionWindow(bytes);
   if (id > wire_.last_stream()) return h2::Error::kProtocol;
   Http2Stream* stream = streams_.WithId(id);
-  if (stream != nullptr && !wire_.OnStreamWindow(*stream, bytes))
-    wire_.Reset(*stream, h2::Error::kFlowControl);
+  if (stream == nullptr) return h2::Error::kNone;
+  if (!wire_.OnStreamWindow(*stream, bytes)) wire_.Reset(*stream, h2::Error::kFlowControl);
+  if (stream->out.headers_sent) output_.ReportSent(*stream, 0);
   return h2::Error::kNone;
 }
 
 // ---- Calls.
 
-void Http2Session::Reply(CallRef ref, std::string message, bool wrote) {
+bool Http2Session::HasRoom(CallRef ref, size_t bytes) {
+  Http2Stream* stream = streams_.FindUnanswered(ref);
+  if (stream == nullptr) return true;
+  const Room::Flow flow{stream->out.queue.bytes(), output_.WindowOf(*stream),
+                        stream->kind == Http2Stream::Kind::kStreaming};
+  const Room::Verdict verdict = AskToSend(NumberOf(ref), flow, bytes);
+  if (verdict == Room::Verdict::kAwaitClient) stream->out.tell_drained = true;
+  return verdict == Room::Verdict::kGo;
+}
+
+void Http2Session::Reply(CallRef ref, std::string message) {
   if (Http2Stream* stream = streams_.FindUnanswered(ref)) {
-    answers_.Reply(*stream, std::move(message), wrote);
+    answers_.Reply(*stream, std::move(message));
   }
 }
 
@@ -269,18 +292,13 @@ size_t Http2Session::SendPiece(CallRef ref, std::string piece) {
 size_t Http2Session::Send(CallRef ref, std::string message) {
   Http2Stream* stream = streams_.FindUnanswered(ref);
   if (stream == nullptr) return 0;
-  if (answers_.Send(*stream, std::move(message))) return stream->out.queue.bytes();
-  // Not inside the handler's own call.
-  server_.env.executor.Post([ref] {
-    if (Session* session = ref.session()) static_cast<Http2Session*>(session)->TellCancelled(ref);
-  });
-  return 0;
+  answers_.Send(*stream, std::move(message));
+  return stream->out.queue.bytes();
 }
 
-bool Http2Session::TrySend(CallRef ref, std::span<const std::string_view> pieces,
-                           size_t max_unsent) {
-  Http2Stream* stream = streams_.FindUnanswered(ref);
-  return stream == nullptr || answers_.TrySend(*stream, pieces, max_unsent);
+void Http2Session::SendJoined(CallRef ref, std::span<const std::string_view> pieces, size_t size) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref))
+    answers_.SendJoined(*stream, pieces, size);
 }
 
 void Http2Session::Finish(CallRef ref, const Status& status) {
@@ -292,7 +310,13 @@ void Http2Session::Abort(CallRef ref, const Status& status) {
 }
 
 void Http2Session::Fail(CallRef ref, const Status& status) {
-  if (Http2Stream* stream = streams_.Find(ref)) answers_.FailCall(*stream, status);
+  Http2Stream* stream = streams_.FindUnanswered(ref);
+  if (stream == nullptr) return;
+  answers_.FailCall(*stream, status);
+  stream->answer.cancel_due = true;
+  executor_.Post([ref] {
+    if (Session* session = ref.session()) static_cast<Http2Session*>(session)->TellCancelled(ref);
+  });
 }
 
 void Http2Session::HttpReply(CallRef ref, int status, std::string_view type, std::string body) {
@@ -337,13 +361,6 @@ void Http2Session::Attach(CallRef ref, std::unique_ptr<AnswerMaker> maker) {
 size_t Http2Session::UnsentBytes(CallRef ref) const {
   const Http2Stream* stream = streams_.Find(ref);
   return stream == nullptr ? 0 : stream->out.queue.bytes();
-}
-
-bool Http2Session::AwaitDrained(CallRef ref) {
-  Http2Stream* stream = streams_.FindUnanswered(ref);
-  if (stream == nullptr || stream->out.queue.bytes() == 0) return false;
-  stream->out.tell_drained = true;
-  return true;
 }
 
 void Http2Session::TellDrained(CallRef ref) {

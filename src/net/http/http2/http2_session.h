@@ -51,17 +51,17 @@ class Http2Session final : public Session, private h2::FrameReader::Listener {
   void StartDrain() override { wire_.StartDrain(); }
   void WantFlush() override { connection_.MarkDirty(); }
   const Connection* connection() const override { return &connection_; }
-  size_t Backlog() const override { return output_.backlog(); }
+  void EndStalled(CallRef ref, env::Duration time) override;
   env::Time IdleSince() const override {
     return streams_.empty() ? wire_.last_receive() : env::Time::Never();
   }
   bool AwaitsClient() const override;
   bool HasServed() const override { return wire_.last_stream() != 0; }
 
-  void Reply(CallRef ref, std::string message, bool wrote) override;
+  bool HasRoom(CallRef ref, size_t bytes) override;
+  void Reply(CallRef ref, std::string message) override;
   size_t Send(CallRef ref, std::string message) override;
-  bool TrySend(CallRef ref, std::span<const std::string_view> pieces, size_t max_unsent) override;
-  bool AwaitDrained(CallRef ref) override;
+  void SendJoined(CallRef ref, std::span<const std::string_view> pieces, size_t size) override;
   void Finish(CallRef ref, const Status& status) override;
   void Abort(CallRef ref, const Status& status) override;
   void Fail(CallRef ref, const Status& status) override;
@@ -109,7 +109,7 @@ class Http2Session final : public Session, private h2::FrameReader::Listener {
   void OnLastFrameSent(Http2Stream& stream);
   void StartRequest(Http2Stream& stream);
   // These run in a later turn than their cause.
-  void TellDrained(CallRef ref);
+  void TellDrained(CallRef ref) override;
   void TellCancelled(CallRef ref);
 
   Connection& connection_;

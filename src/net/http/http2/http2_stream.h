@@ -72,6 +72,7 @@ struct UnsentAnswer {
   std::string http_headers;   // their block, unless they are gRPC's
   bool ended = false;         // END_STREAM is sent
   bool tell_drained = false;  // call OnDrained when everything is sent
+  env::Time progress;         // when data was last sent, or when the first was queued
 };
 
 // How far the handler has come with its answer. Http2Answers keeps it.

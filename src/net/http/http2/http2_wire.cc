@@ -15,6 +15,7 @@ constexpr env::Duration kDrainNotice = env::seconds(1);
 constexpr int64_t kResetBurst = 10'000;
 constexpr env::Duration kTimePerReset = env::milliseconds(1);
 constexpr uint32_t kMaxUnsentAcks = 1000;
+constexpr std::string_view kReceiptPing = "received";
 
 }  // namespace
 
@@ -43,7 +44,17 @@ void Http2Wire::Fail(h2::Error error, std::string_view text) {
 }
 
 bool Http2Wire::finished(bool has_streams) const {
-  return failed() || ((drain_ == Drain::kFinal || client_leaves_) && !has_streams);
+  return failed() || ((drain_ == Drain::kFinal || client_leaves_) && !has_streams &&
+                      receipt_ == Receipt::kNone);
+}
+
+// A closed socket answers the client's next WINDOW_UPDATE with a reset, which destroys the answers
+// that are still on their way. The client acknowledges this ping only after it has read them all.
+// Server::Shutdown limits the wait.
+void Http2Wire::MaybeAskForReceipt(std::string& out) {
+  if (receipt_ != Receipt::kDue || (drain_ != Drain::kFinal && !client_leaves_)) return;
+  receipt_ = last_accepted_ != 0 ? Receipt::kAwaited : Receipt::kNone;
+  if (receipt_ == Receipt::kAwaited) h2::AppendFrame(h2::Type::kPing, 0, 0, kReceiptPing, out);
 }
 
 env::Time Http2Wire::NextTimer() const {
@@ -73,10 +84,13 @@ h2::Error Http2Wire::OnEndOfSettings(bool ack) {
 
 h2::Error Http2Wire::OnPing(std::string_view payload, bool ack, bool has_streams) {
   if (ack) {
+    if (receipt_ == Receipt::kAwaited && payload == kReceiptPing) receipt_ = Receipt::kNone;
     if (drain_ == Drain::kAnnounced) SendFinalGoaway();
     return h2::Error::kNone;
   }
   const h2::Error error = Acknowledge(h2::Type::kPing, payload);
+  // A client that is still reading its last answers pings to measure the connection.
+  if (receipt_ == Receipt::kAwaited) return error;
   if (ping_strikes_.OnPing(server_.options, last_receive(), has_streams)) return error;
   Fail(h2::Error::kEnhanceYourCalm, "too_many_pings");  // grpc clients look for this text
   return h2::Error::kEnhanceYourCalm;
@@ -92,6 +106,7 @@ void Http2Wire::SendPing() {
 void Http2Wire::StartDrain() {
   if (drain_ != Drain::kNone) return;
   drain_ = Drain::kAnnounced;
+  receipt_ = Receipt::kDue;
   drain_started_ = server_.env.executor.Now();
   h2::AppendGoaway(INT32_MAX, h2::Error::kNone, {}, Control());
   SendPing();
@@ -165,6 +180,10 @@ size_t Http2Wire::TakeSendWindow(Http2Stream& stream) {
   stream.wire.send_credit -= size;
   if (size < allowed) (size > 0 ? ready_ : starved_).push_back(stream);
   return static_cast<size_t>(size);
+}
+
+size_t Http2Wire::SendWindow(const Http2Stream& stream) const {
+  return static_cast<size_t>(std::max<int64_t>(initial_send_window_ + stream.wire.send_credit, 0));
 }
 
 h2::Error Http2Wire::OnConnectionWindow(uint32_t bytes) {

@@ -36,6 +36,9 @@ class Http2Wire {
   void ForgivePings() { ping_strikes_.Clear(); }
   void OnGoaway() { client_leaves_ = true; }
   void StartDrain();
+  // Call this when no stream is open. It asks a client of a server that stops whether it has read
+  // everything.
+  void MaybeAskForReceipt(std::string& out);
 
   // ---- Streams.
 
@@ -60,6 +63,7 @@ class Http2Wire {
   Http2Stream* NextTurn(std::string& out);
   // How many of its queued bytes the stream must send now. The rest gets another turn.
   size_t TakeSendWindow(Http2Stream& stream);
+  size_t SendWindow(const Http2Stream& stream) const;
   h2::Error OnConnectionWindow(uint32_t bytes);
   // False if the window has overflowed.
   bool OnStreamWindow(Http2Stream& stream, uint32_t bytes);
@@ -88,6 +92,7 @@ class Http2Wire {
     kFinal,      // the second GOAWAY has named the last request
     kFailed,     // and the open requests are not awaited
   };
+  enum class Receipt : uint8_t { kNone, kDue, kAwaited };
   using Turns = boost::intrusive::list<Http2Stream, boost::intrusive::constant_time_size<false>>;
 
   // What is appended to the result is sent at the end of the turn.
@@ -116,6 +121,7 @@ class Http2Wire {
   Keepalive keepalive_;
   PingStrikes ping_strikes_;
   Drain drain_ = Drain::kNone;
+  Receipt receipt_ = Receipt::kNone;
   env::Time drain_started_;
   bool client_leaves_ = false;
 };

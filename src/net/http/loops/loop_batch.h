@@ -44,7 +44,7 @@ struct LoopEvent {
     kHalfClose,
     kHttp,     // site, metadata, method, path, query, body
     kBody,     // the next piece of an open body or an upload
-    kSent,     // `bytes` of the answer have left the call's queue
+    kSent,     // `bytes` of the answer have left the call's queue, and `window` is open
     kEnded,    // with `code`, and not because the main loop said so
     kRefused,  // likewise, but the main loop has never heard of the call
     kRead,     // answers MainEvent::Kind::kRead
@@ -55,6 +55,7 @@ struct LoopEvent {
   bool whole = false;  // the body is complete
   bool stays = false;  // HttpRequest::body_stays
   StatusCode code = StatusCode::kOk;
+  uint32_t window = 0;
   CallId call = {};
   size_t texts = 0;
   size_t bytes = 0;
@@ -72,10 +73,9 @@ struct MainEvent {
     kSend,   // message
     kBegin,  // `number` is the size
     kPiece,  // piece
-    // For these four, `number` is the status code and the text its message.
+    // For these three, `number` is the status code and the text its message.
     kFinish,
     kAbort,
-    kFail,
     kRefuseWaiting,
     kLetIn,
     kHttpReply,  // type, body; `number` is the status
@@ -83,14 +83,17 @@ struct MainEvent {
     kHttpSend,   // piece
     kHttpEnd,
     kHttpBreak,
-    kHttpConsume,  // `number` bytes
-    kClose,        // the connection
-    kRead,         // all sockets, and then tell
-    kShutdown,     // `number` is the grace in nanoseconds
+    kHttpConsume,    // `number` bytes
+    kEndStalled,     // `number` is the time in nanoseconds
+    kEndAllStalled,  // likewise, on all connections
+    kClose,          // the connection
+    kRead,           // all sockets, and then tell
+    kShutdown,       // `number` is the grace in nanoseconds
   };
 
   Kind kind;
-  bool last = false;  // the call has ended on the main loop
+  bool last = false;   // the call has ended on the main loop
+  bool wrote = false;  // for kBegin
   CallId call = {};
   size_t texts = 0;
   size_t charged = 0;  // what the main loop has taken from the budget for this
@@ -195,7 +198,7 @@ struct Batch {
 struct ConnectionReport {
   ConnectionId connection;
   size_t charged = 0;
-  size_t backlog = 0;     // the part of that in the queues of answers
+  size_t unsent = 0;      // the part of that which answers use
   uint64_t received = 0;  // the sum of MainEvent::charged so far
 };
 
@@ -243,6 +246,7 @@ struct alignas(64) SharedCounts {
   std::atomic<uint32_t> tickets{0};  // deal connections out to lanes
   // About what all sides have taken from the budget, and no connection loop has reported yet.
   std::atomic<size_t> unreported{0};
+  std::atomic<size_t> reserved{0};  // see Room::ShareReservations
 };
 
 inline size_t Distance(size_t a, size_t b) { return a > b ? a - b : b - a; }

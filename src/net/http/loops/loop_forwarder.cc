@@ -262,13 +262,15 @@ void Forwarder::OnLarge(const Http2Stream& stream) {
   main().out.texts.Add(stream.head.site);
 }
 
-void Forwarder::OnSent(const Connection& connection, CallRef call, size_t bytes) {
+void Forwarder::OnSent(const Connection& connection, CallRef call, size_t bytes, size_t window) {
   const CallId id = IdOf(connection, call);
   Link& link = LinkOf(id);
   const bool again = !link.out.events.empty() && link.out.events.back().kind == Kind::kSent &&
                      link.out.events.back().call == id;
   if (again && MUTATION("loop-credit-lost")) return;
-  (again ? link.out.events.back() : Add(link, Kind::kSent, id)).bytes += bytes;
+  LoopEvent& event = again ? link.out.events.back() : Add(link, Kind::kSent, id);
+  event.bytes += bytes;
+  event.window = static_cast<uint32_t>(window);
 }
 
 void Forwarder::OnHandled(const Http2Stream& stream, StatusCode code) {
@@ -305,7 +307,8 @@ void Forwarder::ReportLater() {
     if (arrived_ != main().told.arrived) RequestSend(main());
     for (Link& link : links_) {
       if (!link.changed.empty() || link.received != link.told.received ||
-          OwnBytes() < link.told.stats.budget_used) {
+          OwnBytes() < link.told.stats.budget_used ||
+          context_->stats.unsent_bytes < link.told.stats.unsent_bytes) {
         RequestSend(link);
       }
     }
@@ -339,10 +342,9 @@ void Forwarder::Send(size_t lane) {
     Entry& entry = entries_[number];
     entry.changed &= ~BitOfLink(lane);
     if ((entry.known & BitOfLink(lane)) == 0) continue;
-    const Session* const session = entry.connection->session();
     batch.connections.push_back({{number, entry.serial},
                                  entry.connection->charged(),
-                                 session != nullptr ? session->Backlog() : 0,
+                                 entry.connection->unsent(),
                                  link.received_by[number]});
   }
   link.changed.clear();
@@ -404,6 +406,8 @@ void Forwarder::Apply(Link& link, const MainEvent& event, Texts::Reader texts) {
     return server_->Shutdown(env::Duration(event.number),
                              [this] { Add(main(), Kind::kShutDown, {}); });
   }
+  if (event.kind == MainEvent::Kind::kEndAllStalled)
+    return context_->end_stalled(env::Duration(event.number));
   link.received += event.charged;
   newly_received_ += event.charged;
   const ConnectionId id = event.call.connection;
@@ -425,17 +429,17 @@ void Forwarder::ApplyToCall(Session& session, const MainEvent& event, Texts::Rea
   const auto http_status = static_cast<int>(event.number);
   switch (event.kind) {
     case kReply:
-      return session.Reply(call, texts.Take(), /*wrote=*/true);
+      return session.Reply(call, texts.Take());
     case kSend:
       if (texts.next_is_long()) {
         session.Send(call, texts.Take());
       } else {
         const std::string_view message = texts.View();
-        session.TrySend(call, {&message, 1}, SIZE_MAX);  // joins short messages
+        session.SendJoined(call, {&message, 1}, message.size());
       }
       return;
     case kBegin:
-      return session.Begin(call, event.number, /*wrote=*/true);
+      return session.Begin(call, event.number, event.wrote);
     case kPiece:
       session.SendPiece(call, texts.Take());
       return;
@@ -443,8 +447,8 @@ void Forwarder::ApplyToCall(Session& session, const MainEvent& event, Texts::Rea
       return session.Finish(call, status());
     case kAbort:
       return session.Abort(call, status());
-    case kFail:
-      return session.Fail(call, status());
+    case kEndStalled:
+      return session.EndStalled(call, env::Duration(event.number));
     // The request may have come whole meanwhile. It is then being served, and must not be refused.
     case kRefuseWaiting:
       if (session.AwaitsRoom(call)) session.RefuseWaiting(call, status());
@@ -467,6 +471,7 @@ void Forwarder::ApplyToCall(Session& session, const MainEvent& event, Texts::Rea
       return session.HttpBreak(call);
     case kHttpConsume:
       return session.HttpConsume(call, event.number);
+    case kEndAllStalled:
     case kClose:
     case kRead:
     case kShutdown:

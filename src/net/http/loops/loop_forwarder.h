@@ -70,7 +70,7 @@ class Forwarder final : private Forwarding {
   void OnChanged(Connection& connection) override;
   void OnRead(Connection& connection) override;
   void OnLarge(const Http2Stream& stream) override;
-  void OnSent(const Connection& connection, CallRef call, size_t bytes) override;
+  void OnSent(const Connection& connection, CallRef call, size_t bytes, size_t window) override;
   void OnHandled(const Http2Stream& stream, StatusCode code) override;
 
   CallId IdOf(const Connection& connection, CallRef call = {}) const;

@@ -1,5 +1,6 @@
 #include "src/net/http/loops/loop_handle.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/base/mutation.h"
@@ -52,6 +53,10 @@ void LoopHandle::Shutdown(env::Duration grace) {
   Add(MainEvent::Kind::kShutdown).number = static_cast<uint64_t>(grace.count());
 }
 
+void LoopHandle::EndStalled(env::Duration time) {
+  Add(MainEvent::Kind::kEndAllStalled).number = static_cast<uint64_t>(time.count());
+}
+
 env::Time LoopHandle::ReadUntil() {
   if (read_asked_ == env::Time::Never()) {
     read_asked_ = server_.env.executor.Now();
@@ -61,7 +66,8 @@ env::Time LoopHandle::ReadUntil() {
 }
 
 void LoopHandle::Flush() {
-  const size_t elsewhere = lane_ == env::kMainLoop ? server_.stats.budget_used - UsedBytes() : 0;
+  const size_t all = lane_ == env::kMainLoop ? server_.CountedBytes() : 0;
+  const size_t elsewhere = all - std::min(all, UsedBytes());
   if (outbox_.batch.events.empty() && totals_.weight - told_taken_ <= slack_.untold &&
       Distance(elsewhere, told_elsewhere_) <= slack_.step) {
     return;
@@ -82,9 +88,11 @@ void LoopHandle::Flush() {
 
 void LoopHandle::Receive(LoopBatch& from_loop) {
   server_.stats.budget_used -= UsedBytes();
+  server_.stats.unsent_bytes -= UnsentBytes();
   calls_.OnReported(stats().budget_used, from_loop.totals.stats.budget_used);
   totals_ = from_loop.totals;
   server_.stats.budget_used += UsedBytes();
+  server_.stats.unsent_bytes += UnsentBytes();
   // The reports come first, because handlers may answer at once. Those of new connections cannot.
   OnReports(from_loop);
   const uint64_t opened = server_.stats.connections_total;
@@ -92,7 +100,8 @@ void LoopHandle::Receive(LoopBatch& from_loop) {
     OnEvent(event, {from_loop.batch.texts, event.texts});
   }
   if (server_.stats.connections_total != opened) OnReports(from_loop);
-  if (from_loop.batch.events.empty() && !server_.admission.anyone_waits()) return send_.Request();
+  const bool anyone_waits = server_.admission.anyone_waits() || server_.room.anyone_waits();
+  if (from_loop.batch.events.empty() && !anyone_waits) return send_.Request();
   server_.request_flush();
 }
 

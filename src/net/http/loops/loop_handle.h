@@ -32,6 +32,8 @@ class LoopHandle {
   }
   // Sends a batch if there is something to tell. Call it at the end of a turn.
   void Flush();
+  // Like ServerContext::end_stalled.
+  void EndStalled(env::Duration time);
 
   // ---- On the main loop only.
 
@@ -56,6 +58,7 @@ class LoopHandle {
   MainEvent& Add(MainEvent::Kind kind, ConnectionId connection = {});
   // This loop's part of the budget, with what is on its way there.
   size_t UsedBytes() const { return stats().budget_used + outbox_.charged - totals_.received; }
+  size_t UnsentBytes() const { return stats().unsent_bytes + outbox_.charged - totals_.received; }
 
   ServerContext& server_;
   RemoteCalls& calls_;

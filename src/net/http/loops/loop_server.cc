@@ -20,11 +20,18 @@ struct ServerSide {
         flush(env.executor, [this] { Flush(); }),
         send(env.executor.io(), [this] { Send(); }) {
     context.request_flush = [this] { flush.Request(); };
+    context.end_stalled = [this](env::Duration time) {
+      for (LoopHandle& handle : handles) handle.EndStalled(time);
+    };
+    if (shared == nullptr) return;
+    context.update_unseen = [this] { calls.ShareBudget(); };
+    context.room.ShareReservations(&shared->reserved);
   }
 
   void Flush() {
     calls.Recycle();
     context.admission.Review();
+    context.room.OnFreed();
     Send();
     if (shutdown_done && std::ranges::all_of(handles, &LoopHandle::shut_down))
       context.env.executor.Post(std::exchange(shutdown_done, nullptr));
@@ -32,6 +39,8 @@ struct ServerSide {
   void Send() {
     calls.ShareBudget();
     for (LoopHandle& handle : handles) handle.Flush();
+    if (context.env.executor.lane() == env::kMainLoop)
+      context.options.memory.SetUsed(context.stats.budget_used);
     if (!context.crowded) return;
     size_t connections = 0;
     for (const LoopHandle& handle : handles)

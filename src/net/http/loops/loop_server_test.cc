@@ -29,7 +29,7 @@ struct Pump final : StreamHandler {
     for (; next < 200; ++next) {
       const std::string message = Numbered(next);
       const std::string_view pieces[] = {message};
-      if (!call.TrySend(pieces, 100'000)) return;
+      if (!call.TrySend(pieces)) return;
     }
     call.Finish(OkStatus());
   }
@@ -422,19 +422,22 @@ TEST(Loops, LanesShareOneBudgetAndHearWhenItIsFree) {
   options.server_budget_bytes = 2 << 20;
   LaneRig rig(options);
   rig.ServeTwins();
-  for (const size_t client : {0u, 1u, 1u}) rig.Ask(client, "/t.S/Later");
+  static constexpr size_t kBytes = 1'400'000;
+  for (const size_t client : {0u, 1u}) rig.Ask(client, "/t.S/Later");
   const auto answer = [&](size_t lane, size_t call) {
-    rig.lane(lane).Post([&rig, call] { rig.held.at(call).Reply(std::string(1 << 20, 'x')); });
+    rig.lane(lane).Post([&rig, call] {
+      if (rig.held.at(call).HasRoom(kBytes)) rig.held[call].Reply(std::string(kBytes, 'x'));
+    });
     rig.Run(seconds(1));
   };
   for (size_t i = 0; i < 2; ++i) rig.loop(i).StallFor(seconds(2));
   answer(1, 0);
   answer(2, 1);
   rig.Run(seconds(1));
-  answer(2, 2);
-  EXPECT_EQ(rig.replies[0].message.size(), 1u << 20);
-  EXPECT_EQ(rig.replies[1].status.code(), StatusCode::kResourceExhausted);
-  EXPECT_EQ(rig.replies[2].message.size(), 1u << 20);
+  EXPECT_EQ(rig.replies[0].message.size(), kBytes);
+  EXPECT_EQ(rig.replies[1].replies, 0);
+  answer(2, 1);
+  EXPECT_EQ(rig.replies[1].message.size(), kBytes);
 }
 
 }  // namespace

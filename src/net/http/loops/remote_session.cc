@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/net/http/frames/frames.h"
 #include "src/net/http/grpc.h"
-#include "src/net/http/unsent.h"
 
 namespace cairn::http {
 
@@ -71,7 +71,7 @@ void RemoteCalls::ShareBudget() {
 
 RemoteSession::RemoteSession(ServerContext& server, RemoteCalls& pool, Outbox& outbox,
                              ConnectionId id, Texts::Reader opened)
-    : Session(server.env.executor.lane()),
+    : Session(server.env.executor, &server.room, server.env.executor.lane()),
       server_(server),
       pool_(pool),
       outbox_(outbox),
@@ -90,7 +90,10 @@ void RemoteSession::OnEvent(const LoopEvent& event, Texts::Reader texts) {
   if (event.kind == kHttp) return OnHttp(ref, event, texts);
   RemoteCall* const call = Reach(ref);
   if (call == nullptr) return;
-  if (event.kind == kSent) return OnSent(*call, event.bytes);
+  if (event.kind == kSent) {
+    call->window = event.window;
+    return OnSent(*call, event.bytes);
+  }
   if (event.kind == kBody) return OnBody(ref, *call, texts.View(), event.whole);
   if (event.kind == kEnded) return OnEnded(ref.index(), event.code);
   if (event.kind == kMessage) {
@@ -126,6 +129,7 @@ RemoteCall& RemoteSession::Open(CallRef ref, const LoopEvent& event, std::string
   call.started = event.started;
   call.deadline = event.deadline;
   call.site = site;
+  call.window = h2::kDefaultWindow;
   if (call.method == nullptr) return call;
   call.stats = &pool_.StatsOf(*call.method);
   ++call.stats->started;
@@ -161,7 +165,10 @@ void RemoteSession::OnLarge(CallRef ref, const LoopEvent& event, Texts::Reader t
     room = admission.MayEnter(call.site, event.bytes);
     if (room.ok() && LetIn(ref)) return;
   }
-  if (!admission.MayWait()) return RefuseWaiting(ref, room);
+  if (!admission.MayWait()) {
+    server_.options.memory.CountRefusal();
+    return RefuseWaiting(ref, room);
+  }
   admission.Wait(ref, event.bytes);
 }
 
@@ -230,6 +237,13 @@ void RemoteSession::OnSent(RemoteCall& call, size_t bytes) {
   }
 }
 
+void RemoteSession::TellDrained(CallRef ref) {
+  RemoteCall* const call = Reach(ref);
+  if (call == nullptr) return;
+  call->is.tell_drained = true;
+  OnSent(*call, 0);
+}
+
 void RemoteSession::OnEnded(uint32_t index, StatusCode code) {
   StreamHandler* const handler = calls_[index]->handler.get();
   Close(index, code);
@@ -242,11 +256,18 @@ void RemoteSession::OnConnectionClosed() {
 
 // ---- To the connection's loop.
 
-bool RemoteSession::FitsAnswer(size_t bytes) const {
-  // Short answers are reported late, so a few of them must not keep a long one from being alone.
-  const bool alone = report_.backlog + in_flight() <= kStreamWindow;
-  pool_.ShareBudget();
-  return server_.FitsAnswer(report_.charged + in_flight(), bytes, alone);
+bool RemoteSession::HasRoom(CallRef ref, size_t bytes) {
+  RemoteCall* const call = Find(ref);
+  if (call == nullptr) return true;
+  const bool streaming = call->method != nullptr && call->method->stats.stream;
+  const Room::Verdict verdict =
+      AskToSend(NumberOf(ref), {call->unsent, call->window, streaming}, bytes);
+  if (verdict == Room::Verdict::kAwaitClient) call->is.tell_drained = true;
+  return verdict == Room::Verdict::kGo;
+}
+
+void RemoteSession::EndStalled(CallRef ref, env::Duration time) {
+  Add(ref, Kind::kEndStalled).number = static_cast<uint64_t>(time.count());
 }
 
 MainEvent& RemoteSession::Add(CallRef ref, Kind kind, size_t charge) {
@@ -254,6 +275,7 @@ MainEvent& RemoteSession::Add(CallRef ref, Kind kind, size_t charge) {
   charged_ += charge;
   outbox_.charged += charge;
   server_.stats.budget_used += charge;
+  server_.stats.unsent_bytes += charge;
   MainEvent& event = outbox_.batch.Add(kind, {id_, ref.index(), ref.stream()});
   event.charged = charge;
   return event;
@@ -285,17 +307,15 @@ void RemoteSession::Close(uint32_t index, StatusCode code) {
   if (const CallRef ref = Ref(index, call.stream); call.is.foreign && NoteOf(ref) != nullptr)
     call.note = TakeNote(ref);
   call.place.Leave();
+  Forget(NumberOf(Ref(index, call.stream)));
   pool_.Retire(std::move(calls_[index]));
   if (--open_ == 0 && calls_.size() > kKeptSlots) calls_ = decltype(calls_)();
 }
 
-void RemoteSession::Reply(CallRef ref, std::string message, bool wrote) {
+void RemoteSession::Reply(CallRef ref, std::string message) {
   RemoteCall* const call = Find(ref);
   if (call == nullptr) return;
   const size_t size = kGrpcPrefixBytes + message.size();
-  if (message.size() > kShortAnswer && !FitsAnswer(size)) {
-    return End(ref, Kind::kFail, NoRoomForReply(wrote));
-  }
   Add(ref, Kind::kReply, size);
   outbox_.batch.texts.Move(std::move(message));
   ++call->stats->messages_sent;
@@ -306,11 +326,6 @@ size_t RemoteSession::Send(CallRef ref, std::string message) {
   RemoteCall* const call = Find(ref);
   if (call == nullptr) return 0;
   const size_t size = kGrpcPrefixBytes + message.size();
-  if (!FitsAnswer(size)) {
-    call->is.cancel_due = true;
-    End(ref, Kind::kFail, NoRoomForMessage());
-    return 0;
-  }
   Queue(ref, *call, Kind::kSend, size);
   outbox_.batch.texts.Move(std::move(message));
   ++call->stats->messages_sent;
@@ -318,27 +333,17 @@ size_t RemoteSession::Send(CallRef ref, std::string message) {
   return call->unsent;
 }
 
-bool RemoteSession::TrySend(CallRef ref, std::span<const std::string_view> pieces,
-                            size_t max_unsent) {
+void RemoteSession::SendJoined(CallRef ref, std::span<const std::string_view> pieces, size_t size) {
   RemoteCall* const call = Find(ref);
-  if (call == nullptr) return true;
-  size_t size = kGrpcPrefixBytes;
-  for (const std::string_view piece : pieces) size += piece.size();
-  if ((call->unsent > 0 && call->unsent + size > max_unsent) || !FitsAnswer(size)) {
-    call->is.tell_drained = true;
-    return false;
-  }
-  Queue(ref, *call, Kind::kSend, size);
-  outbox_.batch.texts.Join(pieces, size - kGrpcPrefixBytes);
+  if (call == nullptr) return;
+  Queue(ref, *call, Kind::kSend, kGrpcPrefixBytes + size);
+  outbox_.batch.texts.Join(pieces, size);
   ++call->stats->messages_sent;
-  return true;
 }
 
-bool RemoteSession::AwaitDrained(CallRef ref) {
-  RemoteCall* const call = Find(ref);
-  if (call == nullptr || call->unsent == 0) return false;
-  call->is.tell_drained = true;
-  return true;
+void RemoteSession::Fail(CallRef ref, const Status& status) {
+  if (RemoteCall* const call = Find(ref)) call->is.cancel_due = true;
+  Finish(ref, status);
 }
 
 size_t RemoteSession::UnsentBytes(CallRef ref) const {
@@ -355,9 +360,10 @@ void RemoteSession::Begin(CallRef ref, uint64_t size, bool wrote) {
   if (call == nullptr) return;
   CHECK(!call->is.begun);
   CHECK_LE(size, kMaxMessageBytes);
-  Queue(ref, *call, Kind::kBegin, kGrpcPrefixBytes).number = size;
+  MainEvent& event = Queue(ref, *call, Kind::kBegin, kGrpcPrefixBytes);
+  event.number = size;
+  event.wrote = wrote;
   call->is.begun = call->is.tell_drained = true;
-  call->is.wrote = wrote;
   call->left = size;
   call->place.Leave();  // a slow reader must not keep others waiting
   if (size > 0) return;
@@ -371,10 +377,6 @@ size_t RemoteSession::SendPiece(CallRef ref, std::string piece) {
   CHECK(call->is.begun, "Begin comes first");
   CHECK_LE(piece.size(), call->left);
   if (piece.empty()) return call->unsent;
-  if (!FitsAnswer(piece.size())) {
-    End(ref, Kind::kFail, NoRoomForPiece(call->is.wrote));
-    return 0;
-  }
   call->left -= piece.size();
   Queue(ref, *call, Kind::kPiece, piece.size());
   outbox_.batch.texts.Move(std::move(piece));
@@ -389,11 +391,6 @@ size_t RemoteSession::SendPiece(CallRef ref, std::string piece) {
 void RemoteSession::HttpReply(CallRef ref, int status, std::string_view type, std::string body) {
   const RemoteCall* const call = Find(ref);
   if (call == nullptr || call->is.begun) return;
-  if (body.size() > kShortAnswer && !FitsAnswer(body.size())) {
-    status = 503;
-    type = "text/plain; charset=utf-8";
-    body = kNoRoomForHttpReply;
-  }
   Add(ref, Kind::kHttpReply, body.size()).number = static_cast<uint64_t>(status);
   outbox_.batch.texts.Add(type);
   outbox_.batch.texts.Move(std::move(body));
@@ -411,10 +408,6 @@ size_t RemoteSession::HttpSend(CallRef ref, std::string piece) {
   RemoteCall* const call = Find(ref);
   if (call == nullptr || !call->is.begun) return 0;
   if (piece.empty()) return call->unsent;
-  if (!FitsAnswer(piece.size())) {
-    HttpBreak(ref);
-    return 0;
-  }
   Queue(ref, *call, Kind::kHttpSend, piece.size());
   outbox_.batch.texts.Move(std::move(piece));
   call->is.tell_drained = true;
@@ -475,9 +468,7 @@ bool RemoteSession::LetIn(CallRef ref) {
   RemoteCall& call = *Find(ref);
   const size_t more = call.awaited_room - kStreamWindow;
   pool_.ShareBudget();
-  if (!server_.Fits(report_.charged + in_flight(), more, server_.options.server_budget_bytes)) {
-    return false;
-  }
+  if (!server_.Fits(report_.charged - report_.unsent + in_flight(), more)) return false;
   server_.admission.Enter(std::exchange(call.awaited_room, 0), &call.place);
   Add(ref, Kind::kLetIn, more);
   return true;

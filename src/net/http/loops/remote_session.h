@@ -28,12 +28,12 @@ struct RemoteCall {
   Admission::Place place;
 
   size_t unsent = 0;
+  size_t window = 0;  // as last reported
   uint64_t left = 0;  // of an answer in pieces
   struct Flags {
     bool upload = false;
     bool half_closed = false;
     bool begun = false;
-    bool wrote = false;
     bool tell_drained = false;
     bool cancel_due = false;  // the handler must still be told that the call has ended
     bool foreign = false;     // the handler is of another loop, so it needs env::StopLanes
@@ -97,10 +97,12 @@ class RemoteSession final : public Session {
   }
   void OnConnectionClosed() override;
 
-  void Reply(CallRef ref, std::string message, bool wrote) override;
+  bool HasRoom(CallRef ref, size_t bytes) override;
+  void Reply(CallRef ref, std::string message) override;
   size_t Send(CallRef ref, std::string message) override;
-  bool TrySend(CallRef ref, std::span<const std::string_view> pieces, size_t max_unsent) override;
-  bool AwaitDrained(CallRef ref) override;
+  void SendJoined(CallRef ref, std::span<const std::string_view> pieces, size_t size) override;
+  void Fail(CallRef ref, const Status& status) override;
+  void EndStalled(CallRef ref, env::Duration time) override;
   void Finish(CallRef ref, const Status& status) override { End(ref, Kind::kFinish, status); }
   void Abort(CallRef ref, const Status& status) override { End(ref, Kind::kAbort, status); }
   size_t UnsentBytes(CallRef ref) const override;
@@ -141,13 +143,14 @@ class RemoteSession final : public Session {
   void OnHttp(CallRef ref, const LoopEvent& event, Texts::Reader texts);
   void OnBody(CallRef ref, RemoteCall& call, std::string_view piece, bool whole);
   static void OnSent(RemoteCall& call, size_t bytes);
+  void TellDrained(CallRef ref) override;
   void OnEnded(uint32_t index, StatusCode code);
   void ReadMetadata(Texts::Reader& texts, std::vector<std::string>* values) const;
   CallInfo InfoOf(const RemoteCall& call, std::span<const std::string> metadata) const;
   void CountMessage(const RemoteCall& call);
 
   size_t in_flight() const { return charged_ - report_.received; }
-  bool FitsAnswer(size_t bytes) const;
+  size_t HeldBytes() const override { return report_.unsent + in_flight(); }
   MainEvent& Add(CallRef ref, Kind kind, size_t charge = 0);
   // Adds a part of the answer, which counts as unsent.
   MainEvent& Queue(CallRef ref, RemoteCall& call, Kind kind, size_t bytes);

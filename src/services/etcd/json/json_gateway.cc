@@ -320,6 +320,9 @@ class JsonGateway::Call final : public http::AnswerMaker,
     return text.empty() ? call_.unsent_bytes() : call_.Send(std::move(text));
   }
   size_t unsent_bytes() const override { return call_.unsent_bytes(); }
+  // Base64 and the names of fields make the text longer.
+  bool HasRoom(size_t bytes) override { return call_.HasRoom(bytes * 3 / 2); }
+  bool Reserve(size_t bytes) override { return call_.Reserve(bytes); }
 
   void OnDone(const Status& status) override {
     if (std::exchange(done_, true)) return;

@@ -109,6 +109,7 @@ CallJob::CallJob(Context& context, const http::CallInfo& info, std::string_view 
                  http::UnaryCall call)
     : Job(context),
       call_(call),
+      client_deadline_(info.deadline),
       deadline_(std::min(info.deadline, Time() + context.limits.request_timeout)),
       message_(message) {}
 
@@ -145,6 +146,42 @@ bool CallJob::Wanted() {
   return !over();
 }
 
+class CallJob::Follower final : public http::AnswerMaker {
+ public:
+  explicit Follower(std::weak_ptr<CallJob> job) : job_(std::move(job)) {}
+  ~Follower() override {
+    if (const auto job = job_.lock()) job->Over();
+  }
+  // The job may attach another maker, and so destroy this one.
+  void OnDrained() override {
+    const auto job = job_.lock();
+    if (job == nullptr || job->over()) return;
+    job->deadline_ =
+        std::min(job->client_deadline_, job->Time() + job->context().limits.request_timeout);
+    job->OnRoom();
+  }
+
+ private:
+  const std::weak_ptr<CallJob> job_;
+};
+
+void CallJob::FollowCall() {
+  if (std::exchange(follows_, true)) return;
+  call_.Attach(std::make_unique<Follower>(std::shared_ptr<CallJob>(shared_from_this(), this)));
+}
+
+bool CallJob::HasRoom(size_t bytes) {
+  if (call_.HasRoom(bytes)) return true;
+  FollowCall();
+  return false;
+}
+
+bool CallJob::Reserve(size_t bytes) {
+  if (call_.Reserve(bytes)) return true;
+  FollowCall();
+  return false;
+}
+
 void CallJob::Fail(const Status& why) {
   Over();
   call_.Fail(etcd::ToEtcdError(why));
@@ -156,7 +193,8 @@ void CallJob::Reply(std::string answer, bool wrote) {
 }
 
 void CallJob::Reply(std::unique_ptr<Gathered> answer, bool wrote) {
-  if (answer->bytes() <= etcd::Pieces::kPieceBytes) return Reply(answer->pieces().Join(), wrote);
+  if (answer->bytes() <= etcd::Pieces::kPieceBytes && call_.HasRoom(answer->bytes()))
+    return Reply(answer->pieces().Join(), wrote);
   Over();
   etcd::SlicedAnswer::Start(
       std::make_unique<ReadyAnswer>(context(), call_, wrote, std::move(answer)));

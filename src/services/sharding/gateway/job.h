@@ -73,6 +73,13 @@ class CallJob : public Job {
   void TryAgain(const Status& why);
   // Whether the client still waits. If not, this ends the job.
   bool Wanted();
+  // From now on the call's OnDrained runs OnRoom, and the job ends with the call.
+  void FollowCall();
+  // The time for tries begins anew with it, because waiting for a turn is no failure.
+  virtual void OnRoom() {}
+  // Like http::CallOutput's. After a no, OnRoom follows.
+  bool HasRoom(size_t bytes);
+  bool Reserve(size_t bytes);
   void Fail(const Status& why);
   void Reply(std::string answer, bool wrote);
   void Reply(std::unique_ptr<Gathered> answer, bool wrote);
@@ -84,14 +91,18 @@ class CallJob : public Job {
   uint32_t tries() const { return tries_; }  // that have failed
 
  private:
+  class Follower;
+
   void OnIdentity(const Result<Identity>& identity);
 
   http::UnaryCall call_;
-  const env::Time deadline_;
+  const env::Time client_deadline_;
+  env::Time deadline_;
   const std::string message_;
   std::optional<etcd::BudgetShare> share_;  // none for small requests, which are most
   Identity identity_;
   uint32_t tries_ = 0;
+  bool follows_ = false;
 };
 
 // A streaming call.

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <functional>
 
-#include "src/services/etcd/api/calls/sliced_answer.h"
 #include "src/services/sharding/gateway/protocol.h"
 
 namespace cairn::sharding {
@@ -33,19 +32,25 @@ Result<bool> PacedRead::Send(std::string_view fields) {
   deadline_ = env::Time::Never();
   const std::shared_ptr<Client> client = client_.lock();
   if (Status status = client->SendKeys(fields); !status.ok()) return status;
-  const size_t unsent = client->UnsentBytes();
-  if (unsent < etcd::kUnsentAnswerBytes) return true;
-  AwaitReader(unsent);
+  return HasRoom();
+}
+
+bool PacedRead::HasRoom() {
+  http::CallOutput output = client_.lock()->Output();
+  if (output.HasRoom(etcd::Pieces::kPieceBytes)) return true;
+  AwaitReader(output.unsent_bytes());
   return false;
 }
 
 // The shards keep old versions for as long as the read lasts.
 void PacedRead::AwaitReader(size_t unsent) {
   context().executor.Cancel(timer_);
+  if (unsent == 0) return;  // it waits for memory, which is not the reader's fault
   timer_ = context().executor.Schedule(
       Time() + context().limits.reader_patience, Guard([this, unsent] {
         const std::shared_ptr<Client> client = client_.lock();
-        if (client->UnsentBytes() < unsent) return AwaitReader(client->UnsentBytes());
+        const size_t left = client->Output().unsent_bytes();
+        if (left < unsent) return AwaitReader(left);
         client->OnStalled(
             {StatusCode::kCancelled, "etcdserver: the client does not read the answer"});
       }));
@@ -53,7 +58,7 @@ void PacedRead::AwaitReader(size_t unsent) {
 
 void PacedRead::OnDrained() {
   context().executor.Cancel(timer_);
-  if (const std::shared_ptr<RangeRead> read = read_) read->Resume();
+  if (const std::shared_ptr<RangeRead> read = read_; read != nullptr && HasRoom()) read->Resume();
 }
 
 void PacedRead::OnRead(const Result<RangeRead::Totals>& totals) {

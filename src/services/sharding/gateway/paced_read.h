@@ -17,7 +17,7 @@ class PacedRead final : public Work {
    public:
     // Gets fields of a RangeResponse. An error ends the read.
     virtual Status SendKeys(std::string_view fields) = 0;
-    virtual size_t UnsentBytes() const = 0;
+    virtual http::CallOutput Output() const = 0;
     // Either of these is the last call.
     virtual void OnSent(const Result<RangeRead::Totals>& totals) = 0;
     virtual void OnStalled(const Status& why) = 0;
@@ -40,6 +40,7 @@ class PacedRead final : public Work {
  private:
   void OnNow(const Result<Now>& now);
   Result<bool> Send(std::string_view fields);
+  bool HasRoom();
   void AwaitReader(size_t unsent);
   void OnRead(const Result<RangeRead::Totals>& totals);
 

@@ -4,8 +4,10 @@
 
 #include "src/base/mutation.h"
 #include "src/base/proto.h"
+#include "src/services/etcd/api/calls/sliced_answer.h"
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/kv/validate.h"
+#include "src/services/etcd/state/txn/txn_answer.h"
 #include "src/services/sharding/gateway/kv_calls.h"
 #include "src/services/sharding/gateway/paced_read.h"
 #include "src/services/sharding/gateway/replay.h"
@@ -16,6 +18,8 @@ namespace cairn::sharding {
 namespace {
 
 constexpr size_t kMostKeptRangeBytes = 16 << 20;
+// For the keys that a shard sends before it hears that the client is slow.
+constexpr size_t kScanReservation = 512 << 10;
 
 // Whether a compaction has overtaken a read of the present.
 bool WasOvertaken(const etcd::RangeRequest& request, const Status& failure) {
@@ -37,22 +41,20 @@ class RangeCall final : public CallJob, public PacedRead::Client {
   }
 
  private:
-  class Maker final : public http::AnswerMaker {
-   public:
-    explicit Maker(std::weak_ptr<RangeCall> job) : job_(std::move(job)) {}
-    ~Maker() override {
-      if (const auto job = job_.lock()) job->Over();
-    }
-    void OnDrained() override {
-      if (const auto job = job_.lock()) job->paced_->OnDrained();
-    }
-
-   private:
-    const std::weak_ptr<RangeCall> job_;
-  };
-
   std::shared_ptr<RangeCall> Self() { return {shared_from_this(), this}; }
   mvcc::KeyRange keys() const { return {request_.key, request_.range_end}; }
+
+  void Begin() override {
+    const bool small = request_.range_end.empty() || request_.count_only || request_.limit == 1;
+    queued_ = !small && !Reserve(etcd::ReservationFor(request_, kScanReservation,
+                                                      *context().budgets.answers));
+    if (!queued_) Try();
+  }
+  void OnRoom() override {
+    if (queued_) return Begin();
+    if (const std::shared_ptr<RangeRead> read = read_) return read->Resume();
+    if (paced_ != nullptr) paced_->OnDrained();
+  }
 
   // A copy that answers alone may be too old, also for the caller's permissions. So it has one try.
   void Try() override {
@@ -102,7 +104,7 @@ class RangeCall final : public CallJob, public PacedRead::Client {
                     "keys with limit or a narrower range, or use RangeStream");
     }
     if (found_ && (measured_ > kMostKeptRangeBytes || !found_->Append(fields).ok())) found_.reset();
-    return true;
+    return found_ == nullptr || measured_ <= kScanReservation || Reserve(measured_);
   }
   void OnRead(const Result<RangeRead::Totals>& totals) {
     if (!totals.ok()) return OnFailure(totals.status());
@@ -130,14 +132,14 @@ class RangeCall final : public CallJob, public PacedRead::Client {
     if (paced_->sent() > measured_) return ReadsDiffer();
     if (paced_->sent() == fields.size()) {
       std::string header = context().Answer(revision_, {});
-      call().Attach(std::make_unique<Maker>(Self()));
+      FollowCall();
       call().Begin(header.size() + measured_ + end_.size());
       call().Send(std::move(header));
     }
     call().Send(std::string(fields));
     return Wanted() ? OkStatus() : CallHasEnded();
   }
-  size_t UnsentBytes() const override { return call().unsent_bytes(); }
+  http::CallOutput Output() const override { return call(); }
   void OnSent(const Result<RangeRead::Totals>& totals) override {
     if (!totals.ok()) {
       const Status why = totals.status();
@@ -169,6 +171,8 @@ class RangeCall final : public CallJob, public PacedRead::Client {
     if (future_) return Fail(etcd::EtcdError(Reason::kFutureRevision));
     const Headed answer = SplitHeader(*reply);
     if (answer.revision < least_) return TryAgain(Refuse(Refusal::kStale));
+    queued_ = !HasRoom(answer.rest.size());
+    if (queued_) return;
     Reply(context().Answer(std::max(revision_, answer.revision), answer.rest), /*wrote=*/false);
   }
 
@@ -181,6 +185,7 @@ class RangeCall final : public CallJob, public PacedRead::Client {
   int64_t revision_ = 0;  // of this try's Now, and then of the answer
   int64_t least_ = 0;     // that a copy needs to answer alone
   bool alone_ = false, newest_ = false, future_ = false;
+  bool queued_ = false;              // it begins anew when there is room
   std::unique_ptr<Gathered> found_;  // null: the keys are only measured
   uint64_t measured_ = 0;
   std::string end_;  // of the answer, behind the keys
@@ -192,8 +197,7 @@ class RangeCall final : public CallJob, public PacedRead::Client {
 class RangeStreamCall final : public StreamJob, public PacedRead::Client {
  public:
   RangeStreamCall(Context& context, const http::CallInfo& info, http::StreamCall call)
-      : StreamJob(context, info, call),
-        deadline_(std::min(info.deadline, Time() + context.limits.request_timeout)) {}
+      : StreamJob(context, info, call), deadline_(info.deadline) {}
 
   void OnRequest(std::string_view message) override {
     if (std::exchange(asked_, true)) return;  // the method accepts one request
@@ -202,18 +206,26 @@ class RangeStreamCall final : public StreamJob, public PacedRead::Client {
     Identify([this](const Result<Identity>& identity) {
       if (!identity.ok()) return End(identity.status());
       caller_ = identity->caller;
-      Try();
+      Begin();
     });
   }
   void OnHalfClose() override {
     if (!asked_) End(etcd::MalformedRequest());
   }
   void OnDrained() override {
+    if (queued_) return Begin();
     if (read_ != nullptr) read_->OnDrained();
   }
   void Stop() override {}
 
  private:
+  void Begin() {
+    queued_ = !call().Reserve(
+        etcd::ReservationFor(request_, kScanReservation, *context().budgets.answers));
+    if (queued_) return;
+    deadline_ = std::min(deadline_, Time() + context().limits.request_timeout);
+    Try();
+  }
   void Try() { context().store.AskNow(deadline_, Then<&RangeStreamCall::OnNow>(this)); }
   void OnNow(const Result<Now>& now) {
     if (!now.ok()) return OnSent(now.status());
@@ -231,7 +243,7 @@ class RangeStreamCall final : public StreamJob, public PacedRead::Client {
     call().Send(std::move(message));
     return over() ? CallHasEnded() : OkStatus();
   }
-  size_t UnsentBytes() const override { return call().unsent_bytes(); }
+  http::CallOutput Output() const override { return call(); }
   void OnStalled(const Status& why) override {
     call().Abort(why);
     Over();
@@ -252,8 +264,8 @@ class RangeStreamCall final : public StreamJob, public PacedRead::Client {
     context().executor.Schedule(next, Then<&RangeStreamCall::Try>(this));
   }
 
-  const env::Time deadline_;  // for the first keys
-  bool asked_ = false;
+  env::Time deadline_;  // for the first keys
+  bool asked_ = false, queued_ = false;
   std::string message_;
   etcd::RangeRequest request_;
   etcd::CallerPtr caller_;
@@ -273,6 +285,13 @@ class ReadingTxnCall final : public CallJob {
   }
 
  private:
+  void Begin() override {
+    queued_ = etcd::ReadsRanges(txn_) && !Reserve(etcd::ReservationFor(0));
+    if (!queued_) Try();
+  }
+  void OnRoom() override {
+    if (queued_) Begin();
+  }
   void Try() override {
     Round::Question question{
         .kind = kVoteCall, .caller = identity().caller, .deadline = deadline()};
@@ -309,6 +328,7 @@ class ReadingTxnCall final : public CallJob {
   }
 
   etcd::TxnRequest txn_;
+  bool queued_ = false;
   std::shared_ptr<Work> work_;
 };
 

@@ -22,13 +22,10 @@ namespace {
 
 // The memory for a watch here and at its shards, in addition to its keys.
 constexpr size_t kMergedWatchBytes = 1024;
-// A stream's watches pause when this much of it is unsent.
-constexpr size_t kMostUnsentEvents = 2 << 20;
-// Then they end their inner watches, if this much waits in addition.
+// The watches of a stream without room end their inner watches, if this much waits here.
 constexpr size_t kMostWaitingEvents = 4 << 20;
 // For requests that wait for earlier ones, and for answers to requests that the client does not read.
 constexpr size_t kMostOpenRequests = 65536;
-constexpr env::Duration kSendAgain = env::milliseconds(20);
 
 class WatchCall final : public StreamJob {
  public:
@@ -212,7 +209,7 @@ class WatchCall final : public StreamJob {
     for (std::vector<std::string> events;; events.clear()) {
       // A watch without events still moves on, so that no compaction overtakes it.
       if (!unsent_.empty() && merged.waiting_bytes() > 0) {
-        if (share_.bytes() > kMostWaitingEvents) merged.Park();
+        if (HoldsTooMuch()) merged.Park();
         due_.insert(watch.id);
         return;
       }
@@ -331,26 +328,22 @@ class WatchCall final : public StreamJob {
     Send(pieces);
   }
   void Send(std::span<const std::string_view> pieces) {
-    if (unsent_.empty() && call().TrySend(pieces, kMostUnsentEvents)) return;
+    if (unsent_.empty() && call().TrySend(pieces)) return;
     std::string& kept = unsent_.emplace_back();
     for (const std::string_view piece : pieces) kept += piece;
     share_.Add(kept.size());
-    AwaitRoom();
   }
   void Flush() {
     for (; !unsent_.empty(); unsent_.pop_front()) {
       const std::string_view pieces[] = {unsent_.front()};
-      if (!call().TrySend(pieces, kMostUnsentEvents)) return AwaitRoom();
+      if (!call().TrySend(pieces)) return;
       share_.Release(unsent_.front().size());
     }
   }
-  // OnDrained does not come if other streams hold the memory.
-  void AwaitRoom() {
-    if (call().unsent_bytes() > 0 || std::exchange(sends_later_, true)) return;
-    context().executor.Schedule(Time() + kSendAgain, Guard([this] {
-                                  sends_later_ = false;
-                                  turn_.Request();
-                                }));
+  // Many paused streams must leave the memory to answers. They catch up from the shards later.
+  bool HoldsTooMuch() const {
+    const etcd::IndexBudget& all = *context().budgets.answers;
+    return share_.bytes() > kMostWaitingEvents || all.used > all.limit / 4;
   }
 
   const bool wants_leader_;
@@ -362,7 +355,6 @@ class WatchCall final : public StreamJob {
   int64_t next_id_ = 0;
   int64_t told_ = 0;               // the highest revision in a response
   std::list<std::string> unsent_;  // responses for which there was no room
-  bool sends_later_ = false;
   // For the progress report of the first request.
   int64_t most_ = INT64_MAX;  // no later event is sent; 0 until the Now is known
   std::set<int64_t> behind_;

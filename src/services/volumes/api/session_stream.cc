@@ -18,10 +18,15 @@ namespace {
 // With room for the requests that get no reply.
 constexpr size_t kMostWaiting = 8 * kMaxUnanswered;
 constexpr size_t kMostHeldBytes = 64 << 20;  // in the inboxes of all streams
-constexpr size_t kMostUnsentBytes = 2 << 20;
 // A larger request gives way to others: see the uses.
 constexpr size_t kLargeBytes = 32 << 10;
 constexpr env::Duration kFlushPause = env::milliseconds(2);
+
+// Roughly. Only reads have long replies.
+size_t ReplyBytesOf(const Request& request) {
+  const auto* const read = std::get_if<Read>(&request.what);
+  return read != nullptr ? std::min<size_t>(read->count, kMaxReadBlocks) * kBlockBytes : 0;
+}
 
 Outcome OutcomeOf(const Status& why) {
   if (why.outcome_unknown()) return Outcome::kUnavailable;
@@ -101,7 +106,7 @@ void SessionStream::OnMessage(std::string_view message) {
 void SessionStream::Run() {
   if (std::exchange(running_, true)) return;
   while (api_ != nullptr && awaited_ == 0 && !inbox_.empty()) {
-    if (call_.unsent_bytes() > kMostUnsentBytes || !Take(inbox_.front())) break;
+    if (!call_.HasRoom(ReplyBytesOf(inbox_.front().request)) || !Take(inbox_.front())) break;
     if (api_ != nullptr) Pop();
   }
   running_ = false;

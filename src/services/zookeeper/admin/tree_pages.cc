@@ -10,7 +10,7 @@ namespace cairn::zookeeper {
 namespace {
 
 constexpr size_t kHashKeys = 200, kHashBytes = 256 << 10;
-constexpr size_t kMaxUnsentBytes = 256 << 10;
+constexpr size_t kSnapshotPieceBytes = 256 << 10;
 
 // Tells a page that its client has read everything, or has left.
 class Waker final : public http::AnswerMaker {
@@ -101,7 +101,7 @@ void SnapshotPage::Answer(http::HttpCall call) {
 bool SnapshotPage::RunSlice() {
   if (call_.cancelled()) writer_.reset();
   if (writer_ && !service_.sound()) Fail(figures::kNotServing);
-  if (!writer_) return false;
+  if (!writer_ || !call_.HasRoom(kSnapshotPieceBytes)) return false;
   const env::Time end = service_.executor.NowExact() + frontend::SliceQueue::kSlice;
   std::string piece;
   do {
@@ -112,12 +112,12 @@ bool SnapshotPage::RunSlice() {
       return false;
     }
     piece += *bytes;
-  } while (!writer_->done() && piece.size() < kMaxUnsentBytes &&
+  } while (!writer_->done() && piece.size() < kSnapshotPieceBytes &&
            service_.executor.NowExact() < end);
   if (piece.empty()) return true;
   if (!std::exchange(begun_, true)) call_.Begin(200, "application/octet-stream");
-  const size_t unsent = call_.Send(std::move(piece));
-  if (!writer_->done()) return unsent < kMaxUnsentBytes;
+  call_.Send(std::move(piece));
+  if (!writer_->done()) return true;
   writer_.reset();
   if (!call_.cancelled()) sent_(zxid_);
   call_.End();

@@ -10,15 +10,38 @@ namespace {
 // An answer up to this size is sent whole, because one slice suffices to copy it.
 constexpr uint64_t kWholeBytes = 256 << 10;
 
+class RoomWaiter final : public http::AnswerMaker {
+ public:
+  explicit RoomWaiter(env::Task again) : again_(std::move(again)) {}
+  // The task runs from the stack, because it may destroy this object.
+  void OnDrained() override {
+    if (env::Task again = std::exchange(again_, nullptr)) again();
+  }
+
+ private:
+  env::Task again_;
+};
+
 }  // namespace
+
+void WhenRoom(http::UnaryCall call, env::Task again) {
+  call.Attach(std::make_unique<RoomWaiter>(std::move(again)));
+}
+
+bool ReaderWork::HasRoom(size_t bytes) {
+  if (output_.HasRoom(bytes)) return true;
+  AwaitReader();
+  return false;
+}
 
 void ReaderWork::AwaitReader() {
   if (timer_ != env::TimerId()) return;
-  unsent_before_ = UnsentBytes();
+  unsent_before_ = output_.unsent_bytes();
+  if (unsent_before_ == 0) return;  // it waits for memory, which is not the reader's fault
   env::Executor& executor = queue().executor();
   timer_ = executor.Schedule(executor.Now() + patience_, [this] {
     timer_ = {};
-    if (UnsentBytes() < unsent_before_) return AwaitReader();
+    if (output_.unsent_bytes() < unsent_before_) return AwaitReader();
     GiveUp({StatusCode::kCancelled, "etcdserver: the client does not read the answer"});
   });
 }
@@ -38,50 +61,51 @@ void SlicedAnswer::Start(std::unique_ptr<SlicedAnswer> answer) {
 
 void SlicedAnswer::OnDrained() {
   StopWaiting();
-  if (gathered_ && !over_) Continue();
+  Continue();
 }
 
 bool SlicedAnswer::RunSlice() {
-  if (over_ || call_.cancelled()) return false;
+  if (stage_ == Stage::kOver || call_.cancelled()) return false;
   TimeSlice slice(queue().executor(), frontend::SliceQueue::kSlice);
-  if (gathered_) return Send(slice);
+  if (stage_ == Stage::kSending) return Send(slice);
+  if (stage_ == Stage::kGathered) return BeginToSend();
+  const bool first = std::exchange(stage_, Stage::kGathering) == Stage::kNew;
+  if (!(first && MayBeginAtOnce()) && !call_.Reserve(ReservationFor(answer_.bytes()))) return false;
   const Result<bool> whole = Gather(slice, &answer_);
   if (!whole.ok()) {
-    over_ = true;
+    stage_ = Stage::kOver;
     call_.Fail(ToEtcdError(whole.status()));
     return false;
   }
   if (!*whole) return true;
-  gathered_ = true;
+  stage_ = Stage::kGathered;
+  return BeginToSend();
+}
+
+bool SlicedAnswer::BeginToSend() {
   const uint64_t size = answer_.bytes();
-  if (size <= kWholeBytes) {
-    over_ = true;
-    if (wrote_) {
-      call_.ReplyToWrite(answer_.Join());
-    } else {
-      call_.Reply(answer_.Join());
-    }
-    return false;
+  if (size > kWholeBytes) {
+    stage_ = Stage::kSending;
+    call_.Begin(size, wrote_);
+    return true;
   }
-  call_.Begin(size, wrote_);
-  return true;
+  if (!HasRoom(size)) return false;
+  stage_ = Stage::kOver;
+  wrote_ ? call_.ReplyToWrite(answer_.Join()) : call_.Reply(answer_.Join());
+  return false;
 }
 
 bool SlicedAnswer::Send(TimeSlice& slice) {
   do {
-    if (answer_.empty()) return false;  // the last piece has ended the call
-    const size_t unsent = call_.Send(answer_.TakeFirst());
-    if (call_.cancelled()) return false;
-    if (unsent >= kUnsentAnswerBytes) {
-      AwaitReader();
-      return false;
-    }
+    if (!HasRoom(Pieces::kPieceBytes)) return false;
+    call_.Send(answer_.TakeFirst());
+    if (answer_.empty() || call_.cancelled()) return false;
   } while (!slice.Over());
   return true;
 }
 
 void SlicedAnswer::GiveUp(const Status& why) {
-  over_ = true;
+  stage_ = Stage::kOver;
   call_.Abort(why);
 }
 

@@ -12,8 +12,24 @@
 
 namespace cairn::etcd {
 
-// The next slice waits while this much of the answer is unsent.
-inline constexpr size_t kUnsentAnswerBytes = 256 << 10;
+// What to reserve for an answer that is gathered whole, and has `bytes` so far.
+inline size_t ReservationFor(uint64_t bytes) {
+  constexpr size_t kStepBytes = 1 << 20;
+  return (bytes / kStepBytes + 1) * kStepBytes;
+}
+
+// What to reserve for a range. `scan_bytes` suffice unless it sorts many keys. The size of that index
+// is not known in advance, and it shrinks if others need `budget`.
+inline size_t ReservationFor(const RangeRequest& request, size_t scan_bytes,
+                             const IndexBudget& budget) {
+  constexpr int64_t kFewKeys = 100;
+  const bool few = request.count_only || (request.limit > 0 && request.limit <= kFewKeys);
+  return scan_bytes + (few || request.sort_target == SortTarget::kKey ? 0 : budget.limit / 24);
+}
+
+// Runs `again` when `call`, which has just been denied room, should ask again. Nothing of the answer is
+// kept meanwhile. `again` may attach another maker.
+void WhenRoom(http::UnaryCall call, env::Task again);
 
 // Work whose result is sent at the reader's pace. A reader that takes nothing for a while is given
 // up, because an unfinished answer keeps resources in the store or memory.
@@ -22,18 +38,20 @@ class ReaderWork : public frontend::SlicedWork {
   ~ReaderWork() override { queue().executor().Cancel(timer_); }
 
  protected:
-  ReaderWork(std::shared_ptr<frontend::SliceQueue> queue, env::Duration patience)
-      : frontend::SlicedWork(std::move(queue)), patience_(patience) {}
+  ReaderWork(std::shared_ptr<frontend::SliceQueue> queue, env::Duration patience,
+             http::CallRef call)
+      : frontend::SlicedWork(std::move(queue)), patience_(patience), output_(call) {}
 
-  // Pauses the work until the reader has taken what is waiting for it.
-  void AwaitReader();
+  // Like http::CallOutput's. After a no, the reader's time runs until StopWaiting.
+  bool HasRoom(size_t bytes);
   void StopWaiting();
 
  private:
-  virtual size_t UnsentBytes() const = 0;
+  void AwaitReader();
   virtual void GiveUp(const Status& why) = 0;
 
   const env::Duration patience_;
+  http::CallOutput output_;
   env::TimerId timer_;  // while waiting for the reader
   size_t unsent_before_ = 0;
 };
@@ -49,22 +67,25 @@ class SlicedAnswer : public http::AnswerMaker, public ReaderWork {
   // `wrote`: the call has changed the data.
   SlicedAnswer(std::shared_ptr<frontend::SliceQueue> queue, env::Duration patience,
                http::UnaryCall call, bool wrote = false)
-      : ReaderWork(std::move(queue), patience), call_(call), wrote_(wrote) {}
+      : ReaderWork(std::move(queue), patience, call.ref()), call_(call), wrote_(wrote) {}
 
  private:
   // Continues the work. Returns true when `answer`, the same object at each call, is complete.
   virtual Result<bool> Gather(TimeSlice& slice, Pieces* answer) = 0;
+  // Most answers are complete after one slice, and should not queue behind large ones. False: memory
+  // is short, so even the first slice needs a reservation.
+  virtual bool MayBeginAtOnce() const { return true; }
 
   bool RunSlice() override;
+  bool BeginToSend();
   bool Send(TimeSlice& slice);
-  size_t UnsentBytes() const override { return call_.unsent_bytes(); }
   void GiveUp(const Status& why) override;
 
   http::UnaryCall call_;
   const bool wrote_;
   Pieces answer_;
-  bool gathered_ = false;
-  bool over_ = false;
+  enum class Stage : uint8_t { kNew, kGathering, kGathered, kSending, kOver };
+  Stage stage_ = Stage::kNew;
 };
 
 }  // namespace cairn::etcd

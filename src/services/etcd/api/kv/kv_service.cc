@@ -47,12 +47,14 @@ class KvService::TxnJob final : public SlicedAnswer {
         failures_(jobs.failures),
         answer_(std::move(answer)),
         reads_(reads),
+        budget_(*jobs.budget),
         share_(jobs.budget) {}
 
   // Charges the budget for what the job holds from the start. Returns false if that does not fit.
   bool Hold() { return share_.Take(answer_->held_bytes()); }
 
  private:
+  bool MayBeginAtOnce() const override { return budget_.used <= budget_.limit / 8; }
   Result<bool> Gather(TimeSlice& slice, Pieces* answer) override {
     Result<bool> whole = answer_->Run(slice, answer);
     const bool has_room = !whole.ok() || share_.Take(answer->bytes() + answer_->held_bytes());
@@ -70,6 +72,7 @@ class KvService::TxnJob final : public SlicedAnswer {
   const ReadFailures& failures_;
   std::unique_ptr<TxnAnswer> answer_;
   apply::Operations& reads_;
+  const IndexBudget& budget_;
   BudgetShare share_;
 };
 
@@ -146,19 +149,32 @@ void KvService::FetchAndAnswer(const RangeRequest& request, const CallerPtr& cal
   if (!fetching) AnswerRange(request, caller, call, StoreView::Waits::kIfNeedBe);
 }
 
+void KvService::AwaitRoom(const RangeRequest& request, const CallerPtr& caller,
+                          http::UnaryCall& call) {
+  auto held = HeldRequest::Hold(jobs_.budget, std::string(request.key).append(request.range_end));
+  if (held == nullptr) return call.Fail(TooMuchHeld());
+  RangeRequest again = request;
+  again.key = held->bytes().substr(0, request.key.size());
+  again.range_end = held->bytes().substr(request.key.size());
+  WhenRoom(call, lifetime_.Guard([this, keys = std::move(held), again, caller, call]() mutable {
+    AnswerRange(again, caller, call);
+  }));
+}
+
 void KvService::AnswerRange(const RangeRequest& request, const CallerPtr& caller,
                             http::UnaryCall& call, StoreView::Waits waits) {
   if (Status s = callers_.MayRead(caller, {request.key, request.range_end}); !s.ok()) [[unlikely]]
     return call.Fail(s);
   if (!request.range_end.empty()) {
-    reads_.AddRequest({.ranges = 1});
-    return AnswerRangeInSlices(jobs_, request, call);
+    if (!AnswerRangeInSlices(jobs_, request, call)) return AwaitRoom(request, caller, call);
+    return reads_.AddRequest({.ranges = 1});
   }
   StoreView view(store_, waits);
   std::string answer;
   answer.reserve(kUsualAnswerBytes);
   const Status status = AppendRange(view, request, member_.header(), &answer).status();
   if (view.would_wait()) return FetchAndAnswer(request, caller, call);
+  if (!call.HasRoom(answer.size())) return AwaitRoom(request, caller, call);
   reads_.AddRequest({.ranges = view.ranges()});
   if (status.ok()) {
     call.Reply(std::move(answer));
@@ -235,6 +251,7 @@ void KvService::AnswerTxn(const TxnRequest& request, std::string_view message,
       return FetchAndAnswerTxn(message, caller, call);
     }
     if (!view.would_wait() && !view.too_much()) {
+      if (!call.HasRoom(answer.size())) return AwaitRoomForTxn(message, caller, call);
       reads_.AddRequest({.ranges = view.ranges()});
       if (!status.ok()) return call.Fail(failures_.Report(status));
       return call.Reply(std::move(answer));
@@ -244,6 +261,18 @@ void KvService::AnswerTxn(const TxnRequest& request, std::string_view message,
                                 member_.header(), jobs_.budget);
   if (!answer.ok()) return call.Fail(failures_.Report(answer.status()));
   StartTxn(*std::move(answer), call);
+}
+
+void KvService::AwaitRoomForTxn(std::string_view message, const CallerPtr& caller,
+                                http::UnaryCall& call) {
+  auto held = HeldRequest::Hold(jobs_.budget, message);
+  if (held == nullptr) return call.Fail(TooMuchHeld());
+  WhenRoom(call, lifetime_.Guard([this, held = std::move(held), caller, call]() mutable {
+    TxnRequest again;
+    CHECK(Parse(held->bytes(), kNoOperationLimit, &again) == ParseOutcome::kOk,
+          "the same bytes were parsed before");
+    AnswerTxn(again, held->bytes(), caller, call);
+  }));
 }
 
 void KvService::StartTxn(std::unique_ptr<TxnAnswer> answer, http::UnaryCall& call) {

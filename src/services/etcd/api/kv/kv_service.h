@@ -78,6 +78,9 @@ class KvService {
   void AnswerRange(const RangeRequest& request, const CallerPtr& caller, http::UnaryCall& call,
                    StoreView::Waits waits = StoreView::Waits::kNever);
   void FetchAndAnswer(const RangeRequest& request, const CallerPtr& caller, http::UnaryCall& call);
+  // These read again when the call has room.
+  void AwaitRoom(const RangeRequest& request, const CallerPtr& caller, http::UnaryCall& call);
+  void AwaitRoomForTxn(std::string_view message, const CallerPtr& caller, http::UnaryCall& call);
   // `message`: the request's bytes. `fetched`: the keys have already been read from disk.
   void AnswerTxn(const TxnRequest& request, std::string_view message, const CallerPtr& caller,
                  http::UnaryCall& call, bool fetched = false);

@@ -15,6 +15,8 @@ constexpr size_t kPieceBytes = 64 << 10;
 
 // An answer made in one step on the loop must also be copied and sent within a slice.
 constexpr RangeLimits kLimits;
+// For what the first pass keeps, and for the scan.
+constexpr size_t kRangeReservation = kLimits.whole_bytes;
 
 Status TooLargeForOneMessage() {
   return {StatusCode::kResourceExhausted,
@@ -25,7 +27,7 @@ Status TooLargeForOneMessage() {
 class RangeJob final : public http::AnswerMaker, public ReaderWork {
  public:
   RangeJob(const RangeJobs& jobs, std::unique_ptr<RangeAnswer> answer, http::UnaryCall call)
-      : ReaderWork(jobs.slices, jobs.reader_patience),
+      : ReaderWork(jobs.slices, jobs.reader_patience, call.ref()),
         failures_(jobs.failures),
         answer_(std::move(answer)),
         call_(std::move(call)) {}
@@ -40,7 +42,7 @@ class RangeJob final : public http::AnswerMaker, public ReaderWork {
   }
   void OnDrained() override {
     StopWaiting();
-    if (sending_) Continue();
+    Continue();
   }
   using frontend::SlicedWork::Continue;
 
@@ -50,7 +52,7 @@ class RangeJob final : public http::AnswerMaker, public ReaderWork {
     if (!done.ok()) return Fail(failures_.Report(done.status()));
     if (!*done) return true;
     if (answer_->whole()) {
-      call_.Reply(answer_->TakeWhole());
+      if (HasRoom(answer_->size())) call_.Reply(answer_->TakeWhole());
       return false;
     }
     const uint64_t size = answer_->size();
@@ -60,19 +62,17 @@ class RangeJob final : public http::AnswerMaker, public ReaderWork {
     return true;
   }
   bool Send(TimeSlice& slice) {
+    if (!HasRoom(kPieceBytes)) return false;
     std::string piece;
     const Result<bool> done = answer_->Next(slice, kPieceBytes, &piece);
     if (!done.ok()) return Fail(failures_.Report(done.status()));
-    const size_t unsent = piece.empty() ? call_.unsent_bytes() : call_.Send(std::move(piece));
-    if (*done || unsent < kUnsentAnswerBytes) return !*done;
-    AwaitReader();
-    return false;
+    if (!piece.empty()) call_.Send(std::move(piece));
+    return !*done;
   }
   bool Fail(const Status& status) {
     call_.Fail(status);
     return false;
   }
-  size_t UnsentBytes() const override { return call_.unsent_bytes(); }
   void GiveUp(const Status& why) override {
     answer_.reset();
     call_.Abort(why);
@@ -88,7 +88,7 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
  public:
   RangeStreamJob(frontend::Freshness& freshness, const RangeJobs& jobs, StreamCaller caller,
                  env::Time deadline, http::StreamCall call)
-      : ReaderWork(jobs.slices, jobs.reader_patience),
+      : ReaderWork(jobs.slices, jobs.reader_patience, call.ref()),
         freshness_(freshness),
         jobs_(jobs),
         caller_(std::move(caller)),
@@ -102,13 +102,11 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
     if (Status status = Validate(request); !status.ok()) return call_.Finish(status);
     // This member may not know yet that the caller may read this.
     const bool serializable = request.serializable && Check(request).ok();
-    if (serializable && freshness_.Fresh()) return Begin(message);
     held_ = HeldRequest::Hold(jobs_.budget, message);
     if (held_ == nullptr) return call_.Finish(TooMuchHeld());
+    if (serializable && freshness_.Fresh()) return Begin();
     freshness_.Await(deadline_, serializable, lifetime_.Guard([this](const Status& status) {
-      const auto held = std::move(held_);
-      if (!status.ok()) return call_.Finish(ToEtcdError(status));
-      Begin(held->bytes());
+      status.ok() ? Begin() : call_.Finish(ToEtcdError(status));
     }));
   }
   void OnHalfClose() override {
@@ -120,7 +118,7 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
   }
   void OnDrained() override {
     StopWaiting();
-    if (answer_ != nullptr) Continue();
+    Continue();
   }
 
  private:
@@ -128,19 +126,25 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
     if (Status status = caller_.Check(); !status.ok()) return status;
     return jobs_.callers.MayRead(caller_.last(), {request.key, request.range_end});
   }
-  void Begin(std::string_view bytes) {
+  void Begin() {
+    fresh_ = true;
+    if (RunSlice()) Continue();
+  }
+  void Open() {
     if (call_.cancelled()) return;
     RangeRequest request;
-    CHECK(Parse(bytes, &request), "the same bytes were parsed before");
+    CHECK(Parse(held_->bytes(), &request), "the same bytes were parsed before");
+    if (!call_.Reserve(ReservationFor(request, kRangeReservation, *jobs_.budget))) return;
+    const std::unique_ptr<HeldRequest> held = std::move(held_);
     if (Status status = Check(request); !status.ok()) return call_.Finish(status);
     auto answer = RangeAnswer::Open(jobs_.store, queue().executor(), request, jobs_.member.header(),
                                     kLimits, jobs_.budget);
     if (!answer.ok()) return call_.Finish(jobs_.failures.Report(answer.status()));
     answer_ = *std::move(answer);
-    if (RunSlice()) Continue();
   }
   bool RunSlice() override {
-    if (answer_ == nullptr) return false;
+    if (fresh_ && held_ != nullptr) Open();
+    if (answer_ == nullptr || !HasRoom(kPieceBytes)) return false;
     TimeSlice slice(queue().executor(), frontend::SliceQueue::kSlice);
     std::string message;
     const Result<bool> last = answer_->NextMessage(slice, kPieceBytes, &message);
@@ -149,17 +153,14 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
       call_.Finish(jobs_.failures.Report(last.status()));
       return false;
     }
-    const size_t unsent = message.empty() ? call_.unsent_bytes() : call_.Send(std::move(message));
+    if (!message.empty()) call_.Send(std::move(message));
     if (call_.cancelled()) answer_.reset();
     if (*last && answer_ != nullptr) {
       answer_.reset();
       call_.Finish(OkStatus());
     }
-    if (answer_ == nullptr || unsent < kUnsentAnswerBytes) return answer_ != nullptr;
-    AwaitReader();
-    return false;
+    return answer_ != nullptr;
   }
-  size_t UnsentBytes() const override { return call_.unsent_bytes(); }
   void GiveUp(const Status& why) override {
     answer_.reset();
     call_.Abort(why);
@@ -172,6 +173,7 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
   http::StreamCall call_;
   std::unique_ptr<HeldRequest> held_;  // while the request waits
   bool asked_ = false;
+  bool fresh_ = false;  // the store is new enough for the request
   std::unique_ptr<RangeAnswer> answer_;
   // Later callbacks check it, because this object may be gone by then.
   Lifetime lifetime_;
@@ -179,19 +181,27 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
 
 }  // namespace
 
-void AnswerRangeInSlices(const RangeJobs& jobs, const RangeRequest& request,
+bool AnswerRangeInSlices(const RangeJobs& jobs, const RangeRequest& request,
                          http::UnaryCall& call) {
   auto answer = RangeAnswer::Open(jobs.store, jobs.slices->executor(), request,
                                   jobs.member.header(), kLimits, jobs.budget);
-  if (!answer.ok()) return call.Fail(jobs.failures.Report(answer.status()));
   TimeSlice slice(jobs.slices->executor(), frontend::SliceQueue::kSlice);
-  const Result<bool> done = (*answer)->Measure(slice);
-  if (!done.ok()) return call.Fail(jobs.failures.Report(done.status()));
-  if (*done && (*answer)->whole()) return call.Reply((*answer)->TakeWhole());
+  const Result<bool> done = answer.ok() ? (*answer)->Measure(slice) : Result<bool>(answer.status());
+  if (!done.ok()) {
+    call.Fail(jobs.failures.Report(done.status()));
+    return true;
+  }
+  if (*done && (*answer)->whole()) {
+    if (!call.HasRoom((*answer)->size())) return false;
+    call.Reply((*answer)->TakeWhole());
+    return true;
+  }
+  if (!call.Reserve(ReservationFor(request, kRangeReservation, *jobs.budget))) return false;
   auto job = std::make_unique<RangeJob>(jobs, *std::move(answer), call);
   RangeJob& running = *job;
   call.Attach(std::move(job));
   running.Continue();
+  return true;
 }
 
 std::unique_ptr<http::StreamHandler> NewRangeStream(frontend::Freshness& freshness,

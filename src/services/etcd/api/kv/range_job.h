@@ -34,7 +34,8 @@ struct RangeJobs {
 
 // Answers a Range over more than one key. If the first slice completes the answer, it is sent
 // immediately. Otherwise it is sent later, in pieces if it is large. The call must not have ended.
-void AnswerRangeInSlices(const RangeJobs& jobs, const RangeRequest& request, http::UnaryCall& call);
+// False: the call must wait for room, and nothing of the answer is kept. See WhenRoom.
+bool AnswerRangeInSlices(const RangeJobs& jobs, const RangeRequest& request, http::UnaryCall& call);
 
 // Handles a call of RangeStream. `jobs` must outlive it.
 std::unique_ptr<http::StreamHandler> NewRangeStream(frontend::Freshness& freshness,

@@ -168,7 +168,7 @@ TEST_F(RangeJobTest, AReaderThatTakesNothingIsGivenUp) {
                  wire::Frame(wire::kData, wire::kEndStream, 1,
                              wire::Message(Everything().SerializeAsString())));
     api_.world().RunFor(env::seconds(1));
-    EXPECT_GT(api_.http_stats().budget_used, size_t{200} << 10);
+    EXPECT_GT(api_.http_stats().budget_used, size_t{30} << 10);
 
     api_.OnServer([&] { Put(Key(0), Value(0)); });
     etcdserverpb::CompactionRequest compact;
@@ -349,40 +349,67 @@ TEST_F(DeletionTest, KeepsNothingForAClientThatHasGone) {
   EXPECT_TRUE(api_.Answer(compaction)->ok()) << api_.Answer(compaction)->status();
 }
 
+// Each burst wants several times the memory for answers.
+TEST(Bursts, ReadsOfEachKindWaitTheirTurn) {
+  http::Options little;
+  little.server_budget_bytes = 2 << 20;
+  little.connection_budget_bytes = 1 << 20;
+  Limits limits;
+  limits.answer_bytes = 3 << 20;
+  ApiHarness api(limits, 1, false, false, little);
+  api.OnServer([&] {
+    mvcc::WriteTxn& txn = api.store().Begin({Term(7), api.store().applied().index.Next()});
+    for (const char* key : {"k1", "k2"})
+      ASSERT_TRUE(txn.Put(key, std::string(150'000, 'v'), 0).ok());
+    txn.Commit();
+  });
+  const auto burst = [&](const char* method, const std::string& request, size_t bytes) {
+    std::vector<uint64_t> calls(40);
+    for (uint64_t& call : calls) call = api.Begin(method, request);
+    size_t most = 0;
+    for (const uint64_t call : calls) {
+      ASSERT_TRUE(api.world().RunUntil(api.world().now() + env::seconds(60), [&] {
+        most = std::max(most, api.http_stats().budget_used);
+        return api.Answer(call) != nullptr;
+      }));
+      ASSERT_TRUE(api.Answer(call)->ok()) << api.Answer(call)->status();
+      EXPECT_GT((*api.Answer(call))->size(), bytes);
+    }
+    EXPECT_LT(most, little.connection_budget_bytes);
+  };
+  RangeRequest one;
+  one.set_key("k1");
+  for (const RangeRequest& range : {one, Everything()}) {
+    const size_t bytes = range.range_end().empty() ? 150'000 : 300'000;
+    burst("/etcdserverpb.KV/Range", range.SerializeAsString(), bytes);
+    etcdserverpb::TxnRequest txn;
+    *txn.add_success()->mutable_request_range() = range;
+    burst("/etcdserverpb.KV/Txn", txn.SerializeAsString(), bytes);
+    txn.add_success()->mutable_request_put()->set_key("other");
+    if (!range.range_end().empty()) burst("/etcdserverpb.KV/Txn", txn.SerializeAsString(), bytes);
+  }
+}
+
 // If the answer does not fit into memory, the client must not conclude that nothing has happened.
 TEST(LateAnswer, WhatHasHappenedIsNotDenied) {
-  http::Options little;
-  little.server_budget_bytes = 200'000;
-  little.connection_budget_bytes = 100'000;
-  ApiHarness api({}, 1, false, false, little);
-  for (const size_t size : {90'000, 200'000}) {  // sent whole, and in pieces
-    api.OnServer([&] {
-      mvcc::WriteTxn& txn = api.store().Begin({Term(7), api.store().applied().index.Next()});
-      for (const char* key : {"k1", "k2"}) {
-        ASSERT_TRUE(txn.Put(key, std::string(size, 'v'), 0).ok());
-      }
-      txn.Commit();
-    });
-    for (const bool writes : {false, true}) {
-      etcdserverpb::TxnRequest txn;
-      *txn.add_success()->mutable_request_range() = Everything();
-      if (writes) txn.add_success()->mutable_request_put()->set_key("other");
-      const int64_t before = api.store().revision();
-      const auto reply = api.Call<etcdserverpb::TxnResponse>("/etcdserverpb.KV/Txn", txn);
-      EXPECT_EQ(reply.status().code(),
-                writes ? StatusCode::kUnavailable : StatusCode::kResourceExhausted)
-          << reply.status();
-      EXPECT_EQ(api.store().revision(), before + (writes ? 1 : 0));
-    }
-    etcdserverpb::DeleteRangeRequest erase;
-    erase.set_key("k");
-    erase.set_range_end("l");
-    erase.set_prev_kv(true);
+  Limits limits;
+  limits.answer_bytes = 100'000;
+  ApiHarness api(limits);
+  api.OnServer([&] {
+    mvcc::WriteTxn& txn = api.store().Begin({Term(7), api.store().applied().index.Next()});
+    ASSERT_TRUE(txn.Put("k1", std::string(200'000, 'v'), 0).ok());
+    txn.Commit();
+  });
+  for (const bool writes : {false, true}) {
+    etcdserverpb::TxnRequest txn;
+    *txn.add_success()->mutable_request_range() = Everything();
+    if (writes) txn.add_success()->mutable_request_put()->set_key("other");
     const int64_t before = api.store().revision();
-    const auto reply =
-        api.Call<etcdserverpb::DeleteRangeResponse>("/etcdserverpb.KV/DeleteRange", erase);
-    EXPECT_EQ(reply.status().code(), StatusCode::kUnavailable) << reply.status();
-    EXPECT_EQ(api.store().revision(), before + 1);
+    const auto reply = api.Call<etcdserverpb::TxnResponse>("/etcdserverpb.KV/Txn", txn);
+    EXPECT_EQ(reply.status().code(),
+              writes ? StatusCode::kUnavailable : StatusCode::kResourceExhausted)
+        << reply.status();
+    EXPECT_EQ(api.store().revision(), before + (writes ? 1 : 0));
   }
 }
 

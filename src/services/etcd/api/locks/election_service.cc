@@ -148,6 +148,7 @@ class ElectionService::Observer final : public http::StreamHandler, private http
   void OnBegin(uint64_t) override {}
   size_t OnPiece(std::string) override { return 0; }
   size_t unsent_bytes() const override { return call_.unsent_bytes(); }
+  bool HasRoom(size_t bytes) override { return call_.HasRoom(bytes); }
   void OnDone(const Status& status) override { Finish(status); }
 
   void Finish(const Status& status) {

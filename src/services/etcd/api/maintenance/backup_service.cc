@@ -35,7 +35,7 @@ std::string Encode(uint64_t remaining, std::string_view blob) {
 class BackupService::Call final : public http::StreamHandler, private ReaderWork {
  public:
   Call(BackupService& service, const http::CallInfo& info, http::StreamCall call)
-      : ReaderWork(service.slices_, service.patience_),
+      : ReaderWork(service.slices_, service.patience_, call.ref()),
         service_(service),
         caller_(service.callers_, info),
         deadline_(service.methods_.Deadline(info)),
@@ -94,19 +94,20 @@ class BackupService::Call final : public http::StreamHandler, private ReaderWork
       return End(OkStatus());
     }
     ready_ = *std::move(piece);
-    if (call_.unsent_bytes() == 0) Continue();
+    sent_ = 0;
+    Continue();
   }
 
   bool RunSlice() override {
-    if (call_.cancelled()) return false;  // and the backup has ended too
-    const backup::Piece piece = *std::exchange(ready_, std::nullopt);
-    std::string_view rest = piece.bytes;
-    while (!rest.empty()) {
-      const std::string_view blob = rest.substr(0, kMostBlobBytes);
-      rest.remove_prefix(blob.size());
-      call_.Send(Encode(piece.remaining + rest.size(), blob));
+    if (!ready_ || call_.cancelled()) return false;  // with the call, the backup has ended too
+    const backup::Piece& piece = *ready_;
+    while (sent_ < piece.bytes.size()) {
+      const std::string_view blob = std::string_view(piece.bytes).substr(sent_, kMostBlobBytes);
+      if (!HasRoom(blob.size())) return false;
+      sent_ += blob.size();
+      call_.Send(Encode(piece.remaining + piece.bytes.size() - sent_, blob));
     }
-    AwaitReader();
+    ready_.reset();
     Prepare();
     return false;
   }
@@ -127,7 +128,6 @@ class BackupService::Call final : public http::StreamHandler, private ReaderWork
     if (const auto backup = backup_.lock()) backup->End();
   }
 
-  size_t UnsentBytes() const override { return call_.unsent_bytes(); }
   void GiveUp(const Status& why) override {
     LeaveBackup();
     call_.Abort(why);
@@ -139,7 +139,8 @@ class BackupService::Call final : public http::StreamHandler, private ReaderWork
   http::StreamCall call_;
   bool asked_ = false;
   std::weak_ptr<backup::Backup> backup_;
-  std::optional<backup::Piece> ready_;  // waits until the client has taken the one before
+  std::optional<backup::Piece> ready_;  // waits for room
+  size_t sent_ = 0;                     // of its bytes
   Lifetime lifetime_;
 };
 

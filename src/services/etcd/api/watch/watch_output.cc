@@ -5,14 +5,10 @@
 namespace cairn::etcd {
 namespace {
 
-// A stream's watches pause when this much of it is unsent.
-constexpr size_t kMostUnsent = 2 << 20;
 // The maximum size of the responses that wait until all fragments of an earlier one are sent.
 constexpr size_t kMostHeldBack = 256 << 10;
 // The longest time in one turn for sending the rest of such a response.
 constexpr env::Duration kFragmentSlice = env::microseconds(200);
-// How long to wait before trying again when other streams have used up the room.
-constexpr env::Duration kRetry = env::milliseconds(20);
 
 }  // namespace
 
@@ -31,18 +27,18 @@ bool WatchOutput::Say(int64_t revision, const WatchResponses::Plain& response) {
 // ends its stream.
 void WatchOutput::SayNow(std::string bytes) {
   const std::string_view pieces[] = {bytes};
-  if (!call_.TrySend(pieces, SIZE_MAX)) call_.Send(std::move(bytes));
+  if (!call_.TrySend(pieces)) call_.Send(std::move(bytes));
 }
 
 bool WatchOutput::SendEvents(const mvcc::WatchEvents& events) {
   const auto pieces = responses_.Encode(events, 0, events.events.size(), /*more=*/false);
-  return call_.TrySend(pieces, kMostUnsent) || NoRoom();
+  return call_.TrySend(pieces);
 }
 
 bool WatchOutput::SendProgress(int64_t watch_id, int64_t revision) {
   const std::string response = responses_.Encode(revision, {.watch_id = watch_id});
   const std::string_view pieces[] = {response};
-  return call_.TrySend(pieces, kMostUnsent) || NoRoom();
+  return call_.TrySend(pieces);
 }
 
 bool WatchOutput::SendFragments(const mvcc::WatchEvents& events, const mvcc::WatchFilter& filter,
@@ -51,19 +47,20 @@ bool WatchOutput::SendFragments(const mvcc::WatchEvents& events, const mvcc::Wat
   for (size_t begin = 0; begin < events.events.size(); begin = end) {
     end = WatchResponses::EndOfFragment(events, begin, limit);
     const auto pieces = responses_.Encode(events, begin, end, end < events.events.size());
-    if (call_.TrySend(pieces, kMostUnsent)) continue;
-    NoRoom();
+    if (call_.TrySend(pieces)) continue;
     if (begin == 0) return false;
     rest_ = std::make_unique<FragmentReader>(store_, filter, events, begin, limit);
+    fragment_bytes_ = limit;
     break;
   }
   return true;
 }
 
 Result<bool> WatchOutput::SendRest() {
-  if (call_.AwaitDrained()) return false;
   const env::Time until = executor_.NowExact() + kFragmentSlice;
   do {
+    // Without room, the fragment would be read in vain.
+    if (call_.unsent_bytes() > 0 && !call_.HasRoom(fragment_bytes_)) return false;
     const Result<bool> whole = rest_->Gather();
     if (!whole.ok()) {
       EndRest();
@@ -72,9 +69,8 @@ Result<bool> WatchOutput::SendRest() {
     if (!*whole) continue;
     const mvcc::WatchEvents events = rest_->fragment();
     const auto pieces = responses_.Encode(events, 0, events.events.size(), rest_->more());
-    if (!call_.TrySend(pieces, kMostUnsent)) {
+    if (!call_.TrySend(pieces)) {
       rest_->Drop();
-      GoOnAfter(kRetry);
       return false;
     }
     if (!rest_->more()) {
@@ -82,15 +78,14 @@ Result<bool> WatchOutput::SendRest() {
       return true;
     }
     rest_->GoOn();
-    if (call_.AwaitDrained()) return false;
   } while (executor_.NowExact() < until);
-  GoOnAfter(env::Duration(0));
+  GoOnLater();
   return false;
 }
 
 void WatchOutput::DropRest() {
   EndRest();
-  GoOnAfter(env::Duration(0));
+  GoOnLater();
 }
 
 void WatchOutput::EndRest() {
@@ -99,16 +94,9 @@ void WatchOutput::EndRest() {
   for (std::string& bytes : std::exchange(held_back_, {})) SayNow(std::move(bytes));
 }
 
-// OnDrained reports when there is room again. It does not come if nothing of this stream is unsent,
-// so a timer is needed then.
-bool WatchOutput::NoRoom() {
-  if (call_.unsent_bytes() == 0 && timer_ == env::TimerId()) GoOnAfter(kRetry);
-  return false;
-}
-
-void WatchOutput::GoOnAfter(env::Duration wait) {
+void WatchOutput::GoOnLater() {
   executor_.Cancel(timer_);
-  timer_ = executor_.Schedule(executor_.Now() + wait, [this] {
+  timer_ = executor_.Schedule(executor_.Now(), [this] {
     timer_ = {};
     go_on_();
   });

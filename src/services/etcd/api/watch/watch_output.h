@@ -58,8 +58,7 @@ class WatchOutput {
  private:
   void SayNow(std::string bytes);
   void EndRest();
-  bool NoRoom();
-  void GoOnAfter(env::Duration wait);
+  void GoOnLater();
 
   env::Executor& executor_;
   mvcc::Store& store_;
@@ -67,6 +66,7 @@ class WatchOutput {
   http::StreamCall& call_;
   env::Task go_on_;
   std::unique_ptr<FragmentReader> rest_;
+  size_t fragment_bytes_ = 0;           // the limit for those of rest_
   std::vector<std::string> held_back_;  // the responses that follow rest_
   size_t held_back_bytes_ = 0;
   env::TimerId timer_;

@@ -372,7 +372,6 @@ TEST_F(WatchServiceTest, StreamsThatShareABudgetAllGetEverything) {
   const std::string large(500'000, 'x');
   for (int i = 0; i < kPuts; ++i) Write({{"a", large}});
   EXPECT_EQ(h_.watch_hub().stats().behind, uint64_t{kStreams});
-  // The limit of 2 MiB a stream allows this many.
   EXPECT_LT(h_.watch_hub().stats().events, uint64_t{kStreams} * 4);
   EXPECT_LE(h_.http_stats().budget_used, 64u << 20);
   h_.ResumeClients();
