@@ -366,6 +366,9 @@ std::unique_ptr<http::Server> Cluster::NewClientPort(Process& process,
   http::Options http;
   http.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
   http.site_field = site_field;
+  http.server_budget_bytes = options_.client_memory_bytes;
+  http.connection_budget_bytes =
+      std::min(http.connection_budget_bytes, http.server_budget_bytes / 2);
   if (options_.connection_loops == 0) return http::Server::Create(process.env(), http);
   Node& node = *nodes_[process.host().index()];
   env::sim::SimLoops source(process);

@@ -118,6 +118,7 @@ struct RunOptions {
   // before half of that time has passed.
   env::Duration lease_checkpoint = env::seconds(5);
 
+  size_t client_memory_bytes = 512 << 20;  // the budget of a whole server's port
   // Whole servers serve users, who have permissions and tokens (users_run.h). The clients are these
   // users.
   bool with_users = false;
