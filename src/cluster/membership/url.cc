@@ -219,6 +219,17 @@ std::string IpAddressBytes(std::string_view text) {
   return as_text(address.to_v6().to_bytes()).substr(address.to_v6().is_v4_mapped() ? 12 : 0);
 }
 
+std::string IpAddressText(std::string_view bytes) {
+  const auto text_of = [bytes]<class Address>(const Address&) {
+    typename Address::bytes_type raw{};
+    if (bytes.size() != raw.size()) return std::string();
+    std::ranges::copy(bytes, raw.begin());
+    return Address(raw).to_string();
+  };
+  return bytes.size() == 4 ? text_of(boost::asio::ip::address_v4())
+                           : text_of(boost::asio::ip::address_v6());
+}
+
 std::string IpNetworkBytes(std::string_view text) {
   const size_t slash = text.find('/');
   const std::string address = IpAddressBytes(text.substr(0, slash));

@@ -1,6 +1,7 @@
 #include "src/net/http/exchange.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_cat.h>
 
 #include <algorithm>
 #include <utility>
@@ -187,7 +188,12 @@ void ExchangeSession::BeginAnswer(int status, const AnswerFields& fields, uint64
   text_.clear();
   AppendStatusAndDate(status, text_);
   text_ += fields.text();
-  if (has_length) {
+  answer_ = Answer::kWithLength;
+  if (length == Exchange::kEndless) {
+    keep_alive_ = false;
+    answer_ = parser_->version >= 11 ? Answer::kInChunks : Answer::kUntilClose;
+    if (answer_ == Answer::kInChunks) text_ += "\r\nTransfer-Encoding: chunked";
+  } else if (has_length) {
     text_ += "\r\nContent-Length: ";
     text_ += std::to_string(length);
   }
@@ -195,7 +201,6 @@ void ExchangeSession::BeginAnswer(int status, const AnswerFields& fields, uint64
   text_ += "\r\n\r\n";
   Queue(SharedBytes::Copy(text_));
   if (has_body) Queue(SharedBytes::Copy(body));
-  answer_ = Answer::kWithLength;
   answer_left_ = has_body ? length - body.size() : 0;
   if (answer_left_ == 0) EndAnswer();
 }
@@ -205,7 +210,10 @@ size_t ExchangeSession::SendBody(std::span<const SharedBytes> pieces) {
   for (const SharedBytes& piece : pieces) {
     CHECK_LE(piece.size(), answer_left_);
     answer_left_ -= piece.size();
+    const bool framed = answer_ == Answer::kInChunks && !piece.empty();
+    if (framed) Queue(SharedBytes::Copy(absl::StrCat(absl::Hex(piece.size()), "\r\n")));
     Queue(piece);
+    if (framed) Queue(SharedBytes::Static("\r\n"));
   }
   if (answer_left_ == 0) EndAnswer();
   return unsent_;

@@ -58,6 +58,8 @@ class Exchange {
   // An answer whose body follows with Send. It is complete with the last byte, or at once if
   // `length` is 0 or the request is HEAD.
   void Begin(int status, const AnswerFields& fields, uint64_t length);
+  // The length of an answer that only Break ends. It is sent in chunks, unless the client lacks them.
+  static constexpr uint64_t kEndless = UINT64_MAX;
   // The pieces are not copied. They must not exceed the length. Returns the number of unsent bytes,
   // which the caller must limit. They are never refused, but beyond the server's budget, new
   // requests are. OnDrained follows when all are sent, unless the answer is complete.
