@@ -24,7 +24,7 @@ void AppendWithSingleBlanks(std::string_view value, std::string* out) {
 
 }  // namespace
 
-void AppendCanonicalQuery(const NamedValues& query, std::string* out) {
+void AppendCanonicalQuery(const NamedValues& query, std::string* out, bool sorts_values) {
   NamedValues encoded;
   encoded.reserve(query.size());
   for (const auto& [name, value] : query) {
@@ -32,7 +32,11 @@ void AppendCanonicalQuery(const NamedValues& query, std::string* out) {
     encoded.emplace_back(PercentEncoded(name, UrlPart::kQuery),
                          PercentEncoded(value, UrlPart::kQuery));
   }
-  std::sort(encoded.begin(), encoded.end());
+  if (sorts_values) {
+    std::sort(encoded.begin(), encoded.end());
+  } else {
+    std::ranges::stable_sort(encoded, {}, &NamedValues::value_type::first);
+  }
   std::string_view separator;
   for (const auto& [name, value] : encoded) {
     out->append(std::exchange(separator, "&")).append(name).append("=").append(value);
@@ -43,7 +47,7 @@ void MakeCanonicalRequest(const SignedParts& parts, std::string* out) {
   out->assign(parts.method) += '\n';
   AppendPercentEncoded(parts.path, UrlPart::kPath, out);
   *out += '\n';
-  AppendCanonicalQuery(parts.query, out);
+  AppendCanonicalQuery(parts.query, out, parts.sorts_values);
   *out += '\n';
   for (std::string_view names = parts.signed_headers; !names.empty();) {
     const std::string_view name = TakeUntil(';', names);

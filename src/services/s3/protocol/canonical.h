@@ -21,7 +21,7 @@ inline constexpr std::string_view kSignedTrailerPayload =
 inline constexpr std::string_view kUnsignedTrailerPayload = "STREAMING-UNSIGNED-PAYLOAD-TRAILER";
 
 // Sorted and encoded, and without X-Amz-Signature.
-void AppendCanonicalQuery(const NamedValues& query, std::string* out);
+void AppendCanonicalQuery(const NamedValues& query, std::string* out, bool sorts_values = true);
 
 struct SignedParts {
   std::string_view method;
@@ -30,6 +30,7 @@ struct SignedParts {
   std::span<const http::Field> headers;
   std::string_view signed_headers;  // joined by ';'
   std::string_view payload_hash;
+  bool sorts_values = true;  // of a repeated parameter
 };
 
 // Both replace `out`.

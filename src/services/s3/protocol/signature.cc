@@ -241,13 +241,19 @@ MaybeError Verifier::Verify(const Request& request, const Credentials& credentia
   }
   const std::string_view hash = sent_hash.value_or(kUnsignedPayload);
   const std::string path = PercentDecoded(request.raw_path, UrlPart::kPath).value_or("");
-  MakeCanonicalRequest({request.raw.method, path, request.query, request.raw.fields,
-                        credentials.signed_headers, hash},
-                       &canonical_);
-  MakeStringToSign(time, credentials.scope, canonical_, &to_sign_);
   const Hmac& key = KeyFor(secret, credentials.scope);
-  const Digest signature = key.Sign(to_sign_);
-  if (!SameSignature(Hex(signature.view()), credentials.signature)) {
+  Digest signature;
+  const auto matches = [&](bool sorts_values) {
+    MakeCanonicalRequest({request.raw.method, path, request.query, request.raw.fields,
+                          credentials.signed_headers, hash, sorts_values},
+                         &canonical_);
+    MakeStringToSign(time, credentials.scope, canonical_, &to_sign_);
+    signature = key.Sign(to_sign_);
+    return SameSignature(Hex(signature.view()), credentials.signature);
+  };
+  // Unlike Amazon's clients, MinIO's sign the events of a stream in the order that they send.
+  if (!matches(/*sorts_values=*/true) &&
+      !(request.Query("events") && matches(/*sorts_values=*/false))) {
     return Error{ErrorCode::kSignatureDoesNotMatch,
                  std::string(kWrongSignature),
                  {{"CanonicalRequest", canonical_}, {"StringToSign", to_sign_}}};
