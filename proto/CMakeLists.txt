@@ -39,6 +39,7 @@ set_source_files_properties(${PROJECT_BINARY_DIR}/generated/proto/cairn/monitor.
 
 # The records and commands of the store `files`.
 cairn_messages(cairn_objects_proto
+  proto/cairn/events.proto
   proto/cairn/ledger.proto
   proto/cairn/objects.proto)
 

@@ -23,7 +23,7 @@ LAYERS = {
     "src/services/jobs": "spec < core < programs records < local planner sandbox worker < api < wiring",
     "src/services/mount": "tree < wire < client machine < cleaner fuse gateway < wiring",
     "src/services/primary": ". < pair < wiring",
-    "src/services/s3": "protocol < gateway link < config < wiring",
+    "src/services/s3": "protocol < gateway link < config webhooks < wiring",
     "src/services/sharding": "state < order < gateway < reshard < recovery wiring",
     "src/services/volumes": "format < session state < api sqlite < wiring",
     "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "src/base/checksum.h"
+#include "src/objects/catalog/events.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/locks.h"
 #include "src/objects/catalog/policy.h"
@@ -239,6 +240,7 @@ uint64_t SlicesOf(const catalogpb::Body& body) {
 
 size_t WeightOf(const Write& write) {
   if (write.has_stage()) return kSlicesAtOnce;
+  if (write.events().has_trim()) return kTrimmedAtOnce;
   if (write.has_restore()) return kMaxBatchWeight;
   const catalogpb::Body* body = BodyOf(write);
   const uint64_t items = body != nullptr
@@ -297,6 +299,8 @@ bool IsWellFormed(const Write& write) {
       return names_object && IsComplete(write.complete());
     case Write::kAbortUpload:
       return names_object;
+    case Write::kEvents:
+      return IsEventChange(write);
     case Write::kStage:
       return IsStage(write.stage());
     case Write::kRestore:

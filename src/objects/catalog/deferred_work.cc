@@ -50,12 +50,16 @@ Result<std::vector<std::string>> FirstKeys(mvcc::Store& store, mvcc::KeyRange ra
   return found;
 }
 
-// Drops up to `count` parts or uploads, and returns their number.
+std::string PrefixToDrop(const catalogpb::DeferredWork& work) {
+  if (work.has_drop_events()) return catalog_keys::Events(work.drop_events());
+  return work.drop_uploads() ? catalog_keys::Uploads(work.bucket(), "")
+                             : catalog_keys::Parts(work.bucket(), work.drop_parts());
+}
+
+// Drops up to `count` parts, uploads or events, and returns their number.
 size_t DropSome(mvcc::Store& store, CatalogRecords& records, Ledger& ledger,
                 catalogpb::DeferredWork& work, size_t count) {
-  const std::string prefix = work.drop_uploads()
-                                 ? catalog_keys::Uploads(work.bucket(), "")
-                                 : catalog_keys::Parts(work.bucket(), work.drop_parts());
+  const std::string prefix = PrefixToDrop(work);
   const Result<std::vector<std::string>> found =
       FirstKeys(store, {std::max(prefix, work.from()), catalog_keys::Behind(prefix)}, count);
   if (!found.ok()) {
@@ -67,7 +71,7 @@ size_t DropSome(mvcc::Store& store, CatalogRecords& records, Ledger& ledger,
   for (const std::string& key : *found) {
     if (work.drop_uploads()) {
       if (records.Find(key, &upload)) DropPartsLater(records, work.bucket(), upload, false);
-    } else if (records.Find(key, &part) && part.list().count() > 0) {
+    } else if (work.has_drop_parts() && records.Find(key, &part) && part.list().count() > 0) {
       ledger.Drop(part.list(), work.completed());
     }
     records.Delete(key);

@@ -60,6 +60,9 @@ std::string Producer(uint64_t bucket, std::string_view key, std::string_view pro
 std::string Setting(uint64_t bucket, int kind) {
   return OrderedKey('O', bucket, 's', static_cast<uint8_t>(kind));
 }
+std::string EventRules(uint64_t bucket) { return OrderedKey('O', bucket, 'n'); }
+std::string Events(uint64_t queue) { return OrderedKey('E', queue); }
+std::string Event(uint64_t queue, uint64_t position) { return OrderedKey('E', queue, position); }
 std::string ExpiryPass(uint64_t bucket) { return OrderedKey('O', bucket, 'e'); }
 std::string Policy(uint64_t bucket) { return OrderedKey('O', bucket, 'y'); }
 std::string DeferredWork(Queue queue, uint64_t position) {

@@ -33,10 +33,14 @@ std::string ImportedVersion(uint64_t bucket, std::string_view key, uint64_t vers
 std::string History(uint64_t bucket, std::string_view key);
 std::string Producer(uint64_t bucket, std::string_view key, std::string_view producer);
 std::string Setting(uint64_t bucket, int kind);
+std::string EventRules(uint64_t bucket);
 std::string ExpiryPass(uint64_t bucket);
 std::string Policy(uint64_t bucket);
 // The prefix of all of these that belong to the bucket.
 std::string Contents(uint64_t bucket);
+
+std::string Events(uint64_t queue);
+std::string Event(uint64_t queue, uint64_t position);
 
 enum class Queue : char { kNow = 'n', kLater = 'l' };
 std::string DeferredWork(Queue queue, uint64_t position);

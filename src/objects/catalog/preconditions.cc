@@ -116,6 +116,7 @@ catalogpb::Outcome Preconditions::Put(const catalogpb::Write& write, uint64_t si
   if (outcome != catalogpb::OK) return outcome;
   const uint64_t present = object.object().size();
   if (size > kMaxObjectBytes - (appends ? present : 0)) return catalogpb::MALFORMED;
+  if (!events().HaveRoom(EventOf(write), write.key())) return catalogpb::EVENTS_FULL;
   return Quota(size, appends || Survives(object.object(), bucket) ? 0 : present);
 }
 

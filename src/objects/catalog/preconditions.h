@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "proto/cairn/objects.pb.h"
+#include "src/objects/catalog/events.h"
 #include "src/objects/catalog/policy.h"
 #include "src/objects/catalog/records.h"
 
@@ -69,6 +70,8 @@ class Preconditions {
 
   // ACCESS_DENIED if the caller's gateway is too old to know `outcome`.
   catalogpb::Outcome Refusal(catalogpb::Outcome outcome) const;
+  // After Enter.
+  BucketEvents events() const { return {records_, bucket, caller_}; }
 
   // For policies. Set it before Enter. Null: they are not known yet.
   const TagList* request_tags = &catalogpb::SetTags::default_instance().tags();

@@ -111,6 +111,8 @@ class CatalogRead {
   Outcome Answer() {
     if (read_.has_get_slices()) return AddSlices(read_.get_slices());
     if (read_.has_check()) return Check(read_.check().write(), read_.check().size());
+    if (read_.has_events())
+      return AnswerEventQuery(store_, records_, preconditions_, read_, reply_);
     if (read_.has_get_cors()) {
       const bool found = records_.FindBucket(read_.bucket(), &preconditions_.bucket);
       return found ? GetSetting(catalogpb::Setting::CORS) : catalogpb::OK;

@@ -43,9 +43,22 @@ catalogpb::State& CatalogRecords::state() {
   return *state_;
 }
 
-void CatalogRecords::Put(std::string_view key, const google::protobuf::MessageLite& record) {
+catalogpb::EventQueue& CatalogRecords::EventQueueAt(const std::string& key) {
+  const auto [at, added] = event_queues_.try_emplace(key);
+  if (added && !ParseRecord(store_.System(key).value_or(""), &at->second)) Note(DamagedCatalog());
+  return at->second;
+}
+
+const catalogpb::EventRules& CatalogRecords::EventRulesOf(uint64_t bucket) {
+  const auto [at, added] = event_rules_.try_emplace(bucket);
+  if (added) Find(catalog_keys::EventRules(bucket), &at->second);
+  return at->second;
+}
+
+void CatalogRecords::Put(std::string_view key, const google::protobuf::MessageLite& record,
+                         bool fresh) {
   if (failed()) return;
-  Records::Put(key, record);
+  Records::Put(key, record, fresh);
   ++counts_->puts;
   counts_->put_bytes += key.size() + value_.size();
 }
@@ -77,6 +90,14 @@ void CatalogRecords::SetPolicy(const catalogpb::Policy& policy, catalogpb::Bucke
   open ? txn_->SetSystem(listed, "") : txn_->EraseSystem(listed);
 }
 
+void CatalogRecords::SetEventRules(const catalogpb::EventRules& rules, catalogpb::Bucket* bucket) {
+  bucket->set_has_event_rules(!rules.rules().empty());
+  SaveBucket(*bucket);
+  const std::string key = catalog_keys::EventRules(bucket->id());
+  bucket->has_event_rules() ? Put(key, rules) : Delete(key);
+  event_rules_.erase(bucket->id());
+}
+
 uint64_t CatalogRecords::NewId() {
   state().set_last_id(state().last_id() + 1);
   return state().last_id();
@@ -93,6 +114,14 @@ void CatalogRecords::Defer(catalog_keys::Queue queue, const catalogpb::DeferredW
 Status CatalogRecords::End() {
   for (const auto& [name, bucket] : buckets_) Put(catalog_keys::Bucket(name), bucket);
   if (state_ && !failed()) txn_->SetSystem(catalog_keys::kState, state_->SerializeAsString());
+  for (const auto& [key, queue] : event_queues_) {
+    if (failed()) break;
+    if (queue.id() != 0) {
+      txn_->SetSystem(key, queue.SerializeAsString());
+    } else if (store_.System(key)) {
+      txn_->EraseSystem(key);
+    }
+  }
   return failure();
 }
 

@@ -37,6 +37,9 @@ class CatalogRecords : private apply::Records<ProtoFormat<DamagedCatalog>> {
   bool FindBucket(std::string_view name, catalogpb::Bucket* to);
   // In an entry, End saves its changes.
   catalogpb::State& state();
+  // Likewise. `key` is that of a system record. The id 0 means that there is no such queue.
+  catalogpb::EventQueue& EventQueueAt(const std::string& key);
+  const catalogpb::EventRules& EventRulesOf(uint64_t bucket);
 
   // That of the store's group. Without it, the keys of users are refused.
   const auth::Directory* directory = nullptr;
@@ -49,12 +52,13 @@ class CatalogRecords : private apply::Records<ProtoFormat<DamagedCatalog>> {
 
   // ---- Only in an entry
 
-  void Put(std::string_view key, const google::protobuf::MessageLite& record);
+  void Put(std::string_view key, const google::protobuf::MessageLite& record, bool fresh = false);
   void Delete(std::string_view key);
   // The sums change with each write, so End writes each bucket once.
   void SaveBucket(const catalogpb::Bucket& bucket);
   void DeleteBucket(std::string_view name);
   void SetPolicy(const catalogpb::Policy& policy, catalogpb::Bucket* bucket);  // and saves it
+  void SetEventRules(const catalogpb::EventRules& rules, catalogpb::Bucket* bucket);  // likewise
   uint64_t NewId();
   void Defer(catalog_keys::Queue queue, const catalogpb::DeferredWork& work);
   Status End();
@@ -65,6 +69,8 @@ class CatalogRecords : private apply::Records<ProtoFormat<DamagedCatalog>> {
   const bool waits_ = true;
   std::map<std::string, catalogpb::Bucket, std::less<>> buckets_;  // changed, and not yet written
   std::optional<catalogpb::State> state_;
+  std::map<std::string, catalogpb::EventQueue> event_queues_;
+  std::map<uint64_t, catalogpb::EventRules> event_rules_;
   std::string cold_key_;
 };
 

@@ -102,6 +102,8 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
       return Complete(preconditions, write, reply);
     case Write::kAbortUpload:
       return Abort(preconditions, write);
+    case Write::kEvents:
+      return ApplyEventChange(records_, preconditions, write, reply);
     case Write::kStage:
       return bodies_.Stage(write.stage(), reply);
     case Write::kRestore:
@@ -220,6 +222,7 @@ catalogpb::Outcome CatalogWrites::CreateBucket(Preconditions& preconditions, con
     bucket.mutable_imported()->set_source(write.caller().import_source());
     bucket.mutable_imported()->set_running(true);
   }
+  preconditions.events().Add(catalogpb::Event::BUCKET_CREATED, "", {}, now_);
   records_.SaveBucket(preconditions.bucket);
   return catalogpb::OK;
 }
@@ -229,6 +232,10 @@ catalogpb::Outcome CatalogWrites::DeleteBucket(Preconditions& preconditions, con
   if (outcome != catalogpb::OK) return outcome;
   if (preconditions.bucket.objects() + preconditions.bucket.versions() > 0)
     return catalogpb::BUCKET_NOT_EMPTY;
+  if (!preconditions.events().HaveRoom(catalogpb::Event::BUCKET_REMOVED, ""))
+    return catalogpb::EVENTS_FULL;
+  preconditions.events().Add(catalogpb::Event::BUCKET_REMOVED, "", {}, now_);
+  if (preconditions.bucket.has_event_rules()) records_.SetEventRules({}, &preconditions.bucket);
   for (int kind = 0; kind < catalogpb::Setting::Kind_ARRAYSIZE; ++kind) {
     records_.Delete(catalog_keys::Setting(preconditions.bucket.id(), kind));
   }
@@ -335,6 +342,8 @@ catalogpb::Outcome CatalogWrites::SetLock(Preconditions& preconditions, const Wr
                             ? Unlock{.reached = INT64_MAX}
                             : UnlockOf(preconditions, write, write.key());
   if (!ChangeLock(write.lock(), unlock, object.mutable_lock())) return catalogpb::LOCKED;
+  if (!preconditions.events().HaveRoom(EventOf(write), write.key())) return catalogpb::EVENTS_FULL;
+  preconditions.events().Add(EventOf(write), write.key(), preconditions.object, now_);
   records_.Put(preconditions.object_key, preconditions.object);
   return catalogpb::OK;
 }
@@ -359,10 +368,27 @@ void CatalogWrites::Publish(Preconditions& preconditions, const Write& write,
                             catalogpb::ObjectRecord& record, Reply* reply) {
   const std::string& key = write.key();
   VersionsOf(preconditions, write, key).Publish(PresentOf(preconditions), record);
+  preconditions.events().Add(EventOf(write), key, record, now_);
   if (auto expiry = ExpiryOf(records_, preconditions.bucket, key, record)) {
     *reply->mutable_expiry() = *std::move(expiry);
   }
   reply->mutable_object()->Swap(record.mutable_object());
+}
+
+catalogpb::Object CatalogWrites::DeleteLatest(Preconditions& preconditions, const Write& write,
+                                              std::string_view key) {
+  catalogpb::Object marker = VersionsOf(preconditions, write, key).Delete(PresentOf(preconditions));
+  if (preconditions.exists || marker.delete_marker())
+    preconditions.events().AddRemoval(EventOfDelete(preconditions.bucket), key, marker, now_);
+  return marker;
+}
+
+bool CatalogWrites::RemoveVersion(Preconditions& preconditions, const Write& write,
+                                  std::string_view key, const catalogpb::ObjectRecord& version,
+                                  Unlock unlock) {
+  if (!VersionsOf(preconditions, write, key).Remove(version, unlock)) return false;
+  preconditions.events().AddRemoval(catalogpb::Event::DELETE, key, version.object(), now_);
+  return true;
 }
 
 catalogpb::Outcome CatalogWrites::Put(Preconditions& preconditions, Write& write, Reply* reply) {
@@ -432,6 +458,7 @@ catalogpb::Outcome CatalogWrites::Delete(Preconditions& preconditions, const Wri
   if (outcome == catalogpb::ACCESS_DENIED)
     outcome = preconditions.Enter(write.bucket(), std::nullopt, Action::DeleteObjectVersion);
   if (outcome != catalogpb::OK) return outcome;
+  if (!preconditions.events().HaveRoom(write.delete_objects())) return catalogpb::EVENTS_FULL;
   const uint64_t objects = preconditions.bucket.objects();
   const bool versioned = preconditions.bucket.versioning() != catalogpb::UNVERSIONED;
   for (const catalogpb::Delete::Target& target : write.delete_objects().targets()) {
@@ -458,14 +485,15 @@ catalogpb::Outcome CatalogWrites::DeleteOne(Preconditions& preconditions, const 
     const bool hidden = !target.has_version() && preconditions.FindMarker(target.key());
     return hidden ? preconditions.Replace(target.conditions(), std::nullopt) : catalogpb::OK;
   }
-  KeyVersions versions = VersionsOf(preconditions, write, target.key());
   if (target.has_version()) {
     *version = preconditions.object.object();
     const Unlock unlock = UnlockOf(preconditions, write, target.key());
-    return versions.Remove(preconditions.object, unlock) ? catalogpb::OK : catalogpb::LOCKED;
+    return RemoveVersion(preconditions, write, target.key(), preconditions.object, unlock)
+               ? catalogpb::OK
+               : catalogpb::LOCKED;
   }
   const Outcome taken = preconditions.NewVersion(write, target.key());
-  if (taken == catalogpb::OK) *version = versions.Delete(PresentOf(preconditions));
+  if (taken == catalogpb::OK) *version = DeleteLatest(preconditions, write, target.key());
   return taken;
 }
 
@@ -482,6 +510,8 @@ catalogpb::Outcome CatalogWrites::SetTags(Preconditions& preconditions, Write& w
     return set.has_version() ? catalogpb::NO_SUCH_VERSION : catalogpb::NO_SUCH_OBJECT;
   }
   if (preconditions.object.object().delete_marker()) return catalogpb::IS_DELETE_MARKER;
+  if (!preconditions.events().HaveRoom(EventOf(write), write.key())) return catalogpb::EVENTS_FULL;
+  preconditions.events().Add(EventOf(write), write.key(), preconditions.object, now_);
   preconditions.object.mutable_tags()->Swap(set.mutable_tags());
   records_.Put(preconditions.object_key, preconditions.object);
   reply->mutable_object()->Swap(preconditions.object.mutable_object());
@@ -501,7 +531,7 @@ bool CatalogWrites::RemoveHistory(Preconditions& preconditions, const Write& wri
     if (*budget == 0 || !find(history.newest())) return false;
     if (version.object().superseded() == 0 && version.older() != 0 && !find(version.older()))
       return false;
-    if (!VersionsOf(preconditions, write, key).Remove(version, {.reached = reached_})) return false;
+    if (!RemoveVersion(preconditions, write, key, version, {.reached = reached_})) return false;
   }
   return true;
 }
@@ -516,6 +546,7 @@ catalogpb::Outcome CatalogWrites::Expire(Preconditions& preconditions, const Wri
   records_.Find(pass_key, &pass);
   if (!IsPassDue(preconditions.bucket, now_) || pass.from() != page.from())
     return catalogpb::CHANGED;
+  if (!preconditions.events().HaveRoom(page)) return catalogpb::EVENTS_FULL;
 
   const Lifecycle rules(records_, preconditions.bucket, page.day());
   int budget = kMaxDeleteTargets;
@@ -530,7 +561,7 @@ catalogpb::Outcome CatalogWrites::Expire(Preconditions& preconditions, const Wri
       if (rules.EndsAllVersions(key, preconditions.object, now_)) {
         RemoveHistory(preconditions, write, key, &budget);
       } else if (rules.EndsVersion(preconditions.object, target.newer(), now_)) {
-        VersionsOf(preconditions, write, key).Remove(preconditions.object, {.reached = reached_});
+        RemoveVersion(preconditions, write, key, preconditions.object, {.reached = reached_});
       }
     } else if (preconditions.FindObject(key) &&
                (rules.EndsObject(key, preconditions.object, now_) ||
@@ -538,9 +569,8 @@ catalogpb::Outcome CatalogWrites::Expire(Preconditions& preconditions, const Wri
       const bool removed =
           rules.EndsAllVersions(key, preconditions.object, now_) &&
           RemoveHistory(preconditions, write, key, &budget) &&
-          VersionsOf(preconditions, write, key).Remove(preconditions.object, {.reached = reached_});
-      if (!removed && budget > 0)
-        VersionsOf(preconditions, write, key).Delete(&preconditions.object);
+          RemoveVersion(preconditions, write, key, preconditions.object, {.reached = reached_});
+      if (!removed && budget > 0) DeleteLatest(preconditions, write, key);
     }
     // The entry must stay short. The pass stays where it is, and so finds the rest again.
     if (budget == 0) {
@@ -642,6 +672,7 @@ catalogpb::Outcome CatalogWrites::Complete(Preconditions& preconditions, Write& 
     outcome = preconditions.Replace(preconditions.upload.conditions(), std::nullopt);
   if (outcome == catalogpb::OK) outcome = preconditions.NewVersion(write, write.key());
   if (outcome != catalogpb::OK) return outcome;
+  if (!preconditions.events().HaveRoom(EventOf(write), write.key())) return catalogpb::EVENTS_FULL;
   const uint64_t size = bodies_.SizeOf(complete.body());
   if (size == 0 && complete.body().has_draft()) return catalogpb::SESSION_ENDED;
   // The parts have passed the quota already.

@@ -69,6 +69,11 @@ class CatalogWrites {
   // Removes the older versions and markers of a key, at most `budget`. False: some are left.
   bool RemoveHistory(Preconditions& preconditions, const Write& write, std::string_view key,
                      int* budget);
+  // As KeyVersions::Delete of preconditions.object, and KeyVersions::Remove, with their events.
+  catalogpb::Object DeleteLatest(Preconditions& preconditions, const Write& write,
+                                 std::string_view key);
+  bool RemoveVersion(Preconditions& preconditions, const Write& write, std::string_view key,
+                     const catalogpb::ObjectRecord& version, Unlock unlock);
   void EndUpload(Preconditions& preconditions, bool completed);
 
   CatalogRecords& records_;

@@ -297,6 +297,7 @@ env::Routine<Status> OwnerCheck::DropPlanned() {
     const catalogpb::WriteReply& reply = batch.replies(i);
     const int outcome = reply.deleted().empty() ? reply.outcome() : *reply.deleted().rbegin();
     if (outcome == catalogpb::CHANGED) continue;  // a client has written it again
+    if (outcome == catalogpb::EVENTS_FULL) doomed_[i].set_detail("a webhook's queue is full");
     doomed_[i].set_harm(outcome == catalogpb::OK ? HarmedObject::DROPPED : HarmedObject::LOST);
     *report_->add_harmed() = std::move(doomed_[i]);
   }

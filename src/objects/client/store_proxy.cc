@@ -8,6 +8,7 @@
 #include "src/cluster/version/versions.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/deferred_work.h"
+#include "src/objects/catalog/events.h"
 #include "src/objects/catalog/reads.h"
 #include "src/objects/catalog/temporary_keys.h"
 #include "src/objects/ledger/expiry.h"
@@ -46,6 +47,8 @@ Status NoRoomOnDisks() {
   return {StatusCode::kResourceExhausted, Reason::kNoSpace,
           "the members' disks are nearly full; see docs/operating/capacity.md"};
 }
+
+bool ChangesEvents(const catalogpb::Write& write) { return write.has_events(); }
 
 using EmptiedWrites = std::vector<std::pair<int, catalogpb::Outcome>>;  // by position
 
@@ -211,6 +214,8 @@ void StoreProxy::Send(Call call) {
     } else if (IsBatch(unstamped->bytes)) {
       SetStrictRights(&unstamped->bytes);
     }
+    if (group_->versions != nullptr && !group_->versions->Allows(kBucketEvents))
+      EmptyWrites(unstamped->bytes, ChangesEvents, catalogpb::NOT_UPGRADED, &emptied);
     if (Status s = Stamp(unstamped->bytes); !s.ok()) return End(std::move(call), s);
   }
   const StoreCall& sent = *call;

@@ -284,12 +284,13 @@ class S3Import {
   }
 
   static void NameWhatIsLeftOut(const Side& source) {
-    const auto tell = [&](const char* setting, const char* sign, const std::string& what) {
+    const auto tell = [&](const char* setting, const char* sign, const std::string& what,
+                          const char* why = ", because Cairn has none") {
       const Result<std::string> document = source.Setting(setting);
       if (document.ok() && document->find(sign) != std::string::npos)
-        TellOfBucket(source.bucket, "its " + what + " are left out, because Cairn has none");
+        TellOfBucket(source.bucket, "its " + what + " are left out" + why);
     };
-    tell("notification", "<Event>", "notifications");
+    tell("notification", "<Event>", "notifications", "; see docs/using/s3-events.md");
     tell("replication", "<Rule>", "rules for replication");
     tell("versioning", "<Exclude", "exceptions from versioning");
     const Result<std::string> block = source.Setting("publicAccessBlock");

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "src/objects/catalog/events.h"
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/versions.h"
 #include "src/services/jobs/records/records.h"
@@ -76,6 +77,8 @@ class Publisher final : public apply::LongWork {
     record.mutable_list()->Swap(part.mutable_list());
     objects::KeyVersions(entry_.records, entry_.ledger, *bucket_, key, entry_.now)
         .Publish(nullptr, record);
+    objects::BucketEvents(entry_.records, *bucket_, job_.caller())
+        .Add(catalogpb::Event::PUT, key, record, entry_.now);
   }
 
   JobEntry& entry_;

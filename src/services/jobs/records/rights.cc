@@ -118,6 +118,12 @@ jobspb::Trouble CheckOutput(objects::Preconditions& preconditions, objects::Cata
     return TroubleOf(Trouble::OUTPUT_EXISTS, "the output " + Quoted(OutputOf(job)) +
                                                  " exists; remove it, or choose another");
   }
+  // A job that has done its work is published beyond the limit.
+  if (job.state() != jobspb::Job::RUNNING &&
+      !preconditions.events().HaveRoom(catalogpb::Event::PUT, std::nullopt)) {
+    return TroubleOf(Trouble::BUSY,
+                     "a webhook of the output's bucket has a full queue; see `cairn webhook ls`");
+  }
   return CheckQuota(preconditions.bucket, job);
 }
 

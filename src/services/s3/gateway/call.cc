@@ -316,7 +316,7 @@ void Call::Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> uploa
           Commit(std::move(write), std::move(upload), std::move(done));
         }));
   }
-  if (audit::Wants(audit::Kind::kChange)) {
+  if (audit::Wants(audit::Kind::kChange) && !write.events().has_listen()) {
     audited_.changes = (request_.key.empty() && operation() != Operation::kDeleteObjects) ||
                        operation() == Operation::kPutObjectLegalHold ||
                        request_.Header("x-amz-bypass-governance-retention").has_value();
@@ -396,6 +396,7 @@ void Call::End(int status) {
     if (failed) ++requests.failed;
     return;  // another service may hold its answers on purpose, so their time says nothing
   }
+  if (operation() == Operation::kListenBucketNotification) return;  // its client chooses its time
   counts.time.Observe(context_.executor.Now() - began_);
 }
 

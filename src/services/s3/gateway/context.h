@@ -44,6 +44,8 @@ struct GatewayContext {
   HashWorkers hash_workers{executor, options.hash_workers};
   // Those whose commit has no outcome yet. Their client may be gone.
   std::list<std::shared_ptr<objects::Upload>> committing = {};
+  size_t event_streams = 0;
+  bool stopping = false;  // streams end, because they would never finish
 
   // By operation. The last one has the requests that ended before theirs was known.
   std::array<GatewayStats::Operation, kOperations + 1> counts = {};

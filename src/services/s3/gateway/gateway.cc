@@ -49,6 +49,7 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
   }
 
   void Shutdown(env::Duration grace, env::Task done) override {
+    context_.stopping = true;
     server_->Shutdown(grace, std::move(done));
   }
 

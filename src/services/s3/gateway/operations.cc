@@ -3,6 +3,7 @@
 #include <string>
 
 #include "src/services/s3/gateway/encryption.h"
+#include "src/services/s3/gateway/events.h"
 #include "src/services/s3/gateway/locks.h"
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/gateway/rights.h"
@@ -36,6 +37,9 @@ void RunOperation(Call& call) {
     case kGetBucketEncryption:     return call.Run(GetBucketEncryption(call));
     case kPutBucketEncryption:     return call.Run(PutBucketEncryption(call));
     case kDeleteBucketEncryption:  return call.Run(DeleteSetting(call, Setting::ENCRYPTION));
+    case kGetBucketNotification:   return call.Run(GetEventRules(call));
+    case kPutBucketNotification:   return call.Run(PutEventRules(call));
+    case kListenBucketNotification: return call.Run(StreamEvents(call));
     case kGetBucketCors:           return call.Run(GetSetting(call, Setting::CORS));
     case kPutBucketCors:           return call.Run(PutSetting(call, Setting::CORS));
     case kDeleteBucketCors:        return call.Run(DeleteSetting(call, Setting::CORS));

@@ -5,6 +5,23 @@
 #include "src/objects/ledger/losses.h"
 
 namespace cairn::s3 {
+namespace {
+
+Error ErrorOfEvents(catalogpb::Outcome outcome) {
+  using enum ErrorCode;
+  switch (outcome) {
+    case catalogpb::EVENTS_FULL:
+      return {kSlowDown, "a webhook of this bucket has a full queue; see `cairn webhook ls`"};
+    case catalogpb::NO_SUCH_WEBHOOK:
+      return {kInvalidArgument, "an ARN names no webhook; see `cairn webhook ls`"};
+    case catalogpb::TOO_MANY_QUEUES:
+      return {kSlowDown, "too many buckets have streams of events; listen to all buckets in one"};
+    default:
+      return {kInternalError, "the store gave the outcome " + std::to_string(outcome)};
+  }
+}
+
+}  // namespace
 
 Error ErrorOfOutcome(catalogpb::Outcome outcome) {
   using enum ErrorCode;
@@ -79,7 +96,7 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
     case catalogpb::SESSION_ENDED:
       return {kServiceUnavailable, "this member was cut off during the write; try again"};
     default:
-      return {kInternalError, "the store gave the outcome " + std::to_string(outcome)};
+      return ErrorOfEvents(outcome);
   }
 }
 

@@ -76,6 +76,7 @@ class FormReceiver final : public Progress {
     const Request& request = call_.request();
     const int64_t now = call_.context().executor.UnixNanos() / 1'000'000'000;
     catalogpb::Write write = call_.NewWrite();
+    write.mutable_put()->set_from_form(true);
     BodyPlan plan;
     if (auto error = CheckFormPolicy(request.link_headers, now, &sizes_)) return call_.Fail(*error);
     if (auto error = DescribeForm(request, write.mutable_put())) return call_.Fail(*error);

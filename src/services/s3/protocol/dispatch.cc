@@ -65,6 +65,9 @@ constexpr std::array<OperationRow, kOperations> kOperationRows = {{
     {"GetBucketEncryption", "GET", Resource::kBucket, "encryption"},
     {"PutBucketEncryption", "PUT", Resource::kBucket, "encryption"},
     {"DeleteBucketEncryption", "DELETE", Resource::kBucket, "encryption"},
+    {"GetBucketNotification", "GET", Resource::kBucket, "notification"},
+    {"PutBucketNotification", "PUT", Resource::kBucket, "notification"},
+    {"ListenBucketNotification", "GET", Resource::kBucket, "events"},
     {"GetBucketCors", "GET", Resource::kBucket, "cors"},
     {"PutBucketCors", "PUT", Resource::kBucket, "cors"},
     {"DeleteBucketCors", "DELETE", Resource::kBucket, "cors"},
@@ -93,15 +96,14 @@ struct SettingRow {
 
 constexpr auto kSettingRows = std::to_array<SettingRow>({
     {"logging", std::nullopt, "BucketLoggingStatus"},
-    {"notification", std::nullopt, "NotificationConfiguration"},
     {"website", ErrorCode::kNoSuchWebsiteConfiguration},
 });
 
-// Those that neither table has. "append" and "events" come from other servers' clients.
+// Those that neither table has. "append" comes from other servers' clients.
 // clang-format off
 constexpr auto kUnservedSubResources = std::to_array<std::string_view>({
     "abac", "accelerate", "analytics", "annotation", "annotationName", "append",
-    "events", "intelligent-tiering", "inventory", "metadataAnnotationTable",
+    "intelligent-tiering", "inventory", "metadataAnnotationTable",
     "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable", "metadataTable",
     "metrics", "renameObject", "replication", "requestPayment",
     "restore", "select", "session", "torrent"});
@@ -207,9 +209,9 @@ MaybeError FindOperation(const Request& request, Operation* operation) {
   std::string_view sub_resource;
   if (MaybeError error = FindSubResource(request, &sub_resource)) return error;
   const std::string_view method = request.raw.method;
-  const Resource resource = request.bucket.empty() ? Resource::kService
-                            : request.key.empty()  ? Resource::kBucket
-                                                   : Resource::kObject;
+  const Resource resource = request.bucket.empty() && sub_resource != "events" ? Resource::kService
+                            : request.key.empty()                              ? Resource::kBucket
+                                                                               : Resource::kObject;
   for (size_t i = 0; i < kOperations; ++i) {
     const OperationRow& row = kOperationRows[i];
     if (row.resource != resource || row.method != method || row.sub_resource != sub_resource)

@@ -55,6 +55,9 @@ enum class Operation : uint8_t {
   kGetBucketEncryption,
   kPutBucketEncryption,
   kDeleteBucketEncryption,
+  kGetBucketNotification,
+  kPutBucketNotification,
+  kListenBucketNotification,  // also of all buckets
   kGetBucketCors,
   kPutBucketCors,
   kDeleteBucketCors,

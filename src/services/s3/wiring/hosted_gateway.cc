@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/member/host_view.h"
+#include "src/services/s3/webhooks/dispatcher.h"
 
 namespace cairn::s3 {
 
@@ -21,6 +23,9 @@ Result<std::unique_ptr<HostedGateway>> HostedGateway::Build(env::Loops& loops,
   auto node = objects::Node::Make(loops, host, options.node);
   if (!node.ok()) return node.status();
   auto made = std::make_unique<HostedGateway>(loops.env().executor, *std::move(node));
+  made->events_ = std::make_unique<EventDispatcher>(
+      EventStore{loops.env(), made->node(), options.node.self, host.group().cluster().id(),
+                 options.gateway.region, options.webhook_timeout});
   if (Status s = options.listen.empty() ? OkStatus() : made->OpenGateway(options); !s.ok())
     return s;
   return made;
@@ -30,6 +35,11 @@ HostedGateway::HostedGateway(env::Executor& main, std::unique_ptr<objects::Node>
     : main_(main), node_(std::move(node)) {}
 
 HostedGateway::~HostedGateway() { node_->Stop(); }
+
+void HostedGateway::AddReports(background::JobReports* reports) const {
+  node_->AddReports(reports);
+  events_->AddReports(reports);
+}
 
 Status HostedGateway::OpenGateway(const HostedGatewayOptions& options) {
   const objects::Writer writer = node_->writer();

@@ -13,12 +13,15 @@
 
 namespace cairn::s3 {
 
+class EventDispatcher;
+
 struct HostedGatewayOptions {
   objects::NodeOptions node{};         // `listen` also sets `writes`
   std::vector<env::Address> listen{};  // empty: the member has no gateway
   // Puts the gateway's TLS around the network of the data loop. Null: no TLS.
   std::function<Result<std::unique_ptr<env::Network>>(const env::Env&)> wrap{};
   GatewayOptions gateway{};
+  env::Duration webhook_timeout = env::seconds(30);  // for each POST
 };
 
 class HostedGateway {
@@ -38,6 +41,8 @@ class HostedGateway {
   bool has_gateway() const { return gateway_ != nullptr; }
   // About half a second old.
   const GatewayStats& stats() const { return stats_; }
+  // Of the jobs on the main loop.
+  void AddReports(background::JobReports* reports) const;
   // See Gateway. The disks serve on.
   void Shutdown(env::Duration grace, env::Task done);
 
@@ -49,6 +54,7 @@ class HostedGateway {
   GatewayStats stats_;
   Lifetime lifetime_;
   const std::shared_ptr<objects::Node> node_;
+  std::unique_ptr<EventDispatcher> events_;
   // These two are the data loop's.
   std::unique_ptr<env::Network> network_;
   std::unique_ptr<Gateway> gateway_;

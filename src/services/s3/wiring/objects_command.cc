@@ -29,6 +29,7 @@
 #include "src/services/s3/wiring/master_key.h"
 #include "src/services/s3/wiring/restore_command.h"
 #include "src/services/s3/wiring/token_command.h"
+#include "src/services/s3/wiring/webhook_command.h"
 
 namespace cairn::s3 {
 namespace {
@@ -273,12 +274,6 @@ Printed DisarmFiles(RootClient& cluster, const Invocation&) {
   return std::string("the store `files` has no alarm now\n");
 }
 
-template <auto Run>
-Result<int> AsRoot(const Invocation& call) {
-  const auto cluster = call.connect();
-  return client::Finish(cluster.ok() ? Run(**cluster, call) : cluster.status());
-}
-
 Result<int> CreateBucket(const Invocation& call) {
   if (!call.Has("from") && !call.Has("repository")) {
     for (const Invocation::Given& flag : call.flags) {
@@ -447,11 +442,8 @@ docs/operating/objects.md and disks.md.)",
 }  // namespace
 
 std::vector<frontend::Command> ObjectsCommands(std::vector<OwnPath> own_paths) {
-  return {KeyCommand(),
-          BucketCommand(),
-          DiskCommand(),
-          NodeCommand(),
-          DataNodeCommand(std::move(own_paths)),
+  return {KeyCommand(),    BucketCommand(), WebhookCommand(),
+          DiskCommand(),   NodeCommand(),   DataNodeCommand(std::move(own_paths)),
           ObjectsCommand()};
 }
 

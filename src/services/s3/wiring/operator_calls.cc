@@ -7,6 +7,7 @@
 #include "src/base/log.h"
 #include "src/cluster/member/host_view.h"
 #include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/events.h"
 #include "src/objects/catalog/reads.h"
 #include "src/objects/check/checks.h"
 #include "src/objects/ledger/stripes.h"
@@ -116,7 +117,8 @@ void OperatorCalls::Read(member::GroupMember& files, const Call& call) {
   catalogpb::Read read;
   if (!read.ParseFromString(call.request)) return call.answer(MalformedCall());
   if (AsksForSettings(read)) return call.answer(ReadSettingsOf(files, std::move(read)));
-  if (!read.list_access_keys() && !read.list_buckets()) return call.answer(MalformedCall());
+  if (!read.list_access_keys() && !read.list_buckets() && !read.events().webhooks())
+    return call.answer(MalformedCall());
   read.mutable_caller()->set_is_operator(true);
   Result<catalogpb::ReadReply> reply = objects::ReadAtOnce(files.store(), read);
   if (!reply.ok()) return call.answer(reply.status());
@@ -138,11 +140,15 @@ void OperatorCalls::Write(member::GroupMember& files, const Call& call) {
   if (write.has_fifth_key()) write.set_allocated_add_access_key(write.release_fifth_key());
   if (!parsed ||
       (write.op_case() != Write::kAddAccessKey && write.op_case() != Write::kRemoveAccessKey &&
-       write.op_case() != Write::kSetQuota && !ChangesSettings(write))) {
+       write.op_case() != Write::kSetQuota && !ChangesSettings(write) && !write.has_events())) {
     return call.answer(MalformedCall());
   }
   if (ChangesSettings(write)) {
     if (Status s = files.versions().Check(kOperatorSettings); !s.ok()) return call.answer(s);
+    batch.set_strict_rights(true);
+  }
+  if (write.has_events()) {
+    if (Status s = files.versions().Check(objects::kBucketEvents); !s.ok()) return call.answer(s);
     batch.set_strict_rights(true);
   }
   if (objects::NeedsFifthFormat(write)) {

@@ -16,6 +16,7 @@
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/ledger/tokens.h"
 #include "src/objects/manager/figures.h"
+#include "src/services/s3/wiring/webhook_report.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::s3 {
@@ -208,6 +209,7 @@ void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
           "Run `cairn user close`.", "docs/operating/objects.md#access-keys"}});
   }
   AddRisksOfTokens(report.objects(), risks);
+  AddRisksOfWebhooks(report, risks);
   if (const auto& named = report.objects().public_buckets(); !named.empty()) {
     const int more = static_cast<int>(report.objects().public_bucket_count()) - named.size();
     const std::string names =

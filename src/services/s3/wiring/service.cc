@@ -25,6 +25,7 @@
 #include "src/services/s3/wiring/operator_calls.h"
 #include "src/services/s3/wiring/report.h"
 #include "src/services/s3/wiring/restore_call.h"
+#include "src/services/s3/wiring/webhook_report.h"
 
 namespace cairn::s3 {
 namespace {
@@ -137,7 +138,7 @@ class RunningS3 final : public frontend::Running {
       AddGatewayRow(hosted_->stats(), vitals);
       jobs = hosted_->stats().jobs;
     }
-    hosted_->node().AddReports(&jobs);
+    hosted_->AddReports(&jobs);
     monitor::AddBackground(jobs, vitals);
     if (member::GroupMember* files = hosted_->node().store()) {
       *vitals->mutable_objects() = ReportOf(files->store(), cluster_);
@@ -152,8 +153,10 @@ class RunningS3 final : public frontend::Running {
   void AddMetrics(frontend::MetricsText* page) const override {
     if (hosted_->has_gateway()) AddGatewayMetrics(hosted_->stats(), page);
     if (has_disks_) AddPortMetrics(hosted_->node().counters(), page);
-    if (member::GroupMember* files = hosted_->node().store())
+    if (member::GroupMember* files = hosted_->node().store()) {
       AddLedgerMetrics(ReportOf(files->store(), cluster_), page);
+      AddWebhookMetrics(files->store(), page);
+    }
   }
   std::vector<frontend::RootCall> RootCalls() override {
     std::vector<frontend::RootCall> all = calls_.All();

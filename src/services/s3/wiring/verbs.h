@@ -16,6 +16,12 @@ using client::Printed;
 using frontend::Invocation;
 using frontend::RootClient;
 
+template <auto Run>
+Result<int> AsRoot(const Invocation& call) {
+  const auto cluster = call.connect();
+  return client::Finish(cluster.ok() ? Run(**cluster, call) : cluster.status());
+}
+
 // These serve `ls`, `status` and the question of `rm`. So they show only what the operands name.
 inline bool IsChosen(const Invocation& call, size_t operand, const std::string& name) {
   return operand >= call.operands.size() || call.operands[operand] == name;
