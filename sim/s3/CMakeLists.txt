@@ -1,5 +1,5 @@
 cairn_library(sim_s3
-  SOURCES archivist.cc client.cc historian.cc producer.cc quitter.cc run.cc workload.cc
+  SOURCES archivist.cc client.cc historian.cc producer.cc quitter.cc run.cc subscriber.cc workload.cc
   DEPS cairn_sim_objects)
 cairn_plug_in(cairn-sim cairn_sim_s3)
 

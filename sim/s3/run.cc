@@ -8,8 +8,10 @@
 #include "sim/s3/historian.h"
 #include "sim/s3/producer.h"
 #include "sim/s3/quitter.h"
+#include "sim/s3/subscriber.h"
 #include "src/env/sim/loops.h"
 #include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/events.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
 
 namespace cairn::sim::bucket {
@@ -28,10 +30,27 @@ class S3Run final : public StoreRun {
  public:
   S3Run(const RunOptions& options, const Settings& settings)
       : StoreRun(options, settings.store,
-                 {"appends", "backups", "completed uploads", "conditional puts", "copies",
-                  "damaged copies", "emptied disks", "further pages", "gets", "hangs", "holes",
-                  "repairs", "records", "repeated records", "versions", "removed versions",
-                  "expired objects", "archived objects", "abandoned puts"}),
+                 {"appends",
+                  "backups",
+                  "completed uploads",
+                  "conditional puts",
+                  "copies",
+                  "damaged copies",
+                  "emptied disks",
+                  "further pages",
+                  "gets",
+                  "hangs",
+                  "holes",
+                  "repairs",
+                  "records",
+                  "repeated records",
+                  "versions",
+                  "removed versions",
+                  "expired objects",
+                  "archived objects",
+                  "abandoned puts",
+                  "events",
+                  "repeated events"}),
         settings_(settings) {
     Extend({}, std::bind_front(&S3Run::Serve, this));
     cluster_.host(settings_.wrong_clock.member).SetWallClockOffset(settings_.wrong_clock.ahead);
@@ -44,6 +63,7 @@ class S3Run final : public StoreRun {
     s3::HostedGatewayOptions options{.node = NodeOptionsOf(i), .listen = {GatewayOf(i)}};
     options.gateway.pin_after = settings_.store.trash_time / 2;
     options.gateway.lifecycle_day = milliseconds(300);
+    options.webhook_timeout = env::seconds(1);
     return *s3::HostedGateway::Make(loops, host, std::move(options));
   }
 
@@ -63,6 +83,7 @@ class S3Run final : public StoreRun {
         client.emplace(process, setting).Work();
       });
     }
+    AddErrand<Subscriber>(Subscriber::kHost);
     AddErrand<Producer>("p0");
     settings_.versions ? AddErrand<Historian>("h") : AddErrand<Producer>("p1");
     if (settings_.wrong_clock.exists()) AddErrand<Archivist>("a");
@@ -70,6 +91,9 @@ class S3Run final : public StoreRun {
 
   void UnderFaults() override {
     UntilRecords(options_.safety_phase, [this](const Records& records) {
+      if (store().versions().Allows(objects::kBucketEvents) &&
+          objects::ReadWebhooks(store().store()).empty())
+        Propose(Subscriber::WebhooksCommand());
       Disturb(records);
       return false;
     });
@@ -129,7 +153,16 @@ class S3Run final : public StoreRun {
   void AfterFaults() override {
     if (!BreakLink() || !ProgressPhase() || !QuittingPhase()) return;
     history_.Check(violations_);
-    if (violations_.empty()) AwaitRest(std::bind_front(&S3Run::EndBackup, this));
+    if (violations_.empty() && AwaitRest(std::bind_front(&S3Run::EndBackup, this))) CheckEvents();
+  }
+
+  void CheckEvents() {
+    const auto posted = [this](const Records& records) {
+      EndBackup(records);
+      return Subscriber::HasGotAll(store().store());
+    };
+    if (UntilRecords(patience(), posted) || Stalls("liveness", "events are not posted"))
+      static_cast<const Subscriber&>(*errands_.front()).Check();
   }
 
   bool ProgressPhase() {

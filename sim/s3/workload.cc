@@ -28,6 +28,8 @@ constexpr base::MutationInfo kMutations[] = {
     {"objects-version-loses-bytes", "an object gives up its bytes although it stays as a version"},
     {"objects-version-not-promoted", "no version becomes the latest when the latest is removed"},
     {"s3-abandoned-write-lands", "a write is proposed although its client has left"},
+    {"s3-event-overtakes-failed-one", "a key's next event is posted although the last has failed"},
+    {"s3-events-trimmed-unconfirmed", "events leave the queue before the receiver confirms them"},
 };
 
 Settings SettingsOf(const RunOptions& options) {

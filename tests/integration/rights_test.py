@@ -70,7 +70,7 @@ TAGS = "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Taggi
 S3_BODIES = {
     "DeleteObjects": "<Delete><Object><Key>a/key</Key></Object></Delete>", "PutObjectTagging": TAGS,
     "PutBucketTagging": TAGS, "PutObjectLegalHold": "<LegalHold><Status>OFF</Status></LegalHold>",
-    "PutObjectRetention": "<Retention/>",
+    "PutObjectRetention": "<Retention/>", "PutBucketNotification": "<NotificationConfiguration/>",
     "PutPublicAccessBlock": "<PublicAccessBlockConfiguration/>",
     "PutBucketOwnershipControls": "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerPreferred</ObjectOwnership>"
                                   "</Rule></OwnershipControls>",
@@ -360,6 +360,7 @@ class Rights(unittest.TestCase):
                     else "data/a/key"}[resource]
             query = {sub: root.begin(path) if sub == "uploadId" else 2 if sub == "list-type" else ""} if sub else {}
             query |= {"partNumber": 1} if "UploadPart" in name else {"prefix": "a/"} if "List" in name else {}
+            query |= {"events": "s3:ObjectCreated:*"} if sub == "events" else {}
             body = S3_BODIES.get(name, "").encode()
             if name == "CreateBucket":
                 root.delete(path := "fresh")

@@ -41,8 +41,9 @@ def etag_of(data):
 
 
 def query_text(query):
-    pairs = sorted((quote(name), quote(str(value))) for name, value in query.items())
-    return "&".join(f"{name}={value}" for name, value in pairs)
+    """A list repeats its name, and keeps its order as in MinIO's clients."""
+    pairs = sorted((quote(name), value if isinstance(value, list) else [value]) for name, value in query.items())
+    return "&".join(f"{name}={quote(str(value))}" for name, values in pairs for value in values)
 
 
 def token_field(key, name="x-amz-security-token"):
@@ -93,7 +94,8 @@ def aws_chunked(data, size, signer=None, trailer=None):
 
 class Answer:
     def __init__(self, response):
-        self.status, self.headers, self.body = response.status, response.headers, response.read()
+        self.status, self.headers = response.status, response.headers
+        self.body = b"" if self.headers["content-type"] == "text/event-stream" else response.read()  # it never ends
 
     def __repr__(self):
         return f"{self.status} {dict(self.headers)} {self.body[:1000]!r}"

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Runs the manual's examples for engines of tables, plain and over TLS. A member is killed during each.
-It also tries mc, s5cmd and Terraform's AWS provider, and an import from MinIO.
+It also tries mc, s5cmd and Terraform's AWS provider, and an import from MinIO, and compares events with MinIO's.
 
 The first run installs the engines from conda-forge into build/engines, with micromamba. That takes about 4 GB.
 """
@@ -16,6 +16,7 @@ from s3_cluster import S3Cluster, aws_environment
 from s3_deaths import Deaths
 from s3_manual import example
 from s3_minio import import_from_minio
+from s3_minio_events import compare_events
 from s3_tools import Tools
 
 # pyiceberg needs an older Python than deltalake.
@@ -100,9 +101,10 @@ def main():
     for name in engines + tools:
         folder_of(ENGINES.get(name, "tools"))
     if options.only in (None, "MinIO"):
-        program = folder_of("minio") / "bin/minio"
+        program, mc = folder_of("minio") / "bin/minio", folder_of("tools") / "bin/mc"
         if not options.install:
             import_from_minio(program)
+            compare_events(program, mc)
     for tls in () if options.install or not engines + tools else (False, True):
         print("over TLS" if tls else "plain")
         with S3Cluster(tls=tls) as cluster:

@@ -14,7 +14,7 @@ KEY = Key("importer", "not-a-real-secret")
 
 
 @contextlib.contextmanager
-def minio(program, folder):
+def minio(program, folder, **variables):
     """Gives a client. The server talks to no other host."""
     def serves():
         with contextlib.suppress(*BROKEN):
@@ -22,7 +22,7 @@ def minio(program, folder):
     client = Client(f"127.0.0.1:{free_ports(1)[0]}", KEY)
     environment = {"HOME": str(folder), "MINIO_ROOT_USER": KEY.id, "MINIO_ROOT_PASSWORD": KEY.secret,
                    "MINIO_KMS_SECRET_KEY": f"test:{b64(bytes(32))}",
-                   "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off"}
+                   "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off", **variables}
     with subprocess.Popen([program, "server", "--quiet", "--address", client.address, folder / "minio"],
                           env=environment) as server:
         try:
