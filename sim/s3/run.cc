@@ -49,7 +49,7 @@ class S3Run final : public StoreRun {
                   "expired objects",
                   "archived objects",
                   "abandoned puts",
-                  "events",
+                  "posted events",
                   "repeated events"}),
         settings_(settings) {
     Extend({}, std::bind_front(&S3Run::Serve, this));

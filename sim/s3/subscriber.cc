@@ -72,7 +72,7 @@ void Subscriber::Next() {
   idle_ = stopping_;
   if (idle_) return;
   if (!set_up_) return SetUp();
-  const std::string key = std::to_string(random().Below(4));
+  const std::string key = std::to_string(random().Below(3));
   const std::vector<std::string>& earlier = keys_[key].acknowledged;
   const bool deletes = !earlier.empty() && !earlier.back().empty() && random().Chance(0.3);
   const std::string change = deletes ? "" : std::to_string(++puts_);
@@ -85,12 +85,12 @@ void Subscriber::Next() {
 }
 
 void Subscriber::Receive(const http::HttpRequest& request, http::HttpCall call) {
-  if (!stopping_ && random().Chance(0.1)) return call.Reply(500, "text/plain", "not now");
+  if (!stopping_ && random().Chance(0.25)) return call.Reply(500, "text/plain", "not now");
   const std::string key = TextInJson(request.body, "key");
   auto& confirmed = keys_[key].confirmed;
   const auto [at, first] = confirmed.emplace(TextInJson(request.body, "sequencer"),
                                              TextInJson(request.body, "X-Amz-Meta-Put"));
-  ++setting_.counts[first ? "events" : "repeated events"];
+  ++setting_.counts[first ? "posted events" : "repeated events"];
   if (first && std::next(at) != confirmed.end())
     setting_.violations.Report("events", "an event of the key " + key + " was overtaken");
   // Some answers come after the sender has given up.

@@ -112,16 +112,20 @@ class Events(S3Case):
     def test_a_stream_shows_what_its_key_may_list_and_ends_with_it(self):
         key = self.cluster.add_key("watcher", "--read-only", f"--buckets={self.bucket}", "--prefixes=own/")
         watcher = self.cluster.client(key=key)
-        with Stream(watcher, self.bucket) as whole:
-            self.assertEqual(whole.response.status, 403)
-        streams = [self.enterContext(Stream(watcher, self.bucket, prefix="own/")),
-                   self.enterContext(Stream(watcher, "", [DELETE, PUT]))]
+        for bucket in (self.bucket, ""):
+            with Stream(watcher, bucket) as whole:
+                self.assertEqual(whole.response.status, 403)
+        tenant = self.cluster.client(key=self.cluster.add_key("tenant", "--account=tenant"))
+        own = self.enterContext(Stream(watcher, self.bucket, prefix="own/"))
+        of_tenant = self.enterContext(Stream(tenant, "", [DELETE, PUT]))
         for name in ("foreign", "own/a b"):
             self.s3.put(self.path(name)).ok()
-        self.assertEqual([stream.next_key() for stream in streams], ["own/a b"] * 2)
+        for path in ("tenant", "tenant/k"):
+            tenant.put(path).ok()
+        self.assertEqual((own.next_key(), of_tenant.next_key()), ("own/a b", "k"))
         self.assertEqual(self.cluster.cairn("key", "rm", "watcher").returncode, 0)
         self.s3.put(self.path("own/later")).ok()
-        self.assertEqual([stream.next() for stream in streams], [None] * 2)
+        self.assertIsNone(own.next())
 
     def test_a_policy_binds_an_open_stream(self):
         def deny_and_put(action, resource):

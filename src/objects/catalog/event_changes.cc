@@ -74,7 +74,7 @@ catalogpb::Outcome ApplyListen(CatalogRecords& records, Preconditions& precondit
   const catalogpb::Outcome outcome =
       AdmitListener(preconditions, write.bucket(), write.events().listen());
   if (outcome != catalogpb::OK) return outcome;
-  catalogpb::EventQueue& queue = records.EventQueueAt(kStreamQueues + write.bucket());
+  catalogpb::EventQueue& queue = records.EventQueueAt(StreamQueueOf(preconditions, write.bucket()));
   if (queue.id() == 0) {
     if (records.state().stream_queues() >= kMaxStreamQueues) return catalogpb::TOO_MANY_QUEUES;
     records.state().set_stream_queues(records.state().stream_queues() + 1);

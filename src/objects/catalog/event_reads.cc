@@ -36,9 +36,9 @@ bool ScreenEvent(CatalogRecords& records, Preconditions& preconditions, std::str
   }
   if (!MayListen(preconditions, prefix) && !MayListen(preconditions, event.key())) return false;
   // A policy may go by tags, and only those of the present object are known.
-  const bool judged =
-      !bucket.has_policy() || (preconditions.FindObject(event.key()) &&
-                               preconditions.object.object().id() == event.object().id());
+  const bool judged = (!bucket.has_policy() && !preconditions.access_key.has_policy()) ||
+                      (preconditions.FindObject(event.key()) &&
+                       preconditions.object.object().id() == event.object().id());
   const auto may = [&](Action::Name action) {
     return judged && preconditions.May(action, event.key());
   };
@@ -63,7 +63,8 @@ catalogpb::Outcome PollEvents(CatalogRecords& records, Preconditions& preconditi
   const catalogpb::Outcome outcome = AdmitListener(preconditions, read.bucket(), prefix);
   if (!poll.has_from() || (outcome != catalogpb::OK && outcome != catalogpb::NO_SUCH_BUCKET))
     return outcome;
-  const catalogpb::EventQueue& queue = records.EventQueueAt(kStreamQueues + read.bucket());
+  const catalogpb::EventQueue& queue =
+      records.EventQueueAt(StreamQueueOf(preconditions, read.bucket()));
   uint64_t next = poll.from().position();
   if (queue.id() != poll.from().queue() || next < queue.begin() || next > queue.end())
     return catalogpb::CHANGED;
@@ -106,10 +107,22 @@ catalogpb::Outcome ReadEventRules(CatalogRecords& records, Preconditions& precon
 
 catalogpb::Outcome AdmitListener(Preconditions& preconditions, std::string_view bucket,
                                  std::string_view prefix) {
-  if (bucket.empty()) return preconditions.Identify();
+  // No bucket has such a name, but the queue of an account does.
+  if (bucket.starts_with('/')) return catalogpb::MALFORMED;
+  if (bucket.empty()) {
+    if (const catalogpb::Outcome known = preconditions.Identify(); known != catalogpb::OK)
+      return known;
+    const bool may = preconditions.MayReadAllBuckets() && !preconditions.access_key.has_policy();
+    return may ? catalogpb::OK : catalogpb::ACCESS_DENIED;
+  }
   const catalogpb::Outcome outcome = preconditions.Enter(bucket, prefix, Action::ListBucket);
   if (outcome != catalogpb::OK) return outcome;
   return MayListen(preconditions, prefix) ? catalogpb::OK : catalogpb::ACCESS_DENIED;
+}
+
+std::string StreamQueueOf(const Preconditions& preconditions, const std::string& bucket) {
+  const catalogpb::AccessKey& key = preconditions.access_key;
+  return kStreamQueues + (bucket.empty() && key.user().empty() ? "/" + key.account() : bucket);
 }
 
 catalogpb::Outcome AnswerEventQuery(mvcc::Store& store, CatalogRecords& records,

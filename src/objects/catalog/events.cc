@@ -99,7 +99,7 @@ void BucketEvents::Add(catalogpb::Event::Kind kind, std::string_view key,
   if (!AreWanted()) return;
   std::vector<catalogpb::EventQueue*> queues = WebhooksFor(kind, key);
   if (records_.state().stream_queues() > 0) {
-    for (const std::string& name : {bucket_.name(), std::string()}) {
+    for (const std::string& name : {bucket_.name(), "/" + bucket_.account(), std::string()}) {
       catalogpb::EventQueue& queue = records_.EventQueueAt(kStreamQueues + name);
       if (queue.id() != 0) queues.push_back(&queue);
     }

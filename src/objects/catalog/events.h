@@ -30,7 +30,8 @@ inline constexpr size_t kMaxWebhookBytes = 8 << 10;
 inline constexpr int kMaxEventRules = 100;
 inline constexpr uint64_t kTrimmedAtOnce = 1024;
 
-// The system records of queues. A webhook's name follows, or a bucket's, or nothing for all buckets.
+// The system records of queues. A webhook's name follows. For streams it is a bucket's, or a slash
+// and an account's, or nothing for all buckets.
 inline constexpr char kWebhookQueues[] = "catalog/webhook/";
 inline constexpr char kStreamQueues[] = "catalog/stream/";
 
@@ -88,9 +89,11 @@ catalogpb::Outcome ApplyEventChange(CatalogRecords& records, Preconditions& prec
 
 // ---- event_reads.cc
 
-// Whether the caller may have a stream of `prefix`. An empty `bucket` means all that it may see.
+// Whether the caller may have a stream of `prefix`. An empty `bucket` means all of them.
 catalogpb::Outcome AdmitListener(Preconditions& preconditions, std::string_view bucket,
                                  std::string_view prefix);
+// After that: the key of its queue. No account makes the buckets of another queue their events.
+std::string StreamQueueOf(const Preconditions& preconditions, const std::string& bucket);
 catalogpb::Outcome AnswerEventQuery(mvcc::Store& store, CatalogRecords& records,
                                     Preconditions& preconditions, const catalogpb::Read& read,
                                     catalogpb::ReadReply* reply);
