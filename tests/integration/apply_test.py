@@ -62,13 +62,15 @@ class Apply(unittest.TestCase):
 
     def test_changed_secrets_and_settings_replace_the_old_ones(self):
         text = CLOSED + ("users: {bob: {password-env: GALLERY_SECRET}}\nkeys: {web: {secret-env: GALLERY_SECRET}}\n"
-                         "buckets: {site: {anonymous: public}}\n")
+                         "buckets: {site: {anonymous: public}}\n"
+                         "webhooks: {hook: {url: 'http://127.0.0.1:1/', token-env: GALLERY_SECRET}}\n")
         self.apply(text)
+        self.assertEqual(self.apply(text), UNCHANGED)
         old = self.cluster.client(key=Key("web", "hush-gallery"))
         old.put("site/k").ok()
         self.assertEqual(self.apply(text.replace("GALLERY_SECRET", "OTHER").replace("public", "none")),
-                         "done: change the password of bob\ndone: end anonymous access to the bucket site\n"
-                         "done: update the key web\n")
+                         "done: change the password of bob\ndone: update the webhook hook\n"
+                         "done: end anonymous access to the bucket site\ndone: update the key web\n")
         self.assertEqual({old.get("site/k").status, old.send(old.unsigned("GET", "/site/k")).status}, {403})
         self.cluster.client(key=Key("web", "hush-other")).get("site/k").ok()
 
@@ -134,7 +136,8 @@ class Standalone(unittest.TestCase):
         return client
 
     def test_the_manuals_compose_file_through_crashes_and_new_passwords(self):
-        self.start(**{name: value for name, value in self.compose.items() if name.startswith("MINIO_")})
+        self.start(MINIO_NOTIFY_WEBHOOK_ENABLE_MAIN="on", MINIO_NOTIFY_WEBHOOK_ENDPOINT_MAIN="http://127.0.0.1:1/",
+                   **{name: value for name, value in self.compose.items() if name.startswith("MINIO_")})
         s3, page, body = self.client("admin", "change-this"), self.client("", "", port=1), bytes(100_000)
         answer = s3.put("assets/k", body, headers={"x-amz-acl": "public-read", "origin": "http://app.test"}).ok()
         self.assertEqual(answer.headers["access-control-allow-origin"], "*")
@@ -145,7 +148,7 @@ class Standalone(unittest.TestCase):
         wait_for(lambda: self.passes(f"{script} | sh -s ready local"), "mc ready passes")
         sockets = self.folder / f"cairn-{self.ports[0]}"
         self.assertEqual(sockets.stat().st_mode & 0o77, 0)
-        self.assertIn("minio-root", run_cairn("key", "ls", f"--endpoints=unix://{sockets}/client").stdout)
+        self.assertIn("MAIN", run_cairn("webhook", "ls", f"--endpoints=unix://{sockets}/client").stdout)
 
         (self.folder / "secret").write_text("hush-later\n")
         for variables in ({"MINIO_ACCESS_KEY": "other", "MINIO_SECRET_KEY_FILE": str(self.folder / "secret")}, {}):

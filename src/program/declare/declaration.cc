@@ -11,11 +11,13 @@
 #include "src/objects/catalog/policy.h"
 #include "src/program/declare/yaml_reader.h"
 #include "src/services/common/config/plain_text.h"
+#include "src/services/common/config/values.h"
 #include "src/services/etcd/users/right.h"
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/gateway/policy_document.h"
 #include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/names.h"
+#include "src/services/s3/wiring/webhook_command.h"
 
 namespace cairn::declare {
 namespace {
@@ -29,14 +31,15 @@ class FileReader : private YamlReader {
         all_(*all) {}
 
   Status Read(std::string_view text) {
-    const Fields top =
-        FieldsOf(Parse(text), "closed roles users stores volumes file-systems buckets keys");
+    const Fields top = FieldsOf(
+        Parse(text), "closed roles users stores volumes file-systems webhooks buckets keys");
     if (const Item* closed = top["closed"]) ReadClosed(*closed);
     for (const Item& item : Entries(top["roles"])) ReadRole(item);
     for (const Item& item : Entries(top["users"])) ReadUser(item);
     for (const Item& item : Entries(top["stores"])) ReadStore(item, Store::Kind::kKeys);
     for (const Item& item : Entries(top["volumes"])) ReadStore(item, Store::Kind::kVolume);
     for (const Item& item : Entries(top["file-systems"])) ReadStore(item, Store::Kind::kFileSystem);
+    for (const Item& item : Entries(top["webhooks"])) ReadWebhook(item);
     for (const Item& item : Entries(top["buckets"])) ReadBucket(item);
     for (const Item& item : Entries(top["keys"])) ReadKey(item);
     return status();
@@ -139,6 +142,24 @@ class FileReader : private YamlReader {
     store.kind = kind;
     store.quota = Quota(fields["quota"]);
     store.sharded = Bool(fields["sharded"]);
+  }
+
+  void ReadWebhook(const Item& item) {
+    const Fields fields =
+        FieldsOf(item, "url token-file token-env receiver-ca queue-limit when-full");
+    catalogpb::Webhook& webhook = Add(item, all_.webhooks).webhook;
+    webhook.set_name(item.name);
+    webhook.set_token(Secret(fields, "token").value_or(""));
+    if (const Item* url = fields["url"]) webhook.set_url(Text(*url));
+    if (const Item* ca = fields["receiver-ca"]) webhook.set_ca_file(Text(*ca));
+    if (const Item* limit = fields["queue-limit"])
+      Check(*limit, SetQueueLimit(Text(*limit), &webhook));
+    if (const Item* full = fields["when-full"]) {
+      webhook.set_drops(Text(*full) == "drop");
+      if (!webhook.drops() && Text(*full) != "refuse") Refuse(*full, "when-full is refuse or drop");
+    }
+    if (webhook.url().empty()) Refuse(item, "a webhook needs a url");
+    Check(item, s3::CheckWebhook(webhook));
   }
 
   void ReadPolicy(const Item& item, Bucket* bucket) {
@@ -262,6 +283,13 @@ Status ReadDeclaration(const std::string& path, const Sources& sources, Declarat
 
 bool Collide(const catalogpb::AccessKey& a, const catalogpb::AccessKey& b) {
   return a.name() != b.name() && (a.id() == b.id() || a.id() == b.name() || a.name() == b.id());
+}
+
+Status SetQueueLimit(std::string_view text, catalogpb::Webhook* webhook) {
+  const int64_t limit = text.empty() ? 0 : config::ParseInteger(text).value_or(-1);
+  if (limit < 0 || limit > UINT32_MAX) return Invalid("the limit of a queue is a number of events");
+  webhook->set_limit(static_cast<uint32_t>(limit));
+  return OkStatus();
 }
 
 // `mc anonymous get` knows a policy by exactly these actions.

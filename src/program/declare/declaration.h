@@ -35,6 +35,10 @@ struct Key : Named {
   bool only_if_missing = false;
 };
 
+struct Webhook : Named {
+  catalogpb::Webhook webhook;
+};
+
 struct Role : Named {
   std::vector<auth::Permission> permissions;
 };
@@ -58,6 +62,7 @@ struct Declaration {
   std::vector<Role> roles;
   std::vector<User> users;
   std::vector<Store> stores;
+  std::vector<Webhook> webhooks;
   std::vector<Bucket> buckets;
   std::vector<Key> keys;
 };
@@ -75,6 +80,8 @@ Status ReadDeclaration(const std::string& path, const Sources& sources, Declarat
 
 // Whether two keys cannot both exist. A key is removed by its id or its name, so all four must differ.
 bool Collide(const catalogpb::AccessKey& a, const catalogpb::AccessKey& b);
+// Empty text leaves the default.
+Status SetQueueLimit(std::string_view text, catalogpb::Webhook* webhook);
 // `access` is download, upload, public or none, as for `mc anonymous set`.
 Result<catalogpb::Policy> AnonymousPolicy(std::string_view access, const std::string& bucket);
 

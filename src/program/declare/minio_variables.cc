@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -12,9 +13,12 @@
 #include "src/services/common/config/values.h"
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/protocol/names.h"
+#include "src/services/s3/wiring/webhook_command.h"
 
 namespace cairn::declare {
 namespace {
+
+constexpr std::string_view kEnablesWebhook = "MINIO_NOTIFY_WEBHOOK_ENABLE";
 
 class VariableReader {
  public:
@@ -30,6 +34,11 @@ class VariableReader {
   Result<MinioSettings> Read() {
     if (Status s = ReadRootKey(); !s.ok()) return s;
     if (Status s = ReadBuckets(); !s.ok()) return s;
+    const std::vector<std::string> names(unused_.begin(), unused_.end());
+    for (const std::string& name : names) {
+      if (Status s = name.starts_with(kEnablesWebhook) ? ReadWebhook(name) : OkStatus(); !s.ok())
+        return Invalid(name + ": " + s.message());
+    }
     const std::string console_port = First({"MINIO_CONSOLE_PORT_NUMBER"});
     settings_.address = First({"MINIO_ADDRESS"}, ":" + First({"MINIO_API_PORT_NUMBER"}, "9000"));
     settings_.console_address =
@@ -129,6 +138,25 @@ class VariableReader {
         buckets.push_back(std::move(bucket));
     }
     return OkStatus();
+  }
+
+  // The variables of one webhook end with _NAME. Without that, its name is "_".
+  Status ReadWebhook(const std::string& enabling) {
+    const std::string suffix = enabling.substr(kEnablesWebhook.size());
+    if (!suffix.empty() && !suffix.starts_with('_')) return OkStatus();
+    const auto setting = [&](const std::string& name) {
+      return First({"MINIO_NOTIFY_WEBHOOK_" + name + suffix});
+    };
+    const std::optional<bool> on = config::ParseBool(setting("ENABLE"));
+    if (on != true) return on ? OkStatus() : Invalid("it is on or off");
+    Webhook& added = settings_.declared.webhooks.emplace_back();
+    added.name = suffix.empty() ? "_" : suffix.substr(1);
+    added.where = enabling;
+    added.webhook.set_name(added.name);
+    added.webhook.set_url(setting("ENDPOINT"));
+    added.webhook.set_token(setting("AUTH_TOKEN"));
+    if (Status s = SetQueueLimit(setting("QUEUE_LIMIT"), &added.webhook); !s.ok()) return s;
+    return s3::CheckWebhook(added.webhook);
   }
 
   const Sources& sources_;

@@ -1,4 +1,4 @@
-// Plans buckets with their settings, and access keys.
+// Plans webhooks, buckets with their settings, and access keys.
 #include <algorithm>
 #include <utility>
 
@@ -7,6 +7,7 @@
 #include "src/program/declare/plan.h"
 #include "src/services/s3/gateway/outcomes.h"
 #include "src/services/s3/wiring/verbs.h"
+#include "src/services/s3/wiring/webhook_command.h"
 
 namespace cairn::declare {
 namespace {
@@ -199,6 +200,14 @@ class ObjectsPlanner {
 }  // namespace
 
 Status PlanObjects(const Declaration& all, frontend::RootClient& cluster, Plan* plan) {
+  for (const Webhook& wanted : all.webhooks) {
+    const Result<s3::WebhookState> state = s3::CompareWebhook(cluster, wanted.webhook);
+    if (!state.ok()) return state.status();
+    if (*state == s3::WebhookState::kSame) continue;
+    const std::string verb = *state == s3::WebhookState::kMissing ? "create" : "update";
+    plan->push_back({wanted.where, verb + " the webhook " + wanted.name,
+                     [&cluster, &wanted] { return s3::SetWebhook(cluster, wanted.webhook); }});
+  }
   ObjectsPlanner planner(cluster, plan);
   for (const Bucket& bucket : all.buckets) {
     if (Status s = planner.PlanBucket(bucket); !s.ok()) return s;
