@@ -19,6 +19,12 @@
 
 namespace cairn::sharding {
 
+// What a call reserves for the keys that a shard sends before it hears that the client is slow.
+inline constexpr size_t kScanReservation = 512 << 10;
+inline bool MayReturnMany(const etcd::RangeRequest& request) {
+  return !request.range_end.empty() && !request.count_only && request.limit != 1;
+}
+
 // Some adjacent keys of a range.
 struct Segment {
   std::string key, range_end;  // as in mvcc::KeyRange

@@ -7,7 +7,6 @@
 #include "src/services/etcd/api/calls/sliced_answer.h"
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/kv/validate.h"
-#include "src/services/etcd/state/txn/txn_answer.h"
 #include "src/services/sharding/gateway/kv_calls.h"
 #include "src/services/sharding/gateway/paced_read.h"
 #include "src/services/sharding/gateway/replay.h"
@@ -18,8 +17,6 @@ namespace cairn::sharding {
 namespace {
 
 constexpr size_t kMostKeptRangeBytes = 16 << 20;
-// For the keys that a shard sends before it hears that the client is slow.
-constexpr size_t kScanReservation = 512 << 10;
 
 // Whether a compaction has overtaken a read of the present.
 bool WasOvertaken(const etcd::RangeRequest& request, const Status& failure) {
@@ -45,9 +42,8 @@ class RangeCall final : public CallJob, public PacedRead::Client {
   mvcc::KeyRange keys() const { return {request_.key, request_.range_end}; }
 
   void Begin() override {
-    const bool small = request_.range_end.empty() || request_.count_only || request_.limit == 1;
-    queued_ = !small && !Reserve(etcd::ReservationFor(request_, kScanReservation,
-                                                      *context().budgets.answers));
+    queued_ = MayReturnMany(request_) && !Reserve(etcd::ReservationFor(request_, kScanReservation,
+                                                                       *context().budgets.answers));
     if (!queued_) Try();
   }
   void OnRoom() override {
@@ -285,14 +281,11 @@ class ReadingTxnCall final : public CallJob {
   }
 
  private:
-  void Begin() override {
-    queued_ = etcd::ReadsRanges(txn_) && !Reserve(etcd::ReservationFor(0));
-    if (!queued_) Try();
-  }
   void OnRoom() override {
-    if (queued_) Begin();
+    if (replay_ != nullptr) replay_->Resume();
   }
   void Try() override {
+    replay_.reset();
     Round::Question question{
         .kind = kVoteCall, .caller = identity().caller, .deadline = deadline()};
     question.shards = [this](const ShardList& list) { return ShardsOf(list, txn_, {}); };
@@ -312,14 +305,15 @@ class ReadingTxnCall final : public CallJob {
     Result<Commit> decided = Tally({}, txn_, answers->shards, votes);
     if (!decided.ok()) return Fail(decided.status());
     const int64_t revision = answers->now.revision;
-    work_ = Replay::Start(context(),
-                          {.txn = txn_,
-                           .past = {revision, revision, std::move(decided->path)},
-                           .caller = identity().caller,
-                           .judged = true,
-                           .deadline = deadline(),
-                           .now = std::move(answers->now)},
-                          Then<&ReadingTxnCall::OnAnswer>(this));
+    replay_ = Replay::Start(context(),
+                            {.txn = txn_,
+                             .past = {revision, revision, std::move(decided->path)},
+                             .caller = identity().caller,
+                             .judged = true,
+                             .deadline = deadline(),
+                             .reserve = [this](size_t bytes) { return Reserve(bytes); },
+                             .now = std::move(answers->now)},
+                            Then<&ReadingTxnCall::OnAnswer>(this));
   }
   void OnAnswer(Result<std::unique_ptr<Gathered>> answer) {
     if (answer.ok()) return Reply(*std::move(answer), /*wrote=*/false);
@@ -328,8 +322,8 @@ class ReadingTxnCall final : public CallJob {
   }
 
   etcd::TxnRequest txn_;
-  bool queued_ = false;
   std::shared_ptr<Work> work_;
+  std::shared_ptr<Replay> replay_;
 };
 
 }  // namespace

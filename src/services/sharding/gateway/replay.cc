@@ -92,8 +92,24 @@ void Replay::Flatten(const etcd::TxnRequest& txn, etcd::PathWalk& walk) {
 void Replay::Try() {
   const auto needs_shards = [](const Step& step) { return step.reads || step.put == nullptr; };
   if (std::ranges::none_of(steps_, needs_shards)) return Finish();
+  const auto lists = [](const Step& step) {
+    if (step.range != nullptr) return MayReturnMany(*step.range);
+    return step.erase != nullptr && step.erase->prev_kv && !step.erase->range_end.empty();
+  };
+  queued_ = std::ranges::any_of(steps_, lists) && !spec_.reserve(kScanReservation);
+  if (queued_) return;
+  found_bytes_ = 0;
   if (spec_.now) return OnNow(*spec_.now);
   context().store.AskNow(spec_.deadline, Then<&Replay::OnNow>(this));
+}
+
+void Replay::Resume() {
+  const auto alive = shared_from_this();
+  spec_.deadline = Time() + context().limits.request_timeout;
+  if (queued_) return Try();
+  for (const Step& step : steps_) {
+    if (const std::shared_ptr<RangeRead> read = step.read) read->Resume();
+  }
 }
 
 void Replay::OnNow(const Result<Now>& now) {
@@ -175,7 +191,7 @@ void Replay::Read(Step& step, etcd::RangeRequest request, std::vector<Segment> s
   const bool shown =
       step.range != nullptr || (step.put != nullptr ? step.put->prev_kv : step.erase->prev_kv);
   step.found = std::make_unique<Gathered>(context());
-  const auto sink = [&step](std::string_view fields) -> Result<bool> {
+  const auto sink = [this, &step](std::string_view fields) -> Result<bool> {
     std::string renamed;
     if (step.put != nullptr) step.previous = fields;
     if (step.erase != nullptr) {
@@ -184,7 +200,8 @@ void Replay::Read(Step& step, etcd::RangeRequest request, std::vector<Segment> s
     }
     if (Status room = step.found->Append(step.erase != nullptr ? renamed : fields); !room.ok())
       return room;
-    return true;
+    found_bytes_ += fields.size();
+    return found_bytes_ <= kScanReservation || spec_.reserve(found_bytes_);
   };
   const size_t weight = 1 + segments.size();
   awaited_ += weight;

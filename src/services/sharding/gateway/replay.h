@@ -8,6 +8,7 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -27,6 +28,8 @@ class Replay final : public Work {
     etcd::CallerPtr caller;
     bool judged = false;  // as in ReadHead
     env::Time deadline;
+    // Like CallJob::Reserve. After a no, the replay pauses until Resume.
+    std::function<bool(size_t bytes)> reserve;
     std::optional<Now> now = {};  // for the first try; not below past.after
   };
   using Done = absl::AnyInvocable<void(Result<std::unique_ptr<Gathered>>)>;
@@ -35,6 +38,8 @@ class Replay final : public Work {
   static std::shared_ptr<Replay> Start(Context& context, Spec spec, Done done);
   Replay(Context& context, Spec spec, Done done);
   ~Replay() override;
+
+  void Resume();
 
  private:
   struct Step;
@@ -62,6 +67,8 @@ class Replay final : public Work {
   bool resting_ = false;  // until the next turn
   Overlay overlay_;
   uint32_t tries_ = 0;
+  bool queued_ = false;     // for its first reservation
+  size_t found_bytes_ = 0;  // in this try
   // While the answer is written.
   size_t next_ = 0;
   bool changed_ = false;

@@ -155,14 +155,19 @@ class WriteCall final : public CallJob {
     NoteWritten(late->past.after);
     if (!Wanted()) return;
     repeated_ = late->repeated;
-    work_ = Replay::Start(context(),
-                          {.txn = Txn(),
-                           .past = std::move(late->past),
-                           .bare = bare(),
-                           .caller = identity().caller,
-                           .judged = !repeated_,
-                           .deadline = Time() + context().limits.request_timeout},
-                          Then<&WriteCall::OnAnswer>(this));
+    work_.reset();
+    replay_ = Replay::Start(context(),
+                            {.txn = Txn(),
+                             .past = std::move(late->past),
+                             .bare = bare(),
+                             .caller = identity().caller,
+                             .judged = !repeated_,
+                             .deadline = Time() + context().limits.request_timeout,
+                             .reserve = [this](size_t bytes) { return Reserve(bytes); }},
+                            Then<&WriteCall::OnAnswer>(this));
+  }
+  void OnRoom() override {
+    if (replay_ != nullptr) replay_->Resume();
   }
   void OnFailure(const Status& why) {
     if (why.outcome_unknown()) return Fail(why);
@@ -193,6 +198,7 @@ class WriteCall final : public CallJob {
   TryId id_;
   bool repeated_ = false;
   std::shared_ptr<Work> work_;
+  std::shared_ptr<Replay> replay_;
 };
 
 }  // namespace
