@@ -4,6 +4,7 @@
 
 #include "proto/cairn/objects.pb.h"
 #include "src/base/ordered_key.h"
+#include "src/objects/catalog/events.h"
 #include "src/objects/catalog/keys.h"
 
 namespace cairn::objects {
@@ -77,6 +78,19 @@ std::map<uint64_t, BucketSums> AuditContents(mvcc::Audit& audit, const catalogpb
   return buckets;
 }
 
+// Returns the number of queues. The events of a removed one go later, as deferred work.
+uint32_t AuditEventQueues(mvcc::Audit& audit, const mvcc::Store& store, std::string_view prefix) {
+  uint32_t count = 0;
+  store.VisitSystem(prefix, [&](std::string_view key, std::string_view value) {
+    ++count;
+    catalogpb::EventQueue queue;
+    audit.Require(queue.ParseFromString(std::string(value)) &&
+                      audit.Under(catalog_keys::Events(queue.id())).size() == LengthOf(queue),
+                  "a queue has an event for each of its positions", key);
+  });
+  return count;
+}
+
 }  // namespace
 
 void CheckCatalogInvariants(mvcc::Audit& audit, const mvcc::Store& store, OwnedLists* lists) {
@@ -85,6 +99,9 @@ void CheckCatalogInvariants(mvcc::Audit& audit, const mvcc::Store& store, OwnedL
                 "the catalog's state can be parsed");
   audit.RequireNoFall(state.last_id(), "the catalog's last id never falls");
   AuditChangedContents(audit);
+  audit.Require(AuditEventQueues(audit, store, kWebhookQueues) == state.webhooks() &&
+                    AuditEventQueues(audit, store, kStreamQueues) == state.stream_queues(),
+                "the catalog counts its queues of events");
 
   std::map<uint64_t, BucketSums> sums = AuditContents(audit, state, lists);
   const auto buckets = audit.Under(catalog_keys::Bucket(""));
