@@ -208,7 +208,8 @@ void CheckMember(const Report& report, const Member& member, Findings& found) {
                      member.name() + " cannot reach " +
                          Listed({member.cannot_reach().begin(), member.cannot_reach().end()}) +
                          ", although others can.",
-                     "Check firewalls, peer URLs and certificates. Its log has the error."});
+                     "Check firewalls, peer URLs, certificates, the MTU and packet loss. Its log "
+                     "has the error."});
   }
   if (member.sync_ms() >= kSlowSyncMs) {
     found.push_back(

@@ -19,7 +19,7 @@ struct Link {
   std::optional<env::Time> connected_since = {};
   env::Duration round_trip{0};  // 0: unknown
   std::string last_error = {};
-  bool bridged = false;  // only through a third member
+  bool bridged = false;  // only through a third member, or only for small packets
 };
 
 struct Observation {

@@ -5,10 +5,12 @@
 #include <list>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/net/bridge/probes.h"
 #include "src/net/bridge/streams.h"
 #include "src/net/tls/network.h"
 
@@ -17,12 +19,19 @@ namespace {
 
 // Timeouts count ticks, so that a loop that was stopped does not blame the network.
 constexpr env::Duration kTick = env::milliseconds(250);
-constexpr int kSilentDialTicks = 2, kPauseTicks = 3, kProbeTicks = 16, kPipeTicks = 240;
-// A direct probe gets this much more than twice the time that the bridge has needed.
-constexpr int kDirectProbeTicks = 4;
-// Without dials, a search ends after the first, and a bridge without connections after the second.
+constexpr int kSilentTicks = 2, kPauseTicks = 3, kPipeTicks = 240;
+// Between two checks of a link: after large messages, after small ones, and if it had no echo.
+constexpr int kBusyCheckTicks = 4, kCalmCheckTicks = 40, kRefusedCheckTicks = 240;
+constexpr size_t kLargeMessageBytes = 1200;
+// A link with open connections is left after this many failed trials, each soon after the last.
+constexpr int kMostFailures = 3, kFailureTicks = 240;
+// Enough for heavy loss to show.
+constexpr int kThoroughRounds = 32;
+// A link that has half worked, or has broken again, must pass all trials for a time in this range.
+constexpr int kLeastProbationTicks = 20, kMostProbationTicks = 80;
+// Without dials, a search ends after the first, and the way is forgotten after the second.
 constexpr int kSearchTicks = 40, kUnusedTicks = 2400;
-constexpr size_t kMostPipes = 512;
+constexpr size_t kMostPipes = 512, kMostEchoes = 512;
 
 bool IsSecure(const env::Address& address) { return address.text.starts_with(tls::kPrefix); }
 
@@ -35,23 +44,6 @@ std::string HostOf(std::string_view address) {
 bool Has(const std::vector<env::Address>& all, const env::Address& address) {
   return std::ranges::find(all, address) != all.end();
 }
-
-class Probe final : private env::StreamHandler {
- public:
-  Probe(std::unique_ptr<env::Stream> stream, PortKind kind, std::string target)
-      : stream_(std::move(stream), kind, std::move(target)) {
-    stream_.Start(this);
-  }
-  bool answered() const { return stream_.heard(); }
-  bool over() const { return answered() || stream_.ended(); }
-
- private:
-  void OnData(std::string_view) override {}
-  void OnWritable() override {}
-  void OnClosed(const Status&) override {}
-
-  Dialled stream_;
-};
 
 class BridgesImpl final : public Bridges {
  public:
@@ -73,7 +65,7 @@ class BridgesImpl final : public Bridges {
   std::unique_ptr<env::Stream> Connect(const env::Address& address) override {
     if (!routes_) return direct_.Connect(address);
     TickLater();
-    Way& way = ways_[address.text];
+    Way& way = ways_.try_emplace(address.text, Target{direct_, kind_, address}).first->second;
     way.idle_ticks = 0;
     return std::make_unique<Dial>(*this, way, address);
   }
@@ -82,33 +74,45 @@ class BridgesImpl final : public Bridges {
 
   bool IsBridged(const env::Address& address) const override {
     const auto way = ways_.find(address.text);
-    return way != ways_.end() && way->second.bridged();
+    return way != ways_.end() && way->second.broken();
   }
 
  private:
   class Dial;
-  enum class Step : uint8_t { kNone, kPause, kThroughThird, kDirectly };
 
   // To one address. It stays while it has dials.
   struct Way {
-    bool bridged() const { return via.has_value() || bridged_dials > 0; }
-    void Begin(Step next, int ticks) {
-      probe.reset();
-      step = next;
-      ticks_left = ticks;
+    explicit Way(Target to) : target(std::move(to)) {}
+    bool broken() const {
+      return via.has_value() || bridged_dials > 0 || failures >= kMostFailures;
     }
-    void Doubt() {
-      if (step == Step::kNone) Begin(Step::kPause, kPauseTicks);
+    void Doubt(int pause) {
+      if (!std::exchange(doubted, true)) pause_ticks = pause;
+    }
+    void OnSilentDial() {
+      dial_failed = true;
+      Doubt(kPauseTicks);
     }
 
+    Target target;
     std::list<Dial*> dials;
     size_t bridged_dials = 0;
-    std::optional<env::Address> via;    // for new dials
-    std::optional<env::Address> third;  // is being probed, or has just reached the address
-    std::unique_ptr<Probe> probe;
-    Step step = Step::kNone;
-    int ticks_left = 0, idle_ticks = 0;
-    size_t tries = 0;
+    std::optional<env::Address> via;  // for new dials
+    int idle_ticks = 0;
+
+    // While the link is trusted, a check repeats a round now and then.
+    std::unique_ptr<Probe> check;
+    int check_ticks = 0;         // since its last round began
+    size_t largest_message = 0;  // of the dials since then
+
+    // While it is doubted, trials and pauses alternate.
+    bool doubted = false, dial_failed = false;
+    std::unique_ptr<Trial> trial;
+    int pause_ticks = 0;
+    size_t failed_thirds = 0;
+    bool third_was_better = false;  // at the last failure
+    int failures = 0, probation_ticks = 0;
+    int good_ticks = kUnusedTicks;  // since the last failure, up to this
   };
 
   class Dial final : public Dialled {
@@ -118,26 +122,37 @@ class BridgesImpl final : public Bridges {
                   way.via ? std::optional(address.text) : std::nullopt),
           way_(way),
           place_(way.dials.insert(way.dials.end(), this)),
-          bridged_(way.via.has_value()) {
-      way_.bridged_dials += bridged_ ? 1 : 0;
+          via_(way.via) {
+      way_.bridged_dials += via_ ? 1 : 0;
     }
     ~Dial() override {
-      if (!heard()) way_.Doubt();
-      if (bridged_ && ended() && !heard()) way_.via.reset();
-      way_.bridged_dials -= bridged_ ? 1 : 0;
+      if (!heard()) way_.OnSilentDial();
+      if (ended() && !heard() && via_ == way_.via) way_.via.reset();
+      way_.bridged_dials -= via_ ? 1 : 0;
       way_.dials.erase(place_);
     }
 
-    bool bridged() const { return bridged_; }
-    bool waits_directly() const { return !bridged_ && !heard(); }
+    size_t Write(std::span<const std::string_view> pieces) override {
+      const size_t taken = Dialled::Write(pieces);
+      way_.largest_message = std::max(way_.largest_message, taken);
+      return taken;
+    }
+
+    bool open() const { return heard() && !ended(); }
+    bool goes_wrong_way() const { return !ended() && via_ != way_.via; }
     void Tick() {
-      if (!heard() && !ended() && ++silent_ticks_ >= kSilentDialTicks) way_.Doubt();
+      if (!heard() && !ended() && ++silent_ticks_ >= kSilentTicks) way_.OnSilentDial();
     }
 
    private:
+    void OnData(std::string_view bytes) override {
+      way_.largest_message = std::max(way_.largest_message, bytes.size());
+      Dialled::OnData(bytes);
+    }
+
     Way& way_;
     const std::list<Dial*>::iterator place_;
-    const bool bridged_;
+    const std::optional<env::Address> via_;
     int silent_ticks_ = 0;
   };
 
@@ -155,6 +170,11 @@ class BridgesImpl final : public Bridges {
 
   // A caller without TLS must not borrow this member's certificate.
   void Join(std::unique_ptr<Socket> from, PortKind kind, const env::Address& target) {
+    if (target.text == kEchoTarget) {
+      if (kind == kind_ && echoes_.size() < kMostEchoes)
+        echoes_.emplace_back(std::move(from), kind);
+      return TickLater();
+    }
     pipes_.remove_if([](const Pipe& pipe) { return pipe.closed(); });
     if (!routes_ || pipes_.size() >= kMostPipes || !LeadsTo(kind, target)) return;
     if (IsSecure(target) && !from->stream().IsEncrypted()) return;
@@ -171,77 +191,143 @@ class BridgesImpl final : public Bridges {
     timer_ = {};
     for (Pipe& pipe : pipes_) pipe.Tick(kPipeTicks);
     pipes_.remove_if([](const Pipe& pipe) { return pipe.closed(); });
-    bool busy = !pipes_.empty();
+    for (Echo& echo : echoes_) echo.Tick(kPipeTicks);
+    echoes_.remove_if([](const Echo& echo) { return echo.closed(); });
     for (auto at = ways_.begin(); at != ways_.end();) {
-      Way& way = at->second;
-      for (Dial* dial : way.dials) dial->Tick();
-      if (way.step != Step::kNone) Advance({at->first}, way);
-      busy = busy || way.step != Step::kNone || !std::ranges::all_of(way.dials, &Dial::heard);
-      at = way.step == Step::kNone && way.dials.empty() ? ways_.erase(at) : std::next(at);
+      Advance(at->second);
+      at = at->second.idle_ticks > kUnusedTicks ? ways_.erase(at) : std::next(at);
     }
-    if (busy) TickLater();
+    if (!pipes_.empty() || !echoes_.empty() || !ways_.empty()) TickLater();
   }
 
-  void Advance(const env::Address& address, Way& way) {
-    if (way.bridged_dials == 0 && ++way.idle_ticks > (way.via ? kUnusedTicks : kSearchTicks)) {
-      way.via.reset();
-      return way.Begin(Step::kNone, 0);
+  void Advance(Way& way) {
+    for (Dial* dial : way.dials) dial->Tick();
+    way.idle_ticks = way.dials.empty() ? way.idle_ticks + 1 : 0;
+    way.good_ticks = std::min(way.good_ticks + 1, kUnusedTicks);
+    if (way.good_ticks > kFailureTicks) way.failures = 0;
+    if (way.good_ticks == kUnusedTicks) way.probation_ticks = 0;
+    if (way.idle_ticks > kSearchTicks && !way.via) {
+      way.check.reset();
+      way.trial.reset();
+      way.doubted = way.dial_failed = false;
+      way.failures = 0;
     }
-    if (--way.ticks_left > 0 && (way.probe == nullptr || !way.probe->over())) return;
-    if (way.step == Step::kPause) return ProbeThroughThird(address, way);
-    const bool answered = way.probe->answered();
-    if (way.step == Step::kThroughThird) {
-      if (!answered) way.third = way.via = std::nullopt;
-      return ProbeDirectly(address, way, answered ? kProbeTicks - way.ticks_left : 0);
-    }
-    answered ? GoDirectly(address, way) : UseThird(address, way);
+    if (!way.doubted) Check(way);
+    if (!way.doubted) return;
+    if (way.trial != nullptr) return Judge(way, way.trial->Tick());
+    if (--way.pause_ticks <= 0) BeginTrial(way);
   }
 
-  void ProbeThroughThird(const env::Address& address, Way& way) {
+  // Handshakes and heartbeats are small, so they pass a link that drops all full packets.
+  void Check(Way& way) {
+    way.check_ticks = std::min(way.check_ticks + 1, kCalmCheckTicks);
+    if (way.check != nullptr && way.check->ended()) {
+      if (!way.check->answered()) way.check_ticks = -kRefusedCheckTicks;
+      if (way.check->answered() && !way.check->done()) return way.Doubt(0);
+      way.check.reset();
+    }
+    if (way.check != nullptr && !way.check->done()) {
+      if (way.check_ticks >= kSilentTicks) way.Doubt(0);
+      return;
+    }
+    const bool busy = way.largest_message >= kLargeMessageBytes || way.good_ticks < kFailureTicks;
+    if (way.check_ticks < (busy ? kBusyCheckTicks : kCalmCheckTicks)) return;
+    if (way.largest_message == 0 || !std::ranges::any_of(way.dials, &Dial::open)) return;
+    way.check_ticks = 0;
+    way.largest_message = 0;
+    if (way.check != nullptr) return way.check->SendRound();
+    if (Covers(routes_(), way.target.address))
+      way.check = std::make_unique<Probe>(way.target, std::nullopt, 1);
+  }
+
+  // Other addresses may belong to programs that warn of each probe.
+  static bool Covers(const Routes& routes, const env::Address& address) {
+    return !routes.thirds.empty() && address.text.size() <= kMostTargetBytes &&
+           (routes.targets.empty() || Has(routes.targets, address));
+  }
+
+  void BeginTrial(Way& way) {
+    const env::Address& address = way.target.address;
     Routes routes = routes_();
+    const bool covered = Covers(routes, address);
     std::erase_if(routes.thirds, [&](const env::Address& third) {
-      return third == address || (IsSecure(address) && !IsSecure(third)) || IsBridged(third);
+      return !covered || third == address || (IsSecure(address) && !IsSecure(third)) ||
+             IsBridged(third);
     });
-    if (routes.thirds.empty() || address.text.size() > kMostTargetBytes ||
-        (!routes.targets.empty() && !Has(routes.targets, address))) {
-      way.third = way.via = std::nullopt;
-      return ProbeDirectly(address, way, 0);
+    if (routes.thirds.empty() && !way.target.echoes && !way.broken()) {
+      way.check.reset();
+      way.doubted = way.dial_failed = false;
+      return;
     }
-    const bool stays = way.via && Has(routes.thirds, *way.via);
-    const env::Address third = stays ? *way.via : routes.thirds[way.tries++ % routes.thirds.size()];
-    way.third = third;
-    way.Begin(Step::kThroughThird, kProbeTicks);
-    way.probe = std::make_unique<Probe>(direct_.Connect(third), kind_, address.text);
+    if (way.via && !Has(routes.thirds, *way.via)) way.via.reset();
+    std::optional<env::Address> third = way.via;
+    if (!third && !routes.thirds.empty())
+      third = routes.thirds[way.failed_thirds % routes.thirds.size()];
+    // Most dials fail because their target restarts.
+    const bool brief = way.dial_failed && !way.target.echoes && way.failures == 0;
+    way.trial = std::make_unique<Trial>(way.target, std::move(third), brief ? 1 : kThoroughRounds);
   }
 
-  // It comes second, so that a process that has just started is not mistaken for a broken link.
-  void ProbeDirectly(const env::Address& address, Way& way, int bridge_ticks) {
-    if (!way.third && !way.bridged()) return way.Begin(Step::kPause, kPauseTicks);
-    way.Begin(Step::kDirectly, kDirectProbeTicks + 2 * bridge_ticks);
-    way.probe = std::make_unique<Probe>(direct_.Connect(address), kind_, "");
+  static void Judge(Way& way, Trial::Verdict verdict) {
+    if (verdict == Trial::Verdict::kOpen) return;
+    const std::unique_ptr<Trial> trial = std::move(way.trial);
+    way.check.reset();
+    way.pause_ticks = kPauseTicks;
+    if (verdict == Trial::Verdict::kWorks) return GoDirectly(way);
+    const std::optional<env::Address>& third = trial->third();
+    if (!third) {
+      way.via.reset();
+      ++way.failed_thirds;
+    }
+    if (verdict == Trial::Verdict::kNoAnswer) {
+      way.failures = 0;  // the target is down, and must not return as a broken link
+      return;
+    }
+    const bool was_broken = way.broken();
+    way.good_ticks = 0;
+    way.third_was_better = third.has_value();
+    way.failures =
+        third && way.dial_failed ? kMostFailures : std::min(way.failures + 1, kMostFailures);
+    if (!way.broken()) return;
+    if (trial->answered_directly())
+      way.probation_ticks = std::max(way.probation_ticks, kLeastProbationTicks);
+    if (third) return UseThird(way, *third, trial->answered_directly());
+    if (was_broken) return;
+    log::Warn("a link drops large packets, and no third member leads around it",
+              {{"address", way.target.address.text}});
   }
 
-  static void UseThird(const env::Address& address, Way& way) {
-    way.Begin(Step::kPause, kPauseTicks);
-    if (!way.third || way.via == way.third) return;
+  static void UseThird(Way& way, const env::Address& third, bool half_works) {
+    if (way.via == third) return;
+    const std::string_view error =
+        half_works ? "it connects, but then stalls; check its MTU and its packet loss"
+                   : "no answer";
     log::Warn("a link is broken, so its connections go through a third member",
-              {{"address", address.text}, {"through", way.third->text}});
-    way.via = way.third;
-    Abort(way, &Dial::waits_directly, "no answer; the next try goes through a third member");
+              {{"address", way.target.address.text}, {"through", third.text}, {"error", error}});
+    way.via = third;
+    Redial(way, "the link is broken; the next try goes through a third member");
   }
 
-  static void GoDirectly(const env::Address& address, Way& way) {
-    if (way.bridged()) log::Warn("a broken link works again", {{"address", address.text}});
+  static void GoDirectly(Way& way) {
+    if (way.broken()) {
+      if (way.good_ticks < way.probation_ticks) return;
+      log::Warn("a broken link works again", {{"address", way.target.address.text}});
+      way.probation_ticks =
+          std::clamp(2 * way.probation_ticks, kLeastProbationTicks, kMostProbationTicks);
+      way.failures = 0;
+    }
+    // Without a third, a pause of the target looks the same. So these failures must come in a row.
+    if (!way.third_was_better) way.failures = 0;
     way.via.reset();
-    way.Begin(Step::kNone, 0);
-    Abort(way, &Dial::bridged, "the direct link works again");
+    way.doubted = way.dial_failed = false;
+    way.check_ticks = 0;
+    Redial(way, "the direct link works again");
   }
 
-  // A handler may destroy other dials, and make new ones.
-  static void Abort(Way& way, bool (Dial::*chosen)() const, const char* why) {
+  // Ends the dials that go another way. A handler may destroy other dials, and make new ones.
+  static void Redial(Way& way, const char* why) {
     for (size_t most = way.dials.size(); most > 0; --most) {
-      const auto next = std::ranges::find_if(
-          way.dials, [&](const Dial* dial) { return !dial->ended() && (dial->*chosen)(); });
+      const auto next = std::ranges::find_if(way.dials, &Dial::goes_wrong_way);
       if (next == way.dials.end()) return;
       (*next)->Abort(why);
     }
@@ -255,6 +341,7 @@ class BridgesImpl final : public Bridges {
   std::list<Accepted*> accepted_;
   size_t held_bytes_ = 0;
   std::list<Pipe> pipes_;
+  std::list<Echo> echoes_;
   env::TimerId timer_;
 };
 

@@ -2,9 +2,10 @@
 // Its users keep their handshakes, their order of bytes and their backpressure.
 // docs/reference/formats/wire.md#bridges has the bytes.
 //
-// An address whose dials get no answer is probed through a third member, and then directly. Only if
-// the first works and the second fails do dials use the bridge. So a dead process fails as fast as
-// without it. Once a direct probe is answered, the bridged connections end, and are dialled again.
+// Each link in use is checked with full packets. If a check or a dial is late, trials compare the
+// link with the way through a third member (probes.h). Only if that works while the link stalls do
+// connections use the bridge. So a dead process fails as fast as without it. Once the link passes
+// its trials, the bridged connections end, and are dialled again.
 //
 // On one loop. It outlives its listeners and streams.
 #pragma once
@@ -37,7 +38,7 @@ class Bridges : public env::Network {
 
   // `routes` is asked when they are needed. Without any, this only accepts bridged connections.
   virtual void Follow(std::function<Routes()> routes) = 0;
-  // Whether open or new connections to this address use a bridge.
+  // Whether open or new connections to this address use a bridge, or need one and find none.
   virtual bool IsBridged(const env::Address& address) const = 0;
 };
 

@@ -2,14 +2,18 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 #include <list>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
+#include "src/net/bridge/streams.h"
 
 namespace cairn::bridge::bridges_test {
 namespace {
@@ -50,9 +54,58 @@ struct End final : env::StreamHandler {
   const bool echoes;
 };
 
+// The caller's network, with faults that depend on the bytes.
+struct Faults {
+  std::vector<env::Address> towards = {AddressOf(kTarget)};
+  bool drops_sent = false, drops_received = false;  // from the first large packet on
+  bool refuses_echo = false;                        // as release 0.4.0 does
+};
+
+class FaultyStream final : public Wrapped {
+ public:
+  FaultyStream(std::unique_ptr<env::Stream> stream, const Faults& faults)
+      : Wrapped(std::move(stream), PortKind::kPeer), faults_(faults) {
+    passing_ = true;
+  }
+  size_t Write(std::span<const std::string_view> pieces) override {
+    std::string bytes(pieces.front());
+    stuck_ = stuck_ || (faults_.drops_sent && bytes.size() > kMtu);
+    if (faults_.refuses_echo && bytes.ends_with(kEchoTarget)) bytes.back() = '?';
+    if (!stuck_) socket_->Send(bytes);
+    return bytes.size();
+  }
+
+ private:
+  static constexpr size_t kMtu = 1400;
+  void OnConnected() override { handler_->OnConnected(); }
+  void OnData(std::string_view bytes) override {
+    stuck_ = stuck_ || (faults_.drops_received && bytes.size() > kMtu);
+    if (!stuck_) handler_->OnData(bytes);
+  }
+  void OnClosed(const Status& why) override { handler_->OnClosed(why); }
+
+  const Faults& faults_;
+  bool stuck_ = false;
+};
+
+struct FaultyNetwork final : env::Network {
+  Result<std::unique_ptr<env::Listener>> Listen(const env::Address& address,
+                                                AcceptHandler accept) override {
+    return real->Listen(address, std::move(accept));
+  }
+  std::unique_ptr<env::Stream> Connect(const env::Address& address) override {
+    if (std::ranges::count(faults.towards, address) == 0) return real->Connect(address);
+    return std::make_unique<FaultyStream>(real->Connect(address), faults);
+  }
+
+  env::Network* real = nullptr;
+  Faults faults;
+};
+
 class BridgesTest : public ::testing::Test {
  protected:
   struct Node {
+    FaultyNetwork network;
     std::unique_ptr<Bridges> bridges;
     std::unique_ptr<env::Listener> listener;
     std::list<End> ends;
@@ -69,7 +122,8 @@ class BridgesTest : public ::testing::Test {
     host(i).Start([this, i, kind](env::sim::Process& process) {
       Node& node = *(nodes_[i] = std::make_unique<Node>());
       process.OnDeath([this, i] { nodes_[i].reset(); });
-      node.bridges = Bridges::Make(process, process.env().network, kind);
+      node.network.real = &process.env().network;
+      node.bridges = Bridges::Make(process, i == kCaller ? node.network : *node.network.real, kind);
       node.bridges->Follow([this] { return routes_; });
       const auto accept = [&node](auto stream) { node.ends.emplace_back(std::move(stream), ""); };
       node.listener = node.bridges->Listen(AddressOf(i), accept).value();
@@ -96,6 +150,30 @@ class BridgesTest : public ::testing::Test {
     EXPECT_TRUE(Bridged());
     return nodes_[kCaller]->ends.back();
   }
+  Faults& faults() { return nodes_[kCaller]->network.faults; }
+  // Sends a large message on the caller's newest connection. True: it has returned within `time`.
+  bool Exchange(env::Duration time = seconds(1)) {
+    std::list<End>& ends = nodes_[kCaller]->ends;
+    End& end = ends.empty() || ends.back().stream == nullptr ? Dial(kTarget, "hello") : ends.back();
+    const std::string message(8000, 'm');
+    end.got.clear();
+    end.unsent += message;
+    host(kCaller).process()->Post([&end] {
+      if (end.stream != nullptr) end.OnWritable();
+    });
+    world_.RunFor(time);
+    return end.got == message;
+  }
+  bool BecomesBridged(bool bridged, int within_seconds) {
+    for (int i = 0; i < within_seconds && Bridged() != bridged; ++i) Exchange();
+    return Bridged() == bridged;
+  }
+  void Stall(env::Duration stall, env::Duration rest) {
+    world_.network().Block(host(kTarget), host(kCaller));
+    Exchange(stall);
+    world_.network().HealAll();
+    Exchange(rest);
+  }
 
   Routes routes_{.thirds = {AddressOf(kThird), AddressOf(3)}, .targets = {AddressOf(kTarget)}};
   std::array<std::unique_ptr<Node>, 4> nodes_;
@@ -112,6 +190,73 @@ TEST_F(BridgesTest, LeadAroundABrokenLinkUntilItWorksAgain) {
   EXPECT_EQ(bridged.stream, nullptr);
   EXPECT_FALSE(Bridged());
   EXPECT_EQ(Dial(kTarget, "again").got, "again");
+}
+
+TEST_F(BridgesTest, LeadAroundAWrongMtuInEitherDirection) {
+  for (bool* drops : {&faults().drops_sent, &faults().drops_received}) {
+    EXPECT_TRUE(Exchange());
+    *drops = true;
+    ASSERT_TRUE(BecomesBridged(true, 12));
+    for (int i = 0; i < 30; ++i) ASSERT_TRUE(Exchange());
+    *drops = false;
+    ASSERT_TRUE(BecomesBridged(false, 15));
+  }
+}
+
+TEST_F(BridgesTest, SkipAThirdWithTheSameFault) {
+  faults() = {.towards = {AddressOf(kTarget), AddressOf(kThird)}, .drops_sent = true};
+  ASSERT_TRUE(BecomesBridged(true, 25));
+  EXPECT_TRUE(Exchange());
+}
+
+TEST_F(BridgesTest, AWrongMtuIsKnownAlsoWithoutAThird) {
+  routes_.thirds = routes_.targets;
+  faults().drops_sent = true;
+  ASSERT_TRUE(BecomesBridged(true, 30));
+  faults().drops_sent = false;
+  EXPECT_TRUE(BecomesBridged(false, 15));
+}
+
+TEST_F(BridgesTest, BearOneStallButStayAwayFromALinkThatKeepsStalling) {
+  EXPECT_TRUE(Exchange());
+  Stall(seconds(4), env::milliseconds(500));
+  EXPECT_FALSE(Bridged());
+  for (int i = 0; i < 10; ++i) Stall(seconds(4), seconds(2));
+  const End& bridged = nodes_[kCaller]->ends.back();
+  for (int i = 0; i < 10; ++i) Stall(seconds(4), seconds(2));
+  EXPECT_TRUE(Bridged());
+  EXPECT_NE(bridged.stream, nullptr);
+  EXPECT_TRUE(BecomesBridged(false, 25));
+}
+
+TEST_F(BridgesTest, AStarvedProcessIsNoBrokenLink) {
+  const End& direct = Dial(kTarget, "hello");
+  Random random(1);
+  for (const size_t starved : {kTarget, kCaller, kThird}) {
+    for (int i = 0; i < 200; ++i) {
+      host(starved).process()->Pause();
+      Exchange(env::sim::Upto(random, seconds(3)));
+      host(starved).process()->Resume();
+      world_.RunFor(env::sim::Upto(random, env::microseconds(500)));
+      ASSERT_FALSE(Bridged());
+    }
+  }
+  EXPECT_NE(direct.stream, nullptr);
+}
+
+TEST_F(BridgesTest, ATargetWithoutEchoIsJudgedByItsAnswers) {
+  faults().refuses_echo = true;
+  EXPECT_FALSE(BecomesBridged(true, 100));
+  EXPECT_EQ(DialAround().got, "hello");
+  world_.network().HealAll();
+  EXPECT_TRUE(BecomesBridged(false, 5));
+}
+
+TEST_F(BridgesTest, ABridgeLeadsToNoSecondOne) {
+  End& end = Dial(kThird, Request("m2:1"));
+  end.unsent = Request("m2:1");
+  On(kCaller, [&] { end.OnWritable(); });
+  EXPECT_EQ(end.stream, nullptr);
 }
 
 TEST_F(BridgesTest, AnotherMemberTakesOver) {

@@ -52,7 +52,6 @@ void Wrapped::OnWritable() {
 // ---- The two ends
 
 void Accepted::OnData(std::string_view bytes) {
-  passing_ = passing_ || answered_;
   if (passing_) return handler_->OnData(bytes);
   first_.append(bytes);
   const size_t length =
@@ -66,10 +65,14 @@ void Accepted::OnData(std::string_view bytes) {
     return handler_->OnData(std::exchange(first_, {}));
   }
   if (first_.size() < length) return;
-  const env::Address target{first_.substr(kMagicBytes + 1)};
-  answered_ = target.text.empty() && kind == kind_;
-  if (answered_) return socket_->Send(AnswerMagic(kind_));
-  asked_(std::move(socket_), kind, target);
+  const env::Address target{std::exchange(first_, {}).substr(kMagicBytes + 1)};
+  if (!answered_ && target.text.empty() && kind == kind_) {
+    answered_ = true;
+    return socket_->Send(AnswerMagic(kind_));
+  }
+  // A bridge may lead to an echo, but not to another bridge.
+  if (!answered_ || target.text == kEchoTarget) asked_(std::move(socket_), kind, target);
+  socket_.reset();
   handler_->OnClosed(NotForOwner());
 }
 
@@ -107,6 +110,21 @@ void Dialled::OnClosed(const Status& why) {
 void Dialled::Abort(std::string why) {
   socket_.reset();
   OnClosed({StatusCode::kUnavailable, std::move(why)});
+}
+
+Echo::Echo(std::unique_ptr<Socket> socket, PortKind kind) : socket_(std::move(socket)) {
+  socket_->Start(this);
+  socket_->Send(AnswerMagic(kind));
+}
+
+void Echo::Tick(int patience) {
+  if (++silent_ticks_ >= patience) socket_.reset();
+}
+
+void Echo::OnData(std::string_view bytes) {
+  silent_ticks_ = 0;
+  if (socket_->unsent_bytes() + bytes.size() > kRoundBytes) return socket_.reset();
+  socket_->Send(bytes);
 }
 
 // ---- The middle

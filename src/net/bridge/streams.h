@@ -18,6 +18,10 @@
 namespace cairn::bridge {
 
 inline constexpr size_t kMostTargetBytes = 255;
+// A request with this in place of an address asks for an echo.
+inline constexpr std::string_view kEchoTarget = "echo";
+// A probe sends this much at a time, which is more than a jumbo frame holds.
+inline constexpr size_t kRoundBytes = 10'000;
 
 // A stream whose handler can change, and that keeps what the socket does not take.
 class Socket final : private env::StreamHandler {
@@ -72,7 +76,7 @@ class Wrapped : public env::Stream, protected env::StreamHandler {
 };
 
 // Its owner gets it at once, so the owner's limits on strangers hold. If it turns out to be a probe
-// or a request for a bridge, it ends with Cancelled.
+// or a request for a bridge or an echo, it ends with Cancelled.
 class Accepted final : public Wrapped {
  public:
   using Asked =
@@ -106,13 +110,33 @@ class Dialled : public Wrapped {
   bool ended() const { return ended_; }
   void Abort(std::string why);
 
+ protected:
+  void OnData(std::string_view bytes) override;
+
  private:
   void OnConnected() override;
-  void OnData(std::string_view bytes) override;
   void OnClosed(const Status& why) override;
 
   const std::optional<std::string> target_;
   bool heard_ = false, ended_ = false;
+};
+
+// Answers a request for an echo, and then returns all bytes. It holds at most one round.
+class Echo final : private env::StreamHandler {
+ public:
+  Echo(std::unique_ptr<Socket> socket, PortKind kind);
+
+  bool closed() const { return socket_ == nullptr; }
+  // Closes it if the caller was silent during `patience` calls.
+  void Tick(int patience);
+
+ private:
+  void OnData(std::string_view bytes) override;
+  void OnWritable() override {}
+  void OnClosed(const Status&) override { socket_.reset(); }
+
+  std::unique_ptr<Socket> socket_;
+  int silent_ticks_ = 0;
 };
 
 // Joins a caller with its target. No byte of the caller passes before the target has shown itself

@@ -1,0 +1,107 @@
+#include "src/net/bridge/probes.h"
+
+#include <string>
+#include <utility>
+
+namespace cairn::bridge {
+namespace {
+
+constexpr int kMostRoundTicks = 16, kTrialTicks = 24;
+// The handshakes of TCP, TLS and the echo may take a round each.
+constexpr int kMostStalls = 6;
+
+}  // namespace
+
+Probe::Probe(Target& target, const std::optional<env::Address>& third, int rounds)
+    : target_(target),
+      wants_echo_(rounds > 0),
+      all_bytes_(static_cast<size_t>(rounds) * kRoundBytes) {
+  std::unique_ptr<env::Stream> stream = target.network.Connect(third.value_or(target.address));
+  if (third)
+    stream = std::make_unique<Dialled>(std::move(stream), target.kind, target.address.text);
+  if (wants_echo_ || !third) {
+    stream = std::make_unique<Dialled>(std::move(stream), target.kind,
+                                       std::string(wants_echo_ ? kEchoTarget : ""));
+  }
+  socket_ = std::make_unique<Socket>(std::move(stream));
+  socket_->Start(this);
+}
+
+void Probe::SendRound() {
+  sent_ += kRoundBytes;
+  socket_->Send(std::string(kRoundBytes, 'e'));
+}
+
+void Probe::OnConnected() {
+  answered_ = true;
+  if (!wants_echo_) return;
+  target_.echoes = true;
+  SendRound();
+}
+
+void Probe::OnData(std::string_view bytes) {
+  received_ += bytes.size();
+  if (done() && sent_ < all_bytes_) SendRound();
+}
+
+void Probe::OnClosed(const Status&) { ended_ = true; }
+
+Trial::Trial(Target& target, std::optional<env::Address> third, int rounds)
+    : target_(target), third_(std::move(third)), rounds_(rounds) {
+  third_ ? BeginRoundThroughThird() : DialDirectly();
+}
+
+// An older process warns of a request for an echo that comes through a bridge.
+void Trial::BeginRoundThroughThird() {
+  round_ticks_ = 0;
+  if (bridged_ != nullptr && bridged_->wants_echo()) return bridged_->SendRound();
+  bridged_ = std::make_unique<Probe>(target_, third_, target_.echoes ? 1 : 0);
+}
+
+// Asked directly, it just closes the connection. The next dial then asks for no echo.
+void Trial::DialDirectly() {
+  const bool refused = direct_ != nullptr && direct_->wants_echo() && !direct_->answered();
+  direct_ = std::make_unique<Probe>(target_, std::nullopt, refused ? 0 : rounds_);
+}
+
+Trial::Verdict Trial::Tick() {
+  // The third would warn of a TLS handshake that is broken off.
+  const bool dials_third = bridged_ != nullptr && !bridged_->answered();
+  if (direct_ != nullptr && !dials_third) {
+    const bool had_time = ++direct_ticks_ >= kTrialTicks;
+    if (direct_->done() || (had_time && direct_->received() >= kRoundBytes)) return Verdict::kWorks;
+  }
+  return third_ ? TickBesideThird() : TickAlone();
+}
+
+Trial::Verdict Trial::TickBesideThird() {
+  if (bridged_->ended() || ++round_ticks_ > kMostRoundTicks) {
+    // The target may have gone back to an older release.
+    if (bridged_->ended() && !bridged_->answered()) target_.echoes = false;
+    third_.reset();
+    bridged_.reset();
+    direct_ticks_ = 0;
+    if (direct_ == nullptr) DialDirectly();
+    return Verdict::kOpen;
+  }
+  if (!bridged_->done()) return Verdict::kOpen;
+  const bool stalled = direct_ != nullptr && (direct_->ended() || direct_->received() == received_);
+  if (stalled && ++stalls_ >= kMostStalls) return Verdict::kThirdIsBetter;
+  if (direct_ == nullptr || direct_->ended()) DialDirectly();
+  received_ = direct_->received();
+  BeginRoundThroughThird();
+  return Verdict::kOpen;
+}
+
+Trial::Verdict Trial::TickAlone() {
+  if (direct_->ended()) {
+    if (direct_->answered() || !direct_->wants_echo()) return Verdict::kNoAnswer;
+    DialDirectly();
+  }
+  if (direct_->answered())
+    return direct_ticks_ < kTrialTicks ? Verdict::kOpen : Verdict::kDropsLargePackets;
+  // The next third should get its turn soon.
+  return direct_ticks_ < kMostStalls ? Verdict::kOpen : Verdict::kNoAnswer;
+}
+
+}  // namespace cairn::bridge
