@@ -55,7 +55,12 @@ void Outgoing::OnPeerHeard() {
   const bool dialling = state_ == State::kConnecting || state_ == State::kHandshake;
   if (dialling && !interrupted_ && now - dialled_at_ >= kLongWithoutAnswer) {
     interrupted_ = true;
-    Break(Status(StatusCode::kUnavailable, "no answer, and the peer has connected anew"));
+    Break(Status(StatusCode::kUnavailable, "no answer, and the peer has connected anew"),
+          /*expected=*/true);
+  } else if (dialling && !interrupted_ && options_.handshake_timeout > kLongWithoutAnswer) {
+    // A younger dial may have gone to the peer's last life too.
+    env_.executor.Cancel(timer_);
+    timer_ = env_.executor.Schedule(dialled_at_ + kLongWithoutAnswer, [this] { OnPeerHeard(); });
   }
   if (state_ != State::kWaiting) return;
   next_address_ = 0;

@@ -232,6 +232,18 @@ TEST_F(TransportSimTest, AMemberThatLostPowerWhileItWasDialledIsReachedAtOnce) {
   EXPECT_TRUE(cluster.WaitConnected(milliseconds(50)));
 }
 
+TEST_F(TransportSimTest, AQuickReturnFromAPowerFailureCostsNoHandshakeTimeout) {
+  Cluster cluster(6);
+  ASSERT_TRUE(cluster.WaitConnected());
+  Member& b = cluster.members_[1];
+  b.host->process()->Pause();
+  cluster.world_.network().ResetBetween(*cluster.members_[0].host, *b.host);
+  cluster.world_.RunFor(milliseconds(200));
+  b.host->Kill(CrashKind::kPower);
+  cluster.Start(b);
+  EXPECT_TRUE(cluster.WaitConnected(milliseconds(1200)));
+}
+
 TEST_F(TransportSimTest, PartitionIsNoticedAndHeals) {
   Cluster cluster(4);
   ASSERT_TRUE(cluster.WaitConnected());
