@@ -425,17 +425,49 @@ class VolumesRun final : public Simulation {
   bool TurnTrial() {
     if (settings_.lock_silence < seconds(4) || Copies().size() < 3) return true;
     for (int round = 0; round < 3; ++round) {
-      const auto has_leader = [](auto& copy) {
-        return copy.whole() && copy.replica().leader() != kNobody;
-      };
-      if (!Must("the members do not catch up", [&] {
-            return cluster_.CaughtUp() && Copies().size() >= 3 &&
-                   !AnyCopy([&](auto& copy) { return !has_leader(copy); });
-          }))
+      if (!AwaitCopies() || !AwaitIdle(AddClient(CalmSession(), &Program::Write)) ||
+          !TurnRound(round))
         return false;
-      if (!AwaitIdle(AddClient(CalmSession(), &Program::Write)) || !TurnRound(round)) return false;
     }
-    return true;
+    return FailoverTrial();
+  }
+
+  bool AwaitCopies() {
+    const auto lags = [](auto& copy) {
+      return !copy.whole() || copy.replica().leader() == kNobody;
+    };
+    return Must("the members do not catch up",
+                [&] { return cluster_.CaughtUp() && Copies().size() >= 3 && !AnyCopy(lags); });
+  }
+
+  // Nobody holds the lock when the leader dies. One writer has gone, and one idles on another member.
+  // The third must not wait for these, or for itself.
+  bool FailoverTrial() {
+    // Slow syncs could not be told from a wait.
+    if (options_.world.disk.sync_max > milliseconds(10) ||
+        cluster_.version() < volumes::kListedWriters)
+      return true;
+    const Client& gone = AddClient(CalmSession(), &Program::Write);
+    if (!AwaitIdle(gone)) return false;
+    gone.host->Kill(CrashKind::kProcess);
+    const auto lists_any = [](auto& copy) {
+      return volumes::MachineOf(copy).writers() != volumes::WriterList();
+    };
+    if (!Must("a writer that has gone stays listed", [&] { return !AnyCopy(lists_any); }) ||
+        !AwaitCopies() || !Wait(Grace()))
+      return false;
+    const std::vector<size_t> copies = Copies();
+    const Client& idle = AddClient(HastySession(copies[1], copies[1]), &Program::Write);
+    Client& writer = AddClient(HastySession(copies[0], copies[2]), &Program::Write);
+    if (!AwaitIdle(idle) || !AwaitIdle(writer)) return false;
+    if (Copies() != copies) return true;
+    if (!ReplaceLeader(copies[0], /*orderly=*/false)) return false;
+    Order(writer, &Program::HoldLock);
+    if (!Must(Grace() * 4 / 5, "a new leader waits although nobody holds the lock",
+              [&] { return writer.program->locked(); }))
+      return false;
+    Order(writer, &Program::CommitHeld);
+    return AwaitIdle(writer);
   }
 
   bool TurnRound(int round) {

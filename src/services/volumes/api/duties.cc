@@ -19,13 +19,18 @@ constexpr env::Duration kQuotaLook = env::seconds(1);
 // A restart of all members makes the history longer by up to the time between two saves of the ages.
 constexpr int kSavesInAHistory = 16;
 constexpr env::Duration kLongestUnsaved = std::chrono::hours(1);
+// An idle writer on a leader that dies cannot report, and would hold up the others.
+constexpr int kIdleWriterTicks = 4;
 
 std::string LockAnswer(uint64_t number) { return codec::Encode(number); }
 
 }  // namespace
 
-std::string EncodeLockQuery(LockAsk ask, Ticket ticket) {
-  return codec::Encode(codec::Fixed(kLockQuery), codec::Fixed(ask), ticket.session, ticket.tag);
+std::string EncodeLockQuery(LockAsk ask, Ticket ticket, uint64_t first_tag) {
+  std::string query =
+      codec::Encode(codec::Fixed(kLockQuery), codec::Fixed(ask), ticket.session, ticket.tag);
+  if (first_tag != 0) codec::Append(&query, first_tag);
+  return query;
 }
 
 std::optional<LogIndex> GrantOf(std::string_view answer) {
@@ -74,7 +79,23 @@ void Duties::EnterTerm(Term term) {
     TellLeader(LockAsk::kHandOver, queue_.Holder(now).value_or(Ticket()));
   term_ = term;
   queue_.Clear();
+  writers_ = {};
+  grants_.clear();
   elected_ = upload_heard_ = now;
+  // Writers that have gone must leave the list, also if nobody else asks anything in this term.
+  if (term != Term() && lists_writers()) TellLeader(LockAsk::kIdle, {});
+}
+
+// Only at the first query is the state that of this term.
+void Duties::AwaitLastHolder() {
+  const std::optional<env::Time> elected = std::exchange(elected_, std::nullopt);
+  if (!elected) return;
+  const std::optional<WriterList>& listed = parts_.machine.writers();
+  if (listed) writers_.Inherit(*listed, parts_.executor.Now());
+  // Without a list, only the first writer of a new volume need not wait.
+  const bool may_be_held = listed ? !listed->empty() : parts_.machine.head().commit.id != 0;
+  if (may_be_held && !MUTATION("volumes-election-frees-lock"))
+    queue_.Doubt(*elected + parts_.times.lock_grace);
 }
 
 void Duties::OnReplicaChanged() {
@@ -87,26 +108,25 @@ void Duties::OnQuery(Term term, std::string_view query, replica::Replica::QueryD
   WireReader r(query.substr(1));
   const auto ask = static_cast<LockAsk>(r.U8());
   const Ticket ticket{r.Varint(), r.Varint()};
-  if (!r.done() || ask > LockAsk::kHandOver) return answer(command::Malformed());
+  const uint64_t first_tag = r.done() ? ticket.tag : r.Varint();
+  if (!r.done() || ask > LockAsk::kLeft) return answer(command::Malformed());
   const env::Time now = parts_.executor.Now();
-  // Only now is the state that of this term. The first writer of a new volume need not wait.
-  if (elected_ && parts_.machine.head().commit.id != 0 && !MUTATION("volumes-election-frees-lock"))
-    queue_.Doubt(*elected_ + parts_.times.lock_grace);
-  elected_.reset();
+  AwaitLastHolder();
+  if (!queue_.InDoubt(now)) writers_.StopAwaiting();
   const std::optional<Upload>& upload = parts_.machine.upload();
   const bool uploads = upload && upload->owner.session == ticket.session;
   const bool acquires = ask == LockAsk::kAcquire || ask == LockAsk::kAwait;
   if (uploads && (acquires || ask == LockAsk::kRelease) && ticket.tag > upload->owner.tag)
     Abandon("its writer has given it up");
+  if (acquires && lists_writers()) writers_.Note({ticket.session, first_tag}, now);
+  const bool lacks_lock = acquires || ask == LockAsk::kRelease || ask >= LockAsk::kIdle;
+  const bool nobody_holds = lacks_lock && writers_.Report(ticket);
   if (acquires) {
-    auto tell = [this, answer = std::move(answer)](WriterQueue::Place place) mutable {
-      if (place == WriterQueue::Place::kOutdated)
-        return answer(
-            Status(StatusCode::kUnavailable, "the session has moved to another connection"));
-      const bool holds = place == WriterQueue::Place::kHolds;
-      answer(LockAnswer(holds ? parts_.machine.last_command().value + 1 : 0));
+    auto tell = [this, ticket, answer = std::move(answer)](WriterQueue::Place place) mutable {
+      OnPlace(ticket, place, std::move(answer));
     };
     queue_.Acquire(ticket, /*patient=*/ask == LockAsk::kAwait, now, std::move(tell));
+    if (nobody_holds) queue_.EndDoubt(now);
     return Review();
   }
   if (ask == LockAsk::kAlive) {
@@ -120,7 +140,61 @@ void Duties::OnQuery(Term term, std::string_view query, replica::Replica::QueryD
     if (ticket.session != 0) queue_.Hear(ticket, now);
     queue_.EndDoubt(now);
   }
+  if (nobody_holds) queue_.EndDoubt(now);
+  if (ask == LockAsk::kLeft || ask == LockAsk::kClosed) {
+    writers_.Leave(ticket);
+    DropIdleWriters();
+  }
   answer(LockAnswer(0));
+  Review();
+}
+
+void Duties::OnPlace(Ticket ticket, WriterQueue::Place place, replica::Replica::QueryDone answer) {
+  if (place == WriterQueue::Place::kOutdated)
+    return answer(Status(StatusCode::kUnavailable, "the session has moved to another connection"));
+  if (place == WriterQueue::Place::kWaits) return answer(LockAnswer(0));
+  if (!lists_writers() || writers_.IsListed(ticket.session))
+    return answer(LockAnswer(parts_.machine.last_command().value + 1));
+  writers_.Keep(ticket, parts_.executor.Now());
+  grants_.push_back({ticket, std::move(answer)});
+}
+
+// At most once a tick, because some programs open a session for each transaction.
+void Duties::DropIdleWriters() {
+  const env::Time now = parts_.executor.Now();
+  if (!lists_writers() || now < next_drop_ || queue_.InDoubt(now)) return;
+  if (const auto holder = queue_.Holder(now)) writers_.Keep(*holder, now);
+  for (const Grant& grant : grants_) writers_.Keep(grant.ticket, now);
+  const env::Duration idle =
+      writers_.size() > 1 ? kIdleWriterTicks * parts_.times.tick : parts_.times.lock_silence;
+  if (writers_.MaybeDrop(idle, now)) next_drop_ = now + parts_.times.tick;
+}
+
+void Duties::ListWriters() {
+  const env::Time now = parts_.executor.Now();
+  if (!lists_writers() || elected_ || now < next_listing_) return;
+  // The first list would leave out a holder that has yet to report.
+  if (!parts_.machine.writers() && queue_.InDoubt(now)) return;
+  if (const auto holder = queue_.Holder(now)) writers_.Keep(*holder, now);
+  const std::optional<WriterList> list = writers_.TakeChange();
+  if (!list) return;
+  parts_.replica.Propose(
+      CommandOf(kWritersCommand, {term_.value}) + codec::Encode(codec::Rest(*list)),
+      parts_.Deadline(), lifetime_.Guard([this, term = term_](const Result<std::string>& listed) {
+        if (term == term_) OnListed(listed.status());
+      }));
+}
+
+void Duties::OnListed(const Status& status) {
+  writers_.OnProposed(status.ok());
+  if (!status.ok()) next_listing_ = parts_.executor.Now() + parts_.times.tick;
+  for (Grant& grant : std::exchange(grants_, {})) {
+    if (status.ok()) {
+      OnPlace(grant.ticket, WriterQueue::Place::kHolds, std::move(grant.answer));
+    } else {
+      grant.answer(status);
+    }
+  }
   Review();
 }
 
@@ -151,7 +225,9 @@ void Duties::Abandon(std::string_view why) {
 void Duties::Review() {
   const bool uploading = parts_.machine.upload().has_value();
   queue_.SetBlocked(uploading, parts_.executor.Now());
-  if (!leads() || (!uploading && !queue_.waiting())) return;
+  if (!leads()) return;
+  ListWriters();
+  if (!uploading && !queue_.waiting() && !writers_.has_work()) return;
   if (uploading) {
     undo_.Hurry();
     undo_.Poll();
@@ -167,6 +243,7 @@ void Duties::Tick() {
   if (leads() && parts_.machine.upload() && now - upload_heard_ >= parts_.times.lock_silence)
     Abandon("its writer is silent");
   queue_.Tick(now);
+  DropIdleWriters();
   Review();
 }
 

@@ -10,10 +10,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/cluster/background/runner.h"
 #include "src/services/volumes/api/history_ages.h"
 #include "src/services/volumes/api/parts.h"
+#include "src/services/volumes/api/recent_writers.h"
 #include "src/services/volumes/api/writer_queue.h"
 #include "src/store/command/query_kind.h"
 
@@ -28,9 +31,13 @@ enum class LockAsk : uint8_t {
   kRelease = 3,
   kClosed = 4,
   kHandOver = 5,  // the last leader names the holder, or the session 0; needs version::kFifth
+  // These two need kListedWriters.
+  kIdle = 6,  // the session neither has nor wants the lock
+  kLeft = 7,  // the same, and its stream has closed
 };
 
-std::string EncodeLockQuery(LockAsk ask, Ticket ticket);
+// `first_tag` is that of the session's stream. Any but 0 needs kListedWriters.
+std::string EncodeLockQuery(LockAsk ask, Ticket ticket, uint64_t first_tag = 0);
 // With the lock: the entry that the asker must have applied before it chooses a snapshot.
 std::optional<LogIndex> GrantOf(std::string_view answer);
 
@@ -48,10 +55,18 @@ class Duties {
   void TellLeader(LockAsk ask, Ticket ticket);
   // A session reads this snapshot.
   void Protect(const Snapshot& snapshot);
+  bool lists_writers() const {
+    return parts_.machine.writers().has_value() || parts_.versions.Allows(kListedWriters);
+  }
 
  private:
   bool leads() const { return parts_.replica.leader() == parts_.self; }
   void EnterTerm(Term term);
+  void AwaitLastHolder();
+  void OnPlace(Ticket ticket, WriterQueue::Place place, replica::Replica::QueryDone answer);
+  void DropIdleWriters();
+  void ListWriters();
+  void OnListed(const Status& status);
   void Abandon(std::string_view why);
   // Does what is due, and keeps the timer running while something waits.
   void Review();
@@ -67,6 +82,10 @@ class Duties {
   env::Routine<Status> Trim();
   env::Routine<Status> Disarm();
 
+  struct Grant {
+    Ticket ticket;
+    replica::Replica::QueryDone answer;
+  };
   struct SeenPin {
     uint64_t end = 0;
     env::Time since;
@@ -74,6 +93,9 @@ class Duties {
 
   const VolumeParts& parts_;
   WriterQueue queue_;
+  RecentWriters writers_;
+  std::vector<Grant> grants_;  // that wait until their sessions are listed
+  env::Time next_drop_, next_listing_;
   Term term_;                         // of the queue
   std::optional<env::Time> elected_;  // until the first query of the term
   env::Time upload_heard_;            // from its writer
@@ -87,6 +109,7 @@ class Duties {
   env::TimerId tick_timer_;
   background::Runner runner_;
   background::Job save_ages_, trim_, disarm_, undo_, pin_;
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::volumes

@@ -134,6 +134,8 @@ bool SessionStream::Take(Waiting& waiting) {
   if (!waiting.refreshed && (!allowed.ok() || !parts().catch_up.done())) return AwaitRefresh();
   // The lock and its queue were got with the rights, so giving them up needs none.
   if (!allowed.ok() && (answered || !lock_)) return !answered || Fail(job, allowed);
+  if (first_tag_ == 0) first_tag_ = job.ticket.tag;
+  if (writes) last_write_ = job.ticket;
 
   if (read != nullptr) return TakeRead(waiting, *read);
   if (const auto* write = std::get_if<Write>(&what))
@@ -238,7 +240,8 @@ void SessionStream::AskForLock(LockAsk ask) {
   if (begin.lock == Begin::Lock::kIfUnchanged && begin.have.revision < head().commit.revision)
     return FailBegin(Conflict());
   const Ticket ticket = beginning_->job.ticket;
-  parts().replica.AskLeader(EncodeLockQuery(ask, ticket), parts().Deadline(),
+  const uint64_t first_tag = api_->duties().lists_writers() ? first_tag_ : 0;
+  parts().replica.AskLeader(EncodeLockQuery(ask, ticket, first_tag), parts().Deadline(),
                             IfOpen([this, tag = ticket.tag](const Result<std::string>& answer) {
                               if (beginning_ && beginning_->job.ticket.tag == tag)
                                 OnLockAnswer(answer);
@@ -423,6 +426,7 @@ void SessionStream::Propose(const Waiting& waiting, Attempt attempt, bool commit
     } else if (reply.ok() && commits) {
       // The entry has freed the lock.
       if (lock_ && lock_->tag <= job.ticket.tag) lock_.reset();
+      ReportIfIdle();
       ++parts().stats->commits;
       etcd::AuditStep(call_.ref(), "Commit", {}, OkStatus());
       Answer(job, head());
@@ -487,6 +491,20 @@ bool SessionStream::SeemsToWork() const {
 void SessionStream::OnNewLeader() {
   if (beginning_) beginning_->queued = false;  // until the new leader says so
   if (SeemsToWork()) KeepLock();
+  owes_report_ = true;
+  ReportIfIdle();
+}
+
+bool SessionStream::IsListedButIdle() const {
+  const std::optional<WriterList>& listed = parts().machine.writers();
+  return !lock_ && listed && listed->contains(last_write_.session);
+}
+
+// The library has no thread, so the member speaks for an idle program.
+void SessionStream::ReportIfIdle() {
+  if (!owes_report_ || !IsListedButIdle()) return;
+  owes_report_ = false;
+  api_->duties().TellLeader(LockAsk::kIdle, last_write_);
 }
 
 void SessionStream::Release(Ticket ticket) {
@@ -576,6 +594,8 @@ void SessionStream::Close() {
   if (api_ == nullptr) return;
   if (lock_ && !parts().stats->stopping && !MUTATION("volumes-lock-outlives-stream"))
     api_->duties().TellLeader(LockAsk::kClosed, *lock_);
+  if (!parts().stats->stopping && IsListedButIdle())
+    api_->duties().TellLeader(LockAsk::kLeft, last_write_);
   Leave();
 }
 

@@ -98,6 +98,9 @@ class SessionStream final : public http::StreamHandler {
   // Whether the program is taken to work under the lock, although it may send nothing.
   bool SeemsToWork() const;
   void Release(Ticket ticket);
+  // Whether a new leader would wait for this session, although it cannot have the lock.
+  bool IsListedButIdle() const;
+  void ReportIfIdle();
 
   void Answer(const Job& job, const Snapshot& snapshot = {});
   // Returns true, for the convenience of Take.
@@ -121,6 +124,9 @@ class SessionStream final : public http::StreamHandler {
   bool is_new_ = true;          // the session may have got the lock on another stream
   env::Time heard_, told_;      // last from the program, and to the leader
   int64_t heard_at_ = 0;        // the head's revision at `heard_`
+  uint64_t first_tag_ = 0;      // of this stream
+  Ticket last_write_;           // of its newest request that needed the permission to write
+  bool owes_report_ = false;    // to a new leader
   Snapshot last_read_;
   env::Time quiet_since_;
   Lifetime lifetime_;

@@ -4,10 +4,12 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <map>
 #include <string>
 #include <string_view>
 
 #include "src/base/status.h"
+#include "src/cluster/version/version.h"
 #include "src/services/volumes/format/messages.h"
 #include "src/store/auth/directory.h"
 #include "src/store/command/command.h"
@@ -23,6 +25,11 @@ inline constexpr command::Kind kKeepCommand{124};     // milliseconds
 inline constexpr command::Kind kAgesCommand{125};  // a revision and its age, for some commits
 // A request that the alarm NOSPACE does not refuse, unless it makes the file larger.
 inline constexpr command::Kind kInPlaceCommand{126};
+
+inline constexpr version::Version kListedWriters = version::kSixth;
+inline constexpr command::Kind kWritersCommand{119};  // its leader's term, and a WriterList
+// The sessions that may hold the lock, each with the first tag of the stream on which it has asked.
+using WriterList = std::map<uint64_t, uint64_t>;
 
 // For all but a request.
 std::string CommandOf(command::Kind kind, std::initializer_list<uint64_t> numbers);

@@ -18,6 +18,7 @@ namespace {
 constexpr std::string_view kKeepRecord = "volume/keep";
 constexpr std::string_view kPinsRecord = "volume/pins";
 constexpr std::string_view kAgesRecord = "volume/ages";
+constexpr std::string_view kWritersRecord = "volume/writers";
 constexpr size_t kMostPins = 256;
 constexpr uint64_t kMostClockLeadMs = 3'600'000;
 // A block takes about as long as this many small keys.
@@ -166,6 +167,11 @@ Status Machine::Load() {
   upload_ = *std::move(upload);
   if (const auto keep = store_.System(kKeepRecord)) keep_ms_ = WireReader(*keep).Varint();
   ages_ = store_.System(kAgesRecord).value_or("");
+  if (const auto writers = store_.System(kWritersRecord)) {
+    WireReader list(*writers);
+    list.Varint();  // the term
+    codec::Read(list, codec::Rest(writers_.emplace()));
+  }
   const std::string pins = store_.System(kPinsRecord).value_or("");
   WireReader reader(pins);
   codec::Read(reader, codec::Rest(pins_));
@@ -174,6 +180,7 @@ Status Machine::Load() {
 
 Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
                                    std::string_view body) {
+  if (kind == kWritersCommand) return ApplyWriters(context, body);
   if (kind >= kRequestCommand && kind <= kInPlaceCommand) {
     if (alarms_.IsRaised(alarm::Type::kCorrupt)) return apply::CorruptCluster();
     if (kind == kRequestCommand || kind == kInPlaceCommand)
@@ -263,6 +270,19 @@ Result<std::string> Machine::ApplyDuty(apply::Context& context, command::Kind ki
   }
   SavePins(context, time_ms);
   return apply::EmptyReply(kind == kTrimCommand ? Trim(context, revision) : OkStatus());
+}
+
+Result<std::string> Machine::ApplyWriters(apply::Context& context, std::string_view body) {
+  WireReader r(body);
+  const Term term(r.Varint());
+  WriterList writers;
+  if (!codec::Read(r, codec::Rest(writers)) || !r.done()) return command::Malformed();
+  // A deposed leader passes its proposals on. Its list may lack the present holder.
+  if (term != context.entry().term)
+    return Status(StatusCode::kUnavailable, "the leader has changed");
+  writers_ = std::move(writers);
+  context.txn().SetSystem(kWritersRecord, body);
+  return std::string();
 }
 
 Status Machine::Trim(apply::Context& context, int64_t revision) {

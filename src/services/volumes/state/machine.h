@@ -60,6 +60,8 @@ class Machine final : public etcd::Machine {
   const std::map<int64_t, uint64_t>& pins() const { return pins_; }
   // The body of the last kAgesCommand.
   const std::string& ages() const { return ages_; }
+  // Nothing until a leader has listed any.
+  const std::optional<WriterList>& writers() const { return writers_; }
   // No entry with a command is applied beyond this one.
   LogIndex last_command() const { return last_command_; }
 
@@ -76,6 +78,7 @@ class Machine final : public etcd::Machine {
   Result<std::string> ApplyAbort(apply::Context& context, const Abort& abort, Ticket by,
                                  uint64_t time_ms);
   Result<std::string> ApplyDuty(apply::Context& context, command::Kind kind, std::string_view body);
+  Result<std::string> ApplyWriters(apply::Context& context, std::string_view body);
   Status Trim(apply::Context& context, int64_t revision);
   // Drops those that have ended by `time_ms`.
   void SavePins(apply::Context& context, uint64_t time_ms);
@@ -98,6 +101,7 @@ class Machine final : public etcd::Machine {
   uint64_t keep_ms_ = kDefaultKeepMs;
   std::map<int64_t, uint64_t> pins_;
   std::string ages_;
+  std::optional<WriterList> writers_;
   LogIndex last_command_;
   std::optional<Progress> progress_;  // of the current entry
   Observer observer_;

@@ -117,6 +117,20 @@ TEST_F(VolumeTest, FoldsPatchesAndCutsBlocks) {
   EXPECT_EQ(Contents(first), (Texts{{0, "short"}, {5, text}}));
 }
 
+TEST_F(VolumeTest, KeepsTheWritersThatTheEntrysLeaderHasListed) {
+  Commit(1, 1, {{0, "a"}});
+  const uint64_t term = store().applied().term.value;
+  EXPECT_EQ(Apply(CommandOf(kWritersCommand, {term + 1, 7, 1})), StatusCode::kUnavailable);
+  EXPECT_NE(Apply(CommandOf(kWritersCommand, {term, 7})), StatusCode::kOk);
+  EXPECT_FALSE(machine().writers());
+  EXPECT_EQ(Apply(CommandOf(kWritersCommand, {term, 7, 1, 8, 2})), StatusCode::kOk);
+  Restart();
+  EXPECT_EQ(machine().writers(), (WriterList{{7, 1}, {8, 2}}));
+  EXPECT_EQ(Apply(CommandOf(kWritersCommand, {term})), StatusCode::kOk);
+  Restart();
+  EXPECT_EQ(machine().writers(), WriterList());
+}
+
 TEST_F(VolumeTest, AppliesACommitOnlyOnItsBase) {
   const Write first = Part(1, 1, true, 1, {{0, "a"}}), rival = Part(2, 1, true, 1, {{0, "b"}});
   EXPECT_EQ(Ask(first), StatusCode::kOk);
