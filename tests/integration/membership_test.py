@@ -267,6 +267,11 @@ class Membership(unittest.TestCase):
             result = cluster.etcdctl("member", "add", "x", "--peer-urls=http://127.0.0.1:1", check=False)
             self.assertIn("unhealthy cluster", result.stderr)
             refused("unhealthy cluster", "remove", cluster.hex_id(others[0]))
+            # A learner needs only a majority.
+            cluster.etcdctl_until_it_passes("member", "add", "x", "--learner", "--peer-urls=http://127.0.0.1:1")
+            listed = cluster.etcdctl_until_it_passes("member", "list").stdout
+            (learner,) = (line.split(",")[0] for line in listed.splitlines() if "unstarted" in line)
+            cluster.etcdctl_until_it_passes("member", "remove", learner)
             dead.start()
             cluster.wait_healthy()
             # After its peer URL has changed, the other members find it at the new one.

@@ -108,7 +108,10 @@ Result<LeaderMembers::Changes> LeaderMembers::JudgeAdd(const Member& added) cons
     if (!added.is_learner && !second && Started(voters) < Quorum(voters.size() + 1)) {
       return membership::NotEnoughStarted();
     }
-    if (CountHealthy(replica_.status(), voters) < voters.size()) return membership::Unhealthy();
+    // A learner changes no majority. A voter does, and may fail right after its promotion.
+    const size_t needed =
+        std::min(voters.size(), Quorum(voters.size() + (added.is_learner ? 0 : 1)));
+    if (CountHealthy(replica_.status(), voters) < needed) return membership::Unhealthy();
   }
   return Changes{{raft::ConfChangeKind::kAddLearner, id}};
 }

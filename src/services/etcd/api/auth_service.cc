@@ -34,7 +34,8 @@ AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor
   }
   methods.HandleUnary("/etcdserverpb.Auth/Authenticate", this, &AuthService::Authenticate,
                       Methods::Needs::kLogin);
-  methods.HandleUnary("/etcdserverpb.Auth/AuthStatus", this, &AuthService::AuthStatus);
+  methods.HandleUnary("/etcdserverpb.Auth/AuthStatus", this, &AuthService::AuthStatus,
+                      Methods::Needs::kLogin);
   methods.HandleUnary("/etcdserverpb.Auth/AuthEnable", this, &AuthService::AuthEnable);
   methods.HandleUnary("/etcdserverpb.Auth/AuthDisable", this, &AuthService::AuthDisable);
   methods.HandleUnary("/etcdserverpb.Auth/UserAdd", this, &AuthService::UserAdd);
@@ -105,17 +106,18 @@ std::string AuthService::DrawSecret() {
   return secret;
 }
 
+// A client asks this to learn whether it must log in.
 void AuthService::AuthStatus(const http::CallInfo& info, std::string_view message,
                              http::UnaryCall call) {
-  const auto answer = [this](const CallerPtr& caller, const etcdserverpb::AuthStatusRequest&,
-                             http::UnaryCall& held) {
-    if (Status s = callers_.MayAdminister(caller); !s.ok()) return held.Fail(s);
+  const auto answer = [this](std::string_view bytes, http::UnaryCall& held) {
+    etcdserverpb::AuthStatusRequest request;
+    if (!Parse(bytes, &request)) return held.Fail(MalformedRequest());
     etcdserverpb::AuthStatusResponse response;
     response.set_enabled(directory_.enabled());
     response.set_authrevision(directory_.revision());
     Reply(&response, held);
   };
-  Read<etcdserverpb::AuthStatusRequest>(info, message, std::move(call), answer);
+  methods_.AfterCatchUp(info, message, std::move(call), answer);
 }
 
 void AuthService::AuthEnable(const http::CallInfo& info, std::string_view, http::UnaryCall call) {

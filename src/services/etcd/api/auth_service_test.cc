@@ -136,14 +136,14 @@ TEST_F(AuthServiceTest, IsOffAtFirst) {
   EXPECT_EQ(status->header().member_id(), kSelf.value);
 }
 
-TEST_F(AuthServiceTest, TellsOnlyRootThatItIsOn) {
+TEST_F(AuthServiceTest, TellsAnybodyThatItIsOn) {
   Enable();
   const auto ask = [this](const Metadata& by) {
     return Call<AuthStatusResponse>("Auth/AuthStatus", AuthStatusRequest(), by);
   };
   EXPECT_TRUE(ask(root_)->enabled());
-  EXPECT_EQ(ask(ann_).status().code(), StatusCode::kPermissionDenied);
-  EXPECT_THAT(ask(nobody_).status().message(), HasSubstr("user name is empty"));
+  EXPECT_TRUE(ask(ann_)->enabled());
+  EXPECT_TRUE(ask(nobody_)->enabled());
 }
 
 TEST_F(AuthServiceTest, NeedsRootToBeSwitchedOn) {
