@@ -8,7 +8,8 @@ namespace cairn::config {
 namespace {
 
 constexpr uint64_t kMostValues = 160 << 20;
-constexpr uint64_t kMostWindow = 32 << 20;
+// A larger window saves merges, but a restart applies it again, and the log needs more segments.
+constexpr uint64_t kMostWindow = 64 << 20;
 constexpr uint64_t kMostFileBlocks = 32 << 20;
 constexpr uint64_t kMostClientBytes = 512 << 20;
 constexpr uint64_t kMostAnswers = 512 << 20;

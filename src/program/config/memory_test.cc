@@ -35,7 +35,7 @@ TEST(MemoryTest, KeysOfFourTimesTheMemoryFit) {
 }
 
 TEST(MemoryTest, WithPlentyOnlyKeyTableAndIndexesGrow) {
-  const Memory some = ShareMemory(uint64_t{2} << 30), plenty = ShareMemory(uint64_t{64} << 30);
+  const Memory some = ShareMemory(uint64_t{4} << 30), plenty = ShareMemory(uint64_t{128} << 30);
   EXPECT_EQ(plenty.value_cache, some.value_cache);
   EXPECT_EQ(plenty.window, some.window);
   EXPECT_EQ(plenty.file_blocks, some.file_blocks);

@@ -2,10 +2,12 @@
 
 #include <endian.h>
 
+#include <array>
 #include <cstring>
 
 #include "src/base/check.h"
 #include "src/base/fields.h"
+#include "src/base/proto.h"
 #include "src/base/wire.h"
 #include "src/store/mvcc/files/sorted_files.h"
 
@@ -51,11 +53,28 @@ uint32_t ReadBigEndian32(const char* p) {
   return be32toh(v);
 }
 
-void AppendMeta(const VersionMeta& meta, WireWriter* to) {
-  to->Varint(static_cast<uint64_t>(meta.version));
-  if (!meta.live()) return;
-  to->Varint(static_cast<uint64_t>(meta.create_revision));
-  to->Varint(static_cast<uint64_t>(meta.lease));
+// A flush encodes all versions into one string, and most have the size of the one before.
+char* Sized(std::string* to, size_t size) {
+  if (to->size() != size) to->resize(size);
+  return to->data();
+}
+
+size_t NumberBytes(int64_t number) {
+  return ProtoWriter::VarintSize(static_cast<uint64_t>(number));
+}
+
+char* PutNumber(char* at, int64_t number) {
+  return ProtoWriter::PutVarint(at, static_cast<uint64_t>(number));
+}
+
+size_t MetaBytes(const VersionMeta& meta) {
+  return NumberBytes(meta.version) +
+         (meta.live() ? NumberBytes(meta.create_revision) + NumberBytes(meta.lease) : 0);
+}
+
+char* PutMeta(char* at, const VersionMeta& meta) {
+  at = PutNumber(at, meta.version);
+  return meta.live() ? PutNumber(PutNumber(at, meta.create_revision), meta.lease) : at;
 }
 
 VersionMeta ReadMeta(WireReader* from) {
@@ -71,9 +90,14 @@ VersionMeta ReadMeta(WireReader* from) {
 
 void EncodeVersionKey(std::string_view key, Revision revision, std::string* to) {
   DCHECK(revision.sub >= 0 && revision.sub <= UINT32_MAX);
-  EncodeKeyStart(key, to);
-  AppendBigEndian64(~static_cast<uint64_t>(revision.main), to);
-  AppendBigEndian32(~static_cast<uint32_t>(revision.sub), to);
+  const uint64_t main = htobe64(~static_cast<uint64_t>(revision.main));
+  const uint32_t sub = htobe32(~static_cast<uint32_t>(revision.sub));
+  std::array<char, 2 + kVersionSuffixBytes> end{};  // begins with the terminator
+  std::memcpy(&end[2], &main, sizeof main);
+  std::memcpy(&end[2 + sizeof main], &sub, sizeof sub);
+  to->clear();
+  AppendEscaped(key, to);
+  to->append(end.data(), end.size());
 }
 
 void EncodeKeyStart(std::string_view key, std::string* to) {
@@ -162,10 +186,7 @@ bool VisitRevisionChunk(std::string_view bytes,
 }
 
 void EncodeVersion(const VersionMeta& meta, std::string_view value, std::string* to) {
-  to->clear();
-  WireWriter w(to);
-  AppendMeta(meta, &w);
-  w.Bytes(value);
+  value.copy(PutMeta(Sized(to, MetaBytes(meta) + value.size()), meta), value.size());
 }
 
 std::optional<VersionMeta> DecodeVersion(std::string_view encoded, std::string_view* value) {
@@ -177,11 +198,9 @@ std::optional<VersionMeta> DecodeVersion(std::string_view encoded, std::string_v
 }
 
 void EncodeLatest(const LatestMeta& latest, std::string* to) {
-  to->clear();
-  WireWriter w(to);
-  w.Varint(static_cast<uint64_t>(latest.mod.main));
-  w.Varint(static_cast<uint64_t>(latest.mod.sub));
-  AppendMeta(latest.meta, &w);
+  const Revision mod = latest.mod;
+  char* const at = Sized(to, NumberBytes(mod.main) + NumberBytes(mod.sub) + MetaBytes(latest.meta));
+  PutMeta(PutNumber(PutNumber(at, mod.main), mod.sub), latest.meta);
 }
 
 std::optional<LatestMeta> DecodeLatest(std::string_view encoded) {

@@ -5,12 +5,14 @@
 #include <cstring>
 
 #include "src/base/check.h"
+#include "src/base/proto.h"
 #include "src/base/wire.h"
 
 namespace cairn::mvcc::tables {
 namespace {
 
 constexpr int kKindBits = 2;
+constexpr size_t kMostEntryHeadBytes = 30;  // three varints
 
 template <class Word>
 Word LoadWord(const char* at) {
@@ -32,35 +34,43 @@ size_t SharedPrefix(std::string_view a, std::string_view b) {
   return same;
 }
 
+char* BlockBuilder::Room(size_t bytes) {
+  if (bytes_.size() < used_ + bytes) bytes_.resize(2 * used_ + bytes);
+  return bytes_.data() + used_;
+}
+
 void BlockBuilder::Add(std::string_view key, EntryKind kind, std::string_view value) {
   size_t shared = SharedPrefix(last_key_, key);
   CHECK(!any_ || last_key().substr(shared, 1) < key.substr(shared, 1), "keys must rise");
   any_ = true;
-  last_key_.resize(key.size());
+  if (last_key_.size() != key.size()) last_key_.resize(key.size());
   key.substr(shared).copy(last_key_.data() + shared, key.size() - shared);
   if (until_restart_ == 0) {
-    restarts_.push_back(static_cast<uint32_t>(bytes_.size()));
+    restarts_.push_back(static_cast<uint32_t>(used_));
     until_restart_ = restart_interval_;
     shared = 0;
   }
   --until_restart_;
-  WireWriter w(&bytes_);
-  w.Varint(shared);
-  w.Varint(key.size() - shared);
-  w.Varint(value.size() << kKindBits | static_cast<uint8_t>(kind));
-  w.Bytes(key.substr(shared));
-  w.Bytes(value);
+  key.remove_prefix(shared);
+  char* at = Room(kMostEntryHeadBytes + key.size() + value.size());
+  at = ProtoWriter::PutVarint(at, shared);
+  at = ProtoWriter::PutVarint(at, key.size());
+  at = ProtoWriter::PutVarint(at, value.size() << kKindBits | static_cast<uint8_t>(kind));
+  at += key.copy(at, key.size());
+  at += value.copy(at, value.size());
+  used_ = static_cast<size_t>(at - bytes_.data());
 }
 
 std::string_view BlockBuilder::Finish() {
-  WireWriter w(&bytes_);
-  for (const uint32_t restart : restarts_) w.U32(restart);
-  w.U32(static_cast<uint32_t>(restarts_.size()));
-  return bytes_;
+  restarts_.push_back(static_cast<uint32_t>(restarts_.size()));
+  const size_t bytes = restarts_.size() * sizeof(uint32_t);
+  std::memcpy(Room(bytes), restarts_.data(), bytes);
+  used_ += bytes;
+  return {bytes_.data(), used_};
 }
 
 void BlockBuilder::Clear() {
-  bytes_.clear();
+  used_ = 0;
   restarts_.clear();
   until_restart_ = 0;
 }

@@ -26,15 +26,19 @@ class BlockBuilder {
   explicit BlockBuilder(size_t restart_interval) : restart_interval_(restart_interval) {}
   // Keys rise strictly, also from one block to the next.
   void Add(std::string_view key, EntryKind kind, std::string_view value);
-  size_t bytes() const { return bytes_.size(); }
+  size_t bytes() const { return used_; }
   std::string_view last_key() const { return last_key_; }
   // Valid until Clear.
   std::string_view Finish();
   void Clear();
 
  private:
+  // Makes room for this many more bytes, and returns its beginning.
+  char* Room(size_t bytes);
+
   const size_t restart_interval_;
   std::string bytes_, last_key_;
+  size_t used_ = 0;  // of `bytes_`, which never shrinks
   std::vector<uint32_t> restarts_;
   size_t until_restart_ = 0;
   bool any_ = false;
