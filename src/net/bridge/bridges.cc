@@ -20,6 +20,8 @@ namespace {
 // Timeouts count ticks, so that a loop that was stopped does not blame the network.
 constexpr env::Duration kTick = env::milliseconds(250);
 constexpr int kSilentTicks = 2, kPauseTicks = 3, kPipeTicks = 240;
+// A check's first round includes three handshakes.
+constexpr int kFirstRoundTicks = 4 * kSilentTicks;
 // Between two checks of a link: after large messages, after small ones, and if it had no echo.
 constexpr int kBusyCheckTicks = 4, kCalmCheckTicks = 40, kRefusedCheckTicks = 240;
 constexpr size_t kLargeMessageBytes = 1200;
@@ -227,7 +229,8 @@ class BridgesImpl final : public Bridges {
       way.check.reset();
     }
     if (way.check != nullptr && !way.check->done()) {
-      if (way.check_ticks >= kSilentTicks) way.Doubt(0);
+      const bool first = way.check->received() < kRoundBytes;
+      if (way.check_ticks >= (first ? kFirstRoundTicks : kSilentTicks)) way.Doubt(0);
       return;
     }
     const bool busy = way.largest_message >= kLargeMessageBytes || way.good_ticks < kFailureTicks;

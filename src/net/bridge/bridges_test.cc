@@ -244,6 +244,14 @@ TEST_F(BridgesTest, AStarvedProcessIsNoBrokenLink) {
   EXPECT_NE(direct.stream, nullptr);
 }
 
+TEST_F(BridgesTest, ALongLinkIsNotTriedForEver) {
+  world_.network().options().short_write_chance = 0;
+  world_.network().options().latency_min = world_.network().options().latency_max =
+      env::milliseconds(100);
+  EXPECT_FALSE(BecomesBridged(true, 30));
+  EXPECT_TRUE(nodes_[kThird]->ends.empty());
+}
+
 TEST_F(BridgesTest, ATargetWithoutEchoIsJudgedByItsAnswers) {
   faults().refuses_echo = true;
   EXPECT_FALSE(BecomesBridged(true, 100));
