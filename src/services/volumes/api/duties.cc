@@ -190,7 +190,11 @@ void Duties::OnListed(const Status& status) {
   if (!status.ok()) next_listing_ = parts_.executor.Now() + parts_.times.tick;
   for (Grant& grant : std::exchange(grants_, {})) {
     if (status.ok()) {
-      OnPlace(grant.ticket, WriterQueue::Place::kHolds, std::move(grant.answer));
+      // During a slow commit, the lock may have passed on.
+      const Ticket holder = queue_.Holder(parts_.executor.Now()).value_or(grant.ticket);
+      const bool holds = holder.session == grant.ticket.session;
+      OnPlace(grant.ticket, holds ? WriterQueue::Place::kHolds : WriterQueue::Place::kWaits,
+              std::move(grant.answer));
     } else {
       grant.answer(status);
     }
