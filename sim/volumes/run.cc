@@ -445,8 +445,10 @@ class VolumesRun final : public Simulation {
   bool FailoverTrial() {
     // Slow syncs could not be told from a wait.
     if (options_.world.disk.sync_max > milliseconds(10) ||
-        cluster_.version() < volumes::kListedWriters)
+        cluster_.version() < volumes::kListedWriters) {
+      cluster_.excuses().Skip("trials of a failover");
       return true;
+    }
     const Client& gone = AddClient(CalmSession(), &Program::Write);
     if (!AwaitIdle(gone)) return false;
     gone.host->Kill(CrashKind::kProcess);
@@ -460,7 +462,10 @@ class VolumesRun final : public Simulation {
     const Client& idle = AddClient(HastySession(copies[1], copies[1]), &Program::Write);
     Client& writer = AddClient(HastySession(copies[0], copies[2]), &Program::Write);
     if (!AwaitIdle(idle) || !AwaitIdle(writer)) return false;
-    if (Copies() != copies) return true;
+    if (Copies() != copies) {
+      cluster_.excuses().Skip("trials of a failover");
+      return true;
+    }
     if (!ReplaceLeader(copies[0], /*orderly=*/false)) return false;
     Order(writer, &Program::HoldLock);
     if (!Must(Grace() * 4 / 5, "a new leader waits although nobody holds the lock",
