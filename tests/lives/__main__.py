@@ -148,8 +148,7 @@ def parse_options():
     add = parser.add_argument
     add("--seed", type=int, default=random.randrange(10**9), help="of the first life; default: a fresh one")
     add("--minutes", type=float, default=0, help="begin lives with the next seeds for this long; default: one life")
-    add("--jobs", type=int, default=min(len(os.sched_getaffinity(0)), 4),
-        help="lives side by side; default: one for each core, up to 4")
+    add("--jobs", type=int, default=4, help="lives side by side, each with a quarter of a core; default: 4")
     add("--rounds", type=int, default=12, help="of one or two steps, in each life; default: 12")
     add("--only", type=lambda text: text.split(","), default=list(STEPS), metavar="STEPS", help="draw only these")
     add("--binary", type=path, default=os.environ.get("CAIRN_BINARY", str(ROOT / "build/release/cairn")),

@@ -38,7 +38,7 @@ def watch(world):
         check_ends(world)
         if report := world.site.any_member().report():
             waiting = [f"{client} is not served after its write {client.rounds}"
-                       for client in list(world.clients) if client.is_working()]
+                       for client in list(world.clients) if client.is_working() and client.is_waiting]
             judge.observe(not warnings(world.site, report), [*world.risks, *waiting])
 
 
@@ -78,10 +78,14 @@ def settle(world):
     """The cluster heals by itself, and serves every client. Then the excuse for errors ends."""
     await_whole(world)
     before = {client: client.rounds for client in world.clients if client.is_working()}
-    for client in before:
-        client.hurry()
-    world.wait(SERVICE, "a write of each client", lambda: [
-        f"{client}: {client.last_error!r}" for client, rounds in before.items() if client.rounds == rounds])
+
+    def unserved():
+        behind = [client for client, rounds in before.items() if client.rounds == rounds]
+        for client in behind:
+            if client.last_error or not client.is_waiting:
+                client.hurry()
+        return [f"{client}: {client.last_error!r}" for client in behind]
+    world.wait(SERVICE, "a write of each client", unserved)
     await_whole(world)  # the first reports may have been older than the fault
     world.excuse.end()
 

@@ -1,7 +1,6 @@
 """The clients that write and read while the steps run."""
 
 import contextlib
-import itertools
 import math
 import random
 import threading
@@ -31,6 +30,7 @@ class Client:
         self.born = math.inf  # backups that begin after this moment have it
         self.read_only = "@" in name
         self.rounds = 0  # of a write and a read that have both succeeded
+        self.is_waiting = False  # from the first try of a round until one succeeds
         self.last_error = None
         self.service, self.is_open, self.known_members = None, False, set()
         self.turn = threading.RLock()
@@ -85,20 +85,19 @@ class Client:
             self.world.insist(f"reading {key} of {self}", lambda: self.read(key))
 
     def work(self):
-        for number in itertools.count(1):
+        while True:
             self.woken.wait(self.kind.pace_s * self.random.uniform(0.5, 1.5))
             self.woken.clear()
             if self.stopping.is_set():
                 return
             began, (key,) = moment(), self.random.choices(KEYS, KEY_WEIGHTS)
+            self.is_waiting = True
             try:
-                if number % 9 == 0:
-                    self.delete(key)
-                    self.read(key)
-                else:
-                    self.write(key)
-                    self.read(self.random.choice([key, self.random.choice(KEYS)]))
-                    self.rounds, self.last_error = self.rounds + 1, None
+                if self.random.random() < 0.1:
+                    self.delete(self.random.choice(KEYS[:len(KEYS) // 2]))
+                self.write(key)
+                self.read(self.random.choice([key, self.random.choice(KEYS)]))
+                self.rounds, self.is_waiting, self.last_error = self.rounds + 1, False, None
             except ERRORS as error:
                 self.last_error = error
                 if not self.stopping.is_set():

@@ -49,7 +49,7 @@ def found(admin, world):
     for _ in range(2 if world.shape.users else 0):
         users.add_user(admin, world)
     checks.settle(world)
-    backups.back_up(admin, world)
+    backups.make_first_backup(admin, world)
 
 
 def begin_round(world, title):

@@ -17,7 +17,7 @@ from cluster import CUT_EARLY, Process
 from s3_client import BROKEN
 
 ADDRESSES = [f"127.0.0.{number}" for number in range(1, 100)]
-DISK_SIZES_MIB = (500, 700, 1000)
+DISK_SIZES_MIB = (600, 800, 1100)
 CALL_TIMEOUT_S = 30
 ELECTION_MS = 2000
 

@@ -36,9 +36,15 @@ def document(statements):
 
 @contextlib.contextmanager
 def requests(world):
+    """A function that repeats a request until it is answered. Each try runs in the context around()."""
+    def request(*words, around=contextlib.nullcontext, **options):
+        def attempt():
+            with around():
+                return bucket.request(*words, **options)
+        return world.insist(f"a call to {BUCKET}", attempt)
     with contextlib.closing(Bucket(world.site, BUCKET, world.site.root)) as bucket:
         bucket.open()
-        yield lambda *words, **options: world.insist(f"a call to {BUCKET}", lambda: bucket.request(*words, **options))
+        yield request
 
 
 def prepare(world):

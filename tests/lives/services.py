@@ -26,7 +26,7 @@ from s3_client import b64
 from s3_cluster import aws_environment
 
 from .machines import CALL_TIMEOUT_S, password_of
-from .model import DATA, Violation
+from .model import DATA, PROCESS, Violation
 
 logging.getLogger("kazoo").setLevel(logging.CRITICAL + 1)
 ERRORS = (*s3_client.BROKEN, KazooException, KazooTimeoutError)
@@ -229,6 +229,8 @@ class Jobs(Bucket):
         with subprocess.Popen(command, env=variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
             self.stack.callback(process.kill)
             said = process.communicate()[0]
+        if -process.returncode in process_ends.CRASHES:
+            raise Violation(PROCESS, f"`cairn job run` has crashed: {said[-2000:]}")
         if process.returncode != 0:
             raise OSError(f"{job} ended with status {process.returncode}: {said[-300:]}")
         if (output := self.get(f"{job}/part-00000")) != b"".join(lines):

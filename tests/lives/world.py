@@ -114,11 +114,15 @@ class World:
         return results[0]
 
     def report(self):
-        """The status, from any member."""
-        reports = [None]
-        self.wait(SERVICE, "a status",
-                  lambda: reports.append(self.site.any_member().report()) or not reports[-1] and "nobody answers")
-        return reports[-1]
+        """The status, from any member that has opened its stores."""
+        report = None
+
+        def obstacle():
+            nonlocal report
+            report = self.site.any_member().report()
+            return not (report and report["objects"] and report["stores"]) and "no member gives a full report"
+        self.wait(SERVICE, "a status", obstacle)
+        return report
 
     def add_client(self, kind, name, model=None):
         """`model`: that of a copy, which has data already."""

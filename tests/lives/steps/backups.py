@@ -11,7 +11,7 @@ from ..machines import Site
 from ..model import BACKUP, Violation, moment
 from ..plan import step
 from ..services import Bucket, Files, Keys, Volume
-from .stores import require_room
+from .stores import WITH_QUOTA, lift_quota, require_room
 
 
 def place(world):
@@ -78,10 +78,12 @@ def back_up(admin, world):
     began = moment()
     admin.cairn("backup", place(world), *admin.choose([[], [], ["--full"]]))
     world.backup_began = max(world.backup_began, began)
-    # The other step may have pruned it in favour of a scheduled one.
-    by_hand = [row for row in listed(admin, world) if row["made_by"] == "command"]
-    if not admin.overlaps:
-        world.backup_row = by_hand[-1]
+
+
+def make_first_backup(admin, world):
+    """Follows each change of the cluster's identity, which the operator notes for later restores."""
+    back_up(admin, world)
+    world.backup_row = [row for row in listed(admin, world) if row["made_by"] == "command"][-1]
 
 
 @step(on_previous=False)
@@ -110,7 +112,10 @@ def try_backup(admin, world):
 def restore_part(admin, world):
     require_room(admin, world)
     began, saved = world.backup_began, saved_clients(world)
-    origin = admin.take([client for client in world.clients_of(Keys, Volume, Bucket, Files) if client in saved])
+    kinds = [Keys, Volume, Files]
+    if len(world.clients_of(Bucket)) == 1:  # more copies of its large object would fill the disks
+        kinds.append(Bucket)
+    origin = admin.take([client for client in world.clients_of(*kinds) if client in saved])
     noun, name = origin.kind.noun, world.new_name("restored")
     flags = [f"--from-{'store' if origin.kind is Volume else noun}={origin.name}"]
     if world.shape.encrypted and origin.kind in (Bucket, Files):
@@ -118,4 +123,6 @@ def restore_part(admin, world):
         flags.append("--master-key-file=all.key")
     with restoring(world):
         admin.cairn(noun, "create", name, *flags, place(world), done="exists|is in use")
+        if origin.kind in WITH_QUOTA:
+            lift_quota(admin, origin.kind, name)  # the backup may have one
         world.add_client(origin.kind, name, origin.model.since(began))

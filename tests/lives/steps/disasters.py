@@ -7,18 +7,14 @@ from s3_client import b64
 from .. import checks
 from ..model import DATA, HEALTH, Violation
 from ..plan import step
-from . import backups, members
-
-
-def groups_of(report):
-    return [group for store in report["stores"] for group in (store, *store["shards"])]
+from . import backups, members, stores
 
 
 def choose_survivor(admin, world):
     """A recovery keeps only what its member has. So this one has every group, and is level with the others."""
     def applied():
         return {group["name"]: {copy["member"]: copy["applied_index"] or 0 for copy in group["copies"]}
-                for group in groups_of(world.report())}
+                for group in members.groups_of(world.report())}
     admin.linger([3])  # for reports that are newer than the last write
     goals = applied()
     survivor = admin.choose([member for member in world.site.members
@@ -35,7 +31,7 @@ def resume(admin, world):
     admin.cairn("objects", "check")
     admin.cairn("objects", "resume")
     checks.await_whole(world)
-    backups.back_up(admin, world)
+    backups.make_first_backup(admin, world)
 
 
 def recover_from(admin, world, survivor):
@@ -76,6 +72,8 @@ def restore_all(admin, world):
         members.admit_nodes(admin, site.nodes())
         backups.refill(admin, world)
         checks.check_data(world)
+        for client in world.clients_of(*stores.WITH_QUOTA):
+            stores.lift_quota(admin, client.kind, client.name)  # the backup may have one
         resume(admin, world)
 
 
@@ -86,7 +84,7 @@ def restore(admin, world):
         restore_all(admin, world)
 
 
-@step(fault=True, alone=True)
+@step(fault=True, alone=True, on_previous=False)
 def recover(admin, world):
     with world.clients_stopped():
         recover_from(admin, world, choose_survivor(admin, world))

@@ -16,7 +16,10 @@ from ..services import Bucket, Files
 def spare_disks(admin, world):
     """How many disks the status says may fail. The steps take it at its word."""
     checks.await_whole(world)
-    spare = world.report()["objects"]["may_fail"]["disks"]
+    objects = world.report()["objects"]
+    spare = objects["may_fail"]["disks"]
+    if objects["scheme"]:  # an extent may become such a stripe just after the report
+        spare = min(spare, int(objects["scheme"].partition("+")[2]))
     admin.require(spare, "the status says that no disk may fail")
     return spare
 
@@ -43,9 +46,9 @@ def remove_disk(admin, world):
     admin.cairn("disk", "rm", machine.name, disk, "--yes", done="no disk")
 
 
-@step(fault=True, lock="machines")
+@step(fault=True)
 def fill_disk(admin, world):
-    disk = admin.choose(admin.choose(world.site.machines()).disks)
+    disk = admin.choose(admin.take(world.site.machines()).disks)
     filler = disk.with_name("filler")
     admin.tell(f"cat /dev/zero >{filler}")
     with open(filler, "wb") as file, contextlib.suppress(OSError):
@@ -56,10 +59,10 @@ def fill_disk(admin, world):
     admin.system("rm", filler)
 
 
-@step(weight=2, fault=True, alone=True)
+@step(weight=2, fault=True, lock="machines")
 def lose_disks(admin, world):
     """Empty disks take the place of as many as may fail."""
-    owners = {disk: machine for machine in world.site.machines() for disk in machine.disks}
+    owners = {disk: machine for machine in admin.take_some(world.site.machines(), 2) for disk in machine.disks}
     with world.clients_held():  # so that no write is newer than the status
         lost = admin.take_some(owners, spare_disks(admin, world))
         gone = {disk["id"] for disk in world.report()["objects"]["disks"] if disk["path"] in map(str, lost)}
@@ -68,7 +71,7 @@ def lose_disks(admin, world):
     admin.erase(*lost)
     admin.start(*machines)
     world.wait(HEALTH, "the status to drop the lost disks", lambda: [
-        disk["path"] for disk in (world.report()["objects"] or {}).get("disks", [])
+        disk["path"] for disk in world.report()["objects"]["disks"]
         if disk["id"] in gone and disk["state"] == "ok"])
 
 
@@ -118,8 +121,12 @@ def rotate_key(admin, world):
         admin.cairn("objects", "rotate-key", **patterns)
     old, new = world.site.key_file.read_text().split(), os.urandom(32).hex()
     world.master_keys.append(new)
-    # Without the old key, the manual forbids a restart, which the other step may cause.
-    keys = admin.choose([[*old, new], [new, *old], *([] if admin.overlaps else [[new]])])
+    files = [[*old, new]]
+    if len(old) == 1:  # after a restore, the last key need not be the one in use
+        files.append([new, *old])
+    if not admin.overlaps:  # without the old key, no member may restart
+        files.append([new])
+    keys = admin.choose(files)
     try:
         rotate(keys, refused=keys[-1] != new and "move it to the end")
     except Refused:

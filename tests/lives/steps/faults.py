@@ -4,11 +4,11 @@ import contextlib
 import glob
 
 from .. import checks
-from ..model import HEALTH
+from ..model import HEALTH, HEALTHY_LAG_S
 from ..plan import step
 
 DAY_S = 24 * 3600
-OUTAGES_S = (1, 3, 3, 6, 14, 14, 60)
+OUTAGES_S = (1, 1, 3, 3, 3, 6, 6, 14, 14, HEALTHY_LAG_S + 20)
 
 
 def victims(admin, world):

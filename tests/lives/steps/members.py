@@ -6,6 +6,16 @@ from ..plan import step
 REMOVED = 3  # a member's exit status
 
 
+def groups_of(report):
+    return [group for store in report["stores"] for group in (store, *store["shards"])]
+
+
+def spare_members(world):
+    """How many members may lose their data, while every Raft group keeps its majority."""
+    sizes = [len(group["copies"]) for group in groups_of(world.report()) if group["copies"]]
+    return (min([len(world.site.members), *sizes]) - 1) // 2
+
+
 def admit_nodes(admin, nodes):
     """Starts data nodes and workers with new tokens."""
     for node in nodes:
@@ -25,6 +35,8 @@ def admit(admin, world, member, learner=False):
                   *(["--learner"] if learner else []), done="already exist")
     member.initial_cluster = ",".join(f"{each.name}={each.peer_url()}" for each in [*world.site.members, member])
     member.state = "existing"
+    if all(each.binary == world.binary for each in world.site.members):
+        member.binary = world.binary  # the cluster may have switched to the new formats
     admin.start(member)
     if learner:
         world.wait(HEALTH, f"{member.name} to catch up", lambda: lacks("learner"))
@@ -63,19 +75,13 @@ def join_member(admin, world):
 
 @step(fault=True, lock="machines")
 def remove_member(admin, world):
-    admin.require(len(world.site.members) >= 3, "too few members would stay")
+    admin.require(spare_members(world), "a store would lose its majority")
     member = admin.take(world.site.members)
     drain(admin, world, member)
     member.usual_statuses = (REMOVED,)
     expel(admin, world, member)
     world.wait(COMMAND, f"the end of {member.name}", lambda: member.running() and "it still runs")
     admin.erase(member.data_dir, *member.disks)
-
-
-def spare_members(world):
-    """How many members may lose their data, while every Raft group keeps its majority."""
-    groups = [group for store in world.report()["stores"] for group in (store, *store["shards"])]
-    return (min(len(world.site.members), *(len(group["copies"]) for group in groups)) - 1) // 2
 
 
 @step(fault=True, lock="machines")

@@ -6,6 +6,7 @@ from ..plan import step
 from ..services import Bucket, Files, Keys, Volume
 
 MOST_CLIENTS = 15
+WITH_QUOTA = (Bucket, Files, Volume)
 # Steps do not take a store for themselves, so the other step may remove it meanwhile.
 GONE = "no store|no volume|no file system"
 
@@ -22,6 +23,10 @@ def named_stores(world, sharded):
 
 def gone(admin):
     return admin.overlaps and GONE
+
+
+def lift_quota(admin, kind, name):
+    admin.cairn(kind.noun, "quota", name, "none")
 
 
 def split_key(admin):
@@ -74,10 +79,10 @@ def move_store(admin, world):
 
 @step(fault=True)
 def squeeze_quota(admin, world):
-    client = admin.take(world.clients_of(Bucket, Files, Volume))
+    client = admin.take(world.clients_of(*WITH_QUOTA))
     admin.cairn(client.kind.noun, "quota", client.name, admin.choose(["100KB", "1MB"]))
     admin.linger()
-    admin.cairn(client.kind.noun, "quota", client.name, "none")
+    lift_quota(admin, client.kind, client.name)
 
 
 @step(weight=1.5)

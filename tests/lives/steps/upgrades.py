@@ -7,6 +7,9 @@ from ..model import HEALTH
 from ..plan import step
 from . import backups
 
+# Until a member that went back has logged this, the cluster may switch without it.
+ANNOUNCED = "the cluster knows which formats this member speaks"
+
 
 def install(admin, world, process, binary):
     admin.stop(process)
@@ -25,7 +28,10 @@ def change_release(admin, world):
     install(admin, world, member, world.binary)
     if admin.random.random() < 0.3:
         admin.linger()
+        before = member.log_text().count(ANNOUNCED)
         install(admin, world, member, world.previous)
+        world.wait(HEALTH, f"{member.name} to announce its formats",
+                   lambda: member.log_text().count(ANNOUNCED) == before and "its log does not say so")
 
 
 @step(weight=0, fault=True, alone=True)
@@ -49,4 +55,4 @@ def finish_upgrade(admin, world):
     site.binary = world.binary
     world.reconnect_clients()
     backups.try_backup(admin, world)
-    backups.back_up(admin, world)
+    backups.make_first_backup(admin, world)

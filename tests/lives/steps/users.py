@@ -88,8 +88,11 @@ def remove_user(admin, world):
 
 @step(lock="policy", on_previous=False)
 def set_policy(admin, world):
-    statements = policies.draw(admin.random)
-    document = policies.document(statements)
-    admin.tell(f"aws s3api put-bucket-policy --bucket {policies.BUCKET} --policy '{document}'")
-    with world.policies.writing(policies.BUCKET, statements), policies.requests(world) as request:
-        request("PUT", body=document.encode(), query={"policy": ""})
+    for _ in range(5):
+        statements = policies.draw(admin.random)
+        document = policies.document(statements)
+        admin.tell(f"aws s3api put-bucket-policy --bucket {policies.BUCKET} --policy '{document}'")
+        with policies.requests(world) as request:
+            request("PUT", body=document.encode(), query={"policy": ""},
+                    around=lambda: world.policies.writing(policies.BUCKET, statements))
+        policies.check(world)
