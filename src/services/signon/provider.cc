@@ -23,7 +23,14 @@ constexpr env::Duration kKeysUsable = std::chrono::hours(24);
 // Anybody can cause a fetch, with a token of an unknown key.
 constexpr env::Duration kBetweenFetches = env::seconds(1);
 constexpr env::Duration kProviderTimeout = env::seconds(5);
+// Forged tokens must leave room for those whose keys are known.
+constexpr size_t kMostWaiters = 64;
 constexpr size_t kMostDocumentBytes = 256 << 10;
+
+bool HaveSameServer(const std::string& first, const std::string& second) {
+  const auto a = client::ParseWebUrl(first), b = client::ParseWebUrl(second);
+  return a.ok() && b.ok() && a->server == b->server;
+}
 
 bool TakesBasicLogin(const Json& discovery) {
   const auto* methods = discovery.if_contains("token_endpoint_auth_methods_supported");
@@ -109,7 +116,8 @@ env::Routine<Result<Json>> Provider::Fetch(const std::string& url, const std::st
 env::Routine<Status> Provider::FetchKeys() {
   const Result<std::string> bearer = ReadSecret(settings_.bearer_token_file);
   if (!bearer.ok()) co_return bearer.status();
-  const std::string authorization = bearer->empty() ? "" : "Bearer " + *bearer, no_form;
+  std::string authorization = bearer->empty() ? "" : "Bearer " + *bearer;
+  const std::string no_form;
   if (settings_.keys_url.empty() || !settings_.client_id.empty()) {
     const std::string& issuer = settings_.issuer;
     const std::string url =
@@ -122,6 +130,8 @@ env::Routine<Status> Provider::FetchKeys() {
   }
   const std::string url =
       settings_.keys_url.empty() ? TextOf(discovery_, "jwks_uri") : settings_.keys_url;
+  // The token goes only to servers that the operator has named.
+  if (settings_.keys_url.empty() && !HaveSameServer(url, settings_.issuer)) authorization.clear();
   const Result<Json> set = co_await Fetch(url, authorization, no_form);
   if (!set.ok()) co_return set.status();
   const boost::json::value* const keys = set->if_contains("keys");
@@ -153,14 +163,17 @@ env::Routine<> Provider::RefreshForWaiters() {
 env::Routine<Status> Provider::CheckSignature(const WebToken& token) {
   const auto verifies = [&] { return IsWithin(kKeysUsable, fetched_) && keys_.Verify(token); };
   if (IsWithin(kKeysFresh, tried_) && verifies()) co_return OkStatus();
-  co_await Refresh();
+  const bool crowded = waiters_.size() >= kMostWaiters;
+  if (!crowded) co_await Refresh();
   if (verifies()) co_return OkStatus();
+  if (crowded) co_return Away("too many sign-ons wait for it; try again");
   if (!last_fetch_.ok()) co_return last_fetch_;
   co_return BadToken("its signature fits no key of the provider " + Quoted(settings_.name));
 }
 
 env::Routine<Result<std::string>> Provider::Endpoint(const char* name) {
   if (!IsWithin(kKeysFresh, fetched_)) {
+    if (waiters_.size() >= kMostWaiters) co_return Away("too many sign-ons wait for it; try again");
     co_await Refresh();
     if (!last_fetch_.ok()) co_return last_fetch_;
   }

@@ -188,9 +188,10 @@ Result<auth::SignOn> ReadClaims(const WebToken& token, const ProviderSettings& p
     return BadToken("it is not valid yet; compare the clocks of the provider and the members");
   // At many providers, people can enter any address.
   const boost::json::value* const verified = claims.if_contains("email_verified");
-  if ((provider.user_claim == "email" || provider.roles_claim == "email") && verified != nullptr &&
-      !(verified->is_bool() ? verified->get_bool() : TextOf(verified) == "true"))
-    return BadToken("the provider has not verified its email address");
+  if ((provider.user_claim == "email" || provider.roles_claim == "email") &&
+      !(verified != nullptr && verified->is_bool() ? verified->get_bool()
+                                                   : TextOf(verified) == "true"))
+    return BadToken("its claim email_verified is not true; choose another claim than email");
 
   const std::string name = TextOf(FindClaim(claims, provider.user_claim));
   auth::SignOn sign_on;

@@ -42,6 +42,7 @@ TEST(WebTokens, AnAddressMustBeVerified) {
   const std::string by_email = "  user-claim: email";
   EXPECT_EQ(Judged(R"("email": "a@b", "email_verified": true)", by_email)->user, "corp~a@b");
   EXPECT_FALSE(Judged(R"("email": "a@b", "email_verified": false)", by_email).ok());
+  EXPECT_FALSE(Judged(R"("email": "a@b")", by_email).ok());
   EXPECT_FALSE(Judged(R"("email_verified": true)", by_email).ok());
 }
 
