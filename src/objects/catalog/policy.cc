@@ -56,6 +56,11 @@ std::optional<std::string> WithVariables(std::string_view text, std::string_view
 
 bool NeedsUser(const std::string& text) { return !WithVariables(text, "", false); }
 
+bool CoversOnlyUsers(const PolicyStatement& statement) {
+  return statement.extended() && !statement.not_resource() &&
+         std::ranges::all_of(statement.resources(), NeedsUser);
+}
+
 bool IsLess(std::string_view left, std::string_view right) {
   int64_t a = 0, b = 0;
   return absl::SimpleAtoi({left.data(), left.size()}, &a) &&
@@ -137,7 +142,8 @@ class PolicyJudge {
 
   // Of many objects, an Allow must cover all, and a Deny only one.
   bool CoversResource(const PolicyStatement& statement) {
-    if (for_any_object()) return !statement.deny();
+    if (for_any_object())
+      return !statement.deny() && (!asked_.key.user().empty() || !CoversOnlyUsers(statement));
     const bool one_is_enough = asked_.all_below && statement.deny() != statement.not_resource();
     const auto matches = [&](const std::string& pattern) {
       if (asked_.all_below && !one_is_enough && !pattern.ends_with('*')) return false;
@@ -309,8 +315,7 @@ PolicyAnswer AskPolicy(const catalogpb::Policy& policy, const PolicyQuestion& qu
 
 bool IsPublic(const catalogpb::Policy& policy) {
   return std::ranges::any_of(policy.statements(), [](const PolicyStatement& statement) {
-    return !statement.deny() && statement.everybody() &&
-           (statement.not_resource() || !std::ranges::all_of(statement.resources(), NeedsUser)) &&
+    return !statement.deny() && statement.everybody() && !CoversOnlyUsers(statement) &&
            std::ranges::none_of(statement.conditions(), KeepsStrangersOut);
   });
 }

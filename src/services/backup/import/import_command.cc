@@ -226,7 +226,13 @@ class S3Import {
 
   Result<std::string> PolicyOf(const Side& source) {
     Result<std::string> text = source.Setting("policy");
-    if (!text.ok() || text->empty() || server_ == "cairn" || server_ == "amazons3") return text;
+    if (!text.ok() || text->empty() || server_ == "cairn") return text;
+    if (server_ != "minio" &&
+        (text->find(":user/") != text->npos || text->find(":role/") != text->npos))
+      TellOnce(source.bucket,
+               "its policy names users or roles. Here it applies to this cluster's users and roles "
+               "of those names, whatever their account; check it, or give --skip=policy");
+    if (server_ == "amazons3") return text;
     if (server_ != "minio") {
       TellOnce(
           source.bucket,
