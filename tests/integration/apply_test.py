@@ -21,7 +21,7 @@ from s3_cluster import STEADY_MS, S3Cluster
 from s3_manual import example
 
 PAGE = "../operating/apply.md"
-SECRETS = {"ROOT_PASSWORD": "hush-root", "GALLERY_SECRET": "hush-gallery", "OTHER": "hush-other\n"}
+SECRETS = {"ROOT_PASSWORD": "hush-root", "GALLERY_SECRET": "hush-gallery", "OTHER": "hush-other\n", "LONG": "hush" * 19}
 CLOSED = "closed: {root-password-env: ROOT_PASSWORD}\n"
 UNCHANGED = "nothing to change\n"
 
@@ -84,6 +84,7 @@ class Apply(unittest.TestCase):
                 (2, "users", "a: {password: hush}", "password-file"), (2, "users", "a: {password:hush}", "setting"),
                 (2, "users", "a: {password-env: hush}", "variable"), (2, "users", "a: {password-file: hush}", "exist"),
                 (2, "users", "a: {permissions: read bucket:a bucket:b}", "list"),
+                (2, "users", "a: {password-env: LONG}", "72 bytes"),
                 (2, "keys", "abc: {secret-env: OTHER, buckets: []}", "1 to 100"), (2, "keys", "[a]\n---\na: b", ""),
                 (1, "keys", "abc: {secret-env: OTHER, user: nobody}", "no user"), (1, "volumes", "shop:", "no volume"),
                 (1, "buckets", "photos: {anonymous: download}", "blocks public")):
@@ -102,7 +103,8 @@ class Apply(unittest.TestCase):
         anna.put("homes/home/anna/k").ok()
         star.delete("homes/home/a*/k").ok()
         for answer in (star.get("homes/home/anna/k"), anna.delete("homes/home/anna/k"),
-                       anna.send(anna.unsigned("PUT", "/homes/home//k"))):
+                       anna.send(anna.unsigned("PUT", "/homes/home//k")),
+                       anna.send(anna.unsigned("POST", "/homes?delete"))):
             self.assertEqual(answer.status, 403)
 
 
@@ -160,10 +162,25 @@ class Standalone(unittest.TestCase):
         self.assertFalse(self.passes(f"{script} | sh -s ready local"))
         self.assertNotRegex(self.server.log_text(), "hush|change-this")
 
+    def test_the_well_known_key_stays_away_from_declared_keys_and_from_data(self):
+        file = self.folder / "file.yml"
+        file.write_text("buckets: [box]\nkeys: {web: {secret-env: OTHER}}")
+        self.server = Process("standalone", [str(BINARY), *self.words, f"--apply={file}"], self.folder / "log")
+        self.addCleanup(self.server.kill)
+        self.start(**SECRETS)
+        self.assertEqual(self.client("minioadmin", "minioadmin").get("box").status, 403)
+        file.write_text("buckets: [box]")
+        for removed, status in (("web", 200), ("minio-root", 403)):
+            done = run_cairn("key", "rm", removed, f"--endpoints=unix://{self.folder}/cairn-{self.ports[0]}/client")
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.start()
+            self.assertEqual(self.client("minioadmin", "minioadmin").put("box/k").status, status)
+
     def test_a_refused_start_writes_nothing(self):
         (self.folder / "data/.minio.sys").mkdir(parents=True)
         for status, words, variables in ((1, "import-s3", {}), (2, "set both", {"MINIO_ROOT_USER": "abc"}),
                                          (2, "download", {"MINIO_DEFAULT_BUCKETS": "abc:open"}),
+                                         (2, "key rm", {"MINIO_API_ROOT_ACCESS": "off"}),
                                          (2, "encrypt", {"MINIO_KMS_SECRET_KEY": "a:b"})):
             done = run_cairn(*self.words, environment={"TMPDIR": str(self.folder), **variables})
             self.assertEqual((done.returncode, words in done.stderr), (status, True), done.stderr)

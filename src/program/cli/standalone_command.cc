@@ -65,6 +65,7 @@ class Standalone {
       if (Status s = declare::ReadDeclaration(path, SourcesOf(call_), &settings_.declared); !s.ok())
         return s;
     }
+    LimitDefaultKey();
     if (Status s = ChoosePorts(); !s.ok()) return s;
     if (Status s = CheckNoMinioData(files_, folder_); !s.ok()) return client::Failed(s);
     if (Status s = MakeSocketFolder(sockets_); !s.ok()) return client::Failed(s);
@@ -78,6 +79,19 @@ class Standalone {
  private:
   std::string Given(std::string_view flag, const std::string& fallback) const {
     return call_.Has(flag) ? call_.Get(flag) : fallback;
+  }
+
+  // An operator who declares keys or closes the cluster does not expect minioadmin to work too.
+  void LimitDefaultKey() {
+    std::vector<declare::Key>& keys = settings_.declared.keys;
+    if (!keys.front().only_if_missing) return;
+    if (keys.size() > 1 || settings_.declared.root) {
+      keys.erase(keys.begin());
+    } else {
+      settings_.warnings.push_back(
+          keys.front().where +
+          " are not set, so the root key stays as it is; in a new folder, both are minioadmin");
+    }
   }
 
   Status ChoosePorts() {

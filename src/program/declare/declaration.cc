@@ -18,6 +18,7 @@
 #include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/names.h"
 #include "src/services/s3/wiring/webhook_command.h"
+#include "src/store/auth/login/bcrypt.h"
 
 namespace cairn::declare {
 namespace {
@@ -92,11 +93,20 @@ class FileReader : private YamlReader {
     return std::nullopt;
   }
 
+  std::optional<std::string> Password(const Item& item, const Fields& fields,
+                                      const std::string& name) {
+    std::optional<std::string> password = Secret(fields, name);
+    if (password && password->size() > auth::kMostPasswordBytes)
+      Refuse(item, "a password has at most " + std::to_string(auth::kMostPasswordBytes) + " bytes");
+    return password;
+  }
+
   void ReadClosed(const Item& item) {
     User& root = all_.root.emplace();
     root.name = auth::kRoot;
     root.where = Where(item);
-    root.password = Secret(FieldsOf(item, "root-password-file root-password-env"), "root-password");
+    root.password =
+        Password(item, FieldsOf(item, "root-password-file root-password-env"), "root-password");
     if (!root.password) Refuse(item, "closed needs root-password-file or root-password-env");
   }
 
@@ -129,7 +139,7 @@ class FileReader : private YamlReader {
     const Fields fields = FieldsOf(item, "password-file password-env roles permissions");
     User& user = Add(item, all_.users);
     ReadPermissions(item, fields, &user);
-    user.password = Secret(fields, "password");
+    user.password = Password(item, fields, "password");
     for (const Item& role : List(fields["roles"])) user.roles.push_back(Text(role));
   }
 

@@ -49,6 +49,10 @@ class VariableReader {
     AddFlag("s3-cors-origins", First({"MINIO_API_CORS_ALLOW_ORIGIN"},
                                      sources_.variable("ETCD_S3_CORS_ORIGINS").empty() ? "*" : ""));
     // Ignoring these would take a protection away.
+    if (!config::ParseBool(First({"MINIO_API_ROOT_ACCESS"}, "on")).value_or(false))
+      return Invalid(
+          "MINIO_API_ROOT_ACCESS cannot turn the root key off; unset it and the key's variables, "
+          "and run `cairn key rm minio-root`");
     for (const std::string& name : unused_) {
       if (name.starts_with("MINIO_KMS_"))
         return Invalid(name + " would encrypt nothing; set ETCD_MASTER_KEY_FILE in its place");
@@ -101,10 +105,6 @@ class VariableReader {
     if (id->empty() != secret->empty()) return Invalid(root.where + " go together; set both");
     // A start that has lost its variables must not open the data to a well-known password.
     root.only_if_missing = id->empty();
-    if (id->empty())
-      settings_.warnings.push_back(
-          root.where +
-          " are not set, so the root key stays as it is; in a new folder, both are minioadmin");
     root.key.set_name(root.name);
     root.key.set_id(id->empty() ? "minioadmin" : *id);
     root.key.set_secret(secret->empty() ? "minioadmin" : *secret);

@@ -76,6 +76,12 @@ class ObjectsPlanner {
     const auto listed = Read(read);
     if (!listed.ok()) return listed.status();
     for (const Key& wanted : keys) {
+      if (wanted.only_if_missing) {
+        // A well-known key must not come back after the operator has removed it.
+        const Result<bool> used = HasObjects();
+        if (!used.ok()) return used.status();
+        if (*used || !listed->access_keys().empty()) continue;
+      }
       const catalogpb::AccessKey* present = nullptr;
       for (const catalogpb::AccessKey& key : listed->access_keys()) {
         if (Collide(key, wanted.key))
@@ -91,6 +97,16 @@ class ObjectsPlanner {
   Result<catalogpb::ReadReply> Read(const catalogpb::Read& read) {
     return s3::ParsedReply<catalogpb::ReadReply>(
         cluster_.Ask(s3::calls::kRead, read.SerializeAsString()));
+  }
+
+  Result<bool> HasObjects() {
+    catalogpb::Read read;
+    read.set_list_buckets(true);
+    const auto listed = Read(read);
+    if (!listed.ok()) return listed.status();
+    return std::ranges::any_of(listed->buckets(), [](const catalogpb::Bucket& bucket) {
+      return bucket.objects() > 0 || bucket.versions() > 0;
+    });
   }
 
   void Add(const Named& thing, std::string text, const catalogpb::Write& write) {
@@ -174,7 +190,6 @@ class ObjectsPlanner {
 
   Status PlanKey(const Key& wanted, const catalogpb::AccessKey* present) {
     const bool exists = present != nullptr;
-    if (exists && wanted.only_if_missing) return OkStatus();
     if (exists && !present->chosen() && present->id() != wanted.key.id())
       return Conflict(wanted, "a key of this name exists, with a random id; choose another name");
     catalogpb::Read read;
