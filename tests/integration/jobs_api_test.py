@@ -197,7 +197,9 @@ class Jobs(unittest.TestCase):
         worker.terminate()
         command, _ = self.start()
         command.wait_for_line("the cluster has no worker")
-        wait_for(lambda: "1 job waits, because there is no worker" in self.cluster.cairn("status").stdout, "the note")
+        wait_for(lambda: "1 job waits, because there is no worker" in self.cluster.cairn("status").stdout, "the text")
+        problems = json.loads(self.cluster.cairn("status", "--json").stdout)["problems"]
+        self.assertIn(("jobs_no_worker", "warning"), [(each["code"], each["severity"]) for each in problems])
         self.s3.delete(f"{self.bucket}/in/a").ok()
         self.member.kill()
         self.member.start()

@@ -178,7 +178,7 @@ void AddRisksOfJobs(const cairnpb::Report& report, monitor::Risks* risks) {
   if (jobs.running_jobs() == 0 || !jobs.workers().empty() || jobs.counting()) return;
   risks->push_back({"jobs wait, because there is no worker",
                     "jobs",
-                    {cairnpb::Problem::NOTE, "jobs_no_worker",
+                    {cairnpb::Problem::WARNING, "jobs_no_worker",
                      monitor::Counted(jobs.running_jobs(), "job waits", "jobs wait") +
                          ", because there is no worker.",
                      "Start one with `cairn worker`.", "docs/using/jobs.md#on-a-cluster"}});
