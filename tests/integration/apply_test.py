@@ -167,7 +167,8 @@ class Standalone(unittest.TestCase):
         file.write_text("buckets: [box]\nkeys: {web: {secret-env: OTHER}}")
         self.server = Process("standalone", [str(BINARY), *self.words, f"--apply={file}"], self.folder / "log")
         self.addCleanup(self.server.kill)
-        self.start(**SECRETS)
+        self.start(ETCD_LISTEN_CLIENT_URLS=f"unix://{self.folder}/more", **SECRETS)
+        self.assertNotIn("is ignored", self.server.log_text())
         self.assertEqual(self.client("minioadmin", "minioadmin").get("box").status, 403)
         file.write_text("buckets: [box]")
         for removed, status in (("web", 200), ("minio-root", 403)):

@@ -5,6 +5,7 @@
 
 #include <cerrno>
 #include <csignal>
+#include <cstdlib>
 #include <string>
 #include <utility>
 #include <vector>
@@ -171,6 +172,8 @@ class Standalone {
   int BecomeServer() {
     const std::string socket = "unix://" + sockets_ + "/client";
     std::vector<std::string> words = ServerWords(socket, call_.Variable("ETCD_LISTEN_CLIENT_URLS"));
+    // The flag includes these URLs, but the server would log that it ignores them.
+    ::unsetenv("ETCD_LISTEN_CLIENT_URLS");
     words.insert(words.end(), settings_.flags.begin(), settings_.flags.end());
     std::vector<char*> argv;
     argv.reserve(words.size() + 1);
