@@ -18,8 +18,9 @@ from typing import Any, Callable
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT))
 
-from bench.endurance import Idler, field
+from bench.endurance import Idler
 from bench.suite.errors import ShapeFailed
+from bench.suite.grpc_client import DATA, END_STREAM, HEADERS, field, frame
 from bench.suite.loading import Running
 from bench.suite.processes import Cluster, Member, System
 
@@ -27,8 +28,6 @@ PROBE_S = 3.0
 BEFORE_S = 1.0  # of the probes, before the large request
 LEASE = 7
 OPERATIONS = 128  # in a transaction
-# Of HTTP/2's frames.
-DATA, HEADERS, END_STREAM = 0, 1, 1
 # A path below /etcdserverpb., and a request.
 Request = tuple[str, bytes]
 
@@ -80,7 +79,7 @@ class Bench:
         began = time.monotonic()
         client = Idler(self.member.client, f"/etcdserverpb.{request[0]}", [request[1]], buffer=4 << 20)
         client.socket.settimeout(60)
-        client.socket.sendall(Idler.frame(DATA, END_STREAM, 1, b""))
+        client.socket.sendall(frame(DATA, END_STREAM, 1, b""))
         with client.socket.makefile("rb", 1 << 20) as answer:
             ended = False
             while not ended:
