@@ -49,7 +49,8 @@ file of `cairn backup` from the standard input. See docs/operating/backup.md.)",
           "name of the old witness"},
          {"skip-hash-check", "", "accept a file without a hash: a copy of etcd's member/snap/db"},
          {"bump-revision", "N",
-          "raise the revision by N, so that it does not go back for programs that know later ones",
+          "raise the revision by N, so that it does not go back for programs that know later ones; "
+          "needs --mark-compacted",
           "0"},
          {"mark-compacted", "",
           "mark older revisions as compacted, so that watchers read everything again; needs "

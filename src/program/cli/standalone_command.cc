@@ -212,13 +212,16 @@ frontend::Command StandaloneCommand() {
       frontend::Task::kObjects,
       "serve S3 from one folder, in place of `minio server`",
       R"(Runs one member until SIGTERM or SIGINT. It reads MinIO's variables, such as MINIO_ROOT_USER,
-MINIO_ROOT_PASSWORD and MINIO_DEFAULT_BUCKETS. It opens only S3's ports, and only when the key and the
-buckets exist. It refuses a folder with MinIO's own data. See docs/operating/apply.md.)",
+MINIO_ROOT_PASSWORD and MINIO_DEFAULT_BUCKETS. To other machines it opens only S3's ports, and only
+when the key and the buckets exist. It refuses a folder with MinIO's own data. See
+docs/operating/apply.md.)",
       {{"", "DIR", "", RunStandalone}},
       {{"",
         {{"address", "ADDRESS", "where to serve S3; default: :9000"},
          {"console-address", "ADDRESS", "a second port, for the page that browses buckets"},
-         {"certs-dir|S", "DIR", "use TLS, with public.crt and private.key from here"},
+         {"certs-dir|S", "DIR",
+          "use TLS, with public.crt and private.key from here; default: ~/.minio/certs, if it has "
+          "them"},
          {"apply", "FILE", "also apply this file first, as `cairn apply` does"},
          {"json", "", "log in JSON"},
          {"quiet", "", ""}}}},

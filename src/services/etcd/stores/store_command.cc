@@ -472,7 +472,8 @@ std::vector<frontend::FlagGroup> FlagsWith(std::vector<frontend::Flag> create) {
   create.insert(
       create.end(),
       {{"closed", "",
-        "enable authentication, and print a password for root; without this, it is open to all"},
+        "enable authentication, and print a password for root; without this, an empty one is open "
+        "to all until the cluster is closed"},
        {"root-password-file", "FILE", "like --closed, but read root's password from this file"},
        {"from", "FILE", "begin with a backup from `cairn backup`"},
        {"from-store", "NAME", "the store to take from the backup; default: the new one's name"}});
@@ -480,7 +481,8 @@ std::vector<frontend::FlagGroup> FlagsWith(std::vector<frontend::Flag> create) {
           frontend::RepositoryFlags("create"),
           {"create move",
            {{"members", "NAMES", "the members that keep a replica, comma-separated"},
-            {"copies", "N", "let the cluster choose N members, or all; default for create: 3"},
+            {"copies", "N",
+             "let the cluster choose N members, or all; default for create: 3, or the backup's"},
             {"no-wait", "", "do not wait until all replicas serve"}}},
           {"ls status", {client::kJsonFlag}},
           {"rm", {{"yes", "", "do not ask; scripts need this"}}},

@@ -38,8 +38,8 @@ std::vector<frontend::Flag> HadoopOptions() {
       {"-outputformat", "CLASS", "TextOutputFormat or NullOutputFormat"},
       {"-io", "text|keyonlytext", "with keyonlytext, the whole line is the key"},
       {"-lazyOutput", "", "write no empty parts"},
-      {"-background", "", "print the job's id and return; only on a cluster"},
-      {"-verbose", "", "show each attempt and its stderr"}};
+      {"-background", "", "print the job's id and return; only with an s3:// output"},
+      {"-verbose", "", "show each attempt and its stderr; only for a local job"}};
 }
 
 Result<int> RunJob(const frontend::Invocation& invocation) {

@@ -237,9 +237,10 @@ frontend::Command RunCommand() {
       R"(Waits for the lock, and runs the command while it holds it. Start this on several
 machines, with all members in --endpoints: one runs the command, and the others stand by.
 
-The command and all its children are killed before the lock can be lost, so it must stay in the
-foreground. It gets signals, the terminal, and the fencing token in CAIRN_FENCE, ETCD_LOCK_KEY and
-ETCD_LOCK_REV. See docs/using/survive.md#cairn-run.)",
+The command and all its children are killed before the lock can expire, so it must stay in the
+foreground. A frozen machine can overrun that, so use the fencing token. The command gets signals,
+the terminal, and that token in CAIRN_FENCE, ETCD_LOCK_KEY and ETCD_LOCK_REV. See
+docs/using/survive.md#cairn-run.)",
       {{"", "--lock=NAME -- COMMAND", "", RunWithLock}},
       {{"",
         {{"lock", "NAME", "the lock; `etcdctl lock NAME` takes the same one"},

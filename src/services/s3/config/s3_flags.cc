@@ -24,7 +24,8 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
      "a folder for the bytes of objects; may be repeated (default with S3: DATA-DIR.objects)",
      true},
     {"disk-copies", kInteger, "0", kOwn,
-     "number of replicas while only this machine has disks; 0: up to 3, as far as they fit"},
+     "number of replicas while only this machine has disks; 0: up to 3, as far as they leave half "
+     "of the room free"},
     {"listen-data-urls", kList, "", kOwn,
      "the data port, where other members use the disks (default: the peer address, with any free "
      "port)"},
@@ -32,7 +33,7 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
     {"master-key-file", kPath, "", kOwn,
      "encrypt the bytes of objects and files from now on; `openssl rand -hex 32` makes the key"},
     {"objects-trash-time", kDuration, "2m", kOwn,
-     "how long a deleted object's data stays on the disks"},
+     "how long a deleted object's data stays on the disks at least; backups may hold it longer"},
     {"repair-after", kDuration, "10m", kOwn,
      "how long a disk may be unreachable before the cluster rebuilds its replicas elsewhere"},
     {"s3-cert-file", kPath, "", kOwn, "the certificate for S3's clients (default: --cert-file)"},

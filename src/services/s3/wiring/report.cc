@@ -288,7 +288,7 @@ void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* pa
   const auto gauge = [page](const std::string& name, const char* help, uint64_t value) {
     page->Gauge("cairn_objects_" + name, help, AsMetric(value));
   };
-  gauge("bytes", "Bytes of objects and open uploads", objects.bytes());
+  gauge("bytes", "Bytes of objects, open uploads and files in extents", objects.bytes());
   gauge("extents", "Extents that are in use", objects.extents());
   gauge("coded_extents", "Extents that are erasure-coded", objects.coded_extents());
   gauge("disks_may_fail", "How many more disks can fail without data loss",
@@ -302,8 +302,9 @@ void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* pa
         objects.missing_copies());
   gauge("extents_without_good_copy", "Extents without a reachable, undamaged replica",
         objects.extents_without_good_copy());
-  gauge("trash_bytes", "Bytes of deleted objects that are not freed yet", objects.trash_bytes());
-  gauge("backup_bytes", "Bytes of deleted objects that are kept for backups",
+  gauge("trash_bytes", "Bytes of deleted objects and files that are not freed yet",
+        objects.trash_bytes());
+  gauge("backup_bytes", "Bytes of deleted objects and files that are kept for backups",
         objects.backup_bytes());
   gauge("frozen", "1: nothing is freed until `cairn objects resume`", objects.frozen());
   gauge("moving_copies", "Replicas that are moving to another disk", objects.moving_copies());

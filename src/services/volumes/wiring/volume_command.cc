@@ -467,7 +467,8 @@ frontend::Command VolumeCommand() {
   std::vector<frontend::FlagGroup> flags = etcd::stores::FlagsWith(
       {{"link", "FILE", "also write a link file"},
        {"keep", "TIME", "how far back --at can go, such as 12h or 7d; default: 1h"},
-       {"quota", "SIZE", "space quota for the database and its history; default: none"}});
+       {"quota", "SIZE",
+        "space quota for the database and its history; default: none, or the backup's"}});
   flags.insert(
       flags.end() - 1,
       {{"link",

@@ -59,10 +59,10 @@ void AddServer(const Parts& parts, const ThisMember& member, const frontend::Quo
               Number(replica.proposals_applied));
   page->Gauge("etcd_server_proposals_pending", "Writes accepted but not answered yet",
               Number(replica.proposals_pending));
-  page->Counter("etcd_server_proposals_failed_total", "Writes that were answered with an error",
+  page->Counter("etcd_server_proposals_failed_total", "Writes that Raft refused or gave up on",
                 Number(replica.proposals_failed));
   page->Counter("etcd_server_heartbeat_send_failures_total",
-                "Heartbeats that could not be sent in time",
+                "Heartbeats that were dropped: not connected, or too many unsent",
                 Number(replica.heartbeat_send_failures));
   page->Counter("cairn_throttled_seconds_total",
                 "Time that writes or reads were held back for a quieter store",
@@ -87,7 +87,7 @@ void AddServer(const Parts& parts, const ThisMember& member, const frontend::Quo
   }
   page->Gauge("etcd_server_id", "This member's id", 1, {{"server_id", log::Hex(parts.self.value)}});
   page->Gauge(
-      "etcd_cluster_version", "The version that the cluster runs as", 1,
+      "etcd_cluster_version", "The etcd version whose API all members serve", 1,
       {{"cluster_version", std::string(ClusterApiVersion(parts.versions.agreed()).substr(0, 3))}});
 }
 
@@ -118,7 +118,8 @@ void AddDisk(const Parts& parts, const Monitored& monitored, const ApiStats& sta
       "cairn_pleading",
       "1: this member is new or has lost its log, and may not vote until a leader admits it",
       Number(damage.rejoining));
-  page->Counter("cairn_scrub_rounds_total", "Times that the whole disk was checked",
+  page->Counter("cairn_scrub_rounds_total",
+                "Times that the scrub has read the store's state and log",
                 Number(damage.scrub_rounds));
   page->Counter("cairn_scrub_bytes_total", "Approximate number of bytes checked on the disk",
                 Number(damage.scrub_bytes));
