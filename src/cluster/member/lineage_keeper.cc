@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "src/base/log.h"
 #include "src/cluster/member/group_member.h"
 #include "src/cluster/member/groups/group_frames.h"
 #include "src/cluster/version/lineages.h"
@@ -43,6 +44,14 @@ std::optional<Term> TermOfLeader(const SharedBytes& payload) {
                      std::holds_alternative<raft::Heartbeat>(body) ||
                      std::holds_alternative<raft::InstallSnapshot>(body);
   return leads ? std::optional(decoded->message.term) : std::nullopt;
+}
+
+bool GrantsVote(const SharedBytes& payload) {
+  const auto decoded = raft::Decode(payload);
+  if (!decoded.ok()) return false;
+  const auto* const pre_vote = std::get_if<raft::RequestPreVoteReply>(&decoded->message.body);
+  const auto* const vote = std::get_if<raft::RequestVoteReply>(&decoded->message.body);
+  return (pre_vote != nullptr && pre_vote->granted) || (vote != nullptr && vote->granted);
 }
 
 }  // namespace
@@ -138,6 +147,35 @@ bool LineageKeeper::HasSeen(NodeId peer) const {
   return (member && !member->name.empty()) || first_->versions().Of(peer).has_value();
 }
 
+// A member publishes itself through a leader, whose identity it has recorded before. So a founder
+// that is merely late is unknown to the state, and its vote counts.
+bool LineageKeeper::MayHaveLostData(NodeId peer, const Lineage& theirs) const {
+  const Lineage& own = lineage();
+  const bool lacks_history =
+      own.settled ? theirs.identity != own.identity && !membership::PredatesIdentity(theirs)
+                  : theirs.blank && membership::PredatesIdentity(own);
+  if (!lacks_history) return false;
+  // The leader publishes for a witness, and an empty witness always asks to rejoin.
+  const std::optional<membership::Member> member = first_->cluster().Find(peer);
+  if (member && member->is_witness) return false;
+  // After a start, the entry that tells of the peer may still wait to be replayed.
+  const raft::NodeStatus status = first_->replica().status();
+  return HasSeen(peer) || status.applied_index < status.commit_index;
+}
+
+// Empty members that are a majority begin without asking to rejoin. Only an old member can tell
+// that they have acknowledged entries before, which its own log may lack.
+bool LineageKeeper::RefuseVote(NodeId peer, const Lineage& theirs, const SharedBytes& payload) {
+  if (!MayHaveLostData(peer, theirs) || !GrantsVote(payload)) return false;
+  if (HasSeen(peer) && refused_votes_.Allow(first_->env().executor.Now())) {
+    log::Error(
+        "a member has lost its data, so its vote does not count; see "
+        "docs/operating/repair.md#members-of-different-clusters",
+        {{"peer", peer}});
+  }
+  return true;
+}
+
 Status LineageKeeper::Judge(NodeId peer, const Lineage& theirs) const {
   const Lineage& own = lineage();
   if (own.identity == theirs.identity) return OkStatus();
@@ -228,8 +266,10 @@ bool LineageKeeper::OnReceiving(const transport::Remote& from, uint8_t kind,
   const uint32_t untold = std::min(from.highest_format, version::kFifth.value);
   const Lineage theirs = from.lineage.value_or(Lineage{.mixed = true, .format = untold});
   if (!LearnFrom(theirs)) return false;
-  if (!IsOfNamedStore(kind, payload.view()))
-    return replica::FrameKind{kind} != replica::FrameKind::kRaft || FollowLeader(theirs, payload);
+  if (!IsOfNamedStore(kind, payload.view())) {
+    if (replica::FrameKind{kind} != replica::FrameKind::kRaft) return true;
+    return !RefuseVote(from.id, theirs, payload) && FollowLeader(theirs, payload);
+  }
   // Restored members have named stores before the first group has decided who belongs together.
   const Lineage& own = lineage();
   const bool together = own.identity == theirs.identity || own.mixed || theirs.mixed;

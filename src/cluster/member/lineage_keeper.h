@@ -4,6 +4,9 @@
 // - A leader of the first group proposes an identity. A member records it before it takes that
 //   leader's entries. It is settled when the leader commits one of them.
 //
+// - A candidate counts no vote of a member that has run in its cluster and lacks the identity. That
+//   member has lost its data, and would vote for any log.
+//
 // - A member records a format version before its logs can hold anything of that version. It sends
 //   no entries to a program that does not speak the recorded version.
 //
@@ -16,6 +19,7 @@
 
 #include "src/cluster/member/member_options.h"
 #include "src/cluster/membership/lineage.h"
+#include "src/env/log_limit.h"
 #include "src/net/transport/gate.h"
 
 namespace cairn::member {
@@ -46,6 +50,8 @@ class LineageKeeper final : public transport::Gate {
  private:
   bool Leads() const;
   bool HasSeen(NodeId peer) const;
+  bool MayHaveLostData(NodeId peer, const transport::Lineage& theirs) const;
+  bool RefuseVote(NodeId peer, const transport::Lineage& theirs, const SharedBytes& payload);
   void Lead();
   void Poll();
   bool LearnFrom(const transport::Lineage& theirs);
@@ -63,6 +69,7 @@ class LineageKeeper final : public transport::Gate {
   Term led_;                          // the last term in which this member led
   Term proposed_;                     // the last term in which it proposed the identity
   LogIndex settles_at_;               // the first entry that it sent only after that
+  env::LogLimit refused_votes_;
 };
 
 }  // namespace cairn::member

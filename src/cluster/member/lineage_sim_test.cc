@@ -39,11 +39,14 @@ class Lineages : public ::testing::TestWithParam<int>, public TrioBase {
       return Identity(0) != 0 && Identity(0) == Identity(1) && Identity(1) == Identity(2);
     });
   }
+  bool Leads(size_t i) {
+    return members_[i] != nullptr && members_[i]->replica().leader() == first_[i].id;
+  }
   size_t AwaitLeader() {
     size_t i = 0;
     EXPECT_TRUE(Until([&] {
       for (i = 0; i < kMembers; ++i) {
-        if (members_[i] != nullptr && members_[i]->replica().leader() == first_[i].id) return true;
+        if (Leads(i)) return true;
       }
       return false;
     }));
@@ -53,6 +56,18 @@ class Lineages : public ::testing::TestWithParam<int>, public TrioBase {
   void LoseMajority() {
     for (size_t i = 0; i < kMembers; ++i) Kill(i);
     for (size_t i = 0; i < 2; ++i) ASSERT_TRUE(hosts_[i]->disk().Lose("/data"));
+  }
+  // The third member misses a write, and then meets one of the two that have lost it.
+  void ExpectNoLeaderAfterLoss(version::Version before) {
+    Run({0, 1, 2}, before);
+    ASSERT_TRUE(Until([&] { return members_[2]->versions().agreed() == before; }));
+    ASSERT_TRUE(Put(2) && Put(2));
+    Kill(2);
+    ASSERT_TRUE(Put(AwaitLeader()));
+    LoseMajority();
+    Run({0, 2});
+    EXPECT_FALSE(Until(seconds(20), [&] { return Leads(0) || Leads(2); }));
+    EXPECT_EQ(Identity(0), 0u);
   }
   void ExpectThirdStaysApart() {
     Run({2});
@@ -114,17 +129,27 @@ TEST_P(Lineages, DataFromBeforeIdentitiesStaysApart) {
   ExpectThirdStaysApart();
 }
 
-// Whoever is elected, a member serves either all of the old data or none.
 TEST_P(Lineages, EmptyMembersThatMeetTheOldOneBeforeTheirElectionDoNotMixWithIt) {
-  Run({0, 1, 2});
-  ASSERT_TRUE(Put(2) && Put(2));
-  const uint64_t old = Identity(2);
-  LoseMajority();
-  Run({0, 1, 2});
-  world_.RunFor(seconds(10));
-  ASSERT_TRUE(Put(0));
-  EXPECT_EQ(members_[0]->store().revision(), Identity(0) == old ? 4 : 2);
-  EXPECT_EQ(Put(2), Identity(0) == old);
+  ExpectNoLeaderAfterLoss(kSixth);
+  Run({1});
+  ASSERT_TRUE(Put(AwaitLeader()));
+  ExpectThirdStaysApart();
+}
+
+TEST_P(Lineages, AnEmptyMemberDoesNotElectOneWithDataFromBeforeIdentities) {
+  ExpectNoLeaderAfterLoss(kFifth);
+}
+
+TEST_P(Lineages, AFounderThatNeverHeardALeaderVotesAfterAnotherHasFailed) {
+  Run({2});
+  Kill(2);
+  Run({0, 1});
+  ASSERT_TRUE(Put(1) && Put(1));
+  const uint64_t identity = Identity(1);
+  Kill(0);
+  Run({1, 2});
+  ASSERT_TRUE(Put(2));
+  EXPECT_EQ(Identity(2), identity);
 }
 
 TEST_P(Lineages, ANewClusterCannotTellAnOldMemberThatItWasRemoved) {
