@@ -150,6 +150,21 @@ class Pair(unittest.TestCase):
         self.assertEqual(copies[0].ask("a", key="new"), (200, "1 2"))
         wait_for(lambda: [copy.status()["requests"] for copy in copies] == [1, 1], "both have the new state")
 
+    def test_a_copy_on_a_restored_cluster_passes_nothing_to_the_original(self):
+        program, file = [PYTHON, "-c", COUNTER], self.cluster.folder / "original.cairn"
+        original = self.copy(program, "--ttl=900").wait_for_role("primary")
+        self.cluster.cairn("backup", str(file))
+        trial = Cluster(size=1)
+        (member,) = trial.members
+        own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
+        restored = run_cairn("restore", str(file), *own)
+        self.assertEqual(restored.returncode, 0, restored)
+        with trial, Copy(trial.folder, member.client, self._testMethodName, program, "--ttl=2",
+                         "--answer-timeout=1s") as copy:
+            wait_for(lambda: copy.status().get("primary"), "the restored primary's URL", explain=copy.log_text)
+            self.assertEqual(copy.ask("trial")[0], 503)
+        self.assertEqual(original.ask("a"), (200, "1 2"))
+
     def test_faults(self):
         counts = endure(self.cluster, "pair", faults=4, lanes=4, seed=1)
         self.assertGreater(counts["answers"], 0)

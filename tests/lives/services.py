@@ -383,9 +383,7 @@ for line in sys.stdin:
         self.copy.start()
         self.stack.callback(self.copy.wait_or_kill, 3)
         self.stack.callback(self.copy.process.terminate)
-        # Until then, a copy on a trial cluster passes requests to the original: docs/reference/guarantees.md.
-        wait_for(lambda: "this copy is the primary" in self.copy.log_text() or not self.copy.running(), "a primary",
-                 failure=OSError)
+        wait_for(lambda: self.copy.call("GET", "/status")[0] or not self.copy.running(), "a pair", failure=OSError)
         if not self.copy.running():
             raise OSError(self.copy.log_end(3))
         self.copy.usual_statuses = ()

@@ -37,6 +37,7 @@ void Lease::OnGranted(const Result<std::string>& answer) {
   const auto grant = Parsed<pb::LeaseGrantResponse>(*answer);
   if (!grant.ok() || grant->ttl() <= 0) return Fire(events_.refused, MalformedResponse());
   id_ = grant->id();
+  cluster_ = grant->header().cluster_id();
   time_ = env::seconds(grant->ttl());
   KeepAliveLater();
   Fire(events_.granted);
@@ -68,6 +69,7 @@ void Lease::OnKeptAlive(env::Time sent, const Result<std::string>& answer) {
   }
   if (sent <= confirmed_) return;
   confirmed_ = sent;
+  cluster_ = response->header().cluster_id();
   if (sent == last_sent_) calls_.clear();
   Fire(events_.renewed);
 }

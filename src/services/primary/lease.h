@@ -26,7 +26,9 @@ class Lease {
   // Only stops keeping it alive.
   ~Lease() { store_.executor().Cancel(timer_); }
 
-  int64_t id() const { return id_; }            // 0 until it is granted
+  int64_t id() const { return id_; }  // 0 until it is granted
+  // The id of the cluster that has confirmed it last. A restore keeps leases, and may change this.
+  uint64_t cluster() const { return cluster_; }
   env::Duration time() const { return time_; }  // the store may grant more than was asked for
   // On the clock of Executor::BootTime. It counts from when the last answered request was sent.
   env::Time lasts_until() const { return confirmed_ + time_; }
@@ -41,6 +43,7 @@ class Lease {
   const Events events_;
   env::Duration time_;
   int64_t id_ = 0;
+  uint64_t cluster_ = 0;
   env::Time confirmed_;
   env::Time last_sent_;
   std::deque<Pending> calls_;  // the newest ones

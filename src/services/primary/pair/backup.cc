@@ -46,7 +46,8 @@ void Backup::OnLogChanged() {
                 ", and this copy has " + SaveFlag(options_.save_line) + ". They must be the same");
   }
   attempt_ = nullptr;
-  if (std::exchange(told_revision_, holder.revision) != holder.revision)
+  const bool restored = std::exchange(told_cluster_, holder.cluster) != holder.cluster;
+  if (std::exchange(told_revision_, holder.revision) != holder.revision || restored)
     events_.holder_changed(holder);
   Step();
 }

@@ -51,6 +51,7 @@ class Backup {
   const Events events_;
   int64_t lease_ = 0;
   int64_t told_revision_ = -1;  // of the holder
+  uint64_t told_cluster_ = 0;
   bool over_ = false;
   Pending attempt_;  // it stays until the reader shows its effect
 

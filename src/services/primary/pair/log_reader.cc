@@ -7,10 +7,10 @@
 namespace cairn::primary {
 namespace {
 
-Holder HolderOf(const mvccpb::KeyValue& kv) {
+Holder HolderOf(const mvccpb::KeyValue& kv, const pb::ResponseHeader& header) {
   const size_t end = kv.value().find('\n');
   return {kv.create_revision(), kv.lease(), kv.value().substr(0, end),
-          end == std::string::npos ? "" : kv.value().substr(end + 1)};
+          end == std::string::npos ? "" : kv.value().substr(end + 1), header.cluster_id()};
 }
 
 }  // namespace
@@ -65,7 +65,8 @@ void LogReader::Read() {
 void LogReader::OnRead(Result<pb::TxnResponse> answer) {
   if (!answer.ok()) return refused_(answer.status());
   read_ = nullptr;
-  holder_ = KeysOf(*answer, 0).empty() ? Holder() : HolderOf(KeysOf(*answer, 0)[0]);
+  holder_ =
+      KeysOf(*answer, 0).empty() ? Holder() : HolderOf(KeysOf(*answer, 0)[0], answer->header());
   if (!answer->succeeded()) {
     last_number_ = 0;
     last_revision_ = -1;
@@ -89,7 +90,7 @@ void LogReader::OnEvents(pb::WatchResponse& response) {
   for (mvccpb::Event& event : *response.mutable_events()) {
     const bool put = event.type() == mvccpb::Event::PUT;
     if (event.kv().key() == primary) {
-      holder_ = put ? HolderOf(event.kv()) : Holder();
+      holder_ = put ? HolderOf(event.kv(), response.header()) : Holder();
     } else if (put) {
       Receive(*event.mutable_kv());
     }

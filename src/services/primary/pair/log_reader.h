@@ -24,6 +24,7 @@ struct Holder {
   int64_t lease = 0;
   std::string url = {};
   std::string save_line = {};
+  uint64_t cluster = 0;  // the id of the cluster in which this copy has read the key
 };
 // The value of that key for this copy.
 std::string HolderValue(const PairOptions& options);

@@ -29,9 +29,10 @@ Pair::Pair(const env::Env& env, Store& store, PairOptions options, StartProgram 
 
 void Pair::Add(Request request) { requests_.Add(std::move(request)); }
 
-bool Pair::Serves(const Passed& passed) const {
+bool Pair::Serves(const Passed& passed, std::string_view cluster) const {
   return primary_ && !ending_ && passed.revision == primary_->revision() &&
-         passed.name == options_.name;
+         passed.name == options_.name && lease_ &&
+         (cluster.empty() || cluster == std::to_string(lease_->cluster()));
 }
 
 Pair::Report Pair::report() {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "src/base/lifetime.h"
 #include "src/services/primary/lease.h"
@@ -27,8 +28,8 @@ class Pair {
   Pair& operator=(const Pair&) = delete;
 
   void Add(Request request);
-  // Whether this copy is the primary that a backup means.
-  bool Serves(const Passed& passed) const;
+  // Whether this copy is the primary that a backup means. `cluster` is its kClusterField, if any.
+  bool Serves(const Passed& passed, std::string_view cluster) const;
   // Finishes what it can within a few seconds, and lets a backup take over at once.
   void Stop() { End(OkStatus()); }
 

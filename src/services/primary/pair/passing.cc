@@ -46,8 +46,10 @@ void Passer::Probe() {
     if (!url.ok()) return ProbeLater(url.status().message());
     Abandon();
     silent_ = false;
+    http::ClientOptions named;
+    named.metadata.emplace_back(kClusterField, std::to_string(holder_.cluster));
     client_ = std::make_unique<http::GrpcClient>(env_, env_.network.Connect(url->ToAddress()),
-                                                 http::ClientOptions(), nullptr);
+                                                 std::move(named), nullptr);
     probe_ = client_->AddMethod(kProbePath);
     pass_ = client_->AddMethod(kPassPath);
   }

@@ -14,6 +14,10 @@
 
 namespace cairn::primary {
 
+// The metadata in which a backup names its cluster's id, in decimal. A restored cluster has the
+// original's key of the primary, with the same URL and revision. Older copies ignore the field.
+inline constexpr char kClusterField[] = "cairn-cluster-id";
+
 // The way to one primary. It takes requests only after a probe has been answered. So they stay here
 // while the primary is dead, and need no key to outlast the takeover.
 class Passer final : private http::UnaryReceiver {

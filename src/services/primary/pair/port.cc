@@ -37,10 +37,12 @@ void ServeClient(Pair& pair, const http::HttpRequest& request, http::HttpCall ca
             .client_may_have_left = [call] { return http::ClientMayHaveLeft(call.ref()); }});
 }
 
-void ServeBackup(Pair& pair, bool probe, std::string_view message, http::UnaryCall call) {
+void ServeBackup(Pair& pair, bool probe, const http::CallInfo& info, std::string_view message,
+                 http::UnaryCall call) {
   const std::optional<Passed> passed = codec::Parse<Passed>(message);
   if (!passed) return call.Fail({StatusCode::kInvalidArgument, "the request is malformed"});
-  if (!pair.Serves(*passed)) return call.Reply(codec::Encode(Reply{Outcome::kNotPrimary}));
+  if (!pair.Serves(*passed, info.metadata[1]))
+    return call.Reply(codec::Encode(Reply{Outcome::kNotPrimary}));
   if (probe) return call.Reply(codec::Encode(Reply{Outcome::kAnswered}));
   pair.Add({.key = std::string(passed->key),
             .input = std::string(passed->input),
@@ -56,7 +58,7 @@ std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair, uint64_t 
   options.max_request_bytes = kMaxInputBytes + (4 << 10);
   // Without a descriptor, no new connection could take the place of a silent one.
   options.max_connections = std::clamp<uint64_t>(open_files / 4 * 3, 8, 10'000);
-  options.metadata = {"idempotency-key"};
+  options.metadata = {"idempotency-key", kClusterField};
   std::unique_ptr<http::Server> server = http::Server::Create(env, options);
   server->HandleHttp("/", [&pair](const http::HttpRequest& request, http::HttpCall call) {
     ServeClient(pair, request, call);
@@ -64,8 +66,8 @@ std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair, uint64_t 
   for (const bool probe : {false, true}) {
     server->HandleUnary(
         probe ? kProbePath : kPassPath,
-        [&pair, probe](const http::CallInfo&, std::string_view message, http::UnaryCall call) {
-          ServeBackup(pair, probe, message, call);
+        [&pair, probe](const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
+          ServeBackup(pair, probe, info, message, call);
         });
   }
   return server;
