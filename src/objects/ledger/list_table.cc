@@ -295,7 +295,7 @@ void ListTable::Purge(uint64_t trash_end) {
       state.set_trash_begin(position);
       state.set_purged_slices(slices);
     } else {
-      PROBE("s3", "trash is purged out of turn");
+      PROBE("disks", "trash is purged out of turn");
       state.set_unheld_begin(position);
       state.set_unheld_purged_slices(slices);
     }
