@@ -263,11 +263,15 @@ void GroupChecks::CheckMajority(const NodeView& view, const raft::NodeStatus& st
 }
 
 // Hashing reads the whole store. So it is done only at every fourth index, which all members reach
-// at some time, and at indexes where another member was hashed.
+// at some time. The stores of services grow far larger than the first one, and are then hashed at
+// every sixteenth. A hash covers the history, so a wrong key still shows after it is overwritten.
 void GroupChecks::CheckState(size_t i, Copy& copy) {
+  constexpr uint64_t kEntriesOfASmallStore = 128;
   const raft::EntryId applied = copy.member->applier().applied();
   if (applied.index == copy.hashed) return;
-  if (applied.index.value % 4 != 0 && !hashes_.Knows(applied.index)) return;
+  const bool large =
+      copy.member->id() != kFirstGroup && applied.index.value > kEntriesOfASmallStore;
+  if (applied.index.value % (large ? 16 : 4) != 0 && !hashes_.Knows(applied.index)) return;
   const auto between = std::make_shared<bool>(false);
   copy.member->applier().BetweenEntries([between] { *between = true; });
   if (!*between) return;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <functional>
 
 namespace cairn::env::sim {
 namespace {
@@ -196,12 +197,16 @@ Status Disk::SyncDirectory(const std::string& path) {
 // ---- Contents ----
 
 uint64_t Disk::used_bytes() const {
+  std::vector<const Inode*> inodes = {root_.get()};
+  for (size_t i = 0; i < inodes.size(); ++i) {
+    for (const auto& [name, inode] : inodes[i]->entries) inodes.push_back(inode.get());
+  }
+  // A file with several names counts once.
+  std::sort(inodes.begin(), inodes.end(), std::less());
+  inodes.erase(std::unique(inodes.begin(), inodes.end()), inodes.end());
   uint64_t sum = 0;
-  std::set<const Inode*> counted;
-  for (const std::string& path : Paths()) {
-    const InodePtr file = Lookup(path);
-    if (!counted.insert(file.get()).second) continue;
-    sum += file->data.size() - file->holes.size() * kBlockBytes;
+  for (const Inode* inode : inodes) {
+    if (!inode->directory) sum += inode->data.size() - inode->holes.size() * kBlockBytes;
   }
   return sum;
 }
