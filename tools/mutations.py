@@ -87,12 +87,16 @@ UNITS = {
         "src/net/http/http_test", "Loops.ALateAnswerDoesNotReachTheNextConnectionWithTheSameNumber"),
     "loop-batches-out-of-order": ("src/net/http/http_test", "Loops.StreamsArriveWholeAndInOrderWhileLoopsStall"),
     "loop-credit-lost": ("src/net/http/http_test", "Loops.StreamsArriveWholeAndInOrderWhileLoopsStall"),
+    "mount-read-overtakes-write": (
+        "src/services/mount/client/mount_client_test", "Mount.AWriteDropsPagesThatAnotherThreadMayHaveReadMeanwhile"),
+    "objects-copy-not-checked": (LEDGER, "LedgerTest.ACopyKeepsTheBytesUntilAPurgeHasBegun"),
     "objects-free-while-held": (LEDGER, "LedgerTest.AHeldExtentIsNeverQueued"),
     "one-branch-judged": (
         "src/services/etcd/state/etcd_state_test", "GuardApplierTest.ATransactionNeedsWhatBothListsNeed"),
     "removed-leader-stays": script("membership_remove_leader"),
     "shard-command-passes-lost-item": (SHARDS, STAMPS),
     "shard-commit-ignores-lease": (SHARDS, "Machines.ALeaseEndsInAllShardsAndStopsTheCommitsThatDependOnIt"),
+    "shard-commit-ignores-users": (SHARDS, "Machines.WhateverDropsThePartsAlsoStopsTheirCommit"),
     "shard-import-passes-compaction": RESHARD,
     "shard-item-of-any-term": (SHARDS, "Machines.TheRootHandsOutNoRevisionTwiceAndTakesNoneOfAnotherTerm"),
     "shard-read-unconfirmed": (

@@ -105,6 +105,7 @@ class Replay {
       CheckBank(revision);
     }
     for (const auto& [number, watch] : history_.watches) CheckWatch(watch);
+    for (const auto& [number, call] : history_.calls) CheckMissingLease(call);
   }
 
  private:
@@ -122,6 +123,7 @@ class Replay {
       const auto grant = Parsed<pb::LeaseGrantRequest>(call.request);
       model_.GrantLease(grant.id());
       may_end_[grant.id()] = call.invoked + env::seconds(grant.ttl()) / 2;  // clocks drift
+      if (!call.unknown && call.status.ok()) granted_[grant.id()] = call.answered;
     } else if (call.kind == Kind::kRevoke) {
       env::Time& end = may_end_[Parsed<pb::LeaseRevokeRequest>(call.request).id()];
       end = std::min(end, call.invoked);
@@ -273,6 +275,16 @@ class Replay {
     model_.EndLeases(leases);
   }
 
+  // A lease that the store has lost deletes no key, so only refusals show the loss.
+  void CheckMissingLease(const Call& call) {
+    if (call.kind != Kind::kPut || !call.status.message().ends_with("lease not found")) return;
+    const int64_t lease = Parsed<pb::PutRequest>(call.request).lease();
+    const auto granted = granted_.find(lease);
+    if (granted == granted_.end() || call.invoked <= granted->second) return;
+    if (call.answered < may_end_[lease])
+      Report("leases", call.floor, Shown(call) + " does not find a live lease");
+  }
+
   void CheckRightToRead(const Call& call) {
     const auto range = Parsed<pb::RangeRequest>(call.request);
     if (range.serializable() ||
@@ -333,7 +345,7 @@ class Replay {
   std::map<int64_t, Step> steps_;
   std::vector<const Call*> unknown_;
   std::vector<const Call*> rights_;  // one client makes them, and repeats each until it is answered
-  std::map<int64_t, env::Time> may_end_;
+  std::map<int64_t, env::Time> granted_, may_end_;  // by lease
 };
 
 }  // namespace
