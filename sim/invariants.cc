@@ -57,7 +57,7 @@ void Invariants::OnOpened(member::GroupMember& replica, env::sim::Process& proce
   replicas_[&store] = &replica;
   Group& group = groups_[replica.id()];
   if (store.revision() <= group.audit.revision()) return;
-  // The group begins with a prepared state.
+  // A replica applies nothing before it has opened, so the group begins with a prepared state.
   group.checked = store.applied().index;
   process.SetInspecting(true);
   if (const Status s = group.audit.Load(store); !s.ok())
@@ -69,6 +69,8 @@ void Invariants::OnClosed(const member::GroupMember* replica) {
   std::erase_if(replicas_, [replica](const auto& open) { return open.second == replica; });
 }
 
+// The process may have crashed earlier in this task. Its entry is committed all the same, and the
+// checks read only memory.
 void Invariants::AfterEntry(const mvcc::Store& store) {
   const auto found = replicas_.find(&store);
   if (found == replicas_.end() || !violations_.empty()) return;

@@ -120,6 +120,7 @@ class KeysRun final : public Simulation {
 
   bool Recover() {
     if (!Must("no leader", [&] { return cluster_.Leader().has_value(); })) return false;
+    // This saves CPU time. The stores that move have clients of their own, which go on.
     clients_.SetResting(true);
     if (cluster_.SpeakManyGroups() && !FinishStores()) return false;
     clients_.SetResting(false);

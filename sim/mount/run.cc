@@ -323,6 +323,7 @@ class MountRun final : public bucket::StoreRun {
     for (const auto trial :
          {&MountRun::DelaySegment, &MountRun::RepeatStep, &MountRun::Replay, &MountRun::Fence}) {
       const std::optional<Stage> stage = FindStage();
+      if (!stage) cluster_.excuses().Skip("trials that found no suitable mount");
       if (!stage || random_.Chance(0.3)) continue;
       if (!Play(stage->computer, Act::kOpen, "trial") || !(this->*trial)(*stage)) return false;
     }
@@ -369,7 +370,11 @@ class MountRun final : public bucket::StoreRun {
   bool Outage(absl::FunctionRef<void()> beforehand) {
     const env::Duration lease = settings_.gateway.lease;
     const auto is_whole = [this](Computer& any) { return IsWhole(any.session()); };
-    if (!std::ranges::all_of(computers_, is_whole)) return violations_.empty();
+    const auto skip = [this] {
+      cluster_.excuses().Skip("checks that sessions outlast an outage");
+      return violations_.empty();
+    };
+    if (!std::ranges::all_of(computers_, is_whole)) return skip();
     const size_t ended = ended_.size();
     bool pauses = random_.Chance(0.3);
     for (size_t i = 0; i < options_.members; ++i) pauses = pauses && Copy(i) != nullptr;
@@ -399,7 +404,7 @@ class MountRun final : public bucket::StoreRun {
       Wait(lease / 8);
     }
     Wait(lease / 4);
-    if (!checkable) return violations_.empty();
+    if (!checkable) return skip();
     ++counts_["outages"];
     if (ended_.size() > ended) violations_.Report("outage", "it has ended a session");
     return violations_.empty();

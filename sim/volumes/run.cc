@@ -381,10 +381,17 @@ class VolumesRun final : public Simulation {
     return session;
   }
 
+  // A move may have left only two.
+  bool MaybeSkipForFewCopies() {
+    if (Copies().size() >= 3) return false;
+    cluster_.excuses().Skip("trials that need three replicas");
+    return true;
+  }
+
   // A reader loses its member, and goes on at one that lacks its snapshot.
   bool LagTrial() {
     const std::vector<size_t> copies = Copies();
-    if (copies.size() < 3 || random_.Chance(0.5)) return true;
+    if (MaybeSkipForFewCopies() || random_.Chance(0.5)) return true;
     const size_t ahead = copies.front(), behind = copies.back();
     for (const size_t i : copies) {
       if (i != behind) world_.network().Block(cluster_.host(i), cluster_.host(behind));
@@ -423,7 +430,7 @@ class VolumesRun final : public Simulation {
   // A writer holds the lock while another one waits. The holder stands still, as a program that
   // computes does, or the leader goes. The holder's commit must succeed all the same.
   bool TurnTrial() {
-    if (settings_.lock_silence < seconds(4) || Copies().size() < 3) return true;
+    if (settings_.lock_silence < seconds(4) || MaybeSkipForFewCopies()) return true;
     for (int round = 0; round < 3; ++round) {
       if (!AwaitCopies() || !AwaitIdle(AddClient(CalmSession(), &Program::Write)) ||
           !TurnRound(round))

@@ -77,7 +77,7 @@ constexpr Workload kWorkload{.name = "volumes",
                              .adapt = Adapt,
                              .describe = Describe,
                              .run = RunSeed,
-                             .runs_for_coverage = 10,
+                             .runs_for_coverage = 50,
                              .mutations = kMutations};
 const bool kAdded = AddWorkload(kWorkload);
 
