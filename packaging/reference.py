@@ -16,10 +16,11 @@ HEAD = """# Commands
 
 - Flags have one dash or two, and may come before or after the other words. A value follows `=`, or is the next word.
 - `ls` is also spelled `list`, and `rm` also `remove` and `delete`.
-- With `--json`, `ls` prints one object with a list, and `status` one object for each thing. Sizes are bytes, and
-  durations are seconds. Null means none, or unknown.
+- With `--json`, `ls` prints one object with a list, and `status` one object for each thing (`user status` prints one
+  list). Sizes are bytes, and durations are seconds. Null means none, or unknown.
 - At a shell's prompt, a verb that deletes asks first, unless it gets `--yes`. So it does with a terminal of its
-  own, as behind `ssh -t` or `docker exec -t`. Scripts are not asked. `runuser` and `timeout` count as scripts."""
+  own, as behind `ssh -t` or `docker exec -t`. Scripts are not asked, and some verbs refuse them without `--yes`.
+  `runuser` and `timeout` count as scripts."""
 
 # The groups of flags that the page has shown, each with its command.
 Shown = list[tuple[str, list[commands.Flag]]]
