@@ -232,6 +232,7 @@ frontend::Command DataNodeCommand(std::vector<OwnPath> own_paths) {
         {{"listen-s3-urls", "URLS", "where to listen for S3's clients; --disk is then optional"},
          {"s3-cert-file", "FILE", "the server certificate for S3's clients"},
          {"s3-key-file", "FILE", "the private key of that certificate"},
+         {"s3-cors-origins", "LIST", "origins whose pages may call buckets without CORS rules"},
          {"s3-domain", "DOMAIN", "also serve BUCKET.DOMAIN/KEY"},
          {"s3-trusted-proxies", "LIST", "networks whose X-Forwarded-For counts in policies"},
          {"s3-region", "NAME", "the only region that signatures may name; default: any"}},
