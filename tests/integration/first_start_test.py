@@ -117,6 +117,25 @@ class FirstStart(unittest.TestCase):
             cluster.wait_healthy([holds, lacks])
             self.assertEqual(cluster.get("k", on=lacks), "new")
 
+    def test_a_member_that_begins_anew_does_not_elect_an_old_one(self):
+        with Cluster() as cluster:
+            old, founder, waiting = cluster.members
+            # A commit index reaches the disk with the next entry.
+            for value in ("older", "old"):
+                cluster.put_again("k", value, on=old)
+            for member in cluster.members:
+                member.kill()
+            waiting.extra.append("--initial-cluster-needs-all")  # it answers the founder, but never votes
+            for member in (founder, waiting):
+                shutil.rmtree(member.data_dir)
+                member.start()
+            self.wait_promising(cluster, founder)
+            waiting.kill()
+            old.start()
+            wait_for(lambda: "its vote does not count" in old.log_text() or old.leads(), "an election",
+                     explain=cluster.logs)
+            self.assertFalse(old.leads())
+
     def test_a_first_member_that_lost_its_directory_ends_when_the_others_find_it(self):
         with GrowingCluster(1) as cluster:
             first = cluster.members[0]
