@@ -34,15 +34,15 @@ MovePlan::MovePlan(const NodeRecords& nodes, const Moves& running) : wanted_(Wan
       if (!found.up()) continue;
       calm_ = calm_ && found.surveyed();
       drains_ |= !sound && !IsDrained(disk);
-      const bool open = Stays(disk) && found.surveyed() && !disk.full();
+      // The ledger refuses a move to a failing disk.
+      const bool takes = sound && Stays(disk) && found.surveyed() && !disk.full();
       Slot& slot = slots_.emplace_back(Slot{.id = disk.id(),
                                             .node = node,
                                             .zone = zone,
                                             .blocks = static_cast<double>(disk.blocks()),
                                             .capacity = static_cast<double>(CapacityOf(disk)),
                                             .drain = disk.drain(),
-                                            .open = open,
-                                            .takes = sound && open,
+                                            .takes = takes,
                                             .free_blocks = disk.free_bytes() / kBlockBytes});
       for (const auto& [extent, move] : running) {
         if (move.from == slot.id) slot.blocks -= move.blocks;
@@ -76,7 +76,7 @@ bool MovePlan::MayImprove() const {
 }
 
 bool MovePlan::MaySpread() const {
-  return staying_.size() > 1 && absl::c_any_of(slots_, [](const Slot& slot) { return slot.open; });
+  return staying_.size() > 1 && absl::c_any_of(slots_, [](const Slot& slot) { return slot.takes; });
 }
 
 bool MovePlan::IsBusy(uint64_t disk) const {
@@ -133,8 +133,7 @@ bool MovePlan::MayDrop(const Holders& holders, const Slot& from) const {
 const MovePlan::Slot* MovePlan::Successor(const pb::ExtentRecord& extent, const Holders& holders,
                                           const Slot& from, Limits limits) const {
   for (const Slot& to : slots_) {
-    if (!(limits.may_be_failing ? to.open : to.takes) || absl::c_linear_search(holders, &to))
-      continue;
+    if (!to.takes || absl::c_linear_search(holders, &to)) continue;
     // The reserve is not for moves.
     if ((limits.idle && to.incoming >= kMovesToADisk) || to.free_blocks < BlocksOfEachCopy(extent))
       continue;
@@ -152,13 +151,11 @@ const MovePlan::Slot* MovePlan::Successor(const pb::ExtentRecord& extent, const 
 
 const MovePlan::Slot* MovePlan::FarthestSuccessor(const pb::ExtentRecord& extent,
                                                   const Holders& holders, const Slot& from,
-                                                  size_t most_on_machine,
-                                                  bool may_be_failing) const {
+                                                  size_t most_on_machine) const {
   for (size_t on_machine = 0; on_machine <= most_on_machine; ++on_machine) {
     for (size_t in_zone = on_machine; in_zone < holders.size(); ++in_zone) {
       for (const bool idle : {true, false}) {
-        const Slot* to =
-            Successor(extent, holders, from, {on_machine, in_zone, idle, may_be_failing});
+        const Slot* to = Successor(extent, holders, from, {on_machine, in_zone, idle});
         if (to != nullptr) return to;
       }
     }
@@ -176,7 +173,7 @@ std::optional<Move> MovePlan::Drain(const pb::ExtentRecord& extent) const {
     const size_t files = extent.has_stripe() ? holders.size() : wanted_;
     size_t most = Around(holders, *from, *from).on_machine;
     if (from->drain == pb::DiskRecord::ORDERED) most = std::max(most, MostOnAMachine(files) - 1);
-    if (const Slot* to = FarthestSuccessor(extent, holders, *from, most, /*may_be_failing=*/false))
+    if (const Slot* to = FarthestSuccessor(extent, holders, *from, most))
       return Move{from->id, to->id, BlocksOfEachCopy(extent)};
   }
   return std::nullopt;
@@ -192,10 +189,8 @@ std::optional<Move> MovePlan::Spread(const pb::ExtentRecord& extent) const {
   for (const Slot* from : holders) {
     const size_t others = Around(holders, *from, *from).on_machine;
     if (others == 0) continue;
-    for (const bool may_be_failing : {false, true}) {
-      if (const Slot* to = FarthestSuccessor(extent, holders, *from, others - 1, may_be_failing))
-        return Move{from->id, to->id, BlocksOfEachCopy(extent)};
-    }
+    if (const Slot* to = FarthestSuccessor(extent, holders, *from, others - 1))
+      return Move{from->id, to->id, BlocksOfEachCopy(extent)};
   }
   return std::nullopt;
 }

@@ -35,7 +35,7 @@ class MovePlan {
   bool calm() const { return calm_; }
   // Whether some extent may be better off elsewhere, for its zones or for balance.
   bool MayImprove() const;
-  // There are several machines, and some disk has room.
+  // There are several machines, and some sound disk has room.
   bool MaySpread() const;
   bool IsBusy(uint64_t disk) const;
 
@@ -50,7 +50,6 @@ class MovePlan {
     size_t node = 0, zone = 0;
     double blocks = 0, capacity = 1;
     pb::DiskRecord::Drain drain = pb::DiskRecord::NONE;
-    bool open = false;  // it has room, but may be failing
     bool takes = false;
     uint64_t free_blocks = 0;
     size_t incoming = 0;
@@ -62,7 +61,6 @@ class MovePlan {
   struct Limits {
     size_t on_machine = 0, in_zone = 0;  // other holders, at most
     bool idle = false;
-    bool may_be_failing = false;
   };
 
   // The holders other than `from` that are near `place`.
@@ -77,8 +75,7 @@ class MovePlan {
                         Limits limits) const;
   // The one that is farthest from the other holders.
   const Slot* FarthestSuccessor(const pb::ExtentRecord& extent, const Holders& holders,
-                                const Slot& from, size_t most_on_machine,
-                                bool may_be_failing) const;
+                                const Slot& from, size_t most_on_machine) const;
 
   uint32_t wanted_;
   std::vector<size_t> staying_;      // how many disks, for each machine that stays

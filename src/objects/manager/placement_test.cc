@@ -279,7 +279,7 @@ TEST_F(PlacementTest, ARebootBesideAFullDiskNarrowsNoStripe) {
   EXPECT_EQ(SchemeName(extent), "4+2");
 }
 
-TEST_F(PlacementTest, SpreadingLeavesTheLastTenthToClients) {
+TEST_F(PlacementTest, SpreadingAvoidsFailingDisksAndTheLastTenth) {
   Build(1, 3);
   const Made extent = Store(1);
   AddMachine(2, 1, /*free_bytes=*/0);
@@ -290,6 +290,9 @@ TEST_F(PlacementTest, SpreadingLeavesTheLastTenthToClients) {
   small.set_free_bytes(uint64_t{100} * kBlockBytes);
   small.set_blocks(800);
   EXPECT_TRUE(MovePlan(nodes, {}).Spread(Extent(extent.id)).has_value());
+  small.set_drain(pb::DiskRecord::FAILING);
+  EXPECT_FALSE(MovePlan(nodes, {}).Spread(Extent(extent.id)).has_value());
+  small.set_drain(pb::DiskRecord::NONE);
   small.set_blocks(1000);
   EXPECT_FALSE(MovePlan(nodes, {}).Spread(Extent(extent.id)).has_value());
 }
