@@ -10,7 +10,8 @@
 namespace cairn::http {
 
 inline constexpr std::string_view kCorsMethods = "POST, GET, OPTIONS, PUT, DELETE";
-inline constexpr std::string_view kCorsHeaders = "accept, content-type, authorization, cairn-store";
+inline constexpr std::string_view kCorsHeaders =
+    "accept, content-type, authorization, cairn-store, cairn-request-id, cairn-fence";
 
 // The value of Access-Control-Allow-Origin for a page from `origin`. Empty: send no such header.
 inline std::string_view AllowedOrigin(const Options& options, std::string_view origin) {

@@ -343,7 +343,8 @@ TEST_F(CorsTest, OnlyNamedOriginsAreAllowed) {
   const std::string allowed =
       "\r\nAccess-Control-Allow-Methods: POST, GET, OPTIONS, PUT, DELETE"
       "\r\nAccess-Control-Allow-Origin: http://good.example"
-      "\r\nAccess-Control-Allow-Headers: accept, content-type, authorization, cairn-store\r\n";
+      "\r\nAccess-Control-Allow-Headers: accept, content-type, authorization, cairn-store, "
+      "cairn-request-id, cairn-fence\r\n";
   std::string r =
       Ask(*c, "OPTIONS /echo HTTP/1.1\r\nHost: x\r\nOrigin: http://good.example\r\n\r\n");
   EXPECT_THAT(r, StartsWith("HTTP/1.1 200 OK"));
