@@ -186,6 +186,8 @@ class ClusterBackup(unittest.TestCase):
         self.assertIn("left out: default", told)
         self.assertEqual(Store(m1, "shop2", "of shop").contents(acknowledged["shop"]), before["shop"])
         self.assertEqual(self.places(NAMED_STORES + 1)["shop2"][2:], places["shop"][2:])
+        self.cairn("store", "create", "shop3", f"--from={file}", "--from-store=shop", "--quota=default", "--copies=1")
+        self.assertEqual(self.places(NAMED_STORES + 2)["shop3"][2], places["mail"][2])
         (cluster.folder / "password").write_text("new")
         self.cairn("store", "create", "closed", f"--from={file}", "--from-store=mail",
                    f"--root-password-file={cluster.folder}/password")

@@ -106,7 +106,7 @@ Result<std::string> SendStoreBackup(env::FileSystem& files, const frontend::Invo
     return Status(StatusCode::kNotFound, reader.status().message() + "; give one as --from-store");
   if (!reader.ok()) return reader.status();
   if (Status s = CheckSavedKind(*store, volume); !s.ok()) return s;
-  if (request->quota_bytes() == 0) request->set_quota_bytes(store->quota_bytes());
+  if (!call.Has("quota")) request->set_quota_bytes(store->quota_bytes());
   if (!request->has_copies() && request->members().empty() && name != placement::kDefaultStore)
     request->set_copies(store->copies());
   if (Status s = SendCurrentStore(*reader, *store, call.Get("prefix"), send); !s.ok()) return s;
