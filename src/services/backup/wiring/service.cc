@@ -206,7 +206,8 @@ void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
          "",
          {cairnpb::Problem::WARNING, "backup_fails",
           "The last backup or prune on " + job.member() + " has failed: " + job.error() + ".",
-          "Fix the cause. The member tries again within five minutes.",
+          "Fix the cause. The member retries a backup within five minutes, and a prune after a "
+          "later backup.",
           "docs/operating/backup.md#on-a-schedule"}});
   }
   for (const cairnpb::BackgroundJob& job : report.background()) {

@@ -57,8 +57,8 @@ std::vector<frontend::FlagGroup> WorkerFlagGroups() {
          "where it serves the output of its maps; default: the address by which it reaches the "
          "members, with any free port"},
         {"advertise-url", "URL", "where other workers reach it; default: where it listens"},
-        {"lost-after", "TIME", "session timeout: how long the cluster waits for a silent worker",
-         "10s"}},
+        {"lost-after", "TIME",
+         "session timeout; the tasks of a silent worker are given up after 5s in any case", "10s"}},
        "",
        /*lenient=*/true},
       {"",
