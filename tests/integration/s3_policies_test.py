@@ -191,6 +191,14 @@ class Policies(S3Case):
         self.s3.delete(self.bucket, query={"ownershipControls": ""}).ok()
         self.assertEqual(publish(), {200})
 
+    def test_a_client_that_never_sets_ownership_controls_meets_none(self):
+        self.bucket += "-new"
+        self.s3.put(self.bucket, headers={"x-amz-object-ownership": "BucketOwnerEnforced"}).ok()
+        self.s3.put(self.bucket, query={"acl": ""}, headers={"x-amz-acl": "private"}).ok()
+        self.expect(DENIED, self.guest.get(self.bucket, query={"ownershipControls": ""}))
+        self.put_policy(self.rule("Allow", "ListBucket", "")).ok()
+        self.expect("404 OwnershipControlsNotFoundError", self.guest.get(self.bucket, query={"ownershipControls": ""}))
+
     def test_what_is_not_understood_is_refused(self):
         good = self.rule("Allow", "GetObject")
         for word, change in (("Conditions", {"Conditions": {}}), ("allow", {"Effect": "allow"}),

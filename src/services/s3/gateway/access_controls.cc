@@ -85,7 +85,13 @@ env::Routine<> ChangeAccessBlock(Call& call) {
 }
 
 env::Routine<> GetOwnership(Call& call) {
-  const catalogpb::ReadReply reply = co_await ReadBucket(call);
+  catalogpb::Read as_lister = call.NewRead();
+  as_lister.set_get_bucket(true);
+  as_lister.set_action(catalogpb::Action::ListBucket);
+  catalogpb::ReadReply reply = co_await call.TryRead(std::move(as_lister));
+  // The permission to list is enough to learn that there are none.
+  if (reply.outcome() != catalogpb::OK || reply.buckets(0).ownership() != Ownership::Unset)
+    reply = co_await ReadBucket(call);
   const Ownership::Rule rule = reply.buckets(0).ownership();
   if (rule == Ownership::Unset)
     co_return call.Fail(ErrorCode::kOwnershipControlsNotFoundError,

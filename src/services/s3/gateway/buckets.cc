@@ -86,6 +86,8 @@ env::Routine<> ListBuckets(Call& call) {
   call.ReplyXml(xml);
 }
 
+// This ignores x-amz-object-ownership. The bucket's account owns every object anyway, and programs
+// for release 0.4 may send BucketOwnerEnforced and then an ACL.
 env::Routine<> CreateBucket(Call& call) {
   StoredHeaders tags;
   const auto check = [&](std::string_view document) {
@@ -100,14 +102,6 @@ env::Routine<> CreateBucket(Call& call) {
     catalogpb::Write tagging = call.NewWrite();
     tagging.mutable_set_setting()->mutable_tags()->Swap(&tags);
     co_await call.Write(std::move(tagging));
-  }
-  const std::string ownership(call.request().Header("x-amz-object-ownership").value_or(""));
-  catalogpb::Ownership::Rule rule{};
-  if (catalogpb::Ownership::Rule_Parse(ownership, &rule)) {
-    // Release 0.4 has ignored this header, so a refusal must not fail its clients.
-    catalogpb::Write owning = call.NewWrite();
-    owning.set_set_ownership(rule);
-    co_await call.TryWrite(std::move(owning));
   }
   call.Reply(200, call.Fields().Add("Location", "/" + call.request().bucket));
 }
