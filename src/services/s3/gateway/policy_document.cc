@@ -212,6 +212,9 @@ class PolicyReader {
     }
     if (effects != 1 || principals != 1 || actions != 1 || resources != 1)
       Refuse("a Statement needs one each of Effect, Principal, Action and Resource");
+    // At Amazon, user/anna/ci is the user ci. Here a name may have slashes, so only a Deny takes both.
+    if (statement->deny() && !statement->not_principal()) statement->MergeFrom(without_paths_);
+    without_paths_.Clear();
     if (statement->not_principal() && !statement->deny())
       Refuse("NotPrincipal needs the effect Deny");
     if (fault_.empty()) fault_ = FindMisfit(*statement, bucket_);
@@ -236,8 +239,10 @@ class PolicyReader {
       const std::string_view account = TakeUntil(':', rest);
       if (rest == "root" && !account.empty()) return statement->add_accounts(std::string(account));
       const std::string_view kind = TakeUntil('/', rest);
-      // Users and roles belong to the cluster, so Amazon's account and path say nothing here.
-      if (!account.empty()) rest.remove_prefix(rest.rfind('/') + 1);
+      // Users and roles belong to the cluster, so Amazon's account says nothing here.
+      if (const size_t slash = rest.rfind('/'); !account.empty() && slash != rest.npos)
+        *(kind == "user" ? without_paths_.add_users() : without_paths_.add_roles()) =
+            rest.substr(slash + 1);
       if (kind == "user" && !rest.empty()) return statement->add_users(std::string(rest));
       if (kind == "role" && !rest.empty()) {
         statement->set_extended(true);
@@ -353,6 +358,7 @@ class PolicyReader {
 
   const std::string bucket_;
   std::string fault_;
+  Statement without_paths_;  // the last parts of the present statement's principals
 };
 
 }  // namespace
