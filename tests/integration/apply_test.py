@@ -35,6 +35,7 @@ class Apply(unittest.TestCase):
         (cls.cluster.folder / "anna.password").write_text("hush-anna\r\n", encoding="utf-8-sig")
         cls.manual = example("The file", page=PAGE)
         cls.foreseen = [cls.apply(cls.manual, "--dry-run") for _ in range(2)]
+        cls.locked_out = cls.apply(cls.manual, "--user=root:other", status=1)
         with concurrent.futures.ThreadPoolExecutor() as pool:
             cls.done = "".join(pool.map(lambda member: cls.apply(cls.manual, member=member), range(3)))
 
@@ -92,17 +93,38 @@ class Apply(unittest.TestCase):
                              f"line 4: .*{words}" if words else "line 6: a second document")
         self.assertEqual(self.apply(first, "--dry-run"), "would create the role never\n")
 
+    def test_a_step_that_the_cluster_would_refuse_stops_all_others(self):
+        def names(count):
+            return ", ".join(f"new-{number}" for number in range(count))
+        self.assertRegex(self.locked_out, "line 1: closing would lock this command out.*Nothing was changed")
+        hook = "{url: 'http://127.0.0.1:1/'}"
+        self.apply(CLOSED + "users: {bare: {}, admin: {password-env: OTHER, roles: [root]}}\n"
+                   f"webhooks: {{present: {hook}}}")
+        first = CLOSED + "roles: [never]\n"
+        # Each count would just fit into an empty cluster.
+        for line, words in (("users: {bare: {password-env: OTHER}}", "without a password"),
+                            ("users: {admin: {password-env: GALLERY_SECRET}}", "lock this command out"),
+                            ("webhooks: {" + ", ".join(f"w{n}: {hook}" for n in range(32)) + "}", "32 webhooks"),
+                            (f"buckets: [{names(10_000)}]", "10000 buckets"),
+                            (f"volumes: [{names(4096)}]", "4096 stores")):
+            self.assertRegex(self.apply(first + line, "--user=admin:hush-other", status=1),
+                             f"line 3: .*{words}.*Nothing was changed")
+        self.assertEqual(self.apply(first, "--dry-run"), "would create the role never\n")
+
     def test_a_policy_knows_users_by_variable_and_by_role(self):
         homes = json.loads(example("Variables", page="s3-policies.md").replace("photos", "homes"))
         role = {"Effect": "Deny", "Principal": {"AWS": "arn:aws:iam::123456789012:role/team/readers"},
                 "Action": "s3:DeleteObject", "Resource": "*"}
+        namesake = {"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam::123456789012:user/team/anna"},
+                    "Action": "s3:PutObject", "Resource": "*"}
+        policy = {"Statement": [namesake, homes, role]}
         self.apply(CLOSED + "users: ['a*']\nkeys: {star: {user: 'a*', secret-env: OTHER}}\nbuckets: " +
-                   json.dumps({"homes": {"block-public-access": True, "policy": {"Statement": [homes, role]}}}))
+                   json.dumps({"homes": {"block-public-access": True, "policy": policy}}))
         anna = self.cluster.client(key=Key("gallery", "hush-gallery"))
         star = self.cluster.client(key=Key("star", "hush-other"))
         anna.put("homes/home/anna/k").ok()
         star.delete("homes/home/a*/k").ok()
-        for answer in (star.get("homes/home/anna/k"), anna.delete("homes/home/anna/k"),
+        for answer in (star.get("homes/home/anna/k"), anna.delete("homes/home/anna/k"), anna.put("homes/k"),
                        anna.send(anna.unsigned("PUT", "/homes/home//k")),
                        anna.send(anna.unsigned("POST", "/homes?delete"))):
             self.assertEqual(answer.status, 403)

@@ -133,7 +133,7 @@ METHODS = [f"/cairnpb.{service}/{method}" for service, methods in {
                "Restore RotateKey Tokens",
     "Mount": "Operate Gateways Fill LostFiles", "Volume": "Session Keep", "Audit": "Strangers",
     "Backup": "Done Plan Read", "Blocks": "Hold List Read Refill", "Jobs": "Inquire Kill",
-    "Join": "Authority Invite Redeem Renew", "Users": "GetClosed SetClosed",
+    "Join": "Authority Invite Redeem Renew", "Users": "GetClosed ListPasswordless SetClosed",
 }.items() for method in methods.split()]
 
 TAGS = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"

@@ -65,7 +65,9 @@ Result<int> ApplyDeclaration(const declare::Declaration& all, frontend::Invocati
     while (loop.NowExact() < until) loop.RunTurn(env::milliseconds(20));
     return true;
   };
-  const Status applied = declare::Apply(all, **cluster, {call.On("dry-run"), wait});
+  const client::Options& login = (*cluster)->options();
+  const Status applied =
+      declare::Apply(all, **cluster, {call.On("dry-run"), wait, login.user, login.password});
   return applied.ok() ? 0 : client::Failed(applied);
 }
 

@@ -23,7 +23,7 @@ Status Attempt(const Declaration& all, frontend::RootClient& cluster, const Appl
                Progress* progress) {
   // Users come first, so that no new store is open for a moment.
   Plan plan;
-  if (Status s = PlanUsers(all, cluster, &plan); !s.ok()) return s;
+  if (Status s = PlanUsers(all, cluster, options, &plan); !s.ok()) return s;
   if (Status s = PlanStores(all, cluster, options, &plan); !s.ok()) return s;
   if (Status s = PlanObjects(all, cluster, &plan); !s.ok()) return s;
   if (plan.size() < progress->fewest_steps) {
@@ -56,6 +56,12 @@ Status Apply(const Declaration& all, frontend::RootClient& cluster, const ApplyO
                                  ? ". Earlier changes stay, and a repetition goes on from there"
                                  : ". Nothing was changed")};
   }
+}
+
+Status CheckLimit(const Named& thing, size_t count, size_t limit, const std::string& things) {
+  if (count <= limit) return OkStatus();
+  return Conflict(thing, "a cluster has at most " + std::to_string(limit) + " " + things +
+                             "; declare fewer, or remove some that exist");
 }
 
 std::string QuotaText(uint64_t bytes) { return bytes == 0 ? "none" : client::SizeCell(bytes).text; }

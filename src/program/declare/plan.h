@@ -25,13 +25,15 @@ struct ApplyOptions {
   bool dry_run = false;
   // Waits a moment while the cluster is not ready. False: the time is up.
   std::function<bool(const Status& why)> wait;
+  std::string user, password;  // of the command's own login, if it has one
 };
 
 // Prints each change. The steps begin only when the whole declaration fits the cluster.
 Status Apply(const Declaration& all, frontend::RootClient& cluster, const ApplyOptions& options);
 
 // These only read. Their steps refer to their arguments.
-Status PlanUsers(const Declaration& all, frontend::RootClient& cluster, Plan* plan);
+Status PlanUsers(const Declaration& all, frontend::RootClient& cluster, const ApplyOptions& options,
+                 Plan* plan);
 Status PlanStores(const Declaration& all, frontend::RootClient& cluster,
                   const ApplyOptions& options, Plan* plan);
 Status PlanObjects(const Declaration& all, frontend::RootClient& cluster, Plan* plan);
@@ -39,6 +41,8 @@ Status PlanObjects(const Declaration& all, frontend::RootClient& cluster, Plan* 
 inline Status Conflict(const Named& thing, const std::string& why) {
   return Invalid(thing.where + ": " + why);
 }
+// `count` includes `thing`, and those that exist.
+Status CheckLimit(const Named& thing, size_t count, size_t limit, const std::string& things);
 std::string QuotaText(uint64_t bytes);
 
 }  // namespace cairn::declare

@@ -1,8 +1,11 @@
 // Plans webhooks, buckets with their settings, and access keys.
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/events.h"
+#include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/policy.h"
 #include "src/program/declare/plan.h"
 #include "src/services/s3/gateway/outcomes.h"
@@ -30,11 +33,68 @@ bool IsAnonymousPolicy(const std::string& text, const std::string& bucket) {
       [&](std::string_view access) { return AnonymousPolicy(access, bucket)->text() == text; });
 }
 
+template <class Thing>
+Status CheckRoomFor(const std::vector<Thing>& wanted, std::set<std::string> names, size_t limit,
+                    const std::string& things) {
+  for (const Thing& each : wanted) {
+    names.insert(each.name);
+    if (Status s = CheckLimit(each, names.size(), limit, things); !s.ok()) return s;
+  }
+  return OkStatus();
+}
+
 class ObjectsPlanner {
  public:
   ObjectsPlanner(frontend::RootClient& cluster, Plan* plan) : cluster_(cluster), plan_(*plan) {}
 
+  Status CheckRoomForBuckets(const std::vector<Bucket>& buckets) {
+    catalogpb::Read read;
+    read.set_list_buckets(true);
+    const auto listed = Read(read);
+    if (!listed.ok()) return listed.status();
+    std::set<std::string> names;
+    for (const catalogpb::Bucket& bucket : listed->buckets()) names.insert(bucket.name());
+    return CheckRoomFor(buckets, std::move(names), objects::kMaxBuckets, "buckets");
+  }
+
+  // This read needs the same version as the steps. A member of release 0.4 finds it malformed.
+  Status CheckFormatVersion() {
+    catalogpb::Read read;
+    read.set_bucket("any");
+    read.set_get_bucket(true);
+    Status answer = cluster_.Tell(s3::calls::kRead, read.SerializeAsString()).status();
+    if (answer.code() != StatusCode::kInvalidArgument &&
+        answer.code() != StatusCode::kFailedPrecondition)
+      return answer;
+    return {StatusCode::kUnavailable,
+            "buckets, keys and webhooks need format version 6; upgrade every member first"};
+  }
+
+  Status PlanWebhooks(const std::vector<Webhook>& webhooks) {
+    catalogpb::Read read;
+    read.mutable_events()->set_webhooks(true);
+    const auto listed = Read(read);
+    if (!listed.ok()) return listed.status();
+    std::set<std::string> names;
+    for (const catalogpb::EventQueue& queue : listed->event_answer().webhooks())
+      names.insert(queue.webhook().name());
+    if (Status s = CheckRoomFor(webhooks, std::move(names), objects::kMaxWebhooks, "webhooks");
+        !s.ok())
+      return s;
+    for (const Webhook& wanted : webhooks) {
+      const Result<s3::WebhookState> state = s3::CompareWebhook(cluster_, wanted.webhook);
+      if (!state.ok()) return state.status();
+      if (*state == s3::WebhookState::kSame) continue;
+      const std::string verb = *state == s3::WebhookState::kMissing ? "create" : "update";
+      plan_.push_back(
+          {wanted.where, verb + " the webhook " + wanted.name,
+           [&cluster = cluster_, &wanted] { return s3::SetWebhook(cluster, wanted.webhook); }});
+    }
+    return OkStatus();
+  }
+
   Status PlanBucket(const Bucket& wanted) {
+    const size_t earlier_steps = plan_.size();
     catalogpb::Read read;
     read.set_bucket(wanted.name);
     read.set_get_bucket(true);
@@ -67,6 +127,9 @@ class ObjectsPlanner {
              setting.cors().empty() ? "set the lifecycle rules of" : "set the CORS rules of",
              write);
     }
+    if (present.restore().running() && plan_.size() > earlier_steps)
+      return Conflict(wanted,
+                      "the bucket is being restored; finish that, or run `cairn bucket unlock`");
     return OkStatus();
   }
 
@@ -75,6 +138,7 @@ class ObjectsPlanner {
     read.set_list_access_keys(true);
     const auto listed = Read(read);
     if (!listed.ok()) return listed.status();
+    auto count = static_cast<size_t>(listed->access_keys_size());
     for (const Key& wanted : keys) {
       if (wanted.only_if_missing) {
         // A well-known key must not come back after the operator has removed it.
@@ -88,6 +152,8 @@ class ObjectsPlanner {
           return Conflict(wanted, "the key " + Quoted(key.name()) + " has this id or name already");
         if (key.name() == wanted.name) present = &key;
       }
+      if (present == nullptr) ++count;
+      if (Status s = CheckLimit(wanted, count, objects::kMaxAccessKeys, "keys"); !s.ok()) return s;
       if (Status s = PlanKey(wanted, present); !s.ok()) return s;
     }
     return OkStatus();
@@ -215,15 +281,11 @@ class ObjectsPlanner {
 }  // namespace
 
 Status PlanObjects(const Declaration& all, frontend::RootClient& cluster, Plan* plan) {
-  for (const Webhook& wanted : all.webhooks) {
-    const Result<s3::WebhookState> state = s3::CompareWebhook(cluster, wanted.webhook);
-    if (!state.ok()) return state.status();
-    if (*state == s3::WebhookState::kSame) continue;
-    const std::string verb = *state == s3::WebhookState::kMissing ? "create" : "update";
-    plan->push_back({wanted.where, verb + " the webhook " + wanted.name,
-                     [&cluster, &wanted] { return s3::SetWebhook(cluster, wanted.webhook); }});
-  }
+  if (all.webhooks.empty() && all.buckets.empty() && all.keys.empty()) return OkStatus();
   ObjectsPlanner planner(cluster, plan);
+  if (Status s = planner.CheckRoomForBuckets(all.buckets); !s.ok()) return s;
+  if (Status s = planner.CheckFormatVersion(); !s.ok()) return s;
+  if (Status s = planner.PlanWebhooks(all.webhooks); !s.ok()) return s;
   for (const Bucket& bucket : all.buckets) {
     if (Status s = planner.PlanBucket(bucket); !s.ok()) return s;
   }

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "proto/cairn/stores.pb.h"
+#include "src/cluster/placement/limits.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/program/declare/plan.h"
 #include "src/services/mount/wiring/calls.h"
@@ -30,6 +31,15 @@ Result<cairnpb::StoreList> ListStores(frontend::RootClient& cluster) {
 const cairnpb::Store* FindStore(const cairnpb::StoreList& list, const std::string& name) {
   const auto found = std::ranges::find(list.stores(), name, &cairnpb::Store::name);
   return found != list.stores().end() ? &*found : nullptr;
+}
+
+size_t CountNamedStores(const cairnpb::StoreList& list) {
+  size_t count = 0;
+  for (const cairnpb::Store& store : list.stores()) {
+    if (store.name() != placement::kDefaultStore)
+      count += 1 + static_cast<size_t>(store.shards_size());
+  }
+  return count;
 }
 
 bool HasQuota(const cairnpb::Store& present, const Store& wanted) {
@@ -94,11 +104,16 @@ Status PlanStores(const Declaration& all, frontend::RootClient& cluster,
   const Result<cairnpb::StoreList> list = ListStores(cluster);
   if (!list.ok()) return list.status();
   Plan waits;
+  size_t count = CountNamedStores(*list);
   for (const Store& store : all.stores) {
     const StoreKind& kind = kStoreKinds.at(static_cast<size_t>(store.kind));
     const cairnpb::Store* present = FindStore(*list, store.name);
     const bool creates = present == nullptr;
-    if (Status s = creates ? OkStatus() : CheckKind(*present, store, kind); !s.ok()) return s;
+    if (creates) count += store.sharded == true ? 2U : 1U;
+    if (Status s = creates ? CheckLimit(store, count, placement::kMaxStores, "stores and shards")
+                           : CheckKind(*present, store, kind);
+        !s.ok())
+      return s;
     if (!creates && HasQuota(*present, store)) continue;
     const std::string what = "the " + std::string(kind.noun) + " " + store.name,
                       quota = QuotaText(store.quota.value_or(0));

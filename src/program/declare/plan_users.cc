@@ -29,12 +29,13 @@ Status RenewRoot(UserCalls& calls, const User& root) {
 
 class UsersPlanner {
  public:
-  UsersPlanner(const Declaration& all, frontend::RootClient& cluster, Plan* plan)
-      : all_(all), calls_(cluster), plan_(*plan) {}
+  UsersPlanner(const Declaration& all, frontend::RootClient& cluster, const ApplyOptions& options,
+               Plan* plan)
+      : all_(all), options_(options), calls_(cluster), plan_(*plan) {}
 
   Status Run() {
     if (Status s = Look(); !s.ok()) return s;
-    if (all_.root && !closed_) PlanClosing(*all_.root);
+    if (Status s = all_.root && !closed_ ? PlanClosing(*all_.root) : OkStatus(); !s.ok()) return s;
     for (const Role& role : all_.roles) {
       if (!Lists(calls_.roles(), role.name)) {
         Add(role, "create the role " + role.name,
@@ -73,30 +74,45 @@ class UsersPlanner {
     return calls_.Begin();
   }
 
-  void PlanClosing(const User& root) {
+  Status PlanClosing(const User& root) {
+    // Nobody checks the command's login yet, so it would fail only after this step.
+    if (!checks_passwords_ && (options_.user != root.name || options_.password != root.password))
+      return Conflict(
+          root, "closing would lock this command out; run it without --user and ETCDCTL_USER");
     Add(root, "close the cluster", [&root, has_root = checks_passwords_](UserCalls& calls) {
       if (Status s = has_root ? OkStatus() : RenewRoot(calls, root); !s.ok()) return s;
       return calls.cluster()
           .Tell("/cairnpb.Users/SetClosed", std::string(auth::kClosedMessage))
           .status();
     });
+    return OkStatus();
+  }
+
+  // The cluster takes a password for a user that was added without one, and ignores it.
+  Status CheckTakesPassword(const User& user) {
+    const auto listed = s3::ParsedReply<etcdserverpb::AuthUserListResponse>(
+        calls_.cluster().Tell("/cairnpb.Users/ListPasswordless", {}));
+    if (listed.status().code() == StatusCode::kUnimplemented)
+      return Conflict(user,
+                      "this member cannot tell whether the user takes a password; upgrade it");
+    if (!listed.ok() || std::ranges::count(listed->users(), user.name) == 0) return listed.status();
+    return Conflict(user,
+                    "the user was added without a password, and cannot get one; remove it first");
   }
 
   // Setting the same password again would end the user's logins.
   Status PlanPassword(const User& user, const std::string& password) {
-    const auto log_in = [&user, &password](UserCalls& calls) {
-      return calls.Change("Authenticate", {user.name, password}, Reason::kAuthNotEnabled);
-    };
     if (checks_passwords_) {
-      if (Status s = log_in(calls_); !etcd::IsEtcdError(s, Reason::kAuthFailed)) return s;
+      Status login = calls_.Change("Authenticate", {user.name, password}, Reason::kAuthNotEnabled);
+      if (!etcd::IsEtcdError(login, Reason::kAuthFailed)) return login;
+      if (user.name == options_.user)
+        return Conflict(
+            user, "a new password would lock this command out; run `cairn user passwd` first");
     }
+    if (Status s = CheckTakesPassword(user); !s.ok()) return s;
     Add(user, checks_passwords_ ? "change the password of " + user.name : "",
-        [&user, &password, log_in](UserCalls& calls) {
-          if (Status s = calls.Change("UserChangePassword", {user.name, password}); !s.ok())
-            return s;
-          if (!etcd::IsEtcdError(log_in(calls), Reason::kAuthFailed)) return OkStatus();
-          return Invalid(
-              "the user was added without a password, and cannot get one; remove it first");
+        [&user, &password](UserCalls& calls) {
+          return calls.Change("UserChangePassword", {user.name, password});
         });
     return OkStatus();
   }
@@ -175,6 +191,7 @@ class UsersPlanner {
   }
 
   const Declaration& all_;
+  const ApplyOptions& options_;
   UserCalls calls_;
   Plan& plan_;
   bool closed_ = false;
@@ -183,8 +200,9 @@ class UsersPlanner {
 
 }  // namespace
 
-Status PlanUsers(const Declaration& all, frontend::RootClient& cluster, Plan* plan) {
-  return UsersPlanner(all, cluster, plan).Run();
+Status PlanUsers(const Declaration& all, frontend::RootClient& cluster, const ApplyOptions& options,
+                 Plan* plan) {
+  return UsersPlanner(all, cluster, options, plan).Run();
 }
 
 }  // namespace cairn::declare

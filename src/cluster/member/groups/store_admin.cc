@@ -9,14 +9,15 @@
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/member/group_member.h"
+#include "src/cluster/placement/limits.h"
 #include "src/cluster/placement/planner.h"
 #include "src/replication/replica/errors.h"
 
 namespace cairn::member {
 namespace {
 
-// Every member rewrites its catalog for each change of the map.
-constexpr size_t kMaxStores = 4096;
+using placement::kMaxStores;
+
 // For a planned front end. Once a user has a name, it can no longer be reserved.
 constexpr std::string_view kFilesStore = "files";
 

@@ -14,6 +14,12 @@
 #include "src/store/auth/rights.h"
 
 namespace cairn::etcd {
+namespace {
+
+// UserList for those who can never have a password. etcd's API does not tell that.
+constexpr std::string_view kListPasswordless = "/cairnpb.Users/ListPasswordless";
+
+}  // namespace
 
 AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
                          const mvcc::Store& store, const auth::Directory& directory,
@@ -31,6 +37,7 @@ AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor
   if (await_copies_) {
     methods.HandleUnary("/cairnpb.Users/GetClosed", this, &AuthService::GetClosed);
     methods.HandleUnary("/cairnpb.Users/SetClosed", this, &AuthService::SetClosed);
+    methods.HandleUnary(kListPasswordless, this, &AuthService::UserList);
   }
   methods.HandleUnary("/etcdserverpb.Auth/Authenticate", this, &AuthService::Authenticate,
                       Methods::Needs::kLogin);
@@ -310,11 +317,14 @@ void AuthService::RoleGet(const http::CallInfo& info, std::string_view message,
 
 void AuthService::UserList(const http::CallInfo& info, std::string_view message,
                            http::UnaryCall call) {
-  const auto answer = [this](const CallerPtr& caller, const etcdserverpb::AuthUserListRequest&,
-                             http::UnaryCall& held) {
+  const bool all = info.path != kListPasswordless;
+  const auto answer = [this, all](const CallerPtr& caller, const etcdserverpb::AuthUserListRequest&,
+                                  http::UnaryCall& held) {
     if (Status s = callers_.MayAdminister(caller); !s.ok()) return held.Fail(s);
     etcdserverpb::AuthUserListResponse response;
-    for (const auto& [name, user] : directory_.users()) response.add_users(name);
+    for (const auto& [name, user] : directory_.users()) {
+      if (all || user.no_password) response.add_users(name);
+    }
     Reply(&response, held);
   };
   Read<etcdserverpb::AuthUserListRequest>(info, message, std::move(call), answer);

@@ -108,6 +108,7 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
     {"Stores/List"},
     {"Stores/Upload"},
     {"Users/GetClosed"},
+    {"Users/ListPasswordless"},
     {"Volume/Keep", [](std::string_view m) { return m != std::string_view("\0", 1); }},
 });
 
