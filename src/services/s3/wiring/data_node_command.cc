@@ -94,6 +94,7 @@ class DataNodeProcess {
     GatewayOptions options;
     options.region = flags_.s3.region;
     options.domain = flags_.s3.domain;
+    options.cors_origins = flags_.s3.cors_origins;
     options.trusted_proxies = flags_.s3.trusted_proxies;
     options.max_connections = std::clamp<size_t>(files_ / 4, 8, 16384);
     options.memory_bytes = memory_ / 5 * 2;
