@@ -339,6 +339,8 @@ class Rights(unittest.TestCase):
         if caller.key is None or "content-type" in request.headers:
             del request.headers["authorization"]
         answer = client.send(request)
+        if method == "HEAD" and answer.status == 400:  # it has no body that names the error
+            return REFUSED if client.get(path).outcome() == "400 ExpiredToken" else answer.outcome()
         if answer.status == 403 or b"AccessDenied" in answer.body or b"ExpiredToken" in answer.body:
             return REFUSED
         return {200: OK, 503: "UNAVAILABLE"}.get(answer.status, f"{answer.status} {answer.body[:200]}")

@@ -26,6 +26,7 @@ from providers import ROLE, Issuer, key_in, keys_of_real_clients, log_in, trust,
 from s3_boto import boto_client
 from s3_client import Key, query_text, sha256
 from s3_cluster import STEADY_MS, aws_environment
+from s3_events import Receiver, subscribe
 
 DENIED, ENDED, BAD_TOKEN = "403 AccessDenied", "400 ExpiredToken", "400 InvalidIdentityToken"
 SECRET = "a secret: 100%"
@@ -39,7 +40,7 @@ def policy(*statements):
     return json.dumps({"Version": "2012-10-17", "Statement": statements})
 
 
-def post(url, **form):
+def post(url, /, **form):
     try:
         answer = urllib.request.urlopen(url, query_text(form).encode(), PATIENCE_S)
     except urllib.error.HTTPError as error:
@@ -254,7 +255,7 @@ class SignOn(unittest.TestCase):
     def test_a_gateway_on_a_data_node(self):
         cluster, node = self.cluster, DataNode("gateway", self.cluster.folder, (), [])
         node.s3, node.disks = f"127.0.0.1:{free_ports(1)[0]}", []
-        node.extra.append(f"--listen-s3-urls={cluster.url(node)}")
+        node.extra += [f"--listen-s3-urls={cluster.url(node)}", "--s3-cors-origins=*"]
         cluster.nodes.append(node)
         cluster.must("node", "add", node.name, "--for=gateway", f"--token={node.token}")
         node.start()
@@ -263,7 +264,8 @@ class SignOn(unittest.TestCase):
         answer = self.trade(self.issuer.token("fay", "staff"), cluster.client(node),
                             Policy=policy(statement("Allow", "s3:*", "*/a/*")))
         client = cluster.client(node, answer.temporary_key())
-        client.put("data/a/fay").ok()
+        answer = client.put("data/a/fay", headers={"origin": "http://app.test"}).ok()
+        self.assertEqual(answer.headers["access-control-allow-origin"], "*")
         self.expect(DENIED, client.put("data/fay"), client.get("other/a/fay"))
 
     def begin(self, provider):
@@ -310,10 +312,11 @@ class SignOn(unittest.TestCase):
     def test_a_browser(self):
         self.begin("corp")
         with Browser() as browser:
-            browser.open(f"{self.console}?code=x&state=y#/buckets/data")
+            browser.open(f"{self.console}?code=x&state=y")
             browser.wait_for_text("#refusal", "did not begin in this tab")
             browser.wait_for_text("#providers", "Sign on with partner")
             browser.check_layouts("sign-on")
+            browser.run("location.hash = '#/buckets/data'")
             browser.choose("Sign on with corp")
             browser.wait_for_text("h1", "Sign-in")
             browser.type("[name=login]", "ida")
@@ -330,6 +333,40 @@ class SignOn(unittest.TestCase):
             self.assertEqual(browser.errors(), [])
         self.s3.send(self.s3.unsigned("GET", link)).ok()
         self.assertNotIn("console~", self.cluster.must("key", "ls"))
+
+
+class Restore(unittest.TestCase):
+    def test_a_trial_keeps_keys_and_events_and_calls_no_receiver(self):
+        issuer, receiver = self.enterContext(Issuer()), self.enterContext(Receiver(status=500))
+        cluster = RootedCluster(size=1, election_ms=STEADY_MS, extra=["--bcrypt-cost=4"])
+        [member], file = cluster.members, cluster.folder / "backup"
+        member.extra.append(f"--audit-log={cluster.folder}/audit")
+        provider = {"issuer": issuer.url, "audience": "cairn", "roles": {"admins": "root"}}
+        s3 = self.enterContext(trust(cluster, {"ci": provider})).client()
+        (cluster.folder / "password").write_text("secret")
+        cluster.change_users("close", "--yes", f"--new-password-file={cluster.folder}/password").check_returncode()
+        cluster.wait_shown("arn:", "webhook", "create", "hook", receiver.url)
+        s3.put("data").ok()
+        subscribe(s3, "data", "hook").ok()
+        user, password, key = log_in(cluster, issuer.token("anna", "admins"))
+        assumed, federated = cluster.client(key=s3.send(s3.sts()).temporary_key()), cluster.client(key=key)
+        federated.put("data/before").ok()
+        wait_for(lambda: '"SignOn"' in (cluster.folder / "audit/changes.log").read_text(), "the new root is audited")
+        cluster.must("backup", file)
+        member.kill()
+        shutil.rmtree(member.data_dir)
+        own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
+        run_cairn("restore", file, *own).check_returncode()
+        receiver.status = 200
+        member.start()
+        cluster.wait_serving()
+        wait_for(lambda: federated.get("data/before").status == 200, "the format version is agreed on")
+        assumed.put("data/after").ok()
+        self.assertIn("token", member.post("/v3/auth/authenticate", {"name": user, "password": password}))
+        cluster.wait_status(r"2\s+of\s+at\s+most.*in\s+a\s+trial\s+cluster")
+        self.assertEqual(receiver.events(), [])
+        cluster.must("objects", "resume")
+        self.assertEqual([path for _, path in receiver.wait(2)], ["data/before", "data/after"])
 
 
 if __name__ == "__main__":

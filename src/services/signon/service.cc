@@ -63,10 +63,13 @@ Status NoRole(const auth::SignOn& sign_on, const ProviderSettings& provider) {
 void AuditSignOn(const auth::SignOn& sign_on, std::string_view peer) {
   std::vector<std::string> roles = sign_on.roles;
   for (std::string& role : roles) role = Quoted(role);
+  // This target chooses the cluster's own file, which others must not be able to flood.
+  const bool as_root = std::ranges::count(sign_on.roles, auth::kRoot) > 0;
   audit::Write(audit::Kind::kChange, {.service = "cairn",
                                       .call = "SignOn",
                                       .user = sign_on.user,
                                       .peer = peer,
+                                      .target = as_root ? "default" : "",
                                       .request = JsonObject().List("roles", roles).End()});
 }
 

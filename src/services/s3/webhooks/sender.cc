@@ -108,7 +108,8 @@ Status WebhookSender::Refill() {
   // A backup that is restored for a test must not call the receivers of the real cluster.
   if (objects::IsFrozen(objects::ReadLedgerState(files->store()), store_.cluster)) {
     return {StatusCode::kFailedPrecondition,
-            "after a restore or a recovery, none is posted until `cairn objects resume`"};
+            "after a restore or a recovery, none is posted until `cairn objects resume`; in a "
+            "trial cluster, run `cairn webhook rm` first"};
   }
   while (window_.size() < kWindowEvents && next_ + window_.size() < queue_.end()) {
     catalogpb::Event event;

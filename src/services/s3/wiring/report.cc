@@ -238,7 +238,7 @@ void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
                       "objects",
                       {cairnpb::Problem::NOTE, "objects_frozen",
                        "Since a restore or a recovery, the bytes of deleted objects are not freed. "
-                       "No object, snapshot or job expires.",
+                       "No object, snapshot or job expires, and no webhook is called.",
                        "Check your objects. If you will not try another backup, run:",
                        "docs/operating/objects.md#backups", "cairn objects resume"}});
   }
