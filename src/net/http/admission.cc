@@ -44,8 +44,9 @@ Admission::~Admission() {
 
 // All admitted requests together may use a quarter of the memory, and so may all waiting ones. The
 // rest is for answers and small requests. A single request may be larger.
+// Admitted requests borrow nothing, because they must also fit into the log's and the relay's budgets.
 bool Admission::HasMemoryFor(size_t bytes) const {
-  const size_t most = std::min(server_.options.server_limit_bytes() / 4, kMostBytes);
+  const size_t most = std::min(server_.options.server_budget_bytes / 4, kMostBytes);
   return bytes_ == 0 || bytes_ + bytes <= most;
 }
 

@@ -21,8 +21,8 @@ constexpr env::Duration kTimePerByte = env::milliseconds(1);
 constexpr env::Duration kTimeToBegin = env::seconds(1);
 constexpr env::Duration kLongestPause = env::seconds(10);
 // A socket reports room only when a third of its buffer is free, which may be megabytes. Trying to
-// write shows sooner that a client reads.
-constexpr env::Duration kRetryWriteAfter = env::seconds(2);
+// write shows sooner that a client reads. That must happen before the Room takes it for stalled.
+constexpr env::Duration kRetryWriteAfter = env::seconds(1);
 
 }  // namespace
 

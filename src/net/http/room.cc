@@ -19,10 +19,18 @@ constexpr env::Duration kPromiseLasts = env::milliseconds(500);
 // shorter soon after calls were ended, and when the memory is nearly gone.
 constexpr env::Duration kStallTimeout = env::seconds(10);
 constexpr env::Duration kShortStallTimeout = env::seconds(2);
+// A tick that is this late shows that the member itself has stood still.
+constexpr env::Duration kLateTick = env::seconds(1);
 
 // One huge message, or a limit that has fallen, must not shut out clients that hold next to nothing.
 bool IsModest(const Room::Usage& usage, size_t held, size_t bytes) {
   return held + bytes <= kSmallMessage && usage.unsent <= 2 * usage.limit;
+}
+
+// Reservations have this much in addition to the limit. It is a third of a server's budget, where one
+// client may hold half. A relay's link has only that half as its limit, but works for as many clients.
+size_t MostReserved(const Room::Usage& usage) {
+  return std::max(usage.limit, 2 * std::min(usage.limit, usage.client_limit)) / 3;
 }
 
 }  // namespace
@@ -80,10 +88,10 @@ Room::Fit Room::FitOfMessage(const Client& client, Share share, size_t bytes) {
   return FitOf(usage, share, client.HeldBytes() + client.promised_, bytes);
 }
 
-// Reservations have a third of the limit in addition. A client gets about a fifth of that.
+// A client gets about a fifth of the memory for reservations.
 Room::Fit Room::FitOfReservation(const Entry& entry, size_t bytes) {
   if (reserved_ == 0) return Fit::kYes;  // so that no lane depends on another one
-  const size_t most = usage_().limit / 3;
+  const size_t most = MostReserved(usage_());
   const size_t all = all_reserved_ != nullptr ? all_reserved_->load() : reserved_;
   const size_t used = all - entry.reserved + 2 * bytes;
   if (used > most) return Fit::kNo;
@@ -136,7 +144,8 @@ bool Room::AskToReserve(Client& client, uint64_t call, size_t bytes) {
   return false;
 }
 
-// Calls that ask stop well below both limits.
+// Calls that ask stop well below both limits. But relayed calls ask at other members, which do not see
+// what waits here. So all together may exceed the limit by half.
 bool Room::Refuses(const Client& client, size_t bytes) {
   const Usage usage = usage_();
   const size_t held = client.HeldBytes();
@@ -145,7 +154,7 @@ bool Room::Refuses(const Client& client, size_t bytes) {
     next_relief_ = executor_.Now() + kBetweenSweeps;
     end_stalled_(kShortStallTimeout);
   }
-  const bool within = usage.unsent <= usage.limit && held <= usage.client_limit;
+  const bool within = usage.unsent <= usage.limit / 2 * 3 && held <= usage.client_limit;
   if (within || IsModest(usage, held, bytes)) return false;
   counters_.CountRefusal();
   return true;
@@ -246,7 +255,12 @@ Room::Fit Room::TryGrant(Entry& entry) {
 void Room::Review() {
   for (const Need need : {kSmall, kBulk, kLingering, kGrowth, kWork}) Serve(need);
   if (waiting_ == 0 || timer_ != env::TimerId()) return;
-  timer_ = executor_.Schedule(executor_.Now() + kRoomTick, [this] { OnTick(); });
+  const env::Time due = executor_.Now() + kRoomTick;
+  timer_ = executor_.Schedule(due, [this, due] {
+    // No client could read meanwhile, so all get time to show that they do.
+    if (executor_.Now() - due >= kLateTick) next_sweep_ = executor_.Now() + kShortStallTimeout;
+    OnTick();
+  });
 }
 
 // Others pass a client that has used up its share. Nobody passes a call for which all lack memory.
@@ -289,18 +303,24 @@ void Room::EndStalled(Need need) {
   const env::Duration timeout = again ? kShortStallTimeout : kStallTimeout;
   const bool stands = line.blocked && now - line.moved >= timeout;
   if (stands) next_relief_ = now + kBetweenSweeps;
-  if (need >= kGrowth) {
-    if (!stands) return;
-    for (const auto& [key, entry] : entries_) {
-      if (entry.reserved > 0) entry.client->EndStalledLater(entry.call, timeout);
+  const auto awaits_own_share = [&](const Client* client) {
+    return !line.blocked && client->Waits(need) &&
+           now - (*client->queues_)[need].moved >= kStallTimeout;
+  };
+  if (need < kGrowth) {
+    if (stands) end_stalled_(timeout);
+    for (Client* client : line.clients) {
+      if (awaits_own_share(client)) client->EndStalledLater(kAllCalls, kStallTimeout);
     }
     return;
   }
-  if (stands) end_stalled_(timeout);
-  if (line.blocked) return;
-  for (Client* client : line.clients) {
-    if (now - (*client->queues_)[need].moved >= kStallTimeout)
-      client->EndStalledLater(kAllCalls, kStallTimeout);
+  if (!stands && std::ranges::none_of(line.clients, awaits_own_share)) return;
+  for (const auto& [key, entry] : entries_) {
+    // A call that has to grow beyond its client's share waits for the overdrawn one.
+    const bool holds_up =
+        stands || awaits_own_share(entry.client) || (need == kGrowth && &entry == overdrawn_);
+    if (holds_up && entry.reserved > 0)
+      entry.client->EndStalledLater(entry.call, stands ? timeout : kStallTimeout);
   }
 }
 

@@ -13,6 +13,7 @@
 namespace cairn::http::testing::room_test {
 namespace {
 
+using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
@@ -119,6 +120,8 @@ TEST_F(RoomTest, ClientsTakeTurnsAndAWokenCallFindsItsRoom) {
 TEST_F(RoomTest, SmallAnswersPassBeyondTheLimit) {
   readers_[0].held = kLimit + 1;
   Do([&] {
+    EXPECT_FALSE(readers_[1].Refuses(kLarge)) << "another member may have granted it";
+    readers_[0].held += kLimit / 2;
     EXPECT_TRUE(readers_[0].Send(1, kStream, 50));
     EXPECT_TRUE(readers_[1].Send(1, kUnary, 10'000));
     EXPECT_FALSE(readers_[1].Refuses(10'000));
@@ -140,6 +143,42 @@ TEST_F(RoomTest, ReservationsThatAllGrowDoNotDeadlock) {
     EXPECT_THAT(readers_[i].woken, ElementsAre(1));
   }
   EXPECT_THAT(readers_[7].woken, ElementsAre(1));
+}
+
+TEST_F(RoomTest, AClientsStalledReservationsGiveWayToItsOtherCalls) {
+  Do([&] {
+    EXPECT_TRUE(readers_[1].AskToReserve(1, kLarge));
+    EXPECT_TRUE(readers_[0].AskToReserve(1, 2 * kLarge));
+    EXPECT_FALSE(readers_[0].AskToReserve(2, kLarge));
+  });
+  world_.RunFor(env::seconds(9));
+  EXPECT_THAT(readers_[0].ended, IsEmpty());
+  world_.RunFor(env::seconds(2));
+  EXPECT_THAT(readers_[0].ended, Contains(1u));
+  EXPECT_THAT(readers_[1].ended, IsEmpty());
+}
+
+TEST_F(RoomTest, AStalledCallDoesNotKeepTheRightToOverdraw) {
+  Do([&] {
+    EXPECT_TRUE(readers_[0].AskToReserve(1, kLarge));
+    EXPECT_TRUE(readers_[0].AskToReserve(1, kLimit));
+    for (const uint64_t call : {1u, 2u}) EXPECT_TRUE(readers_[1].AskToReserve(call, kLarge));
+    for (const uint64_t call : {1u, 2u}) EXPECT_FALSE(readers_[1].AskToReserve(call, 2 * kLarge));
+  });
+  world_.RunFor(env::seconds(11));
+  EXPECT_THAT(readers_[0].ended, Contains(1u));
+}
+
+TEST_F(RoomTest, AMemberThatHasStoodStillLetsItsClientsReadFirst) {
+  readers_[0].held = kLimit;
+  Do([&] { EXPECT_FALSE(readers_[1].Send(1, kUnary, kLarge)); });
+  host_.process()->Pause();
+  world_.RunFor(env::seconds(20));
+  host_.process()->Resume();
+  world_.RunFor(env::seconds(1));
+  EXPECT_EQ(sweeps_, 0);
+  world_.RunFor(env::seconds(2));
+  EXPECT_GT(sweeps_, 0);
 }
 
 }  // namespace
