@@ -7,6 +7,17 @@
 #include <utility>
 
 namespace cairn::relay {
+namespace {
+
+// Requests up to this size, such as keep-alives, may exceed the link's limit by a quarter.
+constexpr size_t kShortRequestBytes = 1 << 10;
+
+Status LinkIsFull() {
+  return {StatusCode::kResourceExhausted,
+          "cairn: too many requests wait for the member that has this store"};
+}
+
+}  // namespace
 
 // It keeps each request until the other member has taken it, because the call may come back before.
 class OutgoingCalls::Call final : public http::LocalCall {
@@ -26,7 +37,7 @@ class OutgoingCalls::Call final : public http::LocalCall {
   bool streaming() const override { return streaming_; }
   void Send(std::string_view message) override {
     if (link_ == nullptr) return;
-    if (const Status room = link_->CheckRoom(); !room.ok()) {
+    if (const Status room = CheckRoomFor(message.size()); !room.ok()) {
       Cancel();
       return receiver_->OnDone(room);
     }
@@ -76,6 +87,13 @@ class OutgoingCalls::Call final : public http::LocalCall {
     return message.size() + 2 * sizeof(std::string);
   }
 
+  // A link that is at most half full takes a request of any size.
+  Status CheckRoomFor(size_t bytes) const {
+    if (bytes <= kShortRequestBytes) return link_->CheckRoom();
+    const size_t held = std::max<size_t>(link_->kept_bytes_, link_->backlog());
+    const size_t most = link_->most_bytes_;
+    return held <= most / 2 || held + bytes <= most ? OkStatus() : LinkIsFull();
+  }
   std::span<const SharedBytes> Untaken() const {
     return {kept_.data() + taken_, kept_.size() - taken_};
   }
@@ -121,9 +139,8 @@ OutgoingCalls::~OutgoingCalls() {
 }
 
 Status OutgoingCalls::CheckRoom() const {
-  if (kept_bytes_ <= most_bytes_ && backlog() <= most_bytes_) return OkStatus();
-  return {StatusCode::kResourceExhausted,
-          "cairn: too many requests wait for the member that has this store"};
+  const size_t held = std::max<size_t>(kept_bytes_, backlog());
+  return held <= most_bytes_ + most_bytes_ / 4 ? OkStatus() : LinkIsFull();
 }
 
 Result<std::unique_ptr<http::LocalCall>> OutgoingCalls::Start(GroupId group,

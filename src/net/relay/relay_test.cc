@@ -322,6 +322,26 @@ TEST_F(RelayTest, RequestsWithoutAnAnswerDoNotUseUpTheLink) {
   EXPECT_EQ(Call("/t/Do", "x").end, OkStatus());
 }
 
+TEST_F(RelayTest, AShortRequestPassesWhenLargeOnesHaveFilledTheLink) {
+  MoveTo(1);
+  Client& modest = Call("/t/Number", "a");
+  Client& greedy = Call("/t/Number", ".");
+  Run([&] {
+    for (int i = 0; i < 6; ++i) greedy.call->Send(std::string(1'000'000, '.'));
+    modest.call->Send("b");
+  });
+  EXPECT_EQ(greedy.end.value().code(), StatusCode::kResourceExhausted);
+  EXPECT_EQ(modest.answers, (std::vector<std::string>{"0:a", "1:b"}));
+}
+
+TEST_F(RelayTest, ALinkHasAsMuchForReservationsAsAServerWithTwiceItsLimit) {
+  MoveTo(1);
+  for (int i = 0; i < 2; ++i) Call("/t/Number", ".");
+  Run([&] {
+    for (http::StreamCall stream : members_[1].streams) EXPECT_TRUE(stream.Reserve(300'000));
+  });
+}
+
 TEST_F(RelayTest, CallsThatAreOnlyOpenedCannotPileUp) {
   MoveTo(1);
   Client& client = clients_.emplace_back();
