@@ -19,8 +19,8 @@
 
 namespace cairn::sharding {
 
-// What a call reserves for the keys that a shard sends before it hears that the client is slow.
-inline constexpr size_t kScanReservation = 512 << 10;
+// What a call reserves for the keys that shards send before they hear that the client is slow.
+inline constexpr size_t kScanReservation = 256 << 10;
 inline bool MayReturnMany(const etcd::RangeRequest& request) {
   return !request.range_end.empty() && !request.count_only && request.limit != 1;
 }

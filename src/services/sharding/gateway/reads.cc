@@ -48,7 +48,6 @@ class RangeCall final : public CallJob, public PacedRead::Client {
   }
   void OnRoom() override {
     if (queued_) return Begin();
-    if (const std::shared_ptr<RangeRead> read = read_) return read->Resume();
     if (paced_ != nullptr) paced_->OnDrained();
   }
 
@@ -99,8 +98,15 @@ class RangeCall final : public CallJob, public PacedRead::Client {
                     "etcdserver: the answer is larger than one gRPC message can be; ask for fewer "
                     "keys with limit or a narrower range, or use RangeStream");
     }
-    if (found_ && (measured_ > kMostKeptRangeBytes || !found_->Append(fields).ok())) found_.reset();
-    return found_ == nullptr || measured_ <= kScanReservation || Reserve(measured_);
+    if (found_ && (!MayKeep() || !found_->Append(fields).ok())) found_.reset();
+    return true;
+  }
+  // Keeping only saves the second read, and the client may leave the answer here for long. So most of
+  // the memory stays free for transactions, which have no such choice.
+  bool MayKeep() const {
+    const etcd::IndexBudget& all = *context().budgets.answers;
+    return measured_ <= kScanReservation ||
+           (measured_ <= kMostKeptRangeBytes && all.used <= all.limit / 4);
   }
   void OnRead(const Result<RangeRead::Totals>& totals) {
     if (!totals.ok()) return OnFailure(totals.status());

@@ -96,7 +96,8 @@ void Replay::Try() {
     if (step.range != nullptr) return MayReturnMany(*step.range);
     return step.erase != nullptr && step.erase->prev_kv && !step.erase->range_end.empty();
   };
-  queued_ = std::ranges::any_of(steps_, lists) && !spec_.reserve(kScanReservation);
+  // One half is for the first keys of the answer, and one for those that the shards send ahead.
+  queued_ = std::ranges::any_of(steps_, lists) && !spec_.reserve(2 * kScanReservation);
   if (queued_) return;
   found_bytes_ = 0;
   if (spec_.now) return OnNow(*spec_.now);
@@ -201,7 +202,7 @@ void Replay::Read(Step& step, etcd::RangeRequest request, std::vector<Segment> s
     if (Status room = step.found->Append(step.erase != nullptr ? renamed : fields); !room.ok())
       return room;
     found_bytes_ += fields.size();
-    return found_bytes_ <= kScanReservation || spec_.reserve(found_bytes_);
+    return found_bytes_ <= kScanReservation || spec_.reserve(found_bytes_ + kScanReservation);
   };
   const size_t weight = 1 + segments.size();
   awaited_ += weight;

@@ -16,7 +16,9 @@ namespace cairn::sharding {
 namespace {
 
 constexpr size_t kScanPieceBytes = 64 << 10;
-constexpr size_t kScanUnreadBytes = 512 << 10;
+// A scan runs ahead by as much as the gateway has taken, within these limits. So the gateway holds
+// little for a client that does not read, and for the shards whose turn has not come.
+constexpr uint64_t kLeastScanWindow = 128 << 10, kMostScanWindow = 512 << 10;
 // A smaller part of an index would need too many passes.
 constexpr int64_t kMostSorters = 32;
 constexpr size_t kLeaseKeysPageBytes = 64 << 10;
@@ -62,9 +64,15 @@ class ScanServer final : public StreamServer, private frontend::SlicedWork {
     const Result<bool> last = answer_->NextMessage(slice, kScanPieceBytes, &message);
     parts_.copy.reads().Note(key_, message.size());
     if (!message.empty()) stream_.Send(message);
-    if (last.ok() && !*last) return stream_.unread_bytes() < kScanUnreadBytes;
+    sent_bytes_ += message.size();
+    if (last.ok() && !*last) return MayRunAhead();
     End(last.ok() ? OkStatus() : parts_.failures.Report(last.status()));
     return false;
+  }
+  bool MayRunAhead() const {
+    const uint64_t unread = stream_.unread_bytes();
+    const uint64_t taken = sent_bytes_ - std::min(sent_bytes_, unread);
+    return unread < std::clamp(taken, kLeastScanWindow, kMostScanWindow);
   }
   void End(const Status& status) {
     OnEnd(status);
@@ -84,6 +92,7 @@ class ScanServer final : public StreamServer, private frontend::SlicedWork {
   std::string request_;
   std::string_view key_;  // in request_
   std::unique_ptr<etcd::RangeAnswer> answer_;
+  uint64_t sent_bytes_ = 0;
   bool over_ = false;
   Lifetime lifetime_;
 };
