@@ -66,6 +66,7 @@ void Connection::OnWritable() {
 }
 
 void Connection::OnTick() {
+  if (blocked_since_) RetryWrite();
   if (stage_ == Stage::kClosed) return;
   CountStall();
   const env::Time now = all_.executor.Now();
@@ -84,6 +85,19 @@ void Connection::OnTick() {
   Account();
 }
 
+// A socket reports room only when a third of its buffer is free, which may be megabytes. A slow reader
+// would look stalled until then.
+void Connection::RetryWrite() {
+  const std::optional<env::Time> since = std::exchange(blocked_since_, std::nullopt);
+  const size_t before = moved_bytes_;
+  SendAndListen();
+  if (moved_bytes_ == before) {
+    blocked_since_ = since;
+  } else if (open() && conversation_ != nullptr) {
+    conversation_->OnHeard();
+  }
+}
+
 void Connection::CountStall() {
   if (moved_bytes_ < kSmallBytes && (!output_.empty() || receives_admitted())) {
     ++stalled_ticks_;
@@ -96,7 +110,8 @@ void Connection::CountStall() {
 void Connection::Send() {
   Wake();
   Account();
-  if (all_.bytes > all_.limit()) owner_.OnMemoryExceeded();
+  all_.highest_limit = std::max(all_.highest_limit, all_.limit());
+  if (all_.bytes > all_.highest_limit) owner_.OnMemoryExceeded();
 }
 
 bool Connection::MaybeTakeRoom(Place& place) const {

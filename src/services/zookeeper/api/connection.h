@@ -54,6 +54,9 @@ struct ConnectionCommons {
   const Options& options;
   Traffic traffic = {};
   size_t bytes = 0;  // of memory; each connection keeps a Tally of its part
+  // Connections are closed only beyond this. A limit that falls, because a lender needs its part,
+  // slows the queues down, but costs no healthy client its watches.
+  size_t highest_limit = 0;
   // A buffer may take twice its contents, and watches need room too.
   MemoryQueue requests{8}, replies{4};
 };
@@ -160,6 +163,7 @@ class Connection final : private env::StreamHandler {
   bool receives_admitted() const { return inbox_.received() < admitted_frames_; }
   bool MaybeTakeRoom(Place& place) const;
   void AwaitRoom(Place& place);
+  void RetryWrite();
   void CountStall();
   void Flush();
   void Account();

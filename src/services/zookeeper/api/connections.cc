@@ -142,7 +142,7 @@ void Connections::OnMemoryExceeded() {
   const auto rank = [](const Connection& c) {
     return std::pair(c.stalled() && c.memory_bytes() > Connection::kSmallBytes, c.memory_bytes());
   };
-  while (all_.bytes > all_.limit()) {
+  while (all_.bytes > all_.highest_limit) {
     Connection* first = by_id_.begin()->second.get();
     for (const auto& [id, connection] : by_id_) {
       if (rank(*connection) > rank(*first)) first = connection.get();

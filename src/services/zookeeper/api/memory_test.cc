@@ -1,4 +1,8 @@
 // Bursts and stalled clients, on a member with little memory.
+#include <algorithm>
+#include <span>
+
+#include "src/services/zookeeper/api/connections.h"
 #include "src/services/zookeeper/api/ensemble_harness.h"
 
 namespace cairn::zookeeper::harness::memory_test {
@@ -65,7 +69,7 @@ TEST_F(ShortOfMemory, HalfARequestKeepsNobodyOut) {
   EXPECT_EQ(stats().refusals, 1u);
 }
 
-TEST_F(ShortOfMemory, WatchesBorrowUntilTheLenderNeedsItsPart) {
+TEST_F(ShortOfMemory, WatchesBorrowAndStayWhenTheLenderNeedsItsPart) {
   RawClient &modest = BeginWith(2 << 20), &watcher = Connect(0);
   const MemoryPool::Share lender = pool_.Add("lender", 8 << 20);
   for (int i = 0; i < 50; ++i)
@@ -74,7 +78,44 @@ TEST_F(ShortOfMemory, WatchesBorrowUntilTheLenderNeedsItsPart) {
   EXPECT_EQ(lender.credit(), 0u);
   lender.SetUsed(8 << 20);
   modest.Do({Exists("/a")});
-  EXPECT_TRUE(Until([&] { return watcher.closed && lender.credit() > 0; }));
+  watcher.Do({Get("/a")});
+  EXPECT_EQ(stats().refusals, 0u);
+}
+
+// It takes a little of each write, and never reports room.
+class SlowSocket final : public env::Stream {
+ public:
+  explicit SlowSocket(size_t* taken) : taken_(taken) {}
+  void Start(env::StreamHandler* handler) override { handler->OnData("dump"); }
+  size_t Write(std::span<const std::string_view> pieces) override {
+    const size_t bytes = std::min<size_t>(pieces.front().size(), 5000);
+    *taken_ += bytes;
+    return bytes;
+  }
+  void SetReading(bool) override {}
+  std::string PeerName() const override { return "slow:1"; }
+
+ private:
+  size_t* const taken_;
+};
+
+TEST(SlowReader, IsNotTakenForStalled) {
+  constexpr size_t kAnswerBytes = 100'000;
+  Options options;
+  options.memory_bytes = 3 * kAnswerBytes / 2;
+  size_t taken = 0;
+  std::unique_ptr<Connections> connections;
+  env::sim::World world(1);
+  world.AddHost("member").Start([&](env::sim::Process& process) {
+    Connections::Handlers handlers;
+    handlers.word = [](std::string_view) { return std::string(kAnswerBytes, 'x'); };
+    connections =
+        std::make_unique<Connections>(process.env().executor, options, std::move(handlers));
+    connections->Accept(std::make_unique<SlowSocket>(&taken));
+    process.OnDeath([&] { connections.reset(); });
+  });
+  world.RunFor(env::seconds(6));
+  EXPECT_EQ(taken, kAnswerBytes);
 }
 
 }  // namespace
