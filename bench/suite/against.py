@@ -4,7 +4,8 @@ The old binary runs twice, the second time as a copy. The difference between the
 three clusters are up together, and their loads alternate twenty times a second.
 
 Merges of the store's files do not count here. One takes seconds and comes after some 600,000 writes, so whether it
-falls into a short run is luck. `mvcc_bench --compact-every 0` measures them.
+falls into a short run is luck. Only the sustained shape includes them. It also counts the disk's bytes, so there the
+clusters run one after the other.
 """
 
 import argparse
@@ -84,7 +85,10 @@ class Rounds:
 
 def plan(chosen: Sequence[System], wanted: str) -> Plan:
     shapes = [shape for shape in steady.SHAPES if shape in wanted.split(",")]
-    return [(Group(tuple(shapes), Rounds(chosen).measure, steady.seconds, True, False), shapes)]
+    sustained = [shape for shape in wanted.split(",") if shape == steady.SUSTAINED]
+    groups = [Group(tuple(shapes), Rounds(chosen).measure, steady.seconds, True, False),
+              Group(tuple(sustained), steady.measure, steady.seconds, True, False)]
+    return [(group, list(group.shapes)) for group in groups if group.shapes]
 
 
 @dataclass(frozen=True)
@@ -120,11 +124,15 @@ def ratios(runs: list[Figures], base: list[Figures], figure: str = FIGURE) -> Ra
     return Ratios(statistics.median(each), min(each), max(each))
 
 
+def figure_of(shape: str) -> str:
+    return "cpu_us_per_op" if shape == steady.SUSTAINED else FIGURE
+
+
 def judge(runs: dict[str, dict[str, list[Figures]]]) -> list[Verdict]:
     """Of every shape that was measured in all rounds."""
     medians = report.medians_of(runs)
-    return [Verdict(shape, {name: medians[shape][name][FIGURE] for name in (NEW, OLD, CONTROL)},
-                    ratios(of[NEW], of[OLD]), ratios(of[CONTROL], of[OLD]))
+    return [Verdict(shape, {name: medians[shape][name][figure_of(shape)] for name in (NEW, OLD, CONTROL)},
+                    ratios(of[NEW], of[OLD], figure_of(shape)), ratios(of[CONTROL], of[OLD], figure_of(shape)))
             for shape, of in runs.items() if of[OLD] and len({len(each) for each in of.values()}) == 1]
 
 
@@ -140,8 +148,9 @@ def table(verdicts: list[Verdict]) -> str:
 def prepare(options: argparse.Namespace) -> Prepared:
     if not options.against.is_file():
         raise ValueError(f"--against: there is no file {options.against}")
-    if not set(options.shapes.split(",")) <= set(steady.SHAPES):
-        raise ValueError("--against compares only " + ", ".join(steady.SHAPES))
+    known = [*steady.SHAPES, steady.SUSTAINED]
+    if not set(options.shapes.split(",")) <= set(known):
+        raise ValueError("--against compares only " + ", ".join(known))
     chosen = options.stack.enter_context(systems(options.cairn, options.against, options.disk))
     return plan(chosen, options.shapes), chosen
 
