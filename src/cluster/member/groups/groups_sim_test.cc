@@ -7,6 +7,7 @@
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/member/groups/group_frames.h"
 #include "src/cluster/member/trio_harness.h"
+#include "src/store/alarm/alarms.h"
 
 namespace cairn::member::groups_sim_test {
 
@@ -442,6 +443,18 @@ TEST_F(Groups, LeadersSpreadOverTheMembers) {
   Run(2);
   ASSERT_TRUE(Until(even));
   EXPECT_FALSE(Until(seconds(10), [&] { return !even(); }));
+
+  const std::string corrupt = alarm::RaiseCommand({alarm::Type::kCorrupt, first_[2].id});
+  for (int n = 0; n < 9; ++n) {
+    const Status raised = Await(0, [&](env::Time by, const auto& done) {
+      Copy(0, "s" + std::to_string(n))->replica().Propose(corrupt, by, done);
+    });
+    ASSERT_TRUE(raised.ok()) << raised;
+  }
+  Kill(2);
+  ASSERT_TRUE(Until([&] { return Leads(0) + Leads(1) == 9; }));
+  Run(2);
+  EXPECT_FALSE(Until(seconds(20), [&] { return Leads(2) > 0; })) << "not under CORRUPT";
 }
 
 TEST_F(Groups, AStoreThatIsAskedForOpensFirstOnAllMembers) {

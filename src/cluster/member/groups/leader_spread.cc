@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/cluster/member/groups/group_frames.h"
+#include "src/store/alarm/alarms.h"
 
 namespace cairn::member {
 namespace {
@@ -64,6 +65,8 @@ void LeaderSpread::Give(std::vector<GroupMember*> led) {
   size_t given = 0;
   for (GroupMember* group : led) {
     if (group->record().moving()) continue;
+    // The operator chooses the leader then, because new replicas get their data from it.
+    if (group->alarms().IsRaised(alarm::Type::kCorrupt)) continue;
     auto best = reports_.end();
     for (const raft::PeerStatus& peer : group->replica().status().peers) {
       const auto report = reports_.find(peer.id);
