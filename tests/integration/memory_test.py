@@ -17,6 +17,7 @@ from s3_cluster import S3Cluster
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]))
 
+from bench import bursts
 from bench.suite.grpc_client import connect, field, integer, parts, read_varint, varint
 from bench.suite.limited import showing_limit
 
@@ -117,6 +118,23 @@ class Memory(unittest.TestCase):
         self.assertEqual(paused[0].count(content, 16), 16)
         self.doCleanups()
         wait_for(lambda: self.figure("used_bytes", "mount") == 0, "the memory is free again")
+
+    def test_paused_lists_of_a_sharded_store_need_not_give_way_to_another(self):
+        self.cluster.ensure_created("store", "wide", "--sharded", "--split-at=l0025")
+
+        async def run():
+            with contextlib.ExitStack() as stack:
+                healthy, *paused = [await connect(self.member.client, "wide") for _ in range(31)]
+                for channel in (healthy, *paused):
+                    stack.callback(channel.transport.abort)
+                for number in range(bursts.LISTED):
+                    await bursts.put(healthy, b"l%04d" % number)
+                lists = [bursts.start_list(channel) for channel in paused]
+                for stream in lists:
+                    await stream.changed.wait()
+                for stream in (bursts.start_list(healthy), *lists):
+                    await bursts.read_list(stream)
+        asyncio.run(asyncio.wait_for(run(), PATIENCE_S))
 
     def test_paused_sessions_of_a_volume_end_no_other_session(self):
         with contextlib.closing(volumes.connect(volumes.create(self.cluster, "shop"))) as database:
