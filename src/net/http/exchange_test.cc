@@ -48,7 +48,7 @@ class Exchanges : public ::testing::Test, public ExchangeHandler {
     if (on_request_) on_request_();
   }
   void OnRefused(int status, Exchange exchange) override {
-    EXPECT_EQ(makers_, 0);
+    EXPECT_EQ(makers_, bystanders_);
     exchange.Reply(status, {}, "refused");
   }
 
@@ -100,6 +100,7 @@ class Exchanges : public ::testing::Test, public ExchangeHandler {
   std::function<void()> on_request_;
   std::string body_;
   int makers_ = 0, ends_ = 0, drained_ = 0;
+  int bystanders_ = 0;  // makers of other connections than the refused one
   bool pause_ = false;
   std::unique_ptr<Server> server_;
   std::unique_ptr<RawClient> client_;
@@ -275,6 +276,7 @@ TEST_F(Exchanges, NoneBeginsWhileUnsentAnswersExceedTheBudget) {
   client_->SetReading(false);
   Send(kGet);
   on_request_ = [this] { exchange_.Reply(200, {}); };
+  bystanders_ = 1;
   // A head that comes in pieces needs memory itself, and the network cuts some.
   for (int i = 0; i < 20; ++i) EXPECT_THAT(Aside(kGet), StartsWith("HTTP/1.1 503"));
   client_->SetReading(true);
