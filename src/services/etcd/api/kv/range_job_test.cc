@@ -168,7 +168,8 @@ TEST_F(RangeJobTest, AReaderThatTakesNothingIsGivenUp) {
                  wire::Frame(wire::kData, wire::kEndStream, 1,
                              wire::Message(Everything().SerializeAsString())));
     api_.world().RunFor(env::seconds(1));
-    EXPECT_GT(api_.http_stats().budget_used, size_t{30} << 10);
+    EXPECT_GT(api_.http_stats().unsent_bytes, 0u) << "the answer has begun";
+    EXPECT_LT(api_.http_stats().unsent_bytes, size_t{128} << 10) << "at most one piece waits";
 
     api_.OnServer([&] { Put(Key(0), Value(0)); });
     etcdserverpb::CompactionRequest compact;
