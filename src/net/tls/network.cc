@@ -176,12 +176,14 @@ class SecureListener final : public env::Listener {
   }
 
   void Warn(std::string_view message, const std::string& from, const Refusal& refusal) {
-    audit::Write(audit::Kind::kRefusal, {.service = "tls",
-                                         .call = "Handshake",
-                                         .certificate = refusal.subject,
-                                         .peer = from,
-                                         .target = inner_->BoundTo().text,
-                                         .error = refusal.reason});
+    if (message == kRefusedCertificate) {
+      audit::Write(audit::Kind::kRefusal, {.service = "tls",
+                                           .call = "Handshake",
+                                           .certificate = refusal.subject,
+                                           .peer = from,
+                                           .target = inner_->BoundTo().text,
+                                           .error = refusal.reason});
+    }
     env::LogLimit& limit = message == kWrongSource ? source_limit_ : certificate_limit_;
     if (const auto left_out = limit.Allow(shared_.executor.Now())) {
       log::Warn(message, {{"remote-addr", from},

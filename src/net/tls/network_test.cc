@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/audit.h"
 #include "src/base/log.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/test_loop.h"
@@ -132,7 +133,16 @@ class TlsTest : public testing::Test {
   End client_;
 };
 
+struct AuditCounter final : audit::Sink {
+  AuditCounter() { audit::sink = this; }
+  ~AuditCounter() { audit::sink = nullptr; }
+  void Write(audit::Kind /*kind*/, const audit::Event& /*event*/) override { ++lines; }
+
+  int lines = 0;
+};
+
 TEST_F(TlsTest, TheSourceOfAConnectionIsComparedWithItsCertificate) {
+  AuditCounter audited;
   const std::vector<std::pair<std::vector<std::string>, bool>> cases = {
       {{}, true},
       {{"127.0.0.1"}, true},
@@ -166,6 +176,7 @@ TEST_F(TlsTest, TheSourceOfAConnectionIsComparedWithItsCertificate) {
       ASSERT_TRUE(Until([&] { return refused ? client_.closed : server_.data == "early"; }));
       EXPECT_EQ(server_.stream == nullptr, refused);
       EXPECT_EQ(log_.empty(), fits || rule == WrongSource::kAccept);
+      EXPECT_EQ(std::exchange(audited.lines, 0), refused ? 1 : 0);
     }
   }
 }
