@@ -120,6 +120,7 @@ class FirstStart(unittest.TestCase):
     def test_a_member_that_begins_anew_does_not_elect_an_old_one(self):
         with Cluster() as cluster:
             old, founder, waiting = cluster.members
+            wait_for(lambda: "ready to serve client requests" in founder.log_text(), "its name is published")
             # A commit index reaches the disk with the next entry.
             for value in ("older", "old"):
                 cluster.put_again("k", value, on=old)

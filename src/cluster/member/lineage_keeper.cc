@@ -46,6 +46,12 @@ std::optional<Term> TermOfLeader(const SharedBytes& payload) {
   return leads ? std::optional(decoded->message.term) : std::nullopt;
 }
 
+// A record of its versions would prove less: a restore writes one for each member.
+bool HasPublishedName(GroupMember& first, NodeId peer) {
+  const std::optional<membership::Member> member = first.cluster().Find(peer);
+  return member && !member->name.empty();
+}
+
 bool GrantsVote(const SharedBytes& payload) {
   const auto decoded = raft::Decode(payload);
   if (!decoded.ok()) return false;
@@ -143,12 +149,11 @@ void LineageKeeper::Poll() {
 
 bool LineageKeeper::HasSeen(NodeId peer) const {
   if (first_ == nullptr) return false;
-  const std::optional<membership::Member> member = first_->cluster().Find(peer);
-  return (member && !member->name.empty()) || first_->versions().Of(peer).has_value();
+  return HasPublishedName(*first_, peer) || first_->versions().Of(peer).has_value();
 }
 
 // A member publishes itself through a leader, whose identity it has recorded before. So a founder
-// that is merely late is unknown to the state, and its vote counts.
+// that is merely late has no name in the state, and its vote counts.
 bool LineageKeeper::MayHaveLostData(NodeId peer, const Lineage& theirs) const {
   const Lineage& own = lineage();
   const bool lacks_history =
@@ -160,14 +165,14 @@ bool LineageKeeper::MayHaveLostData(NodeId peer, const Lineage& theirs) const {
   if (member && member->is_witness) return false;
   // After a start, the entry that tells of the peer may still wait to be replayed.
   const raft::NodeStatus status = first_->replica().status();
-  return HasSeen(peer) || status.applied_index < status.commit_index;
+  return HasPublishedName(*first_, peer) || status.applied_index < status.commit_index;
 }
 
 // Empty members that are a majority begin without asking to rejoin. Only an old member can tell
 // that they have acknowledged entries before, which its own log may lack.
 bool LineageKeeper::RefuseVote(NodeId peer, const Lineage& theirs, const SharedBytes& payload) {
   if (!MayHaveLostData(peer, theirs) || !GrantsVote(payload)) return false;
-  if (HasSeen(peer) && refused_votes_.Allow(first_->env().executor.Now())) {
+  if (HasPublishedName(*first_, peer) && refused_votes_.Allow(first_->env().executor.Now())) {
     log::Error(
         "a member has lost its data, so its vote does not count; see "
         "docs/operating/repair.md#members-of-different-clusters",

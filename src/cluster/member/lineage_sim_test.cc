@@ -6,6 +6,7 @@
 
 #include "src/cluster/member/trio_harness.h"
 #include "src/cluster/membership/lineage.h"
+#include "src/cluster/version/versions.h"
 
 namespace cairn::member::lineage_sim_test {
 namespace {
@@ -61,6 +62,10 @@ class Lineages : public ::testing::TestWithParam<int>, public TrioBase {
   void ExpectNoLeaderAfterLoss(version::Version before) {
     Run({0, 1, 2}, before);
     ASSERT_TRUE(Until([&] { return members_[2]->versions().agreed() == before; }));
+    etcdserverpb::Member named;
+    named.set_id(first_[0].id.value);
+    named.set_name("m0");
+    ASSERT_TRUE(ProposeAndWait(0, command::Kind::kMemberAttributes, named, seconds(20)).ok());
     ASSERT_TRUE(Put(2) && Put(2));
     Kill(2);
     ASSERT_TRUE(Put(AwaitLeader()));
@@ -144,6 +149,16 @@ TEST_P(Lineages, AFounderThatNeverHeardALeaderVotesAfterAnotherHasFailed) {
   Run({2});
   Kill(2);
   Run({0, 1});
+  ASSERT_TRUE(Put(1));
+  // A restore writes such a record for members that have never run.
+  std::string speaks;
+  command::Encode(command::Kind::kMemberVersion,
+                  version::EncodePublished({first_[2].id, {version::kFirst, kSixth}}), &speaks);
+  hosts_[1]->process()->Post([this, speaks] {
+    const env::Time deadline = members_[1]->env().executor.Now() + seconds(20);
+    members_[1]->replica().Propose(speaks, deadline, [](const Result<std::string>&) {});
+  });
+  ASSERT_TRUE(Until([&] { return members_[1]->versions().Of(first_[2].id).has_value(); }));
   ASSERT_TRUE(Put(1) && Put(1));
   const uint64_t identity = Identity(1);
   Kill(0);
