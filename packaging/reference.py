@@ -15,6 +15,7 @@ HEAD = """# Commands
 `cairn help COMMAND` prints the same. This page is [generated](../internals/adding.md#a-command-of-cairn).
 
 - Flags have one dash or two, and may come before or after the other words. A value follows `=`, or is the next word.
+  A switch takes a value only after `=`, as in `--pre-vote=false`.
 - `ls` is also spelled `list`, and `rm` also `remove` and `delete`.
 - With `--json`, `ls` prints one object with a list, and `status` one object for each thing (`user status` prints one
   list). Sizes are bytes, and durations are seconds. Null means none, or unknown.

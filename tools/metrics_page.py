@@ -11,8 +11,9 @@ import textwrap
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 HEAD = """# Metrics
 
-These are the metrics of members, witnesses, data nodes and workers. Each process has those of the services that it
-runs. [Monitoring](../operating/monitoring.md) says how to scrape them. `tools/metrics_page.py` generates this page.
+These are the metrics of members, witnesses, data nodes and workers. Only members report those of the services,
+such as `cairn_s3_*` and `cairn_objects_*`.
+[Monitoring](../operating/monitoring.md) says how to scrape them. `tools/metrics_page.py` generates this page.
 """
 # A call with a name and its help; a lambda or a loop that completes short names; or the end of a function.
 DECLARATION = re.compile(r'\(\s*(?:prefix \+ )?"(?P<name>\w+)",\s*(?P<help>(?:"[^"]* [^"]*"\s*)+|"[A-Z]\w+"),'

@@ -77,7 +77,8 @@ frontend::Command ApplyCommand() {
       frontend::Task::kCluster,
       "create the buckets, users, keys and stores that a file declares",
       R"(FILE is YAML or JSON, and - is stdin. This creates what is missing, changes what differs, and
-prints each change. It never removes what the file leaves out. It may be repeated, also by several
+prints each change. What the file does not name stays. But a declared key, webhook, policy or list of
+rules is replaced whole, so a key loses limits that are left out. It may be repeated, also by several
 processes at once. With authentication on, it needs the role root. See docs/operating/apply.md.)",
       {{"", "FILE", "", RunApply}},
       {{"",

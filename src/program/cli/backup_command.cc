@@ -142,8 +142,8 @@ the default store.
 A repository also gets the bytes of objects and files, and only what it lacks. For S3, set
 AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and perhaps AWS_REGION.
 
-A FILE has the names of objects and files, but not their bytes. With - as FILE, it goes to the
-standard output. See docs/operating/backup.md.)",
+A FILE has the names of objects and files, but not their bytes, except for some small writes.
+With - as FILE, it goes to the standard output. See docs/operating/backup.md.)",
       {{"", "[FILE]", "", RunBackup}},
       {{"",
         {frontend::kRepositoryFlag,

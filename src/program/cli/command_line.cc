@@ -56,7 +56,8 @@ frontend::Command WitnessCommand() {
 --initial-cluster, or add it with `etcdctl member add`. See docs/operating/witness.md.
 
 It reads flags, environment and file like `cairn server`, and ignores the settings for data and
-clients. Give it the same timeouts and peer TLS flags as the others, and the flags below.)",
+clients. Give it the same timeouts, --leader-lease and peer TLS flags as the others, and the flags
+below.)",
           {{"", "", ""}},
           {{"",
             {{"name", "NAME", "its name in --initial-cluster"},
@@ -77,7 +78,7 @@ frontend::Command ConfigCommand() {
 settings as one configuration file, with warnings as comments. Starts nothing and writes nothing.
 
 So it checks a file, or makes one from the variables that `etcdctl member add` prints. It does not
-check whether ports are free and log files can be opened.)",
+check whether ports are free, certificates can be loaded and log files can be opened.)",
           {{"", "[flags]", ""}},
           {},
           "cairn config --config-file=/etc/cairn.yml\ncairn config > cairn.yml",

@@ -42,12 +42,15 @@ them. They then fetch the bytes of objects and files from the repository. With -
 file of `cairn backup` from the standard input. See docs/operating/backup.md.)",
       {{"", "[FILE]", ""}},
       {{"",
-        {{"store", "NAME", "restore only this store; a named one becomes the default store"},
+        {{"store", "NAME",
+          "restore only this store; an etcd store becomes the default store "
+          "unless it is sharded"},
          {"without", "NAMES", "leave out these stores of a repository, for example damaged ones"},
          {"witness", "NAME",
           "the member that will be a witness; none if all hold data; default: the member with the "
           "name of the old witness"},
-         {"skip-hash-check", "", "accept a file without a hash: a copy of etcd's member/snap/db"},
+         {"skip-hash-check", "",
+          "accept a snapshot with a wrong hash or none, such as a copy of etcd's member/snap/db"},
          {"bump-revision", "N",
           "raise the revision by N, so that it does not go back for programs that know later ones; "
           "needs --mark-compacted",
@@ -67,8 +70,9 @@ frontend::Command VerifyCommand() {
   return {"verify",
           frontend::Task::kRecovery,
           "read a stopped member's data and report damage",
-          R"(Reads all data of a stopped member, and reports what is damaged and how to repair it.
-Changes nothing. Run it as the member's user.)",
+          R"(Reads the log and the stores of a stopped member, and reports what is damaged and how
+to repair it. For the bytes of objects and files, use `cairn objects check`. This command changes
+nothing. Run it as the member's user.)",
           {{"", "--data-dir=DIR", ""}},
           {{"", {kDataDirFlag, kWalDirFlag}}},
           "cairn verify --data-dir=/var/lib/cairn",
@@ -95,7 +99,8 @@ new members instead (etcdctl member add). See docs/operating/recovery.md.)",
           "the member's new peer URLs, if a copy of it continues elsewhere; new members will "
           "contact it there"},
          {"skip-sharded", "",
-          "leave sharded stores for a later run, and bring back only the others"},
+          "leave sharded stores that need a rebuild for a later run; one with a damaged root is "
+          "lost for good"},
          {"yes", "", "do not ask; scripts need this"}}}},
       "cairn recover --data-dir=/var/lib/cairn",
       R"(0 if it is done or there is nothing to do. 1 if nothing was changed, or if it failed

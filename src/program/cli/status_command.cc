@@ -95,7 +95,7 @@ member is enough, also without a majority. See docs/operating/status.md.)",
        client::ConnectionFlags()},
       "cairn status --watch --endpoints=m1:2379,m2:2379,m3:2379",
       R"(0 if the cluster is healthy. 1 if it serves, but needs attention. 2 if a flag is wrong.
-3 if writes fail. 4 if no member gave a report.)"};
+3 if writes to the default store fail. 4 if no member gave a report.)"};
 }
 
 }  // namespace cairn::cli

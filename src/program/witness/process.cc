@@ -98,9 +98,9 @@ class Process final : public server::Server {
     gauge("cairn_pleading", "1: some store has not admitted this witness yet",
           status.rejoining > 0);
     gauge("cairn_witness_stores", "Stores in which this witness may vote", status.groups);
-    gauge("cairn_witness_last_term", "Term of the last entry that this witness knows of",
+    gauge("cairn_witness_last_term", "Term of the default store's last entry noted here",
           status.noted.term.value);
-    gauge("cairn_witness_last_index", "Index of the last entry that this witness knows of",
+    gauge("cairn_witness_last_index", "Index of the default store's last entry noted here",
           status.noted.index.value);
     page.Counter("cairn_witness_syncs_total", "Syncs of the log",
                  static_cast<double>(witness_->log_stats().syncs));

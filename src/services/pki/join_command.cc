@@ -348,12 +348,13 @@ frontend::FlagGroup MachineFlags() {
   return {
       "",
       {{"address", "HOST", "where others reach this machine; default: its IP address"},
-       {"name", "NAME", "its name in the cluster; default: its host name"},
+       {"name", "NAME", "its name in the cluster; default: its short host name"},
        {"disk", "DIR...", "an empty folder for objects, once for each disk; default: in /var/lib"},
        {"zone", "NAME", "its failure domain, such as a rack; default: its name"},
        {"no-worker", "", "do not run a worker for jobs beside the member"},
        {"no-start", "", "write the files, but start no service"},
-       {"prefix", "DIR", "keep all files below this folder, without root and systemd"}}};
+       {"prefix", "DIR",
+        "keep all files below this folder; needs no root, and starts no service"}}};
 }
 
 }  // namespace
@@ -367,13 +368,14 @@ Result<int64_t> ReadLifetime(std::string_view text) {
 std::vector<frontend::Command> JoinCommands() {
   frontend::FlagGroup first = MachineFlags();
   first.flags.push_back(
-      {"certificate-lifetime", "TIME", "how long each certificate is valid", kDefaultLifetime});
+      {"certificate-lifetime", "TIME", "lifetime of certificates, except CAs", kDefaultLifetime});
   return {
       {"init",
        frontend::Task::kCluster,
        "create a cluster with TLS, authentication and all services",
-       "Makes the certificates, writes /etc/cairn.yml, and starts a member and a worker. Prints "
-       "the commands for two more machines. See docs/operating/setup.md.",
+       "Makes the certificates, writes /etc/cairn.yml, and starts a member and, if bubblewrap is "
+       "installed, a worker. Prints the commands for two more machines. "
+       "See docs/operating/setup.md.",
        {{"", "", "", RunInit}},
        {first},
        "cairn init --address=10.0.0.1"},

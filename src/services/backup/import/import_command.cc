@@ -449,8 +449,9 @@ frontend::Command ImportS3Command() {
       "import-s3",
       frontend::Task::kObjects,
       "copy the buckets of a running MinIO or other S3 store",
-      R"(It keeps versions, times, ETags, tags, locks, policies and rules, and only reads the source.
-Run it again to go on, or to catch up. The copies are read-only until `finish`.
+      R"(It keeps versions, times, ETags, tags, locks, policies, and lifecycle and CORS rules, and
+only reads the source. Run it again to go on, or to catch up, which also removes what the source no
+longer has. The copies are read-only until `finish`.
 
 It needs the variables that `cairn key create` prints. The source's key is in
 SOURCE_AWS_ACCESS_KEY_ID and SOURCE_AWS_SECRET_ACCESS_KEY.

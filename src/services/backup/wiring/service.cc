@@ -133,10 +133,10 @@ class Scheduling {
     page->Gauge("cairn_backup_interval_seconds", "The value of --backup-every; 0: no schedule",
                 static_cast<double>(config_.schedule.every_seconds));
     page->Gauge("cairn_backup_scheduled_timestamp_seconds",
-                "Unix time at which the last complete scheduled backup began; 0: none",
+                "Unix time at which the last complete scheduled backup began; 0: none known",
                 static_cast<double>(last_whole_seconds_));
     page->Counter("cairn_backup_failures_total",
-                  "Scheduled backups on this member that failed or were incomplete",
+                  "Failures of this member's schedule, including incomplete backups and pruning",
                   static_cast<double>(failures_));
   }
 

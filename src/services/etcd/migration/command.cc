@@ -98,7 +98,8 @@ See docs/operating/migration.md.)",
               "the data directory of etcd on this machine, which is only read; without it, writes "
               "pause while a second snapshot is sent"},
              {"timeout", "TIME", "give up if etcd is out of reach for this long", "1m"},
-             {"freeze", "", "make etcd refuse writes, until `etcdctl alarm disarm`"}}},
+             {"freeze", "",
+              "make etcd refuse writes of keys and leases, until `etcdctl alarm disarm`"}}},
            member,
            connection},
           "cairn migrate --from=etcd1:2379 --data-dir=/var/lib/cairn\n"

@@ -517,7 +517,7 @@ verbs need the role root of the default store. See docs/operating/stores.md.
                  {"sharded", "", "spread its keys over several Raft groups, with balancing on"},
                  {"split-at", "KEYS", "further shards begin at these keys, with commas"},
                  {"prefix", "TEXT", "restore only the keys with this prefix"},
-                 {"skip-hash-check", "", "accept a backup without a hash"},
+                 {"skip-hash-check", "", "accept etcd's snapshot with a missing or wrong hash"},
                  {"bump-revision", "N", "raise the backup's revision by N, and compact there"}}),
       "cairn store create shop --quota=8GiB --closed",
       R"(0 if it is done. 1 if not; the message says why. 2 if a flag or a name is wrong. 3 if

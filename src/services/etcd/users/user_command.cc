@@ -195,7 +195,7 @@ frontend::Command UserCommand() {
       "users and their permissions in all services",
       R"(WHO is a user, or role:NAME. ACCESS is read, write or readwrite. WHAT is
 store:NAME[/PREFIX], bucket:NAME[/PREFIX], fs:NAME[/SUBTREE][,root_squash], volume:NAME,
-zookeeper:/PATH or jobs. The NAME * means all.
+zookeeper:/PATH or jobs. The NAME * means all, but store:* leaves out the default store.
 
 The permissions apply once the cluster is closed. With authentication on, this command needs the
 role root. See docs/operating/users.md.)",
@@ -208,10 +208,11 @@ role root. See docs/operating/users.md.)",
        {"join", "NAME ROLE", "give a role to a user", WithUsers<ChangeRole>},
        {"leave", "NAME ROLE", "take a role from a user", WithUsers<ChangeRole>},
        {"passwd", "NAME", "set a new password", WithUsers<SetPassword>},
-       {"rm", "WHO", "remove a user with its keys, or a role", WithUsers<Remove>},
+       {"rm", "WHO", "remove a role, or a user; its access keys stop working", WithUsers<Remove>},
        {"close", "", "show what is open, then refuse unauthenticated clients",
         WithUsers<CloseCluster>},
-       {"open", "", "admit unauthenticated clients again", WithUsers<OpenCluster>}},
+       {"open", "", "undo close, except for the default store and file systems",
+        WithUsers<OpenCluster>}},
       {{"add passwd close",
         {{"new-password-file", "FILE", "read the new password from this file; for close, root's"}}},
        {"add close",

@@ -158,7 +158,7 @@ class RunningJobs final : public frontend::Running {
     };
     const PlannerCounts& counts = planner->counts();
     count("attempts", "Attempts that this leader has begun", counts.attempts);
-    count("near_maps", "Attempts of maps on a machine with their input", counts.near_maps);
+    count("near_maps", "First attempts of maps on a machine with their input", counts.near_maps);
     count("second_attempts", "Speculative attempts, started because a task was slow",
           counts.second_attempts);
     count("lost_maps", "Maps that must run again because their files are gone", counts.lost_maps);

@@ -155,7 +155,7 @@ void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
   };
   using Of = const Machine&;
   gauge("data_bytes", "Bytes of files", [](Of fs) { return fs.head().counts.data_bytes(); });
-  gauge("dead_bytes", "Overwritten bytes that the cleaner has not freed",
+  gauge("dead_bytes", "Overwritten or deleted bytes that the cleaner has not freed",
         [](Of fs) { return fs.head().counts.dead_bytes(); });
   gauge("stashed_bytes", "File data that is inline in the store, and not yet in extents",
         [](Of fs) { return fs.head().counts.inline_bytes; });

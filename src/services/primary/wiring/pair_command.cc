@@ -196,7 +196,9 @@ dynamically, and use no threads, timers, files or sockets. See docs/using/surviv
          {"save-line", "LINE",
           "the line that the program answers with its state; its first line is then such a state, "
           "or empty. Without this, the log is never cut"},
-         {"save-every", "N", "the requests between two checkpoints", "100000"},
+         {"save-every", "N",
+          "the requests between two checkpoints; fewer if they reach 64 MiB, more for a big state",
+          "100000"},
          {"answer-timeout", "TIME", "how long the program may take for a line", "5s"}},
         "With a program"},
        {"log", {client::kJsonFlag}},

@@ -21,7 +21,8 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
     {"advertise-data-url", kText, "", kOwn,
      "where other members reach the data port (default: where it listens, or the peer URL's host)"},
     {"disk", kPaths, "", kOwn,
-     "a folder for the bytes of objects; may be repeated (default with S3: DATA-DIR.objects)",
+     "a folder for the bytes of objects; may be repeated (default with S3 or mounts: "
+     "DATA-DIR.objects, or DATA-DIR/objects if DATA-DIR is a mount point)",
      true},
     {"disk-copies", kInteger, "0", kOwn,
      "number of replicas while only this machine has disks; 0: up to 3, as far as they leave half "
@@ -40,7 +41,8 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
     {"s3-cors-origins", kList, "", kOwn,
      "origins whose pages may call buckets that have no CORS rules; each may have one *"},
     {"s3-domain", kText, "", kOwn, "also serve BUCKET.DOMAIN/KEY"},
-    {"s3-initial-key", kText, "", kOwn, "the id of an access key to make at the first start"},
+    {"s3-initial-key", kText, "", kOwn,
+     "the id of an access key to make; a cluster takes only one such key"},
     {"s3-initial-secret-file", kPath, "", kOwn,
      "file whose first line is the secret of --s3-initial-key"},
     {"s3-key-file", kPath, "", kOwn, "the key of --s3-cert-file"},
@@ -52,8 +54,8 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
     {"scrub-interval", kDuration, "336h", kOwn,
      "how often all bytes of objects are read and checked; 0: never"},
     {"zone", kText, "", kOwn,
-     "this machine's failure domain, such as a rack; replicas go to different zones (default: the "
-     "member's name)"},
+     "this machine's failure domain, such as a rack; replicas go to different zones if possible "
+     "(default: the member's name)"},
 });
 
 static_assert(std::ranges::is_sorted(kS3Flags, {}, &FlagSpec::name));

@@ -52,7 +52,9 @@ frontend::FlagGroup PeerTlsFlags() {
       {{"peer-cert-file", "FILE", "its certificate, for the address that it advertises"},
        {"peer-key-file", "FILE", "the private key of that certificate"},
        {"peer-trusted-ca-file", "FILE", "the CA that signed the members' certificates"},
-       {"pki-dir", "DIR", "where `cairn join` has put these; the members then renew them"},
+       {"pki-dir", "DIR",
+        "where `cairn join` has put these; the members then renew them. "
+        "It does not replace the three flags above"},
        {"peer-auto-tls", "", "use a self-signed certificate, if the members have this flag too"}},
       "If the members use TLS among themselves",
       /*lenient=*/true};

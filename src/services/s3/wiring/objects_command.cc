@@ -298,31 +298,34 @@ constexpr frontend::Flag kEndpointUrlFlag = {
     "endpoint-url", "URLS", "S3's gateways, with commas; default: AWS_ENDPOINT_URL"};
 
 frontend::Command KeyCommand() {
-  return {"key",
-          frontend::Task::kObjects,
-          "access keys for S3 (for etcd's keys, use etcdctl)",
-          "With authentication on, this needs the role root of the default store. See "
-          "docs/operating/objects.md.",
-          {{"create|add", "NAME", "make an access key, and print it as AWS's variables",
-            AsRoot<AddKey>},
-           {"ls", "", "list all keys, without their secrets", AsRoot<ListKeys>},
-           {"status", "NAME", "show one key", AsRoot<ListKeys>},
-           {"rm", "NAME", "remove a key; its buckets stay", AsRoot<RemoveKey>}},
-          {{"create",
-            {{"account", "NAME", "who owns its buckets", "default"},
-             {"for", "USER", "the key has this user's permissions, and is removed with the user"},
-             {"id", "ID", "its id, instead of a random one"},
-             {"secret-file", "FILE", "take its secret from the first line; it may be a pipe"},
-             {"read-only", "", "the key may not write"},
-             {"keep-versions", "",
-              "the key may write only to versioned buckets, and may not delete versions"},
-             {"jobs", "", "the key may run jobs, and thus any program on the workers"},
-             {"buckets", "NAMES", "only these buckets, with commas"},
-             {"prefixes", "LIST", "only objects with these prefixes, in each of those buckets"}}},
-           {"ls status", {client::kJsonFlag}},
-           {"rm", {client::kYesFlag}},
-           client::ConnectionFlags()},
-          "cairn key create web --read-only --buckets=photos > web.env"};
+  return {
+      "key",
+      frontend::Task::kObjects,
+      "access keys for S3 (for etcd's keys, use etcdctl)",
+      "With authentication on, this needs the role root of the default store. See "
+      "docs/operating/objects.md.",
+      {{"create|add", "NAME", "make an access key, and print it as AWS's variables",
+        AsRoot<AddKey>},
+       {"ls", "", "list all keys, without their secrets", AsRoot<ListKeys>},
+       {"status", "NAME", "show one key", AsRoot<ListKeys>},
+       {"rm", "NAME", "remove a key; its buckets stay", AsRoot<RemoveKey>}},
+      {{"create",
+        {{"account", "NAME", "who owns its buckets", "default"},
+         {"for", "USER", "the key has this user's permissions, and works while the user exists"},
+         {"id", "ID", "its id, instead of a random one"},
+         {"secret-file", "FILE", "take its secret from the first line; it may be a pipe"},
+         {"read-only", "", "the key may not write"},
+         {"keep-versions", "",
+          "the key may write only to versioned buckets, and may not delete versions"},
+         {"jobs", "",
+          "the key may run jobs, and thus any program on the workers; with --for, the user "
+          "needs that permission, and a key without limits inherits it"},
+         {"buckets", "NAMES", "only these buckets, with commas"},
+         {"prefixes", "LIST", "only objects with these prefixes, in each of those buckets"}}},
+       {"ls status", {client::kJsonFlag}},
+       {"rm", {client::kYesFlag}},
+       client::ConnectionFlags()},
+      "cairn key create web --read-only --buckets=photos > web.env"};
 }
 
 frontend::Command BucketCommand() {
@@ -340,7 +343,7 @@ from a backup, which needs no key. See docs/operating/objects.md.)",
         AsRoot<SetBucketQuota>},
        {"unlock", "NAME", "abort its restore, and keep the objects restored so far",
         AsRoot<UnlockBucket>},
-       {"rm", "NAME", "remove an empty bucket", MakeOrRemoveBucket}},
+       {"rm", "NAME", "remove an empty bucket, with its open uploads", MakeOrRemoveBucket}},
       {{"create rm", {kEndpointUrlFlag}},
        {"create",
         {{"from", "FILE", "fill it from a file of this cluster's `cairn backup`"},

@@ -297,10 +297,12 @@ void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* pa
         objects.may_fail().machines());
   gauge("zones_may_fail", "How many more zones can fail without data loss",
         objects.may_fail().zones());
-  gauge("wanted_copies", "Replicas that each extent should have", objects.wanted_copies());
+  gauge("wanted_copies", "Replicas that an extent should have, unless it is erasure-coded",
+        objects.wanted_copies());
   gauge("missing_copies", "Replicas of extents that are unreachable, damaged or not yet made",
         objects.missing_copies());
-  gauge("extents_without_good_copy", "Extents without a reachable, undamaged replica",
+  gauge("extents_without_good_copy",
+        "Extents without a reachable, undamaged replica, or with too few such fragments",
         objects.extents_without_good_copy());
   gauge("trash_bytes", "Bytes of deleted objects and files that are not freed yet",
         objects.trash_bytes());
@@ -327,11 +329,11 @@ void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* pa
   of_disks("up", "0: the disk is needed, and does not answer", [](const ReportedDisk& disk) {
     return disk.state() != ReportedDisk::AWAY && disk.state() != ReportedDisk::LOST;
   });
-  of_disks("draining", "1: the disk is being drained, or is drained", [](const ReportedDisk& disk) {
+  of_disks("draining", "1: the disk is up and draining, or drained", [](const ReportedDisk& disk) {
     return disk.state() == ReportedDisk::DRAINING || disk.state() == ReportedDisk::FAILING ||
            disk.state() == ReportedDisk::DRAINED;
   });
-  of_disks("faults", "The disk's damaged replicas, errors and hangs; each scrub halves it",
+  of_disks("faults", "Damaged replicas, errors and hangs; scrubs halve it unless the disk drains",
            std::mem_fn(&ReportedDisk::faults));
   of_disks("used_bytes", "Size of the disk's replicas of sealed extents",
            std::mem_fn(&ReportedDisk::used_bytes));

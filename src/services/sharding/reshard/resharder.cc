@@ -104,7 +104,7 @@ class MemberResharder final : public Resharder {
     for (const auto& [group, use] : meter_.groups()) {
       const placement::StoreRecord* const store = host_.stores().Find(group);
       if (store == nullptr) continue;
-      page->Gauge("cairn_copy_load", "Fraction of one thread's time that this replica uses",
+      page->Gauge("cairn_copy_load", "Estimated fraction of one thread that this replica uses",
                   use.load, {{"store", store->name}});
     }
     page->Counter("cairn_reshards_total", "Splits and merges that this member has begun",

@@ -477,7 +477,7 @@ frontend::Command VolumeCommand() {
          {"max-stale", "TIME", "how far reads may lag behind the commits"}}},
        {"user",
         {{"new-password-file", "FILE",
-          "the new user's password; without it, the user needs a certificate"}}}});
+          "set the user's password; without it, a new user needs a certificate"}}}});
   return {
       "volume",
       frontend::Task::kData,

@@ -49,7 +49,8 @@ constexpr std::array kZooKeeperFlags = std::to_array<FlagSpec>({
     {"zookeeper-reconfig", kBool, "false", kOwn, "clients may change the members with reconfig"},
     {"zookeeper-require-sasl", kBool, "false", kOwn, "clients must log in with SASL"},
     {"zookeeper-require-schemes", kList, "", kOwn,
-     "clients must log in with one of these: digest, ip, sasl, x509"},
+     "clients must log in with one of these: digest, ip, sasl, x509; ip admits everybody, and "
+     "digest any password"},
     {"zookeeper-server-id", kInteger, "0", kOwn,
      "this member's number in /zookeeper/config; 0: the first free one"},
     {"zookeeper-skip-acl", kBool, "false", kOwn, "every client of this member bypasses all ACLs"},

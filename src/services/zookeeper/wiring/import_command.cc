@@ -123,7 +123,7 @@ SOURCE and TARGET are lists with commas of HOST:PORT or tls://HOST:PORT.)",
               "instead of SOURCE: restore this snapshot or dataDir with the logs beside it, and "
               "finish; see docs/operating/zookeeper-backup.md"},
              {"data-log-dir", "DIR", "where the logs are, if ZooKeeper had a dataLogDir"},
-             {"last-zxid", "ZXID", "replay the logs only up to this transaction"},
+             {"last-zxid", "ZXID", "replay the logs only up to this transaction, in hexadecimal"},
              {"auth", "USER:PASSWORD",
               "a digest user for both sides, best the super user; may be repeated; also as the "
               "variable CAIRN_ZOOKEEPER_AUTH"},

@@ -63,7 +63,7 @@ class Ports final : public frontend::Running {
   }
   void AddMetrics(frontend::MetricsText* page) const override {
     const FrontEnd::Load load = front_end_->load();
-    page->Counter("cairn_zookeeper_requests_total", "Requests and pings that were answered",
+    page->Counter("cairn_zookeeper_requests_total", "Requests that were answered, except pings",
                   static_cast<double>(load.answered));
     page->Gauge("cairn_zookeeper_connections", "Connections of ZooKeeper's clients to this member",
                 static_cast<double>(load.connections));

@@ -69,13 +69,14 @@ void AddServer(const Parts& parts, const ThisMember& member, const frontend::Quo
                 std::chrono::duration<double>(replica.paced_time).count());
   page->Counter("etcd_server_slow_apply_total", "Applies that took too long",
                 Number(replica.slow_applies));
-  page->Counter("etcd_server_slow_read_indexes_total", "Linearizable reads that waited too long",
-                Number(replica.slow_reads));
-  page->Counter("etcd_server_read_indexes_failed_total", "Linearizable reads that failed",
+  page->Counter("etcd_server_slow_read_indexes_total",
+                "Read rounds retried after an election timeout", Number(replica.slow_reads));
+  page->Counter("etcd_server_read_indexes_failed_total",
+                "Linearizable reads that timed out, and read rounds that Raft dropped",
                 Number(replica.reads_failed));
-  page->Counter("etcd_server_health_success", "Health checks that succeeded",
+  page->Counter("etcd_server_health_success", "Checks of /health that succeeded",
                 Number(stats.health_success));
-  page->Counter("etcd_server_health_failures", "Health checks that failed",
+  page->Counter("etcd_server_health_failures", "Checks of /health that failed",
                 Number(stats.health_failures));
   page->Gauge("etcd_debugging_auth_revision", "Rises with each change of users and roles",
               Number(parts.directory.revision()));
@@ -147,8 +148,7 @@ void AddStore(const Parts& parts, const ApiStats& stats, Page* page) {
                 Number(frontend::DataBytes(store)));
   }
   page->Gauge("etcd_mvcc_db_total_size_in_use_in_bytes",
-              "Size of the data: its files have no unused space",
-              Number(frontend::DataBytes(store)));
+              "The same as etcd_mvcc_db_total_size_in_bytes", Number(frontend::DataBytes(store)));
   const mvcc::WatchStats watch = parts.watch_hub.stats();
   page->Gauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams", Number(watch.streams));
   page->Gauge("etcd_debugging_mvcc_watcher_total", "Watches", Number(watch.watches));
