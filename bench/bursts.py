@@ -133,9 +133,18 @@ class Clients:
         grant = channel.start("/etcdserverpb.Lease/LeaseGrant", field(1, LEASE_S) + field(2, lease))
         await self.burst(KEEP_ALIVES, [renewed(grant)])
         stream = channel.start("/etcdserverpb.Lease/LeaseKeepAlive", field(1, lease), last=False)
-        while await self.burst(KEEP_ALIVES, [renewed(stream)]) and not self.finished:
-            await asyncio.sleep(LEASE_S / 10)
+        unanswered = 1
+
+        # In a burst, one turn of this process may take a second. Awaiting each answer first would cost several.
+        def renew() -> None:
+            nonlocal unanswered
+            unanswered += 1
             stream.send(field(1, lease))
+            if not self.finished:
+                asyncio.get_running_loop().call_later(LEASE_S / 10, renew)
+        renew()
+        while (unanswered or not self.finished) and await self.burst(KEEP_ALIVES, [renewed(stream)]):
+            unanswered -= 1
 
     async def rush(self, shared: Channel, revision: int) -> None:
         """What a Kubernetes does when it restarts."""
