@@ -214,7 +214,13 @@ class Search:
         found = re.search(r"replay: CAIRN_RAFT_SEED=(\d+)", text)
         # With few worlds, the test may also fail because too little happened in them. It then names no seed, and this
         # is not a find.
-        return (int(found.group(1)), self.finder(text)) if found else None
+        if not found:
+            return None
+        control = subprocess.run([args.worlds, "--gtest_filter=WorldTest.*"], capture_output=True,
+                                 env={**os.environ, "CAIRN_RAFT_SEEDS": f"{found.group(1)}..{found.group(1)}"})
+        if found.group(0).encode() in control.stdout + control.stderr:
+            sys.exit(f"{self.name}: world {found.group(1)} fails without it too")
+        return int(found.group(1)), self.finder(text)
 
     def run_unit(self) -> None:
         """Runs one test, which must fail with the mutation and pass without it."""
