@@ -265,6 +265,8 @@ size_t Connection::Write(std::span<const std::string_view> pieces) {
   if (state_ == State::kEnded) return wanted;
   size_t taken = 0;
   if (state_ == State::kOpen) {
+    // A socket reports room late. Servers write again to tell a slow reader from a stalled one.
+    SendPending();
     Records records(pieces, shared_.joined);
     while (taken < wanted && pending_.empty()) {
       const std::string_view record = records.Next();
@@ -305,16 +307,16 @@ void Connection::Flush() {
   sealed.clear();
 }
 
+void Connection::SendPending() {
+  if (pending_.empty() || stream_ == nullptr) return;
+  const std::string_view all = pending_;
+  pending_.erase(0, stream_->Write({&all, 1}));
+  if (pending_.empty()) std::string().swap(pending_);
+}
+
 void Connection::OnWritable() {
-  if (!pending_.empty()) {
-    const std::string_view all = pending_;
-    const size_t taken = stream_->Write({&all, 1});
-    if (taken < all.size()) {
-      pending_.erase(0, taken);
-      return;
-    }
-    std::string().swap(pending_);
-  }
+  SendPending();
+  if (!pending_.empty()) return;
   if (state_ == State::kClosing) {
     if (refused_) return;
     stream_.reset();

@@ -109,6 +109,7 @@ class Connection final : private env::StreamHandler {
   void UpdateReading();
   bool Seal(std::string_view bytes);
   void Flush();
+  void SendPending();
   Status WhyBroken();
   // The last event.
   void End(const Status& why);

@@ -50,6 +50,26 @@ struct Node {
   }
 };
 
+// Each side then sends what it has.
+void Connect(env::sim::World& world, const KeyPair& authority, Node& server, Node& client) {
+  server.host = &world.AddHost("server");
+  client.host = &world.AddHost("client");
+  const env::Address address{"tls:server:1"};
+  server.Start(authority, [&server, address] {
+    auto listener = server.network->Listen(address, [&server](std::unique_ptr<env::Stream> stream) {
+      server.end.Begin(std::move(stream));
+      server.end.Send();
+    });
+    ASSERT_TRUE(listener.ok());
+    server.listener = *std::move(listener);
+  });
+  world.RunFor(seconds(1));
+  client.Start(authority, [&client, address] {
+    client.end.Begin(client.network->Connect(address));
+    client.end.Send();
+  });
+}
+
 TEST(TlsSim, CarriesEverythingAndReportsTheEnd) {
   const KeyPair authority = MakeCertificate({.ends_in = kDay, .authority = true});
   for (uint64_t seed = 1; seed <= 10; ++seed) {
@@ -59,24 +79,9 @@ TEST(TlsSim, CarriesEverythingAndReportsTheEnd) {
     options.network.short_write_chance = 0.5;
     Node server, client;  // their processes end with the world
     env::sim::World world(seed, options);
-    server.host = &world.AddHost("server");
-    client.host = &world.AddHost("client");
     server.end.to_send = Noise(700'000);
     client.end.to_send = Noise(500'000);
-    const env::Address address{"tls:server:1"};
-    server.Start(authority, [&] {
-      auto listener = server.network->Listen(address, [&](std::unique_ptr<env::Stream> stream) {
-        server.end.Begin(std::move(stream));
-        server.end.Send();
-      });
-      ASSERT_TRUE(listener.ok());
-      server.listener = *std::move(listener);
-    });
-    world.RunFor(seconds(1));
-    client.Start(authority, [&] {
-      client.end.Begin(client.network->Connect(address));
-      client.end.Send();
-    });
+    Connect(world, authority, server, client);
     const std::string from_server = server.end.to_send, from_client = client.end.to_send;
     ASSERT_TRUE(world.RunUntil(world.now() + seconds(60), [&] {
       return client.end.data.size() >= from_server.size() &&
@@ -92,6 +97,25 @@ TEST(TlsSim, CarriesEverythingAndReportsTheEnd) {
     ASSERT_TRUE(world.RunUntil(world.now() + seconds(60), [&] { return client.end.closed; }));
     EXPECT_EQ(client.end.why.ok(), seed % 2 == 1);
   }
+}
+
+TEST(TlsSim, AWriteFindsRoomThatTheSocketHasNotReported) {
+  const KeyPair authority = MakeCertificate({.ends_in = kDay, .authority = true});
+  env::sim::WorldOptions options;
+  options.network.short_write_chance = 1;
+  options.network.buffer_bytes = 2 << 20;
+  Node server, client;
+  env::sim::World world(1, options);
+  Connect(world, authority, server, client);
+  ASSERT_TRUE(
+      world.RunUntil(world.now() + seconds(60), [&] { return server.end.stream != nullptr; }));
+  const std::string answer = Noise(1 << 20);
+  server.host->process()->Post([&] {
+    server.end.to_send = answer;
+    for (int i = 0; i < 10'000; ++i) server.end.Send();
+    EXPECT_EQ(server.end.sent, answer.size());
+  });
+  EXPECT_TRUE(world.RunUntil(world.now() + seconds(60), [&] { return client.end.data == answer; }));
 }
 
 }  // namespace
