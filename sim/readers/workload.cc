@@ -204,7 +204,7 @@ class ReadersRun final : public Simulation {
 
   // Runs `step` in the clients' process, and waits for that.
   template <class Step>
-  void OnClients(Step step) {
+  void OnClients(const Step& step) {
     const auto done = std::make_shared<bool>(false);
     host_.process()->Post([this, step, done] {
       step(*host_.process());
