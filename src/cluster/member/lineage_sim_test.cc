@@ -66,6 +66,7 @@ class Lineages : public ::testing::TestWithParam<int>, public TrioBase {
     named.set_id(first_[0].id.value);
     named.set_name("m0");
     ASSERT_TRUE(ProposeAndWait(0, command::Kind::kMemberAttributes, named, seconds(20)).ok());
+    world_.RunFor(seconds(1));  // a member writes its commit index only once a heartbeat
     ASSERT_TRUE(Put(2) && Put(2));
     Kill(2);
     ASSERT_TRUE(Put(AwaitLeader()));
