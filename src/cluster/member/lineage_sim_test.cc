@@ -62,10 +62,12 @@ class Lineages : public ::testing::TestWithParam<int>, public TrioBase {
   void ExpectNoLeaderAfterLoss(version::Version before) {
     Run({0, 1, 2}, before);
     ASSERT_TRUE(Until([&] { return members_[2]->versions().agreed() == before; }));
-    etcdserverpb::Member named;
-    named.set_id(first_[0].id.value);
-    named.set_name("m0");
-    ASSERT_TRUE(ProposeAndWait(0, command::Kind::kMemberAttributes, named, seconds(20)).ok());
+    for (size_t i = 0; i < kMembers; ++i) {  // as a server does when it starts
+      etcdserverpb::Member named;
+      named.set_id(first_[i].id.value);
+      named.set_name(hosts_[i]->name());
+      ASSERT_TRUE(ProposeAndWait(i, command::Kind::kMemberAttributes, named, seconds(20)).ok());
+    }
     world_.RunFor(seconds(1));  // a member writes its commit index only once a heartbeat
     ASSERT_TRUE(Put(2) && Put(2));
     Kill(2);
