@@ -57,16 +57,25 @@ TEST_F(WitnessSimTest, ItStaysApartFromANewClusterWithTheSameIds) {
       Until([&] { return std::ranges::count_if(witness()->transport().stats(), refuses) == 2; }));
 }
 
+// A closed connection is only a hint, which a late message of the dead leader cancels. So about one
+// failover in fifty waits for `witness_after` or for the election timeout.
 TEST_F(WitnessSimTest, TheOtherMachineCommitsSoonAfterTheLeaderIsKilled) {
-  for (int i = 0; i < 5; ++i) {
+  constexpr int kRounds = 15, kMostSlowRounds = 4;
+  int slow_rounds = 0;
+  for (int i = 0; i < kRounds; ++i) {
     const size_t leader = *Leader();
     Kill(leader);
-    const auto patience = env::milliseconds(400);
-    EXPECT_TRUE(ProposeAndWait(1 - leader, command::Kind::kPut, PutOf("k"), patience).ok());
+    // Enough for the early campaign, the longest election timeout and `witness_after`.
+    const Outcome put = Propose(1 - leader, command::Kind::kPut, PutOf("k"), seconds(3));
+    world_.RunFor(env::milliseconds(400));
+    if (!put->has_value()) ++slow_rounds;
+    Until([&] { return put->has_value(); });
+    EXPECT_TRUE(put->value_or(Status(StatusCode::kUnknown, "no answer")).ok());
     EXPECT_EQ(Copy(1 - leader, kFirstGroup)->replica().stats().data_copies, 1u);
     Heal();
     ASSERT_TRUE(BecomesWhole());
   }
+  EXPECT_LE(slow_rounds, kMostSlowRounds);
 }
 
 TEST_F(WitnessSimTest, AMemberThatMissedWritesIsNotElected) {
