@@ -105,6 +105,7 @@ class FirstStart(unittest.TestCase):
             holds.kill()
             lost.kill()
             shutil.rmtree(lost.data_dir)
+            lost.log.unlink()  # its first start may have logged the lines that the test waits for
             lost.start()
             wait_for(lambda: "begins once a majority" in lost.log_text(), "it waits", explain=cluster.logs)
             lacks.start()
@@ -143,10 +144,12 @@ class FirstStart(unittest.TestCase):
             for name in ("m2", "m3"):
                 cluster.join(name)
             cluster.put("k", "v")
-            # Only a voter can lead. Once the last member can, the others are a majority without this one.
-            last = cluster.hex_id(cluster.members[2])
-            wait_for(lambda: cluster.etcdctl("move-leader", last, check=False).returncode == 0, "the last one votes",
-                     explain=cluster.logs)
+            # Only a voter can lead. Once both others can, they are a majority without this one.
+            others = cluster.members[1:]
+            for other in others:
+                identity = cluster.hex_id(other)
+                wait_for(lambda: cluster.etcdctl("move-leader", identity, check=False).returncode == 0,
+                         f"{other.name} votes", explain=cluster.logs)
             first.kill()
             shutil.rmtree(first.data_dir)
             for _ in range(2):  # with its usual flags, which name only itself
@@ -154,7 +157,6 @@ class FirstStart(unittest.TestCase):
                 self.assertEqual(first.process.wait(PATIENCE_S), 3, cluster.logs())
                 self.assertIn("etcdctl member remove", first.log_text())
             self.assertIn("had lost its data", first.log_text().splitlines()[-1])
-            others = cluster.members[1:]
             cluster.wait_healthy(others)
             self.assertEqual(cluster.get("k", on=others[0]), "v")
 
@@ -183,6 +185,7 @@ class FirstStart(unittest.TestCase):
             first = cluster.members[0]
             cluster.put("precious", "data")
             gone = cluster.join("m2")
+            cluster.wait_healthy()  # a member that is removed before it has its identity fails to start
             cluster.remove(gone, on=first)
             wait_for(lambda: not gone.running(), "it has left", explain=cluster.logs)
             cluster.members.remove(gone)
