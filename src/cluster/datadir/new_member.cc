@@ -127,7 +127,8 @@ class NewMember::Place {
     if (IsOwnLog()) {
       if (Status s = RemoveLog(); !s.ok()) return s;
     }
-    for (const char* name : {"/store", "/groups"}) {
+    // The refill note has a repository's secrets, and the next restore may have another source.
+    for (const char* name : {"/store", "/groups", "/refill", "/refill.new"}) {
       if (Status s = env::RemoveTree(files_, member_ + name); !s.ok()) return s;
     }
     return files_.SyncDirectory(member_);

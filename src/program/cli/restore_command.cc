@@ -154,6 +154,22 @@ Result<std::string> PrepareBackup(const backup::Repository& repository, const Re
                     ". To restore the rest, give --backup=" + NameIn(*contents, manifest->id));
 }
 
+// Without the note a member fetches no bytes, so it must be durable before the member's identity.
+// It is written when the restore opens its first store. By then the restore has locked the folder,
+// cleared it, and marked it as unfinished.
+void NoteRefillBeforeStores(const backup::RefillNote& note, datadir::OfflineFolder* folder) {
+  const member::FilesKind::Open open = folder->files.open;
+  folder->files.open = [open, path = backup::RefillNoteIn(folder->data_dir),
+                        bytes = codec::Encode(note)](
+                           env::FileSystem& files,
+                           const std::string& set) -> Result<std::unique_ptr<mvcc::SortedFiles>> {
+    if (!files.Exists(path)) {
+      if (Status s = env::ReplaceFile(files, path, bytes); !s.ok()) return s;
+    }
+    return open(files, set);
+  };
+}
+
 Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
                                           datadir::RestoreOptions options,
                                           const RestoreFlags& flags) {
@@ -167,7 +183,9 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
   const std::vector<backup::SavedStore> all = manifest->stores;
   const Result<std::string> warning = PrepareBackup(**repository, flags, &*manifest);
   if (!warning.ok()) return warning;
-  const std::string note = backup::RefillNoteIn(options.folder.data_dir);
+  const backup::Access access = WithRealPaths(*flags.repository);
+  if (manifest->Find(objects::kStoreName) != nullptr)
+    NoteRefillBeforeStores({access, *restore}, &options.folder);
   options.backup = "backup " + std::to_string(manifest->id.number);
   Result<offline::RestoredArchive> restored = Status(StatusCode::kInternal, "it did not end");
   const auto restoring = offline::RestoreArchive(
@@ -188,7 +206,6 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
   for (const backup::SavedStore& store : all) {
     if (manifest->Find(store.name) == nullptr) restored->left_out.push_back(store.name);
   }
-  const backup::Access access = WithRealPaths(*flags.repository);
   const std::string told =
       Describe(*restored) + *warning +
       (restored->stores.empty() ? ""
@@ -198,9 +215,8 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
     if (*restore != 0) (void)backup::UnpinRestore(**repository, *restore);  // or else it expires
     return told;
   }
-  const Status noted =
-      env::ReplaceFile(real.env().files, note, codec::Encode(backup::RefillNote{access, *restore}));
-  return told + (noted.ok() ? "The members then fetch the bytes of objects and files.\n" : "") +
+  return told +
+         "The members then fetch the bytes of objects and files.\n"
          "Run `cairn repository refill`: it returns when all bytes are back, and reports damage.\n"
          "Then check each file system with `cairn fs fsck`.\n"
          "Nothing is freed until `cairn objects resume`, and no object or snapshot expires.\n"
