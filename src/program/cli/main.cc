@@ -20,7 +20,6 @@
 
 #include "src/base/log.h"
 #include "src/cluster/member/log_folder.h"
-#include "src/cluster/membership/lineage.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/version/version.h"
 #include "src/env/disk_reads.h"
@@ -91,15 +90,9 @@ Result<bool> ForceNewCluster(const config::Config& config) {
   if (!old.ok()) return old.status();
   auto plan = offline::PlanLoneMember(real.env(), folder);
   if (!plan.ok()) return plan.status();
+  plan->stores.commands = RecoverCommands();
   log::Warn("--force-new-cluster: remove this flag before the next start",
             {{"plan", offline::Describe(*plan)}});
-  if (plan->alone_already) {
-    // The directory may be a copy, whose original still runs.
-    if (Status s = membership::RenewIdentity(real.env(), config.data_dir + "/member"); !s.ok())
-      return s;
-    return true;
-  }
-  plan->stores.commands = RecoverCommands();
   Status outcome;
   const auto making = offline::MakeLoneMember(real.env(), folder, *plan, /*new_cluster=*/false,
                                               [&](const Status& status) {
@@ -424,19 +417,10 @@ int Recover(const FolderFlags& flags) {
   auto plan = offline::PlanLoneMember(real.env(), folder, flags.peer_urls, flags.skip_sharded);
   if (!plan.ok()) return CannotLookAt(plan.status());
   const std::string place = offline::DescribePlace(*plan);
-  if (plan->alone_already && flags.yes) {
-    // The directory may be a copy, whose original still runs.
-    if (Status s = membership::RenewIdentity(real.env(), folder.data_dir + "/member"); !s.ok())
-      return Complain(s.message(), kCannotStart);
-    const std::string told = offline::Describe(plan->found) +
-                             "\nThis member is the only one already: there is nothing to do but to "
-                             "renew its cluster's identity, which is done.\n" +
-                             place;
-    std::fputs(told.c_str(), stdout);
-    return 0;
-  }
+  plan->stores.commands = RecoverCommands();
   std::fputs(offline::Describe(*plan).c_str(), stdout);
-  if (plan->alone_already) {
+  if (plan->alone_already && !flags.yes) {
+    std::fputs("Nothing was changed. If the directory is a copy, give --yes.\n", stdout);
     std::fputs(place.c_str(), stdout);
     return 0;
   }
@@ -445,7 +429,6 @@ int Recover(const FolderFlags& flags) {
     std::fputs("Nothing was changed. Give --yes to do it.\n", stdout);
     return kCannotStart;
   }
-  plan->stores.commands = RecoverCommands();
   Status outcome;
   const auto making = offline::MakeLoneMember(real.env(), folder, *plan, /*new_cluster=*/true,
                                               [&](const Status& status) {
@@ -455,8 +438,10 @@ int Recover(const FolderFlags& flags) {
   real.loop().Run();
   if (!outcome.ok()) return Complain(outcome.message(), kCannotStart);
   std::fputs(
-      "This member is a cluster of its own now. Start it without --initial-cluster, or with "
-      "--initial-cluster-state=existing.\n",
+      plan->alone_already
+          ? "Its cluster's identity is renewed.\n"
+          : "This member is a cluster of its own now. Start it without --initial-cluster, or with "
+            "--initial-cluster-state=existing.\n",
       stdout);
   std::fputs(place.c_str(), stdout);
   std::fputs(NotesOn(plan->stores.KeptKinds(), &frontend::OutsideData::after_going_back).c_str(),

@@ -356,6 +356,59 @@ Status BeginCluster(const std::shared_ptr<Work>& work, bool new_cluster) {
   return OkStatus();
 }
 
+// The caller's commands, by the groups that get them.
+std::map<GroupId, std::string> CommandsByGroup(const StoresPlan& stores) {
+  std::map<GroupId, std::string> commands;
+  for (const auto& [group, log] : stores.kept) {
+    const auto command = stores.commands.find(stores.catalog.map.Find(group)->kind);
+    if (command != stores.commands.end()) commands.emplace(group, command->second);
+  }
+  return commands;
+}
+
+// A member that is alone already keeps its configuration and its map of stores. But its directory
+// may be a copy, whose original still runs or has written newer bytes to the disks. So the identity
+// is renewed, and the stores get their commands. Ok: Finish follows.
+Status ContinueCluster(const std::shared_ptr<Work>& work) {
+  const OfflineFolder& folder = work->folder;
+  const LoneMemberPlan& plan = work->plan;
+  if (Status s = membership::RenewIdentity(work->env, folder.data_dir + "/member"); !s.ok())
+    return s;
+  const std::map<GroupId, std::string> commands = CommandsByGroup(plan.stores);
+  if (commands.empty()) {
+    Finish(work, OkStatus());
+    return OkStatus();
+  }
+  wal::Options options;
+  options.directory = LogFolder(folder);
+  options.segment_bytes = folder.segment_bytes;
+  options.go_on_without_data = true;
+  auto log = wal::Wal::Open(work->env, options);
+  if (!log.ok()) return log.status();
+  work->log = *std::move(log);
+  BytesArena arena(0);
+  for (const auto& [group, command] : commands) {
+    const LogPlan& next = plan.stores.kept.at(group);
+    std::vector<raft::Entry> entries = {{next.term, next.keep.Next(), raft::EntryType::kNormal,
+                                         replica::TagCommand(arena, {}, command)}};
+    // The last write is durable only after the others, and fails if one of them does.
+    const bool last = group == commands.rbegin()->first;
+    AppendFirst(*work->log, group, plan.found.copies.at(group), next, plan.found.identity.self,
+                std::move(entries),
+                [last, weak = std::weak_ptr<Work>(work)](const Status& written) {
+                  const auto w = weak.lock();
+                  if (last && w != nullptr) Finish(w, written);
+                });
+  }
+  return OkStatus();
+}
+
+std::string DescribeAlone(const LoneMemberPlan& plan) {
+  const std::string alone = "This member is the only one already";
+  if (CommandsByGroup(plan.stores).empty()) return alone + ": there is nothing to do.\n";
+  return alone + ". Its directory may be an old copy, so a recovery freezes its objects.\n";
+}
+
 }  // namespace
 
 Result<LoneMemberPlan> PlanLoneMember(env::Env env, const OfflineFolder& folder,
@@ -384,8 +437,7 @@ std::string Describe(const LoneMemberPlan& plan) {
   const Inspection& i = plan.found;
   const auto number = [](auto v) { return std::to_string(v.value); };
   std::string out = Describe(i) + "\n";
-  if (plan.alone_already)
-    return out + "This member is the only one already: there is nothing to do.\n";
+  if (plan.alone_already) return out + DescribeAlone(plan);
   const LogIndex applied = i.point->applied.index;
   const raft::EntryId end = plan.log_anew ? i.point->applied : EntryAt(i.shape, plan.keep);
   const LogIndex committed = std::max(applied, std::min(i.hard_state.commit, plan.keep));
@@ -452,6 +504,10 @@ std::shared_ptr<void> MakeLoneMember(env::Env env, const OfflineFolder& folder,
                                      const LoneMemberPlan& plan, bool new_cluster,
                                      absl::AnyInvocable<void(const Status&)> done) {
   auto work = std::make_shared<Work>(env, folder, plan, std::move(done));
+  if (plan.alone_already) {
+    if (Status s = ContinueCluster(work); !s.ok()) Finish(work, s);
+    return work;
+  }
   if (Status s = RemoveLeftovers(env.files, folder, plan.stores); !s.ok()) {
     Finish(work, s);
     return work;
