@@ -386,9 +386,14 @@ class Users(unittest.TestCase):
                     self.assertEqual(got.stdout + got.stderr, "k\nv\n" if name == "copy" else "")
 
             def notes():
+                """The cluster may be healthy before any replica of a store has reported whether it has users."""
                 done = cluster.cairn("status", "--json", root)
-                return done.returncode == 0 and " ".join(p["what"] for p in json.loads(done.stdout)["problems"])
-            told = wait_for(notes, "a healthy cluster", explain=cluster.logs)
+                if done.returncode != 0:
+                    return None
+                report = json.loads(done.stdout)
+                known = {store["name"] for store in report["stores"] if store.get("users") is not None}
+                return known >= {"bare", "old", "shop", "copy"} and " ".join(p["what"] for p in report["problems"])
+            told = wait_for(notes, "a healthy cluster that knows its stores", explain=cluster.logs)
             # A store that is still settling comes first.
             self.assertRegex(told, "The stores (bare and old|old and bare) have users switched off")
             if WITH_ZOOKEEPER:

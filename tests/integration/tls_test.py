@@ -205,8 +205,10 @@ class Tls(unittest.TestCase):
                                                     f"--peer-urls={member.peer_url()}")
                     cluster.put_again("key", member.name)
                     self.assertEqual(cluster.get("key", on=member), member.name)
-            urls = [line.split(", ")[3] for line in cluster.etcdctl("member", "list").splitlines()]
-            self.assertCountEqual(urls, [member.peer_url() for member in cluster.members])
+            for member in cluster.members:
+                cluster.get("key", on=member)  # a member lists what it has applied, and this read makes it catch up
+                urls = [line.split(", ")[3] for line in cluster.etcdctl("member", "list", on=member).splitlines()]
+                self.assertCountEqual(urls, [each.peer_url() for each in cluster.members])
             for member in cluster.members:
                 member.kill()
                 cluster.put_again("key", member.name)

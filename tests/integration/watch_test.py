@@ -82,6 +82,7 @@ class WatchTest(unittest.TestCase):
 
     def live(self, cluster):
         for reader in cluster.members:
+            self.revision(cluster, on=reader)  # a member that lags would show the last round's changes as new ones
             with self.start(reader, "--prefix", "live/") as watch:
                 for writer in cluster.members:
                     cluster.put(f"live/{writer.name}", reader.name, on=writer)
