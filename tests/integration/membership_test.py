@@ -264,14 +264,12 @@ class Membership(unittest.TestCase):
             others = [m for m in cluster.members if m is not dead]
             dead.kill()
             # The leader notices it at once, by its connections.
-            result = cluster.etcdctl("member", "add", "x", "--peer-urls=http://127.0.0.1:1", check=False)
-            self.assertIn("unhealthy cluster", result.stderr)
+            refused("unhealthy cluster", "add", "x", "--peer-urls=http://127.0.0.1:1")
             refused("unhealthy cluster", "remove", cluster.hex_id(others[0]))
             # A learner needs only a majority.
-            cluster.etcdctl_until_it_passes("member", "add", "x", "--learner", "--peer-urls=http://127.0.0.1:1")
-            listed = cluster.etcdctl_until_it_passes("member", "list").stdout
-            (learner,) = (line.split(",")[0] for line in listed.splitlines() if "unstarted" in line)
-            cluster.etcdctl_until_it_passes("member", "remove", learner)
+            learner = cluster.new_member("learner")
+            wait_for(lambda: cluster.try_add(learner, "--learner"), "the learner is added", explain=cluster.logs)
+            cluster.remove(learner)
             dead.start()
             cluster.wait_healthy()
             # After its peer URL has changed, the other members find it at the new one.
