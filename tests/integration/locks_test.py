@@ -85,7 +85,8 @@ def hold(address):
 class Locks(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster()
+        # These tests repeat no call, so a stall of the machine must not cause an election.
+        cls.cluster = Cluster(election_ms=3000)
         cls.cluster.__enter__()
         cls.clients = [Client(member.client) for member in cls.cluster.members]
 

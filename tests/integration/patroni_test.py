@@ -186,7 +186,8 @@ class PatroniTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.CLUSTER()
+        # These tests repeat no call, so a stall of the machine must not cause an election.
+        cls.cluster = cls.CLUSTER(election_ms=3000)
         cls.cluster.__enter__()
 
     @classmethod
@@ -300,8 +301,8 @@ class PatroniTest(unittest.TestCase):
 class ClusterWithPatroni(SecureCluster):
     """Its user may only read and write the keys of Patroni's namespace."""
 
-    def __init__(self):
-        super().__init__(user="patroni", prefix=NAMESPACE)
+    def __init__(self, **options):
+        super().__init__(user="patroni", prefix=NAMESPACE, **options)
 
 
 class SecurePatroniTest(PatroniTest):

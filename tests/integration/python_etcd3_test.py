@@ -38,7 +38,8 @@ class Client(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.CLUSTER()
+        # These tests repeat no call, so a stall of the machine must not cause an election.
+        cls.cluster = cls.CLUSTER(election_ms=3000)
         cls.cluster.__enter__()
         cls.clients = [connect(m, cls.cluster.login) for m in cls.cluster.members]
         cls.client = cls.clients[0]

@@ -90,9 +90,10 @@ class Run(unittest.TestCase):
         self.assertNotRegex(self.text(), r"was killed by signal (?!9 )", "a member has crashed")
 
     def etcdctl(self, *arguments):
-        return subprocess.run(["etcdctl", "--endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379", *arguments],
+        return subprocess.run(["etcdctl", "--endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379",
+                               "--dial-timeout=20s", "--command-timeout=20s", *arguments],
                               env={"PATH": os.environ["PATH"], "ETCDCTL_API": "3"}, capture_output=True, text=True,
-                              timeout=30, check=True).stdout
+                              timeout=120, check=True).stdout
 
     def s3(self):
         key = re.findall(r"KEY\w*=(\w+)", (self.folder / "data/s3.env").read_text())
