@@ -16,7 +16,7 @@ BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libbz2-dev libexpat1-dev libsnappy-dev libsqlite3-dev libzstd-dev zlib1g-dev protobuf-compiler
   libfuse3-dev libisal2 liblz4-dev"
 # Clients for users and for the integration tests. Workers need bubblewrap, and mounts fuse3.
-CLIENT_PACKAGES="etcd-client bubblewrap fuse3"
+CLIENT_PACKAGES="etcd-client bubblewrap fuse3 openssl"
 # The linker of test programs.
 TEST_PACKAGES="mold"
 # Each integration test says what else it needs: tests/integration/needs.py. Node's client is in npm's registry: see
@@ -464,7 +464,7 @@ cmd_model() {
 }
 
 cmd_witness() {
-  packages etcd-client
+  packages etcd-client openssl
   build release cairn
   exec python3 -B tests/integration/witness_faults.py "$@"
 }
@@ -513,7 +513,7 @@ cmd_bench() {
 
 cmd_lives() {
   # shellcheck disable=SC2086
-  packages $CLIENT_PACKAGES iproute2 libfaketime openssl python3-kazoo
+  packages $CLIENT_PACKAGES iproute2 libfaketime python3-kazoo
   case "$*" in *--binary* | *--help*) ;; *) build release cairn cairn-sqlite ;; esac
   exec env PYTHONPATH=tests /usr/bin/python3 -B -m lives "$@"
 }
@@ -561,7 +561,7 @@ cmd_endurance() {
   if [ "${1:-}" = --containers ]; then
     shift
     # shellcheck disable=SC2046,SC2086
-    packages $CLIENT_PACKAGES iproute2 openssl $(test_packages tests/integration/services_test.py)
+    packages $CLIENT_PACKAGES iproute2 $(test_packages tests/integration/services_test.py)
     build release cairn cairn-sqlite
     exec python3 -B tests/integration/containers.py "$@"
   fi

@@ -68,6 +68,11 @@ class Proof(unittest.TestCase):
         gaps.note_ctest_log(CTEST_LOG)
         self.assertEqual(gaps.summary(), "skipped cases: mounts files\nall tests passed, with 13 skipped cases")
 
+    def test_clusters_are_counted_but_are_no_gap(self):
+        gaps.note_ctest_log(f"1/2 Testing: a\n0 of 2 {gaps.PRODUCTION}\n2/2 Testing: b\n3 of 4 {gaps.PRODUCTION}\n")
+        self.assertEqual(gaps.summary(), f"all tests passed, with nothing skipped; 3 of 6 {gaps.PRODUCTION}")
+        self.assertEqual(gaps.noted(), {})
+
     def test_every_simulator_gets_fresh_seeds(self):
         for options in ([], ["--mount"], ["--sharding", "--group-loops", "4"]):
             self.assertIn(options, release.simulators())

@@ -2,7 +2,8 @@
 """Counts what a run of tests has left out.
 
 ctest calls a program passed even if it has skipped all its cases, and hides its output. So `./x` notes the gaps after
-each run of ctest, and counts them in its last line. `./x release` allows none.
+each run of ctest, and counts them in its last line. `./x release` allows none. That line also says how many test
+clusters were like those in production.
 """
 
 import argparse
@@ -17,6 +18,8 @@ SIGNS = (
     (SKIPPED, r"^\[  SKIPPED \] (\d+) tests?, listed below"),  # GoogleTest
     (RETRIED, r"^(\d+) retries without a fault:"),  # tests/integration/retries.py
 )
+# These two are noted like gaps, but are none. tests/integration/production.py prints them.
+CLUSTERS, PRODUCTION = "test clusters", "test clusters had several loops, TLS and users"
 
 
 def in_output(text: str) -> collections.Counter[str]:
@@ -37,9 +40,12 @@ def note_ctest_log(log: str) -> None:
     for test, output in zip(parts[::2], parts[1::2]):
         for kind, count in in_output(output).items():
             note(test, kind, count)
+        for some, of in re.findall(rf"(?m)^(\d+) of (\d+) {PRODUCTION}$", output):
+            note(test, PRODUCTION, int(some))
+            note(test, CLUSTERS, int(of))
 
 
-def noted() -> dict[str, collections.Counter[str]]:
+def read_notes() -> dict[str, collections.Counter[str]]:
     """For each kind that has occurred, the counts by test."""
     found: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
     for line in NOTES.read_text(encoding="utf-8").splitlines() if NOTES.exists() else []:
@@ -48,11 +54,19 @@ def noted() -> dict[str, collections.Counter[str]]:
     return dict(found)
 
 
+def noted() -> dict[str, collections.Counter[str]]:
+    """The gaps among the notes."""
+    return {kind: tests for kind, tests in read_notes().items() if kind not in (CLUSTERS, PRODUCTION)}
+
+
 def summary() -> str:
     found = noted()
     details = [f"{kind}: {' '.join(tests)}" for kind, tests in found.items()]
     counts = ", ".join(f"{tests.total()} {kind}" for kind, tests in found.items())
-    return "\n".join([*details, f"all tests passed, with {counts or 'nothing skipped'}"])
+    last = f"all tests passed, with {counts or 'nothing skipped'}"
+    if CLUSTERS in (notes := read_notes()):
+        last += f"; {notes[PRODUCTION].total()} of {notes[CLUSTERS].total()} {PRODUCTION}"
+    return "\n".join([*details, last])
 
 
 def main() -> None:

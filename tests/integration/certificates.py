@@ -1,7 +1,12 @@
 """Certificates for tests, made with the openssl program in a folder of the test."""
 
+import atexit
+import functools
+import pathlib
+import shutil
 import ssl
 import subprocess
+import tempfile
 
 import needs
 
@@ -49,3 +54,16 @@ class Authority:
         if name:
             context.load_cert_chain(self.path(f"{name}.pem"), self.path(f"{name}.key"))
         return context
+
+
+@functools.cache
+def shared_authority():
+    """The CA for all clusters of this process. A test may sign more names, but must replace none of these."""
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="cairn-certificates-"))
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    authority = Authority(folder)
+    authority.sign("member")
+    authority.sign("root")
+    # etcd's JSON gateway refuses a certificate with a common name.
+    authority.sign("client", subject="/O=clients")
+    return authority

@@ -15,7 +15,7 @@ import struct
 
 import grpc
 
-from certificates import Authority
+from certificates import shared_authority
 from cluster import PATIENCE_S, free_ports, wait_for
 from s3_client import b64
 from s3_cluster import STEADY_MS, S3Cluster
@@ -25,6 +25,7 @@ REFUSALS = ("permission denied", "user name is empty", "invalid auth token", "ne
             "for no user of this store")
 # A valid token gets this too, if the member has stalled while it checked an invalid one.
 THROTTLED = "too many invalid tokens"
+PROTOCOLS = ("http/1.1", "cairn-mount")
 # Every client needs a certificate, and that of "client" has no name. `tokens` are by store.
 Caller = collections.namedtuple("Caller", "user password certificate tokens key", defaults=("", "", "client", {}, None))
 
@@ -88,11 +89,10 @@ class ClosedCluster(S3Cluster):
 
     def __init__(self, size=1, extra=(), **options):
         super().__init__(size, election_ms=STEADY_MS, extra=["--bcrypt-cost=4", "--auth-token-ttl=3600", *extra],
-                         **options)
-        self.authority = Authority(self.folder / "certificates")
-        self.contexts, self.channels = {}, {}
-        self.sign("client", subject="/O=clients")
-        self.sign("root")
+                         production=False, **options)
+        self.authority = shared_authority()
+        self.contexts = {name: self.authority.ssl_context(name, PROTOCOLS) for name in ("client", "root")}
+        self.channels = {}
         self.etcdctl_flags = self.authority.etcdctl_flags("root")
         self.member = self.members[0]
         (self.folder / "master.key").write_text(os.urandom(32).hex(), encoding="utf-8")
@@ -112,7 +112,7 @@ class ClosedCluster(S3Cluster):
 
     def sign(self, name, **options):
         self.authority.sign(name, **options)
-        self.contexts[name] = self.authority.ssl_context(name, ("http/1.1", "cairn-mount"))
+        self.contexts[name] = self.authority.ssl_context(name, PROTOCOLS)
 
     def cairn(self, *arguments):
         return super().cairn(*arguments, *self.etcdctl_flags)

@@ -1,6 +1,7 @@
 """Real members on free ports of this machine, controlled with Debian's etcdctl. Used by the tests in this folder."""
 
 import base64
+import collections
 import contextlib
 import http.client
 import itertools
@@ -16,6 +17,7 @@ import sys
 import tempfile
 import threading
 import unittest
+import urllib.error
 import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -24,7 +26,10 @@ sys.path.append(str(ROOT / "tools"))
 import local_cluster
 import process_ends
 import retries
+import writer
+from certificates import shared_authority
 from local_cluster import PATIENCE_S, wait_for
+from production import ADDRESSES, CLUSTERS, FOLDERS, PASSWORD, chosen_by_file, equip, variables
 
 BINARY = pathlib.Path(os.environ.get("CAIRN_BINARY", ROOT / "build/release/cairn"))
 # Tests of clients must also pass with etcd itself. Check that with CAIRN_BINARY=/usr/bin/etcd.
@@ -80,7 +85,8 @@ def require_binaries():
 
 def run_cairn(*arguments, environment=None, timeout_s=PATIENCE_S):
     """Runs the binary until it ends."""
-    env = {name: value for name, value in INHERITED.items() if not name.startswith("ETCD_")} | (environment or {})
+    env = {name: value for name, value in INHERITED.items() if not name.startswith("ETCD_")}
+    env |= variables(*arguments) | (environment or {})
     return subprocess.run([str(BINARY), *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True,
                           env=env, timeout=timeout_s, check=False)
 
@@ -88,7 +94,9 @@ def run_cairn(*arguments, environment=None, timeout_s=PATIENCE_S):
 class Process(process_ends.Judged, local_cluster.Process):
     """A program beside the members."""
 
-    inherited = INHERITED
+    @property
+    def inherited(self):
+        return INHERITED | variables(*self.command)
 
     def start_until(self, text, **options):
         """Returns when it has logged the text once more. `options` are for Popen."""
@@ -102,10 +110,19 @@ class Process(process_ends.Judged, local_cluster.Process):
 class Member(process_ends.Judged, local_cluster.Member):
     inherited = INHERITED
     usual_statuses = (3,)  # it was removed from its cluster, which is an order too
+    foreign = False  # whether it only borrows the folder of a cluster
 
     def __init__(self, name, client_port, peer_port, folder):
         super().__init__(name, COMMAND, f"127.0.0.1:{client_port}", f"127.0.0.1:{peer_port}", folder)
         self.election_ms = ELECTION_MS
+        self.security = []  # flags that stay if a test replaces `extra`
+        self.logins = {}
+        if folder in FOLDERS and not self.foreign:
+            equip(self)
+            ADDRESSES.add(self.client)
+
+    def flags(self):
+        return [*self.security, *super().flags()]
 
     def start(self, descriptors=None):
         """`descriptors`: the maximum number of open files; by default the same as for this process."""
@@ -114,10 +131,42 @@ class Member(process_ends.Judged, local_cluster.Member):
 
     def post(self, path, request, headers=None):
         """Returns the JSON gateway's answer."""
-        body = json.dumps(request).encode()
-        request = urllib.request.Request(self.client_url() + path, body, headers or {})
-        with urllib.request.urlopen(request, timeout=60, context=self.ssl_context) as answer:
+        with self.open(path, request, headers) as answer:
             return json.loads(answer.read())
+
+    def open(self, path, request, headers=None, timeout_s=60):
+        """That answer as a stream. In a production cluster it acts as root, unless `headers` have an authorization."""
+        def send(login):
+            call = urllib.request.Request(self.client_url() + path, json.dumps(request).encode(), headers | login)
+            return urllib.request.urlopen(call, timeout=timeout_s, context=self.ssl_context)
+        headers = {name.lower(): value for name, value in (headers or {}).items()}
+        if "authorization" in headers:
+            return send({})
+        store = headers.get("cairn-store")
+        key = self.started, self.client, store
+        if login := self.logins.get(key):
+            try:
+                return send(login)
+            except urllib.error.HTTPError as error:
+                if error.code != 401:  # a token ends, for example if the member restarts itself
+                    raise
+        login = self.logins[key] = self.log_in(store, timeout_s)
+        return send(login)
+
+    def log_in(self, store=None, timeout_s=60):
+        """Root's header for the JSON gateway, which takes no user from a certificate. Other clusters than those with
+        `production` need none."""
+        if self.client not in ADDRESSES:
+            return {}
+        headers = {"authorization": "", **({"cairn-store": store} if store else {})}
+        with self.open("/v3/auth/authenticate", {"name": "root", "password": PASSWORD}, headers, timeout_s) as answer:
+            return {"Authorization": json.load(answer)["token"]}
+
+    def connect(self, timeout_s=PATIENCE_S):
+        """A connection for many requests, which saves their handshakes."""
+        if self.client_scheme == "http":
+            return http.client.HTTPConnection(self.client, timeout=timeout_s)
+        return http.client.HTTPSConnection(self.client, timeout=timeout_s, context=self.ssl_context)
 
     def metric_is(self, name, condition):
         """Whether condition() holds for the metric. False while nobody answers, for example while the member restarts
@@ -176,15 +225,22 @@ class Lines:
 
 
 class Cluster(local_cluster.Cluster):
-    """Members on free ports, and the ways in which tests talk to them."""
+    """Members on free ports, and the ways in which tests talk to them. For `production`, see production.py."""
 
     login = None  # what clients need to log in (secure.py)
+    authority = None
+    production = has_users = False
 
-    def __init__(self, size=3, extra=(), election_ms=ELECTION_MS, loops=None):
+    def __init__(self, size=3, extra=(), election_ms=ELECTION_MS, loops=None, production=None):
         require_binaries()
         folder = pathlib.Path(tempfile.mkdtemp(prefix="cairn-integration-"))
+        self.production = not ETCD and (chosen_by_file() if production is None else production)
+        if self.production:
+            FOLDERS.add(folder)
+            self.authority = shared_authority()
         super().__init__(folder, [Member(f"m{i + 1}", *free_ports(2), folder) for i in range(size)])
-        self.etcdctl_flags = []
+        CLUSTERS.append(self)
+        self.etcdctl_flags = self.authority.etcdctl_flags("root") if self.production else []
         local_cluster.introduce(self.members)
         for member in self.members:
             member.extra = list(extra)
@@ -197,6 +253,17 @@ class Cluster(local_cluster.Cluster):
         # Members serve before all of them know each other's names.
         for member in self.members:
             wait_for(lambda m=member: self.all_published(m), f"{member.name} knows all by name", explain=self.logs)
+        if self.production and not self.has_users:
+            self.require_users()
+
+    def require_users(self):
+        """Closes the cluster, and returns when all running members know of that."""
+        password = self.folder / "root.password"
+        password.write_text(PASSWORD, encoding="utf-8")
+        closed = self.change_users("close", "--yes", f"--new-password-file={password}")
+        assert closed.returncode == 0, f"{closed}\n{self.logs()}"
+        self.has_users = True
+        self.wait_healthy(self.running())  # the check is a linearizable read
 
     def __exit__(self, kind, value, trace):
         if kind is not None and not issubclass(kind, unittest.SkipTest):
@@ -315,21 +382,24 @@ class Cluster(local_cluster.Cluster):
 
     def write(self, count, value):
         """Does `count` puts of about 1 kB on the keys k0 to k99, one after another. Each is tried until it succeeds."""
-        for i in range(count):
-            body = encode_json(key=f"k{i % 100}", value=f"{value} {i} " + "x" * 1000)
-            wait_for(lambda b=body: self.take(b), f"put {i} is taken", explain=self.logs)
+        puts = collections.deque((f"k{i % 100}", f"{value} {i} " + "x" * 1000) for i in range(count))
+        while puts:
+            wait_for(lambda: self.take(puts), f"put {count - len(puts)} is taken", explain=self.logs)
 
-    def take(self, body):
-        """Whether any member accepts the put."""
+    def take(self, puts):
+        """Whether any member accepts some of the puts, which it removes. They share a connection, because a handshake
+        of TLS costs far more than a put."""
+        before = len(puts)
         for member in self.running():
             try:
-                request = urllib.request.Request(f"http://{member.client}/v3/kv/put", body)
-                with urllib.request.urlopen(request, timeout=30) as answer:
-                    answer.read()
-                return True
-            except (OSError, http.client.HTTPException) as error:
+                with contextlib.closing(writer.Connection(member.client, 30)) as connection:
+                    while puts:
+                        connection.put(*puts[0])
+                        puts.popleft()
+                break
+            except (OSError, writer.NotAcknowledged) as error:
                 retries.count(error)
-        return False
+        return len(puts) < before
 
     def get(self, key, *options, on=None):
         return self.etcdctl("get", "--print-value-only", *options, "--", key, on=on).removesuffix("\n")

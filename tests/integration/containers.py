@@ -259,9 +259,6 @@ class TlsRelease(Release):
     def mount(self, name, at=0):
         return super().mount(name, at, *self.etcdctl_flags)
 
-    def job_environment(self, *arguments):
-        return {**super().job_environment(*arguments), "AWS_CA_BUNDLE": self.authority.path("ca.pem")}
-
 
 def main():
     parser = argparse.ArgumentParser(prog="./x endurance --containers", description=__doc__)

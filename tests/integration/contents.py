@@ -3,7 +3,6 @@
 import base64
 import hashlib
 import json
-import urllib.request
 
 LONGEST = 256  # for longer values only the hash is stored
 OPS_IN_TXN = 128  # the default limit of a member
@@ -39,10 +38,9 @@ def hash_at(member, revision):
 
 def events_from(member, first, last):
     """The events that a watch of all keys gets from revision `first` to `last`."""
-    request = json.dumps({"create_request": {**EVERYTHING, "start_revision": first, "prev_kv": True}}).encode()
+    request = {"create_request": {**EVERYTHING, "start_revision": first, "prev_kv": True}}
     events = []
-    with urllib.request.urlopen(urllib.request.Request(f"http://{member.client}/v3/watch", request),
-                                timeout=60) as stream:
+    with member.open("/v3/watch", request) as stream:
         for line in stream:
             result = json.loads(line)["result"]
             assert not result.get("canceled"), result

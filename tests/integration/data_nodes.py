@@ -3,6 +3,7 @@
 import contextlib
 
 from cluster import BINARY, Process
+from production import node_flags
 from s3_cluster import S3Cluster
 
 # docs/reference/formats/disk.md#extents
@@ -40,7 +41,7 @@ class DataNode(Process):
 
     def flags(self):
         return [f"--token={self.token}", f"--data-dir={self.data_dir}", *(f"--disk={disk}" for disk in self.disks),
-                *self.extra]
+                *node_flags(self.log.parent), *self.extra]
 
     def start(self):
         """Returns when the cluster knows its disks."""

@@ -10,6 +10,8 @@ ENVIRONMENT = {"PATH": os.environ["PATH"], "ETCDCTL_API": "3"}
 
 
 class Etcd(Member):
+    foreign = True
+
     def __init__(self, name, folder):
         super().__init__(name, *free_ports(2), folder)
         self.initial_cluster = f"{name}={self.peer_url()}"

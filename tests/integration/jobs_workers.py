@@ -5,6 +5,7 @@ import subprocess
 
 import needs
 from cluster import BINARY, PATIENCE_S, Process, run_cairn
+from production import node_flags
 from s3_cluster import S3Cluster, aws_environment
 
 needs.program("bubblewrap", "bwrap")
@@ -29,7 +30,7 @@ class Worker(Process):
                       *extra]
 
     def flags(self):
-        return [f"--token={self.token}", f"--scratch={self.scratch}", *self.extra]
+        return [f"--token={self.token}", f"--scratch={self.scratch}", *node_flags(self.log.parent), *self.extra]
 
     def start(self, **options):
         """Returns when it has reached the cluster. `options` are for Popen."""
@@ -64,7 +65,7 @@ class JobsCluster(S3Cluster):
             raise AssertionError(f"cairn node add failed: {added.stderr}\n{self.logs()}")
 
     def job_environment(self, member=None, key=None):
-        return {**aws_environment(key or self.key, self.folder), "AWS_ENDPOINT_URL": self.url(member)}
+        return {**aws_environment(key or self.key, self.folder), "AWS_ENDPOINT_URL": self.url(member), **self.trust()}
 
     def job(self, *arguments, member=None, key=None):
         """Runs `cairn job ARGUMENTS` until it ends."""

@@ -5,6 +5,7 @@ import json
 import re
 import unittest
 
+from certificates import shared_authority
 from cluster import Cluster, free_ports, wait_for
 from s3_client import BROKEN, Client, Key
 
@@ -24,12 +25,10 @@ class S3Cluster(Cluster):
 
     def __init__(self, size=3, tls=False, **options):
         super().__init__(size, **options)
-        self.key = self.authority = self.tls = None
+        self.key = self.tls = None
         self.clients = {}
-        if tls:
-            from certificates import Authority  # it needs openssl
-            self.authority = Authority(self.folder / "certificates")
-            self.authority.sign("member")
+        if tls or self.production:
+            self.authority = shared_authority()
             self.tls = self.authority.ssl_context()
         for member, port in zip(self.members, free_ports(size)):
             member.s3 = f"127.0.0.1:{port}"
@@ -56,6 +55,10 @@ class S3Cluster(Cluster):
 
     def url(self, member=None):
         return f"{'https' if self.tls else 'http'}://{(member or self.members[0]).s3}"
+
+    def trust(self):
+        """The variables with which a real client accepts the gateways' certificate."""
+        return {"AWS_CA_BUNDLE": self.authority.path("ca.pem")} if self.tls else {}
 
     def client(self, member=None, key=None, address=None, region="us-east-1"):
         """`address`: that of a proxy."""

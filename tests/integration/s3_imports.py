@@ -54,7 +54,7 @@ def configure(s3, path, name, document):
 
 
 def environment_of(cluster, source_key):
-    return {**aws_environment(cluster.key, cluster.folder), "AWS_ENDPOINT_URL": cluster.url(),
+    return {**aws_environment(cluster.key, cluster.folder), "AWS_ENDPOINT_URL": cluster.url(), **cluster.trust(),
             **({"SOURCE_AWS_ACCESS_KEY_ID": source_key.id, "SOURCE_AWS_SECRET_ACCESS_KEY": source_key.secret}
                if source_key else {})}
 

@@ -1,7 +1,8 @@
-"""A cluster whose clients use TLS and log in. Tests of clients run a second time with it, and with connection loops."""
+"""A cluster whose clients use TLS and log in. Tests of clients run a second time with it, and with several loops."""
 
-from certificates import Authority
-from cluster import Cluster
+from certificates import shared_authority
+from cluster import Cluster, local_cluster
+from production import equip
 
 
 class Login:
@@ -27,22 +28,19 @@ def switch_users_on(etcdctl, user="ann", prefix=""):
 
 
 class SecureCluster(Cluster):
-    """Clients must show a certificate. etcdctl logs in as root, and `login` is for other clients."""
+    """The members of a production cluster, for tests of logins. Users are switched on in etcd's way, which closes no
+    other service, and no helper shows root's certificate. etcdctl logs in as root, and `login` is for other clients."""
 
-    def __init__(self, size=3, user="root", prefix="", loops=2, **options):
-        super().__init__(size, loops=loops, **options)
-        self.authority = Authority(self.folder / "certificates")
-        self.authority.sign("member")
-        self.authority.sign("root")
-        # etcd's JSON gateway refuses a certificate with a common name.
-        self.authority.sign("client", subject="/O=clients")
+    def __init__(self, size=3, user="root", prefix="", **options):
+        super().__init__(size, production=False, **options)
+        self.authority = shared_authority()
         self.login = Login(self.authority, user, user)
         self.prefix = prefix
         self.etcdctl_flags = self.authority.etcdctl_flags("client")
         for member in self.members:
-            member.client_scheme = "https"
+            equip(member)
             member.ssl_context = self.login.ssl_context()
-            member.extra += self.authority.server_flags("member")
+        local_cluster.introduce(self.members)
 
     def __enter__(self):
         super().__enter__()
@@ -52,4 +50,5 @@ class SecureCluster(Cluster):
             self.end()
             raise
         self.etcdctl_flags.append("--user=root:root")
+        self.has_users = True
         return self

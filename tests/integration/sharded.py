@@ -5,8 +5,9 @@ import json
 import random
 import threading
 
-from certificates import Authority
+from certificates import shared_authority
 from cluster import Cluster, free_ports, run_cairn, wait_for
+from production import ADDRESSES
 from secure import Login, switch_users_on
 
 STORE = "shop"
@@ -19,20 +20,21 @@ class ShardedCluster(Cluster):
     `create`: more flags for `cairn store create`. If `split_at` is None, the store is a plain one."""
 
     def __init__(self, split_at, size=3, extra=(), secure=False, create=(), **options):
+        if secure:
+            options["production"] = False
         super().__init__(size, ["--bcrypt-cost=4", *extra], **options)
         self.split_at = set(split_at or ())
         self.create_flags = [*create, *([] if split_at is None else ["--sharded"])]
         self.admin_flags = []
         if secure:
-            self.authority = Authority(self.folder / "certificates")
-            self.authority.sign("member")
-            self.authority.sign("root")
+            self.authority = shared_authority()
             self.authority.sign("own", subject=f"/CN=root@{STORE}")
-            self.authority.sign("client", subject="/O=clients")
             self.login = Login(self.authority, "root", "root")
             self.admin_flags = self.authority.etcdctl_flags("client")
             self.etcdctl_flags = list(self.admin_flags)
         self.doors = {member: f"127.0.0.1:{port}" for member, port in zip(self.members, free_ports(size))}
+        if self.production:
+            ADDRESSES.update(self.doors.values())
         for member in self.members:
             if secure:
                 member.client_scheme, member.ssl_context = "https", self.login.ssl_context()

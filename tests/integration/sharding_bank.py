@@ -16,7 +16,7 @@ import re
 import threading
 import time
 
-from cluster import PATIENCE_S, Cluster, wait_for
+from cluster import Cluster, wait_for
 from contents import encoded
 
 ACCOUNTS = [f"account/{i:02}" for i in range(40)]
@@ -33,11 +33,14 @@ class Client:
 
     def __init__(self, members, store):
         self.members, self.headers, self.connection = members, {"cairn-store": store}, None
+        self.login = {}
 
     def send(self, path, request):
-        self.connection = self.connection or http.client.HTTPConnection(random.choice(self.members).client,
-                                                                        timeout=PATIENCE_S)
-        self.connection.request("POST", f"/v3/{path}", json.dumps(request), self.headers)
+        if not self.connection:
+            member = random.choice(self.members)
+            self.connection = member.connect()
+            self.login = member.log_in(self.headers["cairn-store"])
+        self.connection.request("POST", f"/v3/{path}", json.dumps(request), self.login | self.headers)
         return self.connection.getresponse()
 
     def call(self, path, **request):

@@ -9,7 +9,6 @@ import json
 import random
 import threading
 import urllib.error
-import urllib.request
 
 import contents
 from cluster import wait_for
@@ -60,8 +59,7 @@ class SteadyClients:
                 pass
 
     def open(self, path, request):
-        return urllib.request.urlopen(f"{random.choice(self.members).client_url()}/v3/{path}",
-                                      json.dumps(request).encode(), timeout=2)
+        return random.choice(self.members).open(f"/v3/{path}", request, timeout_s=2)
 
     def call(self, path, **request):
         with self.open(path, request) as answer:

@@ -7,6 +7,7 @@ import subprocess
 import sys
 
 from cluster import BINARY, PATIENCE_S, ROOT, Lines
+from production import credentials
 
 # A build with sanitizers has none, because ordinary programs could not load it.
 BESIDE = BINARY.resolve().parent / "libcairn-sqlite.so"
@@ -32,7 +33,8 @@ def create(cluster, name, *flags):
 
 def write_link(path, name, members, **settings):
     """A link that tries these members in this order. In `settings`, max_stale stands for max-stale."""
-    settings = {"endpoints": ",".join(m.client_url() for m in members), "timeout": f"{PATIENCE_S}s", **settings}
+    endpoints = ",".join(m.client_url() for m in members)
+    settings = {"endpoints": endpoints, "timeout": f"{PATIENCE_S}s", **credentials(endpoints), **settings}
     lines = [f"cairn-volume {name}", *(f"{key.replace('_', '-')}: {value}" for key, value in settings.items())]
     pathlib.Path(path).write_text("\n".join(lines) + "\n", encoding="utf-8")
     return pathlib.Path(path)

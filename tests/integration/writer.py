@@ -10,6 +10,8 @@ import socket
 import struct
 import threading
 
+import production
+
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 _DATA, _HEADERS, _RST_STREAM, _SETTINGS, _PING, _GOAWAY, _WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
 _END_STREAM, _END_HEADERS, _ACK = 1, 4, 1
@@ -43,11 +45,13 @@ class Connection:
         host, port = address.rsplit(":", 1)
         self.socket = socket.create_connection((host, int(port)), timeout=timeout_s)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls := address in production.ADDRESSES:
+            self.socket = production.root_context("h2").wrap_socket(self.socket, server_hostname=host)
         self.socket.sendall(_PREFACE + _frame(_SETTINGS, 0, 0))
         self.next_stream = 1
         self.closing = False
         self.received = b""
-        self.head = (_header(":method", "POST") + _header(":scheme", "http") +
+        self.head = (_header(":method", "POST") + _header(":scheme", "https" if tls else "http") +
                      _header(":path", "/etcdserverpb.KV/Put") + _header(":authority", address) +
                      _header("content-type", "application/grpc") + _header("te", "trailers"))
 

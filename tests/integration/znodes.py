@@ -5,6 +5,7 @@ import logging
 import socket
 import struct
 
+from certificates import shared_authority
 from cluster import PATIENCE_S, Lines, free_ports, wait_for
 from kazoo.client import KazooClient
 from kazoo.protocol.serialization import Create
@@ -16,10 +17,16 @@ CONTAINER, WITH_TTL = 4, 5
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)
 
 
+def as_root():
+    """Kazoo's options for a tls:// address of a production cluster."""
+    path = shared_authority().path
+    return {"use_ssl": True, "ca": path("ca.pem"), "certfile": path("root.pem"), "keyfile": path("root.key")}
+
+
 @contextlib.contextmanager
-def session(address):
+def session(address, **options):
     client = KazooClient(address, timeout=PATIENCE_S, auth_data=[("digest", SUPER)],
-                         connection_retry={"max_tries": -1, "max_delay": 0.2})
+                         connection_retry={"max_tries": -1, "max_delay": 0.2}, **options)
     client.start(PATIENCE_S)
     try:
         yield client
