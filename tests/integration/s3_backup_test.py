@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Backups, restores and recoveries of a cluster with objects (docs/operating/objects.md, "Backups")."""
 
+import ctypes
+import os
 import random
 import shutil
 import unittest
@@ -110,6 +112,55 @@ class Backups(unittest.TestCase):
 
     def test_after_force_new_cluster_too_although_the_id_stays(self):
         self.frees_only_after_resume(lambda member: member.extra.append("--force-new-cluster"))
+
+    def test_an_old_copy_of_a_lone_member_is_frozen_but_a_forgotten_flag_freezes_only_once(self):
+        with S3Cluster(size=1) as cluster:
+            member, copy = cluster.members[0], cluster.folder / "copy"
+
+            def start(frozen):
+                member.start()
+                cluster.wait_serving()
+                self.assertEqual(cluster.client().read("bucket/kept"), BODIES["kept"])
+                cluster.wait_objects(lambda o: o["frozen"] == frozen, f"frozen is {frozen}")
+
+            fill(cluster, "kept")
+            member.kill()
+            self.done(run_cairn("recover", f"--data-dir={member.data_dir}"))
+            shutil.copytree(member.data_dir, copy)
+            start(frozen=False)
+            member.kill()
+            member.extra.append("--force-new-cluster")
+            start(frozen=True)
+            self.done(cluster.cairn("objects", "resume"))
+            member.kill()
+            start(frozen=False)
+            member.kill()
+            member.extra.remove("--force-new-cluster")
+            shutil.rmtree(member.data_dir)
+            copy.rename(member.data_dir)
+            self.assertIn("objects resume", self.done(run_cairn("recover", f"--data-dir={member.data_dir}", "--yes")))
+            start(frozen=True)
+
+    def test_a_restore_writes_the_refill_note_before_the_identity(self):
+        with S3Cluster(size=1) as cluster:
+            repository, folder = f"--repository={cluster.folder}/repository", cluster.folder / "new/member"
+            restore = ("restore", repository, f"--data-dir={folder.parent}")
+            self.done(cluster.cairn("backup", repository))
+            folder.mkdir(parents=True)
+            libc, in_moved_to = ctypes.CDLL(None), 0x80
+            with open(libc.inotify_init1(os.O_NONBLOCK), "rb", buffering=0) as events:
+                self.assertGreaterEqual(libc.inotify_add_watch(events.fileno(), bytes(folder), in_moved_to), 0)
+                self.done(run_cairn(*restore))
+                renamed = events.read(1 << 16)
+            self.assertLess(renamed.index(b"restoring"), renamed.index(b"refill"))
+            self.assertLess(renamed.index(b"refill"), renamed.index(b"identity"))
+
+            # A kill between the two leaves this. The next restore must not inherit the note.
+            (folder / "identity").unlink()
+            (folder / "identity.copy").unlink()
+            (folder / "restoring").touch()
+            self.done(run_cairn(*restore, "--without=files"))
+            self.assertFalse((folder / "refill").exists())
 
 
 if __name__ == "__main__":
