@@ -62,9 +62,9 @@ class GrowingCluster(Cluster):
         return member
 
     def member_list(self, on=None):
-        """The members by name and by peer URL."""
+        """The members by their peer addresses."""
         text = self.etcdctl("member", "list", "-w", "json", on=on)
-        return {m["peerURLs"][0].removeprefix("http://"): m for m in json.loads(text)["members"]}
+        return {m["peerURLs"][0].partition("://")[2]: m for m in json.loads(text)["members"]}
 
     def hex_id(self, member, on=None):
         """A member lists what it has applied so far."""
@@ -73,7 +73,7 @@ class GrowingCluster(Cluster):
 
     def add(self, member, *flags, check=True):
         """Asks the cluster to add the member, and sets up the member as etcdctl says."""
-        result = self.etcdctl("member", "add", member.name, f"--peer-urls=http://{member.peer}", *flags, check=check)
+        result = self.etcdctl("member", "add", member.name, f"--peer-urls={member.peer_url()}", *flags, check=check)
         if check:
             line = next(each for each in result.splitlines() if each.startswith("ETCD_INITIAL_CLUSTER="))
             member.initial_cluster = line.partition("=")[2].strip('"')
@@ -97,8 +97,8 @@ class GrowingCluster(Cluster):
         # The first attempt may have succeeded.
         if "already exist" in text:  # the URLs, or the id, which is computed from the URLs and the time
             members = self.member_list()
-            others = [f"{m.name}=http://{m.peer}" for m in self.members if m.peer in members]
-            member.initial_cluster = ",".join([*others, f"{member.name}=http://{member.peer}"])
+            others = [f"{m.name}={m.peer_url()}" for m in self.members if m.peer in members]
+            member.initial_cluster = ",".join([*others, f"{member.name}={member.peer_url()}"])
             return True
         if retries.wanted(result):
             return False
@@ -215,7 +215,7 @@ class Membership(unittest.TestCase):
             result = cluster.etcdctl_until_it_passes("member", "promote", identity)
             self.assertIn("can only promote a learner member which is in sync with leader", result.stderr)
             second = cluster.new_member("second")
-            result = cluster.etcdctl_until_it_passes("member", "add", "second", f"--peer-urls=http://{second.peer}",
+            result = cluster.etcdctl_until_it_passes("member", "add", "second", f"--peer-urls={second.peer_url()}",
                                                      "--learner")
             self.assertIn("too many learner members in cluster", result.stderr)
             learner.start()
@@ -256,10 +256,10 @@ class Membership(unittest.TestCase):
             refused("member not found", "remove", "1234")
             refused("member not found", "promote", "1234")
             refused("member not found", "update", "1234", "--peer-urls=http://127.0.0.1:1")
-            refused("Peer URLs already exists", "add", "x", f"--peer-urls=http://{cluster.members[0].peer}")
+            refused("Peer URLs already exists", "add", "x", f"--peer-urls={cluster.members[0].peer_url()}")
             first = cluster.hex_id(cluster.members[0])
             refused("can only promote a learner member", "promote", first)
-            refused("Peer URLs already exists", "update", first, f"--peer-urls=http://{cluster.members[1].peer}")
+            refused("Peer URLs already exists", "update", first, f"--peer-urls={cluster.members[1].peer_url()}")
             dead = cluster.followers()[0]
             others = [m for m in cluster.members if m is not dead]
             dead.kill()
@@ -277,7 +277,7 @@ class Membership(unittest.TestCase):
             (port,) = free_ports(1)
             identity = cluster.hex_id(dead)
             dead.peer = f"127.0.0.1:{port}"
-            updated = cluster.etcdctl_until_it_passes("member", "update", identity, f"--peer-urls=http://{dead.peer}")
+            updated = cluster.etcdctl_until_it_passes("member", "update", identity, f"--peer-urls={dead.peer_url()}")
             self.assertEqual(updated.returncode, 0, updated.stderr)
             dead.initial_cluster = ""
             dead.start()
@@ -287,7 +287,7 @@ class Membership(unittest.TestCase):
     def test_not_added_or_started_before(self):
         with GrowingCluster(1) as cluster:
             stranger = cluster.new_member("m2")
-            stranger.initial_cluster = f"m1=http://{cluster.members[0].peer},m2=http://{stranger.peer}"
+            stranger.initial_cluster = f"m1={cluster.members[0].peer_url()},m2={stranger.peer_url()}"
             stranger.start()
             self.assertEqual(stranger.process.wait(PATIENCE_S), 1)
             self.assertIn("add it first", stranger.log_text())
