@@ -46,8 +46,6 @@ class Site(S3Cluster, mounts.MountCluster):
 
     def __init__(self, size):
         super().__init__(size, tls=True, extra=["--bcrypt-cost=4"], election_ms=STEADY_MS, limit_s=5 * PATIENCE_S)
-        self.authority.sign("root")
-        self.authority.sign("client", subject="/O=clients")
         self.etcdctl_flags = self.authority.etcdctl_flags("root")
         self.zookeepers = [f"127.0.0.1:{port}" for port in free_ports(size)]
         for member, zookeeper in zip(self.members, self.zookeepers):

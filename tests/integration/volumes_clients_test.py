@@ -9,6 +9,7 @@ import os
 import pathlib
 import random
 import re
+import shutil
 import socket
 import sqlite3
 import struct
@@ -751,6 +752,7 @@ class Secure(unittest.TestCase):
                                   ("user/grant", {"user": "ann", "role": "reader"})):
                 member.post(f"/v3/auth/{path}", request, headers)
             login.authority.sign("named", subject="/CN=root@shop")
+            shutil.copytree(login.authority.folder, folder / "certificates")
 
             def link(certificate="client", **settings):
                 """Through a symbolic link in another folder, with relative paths."""
