@@ -12,6 +12,7 @@ from membership_test import GrowingCluster
 from sharding_bank import Client, Failed, put
 from sharding_operator_test import shards_of, store
 
+PRODUCTION = True
 MARKER = "a value that is only once in the log"
 
 
@@ -66,7 +67,7 @@ class Recover(unittest.TestCase):
             del shop.headers["cairn-request-id"]
 
     def test_history_leases_users_and_request_ids_come_back(self):
-        with GrowingCluster(2) as cluster:
+        with GrowingCluster(2, production=False) as cluster:
             survivor, password = cluster.members[0], cluster.folder / "password"
             password.write_text("secret")
             shop = self.create(cluster, f"--root-password-file={password}")
@@ -163,7 +164,7 @@ class Recover(unittest.TestCase):
             self.assertEqual(values(shop), {"a": "2", "z": MARKER})
 
     def test_a_store_that_waits_takes_no_writes_on_its_only_member(self):
-        with Cluster(1) as cluster:
+        with Cluster(1, production=False) as cluster:  # the put itself must fail, and not a login before it
             survivor, shop = cluster.members[0], self.create(cluster, "--no-wait")
             shop.call("kv/txn", success=[put("a", 1), put("z", 1)])
             shop.call("kv/put", key=encoded("z"), value=encoded(MARKER))
