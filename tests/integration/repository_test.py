@@ -22,6 +22,7 @@ from secure import switch_users_on
 
 needs.program("openssl", "openssl")
 
+PRODUCTION = True
 BODIES = {f"bucket/{size}": random.Random(size).randbytes(size) for size in (10, 5000, 300_000, 9 * MIB)}
 
 
@@ -137,7 +138,7 @@ class RepositoryTest(unittest.TestCase):
             cluster.wait_objects(lambda o: o["bytes"] <= sum(map(len, BODIES.values())) and not o["trash_bytes"],
                                  "a finished backup holds no bytes")
             with subprocess.Popen([BINARY, "backup", f"--endpoints={cluster.members[0].client}", place, "--full",
-                                   "--limit-rate=100KB"], stderr=subprocess.DEVNULL) as slow:
+                                   "--limit-rate=100KB", *cluster.etcdctl_flags], stderr=subprocess.DEVNULL) as slow:
                 wait_for(lambda: list(folder.glob("backups/*.progress")), "it has noted its progress")
                 slow.kill()
             self.assertEqual([backup["state"] for backup in self.listed(place)], ["whole", "unfinished"])
@@ -275,7 +276,7 @@ class RepositoryTest(unittest.TestCase):
 
         port = f"127.0.0.1:{free_ports(1)[0]}"
         store = types.SimpleNamespace(endpoint=lambda: port)
-        with Cluster(size=1, extra=["--bcrypt-cost=4", f"--listen-store=old=http://{port}"]) as cluster:
+        with Cluster(1, ["--bcrypt-cost=4", f"--listen-store=old=http://{port}"], production=False) as cluster:
             cluster.put_again("key", "saved")
             switch_users_on(cluster.etcdctl_until_it_passes)
             place = f"--repository={cluster.folder}/backups"
