@@ -22,7 +22,7 @@ import threading
 import time
 
 from . import ROOT, plan as plans
-from .model import RUNNER
+from .model import RUNNER, Failure
 from .steps import STEPS
 
 # A life ends with the first process of its namespace. That is a shell, which no mount can hold up.
@@ -33,9 +33,8 @@ ISOLATED = ["setpriv", "--pdeathsig=KILL", "unshare", "--mount", "--net", "--pid
 @dataclasses.dataclass
 class Outcome:
     folder: pathlib.Path
-    check: str | None  # the one that has failed
-    text: str
-    round: int = 0
+    failures: list[Failure]
+    round: int = 0  # the last that was begun
     cpu_s: float = 0
     counts: dict = dataclasses.field(default_factory=dict)
 
@@ -56,13 +55,15 @@ class Campaign:
                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
                            env={"PATH": f"{os.environ['PATH']}:/usr/sbin", "PYTHONPATH": ROOT / "tests"})
         if not (folder / "outcome.json").exists():
-            return Outcome(folder, RUNNER, (folder / "runner.log").read_text())
-        return Outcome(folder, **json.loads((folder / "outcome.json").read_text()))
+            return Outcome(folder, [Failure(RUNNER, (folder / "runner.log").read_text(), 0)])
+        fields = json.loads((folder / "outcome.json").read_text())
+        failures = [Failure(*each) for each in fields.pop("failures")]
+        return Outcome(folder, failures, **fields)
 
     def show_failure(self, title, outcome):
         previous = f" --previous={self.options.previous}" if self.options.previous else ""
-        print(f"{(outcome.folder / 'story.txt').read_text()}"
-              f"{title} in round {outcome.round}, check '{outcome.check}': {outcome.text}\n"
+        lines = [f"{title} in round {each.round}, check '{each.check}': {each.text}\n" for each in outcome.failures]
+        print(f"{(outcome.folder / 'story.txt').read_text()}{''.join(lines)}"
               f"  logs:   {outcome.folder}\n"
               f"  replay: ./x lives --replay={outcome.folder}/plan.json --binary={self.options.binary}{previous}")
 
@@ -71,13 +72,14 @@ class Campaign:
 
         def fails(shorter):
             outcome = self.play(shorter)
-            if outcome.check is None:
+            checks = [each.check for each in outcome.failures]
+            if not checks:
                 shutil.rmtree(outcome.folder)
-            elif outcome.check == failure.check:
+            elif failure.check in checks:
                 found.append(outcome)
             else:
-                print(f"seed {plan.seed}: a shorter life fails the check '{outcome.check}'; see {outcome.folder}")
-            return outcome.check == failure.check
+                print(f"seed {plan.seed}: a shorter life fails the check '{checks[0]}'; see {outcome.folder}")
+            return failure.check in checks
         played = dataclasses.replace(plan, rounds=plan.rounds[:failure.round])
         shortest = plans.shorten(played, fails, self.options.shorten)
         if found:
@@ -91,12 +93,12 @@ class Campaign:
         outcome = self.play(plan)
         with self.lock:
             self.counts.update(outcome.counts)
-            self.counts["failed" if outcome.check else "passed"] += 1
+            self.counts["failed" if outcome.failures else "passed"] += 1
             self.counts["unplayed"] += sum(map(len, plan.rounds[outcome.round:]))
-        if outcome.check:
+        if outcome.failures:
             self.show_failure(f"seed {plan.seed} FAILED", outcome)
-            if self.options.shorten and outcome.check != RUNNER:
-                self.shorten(plan, outcome)
+            if self.options.shorten and outcome.failures[0].check != RUNNER:
+                self.shorten(plan, outcome.failures[0])
         else:
             print(f"seed {plan.seed} passed: {len(plan.moves())} steps in {time.monotonic() - began_s:.0f} s, "
                   f"with {outcome.cpu_s:.0f} s of CPU")
@@ -108,7 +110,7 @@ class Campaign:
         if options.replay:
             yield plans.Plan.from_json(options.replay.read_text())
             return
-        steps = {name: step for name, step in STEPS.items() if name in options.only or not step.weight}
+        steps = {name: step for name, step in STEPS.items() if name in (options.only or STEPS) or not step.weight}
         until_s = time.monotonic() + 60 * options.minutes
         for seed in itertools.count(options.seed):
             yield plans.draw(seed, steps, options.rounds, upgrades=bool(options.previous))
@@ -128,16 +130,26 @@ class Campaign:
         with concurrent.futures.ThreadPoolExecutor(self.options.jobs) as pool:
             list(pool.map(work, range(self.options.jobs)))
 
+    def missed_steps(self):
+        return [name for name, step in STEPS.items()
+                if not self.counts[f"step {name}"] and (step.weight or self.options.previous)]
+
+    def gaps(self):
+        """What --strict refuses."""
+        if self.counts["starved"]:
+            yield "errors were put down to a starved machine; lower --jobs, or use an idle machine"
+        if self.missed_steps() and not self.options.only:
+            yield "some kinds of steps were not reached; raise --minutes"
+
     def summary(self):
-        counts = self.counts
-        missed = [name for name, step in STEPS.items()
-                  if not counts[f"step {name}"] and (step.weight or self.options.previous)]
+        counts, missed = self.counts, self.missed_steps()
         return (f"{sum(counts[f'step {name}'] for name in STEPS)} steps, {counts['interruptions']} killed commands, "
                 f"{counts['writes']} writes, {counts['reads']} reads, {counts['probes']} tries of permissions, "
                 f"{counts['restores']} restores, {counts['warnings']} awaited warnings, "
                 f"{counts['coded']} lives with stripes\n"
                 f"{counts['passed']} lives passed, {counts['failed']} failed; {counts['skipped']} steps skipped, "
                 f"{counts['unplayed']} left after failures, {counts['starved']} errors put down to a starved machine, "
+                f"{counts['retries']} retries of commands without a fault, "
                 f"{len(missed)} kinds of steps not reached{': ' if missed else ''}{' '.join(missed)}")
 
 
@@ -150,7 +162,7 @@ def parse_options():
     add("--minutes", type=float, default=0, help="begin lives with the next seeds for this long; default: one life")
     add("--jobs", type=int, default=4, help="lives side by side, each with a quarter of a core; default: 4")
     add("--rounds", type=int, default=12, help="of one or two steps, in each life; default: 12")
-    add("--only", type=lambda text: text.split(","), default=list(STEPS), metavar="STEPS", help="draw only these")
+    add("--only", type=lambda text: text.split(","), default=[], metavar="STEPS", help="draw only these")
     add("--binary", type=path, default=os.environ.get("CAIRN_BINARY", str(ROOT / "build/release/cairn")),
         help="the cairn to test, with libcairn-sqlite.so beside it")
     add("--previous", "--upgrade-from", type=path, metavar="BINARY",
@@ -158,6 +170,8 @@ def parse_options():
     add("--replay", type=path, metavar="PLAN", help="play the plan.json of an earlier life")
     add("--shorten", type=int, default=6, metavar="N", help="try up to N shorter lives after a failure; default: 6")
     add("--folder", type=path, default=ROOT / "build/lives", help="for plans and logs; default: build/lives")
+    add("--strict", action="store_true",
+        help="also fail if an error was put down to a starved machine or, without --only, a kind of step never ran")
     add("--keep", action="store_true", help="also keep the logs of lives that pass")
     options = parser.parse_args()
     if unknown := set(options.only) - set(STEPS):
@@ -177,8 +191,11 @@ def main():
     campaign = Campaign(parse_options())
     campaign.options.folder.mkdir(parents=True, exist_ok=True)
     campaign.run()
+    gaps = list(campaign.gaps()) if campaign.options.strict else []
+    for gap in gaps:
+        print(f"FAILED with --strict: {gap}")
     print(campaign.summary())
-    return 1 if campaign.counts["failed"] else 0
+    return 1 if campaign.counts["failed"] or gaps else 0
 
 
 if __name__ == "__main__":

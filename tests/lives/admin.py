@@ -97,6 +97,8 @@ class Admin:
             # The other step, or what is left of an interrupted try, may be in the way for a while.
             if not self.overlaps and self.manner != INTERRUPTED and not (passing and re.search(passing, said)):
                 self.world.judge_error(began, f"`{shlex.join(words)}`: {said[-1000:]}", COMMAND)
+            elif not self.world.excuse.covers(began):
+                self.world.count("retries")
             return f"status {status}: {said[-1000:]}"
         self.tell(shlex.join(words))
         self.world.wait(COMMAND, f"`{shlex.join(words)}`", obstacle)

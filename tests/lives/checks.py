@@ -125,9 +125,10 @@ def check_user(world, user, clients):
         for access in ("read", "write"):
             world.count("probes")
             if permitted(world.grants, user, access, client.kind.target.format(client.name)) is (access not in found):
-                held = {grant: world.grants.possible((who, grant)) for who, grant in world.grants.keys() if who == user}
-                raise Violation(RIGHTS, f"{user or 'a client without a login'} "
-                                        f"{'can' if access in found else 'cannot'} {access} {client}, with {held}")
+                held = {key[1]: world.grants.possible(key) for key in world.grants.keys() if key[0] == user}
+                who = "a user" if user in world.users else "a removed user" if user else "a client without a login"
+                what = f"{who} {'can' if access in found else 'cannot'} {access}"
+                world.fail(RIGHTS, (what, client.kind), f"{what} {client}; {user or 'it'} has {held}")
 
 
 def check_rights(world, everybody=False):

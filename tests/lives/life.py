@@ -14,7 +14,7 @@ from local_cluster import PATIENCE_S, introduce
 from . import checks, policies
 from .admin import Admin, Skip
 from .machines import Worker
-from .model import SERVICE, Violation, moment
+from .model import SERVICE, Failure, Violation, moment
 from .plan import STEPS, Plan
 from .services import Bucket, Files, Jobs, Keys, Log, Pair, Tree, Volume
 from .steps import backups, disks, members, users
@@ -140,8 +140,10 @@ def main(logs, binary, previous=None):
     world.spawn(live, world, plan)
     violation = await_end(world)
     with world.lock:  # the story ends here
-        outcome = {"check": violation and violation.check, "text": str(violation), "round": world.round,
-                   "counts": world.counts, "cpu_s": cpu_seconds()}
+        failures = list(world.failures.values())
+        if violation:
+            failures.append(Failure(violation.check, str(violation), world.round))
+        outcome = {"failures": failures, "round": world.round, "counts": world.counts, "cpu_s": cpu_seconds()}
         (logs / "outcome.json").write_text(json.dumps(outcome))
         if violation:
             (logs / "status.json").write_text(json.dumps([each.report() for each in world.site.members], indent=1))

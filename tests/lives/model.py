@@ -22,6 +22,9 @@ class Violation(Exception):
         self.check = check
 
 
+Failure = collections.namedtuple("Failure", "check text round")
+
+
 @dataclasses.dataclass(eq=False)
 class Version:
     value: object  # None: the key is absent

@@ -3,7 +3,7 @@
 import contextlib
 import json
 
-from .model import RIGHTS, Violation, allows
+from .model import RIGHTS, allows
 from .services import Bucket
 
 BUCKET = "shared"
@@ -63,5 +63,6 @@ def check(world):
                 passes = request(method, key, signed=False, accept=["AccessDenied"], **options).status < 300
                 world.count("probes")
                 if passes not in {allows(statements, actions, key) for statements in possible}:
-                    raise Violation(RIGHTS, f"an unsigned {method} of {key} with {options} "
-                                            f"{'passes' if passes else 'is refused'} under the policy {possible}")
+                    world.fail(RIGHTS, (passes, *actions),
+                               f"an unsigned {method} of {key} with {options} "
+                               f"{'passes' if passes else 'is refused'} under the policy {possible}")

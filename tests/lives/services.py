@@ -308,8 +308,9 @@ class Files(Service):
         path, followed = self.path(key), self.has_followers and len(data) < 10_000
         for seen in self.agent.call("replace_file", path, path + self.world.new_name(".draft"), data, followed):
             if seen != data:
-                raise Violation(DATA, f"a reader beside the writer of {key} got {len(seen)} bytes with "
-                                      f"{seen.count(0)} zeros, in place of {len(data)} with {data.count(0)}")
+                self.world.fail(DATA, "follower",
+                                f"a reader beside the writer of {key} in {self.name} got {len(seen)} bytes with "
+                                f"{seen.count(0)} zeros, in place of {len(data)} with {data.count(0)}")
 
     def delete(self, key):
         self.agent.call("remove_file", self.path(key))

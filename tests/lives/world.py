@@ -14,7 +14,7 @@ from local_cluster import PATIENCE_S
 
 from .clients import Client
 from .machines import ADDRESSES, Site
-from .model import RUNNER, SERVICE, Excuse, Model, Violation, moment
+from .model import RUNNER, SERVICE, Excuse, Failure, Model, Violation, moment
 from .services import ERRORS
 
 # With this many runnable threads for each core, members miss their timeouts without any fault.
@@ -27,6 +27,7 @@ class World:
         self.binary, self.previous = binary, previous
         self.lock = threading.RLock()
         self.ends = queue.SimpleQueue()  # gets each Violation, or None after the last check
+        self.failures = {}  # the first of each kind
         self.counts = collections.Counter()
         self.numbers = collections.defaultdict(lambda: itertools.count(1))
         self.addresses = iter(ADDRESSES[1:])
@@ -58,6 +59,13 @@ class World:
     def tell(self, text, file="story.txt"):
         with self.lock, open(self.logs / file, "a", encoding="utf-8") as story:
             print(time.strftime("%T", time.gmtime()), text.replace(f"{self.folder}/", ""), file=story)
+
+    def fail(self, check, kind, text):
+        """For a violation that leaves the models valid. The life goes on, so that a frequent bug hides no rare one."""
+        with self.lock:
+            if (check, kind) not in self.failures:
+                self.failures[check, kind] = Failure(check, text, self.round)
+                self.tell(f"  # the check '{check}' fails: {text}")
 
     def spawn(self, function, *arguments):
         """Starts a thread. Its failure ends the life."""

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 
 from data_nodes import BLOCK, flip
@@ -11,6 +12,7 @@ from ..admin import Refused
 from ..model import HEALTH
 from ..plan import step
 from ..services import Bucket, Files
+from .faults import await_absence
 
 
 def spare_disks(admin, world):
@@ -69,10 +71,22 @@ def lose_disks(admin, world):
         machines = list(dict.fromkeys(owners[disk] for disk in lost))
         admin.kill(*machines)
     admin.erase(*lost)
+    await_absence(admin, world, machines)  # once they are back, the repair may be faster than the next report
     admin.start(*machines)
     world.wait(HEALTH, "the status to drop the lost disks", lambda: [
         disk["path"] for disk in world.report()["objects"]["disks"]
         if disk["id"] in gone and disk["state"] == "ok"])
+
+
+def bad_blocks(world):
+    """How many the cluster has found. None while no member reports that."""
+    pages = "".join(member.page("/metrics") for member in world.site.members)
+    return max(map(float, re.findall(r"^cairn_objects_bad_blocks_total (\S+)", pages, re.M)), default=None)
+
+
+def damage_reports(world, disk):
+    return sum("a copy of an extent is damaged" in line and str(disk) in line
+               for member in world.site.members for line in member.log_text().splitlines())
 
 
 @step(alone=True)
@@ -82,6 +96,7 @@ def rot_disk(admin, world):
         spare_disks(admin, world)
         machine = admin.choose(world.site.machines())
         disk = admin.choose(machine.disks)
+        found, reports = bad_blocks(world), damage_reports(world, disk)
         for path in admin.take_some(sorted(path for path in disk.glob("extents/*") if not path.suffix), 3):
             with contextlib.suppress(FileNotFoundError):
                 offsets = range(admin.random.randrange(BLOCK), min(path.stat().st_size, 500 * BLOCK), 7 * BLOCK)
@@ -90,6 +105,11 @@ def rot_disk(admin, world):
     checks.check_data(world)
     check_bytes(admin, world)
     admin.cairn("disk", "drain", machine.name, disk, "--cancel")  # or else the faults add up to a failing disk
+    # The bits may have hit only deleted bytes, which nobody reads. The previous release does not log all damage.
+    if world.is_upgraded() and found is not None and (bad_blocks(world) or 0) > found:
+        world.count("warnings")
+        if damage_reports(world, disk) == reports:
+            world.fail(HEALTH, "damage", f"the cluster has found bad blocks, but no member's log names {disk}")
 
 
 @step(weight=0.5, lock="things")

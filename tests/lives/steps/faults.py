@@ -17,11 +17,16 @@ def victims(admin, world):
     return admin.take_some(processes, admin.choose([1, 1, 2, len(processes)]))
 
 
-def endure(admin, world, absent):
-    admin.linger(OUTAGES_S)
+def await_absence(admin, world, absent):
+    """The status must name machines that are away, if a member is sure to be left that can give it."""
     machines = [each.name for each in absent if each in world.site.machines()]
     if machines and set(world.site.members) - set(absent) and not admin.overlaps:
         checks.await_warning(world, f"{machines} are away", "member_down|no_majority|objects_disk_(away|lost)")
+
+
+def endure(admin, world, absent):
+    admin.linger(OUTAGES_S)
+    await_absence(admin, world, absent)
 
 
 @step(weight=3, fault=True)
