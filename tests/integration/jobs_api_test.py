@@ -232,7 +232,7 @@ class Jobs(unittest.TestCase):
 
 class Restores(unittest.TestCase):
     def test_a_job_of_a_backup_goes_on(self):
-        with JobsCluster(1, workers=1) as cluster:
+        with JobsCluster(1, workers=1, production=True) as cluster:
             [member], [worker], s3 = cluster.members, cluster.workers, cluster.client()
             file, lines = cluster.folder / "backup.cairn", b"key\tvalue\n" * 1000
             worker.terminate()

@@ -13,6 +13,7 @@ from cluster import BINARY, PATIENCE_S, run_cairn, wait_for
 from jobs_workers import JobsCluster
 from s3_cluster import STEADY_MS
 
+PRODUCTION = True
 NUMBERS = itertools.count()
 SPLIT_SIZE = "mapreduce.input.fileinputformat.split.maxsize"
 

@@ -8,6 +8,8 @@ from cluster import wait_for
 from jobs_workers import JobsCluster
 from s3_cluster import STEADY_MS
 
+PRODUCTION = True
+
 
 class Sharing(unittest.TestCase):
     @classmethod

@@ -12,6 +12,8 @@ from cluster import BINARY, PATIENCE_S, wait_for
 from jobs_workers import JobsCluster
 from s3_cluster import STEADY_MS
 
+PRODUCTION = True
+
 
 class Shell(unittest.TestCase):
     @classmethod

@@ -150,7 +150,7 @@ class Parts(unittest.TestCase):
                          [{**rule, "Status": "Disabled"}])
 
     def test_another_cluster_lacks_the_bytes_of_a_file(self):
-        with S3Cluster(size=1, election_ms=STEADY_MS) as other:
+        with S3Cluster(size=1, election_ms=STEADY_MS, production=True) as other:
             # A young cluster refuses it until its stores have the format version.
             other.wait_shown('(?s)left out "b/parts".*without 10 objects',
                              "bucket", "create", "old", self.backup(), "--account=web", status=1)

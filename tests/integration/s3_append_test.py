@@ -9,6 +9,8 @@ from s3_client import MIB
 from s3_cluster import STEADY_MS, S3Cluster
 from s3_producers import LOG, append_through_kills, start_producer
 
+PRODUCTION = True
+
 
 class Append(unittest.TestCase):
     def test_each_line_lands_once_through_kills(self):

@@ -10,6 +10,7 @@ import unittest
 from cluster import Member, free_ports, run_cairn, wait_for
 from s3_cluster import S3Cluster
 
+PRODUCTION = True
 QUICK_TRASH = ["--objects-trash-time=100ms"]
 BODIES = {name: random.Random(name).randbytes(100_000) for name in ("early", "kept", "deleted", "late")}
 

@@ -9,6 +9,7 @@ import http.client
 import re
 import select
 import socket
+import ssl
 import time
 import urllib.parse
 import xml.etree.ElementTree as ElementTree
@@ -203,7 +204,7 @@ class Client:
                 connection.sendall(request.head())
                 for piece in [request.body] if isinstance(request.body, bytes) else request.body:
                     connection.sendall(piece)
-            except ConnectionError:
+            except (ConnectionError, ssl.SSLEOFError):
                 pass  # a refusal may come before the body's end
             answer = receive(connection, request.method)
         except BaseException:

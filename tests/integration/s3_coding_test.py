@@ -10,6 +10,7 @@ from cluster import run_cairn, wait_for
 from data_nodes import GrowingCluster, flip
 from s3_cluster import STEADY_MS
 
+PRODUCTION = True
 # It fills an extent, which its writer then releases at once.
 BODY = random.Random(1).randbytes(65 << 20)
 

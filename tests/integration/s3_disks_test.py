@@ -16,6 +16,7 @@ from data_nodes import BLOCK, BLOCK_DATA, blocks_on, flip, names_of
 from s3_client import MIB
 from s3_cluster import S3Cluster
 
+PRODUCTION = True
 FLIPS = 10_000
 SMALL_DISK = 16 * MIB
 

@@ -14,6 +14,7 @@ from s3_events import Receiver, Stream, change_in_every_way, put_document, subsc
 
 needs.program("openssl", "openssl")
 
+PRODUCTION = True
 PUT, DELETE = "s3:ObjectCreated:Put", "s3:ObjectRemoved:Delete"
 
 

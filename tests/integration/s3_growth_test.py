@@ -8,8 +8,11 @@ import unittest
 
 from cluster import run_cairn, wait_for
 from data_nodes import BLOCK_DATA, GrowingCluster, blocks_on, flip
+from production import node_flags
 from s3_client import MIB
 from witness_faults import WITNESS
+
+PRODUCTION = True
 
 
 def store(cluster, sizes, first=0):
@@ -34,7 +37,7 @@ class Growth(unittest.TestCase):
         self.assertEqual([path for path, data in objects.items() if client.read(path) != data], [])
 
     def test_a_fourth_machine_replaces_the_first(self):
-        cluster = GrowingCluster(extra=["--peer-auto-tls"])
+        cluster = GrowingCluster(extra=["--peer-auto-tls"], production=False)
         first = cluster.members[0]
         first.extra.append("--zone=rack 1")
         for member in cluster.members:
@@ -76,7 +79,7 @@ class Growth(unittest.TestCase):
                      "the status names the folder")
             cluster.must("node", "add", "m1", f"--token={folder / 'member'}")
             (folder / "other").write_text(re.sub("secret: .*", "secret: " + "0" * 64, node.token.read_text()))
-            own = [f"--data-dir={folder / 'fresh'}", f"--disk={folder / 'new'}"]
+            own = [f"--data-dir={folder / 'fresh'}", f"--disk={folder / 'new'}", *node_flags(folder)]
             for flags, status, says in (([f"--token={node.token}"], 2, "--disk is missing"),
                                         (node.flags(), 1, "another data node uses"),
                                         ([*node.flags(), f"--data-dir={folder}/empty/x"], 1, "is on the disk"),

@@ -36,8 +36,11 @@ class DamagedSource(http.server.BaseHTTPRequestHandler):
 
 
 class Import(unittest.TestCase):
-    def setUp(self):
-        self.source, self.target = (self.enterContext(S3Cluster(size=1, election_ms=STEADY_MS)) for _ in range(2))
+    def start(self, plain=()):
+        """A cluster must be plain if a proxy reads its requests."""
+        self.source, self.target = (
+            self.enterContext(S3Cluster(size=1, election_ms=STEADY_MS, production=side not in plain))
+            for side in ("source", "target"))
 
     def expect(self, status, text, *words, key=None):
         done = run_with_key(self.target, "import-s3", *words, source_key=key or self.source.key)
@@ -45,9 +48,11 @@ class Import(unittest.TestCase):
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
 
     def test_it_is_equal_after_kills_and_writes(self):
+        self.start(plain=["source", "target"])
         import_through_kills(self.source.client(), self.target)
 
     def test_it_asks_before_it_removes_a_locked_version_or_a_large_share(self):
+        self.start()
         url, there, here = self.source.url(), self.source.client(), self.target.client()
         there.put("many").ok()
         configure(there, "many", "tagging", TAGS).ok()
@@ -76,6 +81,7 @@ class Import(unittest.TestCase):
         self.assertEqual(copy(), (7, 11, 404))
 
     def test_a_damaged_source_spoils_neither_bytes_nor_locks(self):
+        self.start(plain=["source"])
         there, here = self.source.client(), self.target.client()
         proxy = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), DamagedSource))
         proxy.store, proxy.damage = there.address, {}
@@ -109,6 +115,7 @@ class Import(unittest.TestCase):
         self.assertEqual(copy(), (b"good", b"good", "new", None, "ON"))
 
     def test_a_policy_of_minio_keeps_its_meaning(self):
+        self.start()
         there, here = self.source.client(), self.target.client()
         there.put("site", headers=LOCKED).ok()
         there.put("site/open").ok()
@@ -128,6 +135,7 @@ class Import(unittest.TestCase):
         self.assertEqual(guest.get("site/private").status, 403)
 
     def test_bad_input_and_giving_up(self):
+        self.start()
         url, there, here = self.source.url(), self.source.client(), self.target.client()
         for s3, bucket in ((there, "both"), (here, "both"), (there, "logs")):
             s3.put(bucket).ok()

@@ -14,6 +14,7 @@ import urllib.parse
 from xml.etree import ElementTree
 
 from cluster import BINARY, PATIENCE_S
+from production import variables
 from s3_client import MIB, b64
 from s3_cluster import aws_environment
 
@@ -55,13 +56,15 @@ def configure(s3, path, name, document):
 
 def environment_of(cluster, source_key):
     return {**aws_environment(cluster.key, cluster.folder), "AWS_ENDPOINT_URL": cluster.url(), **cluster.trust(),
-            **({"SOURCE_AWS_ACCESS_KEY_ID": source_key.id, "SOURCE_AWS_SECRET_ACCESS_KEY": source_key.secret}
+            **({"SOURCE_AWS_ACCESS_KEY_ID": source_key.id, "SOURCE_AWS_SECRET_ACCESS_KEY": source_key.secret,
+                **{f"SOURCE_{name}": path for name, path in cluster.trust().items()}}
                if source_key else {})}
 
 
 def run_with_key(cluster, *words, source_key=None):
-    return subprocess.run([BINARY, *words], env=environment_of(cluster, source_key), stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, timeout=5 * PATIENCE_S, check=False)
+    return subprocess.run([BINARY, *words], env=environment_of(cluster, source_key) | variables(*words),
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=5 * PATIENCE_S,
+                          check=False)
 
 
 def versions_of(s3, bucket):

@@ -127,7 +127,7 @@ class Flags(S3Case):
         self.expect("200", self.other.put(self.path("b"), b"123456"))
 
     def test_one_member_with_a_region(self):
-        with S3Cluster(size=1, extra=["--s3-region=moon"]) as cluster:
+        with S3Cluster(size=1, extra=["--s3-region=moon"], production=True) as cluster:
             answer = cluster.client().put("photos")
             self.expect("400 AuthorizationHeaderMalformed", answer)
             self.assertEqual(answer.one("Region"), "moon")

@@ -10,6 +10,7 @@ from cluster import wait_for
 from s3_cluster import STEADY_MS, S3Case, S3Cluster
 from s3_imports import FAR, LOCKED, configure, lock_rule, retain, run_with_key, versioning, versions_of
 
+PRODUCTION = True
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
 HOLD = {"x-amz-object-lock-legal-hold": "ON"}
 DENIED = "403 AccessDenied"

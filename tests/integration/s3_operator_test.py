@@ -2,14 +2,16 @@
 """The flags, commands and status of the S3 store (docs/operating/objects.md)."""
 
 import json
+import os
 import pty
 import subprocess
 import unittest
 
-from certificates import Authority
 from cluster import BINARY, PATIENCE_S, Cluster, run_cairn, wait_for
+from production import variables
 from s3_cluster import S3Cluster, aws_environment
 
+PRODUCTION = True
 BODY = bytes(range(256)) * 40
 
 
@@ -22,18 +24,24 @@ class Operator(unittest.TestCase):
     def report(self):
         return json.loads(self.cluster.running()[0].get("/status/report")[1])
 
-    def wait_problems(self, *codes):
-        # The disk of the machine that runs this test may be low.
-        wait_for(lambda: {problem["code"] for problem in self.report()["problems"]} - {"disk_low"} == set(codes),
-                 f"the problems are {codes}", explain=lambda: str(self.report()["problems"]))
+    def wait_no_problem(self):
+        def sound():
+            report = self.report()
+            # The disk of the machine that runs this test may be low.
+            return report["objects"] and {problem["code"] for problem in report["problems"]} <= {"disk_low"}
+        wait_for(sound, "there is no problem", explain=lambda: str(self.report()["problems"]))
+
+    def call_on(self, screen, *command, **options):
+        endpoint = self.cluster.members[0].endpoint()
+        return subprocess.call([*command, f"--endpoints={endpoint}"], env=os.environ | variables(endpoint),
+                               stdin=screen, stdout=screen, stderr=screen, timeout=PATIENCE_S, **options)
 
     def on_terminal(self, answer, *arguments, behind=()):
         """The exit status, and what the terminal shows. As at a prompt, the command has its own process group."""
         keyboard, terminal = pty.openpty()
         with open(keyboard, "r+b", buffering=0) as person, open(terminal, "wb") as screen:
             person.write(answer)
-            status = subprocess.call([*behind, BINARY, *arguments, f"--endpoints={self.cluster.members[0].client}"],
-                                     stdin=screen, stdout=screen, stderr=screen, timeout=PATIENCE_S, process_group=0)
+            status = self.call_on(screen, *behind, BINARY, *arguments, process_group=0)
             shown = b""
             while b"[y/N]" not in shown:
                 shown += person.read(4096)
@@ -42,7 +50,7 @@ class Operator(unittest.TestCase):
     def test_all_nouns_have_the_same_verbs(self):
         with S3Cluster(size=1) as self.cluster:
             environment = {**aws_environment(self.cluster.add_key("web"), self.cluster.folder),
-                           "AWS_ENDPOINT_URL": self.cluster.url()}
+                           "AWS_ENDPOINT_URL": self.cluster.url(), **self.cluster.trust()}
 
             def bucket(*words):
                 return run_cairn("bucket", *words, environment=environment).returncode
@@ -66,11 +74,10 @@ class Operator(unittest.TestCase):
             self.assertEqual(status, 1)
             keyboard, terminal = pty.openpty()
             with open(keyboard, "rb"), open(terminal, "wb") as screen:
-                subprocess.check_call([BINARY, "key", "rm", "script", f"--endpoints={self.cluster.members[0].client}"],
-                                      stdin=screen, stdout=screen, stderr=screen, timeout=PATIENCE_S)
+                self.assertEqual(self.call_on(screen, BINARY, "key", "rm", "script"), 0)
 
     def test_one_member_with_keys_quotas_and_users(self):
-        with S3Cluster(size=1) as self.cluster:
+        with S3Cluster(size=1, production=False) as self.cluster:
             s3, member = self.cluster.client(), self.cluster.members[0]
             s3.put("bucket").ok()
             # Its bytes count once, although its part names them too until the trash is emptied.
@@ -96,6 +103,7 @@ class Operator(unittest.TestCase):
             self.assertGreaterEqual(s3.put("bucket/b", BODY).status, 400)
             self.assertRegex(self.cairn("disk", "ls"), rf"m1 +{member.disk} +ok ")
             self.cluster.wait_status(r"HEALTHY.*Objects +10(\.0)? KiB.*1 of 1 disk.*access key")
+            wait_for(lambda: "keys_open" in [problem["code"] for problem in self.report()["problems"]], "it has a code")
             counted = 'cairn_s3_requests_total{operation="UploadPart",code="200"} 1'
             wait_for(lambda: counted in member.get("/metrics")[1], counted, explain=lambda: member.get("/metrics")[1])
 
@@ -116,18 +124,11 @@ class Operator(unittest.TestCase):
             self.assertEqual(member.terminate(), 0)
 
     def test_the_status_follows_the_disks_over_the_peers_tls(self):
-        self.cluster = S3Cluster(extra=["--repair-after=1s"])
-        authority = Authority(self.cluster.folder / "certificates")
-        authority.sign("peer")
-        for member in self.cluster.members:
-            member.peer_scheme = "https"
-            member.initial_cluster = member.initial_cluster.replace("http:", "https:")
-            member.extra += authority.server_flags("peer", prefix="--peer-")
-        with self.cluster:
+        with S3Cluster(extra=["--repair-after=1s"]) as self.cluster:
             s3, last = self.cluster.client(), self.cluster.members[-1]
             s3.put("bucket").ok()
             s3.put("bucket/a", BODY).ok()
-            self.wait_problems("keys_open")
+            self.wait_no_problem()
             self.assertRegex(last.log_text(), r"serving the data port.*tls:")
 
             # A folder with other files is not taken for a disk.
@@ -149,7 +150,7 @@ class Operator(unittest.TestCase):
             # Once no copy is missing, the lost disk is also forgotten without the command.
             removed = self.cluster.cairn("disk", "rm", last.name, str(last.disk))
             self.assertRegex(removed.stdout + removed.stderr, "removed the disk|has no disk|may have the last copy")
-            self.wait_problems("keys_open")
+            self.wait_no_problem()
             self.assertEqual(self.cluster.client(last).read("bucket/a"), BODY)
 
     def test_without_its_flags_the_service_leaves_no_trace(self):
@@ -165,7 +166,8 @@ class Operator(unittest.TestCase):
             wait_for(refused, "the error names the flag")
             self.assertEqual((self.report()["store_count"], self.report()["objects"]), (0, None))
             self.assertNotRegex(member.get("/metrics")[1], "cairn_(s3|objects)_")
-            self.assertEqual(sorted(path.name for path in self.cluster.folder.iterdir()), ["m1", "m1.log"])
+            self.assertEqual(sorted(path.name for path in self.cluster.folder.iterdir()),
+                             ["m1", "m1.log", "root.password"])
 
             member.kill()
             (self.cluster.folder / "link").symlink_to(member.data_dir)

@@ -23,7 +23,8 @@ def line(producer, number):
 def start_producer(cluster, first=0, path=LOG, **options):
     urls = [cluster.url(member) for member in cluster.members[first:] + cluster.members[:first]]
     return subprocess.Popen([str(BINARY), "objects", "append", f"s3://{path}", "--endpoint-url", ",".join(urls)],
-                            stdin=subprocess.PIPE, env=aws_environment(cluster.key, cluster.folder), **options)
+                            stdin=subprocess.PIPE, env=aws_environment(cluster.key, cluster.folder) | cluster.trust(),
+                            **options)
 
 
 def append_through_kills(cluster, producers, lines_each, kills, burst=50):
