@@ -18,6 +18,7 @@ from mounts import MountCluster
 from s3_client import BROKEN, MIB, etag_of
 from s3_cluster import STEADY_MS
 
+PRODUCTION = True
 HINDRANCE = mounts.isolate()
 HEADER = "x-amz-server-side-encryption"
 AES = {HEADER: "AES256"}
@@ -70,7 +71,7 @@ class Site(JobsCluster, GrowingCluster, MountCluster):
     def add_gateway(self):
         node = DataNode("g1", self.folder, (), [])
         node.s3 = f"127.0.0.1:{free_ports(1)[0]}"
-        node.extra.append(f"--listen-s3-urls={self.url(node)}")
+        node.extra += [f"--listen-s3-urls={self.url(node)}", *self.authority.server_flags("member", "--s3-")[:2]]
         self.nodes.append(node)
         self.must("node", "add", node.name, "--for=gateway", f"--token={node.token}")
         node.start()
@@ -159,7 +160,7 @@ class EncryptionTest(unittest.TestCase):
             for member in site.members[:2]:
                 member.key_file.write_text(f"{site.master}\n{new}\n")
             wait_for(lambda: "differs on m1 and m2" in run_cairn(
-                "objects", "rotate-key", f"--endpoints={keyless.client}", "--command-timeout=1s").stderr,
+                "objects", "rotate-key", f"--endpoints={keyless.endpoint()}", "--command-timeout=1s").stderr,
                 "the rotation is refused")
             keyless.key_file.write_text(f"{site.master}\n{new}\n")
             site.wait_shown("the master key is", "objects", "rotate-key")
@@ -313,7 +314,7 @@ class EncryptionTest(unittest.TestCase):
             self.assertIn("already", site.must("objects", "rotate-key"))
             member.key_file.write_text(f"{secrets.token_hex(32)}\n{new}\n")
             wait_for(lambda: "move it to the end. If it is a retired one" in run_cairn(
-                "objects", "rotate-key", f"--endpoints={member.client}", "--command-timeout=1s").stderr,
+                "objects", "rotate-key", f"--endpoints={member.endpoint()}", "--command-timeout=1s").stderr,
                 "the rotation is refused")
 
     def test_a_crash_in_a_rotation_loses_nothing_and_a_backup_needs_the_key_of_its_time(self):
@@ -327,7 +328,8 @@ class EncryptionTest(unittest.TestCase):
             site.must("backup", place)
 
             member.key_file.write_text(f"{site.master}\n{new}\n")
-            with subprocess.Popen([BINARY, "objects", "rotate-key", f"--endpoints={member.client}"],
+            with subprocess.Popen([BINARY, "objects", "rotate-key", f"--endpoints={member.endpoint()}",
+                                   *site.etcdctl_flags],
                                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as rotation:
                 site.start_again(member)
                 rotation.kill()

@@ -15,6 +15,7 @@ import mounts
 from cluster import BINARY, PATIENCE_S, run_cairn, wait_for
 from mounts import MountCluster
 
+PRODUCTION = True
 HINDRANCE = mounts.isolate()
 needs_mounts = unittest.skipIf(HINDRANCE, HINDRANCE)
 QUICK_TRASH = ["--objects-trash-time=100ms"]
@@ -90,7 +91,7 @@ class Commands(Case):
             self.assertEqual(json.loads(cluster.fs("status", "home", "--json")), home)
             cluster.fs("quota", "home", "none")
             self.assertRegex(cluster.fs("status", "home"),
-                             rf"(?s)quota +none\n.*gateway m1 +http://127.0.0.1:{cluster.members[0].mount_port}\n")
+                             rf"(?s)quota +none\n.*gateway m1 +https://127.0.0.1:{cluster.members[0].mount_port}\n")
             self.assertIn("checked 1 inode", cluster.fs("fsck", "home"))
             self.assertIn("no alarm", cluster.fs("disarm", "home"))
             self.assertIn("no such session", self.refused(cluster.cairn("fs", "evict", "home", "7")))
@@ -98,8 +99,9 @@ class Commands(Case):
             keyboard, terminal = pty.openpty()
             with open(keyboard, "wb", buffering=0) as keys, open(terminal, "wb") as screen:
                 keys.write(b"no\n")
-                self.assertEqual(subprocess.call([BINARY, "fs", "rm", "home", f"--endpoints={cluster.endpoints()}"],
-                                                 stdin=screen, stderr=screen, timeout=PATIENCE_S, process_group=0), 1)
+                rm = [BINARY, "fs", "rm", "home", f"--endpoints={cluster.endpoints()}", *cluster.etcdctl_flags]
+                self.assertEqual(subprocess.call(rm, stdin=screen, stderr=screen, timeout=PATIENCE_S, process_group=0),
+                                 1)
             cluster.fs("rm", "home")
             self.assertNotIn("home", cluster.fs("ls"))
 

@@ -15,6 +15,7 @@ from s3_cluster import S3Cluster, aws_environment
 
 needs.program("rclone", "/usr/bin/rclone")
 
+PRODUCTION = True
 HINDRANCE = mounts.isolate()
 QUICK_TRASH = ["--objects-trash-time=100ms"]
 BODY = random.Random(1).randbytes(300_000)
@@ -23,7 +24,7 @@ VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConf
 
 def sync(cluster, source, target):
     remote = {"RCLONE_CONFIG_C_TYPE": "s3", "RCLONE_CONFIG_C_PROVIDER": "Other", "RCLONE_CONFIG_C_ENV_AUTH": "true",
-              "RCLONE_CONFIG_C_ENDPOINT": cluster.url()}
+              "RCLONE_CONFIG_C_ENDPOINT": cluster.url(), "SSL_CERT_FILE": cluster.authority.path("ca.pem")}
     return subprocess.run(["/usr/bin/rclone", "sync", "--retries=1", "--low-level-retries=1", source, target],
                           env={**aws_environment(cluster.key, cluster.folder), **remote}, capture_output=True,
                           timeout=PATIENCE_S, check=False).returncode

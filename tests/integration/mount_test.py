@@ -386,7 +386,7 @@ class TwoMounts(Case):
 @needs_mounts
 class Faults(Case):
     def setUp(self):
-        self.cluster = self.enterContext(MountCluster(size=1))
+        self.cluster = self.enterContext(MountCluster(size=1, production=True))
         self.cluster.fs("create", "home")
         self.member, self.a = self.cluster.members[0], self.cluster.mount("home")
 
@@ -497,21 +497,28 @@ class Faults(Case):
                 file.close()
         self.assertEqual([(mount / "f").read_text() for mount in (self.a, b)], ["new", "new"])
 
+
+@needs_mounts
+class ManyLocks(Case):
     def test_a_mount_returns_after_another_took_all_its_locks(self):
+        # The cluster is plain, because the other mount must take all locks before the session ends.
+        cluster = self.enterContext(MountCluster(size=1))
+        cluster.fs("create", "home")
+        a = cluster.mount("home")
         names = [str(number) for number in range(17000)]
         for name in names:
-            os.mknod(self.a / name)
-        b = self.cluster.mount("home")
-        with open(self.a / "f", "wb", buffering=0) as file:
+            os.mknod(a / name)
+        b = cluster.mount("home")
+        with open(a / "f", "wb", buffering=0) as file:
             # With this lock, the write below fails if the session has ended.
             fcntl.flock(file, fcntl.LOCK_EX)
             os.fsync(file.fileno())
-            with self.a.paused():
+            with a.paused():
                 self.assertEqual({path.stat().st_size for path in b.path.iterdir()}, {0})
                 (b / names[-1]).write_text("new")
             file.write(b"kept")
             os.fsync(file.fileno())
-        self.assertEqual([(b / "f").read_text(), (self.a / names[-1]).read_text()], ["kept", "new"])
+        self.assertEqual([(b / "f").read_text(), (a / names[-1]).read_text()], ["kept", "new"])
 
 
 class Units(unittest.TestCase):
