@@ -380,17 +380,17 @@ class Cluster(local_cluster.Cluster):
         if result.returncode != 0:
             raise AssertionError(f"put {key} failed: {result.stdout}{result.stderr}\n{self.logs()}")
 
-    def write(self, count, value):
+    def write(self, count, value, on=None):
         """Does `count` puts of about 1 kB on the keys k0 to k99, one after another. Each is tried until it succeeds."""
         puts = collections.deque((f"k{i % 100}", f"{value} {i} " + "x" * 1000) for i in range(count))
         while puts:
-            wait_for(lambda: self.take(puts), f"put {count - len(puts)} is taken", explain=self.logs)
+            wait_for(lambda: self.take(puts, on), f"put {count - len(puts)} is taken", explain=self.logs)
 
-    def take(self, puts):
+    def take(self, puts, on):
         """Whether any member accepts some of the puts, which it removes. They share a connection, because a handshake
         of TLS costs far more than a put."""
         before = len(puts)
-        for member in self.running():
+        for member in [on] if on else self.running():
             try:
                 with contextlib.closing(writer.Connection(member.client, 30)) as connection:
                     while puts:

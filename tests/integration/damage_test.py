@@ -9,6 +9,8 @@ import unittest
 from cluster import CUT_EARLY, PATIENCE_S, Cluster, run_cairn, wait_for
 from membership_test import GrowingCluster
 
+PRODUCTION = True
+
 
 def flip(path, at, bit=3):
     with open(path, "r+b") as file:

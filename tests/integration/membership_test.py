@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
 """etcdctl adds, promotes, replaces and removes members while clients write. Nothing is lost."""
 
-import http.client
 import json
 import subprocess
 import threading
 import unittest
-import urllib.request
 
 import retries
-from cluster import BINARY, CUT_EARLY, PATIENCE_S, Cluster, Member, encode_json, free_ports, wait_for
+from cluster import BINARY, CUT_EARLY, PATIENCE_S, Cluster, Member, free_ports, wait_for
+from writer import Connection, NotAcknowledged
 
+PRODUCTION = True
 REMOVED = 3  # exit status
 
 
@@ -20,6 +20,7 @@ class Writer:
     def __init__(self, cluster):
         self.cluster = cluster
         self.acknowledged = []
+        self.connections = {}
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self.run, daemon=True)
 
@@ -30,23 +31,30 @@ class Writer:
     def __exit__(self, *_):
         self.stopping.set()
         self.thread.join()
+        for connection in self.connections.values():
+            connection.close()
 
     def run(self):
         number = 0
         while not self.stopping.is_set():
             number += 1
-            for member in list(self.cluster.members):
-                if not member.running():
-                    continue
-                body = encode_json(key=f"w/{number:06}", value=str(number))
-                request = urllib.request.Request(f"http://{member.client}/v3/kv/put", body)
-                try:
-                    with urllib.request.urlopen(request, timeout=5) as answer:
-                        answer.read()
-                    self.acknowledged.append(f"w/{number:06}")
-                    break
-                except (OSError, http.client.HTTPException):
-                    continue
+            key = f"w/{number:06}"
+            if any(self.put(member, key, str(number)) for member in self.cluster.running()):
+                self.acknowledged.append(key)
+            else:
+                self.stopping.wait(0.01)
+
+    def put(self, member, key, value):
+        """Whether the member acknowledges it."""
+        try:
+            if member not in self.connections:
+                self.connections[member] = Connection(member.client, 5)
+            self.connections[member].put(key, value)
+            return True
+        except (OSError, NotAcknowledged):
+            if member in self.connections:
+                self.connections.pop(member).close()
+            return False
 
     def wait_for_more(self, count=20):
         seen = len(self.acknowledged)
@@ -229,7 +237,7 @@ class Membership(unittest.TestCase):
             wait_for(lambda: on_learner(None, "get", "--prefix", "w/", "--consistency=s"), "it serves",
                      explain=learner.log_text)
             for _ in range(10):  # whichever member etcdctl tries first, it continues until one answers
-                cluster.etcdctl(f"--endpoints={learner.client}", "get", "k")
+                cluster.etcdctl(f"--endpoints={learner.endpoint()}", "get", "k")
 
             def promoted():
                 result = cluster.etcdctl("member", "promote", identity, check=False)
@@ -255,7 +263,7 @@ class Membership(unittest.TestCase):
                 self.assertIn(words, wait_for(told, f"{arguments} is refused", explain=cluster.logs))
             refused("member not found", "remove", "1234")
             refused("member not found", "promote", "1234")
-            refused("member not found", "update", "1234", "--peer-urls=http://127.0.0.1:1")
+            refused("member not found", "update", "1234", "--peer-urls=https://127.0.0.1:1")
             refused("Peer URLs already exists", "add", "x", f"--peer-urls={cluster.members[0].peer_url()}")
             first = cluster.hex_id(cluster.members[0])
             refused("can only promote a learner member", "promote", first)
@@ -264,7 +272,7 @@ class Membership(unittest.TestCase):
             others = [m for m in cluster.members if m is not dead]
             dead.kill()
             # The leader notices it at once, by its connections.
-            refused("unhealthy cluster", "add", "x", "--peer-urls=http://127.0.0.1:1")
+            refused("unhealthy cluster", "add", "x", "--peer-urls=https://127.0.0.1:1")
             refused("unhealthy cluster", "remove", cluster.hex_id(others[0]))
             # A learner needs only a majority.
             learner = cluster.new_member("learner")
@@ -347,17 +355,14 @@ class Membership(unittest.TestCase):
     def test_over_json(self):
         with GrowingCluster(1) as cluster:
             def call(path, body):
-                request = urllib.request.Request(f"http://{cluster.members[0].client}/v3/cluster/member/{path}",
-                                                 json.dumps(body).encode())
-                with urllib.request.urlopen(request, timeout=30) as answer:
-                    return json.loads(answer.read())
+                return cluster.members[0].post(f"/v3/cluster/member/{path}", body)
             (port,) = free_ports(1)
-            added = call("add", {"peerURLs": [f"http://127.0.0.1:{port}"], "isLearner": True})
+            added = call("add", {"peerURLs": [f"https://127.0.0.1:{port}"], "isLearner": True})
             identity = added["member"]["ID"]
             self.assertEqual(len(added["members"]), 2)
             self.assertTrue(added["member"]["isLearner"])
-            updated = call("update", {"ID": identity, "peerURLs": [f"http://127.0.0.1:{port}", "http://127.0.0.2:1"]})
-            self.assertIn("http://127.0.0.2:1", json.dumps(updated))
+            updated = call("update", {"ID": identity, "peerURLs": [f"https://127.0.0.1:{port}", "https://127.0.0.2:1"]})
+            self.assertIn("https://127.0.0.2:1", json.dumps(updated))
             self.assertEqual(len(call("remove", {"ID": identity})["members"]), 1)
             self.assertEqual(len(call("list", {})["members"]), 1)
 

@@ -1,26 +1,32 @@
 #!/usr/bin/env python3
 """A majority is lost for good. The survivor becomes a new cluster and reports what may be lost."""
 
+import contextlib
 import json
 import os
 import shutil
 import subprocess
 import unittest
-import urllib.request
 
-from cluster import BINARY, CUT_EARLY, Cluster, encode_json, run_cairn, wait_for
+from cluster import BINARY, CUT_EARLY, PATIENCE_S, Cluster, run_cairn, wait_for
 from membership_test import GrowingCluster
+from writer import Connection
+
+PRODUCTION = True
+
+
+def put_once(member, values):
+    with contextlib.closing(Connection(member.client, PATIENCE_S)) as connection:
+        for key, value in values.items():
+            connection.put(key, value)
 
 
 class Recover(unittest.TestCase):
     def lose_majority(self, cluster):
-        for i in range(50):
-            cluster.put(f"k{i}", str(i), on=cluster.members[0])
         survivor, *others = cluster.members
-        wait_for(lambda: len({m.metric("etcd_server_proposals_applied_total") for m in cluster.members}) == 1,
-                 "all have applied the same")
-        for member in cluster.members:
-            member.kill()
+        put_once(survivor, {f"k{i}": str(i) for i in range(50)})
+        cluster.wait_level()
+        cluster.kill()
         return survivor, others
 
     def alone(self, member):
@@ -42,7 +48,7 @@ class Recover(unittest.TestCase):
             told = run_cairn("recover", f"--data-dir={survivor.data_dir}")
             self.assertEqual(told.returncode, 1, told.stderr)
             for part in ("What may be lost", "at term", "with revision 51 and 50 keys", "Nothing was changed",
-                         "Never start them again", *(f"{m.name} http://{m.peer}" for m in others)):
+                         "Never start them again", *(f"{m.name} {m.peer_url()}" for m in others)):
                 self.assertIn(part, told.stdout)
             # Nothing was changed: the cluster is still the old one.
             for member in cluster.members:
@@ -60,7 +66,7 @@ class Recover(unittest.TestCase):
             # The new cluster ignores the old members, whatever they do.
             others[0].start()
             others[1].start()
-            wait_for(lambda: any(m.leads() for m in others), "the old members are a cluster too", explain=cluster.logs)
+            cluster.wait_healthy(others)
             cluster.put_again("theirs", "1", on=others[0])
             self.assertEqual(cluster.get("theirs", on=survivor), "")
             self.assertEqual(cluster.get("after", on=others[0]), "")
@@ -124,28 +130,19 @@ class Recover(unittest.TestCase):
             first.pause()
             leader = wait_for(lambda: next((m for m in others if m.leads()), None), "the others go on",
                               explain=cluster.logs)
-
-            def put(member, body):
-                """The revision, as soon as there is a leader that accepts the put."""
-                try:
-                    request = urllib.request.Request(f"http://{member.client}/v3/kv/put", body)
-                    with urllib.request.urlopen(request, timeout=30) as answer:
-                        return json.load(answer)["header"]["revision"]
-                except OSError:
-                    return None
-            for i in range(900):
-                body = encode_json(key=f"k{i % 50}", value=str(i))
-                revision = wait_for(lambda b=body: put(leader, b), "a put is taken", explain=cluster.logs)
+            cluster.write(900, "meanwhile", on=leader)
+            cluster.put_again("k49", "last", on=leader)
+            revision = json.loads(cluster.etcdctl("get", "k49", "-w", "json", on=leader))["header"]["revision"]
             first.resume()
             wait_for(lambda: "a snapshot is put in use" in first.log_text(), "the snapshot", explain=cluster.logs)
 
             def check():
                 cluster.wait_healthy()
                 for member in cluster.members:
-                    self.assertEqual(cluster.get("k49", on=member), "899")
+                    self.assertEqual(cluster.get("k49", on=member), "last")
                     self.assertEqual(len(cluster.etcdctl("member", "list", on=member).strip().splitlines()), 3)
                 status = cluster.etcdctl("get", "k49", "-w", "json", on=first)
-                self.assertGreaterEqual(json.loads(status)["header"]["revision"], int(revision))
+                self.assertGreaterEqual(json.loads(status)["header"]["revision"], revision)
             check()
             # A supervisor restarts the process with the same flags.
             first.kill()
@@ -156,8 +153,7 @@ class Recover(unittest.TestCase):
     def test_a_member_alone_that_lost_what_its_state_lacks(self):
         with Cluster(size=1) as cluster:
             member = cluster.members[0]
-            for i in range(50):
-                cluster.put(f"k{i}", f"value {i};")
+            put_once(member, {f"k{i}": f"value {i};" for i in range(50)})
             member.kill()
             [segment] = [p for p in member.data_dir.glob("member/wal/*.wal") if b"value 40;" in p.read_bytes()]
             at = segment.read_bytes().find(b"value 40;")
@@ -188,9 +184,9 @@ class Recover(unittest.TestCase):
             copy.name, copy.extra = original.name, list(original.extra)
             shutil.copytree(original.data_dir, copy.data_dir)
             done = run_cairn("recover", f"--data-dir={copy.data_dir}", "--yes",
-                             f"--initial-advertise-peer-urls=http://{copy.peer}")
+                             f"--initial-advertise-peer-urls={copy.peer_url()}")
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-            self.assertIn(f"look for it at http://{copy.peer}", done.stdout)
+            self.assertIn(f"look for it at {copy.peer_url()}", done.stdout)
             original.start()
             copy.start()
             cluster.wait_healthy([original, copy])
