@@ -14,24 +14,29 @@ import time
 ENDING = {signal.SIGKILL, signal.SIGTERM, signal.SIGINT}
 CRASHES = {signal.SIGABRT, signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE, signal.SIGTRAP, signal.SIGSYS}
 UNJUDGED = []
+STARTED = set()  # the logs of all runs so far
+LAST_FAULTS = {}  # times, by the folder of the affected process's log; see retries.py
 
 
 class Run(subprocess.Popen):
     """One run of `owner`, a process that may be started several times."""
-
-    last_disturbance = 0.0  # when the test last started or signalled any process; see retries.py
 
     def __init__(self, owner, command, **options):
         super().__init__(command, **options)
         self.owner = owner
         self.end_is_expected = None  # the first order or wait() decides
         UNJUDGED.append(self)
-        Run.last_disturbance = time.monotonic()
+        if owner.log in STARTED or "--initial-cluster-state=existing" in command:
+            self.note_fault()
+        STARTED.add(owner.log)
+
+    def note_fault(self):
+        LAST_FAULTS[self.owner.log.parent] = time.monotonic()
 
     def send_signal(self, sig):
         if sig in ENDING and self.end_is_expected is None:
             self.end_is_expected = self.poll() is None
-        Run.last_disturbance = time.monotonic()
+        self.note_fault()
         super().send_signal(sig)
 
     def wait(self, timeout=None):

@@ -7,7 +7,9 @@ import signal
 import subprocess
 import sys
 import unittest
+from unittest import mock
 
+import retries
 from cluster import Cluster, Process, wait_for
 
 
@@ -57,6 +59,28 @@ class Ends(unittest.TestCase):
         done = subprocess.run([sys.executable, "-Bc", script], cwd=pathlib.Path(__file__).parent, text=True,
                               capture_output=True, check=False)
         self.assertEqual((done.returncode, "lone ended with status 1" in done.stderr), (1, True), done.stderr)
+
+
+class Retries(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(mock.patch.object(retries, "AFTERMATH_S", float("inf")))
+
+    def is_counted(self, *arguments):
+        with mock.patch.object(retries, "UNEXPLAINED", []) as unexplained:
+            self.assertTrue(retries.wanted(subprocess.CompletedProcess(["etcdctl", *arguments], 1, "", "no leader")))
+        return bool(unexplained)
+
+    def test_only_a_fault_excuses_a_retry_and_only_until_its_cluster_ends(self):
+        for fault in (lambda: running.kill(), lambda: ended.start() or ended.process.wait(),
+                      lambda: self.is_counted("member", "remove", "1")):
+            with Cluster(size=0) as cluster:
+                running = started(cluster, "exec sleep 600")
+                ended = Process("short", ["true"], cluster.folder / "short.log")
+                ended.start()
+                ended.process.wait()
+                self.assertTrue(self.is_counted("member", "list"))
+                fault()
+                self.assertFalse(self.is_counted("put", "k", "v"))
 
 
 if __name__ == "__main__":
