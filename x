@@ -33,6 +33,8 @@ RETEST_TIME="1 to 3"
 ALL_TESTS_TIME="25 to 60 minutes"
 # After this many minutes `./x ci` stops the tests with sanitizers. A run must end within 90.
 CI_MINUTES=78
+# An integration test that names one of these targets needs it.
+OTHER_BUILDS="cairn-next|cairn-queue|cairn-portable|cairn_libraries"
 # Debian asks this file before it starts a service.
 SHIELD=/usr/sbin/policy-rc.d
 shielded=""
@@ -64,24 +66,7 @@ usage: ./x COMMAND
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
   bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
   lives [options]    real clusters under random steps of operators, and faults (./x lives --help); as root
-  endurance          clients that want more memory than a member has (./x endurance --help); as root
-  endurance --backup total loss with MinIO and Cairn as targets, 200 kills, and 10 GB beside restic
-  endurance --bank   a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
-  endurance --bursts the same lists, watches and paused readers for Cairn and etcd 3.5; 2 minutes; as root
-  endurance --containers
-                     the Helm chart and the compose file, with new addresses; needs micromamba; 5 minutes; as root
-  endurance --disks  disks that rot, fill, hang, come and go, and a simulated month of 100 disks; as root
-  endurance --append 16 producers append a million lines to one object, while members are killed
-  endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
-  endurance --kubernetes
-                     kube-apiserver on a sharded store during splits, and as a provider; needs micromamba; 2 minutes
-  endurance --library  the ready node saves and sends a state of 1 GiB while commands go on
-  endurance --mount  two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root; --kernel: in qemu
-  endurance --s3     the same for S3: many large uploads at once, and ten times the objects
-  endurance --services  another name for lives --minutes=20
-  endurance --primary
-                     500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes
-  endurance --sqlite random SQL on a volume while programs and members fail; 2 GiB imported and scanned
+  endurance [RUN]    long runs that each strain one service (./x endurance --help lists them)
   witness [options]  1,000 faults in real clusters of two machines and a witness (./x witness --help)
   engines [options]  engines of tables, mc, s5cmd and Terraform on S3; needs micromamba (./x engines --help)
   fmt                format all sources
@@ -90,6 +75,30 @@ usage: ./x COMMAND
   release [STEP]     all that must pass before a release, in steps that resume (./x release --help); as root
   deps               install the Debian packages that building and testing need
   clean              remove build/ (data/ stays)
+END
+}
+
+endurance_help() {
+  cat <<'END'
+usage: ./x endurance [RUN] [options]
+
+Without RUN, clients want more memory than a member has; as root. That run takes --seconds N (default 60),
+--limit-mb N (default 512), and other builds of the programs with --cairn PATH and --load PATH. The other runs:
+
+  --append      16 producers append a million lines to one object, while members are killed
+  --backup      total loss with MinIO and Cairn as targets, 200 kills, and 10 GB beside restic
+  --bank        a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
+  --bursts      the same lists, watches and paused readers for Cairn and etcd 3.5; 2 minutes; as root
+  --containers  the Helm chart and the compose file, with new addresses; needs micromamba; 5 minutes; as root
+  --disks       disks that rot, fill, hang, come and go, and a simulated month of 100 disks; as root
+  --jobs        1,000 random local jobs with real programs, each compared with a plain reference
+  --kubernetes  kube-apiserver on a sharded store during splits, and as a provider; needs micromamba; 2 minutes
+  --library     the ready node saves and sends a state of 1 GiB while commands go on
+  --mount       two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root; --kernel: in qemu
+  --primary     500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes
+  --s3          a member with little memory: many large uploads at once, and ten times the objects
+  --services    another name for lives --minutes=20
+  --sqlite      random SQL on a volume while programs and members fail; 2 GiB imported and scanned
 END
 }
 
@@ -394,7 +403,7 @@ test_matching() {
     packages $CLIENT_PACKAGES $(test_packages $scripts)
     case "$scripts" in *node_etcd3_test.py* | *_clients_test.py*) node_client ;; esac
     # shellcheck disable=SC2046,SC2086
-    build release cairn cairn-sqlite $(grep -hoE 'cairn-next|cairn-queue|cairn-portable|cairn_libraries' $scripts | sort -u)
+    build release cairn cairn-sqlite $(grep -hoE "$OTHER_BUILDS" $scripts | sort -u)
   fi
   # shellcheck disable=SC2086
   [ -z "$programs" ] || build release $programs
@@ -403,10 +412,18 @@ test_matching() {
 
 cmd_races() {
   configure release
-  # Some tests run other builds of the program.
-  scripts=$(python3 -B tools/test_files.py build/release -R "^integration_.*${1:-}" |
-    xargs -r grep -LE 'cairn-next|cairn-queue|cairn-portable|cairn_libraries' | grep -v manual_test || true)
-  [ -n "$scripts" ] || die "no integration test matches"
+  scripts=""
+  left_out=""
+  for script in $(python3 -B tools/test_files.py build/release -R "^integration_.*${1:-}"); do
+    # These tests run other builds of the program, which have no sanitizer.
+    if [ "${script##*/}" = manual_test.py ] || grep -qE "$OTHER_BUILDS" "$script"; then
+      left_out="$left_out ${script##*/}"
+    else
+      scripts="$scripts $script"
+    fi
+  done
+  gap="$(echo "$left_out" | wc -w) tests not run with ThreadSanitizer${left_out:+:$left_out}"
+  [ -n "$scripts" ] || die "no integration test matches${left_out:+, except $gap}"
   # shellcheck disable=SC2046,SC2086
   packages $CLIENT_PACKAGES $(test_packages $scripts)
   case "$scripts" in *node_etcd3_test.py* | *_clients_test.py*) node_client ;; esac
@@ -426,6 +443,7 @@ cmd_races() {
   done
   [ -z "$(ls "$reports")" ] || die "ThreadSanitizer has reports in $reports${failed:+; these have failed:$failed}"
   [ -z "$failed" ] || die "no race was seen, but these have failed:$failed"
+  echo "no race was seen, with $gap"
 }
 
 cmd_package() {
@@ -519,6 +537,10 @@ cmd_lives() {
 }
 
 cmd_endurance() {
+  if [ "${1:-}" = --help ] || [ "${1:-}" = -h ]; then
+    endurance_help
+    return
+  fi
   if [ "${1:-}" = --library ]; then
     shift
     build release cairn-large-state

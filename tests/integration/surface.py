@@ -236,14 +236,15 @@ def metrics(member):
 
 
 def commands():
-    """The commands of ./x, with the options of those written in Python."""
-    def options(script):
-        told = subprocess.run(["python3", "-B", script, "--help"], capture_output=True, text=True, cwd=ROOT,
-                              check=True).stdout
+    """The commands of ./x, with their options."""
+    def options(*command):
+        told = subprocess.run([*command, "--help"], capture_output=True, text=True, cwd=ROOT, check=True).stdout
         return {option: "there" for option in re.findall(r"^  (?:-\w, )?(--[a-z0-9-]+)", told, re.MULTILINE)}
     told = subprocess.run(["./x", "help"], capture_output=True, text=True, cwd=ROOT, check=True).stdout
     found = {command: {} for command in re.findall(r"^  ([a-z]+)", told, re.MULTILINE)}
-    found["run"], found["bench"] = options("tools/run_cluster.py"), options("bench/compare.py")
+    found["run"] = options("python3", "-B", "tools/run_cluster.py")
+    found["bench"] = options("python3", "-B", "bench/compare.py")
+    found["endurance"] = options("./x", "endurance")
     for command, option in re.findall(r"^  ([a-z]+) \[?(--[a-z0-9-]+)", told, re.MULTILINE):
         found[command][option] = "there"
     return found
