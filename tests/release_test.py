@@ -3,6 +3,7 @@
 
 import contextlib
 import io
+import os
 import pathlib
 import sys
 import tempfile
@@ -23,6 +24,8 @@ OK (skipped=12)
 [  SKIPPED ] FileTest.Full (0 ms)
 [  SKIPPED ] 1 test, listed below:
 """
+SIM_LINE = "200 seeds, 0 failed, 33 skipped, 158 excused, 12 not reached, 137.4 s"
+SIM_COUNTS = f"33 {gaps.SIM_SKIPPED}, 158 {gaps.SIM_EXCUSED}, 12 {gaps.SIM_NOT_REACHED}"
 
 
 class Proof(unittest.TestCase):
@@ -72,6 +75,37 @@ class Proof(unittest.TestCase):
         gaps.note_ctest_log(f"1/2 Testing: a\n0 of 2 {gaps.PRODUCTION}\n2/2 Testing: b\n3 of 4 {gaps.PRODUCTION}\n")
         self.assertEqual(gaps.summary(), f"all tests passed, with nothing skipped; 3 of 6 {gaps.PRODUCTION}")
         self.assertEqual(gaps.noted(), {})
+
+    def test_the_last_line_counts_what_simulators_leave_out(self):
+        gaps.note_ctest_log(f"1/1 Testing: sim\nskipped: 33 trials of a leader\n{SIM_LINE}\n")
+        self.assertEqual(gaps.summary().splitlines()[-1], f"all tests passed, with {SIM_COUNTS}")
+
+    def test_a_step_shows_the_gaps_that_it_may_have(self):
+        self.assertTrue(self.prove(a=f"echo {SIM_LINE}", b=f"echo no race was seen, with 2 {gaps.UNRACED}: c d"))
+        self.assertIn(f"a: passed, with {SIM_COUNTS}\n", self.output.getvalue())
+        self.assertIn(f"b: passed, with 2 {gaps.UNRACED}\n", self.output.getvalue())
+
+    def test_fresh_seeds_may_miss_only_rare_probes(self):
+        self.enterContext(mock.patch.object(release, "ROOT", self.folder))
+        (self.folder / "src").mkdir()
+        (self.folder / "src/a.cc").write_text('PROBE("s3", "it rains"); RARE_PROBE("s3",\n  "it snows");')
+        step = release.Step(release.seeds, self.folder)
+        step.call = lambda *_: step.log.write_text(f"not reached: it never happened that {missed}\n")
+        missed = "it snows"
+        step.run()
+        missed = "it rains"
+        self.assertRaisesRegex(release.StepFailed, missed, step.run)
+
+    def test_without_a_new_node_no_step_begins(self):
+        self.enterContext(mock.patch.dict(os.environ, PATH=str(self.folder), CAIRN_NEW_NODE="/bin/false"))
+        self.enterContext(mock.patch.object(release, "NODE_FOLDER", self.folder))
+        run = self.enterContext(mock.patch.object(release.Step, "run", return_value=""))
+        steps = [release.Step(action, self.folder) for action in release.ACTIONS]
+        self.assertRaisesRegex(SystemExit, "Install micromamba", release.prove, steps, [], "tree")
+        run.assert_not_called()
+        self.assertTrue(release.prove(steps, ["seeds"], "tree"))
+        os.environ["CAIRN_NEW_NODE"] = "/bin/true"
+        self.assertTrue(release.prove(steps, [], "tree"))
 
     def test_every_simulator_gets_fresh_seeds(self):
         for options in ([], ["--mount"], ["--sharding", "--group-loops", "4"]):

@@ -2,8 +2,8 @@
 """Counts what a run of tests has left out.
 
 ctest calls a program passed even if it has skipped all its cases, and hides its output. So `./x` notes the gaps after
-each run of ctest, and counts them in its last line. `./x release` allows none. That line also says how many test
-clusters were like those in production.
+each run of ctest, and counts them in its last line. That line also says how many test clusters were like those in
+production. release.py decides which gaps fail a release.
 """
 
 import argparse
@@ -13,10 +13,18 @@ import re
 
 NOTES = pathlib.Path(__file__).resolve().parent.parent / "build/gaps.txt"
 SKIPPED, RETRIED, UNSANITIZED = "skipped cases", "retries without a fault", "tests not run with sanitizers"
+UNRACED = "tests not run with ThreadSanitizer"
+SIM_SKIPPED, SIM_EXCUSED = "checks skipped by simulators", "failures excused by simulators"
+SIM_NOT_REACHED = "situations not reached by simulators"
+SIM_LAST_LINE = r"^\d+ seeds, \d+ failed,.*"  # sim/main.cc
 SIGNS = (
     (SKIPPED, r"^OK \(skipped=(\d+)"),  # unittest
     (SKIPPED, r"^\[  SKIPPED \] (\d+) tests?, listed below"),  # GoogleTest
     (RETRIED, r"^(\d+) retries without a fault:"),  # tests/integration/retries.py
+    (UNRACED, rf"^no race was seen, with (\d+) {UNRACED}"),  # ./x races
+    (SIM_SKIPPED, rf"{SIM_LAST_LINE} (\d+) skipped,"),
+    (SIM_EXCUSED, rf"{SIM_LAST_LINE} (\d+) excused,"),
+    (SIM_NOT_REACHED, rf"{SIM_LAST_LINE} (\d+) not reached,"),
 )
 # These two are noted like gaps, but are none. tests/integration/production.py prints them.
 CLUSTERS, PRODUCTION = "test clusters", "test clusters had several loops, TLS and users"

@@ -2,7 +2,7 @@
 """Runs everything that must pass before a release. It needs root, and about a day on two cores.
 
 A step that has passed for the committed tree is not run again, so the same command resumes after an interruption.
-A step fails if a test in it was skipped.
+A step fails if a test skips a case or retries without a fault, or if fresh seeds miss a situation that is not rare.
 """
 
 import argparse
@@ -12,6 +12,7 @@ import pathlib
 import random
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable
@@ -24,6 +25,10 @@ PREVIOUS_RELEASE = "4696c9e3"
 SEEDS = 200
 LIVES_MINUTES = 90
 UPGRADE_MINUTES = 20
+# These gaps fail no step: docs/internals/testing.md#before-a-release says why. The step `seeds` has its own rule for
+# what is not reached.
+ONLY_COUNTED = {gaps.SIM_SKIPPED, gaps.SIM_EXCUSED, gaps.SIM_NOT_REACHED, gaps.UNRACED}
+NODE_FOLDER = ROOT / "build/new-node"
 
 
 class StepFailed(Exception):
@@ -46,15 +51,19 @@ class Step:
         if status != 0:
             raise StepFailed(f"{shlex.join(words)} ended with status {status}")
 
-    def run(self) -> None:
+    def run(self) -> str:
+        """Returns the counts of the gaps that a release may have."""
         print(f"{self.name}: running, see {os.path.relpath(self.log)}", flush=True)
         self.log.parent.mkdir(parents=True, exist_ok=True)
         self.log.write_text("")
         self.mark.unlink(missing_ok=True)
         gaps.NOTES.unlink(missing_ok=True)
         self.action(self)
-        if kinds := {*gaps.noted(), *gaps.in_output(self.log.read_text(errors="replace"))}:
+        found = gaps.in_output(self.log.read_text(errors="replace"))
+        found.update({kind: counts.total() for kind, counts in gaps.noted().items()})
+        if kinds := found.keys() - ONLY_COUNTED:
             raise StepFailed(f"it has {' and '.join(sorted(kinds))}")
+        return ", ".join(f"{count} {kind}" for kind, count in found.items())
 
 
 def lint(step: Step) -> None:
@@ -73,6 +82,14 @@ def simulators() -> list[list[str]]:
             for options in re.findall(r"(?m)^\s*cairn_seeds\(\w+ \d+ \d+(.*)\)", path.read_text(encoding="utf-8"))]
 
 
+def require_reached(output: str) -> None:
+    """The simulators may miss nothing but a RARE_PROBE."""
+    rare = {f"it never happened that {branch}" for path in ROOT.glob("src/**/*.cc")
+            for branch in re.findall(r'RARE_PROBE\("\w+",\s*"([^"]+)"', path.read_text(encoding="utf-8"))}
+    if missed := set(re.findall(r"(?m)^not reached: (.*)$", output)) - rare:
+        raise StepFailed(f"in {SEEDS} seeds of a simulator, {'; '.join(sorted(missed))}")
+
+
 def seeds(step: Step) -> None:
     """fresh seeds of each simulator"""
     step.call("./x", "sim", "--help")  # builds it
@@ -80,11 +97,12 @@ def seeds(step: Step) -> None:
     command = ["build/release/sim/cairn-sim", f"--seeds={first}..{first + SEEDS - 1}", "--quiet", "--twice-every=50"]
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         list(pool.map(lambda options: step.call(*command, *options), simulators()))
+    require_reached(step.log.read_text(errors="replace"))
 
 
 def lives(step: Step) -> None:
     """random lives of real clusters"""
-    step.call("./x", "lives", f"--minutes={LIVES_MINUTES}")
+    step.call("./x", "lives", f"--minutes={LIVES_MINUTES}", "--strict")
 
 
 def upgrade(step: Step) -> None:
@@ -96,6 +114,7 @@ def upgrade(step: Step) -> None:
     step.call("./x", "deps")
     step.call("cmake", "-S", old, "--preset=release")
     step.call("cmake", "--build", old / "build/release", "--target", "cairn", "cairn-sqlite")
+    # No --strict: so few lives would miss some kind of step by chance.
     step.call("./x", "lives", f"--minutes={UPGRADE_MINUTES}", f"--previous={old}/build/release/cairn")
 
 
@@ -122,6 +141,21 @@ def fuzzers(step: Step) -> None:
 ACTIONS = (lint, tests, seeds, lives, upgrade, mutations, sanitizers, races, fuzzers)
 
 
+def new_node() -> str:
+    """A Node with node:sqlite, which Debian 12 lacks. It stays out of PATH, because better-sqlite3 is compiled for the
+    Node there."""
+    ours = str(NODE_FOLDER / "bin/node")
+    for node in filter(None, map(shutil.which, (os.environ.get("CAIRN_NEW_NODE", "node"), ours))):
+        if subprocess.run([node, "-e", "require('node:sqlite')"], capture_output=True).returncode == 0:
+            return node
+    command = ["micromamba", "create", "--quiet", "--yes", "--prefix", str(NODE_FOLDER), "--override-channels",
+               "--channel", "conda-forge", "nodejs>=22.13,<23"]
+    if not shutil.which("micromamba") or subprocess.run(command).returncode != 0:
+        sys.exit("the steps tests and races need Node 22.13 or later, and micromamba is missing or has failed. "
+                 "Install micromamba, or set CAIRN_NEW_NODE to the path of such a Node")
+    return ours
+
+
 def committed_tree() -> str:
     """The id of the tree in the checkout. A result would prove nothing about files that no commit has."""
     if changes := subprocess.check_output(["git", "status", "--short"], cwd=ROOT, text=True):
@@ -132,16 +166,18 @@ def committed_tree() -> str:
 def prove(steps: list[Step], names: list[str], tree: str) -> bool:
     """Runs the named steps, or else those that have not passed. One night should show all failures, so it goes on."""
     chosen = [step for step in steps if (step.name in names if names else not step.mark.exists())]
+    if any(step.action in (tests, races) for step in chosen):
+        os.environ["CAIRN_NEW_NODE"] = new_node()
     for step in chosen:
         try:
-            step.run()
+            counts = step.run()
         except StepFailed as failure:
             print(f"{step.name}: FAILED: {failure}", flush=True)
             continue
         if committed_tree() != tree:
             sys.exit(f"the checkout has changed during the step {step.name}: start again")
         step.mark.touch()
-        print(f"{step.name}: passed", flush=True)
+        print(f"{step.name}: passed" + (f", with {counts}" if counts else ""), flush=True)
     left = [step.name for step in steps if not step.mark.exists()]
     rest = f"; still to pass: {' '.join(left)}" if left else ""
     print(f"{len(steps) - len(left)} of {len(steps)} steps have passed{rest}")

@@ -170,9 +170,10 @@ class Programs(OnVolume):
         self.assertEqual(shell(self.link, "select * from t"), "7")
 
     def test_node_sqlite(self):
-        if tuple(map(int, run("node", "-p", "process.versions.node").split("."))) < (22, 13):
+        node = os.environ.get("CAIRN_NEW_NODE", "node")  # from ./x release
+        if tuple(map(int, run(node, "-p", "process.versions.node").split("."))) < (22, 13):
             self.skipTest("node:sqlite needs Node 22.13")
-        run("node", "-r", LIBRARY.with_name("cairn-sqlite.cjs"), "--input-type=module", "-e",
+        run(node, "-r", LIBRARY.with_name("cairn-sqlite.cjs"), "--input-type=module", "-e",
             "import { DatabaseSync } from 'node:sqlite';"
             "new DatabaseSync(process.argv[1]).exec('create table t as select 7');", self.link,
             environment={"PATH": os.environ["PATH"]})
