@@ -101,7 +101,7 @@ def stalling_proxy(member, limit):
 class Copies(unittest.TestCase):
     def begin(self, size, *flags):
         # After an election, a command would leave the proxy for the next endpoint.
-        self.cluster = MountCluster(size, election_ms=3000 if size > 1 else 1000)
+        self.cluster = MountCluster(size, election_ms=3000 if size > 1 else 1000, production=size == 1)
         for member in self.cluster.members:
             member.extra.extend(flags)
         self.enterContext(self.cluster)
@@ -162,7 +162,7 @@ class Copies(unittest.TestCase):
         self.check("anna", anna)
         self.assertIsNone(self.row("anna")["quota"])
 
-        with MountCluster(1) as other:
+        with MountCluster(1, production=True) as other:
             self.refused("a saved file cannot be read", "create", "home", "--from", file, cluster=other)
             self.assertIn("incomplete", other.fs("ls"))
             other.fs("rm", "home")
