@@ -8,9 +8,14 @@ import unittest
 from cluster import PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
 from membership_test import GrowingCluster
 
+PRODUCTION = True
+
 
 class LateCluster(Cluster):
-    """Starts all of the three members except the last one."""
+    """Starts two of its three members. It cannot be closed before the third has told its version."""
+
+    def __init__(self):
+        super().__init__(production=False)
 
     def start(self):
         for member in self.members[:2]:
@@ -55,7 +60,7 @@ class FirstStart(unittest.TestCase):
             listed = cluster.etcdctl("member", "list", on=away).splitlines()
             member_id = next(line.split(",")[0] for line in listed if lost.name in line)
             cluster.etcdctl_until_it_passes("member", "remove", member_id, on=away)
-            added = cluster.etcdctl_until_it_passes("member", "add", lost.name, f"--peer-urls=http://{lost.peer}",
+            added = cluster.etcdctl_until_it_passes("member", "add", lost.name, f"--peer-urls={lost.peer_url()}",
                                                     on=away)
             self.assertEqual(added.returncode, 0, added.stderr)
             shutil.rmtree(lost.data_dir, ignore_errors=True)
@@ -66,8 +71,8 @@ class FirstStart(unittest.TestCase):
 
     def test_who_starts_much_later_than_the_others_becomes_a_full_member(self):
         with LateCluster() as cluster:
-            for i in range(50):
-                cluster.put(f"k{i}", "v", on=cluster.members[0])
+            cluster.write(49, "v")
+            cluster.put("k49", "v")
             first, _, late = cluster.members
             late.start()
             cluster.wait_healthy()
@@ -81,7 +86,7 @@ class FirstStart(unittest.TestCase):
             cluster.wait_healthy()
 
     def test_who_finds_nobody_begins_with_the_first_who_comes(self):
-        cluster = Cluster()
+        cluster = Cluster(production=False)
         first, second, third = cluster.members
         try:
             first.start()
@@ -190,7 +195,7 @@ class FirstStart(unittest.TestCase):
             wait_for(lambda: not gone.running(), "it has left", explain=cluster.logs)
             cluster.members.remove(gone)
             first.kill()
-            first.initial_cluster = f"m1=http://{first.peer},m2=http://{strangers.members[0].peer}"
+            first.initial_cluster = f"m1={first.peer_url()},m2={strangers.members[0].peer_url()}"
             first.extra.append("--initial-cluster-state=existing")
             first.start()
             wait_for(lambda: "names a member of cluster" in first.log_text(), "it warns", explain=cluster.logs)
@@ -211,7 +216,7 @@ class FirstStart(unittest.TestCase):
             self.assertFalse(new.data_dir.exists())
 
     def test_a_first_start_that_finds_an_address_in_use_leaves_no_mark(self):
-        cluster = Cluster(size=1)
+        cluster = Cluster(size=1, production=False)
         member = cluster.members[0]
         try:
             for taken in (member.peer, member.client):

@@ -20,6 +20,8 @@ from kazoo.exceptions import NotReadOnlyCallError
 from kazoo.security import make_digest_acl
 from znodes import SUPER, SUPER_DIGEST, create_container, create_with_ttl, real_zookeeper, send, session, tree
 
+PRODUCTION = True
+
 
 class BeginImport:
     type = 7001
