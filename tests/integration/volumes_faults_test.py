@@ -12,8 +12,11 @@ needs.program("sqlite3", "sqlite3")
 
 
 class Faults(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(production=True))
+
     def setUp(self):
-        self.cluster = self.enterContext(Cluster())
         self.seed = random.randrange(1_000_000)
         print(f"seed {self.seed}")
 

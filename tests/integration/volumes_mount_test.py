@@ -33,7 +33,7 @@ class OwnSqlite(unittest.TestCase):
             words = process.communicate(timeout=2 * PATIENCE_S)[0].split()
             self.assertEqual(process.returncode, 0, process.args)
             return words
-        cluster = self.enterContext(mounts.MountCluster(size=1))
+        cluster = self.enterContext(mounts.MountCluster(size=1, production=True))
         program = cluster.folder / "program"
         subprocess.run(["gcc", "-static", "-xc", "-", "-lsqlite3", "-lm", "-o", program], input=PROGRAM, text=True,
                        capture_output=True, check=True)

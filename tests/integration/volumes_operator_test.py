@@ -238,7 +238,7 @@ class OnTheirOwn(unittest.TestCase):
             self.assertEqual(volumes.shell(link, ROWS), "holder,rival")
             return True
         # On a busy machine, the restarts may take longer than a holder without a stream is waited for.
-        with Cluster() as cluster:
+        with Cluster(production=True) as cluster:
             self.assertTrue(any(keeps_it(cluster, f"try{number}") for number in range(5)))
 
     def test_users_and_tls(self):
@@ -329,7 +329,7 @@ class OnTheirOwn(unittest.TestCase):
             check("shop")
 
     def test_six_copies_in_three_zones(self):
-        with Cluster(size=6) as cluster:
+        with Cluster(size=6, production=True) as cluster:
             link = create(cluster, "shop", "--copies=all")
             database = volumes.connect(link)
             self.addCleanup(database.close)
