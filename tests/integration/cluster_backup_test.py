@@ -12,9 +12,9 @@ import unittest
 import urllib.error
 
 import needs
-from certificates import Authority
 from cluster import BINARY, PATIENCE_S, WITH_ZOOKEEPER, Cluster, Member, free_ports, run_cairn, wait_for
 from contents import EVERYTHING, encoded
+from secure import SecureCluster
 from witness_faults import Pair
 from writer import Clients
 
@@ -114,20 +114,11 @@ class ClusterBackup(unittest.TestCase):
 
     def start_secure(self):
         """Returns the address for ZooKeeper's clients."""
-        cluster = self.cluster = Cluster(election_ms=1000)
-        authority = Authority(cluster.folder / "certificates")
-        authority.sign("member")
-        authority.sign("client", subject="/O=clients")
-        cluster.etcdctl_flags = authority.etcdctl_flags("client")
+        cluster = self.cluster = SecureCluster()
         for member, port in zip(cluster.members, free_ports(3)):
-            member.client_scheme = member.peer_scheme = "https"
-            member.ssl_context = authority.ssl_context("client")
-            member.extra += [*authority.server_flags("member"), *authority.server_flags("member", "--peer-"),
-                             "--bcrypt-cost=4"]
             if WITH_ZOOKEEPER:
                 member.extra += [f"--listen-zookeeper-urls=127.0.0.1:{port}",
                                  f"--zookeeper-super-digest={SUPER_DIGEST}", "--zookeeper-tick-time=10s"]
-            member.initial_cluster = member.initial_cluster.replace("http:", "https:")
         self.enterContext(cluster)
         return f"127.0.0.1:{port}"
 
@@ -139,18 +130,19 @@ class ClusterBackup(unittest.TestCase):
         places = self.places(NAMED_STORES)
         passwords = {"default": "root", "shop": "of shop", "mail": None, "logs": "of logs"}
         for name, password in passwords.items():
-            store = Store(m1, name)
+            if password and name != "default":
+                Store(m1, name).switch_users_on(password)
+            store = Store(m1, name, password)
             store.put("old", name)
             store.put("leased", name, lease=store.call("lease/grant", TTL=3600)["ID"])
             store.put("old", "x" * 700_000)
             store.put("large", "y" * 700_000)
-            if password:
-                store.switch_users_on(password)
         if WITH_ZOOKEEPER:
             with session(zookeeper) as client:
                 client.create("/a/b", b"data", makepath=True, acl=[make_digest_acl("ann", "pw", all=True)])
                 client.create("/a/n-", sequence=True)
                 nodes, zxid = tree(client), client.last_zxid
+        cluster.etcdctl_flags.remove("--user=root:root")
         self.assertIn("needs the role root", self.cairn("backup", str(file), status=1))
         cluster.etcdctl_flags.append("--user=root:root")
 
@@ -224,7 +216,7 @@ class ClusterBackup(unittest.TestCase):
         self.assertEqual([path.name for path in (member.data_dir / "member").iterdir()], ["LOCK"])
 
     def test_a_stopped_member_fails_only_the_stores_that_need_it(self):
-        cluster = self.cluster = self.enterContext(Cluster())
+        cluster = self.cluster = self.enterContext(Cluster(production=True))
         m1, _, m3 = cluster.members
         file = cluster.folder / "night"
         self.create("wide")
@@ -248,8 +240,8 @@ class ClusterBackup(unittest.TestCase):
         self.assertEqual(file.read_bytes(), older)
         self.assertFalse(file.with_suffix(".part").exists())
         self.cairn("store", "rm", "lone", "--yes", on=[m1])
-        saved = subprocess.run([BINARY, "backup", "-", f"--endpoints={m1.client}", "--command-timeout=60s"],
-                               capture_output=True, check=True, timeout=PATIENCE_S).stdout
+        saved = subprocess.run([BINARY, "backup", "-", f"--endpoints={m1.client}", "--command-timeout=60s",
+                                *cluster.etcdctl_flags], capture_output=True, check=True, timeout=PATIENCE_S).stdout
 
         self.assertIn("write the backup to a file", self.cairn("store", "create", "new", "--from=-", on=[m1], status=1))
 
@@ -262,13 +254,13 @@ class ClusterBackup(unittest.TestCase):
         self.assertEqual(cluster.get("k", on=alone), "v")
 
     def test_a_pipe_gets_no_end_if_its_member_restarts(self):
-        cluster = self.cluster = self.enterContext(Cluster(size=1))
+        cluster = self.cluster = self.enterContext(Cluster(size=1, production=True))
         m1, file = cluster.members[0], cluster.folder / "night"
         for i in range(4):
             Store(m1, "default").put(f"k{i}", random.randbytes(300_000).hex())
         # Nobody reads the pipe, so the command stays in the middle of the store.
-        with subprocess.Popen([BINARY, "backup", "-", f"--endpoints={m1.client}"], stdout=subprocess.PIPE,
-                              stderr=subprocess.PIPE) as saving:
+        with subprocess.Popen([BINARY, "backup", "-", f"--endpoints={m1.client}", *cluster.etcdctl_flags],
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as saving:
             first = saving.stdout.read(1000)
             m1.kill()
             start(cluster)
@@ -279,7 +271,7 @@ class ClusterBackup(unittest.TestCase):
         self.assertIn("its end is missing", run_cairn("restore", str(file), f"--data-dir={file}.new").stderr)
 
     def test_the_witness_is_known_by_its_name(self):
-        pair = self.cluster = self.enterContext(Pair())
+        pair = self.cluster = self.enterContext(Pair(production=True))
         file = pair.folder / "night"
         pair.wait_whole()
         self.create("shop")

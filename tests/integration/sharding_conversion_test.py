@@ -138,7 +138,8 @@ class Conversion(unittest.TestCase):
             self.assertLessEqual({each["name"] for each in listed}, {"default"})
 
     def test_a_survivor_without_the_root_gets_the_plain_store_back(self):
-        with Cluster(2) as cluster, contextlib.closing(sharding_bank.Client(cluster.members[:1], "shop")) as shop:
+        with Cluster(2, production=True) as cluster, \
+                contextlib.closing(sharding_bank.Client(cluster.members[:1], "shop")) as shop:
             survivor = cluster.members[0]
             store(cluster, "create", "shop", "--no-wait")
             shop.call("kv/put", key=encoded("a"), value=encoded("plain"))
@@ -164,13 +165,15 @@ class Conversion(unittest.TestCase):
             self.assertEqual(values(shop), {"a": "plain", "b": "again", "z": "sharded"})
 
     def test_a_backup_that_has_begun_keeps_the_store(self):
-        with Cluster(1) as cluster, contextlib.closing(sharding_bank.Client(cluster.members, "shop")) as shop:
+        with Cluster(1, production=True) as cluster, \
+                contextlib.closing(sharding_bank.Client(cluster.members, "shop")) as shop:
             member, archive = cluster.members[0], cluster.folder / "archive"
             store(cluster, "create", "shop")
             shop.call("kv/put", key=encoded("a"), value=encoded("plain"))
             for key in "abcd":  # the default store fills the pipe, so the backup waits there
                 member.post("/v3/kv/put", {"key": encoded(key), "value": encoded(os.urandom(400_000).hex())})
-            with subprocess.Popen([BINARY, "backup", "-", f"--endpoints={member.client}", "--command-timeout=60s"],
+            with subprocess.Popen([BINARY, "backup", "-", f"--endpoints={member.client}", "--command-timeout=60s",
+                                   *cluster.etcdctl_flags],
                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as backup:
                 first = backup.stdout.read(1)
                 store(cluster, "shard", "shop", "m")
@@ -190,7 +193,7 @@ class Conversion(unittest.TestCase):
             self.assertEqual(values(shop), {"a": "plain", "b": "again", "z": "sharded"})
 
     def test_new_shards_are_in_different_zones(self):
-        cluster = Cluster(3)
+        cluster = Cluster(3, production=True)
         for member, zone in zip(cluster.members, ("east", "east", "west")):
             member.extra.append(f"--zone={zone}")
         with cluster:

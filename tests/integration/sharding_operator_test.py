@@ -12,6 +12,8 @@ from cluster import Cluster, Member, free_ports, run_cairn, wait_for
 from contents import EVERYTHING, encoded
 from sharding_bank import Bank, Client
 
+PRODUCTION = True
+
 
 def store(cluster, *arguments, status=0):
     result = cluster.cairn("store", *arguments)
@@ -62,7 +64,7 @@ class Operator(unittest.TestCase):
             sharding_bank.run(cluster, kills=4)
 
     def test_a_member_without_copies_gets_its_share(self):
-        with Cluster(3, election_ms=200) as cluster:
+        with Cluster(3, election_ms=200, production=False) as cluster:
             store(cluster, "create", "fixed", "plain", "--members=m1", "--no-wait")
             store(cluster, "create", "shop", "--sharded", "--members=m2", "--no-wait")
             store(cluster, "balance", "plain", "on")
@@ -88,7 +90,7 @@ class Operator(unittest.TestCase):
             self.assertEqual(shop.call("kv/range", **EVERYTHING, count_only=True)["count"], "6")
 
     def test_backups_have_keys_history_leases_and_users(self):
-        cluster = Cluster(1, ["--bcrypt-cost=4"])
+        cluster = Cluster(1, ["--bcrypt-cost=4"], production=False)
         member = cluster.members[0]
         door = Member(member.name, *free_ports(2), cluster.folder)
         member.extra.append(f"--listen-store=shop={door.client_url()}")

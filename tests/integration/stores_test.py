@@ -29,8 +29,8 @@ from etcd3 import etcdrpc  # noqa: E402
 class StoresCluster(Cluster):
     """Each member has a port for each store in `ported`."""
 
-    def __init__(self, ported, size=3, extra=(), loops=None):
-        super().__init__(size, ["--store-domain=etcd.test", "--bcrypt-cost=4", *extra], election_ms=1000, loops=loops)
+    def __init__(self, ported, size=3, extra=(), **options):
+        super().__init__(size, ["--store-domain=etcd.test", "--bcrypt-cost=4", *extra], election_ms=1000, **options)
         self.doors = {}  # for etcdctl(on=...)
         for member in self.members:
             for name in ported:
@@ -403,7 +403,7 @@ class Users(unittest.TestCase):
 
 class Recovery(unittest.TestCase):
     def test_no_command_waits_for_ever_for_a_dead_member(self):
-        with StoresCluster(["shop"]) as cluster:
+        with StoresCluster(["shop"], production=True) as cluster:
             m1, _, m3 = cluster.members
             backup = cluster.folder / "saved.db"
             cluster.put("k", "v")
@@ -417,7 +417,7 @@ class Recovery(unittest.TestCase):
             wait_for(lambda: "cannot end: it needs m3" in run_cairn(*move).stderr, "the command gives up")
 
     def test_an_only_copy_that_must_rejoin_still_gives_a_backup(self):
-        with StoresCluster("a", size=2) as cluster:
+        with StoresCluster("a", size=2, production=True) as cluster:
             m1, m2 = cluster.members
             door, backup = cluster.doors["a", m1], cluster.folder / "a.db"
             cluster.create("a", "--members=m2")
@@ -433,7 +433,7 @@ class Recovery(unittest.TestCase):
             self.assertIn("1 key", run_cairn("restore", str(backup), f"--data-dir={cluster.folder}/own").stdout)
 
     def test_a_survivor_keeps_its_stores_and_names_the_lost_ones(self):
-        with StoresCluster(["kept", "hurt"], size=2) as cluster:
+        with StoresCluster(["kept", "hurt"], size=2, production=True) as cluster:
             m1, m2 = cluster.members
             cluster.create("kept", "hurt")
             cluster.create("elsewhere", "--members=m2")
