@@ -28,7 +28,7 @@ def events(member, words=""):
 
 class Log(unittest.TestCase):
     def test_warnings_tell_of_a_lost_majority_and_of_its_return(self):
-        with Cluster(extra=["--log-level=warn"]) as cluster:
+        with Cluster(extra=["--log-level=warn"], production=True) as cluster:
             m1, m2, m3 = cluster.members
             status = cluster.status()
             ids = {m.name: f"{status[m.endpoint()]['header']['member_id']:x}" for m in cluster.members}
@@ -119,11 +119,8 @@ class BeforeTheOutage(unittest.TestCase):
 
 class Metrics(unittest.TestCase):
     def test_every_metric_and_label_of_the_alerts_and_the_board_exists(self):
-        cluster = Cluster()
+        cluster = Cluster(production=True)
         member = cluster.members[0]
-        authority = Authority(cluster.folder / "tls")
-        authority.sign("member")
-        member.extra += authority.server_flags("member")[:2]
         member.extra.append(f"--disk={cluster.folder}/disk")
         member.extra += [f"--listen-{service}127.0.0.1:{port}" for service, port in
                          zip(("s3-urls=http://", "mount-urls=http://", "zookeeper-urls="), free_ports(3))]

@@ -48,7 +48,7 @@ def open_session(member, login):
 
 class Status(unittest.TestCase):
     def test_from_healthy_to_gone(self):
-        with Cluster() as cluster:
+        with Cluster(production=True) as cluster:
             asked, other = cluster.followers()
             [last] = [m for m in cluster.members if m not in (asked, other)]
             cluster.write(5, "v")
@@ -57,7 +57,7 @@ class Status(unittest.TestCase):
             self.assertEqual([(m["name"], m["version"], m["data_bytes"] > 0) for m in report["members"]],
                              [(m.name, version, True) for m in cluster.members])
 
-            with Lines([BINARY, "status", "--watch", endpoints(asked)], {}) as watch:
+            with Lines([BINARY, "status", "--watch", endpoints(asked), *cluster.etcdctl_flags], {}) as watch:
                 watch.wait_for_line(f"seen from {asked.name}")
                 other.pause()
                 watch.wait_for_line(f"has not reached {other.name}")

@@ -27,7 +27,7 @@ def listed(pair):
 
 class WitnessTest(unittest.TestCase):
     def test_one_copy_is_reported_and_recover_knows_what_is_missing(self):
-        with Pair(extra=[PATIENT]) as pair:
+        with Pair(extra=[PATIENT], production=True) as pair:
             first = pair.leader()
             later = next(m for m in pair.machines if m is not first)
             self.assertEqual({m["name"]: "clientURLs" in m for m in listed(pair)},

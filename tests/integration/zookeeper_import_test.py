@@ -80,10 +80,10 @@ class Import(unittest.TestCase):
         zk.create("/private", acl=[make_digest_acl("bob", "pw", all=True), make_acl("world", "anyone", read=True)])
         zk.create("/private/inner", acl=[make_digest_acl("ann", "pw", all=True)])
 
-    def start_cairn(self, *flags):
+    def start_cairn(self, *flags, production=True):
         self.target = f"127.0.0.1:{free_ports(1)[0]}"
         extra = [f"--listen-zookeeper-urls={self.target}", "--zookeeper-tick-time=10s", *flags]
-        return self.enterContext(Cluster(size=1, extra=extra)).members[0]
+        return self.enterContext(Cluster(size=1, extra=extra, production=production)).members[0]
 
     def follow(self, source):
         return Lines([BINARY, "import-zookeeper", source, "--to", self.target, "--timeout=3m"],
@@ -154,7 +154,7 @@ class Import(unittest.TestCase):
             self.finish(0, "both trees are equal", "--auth", SUPER, source=relay.address)
 
     def test_mistakes_are_explained(self):
-        self.start_cairn()
+        self.start_cairn(production=False)
         self.finish(1, 'the source refuses to show "/private": a permission is missing')
         self.finish(1, 'the target refuses to change "/private/inner": a permission is missing', "--auth", SUPER)
         self.finish(1, "the source does not answer", "--timeout=200ms", source=f"127.0.0.1:{free_ports(1)[0]}")

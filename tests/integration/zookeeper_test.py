@@ -14,6 +14,7 @@ import urllib.request
 import needs
 from certificates import Authority
 from cluster import PATIENCE_S, WITH_ZOOKEEPER, Cluster, free_ports, run_cairn, wait_for
+from production import PASSWORD
 from secure import switch_users_on
 
 needs.modules("python3-kazoo python3-pure-sasl", "kazoo", "puresasl")
@@ -21,6 +22,7 @@ needs.modules("python3-kazoo python3-pure-sasl", "kazoo", "puresasl")
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError, NodeExistsError
 from kazoo.security import make_acl
+from znodes import as_root
 
 assert WITH_ZOOKEEPER, "the other tests leave out their checks of this service"
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)
@@ -47,10 +49,10 @@ def connect(*addresses, **options):
 
 class ZooKeeper(unittest.TestCase):
     def test_a_lock_outlives_its_member_and_a_crash_of_all(self):
-        cluster = Cluster()
-        first, second = (listen(member) for member in cluster.members[:2])  # the third only keeps a copy
-        with cluster, connect(second) as rival:
-            with connect(first, second) as holder:
+        cluster = Cluster(production=True)
+        first, second = (listen(member, "tls://") for member in cluster.members[:2])  # the third only keeps a copy
+        with cluster, connect(second, **as_root()) as rival:
+            with connect(first, second, **as_root()) as holder:
                 session = holder.client_id
                 self.assertTrue(holder.Lock("/lock", "holder").acquire(timeout=PATIENCE_S))
                 lock = rival.Lock("/lock", "rival")
@@ -189,9 +191,9 @@ class ZooKeeper(unittest.TestCase):
                 urllib.request.urlopen(f"http://{pages}/zk/snap", timeout=PATIENCE_S)
 
     def test_a_single_member_does_not_send_remote_clients_to_their_own_loopback(self):
-        cluster = Cluster(size=1, extra=["--advertise-zookeeper-url=0.0.0.0:2181"])
+        cluster = Cluster(size=1, extra=["--advertise-zookeeper-url=0.0.0.0:2181"], production=True)
         address = listen(cluster.members[0])
-        with cluster, connect(address) as client:
+        with cluster, connect(address, auth_data=[("digest", f"root:{PASSWORD}")]) as client:
             wait_for(lambda: client.get("/zookeeper/config")[0], "the member has its line")
             self.assertIn(b":participant\n", client.get("/zookeeper/config")[0])
 
