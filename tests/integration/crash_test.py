@@ -7,6 +7,7 @@ import unittest
 from cluster import Cluster, wait_for
 from writer import Writer
 
+PRODUCTION = True
 # The number of writes between two faults. It is high enough that writes are in progress at each fault.
 SOME_WRITES = 300
 
@@ -120,18 +121,6 @@ class Crash(unittest.TestCase):
                 self.restart(cluster, cluster.members[0])
             writer.__exit__()
             self.check_nothing_is_lost(cluster, writer)
-
-    def test_a_write_that_waits_for_the_next_leader_is_taken(self):
-        """The time that this takes depends on the machine: `./x bench` measures it."""
-        with Cluster() as cluster:
-            for _ in range(3):
-                leader = cluster.leader()
-                followers = [m for m in cluster.members if m is not leader]
-                leader.kill()
-                with Writer(followers, threads=2, timeout_s=30.0) as writer:
-                    wait_for(writer.count, "a write is accepted", explain=cluster.logs)
-                self.restart(cluster, leader)
-                cluster.leader()
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@ import volumes
 from cluster import Cluster, Member, free_ports, run_cairn, wait_for
 from writer import Writer
 
+PRODUCTION = True
 DISK_BYTES = 256 << 20
 LARGE = 1 << 20
 
@@ -26,7 +27,7 @@ class DataDirectory(unittest.TestCase):
         for word in words:
             self.assertIn(word, said[0])
 
-    def test_another_members_directory_is_refused(self):
+    def test_the_directory_of_another_member_or_cluster_is_refused(self):
         with Cluster() as cluster:
             cluster.put("k", "v")
             first, second, _ = cluster.members
@@ -35,18 +36,13 @@ class DataDirectory(unittest.TestCase):
             own, second.data_dir = second.data_dir, first.data_dir
             self.assert_does_not_start(second, str(first.data_dir), 'belongs to member "m1"', 'not to member "m2"')
             second.data_dir = own
+            first.extra.append("--initial-cluster-token=other")
+            self.assert_does_not_start(first, str(first.data_dir), "of cluster", "--initial-cluster-token=etcd-cluster")
+            first.extra.pop()
             for member in (first, second):
                 member.start()
             cluster.wait_healthy()
             self.assertEqual(cluster.get("k"), "v")
-
-    def test_another_clusters_directory_is_refused(self):
-        with Cluster() as cluster:
-            member = cluster.members[0]
-            member.kill()
-            member.extra.append("--initial-cluster-token=other")
-            self.assert_does_not_start(member, str(member.data_dir), "of cluster",
-                                       "--initial-cluster-token=etcd-cluster")
 
     def test_a_member_that_was_left_out_of_a_second_restore_stays_apart(self):
         with Cluster() as cluster:
@@ -83,7 +79,7 @@ class DataDirectory(unittest.TestCase):
             for name_new in (False, True):
                 member.kill()
                 member.client, member.peer = (f"127.0.0.1:{port}" for port in free_ports(2))
-                member.initial_cluster = f"{member.name}=http://{member.peer}" if name_new else old
+                member.initial_cluster = f"{member.name}={member.peer_url()}" if name_new else old
                 member.start()
                 cluster.wait_healthy()
                 self.assertEqual(cluster.get("k"), "v")

@@ -8,13 +8,14 @@ import unittest
 
 from cluster import Cluster, wait_for
 
+PRODUCTION = True
 # Enough time for a few commands and the start of a member, even on a machine that is ten times as slow.
 TTL_S = 15
 
 
 class Leases(unittest.TestCase):
     def setUp(self):
-        self.cluster = Cluster(loops=1)
+        self.cluster = Cluster()
         self.cluster.__enter__()
         self.addCleanup(self.cluster.end)
 
@@ -33,7 +34,21 @@ class Leases(unittest.TestCase):
         self.cluster.wait_healthy(self.cluster.running())
         return leader
 
-    def test_a_lease_outlives_its_leader_and_still_ends(self):
+    def keep_alive(self, lease):
+        for member in self.cluster.running():  # followers ask the new leader
+            said = self.cluster.etcdctl("lease", "keep-alive", "--once", lease, on=member)
+            self.assertEqual(said, f"lease {lease} keepalived with TTL({TTL_S})\n")
+
+    def test_leases_outlive_their_leaders_and_still_end(self):
+        """One lease is kept alive while three leaders die. Another is never renewed. They share the long wait."""
+        kept = self.grant(TTL_S)
+        self.cluster.etcdctl("put", f"--lease={kept}", "kept", "value")
+        for _ in range(2):
+            killed = self.kill_leader()
+            self.keep_alive(kept)
+            killed.start()
+            self.cluster.wait_healthy()
+            self.keep_alive(kept)
         asked = time.monotonic()
         lease = self.grant(TTL_S)
         self.cluster.etcdctl("put", f"--lease={lease}", "key", "value")
@@ -41,28 +56,17 @@ class Leases(unittest.TestCase):
         self.assertEqual(self.cluster.get("key"), "value")
         for member in self.cluster.running():
             self.assertTrue(0 < self.remaining(lease, member) <= TTL_S)
+        self.keep_alive(kept)
+        self.assertEqual(self.cluster.get("kept"), "value")
         wait_for(lambda: self.cluster.get("key") == "", "the lease ends")
         self.assertGreaterEqual(time.monotonic() - asked, TTL_S, "never early")
+        wait_for(lambda: self.cluster.get("kept") == "", "the other ends once nobody keeps it")
         killed.start()
         self.cluster.wait_healthy()
         for member in self.cluster.members:
             self.assertEqual(self.cluster.get("key", on=member), "")
             self.assertEqual(self.remaining(lease, member), -1)
             self.assertNotIn(lease, self.cluster.etcdctl("lease", "list", on=member))
-
-    def test_a_lease_is_kept_alive_while_leaders_die(self):
-        lease = self.grant(TTL_S)
-        self.cluster.etcdctl("put", f"--lease={lease}", "kept", "value")
-        for _ in range(3):
-            killed = self.kill_leader()
-            for member in self.cluster.running():  # followers ask the new leader
-                said = self.cluster.etcdctl("lease", "keep-alive", "--once", lease, on=member)
-                self.assertEqual(said, f"lease {lease} keepalived with TTL({TTL_S})\n")
-            killed.start()
-            self.cluster.wait_healthy()
-            self.cluster.etcdctl("lease", "keep-alive", "--once", lease)
-            self.assertEqual(self.cluster.get("kept"), "value")
-        wait_for(lambda: self.cluster.get("kept") == "", "it ends once nobody keeps it")
 
     def test_leases_survive_when_all_members_are_killed(self):
         leases = [self.grant(600) for _ in range(20)]

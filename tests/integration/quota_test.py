@@ -7,6 +7,7 @@ import unittest
 
 from cluster import Cluster, wait_for
 
+PRODUCTION = True
 QUOTA = 20_000_000
 VALUE = "v" * 500_000
 FULL = "etcdserver: mvcc: database space exceeded"
@@ -14,7 +15,7 @@ FULL = "etcdserver: mvcc: database space exceeded"
 
 class Quota(unittest.TestCase):
     def db_size(self, cluster, member):
-        return cluster.status()[member.client]["dbSize"]
+        return cluster.status()[member.endpoint()]["dbSize"]
 
     def health(self, member):
         try:
@@ -111,7 +112,7 @@ class Quota(unittest.TestCase):
             self.assertTrue(refused, f"{small.name} holds {self.db_size(cluster, small)} bytes")
             self.assertLess(self.db_size(cluster, small), quota * 9 // 8)
             alarm, = cluster.etcdctl("alarm", "list").splitlines()
-            small_id = cluster.status()[small.client]["header"]["member_id"]
+            small_id = cluster.status()[small.endpoint()]["header"]["member_id"]
             self.assertEqual(alarm, f"memberID:{small_id} alarm:NOSPACE ")
 
     def test_old_revisions_go_by_the_clock(self):

@@ -6,6 +6,8 @@ import unittest
 
 from cluster import CUT_EARLY, Cluster, wait_for
 
+PRODUCTION = True
+
 
 class Snapshots(unittest.TestCase):
     def lagging(self, cluster, writes=700):
