@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """On Btrfs too, the log's room is reserved: deletes go on when another program has filled the disk."""
 
+import contextlib
 import pathlib
 import shutil
 import subprocess
@@ -8,10 +9,11 @@ import tempfile
 import unittest
 
 import needs
-from cluster import Cluster
-from contents import encoded
+from cluster import Cluster, encode_json
 
 needs.file("btrfs-progs", "/sbin/mkfs.btrfs")
+
+PRODUCTION = True
 
 
 class FullBtrfs(unittest.TestCase):
@@ -27,17 +29,23 @@ class FullBtrfs(unittest.TestCase):
             self.skipTest(f"Btrfs cannot be mounted here: {mounted.stderr.strip()}")
         self.addCleanup(subprocess.run, ["umount", "--lazy", self.disk], check=False)
 
+    def post_each(self, member, path, keys, **fields):
+        login = member.log_in()
+        with contextlib.closing(member.connect()) as connection:
+            for key in keys:
+                connection.request("POST", path, encode_json(key=key, **fields), login)
+                answer = connection.getresponse()
+                self.assertEqual(answer.status, 200, answer.read())
+
     def delete_on_a_full_disk(self, cluster):
-        member, keys = cluster.members[0], [encoded(f"k{number}") for number in range(200)]
-        for key in [encoded("k"), *keys]:
-            member.post("/v3/kv/put", {"key": key, "value": encoded("v")})
+        member, keys = cluster.members[0], [f"k{number}" for number in range(200)]
+        self.post_each(member, "/v3/kv/put", ["k", *keys], value="v")
         # Btrfs finds some more room after a sync.
         for number in range(3):
             subprocess.run(["cp", "--sparse=never", "/dev/zero", self.disk / f"filler{number}"],
                            capture_output=True, check=False)
             subprocess.run(["sync", "--file-system", self.disk], check=False)
-        for key in keys:
-            member.post("/v3/kv/deleterange", {"key": key})
+        self.post_each(member, "/v3/kv/deleterange", keys)
         self.assertEqual(cluster.get_prefix("k"), {"k": "v"})
         self.assertNotIn("the log has failed", member.log_text())
 

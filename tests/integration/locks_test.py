@@ -2,6 +2,7 @@
 """Locks and elections as clients use them, and writes that need a lock. A program that is stopped for longer than its
 lease lasts must not write afterwards. python_etcd3_test.py has the locks of python3-etcd3."""
 
+import pathlib
 import re
 import signal
 import subprocess
@@ -13,6 +14,7 @@ import unittest
 
 import needs
 from cluster import ETCD, PATIENCE_S, ROOT, Cluster, wait_for
+from production import credentials
 
 needs.modules("python3-grpcio python3-protobuf", "grpc", "google.protobuf")
 import grpc
@@ -23,14 +25,19 @@ subprocess.run(["protoc", f"-I{ROOT}", f"--python_out={FOLDER.name}", "proto/etc
 sys.path.insert(0, FOLDER.name)
 from proto.etcd import election_pb2, lock_pb2, rpc_pb2
 
+PRODUCTION = True
 TTL_S = 8  # the holder must outlast a stall of the machine
 
 
 class Client:
     """Calls one member over gRPC."""
 
-    def __init__(self, address):
-        self.channel = grpc.insecure_channel(address)
+    def __init__(self, address, *tls_files):
+        if tls_files:
+            ca, cert, key = (pathlib.Path(path).read_bytes() for path in tls_files)
+            self.channel = grpc.secure_channel(address, grpc.ssl_channel_credentials(ca, key, cert))
+        else:  # with etcd
+            self.channel = grpc.insecure_channel(address)
 
     def call(self, path, request, response, timeout=PATIENCE_S, metadata=()):
         method = self.channel.unary_unary(path, request_serializer=type(request).SerializeToString,
@@ -58,9 +65,12 @@ class Client:
                   metadata=metadata)
 
 
-def hold(address):
+def client_arguments(member):
+    return member.client, *credentials(member.client).values()
+
+
+def hold(client):
     """Runs in a process of its own: takes the lock, and writes with its fence for each line of its input."""
-    client = Client(address)
     lease = client.grant(TTL_S)
     key = client.lock(b"job", lease).key
     fence = client.fence(key)
@@ -88,7 +98,7 @@ class Locks(unittest.TestCase):
         # These tests repeat no call, so a stall of the machine must not cause an election.
         cls.cluster = Cluster(election_ms=3000)
         cls.cluster.__enter__()
-        cls.clients = [Client(member.client) for member in cls.cluster.members]
+        cls.clients = [Client(*client_arguments(member)) for member in cls.cluster.members]
 
     @classmethod
     def tearDownClass(cls):
@@ -168,8 +178,8 @@ class Locks(unittest.TestCase):
 
     @unittest.skipIf(ETCD, "etcd has no fences: it takes the late write")
     def test_a_holder_that_was_stopped_cannot_write(self):
-        address = self.cluster.members[0].client
-        with subprocess.Popen([sys.executable, "-B", __file__, "hold", address], stdin=subprocess.PIPE,
+        arguments = client_arguments(self.cluster.members[0])
+        with subprocess.Popen([sys.executable, "-B", __file__, "hold", *arguments], stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, text=True, bufsize=1) as holder:
             try:
                 fence = holder.stdout.readline().strip()
@@ -194,6 +204,6 @@ class Locks(unittest.TestCase):
 
 if __name__ == "__main__":
     if sys.argv[1:2] == ["hold"]:
-        hold(sys.argv[2])
+        hold(Client(*sys.argv[2:]))
     else:
         unittest.main()

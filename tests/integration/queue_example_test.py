@@ -8,7 +8,9 @@ import subprocess
 import unittest
 
 from cluster import BINARY, PATIENCE_S, Cluster, run_cairn, wait_for
+from production import variables
 
+PRODUCTION = True
 PROGRAM = BINARY.with_name("cairn-queue")
 DONE, REFUSED, WRONG, UNKNOWN = range(4)
 
@@ -26,7 +28,7 @@ class QueueExample(unittest.TestCase):
         endpoints = ",".join(member.endpoint() for member in on or self.cluster.members)
         return subprocess.run([PROGRAM, "queue", *arguments, f"--endpoints={endpoints}", "--command-timeout=60s"],
                               stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              env={"PATH": os.environ["PATH"]}, timeout=PATIENCE_S, check=False)
+                              env={"PATH": os.environ["PATH"], **variables(endpoints)}, timeout=PATIENCE_S, check=False)
 
     def expect(self, status, *arguments, on=None):
         result = self.queue(*arguments, on=on)
@@ -80,6 +82,7 @@ class QueueExample(unittest.TestCase):
             member.kill()
         for member in self.cluster.members:
             member.start()
+        self.cluster.wait_healthy()
         wait_for(lambda: self.queue("ls", on=[leader]).returncode == DONE, "the old leader serves")
         popped, unknown_pops = [], 0
         while "empty" not in (result := self.queue("pop", "work", on=[leader])).stderr:

@@ -10,16 +10,20 @@ import time
 import unittest
 
 from cluster import PATIENCE_S, Cluster, wait_for
+from production import variables
+
+PRODUCTION = True
 
 
 class Watch:
     """A running `etcdctl watch`. Its lines are available as soon as they are printed."""
 
-    def __init__(self, endpoints, *arguments):
+    def __init__(self, members, *arguments):
+        endpoints = ",".join(member.endpoint() for member in members)
         self.process = subprocess.Popen(
-            ["etcdctl", f"--endpoints={','.join(endpoints)}", "--dial-timeout=20s", "watch", *arguments],
+            ["etcdctl", f"--endpoints={endpoints}", "--dial-timeout=20s", "watch", *arguments],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-            env={"PATH": os.environ["PATH"], "ETCDCTL_API": "3"})
+            env={"PATH": os.environ["PATH"], "ETCDCTL_API": "3", **variables(endpoints)})
         self.lines = queue.Queue()
         threading.Thread(target=self._read, daemon=True).start()
 
@@ -66,7 +70,7 @@ class WatchTest(unittest.TestCase):
     def start(self, member, *arguments):
         """Starts a watch and waits until the member has it. An earlier one is still counted for a moment."""
         wait_for(lambda: self.watchers(member) == 0, "earlier watches are gone")
-        watch = Watch([member.client], *arguments)
+        watch = Watch([member], *arguments)
         wait_for(lambda: self.watchers(member) == 1, "the watch is there")
         return watch
 
@@ -124,7 +128,7 @@ class WatchTest(unittest.TestCase):
         cluster.etcdctl("compaction", str(now))
         for member in cluster.members:
             wait_for(lambda m=member: m.metric("etcd_debugging_mvcc_compact_revision") == now, "it is compacted")
-            with Watch([member.client], f"--rev={now - 1}", "old") as watch:
+            with Watch([member], f"--rev={now - 1}", "old") as watch:
                 self.assertIn("required revision has been compacted", watch.take(1)[0])
                 self.assertNotEqual(watch.process.wait(PATIENCE_S), 0)
             with self.start(member, f"--rev={now}", "old") as watch:
@@ -133,7 +137,7 @@ class WatchTest(unittest.TestCase):
     def progress(self, cluster):
         member = cluster.members[1]
         wait_for(lambda: self.watchers(member) == 0, "earlier watches are gone")
-        with Watch([member.client], "-i") as watch:
+        with Watch([member], "-i") as watch:
             watch.say("watch anything")
             wait_for(lambda: self.watchers(member) == 1, "the watch is there")
             now = self.revision(cluster, on=member)
@@ -143,7 +147,7 @@ class WatchTest(unittest.TestCase):
     def test_a_watch_survives_its_member(self):
         """The client continues on another member, without missing or repeating an event."""
         with Cluster() as cluster:
-            with Watch([m.client for m in cluster.members], "--prefix", "n/") as watch:
+            with Watch(cluster.members, "--prefix", "n/") as watch:
                 host = wait_for(lambda: next((m for m in cluster.members if self.watchers(m) == 1), None),
                                 "some member has the watch")
                 for number in range(5):
