@@ -152,7 +152,7 @@ class Pair(Lane):
             self.links[index].append(proxies.add(port))  # for the other copy; clients are not cut off
             self.machines.append(Copy(cluster.folder, self.endpoints(index), self.name, program, f"--ttl={TTL_S}",
                                       f"--advertise-url=http://{self.links[index][-1].address}", "--save-line=SAVE",
-                                      "--save-every=50", port=port))
+                                      "--save-every=50", *cluster.etcdctl_flags, port=port))
         self.clients = [lambda c=client: self.ask(c) for client in "ab"]
         self.answers = {}  # by request
         self.highest = 0

@@ -13,6 +13,7 @@ from secure import SecureCluster
 
 needs.program("nodejs", "node")
 
+PRODUCTION = True
 ECHO_C = "#include <unistd.h>\nint main(void) { char c; while (read(0, &c, 1) > 0 && write(1, &c, 1) > 0); }"
 AUCTION = [PYTHON, str(EXAMPLES / "auction.py")]
 COUNTER = """
@@ -155,6 +156,7 @@ class Pair(unittest.TestCase):
         original = self.copy(program, "--ttl=900").wait_for_role("primary")
         self.cluster.cairn("backup", str(file))
         trial = Cluster(size=1)
+        trial.has_users = True  # from the backup
         (member,) = trial.members
         own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
         restored = run_cairn("restore", str(file), *own)
