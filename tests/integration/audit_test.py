@@ -30,8 +30,8 @@ class Audit(unittest.TestCase):
             line.get(key.replace("_", "-")) == value for key, value in wanted.items())), None), f"{wanted} in {name}",
             explain=lambda: "\n".join(map(str, self.lines(name)[-40:])))
 
-    def start(self, *arguments, **options):
-        cluster = self.cluster = self.enterContext(ClosedCluster(*arguments, **options))
+    def start(self, cluster):
+        self.cluster = self.enterContext(cluster)
         cluster.sign("app")
         cluster.ensure_created("store", "shop", "--members=m1")
         cluster.ensure_created("store", "shards", "--sharded")
@@ -65,7 +65,7 @@ class Audit(unittest.TestCase):
             self.assertNotIn(secret, str(self.lines()))
 
     def test_changes_refusals_and_strangers(self):
-        cluster = self.start(2, loops=1)
+        cluster = self.start(ClosedCluster(2).with_loops_and_peer_tls())
         cluster.member = cluster.members[1]  # commands go to the other one, which alone has the store shop
         self.use_all(APP, OK)
         cluster.add_user("app", "read", "store:shop/other")
@@ -117,7 +117,7 @@ class Audit(unittest.TestCase):
         self.expect_no_secrets()
 
     def test_access_to_data(self):
-        cluster = self.start(extra=["--audit-log-data"])
+        cluster = self.start(ClosedCluster(extra=["--audit-log-data"]))
         cluster.add_user("app", "readwrite", "store:default", "store:*", "volume:ledger", "fs:home", "zookeeper:/")
         cluster.close()
         self.use_all(APP, OK)

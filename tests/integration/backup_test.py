@@ -10,6 +10,7 @@ import needs
 from cluster import Cluster, encode_json, wait_for
 from contents import events_from, key_value, leases_of, state_at
 from debian_etcd import Etcd
+from secure import SecureCluster
 
 needs.program("etcd-server", "etcd")
 
@@ -111,14 +112,12 @@ class Backup(unittest.TestCase):
                              status["revision"] + 1)
 
     def test_only_root_may_when_authentication_is_on(self):
-        with Cluster(size=1) as cluster:
-            fill(cluster.members[0])
-            cluster.etcdctl("auth", "enable")
+        with SecureCluster(size=1) as cluster:
             file = cluster.folder / "backup.db"
-            refused = cluster.etcdctl("snapshot", "save", str(file), "--user=ann:a", check=False)
+            refused = cluster.etcdctl("snapshot", "save", str(file), "--user=ann:ann", check=False)
             self.assertIn("permission denied", refused.stderr)
             self.assertFalse(file.exists())
-            cluster.etcdctl("snapshot", "save", str(file), "--user=root:r")
+            cluster.etcdctl("snapshot", "save", str(file), "--user=root:root")
             self.assertTrue(file.exists())
 
 

@@ -142,7 +142,7 @@ class CommandLine(unittest.TestCase):
                     process.wait()
 
     def test_systemd_is_told_when_the_member_serves(self):
-        with Cluster(size=1) as cluster:
+        with Cluster(size=1, production=True) as cluster:
             member = cluster.members[0]
             self.assertEqual(member.terminate(), 0)
             # systemd may give an abstract name or a path.
@@ -150,27 +150,11 @@ class CommandLine(unittest.TestCase):
                 with self.subTest(name), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
                     supervisor.bind(name.replace("@", "\0"))
                     supervisor.settimeout(60)
-                    member.environment = {"NOTIFY_SOCKET": name}
+                    member.environment["NOTIFY_SOCKET"] = name
                     member.start()
                     self.assertEqual(supervisor.recv(100), b"READY=1")
                     self.assertTrue(member.healthy())
                     self.assertEqual(member.terminate(), 0)
-
-    def test_members_start_in_any_order_and_wait_for_each_other(self):
-        cluster = Cluster()
-        try:
-            first, *others = cluster.members
-            first.start()
-            wait_for(lambda: first.log.exists() and "begins once a majority" in first.log_text(),
-                     "the first member waits", explain=cluster.logs)
-            self.assertFalse(first.healthy())
-            self.assertNotIn("ready to serve client requests", first.log_text())
-            for member in others:
-                member.start()
-            cluster.wait_healthy()
-            wait_for(lambda: "ready to serve client requests" in first.log_text(), "the first member serves")
-        finally:
-            cluster.end()
 
 
 if __name__ == "__main__":

@@ -132,7 +132,8 @@ class ClosedCluster(S3Cluster):
             self.must("user", "grant", name, *rights)
 
     def close(self):
-        return self.must("user", "close", "--yes", f"--new-password-file={self.password_file('root')}")
+        self.must("user", "close", "--yes", f"--new-password-file={self.password_file('root')}")
+        self.has_users = True
 
     def log_in(self, user, store, password=None):
         """The token, or None."""

@@ -29,7 +29,7 @@ import retries
 import writer
 from certificates import shared_authority
 from local_cluster import PATIENCE_S, wait_for
-from production import ADDRESSES, CLUSTERS, FOLDERS, PASSWORD, chosen_by_file, equip, variables
+from production import ADDRESSES, CLUSTERS, FOLDERS, PASSWORD, chosen_by_file, equip, equip_as_peer, variables
 
 BINARY = pathlib.Path(os.environ.get("CAIRN_BINARY", ROOT / "build/release/cairn"))
 # Tests of clients must also pass with etcd itself. Check that with CAIRN_BINARY=/usr/bin/etcd.
@@ -247,6 +247,13 @@ class Cluster(local_cluster.Cluster):
             member.election_ms = election_ms
             if loops is not None:
                 member.environment["ETCD_CONNECTION_LOOPS"] = str(loops)
+
+    def with_loops_and_peer_tls(self):
+        """For a test that sets up the clients' TLS and the users itself. It sets `has_users` once they are on."""
+        for member in self.members:
+            equip_as_peer(member)
+        local_cluster.introduce(self.members)
+        return self
 
     def start(self):
         super().start()

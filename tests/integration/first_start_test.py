@@ -91,8 +91,11 @@ class FirstStart(unittest.TestCase):
         try:
             first.start()
             wait_for(lambda: "begins once a majority" in first.log_text(), "it waits", explain=cluster.logs)
+            self.assertFalse(first.healthy())
+            self.assertNotIn("ready to serve client requests", first.log_text())
             third.start()
             cluster.wait_healthy([first, third])
+            wait_for(lambda: "ready to serve client requests" in first.log_text(), "it serves", explain=cluster.logs)
             self.assertNotIn("readmit", first.log_text() + third.log_text())
             second.start()
             cluster.wait_healthy()

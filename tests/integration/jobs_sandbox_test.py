@@ -14,7 +14,6 @@ import subprocess
 import tarfile
 import unittest
 
-from certificates import Authority
 from cluster import BINARY, PATIENCE_S, run_cairn, wait_for
 from jobs_workers import JobsCluster, Worker, why_no_sandbox
 from s3_cluster import STEADY_MS
@@ -234,18 +233,12 @@ class Joining(WithWorker):
 
 class Tls(unittest.TestCase):
     def test_workers_shuffle_with_the_certificates_of_the_peers(self):
-        cluster = JobsCluster(1, workers=0, election_ms=STEADY_MS)
-        authority, member = Authority(cluster.folder / "certificates"), cluster.members[0]
-        authority.sign("peer")
-        member.peer_scheme = "https"
-        member.initial_cluster = f"m1={member.peer_url()}"
-        member.extra += authority.server_flags("peer", "--peer-")
-        with cluster:
+        with JobsCluster(1, workers=0, election_ms=STEADY_MS, production=True) as cluster:
             worker = Worker("w1", cluster.folder)
             cluster.workers.append(worker)
             cluster.add_token(worker)
-            self.assertIn("give --peer-cert-file", run_cairn("worker", *worker.flags()).stderr)
-            worker.extra += authority.server_flags("peer", "--peer-")[:3]
+            without_tls = [flag for flag in worker.flags() if not flag.startswith("--peer-")]
+            self.assertIn("give --peer-cert-file", run_cairn("worker", *without_tls).stderr)
             worker.start()
             s3 = cluster.client()
             s3.put("bucket").ok()

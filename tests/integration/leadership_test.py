@@ -130,10 +130,6 @@ class Leadership(unittest.TestCase):
                 cluster.wait_healthy([leader])
             self.assertEqual(clients.failed, [])
 
-    def test_a_single_member_ends_at_once(self):
-        with Cluster(size=1) as cluster:
-            self.assertEqual(cluster.members[0].terminate(), 0)
-
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

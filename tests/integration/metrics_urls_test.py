@@ -24,7 +24,7 @@ class MetricsUrls(unittest.TestCase):
     def test_health_and_metrics_and_nothing_else(self):
         addresses = [f"127.0.0.1:{port}" for port in free_ports(2)]
         urls = ",".join(f"http://{address}" for address in addresses)
-        with Cluster(size=1, extra=[f"--listen-metrics-urls={urls}"]) as cluster:
+        with Cluster(size=1, extra=[f"--listen-metrics-urls={urls}"], production=True) as cluster:
             cluster.put("key", "value")
             for address in addresses:
                 self.assertEqual(fetch(address, "/health"), (200, '{"health":"true","reason":""}'))

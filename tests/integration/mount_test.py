@@ -565,7 +565,7 @@ class Secure(Case):
         self.assertEqual(shell("touch f; stat -c %u f", plain.path), f"{NOBODY}\n")
 
     def test_tls_and_roles(self):
-        cluster = MountCluster(size=1)
+        cluster = MountCluster(size=1).with_loops_and_peer_tls()
         authority, member = Authority(cluster.folder / "certificates"), cluster.members[0]
         for name in ("member", "root", "ann"):
             authority.sign(name)
@@ -575,6 +575,7 @@ class Secure(Case):
         cluster.etcdctl_flags = authority.etcdctl_flags("root")
         with cluster:
             switch_users_on(cluster.etcdctl, "ann", "/cairn/fs/home")
+            cluster.has_users = True
             cluster.etcdctl("role", "grant-permission", "ann", "read", "/cairn/fs/docs")
             for name in ("home", "docs", "secret"):
                 cluster.fs("create", name)

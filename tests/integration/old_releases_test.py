@@ -173,7 +173,7 @@ class OldReleases(unittest.TestCase):
         wait_for(lambda: not any(map(has_rocksdb, pair.members)), "all is converted", explain=pair.logs)
 
     def test_new_and_restored_members_begin_with_tables(self):
-        with Cluster(1) as members:
+        with Cluster(1, production=True) as members:
             self.assertNotIn(CONVERTING, members.members[0].log_text())
             self.assertEqual(log_version(members.members[0]), UPGRADED_LOG)
         _, restored = self.unpacked(kept_data.recorded("stores.cairn")[0])

@@ -30,12 +30,15 @@ def root_context(protocol):
 
 
 def equip(member):
-    """Gives it the loops and TLS. `./x races` has its own numbers of loops."""
-    authority = shared_authority()
-    member.client_scheme = member.peer_scheme = "https"
-    member.ssl_context = root_context("http/1.1")
-    member.security = [*authority.server_flags("member"), *authority.server_flags("member", "--peer-"),
-                       "--bcrypt-cost=4"]
+    """Gives it the loops and TLS."""
+    equip_as_peer(member)
+    member.client_scheme, member.ssl_context = "https", root_context("http/1.1")
+    member.security += [*shared_authority().server_flags("member"), "--bcrypt-cost=4"]
+
+
+def equip_as_peer(member):
+    """Gives it the loops, and TLS for peers only. `./x races` has its own numbers of loops."""
+    member.peer_scheme, member.security = "https", shared_authority().server_flags("member", "--peer-")
     member.environment = {name: member.inherited.get(name, count) for name, count in LOOPS.items()} | member.environment
 
 

@@ -126,7 +126,7 @@ class Restore(unittest.TestCase):
         etcd.etcdctl("put", "k", "v")
         etcd.terminate()
         database = etcd.data_dir / "member/snap/db"
-        cluster = Cluster(size=1)
+        cluster = Cluster(size=1, production=True)
         member = cluster.members[0]
         told = self.restore(member, backup=etcd.data_dir)
         self.assertIn(str(database), told.stderr)

@@ -171,8 +171,9 @@ class Rights(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         issuer = cls.issuer = cls.enterClassContext(Issuer())
+        flags = ["--zookeeper-words=*", "--zookeeper-reconfig", "--zookeeper-skip-acl"]
         cluster = cls.cluster = cls.enterClassContext(trust(
-            ClosedCluster(extra=["--zookeeper-words=*", "--zookeeper-reconfig", "--zookeeper-skip-acl"]),
+            ClosedCluster(extra=flags).with_loops_and_peer_tls(),
             {"corp": {"issuer": issuer.url, "audience": "cairn", "roles": {"writers": "user:writer"}}}))
         # Some are older than the closing, and some younger.
         cluster.ensure_created("store", "shop")
@@ -216,7 +217,7 @@ class Rights(unittest.TestCase):
             as_root("Election/Campaign", REQUESTS["Campaign"])
         if call.startswith("Auth/User"):
             as_root("Auth/UserAdd", {"1 name": "spare", "3 options": {"1 no_password": 1}})
-        taken = [f"http://{self.cluster.member.peer}"]
+        taken = [self.cluster.member.peer_url()]
         if call in ("Cluster/MemberAdd", "Cluster/MemberUpdate"):
             return {"1 peerURLs": taken} if call.endswith("Add") else {**MEMBER, "2 peerURLs": taken}
         return {} if call.startswith("Health/") else REQUESTS.get(call.partition("/")[2], {})

@@ -103,7 +103,7 @@ class Runbook(unittest.TestCase):
             self.assertEqual(cluster.get("k"), "saved")
 
     def test_a_lone_member_without_its_log_goes_on_as_its_message_says(self):
-        with Cluster(1) as cluster:
+        with Cluster(1, production=True) as cluster:
             (member,) = cluster.members
             cluster.put("k", "kept")
             cluster.etcdctl("defrag")
@@ -145,8 +145,8 @@ class Runbook(unittest.TestCase):
             cluster.put("small", "1")
 
     def test_a_login_is_no_background_work(self):
-        with Cluster(1) as cluster:
-            cluster.etcdctl("user", "add", "root:secret")
+        with Cluster(1, production=True) as cluster:
+            cluster.etcdctl("user", "add", "ann:secret")
             pid = cluster.members[0].process.pid
             (thread,) = (int(name.parent.name) for name in pathlib.Path(f"/proc/{pid}/task").glob("*/comm")
                          if name.read_text() == "passwords\n")
@@ -154,7 +154,7 @@ class Runbook(unittest.TestCase):
 
     def test_users_in_a_named_store_and_lost_root_passwords(self):
         """The steps of docs/operating/users.md."""
-        cluster = self.cluster(1)
+        cluster = self.cluster(1).with_loops_and_peer_tls()
         (member,) = cluster.members
         authority = Authority(cluster.folder / "ca")
         for name in ("member", "root", "root@shop"):
@@ -184,6 +184,7 @@ class Runbook(unittest.TestCase):
                 cluster.etcdctl_flags = authority.etcdctl_flags(name)
                 for command in ("user add root:lost", "user grant-role root root", "auth enable", "put k v"):
                     etcdctl(endpoint, *command.split())
+            cluster.has_users = True
             for name, endpoint in endpoints.items():
                 openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "1",
                         "-subj", f"/CN={name}", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "rescue.key",

@@ -34,7 +34,7 @@ class Locks(locks_test.Locks):
 
 class Quota(unittest.TestCase):
     def test_health_shows_a_full_store(self):
-        with SHARDED(size=1, create=["--quota=2MB"]) as cluster:
+        with SHARDED(size=1, create=["--quota=2MB"], production=True) as cluster:
             member = cluster.members[0]
             wait_for(lambda: quota_test.FULL in cluster.etcdctl(
                 "put", "full", text_in=quota_test.VALUE, check=False).stderr, "the store is full")

@@ -44,7 +44,7 @@ class Users(unittest.TestCase):
             member.ssl_context = self.authority.ssl_context(certificate)
             flags = self.authority.server_flags("member")
             member.extra += flags if certificate else flags[:2]
-        return cluster
+        return cluster.with_loops_and_peer_tls()
 
     def refused(self, cluster, why, *arguments, on=None):
         result = cluster.etcdctl_until_it_passes(*arguments, on=on)
@@ -56,6 +56,7 @@ class Users(unittest.TestCase):
             add_users(cluster)
             cluster.etcdctl("put", "/b/1", "secret")
             cluster.etcdctl("auth", "enable")
+            cluster.has_users = True
             self.check_permissions(cluster)
             self.check_gateway(cluster)
             self.check_python(cluster)
@@ -139,6 +140,7 @@ class Users(unittest.TestCase):
             cluster.etcdctl("user", "add", "ann", "--no-password")
             cluster.etcdctl("user", "grant-role", "ann", "a")
             cluster.etcdctl("auth", "enable")
+            cluster.has_users = True
             cluster.etcdctl("put", "/b/1", "secret")
             cluster.etcdctl_flags = self.authority.etcdctl_flags("ann")
             cluster.etcdctl("put", "/a/1", "mine")
