@@ -5,7 +5,6 @@ import logging
 import socket
 import struct
 
-from certificates import shared_authority
 from cluster import PATIENCE_S, Lines, free_ports, wait_for
 from kazoo.client import KazooClient
 from kazoo.protocol.serialization import Create
@@ -15,12 +14,6 @@ SUPER = "super:secret"
 SUPER_DIGEST = make_digest_acl_credential(*SUPER.split(":"))
 CONTAINER, WITH_TTL = 4, 5
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)
-
-
-def as_root():
-    """Kazoo's options for a tls:// address of a production cluster."""
-    path = shared_authority().path
-    return {"use_ssl": True, "ca": path("ca.pem"), "certfile": path("root.pem"), "keyfile": path("root.key")}
 
 
 @contextlib.contextmanager

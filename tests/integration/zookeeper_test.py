@@ -22,10 +22,10 @@ needs.modules("python3-kazoo python3-pure-sasl", "kazoo", "puresasl")
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError, NodeExistsError
 from kazoo.security import make_acl
-from znodes import as_root
 
 assert WITH_ZOOKEEPER, "the other tests leave out their checks of this service"
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)
+ROOT_LOGIN = [("digest", f"root:{PASSWORD}")]
 RETRY = {"max_tries": -1, "delay": 0.05, "max_delay": 0.2}
 
 
@@ -50,9 +50,9 @@ def connect(*addresses, **options):
 class ZooKeeper(unittest.TestCase):
     def test_a_lock_outlives_its_member_and_a_crash_of_all(self):
         cluster = Cluster(production=True)
-        first, second = (listen(member, "tls://") for member in cluster.members[:2])  # the third only keeps a copy
-        with cluster, connect(second, **as_root()) as rival:
-            with connect(first, second, **as_root()) as holder:
+        first, second = (listen(member) for member in cluster.members[:2])  # the third only keeps a copy
+        with cluster, connect(second, auth_data=ROOT_LOGIN) as rival:
+            with connect(first, second, auth_data=ROOT_LOGIN) as holder:
                 session = holder.client_id
                 self.assertTrue(holder.Lock("/lock", "holder").acquire(timeout=PATIENCE_S))
                 lock = rival.Lock("/lock", "rival")
@@ -193,7 +193,7 @@ class ZooKeeper(unittest.TestCase):
     def test_a_single_member_does_not_send_remote_clients_to_their_own_loopback(self):
         cluster = Cluster(size=1, extra=["--advertise-zookeeper-url=0.0.0.0:2181"], production=True)
         address = listen(cluster.members[0])
-        with cluster, connect(address, auth_data=[("digest", f"root:{PASSWORD}")]) as client:
+        with cluster, connect(address, auth_data=ROOT_LOGIN) as client:
             wait_for(lambda: client.get("/zookeeper/config")[0], "the member has its line")
             self.assertIn(b":participant\n", client.get("/zookeeper/config")[0])
 
