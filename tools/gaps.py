@@ -16,6 +16,8 @@ SKIPPED, RETRIED, UNSANITIZED = "skipped cases", "retries without a fault", "tes
 UNRACED = "tests not run with ThreadSanitizer"
 SIM_SKIPPED, SIM_EXCUSED = "checks skipped by simulators", "failures excused by simulators"
 SIM_NOT_REACHED = "situations not reached by simulators"
+STARVED, COMMAND_RETRIED = "errors put down to a starved machine", "retries of commands without a fault"
+LIVES_LAST_LINE = r"^\d+ lives passed, \d+ failed;.*"  # tests/lives/__main__.py
 SIM_LAST_LINE = r"^\d+ seeds, \d+ failed,.*"  # sim/main.cc
 SIGNS = (
     (SKIPPED, r"^OK \(skipped=(\d+)"),  # unittest
@@ -25,6 +27,8 @@ SIGNS = (
     (SIM_SKIPPED, rf"{SIM_LAST_LINE} (\d+) skipped,"),
     (SIM_EXCUSED, rf"{SIM_LAST_LINE} (\d+) excused,"),
     (SIM_NOT_REACHED, rf"{SIM_LAST_LINE} (\d+) not reached,"),
+    (STARVED, rf"{LIVES_LAST_LINE} (\d+) {STARVED},"),
+    (COMMAND_RETRIED, rf"{LIVES_LAST_LINE} (\d+) {COMMAND_RETRIED},"),
 )
 # These two are noted like gaps, but are none. tests/integration/production.py prints them.
 CLUSTERS, PRODUCTION = "test clusters", "test clusters had several loops, TLS and users"

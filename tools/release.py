@@ -27,7 +27,7 @@ LIVES_MINUTES = 90
 UPGRADE_MINUTES = 20
 # These gaps fail no step: docs/internals/testing.md#before-a-release says why. The step `seeds` has its own rule for
 # what is not reached.
-ONLY_COUNTED = {gaps.SIM_SKIPPED, gaps.SIM_EXCUSED, gaps.SIM_NOT_REACHED, gaps.UNRACED}
+ONLY_COUNTED = {gaps.SIM_SKIPPED, gaps.SIM_EXCUSED, gaps.SIM_NOT_REACHED, gaps.UNRACED, gaps.COMMAND_RETRIED}
 NODE_FOLDER = ROOT / "build/new-node"
 
 

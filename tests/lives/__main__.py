@@ -97,8 +97,9 @@ class Campaign:
             self.counts["unplayed"] += sum(map(len, plan.rounds[outcome.round:]))
         if outcome.failures:
             self.show_failure(f"seed {plan.seed} FAILED", outcome)
-            if self.options.shorten and outcome.failures[0].check != RUNNER:
-                self.shorten(plan, outcome.failures[0])
+            last = outcome.failures[-1]  # frequent failures come early, and are easy to meet again
+            if self.options.shorten and last.check != RUNNER:
+                self.shorten(plan, last)
         else:
             print(f"seed {plan.seed} passed: {len(plan.moves())} steps in {time.monotonic() - began_s:.0f} s, "
                   f"with {outcome.cpu_s:.0f} s of CPU")
