@@ -35,7 +35,7 @@ struct LoneMemberPlan : LogPlan {
   std::vector<std::string> peer_urls;  // where members that are added later will look for it
   bool moves = false;  // new URLs were given: the folder may be a copy whose original still runs
   std::optional<raft::EntryId> witnessed;  // see src/cluster/witness/last_word.h
-  bool alone_already = false;              // nothing to do
+  bool alone_already = false;              // its configuration and its map of stores stay
 };
 
 // `peer_urls`: the member's new URLs; empty: they stay the same. Changes nothing (but see
