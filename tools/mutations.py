@@ -38,8 +38,6 @@ SCRIPT = "Scripts/ScriptTest.DoesAsWritten/"
 LEDGER = "src/objects/ledger/objects_ledger_test"
 SHARDS = "src/services/sharding/state/sharding_state_test"
 STAMPS = "Machines.AWriteTakesItsTicketOnlyInItsTermAfterItsItemsAndForItsOwnKeys"
-RESHARD = ("src/services/sharding/reshard/sharding_reshard_test",
-           "ReshardTest.ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost/0")
 TABLES = "src/store/mvcc/mvcc_tables_test"
 NEIGHBOURS = "src/replication/replica/replica_neighbours_test"
 
@@ -78,6 +76,7 @@ UNITS = {
     "deleted-role-stays-granted": ("src/store/auth/auth_test", "DirectoryTest.ADeletedRoleIsTakenFromItsUsers"),
     "fence-of-any-revision": (
         "src/services/etcd/state/etcd_state_test", "GuardApplierTest.AFenceHoldsForOneHolderOfALock"),
+    "flush-in-two-steps": ("src/store/mvcc/mvcc_test", "*TwinTest.SameAnswersAcrossPowerCuts*"),
     "increment-over-compaction": ("src/store/mvcc/mvcc_files_test", "*IncrementTest.ThereIsNoneBehindWhatIsCompacted*"),
     "increment-without-deletes": ("src/store/mvcc/mvcc_files_test", "*IncrementTest.WhoGetsItIsAsWhoGaveIt*"),
     "lease-after-transfer": script("lease_transfer"),
@@ -97,7 +96,9 @@ UNITS = {
     "shard-command-passes-lost-item": (SHARDS, STAMPS),
     "shard-commit-ignores-lease": (SHARDS, "Machines.ALeaseEndsInAllShardsAndStopsTheCommitsThatDependOnIt"),
     "shard-commit-ignores-users": (SHARDS, "Machines.WhateverDropsThePartsAlsoStopsTheirCommit"),
-    "shard-import-passes-compaction": RESHARD,
+    "shard-import-passes-compaction": (
+        "src/services/sharding/reshard/sharding_reshard_test",
+        "ReshardTest.ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost/0"),
     "shard-item-of-any-term": (SHARDS, "Machines.TheRootHandsOutNoRevisionTwiceAndTakesNoneOfAnotherTerm"),
     "shard-read-unconfirmed": (
         "src/services/sharding/order/sharding_order_test", "OrderTest.AShardThatIsCutOffClosesNothing"),
@@ -106,7 +107,6 @@ UNITS = {
     "shard-revision-of-any-term": (SHARDS, STAMPS),
     "shard-root-unconfirmed": (
         "src/services/sharding/order/sharding_order_test", "OrderTest.ARootThatIsCutOffGivesNoTicketAndNoNow"),
-    "shard-sealed-closes": RESHARD,
     "snapshot-back-in-time": script("snapshot_never_back_cut"),
     "snapshot-over-newer-state": (
         "src/cluster/member/member_test", "SnapshotsSimTest.ASnapshotThatTheLogHasOvertakenIsNotUsed"),
