@@ -145,8 +145,9 @@ def new_node() -> str:
     """A Node with node:sqlite, which Debian 12 lacks. It stays out of PATH, because better-sqlite3 is compiled for the
     Node there."""
     ours = str(NODE_FOLDER / "bin/node")
-    for node in filter(None, map(shutil.which, (os.environ.get("CAIRN_NEW_NODE", "node"), ours))):
-        if subprocess.run([node, "-e", "require('node:sqlite')"], capture_output=True).returncode == 0:
+    for name in (os.environ.get("CAIRN_NEW_NODE", "node"), ours):
+        node = shutil.which(name)
+        if node and subprocess.run([node, "-e", "require('node:sqlite')"], capture_output=True).returncode == 0:
             return node
     command = ["micromamba", "create", "--quiet", "--yes", "--prefix", str(NODE_FOLDER), "--override-channels",
                "--channel", "conda-forge", "nodejs>=22.13,<23"]
