@@ -78,7 +78,10 @@ void ReplicaImpl::SubmitCommands() {
 
 void ReplicaImpl::HandleReady(raft::Ready ready) {
   if (ready.promises_lost) return OnPromisesLost();
-  if (ready.soft_state) OnSoftState(*ready.soft_state);
+  // A leader that restarts may win the next term without our vote. We then never see it gone, but it
+  // has forgotten our queries, and all that the observer told it.
+  const bool reelected = soft_state_.leader != kNobody && node_.term() != observed_term_;
+  if (ready.soft_state || reelected) OnSoftState(ready.soft_state.value_or(soft_state_));
   // The address of a new member must be known before a message to it is sent.
   if (ready.persist) logged_confs_.Follow(*ready.persist);
   if (ready.conf && conf_observer_) conf_observer_();
@@ -193,9 +196,11 @@ void ReplicaImpl::OnDurable(raft::WriteId id, Term term, std::vector<raft::Messa
 }
 
 void ReplicaImpl::OnSoftState(const raft::SoftState& state) {
-  const bool new_leader = state.leader != soft_state_.leader && state.leader != kNobody;
+  const bool new_term = std::exchange(observed_term_, node_.term()) != node_.term();
+  const bool new_leader =
+      state.leader != kNobody && (new_term || state.leader != soft_state_.leader);
   if (new_leader) stats_.leader_changes += 1;
-  if (state.leader != soft_state_.leader) {
+  if (new_leader || state.leader != soft_state_.leader) {
     log::Info(state.leader == kNobody ? "raft: no leader" : "raft: leader elected",
               {{"member", options_.self},
                {"leader", state.leader},

@@ -147,6 +147,7 @@ class ReplicaImpl final : public Replica {
   // durable.
   bool telling_install_ = false;
   raft::SoftState soft_state_;  // as last reported to the observer
+  Term observed_term_;          // at that time
   Observer observer_;
   Observer conf_observer_;
   SnapshotHooks* snapshot_hooks_ = nullptr;

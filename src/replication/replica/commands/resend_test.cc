@@ -135,5 +135,16 @@ TEST_F(ResendTest, WhatIsLateIsSentAgainByALoopThatIsLateItself) {
   EXPECT_GT(copies[1], 1);
 }
 
+TEST_F(ResendTest, ALeaderThatIsElectedAgainCountsAsNew) {
+  Deliver(NodeId(2), Term(1), raft::Heartbeat{});
+  int changes = 0;
+  replica->SetObserver([&changes] { ++changes; });
+  Deliver(NodeId(2), Term(2), raft::Heartbeat{});
+  Deliver(NodeId(2), Term(2), raft::Heartbeat{});
+  replica->SetObserver(nullptr);
+  EXPECT_EQ(changes, 1);
+  EXPECT_EQ(replica->stats().leader_changes, 2u);
+}
+
 }  // namespace
 }  // namespace cairn::replica::resend_test
