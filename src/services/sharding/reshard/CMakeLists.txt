@@ -5,5 +5,5 @@ cairn_library(sharding_reshard
   DEPS cairn_background cairn_etcd_restore cairn_service cairn_sharding_order)
 
 cairn_test(sharding_reshard_test
-  SOURCES chunks_test.cc resharder_test.cc shape_test.cc
+  SOURCES chunks_test.cc resharder_test.cc shape_test.cc write_throttle_test.cc
   DEPS cairn_sharding_reshard cairn_etcd_kind cairn_env_sim)

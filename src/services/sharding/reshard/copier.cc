@@ -8,6 +8,7 @@
 #include "src/base/mutation.h"
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/member/group_member.h"
+#include "src/services/etcd/state/exported_requests.h"
 #include "src/services/sharding/state/root_machine.h"
 
 namespace cairn::sharding::reshard {
@@ -16,7 +17,6 @@ namespace {
 constexpr env::Duration kCopierTick = env::milliseconds(100);
 // Clients wait for about as long as the round before the seal took.
 constexpr env::Duration kShortRound = env::milliseconds(50);
-constexpr uint64_t kRestStepMs = 15, kMostRestMs = 90;
 constexpr int kMostRounds = 100;
 constexpr int kMostRetryMs = 50;
 constexpr env::Duration kUntilDestroyed = std::chrono::hours(24 * 365);
@@ -205,7 +205,11 @@ env::Routine<Status> Copier::CopyRequests(size_t from) {
       imports.emplace_back(Propose(to, ImportRequestsCommand(answer->records[to]))).Start();
     }
     for (const env::Routine<std::string>& one : imports) co_await one;
-    if (!answer->more) co_return OkStatus();
+    // The ids of later writes belong to the next round. Fast writers would never let this one end.
+    const auto passes_goal = [this](const std::string& records) {
+      return sealed_ == 0 && etcd::RequestsUpTo(records, tap_->through()) != records;
+    };
+    if (!answer->more || std::ranges::any_of(answer->records, passes_goal)) co_return OkStatus();
   }
 }
 
@@ -214,8 +218,7 @@ bool Copier::EndRound() {
   ++rounds_;
   // With slow disks no round is short, but one with a single piece cannot get shorter.
   if (executor_.Now() - round_began_ < kShortRound || bytes < options_.piece_bytes) return true;
-  if (bytes > std::exchange(last_round_bytes_, bytes) / 4 * 3)
-    rest_ms_ = std::min(rest_ms_ + kRestStepMs, kMostRestMs);
+  throttle_.OnRound(bytes);
   return false;
 }
 
@@ -263,9 +266,12 @@ void Copier::Tick() {
     return GiveUp("the copy makes no progress" +
                   (trouble_.ok() ? std::string() : ": " + trouble_.message()));
   }
-  if (sealed || rest_ms_ == 0) return;
+  if (sealed || !tap_) return;
+  throttle_.OnTick(tap_->through(), root_.group().store().revision());
+  const uint64_t rest_ms = kCopierTick / env::milliseconds(1) * throttle_.rest_percent() / 100;
+  if (rest_ms == 0) return;
   for (const Shard& shard : plan_.from) {
-    Call(root_.calls(), shard.group, Place::kLeader, AskRest{rest_ms_},
+    Call(root_.calls(), shard.group, Place::kLeader, AskRest{rest_ms},
          executor_.Now() + kCopierTick, [](const auto&) {});
   }
 }

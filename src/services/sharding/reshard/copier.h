@@ -1,8 +1,7 @@
 // Copier: takes one replacement to its end, beside the root's leader.
 //
 // It works in rounds. Each brings the new shards up to one *now*. When a round was short, it seals
-// the old shards, brings the rest, and switches. If the rounds do not shrink, it slows the old
-// shards down.
+// the old shards, brings the rest, and switches. WriteThrottle makes the rounds shrink.
 //
 // It keeps nothing that a successor needs: the root has the step, and each new shard knows how far it
 // is. A deposed copier only imports what its successor would.
@@ -20,6 +19,7 @@
 #include "src/services/sharding/reshard/chunks.h"
 #include "src/services/sharding/reshard/options.h"
 #include "src/services/sharding/reshard/tap.h"
+#include "src/services/sharding/reshard/write_throttle.h"
 #include "src/services/sharding/state/import.h"
 
 namespace cairn::sharding::reshard {
@@ -76,8 +76,8 @@ class Copier {
   int64_t sealed_ = 0;  // not 0 in the last round
   int rounds_ = 0;
   env::Time round_began_;
-  size_t round_bytes_ = 0, last_round_bytes_ = SIZE_MAX;
-  uint64_t rest_ms_ = 0;  // of each tick, for the old gates
+  size_t round_bytes_ = 0;
+  WriteThrottle throttle_;
 
   env::Time progressed_;
   uint64_t tap_work_ = 0;
