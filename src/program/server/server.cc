@@ -275,7 +275,8 @@ Status ServerImpl::StartServices() {
          .http = HttpForClients(config_, budget),
          .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); },
          .call_as_root = std::bind_front(&ServerImpl::CallAsRoot, this),
-         .login_for = std::bind_front(&etcd::EtcdFrontEnd::LoginFor, &port_->front_end())});
+         .login_for = std::bind_front(&etcd::EtcdFrontEnd::LoginFor, &port_->front_end()),
+         .removed = [this] { OnRemoved(); }});
     if (!running.ok()) return running.status();
     services_.push_back(*std::move(running));
   }

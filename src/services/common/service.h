@@ -103,6 +103,8 @@ struct Process {
       call_as_root = {};
   // Checks passwords by the users of a group. The result must not outlive that.
   std::function<std::shared_ptr<auth::Login>(member::GroupMember&)> login_for = {};
+  // Stops this member for good. Call it if another member says that this one was removed.
+  std::function<void()> removed = {};
 };
 
 // A call of a Command. It comes through the default store, and needs its role root.

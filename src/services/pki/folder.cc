@@ -68,6 +68,18 @@ Result<Admission> Folder::Authorities() const {
   return all;
 }
 
+Status Folder::Install(const Admission& admission) const {
+  for (const auto& [name, text] :
+       {std::pair("ca.key", &admission.key), std::pair("peer-ca.key", &admission.peer_key),
+        std::pair("ca.pem.rules", &admission.rules),
+        std::pair("peer-ca.pem.rules", &admission.peer_rules),
+        std::pair("ca.pem", &admission.files.authorities),
+        std::pair("peer-ca.pem", &admission.files.peer_authorities)}) {
+    if (Status s = Write(name, *text); !s.ok()) return s;
+  }
+  return OkStatus();
+}
+
 Result<std::string> Folder::Sign(const std::string& authority, const tls::Signed& wanted) const {
   const Result<std::string> listed = Read(authority + ".pem"), key = Read(authority + ".key");
   if (!listed.ok() || !key.ok()) return listed.ok() ? key : listed;

@@ -42,6 +42,8 @@ class Folder {
   Status MakeAuthorities() const;
   // With their keys.
   Result<Admission> Authorities() const;
+  // Stores those that a new member has got.
+  Status Install(const Admission& admission) const;
   // Writes member.pem, peer.pem and root.pem.
   Status Renew(const std::vector<std::string>& hosts, int64_t lifetime_seconds) const;
   Result<NodeFiles> SignNode(const tls::Signed& node) const;
