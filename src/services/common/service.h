@@ -129,6 +129,9 @@ class Running {
   // Adds what this member tells the others for `cairn status` and the page: see monitor::AddRow. It
   // runs at least once a second, so it must be cheap.
   virtual void Describe(cairnpb::Vitals* vitals) const = 0;
+  // Takes this member's flags, with the cluster's settings in place of the defaults. It runs once
+  // after the start, and after each change.
+  virtual void OnSettings(const config::FlagValues& /*values*/) {}
   // Adds to /metrics.
   virtual void AddMetrics(MetricsText* /*page*/) const {}
   virtual std::vector<RootCall> RootCalls() { return {}; }

@@ -59,6 +59,9 @@ enum class Kind : uint8_t {
   kSetClosed = 46,     // a message whose field 1 is a bool
   kClusterUsers = 47,  // auth::Directory::CopyFor
   kStoreMap = 48,      // placement::MapCommand; came with version::kManyGroups
+  // These came with version::kSixth, and belong to the first group.
+  kSettings = 49,  // changes the cluster's settings
+  kTrust = 50,     // changes its invitations, keys or CAs
   // 96 to 101 are ZooKeeper's: src/services/zookeeper/machine/commands.h.
   kRehearsal = 127,  // a put in a format that exists only in version::kRehearsal
   // 255 is part of replica::kBatchMark.

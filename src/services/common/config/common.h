@@ -19,6 +19,7 @@ namespace cairn::config {
 struct Common {
   version::Range speaks;  // what this program supports; not set by a flag
   std::string name;
+  std::string address;  // from which the URLs follow; empty: they were given one by one
   std::string data_dir;
   std::string wal_dir;  // `<data_dir>/member/wal` unless given
   // Resolves links and relative paths. The process sets it before it starts its services.
