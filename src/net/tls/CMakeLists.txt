@@ -1,9 +1,9 @@
 cairn_library(tls
   SOURCES authorities.cc chain.cc ciphers.cc connection.cc context.cc credentials.cc expiry.cc host_names.cc
-    network.cc pem.cc self_signed.cc shared_port.cc source_check.cc subject.cc
+    keys.cc network.cc pem.cc review.cc revoked_keys.cc self_signed.cc shared_port.cc source_check.cc subject.cc
   DEPS cairn_base cairn_env OpenSSL::SSL OpenSSL::Crypto)
 cairn_position_independent(cairn_tls)
 cairn_test(tls_test
-  SOURCES ciphers_test.cc expiry_test.cc host_names_test.cc network_sim_test.cc network_test.cc pem_test.cc
-    shared_port_test.cc subject_test.cc
+  SOURCES ciphers_test.cc expiry_test.cc host_names_test.cc keys_test.cc network_sim_test.cc network_test.cc
+    pem_test.cc review_test.cc shared_port_test.cc subject_test.cc
   DEPS cairn_tls cairn_env_posix cairn_env_sim)

@@ -79,7 +79,8 @@ bool HasUsableSignature(X509* certificate) {
 }
 
 // What is wrong with a certificate in any place of a chain.
-std::optional<Flaw> FlawOfItsOwn(X509* certificate, bool of_server) {
+std::optional<Flaw> FlawOfItsOwn(X509* certificate, const ChainRules& rules) {
+  const bool of_server = rules.of_server;
   if ((X509_get_extension_flags(certificate) & EXFLAG_INVALID) != 0 ||
       HasRepeatedExtension(certificate)) {
     return MakeFlaw(certificate, X509_V_ERR_INVALID_EXTENSION);
@@ -91,10 +92,10 @@ std::optional<Flaw> FlawOfItsOwn(X509* certificate, bool of_server) {
   if (HasUnknownCriticalExtension(certificate)) {
     return MakeFlaw(certificate, X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION);
   }
-  if (X509_cmp_current_time(X509_get0_notBefore(certificate)) >= 0) {
+  if (rules.checks_dates && X509_cmp_current_time(X509_get0_notBefore(certificate)) >= 0) {
     return MakeFlaw(certificate, X509_V_ERR_CERT_NOT_YET_VALID);
   }
-  if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0) {
+  if (rules.checks_dates && X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0) {
     return MakeFlaw(certificate, X509_V_ERR_CERT_HAS_EXPIRED);
   }
   if (!HasExtendedUsage(certificate, of_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT)) {
@@ -189,7 +190,7 @@ class ChainSearch {
   std::optional<Flaw> Run() {
     X509* leaf = chain_[0];
     for (const X509* trusted : rules_.authorities.Named(X509_get_subject_name(leaf))) {
-      if (X509_cmp(trusted, leaf) == 0) return FlawOfItsOwn(leaf, rules_.of_server);
+      if (X509_cmp(trusted, leaf) == 0) return FlawOfItsOwn(leaf, rules_);
     }
     if (Extend()) return std::nullopt;
     if (flaw_) return flaw_;
@@ -248,7 +249,7 @@ class ChainSearch {
   std::optional<Flaw> FlawAt(size_t i) const {
     X509* certificate = chain_[i];
     const bool trusted = i + 1 == chain_.size();
-    if (auto flaw = FlawOfItsOwn(certificate, rules_.of_server)) return flaw;
+    if (auto flaw = FlawOfItsOwn(certificate, rules_)) return flaw;
     if (!trusted && !HasUsableSignature(certificate)) {
       return Flaw{certificate, X509_V_ERR_CERT_REJECTED,
                   std::string("it is signed with ") +

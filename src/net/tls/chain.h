@@ -25,6 +25,7 @@ struct ChainRules {
   Authorities& authorities;
   std::span<const RevocationListPtr> revocations;
   bool of_server;  // the other side accepts the connection
+  bool checks_dates = true;
 };
 
 // `sent` is what the other side has sent: its own certificate, and then others in any order. Returns

@@ -80,8 +80,8 @@ class Records {
 
 }  // namespace
 
-Shared::Shared(env::Executor& e, uint64_t key_bytes)
-    : executor(e), bytes_per_key(key_bytes), bury_(e, [this] {
+Shared::Shared(env::Executor& e, Credentials& credentials, uint64_t key_bytes)
+    : executor(e), review(e, credentials), bytes_per_key(key_bytes), bury_(e, [this] {
         std::erase_if(closing_, [](const auto& connection) { return connection->done(); });
       }) {}
 
@@ -213,6 +213,8 @@ void Connection::ShakeHands() {
   if (error == SSL_ERROR_WANT_READ) return;
   refused_ = result != 1 && role_ == Role::kAccepts && !plain_;
   const bool good = result == 1 && context_->StillValid(ssl_.get(), &refusal_);
+  if (good && PeerCertificate() != nullptr && SSL_get_verify_mode(ssl_.get()) != SSL_VERIFY_NONE)
+    reviewed_ = shared_.review.Add({this, context_->trust()});
   FinishHandshake(good ? OkStatus() : WhyBroken());
 }
 
@@ -226,6 +228,18 @@ void Connection::FinishHandshake(const Status& result) {
   handler_->OnConnected();
   const bool room = state_ == State::kOpen && pending_.empty();
   if (room && std::exchange(wants_writable_, false)) handler_->OnWritable();
+}
+
+bool Connection::MaybeDistrust(const Context& current) {
+  if (state_ != State::kOpen || current.StillTrusts(ssl_.get(), &refusal_)) return false;
+  broken_ = {StatusCode::kUnavailable, "the certificate of \"" + refusal_.subject +
+                                           "\" is no longer trusted: " + refusal_.reason};
+  state_ = State::kEnded;
+  more_ = false;
+  pending_.clear();
+  stream_.reset();
+  if (handler_ != nullptr) Later();
+  return true;
 }
 
 void Connection::ReadRecords() {
@@ -388,6 +402,8 @@ bool Connection::PeerHasClosed() const {
 
 void Connection::Close() {
   shared_.executor.Cancel(timer_);
+  if (reviewed_) shared_.review.Remove(*reviewed_);
+  reviewed_.reset();
   handler_ = nullptr;
   greeted_ = nullptr;
   const bool heard_end = (SSL_get_shutdown(ssl_.get()) & SSL_RECEIVED_SHUTDOWN) != 0;

@@ -8,6 +8,7 @@
 
 #include <array>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -15,6 +16,7 @@
 
 #include "src/env/env.h"
 #include "src/net/tls/context.h"
+#include "src/net/tls/review.h"
 
 namespace cairn::tls {
 
@@ -23,7 +25,7 @@ class Connection;
 // What the connections of one network share.
 class Shared {
  public:
-  Shared(env::Executor& e, uint64_t key_bytes);
+  Shared(env::Executor& e, Credentials& credentials, uint64_t key_bytes);
   Shared(const Shared&) = delete;
   Shared& operator=(const Shared&) = delete;
   ~Shared();
@@ -40,6 +42,7 @@ class Shared {
   void ShookHands(env::Duration took) { spent_ += took; }
 
   env::Executor& executor;
+  Review review;
   std::array<char, 16 << 10> joined;  // small pieces that go into one record
   std::string sealed;                 // on its way to the network
   std::array<char, 64 << 10> opened;  // on its way to a handler
@@ -67,6 +70,10 @@ class Connection final : private env::StreamHandler {
 
   void Accept(Greeted greeted);
   const Refusal& refusal() const { return refusal_; }
+  Role role() const { return role_; }
+  // Ends an open connection if `current` does not trust the other side. The handler hears of it in a
+  // later turn, and gets no more data.
+  bool MaybeDistrust(const Context& current);
 
   // As in env::Stream.
   void Start(env::StreamHandler* handler);
@@ -121,6 +128,8 @@ class Connection final : private env::StreamHandler {
   std::unique_ptr<env::Stream> stream_;  // null when closed
   Refusal refusal_;
   SslPtr ssl_;
+  std::optional<Review::Place>
+      reviewed_;  // from a handshake with a checked certificate until Close
   State state_ = State::kHandshake;
   env::StreamHandler* handler_ = nullptr;
   Greeted greeted_;

@@ -31,8 +31,8 @@ int ProtocolNumber(Version version) {
 
 Result<std::shared_ptr<const Context>> Context::Make(const Settings& settings,
                                                      const FileContents& files, Role role,
-                                                     env::FileSystem& system) {
-  std::shared_ptr<Context> made(new Context(settings, role));
+                                                     uint64_t trust, env::FileSystem& system) {
+  std::shared_ptr<Context> made(new Context(settings, role, trust));
   made->ssl_.reset(SSL_CTX_new(role == Role::kAccepts ? TLS_server_method() : TLS_client_method()));
   CHECK(made->ssl_ != nullptr);
   if (Status s = made->Limit(); !s.ok()) return s;
@@ -157,6 +157,7 @@ Status Context::LoadAuthorities(const FileContents& files, env::FileSystem& syst
 }
 
 Status Context::LoadRevocations(const FileContents& files) {
+  revoked_ = files.revoked;
   if (settings_.crl_file.empty()) return OkStatus();
   auto lists = DecodeRevocationLists({settings_.CrlFlag(), settings_.crl_file, files.crl});
   if (!lists.ok()) return lists.status();
@@ -187,6 +188,15 @@ bool Context::StillValid(SSL* session, Refusal* refusal) const {
   }
   *refusal = {SubjectOf(certificate), "certificate has expired", settings_.Flag("trusted-ca-file")};
   return false;
+}
+
+bool Context::StillTrusts(const SSL* session, Refusal* refusal) const {
+  std::vector<X509*> sent{SSL_get0_peer_certificate(session)};
+  // Only on the side that dials, this begins with the leaf.
+  const STACK_OF(X509)* list = SSL_get_peer_cert_chain(session);
+  for (int i = role_ == Role::kDials ? 1 : 0; i < sk_X509_num(list); ++i)
+    sent.push_back(sk_X509_value(list, i));
+  return JudgeChain(sent, /*checks_dates=*/false, refusal) == X509_V_OK;
 }
 
 const X509* Context::UsersCertificate(const SSL* session) {
@@ -241,16 +251,26 @@ int Context::OnCertificates(X509_STORE_CTX* store, void* context) {
   return error == X509_V_OK ? 1 : 0;
 }
 
-int Context::Judge(std::span<X509* const> sent, const std::string& host, Refusal* refusal) const {
-  const bool dials = role_ == Role::kDials;
+int Context::JudgeChain(std::span<X509* const> sent, bool checks_dates, Refusal* refusal) const {
   const std::lock_guard lock(judging_);
-  const std::optional<Flaw> flaw = FindChain(sent, {authorities_, revocations_, dials});
+  const std::optional<Flaw> flaw =
+      FindChain(sent, {authorities_, revocations_, role_ == Role::kDials, checks_dates});
   if (flaw && !MUTATION("certificate-without-its-ca")) {
     const bool revoked = flaw->error == X509_V_ERR_CERT_REVOKED;
     *refusal = {SubjectOf(flaw->certificate), flaw->reason,
                 revoked ? settings_.CrlFlag() : settings_.Flag("trusted-ca-file")};
     return flaw->error;
   }
+  if (revoked_.empty() || !revoked_.contains(KeyIdOf(sent[0]))) return X509_V_OK;
+  *refusal = {SubjectOf(sent[0]), "its key is revoked in " + RevokedKeysPath(settings_.ca_file),
+              settings_.Flag("trusted-ca-file")};
+  return X509_V_ERR_CERT_REVOKED;
+}
+
+int Context::Judge(std::span<X509* const> sent, const std::string& host, Refusal* refusal) const {
+  if (const int error = JudgeChain(sent, /*checks_dates=*/true, refusal); error != X509_V_OK)
+    return error;
+  const bool dials = role_ == Role::kDials;
   const X509* leaf = sent[0];
   const auto refuse = [&](std::string reason, std::string flag) {
     *refusal = {SubjectOf(leaf), std::move(reason), std::move(flag)};

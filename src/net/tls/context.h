@@ -11,6 +11,7 @@
 #include "src/base/status.h"
 #include "src/net/tls/authorities.h"
 #include "src/net/tls/openssl.h"
+#include "src/net/tls/revoked_keys.h"
 #include "src/net/tls/settings.h"
 #include "src/net/tls/subject.h"
 
@@ -23,6 +24,7 @@ struct FileContents {
   std::string cert, key;
   std::string client_cert, client_key;
   std::string ca, crl;
+  RevokedKeys revoked = {};
   friend bool operator==(const FileContents&, const FileContents&) = default;
 };
 
@@ -39,7 +41,7 @@ class Context {
   // authorities, and must outlive the context.
   static Result<std::shared_ptr<const Context>> Make(const Settings& settings,
                                                      const FileContents& files, Role role,
-                                                     env::FileSystem& system);
+                                                     uint64_t trust, env::FileSystem& system);
   Context(const Context&) = delete;
   Context& operator=(const Context&) = delete;
 
@@ -48,6 +50,11 @@ class Context {
   SslPtr NewSession(Refusal* refusal, const std::string& host = "") const;
   // A resumed session repeats no check. Certificates that have expired since are refused here.
   bool StillValid(SSL* session, Refusal* refusal) const;
+  // Rises with each change of the authorities or of a list of revocations.
+  uint64_t trust() const { return trust_; }
+  // For an open session of an earlier context. Dates do not count, because they end no connection.
+  // A resumed session has kept only the leaf, so it fails if it needs an intermediate certificate.
+  bool StillTrusts(const SSL* session, Refusal* refusal) const;
   // The common name of the other side's certificate, which is the user of its calls. Empty without
   // Settings::client_cert_auth.
   static std::string CommonName(const SSL* session);
@@ -57,7 +64,8 @@ class Context {
   Refusal NoneGiven() const;
 
  private:
-  Context(const Settings& settings, Role role) : settings_(settings), role_(role) {}
+  Context(const Settings& settings, Role role, uint64_t trust)
+      : settings_(settings), role_(role), trust_(trust) {}
   // The other side's certificate if it names a user, or null.
   static const X509* UsersCertificate(const SSL* session);
   Status Limit();
@@ -73,9 +81,13 @@ class Context {
                          const unsigned char* offered, unsigned offered_length, void* context);
   // X509_V_OK, or the error that chooses the alert. In that case it fills in `refusal`.
   int Judge(std::span<X509* const> sent, const std::string& host, Refusal* refusal) const;
+  // The part of that which the files decide.
+  int JudgeChain(std::span<X509* const> sent, bool checks_dates, Refusal* refusal) const;
 
   const Settings settings_;
   const Role role_;
+  const uint64_t trust_;
+  RevokedKeys revoked_;
   SslContextPtr ssl_;
   decltype(&OnSecurityQuestion) usual_security_ = nullptr;
   mutable std::mutex judging_;       // guards the next two

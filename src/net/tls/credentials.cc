@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/net/tls/self_signed.h"
 
@@ -20,6 +21,9 @@ Result<std::unique_ptr<Credentials>> Credentials::Load(const env::Env& env,
   }
   auto files = credentials->Read();
   if (!files.ok()) return files.status();
+  auto revoked = credentials->ReadRevoked();
+  if (!revoked.ok()) return revoked.status();
+  files->revoked = *std::move(revoked);
   if (Status s = credentials->Use(*std::move(files)); !s.ok()) return s;
   credentials->next_look_ = env.executor.Now() + kBetweenLooks;
   return credentials;
@@ -66,31 +70,59 @@ Result<FileContents> Credentials::Read() const {
   return files;
 }
 
+Result<RevokedKeys> Credentials::ReadRevoked() const {
+  if (settings_.ca_file.empty()) return RevokedKeys();
+  const std::string flag = settings_.Flag("trusted-ca-file"),
+                    path = RevokedKeysPath(settings_.ca_file);
+  const Result<std::string> text = env::ReadWholeFile(system_, path);
+  if (text.status().code() == StatusCode::kNotFound) {
+    if (files_.revoked.empty()) return RevokedKeys();
+    return Invalid(flag + ": " + path + " is gone; to accept its keys again, write an empty file");
+  }
+  if (!text.ok()) return Invalid(flag + ": " + text.status().message());
+  Result<RevokedKeys> keys = ParseRevokedKeys(*text);
+  if (keys.ok()) return keys;
+  return Invalid(flag + ": " + path + ": " + keys.status().message());
+}
+
 Status Credentials::Use(FileContents files) {
+  const bool same_trust =
+      files.ca == files_.ca && files.crl == files_.crl && files.revoked == files_.revoked;
+  const uint64_t trust = same_trust ? trust_ : trust_ + 1;
   std::shared_ptr<const Context> accepting;
   if (settings_.CanListen()) {
-    auto made = Context::Make(settings_, files, Role::kAccepts, system_);
+    auto made = Context::Make(settings_, files, Role::kAccepts, trust, system_);
     if (!made.ok()) return made.status();
     accepting = *std::move(made);
   }
-  auto dialling = Context::Make(settings_, files, Role::kDials, system_);
+  auto dialling = Context::Make(settings_, files, Role::kDials, trust, system_);
   if (!dialling.ok()) return dialling.status();
   accepting_ = std::move(accepting);
   dialling_ = *std::move(dialling);
   files_ = std::move(files);
+  trust_ = trust;
   return OkStatus();
 }
 
 void Credentials::Refresh(env::Time now) {
   if (now < next_look_) return;
   next_look_ = now + kBetweenLooks;
-  auto files = Read();
-  if (files.ok() && *files == files_) {
+  const Result<RevokedKeys> revoked = ReadRevoked();
+  Result<FileContents> files = Read();
+  if (files.ok()) files->revoked = revoked.ok() ? *revoked : files_.revoked;
+  const bool same = files.ok() && *files == files_;
+  if (same && revoked.ok()) {
     if (!last_error_.empty()) log::Warn("the certificate files match the loaded ones again");
     last_error_.clear();
     return;
   }
-  const Status status = files.ok() ? Use(*std::move(files)) : files.status();
+  Status status = files.ok() && !same ? Use(*std::move(files)) : files.status();
+  if (!status.ok() && revoked.ok() && *revoked != files_.revoked) {
+    FileContents earlier = files_;
+    earlier.revoked = *revoked;
+    (void)Use(std::move(earlier));  // it has worked with these before
+  }
+  if (status.ok()) status = revoked.status();
   if (status.ok()) {
     log::Write(last_error_.empty() ? log::Level::kInfo : log::Level::kWarn,
                "using changed certificate files",

@@ -19,7 +19,8 @@ class Credentials {
 
   const Settings& settings() const { return settings_; }
   // For a handshake that begins now. Reads the files again if the last time was a second ago. Files
-  // that cannot be used are logged, and the earlier ones stay in use.
+  // that cannot be used are logged, and the earlier ones stay in use. The list of revoked keys and
+  // the other files do not hold each other up.
   std::shared_ptr<const Context> For(Role role, const env::Executor& caller);
   // The files that the contexts were made of.
   FileContents InUse(const env::Executor& caller);
@@ -29,6 +30,7 @@ class Credentials {
       : system_(system), settings_(settings) {}
   Status MakeOwnFiles() const;
   Result<FileContents> Read() const;
+  Result<RevokedKeys> ReadRevoked() const;
   Status Use(FileContents files);
   void Refresh(env::Time now);
 
@@ -37,6 +39,7 @@ class Credentials {
   std::mutex mutex_;  // guards the rest
   env::Time next_look_;
   FileContents files_;
+  uint64_t trust_ = 0;  // of the contexts
   std::string last_error_;
   std::shared_ptr<const Context> accepting_;  // null without a certificate
   std::shared_ptr<const Context> dialling_;

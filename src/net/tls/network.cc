@@ -217,8 +217,10 @@ class SecureNetwork final : public env::Network, public CredentialsUser {
         limits_(limits),
         resolver_(resolver),
         credentials_(std::move(credentials)),
-        shared_(env.executor, limits.bytes_per_key),
-        sources_(env.executor, resolver) {}
+        shared_(env.executor, *credentials_, limits.bytes_per_key),
+        sources_(env.executor, resolver) {
+    if (credentials_->settings().peers) shared_.review.Begin();
+  }
 
   Result<std::unique_ptr<env::Listener>> Listen(const env::Address& address,
                                                 AcceptHandler accept) override {
@@ -232,6 +234,7 @@ class SecureNetwork final : public env::Network, public CredentialsUser {
     auto listener = std::make_unique<SecureListener>(shared_, *credentials_, sources_, limits_,
                                                      std::move(accept));
     if (Status s = listener->Listen(inner_, address); !s.ok()) return s;
+    shared_.review.Begin();
     return std::unique_ptr<env::Listener>(std::move(listener));
   }
 

@@ -17,6 +17,7 @@
 #include "src/base/log.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/test_loop.h"
+#include "src/net/tls/keys.h"
 #include "src/net/tls/openssl.h"
 #include "src/net/tls/self_signed.h"
 #include "src/net/tls/test_end.h"
@@ -366,6 +367,22 @@ TEST_F(TlsTest, AResumedSessionKeepsTheCertificateUntilItExpires) {
   EXPECT_TRUE(client.Connect(real_.loop(), PlainAddress()));
   EXPECT_EQ(server_.stream, nullptr);
   EXPECT_THAT(log_, AllOf(HasSubstr("subject=CN=short"), HasSubstr("certificate has expired")));
+}
+
+TEST_F(TlsTest, ARevokedKeyCannotResumeItsSession) {
+  Serve(Using("server"));
+  ResumingClient client(Path("client.pem"), Path("client.key"));
+  for (const bool again : {false, true}) {
+    server_ = {};
+    server_.to_send = "x";
+    EXPECT_EQ(client.Connect(real_.loop(), PlainAddress()), again);
+  }
+  Write("ca.pem.revoked", KeyId(*env::ReadWholeFile(real_.env().files, Path("client.key"))));
+  ASSERT_TRUE(Until([&] { return log_.find("using changed") != std::string::npos; }));
+  server_ = {};
+  EXPECT_FALSE(client.Connect(real_.loop(), PlainAddress()));
+  EXPECT_EQ(server_.stream, nullptr);
+  EXPECT_THAT(log_, HasSubstr("its key is revoked"));
 }
 
 // A cluster with --trusted-ca-file alone may have certificates named "root" that are no user's.

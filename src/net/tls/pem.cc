@@ -186,6 +186,18 @@ std::vector<PemBlock> PemBlocksIn(std::string_view text) {
   return blocks;
 }
 
+CertificatePtr NextCertificate(const BioPtr& text) {
+  CertificatePtr certificate(PEM_read_bio_X509(text.get(), nullptr, NoPassphrase, nullptr));
+  ERR_clear_error();
+  return certificate;
+}
+
+KeyPtr KeyIn(const std::string& pem, decltype(&PEM_read_bio_PUBKEY) read) {
+  KeyPtr key(read(ReadFrom(pem).get(), nullptr, NoPassphrase, nullptr));
+  ERR_clear_error();
+  return key;
+}
+
 CertificatePtr DecodeCertificate(std::string_view der) { return FromDer<d2i_X509, X509_free>(der); }
 
 Result<std::vector<CertificatePtr>> DecodeCertificates(const NamedFile& file) {

@@ -23,6 +23,11 @@ std::vector<PemBlock> PemBlocksIn(std::string_view text);
 // Null if `der` is not a certificate.
 CertificatePtr DecodeCertificate(std::string_view der);
 
+// The next one in `text`, or null.
+CertificatePtr NextCertificate(const BioPtr& text);
+// Null if there is none.
+KeyPtr KeyIn(const std::string& pem, decltype(&PEM_read_bio_PUBKEY) read = PEM_read_bio_PrivateKey);
+
 struct NamedFile {
   std::string flag;
   std::string path;

@@ -2,7 +2,7 @@
 
 #include "src/base/check.h"
 #include "src/base/invalid.h"
-#include "src/net/tls/openssl.h"
+#include "src/net/tls/pem.h"
 #include "src/net/tls/subject.h"
 
 namespace cairn::tls {
@@ -44,20 +44,6 @@ void SetSerial(X509* certificate) {
   BN_free(number);
 }
 
-// The next one in `text`, or null.
-CertificatePtr NextCertificate(const BioPtr& text) {
-  CertificatePtr certificate(PEM_read_bio_X509(text.get(), nullptr, NoPassphrase, nullptr));
-  ERR_clear_error();
-  return certificate;
-}
-
-KeyPtr KeyIn(const std::string& pem,
-             decltype(&PEM_read_bio_PUBKEY) read = PEM_read_bio_PrivateKey) {
-  KeyPtr key(read(ReadFrom(pem).get(), nullptr, NoPassphrase, nullptr));
-  ERR_clear_error();
-  return key;
-}
-
 bool BelongTogether(const CertificatePtr& certificate, const KeyPtr& key) {
   const bool matches = certificate != nullptr && key != nullptr &&
                        X509_check_private_key(certificate.get(), key.get()) == 1;
@@ -85,13 +71,31 @@ std::vector<std::string> HostsIn(const X509* certificate) {
   return hosts;
 }
 
+// The one of the issuer's certificates that belongs to `signer`, or null.
+CertificatePtr AuthorityOf(const KeyPair& issuer, const KeyPtr& signer) {
+  const BioPtr listed = ReadFrom(issuer.certificate);
+  CertificatePtr authority = NextCertificate(listed);
+  while (authority != nullptr && !BelongTogether(authority, signer))
+    authority = NextCertificate(listed);
+  return authority;
+}
+
 // Without `issuer`, it signs itself.
+Result<std::string> SignAndWrite(X509* certificate, X509* issuer, const KeyPtr& signer) {
+  SetSerial(certificate);
+  if (issuer != nullptr && X509_get0_subject_key_id(issuer) != nullptr)
+    AddExtension(certificate, NID_authority_key_identifier, "keyid:always", issuer);
+  X509_set_issuer_name(certificate,
+                       X509_get_subject_name(issuer != nullptr ? issuer : certificate));
+  if (X509_sign(certificate, signer.get(), EVP_sha256()) <= 0) return Invalid(TakeError());
+  return ToPem([&](BIO* out) { return PEM_write_bio_X509(out, certificate); });
+}
+
 Result<std::string> Issue(const CertificateRequest& request, const KeyPtr& key, X509* issuer,
                           const KeyPtr& signer) {
   const CertificatePtr certificate(X509_new());
   CHECK(certificate != nullptr);
   X509_set_version(certificate.get(), X509_VERSION_3);
-  SetSerial(certificate.get());
   X509_gmtime_adj(X509_getm_notBefore(certificate.get()), Seconds(request.begins_in));
   X509_gmtime_adj(X509_getm_notAfter(certificate.get()), Seconds(request.ends_in));
   if (key == nullptr || X509_set_pubkey(certificate.get(), key.get()) != 1)
@@ -109,16 +113,12 @@ Result<std::string> Issue(const CertificateRequest& request, const KeyPtr& key, 
     AddExtension(certificate.get(), NID_key_usage, "critical,keyCertSign,cRLSign");
   } else {
     AddExtension(certificate.get(), NID_key_usage, "critical,digitalSignature,keyEncipherment");
-    AddExtension(certificate.get(), NID_ext_key_usage, "serverAuth,clientAuth");
+    AddExtension(certificate.get(), NID_ext_key_usage,
+                 request.client_only ? "clientAuth" : "serverAuth,clientAuth");
   }
   // Strict clients, such as Python 3.13, demand both identifiers.
   AddExtension(certificate.get(), NID_subject_key_identifier, "hash");
-  if (issuer != nullptr && X509_get0_subject_key_id(issuer) != nullptr)
-    AddExtension(certificate.get(), NID_authority_key_identifier, "keyid:always", issuer);
-  X509_set_issuer_name(certificate.get(),
-                       X509_get_subject_name(issuer != nullptr ? issuer : certificate.get()));
-  if (X509_sign(certificate.get(), signer.get(), EVP_sha256()) <= 0) return Invalid(TakeError());
-  return ToPem([&](BIO* out) { return PEM_write_bio_X509(out, certificate.get()); });
+  return SignAndWrite(certificate.get(), issuer, signer);
 }
 
 }  // namespace
@@ -142,24 +142,38 @@ std::string PublicKeyOf(const std::string& key) { return PublicPem(KeyIn(key).ge
 Result<std::string> SignCertificate(const CertificateRequest& request,
                                     const std::string& public_key, const KeyPair& issuer) {
   const KeyPtr signer = KeyIn(issuer.key);
-  const BioPtr listed = ReadFrom(issuer.certificate);
-  while (const CertificatePtr authority = NextCertificate(listed)) {
-    if (BelongTogether(authority, signer))
-      return Issue(request, KeyIn(public_key, PEM_read_bio_PUBKEY), authority.get(), signer);
-  }
-  return Invalid("the key belongs to none of the CAs");
+  const CertificatePtr authority = AuthorityOf(issuer, signer);
+  if (authority == nullptr) return Invalid("the key belongs to none of the CAs");
+  return Issue(request, KeyIn(public_key, PEM_read_bio_PUBKEY), authority.get(), signer);
+}
+
+Result<std::string> CrossSign(const std::string& authority, const KeyPair& issuer) {
+  const KeyPtr signer = KeyIn(issuer.key);
+  const CertificatePtr above = AuthorityOf(issuer, signer);
+  if (above == nullptr) return Invalid("the key belongs to none of the CAs");
+  const CertificatePtr copy = NextCertificate(ReadFrom(authority));
+  if (copy == nullptr) return Invalid("the CA's certificate is malformed");
+  if (const int at = X509_get_ext_by_NID(copy.get(), NID_authority_key_identifier, -1); at >= 0)
+    X509_EXTENSION_free(X509_delete_ext(copy.get(), at));
+  return SignAndWrite(copy.get(), above.get(), signer);
+}
+
+std::optional<Signed> ReadUnchecked(const std::string& pem) {
+  const CertificatePtr owned = NextCertificate(ReadFrom(pem));
+  const X509* const leaf = owned.get();
+  if (leaf == nullptr) return std::nullopt;
+  int days = 0, seconds = 0;
+  ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(leaf), X509_get0_notAfter(leaf));
+  return Signed{CommonNameOf(leaf), HostsIn(leaf), PublicPem(X509_get0_pubkey(leaf)),
+                int64_t{days} * 86'400 + seconds};
 }
 
 std::optional<Signed> ReadSigned(const std::string& pem, const std::string& authorities) {
-  const CertificatePtr owned = NextCertificate(ReadFrom(pem));
-  X509* const leaf = owned.get();
+  const CertificatePtr leaf = NextCertificate(ReadFrom(pem));
   const BioPtr listed = ReadFrom(authorities);
   while (const CertificatePtr authority = NextCertificate(listed)) {
-    if (leaf == nullptr || X509_verify(leaf, X509_get0_pubkey(authority.get())) != 1) continue;
-    int days = 0, seconds = 0;
-    ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(leaf), X509_get0_notAfter(leaf));
-    return Signed{CommonNameOf(leaf), HostsIn(leaf), PublicPem(X509_get0_pubkey(leaf)),
-                  int64_t{days} * 86'400 + seconds};
+    if (leaf != nullptr && X509_verify(leaf.get(), X509_get0_pubkey(authority.get())) == 1)
+      return ReadUnchecked(pem);
   }
   return std::nullopt;
 }

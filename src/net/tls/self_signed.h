@@ -22,6 +22,7 @@ struct CertificateRequest {
   env::Duration begins_in{0};           // from now
   env::Duration ends_in{0};
   bool authority = false;
+  bool client_only = false;  // no server can use it
 };
 
 // Signed by `issuer`, or by itself.
@@ -34,6 +35,10 @@ std::string PublicKeyOf(const std::string& key);
 Result<std::string> SignCertificate(const CertificateRequest& request,
                                     const std::string& public_key, const KeyPair& issuer);
 
+// A second certificate for the first authority in this text, signed by `issuer`. Shown after a leaf of
+// that authority, it makes the leaf good for those who trust only the issuer.
+Result<std::string> CrossSign(const std::string& authority, const KeyPair& issuer);
+
 struct Signed {
   std::string common_name;
   std::vector<std::string> hosts;
@@ -42,6 +47,8 @@ struct Signed {
 };
 // What a certificate says, if one of the authorities has signed it. It may have expired.
 std::optional<Signed> ReadSigned(const std::string& pem, const std::string& authorities);
+// The same, whoever has signed it.
+std::optional<Signed> ReadUnchecked(const std::string& pem);
 
 // Whether the first certificate in this text was valid until a moment in the past.
 bool HasExpired(const std::string& pem);
