@@ -1,4 +1,11 @@
 // What members and nodes share about the certificates of a cluster from `cairn init`.
+//
+// The CAs, the one of them that signs, and the revoked keys together have an *edition*, a number that
+// rises with each change. A node keeps up with it through the client port of one member:
+//
+//   1. kEditionCall, every two seconds.
+//   2. kCheckInCall for new files: at its start, for a new edition, and when a renewal is due.
+//   3. kCheckInCall again once it uses them. So the members know when they may drop an old CA.
 #pragma once
 
 #include <algorithm>
@@ -12,8 +19,12 @@ namespace cairn::pki {
 
 inline constexpr char kClientPort[] = "2379";
 
-// Takes a node's certificate, which may have expired. The answer is a NodeFiles for the same key, so it
-// is of no use to anybody else.
+// The answer is a CurrentEdition.
+inline constexpr char kEditionCall[] = "/cairnpb.Join/Edition";
+// Takes a SignedReport. The answer is a NodeUpdate, or empty if the report names an edition.
+inline constexpr char kCheckInCall[] = "/cairnpb.Join/CheckIn";
+// All that 0.4.0 has. Takes a node's certificate, which may have expired. The answer is a NodeFiles for
+// the same key, so it is of no use to anybody else.
 inline constexpr char kRenewCall[] = "/cairnpb.Join/Renew";
 
 struct NodeFiles {
@@ -21,6 +32,40 @@ struct NodeFiles {
 };
 void Fields(auto& io, Is<NodeFiles> auto& v) {
   io(v.authorities, v.peer_authorities, v.certificate);
+}
+
+struct CurrentEdition {
+  uint64_t number = 0;  // 0: the cluster has no record of its trust yet
+};
+void Fields(auto& io, Is<CurrentEdition> auto& v) {
+  io(v.number);
+  io.SkipRest();
+}
+
+struct NodeReport {
+  std::string certificate;  // it may have expired, or be of a CA that is gone
+  std::string address;      // that it wants a certificate for; empty: the same as before
+  uint64_t uses = 0;        // the edition of its files; 0: it asks for new ones
+};
+void Fields(auto& io, Is<NodeReport> auto& v) {
+  io(v.certificate, v.address, v.uses);
+  io.SkipRest();
+}
+
+struct SignedReport {
+  std::string report;
+  std::string signature;  // by the certificate's key, of kCheckInCall and then the report
+};
+void Fields(auto& io, Is<SignedReport> auto& v) { io(v.report, v.signature); }
+
+struct NodeUpdate {
+  uint64_t edition = 0;
+  NodeFiles files;
+  std::string revoked, peer_revoked;  // ca.pem.revoked and peer-ca.pem.revoked
+};
+void Fields(auto& io, Is<NodeUpdate> auto& v) {
+  io(v.edition, v.files, v.revoked, v.peer_revoked);
+  io.SkipRest();
 }
 
 inline Status Save(env::FileSystem& files, const std::string& folder, const NodeFiles& node) {

@@ -65,8 +65,12 @@ class WorkerProcess {
     if (Status s = external_client_.Open(std::bind_front(&WorkerProcess::AddMetrics, this));
         !s.ok())
       return s;
-    Connect();
-    Watch();
+    external_client_.WhenCertified([this](const Status& certified) {
+      failure_ = certified;
+      if (!failure_.ok()) return real_.loop().Stop();
+      Connect();
+      Watch();
+    });
     real_.loop().Run();
     return failure_;
   }

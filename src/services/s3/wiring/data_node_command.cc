@@ -51,8 +51,11 @@ class DataNodeProcess {
     if (Status s = external_client_.Open(std::bind_front(&DataNodeProcess::AddMetrics, this));
         !s.ok())
       return s;
-    node_ = objects::StandaloneNode::Make(external_client_.env(), Options());
-    Watch();
+    external_client_.WhenCertified([this](const Status& certified) {
+      if (!certified.ok()) return Fail(certified);
+      node_ = objects::StandaloneNode::Make(external_client_.env(), Options());
+      Watch();
+    });
     real_.loop().Run();
     return failure_;
   }
@@ -63,7 +66,7 @@ class DataNodeProcess {
     page->Gauge("cairn_node_disks", "Disks that this data node is configured with",
                 static_cast<double>(flags_.disks.size()));
     page->Gauge("cairn_node_open_disks", "Disks that this data node can use",
-                static_cast<double>(node_->open_disks()));
+                node_ != nullptr ? static_cast<double>(node_->open_disks()) : 0);
   }
 
   objects::StandaloneOptions Options() {

@@ -163,8 +163,15 @@ Status ExternalClient::Open(std::function<void(frontend::MetricsText*)> more_met
   if (known.ok()) members_ = Trim(*known);
   for (const std::string_view address : SplitList(members_))
     token_.members.push_back({std::string(address)});
-  if (!flags_.pki_dir.empty()) renewal_.emplace(env_, flags_.pki_dir);
   return flags_.metrics.empty() ? OkStatus() : ServeMetrics(std::move(more_metrics));
+}
+
+void ExternalClient::WhenCertified(std::function<void(const Status&)> begin) {
+  if (flags_.pki_dir.empty()) return begin(OkStatus());
+  const std::optional<membership::Url>& url = flags_.advertise ? flags_.advertise : flags_.listen;
+  renewal_.emplace(env_, flags_.pki_dir, url && !IsEverywhere(*url) ? url->host : "",
+                   token_.members);
+  renewal_->Start(std::move(begin));
 }
 
 Status ExternalClient::ServeMetrics(std::function<void(frontend::MetricsText*)> more) {
@@ -220,7 +227,8 @@ Result<env::Address> ExternalClient::Listen(objects::DataNode& server,
 
 Status ExternalClient::Judge(const Status& link, bool joined) {
   serves_ = joined && link.ok();
-  if (renewal_) renewal_->Look(token_.members);
+  // Its CAs may have been replaced while it was switched off.
+  if (renewal_ && !renewal_->settled()) return OkStatus();
   const StatusCode code = link.code();
   if (!joined && (code == StatusCode::kUnauthenticated || code == StatusCode::kAlreadyExists))
     return {code, link.message() + ". Make a new token with `cairn " +

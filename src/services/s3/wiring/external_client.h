@@ -58,6 +58,9 @@ class ExternalClient {
 
   // Call this once, before all else.
   Status Open(std::function<void(frontend::MetricsText*)> more_metrics);
+  // Calls `begin` once others would accept its certificate, perhaps inside this call. With --pki-dir and
+  // a new address, it asks the members for another first. An error says why it gets none.
+  void WhenCertified(std::function<void(const Status&)> begin);
   // With the data port's TLS.
   env::Env env() const { return {env_.executor, env_.files, *network_}; }
   // It also has the members that the last run knew.
@@ -66,9 +69,8 @@ class ExternalClient {
   void NoteMembers(const std::vector<env::Address>& addresses);
   // Returns the address by which others reach it. `own_host` is that of the Contact.
   Result<env::Address> Listen(objects::DataNode& server, const std::string& own_host) const;
-  // Call it once in each kWatchInterval, with the status of the link to the members. It renews the
-  // certificate, and logs a lasting error. It returns one that is final: a
-  // refusal before the process has `joined`.
+  // Call it once in each kWatchInterval, with the status of the link to the members. It logs a
+  // lasting error. It returns one that is final: a refusal before the process has `joined`.
   Status Judge(const Status& link, bool joined);
 
  private:
