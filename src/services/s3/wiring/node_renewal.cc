@@ -81,7 +81,8 @@ env::Routine<> NodeRenewal::Run() {
         warnings_.Allow(env_.executor.Now())) {
       log::Warn("cannot renew its certificate", {{"error", outcome.message()}});
     }
-    co_await env::Sleep(env_.executor, env::seconds(refused && settled_ ? 60 : 1));
+    const env::Duration pause = env::seconds(refused && settled_ ? 60 : 1);
+    co_await env::Sleep(env_.executor, pause);
   }
 }
 
