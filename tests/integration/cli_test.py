@@ -28,7 +28,7 @@ BAD_COMMAND_LINES = [
     (["--name=m3", f"--initial-cluster={TWO_MEMBERS}"], "m3=http://localhost:2380"),
     (["--name=m1", f"--initial-cluster={TWO_MEMBERS}"], "--initial-advertise-peer-urls"),
     (["--initial-cluster=a=http://h:1,b=http://h:1"], "twice"),
-    (["--initial-cluster-state=old"], "new or existing"),
+    (["--initial-cluster-state=old"], "new, existing or auto"),
     (["--heartbeat-interval=fast"], "whole number"),
     (["--heartbeat-interval=1000", "--election-timeout=1000"], "at least 5000 ms"),
     (["--election-timeout=60000"], "50000"),

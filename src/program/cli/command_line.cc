@@ -16,6 +16,7 @@
 #include "src/program/cli/standalone_command.h"
 #include "src/program/cli/status_command.h"
 #include "src/program/config/data_dir.h"
+#include "src/services/common/config/address.h"
 #include "src/services/common/config/flags.h"
 #include "src/services/common/config/spelling.h"
 #include "src/services/common/help.h"
@@ -152,7 +153,7 @@ Status NoSuchCommand(const std::string& complaint, std::string_view word) {
 // Each flag comes once, and as etcd's users know it: with its default.
 std::string ServerFlagsHelp() {
   const std::vector<std::string_view> common = Split(
-      "name data-dir config-file listen-client-urls advertise-client-urls listen-peer-urls "
+      "name data-dir config-file address listen-client-urls advertise-client-urls listen-peer-urls "
       "initial-advertise-peer-urls initial-cluster initial-cluster-state listen-zookeeper-urls "
       "listen-s3-urls listen-mount-urls disk cert-file key-file trusted-ca-file "
       "quota-backend-bytes auto-compaction-retention backup-repository log-level",
@@ -266,6 +267,7 @@ void WarnOfBeginning(const FlagValues& values, config::Config* config) {
 }
 
 struct Settings {
+  FlagValues written;  // without what follows from --address
   FlagValues values;
   config::Config config;
 };
@@ -286,6 +288,9 @@ Result<Settings> ReadSettings(const FlagValues& given, env::FileSystem& files,
     if (service.add_files == nullptr) continue;
     if (Status s = service.add_files(read, &*values); !s.ok()) return s;
   }
+  FlagValues written = *values;
+  if (Status s = config::FollowAddress(config::Runs::kMember, &*values); !s.ok()) return s;
+  if (!values->Given("address")) written = *values;
   auto config = config::MakeConfig(*values);
   if (!config.ok()) return config.status();
   const auto is_new = config::DataDir::IsNew(files, *config);
@@ -303,7 +308,7 @@ Result<Settings> ReadSettings(const FlagValues& given, env::FileSystem& files,
   } else {
     WarnOfBeginning(*values, &*config);
   }
-  return Settings{*std::move(values), *std::move(config)};
+  return Settings{std::move(written), *std::move(values), *std::move(config)};
 }
 
 // The output of `cairn config`.
@@ -317,8 +322,14 @@ Result<Request> PrintSettings(Settings settings, env::FileSystem& files) {
                   setting.shown + "=" + Quoted(setting.value) +
                       " is not UTF-8 text, and a configuration file can hold nothing else");
   }
-  settings.values.warnings = std::move(settings.config.warnings);
-  return Print(config::ToConfigFile(settings.values));
+  // As keys, these would no longer follow a changed address.
+  std::vector<std::string>& comments = settings.config.warnings;
+  for (const auto& [flag, setting] : settings.values.given) {
+    if (!settings.written.Given(flag))
+      comments.push_back("follows: " + flag + ": " + setting.value);
+  }
+  settings.written.warnings = std::move(comments);
+  return Print(config::ToConfigFile(settings.written));
 }
 
 // For `cairn server`, `witness` and `config`. `version` is the output of --version.

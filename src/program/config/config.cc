@@ -129,10 +129,11 @@ void ReadBeginning(const FlagValues& values, Config* config) {
   config->initial_cluster_token = reader.Text("initial-cluster-token");
   config->initial_cluster_token_given = values.Given("initial-cluster-token");
   const std::string state = reader.Word("initial-cluster-state");
-  if (state != "new" && state != "existing") {
-    reader.RefuseValue("initial-cluster-state", ": give new or existing");
+  if (state != "new" && state != "existing" && state != "auto") {
+    reader.RefuseValue("initial-cluster-state", ": give new, existing or auto");
   }
-  config->initial_cluster_state_existing = state == "existing";
+  config->initial_cluster_state_auto = state == "auto";
+  config->initial_cluster_state_existing = state == "existing" || state == "auto";
   config->initial_cluster_given = values.Given("initial-cluster");
   ComputeIds(ListMembers(values, &reader, config), config);
   config->first_start = reader.status();
@@ -344,6 +345,7 @@ Result<Config> MakeConfig(const FlagValues& values, membership::LookUp look_up) 
   config.look_up = std::move(look_up);
   Reader reader(values, &config.warnings);
   config.name = reader.Text("name");
+  config.address = reader.Text("address");
   config.name_given = values.Given("name");
   config.advertise_peer_urls_given = values.Given("initial-advertise-peer-urls");
   if (config.name.empty()) reader.Refuse("name", " is empty; give each member its own name");

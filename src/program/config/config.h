@@ -53,6 +53,8 @@ struct Config : Common {
   NodeId self;
   std::string initial_cluster_token;
   bool initial_cluster_state_existing = false;
+  // `auto`, which also sets the above: a member without data may found a cluster, or ask for a place.
+  bool initial_cluster_state_auto = false;
   bool initial_cluster_needs_all = false;  // a majority does not suffice to begin
   // InvalidArgument: why a member without data cannot start with these flags. A member that has
   // data ignores it: its data directory holds its identity.

@@ -160,7 +160,8 @@ TEST(Config, ContradictionsInTheClusterAreSaid) {
         << bad;
   }
   EXPECT_THAT(ErrorOf(Member1And({"--initial-cluster="})), HasSubstr("name=http://host:port"));
-  EXPECT_THAT(ErrorOf(Member1And({"--initial-cluster-state=old"})), HasSubstr("new or existing"));
+  EXPECT_THAT(ErrorOf(Member1And({"--initial-cluster-state=old"})),
+              HasSubstr("new, existing or auto"));
   EXPECT_THAT(ErrorOf({"--discovery=http://x/y"}), HasSubstr("--initial-cluster"));
   EXPECT_THAT(ErrorOf({"--discovery-endpoints=http://x:1"}), HasSubstr("--initial-cluster"));
   EXPECT_THAT(ErrorOf({"--proxy=on"}), HasSubstr("no proxy mode"));

@@ -197,8 +197,10 @@ Status DataDir::RefuseRemains() {
 Status DataDir::Begin(Random& random, const Config& config,
                       const std::optional<Identity>& unfinished) {
   if (!config.first_start.ok()) return config.first_start;
-  if (config.initial_cluster_state_existing) {
-    CHECK(config.joined.has_value(), "the cluster was asked who this member is");
+  CHECK(
+      config.joined || !config.initial_cluster_state_existing || config.initial_cluster_state_auto,
+      "the cluster was asked who this member is");
+  if (config.joined) {
     identity_ = {.cluster = config.joined->cluster,
                  .self = config.joined->self,
                  .name = config.name,
@@ -241,9 +243,8 @@ Status DataDir::Adopt(Identity found, const Config& config) {
     return {StatusCode::kAborted,
             whose +
                 ", which is no longer a member: it was removed from the cluster, or had lost its "
-                "data when it began with this directory. To bring the machine back, remove the "
-                "member if it is still listed, add it again, and start it with an empty directory "
-                "and --initial-cluster-state=existing"};
+                "data when it began with this directory. To bring the machine back, empty the "
+                "directory, and start it with --initial-cluster-state=existing or auto"};
   }
   if (config.name_given && config.name != found.name && IsAnonymous(found)) {
     found.name = config.name;

@@ -15,6 +15,9 @@ constexpr std::string_view kNoDiscovery =
 constexpr std::string_view kNoProxy = "there is no proxy mode";
 
 constexpr std::array kFlags = std::to_array<FlagSpec>({
+    {"address", kText, "", kMember,
+     "where others reach this machine; the member then serves all protocols on their usual ports, "
+     "except where a flag gives other URLs, or none"},
     {"advertise-client-urls", kList, "http://localhost:2379", kMember,
      "where clients reach this member, comma-separated"},
     {"audit-log", kPath, "", kLog,
@@ -106,7 +109,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"initial-cluster-needs-all", kBool, "false", kCluster,
      "begin a new cluster only when all first members answer; not with a witness"},
     {"initial-cluster-state", kText, "new", kCluster,
-     "new or existing; whether a member without data begins a cluster or joins one"},
+     "whether a member without data begins a cluster (new), joins one (existing), or does what "
+     "fits, and also adds or replaces itself (auto)"},
     {"initial-cluster-token", kText, "etcd-cluster", kCluster,
      "any text, the same on all members; it keeps two clusters with the same URLs apart"},
     {"key-file", kPath, "", kClientTls, "private key for --cert-file"},

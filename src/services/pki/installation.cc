@@ -6,14 +6,17 @@
 #include "src/base/text.h"
 #include "src/env/posix/child.h"
 #include "src/env/posix/real_env.h"
-#include "src/net/tls/openssl.h"
 #include "src/services/common/command.h"
+#include "src/services/common/config/address.h"
 
 namespace cairn::pki {
 namespace {
 
-std::string ToYaml(const Settings& settings) {
-  std::string text = "# From `cairn init` or `cairn join`. After a change, restart the service.\n";
+constexpr char kOriginOfSettings[] =
+    "From `cairn init` or `cairn join`. After a change, restart the service.";
+
+std::string ToYaml(const std::string& comment, const Settings& settings) {
+  std::string text = "# " + comment + "\n";
   for (const auto& [flag, value] : settings) {
     if (!value.empty()) text += flag + ": " + Quoted(value) + "\n";
   }
@@ -65,37 +68,12 @@ Status Installation::Prepare() {
   return machine_.disks.empty() ? files_.CreateDirectories(home_ + "/objects") : OkStatus();
 }
 
-// They differ between the roles, so one machine can have all three.
-Settings Installation::Ports() const {
-  const std::string& host = machine_.address;
-  const std::string ip = tls::IsIpAddress(host) ? host : "0.0.0.0";
-  if (role_ == Role::kWorker) {
-    return {{"listen-url", UrlOf(ip, "2383")},
-            {"advertise-url", UrlOf(host, "2383")},
-            {"listen-metrics-urls", UrlOf(ip, "2384", "http")}};
-  }
-  if (role_ == Role::kDataNode) {
-    return {{"listen-data-urls", UrlOf(ip, "2385")},
-            {"advertise-data-url", UrlOf(host, "2385")},
-            {"listen-metrics-urls", UrlOf(ip, "2386", "http")}};
-  }
-  return {{"listen-client-urls", UrlOf(ip, kClientPort)},
-          {"advertise-client-urls", UrlOf(host, kClientPort)},
-          {"listen-peer-urls", UrlOf(ip, kPeerPort)},
-          {"initial-advertise-peer-urls", UrlOf(host, kPeerPort)},
-          {"listen-metrics-urls", UrlOf(ip, "2381", "http")},
-          {"listen-data-urls", UrlOf(ip, "2382")},
-          {"advertise-data-url", UrlOf(host, "2382")},
-          {"listen-zookeeper-urls", UrlOf(ip, "2281", "tls")},
-          {"listen-s3-urls", UrlOf(ip, "9000")},
-          {"listen-mount-urls", UrlOf(ip, "9400")}};
-}
-
 Status Installation::CheckPorts() const {
   if (finished()) return OkStatus();
   env::posix::RealEnv real;
-  for (const auto& [flag, url] : Ports()) {
-    if (!flag.starts_with("listen")) continue;
+  for (const config::UsualPort& port : config::kUsualPorts) {
+    if (static_cast<Role>(port.process) != role_) continue;
+    const std::string url = UrlOf(config::ListenHost(machine_.address), port.number);
     const auto listener = real.env().network.Listen({url.substr(url.find("//") + 2)},
                                                     [](const std::unique_ptr<env::Stream>&) {});
     if (!listener.ok())
@@ -104,53 +82,67 @@ Status Installation::CheckPorts() const {
   return OkStatus();
 }
 
+// A node beside a member takes its address from there, so a move changes one line.
+Settings::value_type Installation::AddressSetting() const {
+  const std::string members = machine_.prefix + "/etc/cairn.yml";
+  const Result<std::string> text = env::ReadWholeFile(files_, members);
+  const Result<std::string> its = text.ok() ? config::ReadAddressFrom(*text, members) : text;
+  const bool follows = text.ok() ? its.ok() && *its == machine_.address : machine_.gets_member;
+  if (follows && role_ != Role::kMember) return {"address-from", members};
+  return {"address", machine_.address};
+}
+
 Settings Installation::CommonSettings() const {
-  Settings settings = Ports();
+  Settings settings = {AddressSetting(), {"pki-dir", home_ + "/pki"}};
   if (role_ != Role::kWorker) {
     const std::string disks = Join(machine_.disks, ",");
     settings.emplace_back("disk", disks.empty() ? home_ + "/objects" : disks);
     settings.emplace_back("zone", machine_.zone);
   }
-  settings.insert(settings.end(), {{"pki-dir", home_ + "/pki"},
-                                   {"peer-cert-file", pki_.PathOf("peer.pem")},
-                                   {"peer-key-file", pki_.PathOf("peer.key")},
-                                   {"peer-trusted-ca-file", pki_.PathOf("peer-ca.pem")}});
   return settings;
 }
 
-Settings Installation::MemberSettings(const std::string& initial_cluster,
+Settings Installation::MemberSettings(const std::string& other_members,
                                       int64_t lifetime_seconds) const {
   Settings settings = CommonSettings();
-  settings.insert(settings.begin(), {{"name", machine_.name},
-                                     {"data-dir", data_dir()},
-                                     {"initial-cluster", initial_cluster},
-                                     {"log-format", "text"},
-                                     {"audit-log", home_ + "/audit"}});
-  settings.insert(settings.end(), {{"peer-cert-allowed-cn", kMemberName},
-                                   {"peer-skip-client-san-verification", "true"},
+  settings.insert(settings.begin(), {"name", machine_.name});
+  settings.insert(settings.end(), {{"data-dir", data_dir()},
+                                   {"audit-log", home_ + "/audit"},
+                                   {"log-format", "text"},
                                    {"certificate-lifetime", std::to_string(lifetime_seconds) + "s"},
-                                   {"cert-file", pki_.PathOf("member.pem")},
-                                   {"key-file", pki_.PathOf("member.key")},
-                                   {"trusted-ca-file", pki_.PathOf("ca.pem")},
-                                   {"client-cert-auth", "true"}});
+                                   {"initial-cluster", other_members}});
+  std::erase_if(settings, [](const auto& setting) { return setting.second.empty(); });
   return settings;
 }
 
-Status Installation::FinishMember(Settings settings, const std::string& authorities) const {
+// The member keeps its own URL first in the file `endpoints`, so these follow a new address.
+Status Installation::WriteClientFiles() const {
   const std::string trusted = ForShell(EtcFile("ca.pem"));
   const std::string script = Join(
       {"# Makes this machine's root the cluster's root, for cairn and etcdctl.", "ETCDCTL_API=3",
        "ETCDCTL_ENDPOINTS=\"$(cat " + ForShell(pki_.PathOf("endpoints")) + ")\"",
        "ETCDCTL_CACERT=" + trusted, "ETCDCTL_CERT=" + ForShell(pki_.PathOf("root.pem")),
        "ETCDCTL_KEY=" + ForShell(pki_.PathOf("root.key")), "AWS_CA_BUNDLE=" + trusted,
-       "AWS_ENDPOINT_URL=" + ForShell(UrlOf(machine_.address, "9000")) + "\n"},
+       R"(AWS_ENDPOINT_URL="${ETCDCTL_ENDPOINTS%%,*}")",
+       "AWS_ENDPOINT_URL=\"${AWS_ENDPOINT_URL%:*}:9000\"\n"},
       "\nexport ");
-  if (Status s = env::posix::ReplacePublicFile(EtcFile("ca.pem"), authorities); !s.ok()) return s;
   if (Status s = env::posix::ReplacePublicFile(EtcFile("client.sh"), script); !s.ok()) return s;
-  settings.emplace_back("client-cert-optional", "true");
+  const Settings client = {{"endpoints-file", pki_.PathOf("endpoints")},
+                           {"endpoints", UrlOf(machine_.address, kClientPort)},
+                           {"cacert", EtcFile("ca.pem")},
+                           {"cert", pki_.PathOf("root.pem")},
+                           {"key", pki_.PathOf("root.key")}};
+  return env::posix::ReplacePublicFile(
+      EtcFile("client.yml"),
+      ToYaml("Makes this machine's root the cluster's root, for Cairn's commands.", client));
+}
+
+Status Installation::FinishMember(Settings settings, const std::string& authorities) const {
+  if (Status s = env::posix::ReplacePublicFile(EtcFile("ca.pem"), authorities); !s.ok()) return s;
+  if (Status s = WriteClientFiles(); !s.ok()) return s;
   // A machine that loses its data must not begin a new cluster, which would be open.
   settings.emplace_back("initial-cluster-state", "existing");
-  return env::posix::ReplacePublicFile(config_file_, ToYaml(settings));
+  return env::posix::ReplacePublicFile(config_file_, ToYaml(kOriginOfSettings, settings));
 }
 
 Status Installation::FinishNode(const std::string& node_token) const {
@@ -162,7 +154,7 @@ Status Installation::FinishNode(const std::string& node_token) const {
   Settings settings = CommonSettings();
   settings.emplace_back("token", token_file);
   settings.emplace_back(role_ == Role::kWorker ? "scratch" : "data-dir", home_);
-  return env::posix::ReplacePublicFile(config_file_, ToYaml(settings));
+  return env::posix::ReplacePublicFile(config_file_, ToYaml(kOriginOfSettings, settings));
 }
 
 Status Installation::Start(bool restart) const {

@@ -19,7 +19,7 @@ struct Machine {
   std::string prefix;  // before all paths. With one, there are no other users and no systemd
   std::string name, address, zone;
   std::vector<std::string> disks;
-  bool starts = true, has_worker = true;
+  bool starts = true, has_worker = true, gets_member = false;
 };
 
 // Flags and their values.
@@ -33,8 +33,8 @@ class Installation {
   // Finds its user, and makes its folders. Call it before the other steps.
   Status Prepare();
   Status CheckPorts() const;
-  // Without --initial-cluster-state and --client-cert-optional.
-  Settings MemberSettings(const std::string& initial_cluster, int64_t lifetime_seconds) const;
+  // Without --initial-cluster-state.
+  Settings MemberSettings(const std::string& other_members, int64_t lifetime_seconds) const;
   // These write to /etc. The configuration file comes last, so it marks a finished installation.
   Status FinishMember(Settings settings, const std::string& authorities) const;
   Status FinishNode(const std::string& node_token) const;
@@ -53,8 +53,9 @@ class Installation {
   env::posix::Account account() const { return account_; }
 
  private:
-  Settings Ports() const;
+  Settings::value_type AddressSetting() const;
   Settings CommonSettings() const;
+  Status WriteClientFiles() const;
 
   env::FileSystem& files_;
   const Machine& machine_;

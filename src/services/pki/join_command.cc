@@ -67,6 +67,7 @@ Result<Machine> ReadMachine(const Invocation& call, const JoinToken* token) {
   const std::string disks = Join(call.All("disk"), ",");
   for (const std::string_view disk : SplitList(disks))
     machine.disks.push_back(env::posix::RealPath(std::string(disk)));
+  machine.gets_member = token == nullptr || token->terms.role == Role::kMember;
   machine.starts = !call.On("no-start");
   machine.has_worker = !call.On("no-worker");
   return machine;
@@ -87,7 +88,7 @@ class Installer {
           member_.data_dir() +
           " is of a cluster with other members. Move it away, or see docs/operating/recovery.md");
     }
-    const Settings settings = member_.MemberSettings(machine_.name + "=" + PeerUrl(), lifetime);
+    const Settings settings = member_.MemberSettings("", lifetime);
     const Result<std::unique_ptr<env::posix::Child>> server = StartAlone(settings, lifetime);
     if (!server.ok()) return server.status();
     MemberCalls calls{machine_.address, member_.pki().PathOf("ca.pem"), &member_.pki()};
@@ -196,7 +197,8 @@ class Installer {
                                                         int64_t lifetime) {
     env::posix::ChildOptions options;
     options.program = env::posix::RealPath("/proc/self/exe");
-    options.argv = {"cairn", "server", "--log-outputs=" + FirstLog()};
+    options.argv = {"cairn", "server", "--log-outputs=" + FirstLog(),
+                    "--client-cert-optional=false"};
     for (const auto& [flag, value] : settings) options.argv.push_back("--" + flag + "=" + value);
     options.folder = "/";
     options.descriptors = {{2, 2}};

@@ -3,6 +3,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/invalid.h"
 #include "src/base/log.h"
+#include "src/base/text.h"
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/client/endpoint_list.h"
 #include "src/store/auth/rights.h"
@@ -82,7 +83,7 @@ Result<std::string> MemberCalls::AddMember(const std::string& name,
   if (!listed.ok()) return listed;
   etcdserverpb::MemberListResponse list;
   if (!list.ParseFromString(*listed)) return Invalid("the list of members is malformed");
-  std::string cluster = name + "=" + peer_url;
+  std::vector<std::string> others;
   bool added = false;  // by an earlier attempt
   for (const etcdserverpb::Member& member : list.members()) {
     const bool here = std::ranges::count(member.peerurls(), peer_url) > 0;
@@ -94,8 +95,9 @@ Result<std::string> MemberCalls::AddMember(const std::string& name,
                      "` on another one, and repeat this command. Otherwise give " +
                      (here ? "--address" : "--name"));
     }
-    for (const std::string& url : member.peerurls()) cluster += "," + member.name() + "=" + url;
+    for (const std::string& url : member.peerurls()) others.push_back(member.name() + "=" + url);
   }
+  const std::string cluster = Join(others, ",");
   if (added) return cluster;
   etcdserverpb::MemberAddRequest add;
   add.add_peerurls(peer_url);

@@ -20,7 +20,7 @@ struct MemberCalls {
   Result<std::string> Call(const std::string& path, const std::string& request) const;
   Status CloseCluster() const;
   Status MoveMember(uint64_t id, const std::string& peer_url) const;
-  // Returns the value for --initial-cluster.
+  // Returns the other members, as --initial-cluster takes them.
   Result<std::string> AddMember(const std::string& name, const std::string& peer_url) const;
 };
 

@@ -5,5 +5,5 @@ cairn_position_independent(cairn_values)
 
 # Reads flags and files of settings, for the process and for each service.
 cairn_library(settings
-  SOURCES common.cc config_file.cc flags.cc settings_kind.cc
+  SOURCES address.cc common.cc config_file.cc flags.cc settings_kind.cc
   DEPS cairn_values cairn_base cairn_env cairn_membership cairn_tls absl::strings yaml-cpp)

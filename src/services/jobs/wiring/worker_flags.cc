@@ -76,10 +76,10 @@ std::vector<frontend::FlagGroup> WorkerFlagGroups() {
 
 Result<WorkerFlags> ReadWorkerFlags(env::FileSystem& files, const frontend::Invocation& call) {
   WorkerFlags flags;
-  const Status read =
-      s3::ReadAsSettings(files, call, [&](config::Reader& reader, const auto& values) {
-        flags = ReadWorkerValues(reader, values);
-      });
+  const Status read = s3::ReadAsSettings(files, call, config::Runs::kWorker,
+                                         [&](config::Reader& reader, const auto& values) {
+                                           flags = ReadWorkerValues(reader, values);
+                                         });
   if (!read.ok()) return read;
   return flags;
 }

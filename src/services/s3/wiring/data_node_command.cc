@@ -184,18 +184,20 @@ Result<int> RunDataNodeCommand(const std::vector<OwnPath>& own_paths,
                                const frontend::Invocation& call) {
   DataNodeFlags flags;
   env::posix::PosixFileSystem files;
-  const Status read = ReadAsSettings(files, call, [&](config::Reader& reader, const auto& values) {
-    flags = {reader.Text("token"),
-             reader.Text("data-dir"),
-             config::ReadZone(&reader),
-             config::ReadDiskPaths(values),
-             ReadExternalClientFlags(reader, "listen-data-urls", "advertise-data-url"),
-             config::ReadLoneGateway(values, &reader),
-             own_paths};
-    if (flags.token.empty()) reader.Fail("--token is missing; `cairn node create NAME` makes one");
-    if (!flags.has_gateway() && flags.disks.empty())
-      reader.Fail("--disk is missing; only a gateway needs none");
-  });
+  const Status read = ReadAsSettings(
+      files, call, config::Runs::kDataNode, [&](config::Reader& reader, const auto& values) {
+        flags = {reader.Text("token"),
+                 reader.Text("data-dir"),
+                 config::ReadZone(&reader),
+                 config::ReadDiskPaths(values),
+                 ReadExternalClientFlags(reader, "listen-data-urls", "advertise-data-url"),
+                 config::ReadLoneGateway(values, &reader),
+                 own_paths};
+        if (flags.token.empty())
+          reader.Fail("--token is missing; `cairn node create NAME` makes one");
+        if (!flags.has_gateway() && flags.disks.empty())
+          reader.Fail("--disk is missing; only a gateway needs none");
+      });
   if (!read.ok()) return read;
   std::signal(SIGPIPE, SIG_IGN);
   log::SetSink(nullptr, log::Level::kInfo);

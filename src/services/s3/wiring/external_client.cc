@@ -36,11 +36,24 @@ config::FlagKind KindOfValue(std::string_view value) {
   return value == "TIME" ? config::FlagKind::kDuration : config::FlagKind::kText;
 }
 
+Status TakeMembersAddress(env::FileSystem& files, config::FlagValues* values) {
+  const std::string path(values->Get("address-from")), shown = values->Shown("address-from");
+  if (path.empty() || values->Given("address")) return OkStatus();
+  const Result<std::string> text = env::ReadWholeFile(files, path);
+  const Result<std::string> address = text.ok() ? config::ReadAddressFrom(*text, path) : text;
+  if (!address.ok())
+    return Invalid(shown + ": " + address.status().message() + "; give `address` instead");
+  values->given["address"] = {*address, path + ": address"};
+  return OkStatus();
+}
+
 }  // namespace
 
 frontend::FlagGroup NodeFlags() {
   return {"",
           {{"config-file", "FILE", "YAML with these flags as keys; the command line wins over it"},
+           {"address", "HOST", "where others reach this machine; it then opens its usual ports"},
+           {"address-from", "FILE", "take --address from the file of this machine's member"},
            {"listen-metrics-urls", "URLS", "where it answers /health and /metrics, without TLS"}},
           "As a service",
           /*lenient=*/true};
@@ -54,13 +67,14 @@ frontend::FlagGroup PeerTlsFlags() {
        {"peer-trusted-ca-file", "FILE", "the CA that signed the members' certificates"},
        {"pki-dir", "DIR",
         "where `cairn join` has put these; the members then renew them. "
-        "It does not replace the three flags above"},
+        "With --address, it replaces the three flags above"},
        {"peer-auto-tls", "", "use a self-signed certificate, if the members have this flag too"}},
       "If the members use TLS among themselves",
       /*lenient=*/true};
 }
 
 Status ReadAsSettings(env::FileSystem& files, const frontend::Invocation& call,
+                      config::Runs process,
                       const std::function<void(config::Reader&, const config::FlagValues&)>& read) {
   std::vector<config::FlagSpec> rows;
   for (const frontend::FlagGroup& group : call.command->flags) {
@@ -85,6 +99,8 @@ Status ReadAsSettings(env::FileSystem& files, const frontend::Invocation& call,
     for (const std::string& warning : file->warnings) log::Warn(warning);
     values->given.merge(file->given);
   }
+  if (Status s = TakeMembersAddress(files, &*values); !s.ok()) return s;
+  if (Status s = config::FollowAddress(process, &*values); !s.ok()) return s;
   config::Reader reader(*values, &warnings);
   read(reader, *values);
   return reader.status();
@@ -109,6 +125,7 @@ ExternalClientFlags ReadExternalClientFlags(config::Reader& reader, const std::s
   }
   ReadExternalClientTls(reader, flags.tls);
   flags.pki_dir = reader.Text("pki-dir");
+  if (!reader.Text("address-from").empty()) flags.own_member = reader.Text("address");
   flags.metrics = reader.ReadOptionalUrls("listen-metrics-urls");
   config::CheckListenUrls("listen-metrics-urls", flags.metrics, &reader);
   if (std::ranges::any_of(flags.metrics, &membership::Url::tls))
@@ -163,6 +180,11 @@ Status ExternalClient::Open(std::function<void(frontend::MetricsText*)> more_met
   if (known.ok()) members_ = Trim(*known);
   for (const std::string_view address : SplitList(members_))
     token_.members.push_back({std::string(address)});
+  // If this machine has moved, its member may be the only one, and is at no known address.
+  const auto own = membership::ParseUrl(
+      config::UrlOf(flags_.own_member, config::kMemberDataPort, secure_ ? "https" : "http"));
+  if (own.ok() && std::ranges::count(token_.members, own->ToAddress()) == 0)
+    token_.members.insert(token_.members.begin(), own->ToAddress());
   return flags_.metrics.empty() ? OkStatus() : ServeMetrics(std::move(more_metrics));
 }
 

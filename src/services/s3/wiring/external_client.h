@@ -17,12 +17,12 @@
 #include "src/objects/chain/data_node.h"
 #include "src/objects/remote/token.h"
 #include "src/services/common/command.h"
+#include "src/services/common/config/address.h"
 #include "src/services/common/metrics_text.h"
 #include "src/services/s3/wiring/node_renewal.h"
 
 namespace cairn::config {
 class Reader;
-struct FlagValues;
 }  // namespace cairn::config
 
 namespace cairn::s3 {
@@ -33,6 +33,7 @@ struct ExternalClientFlags {
   std::optional<membership::Url> advertise;
   tls::Settings tls;  // if it is self-signed, its files have no names yet
   std::string pki_dir;
+  std::string own_member;  // the address of a member on this machine; may be empty
   std::vector<membership::Url> metrics;
 };
 
@@ -41,6 +42,7 @@ frontend::FlagGroup PeerTlsFlags();
 // Lets `read` take the call's flags, and then those of --config-file, by the rules of `cairn server`.
 // Returns the first error.
 Status ReadAsSettings(env::FileSystem& files, const frontend::Invocation& call,
+                      config::Runs process,
                       const std::function<void(config::Reader&, const config::FlagValues&)>& read);
 // Reads the two named flags, and those of both groups above.
 ExternalClientFlags ReadExternalClientFlags(config::Reader& reader, const std::string& listen_flag,
