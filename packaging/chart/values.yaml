@@ -2,13 +2,46 @@
 image: ""
 imagePullSecrets: []
 
-# To change the number later, see docs/operating/setup.md#containers.
+# Change it with `helm upgrade`, and not with `kubectl scale`: docs/operating/containers.md#the-number-of-members.
 members: 3
-# `existing` for members that join a running cluster.
+# When you lower `members`, a Job first takes those members out of the cluster.
+shrink:
+  # In a closed cluster: a Secret with the password of root, as root.password.
+  passwordSecret: ""
+  # Further flags of its commands, such as a client's certificate.
+  flags: []
+# Only for an image of 0.4.0: `existing` for members that join a running cluster.
 clusterState: new
 clusterDomain: cluster.local
 # Further flags of `cairn server`.
 flags: []
+# A stopping pod serves this long, until all nodes and load balancers send new connections elsewhere.
+stopDelaySeconds: 10
+
+# A Secret with master.key. It encrypts objects and files, for good: docs/operating/encryption.md.
+masterKeySecret: ""
+
+# Backups on a schedule: docs/operating/containers.md#backups-and-restores.
+backup:
+  # https://HOST/BUCKET/PREFIX, or a folder of extraVolumeMounts that all members share.
+  repository: ""
+  # A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
+  credentialsSecret: ""
+  # A Secret with backup.key. Without it, backups are not encrypted.
+  keySecret: ""
+# If no pod has data, the cluster begins with the newest backup of this repository. The Secrets are as above.
+restore:
+  repository: ""
+  credentialsSecret: ""
+  keySecret: ""
+  # Further flags of `cairn restore`, such as --backup=NUMBER.
+  flags: []
+
+# Further Secrets, files and variables, as in a pod's spec. The members, the restore and the Job of `shrink` get them.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
 
 # etcd's API, SQLite volumes and the console are always on.
 services:

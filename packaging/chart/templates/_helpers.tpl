@@ -32,7 +32,7 @@ client: 2379
 - --peer-trusted-ca-file=/tls/ca.crt
 {{- end }}
 
-{{/* What members and workers share. It ends with the list of volumes. */}}
+{{/* What all pods share. It ends with the list of volumes. */}}
 {{- define "cairn.pod" -}}
 automountServiceAccountToken: false
 # A Service named etcd would set variables that look like flags.
@@ -51,25 +51,65 @@ volumes:
   - {name: tmp, emptyDir: {}}
 {{- end }}
 
-{{/* Likewise. It ends with the list of mounts. */}}
-{{- define "cairn.container" -}}
+{{- define "cairn.security" -}}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
-env:
-  - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-  - {name: TMPDIR, value: /tmp}
-  # For commands under `kubectl exec`.
-  - {name: ETCDCTL_ENDPOINTS, value: "{{ include "cairn.scheme" . }}://$(POD).{{ include "cairn.domain" . }}:2379"}
-  {{- if .Values.tlsSecret }}
-  - {name: ETCDCTL_CACERT, value: /tls/ca.crt}
-  {{- end }}
-volumeMounts:
-  - {name: tmp, mountPath: /tmp}
-  {{- if .Values.tlsSecret }}
-  - {name: tls, mountPath: /tls, readOnly: true}
-  {{- end }}
+{{- end }}
+
+{{- define "cairn.env" -}}
+- {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+- {name: TMPDIR, value: /tmp}
+# For commands under `kubectl exec`.
+- {name: ETCDCTL_ENDPOINTS, value: "{{ include "cairn.scheme" . }}://$(POD).{{ include "cairn.domain" . }}:2379"}
+{{- if .Values.tlsSecret }}
+- {name: ETCDCTL_CACERT, value: /tls/ca.crt}
+{{- end }}
+{{- end }}
+
+{{- define "cairn.mounts" -}}
+- {name: tmp, mountPath: /tmp}
+{{- if .Values.tlsSecret }}
+- {name: tls, mountPath: /tls, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{/* The start of a container without variables of its own. It ends with the list of mounts. */}}
+{{- define "cairn.container" -}}
+{{ include "cairn.security" . }}
+env: {{- include "cairn.env" . | nindent 2 }}
+volumeMounts: {{- include "cairn.mounts" . | nindent 2 }}
+{{- end }}
+
+{{/* Continues a list with the entries of another, which may be missing. */}}
+{{- define "cairn.more" -}}
+{{- range . }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the chart's root, a shell and a file of scripts/. Kubernetes would expand a single $. */}}
+{{- define "cairn.script" -}}
+{{- $name := index . 2 -}}
+command:
+  - {{ index . 1 }}
+  - -ec
+  - | {{- (first .).Files.Get (printf "scripts/%s.sh" $name) | trim | replace "$" "$$" | nindent 4 }}
+  - {{ $name }}
+{{- end }}
+
+{{/* How many members the installed release has; empty if Helm cannot look. `kubectl scale` does not change that. */}}
+{{- define "cairn.membersBefore" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- dig "metadata" "annotations" "cairn/members" .spec.replicas . }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the chart's root and the number of a member. Gives the names of its claims, with spaces between them. */}}
+{{- define "cairn.claimsOf" -}}
+{{- $pod := printf "%s-%d" (first .).Release.Name (last .) -}}
+data-{{ $pod }}{{ range until (int (first .).Values.disks.count) }} disk-{{ . }}-{{ $pod }}{{ end }}
 {{- end }}
 
 {{- define "cairn.claim" -}}

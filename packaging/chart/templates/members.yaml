@@ -2,7 +2,11 @@
 {{- $domain := include "cairn.domain" . }}
 {{- $self := printf "%s://$(POD).%s" $scheme $domain }}
 {{- $disks := until (int .Values.disks.count) }}
+{{- /* With --reuse-values, a release from an older chart lacks the newer values and their defaults. */}}
 {{- $apply := .Values.apply | default dict }}
+{{- $backup := .Values.backup | default dict }}
+{{- $restore := .Values.restore | default dict }}
+{{- $stopDelay := hasKey .Values "stopDelaySeconds" | ternary .Values.stopDelaySeconds 10 | int }}
 {{- $cluster := list }}
 {{- range until (int .Values.members) }}
 {{- $pod := printf "%s-%d" $.Release.Name . }}
@@ -12,34 +16,50 @@
 {{- if and (not $disks) (or .Values.services.s3 .Values.services.mount) }}
 {{- fail "services.s3 and services.mount need a disks.count of 1 or more" }}
 {{- end }}
+# The list is not in the pods' template, so that a change of it restarts no member.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .Release.Name }}-members
+  labels: {{- include "cairn.memberLabels" . | nindent 4 }}
+data:
+  ETCD_INITIAL_CLUSTER: {{ join "," $cluster | quote }}
+  ETCD_INITIAL_CLUSTER_STATE: {{ .Values.clusterState | default "new" | quote }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "cairn.memberLabels" . | nindent 4 }}
+  annotations: {cairn/members: {{ len $cluster | quote }}}
 spec:
   replicas: {{ .Values.members }}
   serviceName: {{ .Release.Name }}-pods
   # No member is ready before a majority runs.
   podManagementPolicy: Parallel
-  # The probe is about the default store. This gives the others time before an update stops the next member.
-  minReadySeconds: 15
+  # A ready pod may still be out of reach, because DNS caches its old address for 30 s. The probe is also only about the
+  # default store. So an update waits before it stops the next member.
+  minReadySeconds: 30
   selector:
     matchLabels: {{- include "cairn.memberLabels" . | nindent 6 }}
   template:
     metadata:
       labels: {{- include "cairn.memberLabels" . | nindent 8 }}
-      {{- if $apply.file }}
       annotations:
         kubectl.kubernetes.io/default-container: member
+        {{- if $apply.file }}
         # A changed file replaces the pods one by one, so a wrong one stops at the first.
         checksum/apply: {{ toJson $apply.file | sha256sum | quote }}
-      {{- end }}
-    spec:
-      {{- include "cairn.pod" . | nindent 6 }}
-        {{- with .Values.tlsSecret }}
-        - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
+    spec:
+      terminationGracePeriodSeconds: {{ add $stopDelay 30 }}
+      {{- include "cairn.pod" . | nindent 6 }}
+        {{- range $name, $secret := dict "tls" .Values.tlsSecret "master-key" .Values.masterKeySecret "backup-key" $backup.keySecret "restore-key" (and $restore.repository $restore.keySecret) }}
+        {{- if $secret }}
+        - {name: {{ $name }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
+        {{- end }}
+        {{- end }}
+        {{- include "cairn.more" .Values.extraVolumes | indent 8 }}
         {{- if $apply.file }}
         - {name: apply, configMap: {name: {{ .Release.Name }}-apply}}
         {{- with $apply.secret }}
@@ -54,21 +74,70 @@ spec:
               labelSelector:
                 matchLabels: {{- include "cairn.memberLabels" . | nindent 18 }}
       {{- end }}
+      {{- if $restore.repository }}
+      initContainers:
+        - name: restore
+          image: {{ quote .Values.image }}
+          resources: {{ toJson .Values.resources }}
+          {{- include "cairn.security" . | nindent 10 }}
+          env: {{- include "cairn.env" . | nindent 12 }}
+            - {name: DOMAIN, value: {{ quote $domain }}}
+            {{- include "cairn.more" .Values.extraEnv | indent 12 }}
+          envFrom:
+            - configMapRef: {name: {{ .Release.Name }}-members}
+            {{- include "cairn.more" .Values.extraEnvFrom | indent 12 }}
+            {{- with $restore.credentialsSecret }}
+            - secretRef: {name: {{ quote . }}}
+            {{- end }}
+          volumeMounts: {{- include "cairn.mounts" . | nindent 12 }}
+            - {name: data, mountPath: /var/lib/cairn}
+            {{- if $restore.keySecret }}
+            - {name: restore-key, mountPath: /restore-key, readOnly: true}
+            {{- end }}
+            {{- include "cairn.more" .Values.extraVolumeMounts | indent 12 }}
+          {{- include "cairn.script" (list . "bash" "restore") | nindent 10 }}
+          args:
+            - {{ print "--repository=" $restore.repository | quote }}
+            - --initial-advertise-peer-urls={{ $self }}:2380
+            - --initial-cluster=$(POD)={{ $self }}:2380
+            {{- if $restore.keySecret }}
+            - --encryption-key-file=/restore-key/backup.key
+            {{- end }}
+            {{- range $restore.flags }}
+            - {{ quote . }}
+            {{- end }}
+          terminationMessagePolicy: FallbackToLogsOnError
+      {{- end }}
       containers:
         - name: member
           image: {{ required "set image to the one that you have built" .Values.image | quote }}
           resources: {{ toJson .Values.resources }}
-          {{- include "cairn.container" . | nindent 10 }}
+          {{- include "cairn.security" . | nindent 10 }}
+          env: {{- include "cairn.env" . | nindent 12 }}
+            {{- include "cairn.more" .Values.extraEnv | indent 12 }}
+          envFrom:
+            - configMapRef: {name: {{ .Release.Name }}-members}
+            {{- include "cairn.more" .Values.extraEnvFrom | indent 12 }}
+            {{- with $backup.credentialsSecret }}
+            - secretRef: {name: {{ quote . }}}
+            {{- end }}
+          volumeMounts: {{- include "cairn.mounts" . | nindent 12 }}
             - {name: data, mountPath: /var/lib/cairn}
             {{- range $disks }}
             - {name: disk-{{ . }}, mountPath: /disks/{{ . }}}
             {{- end }}
+            {{- if .Values.masterKeySecret }}
+            - {name: master-key, mountPath: /master-key, readOnly: true}
+            {{- end }}
+            {{- if $backup.keySecret }}
+            - {name: backup-key, mountPath: /backup-key, readOnly: true}
+            {{- end }}
+            {{- include "cairn.more" .Values.extraVolumeMounts | indent 12 }}
+          {{- include "cairn.script" (list . "sh" "start") | nindent 10 }}
           args:
             - server
             - --name=$(POD)
             - --data-dir=/var/lib/cairn/data
-            - --initial-cluster={{ join "," $cluster }}
-            - --initial-cluster-state={{ .Values.clusterState }}
             - --initial-cluster-needs-all
             - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
             - --initial-advertise-peer-urls={{ $self }}:2380
@@ -100,9 +169,24 @@ spec:
             - --peer-skip-client-san-verification=true
             - --peer-cert-allowed-hostname=$(POD).{{ $domain }}
             {{- end }}
+            {{- if .Values.masterKeySecret }}
+            - --master-key-file=/master-key/master.key
+            {{- end }}
+            {{- with $backup.repository }}
+            - {{ print "--backup-repository=" . | quote }}
+            {{- if $backup.keySecret }}
+            - --backup-encryption-key-file=/backup-key/backup.key
+            {{- end }}
+            {{- end }}
             {{- range .Values.flags }}
             - {{ quote . }}
             {{- end }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          {{- if $stopDelay }}
+          # Kubernetes stops a pod and takes it out of the Service at once, but each node learns the latter a bit later.
+          lifecycle:
+            preStop: {exec: {command: [sleep, {{ quote $stopDelay }}]}}
+          {{- end }}
           ports:
             - {name: metrics, containerPort: 2381}
             {{- range $name, $port := include "cairn.clientPorts" . | fromYaml }}
