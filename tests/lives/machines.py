@@ -7,6 +7,7 @@ import http.client
 import itertools
 import json
 import random
+import re
 import select
 import shutil
 import subprocess
@@ -20,6 +21,7 @@ ADDRESSES = [f"127.0.0.{number}" for number in range(1, 100)]
 DISK_SIZES_MIB = (600, 800, 1100)
 CALL_TIMEOUT_S = 30
 ELECTION_MS = 2000
+AUTHORITY_FILES = ("ca.pem", "peer-ca.pem", "ca.key", "peer-ca.key")
 
 
 def password_of(user):
@@ -45,7 +47,7 @@ class Machine:
 
     def storage_flags(self):
         zones = self.site.shape.zones
-        return [*(f"--disk={disk}" for disk in self.disks), *self.site.peer_flags(),
+        return [*(f"--disk={disk}" for disk in self.disks), *self.site.peer_flags(self),
                 f"--listen-data-urls={self.site.scheme}://{self.address}:2382",
                 *([f"--zone=z{ADDRESSES.index(self.address) % zones}"] if zones else [])]
 
@@ -60,14 +62,27 @@ class Member(Machine, process_ends.Judged, local_cluster.Member):
         self.client_scheme = self.peer_scheme = site.scheme
         self.ssl_context, self.election_ms = site.tls, ELECTION_MS
         self.s3, self.zookeeper = f"{address}:9000", f"{address}:2181"
-        self.state = "new"
+        self.state, self.pki = "new", site.folder / f"{name}.pki"
         self.idle = collections.deque()
 
     def flags(self):
         scheme = self.site.scheme
         return [self.binary, "server", *super().flags(), *self.storage_flags(), *self.site.settings(),
+                *self.certificate_flags(),
                 f"--initial-cluster-state={self.state}", f"--listen-s3-urls={scheme}://{self.s3}",
                 f"--listen-zookeeper-urls={self.zookeeper}", f"--listen-mount-urls={scheme}://{self.address}:9400"]
+
+    def certificate_flags(self):
+        if not self.site.shape.pki:
+            return self.site.world.authority.server_flags("machine")[:2] if self.site.tls else []
+        return [f"--cert-file={self.pki}/member.pem", f"--key-file={self.pki}/member.key",
+                f"--trusted-ca-file={self.pki}/ca.pem", "--client-cert-auth", "--client-cert-optional",
+                "--peer-cert-allowed-cn=cairn:member", "--peer-skip-client-san-verification=true"]
+
+    def start(self):
+        if self.site.shape.pki and not self.pki.exists():
+            copy_files(AUTHORITY_FILES, self.site.world.authority.folder, self.pki)
+        super().start()
 
     def connection(self):
         with contextlib.suppress(IndexError):
@@ -113,6 +128,22 @@ class Node(Process):
         super().__init__(name, [], site.world.logs / f"{name}.log")
         self.site, self.binary = site, site.binary
         self.token, self.data_dir = None, site.folder / name
+        self.pki, self.certified_token = site.folder / f"{name}.pki", None
+
+    def start(self):
+        if self.site.shape.pki and self.token != self.certified_token:
+            self.certify()
+        super().start()
+
+    def certify(self):
+        """Gives it the files of a node that has joined under 0.4.0, so the cluster has no record of its key."""
+        fields, authority = dict(re.findall(r"(\w+): (.*)", self.token.read_text())), self.site.world.peer_authority
+        authority.sign(self.name, f"IP:{self.address}", f"/CN=cairn:node:{fields['cluster']}:{fields['id']}")
+        empty(self.pki)
+        copy_files(AUTHORITY_FILES[:2], authority.folder, self.pki)
+        for kind in ("pem", "key"):
+            shutil.move(authority.path(f"{self.name}.{kind}"), self.pki / f"peer.{kind}")
+        self.certified_token = self.token
 
 
 class DataNode(Machine, Node):
@@ -126,9 +157,14 @@ class DataNode(Machine, Node):
 
 
 class Worker(Node):
+    def __init__(self, site, name):
+        super().__init__(site, name)
+        self.address = next(site.world.addresses) if site.shape.pki else None
+
     def flags(self):
         return [self.binary, "worker", f"--token={self.token}", f"--scratch={self.data_dir}", "--slots=2",
-                "--isolation=none", *self.site.peer_flags()]
+                "--isolation=none", *self.site.peer_flags(self),
+                *([f"--listen-url=https://{self.address}:2383"] if self.address else [])]
 
 
 class Site:
@@ -167,7 +203,10 @@ class Site:
         draft.write_text("".join(f"{key}\n" for key in keys))
         draft.rename(self.key_file)
 
-    def peer_flags(self):
+    def peer_flags(self, process):
+        if self.shape.pki:
+            return [f"--pki-dir={process.pki}", f"--peer-cert-file={process.pki}/peer.pem",
+                    f"--peer-key-file={process.pki}/peer.key", f"--peer-trusted-ca-file={process.pki}/peer-ca.pem"]
         return self.world.authority.server_flags("machine", "--peer-")[:3] if self.tls else []
 
     def settings(self):
@@ -176,8 +215,6 @@ class Site:
         flags = [f"--connection-loops={shape.connection_loops}", f"--group-loops={shape.group_loops}",
                  f"--repair-after={self.repair_after}", f"--initial-cluster-token={self.cluster_token}",
                  "--objects-trash-time=20s", "--s3-lifecycle-day=100s", "--bcrypt-cost=4", "--log-format=text"]
-        if shape.tls:
-            flags += self.world.authority.server_flags("machine")[:2]
         if shape.encrypted:
             flags.append(f"--master-key-file={self.key_file}")
         if shape.scheduled_backups:
@@ -205,6 +242,14 @@ class Site:
         if self.tls:
             variables["ETCDCTL_CACERT"] = variables["AWS_CA_BUNDLE"] = self.world.authority.path("ca.pem")
         return variables
+
+
+def copy_files(names, source, target):
+    """Readers of the target see each file whole."""
+    target.mkdir(0o700, exist_ok=True)
+    for name in names:
+        shutil.copy(source / name, target / f"{name}.copy")
+        (target / f"{name}.copy").rename(target / name)
 
 
 def empty(folder):

@@ -25,11 +25,14 @@ class Shape:
     short_log: bool
     leader_lease: bool
     followers: bool  # programs read files while these grow
+    pki: bool = False  # the cluster keeps its own certificates, as after `cairn init`
 
     @classmethod
     def draw(cls, rng):
         members = rng.choice([1, 1, 3, 3, 3, 3, 3, 5])
         switches = {field.name: rng.random() < 0.5 for field in dataclasses.fields(cls) if field.type is bool}
+        switches["pki"] &= switches["tls"]
+        switches["users"] |= switches["pki"]
         return cls(members=members, data_nodes=rng.choice([0, 0, 1, 3]),
                    disks=rng.choice([2, 3, 6] if members == 1 else [1, 2]), zones=rng.choice([0, 0, 3]),
                    connection_loops=rng.choice([0, 2]), group_loops=rng.choice([1, 3]),

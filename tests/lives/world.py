@@ -46,6 +46,8 @@ class World:
         if self.shape.tls:
             self.authority = Authority(folder / "certificates")
             self.authority.sign("machine", hosts=",".join(f"IP:{address}" for address in ADDRESSES))
+        if self.shape.pki:  # these two are then the operator's copy of the cluster's CAs
+            self.peer_authority = Authority(self.authority.folder, "peer-ca")
         self.site = Site(self, previous or binary)
 
     def new_name(self, prefix):
