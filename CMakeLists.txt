@@ -83,7 +83,7 @@ set(folders
   replication/wal replication/snapshot replication/replica
   library/node library
   store/mvcc store/alarm store/auth store/auth/login store/lease
-  cluster/background cluster/membership cluster/version cluster/monitor cluster/placement cluster/apply
+  cluster/background cluster/membership cluster/version cluster/monitor cluster/placement cluster/trust cluster/apply
   cluster/archive cluster/leader cluster/witness cluster/member cluster/datadir
   objects services
   program/config program/offline program/logging program/admin program/server

@@ -6,7 +6,7 @@
 
 cairn_unit(children env_child env_guard env_machine env_question env_replay env_usage)
 cairn_unit(relay etcd_errors relay)
-cairn_unit(common_state alarm apply auth background leader lease membership placement version witness)
+cairn_unit(common_state alarm apply auth background leader lease membership placement trust version witness)
 cairn_unit(member datadir member member_parts service_store)
 cairn_unit(login auth_credentials auth_login frontend)
 cairn_unit(settings client etcd_config s3_config service settings zookeeper_config)

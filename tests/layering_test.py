@@ -14,8 +14,8 @@ LAYERS = {
     "src/replication": "wal snapshot < replica",
     "src/library": "node < .",
     "src/store": "command mvcc < alarm auth lease",
-    "src/cluster": "background membership < version monitor < placement < apply archive leader witness < member "
-                   "< datadir",
+    "src/cluster": "background membership < version monitor < placement trust < apply archive leader witness "
+                   "< member < datadir",
     "src/objects": ". < cipher < disk ledger < chain catalog < client manager < backup check remote < node",
     "src/services": "common < etcd s3 zookeeper < jobs mount pki primary sharding signon volumes < backup",
     "src/services/backup": "repository < import transfer < wiring",

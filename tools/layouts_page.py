@@ -99,7 +99,7 @@ class Source:
         if expression in COMPUTED:
             return COMPUTED[expression]
         forms = ["Fixed"] if self.path.parent == DATA_PORT else []
-        while wrapped := re.fullmatch(r"(?:codec::)?(Fixed|Rest|Loose|Always)\((.*)\)", expression):
+        while wrapped := re.fullmatch(r"(?:\w+::)?(Fixed|Rest|Loose|Always|AsList)\((.*)\)", expression):
             forms.append(wrapped[1])
             expression = wrapped[2]
         name, fixed = re.sub(r"\bv\.", "", expression), "Fixed" in forms or "Always" in forms

@@ -1,10 +1,12 @@
 #include "src/cluster/membership/cluster.h"
 
+#include <charconv>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/cluster/membership/removed.h"
 
 namespace cairn::membership {
 namespace {
@@ -66,6 +68,15 @@ std::optional<Member> Cluster::Find(NodeId id) const {
 
 bool Cluster::Removed(NodeId id) const {
   return store_.System(RecordKey(id, kRemovedPrefix)).has_value();
+}
+
+std::vector<NodeId> RemovedMembers(const mvcc::Store& store) {
+  std::vector<NodeId> ids;
+  store.VisitSystem(kRemovedPrefix, [&](std::string_view key, std::string_view) {
+    key.remove_prefix(kRemovedPrefix.size());
+    std::from_chars(key.data(), key.data() + key.size(), ids.emplace_back().value, 16);
+  });
+  return ids;
 }
 
 std::vector<Member> Cluster::FirstMembers() const {

@@ -2,6 +2,7 @@
 
 #include "src/base/check.h"
 #include "src/cluster/apply/map_applier.h"
+#include "src/cluster/apply/trust_applier.h"
 #include "src/cluster/apply/version_applier.h"
 #include "src/services/etcd/state/appliers/alarm_applier.h"
 #include "src/services/etcd/state/appliers/auth_applier.h"
@@ -21,6 +22,7 @@ Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms
   std::unique_ptr<apply::CommandApplier> chain = std::make_unique<apply::UnknownApplier>();
   chain = std::make_unique<AuthApplier>(directory, std::move(chain));
   if (group == kFirstGroup) {
+    chain = std::make_unique<apply::TrustApplier>(cluster, directory, std::move(chain));
     chain = std::make_unique<apply::MapApplier>(cluster, std::move(map_changed), std::move(chain));
     chain = std::make_unique<MembershipApplier>(cluster, std::move(chain));
   }

@@ -1,0 +1,127 @@
+// The changes of a Record, which are the bodies of command::Kind::kTrust. They need version::kSixth.
+//
+// The rules are pure functions. So a member tries a change on its own copy first, and proposes neither
+// what would be refused nor what would change nothing. Each change may be repeated.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <variant>
+
+#include "src/base/status.h"
+#include "src/cluster/trust/record.h"
+#include "src/store/auth/directory.h"
+
+namespace cairn::trust {
+
+// The whole record is in memory, and is written anew with each change.
+inline constexpr size_t kMostInvitations = 1024;
+inline constexpr size_t kMostCertificates = 4096;
+// For a user who makes its own. Revoked ones count until they expire.
+inline constexpr size_t kMostOwnCertificates = 64;
+
+// Only does what precedes every change: it ends what has lost its reason, or has expired.
+struct Tidy {};
+void Fields(auto& /*io*/, Is<Tidy> auto& /*v*/) {}
+
+// These two need the role root.
+struct Invite {
+  std::string hash;
+  Invitation invitation;  // the caller becomes its maker
+};
+void Fields(auto& io, Is<Invite> auto& v) { io(v.hash, v.invitation); }
+struct EndInvitation {
+  std::string hash;
+};
+void Fields(auto& io, Is<EndInvitation> auto& v) { io(v.hash); }
+
+// Reserves an invitation for one machine.
+struct Claim {
+  std::string hash, claimant, name;
+  int64_t now = 0;
+};
+void Fields(auto& io, Is<Claim> auto& v) { io(v.hash, v.claimant, v.name, v.now); }
+Status MayClaim(const Record& record, const Claim& claim);
+// These two record the machine that has claimed an invitation. It gets nothing before one has succeeded.
+struct AdmitMember {
+  std::string hash;
+  Member member;  // the cluster must have it
+};
+void Fields(auto& io, Is<AdmitMember> auto& v) { io(v.hash, v.member); }
+struct AdmitNode {
+  std::string hash, node_token;  // only the first token counts
+  Node node;
+};
+void Fields(auto& io, Is<AdmitNode> auto& v) { io(v.hash, v.node_token, v.node); }
+
+// A member says which keys it has, and which edition it uses.
+struct Publish {
+  Member member;
+  std::string formerly = {};  // the peer key that its machine has replaced
+};
+void Fields(auto& io, Is<Publish> auto& v) { io(v.member, v.formerly); }
+
+struct NoteNode {
+  Node node;
+};
+void Fields(auto& io, Is<NoteNode> auto& v) { io(v.node); }
+struct EndNode {
+  std::string identity;
+};
+void Fields(auto& io, Is<EndNode> auto& v) { io(v.identity); }
+
+// These two are for the certificate's user, and for those with the role root.
+struct Certify {
+  std::string key;
+  Certificate certificate;
+};
+void Fields(auto& io, Is<Certify> auto& v) { io(v.key, v.certificate); }
+struct Revoke {
+  std::string key;
+};
+void Fields(auto& io, Is<Revoke> auto& v) { io(v.key); }
+
+// These two need the role root. They do nothing unless `generation` is that of the record.
+struct Begin {
+  uint64_t generation = 0;
+  Replacement replacement;
+};
+void Fields(auto& io, Is<Begin> auto& v) { io(v.generation, v.replacement); }
+struct Exempt {
+  uint64_t generation = 0;
+  Names machines;
+};
+void Fields(auto& io, Is<Exempt> auto& v) { io(v.generation, AsList(v.machines)); }
+// Ends the current phase, if it waits for nobody.
+struct Advance {};
+void Fields(auto& /*io*/, Is<Advance> auto& /*v*/) {}
+
+// The order is part of the format.
+using Change = std::variant<Tidy, Invite, EndInvitation, Claim, AdmitMember, AdmitNode, Publish,
+                            NoteNode, EndNode, Certify, Revoke, Begin, Exempt, Advance>;
+
+struct Command {
+  // As the proposer knows it. The applier's own id will not do, because a recovery replays the log.
+  ClusterId cluster;
+  int64_t reached = 0;  // a time that a majority has reached; 0: nothing expires
+  auth::Caller caller = {};
+  Change change = {};
+};
+void Fields(auto& io, Is<Command> auto& v) {
+  io(v.cluster, v.reached, v.caller.name, v.caller.since, v.change);
+}
+
+// The rest of the first group's state.
+struct Facts {
+  const mvcc::Store& store;
+  const membership::Cluster& cluster;
+  const auth::Directory& users;
+};
+
+// The record after the command, or why that is refused.
+Result<Record> Apply(Record record, const Command& command, const Facts& facts);
+// The record after a change of the users. Call it in that entry, or a new user of the same name could
+// inherit an invitation or a certificate.
+Record FollowUsers(Record record, const auth::Directory& users);
+
+}  // namespace cairn::trust

@@ -1,0 +1,305 @@
+#include "src/cluster/trust/change.h"
+
+#include <gtest/gtest.h>
+
+#include "src/cluster/apply/trust_applier.h"
+#include "src/store/mvcc/store_harness.h"
+
+namespace cairn::trust::change_test {
+namespace {
+
+constexpr NodeId kA{0xa}, kB{0xb}, kC{0xc};
+constexpr int64_t kNow = 1'000'000;
+
+Member Holder(NodeId id, const std::string& name, uint64_t edition = 0) {
+  return {id, name, {name + "-peer", name + "-member", name + "-root", "pem"}, {"ca1"}, edition};
+}
+
+// Stands for the appliers behind that of the record.
+class Others final : public apply::CommandApplier {
+ public:
+  Result<std::string> Apply(apply::Context& context, command::Kind, std::string_view) override {
+    return apply::EmptyReply(change(context.txn()));
+  }
+  std::function<Status(mvcc::WriteTxn&)> change;
+};
+
+class TrustTest : public ::testing::Test {
+ protected:
+  TrustTest() {
+    Entry([&](mvcc::WriteTxn& txn) {
+      for (const char* name : {"root", "boss", "anna", "ben"})
+        EXPECT_TRUE(users_.AddUser(txn, name, "hash", false).ok());
+      for (const char* name : {"root", "boss"})
+        EXPECT_TRUE(users_.GrantRole(txn, name, "root").ok());
+      return users_.SetClosed(txn, true);
+    });
+    for (const auto& [id, name] : {std::pair(kA, "a"), std::pair(kB, "b")}) {
+      Add(id);
+      EXPECT_TRUE(Do(Publish{Holder(id, name)}).ok());
+    }
+  }
+
+  Record record() { return DecodeRecord(h_.store().System(kRecordName)); }
+  Bulletin bulletin() { return BulletinOf(record()); }
+
+  // Also checks the rules that hold for every entry.
+  Status Run(command::Kind kind, const std::string& body) {
+    const Record before = record();
+    apply::Stats stats;
+    apply::Context context(h_.store(), h_.next(), ClusterId(99), kA, true, 1, 1, stats);
+    Status outcome = applier_.Apply(context, kind, body).status();
+    context.txn().Commit();
+    const Bulletin old = BulletinOf(before), now = bulletin();
+    EXPECT_TRUE(outcome.ok() || codec::Encode(before) == codec::Encode(record()));
+    EXPECT_GE(now.edition, old.edition);
+    EXPECT_TRUE(now.edition > old.edition ||
+                (now.revoked == old.revoked && now.peer_revoked == old.peer_revoked &&
+                 before.phase() == record().phase()));
+    return outcome;
+  }
+  // Each change is made twice, because each may be repeated.
+  Status Do(const Change& change, const std::string& user = "") {
+    const std::string body = codec::Encode(Command{id_, reached_, {user}, change});
+    Status outcome = Run(command::Kind::kTrust, body);
+    const std::string once = codec::Encode(record());
+    EXPECT_EQ(Run(command::Kind::kTrust, body).code(), outcome.code());
+    EXPECT_EQ(codec::Encode(record()), once);
+    return outcome;
+  }
+  void Entry(std::function<Status(mvcc::WriteTxn&)> change) {
+    others_->change = std::move(change);
+    EXPECT_TRUE(Run(command::Kind::kUserAdd, "").ok());
+  }
+  void Add(NodeId id) {
+    Entry([&](mvcc::WriteTxn& txn) {
+      cluster_.Save(txn, {id, "", {"https://host"}, {}});
+      return OkStatus();
+    });
+  }
+  void Remove(NodeId id) {
+    Entry([&](mvcc::WriteTxn& txn) {
+      cluster_.Remove(txn, id);
+      return OkStatus();
+    });
+    EXPECT_TRUE(Do(Tidy()).ok());
+  }
+  Status Invites(const std::string& user, const std::string& hash,
+                 std::vector<NodeId> origins = {}) {
+    return Do(Invite{hash, {"", std::move(origins), "", kNow, 60}}, user);
+  }
+  bool Claims(const std::string& hash, const std::string& claimant = "machine",
+              int64_t now = kNow) {
+    return Do(Claim{hash, claimant, "name", now}).ok();
+  }
+  Status Certifies(const std::string& caller, const std::string& key, const std::string& user,
+                   const std::string& authority = "ca1") {
+    return Do(Certify{key, {user, authority, kNow}}, caller);
+  }
+  Status Begins(const std::string& user = "root") {
+    Begin begin{0, {{}, {}, "ca2", ""}};
+    for (const Member& member : record().members) begin.replacement.sealed[member.id] = "sealed";
+    return Do(begin, user);
+  }
+  void Confirm(NodeId id, const std::string& name) {
+    EXPECT_TRUE(Do(Publish{Holder(id, name, record().replacement->since)}).ok());
+    EXPECT_TRUE(Do(Advance()).ok());
+  }
+
+  mvcc::StoreHarness h_{1};
+  membership::Cluster cluster_{ClusterId(99), h_.store(), {}};
+  auth::Directory users_{h_.store()};
+  Others* const others_ = new Others;
+  apply::TrustApplier applier_{cluster_, users_, std::unique_ptr<Others>(others_)};
+  ClusterId id_{1};
+  int64_t reached_ = 0;
+};
+
+TEST_F(TrustTest, AMalformedCommandIsRefused) {
+  EXPECT_EQ(Run(command::Kind::kTrust, "\x01").code(), StatusCode::kInvalidArgument);
+}
+
+TEST_F(TrustTest, AnInvitationAdmitsOneMachineInItsTime) {
+  EXPECT_FALSE(Invites("anna", "h").ok());
+  ASSERT_TRUE(Invites("boss", "h").ok());
+  EXPECT_FALSE(Claims("other"));
+  EXPECT_FALSE(Claims("h", "machine", kNow + 60));
+  EXPECT_FALSE(Claims("h", "machine", kNow - 60));
+  Add(kC);
+  EXPECT_FALSE(Do(AdmitMember{"h", Holder(kC, "c")}).ok()) << "it is not claimed";
+  EXPECT_TRUE(Claims("h"));
+  EXPECT_FALSE(Claims("h", "second"));
+  EXPECT_FALSE(Do(AdmitMember{"h", Holder(NodeId(0xd), "d")}).ok()) << "the cluster lacks it";
+  EXPECT_TRUE(Do(AdmitMember{"h", Holder(kC, "c")}).ok());
+  Remove(kC);
+  Add(NodeId(0xd));
+  EXPECT_FALSE(Do(AdmitMember{"h", Holder(kC, "c")}).ok());
+  EXPECT_FALSE(Do(AdmitMember{"h", Holder(NodeId(0xd), "c")}).ok());
+  reached_ = kNow + 60;
+  EXPECT_TRUE(Do(Tidy()).ok() && record().invitations.empty());
+}
+
+TEST_F(TrustTest, ARepeatedAdmissionDoesNotBringARemovedNodeBack) {
+  ASSERT_TRUE(Invites("boss", "h").ok() && Claims("h"));
+  ASSERT_TRUE(Do(AdmitNode{"h", "first", {"node:1", "n", "key", "host"}}).ok());
+  EXPECT_FALSE(Do(NoteNode{{"node:1", "n", "forged", "host"}}).ok());
+  ASSERT_TRUE(Do(EndNode{"node:1"}).ok());
+  EXPECT_TRUE(Do(AdmitNode{"h", "second", {"node:2", "n", "key", "host"}}).ok());
+  EXPECT_EQ(record().invitations.at("h").node_token, "first");
+  EXPECT_EQ(bulletin().peer_revoked, Names{"key"});
+  EXPECT_TRUE(Do(NoteNode{{"node:3", "n", "key", "host"}}).ok());
+  EXPECT_EQ(bulletin().peer_revoked, Names{});
+}
+
+TEST_F(TrustTest, AnInvitationEndsWithItsMakerOrItsRoleForGood) {
+  ASSERT_TRUE(Invites("boss", "role").ok() && Invites("root", "stays").ok());
+  Entry([&](auto& txn) { return users_.ChangePassword(txn, "boss", "other"); });
+  EXPECT_TRUE(Claims("role"));
+  Entry([&](auto& txn) { return users_.RevokeRole(txn, "boss", "root"); });
+  Entry([&](auto& txn) { return users_.GrantRole(txn, "boss", "root"); });
+  EXPECT_FALSE(Claims("role"));
+  ASSERT_TRUE(Invites("boss", "user").ok());
+  Entry([&](auto& txn) { return users_.DeleteUser(txn, "boss"); });
+  Entry([&](auto& txn) { return users_.AddUser(txn, "boss", "hash", false); });
+  Entry([&](auto& txn) { return users_.GrantRole(txn, "boss", "root"); });
+  EXPECT_FALSE(Claims("user"));
+  EXPECT_TRUE(Claims("stays"));
+  EXPECT_FALSE(Do(EndInvitation{"stays"}, "anna").ok());
+  EXPECT_TRUE(Do(EndInvitation{"stays"}, "boss").ok());
+  EXPECT_FALSE(Claims("stays"));
+}
+
+TEST_F(TrustTest, TheInvitationOfAStrangerEndsWhenAuthenticationBegins) {
+  Entry([&](auto& txn) {
+    Status opened = users_.SetClosed(txn, false);
+    users_.Disable(txn);
+    return opened;
+  });
+  ASSERT_TRUE(Invites("", "h").ok() && Claims("h"));
+  Entry([&](auto& txn) { return users_.SetClosed(txn, true); });
+  EXPECT_FALSE(Claims("h"));
+}
+
+TEST_F(TrustTest, ARemovalRevokesTheKeysAndEndsTheInvitationsOfThatMachine) {
+  ASSERT_TRUE(Invites("root", "of a", {kA}).ok() && Invites("root", "of either", {kA, kB}).ok());
+  Remove(kB);
+  EXPECT_TRUE(Claims("of a"));
+  EXPECT_FALSE(Claims("of either"));
+  EXPECT_EQ(bulletin().revoked, (Names{"b-member", "b-root"}));
+  EXPECT_EQ(bulletin().peer_revoked, Names{"b-peer"});
+  EXPECT_EQ(Exposed(record(), {"ca1"}), Names{"b"});
+  EXPECT_EQ(Exposed(record(), {"by hand"}), Names{});
+  EXPECT_FALSE(Do(Publish{Holder(kB, "b")}).ok());
+}
+
+TEST_F(TrustTest, AMemberThatWasNeverRecordedCountsAsExposed) {
+  Add(kC);
+  Remove(kC);
+  EXPECT_EQ(Exposed(record(), {"ca1"}), Names{"c"});
+  EXPECT_EQ(bulletin().revoked, Names{});
+}
+
+TEST_F(TrustTest, AMachineThatIsAMemberAgainIsNotExposed) {
+  Remove(kB);
+  Add(kC);
+  ASSERT_TRUE(Do(Publish{Holder(kC, "new"), "b-peer"}).ok());
+  EXPECT_EQ(Exposed(record(), {"ca1"}), Names{});
+  EXPECT_EQ(bulletin().peer_revoked, Names{"b-peer"});
+  Remove(kC);
+  EXPECT_EQ(Exposed(record(), {"ca1"}), Names{"new"});
+  Add(NodeId(0xd));
+  ASSERT_TRUE(Do(Publish{Holder(NodeId(0xd), "new")}).ok());  // it has kept its keys
+  EXPECT_EQ(Exposed(record(), {"ca1"}), Names{});
+  EXPECT_EQ(bulletin().peer_revoked, Names{"b-peer"});
+}
+
+TEST_F(TrustTest, AReplacedKeyIsRevoked) {
+  Member a = Holder(kA, "a");
+  a.keys.root = "fresh";
+  ASSERT_TRUE(Do(Publish{a}).ok());
+  EXPECT_EQ(bulletin().revoked, Names{"a-root"});
+  EXPECT_EQ(Exposed(record(), {"ca1"}), Names{});
+}
+
+TEST_F(TrustTest, ARestoreEndsInvitationsAndRevokesOnlyAfterAllHavePublished) {
+  ASSERT_TRUE(Invites("boss", "h").ok());
+  Entry([&](mvcc::WriteTxn& txn) {
+    for (const char* id : {"a", "b"}) txn.EraseSystem(std::string("member/000000000000000") + id);
+    return OkStatus();
+  });
+  id_ = ClusterId(2);
+  Add(kC);
+  EXPECT_FALSE(Claims("h"));
+  ASSERT_TRUE(Do(Tidy()).ok());
+  EXPECT_EQ(bulletin().peer_revoked, Names{});
+  ASSERT_TRUE(Do(Publish{Holder(kC, "a")}).ok());
+  EXPECT_EQ(bulletin().peer_revoked, Names{"b-peer"});
+  EXPECT_EQ(Exposed(record(), {"ca1"}), Names{"b"});
+}
+
+TEST_F(TrustTest, AUserCertifiesAndRevokesOnlyItsOwnKeys) {
+  ASSERT_TRUE(Certifies("anna", "hers", "anna").ok() && Certifies("boss", "his", "ben").ok());
+  EXPECT_FALSE(Certifies("anna", "k", "ben").ok());
+  EXPECT_FALSE(Certifies("", "k", "").ok());
+  EXPECT_FALSE(Certifies("boss", "k", "nobody").ok());
+  for (const char* taken : {"his", "a-root", "b-member"})
+    EXPECT_FALSE(Certifies("anna", taken, "anna").ok()) << taken;
+  EXPECT_FALSE(Do(Revoke{"his"}, "anna").ok());
+  EXPECT_TRUE(Do(Revoke{"hers"}, "anna").ok());
+  EXPECT_FALSE(Certifies("anna", "hers", "anna").ok());
+  Entry([&](auto& txn) { return users_.DeleteUser(txn, "ben"); });
+  Entry([&](auto& txn) { return users_.AddUser(txn, "ben", "hash", false); });
+  EXPECT_EQ(bulletin().revoked, (Names{"hers", "his"}));
+  reached_ = kNow + 3600;
+  EXPECT_TRUE(Do(Tidy()).ok() && bulletin().revoked.size() == 2) << "a clock may be late";
+  reached_ = kNow + 86'400;
+  EXPECT_TRUE(Do(Tidy()).ok() && record().certificates.empty());
+}
+
+TEST_F(TrustTest, AUserCannotFillTheRecord) {
+  for (size_t n = 0; n < kMostOwnCertificates; ++n) {
+    ASSERT_TRUE(Certifies("anna", std::to_string(n), "anna").ok());
+    ASSERT_TRUE(Do(Revoke{std::to_string(n)}, "anna").ok());
+  }
+  EXPECT_FALSE(Certifies("anna", "more", "anna").ok());
+  EXPECT_TRUE(Certifies("boss", "more", "anna").ok());
+}
+
+TEST_F(TrustTest, EachPhaseWaitsForEveryMachine) {
+  ASSERT_TRUE(Do(NoteNode{{"node:1", "n", "key", "host"}}).ok() && Invites("boss", "h").ok());
+  ASSERT_TRUE(Certifies("anna", "old", "anna").ok());
+  Add(kC);
+  Remove(kC);
+  EXPECT_FALSE(Begins("anna").ok());
+  EXPECT_FALSE(Do(Begin{0, {{}, {}, "ca2", "", {{kA, "only"}}}}, "root").ok());
+  ASSERT_TRUE(Begins().ok());
+  EXPECT_FALSE(Claims("h") || Invites("boss", "later").ok());
+  ASSERT_TRUE(Certifies("anna", "new", "anna", "ca2").ok());
+  for (const Phase phase : {Phase::kTrustBoth, Phase::kSignWithNew, Phase::kDropOld}) {
+    EXPECT_EQ(Awaited(record(), cluster_), (Names{"a", "b", "n"}));
+    Confirm(kA, "a");
+    Confirm(kB, "b");
+    EXPECT_EQ(record().phase(), phase);
+    ASSERT_TRUE(Do(NoteNode{{"node:1", "n", "key", "host", record().edition}}).ok());
+    ASSERT_TRUE(Do(Advance()).ok());
+  }
+  EXPECT_EQ(record().phase(), Phase::kSettled);
+  EXPECT_EQ(Exposed(record(), {"ca2"}), Names{});
+  EXPECT_TRUE(record().certificates.size() == 1 && record().certificates.contains("new"));
+  EXPECT_TRUE(record().replacement->sealed.empty());
+  EXPECT_TRUE(Begins().ok() && record().generation == 1) << "a late repetition begins nothing";
+}
+
+TEST_F(TrustTest, AnExemptedMemberCanFetchTheKeysLater) {
+  ASSERT_TRUE(Begins().ok());
+  EXPECT_FALSE(Do(Exempt{1, {"b"}}, "anna").ok());
+  ASSERT_TRUE(Do(Exempt{1, {"b"}}, "boss").ok());
+  for (int phase = 0; phase < 3; ++phase) Confirm(kA, "a");
+  EXPECT_EQ(record().phase(), Phase::kSettled);
+  EXPECT_TRUE(record().replacement->sealed.contains(kB));
+  Remove(kB);
+  EXPECT_EQ(Exposed(record(), {"ca2"}), Names{"b"}) << "it may have done so";
+}
+
+}  // namespace
+}  // namespace cairn::trust::change_test

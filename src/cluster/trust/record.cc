@@ -1,0 +1,81 @@
+#include "src/cluster/trust/record.h"
+
+#include <algorithm>
+
+#include "src/base/check.h"
+#include "src/base/log.h"
+
+namespace cairn::trust {
+
+const Member* Record::Find(NodeId id) const {
+  const auto found = std::ranges::find(members, id, &Member::id);
+  return found == members.end() ? nullptr : &*found;
+}
+
+Record DecodeRecord(const std::optional<std::string>& stored) {
+  Record record;
+  const bool whole = !stored || codec::Decode(*stored, record);
+  CHECK(whole, "record of whom the cluster trusts");
+  return record;
+}
+
+Bulletin BulletinOf(const Record& record) {
+  Bulletin bulletin{.cluster = record.cluster, .edition = record.edition};
+  bulletin.replacement = record.replacement;
+  for (const Member& gone : record.former) {
+    bulletin.revoked.insert({gone.keys.member, gone.keys.root});
+    bulletin.peer_revoked.insert(gone.keys.peer);
+  }
+  for (const auto& [key, edition] : record.ended_nodes) bulletin.peer_revoked.insert(key);
+  for (const auto& [key, certificate] : record.certificates) {
+    if (certificate.revoked) bulletin.revoked.insert(key);
+  }
+  // A machine that is admitted again may have kept its keys.
+  for (const Member& member : record.members) {
+    bulletin.revoked.erase(member.keys.member);
+    bulletin.revoked.erase(member.keys.root);
+    bulletin.peer_revoked.erase(member.keys.peer);
+  }
+  for (const Node& node : record.nodes) bulletin.peer_revoked.erase(node.key);
+  bulletin.revoked.erase("");
+  bulletin.peer_revoked.erase("");
+  return bulletin;
+}
+
+Names Awaited(const Record& record, const membership::Cluster& cluster) {
+  if (record.phase() == Phase::kSettled) return {};
+  const uint64_t since = record.replacement->since;
+  Names awaited, done;
+  for (const membership::Member& member : cluster.Members()) {
+    const Member* const known = record.Find(member.id);
+    if (known == nullptr) {
+      awaited.insert(NameOf(member));
+    } else if (known->edition < since) {
+      awaited.insert(known->name);
+    }
+  }
+  // A node that has joined twice confirms only under its second identity.
+  for (const Node& node : record.nodes) {
+    if (node.edition >= since) done.insert(node.key);
+  }
+  for (const Node& node : record.nodes) {
+    if (!done.contains(node.key)) awaited.insert(node.name);
+  }
+  for (const std::string& name : record.replacement->without) awaited.erase(name);
+  return awaited;
+}
+
+Names Exposed(const Record& record, const Names& authorities) {
+  Names exposed;
+  for (const Member& gone : record.former) {
+    const auto in_use = [&](const std::string& key) { return authorities.contains(key); };
+    if (std::ranges::any_of(gone.authorities, in_use)) exposed.insert(gone.name);
+  }
+  return exposed;
+}
+
+std::string NameOf(const membership::Member& member) {
+  return member.name.empty() ? log::Hex(member.id.value) : member.name;
+}
+
+}  // namespace cairn::trust

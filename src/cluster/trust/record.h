@@ -1,0 +1,172 @@
+// Record: whom a cluster from `cairn init` trusts. It is the record "trust" of the first group, and only
+// change.h alters it. It holds no secret in the clear, because the log and backups have it too.
+//
+// Invariants:
+// - An invitation has at most one claimant, and admits at most one machine.
+// - The maker of an invitation has had the role root ever since. A certificate that is not revoked has
+//   had its user ever since.
+// - A key that a member or node still has is never on a list of revoked keys.
+// - Only the members that were recorded when a replacement began can read the new CAs' keys. No
+//   invitation exists during a replacement, so nobody gets them later.
+// - A phase ends only after each machine has confirmed it, unless the operator has exempted that machine.
+// - `edition` rises with each change of BulletinOf, and never falls.
+//
+// A "key" is a tls::KeyId. Times are seconds since 1970.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/file_fields.h"
+#include "src/cluster/membership/cluster.h"
+
+namespace cairn::trust {
+
+inline constexpr std::string_view kRecordName = "trust";
+inline constexpr uint8_t kRecordFormat = 1;
+
+using Names = std::set<std::string>;
+// A field of that type is written as a list.
+template <class T>
+struct NamesField {
+  T& names;
+};
+template <class T>
+NamesField<T> AsList(T& names) {
+  return {names};
+}
+template <class T>
+void Fields(auto& io, const NamesField<T>& field) {
+  std::vector<std::string> list(field.names.begin(), field.names.end());
+  io(list);
+  if constexpr (!std::is_const_v<T>) field.names = Names(list.begin(), list.end());
+}
+
+struct Invitation {
+  std::string maker;  // a user; empty: nobody had to log in
+  // If root's certificate has made it, the members whose certificate that may have been.
+  std::vector<NodeId> origins = {};
+  std::string terms = {};  // a pki::Terms
+  int64_t made = 0, seconds = 0;
+  std::string claimant = {};  // a hash of the machine's claim and key; empty: it is unused
+  std::string used_by = {};   // that machine's name
+  // What the machine was admitted as. A repeated call must not replace what was removed since.
+  NodeId member = {};
+  std::string node_token = {};  // encrypted for the key of peer-ca
+
+  // One from a clock that was far ahead must not last until then.
+  bool IsOpen(int64_t now) const { return now - made < seconds && made - now < seconds; }
+};
+void Fields(auto& io, Is<Invitation> auto& v) {
+  io(v.maker, v.origins, v.terms, v.made, v.seconds, v.claimant, v.used_by, v.member, v.node_token);
+}
+
+struct MemberKeys {
+  std::string peer, member, root;
+  std::string peer_pem;  // the public key itself, to encrypt for it
+  friend bool operator==(const MemberKeys&, const MemberKeys&) = default;
+};
+void Fields(auto& io, Is<MemberKeys> auto& v) { io(v.peer, v.member, v.root, v.peer_pem); }
+
+struct Member {
+  NodeId id;
+  std::string name;
+  MemberKeys keys;         // empty: it has never published them
+  Names authorities = {};  // the keys of `ca` whose private keys its machine may have
+  uint64_t edition = 0;    // that its TLS uses at least
+};
+void Fields(auto& io, Is<Member> auto& v) {
+  io(v.id, v.name, v.keys, AsList(v.authorities), v.edition);
+}
+
+// A data node or worker.
+struct Node {
+  std::string identity;  // the common name of its certificate
+  std::string name, key, address;
+  uint64_t edition = 0;  // as for a member
+  friend bool operator==(const Node&, const Node&) = default;
+};
+void Fields(auto& io, Is<Node> auto& v) { io(v.identity, v.name, v.key, v.address, v.edition); }
+
+// Of a user. A revoked one stays until it has expired.
+struct Certificate {
+  std::string user;
+  std::string authority;  // the key that has signed it
+  int64_t until = 0;
+  bool revoked = false;
+};
+void Fields(auto& io, Is<Certificate> auto& v) { io(v.user, v.authority, v.until, v.revoked); }
+
+// The steps that replace the CAs, in their order. After the last one, they are settled again.
+enum class Phase : uint8_t { kSettled, kTrustBoth, kSignWithNew, kDropOld };
+
+// Certificates, in PEM format.
+struct Authorities {
+  std::string ca, peer_ca;
+};
+void Fields(auto& io, Is<Authorities> auto& v) { io(v.ca, v.peer_ca); }
+
+struct Replacement {
+  Authorities old, next;
+  std::string authority;  // the key of next.ca
+  std::string chain;      // leads from next.ca to the earlier CAs
+  // The new private keys, encrypted for the peer key of each member that may still need them.
+  std::map<NodeId, std::string> sealed = {};
+  Phase phase = Phase::kTrustBoth;
+  uint64_t began = 0, since = 0;  // the editions with which it, and its latest phase, began
+  Names without = {};             // machines that it does not wait for
+};
+void Fields(auto& io, Is<Replacement> auto& v) {
+  io(v.old, v.next, v.authority, v.chain, v.sealed, v.phase, v.began, v.since, AsList(v.without));
+  io.Check(v.phase <= Phase::kDropOld);
+}
+
+struct Record {
+  ClusterId cluster;  // of the last change; a restore or a recovery gives the cluster another id
+  uint64_t edition = 0;
+  std::map<std::string, Invitation> invitations;  // by the hash of the secret
+  std::vector<Member> members;                    // one for each id at most
+  std::vector<Member> former;                     // removed members, and replaced keys
+  std::vector<Node> nodes;
+  std::map<std::string, uint64_t> ended_nodes;      // their keys, with the edition before the end
+  std::map<std::string, Certificate> certificates;  // by key
+  uint64_t generation = 0;                          // rises when a replacement begins
+  std::optional<Replacement> replacement;           // the latest in this cluster
+
+  Phase phase() const { return replacement ? replacement->phase : Phase::kSettled; }
+  // Null if there is none.
+  const Member* Find(NodeId id) const;
+};
+void Fields(auto& io, Is<Record> auto& v) {
+  io(codec::Always(kRecordFormat), v.cluster, v.edition, v.invitations, v.members, v.former,
+     v.nodes, v.ended_nodes, v.certificates, v.generation, v.replacement);
+}
+
+// `stored` is the store's record, if it has one.
+Record DecodeRecord(const std::optional<std::string>& stored);
+
+// What the files of a member should say.
+struct Bulletin {
+  ClusterId cluster;
+  uint64_t edition = 0;
+  Names revoked = {}, peer_revoked = {};  // keys that `ca` and `peer-ca` no longer vouch for
+  std::optional<Replacement> replacement = {};
+};
+void Fields(auto& io, Is<Bulletin> auto& v) {
+  io(v.cluster, v.edition, AsList(v.revoked), AsList(v.peer_revoked), v.replacement);
+}
+Bulletin BulletinOf(const Record& record);
+
+// The names of the machines that the current phase waits for.
+Names Awaited(const Record& record, const membership::Cluster& cluster);
+// The names of the former members that may have the private key of one of these CAs.
+Names Exposed(const Record& record, const Names& authorities);
+// Its id, if it has no name yet.
+std::string NameOf(const membership::Member& member);
+
+}  // namespace cairn::trust
