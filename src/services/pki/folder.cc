@@ -1,9 +1,7 @@
 #include "src/services/pki/folder.h"
 
-#include <absl/strings/escaping.h>
-
 #include "src/base/invalid.h"
-#include "src/net/tls/openssl.h"
+#include "src/net/tls/keys.h"
 
 namespace cairn::pki {
 namespace {
@@ -11,14 +9,41 @@ namespace {
 constexpr std::chrono::hours kAuthorityLifetime(24 * 365 * 30);
 // Certificates begin this much earlier, so that a clock in the wrong time zone does no harm.
 constexpr int64_t kClockSlackSeconds = 86'400;
+// It follows member.pem, for clients that trust only an earlier CA.
+constexpr char kChainFile[] = "ca.chain.pem";
+// So clients keep working through this many replacements.
+constexpr size_t kLongestChain = 4;
 
-std::string InvitationName(const std::string& secret) {
-  return "invitations/" + absl::BytesToHexString(Fingerprint(secret));
+std::vector<std::string> CertificatesIn(const std::string& text) {
+  constexpr std::string_view kEnd = "-----END CERTIFICATE-----";
+  std::vector<std::string> all;
+  for (size_t from = 0, at = 0; (at = text.find(kEnd, from)) != std::string::npos;) {
+    at = std::min(text.size(), at + kEnd.size() + 1);
+    all.push_back(text.substr(from, at - from));
+    from = at;
+  }
+  return all;
 }
 
-Status NotAdmitted(const std::string& why) { return {StatusCode::kPermissionDenied, why}; }
+// Somebody may have edited the first text, and left out its last newline.
+std::string Appended(const std::string& first, const std::string& second) {
+  return first + (first.ends_with('\n') ? "" : "\n") + second;
+}
+
+tls::KeyPair MakeAuthority(const std::string& name) {
+  return tls::MakeCertificate({.common_name = "cairn-" + name,
+                               .begins_in = -std::chrono::hours(24),
+                               .ends_in = kAuthorityLifetime,
+                               .authority = true});
+}
 
 }  // namespace
+
+trust::Names KeysIn(const std::string& certificates) {
+  trust::Names keys;
+  for (const std::string& each : CertificatesIn(certificates)) keys.insert(tls::KeyId(each));
+  return keys;
+}
 
 Result<std::string> Folder::Read(const std::string& name) const {
   return env::ReadWholeFile(files_, PathOf(name));
@@ -32,6 +57,11 @@ Status Folder::Write(const std::string& name, const std::string& contents) const
   return env::ReplaceFile(files_, PathOf(name), contents);
 }
 
+Status Folder::Update(const std::string& name, const std::string& contents) const {
+  const Result<std::string> found = Read(name);
+  return found.ok() && *found == contents ? OkStatus() : Write(name, contents);
+}
+
 Result<std::string> Folder::Key(const std::string& name) const {
   Result<std::string> key = Read(name + ".key");
   if (key.ok() && tls::PublicKeyOf(*key).empty())
@@ -42,37 +72,56 @@ Result<std::string> Folder::Key(const std::string& name) const {
   return key;
 }
 
+FolderState Folder::State() const {
+  const Result<std::string> bytes = Read("state");
+  return codec::Parse<FolderState>(bytes.ok() ? *bytes : "").value_or(FolderState());
+}
+
+Status Folder::Keep(const FolderState& state) const {
+  return Update("state", codec::Encode(state));
+}
+
+Status Folder::ForgetEdition() const {
+  FolderState state = State();
+  state.edition = 0;
+  return Keep(state);
+}
+
+// ---- The authorities
+
 Status Folder::MakeAuthorities() const {
   for (const std::string name : {"ca", "peer-ca"}) {
     if (files_.Exists(PathOf(name + ".pem"))) continue;
-    const tls::KeyPair made = tls::MakeCertificate({.common_name = "cairn-" + name,
-                                                    .begins_in = -std::chrono::hours(24),
-                                                    .ends_in = kAuthorityLifetime,
-                                                    .authority = true});
+    const tls::KeyPair made = MakeAuthority(name);
     if (Status s = Write(name + ".key", made.key); !s.ok()) return s;
     if (Status s = Write(name + ".pem", made.certificate); !s.ok()) return s;
   }
-  return OkStatus();
+  return Keep({});
+}
+
+Result<tls::KeyPair> Folder::Signer(const std::string& authority) const {
+  const Result<std::string> listed = Read(authority + ".pem"), key = Read(authority + ".key");
+  if (!listed.ok() || !key.ok()) return listed.ok() ? key.status() : listed.status();
+  return tls::KeyPair{*listed, *key};
 }
 
 Result<Admission> Folder::Authorities() const {
-  Admission all;
-  for (const auto& [name, to] :
-       {std::pair("ca.pem", &all.files.authorities), std::pair("ca.key", &all.key),
-        std::pair("peer-ca.pem", &all.files.peer_authorities),
-        std::pair("peer-ca.key", &all.peer_key)}) {
-    const Result<std::string> text = Read(name);
-    if (!text.ok()) return text.status();
-    *to = *text;
-  }
+  const Result<tls::KeyPair> ca = Signer("ca"), peer_ca = Signer("peer-ca");
+  if (!ca.ok() || !peer_ca.ok()) return ca.ok() ? peer_ca.status() : ca.status();
+  Admission all{.files = {ca->certificate, peer_ca->certificate, ""}};
+  all.key = ca->key;
+  all.peer_key = peer_ca->key;
+  if (const Result<std::string> chain = Read(kChainFile); chain.ok()) all.chain = *chain;
   return all;
 }
 
 Status Folder::Install(const Admission& admission) const {
+  const trust::Bulletin bulletin = admission.bulletin.value_or(trust::Bulletin());
+  if (Status s = WriteRevoked(bulletin); !s.ok()) return s;
+  if (Status s = Keep({bulletin.cluster, bulletin.edition, false, ""}); !s.ok()) return s;
   for (const auto& [name, text] :
        {std::pair("ca.key", &admission.key), std::pair("peer-ca.key", &admission.peer_key),
-        std::pair("ca.pem.rules", &admission.rules),
-        std::pair("peer-ca.pem.rules", &admission.peer_rules),
+        std::pair(&kChainFile[0], &admission.chain),
         std::pair("ca.pem", &admission.files.authorities),
         std::pair("peer-ca.pem", &admission.files.peer_authorities)}) {
     if (Status s = Write(name, *text); !s.ok()) return s;
@@ -80,14 +129,17 @@ Status Folder::Install(const Admission& admission) const {
   return OkStatus();
 }
 
-Result<std::string> Folder::Sign(const std::string& authority, const tls::Signed& wanted) const {
-  const Result<std::string> listed = Read(authority + ".pem"), key = Read(authority + ".key");
-  if (!listed.ok() || !key.ok()) return listed.ok() ? key : listed;
+// ---- Signing
+
+Result<std::string> Folder::Sign(const std::string& authority, const tls::Signed& wanted,
+                                 bool client_only) const {
+  const Result<tls::KeyPair> signer = Signer(authority);
+  if (!signer.ok()) return signer.status();
   const int64_t slack = std::min(kClockSlackSeconds, wanted.lifetime_seconds / 10);
-  Result<std::string> made =
-      tls::SignCertificate({wanted.common_name, wanted.hosts, env::seconds(-slack),
-                            env::seconds(wanted.lifetime_seconds)},
-                           wanted.public_key, {*listed, *key});
+  tls::CertificateRequest request{wanted.common_name, wanted.hosts, env::seconds(-slack),
+                                  env::seconds(wanted.lifetime_seconds)};
+  request.client_only = client_only;
+  Result<std::string> made = tls::SignCertificate(request, wanted.public_key, *signer);
   if (made.ok()) return made;
   return Invalid("cannot sign with " + PathOf(authority + ".key") + ": " + made.status().message());
 }
@@ -101,8 +153,10 @@ Status Folder::Renew(const std::vector<std::string>& hosts, int64_t lifetime_sec
       wanted.common_name = name;
       wanted.hosts.clear();
     }
-    const Result<std::string> made = Sign(name == "peer" ? "peer-ca" : "ca", wanted);
-    if (Status s = made.ok() ? Write(name + ".pem", *made) : made.status(); !s.ok()) return s;
+    Result<std::string> made = Sign(name == "peer" ? "peer-ca" : "ca", wanted);
+    if (!made.ok()) return made.status();
+    if (const auto chain = Read(kChainFile); name == "member" && chain.ok()) *made += *chain;
+    if (Status s = Write(name + ".pem", *made); !s.ok()) return s;
   }
   return OkStatus();
 }
@@ -114,49 +168,166 @@ Result<NodeFiles> Folder::SignNode(const tls::Signed& node) const {
   return NodeFiles{all->files.authorities, all->files.peer_authorities, *made};
 }
 
-Status Folder::Keep(const std::string& secret, const Invitation& invitation) const {
-  return Write(InvitationName(secret), codec::Encode(invitation));
+Result<UserFiles> Folder::SignUser(const tls::Signed& user) const {
+  const Result<std::string> listed = Read("ca.pem");
+  const Result<std::string> made = listed.ok() ? Sign("ca", user, /*client_only=*/true) : listed;
+  if (!made.ok()) return made.status();
+  return UserFiles{*listed, *made, ""};
 }
 
-std::optional<Invitation> Folder::OpenInvitation(const std::string& name, int64_t now) const {
-  const Result<std::string> bytes = Read(name);
-  auto found = bytes.ok() ? codec::Parse<Invitation>(*bytes) : std::nullopt;
-  // A token from a clock that was far ahead must not last until then.
-  if (found && std::abs(now - found->made) >= found->terms.seconds) found.reset();
-  return found;
+Result<std::string> Folder::Encrypt(const std::string& secret) const {
+  const Result<std::string> key = Read("peer-ca.key");
+  return key.ok() ? tls::EncryptFor(*key, secret) : key;
 }
 
-Result<Invitation> Folder::Claim(const Application& application, const std::string& source,
-                                 int64_t now) const {
-  std::optional<Invitation> found = OpenInvitation(InvitationName(application.secret), now);
-  if (!found)
-    return NotAdmitted("the token has expired, or is unknown; `cairn invite` makes another");
-  const std::string claimant = Fingerprint(Fingerprint(application.claim) + application.public_key);
-  const std::string& address = application.address;
-  if (!found->claimant.empty() && found->claimant != claimant)
-    return NotAdmitted("another machine has used the token; `cairn invite` makes another");
-  // Otherwise a node could get a certificate for the address of another machine.
-  const bool calls_from_it =
-      tls::IsIpAddress(address) && tls::IpAddressBytes(address) == tls::IpAddressBytes(source);
-  const Terms& terms = found->terms;
-  if (terms.address.empty() ? terms.role != Role::kMember && !calls_from_it
-                            : terms.address != address) {
-    return NotAdmitted("the token is not for the address " + address +
-                       "; make one with `cairn invite " + NameOf(terms.role) +
-                       " --address=" + address + "`");
+Result<std::string> Folder::Decrypt(const std::string& encrypted) const {
+  const Result<std::string> key = Read("peer-ca.key");
+  return key.ok() ? tls::Decrypt(*key, encrypted) : key;
+}
+
+// ---- The member's own keys
+
+Status Folder::ReplaceUsedKeys() const {
+  FolderState state = State();
+  if (!state.used) return OkStatus();
+  if (state.formerly.empty()) {
+    const Result<std::string> old = Key("peer");
+    if (!old.ok()) return old.status();
+    state.formerly = tls::KeyId(*old);
+    if (Status s = Keep(state); !s.ok()) return s;
   }
-  found->claimant = claimant;
-  if (Status s = Keep(application.secret, *found); !s.ok()) return s;
-  return *found;
+  for (const char* name : {"member.key", "peer.key"}) {
+    if (Status s = Write(name, tls::MakeKey()); !s.ok()) return s;
+  }
+  state.used = false;
+  return Keep(state);
 }
 
-void Folder::ForgetExpired(int64_t now) const {
-  const Result<std::vector<std::string>> names = files_.List(PathOf("invitations"));
-  if (!names.ok()) return;
-  for (const std::string& each : *names) {
-    const std::string name = "invitations/" + each;
-    if (!OpenInvitation(name, now)) (void)files_.Remove(PathOf(name));
+Result<Holdings> Folder::TakeUp(const Issuing& own) const {
+  Holdings holdings{.state = State(), .keys = {}, .authorities = {}};
+  if (!std::exchange(holdings.state.used, true)) {
+    // Release 0.4.0 kept join tokens there, with the node tokens that they had given out.
+    (void)env::RemoveTree(files_, PathOf("invitations"));
+    if (!holdings.state.formerly.empty()) {
+      if (Status s = Write("root.key", tls::MakeKey()); !s.ok()) return s;
+      if (Status s = Renew(own.hosts, own.lifetime); !s.ok()) return s;
+    }
+    if (Status s = Keep(holdings.state); !s.ok()) return s;
   }
+  const Result<std::string> peer = Read("peer.key"), member = Read("member.key"),
+                            root = Read("root.key"), listed = Read("ca.pem");
+  for (const Result<std::string>* text : {&peer, &member, &root, &listed}) {
+    if (!text->ok()) return text->status();
+  }
+  holdings.keys = {tls::KeyId(*peer), tls::KeyId(*member), tls::KeyId(*root),
+                   tls::PublicKeyOf(*peer)};
+  holdings.authorities = KeysIn(*listed);
+  return holdings;
+}
+
+// ---- Following the cluster
+
+Result<trust::Replacement> Folder::MakeSuccessors(const std::map<NodeId, std::string>& recipients,
+                                                  const std::string& label) const {
+  const Result<Admission> old = Authorities();
+  if (!old.ok()) return old.status();
+  // Clients find an issuer by its name, so each CA needs its own.
+  const tls::KeyPair ca = MakeAuthority("ca-" + label), peer_ca = MakeAuthority("peer-ca-" + label);
+  const auto crossed = tls::CrossSign(ca.certificate, {old->files.authorities, old->key});
+  if (!crossed.ok()) return crossed.status();
+  trust::Replacement made{{old->files.authorities, old->files.peer_authorities},
+                          {ca.certificate, peer_ca.certificate},
+                          tls::KeyId(ca.certificate),
+                          *crossed};
+  std::vector<std::string> earlier = CertificatesIn(old->chain);
+  earlier.resize(std::min(earlier.size(), kLongestChain - 1));
+  for (const std::string& link : earlier) made.chain += link;
+  const std::string keys = codec::Encode(trust::Authorities{ca.key, peer_ca.key});
+  for (const auto& [member, public_key] : recipients) {
+    const Result<std::string> sealed = tls::EncryptFor(public_key, keys);
+    if (!sealed.ok()) return sealed.status();
+    made.sealed[member] = *sealed;
+  }
+  return made;
+}
+
+bool Folder::HasKeysOf(const trust::Authorities& authorities) const {
+  const Result<std::string> key = Read("ca.key"), peer_key = Read("peer-ca.key");
+  return key.ok() && peer_key.ok() && KeysIn(authorities.ca).contains(tls::KeyId(*key)) &&
+         KeysIn(authorities.peer_ca).contains(tls::KeyId(*peer_key));
+}
+
+Result<trust::Authorities> Folder::Unseal(const trust::Replacement& replacement,
+                                          NodeId self) const {
+  const Result<std::string> own = Read("peer.key");
+  if (!own.ok()) return own.status();
+  trust::Authorities keys;
+  if (const auto sealed = replacement.sealed.find(self); sealed != replacement.sealed.end()) {
+    const Result<std::string> plain = tls::Decrypt(*own, sealed->second);
+    if (plain.ok() && codec::Decode(*plain, keys) && tls::IsPair({replacement.next.ca, keys.ca}) &&
+        tls::IsPair({replacement.next.peer_ca, keys.peer_ca}))
+      return keys;
+  }
+  return Status(StatusCode::kPermissionDenied,
+                "the keys of the new CAs are not encrypted for this member's peer.key");
+}
+
+Status Folder::SignWith(const trust::Replacement& replacement,
+                        const trust::Authorities& keys) const {
+  const auto take = [this](const std::string& name, const tls::KeyPair& next) {
+    const Result<std::string> listed = Read(name + ".pem");
+    Status done = listed.status();
+    if (done.ok() && !KeysIn(*listed).contains(tls::KeyId(next.certificate)))
+      done = Write(name + ".pem", Appended(*listed, next.certificate));
+    return done.ok() ? Update(name + ".key", next.key) : done;
+  };
+  if (Status s = Update(kChainFile, replacement.chain); !s.ok()) return s;
+  if (Status s = take("ca", {replacement.next.ca, keys.ca}); !s.ok()) return s;
+  return take("peer-ca", {replacement.next.peer_ca, keys.peer_ca});
+}
+
+Status Folder::FollowPhase(const trust::Replacement& replacement, NodeId self,
+                           const Issuing& own) const {
+  using trust::Phase;
+  if (!HasKeysOf(replacement.next)) {
+    // Also in the first phase, so that nobody drops the old CAs while this member needs them.
+    const Result<trust::Authorities> keys = Unseal(replacement, self);
+    if (!keys.ok()) return keys.status();
+    // A member that has missed a whole replacement has no keys that anybody trusts.
+    if (replacement.phase != Phase::kTrustBoth || !HasKeysOf(replacement.old)) {
+      if (Status s = SignWith(replacement, *keys); !s.ok()) return s;
+    }
+  }
+  if (Status s = Renew(own.hosts, own.lifetime); !s.ok()) return s;
+  trust::Authorities trusted = replacement.next;
+  if (replacement.phase == Phase::kTrustBoth || replacement.phase == Phase::kSignWithNew) {
+    trusted = {Appended(replacement.old.ca, trusted.ca),
+               Appended(replacement.old.peer_ca, trusted.peer_ca)};
+  }
+  if (Status s = Update("ca.pem", trusted.ca); !s.ok()) return s;
+  return Update("peer-ca.pem", trusted.peer_ca);
+}
+
+Status Folder::WriteRevoked(const trust::Bulletin& bulletin) const {
+  const auto lines = [](const trust::Names& keys) {
+    std::string text;
+    for (const std::string& key : keys) text += key + "\n";
+    return text;
+  };
+  if (Status s = Update("ca.pem.revoked", lines(bulletin.revoked)); !s.ok()) return s;
+  return Update("peer-ca.pem.revoked", lines(bulletin.peer_revoked));
+}
+
+Status Folder::Follow(const trust::Bulletin& bulletin, NodeId self, const Issuing& own) const {
+  FolderState state = State();
+  if (std::exchange(state.cluster, bulletin.cluster) != bulletin.cluster) state.edition = 0;
+  if (bulletin.edition <= state.edition) return OkStatus();
+  if (Status s = WriteRevoked(bulletin); !s.ok()) return s;
+  if (bulletin.replacement && bulletin.replacement->since > state.edition) {
+    if (Status s = FollowPhase(*bulletin.replacement, self, own); !s.ok()) return s;
+  }
+  state.edition = bulletin.edition;
+  return Keep(state);
 }
 
 }  // namespace cairn::pki

@@ -333,19 +333,6 @@ Result<int> RunJoin(const Invocation& call) {
                                             : installer.JoinNode(*token));
 }
 
-Result<int> RunInvite(const Invocation& call) {
-  const auto role = std::ranges::find(kRoleNames, call.operands[0]) - kRoleNames.begin();
-  const Terms terms{static_cast<Role>(role), SecondsIn(call.Get("ttl")), call.Get("address")};
-  if (terms.seconds < 1 || terms.seconds > kLongestTokenSeconds)
-    return Invalid("--ttl must be from 1s to 24h");
-  if (Status s = CheckHost(terms.address); call.Has("address") && !s.ok()) return s;
-  const auto cluster = call.connect();
-  if (!cluster.ok()) return cluster.status();
-  const Result<std::string> token = (*cluster)->Ask(kInviteCall, codec::Encode(terms));
-  if (token.ok()) Say("cairn join " + *token);
-  return ExitStatusOf(token.status());
-}
-
 frontend::FlagGroup MachineFlags() {
   return {
       "",
@@ -381,19 +368,6 @@ std::vector<frontend::Command> JoinCommands() {
        {{"", "", "", RunInit}},
        {first},
        "cairn init --address=10.0.0.1"},
-      {"invite",
-       frontend::Task::kCluster,
-       "print the command with which one more machine joins",
-       "The join token works once, while the member that made it runs. A token for a member opens "
-       "the whole cluster, so keep it secret. This needs the role root.",
-       {{"", "member|data-node|worker", "", RunInvite}},
-       {{"",
-         {{"ttl", "TIME", "how long the token lasts, up to 24h", "1h"},
-          {"address", "HOST",
-           "the new machine's address; a data node or worker needs this unless it connects from "
-           "that IP address"}}},
-        client::ConnectionFlags()},
-       "cairn invite data-node"},
       {"join",
        frontend::Task::kCluster,
        "make this machine a member, data node or worker",

@@ -19,8 +19,14 @@ std::string Fingerprint(std::string_view bytes) {
   return std::string(auth::View(auth::HmacSha256("cairn join", bytes)));
 }
 
+std::string InvitationId(std::string_view hash) {
+  return absl::BytesToHexString(std::string(hash.substr(0, 6)));
+}
+
 std::string FormatJoinToken(const JoinToken& token) {
-  return std::string(kTokenPrefix) + absl::WebSafeBase64Escape(codec::Encode(token));
+  JoinToken flat = token;
+  for (const std::string& host : token.others) flat.host += "," + host;
+  return std::string(kTokenPrefix) + absl::WebSafeBase64Escape(codec::Encode(flat));
 }
 
 Result<JoinToken> ParseJoinToken(std::string_view text) {
@@ -28,8 +34,12 @@ Result<JoinToken> ParseJoinToken(std::string_view text) {
   std::string bytes;
   if (text.starts_with(kTokenPrefix) &&
       absl::WebSafeBase64Unescape(std::string(text.substr(kTokenPrefix.size())), &bytes)) {
-    const auto token = codec::Parse<JoinToken>(bytes);
-    if (token && IsHost(token->host)) return *token;
+    JoinToken token = codec::Parse<JoinToken>(bytes).value_or(JoinToken());
+    std::vector<std::string> hosts;
+    for (const std::string_view host : Split(token.host, ',')) hosts.emplace_back(host);
+    token.host = hosts.front();
+    token.others.assign(hosts.begin() + 1, hosts.end());
+    if (std::ranges::all_of(hosts, IsHost)) return token;
   }
   return Invalid("this is not a whole join token; `cairn invite` makes one");
 }

@@ -1,4 +1,5 @@
-// How a machine joins a cluster from `cairn init`. All calls go to the client port of one member.
+// The calls about trust in a cluster from `cairn init`. All go to the client port of any member. A
+// machine joins with these two:
 //
 //   1. kAuthorityCall, without checking the member. The answer must have the token's fingerprint.
 //   2. kRedeemCall with the token's secret, to a member that this authority has signed.
@@ -9,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/cluster/trust/record.h"
 #include "src/services/common/pki.h"
 
 namespace cairn::pki {
@@ -25,8 +27,8 @@ inline constexpr char kEndInvitationCall[] = "/cairnpb.Trust/EndInvitation";
 // These too, and both answer with a TrustStatus. The second takes a ReplaceRequest.
 inline constexpr char kTrustStatusCall[] = "/cairnpb.Trust/Status";
 inline constexpr char kReplaceCall[] = "/cairnpb.Trust/Replace";
-// Takes a member's peer.pem. The answer has the keys of the new CAs, encrypted for that member.
-inline constexpr char kKeysCall[] = "/cairnpb.Trust/Keys";
+// For a member whose peers refuse it, so it needs no login. Takes a NodeId. The answer is a Standing.
+inline constexpr char kStandingCall[] = "/cairnpb.Trust/Standing";
 
 // Users make these for themselves, and those with the role root for anybody.
 // Takes a UserRequest. The answer is a UserFiles.
@@ -58,6 +60,8 @@ struct JoinToken {
   std::string host;         // of the member that has made it
   std::string fingerprint;  // of ca.pem
   std::string secret;
+  // The hosts of more members. In the text of the token they follow `host`, with commas.
+  std::vector<std::string> others = {};
 };
 void Fields(auto& io, Is<JoinToken> auto& v) {
   io(v.terms, v.cluster, v.host, v.fingerprint, v.secret);
@@ -82,11 +86,12 @@ struct Admission {
   // For a member.
   std::string key = {}, peer_key = {};
   int64_t lifetime_seconds = 0;
-  std::string rules = {}, peer_rules = {};  // as in Bulletin
+  std::optional<trust::Bulletin> bulletin = {};
+  std::string chain = {};  // as in trust::Replacement
 };
 void Fields(auto& io, Is<Admission> auto& v) {
   io(v.files, v.node_token, v.key, v.peer_key, v.lifetime_seconds);
-  io.Tail(!v.rules.empty(), v.rules, v.peer_rules);
+  io.Tail(v.bulletin.has_value(), v.bulletin, v.chain);
   io.SkipRest();
 }
 
@@ -122,30 +127,45 @@ struct UserCertificate {
 };
 void Fields(auto& io, Is<UserCertificate> auto& v) { io(v.id, v.user, v.until); }
 
-// The steps that replace the CAs, in their order.
-enum class Phase : uint8_t { kSettled, kTrustBoth, kSignWithNew, kDropOld };
-
 struct ReplaceRequest {
-  uint64_t generation = 0;  // that of TrustStatus, so that a repeated call begins nothing
-  bool force = false;
+  // That of TrustStatus. A replacement begins only if the cluster still has it, so the call may be
+  // repeated. If one is under way, the call only adds to the machines that it does not wait for.
+  uint64_t generation = 0;
+  trust::Names without = {};
 };
-void Fields(auto& io, Is<ReplaceRequest> auto& v) { io(v.generation, v.force); }
+void Fields(auto& io, Is<ReplaceRequest> auto& v) { io(v.generation, trust::AsList(v.without)); }
 
 struct TrustStatus {
   uint64_t generation = 0;  // rises when a replacement begins
-  Phase phase = Phase::kSettled;
-  bool abandoned = false;                 // no member had the keys of the last replacement
-  std::vector<std::string> awaited = {};  // machines that have not finished the phase
-  std::vector<std::string> exposed = {};  // removed members that have the CAs' keys
-  std::vector<std::string> administrators = {};
+  trust::Phase phase = trust::Phase::kSettled;
+  std::string authorities = {};      // ca.pem of the member that answers
+  trust::Names awaited = {};         // machines that have not finished the phase
+  trust::Names exposed = {};         // removed members that have the CAs' keys
+  trust::Names members = {};         // that have them rightly
+  trust::Names administrators = {};  // users with the role root
+  trust::Names certified = {};       // users with a certificate
 };
 void Fields(auto& io, Is<TrustStatus> auto& v) {
-  io(v.generation, v.phase, v.abandoned, v.awaited, v.exposed, v.administrators);
-  io.Check(v.phase <= Phase::kDropOld);
+  io(v.generation, v.phase, v.authorities, trust::AsList(v.awaited), trust::AsList(v.exposed),
+     trust::AsList(v.members), trust::AsList(v.administrators), trust::AsList(v.certified));
+  io.Check(v.phase <= trust::Phase::kDropOld);
+  io.SkipRest();
+}
+
+struct Standing {
+  NodeId from;           // the member that answers
+  bool removed = false;  // the one that asks
+  // Only for a member. It has no private keys but those that are encrypted for that one.
+  std::optional<trust::Bulletin> bulletin = {};
+};
+void Fields(auto& io, Is<Standing> auto& v) {
+  io(v.from, v.removed, v.bulletin);
   io.SkipRest();
 }
 
 std::string Fingerprint(std::string_view bytes);
+// What `cairn invite ls` shows of the invitation with this Fingerprint of its secret.
+std::string InvitationId(std::string_view hash);
 std::string FormatJoinToken(const JoinToken& token);
 Result<JoinToken> ParseJoinToken(std::string_view text);
 

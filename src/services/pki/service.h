@@ -1,4 +1,4 @@
-// The cluster's own certificates: `cairn init`, `invite` and `join` (docs/operating/setup.md).
+// The cluster's own certificates: who may join, and whom it trusts (docs/operating/certificates.md).
 #pragma once
 
 #include "src/services/common/service.h"

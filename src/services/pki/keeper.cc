@@ -1,0 +1,299 @@
+#include "src/services/pki/keeper.h"
+
+#include "src/base/log.h"
+#include "src/cluster/monitor/words.h"
+#include "src/net/http/client/client.h"
+#include "src/net/tls/network.h"
+
+namespace cairn::pki {
+namespace {
+
+constexpr env::Duration kBetweenRounds = env::milliseconds(500);
+// TLS has read changed files after 2 s.
+constexpr env::Duration kUntilInUse = env::milliseconds(2200);
+// Somebody may have changed keys or CAs by hand.
+constexpr env::Duration kBetweenInspections = env::seconds(30);
+constexpr env::Duration kBetweenQuestions = env::seconds(2);
+constexpr env::Duration kQuestionTimeout = env::seconds(3);
+
+struct Trouble {
+  const char* code;
+  const char* headline;
+  const char* page;
+};
+constexpr Trouble kExposed{"ca_keys_exposed", "a removed machine has the keys of the CAs",
+                           "docs/operating/certificates.md#removed-machines"};
+constexpr Trouble kReplacing{"ca_replacing", "the CAs are being replaced",
+                             "docs/operating/certificates.md#replacing-the-cas"};
+constexpr Trouble kBehind{"trust_behind", "a member cannot update its CAs or revoked keys",
+                          "docs/operating/certificates.md#machines-that-are-off"};
+
+cairnpb::Problem ProblemOf(const Trouble& trouble, const std::string& what,
+                           const std::string& advice, const std::string& command = "") {
+  cairnpb::Problem problem;
+  problem.set_severity(&trouble == &kBehind ? cairnpb::Problem::WARNING : cairnpb::Problem::NOTE);
+  problem.set_code(trouble.code);
+  problem.set_what(what);
+  problem.set_advice(advice);
+  problem.set_command(command);
+  return problem;
+}
+
+class Answer final : public http::UnaryReceiver {
+ public:
+  explicit Answer(env::Executor& executor) : executor_(executor) {}
+
+  void OnReply(uint64_t /*tag*/, const Status& status, std::string_view message) override {
+    const auto parsed = codec::Parse<Standing>(status.ok() ? message : "");
+    // The routine destroys the client, which no callback of that may do.
+    executor_.Post([set = standing.Setter(), parsed] { set(parsed); });
+  }
+
+  env::Future<std::optional<Standing>> standing;
+
+ private:
+  env::Executor& executor_;
+};
+
+}  // namespace
+
+Keeper::Keeper(Parts& parts, std::function<void()> removed)
+    : parts_(parts), removed_(std::move(removed)) {
+  routines_.Start(0, KeepFiles());
+  routines_.Start(1, KeepRecord());
+  routines_.Start(2, AskSilentPeers());
+}
+
+// ---- The files
+
+// It renews at once, because the attempt before the start may have failed.
+env::Routine<> Keeper::KeepFiles() {
+  co_await env::NextTurn(parts_.env.executor);  // the cluster's settings come first
+  state_ = co_await parts_.InFolder(&Folder::State);
+  written_ = parts_.env.executor.Now();
+  while (true) {
+    const Status renewed = co_await RenewIfDue();
+    const Status listed = co_await WriteEndpoints();
+    const Status followed = co_await FollowRecord();
+    for (const Status& outcome : {renewed, listed, followed}) {
+      if (!outcome.ok() && warnings_.Allow(parts_.env.executor.Now()))
+        log::Warn("cannot renew the files in --pki-dir", {{"error", outcome}});
+    }
+    co_await env::Sleep(parts_.env.executor, kBetweenRounds);
+  }
+}
+
+env::Routine<Status> Keeper::RenewIfDue() {
+  const Issuing own = parts_.own;
+  const int64_t now = parts_.env.executor.UnixNanos() / 1'000'000'000;
+  if (own == issued_ && !IsRenewalDue(renewed_, now, own.lifetime)) co_return OkStatus();
+  const Status made = co_await parts_.InFolder(&Folder::Renew, own.hosts, own.lifetime);
+  if (!made.ok()) co_return made;
+  issued_ = own;
+  renewed_ = now;
+  co_return OkStatus();
+}
+
+// For clients on this machine. This member comes first.
+env::Routine<Status> Keeper::WriteEndpoints() {
+  if (!parts_.HasState()) co_return OkStatus();
+  std::string text = UrlOf(parts_.own.hosts.front(), kClientPort);
+  for (const membership::Member& member : parts_.cluster().Members()) {
+    if (member.id != parts_.host.self() && !member.client_urls.empty())
+      text += "," + member.client_urls.front();
+  }
+  if (text == endpoints_) co_return OkStatus();
+  const std::string name = "endpoints";
+  const Status written = co_await parts_.InFolder(&Folder::Update, name, text);
+  if (written.ok()) endpoints_ = text;
+  co_return written;
+}
+
+env::Routine<Status> Keeper::FollowRecord() {
+  if (!parts_.HasState()) co_return OkStatus();
+  const ClusterId cluster = parts_.cluster().id();
+  const trust::Record& record = parts_.Stored();
+  if (record.cluster != cluster ||
+      (state_->cluster == cluster && record.edition <= state_->edition))
+    co_return OkStatus();
+  const trust::Bulletin bulletin = trust::BulletinOf(record);
+  co_return co_await Follow(bulletin);
+}
+
+env::Routine<Status> Keeper::Follow(const trust::Bulletin& bulletin) {
+  const NodeId self = parts_.host.self();
+  behind_ = co_await parts_.InFolder(&Folder::Follow, bulletin, self, parts_.own);
+  if (!behind_.ok()) co_return behind_;
+  const FolderState state = co_await parts_.InFolder(&Folder::State);
+  if (bulletin.replacement && bulletin.replacement->since > state_->edition) {
+    log::Info("has taken a step in the replacement of the CAs", {{"edition", state.edition}});
+    written_ = parts_.env.executor.Now();
+    next_inspection_ = written_;
+  }
+  state_ = state;
+  co_return OkStatus();
+}
+
+std::optional<uint64_t> Keeper::Edition() const {
+  if (!state_ || !behind_.ok() || !parts_.HasState() ||
+      parts_.host.group().replica().leader() == kNobody)
+    return std::nullopt;
+  const trust::Record& record = parts_.Stored();
+  if (record.edition == 0) return 0;
+  return state_->cluster == parts_.cluster().id() ? std::optional(state_->edition) : std::nullopt;
+}
+
+// ---- The record
+
+env::Routine<> Keeper::KeepRecord() {
+  while (true) {
+    co_await env::Sleep(parts_.env.executor, kBetweenRounds);
+    if (!state_ || !parts_.HasRecord()) continue;
+    // Errors pass with the next leader, and other warnings tell of a lasting lack of one.
+    const Status published = co_await Publish();
+    const trust::Change advance = trust::Advance();
+    if (published.ok() && parts_.HasState() && parts_.Stored().phase() != trust::Phase::kSettled)
+      (void)co_await SubmitIfNew(advance);
+    NoteProblems();
+  }
+}
+
+env::Routine<Status> Keeper::SubmitIfNew(const trust::Change& change) {
+  if (!parts_.HasState() || !parts_.WouldAlter(change)) co_return OkStatus();
+  const Result<trust::Record> changed = co_await parts_.Submit(change);
+  co_return changed.status();
+}
+
+env::Routine<Status> Keeper::Publish() {
+  const NodeId self = parts_.host.self();
+  if (!holdings_ || parts_.env.executor.Now() >= next_inspection_) {
+    const FolderState before = *state_;
+    // A machine that was removed must not get a new key of root.
+    const Result<trust::Record> fresh = co_await parts_.Read();
+    if (!fresh.ok() || !parts_.cluster().Find(self)) co_return fresh.status();
+    // The cluster itself has gone back, as with a copy of its data directory.
+    if (before.cluster == fresh->cluster && before.edition > fresh->edition) {
+      const Status forgotten = co_await parts_.InFolder(&Folder::ForgetEdition);
+      if (!forgotten.ok()) co_return forgotten;
+      state_->edition = 0;
+    }
+    next_inspection_ = parts_.env.executor.Now() + kBetweenInspections;
+    const Result<Holdings> found = co_await parts_.InFolder(&Folder::TakeUp, parts_.own);
+    if (!found.ok()) co_return found.status();
+    holdings_ = *found;
+  }
+  if (!parts_.HasState()) co_return OkStatus();
+  const trust::Record& record = parts_.Stored();
+  trust::Member own{self, parts_.name, holdings_->keys, holdings_->authorities};
+  if (record.replacement && state_->cluster == record.cluster &&
+      state_->edition >= record.replacement->since &&
+      parts_.env.executor.Now() >= written_ + kUntilInUse)
+    own.edition = record.replacement->since;
+  const trust::Change publish = trust::Publish{own, holdings_->state.formerly};
+  co_return co_await SubmitIfNew(publish);
+}
+
+// ---- The status
+
+void Keeper::NoteProblems() {
+  problems_.clear();
+  if (!behind_.ok()) {
+    const bool lacks_keys = behind_.code() == StatusCode::kPermissionDenied;
+    problems_.push_back(ProblemOf(
+        kBehind, parts_.name + " cannot follow the cluster's trust: " + behind_.message() + ".",
+        lacks_keys ? "Remove this member, and let its machine join again."
+                   : "Mend its --pki-dir. Until then it may accept keys that were revoked."));
+  }
+  if (!holdings_ || !parts_.HasState()) return;
+  const trust::Record& record = parts_.Stored();
+  if (record.phase() != trust::Phase::kSettled) {
+    problems_.push_back(
+        ProblemOf(kReplacing, "The CAs are being replaced. No machine can join until that ends.",
+                  "See which machines it waits for:", "cairn ca status"));
+    return;
+  }
+  const trust::Names exposed = trust::Exposed(record, holdings_->authorities);
+  if (exposed.empty()) return;
+  const std::string names = monitor::Listed({exposed.begin(), exposed.end()});
+  problems_.push_back(
+      ProblemOf(kExposed,
+                (exposed.size() == 1 ? "The removed member " + names + " has"
+                                     : "The removed members " + names + " have") +
+                    " the keys of the CAs. With them, anybody could sign a certificate of root.",
+                "Replace the CAs. The cluster serves meanwhile:", "cairn ca replace"));
+}
+
+void Keeper::Describe(cairnpb::Machine* machine) const {
+  for (const cairnpb::Problem& problem : problems_) *machine->add_trust() = problem;
+}
+
+void AddTrustRisks(const cairnpb::Report& report, monitor::Risks* risks) {
+  std::set<std::pair<std::string, std::string>> told;
+  for (const cairnpb::Member& member : report.members()) {
+    for (const cairnpb::Problem& problem : member.machine().trust()) {
+      for (const Trouble* trouble : {&kExposed, &kReplacing, &kBehind}) {
+        // All members tell of those that concern the cluster.
+        const std::string subject = trouble == &kBehind ? member.name() : "the CAs";
+        if (problem.code() != trouble->code || !told.emplace(trouble->code, subject).second)
+          continue;
+        risks->push_back({trouble->headline,
+                          subject,
+                          {problem.severity(), trouble->code, problem.what(), problem.advice(),
+                           trouble->page, problem.command()}});
+      }
+    }
+  }
+}
+
+// ---- Without Raft
+
+env::Routine<> Keeper::AskSilentPeers() {
+  for (size_t round = 0;; ++round) {
+    co_await env::Sleep(parts_.env.executor, kBetweenQuestions);
+    if (!state_ || !parts_.HasState()) continue;
+    std::vector<membership::Member> silent;
+    for (const transport::PeerStats& peer : parts_.host.peer_stats()) {
+      const auto member = peer.connected ? std::nullopt : parts_.cluster().Find(peer.peer);
+      if (member && !member->client_urls.empty()) silent.push_back(*member);
+    }
+    if (silent.empty()) continue;
+    const membership::Member& asked = silent[round % silent.size()];
+    const ClusterId cluster = parts_.cluster().id();
+    const std::optional<Standing> standing = co_await Ask(asked.client_urls.front());
+    if (!standing || standing->from != asked.id) continue;
+    if (standing->removed) {
+      log::Warn("this member was removed from the cluster and stops for good",
+                {{"how", "member " + log::Hex(asked.id.value) + " says so"}});
+      removed_();
+      co_return;
+    }
+    const std::optional<trust::Bulletin>& bulletin = standing->bulletin;
+    if (!bulletin || bulletin->cluster != cluster) continue;
+    const Status followed = co_await Follow(*bulletin);
+    if (!followed.ok() && warnings_.Allow(parts_.env.executor.Now())) {
+      log::Warn("cannot take the cluster's new CAs; remove this member, and let it join again",
+                {{"error", followed}});
+    }
+  }
+}
+
+// It shows no certificate, because its own may be refused. The peer's leads to the old CA too.
+env::Routine<std::optional<Standing>> Keeper::Ask(const std::string& url) {
+  const Result<membership::Url> parsed = membership::ParseUrl(url);
+  if (!parsed.ok() || !parsed->tls()) co_return std::nullopt;
+  tls::Settings settings;
+  settings.ca_file = parts_.PathOf("ca.pem");
+  settings.protocols.emplace_back("h2");
+  const auto network = tls::Wrap(parts_.env, settings);
+  if (!network.ok()) co_return std::nullopt;
+  const env::Address address = parsed->ToAddress();
+  http::ClientOptions options;
+  options.authority = address.text.substr(tls::kPrefix.size());
+  Answer answer(parts_.env.executor);
+  http::GrpcClient client(parts_.env, (*network)->Connect(address), options, nullptr);
+  client.Unary(client.AddMethod(kStandingCall), codec::Encode(parts_.host.self()), &answer, 0,
+               kQuestionTimeout);
+  co_return co_await answer.standing;
+}
+
+}  // namespace cairn::pki

@@ -1,0 +1,65 @@
+// Keeper: keeps --pki-dir and the cluster's trust::Record in step. Each member has one, and none needs
+// to lead, because every change may be repeated. Once a second it
+//
+//   - renews the member's certificates, if they are due or their settings have changed,
+//   - makes the files follow the record,
+//   - publishes the member's keys and confirms the phase of a replacement, and
+//   - ends a phase that waits for nobody.
+//
+// Peers refuse a member whose keys are revoked or whose CAs are gone, so Raft can tell it nothing. It
+// therefore asks each peer that it does not reach on that one's client port.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/cluster/monitor/risks.h"
+#include "src/env/log_limit.h"
+#include "src/services/pki/parts.h"
+
+namespace cairn::pki {
+
+class Keeper {
+ public:
+  // `removed` is Process::removed.
+  Keeper(Parts& parts, std::function<void()> removed);
+
+  // Of the files. Nothing: they may be behind the record.
+  std::optional<uint64_t> Edition() const;
+  void Describe(cairnpb::Machine* machine) const;
+
+ private:
+  env::Routine<> KeepFiles();
+  env::Routine<Status> RenewIfDue();
+  env::Routine<Status> WriteEndpoints();
+  env::Routine<Status> FollowRecord();
+  env::Routine<Status> Follow(const trust::Bulletin& bulletin);
+
+  env::Routine<> KeepRecord();
+  env::Routine<Status> Publish();
+  env::Routine<Status> SubmitIfNew(const trust::Change& change);
+  void NoteProblems();
+
+  env::Routine<> AskSilentPeers();
+  env::Routine<std::optional<Standing>> Ask(const std::string& url);
+
+  Parts& parts_;
+  const std::function<void()> removed_;
+  Issuing issued_;
+  int64_t renewed_ = 0;  // seconds since 1970
+  std::string endpoints_;
+  std::optional<FolderState> state_;  // once it is read
+  env::Time written_;                 // when the files got their edition
+  Status behind_;                     // why they do not follow the cluster
+  std::optional<Holdings> holdings_;  // nothing: they must be read again
+  env::Time next_inspection_;
+  std::vector<cairnpb::Problem> problems_;
+  env::LogLimit warnings_;
+  env::RoutineSet<int> routines_;
+};
+
+// Setup::add_risks, from what the members describe.
+void AddTrustRisks(const cairnpb::Report& report, monitor::Risks* risks);
+
+}  // namespace cairn::pki

@@ -1,0 +1,45 @@
+#include "src/services/pki/recorded_nodes.h"
+
+namespace cairn::pki {
+
+RecordedNodes::RecordedNodes(Parts& parts, const Keeper& keeper) : parts_(parts), keeper_(keeper) {
+  ending_.Start();
+}
+
+std::vector<NodeCertificates::Node> RecordedNodes::Nodes() const {
+  std::vector<Node> nodes;
+  if (!parts_.HasState()) return nodes;
+  for (const trust::Node& node : parts_.Stored().nodes)
+    nodes.push_back({node.identity, node.name, node.key, node.address, node.edition});
+  return nodes;
+}
+
+env::Routine<Status> RecordedNodes::Note(const Node& node) {
+  if (parts_.HasState() && !parts_.HasRecord()) co_return OkStatus();
+  const trust::NoteNode note{{node.identity, node.name, node.key, node.address, node.edition}};
+  const Result<trust::Record> noted = co_await parts_.Submit(note);
+  co_return noted.status();
+}
+
+env::Routine<Status> RecordedNodes::End(const Node& node) {
+  const trust::EndNode end{node.identity};
+  const Result<trust::Record> ended = co_await parts_.Submit(end);
+  co_return ended.status();
+}
+
+env::Routine<Result<NodeFiles>> RecordedNodes::Sign(const tls::Signed& node) {
+  tls::Signed wanted = node;
+  wanted.lifetime_seconds = parts_.own.lifetime;
+  co_return co_await parts_.InFolder(&Folder::SignNode, wanted);
+}
+
+// Every member does it, because not all have the store with the node tokens. Errors pass with its next
+// leader.
+env::Routine<> RecordedNodes::EndRemovedNodes() {
+  while (true) {
+    co_await env::Sleep(parts_.env.executor, env::seconds(3));
+    if (parts_.HasRecord()) (void)co_await calls_.EndRemovedNodes();
+  }
+}
+
+}  // namespace cairn::pki

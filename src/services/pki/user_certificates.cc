@@ -1,0 +1,111 @@
+#include "src/services/pki/user_certificates.h"
+
+#include "src/base/invalid.h"
+#include "src/net/tls/keys.h"
+#include "src/store/auth/signed_on.h"
+
+namespace cairn::pki {
+namespace {
+
+constexpr int64_t kLongestUserSeconds = int64_t{87'600} * 3600;
+
+std::string CertificateId(const std::string& key) { return key.substr(0, 16); }
+
+// What a certificate would give beyond the caller's own rights.
+Status CheckWish(Parts& parts, const UserRequest& wish, const auth::Caller& caller) {
+  const auth::Directory& users = parts.users();
+  const Status as_root = users.MayAdminister(caller);
+  if (Status s = wish.user == caller.name ? users.CheckCaller(caller) : as_root; !s.ok()) return s;
+  if (wish.user.empty()) return Invalid("name the user, because nobody has logged in");
+  if (!auth::SignOnSecret(users.FindUser(wish.user)).empty()) {
+    return {
+        StatusCode::kFailedPrecondition,
+        "a user from an identity provider gets no certificate, which would outlast its sign-on"};
+  }
+  if (wish.seconds < 0 || wish.seconds > kLongestUserSeconds)
+    return Invalid("a certificate lasts 87600h at most");
+  if (as_root.ok()) return OkStatus();
+  if (wish.seconds > parts.own.lifetime) {
+    return {StatusCode::kPermissionDenied,
+            "only the role root may make certificates that last over " +
+                std::to_string(parts.own.lifetime) + "s"};
+  }
+  const size_t at = wish.user.rfind('@');
+  if (at != std::string::npos && placement::CheckName(wish.user.substr(at + 1)).ok()) {
+    return {StatusCode::kPermissionDenied,
+            "a certificate for USER@STORE also names a user of that store, so only the role root "
+            "may make it"};
+  }
+  return OkStatus();
+}
+
+bool MaySee(Parts& parts, const auth::Caller& caller, const trust::Certificate& certificate) {
+  return certificate.user == caller.name || parts.users().MayAdminister(caller).ok();
+}
+
+env::Routine<Result<trust::Record>> ReadAsUser(Parts& parts, const auth::Caller& caller) {
+  Result<trust::Record> record = co_await parts.Read();
+  if (Status s = record.ok() ? parts.users().CheckCaller(caller) : OkStatus(); !s.ok()) co_return s;
+  co_return record;
+}
+
+}  // namespace
+
+Reply SignUser(Parts& parts, const Call& call) {
+  auto wish = codec::Parse<UserRequest>(call.request);
+  if (!wish || tls::KeyId(wish->public_key).empty()) co_return MalformedCall();
+  if (wish->user.empty()) wish->user = call.caller.name;
+  const Result<trust::Record> record = co_await parts.Read();
+  if (!record.ok()) co_return record.status();
+  if (Status s = CheckWish(parts, *wish, call.caller); !s.ok()) co_return s;
+  const int64_t seconds = wish->seconds != 0 ? wish->seconds : parts.own.lifetime;
+  const tls::Signed wanted{wish->user, {}, wish->public_key, seconds};
+  // The folder does these in order, so no replacement comes between them.
+  const auto signing = parts.InFolder(&Folder::SignUser, wanted);
+  const Result<std::string> signer = co_await parts.ReadFile("ca.key");
+  Result<UserFiles> files = co_await signing;
+  if (!files.ok() || !signer.ok()) co_return files.ok() ? signer.status() : files.status();
+  const std::optional<tls::Signed> made = tls::ReadUnchecked(files->certificate);
+  if (!made || made->common_name != wish->user) {
+    co_return Status(StatusCode::kFailedPrecondition,
+                     "a certificate cannot hold this name, which may have 64 characters of UTF-8");
+  }
+  // By this machine's clock, like the certificate.
+  const int64_t until = parts.env.executor.UnixNanos() / 1'000'000'000 + seconds;
+  const trust::Certify certify{tls::KeyId(files->certificate),
+                               {wish->user, tls::KeyId(*signer), until}};
+  const Result<trust::Record> recorded = co_await parts.Submit(certify, call.caller);
+  if (!recorded.ok()) co_return recorded.status();
+  files->id = CertificateId(certify.key);
+  co_return codec::Encode(*files);
+}
+
+Reply ListCertificates(Parts& parts, const Call& call) {
+  const Result<trust::Record> record = co_await ReadAsUser(parts, call.caller);
+  if (!record.ok()) co_return record.status();
+  std::vector<UserCertificate> listed;
+  const int64_t now = parts.Now();
+  for (const auto& [key, each] : record->certificates) {
+    if (!each.revoked && each.until > now && MaySee(parts, call.caller, each))
+      listed.push_back({CertificateId(key), each.user, each.until});
+  }
+  std::ranges::sort(
+      listed, {}, [](const UserCertificate& one) { return std::tie(one.user, one.until, one.id); });
+  co_return codec::Encode(listed);
+}
+
+Reply RevokeCertificate(Parts& parts, const Call& call) {
+  const Result<trust::Record> record = co_await ReadAsUser(parts, call.caller);
+  if (!record.ok()) co_return record.status();
+  const auto found = std::ranges::find_if(record->certificates, [&](const auto& entry) {
+    return CertificateId(entry.first) == call.request && MaySee(parts, call.caller, entry.second);
+  });
+  if (found == record->certificates.end())
+    co_return Status(StatusCode::kNotFound, "there is no such certificate; see `cairn cert ls`");
+  const trust::Revoke revoke{found->first};
+  const Result<trust::Record> revoked = co_await parts.Submit(revoke, call.caller);
+  if (!revoked.ok()) co_return revoked.status();
+  co_return std::string();
+}
+
+}  // namespace cairn::pki

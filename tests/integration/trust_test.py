@@ -1,0 +1,264 @@
+#!/usr/bin/env python3
+"""Join tokens, revoked keys and new CAs, as docs/operating/certificates.md has them.
+
+The machines are folders for --prefix, with addresses on the loopback of a network of the test's own."""
+
+import json
+import os
+import pathlib
+import re
+import shutil
+import socket
+import ssl
+import struct
+import subprocess
+import tempfile
+import threading
+import unittest
+
+import mounts
+import needs
+from cluster import BINARY, INHERITED, PATIENCE_S, Process, wait_for
+
+needs.program("curl", "curl")
+needs.program("iproute2", "ip")
+needs.program("openssl", "openssl")
+
+OBSTACLE = mounts.isolate(more=["--net"])
+ETCDCTL = ["etcdctl", "--dial-timeout=30s", "--command-timeout=30s"]
+
+
+class Machine:
+    count = 0
+
+    def __init__(self, folder: pathlib.Path, name: str, role: str = "server"):
+        Machine.count += 1
+        self.name, self.address, self.prefix = name, f"10.9.0.{Machine.count}", folder / name
+        subprocess.run(["ip", "address", "add", f"{self.address}/32", "dev", "lo"], check=True)
+        member = role == "server"
+        self.home = self.prefix / ("var/lib/cairn" if member else f"var/lib/cairn-{role}")
+        self.pki, self.ready = self.home / "pki", f"http://{self.address}:{2381 if member else 2386}/readyz"
+        config = self.prefix / ("etc/cairn.yml" if member else f"etc/cairn/{role}.yml")
+        self.process = Process(name, [str(BINARY), role, f"--config-file={config}"], folder / f"{name}.log")
+        self.flags = [f"--prefix={self.prefix}", f"--name={name}", f"--address={self.address}", "--no-worker"]
+
+    def run(self, *command: object, **variables: object) -> subprocess.CompletedProcess:
+        """As root of this machine, with the ca.pem that it got when it joined."""
+        variables = {"endpoints": f"https://{self.address}:2379", "cacert": self.prefix / "etc/cairn/ca.pem",
+                     "cert": self.pki / "root.pem", "key": self.pki / "root.key", **variables}
+        environment = {f"ETCDCTL_{name.upper()}": str(value) for name, value in variables.items() if value}
+        return subprocess.run([str(BINARY if word == "cairn" else word) for word in command], text=True,
+                              env={**INHERITED, **environment}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, timeout=3 * PATIENCE_S, check=False)
+
+    def must(self, *command: object, **variables: object) -> str:
+        done = self.run(*command, **variables)
+        assert done.returncode == 0, f"{command}: {done.stdout}\n{self.process.log_end(30)}"
+        return done.stdout
+
+    def invite(self, role: str = "member", **variables: object) -> str:
+        return self.must("cairn", "invite", role, **variables).split()[-1]
+
+    def join(self, token: str) -> subprocess.CompletedProcess:
+        return self.run("cairn", "join", token, *self.flags, endpoints="", cacert="", cert="", key="")
+
+    def start(self) -> None:
+        self.process.start()
+        self.wait_ready()
+
+    def wait_ready(self) -> None:
+        wait_for(lambda: self.run("curl", "-sf", "-m5", self.ready).returncode == 0, f"{self.name} is ready",
+                 explain=lambda: self.process.log_end(30))
+
+    def accepts(self, port: int, pair: pathlib.Path) -> bool:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.maximum_version = ssl.TLSVersion.TLSv1_2  # so a refusal is part of the handshake
+        context.load_cert_chain(pair.with_suffix(".pem"), pair.with_suffix(".key"))
+        try:
+            context.wrap_socket(socket.create_connection((self.address, port), PATIENCE_S)).close()
+        except ssl.SSLError:
+            return False
+        return True
+
+    def problems(self) -> list[str]:
+        return re.findall(r'"code": ?"(\w+)"', self.run("cairn", "status", "--json").stdout)
+
+    def ca_status(self) -> dict:
+        return json.loads(self.must("cairn", "ca", "status", "--json"))
+
+    def call(self, name: str, request: bytes, pair: pathlib.Path) -> tuple[int, bytes]:
+        (self.prefix / "request").write_bytes(struct.pack(">xi", len(request)) + request)
+        answer = self.prefix / "answer"
+        answer.write_bytes(b"")
+        headers = self.must("curl", "-sS", "-D-", "-o", answer, "--cacert", self.pki / "ca.pem", "--cert",
+                            pair.with_suffix(".pem"), "--key", pair.with_suffix(".key"), "-H",
+                            "content-type:application/grpc", "--data-binary", f"@{self.prefix}/request",
+                            f"https://{self.address}:2379/cairnpb.Trust/{name}")
+        return int(re.search(r"grpc-status: (\d+)", headers)[1]), answer.read_bytes()[5:]
+
+    def certify(self, user: str, pair: pathlib.Path, caller: pathlib.Path, seconds: int = 0) -> int:
+        """Returns gRPC's status."""
+        self.must("openssl", "genpkey", "-algorithm", "ed25519", "-out", pair.with_suffix(".key"))
+        public = self.must("openssl", "pkey", "-pubout", "-in", pair.with_suffix(".key"))
+        request = b"".join(varint(len(text)) + text.encode() for text in (user, public)) + varint(seconds)
+        status, answer = self.call("SignUser", request, caller)
+        if status == 0:
+            pair.with_suffix(".pem").write_bytes(re.findall(rb"-----BEGIN.*?END CERTIFICATE-----\n", answer, re.S)[-1])
+            pair.with_suffix(".id").write_bytes(answer[-16:])
+        return status
+
+
+def varint(number: int) -> bytes:
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
+@unittest.skipIf(OBSTACLE, OBSTACLE)
+class Trust(unittest.TestCase):
+    def setUp(self) -> None:
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="cairn-trust-")))
+        self.m1 = self.machine("m1")
+        printed = self.m1.must("cairn", "init", *self.m1.flags, endpoints="", cacert="", cert="", key="")
+        self.tokens = re.findall(r"cairn1_\S+", printed)
+        self.m1.start()
+
+    def machine(self, name: str, role: str = "server") -> Machine:
+        machine = Machine(self.folder, name, role)
+        self.addCleanup(machine.process.kill)
+        return machine
+
+    def joined(self, name: str, token: str, role: str = "server") -> Machine:
+        machine = self.machine(name, role)
+        done = machine.join(token)
+        self.assertEqual(done.returncode, 0, done.stdout)
+        machine.start()
+        return machine
+
+    def refused(self, machine: Machine, token: str, why: str = "was ended, or is unknown") -> None:
+        done = machine.join(token)
+        self.assertEqual((done.returncode, why in done.stdout), (1, True), done.stdout)
+        self.assertFalse((machine.pki / "ca.key").exists())
+
+    def remove(self, member: Machine) -> None:
+        (line,) = [each for each in self.m1.must(*ETCDCTL, "member", "list").splitlines() if member.address in each]
+        command = [*ETCDCTL, "member", "remove", line.partition(",")[0]]
+        wait_for(lambda: re.search("removed from|member not found", self.m1.run(*command).stdout),
+                 f"{member.name} is removed", explain=lambda: self.m1.run(*command).stdout)
+
+    def test_tokens_and_certificates_end_with_their_users_and_do_not_outlive_a_restore(self) -> None:
+        m1, stranger, root = self.m1, self.machine("stranger"), self.m1.pki / "root"
+        anna, second, boss = (self.folder / name for name in ("anna", "second", "boss"))
+        for user in ("anna", "boss"):
+            m1.must("cairn", "user", "add", user, "--no-password")
+        m1.must("cairn", "user", "join", "boss", "root")
+        self.assertEqual([m1.certify("anna", anna, root), m1.certify("boss", boss, root)], [0, 0])
+        as_anna, as_boss = ({"cert": f"{pair}.pem", "key": f"{pair}.key"} for pair in (anna, boss))
+        denied, missing = 7, 5
+        self.assertEqual([m1.certify("root", second, anna), m1.certify("", second, anna, seconds=100 * 86400),
+                          m1.certify("nobody", second, root), m1.certify("", second, anna)],
+                         [denied, denied, missing, 0])
+        self.assertIn("SSL server : No", m1.must("openssl", "x509", "-noout", "-purpose", "-in", f"{second}.pem"))
+        self.assertNotIn(b"boss", m1.call("Certificates", b"", anna)[1])
+        self.assertEqual([m1.call("Revoke", pair.with_suffix(".id").read_bytes(), anna)[0] for pair in (boss, second)],
+                         [missing, 0])
+        for words in (["invite", "member"], ["invite", "ls"], ["ca", "replace", "--yes"]):
+            self.assertRegex(m1.run("cairn", *words, **as_anna).stdout, "permission denied|role root")
+
+        of_boss = m1.invite(**as_boss)
+        listed = json.loads(m1.must("cairn", "invite", "ls", "--json"))["invitations"]
+        self.assertCountEqual([each["maker"] for each in listed], ["root", "root", "boss"])
+        m1.must("cairn", "user", "rm", "boss", "--yes")
+        m1.must("cairn", "user", "add", "boss", "--no-password")
+        m1.must("cairn", "user", "join", "boss", "root")
+        self.refused(stranger, of_boss)
+        wait_for(lambda: not m1.accepts(2379, boss) and not m1.accepts(2379, second), "both are revoked")
+        self.assertTrue(m1.accepts(2379, anna))
+
+        m1.must("cairn", "backup", self.folder / "saved")
+        m1.must("cairn", "invite", "rm", self.tokens[0])
+        self.refused(stranger, self.tokens[0])
+        m1.process.terminate()
+        shutil.rmtree(m1.home / "data")
+        m1.must("cairn", "restore", self.folder / "saved", "--name=m1", f"--data-dir={m1.home}/data",
+                f"--initial-advertise-peer-urls=https://{m1.address}:2380",
+                f"--initial-cluster=m1=https://{m1.address}:2380")
+        m1.start()
+        self.refused(stranger, self.tokens[0])
+        self.assertEqual(json.loads(m1.must("cairn", "invite", "ls", "--json"))["invitations"], [])
+        self.assertEqual(m1.ca_status()["exposed"], [])
+        self.assertFalse(m1.accepts(2379, boss))
+
+    def test_a_removed_member_opens_nothing_once_the_cas_are_replaced(self) -> None:
+        m1 = self.m1
+        m2, m3 = self.joined("m2", self.tokens[0]), self.joined("m3", self.tokens[1])
+        node = self.joined("node", m1.invite("data-node"), "data-node")
+        of_m2, of_m3 = m2.invite(), m3.invite()
+
+        # It is removed while it is off, so that no peer can tell it.
+        m3.process.kill()
+        self.remove(m3)
+        for port, pair in ((2379, "root"), (2380, "peer"), (2382, "peer")):
+            wait_for(lambda: not m2.accepts(port, m3.pki / pair), f"the port {port} refuses m3")
+        m3.process.start()
+        self.assertEqual(m3.process.process.wait(PATIENCE_S), 3, m3.process.log_end(30))
+        wait_for(lambda: "ca_keys_exposed" in m1.problems(), "the status asks for new CAs")
+        self.refused(self.machine("late"), of_m3)
+        m4 = self.joined("m4", of_m2)
+        forged = self.folder / "forged"
+        m3.must("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=root", "-CA",
+                m3.pki / "ca.pem", "-CAkey", m3.pki / "ca.key", "-keyout", f"{forged}.key", "-out", f"{forged}.pem")
+        self.assertTrue(m1.accepts(2379, forged))
+
+        # The first phase waits for m4, and outlasts the command and a crash of its member.
+        wait_for(lambda: "m4" in m1.must(*ETCDCTL, "member", "list"), "m4 votes")
+        m4.process.kill()
+        self.assertRegex(m1.run("cairn", "ca", "replace", "--wait=0s").stdout, r"goes on by itself.*--without=\S*m4")
+        m1.process.kill()
+        m1.start()
+        self.assertEqual(m2.ca_status()["phase"], "trust-both")
+        self.assertIn("are being replaced", m2.run("cairn", "invite", "member").stdout)
+        self.assertIn("no member or node", m2.run("cairn", "ca", "replace", "--without=typo").stdout)
+        self.assertIn("Both CAs are replaced", self.under_load(m1, lambda: m2.must("cairn", "ca", "replace",
+                                                                                   "--without=m4")))
+        self.assertFalse(m1.accepts(2379, forged) or m2.accepts(2379, forged))
+        self.assertEqual(m1.must("cairn", "ca", "cert"), (node.pki / "ca.pem").read_text())
+        self.assertTrue(m1.accepts(2382, node.pki / "peer"))
+        secret = (m1.pki / "ca.key").read_bytes().splitlines()[1]
+        for path, _, names in os.walk(m1.home / "data"):
+            self.assertFalse([name for name in names if secret in bytes_of(pathlib.Path(path, name))])
+
+        m4.start()
+        self.assertEqual((m4.pki / "ca.key").read_text(), (m1.pki / "ca.key").read_text())
+        m4.must(*ETCDCTL, "put", "back", "again")
+        wait_for(lambda: not [code for code in m1.problems() if code.startswith("ca_")], "the status is content")
+        self.assertEqual(m1.ca_status(), {"phase": "settled", "replacements": 1, "members": ["m1", "m2", "m4"],
+                                          "awaited": [], "exposed": []})
+
+    def under_load(self, member: Machine, work):
+        """Each write makes a new connection, and trusts only the first CA."""
+        outcomes, done = [], threading.Event()
+
+        def write() -> None:
+            while not done.wait(0.2):
+                outcomes.append(member.run(*ETCDCTL, "put", "key", "value").stdout)
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            result = work()
+        finally:
+            done.set()
+            writer.join()
+        self.assertEqual(set(outcomes), {"OK\n"})
+        return result
+
+
+def bytes_of(path: pathlib.Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except FileNotFoundError:  # the member has just removed it
+        return b""
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
