@@ -40,7 +40,10 @@ struct Claim {
   std::string hash, claimant, name;
   int64_t now = 0;
 };
-void Fields(auto& io, Is<Claim> auto& v) { io(v.hash, v.claimant, v.name, v.now); }
+void Fields(auto& io, Is<Claim> auto& v) {
+  io(v.hash, v.claimant, v.name, v.now);
+  io.Check(IsTime(v.now));
+}
 Status MayClaim(const Record& record, const Claim& claim);
 // These two record the machine that has claimed an invitation. It gets nothing before one has succeeded.
 struct AdmitMember {

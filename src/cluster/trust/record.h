@@ -47,6 +47,9 @@ void Fields(auto& io, const NamesField<T>& field) {
   if constexpr (!std::is_const_v<T>) field.names = Names(list.begin(), list.end());
 }
 
+// So that sums of times cannot overflow.
+inline bool IsTime(int64_t seconds) { return seconds >= 0 && seconds < int64_t{1} << 48; }
+
 struct Invitation {
   std::string maker;  // a user; empty: nobody had to log in
   // If root's certificate has made it, the members whose certificate that may have been.
@@ -64,6 +67,7 @@ struct Invitation {
 };
 void Fields(auto& io, Is<Invitation> auto& v) {
   io(v.maker, v.origins, v.terms, v.made, v.seconds, v.claimant, v.used_by, v.member, v.node_token);
+  io.Check(IsTime(v.made) && IsTime(v.seconds));
 }
 
 struct MemberKeys {
@@ -100,7 +104,10 @@ struct Certificate {
   int64_t until = 0;
   bool revoked = false;
 };
-void Fields(auto& io, Is<Certificate> auto& v) { io(v.user, v.authority, v.until, v.revoked); }
+void Fields(auto& io, Is<Certificate> auto& v) {
+  io(v.user, v.authority, v.until, v.revoked);
+  io.Check(IsTime(v.until));
+}
 
 // The steps that replace the CAs, in their order. After the last one, they are settled again.
 enum class Phase : uint8_t { kSettled, kTrustBoth, kSignWithNew, kDropOld };

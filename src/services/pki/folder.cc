@@ -190,12 +190,10 @@ Result<std::string> Folder::Decrypt(const std::string& encrypted) const {
 Status Folder::ReplaceUsedKeys() const {
   FolderState state = State();
   if (!state.used) return OkStatus();
-  if (state.formerly.empty()) {
-    const Result<std::string> old = Key("peer");
-    if (!old.ok()) return old.status();
-    state.formerly = tls::KeyId(*old);
-    if (Status s = Keep(state); !s.ok()) return s;
-  }
+  const Result<std::string> old = Key("peer");
+  if (!old.ok()) return old.status();
+  // A crash before the end loses this. The status then asks for new CAs without need.
+  state.formerly = tls::KeyId(*old);
   for (const char* name : {"member.key", "peer.key"}) {
     if (Status s = Write(name, tls::MakeKey()); !s.ok()) return s;
   }
