@@ -13,13 +13,14 @@ using cairnpb::Report;
 // A shorter time without a leader is part of a hand-over, and no event.
 constexpr int64_t kHandOverMs = 100;
 
-void Journal::Follow(Report* report) {
+void Journal::Follow(const cairnpb::Vitals& own, Report* report) {
   now_ms_ = report->time_ms();
   if (entries_.empty()) {
     Add(Event::STARTED, "", report->seen_from() + " started, and began this record");
     for (const Member& member : report->members()) members_.try_emplace(member.id());
   }
-  FollowMembers(*report);
+  replay_end_ = std::min(replay_end_, own.last_index());  // a new leader may cut the log
+  FollowMembers(*report, std::exchange(applied_index_, own.applied_index()) < replay_end_);
   FollowLeader(*report);
   FollowAlarms(*report);
   for (Entry& entry : entries_) {
@@ -53,12 +54,12 @@ void Journal::FollowAlarms(const Report& report) {
   }
 }
 
-void Journal::FollowMembers(const Report& report) {
+void Journal::FollowMembers(const Report& report, bool replays) {
   for (const Member& member : report.members()) {
     const auto [place, added] = members_.try_emplace(member.id());
     Known& known = place->second;
     known.name = member.name();
-    if (added) Add(Event::MEMBERSHIP, member.id(), " was added");
+    if (added && !replays) Add(Event::MEMBERSHIP, member.id(), " was added");
     const bool reached = !member.has_unreached_seconds();
     const bool lost = !reached && known.was_reached;
     if (lost && !known.lost) Add(Event::MEMBER_DOWN, member.id(), " cannot be reached");
@@ -68,7 +69,7 @@ void Journal::FollowMembers(const Report& report) {
   }
   std::erase_if(members_, [&](const auto& known) {
     if (std::ranges::count(report.members(), known.first, &Member::id) > 0) return false;
-    Add(Event::MEMBERSHIP, "", known.second.name + " was removed");
+    if (!replays) Add(Event::MEMBERSHIP, "", known.second.name + " was removed");
     return true;
   });
 }

@@ -18,8 +18,9 @@ class Journal {
   // For each kind, so that a flapping member does not push out the alarms.
   static constexpr size_t kMostEvents = 16;
 
-  // Notes what has changed since the previous report, and gives this one all events.
-  void Follow(cairnpb::Report* report);
+  // Notes what has changed since the previous report, and gives this one all events. `own` are
+  // this member's vitals.
+  void Follow(const cairnpb::Vitals& own, cairnpb::Report* report);
 
  private:
   struct Entry {
@@ -38,12 +39,15 @@ class Journal {
 
   void FollowLeader(const cairnpb::Report& report);
   void FollowAlarms(const cairnpb::Report& report);
-  void FollowMembers(const cairnpb::Report& report);
+  void FollowMembers(const cairnpb::Report& report, bool replays);
   void Add(cairnpb::Event::Kind kind, const std::string& id, std::string rest);
 
   std::deque<Entry> entries_;  // the latest first
   int64_t now_ms_ = 0;
-  uint64_t leader_term_ = 0;  // 0: no leader
+  // After a start, the member applies its log again up to here. Those changes are no news.
+  uint64_t replay_end_ = UINT64_MAX;
+  uint64_t applied_index_ = 0;  // at the previous report
+  uint64_t leader_term_ = 0;    // 0: no leader
   std::set<std::pair<std::string, std::string>> alarms_;
   std::map<std::string, Known> members_;  // by id
 };

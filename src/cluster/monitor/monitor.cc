@@ -48,7 +48,7 @@ Risks Monitor::RisksOf(const cairnpb::Report& report) const {
 cairnpb::Report Monitor::ReportOf(const Observation& seen) {
   cairnpb::Report report = Survey(seen, contacts_, marks_.front()).Facts();
   history_.Describe(&report);
-  journal_.Follow(&report);
+  journal_.Follow(seen.vitals, &report);
   Diagnose(RisksOf(report), &report);
   return report;
 }

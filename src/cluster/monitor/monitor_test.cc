@@ -248,6 +248,27 @@ TEST_F(MonitorTest, Learners) {
   EXPECT_EQ(Look().events(0).text(), "m4 was added");
 }
 
+TEST(JournalTest, TheReplayOfTheLogAddsAndRemovesNobody) {
+  Journal journal;
+  const auto latest = [&](uint64_t applied, uint64_t last, const std::vector<std::string>& names) {
+    cairnpb::Vitals own;
+    own.set_applied_index(applied);
+    own.set_last_index(last);
+    Report report;
+    for (const std::string& name : names) {
+      report.add_members()->set_id(name);
+      report.mutable_members()->rbegin()->set_name(name);
+    }
+    journal.Follow(own, &report);
+    return report.events(0).text();
+  };
+  const std::string started = latest(2, 9, {"m1", "m2"});
+  EXPECT_EQ(latest(5, 9, {"m1", "m2", "m3"}), started);
+  EXPECT_EQ(latest(8, 8, {"m1", "m3"}), started);
+  EXPECT_EQ(latest(9, 12, {"m1", "m3", "m4"}), "m4 was added");
+  EXPECT_EQ(latest(10, 12, {"m1", "m4"}), "m3 was removed");
+}
+
 TEST_F(MonitorTest, LoadIsTheSumOverAllMembers) {
   for (int i = 1; i <= 15; ++i) {
     for (auto& [id, vitals] : vitals_) {
