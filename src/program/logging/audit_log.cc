@@ -222,4 +222,12 @@ Result<std::unique_ptr<AuditLog>> AuditLog::Open(const config::LogConfig& config
   return std::unique_ptr<AuditLog>(std::move(files));
 }
 
+std::vector<std::string> AuditFilesOf(const std::string& folder, std::string_view kind) {
+  std::vector<std::string> paths;
+  for (size_t queue = 0; queue < kAuditFiles.size(); ++queue) {
+    if (kind.empty() || kind == kAuditKinds[queue]) paths.push_back(folder + kAuditFiles[queue]);
+  }
+  return paths;
+}
+
 }  // namespace cairn::logging

@@ -3,6 +3,9 @@
 #pragma once
 
 #include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
 
 #include "src/base/audit.h"
 #include "src/program/logging/log_sink.h"
@@ -17,5 +20,8 @@ class AuditLog : public audit::Sink {
                                                 const LogNames& names);
   virtual ~AuditLog() = default;
 };
+
+// The paths of the files whose lines have this value in the field `kind`. An empty one means all.
+std::vector<std::string> AuditFilesOf(const std::string& folder, std::string_view kind);
 
 }  // namespace cairn::logging

@@ -8,7 +8,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <set>
+#include <functional>
 #include <utility>
 
 #include "src/base/quoted.h"
@@ -24,11 +24,6 @@ constexpr int64_t kNanosPerDay = 86'400'000 * kNanosPerMilli;
 
 int OpenToAppend(const std::string& path, mode_t mode) {
   return ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, mode);
-}
-
-bool IsRegular(const std::string& path) {
-  struct stat file = {};
-  return ::lstat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode);
 }
 
 // These names sort by time.
@@ -48,6 +43,22 @@ bool IsRotatedName(const fs::path& log, const std::string& name) {
 
 }  // namespace
 
+bool IsRegularFile(const std::string& path) {
+  struct stat file = {};
+  return ::lstat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode);
+}
+
+std::vector<std::string> RotatedFilesOf(const std::string& path) {
+  std::vector<std::string> paths;
+  std::error_code error;
+  for (fs::directory_iterator at(fs::path(path).replace_filename("."), error), end;
+       !error && at != end; at.increment(error)) {
+    if (IsRotatedName(path, at->path().filename())) paths.push_back(at->path());
+  }
+  std::ranges::sort(paths, std::greater());
+  return paths;
+}
+
 Result<std::unique_ptr<LogFile>> LogFile::Open(const std::string& path,
                                                std::optional<config::LogRotation> rotation,
                                                const std::string& flag, unsigned mode) {
@@ -60,7 +71,7 @@ Result<std::unique_ptr<LogFile>> LogFile::Open(const std::string& path,
 }
 
 LogFile::LogFile(std::string path, std::optional<config::LogRotation> rotation, int fd)
-    : path_(std::move(path)), rotation_(rotation), fd_(fd), regular_(IsRegular(path_)) {}
+    : path_(std::move(path)), rotation_(rotation), fd_(fd), regular_(IsRegularFile(path_)) {}
 
 LogFile::~LogFile() { ::close(fd_); }
 
@@ -103,19 +114,13 @@ Status LogFile::Rotate(int64_t unix_nanos) {
 }
 
 void LogFile::RemoveOld(int64_t unix_nanos) const {
-  const fs::path folder = fs::path(path_).replace_filename(".");
-  std::set<std::string> names;
-  std::error_code error;
-  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
-    if (IsRotatedName(path_, at->path().filename())) names.insert(at->path().filename());
-  }
   const int64_t days = std::min<int64_t>(rotation_->max_age_days, unix_nanos / kNanosPerDay);
   const std::string oldest = days == 0 ? "" : RotatedName(path_, unix_nanos - days * kNanosPerDay);
-  size_t left = names.size();
-  for (const std::string& name : names) {
-    const bool too_many = rotation_->max_backups > 0 && left > rotation_->max_backups;
-    if (too_many || name < oldest) fs::remove(folder / name, error);
-    --left;
+  size_t count = 0;
+  std::error_code error;
+  for (const std::string& path : RotatedFilesOf(path_)) {
+    const bool too_many = rotation_->max_backups > 0 && ++count > rotation_->max_backups;
+    if (too_many || fs::path(path).filename().string() < oldest) fs::remove(path, error);
   }
 }
 

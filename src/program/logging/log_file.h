@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "src/base/status.h"
 #include "src/program/config/log_flags.h"
@@ -44,5 +45,10 @@ class LogFile {
   const int fd_;
   const bool regular_;
 };
+
+// False for a link, wherever it leads.
+bool IsRegularFile(const std::string& path);
+// The paths of the files that were moved aside from this one, the newest first.
+std::vector<std::string> RotatedFilesOf(const std::string& path);
 
 }  // namespace cairn::logging
