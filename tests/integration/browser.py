@@ -81,6 +81,14 @@ class Browser:
     def type(self, selector, text):
         self.call(self.element(selector) + "/value", {"text": text})
 
+    def fill(self, label, text):
+        """Types into the dialog's field with this label, instead of what it has."""
+        script = """return [...document.querySelectorAll("dialog label")]
+            .find((e) => e.textContent.startsWith(arguments[0]))?.control"""
+        [reference] = wait_for(lambda: self.run(script, label), f"the dialog asks for {label!r}").values()
+        self.call(f"/element/{reference}/clear", {})
+        self.call(f"/element/{reference}/value", {"text": text})
+
     def click(self, selector):
         self.call(self.element(selector) + "/click", {})
 

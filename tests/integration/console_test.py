@@ -5,6 +5,7 @@ import base64
 import concurrent.futures
 import http.client
 import json
+import os
 import re
 import unittest
 import urllib.parse
@@ -13,6 +14,7 @@ import needs
 from browser import Browser
 from cluster import PATIENCE_S, free_ports, wait_for
 from jobs_workers import JobsCluster
+from s3_client import Key
 from s3_cluster import STEADY_MS, S3Cluster
 
 needs.program("chromium", "chromium")
@@ -24,6 +26,7 @@ from kazoo.security import make_digest_acl
 
 MARKUP = "<img src=x onerror=alert(1)> &amp; 100% ü#?"
 TAB, ENTER, ESCAPE = "\ue004", "\ue007", "\ue00c"
+NAME = "<img src=x onerror=alert(1)> &amp; 1/ü#?"
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 DRAWING = "┌───┐\n│ *a* │\n\n# └─▶ [b](c.md)\n"
 FILLER = "Text.\n\n" * 60
@@ -69,6 +72,29 @@ def post(member, path, body="", **headers):
         link.close()
 
 
+def upload(*files, folder=None):
+    browser.choose("Upload")
+    browser.fill("Files", "\n".join(map(str, files)))
+    if folder:
+        browser.fill("Folder", folder)
+    browser.choose("Upload", within="dialog")
+
+
+def confirm(verb, within="body"):
+    browser.choose(verb, within)
+    assert browser.run("return document.activeElement.innerText") == "Cancel"
+    browser.press(TAB + ENTER)
+
+
+def wait_for_no_dialog():
+    wait_for(lambda: not browser.text("dialog"), "the dialog closes", explain=lambda: browser.text("dialog"))
+
+
+def shown_key():
+    browser.wait_for_text("dialog", "not shown again")
+    return Key(*re.findall("=(.*)", browser.run("return document.activeElement.value")))
+
+
 class Closed(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -97,6 +123,7 @@ class Closed(unittest.TestCase):
         rights = ["store:shop/app/", "store:wide/app/", "bucket:photos/anna/", "zookeeper:/app", "fs:home",
                   "store:default/app/", "volume:ledger", "jobs"]
         for change in (["add", "anna", password], ["add", "bob", password], ["grant", "anna", "readwrite", *rights],
+                       ["add", "cleo", password], ["grant", "cleo", "readwrite", "bucket:cleos"],
                        ["close", "--yes", password]):
             done = cluster.change_users(*change)
             assert done.returncode == 0, done
@@ -108,6 +135,13 @@ class Closed(unittest.TestCase):
         browser.wait_for_text("#login", "Log in")
         browser.press(f"{user}{TAB}secret{ENTER}")
         browser.wait_for_text("#me", user)
+
+    def session(self, user, password="secret"):
+        login = b"Basic " + base64.b64encode(f"{user}:{password}".encode())
+        return post(self.member, "session", authorization=login)[1].get("session")
+
+    def as_root(self, *arguments):
+        return self.cluster.change_users(*arguments, "--user=root:secret")
 
     def tearDown(self):
         self.assertEqual(browser.errors(), [])
@@ -220,10 +254,158 @@ class Closed(unittest.TestCase):
         browser.wait_for_text("#backups", "on m1")
         browser.check_layouts("backups")
 
+    def test_root_manages_users_and_keys_and_finds_that_in_the_audit_log(self):
+        self.log_in("root", "users")
+        browser.choose("New role")
+        browser.press(f"staff{TAB}volume:ledger{ENTER}")
+        browser.wait_for_text("#rights", "read volume:ledger")
+        browser.choose("Users")
+        browser.choose("New user")
+        browser.fill("Name", f"{NAME}{TAB}first{TAB}firts{ENTER}")
+        self.assertEqual(browser.run("return document.activeElement.validationMessage"), "The two passwords differ.")
+        browser.check_layouts("new-user")
+        browser.fill("Once more", "first" + ENTER)
+        browser.wait_for_text("h1", NAME)
+        browser.choose("Grant")
+        browser.fill("Permission", "store:default//cairn/" + ENTER)
+        browser.wait_for_text("dialog", "would open other services")
+        browser.fill("Permission", f"bucket:private/{MARKUP}{TAB}readw")
+        browser.choose("Grant", within="dialog")
+        wait_for_no_dialog()
+        browser.choose("Give a role")
+        browser.fill("Role", "staff" + ENTER)
+        browser.wait_for_text("#rights", "volume:ledger")
+        [described] = json.loads(self.as_root("status", NAME, "--json").stdout)["users"]
+        self.assertEqual(described["rights"], ["read volume:ledger", f"readwrite bucket:private/{MARKUP}"])
+        browser.choose("Set a password")
+        browser.press(f"second{TAB}second{ENTER}")
+        browser.wait_for_text("dialog", "The password is set")
+        self.assertEqual([bool(self.session(NAME, each)) for each in ("first", "second")], [False, True])
+        browser.press(ENTER)
+
+        browser.choose("New access key")
+        browser.fill("Name", MARKUP + ENTER)
+        s3 = self.cluster.client(key=(key := shown_key()))
+        browser.check_layouts("secret")
+        browser.press(ESCAPE)
+        self.assertEqual([s3.put(f"private/{name}").status for name in (MARKUP, "other")], [200, 403])
+        browser.wait_for_text("#access-keys", key.id)
+        self.assertNotIn(key.secret, browser.run("return document.body.outerHTML"))
+        browser.check_layouts("user")
+        confirm("Revoke")
+        wait_for_no_dialog()
+        self.assertEqual(s3.put(f"private/{MARKUP}").status, 403)
+        confirm("Take away")
+        wait_for(lambda: not browser.text("#rights, #roles, dialog"), "nothing is left")
+        browser.choose("Access keys")
+        browser.wait_for_text("#access-keys", NAME)
+        browser.check_layouts("access-keys")
+        browser.type("[type=search]", key.id + ENTER)
+        wait_for(lambda: len(browser.text("#access-keys button").splitlines()) == 1, "one key fits")
+        confirm("Delete")
+        browser.wait_for_text("#keys", "no access keys")
+        browser.choose("Users")
+        browser.wait_for_text("#role-rows", "staff")
+        browser.check_layouts("users")
+        browser.choose(NAME)
+        confirm("Delete")
+        browser.wait_for_text("#rows", "anna")
+        self.assertNotIn("<img", self.as_root("ls").stdout)
+
+        changes = self.cluster.folder / "audit/changes.log"  # as for the command, no user can push these out
+        wait_for(lambda: '"Auth/UserDelete","user":"root"' in changes.read_text().rpartition(key.id)[2], "a line")
+        for file in changes.parent.iterdir():
+            self.assertNotRegex(file.read_text(), f"{key.secret}|second")
+        browser.choose("Audit log")
+        browser.wait_for_text("h1", "Audit log of m1")
+        browser.wait_for_text("#rows", NAME)
+        self.assertEqual(browser.text("#whose a").splitlines(), ["Read more", "m2", "m3"])
+        browser.check_layouts("audit")
+        browser.type("[type=search]", "service=etcd user=root onerror auth/user" + ENTER)
+        wait_for(lambda: re.findall(r"Auth/User(\w+)", browser.text("#rows")) ==
+                 ["Delete", "RevokeRole", "ChangePassword", "GrantRole", "GrantRole", "Add"], "the newest comes first",
+                 explain=lambda: browser.text("#page"))
+
+    def test_a_user_has_her_own_password_keys_and_bucket(self):
+        self.log_in("cleo", "buckets")
+        self.assertNotRegex(browser.text("#menu"), "Users|Access keys|Audit")
+        browser.choose("New bucket")
+        browser.fill("Name", "others" + ENTER)
+        browser.wait_for_text("dialog", "no permission")
+        browser.fill("Name", "cleos" + ENTER)
+        browser.wait_for_text("#objects", "no objects here")
+        browser.choose("Your account")
+        browser.wait_for_text("#rights", "readwrite bucket:cleos")
+        browser.choose("New access key")
+        browser.fill("Name", f"laptop{TAB}cleos/a/{TAB} {ENTER}")  # the blank checks the box
+        s3 = self.cluster.client(key=shown_key())
+        browser.press(ESCAPE)
+        self.assertEqual([s3.get("cleos/a/b").status, s3.get("cleos/b").status, s3.put("cleos/a/b").status],
+                         [404, 403, 403])
+        browser.wait_for_text("#access-keys", "cleo/laptop")
+        browser.check_layouts("account")
+        browser.choose("Change your password")
+        browser.press(f"wrong{TAB}newer{TAB}newer{ENTER}")
+        browser.wait_for_text("dialog", "old password is wrong")
+        browser.fill("Present password", "secret" + ENTER)
+        browser.wait_for_text("dialog", "is changed")
+        browser.press(ENTER)
+        self.assertEqual([bool(self.session("cleo", each)) for each in ("secret", "newer")], [False, True])
+        confirm("Delete")  # this page is still logged in
+        wait_for_no_dialog()
+        self.assertEqual(s3.get("cleos/a/b").status, 403)
+        browser.run("location.hash = '#/audit'")
+        browser.wait_for_text("#audit", "no permission")
+        browser.run("location.hash = '#/buckets/cleos'")
+        confirm("Delete the bucket")
+        browser.wait_for_text("#buckets", "no such bucket")
+
+    def test_uploads_obey_the_permissions_and_the_policy(self):
+        files = {MARKUP + ".txt": b"text", "empty": b"", "large": os.urandom((16 << 20) + 1_234_567), "run.exe": b"MZ"}
+        for name, content in files.items():
+            (self.cluster.folder / name).write_bytes(content)
+        paths = [self.cluster.folder / name for name in files]
+        self.s3.put("photos", json.dumps({"Statement": [{
+            "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::photos/*.exe",
+            "Condition": {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}}]}).encode(), query={"policy": ""}).ok()
+        self.s3.put("photos/anna/new/large", b"older").ok()
+        self.log_in("anna", "buckets/photos/objects/anna/new/")
+        upload(paths[0], folder="bob")
+        browser.wait_for_text("#uploads", "no permission")
+        upload(*paths)
+        browser.wait_for_text("#uploads li:last-child", "no permission")
+        browser.wait_for_text("#uploads li:nth-child(4)", "exists already")
+        self.assertEqual(self.s3.read("photos/anna/new/large"), b"older")
+        browser.wait_for_text("#objects", MARKUP)
+        browser.check_layouts("uploads")
+        browser.choose("Replace")
+        browser.wait_for_text("#objects", "MiB")
+        self.assertEqual(self.s3.get("photos/anna/new/run.exe").status, 404)
+        for name in list(files)[:3]:
+            self.assertEqual(self.s3.read(f"photos/anna/new/{name}"), files[name], name)
+        self.assertEqual(self.s3.get(f"photos/anna/new/{MARKUP}.txt").headers["content-type"], "text/plain")
+        self.assertNotIn(b"<Upload>", self.s3.get("photos", query={"uploads": ""}).ok().body)
+
+    def test_uploads_take_only_the_next_piece_of_their_own_user(self):
+        anna, root = self.session("anna"), self.session("root")
+
+        def send(session, call, piece, **form):
+            form = urllib.parse.urlencode({"target": "photos", "key": "anna/pieces", "size": 6, **form})
+            return post(self.member, f"call/objects/{call}", f"{form}\n{piece}", authorization=session)
+        for wrong in ({"type": "a\r\nb: c"}, {"target": "_cairn"}, {"key": ""}, {"size": 2}, {"size": 3}):
+            self.assertEqual(send(anna, "send", "abc", **wrong)[0], 400, wrong)
+        opened = send(anna, "send", "a\n&")[1]
+        self.assertEqual(send(root, "put", "xyz", offset=3, **opened)[0], 503)
+        self.assertEqual(send(anna, "put", "wxyz", offset=2, **opened)[0], 503)
+        self.assertEqual(self.s3.get("photos/anna/pieces").status, 404)
+        self.assertEqual(send(anna, "put", "def", offset=3, **opened)[0], 200)
+        self.assertEqual(self.s3.read("photos/anna/pieces"), b"a\n&def")
+        self.s3.delete("photos/anna/pieces").ok()
+
     def test_a_session_ends_with_its_user(self):
-        session = post(self.member, "session", authorization=b"Basic " + base64.b64encode(b"bob:secret"))[1]["session"]
+        session = self.session("bob")
         self.assertEqual(post(self.member, "call/buckets", authorization=session), (200, {"buckets": [], "more": 0}))
-        self.cluster.change_users("rm", "bob", "--yes", "--user=root:secret")
+        self.as_root("rm", "bob", "--yes")
         self.assertEqual(post(self.member, "call/buckets", authorization=session)[0], 401)
 
     def test_with_a_dead_member_there_is_one_warning(self):
@@ -249,6 +431,26 @@ class Open(unittest.TestCase):
         cls.cluster = cls.enterClassContext(S3Cluster(size=1, extra=["--cors=*"], election_ms=STEADY_MS))
         cls.member, cls.s3 = cls.cluster.members[0], cls.cluster.client()
         cls.s3.put("site").ok()
+
+    def test_a_bucket_is_made_filled_and_deleted_without_users(self):
+        (file := self.cluster.folder / "notes").write_bytes(os.urandom(700_000))
+        browser.open(self.member.client_url() + "/#/buckets")
+        browser.choose("New bucket")
+        browser.fill("Name", "Fresh" + ENTER)
+        browser.wait_for_text("dialog", "may have only a-z")
+        browser.fill("Name", "fresh" + ENTER)
+        browser.wait_for_text("h1", "fresh")
+        upload(file)
+        browser.wait_for_text("#objects", "notes")
+        self.assertEqual(self.s3.read("fresh/notes"), file.read_bytes())
+        confirm("Delete the bucket")
+        browser.wait_for_text("dialog", "still has objects")
+        self.s3.delete("fresh/notes").ok()
+        browser.choose("Delete", within="dialog")
+        browser.wait_for_text("#count", "1\u00a0bucket")
+        for page, text in (("Audit log", "writes no audit log"), ("Users", "not closed"), ("Your account", "are off")):
+            browser.choose(page)
+            browser.wait_for_text("#page", text)
 
     def test_ten_thousand_buckets(self):
         with concurrent.futures.ThreadPoolExecutor(32) as pool:

@@ -249,13 +249,20 @@ class Rights(unittest.TestCase):
         calls = [call for file in (ROOT / "src").rglob("console*.cc")
                  for call in declared(file, r'Add(?:Read|Change)\(\s*"(.*?)"')]
         forms = {"nodes": "key=/a", "objects": "target=data&key=a/absent&seconds=1", "fs": "target=home&key=.",
-                 "volume": "target=ledger"}
+                 "volume": "target=ledger", "buckets/create": "target=fresh", "buckets/delete": "target=data",
+                 "objects/put": "target=data&key=a/put", "objects/begin": "target=data&key=a/put",
+                 **dict.fromkeys(("objects/send", "objects/complete", "objects/abort"),
+                                 f"target=data&key=a/put&upload={'0' * 15}1&part=1&etags={'0' * 32}")}
 
         def make(store, caller, call):
-            form = {**forms, "keys": f"target={store}&key=a/absent&revision=1"}.get(call.split("/")[0], "")
+            known = {**forms, "keys": f"target={store}&key=a/absent&revision=1"}
+            form = known.get(call, known.get(call.split("/")[0], ""))
             status, text = self.cluster.http(caller, f"/status/call/{call}", form)
             return {200: OK, 401: REFUSED, 403: REFUSED, 503: "UNAVAILABLE"}.get(status, text)
-        self.cluster.client(key=self.root.key).put("data").ok()
+        s3 = self.cluster.client(key=self.root.key)
+        for path in ("data", "data/a/kept"):
+            s3.put(path).ok()
+        self.addCleanup(s3.delete, "fresh")
         for store in ("default", "shop", "shards"):
             only = [call for call in calls if store == "default" or call.startswith("keys")]
             self.walk("Console", calls, lambda *given: make(store, *given), only, idle="user")

@@ -37,8 +37,7 @@ class Buckets(unittest.TestCase):
         browser.wait_for_text("#disks", "free")
         browser.wait_for_text(".facts", "Missing copies")
         browser.check_layouts("disks")
-        for text in ("Buckets", "photos", "Upload with a key"):
-            browser.choose(text)
+        browser.open(self.cluster.url() + "/_cairn/#photos/")
         browser.wait_for_text("#login", "Access key")
         self.log_in("wrong")
         browser.wait_for_text("#refusal", "check the secret key")

@@ -32,6 +32,7 @@ frontend::ConsoleAnswer DescribeUser(member::HostView& host,
   co_return frontend::JsonObject()
       .Text("name", request.user.name)
       .Bool("root", request.root)
+      .Bool("closed", users.closed())
       .List("readable", readable)
       .End();
 }
@@ -61,7 +62,11 @@ void Console::Serve(const http::HttpRequest& request, const auth::Caller& user,
   if (!calls_.all.contains(name))
     return ReplyError(404, "this member does not run that service; try another's console", call);
   frontend::ConsoleRequest asked;
-  if (!asked.Parse(request.body)) return ReplyError(400, "the body must be a form", call);
+  // A piece of an upload follows the form's line as it is, because escapes would triple its size.
+  const std::string_view form = request.body.substr(0, request.body.find('\n'));
+  if (!asked.Parse(form)) return ReplyError(400, "the body must be a form", call);
+  if (form.size() < request.body.size())
+    asked.parameters["bytes"] = request.body.substr(form.size() + 1);
   if (open_[user.name] == kMostOfUser)
     return ReplyError(429, "too many of your calls are open; try again", call);
   ++open_[user.name];

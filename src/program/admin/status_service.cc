@@ -19,11 +19,13 @@
 #include "src/env/lanes.h"
 #include "src/net/transport/notice.h"
 #include "src/program/admin/console.h"
+#include "src/program/admin/console_audit.h"
 #include "src/program/admin/raft_view.h"
 #include "src/program/admin/status_access.h"
 #include "src/program/admin/status_source.h"
 #include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/wiring/console_calls.h"
+#include "src/services/etcd/wiring/console_users.h"
 
 namespace cairn::admin {
 namespace {
@@ -134,6 +136,8 @@ class FrontEnd final : public StatusService {
           if (etcd_.first() != nullptr) monitor_.Look();
         }) {
     etcd::AddKeyCalls(etcd_.http(), console_.calls());
+    etcd::AddUserCalls(etcd_.http(), console_.calls());
+    AddAuditCalls(env.files, config.log, console_.calls());
     for (const auto& service : services) service->AddConsoleCalls(console_.calls());
     host.SetNoticeObserver([this](NodeId from, uint8_t kind, std::string_view payload) {
       if (kind == transport::kVitalsNotice) OnVitals(from, payload);

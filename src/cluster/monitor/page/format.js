@@ -23,7 +23,8 @@ export const span = known((seconds) => {
 export const clock = (ms) => new Date(ms).toTimeString().slice(0, 8);
 export const day = known((time) => `${new Date(time).toLocaleDateString("sv")} ${clock(time)}`);
 export const ago = (ms, now) => (ms ? `${span((now - ms) / 1000)} ago` : "None");
-export const sentence = (text) => `${text.replace(/^(cairn: )?(.)/, (_, __, first) => first.toUpperCase())}.`;
+export const sentence = (text) =>
+  `${text.replace(/^(cairn: |etcdserver: )?(.)/, (_, __, first) => first.toUpperCase())}.`;
 
 // "no_vote" becomes "No vote".
 export const word = (name) => (name === "ok" ? "OK" : name[0].toUpperCase() + name.slice(1).replaceAll("_", " "));

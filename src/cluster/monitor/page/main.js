@@ -1,5 +1,7 @@
 // Shows the page of the address, keeps it up to date, and says so when it is not.
 
+import * as accessKeys from "./access_keys.js";
+import * as audit from "./audit.js";
 import * as backups from "./backups.js";
 import { fetchSamples } from "./charts.js";
 import * as disks from "./disks.js";
@@ -17,6 +19,7 @@ import * as overview from "./overview.js";
 import { badge, consoleAt, link } from "./parts.js";
 import * as raft from "./raft.js";
 import * as signOn from "./sign_on.js";
+import * as users from "./users.js";
 import * as volumes from "./volumes.js";
 
 const REFRESH_MS = 1000;
@@ -31,6 +34,11 @@ const MENU = [
   ["fs", "File systems", fileSystems, "M2 4h6l2 3h10v11H2z"],
   ["volumes", "Volumes", volumes, "M4 5c0-3 14-3 14 0S4 8 4 5v12c0 3 14 3 14 0V5M4 11c0 3 14 3 14 0"],
   ["jobs", "Jobs", jobs, "M6 3l12 8-12 8z"],
+  "Access",
+  ["users", "Users", users, "M8 4a3 3 0 1 0 .1 0M2 19c0-8 12-8 12 0M14 4c4 0 4 6 0 6M17 14q3 1 3 5"],
+  ["access-keys", "Access keys", accessKeys, "M4 10h14v9H4zM7 10V7c0-5 8-5 8 0v3M11 14v1"],
+  ["audit", "Audit log", audit, "M4 2h14v18H4zM8 7h6M8 11h6M8 15h3"],
+  ["account", "Your account", users.account, "M11 3a4 4 0 1 0 .1 0M3 20c0-8 16-8 16 0"],
   "Cluster",
   ["members", "Members", members, "M3 3h16v6H3zM3 13h16v6H3zM6 6h1M6 16h1"],
   ["raft", "Raft", raft, "M3 5h16M3 11h16M3 17h9"],
@@ -38,11 +46,13 @@ const MENU = [
   ["backups", "Backups", backups, "M2 4h18v4H2zM4 8v11h14V8M9 12h4"],
   ["manual", "Manual", manual, "M11 6Q7 3 2 4v13q5-1 9 2q4-3 9-2V4q-5-1-9 2v13"],
 ];
+const OF_ROOT = [users, accessKeys, audit];
 const PAGES = MENU.filter(Array.isArray);
 const TILES = PAGES.filter(([, , { tile }]) => tile).map(([at, title, { tile }]) => ({ at, title, ...tile }));
 
 let report = null;
 let page = null;
+let mayBeRoot = false;
 let wake = () => {};
 
 function place() {
@@ -60,13 +70,18 @@ function menuEntry(entry, section) {
     svg("svg", { viewBox: "0 0 22 22", "aria-hidden": true }, svg("path", { d })), name);
 }
 
+function showMenu() {
+  const offered = MENU.filter((entry) => mayBeRoot || !OF_ROOT.includes(entry[2]));
+  show(byId("menu"), offered.map((entry) => menuEntry(entry, place()[0])));
+}
+
 function openPage() {
   page?.left.abort();
   document.querySelector("dialog")?.close();
   const [section, ...path] = place();
   const [, name = "No such page", module] = PAGES.find(([at]) => at === section) ?? [];
   const [root, left] = [html("div", {}, !module && html("h1", {}, name)), new AbortController()];
-  show(byId("menu"), MENU.map((entry) => menuEntry(entry, section)));
+  showMenu();
   show(byId("trouble"));
   byId("page").replaceChildren(root);
   page = { name: path.findLast(Boolean) ?? name, left };
@@ -129,7 +144,11 @@ async function refresh() {
   show(byId("where"), "Cluster ", html("code", {}, report.cluster_id), ", seen from ",
     html("strong", {}, report.seen_from));
   if (!page) {
-    member.me().then(({ name }) => show(byId("me"), name));
+    member.me().then(({ name, root }) => {
+      mayBeRoot = root !== false; // without a majority, the member cannot tell
+      show(byId("me"), name);
+      showMenu();
+    });
     openPage();
   }
   updatePage(page);

@@ -23,7 +23,7 @@ const kept = (() => {
   }
 })();
 
-async function send(method, path, authorization = kept[KEY], form) {
+async function send(method, path, authorization = kept[KEY], form, keepalive = method === "DELETE") {
   let answer, body;
   try {
     answer = await fetch(`status/${path}`, {
@@ -32,7 +32,7 @@ async function send(method, path, authorization = kept[KEY], form) {
       body: form,
       cache: "no-store",
       signal: AbortSignal.timeout(method === "GET" ? PATIENCE_MS : LOGIN_PATIENCE_MS),
-      keepalive: method === "DELETE", // the page may load again meanwhile
+      keepalive, // the page may load again meanwhile
     });
     body = await answer.json();
   } catch {
@@ -42,15 +42,28 @@ async function send(method, path, authorization = kept[KEY], form) {
   return body;
 }
 
-export const get = (path) => send("GET", path);
+let renewal; // of the session, after a change of the password
+
+export async function get(path) {
+  const session = kept[KEY];
+  try {
+    return await send("GET", path);
+  } catch (why) {
+    await renewal;
+    if (why.status === 401 && hasSession() && kept[KEY] !== session) return get(path);
+    throw why;
+  }
+}
+
 export const post = (path, form) => send("POST", path, "", new URLSearchParams(form));
 export const hasSession = () => KEY in kept;
 
-// A call of a service (console.h). `bytes` are parameters in the form of bytes.js.
-export function call(name, texts = {}, bytes = {}) {
+// A call of a service (console.h). `bytes` are parameters in the form of bytes.js. A `payload` goes as it is.
+export function call(name, texts = {}, bytes = {}, { payload, keepalive } = {}) {
   const all = [...Object.entries(texts).map(([key, text]) => [key, utf8(text ?? "")]), ...Object.entries(bytes)];
   const form = all.map(([key, each]) => `${key}=${percent(each)}`).join("&");
-  return send("POST", `call/${name}${hasSession() ? "" : "?own-host"}`, kept[KEY], form);
+  return send("POST", `call/${name}${hasSession() ? "" : "?own-host"}`, kept[KEY],
+    payload ? new Blob([form, "\n", payload]) : form, keepalive);
 }
 
 export const me = () => call("me").catch(() => ({ readable: [] }));
@@ -66,6 +79,16 @@ export async function readable(root) {
 
 export async function logIn(user, password) {
   kept[KEY] = (await send("POST", "session", `Basic ${btoa(utf8(`${user}:${password}`))}`)).session;
+}
+
+// A new password ends the session, so this logs in again after `change`. Gives what that gives.
+export function withNewPassword(user, password, change) {
+  const done = change().then(async (result) => {
+    if (hasSession()) await logIn(user, password);
+    return result;
+  });
+  renewal = done.catch(() => {});
+  return done;
 }
 
 export async function logOut() {

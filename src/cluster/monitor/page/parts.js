@@ -17,11 +17,18 @@ export const colour = (index) => `colour${index % 7}`;
 export const badge = (name) => html("span", { class: `badge ${tone(name)}` }, word(name));
 export const small = (...text) => html("small", {}, ...text);
 export const code = (text) => html("code", {}, text);
+export const bdi = (text) => html("bdi", {}, text);
 export const box = (id) => html("div", { id });
 export const note = (...text) => html("p", { class: "card padded quiet" }, ...text);
 export const bar = (value) => html("progress", { value, "aria-label": `${Math.floor(100 * value)}%` });
 export const button = (name, onclick, style = "") => html("button", { type: "button", class: style, onclick }, name);
 export const field = (name, input) => html("label", {}, name, input);
+export const textInput = (attributes) =>
+  html("input", { autocomplete: "off", autocapitalize: "none", spellcheck: false, ...attributes });
+// While it is checked, the inputs that it `replaces` are off.
+export const checkbox = (text, ...replaces) => html("label", { class: "check" }, html("input", {
+  type: "checkbox", onchange: ({ target }) => replaces.forEach((input) => (input.disabled = target.checked)),
+}), text);
 export const value = (text) => html("pre", { class: "card", tabindex: 0 }, text || small("Empty"));
 
 export const address = (path) => `#/${path.map(encodeURIComponent).join("/").replaceAll("%2F", "/")}`;
@@ -31,8 +38,8 @@ export const manualLink = (page, name = "Read more") => link(["manual", page.rep
 export const linked = (text) =>
   text.split(/(?<![^\s(])(docs\/[\w/-]+\.md(?:#[\w-]+)?)/).map((part, i) => (i % 2 ? manualLink(part, part) : part));
 // This page at another member.
-export const consoleAt = (url) =>
-  (/^https?:\/\//.test(url) ? html("a", { href: `${url}/status${location.hash}` }, url) : url);
+export const consoleAt = (url, text = url) =>
+  (/^https?:\/\//.test(url) ? html("a", { href: `${url}/status${location.hash}` }, text) : text);
 
 const heading = (first, actions) => html("div", { class: "heading" }, first, html("div", {}, ...actions));
 // `above`: a link to the list that has it.
@@ -71,15 +78,15 @@ export async function failure({ status, message }, places = () => []) {
 }
 
 // A table that comes page by page. `load(next)` gives { items, next }. Returns a function that begins anew.
-export function pages(parent, { columns, load, empty, places }) {
+export function pages(parent, { id = "rows", columns, load, empty, places }) {
   let newest = 0;
   async function more(before, from) {
     const number = ++newest;
     const page = await load(from).catch(async (why) => ({ items: [], next: from, error: await failure(why, places) }));
     if (number !== newest) return;
     const items = [...before, ...page.items];
-    show(parent, (items.length > 0 || !page.error) && rows("rows", columns, items, empty), page.error,
-      page.next && html("p", { id: "more" }, button("Show more", () => more(items, page.next))));
+    show(parent, (items.length > 0 || !page.error) && rows(id, columns, items, empty), page.error,
+      page.next && html("p", { class: "more" }, button("Show more", () => more(items, page.next))));
   }
   show(parent, note("Loading…"));
   more([]);
@@ -98,9 +105,13 @@ export function live(parent, load) {
   };
 }
 
+// For `ask`: it takes the place of the form, so that nobody repeats the change. `copy` is a text to take along.
+export const finalText = (text, copy) => html("div", { class: "final" }, html("p", {}, text), copy &&
+  html("textarea", { rows: 4, readonly: "", "aria-label": text, onfocus: ({ target }) => target.select() }, copy));
+
 // Runs `act` only after the user's yes. It stays open if that fails, or gives something to show.
 export function ask(question, content, verb, act) {
-  const deletes = verb === "Delete";
+  const deletes = ["Delete", "Revoke", "Take away"].includes(verb);
   const outcome = html("div", { role: "alert" });
   const no = button("Cancel", () => dialog.close());
   const yes = html("button", { class: deletes ? "main danger" : "main" }, verb);
@@ -112,6 +123,7 @@ export function ask(question, content, verb, act) {
     yes.disabled = false;
     if (!(result instanceof Node)) return dialog.close();
     outcome.replaceChildren(result);
+    if (result.matches(".final")) [content, yes].flat().forEach((part) => part instanceof Node && part.remove());
     show(no, "Close");
     (outcome.querySelector("textarea") ?? no).focus();
   }
@@ -125,5 +137,6 @@ export function ask(question, content, verb, act) {
   dialog.showModal();
 }
 
-export const deleteButton = (what, name, effect, act) => button("Delete", () => ask(`Delete this ${what}?`,
-  [html("strong", {}, html("bdi", {}, name)), html("p", {}, effect)], "Delete", act), "danger");
+export const askToDelete = (what, name, effect, act) =>
+  ask(`Delete this ${what}?`, [html("strong", {}, bdi(name)), html("p", {}, effect)], "Delete", act);
+export const deleteButton = (...given) => button("Delete", () => askToDelete(...given), "danger");

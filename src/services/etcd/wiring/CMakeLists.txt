@@ -9,6 +9,6 @@ cairn_library(etcd_wiring
 # The service, as the process sees it.
 cairn_library(etcd_service
   SOURCES service.cc
-    console_calls.cc
+    console_calls.cc console_users.cc
   DEPS cairn_etcd_config cairn_etcd_migration cairn_etcd_stores cairn_etcd_users cairn_etcd_wiring cairn_monitor cairn_service
     cairn_console)

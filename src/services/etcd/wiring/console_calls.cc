@@ -43,6 +43,22 @@ class BoundedAnswer final : public http::LocalReceiver {
   env::Executor& executor_;
 };
 
+env::Routine<Result<std::string>> CallLocally(http::Server& server, env::Executor& executor,
+                                              const frontend::ConsoleRequest& request,
+                                              http::CallInfo& info, std::string message) {
+  const std::array<std::string, kMetadataNames.size()> metadata;
+  info.metadata = metadata;
+  info.peer = request.peer;
+  info.deadline = request.deadline;
+  BoundedAnswer answer(executor);
+  const auto call = server.StartLocal(info, &answer);
+  if (!call.ok()) co_return call.status();
+  (*call)->Send(message);
+  const Status status = co_await answer.ended;
+  if (!status.ok()) co_return status;
+  co_return std::move(answer.bytes);
+}
+
 class KeyCalls {
  public:
   KeyCalls(member::HostView& host, http::Server& server) : host_(host), server_(server) {}
@@ -103,28 +119,22 @@ class KeyCalls {
     const placement::StoreRecord* const record = host_.stores().Find(store);
     if (named && (record == nullptr || record->is_shard())) co_return NoSuchStore(store);
     const auth::Caller user = named ? request.InStores() : request.user;
-    const std::array<std::string, kMetadataNames.size()> metadata;
     const std::string state = BeginState(&user);  // unlike `known`, it reaches other members
     http::CallInfo info;
     info.path = path;
-    info.peer = request.peer;
-    info.deadline = request.deadline;
-    info.metadata = metadata;
     info.known = Resumed(state).caller;
     info.resumed = state;
     if (named) info.site = store;
-    BoundedAnswer answer(host_.executor());
-    const auto call = server_.StartLocal(info, &answer);
-    if (!call.ok()) co_return call.status();
-    (*call)->Send(message.SerializeAsString());
-    const Status status = co_await answer.ended;
+    const Result<std::string> answer =
+        co_await CallLocally(server_, host_.executor(), request, info, message.SerializeAsString());
+    const Status status = answer.status();
     if (IsEtcdError(status, Reason::kUserEmpty))
       co_return frontend::NoRight("use this store, which has users of its own");
     if (status.code() == StatusCode::kPermissionDenied ||
         status.code() == StatusCode::kUnauthenticated) {
       co_return frontend::NoRight("do this here");
     }
-    CHECK(!status.ok() || reply.ParseFromString(answer.bytes), "our own answers are well-formed");
+    CHECK(!status.ok() || reply.ParseFromString(*answer), "our own answers are well-formed");
     co_return status;
   }
 
@@ -133,6 +143,17 @@ class KeyCalls {
 };
 
 }  // namespace
+
+env::Routine<Result<std::string>> CallAsUser(http::Server& server, env::Executor& executor,
+                                             const frontend::ConsoleRequest& request,
+                                             std::string path, std::string message) {
+  // With `known`, it would count as a part of another call, and get no line.
+  const std::string state = BeginState(&request.user);
+  http::CallInfo info;
+  info.path = path;
+  info.resumed = state;
+  co_return co_await CallLocally(server, executor, request, info, std::move(message));
+}
 
 void AddKeyCalls(http::Server& server, frontend::ConsoleCalls& calls) {
   const KeyCalls keys(calls.host, server);

@@ -8,4 +8,10 @@ namespace cairn::etcd {
 
 void AddKeyCalls(http::Server& server, frontend::ConsoleCalls& calls);
 
+// Makes a unary call of the default store for the request's user, as a command of `cairn` would. So
+// the call's handler judges it, and the audit log gets its usual line. Gives the answer's message.
+env::Routine<Result<std::string>> CallAsUser(http::Server& server, env::Executor& executor,
+                                             const frontend::ConsoleRequest& request,
+                                             std::string path, std::string message);
+
 }  // namespace cairn::etcd

@@ -4,10 +4,11 @@ import { html, show } from "./dom.js";
 import { counted, day, number, size, word } from "./format.js";
 import { call, readable } from "./member.js";
 import {
-  address, ask, badge, box, button, code, crumbs, deleteButton, fact, facts, field, link, manualLink, note, pages,
-  search, section, small, title,
+  address, ask, askToDelete, badge, box, button, code, crumbs, deleteButton, fact, facts, field, link, manualLink,
+  note, pages, search, section, small, textInput, title,
 } from "./parts.js";
 import { quotaUse } from "./stores.js";
+import * as uploads from "./uploads.js";
 
 export const tile = {
   about: "S3",
@@ -58,7 +59,17 @@ const summary = (bucket) => facts(
   fact("Versioning", word(bucket.versioning.toLowerCase()), bucket.lock && "with object lock"),
   fact("Access", bucket.public ? "Public" : "Private", `account ${bucket.account}`));
 
-function openBucket(root, target, view, prefix) {
+function createBucket() {
+  const name = textInput({ required: "" });
+  ask("New bucket", [field("Name", name), small("3 to 63 characters of a-z, 0-9, dots and dashes")], "Create",
+    () => call("buckets/create", { target: name.value }).then(() => location.assign(address(["buckets", name.value]))));
+}
+
+const deleteBucket = (target) => button("Delete the bucket", () => askToDelete("bucket", target,
+  "It must be empty. Its settings, its policy and its open uploads go with it.",
+  () => call("buckets/delete", { target }).then(() => location.replace(address(["buckets"])))), "danger");
+
+function openBucket(root, target, view, prefix, signal) {
   const [single, versions] = [view === "object", view !== "objects"];
   const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
   const at = (key, how = single ? "objects" : view) => ["buckets", target, how, key];
@@ -87,19 +98,21 @@ function openBucket(root, target, view, prefix) {
   const places = async () => (await readable(`/cairn/bucket/${target}/`)).map(({ text }) => link(at(text)));
   const reload = pages(list, { columns, load, places, empty: "There are no objects here." });
   const trail = crumbs(target, folder, (key) => at(key));
-  show(root, single ? title(trail, prefix) : title(link(["buckets"], "Buckets"), target), top,
+  uploads.list.addEventListener("stored", ({ detail }) => detail === target && reload(), { signal });
+  show(root,
+    single ? title(trail, prefix) : title(link(["buckets"], "Buckets"), target, !prefix && deleteBucket(target)), top,
     !single && section(trail,
       link(at(prefix, versions ? "objects" : "versions"), versions ? "Hide versions" : "Show versions"),
-      gateway && html("a", { href: `${gateway}/_cairn/#${address([target, folder]).slice(2)}` }, "Upload with a key"),
-      search("Begins with", (text) => location.assign(address(at(folder + text))), prefix.slice(folder.length))),
-    list);
+      search("Begins with", (text) => location.assign(address(at(folder + text))), prefix.slice(folder.length)),
+      button("Upload", () => uploads.choose(target, folder))),
+    uploads.list, list);
 }
 
-export function open({ root, path: [name, view = "objects", ...rest], report }) {
+export function open({ root, path: [name, view = "objects", ...rest], report, signal }) {
   const url = report.members.find((m) => m.name === report.seen_from)?.s3_url;
   if (/^https?:/.test(url)) gateway ??= url.replace(/\/\/(0\.0\.0\.0|\[::\]):/, `//${location.hostname}:`);
   if (!report.objects) return show(root, title(null, "Buckets"), note("S3 is off. ", manualLink(tile.manual)));
-  if (name) return openBucket(root, name, view, rest.join("/"));
+  if (name) return openBucket(root, name, view, rest.join("/"), signal);
   const [list, count] = [box("buckets"), html("span", { id: "count", class: "quiet" })];
   let filter = "";
   const reload = pages(list, {
@@ -119,5 +132,5 @@ export function open({ root, path: [name, view = "objects", ...rest], report }) 
   show(root, title(null, "Buckets", count, search("Name contains", (text) => {
     filter = text;
     reload();
-  })), list);
+  }), button("New bucket", createBucket)), uploads.list, list);
 }

@@ -1,5 +1,6 @@
 # Puts the object store and S3's gateway on a member. The simulator runs this too.
-cairn_library(s3_wiring SOURCES hosted_gateway.cc DEPS cairn_objects_node cairn_s3_gateway cairn_s3_webhooks)
+cairn_library(s3_wiring SOURCES hosted_gateway.cc inner_port.cc
+  DEPS cairn_objects_node cairn_s3_gateway cairn_s3_webhooks)
 
 # For processes that are not members: data nodes and workers.
 cairn_library(s3_external_client SOURCES external_client.cc node_renewal.cc
@@ -10,7 +11,7 @@ cairn_library(s3_service
   SOURCES data_node_command.cc disk_command.cc disk_orders.cc objects_command.cc operator_calls.cc report.cc service.cc
     webhook_command.cc webhook_report.cc
     restore_call.cc restore_command.cc saved_bucket.cc token_command.cc master_key.cc
-    console_calls.cc
+    console_calls.cc console_uploads.cc
   DEPS cairn_s3_config cairn_s3_link cairn_s3_external_client cairn_s3_wiring cairn_client cairn_frontend cairn_monitor
     cairn_archive cairn_service absl::time
     cairn_console cairn_auth_credentials)

@@ -14,6 +14,8 @@
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/protocol/client.h"
 #include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/wiring/console_uploads.h"
+#include "src/services/s3/wiring/hosted_gateway.h"
 #include "src/store/auth/login/base64.h"
 #include "src/store/auth/login/digest.h"
 #include "src/store/auth/signed_on.h"
@@ -25,6 +27,7 @@ using frontend::ConsoleAnswer;
 using frontend::JsonObject;
 
 constexpr uint32_t kConsoleRows = 200;
+constexpr char kConsoleAccount[] = "default";
 
 Status StatusOfOutcome(catalogpb::Outcome outcome) {
   switch (outcome) {
@@ -68,7 +71,7 @@ env::Routine<Status> TakeTemporaryKey(ConsoleVisit& visit) {
 }
 
 // Goes on with the key of the user, or else with that of `account`.
-env::Routine<Status> TakeConsoleKey(ConsoleVisit& visit, const std::string& account) {
+env::Routine<Status> TakeConsoleKey(ConsoleVisit& visit, std::string account) {
   const frontend::ConsoleRequest& request = visit.request;
   if (request.user_id != 0 &&
       request.user.name.find(auth::kProviderSeparator) != std::string::npos) {
@@ -110,16 +113,6 @@ env::Routine<Status> TakeConsoleKey(ConsoleVisit& visit, const std::string& acco
   co_return OkStatus();
 }
 
-// The operator cannot sign, and would pass a policy that forbids deletes.
-env::Routine<Status> ActAsOwner(ConsoleVisit& visit) {
-  if (!visit.caller.is_operator()) co_return OkStatus();
-  catalogpb::Read read;
-  read.set_get_bucket(true);
-  const Result<catalogpb::ReadReply> reply = co_await ReadCatalog(visit, read);
-  if (!reply.ok()) co_return reply.status();
-  co_return co_await TakeConsoleKey(visit, reply->buckets(0).account());
-}
-
 class DataLoopHandler {
  public:
   DataLoopHandler(frontend::ConsoleCalls& calls, std::function<ConsoleAnswer(ConsoleVisit&)> serve)
@@ -138,8 +131,8 @@ class DataLoopHandler {
 
   // The data loop stops before this object ends.
   void Post(const frontend::ConsoleRequest& request, const Back& back) {
-    writer_.env.executor.Post([this, request, back] {
-      running_.Start(++last_number_, Run({request, writer_}, back));
+    writer_.env.executor.Post([this, copy = request, back]() mutable {
+      running_.Start(++last_number_, Run({std::move(copy), writer_}, back));
     });
   }
   env::Routine<> Run(ConsoleVisit visit, Back back) {
@@ -152,8 +145,7 @@ class DataLoopHandler {
     visit.caller.set_tls(visit.request.tls);
     visit.caller.set_signing(catalogpb::Caller::UNSIGNED);
     if (visit.request.user_id != 0) {
-      const std::string account = "default";
-      const Status taken = co_await TakeConsoleKey(visit, account);
+      const Status taken = co_await TakeConsoleKey(visit, kConsoleAccount);
       if (!taken.ok()) co_return taken;
     }
     co_return co_await serve_(visit);
@@ -280,19 +272,36 @@ ConsoleAnswer DeleteShownObject(ConsoleVisit& visit) {
 
 }  // namespace
 
+env::Routine<Status> ActAsOwner(ConsoleVisit& visit) {
+  if (!visit.caller.is_operator()) co_return OkStatus();
+  catalogpb::Read read;
+  read.set_get_bucket(true);
+  const Result<catalogpb::ReadReply> reply = co_await ReadCatalog(visit, read);
+  if (!reply.ok()) co_return reply.status();
+  co_return co_await TakeConsoleKey(visit, reply->buckets(0).account());
+}
+
+env::Routine<Status> ActAsDefaultAccount(ConsoleVisit& visit) {
+  if (!visit.caller.is_operator()) co_return OkStatus();
+  co_return co_await TakeConsoleKey(visit, kConsoleAccount);
+}
+
 frontend::ConsoleCalls::Handler OnDataLoop(frontend::ConsoleCalls& calls,
                                            std::function<ConsoleAnswer(ConsoleVisit&)> serve) {
   return std::bind_front(&DataLoopHandler::Call,
                          std::make_shared<DataLoopHandler>(calls, std::move(serve)));
 }
 
-void AddObjectCalls(objects::Node& node, const std::string& region, frontend::ConsoleCalls& calls) {
-  calls.objects = &node;
-  const auto sign = std::bind_front(SignLink, region.empty() ? "us-east-1" : region);
+void AddObjectCalls(HostedGateway& hosted, const std::string& region,
+                    frontend::ConsoleCalls& calls) {
+  calls.objects = &hosted.node();
+  const std::string signed_region = region.empty() ? "us-east-1" : region;
+  const auto sign = std::bind_front(SignLink, signed_region);
   calls.AddRead("buckets", OnDataLoop(calls, ShowBuckets));
   calls.AddRead("objects", OnDataLoop(calls, ShowObjects));
   calls.AddChange("objects/link", OnDataLoop(calls, sign));
   calls.AddChange("objects/delete", OnDataLoop(calls, DeleteShownObject));
+  AddGatewayCalls(hosted.inner_port(), signed_region, calls);
 }
 
 }  // namespace cairn::s3

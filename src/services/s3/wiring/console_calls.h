@@ -10,6 +10,8 @@
 
 namespace cairn::s3 {
 
+class HostedGateway;
+
 // One call, on the data loop.
 struct ConsoleVisit {
   frontend::ConsoleRequest request;
@@ -18,11 +20,17 @@ struct ConsoleVisit {
   std::string secret = {};
 };
 
+// The operator cannot sign, and would pass a policy that forbids changes. So these give it the key of
+// the account that owns the target, or of the account `default`. Other callers stay as they are.
+env::Routine<Status> ActAsOwner(ConsoleVisit& visit);
+env::Routine<Status> ActAsDefaultAccount(ConsoleVisit& visit);
+
 // `calls.objects` must be set.
 frontend::ConsoleCalls::Handler OnDataLoop(
     frontend::ConsoleCalls& calls, std::function<frontend::ConsoleAnswer(ConsoleVisit&)> serve);
 
-// `node` has a writer.
-void AddObjectCalls(objects::Node& node, const std::string& region, frontend::ConsoleCalls& calls);
+// `hosted` has a gateway.
+void AddObjectCalls(HostedGateway& hosted, const std::string& region,
+                    frontend::ConsoleCalls& calls);
 
 }  // namespace cairn::s3

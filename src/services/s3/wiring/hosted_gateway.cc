@@ -5,6 +5,7 @@
 #include "src/base/log.h"
 #include "src/cluster/member/host_view.h"
 #include "src/services/s3/webhooks/dispatcher.h"
+#include "src/services/s3/wiring/inner_port.h"
 
 namespace cairn::s3 {
 
@@ -48,8 +49,9 @@ Status HostedGateway::OpenGateway(const HostedGatewayOptions& options) {
     if (!network.ok()) return network.status();
     network_ = *std::move(network);
   }
-  const env::Env env{writer.env.executor, writer.env.files,
-                     network_ ? *network_ : writer.env.network};
+  inner_port_ =
+      std::make_unique<InnerPort>(writer.env.executor, network_ ? *network_ : writer.env.network);
+  const env::Env env{writer.env.executor, writer.env.files, *inner_port_};
   gateway_ = Gateway::Create(env, writer.client, writer.session, writer.extents, options.gateway);
   for (const env::Address& address : options.listen) {
     const Result<env::Address> bound = gateway_->Listen(address);

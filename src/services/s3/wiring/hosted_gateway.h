@@ -14,6 +14,7 @@
 namespace cairn::s3 {
 
 class EventDispatcher;
+class InnerPort;
 
 struct HostedGatewayOptions {
   objects::NodeOptions node{};         // `listen` also sets `writes`
@@ -39,6 +40,8 @@ class HostedGateway {
   const std::shared_ptr<objects::Node>& shared_node() { return node_; }
   objects::Node& node() { return *node_; }
   bool has_gateway() const { return gateway_ != nullptr; }
+  // Only with a gateway. Use it on the data loop.
+  const InnerPort& inner_port() const { return *inner_port_; }
   // About half a second old.
   const GatewayStats& stats() const { return stats_; }
   // Of the jobs on the main loop.
@@ -55,8 +58,9 @@ class HostedGateway {
   Lifetime lifetime_;
   const std::shared_ptr<objects::Node> node_;
   std::unique_ptr<EventDispatcher> events_;
-  // These two are the data loop's.
+  // These three are the data loop's.
   std::unique_ptr<env::Network> network_;
+  std::unique_ptr<InnerPort> inner_port_;
   std::unique_ptr<Gateway> gateway_;
 };
 

@@ -148,7 +148,7 @@ class RunningS3 final : public frontend::Running {
       vitals->add_unusable_disks(monitor::Printable(disk));
   }
   void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
-    if (hosted_->has_gateway()) AddObjectCalls(hosted_->node(), region_, calls);
+    if (hosted_->has_gateway()) AddObjectCalls(*hosted_, region_, calls);
   }
   void AddMetrics(frontend::MetricsText* page) const override {
     if (hosted_->has_gateway()) AddGatewayMetrics(hosted_->stats(), page);

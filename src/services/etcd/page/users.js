@@ -1,0 +1,180 @@
+// Users and roles: #/users, #/users/NAME and #/users/role:NAME. And each user's own page, #/account.
+
+import { keysOf } from "./access_keys.js";
+import { html, show } from "./dom.js";
+import { number, sentence } from "./format.js";
+import { call, me, withNewPassword } from "./member.js";
+import {
+  address, ask, bdi, box, button, checkbox, code, deleteButton, failure, field, finalText, link, live, manualLink,
+  note, pages, rows, search, section, small, textInput, title,
+} from "./parts.js";
+
+const MANUAL = "docs/operating/users.md";
+const ROLE = "role:";
+
+const roleLink = (role) => (role === "root" ? "root" : link(["users", ROLE + role], role));
+const visit = (who) => location.assign(address(["users", who]));
+const withCommas = (items) => items.flatMap((item, i) => [i > 0 && ", ", item]);
+const andMore = (count) => count > 0 && small(`and ${number(count)} more`);
+
+// Runs `then` after the change. Gives what the dialog should show, if some store lacks the change yet.
+async function change(verb, then, ...form) {
+  const { warning } = await call(`users/${verb}`, ...form);
+  if (warning) return finalText(sentence(warning));
+  await then();
+}
+
+function passwordFields() {
+  const input = () => html("input", { type: "password", autocomplete: "new-password", required: "" });
+  const [first, second] = [input(), input()];
+  first.oninput = second.oninput = () =>
+    second.setCustomValidity(first.value === second.value ? "" : "The two passwords differ.");
+  return { inputs: [first, second], fields: [field("New password", first), field("Once more", second)] };
+}
+
+function addUser() {
+  const [user, { inputs, fields }] = [textInput({ required: "" }), passwordFields()];
+  const none = checkbox("No password, ever: it has only certificates or access keys", ...inputs);
+  ask("New user", [field("Name", user), ...fields, none], "Add", () =>
+    change("add", () => visit(user.value),
+      { target: user.value, ...(none.control.checked ? { no_password: 1 } : { password: inputs[0].value }) }));
+}
+
+function setPassword(target) {
+  const { inputs: [input], fields } = passwordFields();
+  ask("Set a new password", [html("p", {}, "All logins of ", html("strong", {}, bdi(target)), " end."), ...fields],
+    "Set", async () => {
+      const set = () => change("password", () => {}, { target, password: input.value });
+      const own = (await me()).name === target;
+      return await (own ? withNewPassword(target, input.value, set) : set()) ?? finalText("The password is set.");
+    });
+}
+
+function changeOwnPassword(user) {
+  const old = html("input", { type: "password", autocomplete: "current-password", required: "" });
+  const { inputs: [input], fields } = passwordFields();
+  ask("Change your password", [field("Present password", old), ...fields], "Change", async () => {
+    const form = { old: old.value, password: input.value };
+    const { warning } = await withNewPassword(user, form.password, () => call("me/password", form));
+    return finalText(warning ? sentence(warning) : "Your password is changed, and your other logins have ended.");
+  });
+}
+
+// Without `who`, it makes a role.
+function grant(who, reload) {
+  const [role, what] = [textInput({ required: "" }), textInput({ required: "", placeholder: "bucket:photos/2027/" })];
+  const access = html("select", {}, ["read", "readwrite", "write"].map((each) => html("option", {}, each)));
+  ask(who ? "Grant a permission" : "New role", [
+    !who && field("Name", role), field(who ? "Permission" : "Its first permission", what),
+    small("store:NAME[/PREFIX], bucket:NAME[/PREFIX], fs:NAME[/SUBTREE], volume:NAME, zookeeper:/PATH or jobs"),
+    field("Access", access),
+  ], who ? "Grant" : "Add", () => {
+    const target = who ?? ROLE + role.value;
+    return change("grant", reload ?? (() => visit(target)), { target, access: access.value, key: what.value });
+  });
+}
+
+async function join(target, reload) {
+  const known = await call("users", { roles: 1 }).then((page) => page.rows.map((row) => row.name), () => []);
+  const role = textInput({ required: "", list: "known-roles" });
+  ask("Give a role", [
+    field("Role", role), small("The role root may do everything."),
+    html("datalist", { id: "known-roles" }, [...known, "root"].map((value) => html("option", { value }))),
+  ], "Give", () => change("join", reload, { target, key: role.value }));
+}
+
+const takeButton = (verb, what, from, act) => button(verb, () => ask(`${verb} this?`,
+  html("p", {}, html("strong", {}, bdi(from)), " loses ", code(what), " at once, also in open connections."),
+  verb, act), "danger");
+
+// `revoke` gives the button for one of the subject's own permissions.
+function rightsTable({ root, rights, more }, revoke) {
+  if (root) return note("All, by the role root.");
+  return [rows("rights", {
+    Permission: (right) => code(bdi(right.text)),
+    "From the role": ({ role }) => (!role ? "–" : revoke ? roleLink(role) : bdi(role)),
+    ...(revoke && { Actions: (right) => !right.role && revoke(right) }),
+  }, rights), andMore(more)];
+}
+
+function openSubject(root, target) {
+  const isRole = target.startsWith(ROLE);
+  const [details, keys] = [box("details"), box("theirs")];
+  const revoke = ({ text, key, end }) => takeButton("Revoke", text, target,
+    () => change("revoke", reload, { target }, { key: atob(key), end: atob(end) }));
+  const leave = (role) => takeButton("Take away", ROLE + role, target,
+    () => change("leave", reload, { target, key: role }));
+  const effect = isRole ? "Its users lose its permissions at once."
+    : "Its logins and access keys stop working at once. Its data stays.";
+  const reload = live(details, async () => {
+    const subject = await call("user", { target });
+    const fixed = subject.name === "root";
+    return [
+      title(link(["users"], "Users and roles"), target,
+        subject.password && button("Set a password", () => setPassword(target)),
+        !fixed && deleteButton(isRole ? "role" : "user", subject.name, effect,
+          () => change("delete", () => location.replace(address(["users"])), { target }))),
+      section("Permissions", !subject.root && button("Grant", () => grant(target, reload))),
+      rightsTable(subject, revoke),
+      !isRole && [section("Roles", button("Give a role", () => join(target, reload))),
+        rows("roles", { Role: roleLink, Actions: (role) => (!fixed || role !== "root") && leave(role) },
+          subject.roles)],
+    ].flat();
+  });
+  show(root, details, keys);
+  return async (report) => {
+    await reload();
+    if (isRole || !report.objects || keys.hasChildNodes()) return;
+    const { root: manages, closed } = await me();
+    if (manages) show(keys, keysOf({ user: target }, closed));
+  };
+}
+
+function openLists(root) {
+  const [state, users, roles] = [box("state"), box("users"), box("roles")];
+  let filter = "";
+  const Permissions = ({ root: all, rights, more }) =>
+    (all ? "All" : rights.length === 0 ? "–" : [...rights.map(({ text }) => code(bdi(text))), andMore(more)]);
+  const load = (ofRoles) => async (after) => {
+    const page = await call("users", { roles: ofRoles, filter, after });
+    show(state, !page.closed && note("The cluster is not closed, so most services ignore these permissions. ",
+      manualLink(MANUAL)));
+    return { items: page.rows, next: page.more && page.rows.at(-1).name };
+  };
+  const reloads = [
+    pages(users, {
+      columns: {
+        User: (user) => [link(["users", user.name]), small(!user.password && "no password")],
+        Roles: (user) => (user.roles.length === 0 ? "–" : withCommas(user.roles.map(roleLink))),
+        Permissions,
+      },
+      load: load(0),
+      empty: "There are no users here.",
+    }),
+    pages(roles, {
+      id: "role-rows",
+      columns: { Role: (role) => roleLink(role.name), Permissions },
+      load: load(1),
+      empty: "There are no roles here.",
+    }),
+  ];
+  show(root, title(null, "Users and roles", search("Name contains", (text) => {
+    filter = text;
+    reloads.forEach((reload) => reload());
+  })), state, section("Users", button("New user", addUser)), users,
+  section("Roles", button("New role", () => grant())), roles);
+}
+
+export const open = ({ root, path }) => (path[0] ? openSubject(root, path.join("/")) : openLists(root));
+
+export const account = {
+  open({ root, report }) {
+    const head = (...actions) => title(null, "Your account", ...actions);
+    if (!report.users) return show(root, head(), note("Users are off, so nobody has an account. ", manualLink(MANUAL)));
+    Promise.all([call("user"), me()]).then(([user, { closed }]) => show(root,
+      head(bdi(user.name), user.password && button("Change your password", () => changeOwnPassword(user.name))),
+      section("Permissions"), rightsTable(user),
+      report.objects && keysOf({ user: user.name, own: true }, closed)),
+    async (why) => show(root, head(), await failure(why)));
+  },
+};

@@ -1,0 +1,67 @@
+// Access keys for S3: all of them at #/access-keys, and those of one user on that user's page.
+
+import { html, show } from "./dom.js";
+import { day } from "./format.js";
+import { call } from "./member.js";
+import {
+  ask, bdi, box, button, checkbox, code, deleteButton, field, finalText, link, pages, search, section, small,
+  textInput, title,
+} from "./parts.js";
+
+// Without `user`, the dialog asks for one. With `own`, the key is the caller's.
+function create({ user, own }, reload) {
+  const [keyName, owner] = [textInput({ required: "" }), textInput({ required: "" })];
+  const place = textInput({ placeholder: "Such as photos/2027/; empty for all" });
+  const [readOnly, ownerless] = [checkbox("It may only read"),
+    checkbox("No user: it opens all buckets of the account “default”, until it is deleted", owner)];
+  ask("New access key", [
+    field("Name", keyName), !user && [field("User whose permissions it has", owner), ownerless],
+    field("Only this bucket, or prefix", place), readOnly,
+  ].flat(), "Create", async () => {
+    const { exports } = await call(own ? "me/access-key" : "access-keys/add", {
+      key: keyName.value, target: user ?? (owner.disabled ? "" : owner.value), place: place.value,
+      read_only: +readOnly.control.checked,
+    });
+    reload();
+    return finalText("Copy the secret now. It is not shown again.", exports);
+  });
+}
+
+// Returns a function that loads the table again.
+function keyTable(parent, { user, own }, filter = () => "") {
+  const reload = pages(parent, {
+    id: "access-keys",
+    columns: {
+      Name: (k) => [bdi(k.name), small(k.id.startsWith("console~") && "for the console's links and uploads")],
+      Id: (k) => code(k.id),
+      ...(!user && { User: (k) => (k.user ? link(["users", k.user]) : ["None", small("account ", bdi(k.account))]) }),
+      May: (k) => [k.may, small(bdi(k.where))],
+      Created: (k) => day(k.created_ms),
+      Actions: (k) => deleteButton("access key", k.name, "Its clients and its links lose their access at once.",
+        () => call(own ? "me/rm-access-key" : "access-keys/delete", { target: k.user, key: k.id }).then(reload)),
+    },
+    async load(after) {
+      const { keys, more } = await call("access-keys", { target: user, filter: filter(), after });
+      return { items: keys, next: more && keys.at(-1).name };
+    },
+    empty: "There are no access keys here.",
+  });
+  return reload;
+}
+
+// `whose` has the `user`, and `own` if that is the caller. Only a closed cluster has keys of users.
+export function keysOf(whose, closed) {
+  const list = box("keys");
+  const reload = keyTable(list, whose);
+  return [section("Access keys for S3", closed && button("New access key", () => create(whose, reload))), list];
+}
+
+export function open({ root }) {
+  const list = box("keys");
+  let filter = "";
+  const reload = keyTable(list, {}, () => filter);
+  show(root, title(null, "Access keys", search("Name, id or user", (text) => {
+    filter = text;
+    reload();
+  }), button("New access key", () => create({}, reload))), list);
+}
