@@ -71,6 +71,23 @@ Result<Spec> SpecOfSubmission(const jobspb::Submission& submission) {
   return spec;
 }
 
+// For the audit log. The variables are left out, because they often have secrets.
+std::string JsonOfJob(const Spec& spec, const std::string& id) {
+  constexpr size_t kMostShownBytes = 2048;
+  std::string json = "{\"job\":" + Quoted(id);
+  const auto add = [&json](const std::string& name, const std::string& text) {
+    if (!text.empty()) json += ",\"" + name + "\":" + Quoted(text.substr(0, kMostShownBytes));
+    if (text.size() > kMostShownBytes)
+      json += ",\"" + name + "-bytes\":" + std::to_string(text.size());
+  };
+  add("mapper", spec.mapper.command);
+  add("combiner", spec.combiner.command);
+  add("reducer", spec.reducer.command);
+  add("input", Join(spec.inputs, ","));
+  add("output", spec.output);
+  return json + '}';
+}
+
 // One try. All of it begins again if an input changes meanwhile.
 class Submitter {
  public:
@@ -124,12 +141,16 @@ env::Routine<jobspb::Trouble> Submitter::Submit() {
   const Result<std::vector<Split>> splits = lines ? lines->Finish() : MakeSplits(spec_, inputs_);
   if (!splits.ok()) co_return RefusalOf(splits.status());
 
+  // The job may start although the call breaks off before it learns the id.
+  call_.AuditRequest(JsonOfJob(spec_, ""));
   jobspb::Reply reply;
   while (!reply.started()) {
     reply = co_await ProposeForCall(call_, NextStep(*splits, reply));
     if (IsTrouble(reply.trouble())) co_return reply.trouble();
   }
-  const jobspb::Answer job = co_await AskAboutJob(call_, JobIdText(reply.job(), reply.submitted()));
+  const std::string id = JobIdText(reply.job(), reply.submitted());
+  call_.AuditRequest(JsonOfJob(spec_, id));
+  const jobspb::Answer job = co_await AskAboutJob(call_, id);
   ReplyWith(call_, job);
   co_return jobspb::Trouble();
 }

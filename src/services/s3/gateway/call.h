@@ -127,6 +127,8 @@ class Call final : public http::AnswerMaker {
   // For a request to STS: what the audit log calls it, and the key that it has got.
   void AuditAs(std::string_view action) { audited_.method = action; }
   void AuditIssued(const catalogpb::AccessKey& key);
+  // For an OwnPath: what the request is about, as a JSON object.
+  void AuditRequest(std::string json) { audited_.request = std::move(json); }
 
  private:
   template <class Message>
