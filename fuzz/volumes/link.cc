@@ -9,7 +9,8 @@ namespace cairn::volumes::link_target {
 void ReadInput(std::string_view input) {
   const Result<LinkFile> link = ParseLink(input);
   if (!link.ok()) return;
-  CHECK(IsLink(input) && !link->endpoints.empty());
+  CHECK(IsLink(input));
+  CHECK(!link->endpoints.empty() || (link->cacert.empty() && !link->insecure_skip_tls_verify));
   if (link->at) CHECK_EQ(*link->at, ParseMoment(FormatMoment(*link->at)).value());
   const Result<std::string> text = FormatLink(*link);
   if (text.ok()) CHECK(ParseLink(*text).value() == *link);

@@ -13,7 +13,7 @@ add_subdirectory(client)
 
 cairn_library(boost_json SOURCES boost_json.cc)
 
-cairn_test(command_test SOURCES command_test.cc DEPS cairn_client)
+cairn_test(command_test SOURCES client_file_test.cc command_test.cc DEPS cairn_client)
 cairn_test(frontend_test
   SOURCES sliced_work_test.cc strangers_test.cc
   DEPS cairn_frontend cairn_env_sim)

@@ -3,14 +3,18 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <utility>
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/env/posix/file.h"
 #include "src/env/posix/pipe.h"
 #include "src/env/posix/terminal.h"
+#include "src/services/common/client/from_file.h"
 #include "src/services/common/command.h"
+#include "src/services/common/config/client_file.h"
 #include "src/services/common/config/values.h"
 
 namespace cairn::client {
@@ -44,19 +48,86 @@ Status ReadTimeout(const Value& value, env::Duration* to) {
   return OkStatus();
 }
 
-Status ReadEndpoints(const frontend::Invocation& call, Options* to) {
-  to->ca_file = ValueOf(call, "cacert").text;
-  to->cert_file = ValueOf(call, "cert").text;
-  to->key_file = ValueOf(call, "key").text;
+bool IsGiven(const frontend::Invocation& call, const std::string& flag) {
+  return !ValueOf(call, flag).text.empty();
+}
+
+bool GivesEndpoints(const frontend::Invocation& call) {
+  return call.Has("endpoints") || !call.Variable("ETCDCTL_ENDPOINTS").empty();
+}
+
+// Whether the call names only members that the file names too.
+bool StaysWithin(const frontend::Invocation& call, const config::ClientFile& file) {
+  const std::string given = ValueOf(call, "endpoints").text;
+  return std::ranges::all_of(SplitList(given), [&](std::string_view text) {
+    return std::ranges::any_of(file.endpoints, [&](const membership::Url& known) {
+      const size_t skipped = text.find("://") == text.npos ? known.text.find("://") + 3 : 0;
+      return membership::SamePlaces({known.text.substr(0, skipped).append(text)}, {known.text},
+                                    nullptr);
+    });
+  });
+}
+
+// What this call may take from the client file.
+Result<config::ClientFile> FileFor(const frontend::Invocation& call, bool with_login) {
+  // A command without the flag means another system, as `cairn migrate` does.
+  const bool takes_file = std::ranges::any_of(call.command->flags, [](const auto& group) {
+    return std::ranges::count(group.flags, "client-file", &frontend::Flag::names) > 0;
+  });
+  if (!takes_file) return config::ClientFile();
+  env::posix::PosixFileSystem files;
+  const std::string named = call.Get("client-file");
+  Result<config::ClientFile> file =
+      config::LoadClientFile(files, named, [&](const char* name) { return call.Variable(name); });
+  const bool elsewhere = GivesEndpoints(call) && !(file.ok() && StaysWithin(call, *file));
+  // A file that nobody has asked for must not get in the way of a call to another cluster.
+  if (elsewhere && named.empty()) return config::ClientFile();
+  if (!file.ok()) return file;
+  if (elsewhere || !with_login || IsGiven(call, "user") || IsGiven(call, "cert") ||
+      IsGiven(call, "key")) {
+    for (std::string* part : {&file->cert, &file->key, &file->user, &file->password_file})
+      part->clear();
+  }
+  if (call.Has("password-file") || IsGiven(call, "password")) file->password_file.clear();
+  if (Status s = config::CheckLoginIsReadable(files, *file); !s.ok()) return s;
+  return file;
+}
+
+Status ReadCertificates(const frontend::Invocation& call, const config::ClientFile& file,
+                        Options* to) {
+  const auto path = [&](const std::string& flag, const std::string& filed) {
+    return call.Has(flag) || IsGiven(call, flag) ? ValueOf(call, flag).text : filed;
+  };
+  to->ca_file = path("cacert", file.cacert);
+  to->cert_file = path("cert", file.cert);
+  to->key_file = path("key", file.key);
   if (to->cert_file.empty() != to->key_file.empty()) {
     return Invalid("--cert and --key go together; give both or none");
   }
+  // Beside a user, the shell's certificate only serves members that admit nobody without one. After
+  // client.sh it is root's, whose key others cannot read.
+  if (IsGiven(call, "user") && !call.Has("key") && !to->key_file.empty() &&
+      env::posix::PosixFileSystem().Open(to->key_file, env::OpenMode::kRead).status().code() ==
+          StatusCode::kPermissionDenied) {
+    to->cert_file.clear();
+    to->key_file.clear();
+  }
   const Result<bool> unverified = ReadBool(ValueOf(call, "insecure-skip-tls-verify"));
-  if (!unverified.ok()) return unverified.status();
-  to->verify_server = !*unverified;
+  to->verify_server = !unverified.ok() || !*unverified;
+  return unverified.status();
+}
+
+Status ReadEndpoints(const frontend::Invocation& call, const config::ClientFile& file,
+                     Options* to) {
   const Result<bool> plain = ReadBool(ValueOf(call, "insecure-transport"));
   if (!plain.ok()) return plain.status();
-  const bool tls = !*plain || *unverified || !to->ca_file.empty() || !to->cert_file.empty();
+  if (!GivesEndpoints(call) && !file.endpoints.empty()) {
+    to->endpoints = file.endpoints;
+    return OkStatus();
+  }
+  const bool tls = !*plain || !to->verify_server || !to->ca_file.empty() ||
+                   !to->cert_file.empty() ||
+                   std::ranges::any_of(file.endpoints, &membership::Url::tls);
   const std::string endpoints = ValueOf(call, "endpoints").text;
   for (const std::string_view endpoint : SplitList(endpoints)) {
     std::string text(endpoint);
@@ -69,18 +140,36 @@ Status ReadEndpoints(const frontend::Invocation& call, Options* to) {
   return to->endpoints.empty() ? Invalid("the list of endpoints is empty") : OkStatus();
 }
 
-Status ReadUser(const frontend::Invocation& call, Options* to) {
-  to->user = ValueOf(call, "user").text;
+// From the terminal if `path` is empty. That and a pipe give a password only once, so it is kept.
+Result<std::string> FetchPassword(const std::string& user, const std::string& path) {
+  if (!path.empty() && !env::posix::Pipe::IsNamedBy(path)) return ReadPassword(path);
+  static std::map<std::string, std::string> kept;
+  if (const auto found = kept.find(path); found != kept.end()) return found->second;
+  const Result<std::string> password =
+      path.empty() ? env::posix::AskForSecret("Password: ").value_or("") : ReadPassword(path);
+  if (!password.ok()) return password;
+  if (!password->empty()) return kept[path] = *password;
+  return Invalid("the password of " + Quoted(user) +
+                 " is missing; give --password-file, or set ETCDCTL_PASSWORD");
+}
+
+Status ReadUser(const frontend::Invocation& call, const config::ClientFile& file, Options* to) {
+  to->user = call.Has("user") || file.user.empty() ? ValueOf(call, "user").text : file.user;
   to->password = ValueOf(call, "password").text;
-  bool from_file = false;  // the last of the two flags wins
+  bool from_flag = false;  // the last of the two flags wins
   for (const frontend::Invocation::Given& flag : call.flags) {
     if (flag.name == "password" || flag.name == "password-file")
-      from_file = flag.name != "password";
+      from_flag = flag.name != "password";
   }
-  if (from_file) {
-    to->password_file = call.Get("password-file");
-    const Result<std::string> read = ReadPassword(to->password_file);
-    if (!read.ok()) return Invalid("--password-file: " + read.status().message());
+  to->password_file = from_flag ? call.Get("password-file") : file.password_file;
+  if (from_flag || !to->password_file.empty()) {
+    const Result<std::string> read = to->password_file.empty()
+                                         ? Invalid("it needs a value")
+                                         : FetchPassword(to->user, to->password_file);
+    if (!read.ok()) {
+      return Invalid((from_flag ? "--" : "the client file " + file.path + ": ") +
+                     "password-file: " + read.status().message());
+    }
     to->password = *read;
   }
   if (to->user.empty() || !to->password.empty()) return OkStatus();
@@ -89,13 +178,22 @@ Status ReadUser(const frontend::Invocation& call, Options* to) {
     to->user.resize(colon);
     return OkStatus();
   }
-  std::optional<std::string> typed = env::posix::AskForSecret("Password: ");
-  if (!typed) {
-    return Invalid("the password of " + Quoted(to->user) +
-                   " is missing; give --password-file, or set ETCDCTL_PASSWORD");
-  }
-  to->password = *std::move(typed);
-  return OkStatus();
+  const Result<std::string> typed = FetchPassword(to->user, "");
+  if (typed.ok()) to->password = *typed;
+  return typed.status();
+}
+
+Result<Options> ReadAllOptions(const frontend::Invocation& call, bool with_file_login) {
+  const Result<config::ClientFile> file = FileFor(call, with_file_login);
+  if (!file.ok()) return file.status();
+  Options options;
+  Status s = ReadCertificates(call, *file, &options);
+  if (s.ok()) s = ReadEndpoints(call, *file, &options);
+  if (s.ok()) s = ReadTimeout(ValueOf(call, "dial-timeout"), &options.dial_timeout);
+  if (s.ok()) s = ReadTimeout(ValueOf(call, "command-timeout"), &options.command_timeout);
+  if (s.ok()) s = ReadUser(call, *file, &options);
+  if (!s.ok()) return s;
+  return options;
 }
 
 }  // namespace
@@ -103,6 +201,9 @@ Status ReadUser(const frontend::Invocation& call, Options* to) {
 frontend::FlagGroup ConnectionFlags(std::string_view verbs) {
   return {verbs,
           {{"endpoints", "URLS", "the members to ask, with commas", "127.0.0.1:2379"},
+           {"client-file", "FILE",
+            "endpoints and login; default: CAIRN_CLIENT_FILE, ~/.config/cairn/client.yml, or "
+            "/etc/cairn/client.yml"},
            {"cacert", "FILE", "the CA that signed the servers' certificates"},
            {"cert", "FILE", "this client's certificate"},
            {"key", "FILE", "the private key of that certificate"},
@@ -133,15 +234,11 @@ Result<std::string> ReadPassword(const std::string& path) {
 }
 
 Result<Options> ReadOptions(const frontend::Invocation& call) {
-  Options options;
-  if (Status s = ReadEndpoints(call, &options); !s.ok()) return s;
-  if (Status s = ReadTimeout(ValueOf(call, "dial-timeout"), &options.dial_timeout); !s.ok())
-    return s;
-  if (Status s = ReadTimeout(ValueOf(call, "command-timeout"), &options.command_timeout); !s.ok()) {
-    return s;
-  }
-  if (Status s = ReadUser(call, &options); !s.ok()) return s;
-  return options;
+  return ReadAllOptions(call, /*with_file_login=*/true);
+}
+
+Result<Options> ReadOptionsWithoutFileLogin(const frontend::Invocation& call) {
+  return ReadAllOptions(call, /*with_file_login=*/false);
 }
 
 }  // namespace cairn::client

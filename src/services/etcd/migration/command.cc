@@ -82,7 +82,9 @@ Result<int> RunMigrate(const frontend::Invocation& call) {
 frontend::Command MigrateCommand() {
   // --from takes the place of --endpoints: nobody should freeze a cluster that only a variable names.
   frontend::FlagGroup connection = client::ConnectionFlags();
-  connection.flags.erase(connection.flags.begin());
+  std::erase_if(connection.flags, [](const frontend::Flag& flag) {
+    return flag.names == "endpoints" || flag.names == "client-file";
+  });
   frontend::FlagGroup member = frontend::MemberFlags();
   member.lenient = false;
   return {"migrate",

@@ -7,6 +7,7 @@
 #include "src/base/invalid.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
+#include "src/services/common/client/options.h"
 #include "src/services/common/strangers.h"
 #include "src/store/auth/rights.h"
 
@@ -83,7 +84,8 @@ Status ShowAndAsk(const frontend::Invocation& call, UserCalls& calls, bool has_u
 // While users were off, anybody may have added a root. So it is always made anew.
 Status PrepareRoot(const frontend::Invocation& call, UserCalls& calls) {
   const std::string root(auth::kRoot);
-  if (call.On("no-password") && !call.Has("cert") && call.Variable("ETCDCTL_CERT").empty())
+  const Result<client::Options> login = client::ReadOptions(call);
+  if (call.On("no-password") && (!login.ok() || login->cert_file.empty()))
     return Invalid("nobody could log in as root; give it a password, or use its certificate now");
   if (Status s = calls.Add(call, root); !s.ok()) return s;
   return calls.Change("UserGrantRole", {root, root});

@@ -12,6 +12,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/signals.h"
+#include "src/services/common/client/from_file.h"
 #include "src/services/jobs/api/object_tree.h"
 #include "src/services/jobs/local/display.h"
 #include "src/services/jobs/local/staged_job.h"
@@ -252,7 +253,7 @@ Result<int> ManageJobs(const frontend::Invocation& invocation) {
   const auto gateway =
       as_operator
           ? std::unique_ptr<GatewayLink>()
-          : MakeApiLink(real.env(), invocation.environment,
+          : MakeApiLink(real.env(), client::EnvironmentOf(invocation),
                         {.run_turn = [&real](env::Duration wait) { real.loop().RunTurn(wait); },
                          .gives_up = [] { return false; },
                          .note = [&](const std::string& text) { complain(text, 0); }});

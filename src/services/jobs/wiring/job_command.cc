@@ -96,8 +96,8 @@ frontend::Command JobCommand() {
 a job runs on all cores of this machine. With any s3:// path, it runs on the workers of a cluster. See
 docs/using/jobs.md.
 
-For a cluster, set AWS_ENDPOINT_URL to its S3 gateway, and the variables that
-`cairn key create NAME --jobs` prints. A JOB is an id, or the number at its end. A TASK is like
+The client file or AWS_ENDPOINT_URL names the cluster's S3 gateway. The key comes from that
+file, or from the variables that `cairn key create NAME --jobs` prints. A JOB is an id, or the number at its end. A TASK is like
 m_000005 or r_000000.)",
       {{"run|create", "-input PATH -output PATH", "run a job, with the options of Hadoop Streaming",
         RunJob, /*own_syntax=*/true},

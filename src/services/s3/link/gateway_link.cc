@@ -8,6 +8,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/services/common/client/from_file.h"
 #include "src/services/s3/protocol/xml.h"
 
 namespace cairn::s3 {
@@ -73,6 +74,13 @@ Status GatewayLink::ErrorOf(const ClientAnswer& answer) const {
 Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
                                                        std::span<const std::string> environment,
                                                        Options options) {
+  std::vector<std::string> variables(environment.begin(), environment.end());
+  if (!options.foreign) {
+    auto with_file = client::WithFileVariables(environment, options.endpoints);
+    if (!with_file.ok()) return with_file.status();
+    variables = *std::move(with_file);
+  }
+  environment = variables;
   if (options.endpoints.empty()) {
     options.endpoints = AwsVariable(environment, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
   }

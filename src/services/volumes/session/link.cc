@@ -197,7 +197,10 @@ Result<LinkFile> ParseLink(std::string_view text) {
     if (key == "endpoints" || value.empty()) continue;
     if (Status s = ReadLinkSetting(key, value, link); !s.ok()) return s;
   }
-  if (Status s = ReadLinkEndpoints(settings["endpoints"], link); !s.ok()) return s;
+  // A link that says whom to trust must say where, or it would redirect the client file's login.
+  if (settings.contains("endpoints") || !link.cacert.empty() || link.insecure_skip_tls_verify) {
+    if (Status s = ReadLinkEndpoints(settings["endpoints"], link); !s.ok()) return s;
+  }
   link.obey_permissions = settings.contains("obey-permissions");
   if (link.cert.empty() != link.key.empty()) return Invalid("give both cert and key, or none");
   if (link.user.empty() != link.password_file.empty()) {
@@ -214,7 +217,7 @@ Result<std::string> FormatLink(const LinkFile& link) {
                                                               : "'";
     text += std::string(key) + ": " + quote + value + quote + "\n";
   };
-  add("endpoints", Join(membership::TextsOf(link.endpoints), ","));
+  if (!link.endpoints.empty()) add("endpoints", Join(membership::TextsOf(link.endpoints), ","));
   for (const auto& [name, field] : kLinkTexts) {
     if (!(link.*field).empty()) add(name, link.*field);
   }
@@ -235,8 +238,26 @@ Result<std::string> FormatLink(const LinkFile& link) {
   return text;
 }
 
+Result<LinkFile> WithClientFile(LinkFile link, const config::ClientFile& file) {
+  if (file.endpoints.empty()) {
+    return Invalid(
+        "the link file names no member, and no client file does; run `cairn login`, or add a line "
+        "like: endpoints: http://127.0.0.1:2379");
+  }
+  link.endpoints = file.endpoints;
+  link.cacert = file.cacert;
+  if (!link.cert.empty() || !link.user.empty()) return link;
+  if (!file.user.empty() && file.password_file.empty())
+    return Invalid("the client file " + file.path + " needs a password-file for programs");
+  link.cert = file.cert;
+  link.key = file.key;
+  link.user = file.user;
+  link.password_file = file.password_file;
+  return link;
+}
+
 bool HasAllEndpoints(const LinkFile& allowed, const LinkFile& link) {
-  if (HasRelativeSocket(link)) return false;
+  if (HasRelativeSocket(link) || link.endpoints.empty()) return false;
   // Without a check of its certificate, any host can answer in the name of an endpoint.
   if (link.insecure_skip_tls_verify && !allowed.insecure_skip_tls_verify) return false;
   return std::ranges::all_of(link.endpoints, [&allowed](const membership::Url& url) {

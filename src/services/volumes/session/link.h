@@ -17,6 +17,7 @@
 #include "src/base/status.h"
 #include "src/cluster/membership/url.h"
 #include "src/env/time.h"
+#include "src/services/common/config/client_file.h"
 
 namespace cairn::volumes {
 
@@ -25,7 +26,7 @@ inline constexpr size_t kMaxLinkBytes = 64 << 10;
 // The keys of the file are the fields' names, with hyphens.
 struct LinkFile {
   std::string volume;
-  std::vector<membership::Url> endpoints;
+  std::vector<membership::Url> endpoints;  // empty: see WithClientFile
   // Relative paths begin at the link's folder.
   std::string cacert;
   std::string cert;
@@ -50,6 +51,9 @@ bool IsLink(std::string_view text);
 Result<LinkFile> ParseLink(std::string_view text);
 // Leaves out what has its default. InvalidArgument: a value would not be read back as it is.
 Result<std::string> FormatLink(const LinkFile& link);
+// Completes a link without endpoints. It gets the file's login only if it has none of its own. A link
+// may come from a stranger, so the program's environment chooses the file, and the link cannot.
+Result<LinkFile> WithClientFile(LinkFile link, const config::ClientFile& file);
 
 // A file beside a link. It records that the name is a volume's, also after the link is gone.
 inline std::string MarkerOf(const std::string& link_path) { return link_path + "-cairn"; }

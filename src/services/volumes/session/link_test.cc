@@ -39,7 +39,9 @@ TEST(LinkFile, ErrorsSayWhatToChange) {
   for (const auto& [text, advice] : std::vector<std::pair<std::string, std::string>>{
            {"cairn-volume\n", "cairn-volume shop"},
            {"cairn-volume Shop\n", "not a volume's name"},
-           {"cairn-volume shop\n", "endpoints: http"},
+           {"cairn-volume shop\nendpoints:", "endpoints: http"},
+           {"cairn-volume shop\ncacert: own.pem", "endpoints: http"},
+           {"cairn-volume shop\ninsecure-skip-tls-verify: true", "endpoints: http"},
            {"cairn-volume shop\nendpoints: a", "host:port"},
            {kPlain + "endpoints: c:3", "twice"},
            {kPlain + "max-stale 5s", "KEY: VALUE"},
@@ -74,6 +76,18 @@ TEST(LinkFile, IsReadAsItWasWritten) {
   EXPECT_EQ(*ParseLink(*FormatLink(link)), link);
   link.user = "ann\nat: 2020-01-01T00:00Z";
   EXPECT_FALSE(FormatLink(link).ok());
+}
+
+TEST(LinkFile, WithoutEndpointsItFollowsTheClientFile) {
+  const LinkFile bare = *ParseLink("cairn-volume shop");
+  config::ClientFile file;
+  EXPECT_THAT(WithClientFile(bare, file).status().message(), HasSubstr("endpoints: http"));
+  file.endpoints = ParseLink(kPlain)->endpoints;
+  file.cert = file.key = "root.pem";
+  EXPECT_EQ(*FormatLink(*WithClientFile(bare, file)), kPlain + "cert: root.pem\nkey: root.pem\n");
+  const std::string login = "user: ann\npassword-file: pw\n";
+  EXPECT_EQ(*FormatLink(*WithClientFile(*ParseLink("cairn-volume shop\n" + login), file)),
+            kPlain + login);
 }
 
 TEST(LinkFile, APasswordFileMustNameTheVolumeAndAllEndpoints) {

@@ -15,7 +15,8 @@ set_target_properties(cairn-sqlite PROPERTIES LINKER_LANGUAGE CXX LIBRARY_OUTPUT
   LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
 add_dependencies(cairn-sqlite cairn_volumes_sqlite)
 set(archives "")
-foreach(name volumes_session volumes_link volumes_format url values http_client tls env_guest env_posix env base_text base)
+foreach(name volumes_session volumes_link volumes_format client_file url values http_client tls env_guest env_posix env
+    base_text base)
   list(APPEND archives $<TARGET_FILE:cairn_${name}>)
 endforeach()
 # A system without archives gets the shared libraries. Not every release has or needs the last ones.

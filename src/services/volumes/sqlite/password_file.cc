@@ -163,18 +163,39 @@ Status CheckWithoutConsent(const PlacedLink& self, const std::string& lines) {
   return CheckNamedFile(self, PasswordIn(lines));
 }
 
+Status FollowClientFile(LinkFile& link) {
+  PosixFileSystem files;
+  Result<config::ClientFile> file = config::LoadClientFile(files, "", [](const char* name) {
+    const char* const value = std::getenv(name);
+    return std::string(value != nullptr ? value : "");
+  });
+  if (!file.ok()) return file.status();
+  if (link.cert.empty() && link.user.empty()) {
+    if (Status s = config::CheckLoginIsReadable(files, *file); !s.ok()) return s;
+  }
+  // A relative path would otherwise begin at the link's folder.
+  for (std::string* path : {&file->cacert, &file->cert, &file->key, &file->password_file})
+    *path = InFolder(RealPath("."), *path);
+  Result<LinkFile> whole = WithClientFile(link, *file);
+  if (whole.ok()) link = *whole;
+  return whole.status();
+}
+
 }  // namespace
 
 std::string InFolder(const std::string& folder, const std::string& path) {
   return path.empty() || path.starts_with('/') ? path : folder + "/" + path;
 }
 
-Result<std::string> ReadPasswordFile(const LinkFile& link, const std::string& link_path) {
+Result<std::string> ReadLogin(LinkFile& link, const std::string& link_path) {
+  // The client file is the program's own, so any password may go to its endpoints.
+  const bool follows = link.endpoints.empty();
+  if (Status s = follows ? FollowClientFile(link) : OkStatus(); !s.ok()) return s;
   const std::string path = InFolder(env::ParentOf(link_path), link.password_file);
   if (path.empty()) return std::string();
   const Result<std::string> lines = ReadBeginning(path);
   if (!lines.ok()) return Invalid("password-file: " + lines.status().message());
-  if (const Status consent = CheckConsent(*lines, link); !consent.ok()) {
+  if (const Status consent = CheckConsent(*lines, link); !follows && !consent.ok()) {
     if (Status s = CheckWithoutConsent({RealPath(link_path), link}, *lines); !s.ok())
       return Invalid("password-file: " + path + " " + s.message() + "; " + consent.message());
   }

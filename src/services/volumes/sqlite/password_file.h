@@ -10,7 +10,8 @@ namespace cairn::volumes {
 // A path of a link that lies in `folder`. An empty one stays empty.
 std::string InFolder(const std::string& folder, const std::string& path);
 
-// Empty if the link names no password. InvalidArgument: the message says what to change.
-Result<std::string> ReadPasswordFile(const LinkFile& link, const std::string& link_path);
+// Completes a link without endpoints from the client file, and returns its password. That is empty if
+// it has none. InvalidArgument: the message says what to change.
+Result<std::string> ReadLogin(LinkFile& link, const std::string& link_path);
 
 }  // namespace cairn::volumes

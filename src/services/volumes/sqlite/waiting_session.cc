@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/text.h"
 #include "src/net/tls/network.h"
 #include "src/services/volumes/format/block.h"
 #include "src/services/volumes/sqlite/password_file.h"
@@ -44,9 +45,12 @@ Result<std::unique_ptr<WaitingSession>> WaitingSession::Take(const std::string& 
   Result<LinkFile> link = ParseLink(text);
   if (!link.ok()) return link.status();
   const std::string folder = env::ParentOf(path);
-  Result<std::string> password = ReadPasswordFile(*link, path);
+  Result<std::string> password = ReadLogin(*link, path);
   if (!password.ok()) return password.status();
   std::string key = folder + '\0' + *password + '\0' + std::string(text);
+  // The client file may have changed.
+  for (const std::string& part : {link->user, link->cert, Join(TextsOf(link->endpoints), ",")})
+    key += '\0' + part;
   {
     const auto lock = env::posix::ProcessLock();
     auto& parked = ParkedSessions();

@@ -39,6 +39,8 @@ struct VolumeFlags {
   std::optional<int64_t> at;
   bool imports = false;     // then the link file is not in its place yet
   bool names_cert = false;  // on the command line, rather than in a variable
+  bool names_user = false;  // anywhere but in the client file
+  bool follows = false;     // the link leaves the rest to its program's client file
 };
 
 Result<env::Duration> ReadLength(const std::string& text) {
@@ -55,6 +57,8 @@ Result<VolumeFlags> ReadVolumeFlags(const frontend::Invocation& call) {
   flags.link = call.Get("link");
   flags.imports = call.Is("import");
   flags.names_cert = call.Has("cert");
+  flags.names_user = call.Has("user") || !call.Variable("ETCDCTL_USER").empty();
+  flags.follows = call.On("follow-client-file");
   const bool sets_keep = call.Is("keep") && call.operands.size() > 1;
   if (sets_keep || call.Has("keep")) {
     const Result<env::Duration> keep = ReadLength(sets_keep ? call.operands[1] : call.Get("keep"));
@@ -157,20 +161,24 @@ class VolumeClient {
     };
     LinkFile link;
     link.volume = options_.store;
-    link.endpoints = Endpoints(of_cluster);
-    link.cacert = absolute(options_.ca_file);
-    if (NeedsCertificate(flags)) {
+    if (!flags.follows) {
+      link.endpoints = Endpoints(of_cluster);
+      link.cacert = absolute(options_.ca_file);
+      link.insecure_skip_tls_verify = !options_.verify_server;
+    }
+    if (flags.follows ? flags.names_cert : NeedsCertificate(flags)) {
       link.cert = absolute(options_.cert_file);
       link.key = absolute(options_.key_file);
     }
-    link.insecure_skip_tls_verify = !options_.verify_server;
-    link.user = options_.user;
+    if (!flags.follows || flags.names_user) link.user = options_.user;
     link.at = flags.at;
     link.max_stale = flags.max_stale;
     link.obey_permissions = true;
     const bool own_file = !link.user.empty() && !Consents(options_.password_file, link);
-    link.password_file = own_file ? OwnPasswordFile(path.substr(path.rfind('/') + 1))
-                                  : absolute(options_.password_file);
+    if (!link.user.empty()) {
+      link.password_file = own_file ? OwnPasswordFile(path.substr(path.rfind('/') + 1))
+                                    : absolute(options_.password_file);
+    }
     const Result<std::string> text = FormatLink(link);
     if (!text.ok()) return text.status();
     env::FileSystem& files = real_.env().files;
@@ -244,7 +252,7 @@ class VolumeClient {
     return !path.empty() && !env::posix::Pipe::IsNamedBy(path);
   }
   bool Consents(const std::string& password_file, const LinkFile& link) {
-    if (!IsFile(password_file)) return false;
+    if (!IsFile(password_file) || link.endpoints.empty()) return IsFile(password_file);
     const Result<std::string> text = env::ReadWholeFile(real_.env().files, password_file);
     return text.ok() && CheckConsent(*text, link).ok();
   }
@@ -474,7 +482,10 @@ frontend::Command VolumeCommand() {
       {{"link",
         {{"at", "TIME",
           "open the database read-only, as it was at this time, such as 2027-01-05T09:00Z"},
-         {"max-stale", "TIME", "how far reads may lag behind the commits"}}},
+         {"max-stale", "TIME", "how far reads may lag behind the commits"},
+         {"follow-client-file", "",
+          "name no endpoints, so that each program takes them from its client file; likewise the "
+          "login, unless you give --user or --cert"}}},
        {"user",
         {{"new-password-file", "FILE",
           "set the user's password; without it, a new user needs a certificate"}}}});
