@@ -17,7 +17,7 @@ LAYERS = {
     "src/cluster": "background membership < version monitor < placement trust < apply archive leader witness "
                    "< member < datadir",
     "src/objects": ". < cipher < disk ledger < chain catalog < client manager < backup check remote < node",
-    "src/services": "common < etcd s3 zookeeper < jobs mount pki primary sharding signon volumes < backup",
+    "src/services": "common < etcd s3 zookeeper < jobs mount pki primary sharding volumes < account < backup signon",
     "src/services/backup": "repository < import transfer < wiring",
     "src/services/etcd": "bolt state < backup < api restore < client config json < migration stores users < . < wiring",
     "src/services/jobs": "spec < core < programs records < local planner sandbox worker < api < wiring",

@@ -2,7 +2,7 @@ add_subdirectory(common)
 
 # Each has a library cairn_NAME_service, and a line in src/program/cli/services.cc.
 add_library(cairn_services INTERFACE)
-foreach(service etcd zookeeper s3 volumes sharding jobs mount primary backup pki signon)
+foreach(service etcd zookeeper s3 volumes sharding jobs mount primary backup pki account signon)
   add_subdirectory(${service})
   target_link_libraries(cairn_services INTERFACE cairn_${service}_service)
 endforeach()

@@ -227,6 +227,13 @@ class SignOn(unittest.TestCase):
         self.expect(ENDED, self.using(key).get("data/ben"))
         self.assertFalse(self.logs_in(user, password))
 
+    def test_a_sign_on_makes_nothing_that_outlasts_it(self):
+        user, password, _ = log_in(self.cluster, self.issuer.token("eve", "staff"))
+        login = (f"--endpoints={self.cluster.members[0].client_url()}", f"--user={user}:{password}")
+        self.assertIn("bucket:data", run_cairn("user", "status", *login).stdout)
+        for words in (("key", "create", "mine"), ("user", "passwd")):
+            self.assertIn("signed on with a provider", run_cairn(*words, *login).stderr)
+
     def test_a_sign_on_ends(self):
         user, password, key = log_in(self.cluster, self.issuer.token("cleo", "staff", aud="brief"))
 

@@ -121,6 +121,9 @@ catalogpb::Outcome CatalogWrites::AddAccessKey(catalogpb::AccessKey& key) {
     const auth::Directory* users = ClusterUsers(records_);
     const auth::User* user = users != nullptr ? users->FindUser(key.user()) : nullptr;
     if (user == nullptr) return catalogpb::NO_SUCH_USER;
+    // A user has asked for this key, and another one may have got its name since.
+    if (strict_rights_ && key.user_id() != 0 && key.user_id() != user->id)
+      return catalogpb::NO_SUCH_USER;
     key.set_user_id(user->id);
   }
   // Members ask at each start, and a key that was removed must not come back.

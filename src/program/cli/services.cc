@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/services/account/service.h"
 #include "src/services/backup/wiring/service.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/jobs/api/api.h"
@@ -40,7 +41,7 @@ std::span<const frontend::Service> AllServices() {
         etcd::AsService(),    zookeeper::AsService(), s3::AsService({jobs::ApiPath({})}),
         mount::AsService(),   volumes::AsService(),   jobs::AsService(),
         primary::AsService(), sharding::AsService(),  backup::AsService(),
-        pki::AsService(),     signon::AsService()};
+        pki::AsService(),     signon::AsService(),    account::AsService()};
     for (const auto make : AddedServices()) all.push_back(make());
     return all;
   }();

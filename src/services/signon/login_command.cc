@@ -13,7 +13,9 @@
 #include "src/env/posix/pipe.h"
 #include "src/env/posix/real_env.h"
 #include "src/net/http/server.h"
+#include "src/services/account/host_login_command.h"
 #include "src/services/common/client/dialer.h"
+#include "src/services/common/client/from_file.h"
 #include "src/services/common/client/http_fetch.h"
 #include "src/services/common/client/output.h"
 #include "src/services/signon/messages.h"
@@ -142,7 +144,16 @@ std::string ExportsOf(const Json& credentials) {
 }
 
 Result<int> RunLogin(const frontend::Invocation& call) {
-  const Result<client::Options> options = client::ReadOptions(call);
+  const bool at_host = !call.operands.empty();
+  for (const std::string flag :
+       {"fingerprint", "access-key", "provider", "port", "token-file", "json"}) {
+    const bool needs_host = flag == "fingerprint" || flag == "access-key";
+    if (call.Has(flag) && needs_host != at_host)
+      return Invalid("--" + flag +
+                     (at_host ? " is for a sign-on; leave out HOST" : " needs a HOST"));
+  }
+  if (at_host) return account::LogInAtHost(call);
+  const Result<client::Options> options = client::ReadOptionsWithoutFileLogin(call);
   if (!options.ok()) return options.status();
   env::posix::RealEnv real;
   const auto dialer = client::Dialer::Create(real.env(), *options);
@@ -165,19 +176,25 @@ frontend::Command LoginCommand() {
   return {
       "login",
       frontend::Task::kCluster,
-      "sign on with OpenID Connect",
-      R"(Shows an address to open in a browser on this machine. Then it prints a temporary password
-and access key, as variables for the shell. cairn, etcdctl and S3's clients read them.
+      "get a client file, or sign on with OpenID Connect",
+      R"(With HOST, it writes ~/.config/cairn/client.yml, which all later commands read. It first
+checks the member by --fingerprint or --cacert, or else by the system's CAs. With --user, it then trades
+the password for a certificate. See docs/operating/client-file.md.
 
+Without HOST, it signs on. It shows an address to open in a browser on this machine. Then it prints a temporary password
+and access key, as variables for the shell. cairn, etcdctl and S3's clients read them.
 The members need --oidc-file. See docs/operating/sign-on.md.)",
-      {{"", "", "", RunLogin}},
+      {{"", "[HOST]", "", RunLogin}},
       {{"",
-        {{"provider", "NAME", "the provider to use, if there are several"},
+        {{"fingerprint", "SHA256",
+          "that of the cluster's CA, as `cairn cert fingerprint` prints it"},
+         {"access-key", "", "also make an access key, for jobs and the other commands that use S3"},
+         {"provider", "NAME", "the provider to use, if there are several"},
          {"port", "PORT", "the browser returns to http://127.0.0.1:PORT/callback", "2378"},
          {"token-file", "FILE", "use this token of a provider, and no browser"},
          client::kJsonFlag}},
        client::ConnectionFlags()},
-      "eval \"$(cairn login)\""};
+      "cairn login m1 --user anna --cacert ca.pem\neval \"$(cairn login)\""};
 }
 
 }  // namespace cairn::signon

@@ -4,7 +4,8 @@ import contextlib
 
 from .. import policies
 from ..admin import Refused
-from ..model import moment
+from ..machines import password_of
+from ..model import COMMAND, Violation, moment
 from ..plan import step
 from ..services import access_key
 
@@ -84,6 +85,40 @@ def remove_user(admin, world):
         admin.cairn("user", "rm", user, "--yes", done="no user")
     del world.users[user]
     world.removed_users.append(user)
+
+
+def expect(text, said):
+    if text not in said:
+        raise Violation(COMMAND, f"the output lacks {text!r}: {said[-1000:]}")
+
+
+@step(needs="users", lock="users", on_previous=False)
+def change_own_password(admin, world):
+    """There and back, so the checks find out if a store has kept the password in between."""
+    user = admin.take(world.users)
+    for old, new in ((user, f"{user}-between"), (f"{user}-between", user)):
+        admin.cairn("user", "passwd", f"--user={user}:{password_of(old)}",
+                    f"--new-password-file={admin.password_file(new)}",
+                    done="authentication failed|old password is wrong")
+
+
+@step(needs="users", lock="users", on_previous=False)
+def make_own_key(admin, world):
+    user, name = admin.take(world.users), world.new_name("own")
+    login = f"--user={user}:{password_of(user)}"
+    admin.cairn("key", "create", name, "--read-only", login, done="exists")
+    expect(f"{user}/{name}", admin.cairn("key", "ls", login))
+    admin.cairn("key", "rm", name, "--yes", login, done="no key")
+
+
+@step(needs="users", alone=True, on_previous=False)
+def get_client_file(admin, world):
+    user = admin.take(world.users)
+    file = f"--client-file={world.folder / user / 'client.yml'}"
+    admin.cairn("login", admin.choose(world.site.members).client_url(), f"--user={user}",
+                f"--password-file={admin.password_file(user)}", file)
+    expect(f'"name":"{user}"', admin.command("env", "-i", world.site.binary, "user", "status", "--json", file,
+                                             "--command-timeout=30s", "--dial-timeout=5s"))
 
 
 @step(lock="policy", on_previous=False)

@@ -86,12 +86,12 @@ Result<std::vector<auth::Permission>> UserCalls::PermissionsOf(const std::string
   return permissions;
 }
 
-Result<client::Listing> UserCalls::Describe(const std::vector<std::string>& names) {
+Result<client::Listing> UserCalls::Describe(const std::vector<std::string>& names,
+                                            std::optional<bool> keys_open_files) {
   client::Listing listing({"NAME", "ROLES", "RIGHTS"});
-  std::optional<bool> known;
-  const auto keys_open_files = [&] {
-    if (!known) known = AskIfKeysOpenFiles(*this);
-    return *known;
+  const auto opens_files = [&] {
+    if (!keys_open_files) keys_open_files = AskIfKeysOpenFiles(*this);
+    return *keys_open_files;
   };
   for (const std::string& name : names) {
     const bool is_role = name.starts_with("role:");
@@ -111,7 +111,7 @@ Result<client::Listing> UserCalls::Describe(const std::vector<std::string>& name
         const mvcc::KeyRange keys{each.key, each.range_end};
         if (!each.key.starts_with(auth::kRightsRoot) &&
             auth::Intervals(std::vector{keys}).Contain({auth::FileSystemRight("a"), {}}) &&
-            keys_open_files())
+            opens_files())
           rights.back() += " and so fs:*";
       }
     }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <initializer_list>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,7 +28,9 @@ class UserCalls {
   Result<std::vector<std::string>> RolesOf(const std::string& user);
   Result<std::vector<auth::Permission>> PermissionsOf(const std::string& role);
   // A row with the roles and all rights of each user, or "role:NAME".
-  Result<client::Listing> Describe(const std::vector<std::string>& names);
+  // Only operators may leave it to this call to find out whether keys open file systems.
+  Result<client::Listing> Describe(const std::vector<std::string>& names,
+                                   std::optional<bool> keys_open_files = std::nullopt);
 
   // `fields` are those of the method's request, from number 1 on. The error `harmless` counts as Ok.
   // So does a change that some store lacks, because the next one may still be needed.

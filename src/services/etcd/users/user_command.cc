@@ -5,7 +5,9 @@
 
 #include "src/base/invalid.h"
 #include "src/cluster/monitor/words.h"
+#include "src/env/posix/terminal.h"
 #include "src/services/common/client/options.h"
+#include "src/services/common/client/own_calls.h"
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/users/closing.h"
 #include "src/services/etcd/users/right.h"
@@ -175,15 +177,72 @@ Printed ChangeRole(const Invocation& call, UserCalls& calls) {
   return changed.ok() ? Row(calls, name) : changed;
 }
 
-template <Printed (*Run)(const Invocation&, UserCalls&)>
+Printed ShowSelf(const Invocation& call, UserCalls& calls, const client::Identity& me) {
+  const Result<client::Listing> listing = calls.Describe({me.user}, me.keys_open_files);
+  if (!listing.ok()) return listing.status();
+  return call.On("json") ? client::JsonList("users", listing->objects()) : listing->Table();
+}
+
+Result<std::string> OldPassword(const Invocation& call, const client::Options& login) {
+  if (call.Has("old-password-file")) return client::ReadPassword(call.Get("old-password-file"));
+  if (!login.user.empty()) return login.password;
+  if (auto typed = env::posix::AskForSecret("Old password: ")) return *std::move(typed);
+  return Invalid("a certificate cannot change a password; give --old-password-file");
+}
+
+Printed ChangeOwnPassword(const Invocation& call, UserCalls& calls, const client::Identity& me) {
+  if (me.signed_on) {
+    return Status(StatusCode::kFailedPrecondition,
+                  "you have signed on with a provider; change your password there");
+  }
+  const Result<client::Options> login = client::ReadOptions(call);
+  const Result<std::string> old = login.ok() ? OldPassword(call, *login) : login.status();
+  const Result<std::string> next = old.ok() ? NewPassword(call, me.user) : old;
+  if (!next.ok()) return next;
+  const Status changed =
+      calls.cluster()
+          .Tell(client::kOwnPasswordCall, codec::Encode(client::PasswordChange{*old, *next}))
+          .status();
+  if (changed.code() == StatusCode::kUnavailable || changed.code() == StatusCode::kDeadlineExceeded)
+    return Status(changed.code(), changed.message() + "; the password may still change");
+  if (!changed.ok()) return changed;
+  return "changed your password; logins with the old one have ended. Your access keys and "
+         "certificates stay\n" +
+         (login->password_file.empty() ? ""
+                                       : "put the new one into " + login->password_file + "\n");
+}
+
+using OperatorVerb = Printed (*)(const Invocation&, UserCalls&);
+
+Result<int> AsOperator(const Invocation& call, UserCalls& calls, OperatorVerb run) {
+  if (Status s = calls.Begin(); !s.ok()) return client::Failed(s);
+  const Printed printed = run(call, calls);
+  return client::Finish(printed.ok() && !calls.incomplete().ok() ? Printed(calls.incomplete())
+                                                                 : printed);
+}
+
+template <OperatorVerb Run>
 Result<int> WithUsers(const Invocation& call) {
   const auto cluster = call.connect();
   if (!cluster.ok()) return cluster.status();
   UserCalls calls(**cluster);
-  if (Status s = calls.Begin(); !s.ok()) return client::Failed(s);
-  const Printed printed = Run(call, calls);
-  return client::Finish(printed.ok() && !calls.incomplete().ok() ? Printed(calls.incomplete())
-                                                                 : printed);
+  return AsOperator(call, calls, Run);
+}
+
+// For a verb that any user may apply to itself: without a name, or with its own.
+template <OperatorVerb Run, Printed (*Own)(const Invocation&, UserCalls&, const client::Identity&)>
+Result<int> WithUsersOrSelf(const Invocation& call) {
+  const auto cluster = call.connect();
+  if (!cluster.ok()) return cluster.status();
+  UserCalls calls(**cluster);
+  const Result<client::Identity> me = client::Whoami(**cluster);
+  if (!me.ok()) return client::Failed(me.status());
+  if (!call.operands.empty() && (me->root || call.operands != std::vector{me->user}))
+    return AsOperator(call, calls, Run);
+  if (me->user.empty())
+    return Invalid(
+        "name a user; authentication is off, or this member is too old to tell who you are");
+  return client::Finish(Own(call, calls, *me));
 }
 
 }  // namespace
@@ -198,16 +257,18 @@ store:NAME[/PREFIX], bucket:NAME[/PREFIX], fs:NAME[/SUBTREE][,root_squash], volu
 zookeeper:/PATH or jobs. The NAME * means all, but store:* leaves out the default store.
 
 The permissions apply once the cluster is closed. With authentication on, this command needs the
-role root. See docs/operating/users.md.)",
+role root, except for `status` and `passwd` of yourself. See docs/operating/users.md.)",
       {{"add", "NAME", "add a user", WithUsers<Add>},
        {"ls", "", "list users and roles with their permissions", WithUsers<List>},
-       {"status", "WHO...", "show the named users and roles", WithUsers<List>},
+       {"status", "[WHO...]", "show yourself, or the named users and roles",
+        WithUsersOrSelf<List, ShowSelf>},
        {"grant", "WHO ACCESS WHAT...", "grant permissions; creates the role if it is new",
         WithUsers<Grant>},
        {"revoke", "WHO WHAT...", "revoke permissions", WithUsers<Revoke>},
        {"join", "NAME ROLE", "give a role to a user", WithUsers<ChangeRole>},
        {"leave", "NAME ROLE", "take a role from a user", WithUsers<ChangeRole>},
-       {"passwd", "NAME", "set a new password", WithUsers<SetPassword>},
+       {"passwd", "[NAME]", "change your password, or set that of another user",
+        WithUsersOrSelf<SetPassword, ChangeOwnPassword>},
        {"rm", "WHO", "remove a role, or a user; its access keys stop working", WithUsers<Remove>},
        {"close", "", "show what is open, then refuse unauthenticated clients",
         WithUsers<CloseCluster>},
@@ -215,6 +276,8 @@ role root. See docs/operating/users.md.)",
         WithUsers<OpenCluster>}},
       {{"add passwd close",
         {{"new-password-file", "FILE", "read the new password from this file; for close, root's"}}},
+       {"passwd",
+        {{"old-password-file", "FILE", "your old password, if you log in with a certificate"}}},
        {"add close",
         {{"no-password", "", "the user authenticates only with a certificate or an access key"}}},
        {"ls status", {client::kJsonFlag}},

@@ -9,7 +9,7 @@ cairn_library(s3_external_client SOURCES external_client.cc node_renewal.cc
 # The service, as the process sees it.
 cairn_library(s3_service
   SOURCES data_node_command.cc disk_command.cc disk_orders.cc objects_command.cc operator_calls.cc report.cc service.cc
-    webhook_command.cc webhook_report.cc
+    key_command.cc key_rows.cc webhook_command.cc webhook_report.cc
     restore_call.cc restore_command.cc saved_bucket.cc token_command.cc master_key.cc
     console_calls.cc console_uploads.cc
   DEPS cairn_s3_config cairn_s3_link cairn_s3_external_client cairn_s3_wiring cairn_client cairn_frontend cairn_monitor

@@ -1,9 +1,5 @@
 #include "src/services/s3/wiring/objects_command.h"
 
-#include <absl/strings/ascii.h>
-#include <absl/strings/str_replace.h>
-#include <absl/time/time.h>
-
 #include <algorithm>
 #include <map>
 #include <string>
@@ -17,6 +13,7 @@
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/locks.h"
+#include "src/services/common/client/from_file.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/config/values.h"
 #include "src/services/common/saved_cluster.h"
@@ -26,6 +23,7 @@
 #include "src/services/s3/protocol/names.h"
 #include "src/services/s3/wiring/data_node_command.h"
 #include "src/services/s3/wiring/disk_command.h"
+#include "src/services/s3/wiring/key_command.h"
 #include "src/services/s3/wiring/master_key.h"
 #include "src/services/s3/wiring/restore_command.h"
 #include "src/services/s3/wiring/token_command.h"
@@ -33,158 +31,6 @@
 
 namespace cairn::s3 {
 namespace {
-
-// `refusals` explain the outcomes that the write can have.
-Status WriteAsOperator(RootClient& cluster, const catalogpb::Write& write,
-                       const std::map<catalogpb::Outcome, std::string>& refusals) {
-  const auto reply =
-      Change<catalogpb::WriteReply>(cluster, calls::kWrite, write.SerializeAsString());
-  if (!reply.ok() || reply->outcome() == catalogpb::OK) return reply.status();
-  const auto known = refusals.find(reply->outcome());
-  return {StatusCode::kFailedPrecondition,
-          known != refusals.end() ? known->second
-                                  : "it is refused: " + catalogpb::Outcome_Name(reply->outcome())};
-}
-
-// The size of `letters` divides 256, so all are equally likely.
-std::string DrawText(env::Executor& executor, size_t length, std::string_view letters) {
-  std::string text(length, '\0');
-  executor.FillSecret(text);
-  for (char& c : text) c = letters[static_cast<uint8_t>(c) % letters.size()];
-  return text;
-}
-
-Status CheckOwnName(const char* what, const std::string& name) {
-  if (!name.empty() && name.size() <= objects::kMaxNameBytes && monitor::Printable(name) == name)
-    return OkStatus();
-  return Invalid(std::string(what) + " must be printable, and have 1 to " +
-                 std::to_string(objects::kMaxNameBytes) + " bytes");
-}
-
-// An empty list must not pass for no limit: it may come from a variable that is not set.
-Status ReadGrants(const Invocation& call, catalogpb::AccessKey* key) {
-  const std::string buckets = Join(call.All("buckets"), ","),
-                    prefixes = Join(call.All("prefixes"), ",");
-  if (buckets.empty()) return prefixes.empty() ? OkStatus() : Invalid("--prefixes needs --buckets");
-  const std::vector<std::string_view> parts =
-      prefixes.empty() ? std::vector<std::string_view>{""} : SplitList(prefixes);
-  for (const std::string_view bucket : SplitList(buckets)) {
-    if (bucket.find_first_of("/*:") != std::string_view::npos)
-      return Invalid(Quoted(bucket) + " is not a bucket's name; limit the keys with --prefixes");
-    for (const std::string_view prefix : parts) {
-      catalogpb::Grant& grant = *key->add_grants();
-      grant.set_bucket(std::string(bucket));
-      grant.set_prefix(std::string(prefix));
-    }
-  }
-  if (!key->grants().empty() && key->grants_size() <= objects::kMaxGrants) return OkStatus();
-  return Invalid("--buckets and --prefixes must make 1 to " + std::to_string(objects::kMaxGrants) +
-                 " pairs");
-}
-
-Status ChooseIdAndSecret(const Invocation& call, catalogpb::AccessKey* key) {
-  // Neither needs quotes in a shell, or escapes in a URL.
-  env::posix::RealEnv real;
-  key->set_id(DrawText(real.loop(), 20, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"));
-  key->set_secret(DrawText(real.loop(), 40, "abcdefghijklmnopqrstuvwxyz234567"));
-  const std::string id = call.Get("id"), path = call.Get("secret-file");
-  key->set_chosen(!id.empty() || !path.empty());
-  if (!id.empty()) key->set_id(id);
-  if (!path.empty()) {
-    const Result<std::string> secret = client::ReadPassword(path);
-    if (!secret.ok()) return Invalid("--secret-file: " + secret.status().message());
-    key->set_secret(*secret);
-  }
-  return config::CheckChosenKey(key->id(), key->secret());
-}
-
-std::string SecretForShell(const std::string& secret) {
-  if (std::ranges::all_of(secret, [](char c) { return absl::ascii_isalnum(c); })) return secret;
-  return "'" + absl::StrReplaceAll(secret, {{"'", "'\\''"}}) + "'";
-}
-
-std::string PowersOf(const catalogpb::AccessKey& key) {
-  if (!key.user().empty() && key.user_id() == 0) return "nothing";
-  return std::string(key.read_only() ? "read" : "write") + (key.jobs() ? ",jobs" : "") +
-         (key.keep_versions() ? ",keep-versions" : "");
-}
-
-Printed AddKey(RootClient& cluster, const Invocation& call) {
-  catalogpb::AccessKey key;
-  key.set_name(call.operands[0]);
-  key.set_account(call.Get("account"));
-  key.set_read_only(call.On("read-only"));
-  key.set_jobs(call.On("jobs"));
-  key.set_keep_versions(call.On("keep-versions"));
-  key.set_user(call.Get("for"));
-  for (const Status& s :
-       {CheckOwnName("the name", key.name()), CheckOwnName("--account", key.account()),
-        ReadGrants(call, &key), ChooseIdAndSecret(call, &key)}) {
-    if (!s.ok()) return s;
-  }
-  catalogpb::Write write;
-  *write.mutable_add_access_key() = key;
-  if (objects::NeedsFifthFormat(write))
-    write.set_allocated_fifth_key(write.release_add_access_key());
-  const Status added = WriteAsOperator(
-      cluster, write,
-      {{catalogpb::ALREADY_EXISTS,
-        "the key " + Quoted(key.name()) +
-            " exists already, or its id does; choose another, or remove it first"},
-       {catalogpb::NO_SUCH_USER, "--for needs a closed cluster with the user " +
-                                     Quoted(key.user()) + "; see `cairn user ls`"},
-       {catalogpb::MALFORMED, "a bucket's name or a prefix is too long"},
-       {catalogpb::NO_SPACE, "there are too many keys, or the store `files` is full"}});
-  if (!added.ok()) return added;
-  return "export AWS_ACCESS_KEY_ID=" + key.id() +
-         "\nexport AWS_SECRET_ACCESS_KEY=" + SecretForShell(key.secret()) + "\n";
-}
-
-std::string DayOf(int64_t unix_ms) {
-  return absl::FormatTime("%Y-%m-%d", absl::FromUnixMillis(unix_ms), absl::UTCTimeZone());
-}
-
-Printed ListKeys(RootClient& cluster, const Invocation& call) {
-  catalogpb::Read read;
-  read.set_list_access_keys(true);
-  const auto reply =
-      ParsedReply<catalogpb::ReadReply>(cluster.Ask(calls::kRead, read.SerializeAsString()));
-  if (!reply.ok()) return reply.status();
-  std::vector<catalogpb::AccessKey> sorted(reply->access_keys().begin(),
-                                           reply->access_keys().end());
-  std::ranges::sort(sorted, {}, &catalogpb::AccessKey::name);
-  std::vector<std::string> columns{"NAME", "ID", "ACCOUNT", "CREATED", "MAY", "WHERE"};
-  const bool with_user = call.On("json") || std::ranges::any_of(sorted, [](const auto& key) {
-                           return !key.user().empty();
-                         });
-  if (with_user) columns.emplace_back("USER");
-  client::Listing keys(std::move(columns));
-  for (const catalogpb::AccessKey& key : sorted) {
-    if (!IsChosen(call, 0, key.name()) && !IsChosen(call, 0, key.id())) continue;
-    std::vector<std::string> places;
-    for (const catalogpb::Grant& grant : key.grants())
-      places.push_back(grant.bucket() + "/" + grant.prefix() + "*");
-    std::vector<client::Listing::Cell> cells{
-        key.name(),           key.id(),      key.account(),
-        DayOf(key.created()), PowersOf(key), places.empty() ? "*" : Join(places, ",")};
-    if (with_user) cells.emplace_back(key.user());
-    keys.Add(cells);
-  }
-  return ShowChosen(call, keys.objects(), keys.Table());
-}
-
-Printed RemoveKey(RootClient& cluster, const Invocation& call) {
-  const auto show = [&] { return ListKeys(cluster, call); };
-  if (Status s = client::Confirm(call, "Remove this key for good?", show); !s.ok()) return s;
-  catalogpb::Write write;
-  write.set_remove_access_key(call.operands[0]);
-  const std::string unknown =
-      "there is no key " + Quoted(call.operands[0]) + "; see `cairn key ls`";
-  const Status removed = WriteAsOperator(
-      cluster, write, {{catalogpb::NO_SUCH_ACCESS_KEY, unknown}, {catalogpb::MALFORMED, unknown}});
-  if (!removed.ok()) return removed;
-  return "removed the key " + call.operands[0] + "\n";
-}
 
 Printed ListBuckets(RootClient& cluster, const Invocation& call) {
   catalogpb::Read read;
@@ -224,7 +70,7 @@ Result<int> MakeOrRemoveBucket(const Invocation& call) {
     return client::Failed(s);
   env::posix::RealEnv real;
   const auto link =
-      GatewayLink::Make(real.env(), call.environment,
+      GatewayLink::Make(real.env(), client::EnvironmentOf(call),
                         {.run_turn = [&real](env::Duration wait) { real.loop().RunTurn(wait); },
                          .gives_up = [] { return false; },
                          .note = [](const std::string& text) { frontend::Complain(text, 0); },
@@ -277,7 +123,7 @@ Printed DisarmFiles(RootClient& cluster, const Invocation&) {
 Result<int> CreateBucket(const Invocation& call) {
   if (!call.Has("from") && !call.Has("repository")) {
     for (const Invocation::Given& flag : call.flags) {
-      if (flag.name == "endpoint-url") continue;
+      if (flag.name == "endpoint-url" || flag.name == "client-file") continue;
       return Invalid("--" + std::string(flag.name) +
                      " needs --from or --repository; an empty bucket is made at --endpoint-url");
     }
@@ -295,38 +141,8 @@ Result<int> CreateBucket(const Invocation& call) {
 constexpr frontend::Flag kLastCopyFlag = {
     "force", "", "even if the disk may have the last replica of some data"};
 constexpr frontend::Flag kEndpointUrlFlag = {
-    "endpoint-url", "URLS", "S3's gateways, with commas; default: AWS_ENDPOINT_URL"};
-
-frontend::Command KeyCommand() {
-  return {
-      "key",
-      frontend::Task::kObjects,
-      "access keys for S3 (for etcd's keys, use etcdctl)",
-      "With authentication on, this needs the role root of the default store. See "
-      "docs/operating/objects.md.",
-      {{"create|add", "NAME", "make an access key, and print it as AWS's variables",
-        AsRoot<AddKey>},
-       {"ls", "", "list all keys, without their secrets", AsRoot<ListKeys>},
-       {"status", "NAME", "show one key", AsRoot<ListKeys>},
-       {"rm", "NAME", "remove a key; its buckets stay", AsRoot<RemoveKey>}},
-      {{"create",
-        {{"account", "NAME", "who owns its buckets", "default"},
-         {"for", "USER", "the key has this user's permissions, and works while the user exists"},
-         {"id", "ID", "its id, instead of a random one"},
-         {"secret-file", "FILE", "take its secret from the first line; it may be a pipe"},
-         {"read-only", "", "the key may not write"},
-         {"keep-versions", "",
-          "the key may write only to versioned buckets, and may not delete versions"},
-         {"jobs", "",
-          "the key may run jobs, and thus any program on the workers; with --for, the user "
-          "needs that permission, and a key without limits inherits it"},
-         {"buckets", "NAMES", "only these buckets, with commas"},
-         {"prefixes", "LIST", "only objects with these prefixes, in each of those buckets"}}},
-       {"ls status", {client::kJsonFlag}},
-       {"rm", {client::kYesFlag}},
-       client::ConnectionFlags()},
-      "cairn key create web --read-only --buckets=photos > web.env"};
-}
+    "endpoint-url", "URLS",
+    "S3's gateways, with commas; default: AWS_ENDPOINT_URL, or the client file's"};
 
 frontend::Command BucketCommand() {
   return {

@@ -1,11 +1,18 @@
 // The parts that the verbs of `cairn key`, `bucket`, `disk`, `node` and `objects` have in common.
 #pragma once
 
+#include <absl/time/time.h>
+
+#include <map>
 #include <string>
 #include <vector>
 
+#include "proto/cairn/objects.pb.h"
+#include "src/base/invalid.h"
 #include "src/base/status.h"
 #include "src/base/text.h"
+#include "src/cluster/monitor/words.h"
+#include "src/objects/catalog/limits.h"
 #include "src/services/common/client/output.h"
 #include "src/services/common/command.h"
 #include "src/services/s3/wiring/calls.h"
@@ -52,6 +59,29 @@ Result<Reply> Change(RootClient& cluster, const char* path, const std::string& r
   const StatusCode code = reply.status().code();
   if (code != StatusCode::kUnavailable && code != StatusCode::kDeadlineExceeded) return reply;
   return Status(code, reply.status().message() + "; the change may still be made");
+}
+
+// `refusals` explain the outcomes that the write can have.
+inline Status WriteAsOperator(RootClient& cluster, const catalogpb::Write& write,
+                              const std::map<catalogpb::Outcome, std::string>& refusals) {
+  const auto reply =
+      Change<catalogpb::WriteReply>(cluster, calls::kWrite, write.SerializeAsString());
+  if (!reply.ok() || reply->outcome() == catalogpb::OK) return reply.status();
+  const auto known = refusals.find(reply->outcome());
+  return {StatusCode::kFailedPrecondition,
+          known != refusals.end() ? known->second
+                                  : "it is refused: " + catalogpb::Outcome_Name(reply->outcome())};
+}
+
+inline Status CheckOwnName(const char* what, const std::string& name) {
+  if (!name.empty() && name.size() <= objects::kMaxNameBytes && monitor::Printable(name) == name)
+    return OkStatus();
+  return Invalid(std::string(what) + " must be printable, and have 1 to " +
+                 std::to_string(objects::kMaxNameBytes) + " bytes");
+}
+
+inline std::string DayOf(int64_t unix_ms) {
+  return absl::FormatTime("%Y-%m-%d", absl::FromUnixMillis(unix_ms), absl::UTCTimeZone());
 }
 
 }  // namespace cairn::s3

@@ -86,6 +86,9 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
     {"Join/Edition"},
     {"Join/Redeem"},  // it writes a line of its own
     {"Join/Renew"},
+    {"Keys/Add"},  // it writes a line of its own
+    {"Keys/List"},
+    {"Keys/Remove"},  // likewise
     {"Maintenance/Alarm", ChangesAlarms},
     {"Maintenance/Downgrade", HasAnyOf<1>},
     {"Maintenance/Hash"},
@@ -113,8 +116,10 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
     {"Trust/Invitations"},
     {"Trust/Standing"},
     {"Trust/Status"},
+    {"Users/ChangeOwnPassword"},  // it writes a line of its own
     {"Users/GetClosed"},
     {"Users/ListPasswordless"},
+    {"Users/Whoami"},
     {"Volume/Keep", [](std::string_view m) { return m != std::string_view("\0", 1); }},
 });
 

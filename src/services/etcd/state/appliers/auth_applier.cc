@@ -2,6 +2,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/services/etcd/state/answer.h"
+#include "src/store/auth/own_password.h"
 #include "src/store/auth/rights.h"
 #include "src/store/auth/signed_on.h"
 #include "src/store/command/command.h"
@@ -99,6 +100,10 @@ Status EndSignOns(Directory& directory, apply::Context& context, std::string_vie
   return auth::ApplyEndOfSignOns(directory, context.store(), context.txn(), body);
 }
 
+Status ChangeOwnPassword(Directory& directory, apply::Context& context, std::string_view body) {
+  return auth::ApplyOwnPassword(directory, context.txn(), body);
+}
+
 using Change = Status (*)(Directory& directory, apply::Context& context, std::string_view body);
 
 // Null: the command is not about users.
@@ -131,6 +136,7 @@ Change ChangeOf(command::Kind kind) {
     case command::Kind::kRoleRevokePermission:
       return ParseAndDo<etcdserverpb::AuthRoleRevokePermissionRequest>;
     default:
+      if (kind == auth::kOwnPassword) return ChangeOwnPassword;
       return kind == auth::kEndSignOns ? EndSignOns : nullptr;
   }
 }

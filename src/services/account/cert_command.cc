@@ -1,0 +1,167 @@
+#include "src/services/account/cert_command.h"
+
+#include <absl/strings/escaping.h>
+#include <absl/time/time.h>
+#include <openssl/pem.h>
+#include <openssl/sha.h>
+
+#include <array>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/cluster/monitor/words.h"
+#include "src/env/posix/file.h"
+#include "src/net/tls/pem.h"
+#include "src/net/tls/self_signed.h"
+#include "src/services/common/client/from_file.h"
+#include "src/services/common/client/output.h"
+#include "src/services/common/client/own_calls.h"
+#include "src/services/common/config/values.h"
+#include "src/services/pki/protocol.h"
+
+namespace cairn::account {
+namespace {
+
+using client::Printed;
+using frontend::Invocation;
+using frontend::RootClient;
+
+template <class Answer>
+Result<Answer> AnswerIn(const Result<std::string>& bytes) {
+  if (bytes.status().code() == StatusCode::kUnimplemented)
+    return Status(StatusCode::kFailedPrecondition, "this member is too old; upgrade all members");
+  if (!bytes.ok()) return bytes.status();
+  if (auto answer = codec::Parse<Answer>(*bytes)) return *std::move(answer);
+  return Status(StatusCode::kInternal, "the member's answer is malformed");
+}
+
+Result<int64_t> SecondsOfLifetime(const std::string& text) {
+  if (text.empty()) return int64_t{0};
+  const bool days = text.ends_with('d');
+  const auto length = config::ParseDuration(days ? text.substr(0, text.size() - 1) + "h" : text);
+  if (!length || *length < env::seconds(1))
+    return Invalid("--lifetime=" + Quoted(text) + " is not a time such as 12h or 30d");
+  return int64_t{*length / env::seconds(1) * (days ? 24 : 1)};
+}
+
+Printed CreateCertificate(RootClient& cluster, const Invocation& call, const client::Identity& me) {
+  const std::string user = call.operands.empty() ? me.user : call.operands[0];
+  if (user.empty()) return Invalid("name the user: cairn cert create USER");
+  if (!call.Has("out") && user.find('/') != std::string::npos)
+    return Invalid("this user's name is no name for a file; give --out");
+  const Result<int64_t> seconds = SecondsOfLifetime(call.Get("lifetime"));
+  if (!seconds.ok()) return seconds.status();
+  const std::string name = call.Has("out") ? call.Get("out") : user;
+  const std::string key_path = name + ".key", path = name + ".pem";
+  // The key comes first, so that no certificate is signed for a folder that cannot be written.
+  env::posix::PosixFileSystem files;
+  const bool is_new = !files.Exists(key_path);
+  if (is_new && files.Exists(path))
+    return Invalid(path + " exists without " + key_path + "; remove it, or give another --out");
+  if (Status s = is_new ? env::ReplaceFile(files, key_path, tls::MakeKey()) : OkStatus(); !s.ok())
+    return s;
+  const Result<std::string> key = env::ReadWholeFile(files, key_path);
+  if (!key.ok()) return key;
+  const pki::UserRequest request{user, tls::PublicKeyOf(*key), *seconds};
+  if (request.public_key.empty())
+    return Invalid(key_path + " is not a private key; give another --out");
+  const auto made =
+      AnswerIn<pki::UserFiles>(cluster.Tell(pki::kSignUserCall, codec::Encode(request)));
+  if (!made.ok()) {
+    if (is_new) (void)files.Remove(key_path);
+    return made.status();
+  }
+  if (Status s = env::ReplaceFile(files, path, made->certificate); !s.ok()) return s;
+  return "wrote the certificate " + made->id + " of " + monitor::Printable(user) + " to " + path +
+         (is_new ? ", and its key to " : ", for the key in ") + key_path + "\n";
+}
+
+Printed ListCertificates(RootClient& cluster, const Invocation& call, const client::Identity&) {
+  const auto all =
+      AnswerIn<std::vector<pki::UserCertificate>>(cluster.Tell(pki::kCertificatesCall, {}));
+  if (!all.ok()) return all.status();
+  client::Listing listing({"ID", "USER", "UNTIL"});
+  for (const pki::UserCertificate& each : *all) {
+    if (!call.operands.empty() && call.operands[0] != each.user) continue;
+    listing.Add({each.id,
+                 {monitor::Printable(each.user), Quoted(each.user)},
+                 absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(each.until),
+                                  absl::UTCTimeZone())});
+  }
+  return call.On("json") ? client::JsonList("certificates", listing.objects()) : listing.Table();
+}
+
+Printed RevokeCertificate(RootClient& cluster, const Invocation& call, const client::Identity&) {
+  const std::string& id = call.operands[0];
+  if (Status s = client::ConfirmAlways(call, "Revoke the certificate " + Quoted(id) + " for good?");
+      !s.ok())
+    return s;
+  const Result<std::string> revoked = cluster.Tell(pki::kRevokeCall, id);
+  return revoked.ok() ? "revoked the certificate " + id + "\n" : revoked;
+}
+
+Result<int> ShowFingerprints(const Invocation& call) {
+  const Result<client::Options> options = client::ReadOptionsWithoutFileLogin(call);
+  if (!options.ok()) return options.status();
+  if (options->ca_file.empty()) return Invalid("no client file names a CA; give --cacert");
+  env::posix::PosixFileSystem files;
+  const Result<std::string> text = env::ReadWholeFile(files, options->ca_file);
+  if (!text.ok()) return client::Failed(text.status());
+  std::vector<std::string> all;
+  for (const Authority& each : AuthoritiesIn(*text)) all.push_back(each.fingerprint);
+  if (all.empty()) return Invalid(options->ca_file + " has no certificate");
+  return client::Finish(Join(all, ",") + "\n");
+}
+
+template <Printed (*Run)(RootClient&, const Invocation&, const client::Identity&)>
+Result<int> AsAnyUser(const Invocation& call) {
+  const auto cluster = call.connect();
+  if (!cluster.ok()) return cluster.status();
+  const Result<client::Identity> me = client::Whoami(**cluster);
+  return me.ok() ? client::Finish(Run(**cluster, call, *me)) : client::Failed(me.status());
+}
+
+}  // namespace
+
+std::vector<Authority> AuthoritiesIn(const std::string& text) {
+  std::vector<Authority> all;
+  for (const tls::PemBlock& block : tls::PemBlocksIn(text)) {
+    const tls::CertificatePtr certificate = tls::DecodeCertificate(block.der);
+    if (certificate == nullptr) continue;
+    std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
+    const tls::BioPtr pem(BIO_new(BIO_s_mem()));
+    if (X509_digest(certificate.get(), EVP_sha256(), digest.data(), nullptr) != 1 ||
+        PEM_write_bio_X509(pem.get(), certificate.get()) != 1)
+      continue;
+    all.push_back(
+        {absl::BytesToHexString(std::string(digest.begin(), digest.end())), tls::TextIn(pem)});
+  }
+  return all;
+}
+
+frontend::Command CertCommand() {
+  return {
+      "cert",
+      frontend::Task::kCluster,
+      "certificates with which users log in",
+      R"(Users manage their own certificates, and the role root those of everybody. The cluster must
+come from `cairn init`. The private key never leaves this machine. See docs/operating/users.md.)",
+      {{"create", "[USER]", "write USER.pem, and USER.key unless that exists",
+        AsAnyUser<CreateCertificate>},
+       {"ls", "[USER]", "list the certificates that are valid", AsAnyUser<ListCertificates>},
+       {"rm|revoke", "ID", "revoke a certificate, and close its connections",
+        AsAnyUser<RevokeCertificate>},
+       {"fingerprint", "", "print the fingerprint of the CA, for `cairn login`", ShowFingerprints}},
+      {{"create",
+        {{"out", "NAME", "write NAME.pem and NAME.key instead"},
+         {"lifetime", "TIME",
+          "such as 12h or 30d; default: certificate-lifetime, which only the role root may "
+          "exceed"}}},
+       {"ls", {client::kJsonFlag}},
+       {"rm", {{"yes", "", "do not ask; scripts need this"}}},
+       client::ConnectionFlags()},
+      "cairn cert create app --lifetime=365d"};
+}
+
+}  // namespace cairn::account
