@@ -20,6 +20,7 @@
 #include "src/net/transport/notice.h"
 #include "src/program/admin/console.h"
 #include "src/program/admin/console_audit.h"
+#include "src/program/admin/console_credentials.h"
 #include "src/program/admin/raft_view.h"
 #include "src/program/admin/status_access.h"
 #include "src/program/admin/status_source.h"
@@ -137,6 +138,7 @@ class FrontEnd final : public StatusService {
         }) {
     etcd::AddKeyCalls(etcd_.http(), console_.calls());
     etcd::AddUserCalls(etcd_.http(), console_.calls());
+    AddCredentialCalls(etcd_.http(), console_.calls());
     AddAuditCalls(env.files, config.log, console_.calls());
     for (const auto& service : services) service->AddConsoleCalls(console_.calls());
     host.SetNoticeObserver([this](NodeId from, uint8_t kind, std::string_view payload) {
