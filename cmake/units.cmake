@@ -17,7 +17,7 @@ cairn_unit(objects_node objects_check objects_manager objects_node objects_remot
 
 cairn_unit(etcd_files archive bolt etcd_backup etcd_restore)
 cairn_unit(etcd_wiring etcd_json etcd_kind etcd_wiring)
-cairn_unit(etcd_commands etcd_client etcd_migration etcd_service etcd_stores etcd_users new_member)
+cairn_unit(etcd_commands etcd_client etcd_members etcd_migration etcd_service etcd_stores etcd_users new_member)
 cairn_unit(jobs_tasks jobs_spec jobs_programs jobs_sandbox jobs_local jobs_core)  # last, as its Split hides that of base
 cairn_unit(jobs_members jobs_api jobs_hosted jobs_planner jobs_records)
 cairn_unit(jobs_commands jobs_cluster jobs_service jobs_worker jobs_worker_command)

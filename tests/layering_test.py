@@ -19,7 +19,8 @@ LAYERS = {
     "src/objects": ". < cipher < disk ledger < chain catalog < client manager < backup check remote < node",
     "src/services": "common < etcd s3 zookeeper < jobs mount pki primary sharding volumes < account < backup signon",
     "src/services/backup": "repository < import transfer < wiring",
-    "src/services/etcd": "bolt state < backup < api restore < client config json < migration stores users < . < wiring",
+    "src/services/etcd": "bolt state < backup < api restore < client config json < members "
+                         "< migration stores users < . < wiring",
     "src/services/jobs": "spec < core < programs records < local planner sandbox worker < api < wiring",
     "src/services/mount": "tree < wire < client machine < cleaner fuse gateway < wiring",
     "src/services/primary": ". < pair < wiring",

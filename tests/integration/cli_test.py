@@ -70,7 +70,7 @@ class CommandLine(unittest.TestCase):
     def test_an_unknown_word_leads_to_the_nearest_name_or_to_a_client(self):
         for line, words in {"sever": '"sever" (did you mean cairn server?)', "stauts": "cairn status?",
                             "help Buckets": "cairn bucket?", "repositry": "cairn repository?",
-                            "put a b": "`etcdctl put ", "help get": "etcdctl", "member list": "`etcdctl member list`",
+                            "put a b": "`etcdctl put ", "help get": "etcdctl", "members": "`cairn member ls`",
                             "s3 ls": "`aws ", "zk": "zkCli.sh", "server --datadir=d": "--data-dir?",
                             "status --entpoint=x": "--endpoints?", "status ---": '"---"; see',
                             "frobnicate": '"frobnicate"; see', "ps": '"ps"; see'}.items():

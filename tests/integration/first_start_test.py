@@ -30,6 +30,10 @@ class FirstStart(unittest.TestCase):
         for word in words:
             self.assertIn(word, last)
 
+    def wait_waiting(self, cluster, member):
+        wait_for(lambda: f"cairn member replace {member.name}" in member.log_text(), "it waits", explain=cluster.logs)
+        self.assertFalse(member.healthy())
+
     def wait_promising(self, cluster, member):
         def promising():
             try:
@@ -45,27 +49,25 @@ class FirstStart(unittest.TestCase):
             lost.kill()
             shutil.rmtree(lost.data_dir)
             lost.start()
-            self.wait_refused(cluster, lost, "has been started before", "member remove", "--data-dir")
+            self.wait_waiting(cluster, lost)
             # The other remaining member cannot help either: it may lack entries that the lost member has acknowledged.
             leader = cluster.leader()
+            lost.kill()
             away.pause()
             leader.kill()
             away.resume()
-            shutil.rmtree(lost.data_dir, ignore_errors=True)
+            lost.log.unlink()
             lost.start()
-            self.wait_refused(cluster, lost, "has been started before")
+            self.wait_waiting(cluster, lost)
             leader.start()
             cluster.wait_healthy([leader, away])
-            # The steps in the message solve the problem.
+            # etcd's commands solve the problem too, while it waits.
             listed = cluster.etcdctl("member", "list", on=away).splitlines()
             member_id = next(line.split(",")[0] for line in listed if lost.name in line)
             cluster.etcdctl_until_it_passes("member", "remove", member_id, on=away)
             added = cluster.etcdctl_until_it_passes("member", "add", lost.name, f"--peer-urls={lost.peer_url()}",
                                                     on=away)
             self.assertEqual(added.returncode, 0, added.stderr)
-            shutil.rmtree(lost.data_dir, ignore_errors=True)
-            lost.extra = [*lost.extra, "--initial-cluster-state=existing"]
-            lost.start()
             cluster.wait_healthy()
             self.assertEqual(cluster.get("k", on=lost), "v")
 
@@ -120,8 +122,6 @@ class FirstStart(unittest.TestCase):
             # That member may not know the other's name yet, but it knows that the cluster has already started.
             wait_for(lambda: any(words in lost.log_text() for words in ("has been started before", "is to readmit it")),
                      "it is not taken for a new one", explain=cluster.logs)
-            if "has been started before" in lost.log_text():
-                self.wait_refused(cluster, lost, "has been started before")
             holds.start()
             cluster.wait_healthy([holds, lacks])
             self.assertEqual(cluster.get("k", on=lacks), "new")
@@ -163,7 +163,7 @@ class FirstStart(unittest.TestCase):
             for _ in range(2):  # with its usual flags, which name only itself
                 first.start()
                 self.assertEqual(first.process.wait(PATIENCE_S), 3, cluster.logs())
-                self.assertIn("etcdctl member remove", first.log_text())
+                self.assertIn("cairn member replace m1", first.log_text())
             self.assertIn("had lost its data", first.log_text().splitlines()[-1])
             cluster.wait_healthy(others)
             self.assertEqual(cluster.get("k", on=others[0]), "v")

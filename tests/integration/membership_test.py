@@ -306,10 +306,9 @@ class Membership(unittest.TestCase):
             member.data_dir = cluster.folder / "elsewhere"
             # The first member alone has no majority any more, but it can say who the members are.
             member.start()
-            self.assertEqual(member.process.wait(PATIENCE_S), 1)
-            self.assertIn("has been started before", member.log_text())
-            member.data_dir = cluster.folder / "m3"
-            member.start()
+            wait_for(lambda: "has been started before" in member.log_text(), "it waits", explain=cluster.logs)
+            # Its disk is mounted late.
+            (cluster.folder / "m3").rename(member.data_dir)
             cluster.wait_healthy()
 
     def test_killed_in_the_middle_of_changes(self):

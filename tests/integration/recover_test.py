@@ -59,7 +59,7 @@ class Recover(unittest.TestCase):
 
             done = run_cairn("recover", f"--data-dir={survivor.data_dir}", "--yes")
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-            self.assertIn("etcdctl member update", done.stdout.splitlines()[-1])
+            self.assertIn("cairn member update", done.stdout.splitlines()[-1])
             self.alone(survivor)
             survivor.start()
             self.check_alone(cluster, survivor)

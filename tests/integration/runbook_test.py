@@ -90,7 +90,7 @@ class Runbook(unittest.TestCase):
             wait_for(lambda: cluster.all_published(member), "it has the name of its flags")
             self.assertEqual(member.terminate(), 0)
             shutil.rmtree(member.data_dir)
-        self.assertIn("etcdctl member update", member.log_text())
+        self.assertIn("cairn member update", member.log_text())
 
     def test_a_directory_in_which_etcd_has_run_is_refused_with_advice_that_works(self):
         cluster = self.cluster(1)

@@ -81,7 +81,7 @@ class Status(unittest.TestCase):
             wait_for_status(DEGRADED, "belongs to another cluster", endpoints(member, *foreign.members))
             own = member.post("/v3/maintenance/status", {})["header"]["member_id"]
             member.post("/v3/maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": own})
-            wait_for_status(FAILING, "etcdctl alarm disarm", endpoints(member))
+            wait_for_status(FAILING, "cairn store disarm default", endpoints(member))
             cluster.etcdctl("alarm", "disarm")
             wait_for_status(HEALTHY, "The alarm NOSPACE was disarmed for m1", endpoints(member))
 

@@ -18,6 +18,7 @@
 #include "src/cluster/membership/introduction.h"
 #include "src/cluster/membership/peer_advice.h"
 #include "src/cluster/version/versions.h"
+#include "src/net/transport/introduction_client.h"
 #include "src/net/transport/notice.h"
 
 namespace cairn::member {
@@ -127,16 +128,14 @@ Status Host::Listen(const membership::Cluster& cluster) {
   options.formats = {options_.speaks.lowest.value, options_.speaks.highest.value};
   options.agreed_format = [this] { return group().versions().agreed().value; };
   transport::Gate* const gate = lineage_->Guard(options);
-  options.introduction = [this] {
-    const bool begun = log_->rejoining() || group().replica().status().last_index > LogIndex(0);
-    return membership::EncodeIntroduction(membership::Introduce(group().cluster(), begun));
-  };
+  options.introduction = [this] { return Introduce(nullptr); };
   options_.free_ports();
   bridges_ = bridge::Bridges::Make(env_.executor, env_.network, bridge::PortKind::kPeer);
   if (options_.speaks.Contains(version::kFifth))
     bridges_->Follow([this] { return BridgeRoutes(); });
-  auto transport = transport::CreateWithGate({env_.executor, env_.files, *bridges_},
-                                             std::move(options), this, gate);
+  auto transport = transport::CreateForApplicants(
+      {env_.executor, env_.files, *bridges_}, std::move(options), this, gate,
+      [this](const transport::Applicant& applicant) { return Introduce(&applicant); });
   if (!transport.ok()) return transport.status();
   transport_ = std::move(transport).value();
   sender_ = transport_.get();
@@ -144,6 +143,14 @@ Status Host::Listen(const membership::Cluster& cluster) {
   if (lanes_->any())
     sender_ = (lane_sender_ = std::make_unique<LaneSender>(*sender_, lanes_->queue())).get();
   return OkStatus();
+}
+
+std::string Host::Introduce(const transport::Applicant* applicant) {
+  const bool begun = log_->rejoining() || group().replica().status().last_index > LogIndex(0);
+  membership::Introduction own = membership::Introduce(group().cluster(), begun);
+  if (begun && applicant != nullptr && applicant_handler_)
+    own.offer = applicant_handler_(*applicant);
+  return membership::EncodeIntroduction(own);
 }
 
 // Older programs would warn of each probe. But a member that has agreed on nothing yet may need a
@@ -418,7 +425,10 @@ void Host::OnSoughtByAnotherCluster(NodeId node) {
       "has run before and lost its data, and stops for good. (If the other member is left over "
       "from an abandoned cluster, stop it or use another --initial-cluster-token, and start with "
       "an empty directory.)",
-      {{"known-by", node}, {"what-to-do", HowToAddAnew(self.id, self.name, self.peer_urls)}});
+      {{"known-by", node},
+       {"what-to-do",
+        HowToReplace(self.name) +
+            ", and start it with an empty directory and --initial-cluster-state=existing"}});
   EndForGood("this member has run before and lost its data");
 }
 

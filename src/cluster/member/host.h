@@ -28,6 +28,13 @@
 #include "src/replication/replica/neighbours.h"
 #include "src/store/mvcc/memory/memory_budget.h"
 
+namespace cairn::membership {
+struct Offer;
+}
+namespace cairn::transport {
+struct Applicant;
+}
+
 namespace cairn::member {
 
 class Controller;
@@ -106,11 +113,17 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
     return sender().Send(to, transport::Channel::kControl, {kind, std::move(payload), {}});
   }
 
+  // Answers the processes that ask for a place, once the cluster has begun. It runs beside the
+  // lanes. Null: they only learn who the members are.
+  using ApplicantHandler = std::function<membership::Offer(const transport::Applicant&)>;
+  void SetApplicantHandler(ApplicantHandler handler) { applicant_handler_ = std::move(handler); }
+
  private:
   Host(env::Env env, MemberOptions options);
   Status Start();
   HostParts Parts();
   Status Listen(const membership::Cluster& cluster);
+  std::string Introduce(const transport::Applicant* applicant);
   bridge::Routes BridgeRoutes();
   void StartParts();
   void MakeClock();
@@ -159,6 +172,7 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   bool short_manifests_ = false;
   bool looks_at_stores_ = false;  // the timer for that runs
   NoticeObserver notice_observer_;
+  ApplicantHandler applicant_handler_;
   std::map<uint8_t, FrameHandler> frame_handlers_;
   std::map<uint8_t, FrameRouter> frame_routers_;
   std::vector<GroupObserver*> observers_;

@@ -80,7 +80,7 @@ void ServiceStore::WarnIfNoCopyComes() {
     if (group_ != nullptr) return;
     log::Warn(options_.clients +
               " are refused, because this member has no replica of their store yet; a learner gets "
-              "one after `etcdctl member promote`");
+              "one after `cairn member promote`");
   });
 }
 

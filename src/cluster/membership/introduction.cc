@@ -39,6 +39,10 @@ std::string EncodeIntroduction(const Introduction& introduction) {
   PutMembers(to, introduction.first_members);
   PutMembers(to, introduction.members);
   to.U8(introduction.begun);
+  if (introduction.offer) {
+    to.U64(introduction.offer->place.value);
+    to.String(introduction.offer->why);
+  }
   return bytes;
 }
 
@@ -52,6 +56,10 @@ Result<Introduction> DecodeIntroduction(std::string_view bytes) {
   if (Status s = ReadMembers(from, &introduction.first_members); !s.ok()) return s;
   if (Status s = ReadMembers(from, &introduction.members); !s.ok()) return s;
   const uint8_t begun = from.U8();
+  if (from.ok() && !from.done()) {
+    const NodeId place(from.U64());
+    introduction.offer = Offer{place, std::string(from.String())};
+  }
   if (!from.done() || begun > 1) {
     return Status(StatusCode::kDataLoss, "the introduction is malformed");
   }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/text.h"
+#include "src/cluster/membership/introduction.h"
 #include "src/cluster/membership/lineage.h"
 #include "src/cluster/monitor/causes.h"
 #include "src/cluster/monitor/finding.h"
@@ -123,7 +124,7 @@ void CheckAlarms(const Report& report, Findings& found) {
       found.push_back({Problem::CRITICAL, "no_space",
                        raised + " Puts and new leases fail; reads and deletes work.",
                        "Delete keys and compact, or raise --quota-backend-bytes. Then run:",
-                       "docs/operating/capacity.md#make-room", "etcdctl alarm disarm"});
+                       "docs/operating/capacity.md#make-room", "cairn store disarm default"});
     } else if (type == "CORRUPT") {
       found.push_back({Problem::CRITICAL, "corrupt", raised + " The members' states differ.",
                        "Decide which member is right, make it the leader, and replace the others. "
@@ -132,7 +133,7 @@ void CheckAlarms(const Report& report, Findings& found) {
     } else {
       found.push_back({Problem::WARNING, "alarm", raised + " It makes /health fail.",
                        "A client has raised it. To end all alarms, run:", "",
-                       "etcdctl alarm disarm"});
+                       "cairn store disarm default"});
     }
   }
 }
@@ -150,13 +151,19 @@ Finding Away(const Report& report, const Member& member) {
     finding.page = "docs/operating/repair.md#members-of-different-clusters";
     return finding;
   }
+  const bool empty = down && member.reason().ends_with(membership::kHasNoData);
+  if (empty) finding.advice = "Mount its disk.";
   if (!report.has_majority()) return finding;  // the members cannot be changed
-  if (down) {
+  if (empty) {
+    finding.advice += " If its data is gone for good, run:";
+    finding.command = "cairn member replace " + member.id();
+    finding.page = "docs/operating/changing-members.md#replace-a-member";
+  } else if (down) {
     finding.advice += " If it is gone for good, replace it.";
     finding.page = "docs/operating/changing-members.md#replace-a-member";
   } else {
     finding.advice += " If it was added by mistake, run:";
-    finding.command = "etcdctl member remove " + member.id();
+    finding.command = "cairn member rm " + member.id();
     finding.page = "docs/operating/changing-members.md#add-a-member";
   }
   return finding;
@@ -221,7 +228,7 @@ void CheckMember(const Report& report, const Member& member, Findings& found) {
   if (member.role() == Member::LEARNER && member.state() == Member::OK && report.has_leader()) {
     found.push_back({Problem::NOTE, "learner_ready",
                      "The learner " + member.name() + " has caught up.",
-                     "If it should vote, run:", "", "etcdctl member promote " + member.id()});
+                     "If it should vote, run:", "", "cairn member promote " + member.id()});
   }
 }
 

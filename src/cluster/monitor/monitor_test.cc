@@ -243,7 +243,7 @@ TEST_F(MonitorTest, Learners) {
   shared_.voters.pop_back();
   shared_.members.push_back({NodeId(0xab), "", {"http://new:2380"}, {}, true});
   EXPECT_EQ(Verdict(), "DEGRADED member_unstarted learner_ready");
-  EXPECT_EQ(Look().problems(0).command(), "etcdctl member remove ab");
+  EXPECT_EQ(Look().problems(0).command(), "cairn member rm ab");
   shared_.members.back().name = "m4";
   EXPECT_EQ(Look().events(0).text(), "m4 was added");
 }

@@ -15,11 +15,12 @@ constexpr size_t kMaxIntroductionBytes = 1 << 20;
 }  // namespace
 
 IntroductionClient::IntroductionClient(env::Env env, std::vector<env::Address> addresses, Done done,
-                                       Missed missed)
+                                       Missed missed, Applicant applicant)
     : env_(env),
       addresses_(std::move(addresses)),
       done_(std::move(done)),
-      missed_(std::move(missed)) {
+      missed_(std::move(missed)),
+      applicant_(std::move(applicant)) {
   CHECK(!addresses_.empty());
   timer_ = env_.executor.Schedule(env_.executor.Now(), [this] { Dial(); });
 }
@@ -54,6 +55,10 @@ void IntroductionClient::Failed(const Status& why) {
 void IntroductionClient::OnConnected() {
   Hello hello;
   hello.channel = kIntroductionChannel;
+  hello.cluster = ClusterId(applicant_.token);
+  hello.from = NodeId(applicant_.nonce);
+  hello.name = applicant_.name;
+  hello.urls = applicant_.urls;
   hello_.PushRaw(EncodeHello(hello));
   hello_.WriteTo(*stream_);
 }

@@ -7,6 +7,8 @@
 
 #include <absl/functional/any_invocable.h>
 
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -19,6 +21,19 @@
 
 namespace cairn::transport {
 
+// A process that also asks for a place in the cluster. Older members ignore that.
+struct Applicant {
+  uint64_t nonce = 0;  // random for each process, and not 0
+  uint64_t token = 0;  // tells which cluster it means
+  std::string name;
+  std::vector<std::string> urls;
+};
+
+// CreateWithGate for a member that answers applicants with `answer`, not with Options::introduction.
+Result<std::unique_ptr<Transport>> CreateForApplicants(
+    env::Env env, Options options, Receiver* receiver, Gate* gate,
+    std::function<std::string(const Applicant&)> answer);
+
 class IntroductionClient final : private env::StreamHandler {
  public:
   // An answer arrived. This call may destroy the object.
@@ -29,7 +44,7 @@ class IntroductionClient final : private env::StreamHandler {
   // Starts immediately and tries one address after another. It continues after each answer, until
   // `done` destroys the object. Without `missed`, it logs failures itself.
   IntroductionClient(env::Env env, std::vector<env::Address> addresses, Done done,
-                     Missed missed = nullptr);
+                     Missed missed = nullptr, Applicant applicant = {});
   IntroductionClient(const IntroductionClient&) = delete;
   IntroductionClient& operator=(const IntroductionClient&) = delete;
   ~IntroductionClient() override;
@@ -47,6 +62,7 @@ class IntroductionClient final : private env::StreamHandler {
   const std::vector<env::Address> addresses_;
   Done done_;
   Missed missed_;
+  const Applicant applicant_;
   size_t next_ = 0;
   env::TimerId timer_;
   std::unique_ptr<env::Stream> stream_;

@@ -10,6 +10,7 @@
 #include "src/base/log.h"
 #include "src/env/log_limit.h"
 #include "src/net/transport/incoming.h"
+#include "src/net/transport/introduction_client.h"
 #include "src/net/transport/peer.h"
 #include "src/net/transport/wire.h"
 
@@ -22,11 +23,13 @@ constexpr size_t kMaxPending = 64;
 
 class TransportImpl final : public Transport, private Incoming::Owner {
  public:
-  TransportImpl(env::Env env, Options options, Receiver* receiver, Gate* gate)
+  TransportImpl(env::Env env, Options options, Receiver* receiver, Gate* gate,
+                std::function<std::string(const Applicant&)> answer_applicant)
       : env_(env),
         options_(std::move(options)),
         receiver_(receiver),
         gate_(gate),
+        answer_applicant_(std::move(answer_applicant)),
         flush_(env.executor.io(), [this] { Flush(); }),
         bury_(env.executor, [this] { dead_incoming_.clear(), dead_peers_.clear(); }) {}
 
@@ -149,7 +152,10 @@ class TransportImpl final : public Transport, private Incoming::Owner {
       return false;
     }
     Frame frame;
-    frame.head = options_.introduction();
+    frame.head =
+        hello.from != kNobody && answer_applicant_
+            ? answer_applicant_({hello.from.value, hello.cluster.value, hello.name, hello.urls})
+            : options_.introduction();
     from.Introduce(answer, std::move(frame));
     return false;
   }
@@ -326,7 +332,8 @@ class TransportImpl final : public Transport, private Incoming::Owner {
   const env::Env env_;
   Options options_;
   Receiver* const receiver_;
-  Gate* const gate_;  // may be null
+  Gate* const gate_;                                                     // may be null
+  const std::function<std::string(const Applicant&)> answer_applicant_;  // likewise
   std::map<NodeId, std::unique_ptr<Peer>> peers_;
   std::vector<std::unique_ptr<Incoming>> pending_;  // no hello yet, oldest first
   std::vector<std::unique_ptr<Incoming>> dead_incoming_;
@@ -347,9 +354,16 @@ Result<std::unique_ptr<Transport>> Transport::Create(env::Env env, Options optio
 
 Result<std::unique_ptr<Transport>> CreateWithGate(env::Env env, Options options, Receiver* receiver,
                                                   Gate* gate) {
+  return CreateForApplicants(env, std::move(options), receiver, gate, nullptr);
+}
+
+Result<std::unique_ptr<Transport>> CreateForApplicants(
+    env::Env env, Options options, Receiver* receiver, Gate* gate,
+    std::function<std::string(const Applicant&)> answer) {
   CHECK(options.self != kNobody && receiver != nullptr);
   CHECK(options.min_backoff > env::Duration(0) && options.min_backoff <= options.max_backoff);
-  auto transport = std::make_unique<TransportImpl>(env, std::move(options), receiver, gate);
+  auto transport =
+      std::make_unique<TransportImpl>(env, std::move(options), receiver, gate, std::move(answer));
   if (Status s = transport->Listen(); !s.ok()) return s;
   return std::unique_ptr<Transport>(std::move(transport));
 }

@@ -54,7 +54,7 @@ frontend::Command WitnessCommand() {
           "run a member that only votes, so two machines are enough",
           R"(Runs a witness until SIGTERM or SIGINT: the third member beside two machines that run
 `cairn server`. It votes, keeps no data, serves no clients and never leads. List it in
---initial-cluster, or add it with `etcdctl member add`. See docs/operating/witness.md.
+--initial-cluster, or add it with `cairn member add`. See docs/operating/witness.md.
 
 It reads flags, environment and file like `cairn server`, and ignores the settings for data and
 clients. Give it the same timeouts, --leader-lease and peer TLS flags as the others, and the flags
@@ -125,8 +125,8 @@ std::string AdviceOnWord(std::string_view word) {
   constexpr std::pair<std::string_view, std::string_view> kElsewhere[] = {
       {"put get set del delete txn watch lease lock elect compaction kv etcd etcdctl",
        "etcdctl reads and writes keys, as in `etcdctl put greeting hello`"},
-      {"member members endpoint alarm move-leader defrag",
-       "etcdctl manages members, as in `etcdctl member list`"},
+      {"members endpoint", "`cairn member ls` lists the members"},
+      {"alarm move-leader defrag", "`cairn store` has the verbs disarm, lead and compact"},
       {"s3 s3api aws cp ls mb",
        "any S3 client reaches objects, as in `aws --endpoint-url URL s3 ls`"},
       {"zk zookeeper zkcli", "any ZooKeeper client works, as in `zkCli.sh -server HOST:2181`"},
@@ -226,7 +226,8 @@ std::string Hidden(const FlagValues& given) {
 // cluster of its own.
 Status CheckBeginning(const FlagValues& given, const FlagValues& file, const std::string& path) {
   const std::string state = absl::AsciiStrToLower(std::string(given.Get("initial-cluster-state")));
-  const bool joins = state == "existing" && !file.Given("initial-cluster-state");
+  const bool joins =
+      (state == "existing" || state == "auto") && !file.Given("initial-cluster-state");
   const bool has_others = given.Get("initial-cluster").find(',') != std::string_view::npos &&
                           !file.Given("initial-cluster");
   if (!joins && !has_others) return OkStatus();

@@ -165,7 +165,6 @@ class Life {
     failure_ = audit_log.status();
     failure_.ok() ? Begin() : log::Error("cannot open the audit log", {{"error", failure_}});
     if (failure_.ok()) loop().Run();
-    joining_.reset();
     old_members_.reset();
     belonging_.reset();
     first_start_.reset();
@@ -256,28 +255,31 @@ class Life {
     auto probes = server::AnswerProbes(clients(), config_);
     if (!probes.ok()) return Fail(probes.status());
     probes_ = *std::move(probes);
-    // A witness takes no part in the beginning of a cluster, and joins it afterwards.
-    if (!config_.initial_cluster_state_existing && !config_.witness) {
-      first_start_ =
-          std::make_unique<server::FirstStart>(peers(), config_, [this](Result<bool> begun) {
-            if (!begun.ok()) return Fail(begun.status());
-            config_.others_have_begun = *begun;
-            if (stopping_) return;
-            if (!*begun) return StartServer();
-            first_start_.reset();  // frees the peer ports
-            AfterOldMembers(config_.cluster, /*has_data=*/false);
-          });
-      return;
-    }
-    joining_ =
-        std::make_unique<server::Joining>(peers(), config_, [this](Result<config::Joined> joined) {
-          if (!joined.ok()) return Fail(joined.status());
-          config_.joined = *std::move(joined);
-          loop().Post([this] {
-            joining_.reset();
-            if (!stopping_) AfterOldMembers(config_.joined->cluster, /*has_data=*/false);
-          });
+    first_start_ = std::make_unique<server::FirstStart>(
+        peers(), config_, [this](const Result<server::Beginning>& found) {
+          if (!found.ok()) return Fail(found.status());
+          if (!stopping_) BeginAs(*found);
         });
+    if (!config_.witness) AwaitData();
+  }
+
+  void BeginAs(const server::Beginning& found) {
+    loop().Cancel(data_timer_);
+    config_.others_have_begun = found.late;
+    config_.joined = found.joined;
+    if (!found.late && !found.joined) return StartServer();
+    first_start_.reset();  // frees the peer ports
+    AfterOldMembers(found.joined ? found.joined->cluster : config_.cluster, /*has_data=*/false);
+  }
+
+  // The directory may be empty only because its disk is not mounted yet.
+  void AwaitData() {
+    data_timer_ = loop().Schedule(loop().Now() + env::seconds(1), [this] {
+      const auto found = datadir::ReadIdentity(real_.env().files, config_.data_dir);
+      if (!found.ok() || !found->identity.complete) return AwaitData();
+      log::Info("the member's data has appeared; starting again");
+      End(stopping_ ? status_ : kBeginAnew);
+    });
   }
 
   // The first start on the stores of an earlier release cannot be undone, so it is checked first.
@@ -374,12 +376,12 @@ class Life {
   std::unique_ptr<env::Network> client_network_;
   std::unique_ptr<env::Network> peer_network_;
   std::unique_ptr<admin::Lookout> lookout_;
-  std::unique_ptr<server::Joining> joining_;
   std::unique_ptr<server::OldMembers> old_members_;
   std::unique_ptr<server::Belonging> belonging_;
   std::unique_ptr<server::FirstStart> first_start_;
   std::unique_ptr<http::Server> probes_;  // answers health probes until the server starts
   std::unique_ptr<server::Server> server_;
+  env::TimerId data_timer_;
   Status failure_;
   int status_ = 0;
   bool forced_ = false;  // --force-new-cluster has counted in this run

@@ -90,7 +90,7 @@ as the member's user. It first shows what it would do and what may be lost.
 
 If there are several survivors, choose the one whose last entry has the highest term. If the terms
 are equal, choose the highest number. Never start the other members with their old data again. Add
-new members instead (etcdctl member add). See docs/operating/recovery.md.)",
+new members instead (cairn member add). See docs/operating/recovery.md.)",
       {{"", "--data-dir=DIR", ""}},
       {{"",
         {kDataDirFlag,

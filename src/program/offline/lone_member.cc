@@ -496,7 +496,7 @@ std::string DescribePlace(const LoneMemberPlan& plan) {
   const bool tls = !plan.peer_urls.empty() && plan.peer_urls.front().starts_with("https:");
   const std::string scheme = tls ? "https" : "http";
   return "Members that are added to it will look for it at " + Join(plan.peer_urls, ",") +
-         ". If it is elsewhere, say so first: etcdctl member update " +
+         ". If it is elsewhere, say so first: cairn member update " +
          log::Hex(plan.found.identity.self.value) + " --peer-urls=" + scheme + "://HOST:2380\n";
 }
 

@@ -1,196 +1,205 @@
 #include "src/program/server/first_start.h"
 
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <utility>
 
 #include "src/base/log.h"
 #include "src/base/text.h"
-#include "src/cluster/member/repair/lost_log.h"
 #include "src/cluster/membership/addresses.h"
-#include "src/cluster/membership/peer_advice.h"
+#include "src/cluster/membership/introduction.h"
 
 namespace cairn::server {
 namespace {
 
-constexpr env::Duration kBetweenWarnings = env::seconds(60);
-
-// There are two possible causes. This member was added to that cluster, and its state flag was
-// forgotten. Or the cluster was recovered, and this machine has the old flags. Starting would
-// create a second, empty cluster behind the same addresses. With enough members it would even
-// serve.
-//
-// `listed`: that cluster was restored from a backup, and counts with this member already.
-Status IsOfAnotherCluster(const config::Config& config, ClusterId other, bool listed) {
-  return {StatusCode::kFailedPrecondition,
-          "a member in --initial-cluster belongs to cluster " + log::Hex(other.value) +
-              " already, not to the new cluster " + log::Hex(config.cluster.value) +
-              " that the flags describe. To join it, " +
-              (listed ? ""
-                      : "add this member (etcdctl member add " + config.name + " --peer-urls=" +
-                            Join(TextsOf(config.advertise_peer_urls), ",") + ") and ") +
-              "give --initial-cluster-state=existing; to begin a new cluster, correct "
-              "--initial-cluster and --initial-cluster-token, or stop that member"};
-}
-
-Status HasRunBefore(const config::Config& config, const std::string& how) {
-  return {StatusCode::kFailedPrecondition,
-          "member " + Quoted(config.name) + " (id " + log::Hex(config.self.value) + ") " + how +
-              ", but there is no data of it in " + Quoted(config.data_dir) + ": " +
-              member::HowToAddAnew(config.self, config.name, TextsOf(config.advertise_peer_urls))};
-}
+constexpr env::Duration kBetweenWarnings = env::seconds(60), kBetweenNews = env::seconds(3);
+// How long a member may take to apply the entry that added another one.
+constexpr env::Duration kLagPatience = env::seconds(5);
+// Members dial a missing one at least once a second.
+constexpr env::Duration kListenForMembers = env::seconds(3);
+constexpr size_t kMostOthers = 64;
 
 }  // namespace
 
-Result<bool> HaveOthersBegun(const config::Config& config, const membership::Introduction& told) {
-  const auto self = std::ranges::find(told.members, config.self, &membership::Member::id);
-  const bool listed = self != told.members.end();
-  if (told.cluster != config.cluster) {
-    if (told.begun && listed && !self->name.empty()) {
-      return HasRunBefore(config, "has been started before");
-    }
-    if (told.begun) return IsOfAnotherCluster(config, told.cluster, listed);
-    return Status(StatusCode::kInvalidArgument,
-                  "a member in --initial-cluster is about to begin the new cluster " +
-                      log::Hex(told.cluster.value) + ", not " + log::Hex(config.cluster.value) +
-                      " like this one: give all members the same --initial-cluster and "
-                      "--initial-cluster-token");
-  }
-  if (!listed) return HasRunBefore(config, "was removed from the cluster");
-  if (!self->name.empty()) return HasRunBefore(config, "has been started before");
-  // In a cluster of two, neither member is a majority without the other.
-  if (told.begun && told.first_members.size() <= 2) {
-    return HasRunBefore(config, "has taken part in the cluster's beginning");
-  }
-  return told.begun;
-}
-
-std::vector<env::Address> OtherPeers(const config::Config& config) {
-  std::vector<env::Address> addresses;
-  for (const membership::Member& m : config.initial_cluster) {
-    if (m.name == config.name) continue;
-    for (env::Address& address : membership::AddressesOf(m.peer_urls))
-      addresses.push_back(std::move(address));
-  }
-  return addresses;
-}
-
 FirstStart::FirstStart(env::Env env, const config::Config& config, Done done)
-    : env_(env), config_(config), done_(std::move(done)) {
-  for (const membership::Member& m : config_.initial_cluster) {
-    if (m.id == config_.self) continue;
-    Other& other = others_.emplace_back();
-    other.id = m.id;
-    other.name = m.name;
-    other.addresses = membership::AddressesOf(m.peer_urls);
-  }
-  const Status listens = others_.empty() ? OkStatus() : Listen();
-  if (others_.empty() || !listens.ok()) {
-    Finish(listens.ok() ? Result<bool>(false) : listens);
+    : env_(env),
+      config_(config),
+      done_(std::move(done)),
+      vacancy_(env, {[this] { return OwnIntroduction(); },
+                     [this](const transport::Hello& hello) { OnSought(hello); }}) {
+  const bool alone = OtherPeers(config_).empty();
+  if (alone && !config_.initial_cluster_state_existing) {
+    Finish(Beginning());
     return;
   }
-  for (Other& other : others_) {
-    other.asking = std::make_unique<transport::IntroductionClient>(
-        env_, other.addresses, [this, &other](std::string_view bytes) { OnAnswer(other, bytes); },
-        [this, &other](const Status& why) { OnMissed(other, why); });
+  // A witness returns under its old id, so nobody should take it for a member to be replaced.
+  if (Status s = config_.witness ? OkStatus() : vacancy_.Listen(config_.listen_peer_urls);
+      !s.ok()) {
+    Finish(s);
+    return;
   }
-}
-
-FirstStart::~FirstStart() = default;
-
-Status FirstStart::Listen() {
-  transport::Options options;
-  options.cluster = config_.cluster;
-  options.self = config_.self;
-  options.self_name = config_.name;
-  options.advice = membership::PeerAdvice();
-  options.self_urls = TextsOf(config_.advertise_peer_urls);
-  options.formats = {config_.speaks.lowest.value, config_.speaks.highest.value};
-  options.introduction = [this] { return OwnIntroduction(); };
-  for (const membership::Url& url : config_.listen_peer_urls) {
-    options.listen.push_back(url.ToAddress());
+  if (config_.initial_cluster_state_auto && !config_.witness) {
+    applicant_ = {env_.executor.random().Next() | 1,
+                  membership::HashOfToken(config_.initial_cluster_token), config_.name,
+                  TextsOf(config_.advertise_peer_urls)};
   }
-  auto transport = transport::Transport::Create(env_, std::move(options), this);
-  if (!transport.ok()) return transport.status();
-  transport_ = std::move(transport).value();
-  return OkStatus();
+  for (const membership::Member& m : config_.initial_cluster) {
+    if (m.name != config_.name) Ask(m.name, m.peer_urls, /*listed=*/true);
+  }
+  if (!alone) return;
+  env_.executor.Schedule(env_.executor.Now() + kListenForMembers,
+                         lifetime_.Guard([this] { Decide(); }));
 }
 
-// A running member that looks for this one is let in, because it would log a refusal as an error.
-transport::Receiver::Stranger FirstStart::OnStranger(NodeId node, const std::vector<std::string>&) {
-  const auto other = std::ranges::find(others_, node, &Other::id);
-  if (other == others_.end()) return Stranger::kUnknown;
-  transport_->AddPeer(node, other->addresses);
-  return Stranger::kAdded;
+void FirstStart::Ask(const std::string& name, const std::vector<std::string>& urls, bool listed) {
+  Other& other = others_.emplace_back(Other{name, membership::AddressesOf(urls), listed});
+  other.asking = std::make_unique<transport::IntroductionClient>(
+      env_, other.addresses, [this, &other](std::string_view bytes) { OnAnswer(other, bytes); },
+      [this, &other](const Status& why) { OnMissed(other, why); }, applicant_);
 }
 
-// The same as from a member without entries: names are known only from the log.
-std::string FirstStart::OwnIntroduction() const {
+// The same as from a member without entries: names are known only from the log. A process that knows
+// of a cluster helps nobody to begin another.
+std::optional<std::string> FirstStart::OwnIntroduction() const {
+  if (!MayFound(config_) || std::ranges::any_of(others_, &Other::has_begun)) return std::nullopt;
   membership::Introduction own{config_.cluster, config_.initial_cluster, {}, /*begun=*/false};
   for (membership::Member& m : own.first_members) m.name.clear();
   own.members = own.first_members;
   return membership::EncodeIntroduction(own);
 }
 
-void FirstStart::OnAnswer(Other& from, std::string_view bytes) {
-  const auto told = membership::DecodeIntroduction(bytes);
-  const auto begun = told.ok() ? HaveOthersBegun(config_, *told) : Result<bool>(told.status());
-  if (begun.status().code() == StatusCode::kFailedPrecondition) return Finish(begun.status());
-  if (begun.ok()) {
-    begun_ = begun_ || *begun;
-    from.answered = true;
-  } else {
-    if (!std::exchange(from.warned_of, true)) {
-      log::Warn("a member's answer is ignored", {{"member", from.name}, {"error", begun.status()}});
-    }
-    from.missed = from.addresses.size();
-  }
-  MaybeFinish();
+// The members may have changed since --initial-cluster was written. But the leftovers of another
+// cluster must not keep a new one from beginning.
+void FirstStart::OnSought(const transport::Hello& hello) {
+  if (finished_ || others_.size() >= kMostOthers) return;
+  if (!config_.initial_cluster_state_existing && hello.cluster != config_.cluster) return;
+  const std::vector<env::Address> addresses = membership::AddressesOf(hello.urls);
+  const auto has_it = [&](const Other& other) {
+    return std::ranges::find(other.addresses, addresses.front()) != other.addresses.end();
+  };
+  if (addresses.empty() || std::ranges::any_of(others_, has_it)) return;
+  Ask(hello.name, hello.urls, /*listed=*/false);
 }
 
+void FirstStart::OnAnswer(Other& from, std::string_view bytes) {
+  const auto told = membership::DecodeIntroduction(bytes);
+  if (!told.ok()) return OnMissed(from, told.status());
+  from.cluster = told->cluster;
+  from.standing = Interpret(config_, *told);
+  if (from.standing.used != kNobody && Counts(from)) used_.insert(from.standing.used);
+  Decide();
+}
+
+// An earlier answer stays valid: a cluster that has begun is still there while its members are down.
 void FirstStart::OnMissed(Other& other, const Status& why) {
   ++other.missed;
-  other.last_error = why.message();
+  if (other.standing.kind == Standing::Kind::kUnknown) other.standing.why = why.message();
   // Waiting does not mend this one, so it is told at once.
   if (why.code() == StatusCode::kUnauthenticated && !std::exchange(other.refused, true)) {
     log::Warn("refused a certificate", {{"member", other.name}, {"error", why}});
   }
-  MaybeFinish();
+  Decide();
 }
 
-void FirstStart::MaybeFinish() {
-  const auto settled = [](const Other& o) { return o.answered || o.missed >= o.addresses.size(); };
-  if (!std::ranges::all_of(others_, settled)) return;
-  const auto answered = static_cast<size_t>(std::ranges::count(others_, true, &Other::answered));
-  // Together with this member, half of the list is a majority.
-  const bool all = config_.initial_cluster_needs_all;
-  if (begun_ || answered >= (all ? others_.size() : config_.initial_cluster.size() / 2))
-    return Finish(begun_);
-  if (env_.executor.Now() < next_warning_) return;
-  next_warning_ = env_.executor.Now() + kBetweenWarnings;
+// Where the listed members disagree with one that has dialled, they say which cluster is meant.
+bool FirstStart::Counts(const Other& other) const {
+  return other.listed || std::ranges::none_of(others_, [&](const Other& o) {
+           return o.listed && o.has_begun() && o.cluster != other.cluster;
+         });
+}
+
+void FirstStart::Decide() {
+  if (finished_ || MaybeJoin()) return;
+  if (!std::ranges::all_of(others_, &Other::settled)) return;
+  std::ranges::any_of(others_, &Other::has_begun) ? WaitForPlace() : FoundOrWait();
+}
+
+// A member that lags behind may offer an id that another one knows to be used. So all get their say,
+// unless a listed one has asked the leader.
+bool FirstStart::MaybeJoin() {
+  const bool settled = std::ranges::all_of(others_, &Other::settled);
+  for (const Other& other : others_) {
+    const Standing& standing = other.standing;
+    const bool late = standing.kind == Standing::Kind::kLate;
+    if (!late && !standing.place) continue;
+    if (!Counts(other) || used_.contains(late ? config_.self : standing.place->self)) continue;
+    if (!settled && !(standing.certain && other.listed)) continue;
+    if (late) {
+      log::Info("the cluster has begun without this member; a leader is to readmit it",
+                {{"member-id", config_.self}, {"cluster-id", config_.cluster}});
+    } else {
+      log::Info("joining the cluster",
+                {{"member-id", standing.place->self}, {"cluster-id", standing.place->cluster}});
+    }
+    Finish(Beginning{late, standing.place});
+    return true;
+  }
+  return false;
+}
+
+void FirstStart::FoundOrWait() {
   std::vector<std::string> silent;
   std::vector<std::string> errors;
   for (const Other& o : others_) {
-    if (o.answered) continue;
+    if (o.standing.kind == Standing::Kind::kFounder && o.listed) continue;
     silent.push_back(o.name);
-    if (!o.last_error.empty()) errors.push_back(o.name + ": " + o.last_error);
+    if (!o.standing.why.empty()) errors.push_back(o.name + ": " + o.standing.why);
   }
+  const bool all = config_.initial_cluster_needs_all || config_.initial_cluster_state_auto;
+  // Together with this member, half of the list is a majority.
+  const bool enough =
+      all ? silent.empty() : others_.size() - silent.size() >= config_.initial_cluster.size() / 2;
+  if (MayFound(config_) && enough) return Finish(Beginning());
+  if (!MayWarn(Join(errors, ". "))) return;
   log::Warn(
-      all ? "this member has no data yet; it begins once all of --initial-cluster answer"
-          : "this member has no data yet; it begins once a majority of --initial-cluster answers",
-      {{"no-answer", Join(silent, ",")}, {"errors", Join(errors, ". ")}});
+      !MayFound(config_)
+          ? "this member has no data yet; it joins once a member of its cluster answers"
+      : all ? "this member has no data yet; it begins once all of --initial-cluster answer"
+            : "this member has no data yet; it begins once a majority of --initial-cluster answers",
+      {{"no-answer", Join(silent, ",")},
+       {"errors", Join(errors, ". ")},
+       {"what-to-do",
+        "start the others. If this member had data, mount its disk; if a majority has "
+        "lost theirs for good, see `cairn recover`"}});
 }
 
-void FirstStart::Finish(Result<bool> result) {
-  if (std::exchange(finished_, true)) return;
-  if (result.ok() && *result) {
-    log::Info("the cluster has begun without this member; a leader is to readmit it",
-              {{"member-id", config_.self}, {"cluster-id", config_.cluster}});
+// A member that is being replaced is not listed for a moment. So it never takes that for a refusal.
+void FirstStart::WaitForPlace() {
+  const Standing* best = nullptr;
+  const auto rank = [](const Standing& s) { return std::pair(s.used != kNobody, s.kind); };
+  for (const Other& o : others_) {
+    if (!o.has_begun() || o.standing.why.empty() || !Counts(o)) continue;
+    if (best == nullptr || rank(o.standing) > rank(*best)) best = &o.standing;
   }
-  env_.executor.Post(lifetime_.Guard([this, result = std::move(result)]() mutable {
+  if (best == nullptr) return;
+  if (best->kind == Standing::Kind::kRefused && used_.empty()) {
+    const env::Time now = env_.executor.Now();
+    refused_since_ = refused_since_.value_or(now);
+    if (now - *refused_since_ >= kLagPatience)
+      return Finish(Status(StatusCode::kFailedPrecondition, best->why));
+  }
+  if (!MayWarn(best->why)) return;
+  log::Warn("this member has no data, and waits for its place in the cluster",
+            {{"reason", best->why}});
+}
+
+// A new reason is told soon, but reasons that alternate must not flood the log.
+bool FirstStart::MayWarn(const std::string& of) {
+  const env::Time now = env_.executor.Now();
+  if (warned_at_ && now - *warned_at_ < (of == warned_of_ ? kBetweenWarnings : kBetweenNews))
+    return false;
+  warned_at_ = now;
+  warned_of_ = of;
+  return true;
+}
+
+void FirstStart::Finish(Result<Beginning> result) {
+  finished_ = true;
+  env_.executor.Post(lifetime_.Guard([this, result = std::move(result)] {
     for (Other& other : others_) other.asking.reset();
     Done done = std::move(done_);
-    done(std::move(result));
+    done(result);
   }));
 }
 

@@ -1,21 +1,23 @@
-// The first start of a member in a new cluster (--initial-cluster-state=new).
+// FirstStart: how a process without data becomes a member.
 //
-// Its folder is empty because it has never run, or because its data was lost. A member that lost
-// its data has voted and acknowledged entries. If it came back as new, entries that it held could
-// be lost. A second vote in a term could elect a second leader (Raft, sections 5.2 and 5.4). So it
-// asks the others before it begins:
+// Its folder is empty because it has never run, because its disk is not mounted, or because its data
+// was lost. A member that lost its data has voted and acknowledged entries. If it came back as new,
+// entries that it held could be lost. A second vote in a term could elect a second leader (Raft,
+// sections 5.2 and 5.4). So it asks the members in --initial-cluster, and those that dial it:
 //
-//   - They have begun another cluster: it is refused, because it would begin a second one.
-//   - It has published itself, or was removed: it has run before and is refused, as by etcd.
-//   - The log of one holds an entry: the cluster has begun, perhaps with this member. It starts,
-//     but a leader must readmit it before it promises anything
-//     (docs/internals/snapshots.md#damage).
-//   - No log holds an entry, and those that answer are a majority together with this member: the
-//     cluster begins with them. With --initial-cluster-needs-all, all must answer.
-//   - Fewer answer: it waits. Without them nothing could begin anyway, and one of them may know
-//     what this member has lost.
+//   - The cluster has a member with its peer URLs that has not run yet: it becomes that one. An answer
+//     may be out of date, so a leader must readmit it before it promises anything
+//     (docs/internals/snapshots.md#damage). That costs nothing, since it has to catch up anyway.
+//   - That member has run before: it waits until the cluster has replaced it by one with a new id.
+//     With --initial-cluster-state=auto it asks for that itself, and likewise to be added
+//     (src/program/admin/member_changes.h).
+//   - No log holds an entry, and those that answer are a majority together with it: the cluster
+//     begins with them, unless the state is `existing`. With `auto` or --initial-cluster-needs-all,
+//     all must answer.
+//   - Fewer answer: it waits, because one of the others may know what it has lost.
 //
-// Meanwhile it answers the same question from others, which may also start for the first time.
+// It writes nothing, so a crash at any point only repeats the questions. Meanwhile it answers the same
+// question from others, which may also start for the first time.
 //
 // Runs on the executor's thread.
 #pragma once
@@ -23,77 +25,84 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstddef>
+#include <list>
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "src/base/lifetime.h"
 #include "src/base/status.h"
-#include "src/cluster/membership/introduction.h"
 #include "src/env/env.h"
 #include "src/net/transport/introduction_client.h"
-#include "src/net/transport/transport.h"
 #include "src/program/config/config.h"
+#include "src/program/server/joining.h"
+#include "src/program/server/vacancy.h"
 
 namespace cairn::server {
 
-// What another member's answer means. True: the cluster has begun. FailedPrecondition, with what to
-// do: the member that `config` describes has run before, or the answer is from another cluster.
-Result<bool> HaveOthersBegun(const config::Config& config, const membership::Introduction& told);
+// With neither, the member begins the cluster that its flags describe.
+struct Beginning {
+  bool late = false;  // the others have begun that cluster without it
+  std::optional<config::Joined> joined = {};
+};
 
-class FirstStart : private transport::Receiver {
+class FirstStart {
  public:
-  // True: the others have begun without this member. Errors: FailedPrecondition from
-  // HaveOthersBegun, or a failure to listen at a peer port. Runs once, in its own turn. The peer
-  // ports stay open until the object is destroyed, which may happen inside.
-  using Done = absl::AnyInvocable<void(Result<bool> begun)>;
+  // Errors: FailedPrecondition, with what to do, or a failure to listen at a peer port. Runs once, in
+  // its own turn. The peer ports stay open until the object is destroyed, which may happen inside.
+  using Done = absl::AnyInvocable<void(const Result<Beginning>&)>;
 
-  // Asks all others at once, and repeats. It ends when each has answered or failed to answer (after
-  // a few seconds, if a host is silent), and enough have answered.
+  // Asks all others at once, and repeats. It decides when each has answered or failed to answer
+  // (after a few seconds, if a host is silent).
   FirstStart(env::Env env, const config::Config& config, Done done);
   FirstStart(const FirstStart&) = delete;
   FirstStart& operator=(const FirstStart&) = delete;
-  ~FirstStart() override;
 
  private:
   struct Other {
-    NodeId id;
     std::string name;
     std::vector<env::Address> addresses;
-    size_t missed = 0;  // addresses that gave no answer
-    bool answered = false;
-    bool warned_of = false;
+    bool listed = false;  // in --initial-cluster; otherwise it has dialled
+    size_t missed = 0;    // addresses that gave no answer
+    // Of its last answer.
+    std::optional<ClusterId> cluster = {};
+    Standing standing = {};
     bool refused = false;  // its certificate was, and the log says so
-    std::string last_error;
-    std::unique_ptr<transport::IntroductionClient> asking;
+    std::unique_ptr<transport::IntroductionClient> asking = {};
+
+    bool settled() const { return cluster || missed >= addresses.size(); }
+    bool has_begun() const { return standing.kind > Standing::Kind::kFounder; }
   };
 
-  // Messages for the member that this process will become are dropped, as if it did not run yet.
-  void OnFrame(NodeId, uint8_t, SharedBytes) override {}
-  void OnPeerConnected(NodeId) override {}
-  void OnPeerDisconnected(NodeId, const Status&) override {}
-  Stranger OnStranger(NodeId node, const std::vector<std::string>& urls) override;
-
-  Status Listen();
-  std::string OwnIntroduction() const;
+  void Ask(const std::string& name, const std::vector<std::string>& urls, bool listed);
+  std::optional<std::string> OwnIntroduction() const;
+  void OnSought(const transport::Hello& hello);
   void OnAnswer(Other& from, std::string_view bytes);
   void OnMissed(Other& other, const Status& why);
-  void MaybeFinish();
-  void Finish(Result<bool> result);
+
+  void Decide();
+  bool Counts(const Other& other) const;
+  bool MaybeJoin();
+  void FoundOrWait();
+  void WaitForPlace();
+  bool MayWarn(const std::string& of);
+  void Finish(Result<Beginning> result);
 
   env::Env env_;
   const config::Config config_;
   Done done_;
-  bool begun_ = false;
+  transport::Applicant applicant_;  // empty unless it asks for a place
+  std::list<Other> others_;         // the listed ones first
+  std::set<NodeId> used_;           // see Standing::used
+  std::optional<env::Time> refused_since_;
+  std::string warned_of_;
+  std::optional<env::Time> warned_at_;
   bool finished_ = false;
-  env::Time next_warning_;
-  std::vector<Other> others_;
-  std::unique_ptr<transport::Transport> transport_;
+  Vacancy vacancy_;
   Lifetime lifetime_;
 };
-
-// The peer addresses of all other members in --initial-cluster.
-std::vector<env::Address> OtherPeers(const config::Config& config);
 
 }  // namespace cairn::server

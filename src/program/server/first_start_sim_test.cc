@@ -35,15 +35,15 @@ class Beginners : private member::TrioBase {
     hosts_[i]->Start([this, i](env::sim::Process& process) {
       process.OnDeath([this, i] { first_starts_[i].reset(); });
       first_starts_[i] = std::make_unique<FirstStart>(
-          process.env(), ConfigOf(i), [this, i, &process](Result<bool> begun) {
-            ASSERT_TRUE(begun.ok()) << begun.status();
-            if (*begun) {
+          process.env(), ConfigOf(i), [this, i, &process](const Result<Beginning>& found) {
+            ASSERT_TRUE(found.ok()) << found.status();
+            if (found->late) {
               ASSERT_TRUE(
                   member::NoteRejoin(process.env().files, "/data/wal", "the others have begun")
                       .ok());
             }
             has_data_[i] = true;
-            rejoined_[i] = *begun;
+            rejoined_[i] = found->late;
             const auto listen = [&] {
               return process.env().network.Listen({"m" + std::to_string(i) + ":2380"}, [](auto) {});
             };

@@ -7,14 +7,16 @@
 
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/cluster/member/repair/lost_log.h"
+#include "src/cluster/membership/addresses.h"
+#include "src/cluster/membership/next_id.h"
 #include "src/cluster/membership/url.h"
-#include "src/program/server/first_start.h"
 
 namespace cairn::server {
 namespace {
 
-// How long a member may take to apply the entry that added another one.
-constexpr env::Duration kPatience = env::seconds(5);
+using Kind = Standing::Kind;
+
 // How often to ask again the members that may know that this one belongs elsewhere.
 constexpr env::Duration kBetweenRounds = env::seconds(10);
 
@@ -32,97 +34,122 @@ const membership::Member* FindByUrls(const std::vector<membership::Member>& memb
   return nullptr;
 }
 
-}  // namespace
+std::string OwnUrls(const config::Config& config) {
+  return Join(TextsOf(config.advertise_peer_urls), ",");
+}
 
-Result<config::Joined> FindSelf(const config::Config& config,
-                                const membership::Introduction& told) {
-  const std::vector<std::string> own_urls = TextsOf(config.advertise_peer_urls);
-  const membership::Member* self = FindByUrls(told.members, own_urls, config.look_up);
-  if (self == nullptr) {
-    return Refused("the cluster has no member with the peer URLs " + Quoted(Join(own_urls, ",")) +
-                   "; add it first (etcdctl member add " + config.name + " --peer-urls=" +
-                   Join(own_urls, ",") + "), or correct --initial-advertise-peer-urls");
+std::string AddCommandFor(const config::Config& config, const std::string& name) {
+  return "`cairn member add " + name + " --peer-urls=" + OwnUrls(config) + "`";
+}
+
+Standing HasRunBefore(const config::Config& config, const membership::Member& self) {
+  const std::string name = self.name.empty() ? log::Hex(self.id.value) : self.name;
+  return {.kind = Kind::kWait,
+          .why = "member " + Quoted(name) + ", with the peer URLs " + Quoted(OwnUrls(config)) +
+                 ", has been started before, but there is no data of it in " +
+                 Quoted(config.data_dir) + ": " + member::HowToReplace(name),
+          .used = self.id};
+}
+
+// `new` gets here if its flag was forgotten, or the cluster was recovered. Starting would create a
+// second, empty cluster behind the same addresses. With enough members it would even serve.
+Standing IsNotListed(const config::Config& config, const membership::Introduction& told) {
+  const std::string add = AddCommandFor(config, config.name);
+  if (config.initial_cluster_state_auto) {
+    return {
+        Kind::kWait,
+        "only members with --initial-cluster-state=auto admit another by themselves; run " + add};
   }
-  const auto first = std::ranges::count(told.first_members, self->id, &membership::Member::id);
-  // A member that was added later votes once it has caught up. Of two first members, both are
-  // needed.
-  const bool has_voted =
-      first > 0 ? told.first_members.size() <= 2 : !self->is_learner && !self->joining;
-  // A witness can ask to rejoin in every group, also in those that it does not remember.
-  const bool may_return = config.witness && self->is_witness;
-  if ((!self->name.empty() || has_voted) && !may_return) {
-    return Refused("member " + log::Hex(self->id.value) + " of the cluster, with the peer URLs " +
-                   Quoted(Join(own_urls, ",")) + ", has been started before" +
-                   (self->name.empty() ? "" : ", as " + Quoted(self->name)) +
-                   ", but there is no data of it in " + Quoted(config.data_dir) +
-                   "; correct --data-dir, or remove the member and add it again: it must not "
-                   "return without its votes and the writes that it acknowledged");
+  if (config.initial_cluster_state_existing || config.witness) {
+    return {Kind::kRefused, "the cluster has no member with the peer URLs " +
+                                Quoted(OwnUrls(config)) + "; add it first (" + add +
+                                "), or correct --initial-advertise-peer-urls"};
   }
+  if (told.cluster == config.cluster) {
+    return {.kind = Kind::kWait,
+            .why = "member " + Quoted(config.name) +
+                   " was removed from the cluster; to bring it back, run " + add,
+            .used = config.self};
+  }
+  return {Kind::kRefused,
+          "a member in --initial-cluster belongs to cluster " + log::Hex(told.cluster.value) +
+              " already, not to the new cluster " + log::Hex(config.cluster.value) +
+              " that the flags describe. To join it, run " + add +
+              "; to begin a new cluster, correct --initial-cluster and --initial-cluster-token, or "
+              "stop that member"};
+}
+
+// A list with strangers may be meant for another cluster. But the list of a member that is replaced
+// may be years old, so a place under this member's own name counts in any case.
+Standing Take(const config::Config& config, const membership::Introduction& told,
+              const membership::Member& self) {
+  const bool meant = !self.name.empty() || membership::WasAddedAs(told.cluster, self, config.name);
   for (const membership::Member& listed : config.initial_cluster) {
-    if (may_return || listed.name == config.name ||
+    if (meant || listed.name == config.name ||
         FindByUrls(told.members, listed.peer_urls, config.look_up) != nullptr) {
       continue;
     }
-    return Refused("--initial-cluster names " + Quoted(listed.name) + " at " +
-                   Quoted(Join(listed.peer_urls, ",")) +
-                   ", who is no member of the cluster; correct it to what etcdctl member add has "
-                   "printed");
+    return {Kind::kRefused,
+            "--initial-cluster names " + Quoted(listed.name) + " at " +
+                Quoted(Join(listed.peer_urls, ",")) +
+                ", who is no member of the cluster; compare it with `cairn member ls`"};
   }
-  return config::Joined{told.cluster, self->id, told.first_members};
+  return {.kind = Kind::kPlace, .place = config::Joined{told.cluster, self.id, told.first_members}};
 }
 
-bool KnowsMembers(const membership::Introduction& told) {
-  return told.begun && std::ranges::any_of(told.members, [](const membership::Member& m) {
-           return !m.name.empty();
-         });
+Standing BeforeTheBeginning(const config::Config& config, const membership::Introduction& told) {
+  if (!MayFound(config)) return {Kind::kUnknown, "it has no data either"};
+  if (told.cluster == config.cluster) return {Kind::kFounder};
+  return {Kind::kUnknown, "it is about to begin the new cluster " + log::Hex(told.cluster.value) +
+                              ", not " + log::Hex(config.cluster.value) +
+                              " like this one: give all members the same --initial-cluster and "
+                              "--initial-cluster-token"};
 }
 
-Joining::Joining(env::Env env, const config::Config& config, Done done)
-    : env_(env), config_(config), done_(std::move(done)) {
-  std::vector<env::Address> others = OtherPeers(config_);
-  if (others.empty()) {
-    env_.executor.Post([this] {
-      Finish(Status(StatusCode::kInvalidArgument,
-                    "--initial-cluster-state=existing needs --initial-cluster with the other "
-                    "members, as etcdctl member add prints it"));
-    });
-    return;
-  }
-  log::Info("asking the cluster's members for this member's identity",
-            {{"members", datadir::ToString(config_.initial_cluster)}});
-  asking_.emplace(env_, std::move(others), [this](std::string_view bytes) { OnAnswer(bytes); });
+}  // namespace
+
+bool MayFound(const config::Config& config) {
+  return !config.witness &&
+         (!config.initial_cluster_state_existing || config.initial_cluster_state_auto);
 }
 
-void Joining::OnAnswer(std::string_view bytes) {
-  const auto told = membership::DecodeIntroduction(bytes);
-  if (!told.ok()) {
-    log::Warn("a member's answer is not understood", {{"error", told.status()}});
-    return;
+Standing Interpret(const config::Config& config, const membership::Introduction& told) {
+  // Names come only from the log. Without any, the other is joining itself, and knows only the first
+  // members, which may have been replaced since.
+  const bool knows_members = std::ranges::any_of(
+      told.members, [](const membership::Member& m) { return !m.name.empty(); });
+  if (!told.begun && !knows_members) return BeforeTheBeginning(config, told);
+  if (told.offer) {
+    if (told.offer->place == kNobody) return {Kind::kWait, told.offer->why};
+    return {.kind = Kind::kPlace,
+            .place = config::Joined{told.cluster, told.offer->place, told.first_members},
+            .certain = true};
   }
-  if (!KnowsMembers(*told)) {
-    if (!std::exchange(waiting_told_, true)) {
-      log::Info("the asked member has no data and cannot identify this one; asking others");
-    }
-    return;
+  const auto first = std::ranges::find(told.members, config.self, &membership::Member::id);
+  if (MayFound(config) && told.cluster == config.cluster && first != told.members.end()) {
+    return membership::HasRun(*first, told.first_members) ? HasRunBefore(config, *first)
+                                                          : Standing{Kind::kLate};
   }
-  Result<config::Joined> self = FindSelf(config_, *told);
-  if (self.ok()) return Finish(std::move(self));
-  const env::Time now = env_.executor.Now();
-  if (!first_refusal_) {
-    first_refusal_ = now;
-    log::Warn("a member does not know this one correctly; asking others for a while",
-              {{"error", self.status()}});
-  }
-  if (now - *first_refusal_ >= kPatience) Finish(std::move(self));
+  if (!knows_members)
+    return {Kind::kWait, "the others do not know their members yet, and need a leader"};
+  const membership::Member* self =
+      FindByUrls(told.members, TextsOf(config.advertise_peer_urls), config.look_up);
+  if (self == nullptr) return IsNotListed(config, told);
+  // A witness can ask to rejoin in every group, also in those that it does not remember.
+  const bool may_return = config.witness && self->is_witness;
+  if (membership::HasRun(*self, told.first_members) && !may_return)
+    return HasRunBefore(config, *self);
+  return Take(config, told, *self);
 }
 
-void Joining::Finish(Result<config::Joined> result) {
-  if (result.ok()) {
-    log::Info("joining the cluster",
-              {{"member-id", result->self}, {"cluster-id", result->cluster}});
+std::vector<env::Address> OtherPeers(const config::Config& config) {
+  std::vector<env::Address> addresses;
+  for (const membership::Member& m : config.initial_cluster) {
+    if (m.name == config.name) continue;
+    for (env::Address& address : membership::AddressesOf(m.peer_urls))
+      addresses.push_back(std::move(address));
   }
-  Done done = std::move(done_);
-  done(std::move(result));
+  return addresses;
 }
 
 bool MayBelongElsewhere(const config::Config& config, const config::Identity& identity) {
@@ -148,8 +175,8 @@ Status BelongsElsewhere(const config::Config& config, const config::Identity& id
 
 std::string HowToJoinInstead(const config::Config& config, const config::Identity& identity) {
   return "Nothing was ever written here. To join that cluster, see that this member is added there "
-         "(etcdctl member add " +
-         identity.name + " --peer-urls=" + Join(TextsOf(config.advertise_peer_urls), ",") +
+         "(" +
+         AddCommandFor(config, identity.name) +
          "), and start it with an empty directory; to go on with this one, leave out "
          "--initial-cluster";
 }

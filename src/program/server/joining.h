@@ -1,11 +1,5 @@
-// Joining: how a process without data joins a cluster (--initial-cluster-state=existing). It asks
-// the members in --initial-cluster for the member list and finds its own identity there. So it must
-// have been added before (MemberAdd), with the peer URLs that it advertises.
-//
-// The member that answers may lag behind, and not know that this one has run before and lost its
-// data. So every joining member asks to be readmitted (docs/internals/snapshots.md#damage): it
-// votes and acknowledges only after a leader has admitted it. That costs a new member nothing,
-// since it has to catch up first.
+// What the answer of another member means for this one: for one without data (first_start.h), and
+// for one that may have begun a cluster by mistake.
 //
 // Runs on the executor's thread.
 #pragma once
@@ -13,6 +7,7 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -28,39 +23,30 @@
 
 namespace cairn::server {
 
-// The identity in the cluster of the member that `config` describes. FailedPrecondition: it was not
-// added, it has run before and its data is gone, or --initial-cluster names a member that does not
-// exist. The message says what to do.
-Result<config::Joined> FindSelf(const config::Config& config, const membership::Introduction& told);
+// What one answer says about a process without data.
+struct Standing {
+  enum class Kind : uint8_t {
+    kUnknown,  // the answer says nothing
+    kFounder,  // the other would begin the same cluster
+    // The cluster has begun in all further cases.
+    kLate,     // the process is the first member that its flags describe, and has not run yet
+    kPlace,    // it may be the member `place`
+    kWait,     // an operator or the cluster must act first
+    kRefused,  // its flags are wrong, unless the other lags behind
+  };
 
-// False: the answering member knows no more than the asking one. It may have lost its data too, or
-// be joining itself. Then it only knows the first members, which may have been replaced since.
-// Members from its store have names.
-bool KnowsMembers(const membership::Introduction& told);
-
-class Joining {
- public:
-  // Runs once; the object may be destroyed inside.
-  using Done = absl::AnyInvocable<void(Result<config::Joined>)>;
-
-  // Asks until a member of a cluster that has begun answers. A member that lags behind may not know
-  // this one yet. So an unsatisfactory answer only counts after the others had time to give a
-  // better one. InvalidArgument at once if --initial-cluster names nobody else.
-  Joining(env::Env env, const config::Config& config, Done done);
-  Joining(const Joining&) = delete;
-  Joining& operator=(const Joining&) = delete;
-
- private:
-  void OnAnswer(std::string_view bytes);
-  void Finish(Result<config::Joined> result);
-
-  env::Env env_;
-  const config::Config config_;
-  Done done_;
-  std::optional<env::Time> first_refusal_;
-  bool waiting_told_ = false;
-  std::optional<transport::IntroductionClient> asking_;
+  Kind kind = Kind::kUnknown;
+  std::string why = {};  // and what to do
+  std::optional<config::Joined> place = {};
+  NodeId used = {};      // an id that it must not take, whatever others say
+  bool certain = false;  // the other has asked the leader
 };
+
+// Whether the flags let a process without data begin a cluster.
+bool MayFound(const config::Config& config);
+Standing Interpret(const config::Config& config, const membership::Introduction& told);
+// The peer addresses of all other members in --initial-cluster.
+std::vector<env::Address> OtherPeers(const config::Config& config);
 
 // Detects a member that began a cluster of its own although it should have joined another one,
 // because its flags did not say so yet. With corrected flags it would serve its own data, usually

@@ -6,8 +6,8 @@ namespace cairn::server {
 
 Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config) {
   const auto trouble = [] {
-    return "this process is no member yet: it has no data, and waits for the others in "
-           "--initial-cluster; its log says who does not answer";
+    return "this process is no member yet: it has no data, and waits for the others; its log says "
+           "why, and what to do";
   };
   const auto metrics = [speaks = config.speaks] {
     return etcd::MetricsPage(speaks, /*has_leader=*/false);

@@ -19,6 +19,7 @@
 #include "src/program/admin/backup_service.h"
 #include "src/program/admin/client_port.h"
 #include "src/program/admin/lookout.h"
+#include "src/program/admin/members_service.h"
 #include "src/program/admin/status_service.h"
 #include "src/program/admin/stores_service.h"
 #include "src/program/admin/strangers_service.h"
@@ -281,6 +282,7 @@ Status ServerImpl::StartServices() {
     services_.push_back(*std::move(running));
   }
   services_.push_back(admin::ServeStrangers(*host_, port_->front_end()));
+  services_.push_back(admin::ServeMembers(*host_, port_->front_end(), config_));
   if (objects_.node) objects_.node->Start();
   return OkStatus();
 }

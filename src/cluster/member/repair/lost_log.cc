@@ -2,7 +2,6 @@
 
 #include "src/base/log.h"
 #include "src/base/quoted.h"
-#include "src/base/text.h"
 #include "src/cluster/member/log_folder.h"
 
 namespace cairn::member {
@@ -123,15 +122,12 @@ Status ForgetRejoin(env::FileSystem& files, const std::string& log_folder) {
   return files.SyncDirectory(log_folder);
 }
 
-std::string HowToAddAnew(NodeId member, const std::string& name,
-                         const std::vector<std::string>& peer_urls) {
-  return "it must not return without its votes and the writes that it acknowledged. Correct "
-         "--data-dir (is its disk mounted?), or remove the member and add it again (etcdctl member "
-         "remove " +
-         log::Hex(member.value) + "; etcdctl member add " + name +
-         " --peer-urls=" + Join(peer_urls, ",") +
-         "), and start it with an empty directory and --initial-cluster-state=existing. Where the "
-         "others have no majority without it, see `cairn help recover`";
+std::string HowToReplace(const std::string& name) {
+  return "it must not return without its votes and the writes that it acknowledged. Mount its "
+         "disk, "
+         "or correct --data-dir. If the others have no majority without it, see `cairn help "
+         "recover`. Otherwise, if its data is gone for good, run `cairn member replace " +
+         name + "`";
 }
 
 }  // namespace cairn::member

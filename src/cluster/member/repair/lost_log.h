@@ -50,7 +50,6 @@ Status FinishPuttingAside(env::FileSystem& files, const std::string& log_folder)
 Status ForgetRejoin(env::FileSystem& files, const std::string& log_folder);
 
 // Tells the operator how to replace a member that has lost everything.
-std::string HowToAddAnew(NodeId member, const std::string& name,
-                         const std::vector<std::string>& peer_urls);
+std::string HowToReplace(const std::string& name);
 
 }  // namespace cairn::member

@@ -300,7 +300,7 @@ class Conversion {
     log::Warn(
         "the restore gave this member other peer URLs than its flags do",
         {{"restored", Join(own_urls_, ",")},
-         {"what-to-do", "before you add a member, run: etcdctl member update " +
+         {"what-to-do", "before you add a member, run: cairn member update " +
                             log::Hex(identity_.self.value) + " --peer-urls=" + Join(urls, ",")}});
   }
 

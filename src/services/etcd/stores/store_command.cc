@@ -20,6 +20,7 @@
 #include "src/services/common/client/output.h"
 #include "src/services/common/saved_cluster.h"
 #include "src/services/etcd/client/endpoint_list.h"
+#include "src/services/etcd/members/member_command.h"
 #include "src/services/etcd/stores/store_backup.h"
 #include "src/services/etcd/stores/store_flags.h"
 
@@ -497,7 +498,8 @@ frontend::Command StoreCommand() {
       R"(A named store has its own keys, users, leases and quota. With authentication on, these
 verbs need the role root of the default store. See docs/operating/stores.md.
 
---from also takes a file of `etcdctl snapshot save`. Write -- before keys that begin with a dash.)",
+--from also takes a file of `etcdctl snapshot save`. Write -- before keys that begin with a dash.
+`lead`, `compact` and `disarm` also take the name `default`.)",
       {{"create", "NAME...", "make stores", RunStore},
        {"ls", "", "list all stores", RunStore},
        {"status", "NAME...", "show stores or shards with their replicas", RunStore},
@@ -510,6 +512,10 @@ verbs need the role root of the default store. See docs/operating/stores.md.
         RunStore},
        {"balance", "NAME on|off", "let the cluster move, split and merge a store's shards",
         RunStore},
+       {"lead", "NAME MEMBER", "make a member the leader of a store or shard", members::LeadStore},
+       {"compact", "NAME", "give up all old versions of keys, and free their space",
+        members::CompactStore},
+       {"disarm", "NAME", "end the alarms of a store or shard", members::DisarmStore},
        {"rm", "NAME...", "delete stores with all their data", RunStore}},
       FlagsWith({{"quota", "SIZE",
                   "the space quota, such as 500MB or 8GiB; also none, and default for the members' "

@@ -2,6 +2,7 @@
 
 #include "src/cluster/member/member_options.h"
 #include "src/services/etcd/api/errors.h"
+#include "src/services/etcd/members/member_command.h"
 #include "src/services/etcd/migration/command.h"
 #include "src/services/etcd/stores/store_command.h"
 #include "src/services/etcd/users/user_command.h"
@@ -11,7 +12,8 @@ namespace cairn::etcd {
 
 frontend::Service AsService() {
   return {.flags = config::EtcdFlags(),
-          .commands = {stores::StoreCommand(), users::UserCommand(), migration::MigrateCommand()}};
+          .commands = {members::MemberCommand(), stores::StoreCommand(), users::UserCommand(),
+                       migration::MigrateCommand()}};
 }
 
 frontend::Setup SetupOf(const config::EtcdConfig& settings) {

@@ -1,0 +1,241 @@
+#include "src/program/admin/members_service.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "src/base/audit.h"
+#include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/base/text.h"
+#include "src/cluster/member/store_handle.h"
+#include "src/env/log_limit.h"
+#include "src/program/admin/applicants.h"
+#include "src/program/admin/member_changes.h"
+#include "src/services/etcd/wiring/etcd_front_end.h"
+
+namespace cairn::admin {
+namespace {
+
+namespace members = etcd::members;
+
+// A client that gets no answer by its deadline cannot learn the reason.
+constexpr env::Duration kForTheAnswer = env::milliseconds(500);
+constexpr env::Duration kBetweenAddressAttempts = env::seconds(1);
+// To a member with a replica, and from there to the leader.
+constexpr uint8_t kMostHops = 2;
+constexpr size_t kMostMemberCalls = 64;
+
+audit::Details DescribeMemberCall(std::string_view request, std::string_view answer) {
+  constexpr auto kVerbs = std::to_array<std::string_view>(
+      {"find", "add", "rm", "replace", "promote", "update", "lead", "disarm"});
+  const auto asked = codec::Parse<members::Request>(request).value_or(members::Request());
+  const auto index = static_cast<size_t>(asked.verb);
+  return {asked.verb != members::Verb::kFind,
+          "{\"verb\":" + Quoted(index < kVerbs.size() ? kVerbs[index] : "other") + ",\"ID\":" +
+              Quoted(log::Hex(asked.member.id.value)) + ",\"name\":" + Quoted(asked.member.name) +
+              ",\"peerURLs\":" + Quoted(Join(asked.member.peer_urls, ",")) +
+              ",\"store\":" + Quoted(asked.store) + "}",
+          codec::Parse<members::Answer>(answer).value_or(members::Answer()).refusal.message()};
+}
+
+struct PassedCall final : http::FollowingReceiver {
+  size_t OnMessage(std::string message) override { return OnPiece(std::move(message)); }
+  void OnBegin(uint64_t) override {}
+  size_t OnPiece(std::string piece) override {
+    answer += piece;
+    return 0;
+  }
+  size_t unsent_bytes() const override { return 0; }
+  void OnDone(const Status&) override { end(); }
+  void OnSuspended(http::Suspended) override { end(); }
+
+  std::string answer;
+  std::function<void()> end;
+};
+
+class MembersService final : public frontend::Running {
+ public:
+  MembersService(member::Host& host, relay::Relay& others, const config::Config& config)
+      : host_(host), others_(others), changes_(host) {
+    if (config.initial_cluster_state_auto)
+      applicants_.emplace(host, changes_, config.initial_cluster_token);
+    if (!config.address.empty())
+      routines_.Start(0, PublishAddress(TextsOf(config.advertise_peer_urls)));
+  }
+
+  void Describe(cairnpb::Vitals*) const override {}
+  std::vector<frontend::RootCall> RootCalls() override {
+    const auto handler = [this](std::string_view bytes, env::Time deadline,
+                                frontend::RootCall::Answer answer) {
+      const auto request = codec::Parse<members::Request>(bytes);
+      if (!request) return answer(Invalid("the request is malformed"));
+      if (routines_.size() > kMostMemberCalls)
+        return answer(Status(StatusCode::kUnavailable, "too many changes of the members wait"));
+      routines_.Start(++last_call_, Serve(*request, deadline - kForTheAnswer, std::move(answer)));
+    };
+    return {{members::kChangeCall, handler, DescribeMemberCall}};
+  }
+
+ private:
+  using Outcome = MemberChanges::Outcome;
+
+  // After these errors the client tries another member.
+  env::Routine<> Serve(members::Request request, env::Time deadline,
+                       frontend::RootCall::Answer answer) {
+    const Result<members::Answer> done = co_await Begin(request, deadline);
+    const StatusCode code = done.status().code();
+    if (code == StatusCode::kUnavailable || code == StatusCode::kDeadlineExceeded) {
+      answer(done.status());
+    } else {
+      answer(codec::Encode(done.ok() ? *done : members::Answer{done.status()}));
+    }
+  }
+
+  Outcome Begin(const members::Request& request, env::Time deadline) {
+    const members::Who& who = request.member;
+    switch (request.verb) {
+      case members::Verb::kFind:
+        return changes_.Find(who.name, deadline);
+      case members::Verb::kAdd:
+        return changes_.Add(who, deadline);
+      case members::Verb::kRemove:
+        return changes_.Remove(who.id, deadline);
+      case members::Verb::kReplace:
+        return changes_.Replace(who, deadline);
+      case members::Verb::kPromote:
+        return changes_.Promote(who.id, deadline);
+      case members::Verb::kUpdate:
+        return changes_.Update(who, deadline);
+      default:
+        return InStore(request, deadline);
+    }
+  }
+
+  Outcome InStore(members::Request request, env::Time deadline) {
+    const bool leads = request.verb == members::Verb::kLead;
+    if (!leads && request.verb != members::Verb::kDisarm)
+      co_return Invalid("this member is too old for that");
+    const Result<const membership::Cluster*> fresh = co_await changes_.CatchUp(deadline);
+    if (!fresh.ok()) co_return fresh.status();
+    const placement::StoreRecord* const record = host_.stores().Find(request.store);
+    if (record == nullptr && request.store != placement::kDefaultStore) {
+      co_return Status(StatusCode::kNotFound,
+                       "there is no store " + Quoted(request.store) + "; see `cairn store ls`");
+    }
+    const GroupId group = record != nullptr ? record->group : kFirstGroup;
+    const NodeId next = NextFor(group, record);
+    if (next == kNobody || (next != host_.self() && request.hops >= kMostHops)) {
+      co_return Status(StatusCode::kUnavailable,
+                       "the store has no leader; see `cairn store status`");
+    }
+    Outcome work = next != host_.self() ? PassOn(next, request, deadline)
+                   : leads              ? HandOver(group, request.member.id, deadline)
+                                        : Disarm(group, deadline);
+    co_return co_await work;
+  }
+
+  // The group's leader, or else a member that may know it.
+  NodeId NextFor(GroupId group, const placement::StoreRecord* record) {
+    if (member::GroupMember* const copy = host_.Find(group)) return copy->replica().leader();
+    if (record == nullptr) return kNobody;
+    const auto holder = std::ranges::find_if(
+        record->holders, [this](NodeId id) { return id != host_.self() && changes_.Reaches(id); });
+    return holder != record->holders.end() ? *holder : kNobody;
+  }
+
+  // Members trust each other's word on who calls.
+  Outcome PassOn(NodeId to, members::Request request, env::Time deadline) {
+    request.hops += 1;
+    env::Future<> ended;
+    PassedCall passed;
+    passed.end = ended.Setter();
+    const auto call = others_.Start(
+        to, kFirstGroup, {.path = members::kChangeCall, .peer = {}, .common_name = "root"},
+        /*streaming=*/false, &passed);
+    if (!call.ok()) co_return Status(StatusCode::kUnavailable, call.status().message());
+    (*call)->Send(codec::Encode(request));
+    host_.executor().Schedule(deadline, ended.Setter());
+    co_await ended;
+    co_await env::NextTurn(host_.executor());  // the call must not be destroyed within its event
+    const auto answer = codec::Parse<members::Answer>(passed.answer);
+    if (answer) co_return *answer;
+    co_return Status(StatusCode::kUnavailable,
+                     "the store's leader has not done it; see `cairn store status`");
+  }
+
+  Outcome HandOver(GroupId group, NodeId to, env::Time deadline) {
+    if (to == host_.self()) co_return members::Answer();
+    const auto transfer = [to](member::GroupMember& copy,
+                               const member::StoreHandle::Done<members::Answer>& back) {
+      const raft::ConfState conf = copy.replica().status().conf;
+      if (std::ranges::count(conf.voters, to) == 0 || std::ranges::count(conf.witnesses, to) > 0) {
+        return back(
+            Status(StatusCode::kFailedPrecondition,
+                   "that member has no voting replica of the store; see `cairn store status`"));
+      }
+      copy.replica().TransferLeadership(to, [back](const Status& moved) {
+        if (moved.ok()) return back(members::Answer{.changed = true});
+        back(Status(StatusCode::kUnavailable, moved.message()));
+      });
+    };
+    env::Future<Result<members::Answer>> done;
+    member::StoreHandle(host_, group).Post<members::Answer>(deadline, transfer, done.Setter());
+    co_return co_await done;
+  }
+
+  Outcome Disarm(GroupId group, env::Time deadline) {
+    const member::StoreHandle store(host_, group);
+    const auto next_command = [](member::GroupMember& copy) {
+      const std::vector<alarm::Alarm> alarms = copy.alarms().Get(alarm::Type::kNone);
+      return alarms.empty() ? std::string() : alarm::DisarmCommand(alarms.front());
+    };
+    for (members::Answer answer;; answer.changed = true) {
+      env::Future<Result<std::string>> read, proposed;
+      store.Read(deadline, next_command, read.Setter());
+      const Result<std::string> command = co_await read;
+      if (!command.ok()) co_return command.status();
+      if (command->empty()) co_return answer;
+      store.Propose(*command, deadline, proposed.Setter());
+      const Result<std::string> applied = co_await proposed;
+      if (!applied.ok()) co_return applied.status();
+    }
+  }
+
+  // Meanwhile the others use the address that this member announces when it dials them.
+  env::Routine<> PublishAddress(std::vector<std::string> urls) {
+    const members::Who self{.id = host_.self(), .peer_urls = std::move(urls)};
+    env::LogLimit warnings;
+    while (true) {
+      co_await env::Sleep(host_.executor(), kBetweenAddressAttempts);
+      const env::Time deadline =
+          host_.executor().Now() + 5 * host_.options().replica.election_timeout;
+      const Result<members::Answer> updated = co_await changes_.Update(self, deadline);
+      if (updated.ok() && updated->changed)
+        log::Info("published this member's new address",
+                  {{"peer-urls", Join(self.peer_urls, ",")}});
+      if (updated.ok()) co_return;
+      if (updated.status().code() == StatusCode::kFailedPrecondition &&
+          warnings.Allow(host_.executor().Now()))
+        log::Warn("cannot publish this member's new address", {{"error", updated.status()}});
+    }
+  }
+
+  member::Host& host_;
+  relay::Relay& others_;
+  MemberChanges changes_;
+  std::optional<Applicants> applicants_;
+  uint64_t last_call_ = 0;
+  env::RoutineSet<uint64_t> routines_;
+};
+
+}  // namespace
+
+std::unique_ptr<frontend::Running> ServeMembers(member::Host& host, etcd::EtcdFrontEnd& front_end,
+                                                const config::Config& config) {
+  return std::make_unique<MembersService>(host, front_end.router().to_members(), config);
+}
+
+}  // namespace cairn::admin

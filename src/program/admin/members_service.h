@@ -1,0 +1,20 @@
+// Serves etcd::members::kChangeCall. It also admits applicants (applicants.h), and tells the cluster
+// if this member's `address` has changed.
+#pragma once
+
+#include <memory>
+
+#include "src/program/config/config.h"
+#include "src/services/common/service.h"
+
+namespace cairn::member {
+class Host;
+}
+
+namespace cairn::admin {
+
+// The references outlive the result.
+std::unique_ptr<frontend::Running> ServeMembers(member::Host& host, etcd::EtcdFrontEnd& front_end,
+                                                const config::Config& config);
+
+}  // namespace cairn::admin

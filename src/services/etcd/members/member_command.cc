@@ -1,0 +1,300 @@
+#include "src/services/etcd/members/member_command.h"
+
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "proto/cairn/monitor.pb.h"
+#include "proto/etcd/rpc.pb.h"
+#include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/base/text.h"
+#include "src/cluster/monitor/monitor.h"
+#include "src/cluster/monitor/words.h"
+#include "src/cluster/placement/store_map.h"
+#include "src/env/posix/real_env.h"
+#include "src/services/common/client/output.h"
+#include "src/services/etcd/api/errors.h"
+#include "src/services/etcd/client/endpoint_list.h"
+#include "src/services/etcd/members/protocol.h"
+
+namespace cairn::etcd::members {
+namespace {
+
+using client::Printed;
+using frontend::Invocation;
+using frontend::RootClient;
+
+// A merge of a large store takes long.
+constexpr env::Duration kCompactionTimeout = env::seconds(3600);
+
+Status Malformed() { return {StatusCode::kInternal, "the member's answer is malformed"}; }
+
+Result<Answer> Send(RootClient& cluster, const Request& request) {
+  const Result<std::string> bytes = cluster.Ask(kChangeCall, codec::Encode(request));
+  if (!bytes.ok()) return bytes.status();
+  std::optional<Answer> answer = codec::Parse<Answer>(*bytes);
+  if (!answer) return Malformed();
+  if (!answer->refusal.ok()) return answer->refusal;
+  return *std::move(answer);
+}
+
+Result<Who> Find(RootClient& cluster, const std::string& name_or_id) {
+  const Result<Answer> found = Send(cluster, {Verb::kFind, {.name = name_or_id}});
+  return found.ok() ? Result<Who>(found->member) : found.status();
+}
+
+Result<cairnpb::Report> AskForReport(RootClient& cluster) {
+  const Result<std::string> bytes = cluster.Ask(std::string(monitor::kReportMethod), "");
+  if (!bytes.ok()) return bytes.status();
+  cairnpb::Report report;
+  if (!report.ParseFromString(*bytes)) return Malformed();
+  return report;
+}
+
+std::string Shown(const Who& who) {
+  const std::string id = log::Hex(who.id.value);
+  return who.name.empty() ? id : monitor::Printable(who.name) + " (" + id + ")";
+}
+
+// Empty if the flag is not given.
+Result<std::vector<std::string>> PeerUrlsOf(const Invocation& call) {
+  const std::string given = Join(call.All("peer-urls"), ",");
+  std::vector<std::string> urls;
+  for (const std::string_view text : SplitList(given)) {
+    const Result<membership::Url> url = membership::ParseUrl(text);
+    if (!url.ok()) return Invalid("--peer-urls: " + url.status().message());
+    urls.push_back(url->text);
+  }
+  if (urls.empty() && call.Has("peer-urls")) return Invalid("--peer-urls is empty");
+  return urls;
+}
+
+template <Printed (*Run)(RootClient&, const Invocation&)>
+Result<int> Connected(const Invocation& call) {
+  const auto cluster = call.connect();
+  return client::Finish(cluster.ok() ? Run(**cluster, call) : cluster.status());
+}
+
+Printed ListMembers(RootClient& cluster, const Invocation& call) {
+  const Result<cairnpb::Report> report = AskForReport(cluster);
+  if (!report.ok()) return report.status();
+  const auto cell = [](const auto& urls) {
+    std::vector<std::string> shown, quoted;
+    for (const std::string& url : urls) {
+      shown.push_back(monitor::Printable(url));
+      quoted.push_back(Quoted(url));
+    }
+    return client::Listing::Cell(Join(shown, ","), "[" + Join(quoted, ",") + "]");
+  };
+  client::Listing members({"NAME", "ID", "ROLE", "STATE", "PEER-URLS", "CLIENT-URLS"});
+  for (const cairnpb::Member& m : report->members()) {
+    members.Add({m.name(), m.id(), absl::AsciiStrToLower(cairnpb::Member::Role_Name(m.role())),
+                 absl::AsciiStrToLower(cairnpb::Member::State_Name(m.state())), cell(m.peer_urls()),
+                 cell(m.client_urls())});
+  }
+  return call.On("json") ? client::JsonList("members", members.objects()) : members.Table();
+}
+
+Printed AddMember(RootClient& cluster, const Invocation& call) {
+  const auto urls = PeerUrlsOf(call);
+  if (!urls.ok()) return urls.status();
+  if (call.operands[0].empty()) return Invalid("the name is empty");
+  const Who who{.name = call.operands[0], .peer_urls = *urls, .learner = call.On("learner")};
+  const Result<Answer> added = Send(cluster, {Verb::kAdd, who});
+  if (!added.ok()) return added.status();
+  return (added->changed ? "added " + Shown(added->member)
+                         : Shown(added->member) + " is a member already") +
+         ". Its settings:\n\nname: " + monitor::Printable(who.name) +
+         "\ninitial-advertise-peer-urls: " + Join(*urls, ",") +
+         "\ninitial-cluster: " + monitor::Printable(added->initial_cluster) +
+         "\ninitial-cluster-state: existing\n";
+}
+
+// The disks of a member that is away are no worse off without it.
+Status CheckDisks(const cairnpb::Report& report, const Who& who) {
+  using Disk = cairnpb::Objects::Disk;
+  const cairnpb::Objects& objects = report.objects();
+  const bool has_copies = std::ranges::any_of(objects.disks(), [&](const Disk& disk) {
+    return disk.member() == who.name && disk.copies() > 0 && disk.state() != Disk::AWAY &&
+           disk.state() != Disk::LOST && disk.state() != Disk::REMOVED;
+  });
+  if (!has_copies || objects.may_fail().machines() > 0) return OkStatus();
+  return {StatusCode::kFailedPrecondition,
+          "the disks of " + who.name +
+              " may have the last copy of some bytes. Run `cairn disk drain " + who.name +
+              "` first, or give --force"};
+}
+
+std::string WhatRemains(const cairnpb::Report& report, const Who& who) {
+  const bool disks =
+      std::ranges::count(report.objects().nodes(), who.name, &cairnpb::Objects::Node::name) > 0;
+  const bool worker =
+      std::ranges::count(report.jobs().workers(), who.name, &cairnpb::Jobs::Worker::name) > 0;
+  if (!disks && !worker) return "";
+  return std::string("The cluster still knows its ") +
+         (disks && worker ? "disks and its worker"
+          : disks         ? "disks"
+                          : "worker") +
+         ". If the machine leaves for good, stop all its services, and run `cairn node rm " +
+         monitor::Printable(who.name) + "`.\n";
+}
+
+Printed RemoveFound(RootClient& cluster, const Who& who, bool force) {
+  const Result<cairnpb::Report> report = AskForReport(cluster);
+  if (!report.ok()) return report.status();
+  if (Status s = force ? OkStatus() : CheckDisks(*report, who); !s.ok()) return s;
+  const Result<Answer> removed = Send(cluster, {Verb::kRemove, who});
+  if (!removed.ok()) return removed.status();
+  return "removed " + Shown(who) + "\n" + WhatRemains(*report, who);
+}
+
+Printed RemoveMember(RootClient& cluster, const Invocation& call) {
+  const Result<Who> who = Find(cluster, call.operands[0]);
+  if (!who.ok()) return who.status();
+  if (who->peer_urls.empty()) return Shown(*who) + " was removed already\n";
+  const Status sure = client::ConfirmAlways(
+      call, "Remove " + Shown(*who) + "? It can never start with its present data again.");
+  return sure.ok() ? RemoveFound(cluster, *who, call.On("force")) : sure;
+}
+
+Printed ReplaceMember(RootClient& cluster, const Invocation& call) {
+  const auto urls = PeerUrlsOf(call);
+  if (!urls.ok()) return urls.status();
+  Result<Who> who = Find(cluster, call.operands[0]);
+  if (who.ok() && who->peer_urls.empty())
+    who =
+        Status(StatusCode::kNotFound, Shown(*who) + " was removed already; see `cairn member ls`");
+  if (who.status().code() == StatusCode::kNotFound) {
+    return Status(StatusCode::kNotFound,
+                  who.status().message() +
+                      ". If a replacement was interrupted, finish it with `cairn member add`");
+  }
+  if (!who.ok()) return who.status();
+  const Status sure = client::ConfirmAlways(
+      call, "Replace " + Shown(*who) + "? If its data turns up again, it cannot start with that.");
+  if (!sure.ok()) return sure;
+  if (!urls->empty()) who->peer_urls = *urls;
+  const Result<Answer> replaced = Send(cluster, {Verb::kReplace, *who});
+  if (!replaced.ok()) return replaced.status();
+  return (replaced->member.id == who->id
+              ? Shown(*who) + " has not run yet, so it stays"
+              : "replaced " + Shown(*who) + " by " + Shown(replaced->member)) +
+         ". It joins as soon as it runs with an empty data directory.\n";
+}
+
+Printed PromoteMember(RootClient& cluster, const Invocation& call) {
+  const Result<Who> who = Find(cluster, call.operands[0]);
+  if (!who.ok()) return who.status();
+  const Result<Answer> promoted = Send(cluster, {Verb::kPromote, *who});
+  if (!promoted.ok()) return promoted.status();
+  return Shown(*who) + (promoted->changed ? " votes now\n" : " is no learner any more\n");
+}
+
+Printed UpdateMember(RootClient& cluster, const Invocation& call) {
+  const auto urls = PeerUrlsOf(call);
+  if (!urls.ok()) return urls.status();
+  Result<Who> who = Find(cluster, call.operands[0]);
+  if (!who.ok()) return who.status();
+  who->peer_urls = *urls;
+  const Result<Answer> updated = Send(cluster, {Verb::kUpdate, *who});
+  if (!updated.ok()) return updated.status();
+  return Shown(*who) + " has the peer URLs " + Join(*urls, ",") + "\n";
+}
+
+Printed MoveLeader(RootClient& cluster, const Invocation& call) {
+  const Result<Who> who = Find(cluster, call.operands[1]);
+  if (!who.ok()) return who.status();
+  const Result<Answer> moved = Send(cluster, {Verb::kLead, *who, call.operands[0]});
+  if (!moved.ok()) return moved.status();
+  return Shown(*who) + " leads " + call.operands[0] + "\n";
+}
+
+Printed EndAlarms(RootClient& cluster, const Invocation& call) {
+  const Result<Answer> disarmed = Send(cluster, {Verb::kDisarm, {}, call.operands[0]});
+  if (!disarmed.ok()) return disarmed.status();
+  return call.operands[0] + " has no alarm now\n";
+}
+
+std::optional<Status> FinalUnlessUnavailable(const Status& why) {
+  if (why.code() == StatusCode::kUnavailable || why.code() == StatusCode::kDeadlineExceeded)
+    return std::nullopt;
+  return why;
+}
+
+// Through etcd's API, because the shards of a store must compact together.
+Printed Compact(const Invocation& call) {
+  Result<client::Options> options = client::ReadOptions(call);
+  if (!options.ok()) return options.status();
+  const std::string& store = call.operands[0];
+  if (store != placement::kDefaultStore) options->store = store;
+  env::posix::RealEnv real;
+  const auto ask = [&](const char* path, const std::string& request) -> Result<std::string> {
+    const auto dialer = client::Dialer::Create(real.env(), *options);
+    if (!dialer.ok()) return dialer.status();
+    std::optional<Result<std::string>> answer;
+    EndpointList members(**dialer);
+    members.Ask(path, request, {FinalUnlessUnavailable},
+                [&](Result<std::string> message) { answer = std::move(message); });
+    while (!answer) real.loop().RunTurn(env::seconds(1));
+    return *std::move(answer);
+  };
+  etcdserverpb::RangeRequest any;
+  any.set_key("/");
+  any.set_count_only(true);
+  const Result<std::string> read = ask("/etcdserverpb.KV/Range", any.SerializeAsString());
+  if (!read.ok()) return read;
+  etcdserverpb::RangeResponse now;
+  if (!now.ParseFromString(*read)) return Malformed();
+  etcdserverpb::CompactionRequest request;
+  request.set_revision(now.header().revision());
+  request.set_physical(true);
+  options->command_timeout = std::max(options->command_timeout, kCompactionTimeout);
+  const Result<std::string> done = ask("/etcdserverpb.KV/Compact", request.SerializeAsString());
+  if (!done.ok() && !IsEtcdError(done.status(), Reason::kCompacted)) return done;
+  return "compacted " + store + " at revision " + std::to_string(request.revision()) + "\n";
+}
+
+}  // namespace
+
+Result<std::string> Remove(RootClient& cluster, const std::string& name_or_id, bool force) {
+  const Result<Who> who = Find(cluster, name_or_id);
+  return who.ok() ? RemoveFound(cluster, *who, force) : who.status();
+}
+
+Result<int> LeadStore(const Invocation& call) { return Connected<MoveLeader>(call); }
+Result<int> DisarmStore(const Invocation& call) { return Connected<EndAlarms>(call); }
+Result<int> CompactStore(const Invocation& call) { return client::Finish(Compact(call)); }
+
+frontend::Command MemberCommand() {
+  return {
+      "member",
+      frontend::Task::kCluster,
+      "list, add, remove and replace members",
+      R"(MEMBER is a name or an id. Changes need a majority, and the role root of the default store.
+They are refused if they would cost the cluster or a store its majority, and may be repeated. In a
+cluster from `cairn init`, add machines with `cairn invite`. See
+docs/operating/changing-members.md.)",
+      {{"ls", "", "list the members, also without a majority", Connected<ListMembers>},
+       {"add", "NAME --peer-urls=URLS", "add a member, and print its settings",
+        Connected<AddMember>},
+       {"rm", "MEMBER", "remove a member for good", Connected<RemoveMember>},
+       {"replace", "MEMBER", "let a member that has lost its data return, under a new id",
+        Connected<ReplaceMember>},
+       {"promote", "MEMBER", "let a learner vote", Connected<PromoteMember>},
+       {"update", "MEMBER --peer-urls=URLS", "record a member's new address",
+        Connected<UpdateMember>}},
+      {{"ls", {client::kJsonFlag}},
+       {"add replace update",
+        {{"peer-urls", "URLS", "where the other members reach it, comma-separated"}}},
+       {"add", {{"learner", "", "it does not vote until you promote it"}}},
+       {"rm replace", {{"yes", "", "do not ask; scripts need this"}}},
+       {"rm", {{"force", "", "even if its disks may have the last copy of some bytes"}}},
+       client::ConnectionFlags()},
+      "cairn member replace m2"};
+}
+
+}  // namespace cairn::etcd::members
