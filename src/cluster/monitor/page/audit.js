@@ -8,8 +8,7 @@ import { address, bdi, box, code, consoleAt, manualLink, pages, search, small, t
 const MANUAL = "docs/operating/security.md#the-audit-log";
 const KINDS = { change: "Changes", refusal: "Refusals", access: "Access", all: "All" };
 
-const text = (value) => (typeof value === "object" ? JSON.stringify(value) : String(value ?? ""));
-const shown = (value) => value !== undefined && bdi(text(value));
+const shown = (value) => value && bdi(typeof value === "string" ? value : JSON.stringify(value));
 
 // A crash may leave half a line, and another program anything.
 function parse(line) {
@@ -24,13 +23,13 @@ function parse(line) {
 
 const COLUMNS = {
   Time: ({ ts }) => html("time", { title: ts ?? "" }, day(ts)),
-  Who: (line) => [shown(line.user ?? line.certificate), small(shown(line["access-key"])), small(shown(line.peer))],
-  Call: (line) => [shown(line.call), small([line.service, line.kind].filter(Boolean).map(text).join(" · "))],
-  What: (line) => [
-    shown(line.target), line.target && line.key && " ", line.key && html("strong", {}, shown(line.key)),
-    (line.request ?? line["request-text"]) && code(shown(line.request ?? line["request-text"])),
-    line.error && html("p", { class: "error" }, shown(line.error)),
-    line["left-out"] && html("p", { class: "error" }, `${text(line["left-out"])} lines were left out`),
+  Who: ({ user, certificate, "access-key": key, peer }) =>
+    [shown(user ?? certificate), ...[key, peer].map((each) => each && small(shown(each)))],
+  Call: (line) => [shown(line.call), line.service && small(shown(line.service), " · ", shown(line.kind))],
+  What: ({ target, key, "request-text": cut, request = cut, error, "left-out": leftOut }) => [
+    shown(target), target && key && " ", key && html("strong", {}, shown(key)), request && code(shown(request)),
+    error && html("p", { class: "error" }, shown(error)),
+    leftOut && html("p", { class: "error" }, shown(leftOut), " lines were left out"),
   ],
 };
 
@@ -52,6 +51,7 @@ export function open({ root, path: [chosen, ...rest], report }) {
         html("a", { href: address(["audit", each, filter]), "aria-current": each === kind && "page" }, label))),
       search("Words, or user=NAME", (words) => location.assign(address(["audit", kind, words])), filter)),
     html("p", { id: "whose", class: "quiet" }, "Each member logs only the calls that it served. ", manualLink(MANUAL),
-      others.length > 0 && ", or see the others:", others.flatMap((m) => [" ", consoleAt(m.client_urls[0], m.name)])),
+      others.length > 0 && ", or see the others:",
+      others.flatMap((m, i) => [i > 0 ? ", " : " ", consoleAt(m.client_urls[0], m.name)])),
     list, reach);
 }

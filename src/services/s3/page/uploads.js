@@ -1,6 +1,6 @@
 // Uploads files with the login. They go on while the user looks at other pages of the console.
 
-import { html, show } from "./dom.js";
+import { byId, html, show } from "./dom.js";
 import { sentence, size } from "./format.js";
 import { call } from "./member.js";
 import { ask, button, field } from "./parts.js";
@@ -77,16 +77,23 @@ async function putInParts({ target, key, only_new, type }, file, stop, onSent) {
 // Replaces an object only after the user's yes.
 function enqueue(row, target, key, file, replaces = false) {
   const stop = new AbortController();
-  const [state, bar] = [html("span", {}, "Waiting"), html("progress", { value: 0, "aria-label": key })];
+  const [state, bar] = [html("span"), html("progress", { value: 0, "aria-label": key })];
   const name = html("bdi", {}, `${target}/${key}`);
-  function end(text, style, ...buttons) {
+  function tell(text, style, ...buttons) {
+    show(Object.assign(state, { className: style }), text);
     const focused = row.contains(document.activeElement);
-    row.replaceChildren(name, html("span", {}, html("span", { class: style, role: "status" }, text), buttons));
+    row.replaceChildren(name, html("span", {}, state, buttons));
     if (focused) row.focus();
   }
-  const again = (verb, replace) =>
-    button(verb, () => enqueue(row, target, key, file, replace), replace ? "danger" : "");
+  const choices = (verb, replace) => [
+    button(verb, () => enqueue(row, target, key, file, replace), replace ? "danger" : ""),
+    button("Skip", () => {
+      row.remove();
+      byId("page").focus({ preventScroll: true });
+    }),
+  ];
   function onSent(bytes) {
+    if (stop.signal.aborted) return; // another part has failed
     bar.value = bytes / (file.size || 1);
     show(state, `${size(bytes)} of ${size(file.size)}`);
   }
@@ -95,20 +102,20 @@ function enqueue(row, target, key, file, replaces = false) {
     try {
       stop.signal.throwIfAborted();
       await (file.size > PART_BYTES ? putInParts(form, file, stop, onSent) : put(form, file, stop.signal, onSent));
-      end("Stored", "stored");
+      tell("Stored", "stored");
       list.dispatchEvent(new CustomEvent("stored", { detail: target }));
     } catch ({ name: kind, status, message }) {
-      if (kind === "AbortError") end("Cancelled", "quiet", again("Try again", replaces));
-      else if (status === 409) end(sentence(message), "quiet", again("Replace", true));
-      else end(sentence(message), "error", again("Try again", replaces));
+      if (kind === "AbortError") tell("Cancelled", "quiet", ...choices("Try again", replaces));
+      else if (status === 409) tell(sentence(message), "quiet", ...choices("Replace", true));
+      else tell(sentence(message), "error", ...choices("Try again", replaces));
     }
+    state.role = "status"; // only now, or a screen reader would read each step
     unfinished.delete(row);
   }
-  end(state, "quiet", button("Cancel", () => {
+  tell("Waiting", "quiet", button("Cancel", () => {
     stop.abort();
     show(state, "Cancelling");
   }));
-  row.querySelector("[role]").removeAttribute("role"); // a screen reader would read each step
   row.append(bar);
   unfinished.add(row);
   queue = queue.then(run);
