@@ -13,6 +13,7 @@ struct AutoCompaction {
   env::Duration period{0};
   int64_t keep_revisions = 0;
   bool on() const { return period > env::Duration(0) || keep_revisions > 0; }
+  friend bool operator==(const AutoCompaction&, const AutoCompaction&) = default;
 };
 
 }  // namespace cairn::leader

@@ -77,11 +77,12 @@ int64_t AutoCompactor::Due() const {
 void AutoCompactor::Compact(int64_t revision) {
   log::Info("starting automatic compaction", {{"revision", revision}});
   const std::string command = command::CompactionCommand(revision);
-  const auto done = [this, revision](const Result<std::string>& reply) {
+  auto done = lifetime_.Guard([this, revision](const Result<std::string>& reply) {
     OnCompacted(revision, reply.status());
-  };
-  if (log_ != nullptr) return log_->ProposeDuty(command, executor_.Now() + kPatience, done);
-  replica_.Propose(command, executor_.Now() + kPatience, done);
+  });
+  const env::Time deadline = executor_.Now() + kPatience;
+  if (log_ != nullptr) return log_->ProposeDuty(command, deadline, std::move(done));
+  replica_.Propose(command, deadline, std::move(done));
 }
 
 void AutoCompactor::OnCompacted(int64_t revision, const Status& status) {

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <deque>
 
+#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
 #include "src/cluster/leader/auto_compaction.h"
@@ -28,8 +29,7 @@ namespace cairn::leader {
 
 class AutoCompactor {
  public:
-  // Requires options.on(). The other arguments must outlive the compactor. After its destruction,
-  // the loop must not run completions of the replica any more.
+  // Requires options.on(). The other arguments must outlive the compactor.
   AutoCompactor(env::Executor& executor, replica::Replica& replica, const mvcc::Store& store,
                 NodeId self, AutoCompaction options);
   ~AutoCompactor();
@@ -62,6 +62,7 @@ class AutoCompactor {
   env::Duration pause_;        // periodic: from the last success to the next compaction
   int64_t last_revision_ = 0;  // of the last compaction
   env::TimerId timer_;
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::leader

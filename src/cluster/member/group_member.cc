@@ -174,10 +174,25 @@ void GroupMember::StartLeaderDuties() {
         executor, *replica_, store(), cluster(), self, options_.comparison,
         [this](const Status& why) { failures_->OnFailure(why); });
   }
-  if (options_.auto_compaction.on()) {
-    auto_compactor_ = std::make_unique<leader::AutoCompactor>(executor, *replica_, store(), self,
-                                                              options_.auto_compaction);
-  }
+  StartAutoCompactor();
+}
+
+void GroupMember::StartAutoCompactor() {
+  auto_compactor_.reset();
+  if (!auto_compaction_.on()) return;
+  auto_compactor_ = std::make_unique<leader::AutoCompactor>(scope_, *replica_, store(),
+                                                            host_.options.self, auto_compaction_);
+  auto_compactor_->SetLog(duty_log_);
+}
+
+void GroupMember::SetAutoCompaction(leader::AutoCompaction wanted) {
+  GroupOptions adjusted = options_;
+  adjusted.auto_compaction = wanted;
+  const auto its_kind = host_.options.kinds.find(kind());
+  if (its_kind != host_.options.kinds.end() && its_kind->second.adjust)
+    its_kind->second.adjust(adjusted);
+  if (std::exchange(auto_compaction_, adjusted.auto_compaction) != adjusted.auto_compaction)
+    StartAutoCompactor();
 }
 
 void GroupMember::TimeLeases(bool on) {

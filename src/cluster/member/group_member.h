@@ -95,6 +95,7 @@ class GroupMember final {
 
   // The ends of leases and automatic compactions go through `log`. Null ends that.
   void SetDutyLog(leader::DutyLog* log) {
+    duty_log_ = log;
     leases_->SetLog(log);
     if (auto_compactor_) auto_compactor_->SetLog(log);
   }
@@ -104,6 +105,7 @@ class GroupMember final {
   // Set if this group stands for a store whose data is in other groups. Backups then use it.
   Gather& gather() { return gather_; }
   const GroupOptions& options() const { return options_; }
+  const leader::AutoCompaction& auto_compaction() const { return auto_compaction_; }
 
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
   const Status& damage() const { return state_->damage; }
@@ -129,6 +131,8 @@ class GroupMember final {
   void SetMapObserver(env::Task observer) { state_->map_observer = std::move(observer); }
   void SetClock(membership::MajorityClock* clock) { clock_ = clock; }
   void SetRecord(const placement::StoreRecord& record);
+  // Takes the place of the member's option, unless the group's kind has its own rule.
+  void SetAutoCompaction(leader::AutoCompaction wanted);
   // A group other than the first takes its cluster() and versions() from the first.
   void FollowFirstGroup();
   void OnFrame(NodeId from, uint8_t kind, SharedBytes payload);
@@ -146,6 +150,7 @@ class GroupMember final {
   Status OpenReplica();
   Result<replica::Options> ReplicaOptions(const raft::ConfState& first);
   void StartLeaderDuties();
+  void StartAutoCompactor();
   void AnswerQuestions();
   void Observe();
 
@@ -170,10 +175,13 @@ class GroupMember final {
   std::unique_ptr<Snapshots> snapshots_;
   std::unique_ptr<leader::LeaseDuties> leases_;
   std::unique_ptr<leader::StateComparison> comparison_;    // null while the state is damaged
-  std::unique_ptr<leader::AutoCompactor> auto_compactor_;  // null unless the options ask for it
+  std::unique_ptr<leader::AutoCompactor> auto_compactor_;  // null while all history is kept
   std::unique_ptr<ClusterDuties> cluster_duties_;          // only in the first group
   std::unique_ptr<Mover> mover_;                           // only in the others
   membership::MajorityClock* clock_ = nullptr;             // the process's, once the group is open
+  // For each compactor that it makes.
+  leader::AutoCompaction auto_compaction_ = options_.auto_compaction;
+  leader::DutyLog* duty_log_ = nullptr;
 };
 
 }  // namespace cairn::member

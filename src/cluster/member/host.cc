@@ -311,12 +311,23 @@ void Host::OnOpened(GroupMember& opened) {
     opened.cluster().SetObserver([this] {
       lineage_->RecordAgreedFormat();
       look_at_members_.Request();
+      if (cluster_observer_) cluster_observer_();
     });
     NoteWhetherAlone();
     LookAtMembers();
     for (const NodeId stranger : peer_addresses_->strangers()) opened.OnStranger(stranger);
   }
+  if (store_defaults_.compaction) opened.SetAutoCompaction(*store_defaults_.compaction);
   for (GroupObserver* observer : observers_) observer->OnOpened(opened);
+}
+
+void Host::SetStoreDefaults(StoreDefaults defaults) {
+  const StoreDefaults before = std::exchange(store_defaults_, std::move(defaults));
+  if (store_defaults_.compaction != before.compaction) {
+    for (GroupMember* const open : OpenGroups())
+      open->SetAutoCompaction(store_defaults_.compaction.value_or(options_.auto_compaction));
+  }
+  OnStoresChanged();
 }
 
 // Notifies in reverse order, because later observers may depend on earlier ones.

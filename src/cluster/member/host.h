@@ -65,6 +65,7 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   env::Lane LaneOf(GroupId id) const override;
   const placement::StoreMap& stores() const override { return map_->map(); }
   StoreAdmin& admin() override { return *admin_; }
+  const StoreDefaults& store_defaults() const override { return store_defaults_; }
   GroupMember& group() override;
   GroupMember* Find(GroupId id) override;
   std::vector<GroupMember*> OpenGroups() override;
@@ -86,6 +87,14 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   const ScrubStats& scrub_stats() const override { return scrubber_->stats(); }
   void SetSyncObserver(wal::Wal::SyncObserver observer) override {
     log_->wal().SetSyncObserver(std::move(observer));
+  }
+
+  // For the stores that are open, and those that open later. Not from inside an entry or an observer.
+  void SetStoreDefaults(StoreDefaults defaults);
+  // Runs inside each entry that changes the members, their format or the cluster's settings. It should
+  // only note that. May be null.
+  void SetClusterObserver(std::function<void()> observer) {
+    cluster_observer_ = std::move(observer);
   }
 
   // Closes the group and opens it again from the disk, as after a snapshot.
@@ -171,6 +180,8 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   bool restarts_ = false;
   bool short_manifests_ = false;
   bool looks_at_stores_ = false;  // the timer for that runs
+  StoreDefaults store_defaults_;
+  std::function<void()> cluster_observer_;
   NoticeObserver notice_observer_;
   ApplicantHandler applicant_handler_;
   std::map<uint8_t, FrameHandler> frame_handlers_;

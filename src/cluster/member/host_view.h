@@ -13,6 +13,7 @@
 #include "src/cluster/member/group_member.h"
 #include "src/cluster/member/group_observer.h"
 #include "src/cluster/member/groups/store_admin.h"
+#include "src/cluster/member/store_defaults.h"
 
 namespace cairn::member {
 
@@ -71,6 +72,11 @@ class HostView {
   virtual const ScrubStats& scrub_stats() const = 0;
   // It gets the time of each sync of the log. There is only one. It runs beside the lanes.
   virtual void SetSyncObserver(wal::Wal::SyncObserver observer) = 0;
+
+  // ---- The cluster's settings
+
+  // OnStoresChanged follows a change. Lanes may read it.
+  virtual const StoreDefaults& store_defaults() const = 0;
 
  protected:
   ~HostView() = default;

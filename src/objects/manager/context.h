@@ -50,7 +50,7 @@ class ManagerContext {
   env::Future<Status> CatchUp() const;
 
   const Manager::Parts parts;
-  const ManagerOptions options;
+  ManagerOptions options;
   Refusals refusals;
 
  private:

@@ -98,6 +98,11 @@ Manager::Manager(Parts parts, const ManagerOptions& options)
 
 Manager::~Manager() = default;
 
+void Manager::SetTimes(env::Duration repair_after, env::Duration scrub_interval) {
+  jobs_->context.options.repair_after = repair_after;
+  jobs_->context.options.scrub_interval = scrub_interval;
+}
+
 void Manager::AddReports(background::JobReports* reports) const {
   jobs_->runner.AddReports(reports);
 }

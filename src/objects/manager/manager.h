@@ -61,6 +61,8 @@ class Manager {
   Manager(Parts parts, const ManagerOptions& options);
   ~Manager();
 
+  // As in ManagerOptions. Waits that have begun go on, and end by the new times.
+  void SetTimes(env::Duration repair_after, env::Duration scrub_interval);
   void AddReports(background::JobReports* reports) const;
 
  private:

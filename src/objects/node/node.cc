@@ -62,6 +62,11 @@ class HostedNode final : public Node {
   void SetSignOn(const SignOnByToken& sign_on) override {
     if (client() != nullptr) client()->SetSignOn(sign_on);
   }
+  void SetTimes(env::Duration repair_after, env::Duration scrub_interval) override {
+    options_.manager.repair_after = repair_after;
+    options_.manager.scrub_interval = scrub_interval;
+    if (serving_ && serving_->manager) serving_->manager->SetTimes(repair_after, scrub_interval);
+  }
   const PortCounters& counters() const override { return counters_; }
   void AddReports(background::JobReports* reports) const override {
     if (serving_ && serving_->manager) serving_->manager->AddReports(reports);
@@ -104,7 +109,7 @@ class HostedNode final : public Node {
   const env::Env env_;
   member::HostView& host_;
   const ClusterId cluster_;
-  const NodeOptions options_;
+  NodeOptions options_;
   const env::Time began_ = env_.executor.Now();
   PortKey key_;
   std::shared_ptr<const Roster> roster_;

@@ -89,6 +89,8 @@ class Node {
   // Of the data loop; about a second old.
   virtual const PortCounters& counters() const = 0;
   virtual void AddReports(background::JobReports* reports) const = 0;
+  // See Manager.
+  virtual void SetTimes(env::Duration repair_after, env::Duration scrub_interval) = 0;
 };
 
 }  // namespace cairn::objects

@@ -24,7 +24,8 @@ uint64_t DataBytes(const mvcc::StoreStats& stats) {
 
 Quota::Quota(Parts parts, int64_t bytes) : parts_(std::move(parts)) { SetLimit(bytes); }
 
-void Quota::SetLimit(int64_t bytes) {
+void Quota::SetLimit(int64_t bytes, std::function<bool()> may_be_old) {
+  limit_may_be_old_ = std::move(may_be_old);
   if (std::exchange(limit_, bytes) == bytes) return;
   parts_.executor.Cancel(look_timer_);
   if (limit_ < 0) return;
@@ -50,7 +51,8 @@ bool Quota::Admit(uint64_t cost) {
 // meanwhile.
 bool Quota::Fits(uint64_t bytes) {
   const auto limit = static_cast<uint64_t>(limit_);
-  return bytes < limit || (bytes < limit + limit / 8 && MakeRoom());
+  return bytes < limit || (limit_may_be_old_ && limit_may_be_old_()) ||
+         (bytes < limit + limit / 8 && MakeRoom());
 }
 
 void Quota::OnRemoval() { bytes_after_removal_ = DataBytes(parts_.store.stats()); }

@@ -59,7 +59,9 @@ class Quota {
   ~Quota();
 
   int64_t limit() const { return limit_; }  // negative: none
-  void SetLimit(int64_t bytes);
+  // While `may_be_old` says that the limit may have been raised, all data fits. Otherwise a member
+  // that catches up would raise the alarm for the whole cluster.
+  void SetLimit(int64_t bytes, std::function<bool()> may_be_old = nullptr);
   // Whether a request that adds `cost` bytes may go on. If not, call Refuse.
   bool Admit(uint64_t cost);
   // Raises the alarm, and then runs `answer`, also if that has failed. Runs it at once if the alarm
@@ -97,6 +99,7 @@ class Quota {
   bool raising_ = false;  // the alarm is on its way through the log
   // Answers that wait for the alarm. The front end's limit on open calls bounds the list.
   std::vector<env::Task> refused_;
+  std::function<bool()> limit_may_be_old_;  // may be null
 };
 
 }  // namespace cairn::frontend

@@ -117,10 +117,19 @@ void EtcdFrontEnd::RemoveFrontedKind(const std::string& kind) {
   std::erase_if(apis_, [&](auto& each) { return each.second.group().kind() == kind; });
 }
 
-int64_t EtcdFrontEnd::QuotaOf(GroupId group) const {
+int64_t EtcdFrontEnd::QuotaOf(GroupId group) const { return LimitOf(group).bytes; }
+
+member::StoreDefaults::Quota EtcdFrontEnd::LimitOf(GroupId group) const {
   const placement::StoreRecord* const store = host_.stores().Find(group);
-  return store != nullptr && store->quota_bytes != 0 ? store->quota_bytes
-                                                     : options_.api.limits.quota_backend_bytes;
+  return host_.store_defaults().QuotaFor(store != nullptr ? store->quota_bytes : 0,
+                                         options_.api.limits.quota_backend_bytes);
+}
+
+// A store that has become a shard has the quota of a shard instead.
+void EtcdFrontEnd::SetQuota(StoreApi& api) const {
+  const member::StoreDefaults::Quota quota = LimitOf(api.group().id());
+  api.services().quota().SetLimit(api.group().record().is_shard() ? -1 : quota.bytes,
+                                  quota.may_be_old);
 }
 
 bool EtcdFrontEnd::CatchesUp(GroupId group) const {
@@ -139,8 +148,8 @@ StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) 
                                                 return DamageOf(host_, group);
                                               }}};
   around.backup_sent = [this, id] { options_.backup_sent(id); };
+  around.options.limits.quota_backend_bytes = QuotaOf(id);
   if (id != kFirstGroup) {
-    around.options.limits.quota_backend_bytes = QuotaOf(id);
     around.options.front_page = {};
     around.copies = [this, &group] { return CopiesOf(group); };
     around.leaving = [this, id] { router_.OnLeaving(id); };
@@ -176,6 +185,7 @@ void EtcdFrontEnd::OnOpened(member::GroupMember& group) {
   if (!placement::HasEtcdApi(group.kind()) && !fronted_.contains(group.kind())) return;
   StoreApi& api =
       apis_.try_emplace(group.id(), group, LoginFor(group), SurroundingsOf(group)).first->second;
+  SetQuota(api);
   AuditCallsOf(api);
   if (api.fronted()) return fronted_.at(group.kind()).extend(api);
   for (const auto& extend : extensions_of_all_) extend(api);
@@ -194,10 +204,8 @@ void EtcdFrontEnd::OnClosing(member::GroupMember& group) {
 void EtcdFrontEnd::OnStoresChanged() {
   router_.OnStoresChanged();
   for (auto& [id, api] : apis_) {
-    if (id == kFirstGroup) continue;
-    api.Review();
-    // A store that has become a shard has the quota of a shard instead.
-    api.services().quota().SetLimit(api.group().record().is_shard() ? -1 : QuotaOf(id));
+    if (id != kFirstGroup) api.Review();
+    SetQuota(api);
   }
 }
 

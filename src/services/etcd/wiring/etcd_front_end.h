@@ -88,6 +88,7 @@ class EtcdFrontEnd final : private member::GroupObserver {
   const DurationHistogram& syncs() const { return syncs_; }
   // Negative: no limit.
   int64_t QuotaOf(GroupId group) const;
+  member::StoreDefaults::Quota LimitOf(GroupId group) const;
   // Whether this copy still lacks writes from before it was opened.
   bool CatchesUp(GroupId group) const;
 
@@ -106,6 +107,7 @@ class EtcdFrontEnd final : private member::GroupObserver {
   void OnStoresChanged() override;
   bool HasOpenCalls(member::GroupMember& group) override;
 
+  void SetQuota(StoreApi& api) const;
   StoreApi::Surroundings SurroundingsOf(member::GroupMember& group);
   std::vector<membership::Member> CopiesOf(member::GroupMember& group) const;
 

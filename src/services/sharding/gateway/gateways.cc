@@ -89,7 +89,7 @@ class AllGateways final : public Gateways, private member::GroupObserver {
     auto& services = shards_[group];
     services = std::make_unique<ShardServices>(shard, front_end_, self_,
                                                WayToRoot(root, shard.group().env().executor));
-    services->writes.SetQuota(front_end_.QuotaOf(root));
+    services->writes.SetQuota(front_end_.LimitOf(root));
     shard.Keep(HandleOf(shards_, group));
     YieldToRoot(shard, host_, front_end_);
   }
@@ -121,7 +121,7 @@ class AllGateways final : public Gateways, private member::GroupObserver {
   void OnClosing(member::GroupMember&) override {}
   void OnStoresChanged() override {
     for (const auto& [group, services] : shards_) {
-      services->writes.SetQuota(front_end_.QuotaOf(services->root));
+      services->writes.SetQuota(front_end_.LimitOf(services->root));
       services->watches.Review();
     }
   }

@@ -21,7 +21,9 @@ class ShardWrites {
   ShardWrites& operator=(const ShardWrites&) = delete;
   ~ShardWrites() { parts_.store.observers().removal.Remove(this); }
 
-  void SetQuota(int64_t bytes) { quota_.SetLimit(bytes); }
+  void SetQuota(const member::StoreDefaults::Quota& to) {
+    quota_.SetLimit(to.bytes, to.may_be_old);
+  }
 
  private:
   void Take(const Request& request, Reply reply);

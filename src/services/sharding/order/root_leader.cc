@@ -334,7 +334,7 @@ void RootLeader::ProposeDuty(std::string_view command, env::Time deadline, Done 
 // The compactor subtracts the revisions to keep. It must not count back into a gap, because all
 // history before the gap would go. So it sees no revision until enough have followed the gap.
 int64_t RootLeader::newest_revision() const {
-  const int64_t keep = group_.options().auto_compaction.keep_revisions;
+  const int64_t keep = group_.auto_compaction().keep_revisions;
   if (!CanDraw(0)) return keep > 0 ? 0 : group_.store().revision();
   return keep > lead_->used + 1 - lead_->since ? 0 : lead_->used;
 }

@@ -60,17 +60,17 @@ Status HostedFrontEndImpl::Start() {
 }
 
 void HostedFrontEndImpl::FollowStore() {
-  store_.emplace(executor_, host_,
-                 member::ServiceStore::Options{
-                     .name = std::string(kStoreName),
-                     .clients = "ZooKeeper's clients",
-                     .opened =
-                         [this](member::GroupMember& group) {
-                           space_.emplace(group, options_.self, options_.quota_bytes);
-                         },
-                     .closing = [this] { space_.reset(); },
-                     .attach = [this](member::GroupMember& group) { Attach(group); },
-                     .detach = [this] { front_end_->Detach(); }});
+  store_.emplace(
+      executor_, host_,
+      member::ServiceStore::Options{.name = std::string(kStoreName),
+                                    .clients = "ZooKeeper's clients",
+                                    .opened =
+                                        [this](member::GroupMember& group) {
+                                          space_.emplace(host_, group, options_.quota_bytes);
+                                        },
+                                    .closing = [this] { space_.reset(); },
+                                    .attach = [this](member::GroupMember& group) { Attach(group); },
+                                    .detach = [this] { front_end_->Detach(); }});
 }
 
 void HostedFrontEndImpl::Attach(member::GroupMember& group) {

@@ -11,16 +11,17 @@ constexpr env::Duration kAlarmTimeout = env::seconds(7);
 
 }  // namespace
 
-Space::Space(member::GroupMember& group, NodeId self, int64_t default_bytes)
-    : group_(group),
+Space::Space(const member::HostView& host, member::GroupMember& group, int64_t default_bytes)
+    : host_(host),
+      group_(group),
       executor_(group.env().executor),
-      self_(self),
+      self_(host.self()),
       default_bytes_(default_bytes),
       quota_({.executor = executor_,
               .replica = group.replica(),
               .store = group.store(),
               .alarms = group.alarms(),
-              .self = self,
+              .self = self_,
               .store_name = group.name(),
               .alarm_timeout = kAlarmTimeout,
               .tell_of_growth = std::bind_front(&apply::Applier::TellOfGrowth, &group.applier())}) {
@@ -36,9 +37,10 @@ Space::~Space() {
 void Space::Look() {
   const env::Time next = executor_.Now() + kSpaceLookEvery;
   timer_ = executor_.Schedule(next, [this] { Look(); });
-  const int64_t own = group_.record().quota_bytes;
-  const int64_t limit = own != 0 ? own : default_bytes_;
-  quota_.SetLimit(limit);
+  const member::StoreDefaults::Quota wanted =
+      host_.store_defaults().QuotaFor(group_.record().quota_bytes, default_bytes_);
+  const int64_t limit = wanted.bytes;
+  quota_.SetLimit(limit, wanted.may_be_old);
   for (const alarm::Alarm& alarm : group_.alarms().Get(alarm::Type::kNoSpace)) {
     // The alarm of a member that has left falls to the others.
     if (alarm.member != self_ && group_.record().IsHolder(alarm.member)) continue;

@@ -4,21 +4,22 @@
 
 #include <cstdint>
 
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/host_view.h"
 #include "src/services/common/quota.h"
 
 namespace cairn::zookeeper {
 
 class Space {
  public:
-  // It must live until the group closes. `default_bytes` holds unless the store has a quota of its
-  // own. Negative: no limit.
-  Space(member::GroupMember& group, NodeId self, int64_t default_bytes);
+  // It must live until the group closes. `default_bytes` holds unless the store or the cluster has
+  // set a quota. Negative: no limit.
+  Space(const member::HostView& host, member::GroupMember& group, int64_t default_bytes);
   ~Space();
 
  private:
   void Look();
 
+  const member::HostView& host_;
   member::GroupMember& group_;
   env::Executor& executor_;
   const NodeId self_;
