@@ -47,5 +47,7 @@ bool IsUrl(std::string_view place);
 // "AWS_ACCESS_KEY_ID=...". It does not connect yet. Calls end with Cancelled once `gives_up`.
 Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::string> variables,
                                        std::function<bool()> gives_up);
+// Checks only the form of such a URL.
+Status CheckS3Url(std::string_view url);
 
 }  // namespace cairn::backup

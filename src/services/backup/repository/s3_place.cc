@@ -95,14 +95,12 @@ class Bucket final : public Place {
   const std::unique_ptr<S3Client> client_;
 };
 
-}  // namespace
+struct S3Url {
+  std::string endpoint;  // empty: the variables say it
+  std::string bucket, prefix;
+};
 
-bool IsUrl(std::string_view place) {
-  return place.starts_with("s3:") || place.find("://") != std::string_view::npos;
-}
-
-Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::string> variables,
-                                       std::function<bool()> gives_up) {
+Result<S3Url> ParseS3Url(std::string_view url) {
   if (url.starts_with("s3:http")) url.remove_prefix(3);  // as restic writes it
   std::vector<std::string_view> parts = Split(url, '/');
   std::erase(parts, "");
@@ -115,18 +113,34 @@ Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::st
         "give a folder, https://HOST/BUCKET/PREFIX or s3://BUCKET/PREFIX; the key belongs into "
         "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
   }
-  std::string prefix;
-  for (size_t i = bucket + 1; i < parts.size(); ++i) prefix += std::string(parts[i]) + "/";
+  S3Url parsed{has_host ? std::string(parts[0]) + "//" + std::string(parts[1]) : "",
+               std::string(parts[bucket]), ""};
+  for (size_t i = bucket + 1; i < parts.size(); ++i) parsed.prefix += std::string(parts[i]) + "/";
+  return parsed;
+}
+
+}  // namespace
+
+bool IsUrl(std::string_view place) {
+  return place.starts_with("s3:") || place.find("://") != std::string_view::npos;
+}
+
+Status CheckS3Url(std::string_view url) { return ParseS3Url(url).status(); }
+
+Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::string> variables,
+                                       std::function<bool()> gives_up) {
+  const Result<S3Url> parsed = ParseS3Url(url);
+  if (!parsed.ok()) return parsed.status();
   s3::GatewayLink::Options options{.run_turn = nullptr,
                                    .gives_up = std::move(gives_up),
                                    .note = [](const std::string&) {},
                                    .judge = JudgeS3Answer,
                                    .foreign = true};
-  if (has_host) options.endpoints = std::string(parts[0]) + "//" + std::string(parts[1]);
+  if (!parsed->endpoint.empty()) options.endpoints = parsed->endpoint;
   auto client = S3Client::Make(std::move(variables), std::move(options));
   if (!client.ok()) return client.status();
   return std::unique_ptr<Place>(
-      std::make_unique<Bucket>(std::string(parts[bucket]), prefix, *std::move(client)));
+      std::make_unique<Bucket>(parsed->bucket, parsed->prefix, *std::move(client)));
 }
 
 }  // namespace cairn::backup

@@ -64,7 +64,7 @@ class ScheduleWatch {
   std::optional<env::Duration> Observe(int64_t last_whole_seconds, env::Time now);
 
  private:
-  const int64_t every_seconds_;
+  int64_t every_seconds_;
   int64_t last_whole_seconds_ = 0;
   env::Time changed_;
 };

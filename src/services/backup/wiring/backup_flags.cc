@@ -32,6 +32,13 @@ std::vector<std::string> VariablesOfProcess() {
   return variables;
 }
 
+Result<std::vector<std::string>> VariablesOf(const std::string& credentials_file, TextOfFile read) {
+  if (credentials_file.empty()) return VariablesOfProcess();
+  const Result<std::string> text = read(credentials_file);
+  if (!text.ok()) return text.status();
+  return backup::VariablesIn(*text);
+}
+
 template <class T>
 T OrRefuse(Reader& reader, std::string_view flag, const Result<T>& value) {
   if (value.ok()) return *value;
@@ -43,9 +50,43 @@ T OrRefuse(Reader& reader, std::string_view flag, const Result<T>& value) {
 
 FlagSet BackupFlags() { return {kBackupFlags, "Backups on a schedule:"}; }
 
-Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read, Common* member) {
-  Reader reader(values, &member->warnings);
-  BackupConfig made{{reader.Text("backup-repository")}, reader.Text("backup-credentials-file"), {}};
+SettingGroup BackupSettings() {
+  return {.names =
+              "backup-repository backup-credentials-file backup-encryption-key-file backup-every "
+              "backup-keep backup-limit-rate",
+          .check = [](const FlagValues& values) { return ParseBackup(values).status(); },
+          .names_place = true};
+}
+
+Result<backup::Access> BackupConfig::PresentAccess(env::FileSystem& files) const {
+  const auto failed = [](const std::string& flag, const Status& why) {
+    return Status(StatusCode::kFailedPrecondition, flag + ": " + why.message());
+  };
+  backup::Access present = access;
+  if (!key_file.empty() && present.passphrase.empty()) {
+    const Result<std::string> text = env::ReadWholeFile(files, key_file);
+    const Result<std::string> key = text.ok() ? backup::PassphraseIn(*text) : text;
+    if (!key.ok()) return failed("backup-encryption-key-file", key.status());
+    present.passphrase = *key;
+  }
+  const Result<std::vector<std::string>> variables =
+      VariablesOf(credentials_file,
+                  [&files](const std::string& path) { return env::ReadWholeFile(files, path); });
+  if (variables.ok()) {
+    present.variables = *variables;
+  } else if (present.variables.empty()) {
+    return failed("backup-credentials-file", variables.status());
+  }
+  return present;
+}
+
+Result<BackupConfig> ParseBackup(const FlagValues& values) {
+  std::vector<std::string> no_warnings;
+  Reader reader(values, &no_warnings);
+  BackupConfig made{{reader.Text("backup-repository")},
+                    reader.Text("backup-encryption-key-file"),
+                    reader.Text("backup-credentials-file"),
+                    {}};
   if (made.access.place.empty()) {
     for (const FlagSpec& flag : kBackupFlags) {
       if (values.Get(flag.name) != flag.fallback)
@@ -53,17 +94,9 @@ Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read, Commo
     }
     return made;
   }
-  const auto text_of = [&](std::string_view flag) {
-    return OrRefuse(reader, flag, read(reader.Text(flag)));
-  };
-  if (const char* flag = "backup-encryption-key-file"; !reader.Text(flag).empty())
-    made.access.passphrase = OrRefuse(reader, flag, backup::PassphraseIn(text_of(flag)));
-  made.access.variables = made.credentials_file.empty()
-                              ? VariablesOfProcess()
-                              : backup::VariablesIn(text_of("backup-credentials-file"));
   if (backup::IsUrl(made.access.place)) {
-    const auto place = backup::S3Place(made.access.place, made.access.variables, nullptr);
-    if (!place.ok()) reader.Refuse("backup-repository", ": " + place.status().message());
+    const Status url = backup::CheckS3Url(made.access.place);
+    if (!url.ok()) reader.Refuse("backup-repository", ": " + url.message());
   }
   backup::Schedule::Options& schedule = made.schedule;
   schedule.every_seconds = reader.NotNegative("backup-every") / env::seconds(1);
@@ -73,6 +106,26 @@ Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read, Commo
     schedule.keep = OrRefuse(reader, "backup-keep", frontend::Retention::Parse(rule));
   schedule.bytes_a_second =
       OrRefuse(reader, "backup-limit-rate", backup::ParseRate(reader.Text("backup-limit-rate")));
+  if (!reader.status().ok()) return reader.status();
+  return made;
+}
+
+Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read) {
+  Result<BackupConfig> made = ParseBackup(values);
+  if (!made.ok() || made->access.place.empty()) return made;
+  std::vector<std::string> no_warnings;
+  Reader reader(values, &no_warnings);
+  backup::Access& access = made->access;
+  if (const char* flag = "backup-encryption-key-file"; !made->key_file.empty()) {
+    const std::string text = OrRefuse(reader, flag, read(made->key_file));
+    access.passphrase = OrRefuse(reader, flag, backup::PassphraseIn(text));
+  }
+  access.variables =
+      OrRefuse(reader, "backup-credentials-file", VariablesOf(made->credentials_file, read));
+  if (backup::IsUrl(access.place)) {
+    const auto place = backup::S3Place(access.place, access.variables, nullptr);
+    if (!place.ok()) reader.Refuse("backup-repository", ": " + place.status().message());
+  }
   if (!reader.status().ok()) return reader.status();
   return made;
 }

@@ -1,30 +1,30 @@
-// The flags of `cairn server` for backups on a schedule.
+// The flags of `cairn server` for backups on a schedule. The cluster can keep them as settings.
 #pragma once
 
 #include <string>
 
 #include "src/services/backup/transfer/schedule.h"
 #include "src/services/backup/wiring/access.h"
-#include "src/services/common/config/common.h"
 #include "src/services/common/config/flags.h"
+#include "src/services/common/config/setting_group.h"
 
 namespace cairn::config {
 
 struct BackupConfig {
-  backup::Access PresentAccess(env::FileSystem& files) const {
-    backup::Access present = access;
-    const Result<std::string> text = env::ReadWholeFile(files, credentials_file);
-    if (text.ok()) present.variables = backup::VariablesIn(*text);
-    return present;
-  }
+  // Reads the files that it has not read yet. It reads the credentials each time, because keys
+  // change. It blocks.
+  Result<backup::Access> PresentAccess(env::FileSystem& files) const;
 
-  backup::Access access;
-  std::string credentials_file;  // it is read again after a failure, because keys change
+  backup::Access access;  // without a place, this member makes no backups
+  std::string key_file, credentials_file;
   backup::Schedule::Options schedule;
 };
 
 FlagSet BackupFlags();
-// Without a place, this member makes no backups.
-Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read, Common* member);
+SettingGroup BackupSettings();
+// Reads no file, so `access` has only the place.
+Result<BackupConfig> ParseBackup(const FlagValues& values);
+// Also reads the files, and checks the credentials.
+Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read);
 
 }  // namespace cairn::config

@@ -13,8 +13,8 @@ namespace {
 // It has a thread of its own, because a backup may keep the schedule's busy for hours.
 class BackupLister {
  public:
-  BackupLister(env::Executor& executor, env::FileSystem& files, config::BackupConfig config)
-      : executor_(executor), files_(files), config_(std::move(config)) {}
+  BackupLister(env::Executor& executor, env::FileSystem& files, const config::BackupConfig& config)
+      : executor_(executor), files_(files), config_(config) {}
   ~BackupLister() { stops_ = true; }
 
   frontend::ConsoleAnswer Call(const frontend::ConsoleRequest& request) {
@@ -29,16 +29,18 @@ class BackupLister {
  private:
   void Begin() {
     if (worker_ == nullptr) worker_ = executor_.NewWorker("backup-list", env::Priority::kOrdinary);
-    worker_->Run([this] { listed_ = List(); },
+    worker_->Run([this, config = config_] { listed_ = List(config); },
                  [this] {
                    for (const auto& done : std::exchange(waiting_, {})) done(listed_);
                  });
   }
 
-  Result<std::string> List() const {
+  Result<std::string> List(const config::BackupConfig& config) const {
     constexpr size_t kNewest = 50;
-    const auto repository = config_.PresentAccess(files_).Open(files_, Repository::Mode::kOpen,
-                                                               [this] { return stops_.load(); });
+    const Result<Access> access = config.PresentAccess(files_);
+    if (!access.ok()) return access.status();
+    const auto repository =
+        access->Open(files_, Repository::Mode::kOpen, [this] { return stops_.load(); });
     if (!repository.ok()) return repository.status();
     const Result<Contents> contents = (*repository)->List();
     if (!contents.ok()) return contents.status();
@@ -61,14 +63,13 @@ class BackupLister {
       rows.push_back(row.End());
     }
     frontend::JsonObject json;
-    json.Text("place", config_.access.place)
-        .Number("every_seconds", config_.schedule.every_seconds);
+    json.Text("place", config.access.place).Number("every_seconds", config.schedule.every_seconds);
     return json.List("backups", rows).Number("more", contents->size() - rows.size()).End();
   }
 
   env::Executor& executor_;
   env::FileSystem& files_;
-  const config::BackupConfig config_;
+  const config::BackupConfig& config_;  // only for the main loop
   std::vector<std::function<void(const Result<std::string>&)>> waiting_;
   Result<std::string> listed_ = std::string();
   std::atomic<bool> stops_ = false;

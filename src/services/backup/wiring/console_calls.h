@@ -6,6 +6,7 @@
 
 namespace cairn::backup {
 
+// `config` may change between calls, and must be there for each.
 void AddBackupCalls(env::FileSystem& files, const config::BackupConfig& config,
                     frontend::ConsoleCalls& calls);
 

@@ -18,6 +18,8 @@ class OwnCluster final : public Cluster {
 
   // Open calls end soon, also if the main loop no longer runs.
   void Stop() { stops_ = true; }
+  // Call it only while no other thread uses this.
+  void Resume() { stops_ = false; }
   // Since the last time.
   uint64_t TakeBytes() { return bytes_.exchange(0); }
 

@@ -1,7 +1,7 @@
 #include "src/services/backup/wiring/service.h"
 
 #include <atomic>
-#include <list>
+#include <optional>
 #include <utility>
 
 #include "src/base/log.h"
@@ -92,30 +92,96 @@ class Fetching {
   Status outcome_;
 };
 
-class Scheduling {
+// The schedule under one set of settings. Only the job's thread uses it.
+class ScheduledRepository {
  public:
-  Scheduling(const frontend::Process& process, config::BackupConfig config)
-      : files_(process.env.files),
-        note_(process.config.data_dir + "/member/repository"),
+  ScheduledRepository(env::FileSystem& files, std::string note, config::BackupConfig config)
+      : files_(files),
+        note_(std::move(note)),
         config_(std::move(config)),
-        schedule_(config_.schedule),
-        executor_(process.env.executor),
-        watch_(config_.schedule.every_seconds, executor_.Now()) {}
+        schedule_(config_.schedule) {}
 
   Status Pass(Cluster& cluster, MemberJob::Turn& turn) {
     Status status = repository_ == nullptr ? Open(cluster) : OkStatus();
     if (status.ok()) {
       status = schedule_.Look(cluster, *repository_, turn.rank);
       turn.pause = schedule_.pause();
-      last_whole_seconds_ = schedule_.last_whole_seconds();
     }
-    if (status.ok()) return status;
-    repository_.reset();
-    ++failures_;
+    if (!status.ok()) repository_.reset();
+    return status;
+  }
+  int64_t last_whole_seconds() const { return schedule_.last_whole_seconds(); }
+
+ private:
+  // It makes a repository only once, because one that is gone may be on a disk that is not mounted.
+  Status Open(Cluster& cluster) {
+    const Result<Access> access = config_.PresentAccess(files_);
+    if (!access.ok()) return access.status();
+    const Result<std::string> noted = env::ReadWholeFile(files_, note_);
+    const bool known = noted.ok() && *noted == access->place;
+    auto opened =
+        access->Open(files_, known ? Repository::Mode::kOpen : Repository::Mode::kOpenOrCreate,
+                     [&cluster] { return cluster.stops(); });
+    if (known && opened.status().code() == StatusCode::kNotFound) {
+      return {StatusCode::kNotFound,
+              opened.status().message() + " any more; mount it, or run `cairn repository create`"};
+    }
+    if (!opened.ok()) return opened.status();
+    repository_ = *std::move(opened);
+    return known ? OkStatus() : env::ReplaceFile(files_, note_, access->place);
+  }
+
+  env::FileSystem& files_;
+  const std::string note_;
+  const config::BackupConfig config_;
+  Schedule schedule_;
+  std::unique_ptr<Repository> repository_;
+};
+
+// Follows the settings of the schedule.
+class Scheduling {
+ public:
+  explicit Scheduling(const frontend::Process& process)
+      : files_(process.env.files),
+        executor_(process.env.executor),
+        member_(process.name),
+        note_(process.config.data_dir + "/member/repository"),
+        watch_(0, executor_.Now()) {}
+
+  bool is_on() const { return !config_.access.place.empty(); }
+  // The next pass uses it.
+  void Use(config::BackupConfig config) {
+    config_ = std::move(config);
+    config_.schedule.member = member_;
+    changed_ = true;
+    watch_ = ScheduleWatch(config_.schedule.every_seconds, executor_.Now());
+  }
+  // On the main loop, while no pass runs.
+  void BeforePass() {
+    if (!std::exchange(changed_, false)) return;
+    wanted_ = config_;
+    last_whole_seconds_ = 0;
+  }
+
+  // On the job's thread.
+  Status Pass(Cluster& cluster, MemberJob::Turn& turn) {
+    if (std::optional<config::BackupConfig> wanted = std::exchange(wanted_, std::nullopt)) {
+      present_.reset();
+      if (!wanted->access.place.empty()) present_.emplace(files_, note_, *std::move(wanted));
+    }
+    if (!present_) {
+      turn.pause = std::chrono::hours(24);
+      return OkStatus();
+    }
+    // A member that has just started could only report a failure.
+    had_leader_ = had_leader_ || turn.has_leader;
+    if (!had_leader_) return OkStatus();
+    Status status = present_->Pass(cluster, turn);
+    if (!status.ok() && !cluster.stops()) ++failures_;
+    last_whole_seconds_ = present_->last_whole_seconds();
     return status;
   }
 
-  // On the main loop.
   void Describe(cairnpb::Vitals* vitals) const {
     const auto silence = watch_.Observe(last_whole_seconds_, executor_.Now());
     if (!silence) return;
@@ -141,50 +207,55 @@ class Scheduling {
   }
 
  private:
-  // It makes a repository only once, because one that is gone may be on a disk that is not mounted.
-  Status Open(Cluster& cluster) {
-    const Access access = config_.PresentAccess(files_);
-    const Result<std::string> noted = env::ReadWholeFile(files_, note_);
-    const bool known = noted.ok() && *noted == access.place;
-    auto opened =
-        access.Open(files_, known ? Repository::Mode::kOpen : Repository::Mode::kOpenOrCreate,
-                    [&cluster] { return cluster.stops(); });
-    if (known && opened.status().code() == StatusCode::kNotFound) {
-      return {StatusCode::kNotFound,
-              opened.status().message() + " any more; mount it, or run `cairn repository create`"};
-    }
-    if (!opened.ok()) return opened.status();
-    repository_ = *std::move(opened);
-    return known ? OkStatus() : env::ReplaceFile(files_, note_, access.place);
-  }
-
   env::FileSystem& files_;
-  const std::string note_;
-  const config::BackupConfig config_;
-  Schedule schedule_;
   env::Executor& executor_;
+  const std::string member_, note_;
+  // These are the main loop's.
+  config::BackupConfig config_;
+  bool changed_ = false;
   mutable ScheduleWatch watch_;
-  std::unique_ptr<Repository> repository_;
+  // These are the job's while a pass runs.
+  std::optional<config::BackupConfig> wanted_;
+  std::optional<ScheduledRepository> present_;
+  bool had_leader_ = false;
   std::atomic<int64_t> last_whole_seconds_ = 0, failures_ = 0;
 };
 
+std::vector<std::string> BackupValuesIn(const config::FlagValues& values) {
+  std::vector<std::string> all;
+  for (const config::FlagSpec& flag : config::BackupFlags().rows)
+    all.emplace_back(values.Get(flag.name));
+  return all;
+}
+
 class MemberBackups final : public frontend::Running {
  public:
-  MemberBackups(const frontend::Process& process, const config::BackupConfig& config)
-      : fetching_(process), scheduling_(process, config) {
+  MemberBackups(const frontend::Process& process, config::BackupConfig config,
+                std::vector<std::string> values)
+      : process_(process), values_(std::move(values)), fetching_(process), scheduling_(process) {
     if (fetching_.IsNeeded())
-      jobs_.emplace_back(process, "fetch bytes from the backup",
-                         std::bind_front(&Fetching::Pass, &fetching_));
-    if (!config.access.place.empty())
-      jobs_.emplace_back(process, kBackupJob, std::bind_front(&Scheduling::Pass, &scheduling_));
+      refill_.emplace(process, "fetch bytes from the backup",
+                      std::bind_front(&Fetching::Pass, &fetching_));
+    Use(std::move(config));
   }
 
   void Stop(env::Duration, env::Task done) override {
-    for (MemberJob& job : jobs_) job.Stop();
+    if (refill_) refill_->Stop();
+    if (saving_) saving_->Stop();
     done();
   }
+  // A backup that runs is given up, so that no old rule prunes after it.
+  void OnSettings(const config::FlagValues& values) override {
+    std::vector<std::string> wanted = BackupValuesIn(values);
+    if (wanted == values_) return;
+    values_ = std::move(wanted);
+    Result<config::BackupConfig> config = config::ParseBackup(values);
+    CHECK(config.ok(), "the process has checked the settings");
+    Use(*std::move(config));
+  }
   void Describe(cairnpb::Vitals* vitals) const override {
-    for (const MemberJob& job : jobs_) job.Describe(vitals);
+    if (refill_) refill_->Describe(vitals);
+    if (scheduling_.is_on()) saving_->Describe(vitals);
     scheduling_.Describe(vitals);
   }
   void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
@@ -193,9 +264,20 @@ class MemberBackups final : public frontend::Running {
   void AddMetrics(frontend::MetricsText* page) const override { scheduling_.AddMetrics(page); }
 
  private:
+  void Use(config::BackupConfig config) {
+    scheduling_.Use(std::move(config));
+    if (saving_) return saving_->Restart();
+    if (!scheduling_.is_on()) return;
+    saving_.emplace(process_, kBackupJob, std::bind_front(&Scheduling::Pass, &scheduling_),
+                    std::bind_front(&Scheduling::BeforePass, &scheduling_));
+  }
+
+  const frontend::Process process_;  // its `http` is gone
+  std::vector<std::string> values_;  // of the flags in force
   Fetching fetching_;
   Scheduling scheduling_;
-  std::list<MemberJob> jobs_;
+  std::optional<MemberJob> refill_;
+  std::optional<MemberJob> saving_;  // from the first schedule on
 };
 
 void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
@@ -222,13 +304,13 @@ void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
 }
 
 Result<frontend::Setup> ConfigureBackups(const config::FlagValues& values, config::TextOfFile read,
-                                         config::Common* member) {
-  const auto config = config::ReadBackup(values, read, member);
+                                         config::Common*) {
+  const auto config = config::ReadBackup(values, read);
   if (!config.ok()) return config.status();
-  const auto start = [own = *config](const frontend::Process& process) mutable {
-    own.schedule.member = process.name;
+  const auto start = [own = *config,
+                      given = BackupValuesIn(values)](const frontend::Process& process) {
     return Result<std::unique_ptr<frontend::Running>>(
-        std::make_unique<MemberBackups>(process, own));
+        std::make_unique<MemberBackups>(process, own, given));
   };
   return frontend::Setup{.add_risks = AddBackupRisks, .start = start};
 }
