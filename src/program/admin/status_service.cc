@@ -22,6 +22,7 @@
 #include "src/program/admin/console_audit.h"
 #include "src/program/admin/console_credentials.h"
 #include "src/program/admin/raft_view.h"
+#include "src/program/admin/settings_report.h"
 #include "src/program/admin/status_access.h"
 #include "src/program/admin/status_source.h"
 #include "src/services/etcd/api/calls/message.h"
@@ -132,6 +133,7 @@ class FrontEnd final : public StatusService {
               for (const auto& setup : config.services) {
                 if (setup->add_risks != nullptr) setup->add_risks(report, risks);
               }
+              AddSettingRisks(*config.settings, report, risks);
             }),
         look_(executor_, [this] {
           if (etcd_.first() != nullptr) monitor_.Look();

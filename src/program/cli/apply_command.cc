@@ -75,7 +75,7 @@ frontend::Command ApplyCommand() {
   return {
       "apply",
       frontend::Task::kCluster,
-      "create the buckets, users, keys and stores that a file declares",
+      "create the buckets, users, keys, stores and settings that a file declares",
       R"(FILE is YAML or JSON, and - is stdin. This creates what is missing, changes what differs, and
 prints each change. What the file does not name stays. But a declared key, webhook, policy or list of
 rules is replaced whole, so a key loses limits that are left out. It may be repeated, also by several

@@ -13,6 +13,7 @@
 #include "src/program/cli/raft_command.h"
 #include "src/program/cli/repository_command.h"
 #include "src/program/cli/services.h"
+#include "src/program/cli/settings_command.h"
 #include "src/program/cli/standalone_command.h"
 #include "src/program/cli/status_command.h"
 #include "src/program/config/data_dir.h"
@@ -386,6 +387,7 @@ std::span<const frontend::Command> AllCommands() {
                                           RecoverCommand(),    HelpCommand(),    VersionCommand()};
     for (const frontend::Service& service : AllServices())
       all.insert(all.end(), service.commands.begin(), service.commands.end());
+    all.push_back(SettingsCommand());
     all.push_back(ApplyCommand());
     all.push_back(StandaloneCommand());
     return all;

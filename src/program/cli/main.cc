@@ -446,6 +446,8 @@ int Recover(const FolderFlags& flags) {
             "--initial-cluster-state=existing.\n",
       stdout);
   std::fputs(place.c_str(), stdout);
+  std::fputs("Backups by the cluster's settings pause until you set backup-repository again.\n",
+             stdout);
   std::fputs(NotesOn(plan->stores.KeptKinds(), &frontend::OutsideData::after_going_back).c_str(),
              stdout);
   return 0;

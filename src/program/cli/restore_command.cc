@@ -47,12 +47,16 @@ std::string NoteOnKey(const backup::NeededKey& key) {
          ". Give each member a --master-key-file with it.\n";
 }
 
-// A backup has no flags, and a cluster that lacks these would run without backups.
+// A backup has no flags, and its settings for the schedule are paused. So a cluster that replaces the
+// saved one would run without backups.
 std::string NoteOnSchedule(const backup::Manifest& manifest, const backup::Access& access) {
   const std::string every = manifest.every_seconds == 0
                                 ? ""
                                 : " --backup-every=" + std::to_string(manifest.every_seconds) + "s";
-  return "The schedule of backups is not restored. Unless this is a trial, give each member\n"
+  return "The new cluster makes no backups. Unless this is a trial, start them once it serves:\n"
+         "`cairn settings set backup-repository=" +
+         access.place +
+         "`.\nIf the old members had flags instead, give each\n"
          "--backup-repository=" +
          access.place + every + " and your other --backup-* flags.\n";
 }

@@ -5,7 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/invalid.h"
+#include "src/program/config/setting_rules.h"
 #include "src/services/account/service.h"
+#include "src/services/backup/wiring/backup_flags.h"
 #include "src/services/backup/wiring/service.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/jobs/api/api.h"
@@ -26,6 +29,45 @@ namespace {
 std::vector<frontend::Service (*)()>& AddedServices() {
   static std::vector<frontend::Service (*)()> added;
   return added;
+}
+
+// The warnings with which a member would start, if it had only these flags.
+Result<std::vector<std::string>> WarningsAbout(const config::FlagValues& values) {
+  Result<config::Config> member = config::MakeConfig(values);
+  if (!member.ok()) return member.status();
+  const auto no_file = [](const std::string&) -> Result<std::string> {
+    return Invalid("a setting is checked without files");
+  };
+  if (Status s = ConfigureServices(values, no_file, &*member); !s.ok()) return s;
+  member->warnings.insert(member->warnings.end(), member->doubts.begin(), member->doubts.end());
+  return member->warnings;
+}
+
+// A warning would reach only the members' logs, so it counts as an error.
+Status CheckAsFlags(const config::FlagValues& values) {
+  config::FlagValues none;
+  none.table = values.table;
+  const auto usual = WarningsAbout(none), found = WarningsAbout(values);
+  if (!usual.ok() || !found.ok()) return found.ok() ? usual.status() : found.status();
+  for (const std::string& warning : *found) {
+    if (std::ranges::count(*usual, warning) == 0) return Invalid(warning);
+  }
+  return OkStatus();
+}
+
+std::vector<config::SettingGroup> AllSettings() {
+  std::vector<config::SettingGroup> groups = {{"auto-compaction-mode auto-compaction-retention"},
+                                              config::BackupSettings(),
+                                              {"certificate-hosts"},
+                                              {"certificate-lifetime"},
+                                              {"quota-backend-bytes"},
+                                              {"repair-after"},
+                                              {"scrub-interval"}};
+  // A build may leave out a service.
+  std::erase_if(groups, [](const config::SettingGroup& group) {
+    return AllFlags().Find(group.names.substr(0, group.names.find(' '))) == nullptr;
+  });
+  return groups;
 }
 
 }  // namespace
@@ -63,6 +105,7 @@ Status ConfigureServices(const config::FlagValues& values, config::TextOfFile re
     if (!setup.ok()) return setup.status();
     member->services.push_back(std::make_shared<frontend::Setup>(*std::move(setup)));
   }
+  member->settings = std::make_shared<config::SettingRules>(values, AllSettings(), CheckAsFlags);
   return OkStatus();
 }
 

@@ -15,7 +15,7 @@ namespace cairn::cli {
 bool AddService(frontend::Service (*make)());
 // In the order of the help, in which they also start. Each comes after those that it builds on.
 std::span<const frontend::Service> AllServices();
-// Checks their flags, and fills in Config::etcd and Config::services.
+// Checks their flags, and fills in Config::etcd, Config::services and Config::settings.
 Status ConfigureServices(const config::FlagValues& values, config::TextOfFile read,
                          config::Config* member);
 // Those of the process and of all services.

@@ -25,6 +25,8 @@ struct Setup;
 
 namespace cairn::config {
 
+class SettingRules;
+
 // The identity of this member in a cluster that it was added to, as the cluster's members report
 // it.
 struct Joined {
@@ -109,9 +111,10 @@ struct Config : Common {
   // FlagValues::doubts.
   std::vector<std::string> doubts;
 
-  // MakeConfig leaves these two empty.
+  // MakeConfig leaves these empty.
   EtcdConfig etcd;  // of the client port
   std::vector<std::shared_ptr<const frontend::Setup>> services;
+  std::shared_ptr<const SettingRules> settings;
 };
 
 // The flags that MakeConfig reads. In flag_table.cc.

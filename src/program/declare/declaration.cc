@@ -32,8 +32,10 @@ class FileReader : private YamlReader {
         all_(*all) {}
 
   Status Read(std::string_view text) {
-    const Fields top = FieldsOf(
-        Parse(text), "closed roles users stores volumes file-systems webhooks buckets keys");
+    const Fields top =
+        FieldsOf(Parse(text),
+                 "settings closed roles users stores volumes file-systems webhooks buckets keys");
+    if (const Item* settings = top["settings"]) ReadSettings(*settings);
     if (const Item* closed = top["closed"]) ReadClosed(*closed);
     for (const Item& item : Entries(top["roles"])) ReadRole(item);
     for (const Item& item : Entries(top["users"])) ReadUser(item);
@@ -66,6 +68,22 @@ class FileReader : private YamlReader {
     thing.name = CheckedName(item, item.name);
     thing.where = Where(item);
     return thing;
+  }
+
+  // A list of YAML becomes one with commas, as the flags have it.
+  void ReadSettings(const Item& settings) {
+    all_.settings.where = Where(settings);
+    // A list of bare names would bring their defaults back.
+    if (settings.value.IsSequence()) Refuse(settings, "settings needs lines `NAME: VALUE`");
+    for (const Item& item : Entries(&settings)) {
+      std::vector<std::string> parts;
+      if (item.value.IsScalar()) {
+        parts.push_back(item.value.Scalar());
+      } else if (!item.value.IsNull()) {
+        for (const Item& each : List(&item)) parts.push_back(Text(each));
+      }
+      all_.settings.values[item.name] = Join(parts, ",");
+    }
   }
 
   std::string PathIn(const Item& item) {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -57,7 +58,13 @@ struct Store : Named {
   std::optional<bool> sharded;
 };
 
+struct ClusterSettings {
+  std::string where;
+  std::map<std::string, std::string> values;  // empty: back to the default
+};
+
 struct Declaration {
+  ClusterSettings settings;
   std::optional<User> root;  // set: the cluster is closed
   std::vector<Role> roles;
   std::vector<User> users;

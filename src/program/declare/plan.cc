@@ -24,6 +24,7 @@ Status Attempt(const Declaration& all, frontend::RootClient& cluster, const Appl
   // Users come first, so that no new store is open for a moment.
   Plan plan;
   if (Status s = PlanUsers(all, cluster, options, &plan); !s.ok()) return s;
+  if (Status s = PlanSettings(all, cluster, &plan); !s.ok()) return s;
   if (Status s = PlanStores(all, cluster, options, &plan); !s.ok()) return s;
   if (Status s = PlanObjects(all, cluster, &plan); !s.ok()) return s;
   if (plan.size() < progress->fewest_steps) {

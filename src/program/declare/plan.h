@@ -34,6 +34,7 @@ Status Apply(const Declaration& all, frontend::RootClient& cluster, const ApplyO
 // These only read. Their steps refer to their arguments.
 Status PlanUsers(const Declaration& all, frontend::RootClient& cluster, const ApplyOptions& options,
                  Plan* plan);
+Status PlanSettings(const Declaration& all, frontend::RootClient& cluster, Plan* plan);
 Status PlanStores(const Declaration& all, frontend::RootClient& cluster,
                   const ApplyOptions& options, Plan* plan);
 Status PlanObjects(const Declaration& all, frontend::RootClient& cluster, Plan* plan);

@@ -20,6 +20,7 @@
 #include "src/program/admin/client_port.h"
 #include "src/program/admin/lookout.h"
 #include "src/program/admin/members_service.h"
+#include "src/program/admin/settings_service.h"
 #include "src/program/admin/status_service.h"
 #include "src/program/admin/stores_service.h"
 #include "src/program/admin/strangers_service.h"
@@ -282,6 +283,12 @@ Status ServerImpl::StartServices() {
     services_.push_back(*std::move(running));
   }
   services_.push_back(admin::ServeStrangers(*host_, port_->front_end()));
+  const auto tell_services = [this](const config::FlagValues& values) {
+    for (const auto& service : services_) service->OnSettings(values);
+  };
+  auto settings = admin::ServeSettings({*host_, port_->front_end(), *config_.settings,
+                                        tell_services, [this] { return status_->Look(); }});
+  services_.push_back(std::move(settings));
   services_.push_back(admin::ServeMembers(*host_, port_->front_end(), config_));
   if (objects_.node) objects_.node->Start();
   return OkStatus();
@@ -327,12 +334,11 @@ void ServerImpl::CallAsRoot(const std::string& path, std::string_view request, e
 void ServerImpl::LogTroubles() {
   logging::TroubleLog::Options options{.election_timeout = config_.election_timeout};
   if (config_.initial_cluster_given) options.listed = config_.initial_cluster;
-  if (const int64_t quota = config_.etcd.limits.quota_backend_bytes; quota > 0) {
-    options.quota_used = [this, quota] {
-      return static_cast<double>(frontend::DataBytes(host_->group().store().stats())) /
-             static_cast<double>(quota);
-    };
-  }
+  options.quota_used = [this] {
+    const int64_t quota = port_->front_end().QuotaOf(kFirstGroup);
+    const uint64_t bytes = frontend::DataBytes(host_->group().store().stats());
+    return quota > 0 ? static_cast<double>(bytes) / static_cast<double>(quota) : 0.0;
+  };
   troubles_ =
       std::make_unique<logging::TroubleLog>(env_.executor, *host_, names_, std::move(options));
 }

@@ -2,6 +2,7 @@
 
 #include "src/base/check.h"
 #include "src/cluster/apply/map_applier.h"
+#include "src/cluster/apply/settings_applier.h"
 #include "src/cluster/apply/trust_applier.h"
 #include "src/cluster/apply/version_applier.h"
 #include "src/services/etcd/state/appliers/alarm_applier.h"
@@ -23,6 +24,7 @@ Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms
   chain = std::make_unique<AuthApplier>(directory, std::move(chain));
   if (group == kFirstGroup) {
     chain = std::make_unique<apply::TrustApplier>(cluster, directory, std::move(chain));
+    chain = std::make_unique<apply::SettingsApplier>(versions, cluster, std::move(chain));
     chain = std::make_unique<apply::MapApplier>(cluster, std::move(map_changed), std::move(chain));
     chain = std::make_unique<MembershipApplier>(cluster, std::move(chain));
   }

@@ -16,6 +16,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/net/tls/network.h"
 #include "src/objects/backup/block_calls.h"
+#include "src/services/common/config/values.h"
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/wiring/calls.h"
 #include "src/services/s3/wiring/console_calls.h"
@@ -129,6 +130,10 @@ class RunningS3 final : public frontend::Running {
 
   void Stop(env::Duration grace, env::Task done) override {
     hosted_->Shutdown(grace, std::move(done));
+  }
+  void OnSettings(const config::FlagValues& values) override {
+    hosted_->node().SetTimes(*config::ParseDuration(values.Get("repair-after")),
+                             *config::ParseDuration(values.Get("scrub-interval")));
   }
   void Describe(cairnpb::Vitals* vitals) const override {
     vitals->set_s3_url(url_);

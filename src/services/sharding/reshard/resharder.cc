@@ -64,7 +64,8 @@ class MemberResharder final : public Resharder {
                   ReshardOptions options)
       : host_(host),
         calls_(order.calls()),
-        options_(std::move(options)),
+        given_(std::move(options)),
+        options_(given_),
         meter_(executor, host, order, options_.busy_seconds) {
     order.ExtendShards([this](ShardCopy& shard) {
       shard.Keep(std::make_shared<Exporter>(shard, options_));
@@ -77,6 +78,12 @@ class MemberResharder final : public Resharder {
   void Ask(GroupId root, ReshardRequest ask, env::Time deadline,
            absl::AnyInvocable<void(const Result<ReshardRequest::Answer>&)> done) override {
     Call(calls_, root, Place::kLeader, ask, deadline, std::move(done));
+  }
+
+  void FitInto(int64_t quota) override {
+    const ReshardOptions fitted = ReshardOptions(given_).FitInto(quota);
+    options_.split_bytes = fitted.split_bytes;
+    options_.merge_bytes = fitted.merge_bytes;
   }
 
   void Describe(cairnpb::Vitals* vitals) const override {
@@ -164,7 +171,8 @@ class MemberResharder final : public Resharder {
 
   member::HostView& host_;
   Calls& calls_;
-  const ReshardOptions options_;
+  const ReshardOptions given_;
+  ReshardOptions options_;  // its parts refer to these
   LoadMeter meter_;
   DriverStats stats_;
   std::map<GroupId, std::weak_ptr<Driver>> drivers_;

@@ -30,6 +30,9 @@ class Resharder {
   virtual void Ask(GroupId root, ReshardRequest ask, env::Time deadline,
                    absl::AnyInvocable<void(const Result<ReshardRequest::Answer>&)> done) = 0;
 
+  // As ReshardOptions::FitInto, on the options that it was made with.
+  virtual void FitInto(int64_t quota) = 0;
+
   // As in frontend::Running.
   virtual void Describe(cairnpb::Vitals* vitals) const = 0;
   virtual void AddMetrics(frontend::MetricsText* page) const = 0;

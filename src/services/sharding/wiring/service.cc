@@ -3,6 +3,7 @@
 #include <memory>
 #include <vector>
 
+#include "src/services/common/config/values.h"
 #include "src/services/common/process_stats.h"
 #include "src/services/sharding/gateway/gateways.h"
 #include "src/services/sharding/order/order.h"
@@ -16,12 +17,13 @@ class RunningShards final : public frontend::Running {
  public:
   explicit RunningShards(const frontend::Process& process)
       : order_(Order::Make(process.env.executor, process.host)),
-        resharder_(
-            Resharder::Make(process.env.executor, process.host, *order_,
-                            ReshardOptions{.busy_seconds = frontend::ReadBusySeconds}.FitInto(
-                                process.config.quota_backend_bytes))),
+        resharder_(Resharder::Make(process.env.executor, process.host, *order_,
+                                   {.busy_seconds = frontend::ReadBusySeconds})),
         gateways_(Gateways::Make(process.env.executor, process.host, *order_, process.clients)) {}
 
+  void OnSettings(const config::FlagValues& values) override {
+    resharder_->FitInto(config::ParseInteger(values.Get("quota-backend-bytes")).value_or(0));
+  }
   void Describe(cairnpb::Vitals* vitals) const override { resharder_->Describe(vitals); }
   void AddMetrics(frontend::MetricsText* page) const override { resharder_->AddMetrics(page); }
   std::vector<frontend::RootCall> RootCalls() override { return resharder_->RootCalls(); }

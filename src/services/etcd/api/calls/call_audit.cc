@@ -110,6 +110,7 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
      "catalogpb.Write"},
     {"Objects/Tokens"},
     {"Objects/Write", nullptr, "catalogpb.Write"},
+    {"Settings/List"},
     {"Stores/List"},
     {"Stores/Upload"},
     {"Trust/Certificates"},

@@ -1,0 +1,106 @@
+#include "src/program/cli/settings_command.h"
+
+#include <algorithm>
+#include <array>
+#include <string>
+#include <vector>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/cluster/monitor/words.h"
+#include "src/services/common/client/options.h"
+#include "src/services/common/client/output.h"
+#include "src/services/common/settings_calls.h"
+
+namespace cairn::cli {
+namespace {
+
+template <class Answer>
+Result<Answer> AskAboutSettings(const frontend::Invocation& call, const char* path,
+                                const std::string& request) {
+  const auto cluster = call.connect();
+  if (!cluster.ok()) return cluster.status();
+  const Result<std::string> bytes = (*cluster)->Ask(path, request);
+  if (!bytes.ok()) return bytes.status();
+  if (auto answer = codec::Parse<Answer>(*bytes)) return *std::move(answer);
+  return Status(StatusCode::kInternal, "the member's answer is malformed");
+}
+
+client::Listing::Cell SettingCell(const std::string& value) {
+  return {value.empty() ? "-" : monitor::Printable(value), Quoted(value)};
+}
+
+client::Listing::Cell OtherValuesCell(const std::vector<frontend::OwnValue>& others) {
+  std::vector<std::string> texts, objects;
+  for (const frontend::OwnValue& other : others) {
+    texts.push_back(monitor::Printable(other.member) + ": " + SettingCell(other.value).text);
+    objects.push_back("{\"member\":" + Quoted(other.member) + ",\"value\":" + Quoted(other.value) +
+                      "}");
+  }
+  return {texts.empty() ? "-" : Join(texts, "; "), "[" + Join(objects, ",") + "]"};
+}
+
+std::string ShowSettings(const frontend::Invocation& call,
+                         const std::vector<frontend::SettingRow>& rows) {
+  constexpr std::array<const char*, 4> kStates = {"default", "set", "paused", "unknown"};
+  client::Listing listing({"NAME", "VALUE", "STATE", "DEFAULT", "OWN-FLAGS"});
+  for (const frontend::SettingRow& row : rows) {
+    const std::string state = kStates[std::min(static_cast<size_t>(row.state), kStates.size() - 1)];
+    listing.Add({SettingCell(row.name), SettingCell(row.value), state, SettingCell(row.fallback),
+                 OtherValuesCell(row.others)});
+  }
+  return call.On("json") ? client::JsonList("settings", listing.objects()) : listing.Table();
+}
+
+Result<int> ListSettings(const frontend::Invocation& call) {
+  const auto list = AskAboutSettings<frontend::SettingList>(call, frontend::kListSettingsCall, "");
+  if (!list.ok()) return client::Finish(list.status());
+  if (list->outdated) frontend::Complain("the member has no leader, so this may be old", 0);
+  return client::Finish(ShowSettings(call, list->rows));
+}
+
+Result<int> ChangeSettings(const frontend::Invocation& call) {
+  frontend::SettingsChange change;
+  const bool sets = call.Is("set");
+  for (const std::string& word : call.operands) {
+    const size_t equals = word.find('=');
+    if (sets == (equals == std::string::npos))
+      return Invalid(sets ? "write each setting as NAME=VALUE" : "give only the names");
+    const std::string name = word.substr(0, equals), value = sets ? word.substr(equals + 1) : "";
+    // A script's variable may be empty by mistake.
+    if (sets && value.empty())
+      return Invalid(Quoted(name) + " has no value; `cairn settings rm` brings its default back");
+    if (!change.values.emplace(name, value).second) return Invalid(Quoted(name) + " comes twice");
+  }
+  auto answer = AskAboutSettings<frontend::SettingsChanged>(call, frontend::kChangeSettingsCall,
+                                                            codec::Encode(change));
+  if (!answer.ok()) return client::Finish(answer.status());
+  if (!answer->refusal.empty()) return Invalid(monitor::Printable(answer->refusal));
+  std::vector<frontend::SettingRow>& rows = answer->now.rows;
+  std::erase_if(rows, [&](const auto& row) { return !change.values.contains(row.name); });
+  const Result<int> printed = client::Finish(ShowSettings(call, rows));
+  if (std::ranges::any_of(rows, [](const auto& row) { return !row.others.empty(); }))
+    frontend::Complain("the members under OWN-FLAGS keep their values until those flags go", 0);
+  return printed;
+}
+
+}  // namespace
+
+frontend::Command SettingsCommand() {
+  return {
+      "settings",
+      frontend::Task::kCluster,
+      "show and change backups, quotas and other settings of all members",
+      R"(The cluster keeps these settings, and all members follow a change without a restart. Each has
+the name and the syntax of a flag of `cairn server`. A member that is given that flag keeps its own
+value. With authentication on, this needs the role root. See docs/operating/settings.md.)",
+      {{"ls", "", "show each setting, its default, and the members whose flags differ",
+        ListSettings},
+       {"set", "NAME=VALUE...", "change these settings, all or none", ChangeSettings},
+       {"rm", "NAME...", "bring the defaults of these settings back", ChangeSettings}},
+      {{"", {client::kJsonFlag}}, client::ConnectionFlags()},
+      "cairn settings set backup-repository=/mnt/backups backup-every=10m",
+      "0 if it is done. 1 if not; the message says why. 2 if a name or a value is wrong."};
+}
+
+}  // namespace cairn::cli

@@ -1,0 +1,10 @@
+// `cairn settings`: shows and changes what the cluster keeps for all members.
+#pragma once
+
+#include "src/services/common/command.h"
+
+namespace cairn::cli {
+
+frontend::Command SettingsCommand();
+
+}  // namespace cairn::cli
