@@ -15,6 +15,7 @@ ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
 IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common/client/",
                         "src/services/etcd/migration/", "src/services/etcd/stores/", "src/services/etcd/users/",
                         "src/services/jobs/local/", "src/services/pki/installation.", "src/services/pki/member_calls.",
+                        "src/services/pki/checks.",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
                         "src/services/mount/fuse/", "src/services/volumes/sqlite/",
                         "src/services/volumes/wiring/local_database.cc",
@@ -91,7 +92,7 @@ SYSTEM_ALLOWED = {
         ({"filesystem", "sys/mman.h", "unistd.h"}, "looks at the real system, and hands bwrap a file in memory"),
     "src/services/jobs/sandbox/sandbox.cc": ({"sys/resource.h", "unistd.h"}, "names rlimits, and reads bwrap's error"),
     "src/services/jobs/wiring/worker_command.cc": ({"csignal"}, "the process itself: names of signals"),
-    "src/services/pki/join_command.cc": ({"csignal"}, "names of signals"),
+    "src/services/pki/installation.cc": ({"csignal"}, "names of signals"),
     "src/services/s3/wiring/data_node_command.cc": ({"csignal"}, "the process itself: names of signals"),
     "src/services/jobs/local/run_job.cc":
         ({"poll.h", "signal.h", "sys/signalfd.h"}, "the signals of the command's own process"),

@@ -132,8 +132,12 @@ class SetUp(unittest.TestCase):
                            cairn fs create home; mkdir home; cairn mount home home
                            cairn volume create shop --link db; {SQL} 'create table t(x)'""")
         load = m1.spawn(ROOT + LOAD)
-        first_end = max(end_of(other, "/var/lib/cairn-data-node/pki/peer.pem"),
-                        *(end_of(m, f"{pki}/peer.pem") for m in (m1, m2, m3) for pki in (PKI, WORKER_PKI)))
+
+        def last_end() -> float:
+            return max(end_of(other, "/var/lib/cairn-data-node/pki/peer.pem"),
+                       *(end_of(m, f"{pki}/peer.pem") for m in (m1, m2, m3) for pki in (PKI, WORKER_PKI)))
+        wait_for(lambda: last_end() < time.time() + 21, "all certificates have the cluster's lifetime")
+        first_end = last_end()
         self.check_strangers(m2, other)
         wait_for(lambda: time.time() > first_end + 1, "all certificates from before the load have expired")
         m1.path("/run/stop").touch()
@@ -186,10 +190,12 @@ class SetUp(unittest.TestCase):
             token = bytearray(base64.urlsafe_b64decode(join.partition("_")[2] + "=="))
             token[at] ^= 1
             self.refused(m2, f"echo cairn1_{base64.urlsafe_b64encode(token).decode()} | cairn join -", text)
-        self.refused(m2, m1.must(ROOT + "cairn invite worker").strip() + " --address=m1", "not for the address")
+        self.refused(m2, m1.must(ROOT + "cairn invite worker").strip() + " --address=m1 --skip-checks",
+                     "not for the address")
         wait_for(lambda: time.time() > made + 1, "the token has expired")
         self.refused(m2, short, "has expired")
         self.refused(m2, join + " --name=m1", "the member m1 has this name")
+        m2.must(f"test ! -e /etc/cairn; runuser -u cairn -- mkdir {PKI}")
         for file in (f"{PKI}/peer-ca.pem", "/etc/cairn/worker.token", "/etc/cairn.yml.next"):
             self.refused(m2, f"mkdir {file}.new; trap 'rmdir {file}.new' EXIT; {join}", "Is a directory")
         m2.must(join + " --no-start")
@@ -202,7 +208,7 @@ class SetUp(unittest.TestCase):
         wait_for(lambda: re.search("removed from|member not found", m1.run(remove)[1]), "m2 is removed",
                  explain=lambda: m1.run(remove)[1])
         wait_for(lambda: "was removed" in m2.run(spare)[1], "it knows that")
-        m2.must("systemctl stop cairn; systemctl stop cairn-worker; rm -r /etc/cairn.yml /var/lib/cairn/{data,pki}")
+        m2.must(f"cairn leave --yes; test ! -e {PKI}; test ! -e {WORKER_PKI}")
         self.refused(m2, join, "another machine has used the token")
         m2.must(spare)
         self.wait_healthy(m2)

@@ -5,10 +5,15 @@
 #include <net/if.h>
 #include <netdb.h>
 #include <pwd.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <charconv>
+#include <csignal>
+#include <filesystem>
+#include <fstream>
 
 #include "src/base/invalid.h"
 #include "src/env/posix/address.h"
@@ -23,6 +28,27 @@ std::string NumericHost(const sockaddr* address, socklen_t length) {
   char host[NI_MAXHOST] = {};
   ::getnameinfo(address, length, host, sizeof host, nullptr, 0, NI_NUMERICHOST);
   return host;
+}
+
+std::vector<std::string> NamesOrNone(const std::string& folder) {
+  Result<std::vector<std::string>> names = PosixFileSystem().List(folder);
+  return names.ok() ? *std::move(names) : std::vector<std::string>();
+}
+
+// `folder` is such as /proc/123. Links are compared as text, because a stat of the process's other files
+// could hang on a dead mount.
+bool HoldsLockOn(const std::string& folder, const std::string& file) {
+  for (const std::string& fd : NamesOrNone(folder + "/fd")) {
+    std::error_code gone;
+    if (std::filesystem::read_symlink(folder + "/fd/" + fd, gone) != file) continue;
+    // The same path may be another file in a container.
+    if (!std::filesystem::equivalent(folder + "/fd/" + fd, file, gone)) continue;
+    std::ifstream facts(folder + "/fdinfo/" + fd);
+    for (std::string line; std::getline(facts, line);) {
+      if (line.starts_with("lock:")) return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace
@@ -78,6 +104,11 @@ ActingAs::~ActingAs() {
   CHECK(done, "cannot change the user back");
 }
 
+bool BelongsTo(const std::string& path, Account account) {
+  struct stat facts = {};
+  return ::stat(path.c_str(), &facts) == 0 && facts.st_uid == account.user;
+}
+
 Status MakePublicFolder(const std::string& path) {
   PosixFileSystem files;
   if (files.Exists(path)) return OkStatus();
@@ -88,8 +119,7 @@ Status MakePublicFolder(const std::string& path) {
 }
 
 Status MakeFolderFor(const std::string& path, Account account) {
-  struct stat facts = {};
-  if (::stat(path.c_str(), &facts) == 0 && facts.st_uid == account.user) return OkStatus();
+  if (BelongsTo(path, account)) return OkStatus();
   if (Status s = MakePublicFolder(path); !s.ok()) return s;
   Result<std::vector<std::string>> names = PosixFileSystem().List(path);
   if (!names.ok()) return names.status();
@@ -108,6 +138,30 @@ Status ReplacePublicFile(const std::string& path, const std::string& contents) {
   if (::chmod(beside.c_str(), 0644) != 0) return FileError("change the mode of", beside, errno);
   if (Status s = files.Rename(beside, path); !s.ok()) return s;
   return files.SyncDirectory(ParentOf(path));
+}
+
+// After a failure, its reader gets the error.
+MemoryFile::MemoryFile(const std::string& contents) : file_(::memfd_create("cairn", MFD_CLOEXEC)) {
+  [[maybe_unused]] const ssize_t written = ::write(file_.get(), contents.data(), contents.size());
+}
+
+// The system names no process for such a lock, because it belongs to an open file.
+std::optional<int> HolderOf(const std::string& lock_file) {
+  PosixFileSystem files;
+  if (!files.Exists(lock_file)) return std::nullopt;
+  const std::string file = RealPath(lock_file);
+  for (const std::string& name : NamesOrNone("/proc")) {
+    int id = 0;
+    std::from_chars(name.data(), name.data() + name.size(), id);
+    if (id > 0 && HoldsLockOn("/proc/" + name, file)) return id;
+  }
+  return std::nullopt;
+}
+
+bool TerminateHolderOf(const std::string& lock_file) {
+  const std::optional<int> holder = HolderOf(lock_file);
+  if (holder) ::kill(*holder, SIGTERM);
+  return holder.has_value();
 }
 
 }  // namespace cairn::env::posix

@@ -1,4 +1,4 @@
-// What a command that sets a machine up needs of it: its addresses and its users.
+// What a command that sets a machine up needs of it: its addresses, users and processes.
 #pragma once
 
 #include <cstdint>
@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/status.h"
+#include "src/env/posix/descriptor.h"
 
 namespace cairn::env::posix {
 
@@ -34,11 +35,31 @@ class ActingAs {
   const Account before_ = OwnAccount();
 };
 
+// False if the path is missing.
+bool BelongsTo(const std::string& path, Account account);
 // Everybody may read the folders that it makes, whatever the umask.
 Status MakePublicFolder(const std::string& path);
 // Makes a folder for this account alone. One of another owner must be empty.
 Status MakeFolderFor(const std::string& path, Account account);
 // As ReplaceFile, but everybody may read it.
 Status ReplacePublicFile(const std::string& path, const std::string& contents);
+
+// A file for code that wants a path. It is on no disk, and goes with this object.
+class MemoryFile {
+ public:
+  explicit MemoryFile(const std::string& contents = "");
+
+  int descriptor() const { return file_.get(); }
+  // Only for this process.
+  std::string path() const { return "/proc/self/fd/" + std::to_string(file_.get()); }
+
+ private:
+  const Descriptor file_;
+};
+
+// The id of a process that has this file from FileSystem::Lock, as far as this process may see.
+std::optional<int> HolderOf(const std::string& lock_file);
+// Sends it SIGTERM. False: there is none.
+bool TerminateHolderOf(const std::string& lock_file);
 
 }  // namespace cairn::env::posix

@@ -42,7 +42,7 @@ std::string EncodeDiskIdentity(DiskId disk, uint64_t store) {
                                            codec::Fixed(disk), codec::Fixed(store)));
 }
 
-Result<DiskId> ReadDiskIdentity(env::FileSystem& files, const std::string& path, uint64_t store) {
+Result<DiskLabel> ReadLabelFile(env::FileSystem& files, const std::string& path) {
   const Result<std::string> bytes = env::ReadWholeFileAround(files, path);
   if (!bytes.ok()) return bytes.status();
   WireReader reader(codec::WithoutChecksum(*bytes).value_or(""));
@@ -55,16 +55,47 @@ Result<DiskId> ReadDiskIdentity(env::FileSystem& files, const std::string& path,
     return Status(StatusCode::kFailedPrecondition, path + " was written by a newer program");
   }
   const DiskId disk(reader.U64());
-  if (reader.U64() != store) {
+  return DiskLabel{disk, reader.U64()};
+}
+
+Result<DiskId> ReadDiskIdentity(env::FileSystem& files, const std::string& path, uint64_t store) {
+  const Result<DiskLabel> label = ReadLabelFile(files, path);
+  if (!label.ok()) return label.status();
+  if (label->store != store) {
     return Status(StatusCode::kFailedPrecondition,
                   env::ParentOf(path) +
                       " holds the objects of another store; choose another "
                       "folder, and keep this one: a backup of that store may need its bytes");
   }
-  return disk;
+  return label->id;
+}
+
+Status CheckEmptyForDisk(env::FileSystem& files, const std::string& path) {
+  const Result<std::vector<std::string>> names = files.List(path);
+  if (names.status().code() == StatusCode::kNotFound) return OkStatus();
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    // A crash during the first start may leave the last two.
+    if (name == "lost+found" || name == "lock" || name == "identity.new") continue;
+    return {StatusCode::kFailedPrecondition,
+            path + " has no identity file, but has " + name + "; a new disk needs an empty folder"};
+  }
+  return OkStatus();
 }
 
 }  // namespace
+
+Result<DiskLabel> ReadDiskLabel(env::FileSystem& files, const std::string& folder) {
+  Status failure;
+  for (const char* name : kIdentityFiles) {
+    if (!files.Exists(folder + name)) continue;
+    Result<DiskLabel> label = ReadLabelFile(files, folder + name);
+    if (label.ok()) return label;
+    failure = label.status();
+  }
+  if (failure.ok()) failure = CheckEmptyForDisk(files, folder);
+  return failure.ok() ? Status(StatusCode::kNotFound, folder + " is no disk yet") : failure;
+}
 
 DiskFolder::DiskFolder(env::FileSystem& files, DiskOptions options)
     : files_(files),
@@ -113,16 +144,7 @@ Status DiskFolder::MayBecomeNew() const {
                                          ", or remove " + MountNote() + " to make a new disk"};
     }
   }
-  const Result<std::vector<std::string>> names = files_.List(path);
-  if (names.status().code() == StatusCode::kNotFound) return OkStatus();
-  if (!names.ok()) return names.status();
-  for (const std::string& name : *names) {
-    // A crash during the first start may leave the last two.
-    if (name == "lost+found" || name == "lock" || name == "identity.new") continue;
-    return {StatusCode::kFailedPrecondition,
-            path + " has no identity file, but has " + name + "; a new disk needs an empty folder"};
-  }
-  return OkStatus();
+  return CheckEmptyForDisk(files_, path);
 }
 
 Result<DiskId> DiskFolder::Identify(DiskId fresh) const {

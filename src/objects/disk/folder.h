@@ -14,6 +14,13 @@
 
 namespace cairn::objects {
 
+struct DiskLabel {
+  DiskId id;
+  uint64_t store = 0;
+};
+// Whose disk a folder is. It changes nothing. NotFound: it is missing or empty, so it may become a disk.
+Result<DiskLabel> ReadDiskLabel(env::FileSystem& files, const std::string& folder);
+
 class DiskFolder {
  public:
   struct Claim {

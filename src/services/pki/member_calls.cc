@@ -2,10 +2,8 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/invalid.h"
-#include "src/base/log.h"
-#include "src/base/text.h"
+#include "src/services/common/config/address.h"
 #include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/client/endpoint_list.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::pki {
@@ -29,80 +27,106 @@ bool IsDoneAlready(const Result<std::string>& answer) {
 
 }  // namespace
 
-Result<std::string> MemberCalls::Call(const std::string& path, const std::string& request) const {
-  const Result<membership::Url> url = membership::ParseUrl(UrlOf(host, kClientPort));
-  if (!url.ok()) return url.status();
+client::Options OptionsFor(const std::vector<std::string>& hosts, const std::string& ca_file,
+                           const Folder* root) {
   client::Options options;
-  options.endpoints = {*url};
+  for (const std::string& host : hosts) {
+    if (const auto url = membership::ParseUrl(config::UrlOf(host, kClientPort)); url.ok())
+      options.endpoints.push_back(*url);
+  }
   options.ca_file = ca_file;
   options.verify_server = !ca_file.empty();
+  options.command_timeout = env::seconds(15);  // kCheckCall waits for silent ports
   if (root != nullptr) {
     options.cert_file = root->PathOf("root.pem");
     options.key_file = root->PathOf("root.key");
   }
-  env::posix::RealEnv real;
-  const auto dialer = client::Dialer::Create(real.env(), options);
-  if (!dialer.ok()) return dialer.status();
+  return options;
+}
+
+Result<std::string> MemberCalls::Await(const std::function<void(etcd::Client::OnReply)>& begin) {
+  if (options_.endpoints.empty()) return Invalid("no member's address is known");
+  if (dialer_ == nullptr) {
+    auto dialer = client::Dialer::Create(real_.env(), options_);
+    if (!dialer.ok()) return dialer.status();
+    dialer_ = *std::move(dialer);
+  }
+  if (!members_) members_.emplace(*dialer_);
+  real_.loop().RunTurn({});  // timeouts count from the loop's clock, which has stood still
   std::optional<Result<std::string>> answer;
-  etcd::EndpointList member(**dialer);
-  member.Ask(path, request, {LastingError, /*rounds=*/1, patience},
-             [&](Result<std::string> message) { answer = std::move(message); });
+  begin([&answer](Result<std::string> message) { answer = std::move(message); });
   while (!answer) {
-    if (Status s = still_runs(); !s.ok()) return s;
-    real.loop().RunTurn(env::milliseconds(100));
+    if (Status s = still_runs_(); !s.ok()) {
+      members_.reset();
+      return s;
+    }
+    real_.loop().RunTurn(env::milliseconds(100));
   }
   return *std::move(answer);
 }
 
-Status MemberCalls::CloseCluster() const {
+Result<std::string> MemberCalls::Ask(const std::string& path, const std::string& request) {
+  return Await([&](etcd::Client::OnReply done) {
+    members_->Ask(path, request, {LastingError, /*rounds=*/1, patience_}, std::move(done));
+  });
+}
+
+Result<std::string> MemberCalls::Tell(const std::string& path, const std::string& request) {
+  return Await([&](etcd::Client::OnReply done) {
+    members_->current().Call(path, request, std::move(done));
+  });
+}
+
+Status MemberCalls::CloseCluster() {
   etcdserverpb::AuthUserAddRequest user;
   user.set_name("root");
   user.mutable_options()->set_no_password(true);
-  Result<std::string> done = Call("/etcdserverpb.Auth/UserAdd", user.SerializeAsString());
+  Result<std::string> done = Ask("/etcdserverpb.Auth/UserAdd", user.SerializeAsString());
   if (!IsDoneAlready(done)) return done.status();
   etcdserverpb::AuthUserGrantRoleRequest grant;
   grant.set_user("root");
   grant.set_role("root");
-  done = Call("/etcdserverpb.Auth/UserGrantRole", grant.SerializeAsString());
-  if (done.ok()) done = Call("/cairnpb.Users/SetClosed", std::string(auth::kClosedMessage));
+  done = Ask("/etcdserverpb.Auth/UserGrantRole", grant.SerializeAsString());
+  if (done.ok()) done = Ask("/cairnpb.Users/SetClosed", std::string(auth::kClosedMessage));
   return done.status();
 }
 
-Status MemberCalls::MoveMember(uint64_t id, const std::string& peer_url) const {
+Status MemberCalls::MoveMember(uint64_t id, const std::string& peer_url) {
   etcdserverpb::MemberUpdateRequest update;
   update.set_id(id);
   update.add_peerurls(peer_url);
-  return Call("/etcdserverpb.Cluster/MemberUpdate", update.SerializeAsString()).status();
+  return Ask("/etcdserverpb.Cluster/MemberUpdate", update.SerializeAsString()).status();
 }
 
-Result<std::string> MemberCalls::AddMember(const std::string& name,
-                                           const std::string& peer_url) const {
+Result<MemberCalls::Others> MemberCalls::AddMember(const std::string& name,
+                                                   const std::string& peer_url) {
   etcdserverpb::MemberListRequest fresh;
   fresh.set_linearizable(true);
-  const auto listed = Call("/etcdserverpb.Cluster/MemberList", fresh.SerializeAsString());
-  if (!listed.ok()) return listed;
+  const auto listed = Ask("/etcdserverpb.Cluster/MemberList", fresh.SerializeAsString());
+  if (!listed.ok()) return listed.status();
   etcdserverpb::MemberListResponse list;
   if (!list.ParseFromString(*listed)) return Invalid("the list of members is malformed");
-  std::vector<std::string> others;
-  bool added = false;  // by an earlier attempt
+  Others others;
+  bool added = false;  // by kRedeemCall, or by an earlier attempt
   for (const etcdserverpb::Member& member : list.members()) {
     const bool here = std::ranges::count(member.peerurls(), peer_url) > 0;
     added = added || here;
     if (member.name().empty()) continue;  // it has never run
     if (here || member.name() == name) {
       return Invalid("the member " + member.name() + " has this " + (here ? "address" : "name") +
-                     ". To replace it, run `etcdctl member remove " + log::Hex(member.id()) +
+                     ". To replace it, run `cairn member rm " + member.name() +
                      "` on another one, and repeat this command. Otherwise give " +
                      (here ? "--address" : "--name"));
     }
-    for (const std::string& url : member.peerurls()) others.push_back(member.name() + "=" + url);
+    for (const std::string& url : member.peerurls())
+      others.entries.push_back(member.name() + "=" + url);
+    if (!member.clienturls().empty()) others.client_urls.push_back(member.clienturls(0));
   }
-  const std::string cluster = Join(others, ",");
-  if (added) return cluster;
+  if (added) return others;
   etcdserverpb::MemberAddRequest add;
   add.add_peerurls(peer_url);
-  const auto done = Call("/etcdserverpb.Cluster/MemberAdd", add.SerializeAsString());
-  if (IsDoneAlready(done)) return cluster;
+  const auto done = Ask("/etcdserverpb.Cluster/MemberAdd", add.SerializeAsString());
+  if (IsDoneAlready(done)) return others;
   return Invalid(
       "the cluster takes no member now: " + done.status().message() +
       ". Start or remove each member that `cairn status` misses, and repeat this command");

@@ -1,27 +1,53 @@
-// MemberCalls: the blocking calls of `cairn init` and `cairn join` to one member. All may be repeated.
+// MemberCalls: the blocking calls of `cairn init`, `join` and `leave`. All may be repeated.
 #pragma once
 
 #include <functional>
+#include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "src/env/posix/real_env.h"
+#include "src/services/common/command.h"
+#include "src/services/etcd/client/endpoint_list.h"
 #include "src/services/pki/folder.h"
 
 namespace cairn::pki {
 
-struct MemberCalls {
-  std::string host;
-  std::string ca_file = {};      // empty: the member is not checked
-  const Folder* root = nullptr;  // has root's certificate; null: it shows none
-  env::Duration patience = env::seconds(60);
-  std::function<Status()> still_runs = OkStatus;
+// For the client ports of these hosts. Without `ca_file`, the members are not checked. `root` has root's
+// certificate, and may be null.
+client::Options OptionsFor(const std::vector<std::string>& hosts, const std::string& ca_file,
+                           const Folder* root = nullptr);
 
-  // Tries again while the member is unavailable.
-  Result<std::string> Call(const std::string& path, const std::string& request) const;
-  Status CloseCluster() const;
-  Status MoveMember(uint64_t id, const std::string& peer_url) const;
-  // Returns the other members, as --initial-cluster takes them.
-  Result<std::string> AddMember(const std::string& name, const std::string& peer_url) const;
+class MemberCalls final : public frontend::RootClient {
+ public:
+  // It reads the files of `options` at the first call. Once `still_runs` fails, so do all calls.
+  explicit MemberCalls(client::Options options, env::Duration patience = env::seconds(60),
+                       std::function<Status()> still_runs = OkStatus)
+      : options_(std::move(options)), patience_(patience), still_runs_(std::move(still_runs)) {}
+
+  // Tries again while the members are unavailable, for `patience`.
+  Result<std::string> Ask(const std::string& path, const std::string& request) override;
+  Result<std::string> Tell(const std::string& path, const std::string& request) override;
+
+  Status CloseCluster();
+  Status MoveMember(uint64_t id, const std::string& peer_url);
+
+  struct Others {
+    std::vector<std::string> entries;  // for --initial-cluster
+    std::vector<std::string> client_urls;
+  };
+  Result<Others> AddMember(const std::string& name, const std::string& peer_url);
+
+ private:
+  Result<std::string> Await(const std::function<void(etcd::Client::OnReply)>& begin);
+
+  const client::Options options_;
+  const env::Duration patience_;
+  const std::function<Status()> still_runs_;
+  env::posix::RealEnv real_;
+  std::unique_ptr<client::Dialer> dialer_;
+  std::optional<etcd::EndpointList> members_;
 };
 
 }  // namespace cairn::pki

@@ -44,19 +44,4 @@ Result<JoinToken> ParseJoinToken(std::string_view text) {
   return Invalid("this is not a whole join token; `cairn invite` makes one");
 }
 
-bool IsHost(const std::string& text) {
-  const auto fits = [](char c) {
-    return absl::ascii_isalnum(c) || c == '-' || c == '.' || c == ':';
-  };
-  if (text.size() > 253 || !std::ranges::all_of(text, fits)) return false;
-  const std::string ip = tls::IpAddressBytes(text);
-  if (!ip.empty()) return ip.find_first_not_of('\0') != std::string::npos;
-  return text.find(':') == std::string::npos && std::ranges::count(Split(text, '.'), "") == 0;
-}
-
-std::string UrlOf(const std::string& host, std::string_view port, std::string_view scheme) {
-  return std::string(scheme) + "://" +
-         (host.find(':') == std::string::npos ? host : "[" + host + "]") + ":" + std::string(port);
-}
-
 }  // namespace cairn::pki

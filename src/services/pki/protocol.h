@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "src/cluster/trust/record.h"
+#include "src/services/common/config/address.h"
 #include "src/services/common/pki.h"
 
 namespace cairn::pki {
@@ -169,9 +170,7 @@ std::string InvitationId(std::string_view hash);
 std::string FormatJoinToken(const JoinToken& token);
 Result<JoinToken> ParseJoinToken(std::string_view text);
 
-// Whether this is a host name, or the IP address of one machine.
-bool IsHost(const std::string& text);
-std::string UrlOf(const std::string& host, std::string_view port,
-                  std::string_view scheme = "https");
+using config::IsHost;
+using config::UrlOf;
 
 }  // namespace cairn::pki

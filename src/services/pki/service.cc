@@ -6,6 +6,7 @@
 #include "src/services/etcd/api/calls/call_audit.h"
 #include "src/services/etcd/wiring/etcd_front_end.h"
 #include "src/services/pki/authority_calls.h"
+#include "src/services/pki/check_service.h"
 #include "src/services/pki/invitations.h"
 #include "src/services/pki/join_command.h"
 #include "src/services/pki/keeper.h"
@@ -85,6 +86,7 @@ class Authority final : public frontend::Running {
     process.clients.ExtendFirst([this](etcd::StoreApi& api) { ServeAll(api); });
     if (config_.folder.empty()) return;
     parts_.emplace(process, config_.folder, config_.With(config_.settings));
+    checks_.emplace(process);
     keeper_.emplace(*parts_, process.removed);
     nodes_.emplace(*parts_, *keeper_);
   }
@@ -107,6 +109,8 @@ class Authority final : public frontend::Running {
 
   void ServeAll(etcd::StoreApi& api) {
     Serve(api, kAuthorityCall, Open::kToAll, ShowAuthority);
+    Serve(api, kCheckCall, Open::kToAll,
+          [this](Parts& parts, const Call& call) { return checks_->Serve(parts, call); });
     Serve(api, kRedeemCall, Open::kToAll, Redeem);
     Serve(api, kStandingCall, Open::kToAll, TellStanding);
     Serve(api, kEditionCall, Open::kToAll, [this](Parts&, const Call&) { return TellEdition(); });
@@ -179,6 +183,7 @@ class Authority final : public frontend::Running {
 
   const PkiConfig config_;
   std::optional<Parts> parts_;  // these three are there unless the service is off
+  std::optional<CheckService> checks_;
   std::optional<Keeper> keeper_;
   std::optional<RecordedNodes> nodes_;
   uint64_t last_call_ = 0;

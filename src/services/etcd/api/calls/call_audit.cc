@@ -82,6 +82,7 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
     {"Jobs/Inquire"},
     {"Jobs/Kill", nullptr, "jobspb.Inquiry"},
     {"Join/Authority"},
+    {"Join/Check"},
     {"Join/CheckIn"},
     {"Join/Edition"},
     {"Join/Redeem"},  // it writes a line of its own
