@@ -1,4 +1,4 @@
-# Three members on one machine, for trying Cairn: docs/operating/setup.md#containers.
+# Three members on one machine, for trying Cairn: docs/operating/containers.md#compose.
 name: cairn
 
 x-member: &member
@@ -10,6 +10,7 @@ x-member: &member
     - --data-dir=/var/lib/cairn/data
     - --disk=/var/lib/cairn/objects
     - --initial-cluster=m1=http://m1:2380,m2=http://m2:2380,m3=http://m3:2380
+    - --initial-cluster-state=auto
     - --listen-peer-urls=http://0.0.0.0:2380
     - --listen-client-urls=http://0.0.0.0:2379
     - --listen-data-urls=http://0.0.0.0:2382

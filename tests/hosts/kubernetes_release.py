@@ -109,8 +109,8 @@ class SecureRelease(Release):
         self.tls, self.login = authority.ssl_context(), ("root", self.secrets["app"]["root.password"])
         self.key = ("load", self.secrets["app"]["load.secret"])
         self.flags = ["--user=root", "--password-file=/app/root.password"]
-        self.repository = {"repository": f"http://{holder.ADDRESS}:9000/backups", "credentialsSecret": "aws",
-                           "keySecret": "keys"}
+        self.repository = {"repository": f"http://{holder.ADDRESS}:9000/backups/{namespace}",
+                           "credentialsSecret": "aws", "keySecret": "keys"}
         self.values.update(
             tlsSecret="pods", masterKeySecret="keys", apply={"file": DECLARED, "secret": "app"},
             shrink={"passwordSecret": "app"}, extraEnv=[{"name": "ETCD_LOG_FORMAT", "value": "text"}],

@@ -138,7 +138,6 @@ spec:
             - server
             - --name=$(POD)
             - --data-dir=/var/lib/cairn/data
-            - --initial-cluster-needs-all
             - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
             - --initial-advertise-peer-urls={{ $self }}:2380
             - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
