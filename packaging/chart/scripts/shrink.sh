@@ -3,7 +3,8 @@
 for name in $LEAVING; do
   members=$(cairn member ls --json "$@")
   case $members in *"\"$name\""*) ;; *) continue ;; esac
-  [ "$DISKS" = 0 ] || cairn disk drain "$name" --fewer-copies="$FEWER_COPIES" "$@"
+  # The flag also lets stripes that need more machines than stay become copies again, as 2+2 must on three.
+  [ "$DISKS" = 0 ] || cairn disk drain "$name" --fewer-copies "$@"
   # The cluster refuses while a store still needs this member, in place of the one that left before.
   tries=60
   until cairn member rm "$name" --yes "$@"; do

@@ -48,7 +48,6 @@ spec:
           env:
             - {name: LEAVING, value: "{{ range untilStep $members $before 1 | reverse }}{{ $.Release.Name }}-{{ . }} {{ end }}"}
             - {name: DISKS, value: {{ int .Values.disks.count | quote }}}
-            - {name: FEWER_COPIES, value: {{ lt $members 3 | quote }}}
             {{- include "cairn.more" .Values.extraEnv | indent 12 }}
           envFrom: {{ .Values.extraEnvFrom | default list | toJson }}
           volumeMounts: {{- include "cairn.mounts" . | nindent 12 }}
