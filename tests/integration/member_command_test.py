@@ -129,11 +129,17 @@ class MemberCommand(unittest.TestCase):
             for store, member in (("default", m2), ("shop", m1), ("default", m3)):
                 lead = run_cairn("store", "lead", store, member.name, f"--endpoints={m1.endpoint()}")
                 self.assertEqual(lead.stdout.split()[::2], [member.name, "leads"], lead)
-            m1.post("/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": "1", "alarm": "NOSPACE"})
+            alarm = {"action": "ACTIVATE", "memberID": "1", "alarm": "NOSPACE"}
+            m1.post("/v3/maintenance/alarm", alarm)
             cluster.passes("store", "disarm", "default")
             cluster.put_again("k", "v")
             self.assertIn("at revision 2", cluster.passes("store", "compact", "default"))
             self.assertIn("compacted", cluster.etcdctl("get", "k", "--rev=1", check=False).stderr)
+            cluster.passes("store", "save", "shop", saved := str(cluster.folder / "shop.db"))
+            cluster.passes("store", "create", "copy", "--sharded", f"--from={saved}")
+            m1.post("/v3/maintenance/alarm", alarm, {"cairn-store": "copy"})
+            cluster.passes("store", "disarm", "copy")
+            self.assertNotIn("alarms", m1.post("/v3/maintenance/alarm", {}, {"cairn-store": "copy"}))
 
     def test_members_move_one_after_another(self):
         with Members(production=False) as cluster:
@@ -152,6 +158,14 @@ class MemberCommand(unittest.TestCase):
             cluster.start()
             self.assertEqual({name: (row["peer_urls"], row["client_urls"]) for name, row in cluster.listed().items()},
                              {m.name: ([m.peer_url()], [m.client_url()]) for m in cluster.members})
+
+            # A pod of another cluster dials a name that leads here, as it does while DNS is out of date.
+            pod = cluster.new_member("pod")
+            pod.extra = ["--initial-cluster-state=auto"]
+            pod.initial_cluster = f"pod={pod.peer_url()},other={member.peer_url().replace('127.0.0.1', '127.1')}"
+            pod.start()
+            cluster.wait_logged(pod, "a member of another cluster answers")
+            pod.kill()
 
 
 if __name__ == "__main__":

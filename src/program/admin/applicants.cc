@@ -1,5 +1,7 @@
 #include "src/program/admin/applicants.h"
 
+#include <absl/strings/strip.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -22,7 +24,9 @@ constexpr int kApplicantPatience = 4;  // in election timeouts
 }  // namespace
 
 Applicants::Applicants(member::Host& host, MemberChanges& changes, const std::string& token)
-    : host_(host), changes_(changes), token_(membership::HashOfToken(token)) {
+    : host_(host),
+      changes_(changes),
+      token_(membership::HashOfToken(token) ^ host.options().cluster.value) {
   host.SetApplicantHandler([this](const transport::Applicant& a) { return OnApplicant(a); });
 }
 
@@ -109,7 +113,8 @@ Status Applicants::MayReplace(const membership::Cluster& cluster, const membersh
       host_.stores(), cluster, old.id,
       [&](NodeId id) { return id == old.id || changes_.Reaches(id); });
   if (survive.ok()) return survive;
-  return wait(survive.message() + ". See docs/operating/stores.md#damage-and-lost-members");
+  return wait(std::string(absl::StripPrefix(survive.message(), "cairn: ")) +
+              ". See docs/operating/stores.md#damage-and-lost-members");
 }
 
 }  // namespace cairn::admin

@@ -4,7 +4,7 @@
 // An applicant has no login. It has passed the TLS of the peer port, so it could pose as any member
 // anyway. The checks here are against mistakes:
 //
-//   - It must have this member's --initial-cluster-token.
+//   - It must have this member's --initial-cluster-token, and mean this cluster's id.
 //   - It replaces only a member with its own name and peer URLs, and only if the process that this
 //     member has last reached there said that it has no data.
 //   - No store may depend on the old member, whose disk may yet turn up.

@@ -125,6 +125,9 @@ class MembersService final : public frontend::Running {
       co_return Status(StatusCode::kNotFound,
                        "there is no store " + Quoted(request.store) + "; see `cairn store ls`");
     }
+    if (!leads && record != nullptr && record->kind == placement::kShardedKind)
+      co_return Status(StatusCode::kUnimplemented,
+                       "a sharded store is disarmed through its own API");
     const GroupId group = record != nullptr ? record->group : kFirstGroup;
     const NodeId next = NextFor(group, record);
     if (next == kNobody || (next != host_.self() && request.hops >= kMostHops)) {

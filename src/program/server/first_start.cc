@@ -39,24 +39,38 @@ FirstStart::FirstStart(env::Env env, const config::Config& config, Done done)
     Finish(s);
     return;
   }
-  if (config_.initial_cluster_state_auto && !config_.witness) {
-    applicant_ = {env_.executor.random().Next() | 1,
-                  membership::HashOfToken(config_.initial_cluster_token), config_.name,
-                  TextsOf(config_.advertise_peer_urls)};
-  }
+  if (config_.initial_cluster_state_auto && !config_.witness)
+    nonce_ = env_.executor.random().Next() | 1;
   for (const membership::Member& m : config_.initial_cluster) {
-    if (m.name != config_.name) Ask(m.name, m.peer_urls, /*listed=*/true);
+    if (m.name != config_.name)
+      Ask(others_.emplace_back(Other{m.name, m.peer_urls, /*listed=*/true}));
   }
   if (!alone) return;
   env_.executor.Schedule(env_.executor.Now() + kListenForMembers,
                          lifetime_.Guard([this] { Decide(); }));
 }
 
-void FirstStart::Ask(const std::string& name, const std::vector<std::string>& urls, bool listed) {
-  Other& other = others_.emplace_back(Other{name, membership::AddressesOf(urls), listed});
+// The token is mixed with the cluster's id, so that no other cluster grants the request.
+void FirstStart::Ask(Other& other) {
+  transport::Applicant applicant;
+  if (nonce_ != 0 && other.meant) {
+    applicant = {nonce_,
+                 membership::HashOfToken(config_.initial_cluster_token) ^ other.meant->value,
+                 config_.name, TextsOf(config_.advertise_peer_urls)};
+  }
   other.asking = std::make_unique<transport::IntroductionClient>(
-      env_, other.addresses, [this, &other](std::string_view bytes) { OnAnswer(other, bytes); },
-      [this, &other](const Status& why) { OnMissed(other, why); }, applicant_);
+      env_, membership::AddressesOf(other.urls),
+      [this, &other](std::string_view bytes) { OnAnswer(other, bytes); },
+      [this, &other](const Status& why) { OnMissed(other, why); }, std::move(applicant));
+}
+
+// Pods take over each other's IP addresses while DNS still has the old ones. So a member of another
+// cluster may answer at a listed name, or dial this process.
+bool FirstStart::IsMeant(const Other& other, const membership::Introduction& told) const {
+  return std::ranges::any_of(told.members, [&](const membership::Member& m) {
+    return membership::SamePlaces(m.peer_urls, TextsOf(config_.advertise_peer_urls), nullptr) ||
+           (other.listed && membership::SamePlaces(m.peer_urls, other.urls, nullptr));
+  });
 }
 
 // The same as from a member without entries: names are known only from the log. A process that knows
@@ -74,19 +88,27 @@ std::optional<std::string> FirstStart::OwnIntroduction() const {
 void FirstStart::OnSought(const transport::Hello& hello) {
   if (finished_ || others_.size() >= kMostOthers) return;
   if (!config_.initial_cluster_state_existing && hello.cluster != config_.cluster) return;
-  const std::vector<env::Address> addresses = membership::AddressesOf(hello.urls);
   const auto has_it = [&](const Other& other) {
-    return std::ranges::find(other.addresses, addresses.front()) != other.addresses.end();
+    return std::ranges::count(other.urls, hello.urls.front()) > 0;
   };
-  if (addresses.empty() || std::ranges::any_of(others_, has_it)) return;
-  Ask(hello.name, hello.urls, /*listed=*/false);
+  if (membership::AddressesOf(hello.urls).empty() || std::ranges::any_of(others_, has_it)) return;
+  Ask(others_.emplace_back(Other{hello.name, hello.urls}));
 }
 
 void FirstStart::OnAnswer(Other& from, std::string_view bytes) {
   const auto told = membership::DecodeIntroduction(bytes);
   if (!told.ok()) return OnMissed(from, told.status());
+  if (from.meant != told->cluster && IsMeant(from, *told)) {
+    from.meant = told->cluster;
+    if (told->begun) from.standing = {Standing::Kind::kWait};
+    if (nonce_ != 0) return Ask(from);  // now for a place
+  }
   from.cluster = told->cluster;
-  from.standing = Interpret(config_, *told);
+  if (from.meant == told->cluster || (from.listed && nonce_ == 0)) {
+    from.standing = Interpret(config_, *told);
+  } else {
+    from.standing = {.why = "a member of another cluster answers at its address"};
+  }
   if (from.standing.used != kNobody && Counts(from)) used_.insert(from.standing.used);
   Decide();
 }
@@ -142,14 +164,13 @@ void FirstStart::FoundOrWait() {
   std::vector<std::string> silent;
   std::vector<std::string> errors;
   for (const Other& o : others_) {
-    if (o.standing.kind == Standing::Kind::kFounder && o.listed) continue;
+    if (o.standing.kind == Standing::Kind::kFounder || !o.listed) continue;
     silent.push_back(o.name);
     if (!o.standing.why.empty()) errors.push_back(o.name + ": " + o.standing.why);
   }
   const bool all = config_.initial_cluster_needs_all || config_.initial_cluster_state_auto;
-  // Together with this member, half of the list is a majority.
-  const bool enough =
-      all ? silent.empty() : others_.size() - silent.size() >= config_.initial_cluster.size() / 2;
+  const size_t listed = config_.initial_cluster.size();
+  const bool enough = all ? silent.empty() : listed - silent.size() > listed / 2;
   if (MayFound(config_) && enough) return Finish(Beginning());
   if (!MayWarn(Join(errors, ". "))) return;
   log::Warn(

@@ -25,6 +25,7 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <list>
 #include <memory>
 #include <optional>
@@ -64,20 +65,22 @@ class FirstStart {
  private:
   struct Other {
     std::string name;
-    std::vector<env::Address> addresses;
-    bool listed = false;  // in --initial-cluster; otherwise it has dialled
-    size_t missed = 0;    // addresses that gave no answer
+    std::vector<std::string> urls;
+    bool listed = false;                  // in --initial-cluster; otherwise it has dialled
+    size_t missed = 0;                    // addresses that gave no answer
+    std::optional<ClusterId> meant = {};  // its cluster, once IsMeant has said so
     // Of its last answer.
     std::optional<ClusterId> cluster = {};
     Standing standing = {};
     bool refused = false;  // its certificate was, and the log says so
     std::unique_ptr<transport::IntroductionClient> asking = {};
 
-    bool settled() const { return cluster || missed >= addresses.size(); }
+    bool settled() const { return cluster || missed >= urls.size(); }
     bool has_begun() const { return standing.kind > Standing::Kind::kFounder; }
   };
 
-  void Ask(const std::string& name, const std::vector<std::string>& urls, bool listed);
+  void Ask(Other& other);
+  bool IsMeant(const Other& other, const membership::Introduction& told) const;
   std::optional<std::string> OwnIntroduction() const;
   void OnSought(const transport::Hello& hello);
   void OnAnswer(Other& from, std::string_view bytes);
@@ -94,9 +97,9 @@ class FirstStart {
   env::Env env_;
   const config::Config config_;
   Done done_;
-  transport::Applicant applicant_;  // empty unless it asks for a place
-  std::list<Other> others_;         // the listed ones first
-  std::set<NodeId> used_;           // see Standing::used
+  uint64_t nonce_ = 0;       // not 0: it asks for a place
+  std::list<Other> others_;  // the listed ones first
+  std::set<NodeId> used_;    // see Standing::used
   std::optional<env::Time> refused_since_;
   std::string warned_of_;
   std::optional<env::Time> warned_at_;

@@ -1,6 +1,7 @@
 #include "src/services/etcd/members/member_command.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/strip.h>
 
 #include <algorithm>
 #include <optional>
@@ -33,13 +34,16 @@ constexpr env::Duration kCompactionTimeout = env::seconds(3600);
 
 Status Malformed() { return {StatusCode::kInternal, "the member's answer is malformed"}; }
 
-Result<Answer> Send(RootClient& cluster, const Request& request) {
-  const Result<std::string> bytes = cluster.Ask(kChangeCall, codec::Encode(request));
+Result<Answer> AnswerIn(const Result<std::string>& bytes) {
   if (!bytes.ok()) return bytes.status();
   std::optional<Answer> answer = codec::Parse<Answer>(*bytes);
   if (!answer) return Malformed();
   if (!answer->refusal.ok()) return answer->refusal;
   return *std::move(answer);
+}
+
+Result<Answer> Send(RootClient& cluster, const Request& request) {
+  return AnswerIn(cluster.Ask(kChangeCall, codec::Encode(request)));
 }
 
 Result<Who> Find(RootClient& cluster, const std::string& name_or_id) {
@@ -213,49 +217,131 @@ Printed MoveLeader(RootClient& cluster, const Invocation& call) {
   return Shown(*who) + " leads " + call.operands[0] + "\n";
 }
 
-Printed EndAlarms(RootClient& cluster, const Invocation& call) {
-  const Result<Answer> disarmed = Send(cluster, {Verb::kDisarm, {}, call.operands[0]});
-  if (!disarmed.ok()) return disarmed.status();
-  return call.operands[0] + " has no alarm now\n";
-}
-
 std::optional<Status> FinalUnlessUnavailable(const Status& why) {
   if (why.code() == StatusCode::kUnavailable || why.code() == StatusCode::kDeadlineExceeded)
     return std::nullopt;
-  return why;
+  return Status(why.code(), std::string(absl::StripPrefix(why.message(), "cairn: ")));
 }
 
-// Through etcd's API, because the shards of a store must compact together.
-Printed Compact(const Invocation& call) {
-  Result<client::Options> options = client::ReadOptions(call);
-  if (!options.ok()) return options.status();
-  const std::string& store = call.operands[0];
-  if (store != placement::kDefaultStore) options->store = store;
-  env::posix::RealEnv real;
-  const auto ask = [&](const char* path, const std::string& request) -> Result<std::string> {
-    const auto dialer = client::Dialer::Create(real.env(), *options);
+// The verbs that use the store's own API. The shards of a store must compact and disarm together,
+// which only that arranges.
+class StoreRepair {
+ public:
+  StoreRepair(const Invocation& call, client::Options options)
+      : call_(call), store_(call.operands[0]), of_cluster_(options), of_store_(std::move(options)) {
+    if (store_ != placement::kDefaultStore) of_store_.store = store_;
+  }
+
+  Printed Compact() {
+    etcdserverpb::RangeRequest any;
+    any.set_key("/");
+    any.set_count_only(true);
+    const Result<std::string> read = Ask("/etcdserverpb.KV/Range", any);
+    if (!read.ok()) return read.status();
+    etcdserverpb::RangeResponse now;
+    if (!now.ParseFromString(*read)) return Malformed();
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(now.header().revision());
+    request.set_physical(true);
+    of_store_.command_timeout = std::max(of_store_.command_timeout, kCompactionTimeout);
+    const Result<std::string> done = Ask("/etcdserverpb.KV/Compact", request);
+    if (!done.ok() && !IsEtcdError(done.status(), Reason::kCompacted)) return done.status();
+    return "compacted " + store_ + " at revision " + std::to_string(request.revision()) + "\n";
+  }
+
+  Printed Disarm() {
+    const Request request{Verb::kDisarm, {}, store_};
+    Status done =
+        AnswerIn(Ask(of_cluster_, kChangeCall, codec::Encode(request), FinalErrorForRoot)).status();
+    if (done.code() == StatusCode::kUnimplemented) done = DisarmShards();
+    return done.ok() ? Printed(store_ + " has no alarm now\n") : done;
+  }
+
+  Printed Save() {
+    const auto dialer = client::Dialer::Create(real_.env(), of_store_);
+    if (!dialer.ok()) return dialer.status();
+    env::FileSystem& files = real_.env().files;
+    const std::string& path = call_.operands[1];
+    const std::string part = path + ".part";
+    const auto file = files.Open(part, env::OpenMode::kCreate);
+    if (!file.ok()) return file.status();
+    std::vector<std::string> errors;
+    for (const membership::Url& endpoint : of_store_.endpoints) {
+      Client member(**dialer, endpoint);
+      Status saved = Download(member, **file);
+      if (saved.ok()) saved = files.Rename(part, path);
+      if (saved.ok()) saved = files.SyncDirectory(env::ParentOf(path));
+      if (saved.ok()) return "saved " + store_ + " as " + endpoint.text + " has it\n";
+      errors.push_back(endpoint.text + ": " + saved.message());
+    }
+    static_cast<void>(files.Remove(part));
+    return Status(StatusCode::kUnavailable, Join(errors, "; "));
+  }
+
+ private:
+  Result<std::string> Ask(const client::Options& options, const char* path,
+                          const std::string& request,
+                          std::optional<Status> (*final_error)(const Status&)) {
+    const auto dialer = client::Dialer::Create(real_.env(), options);
     if (!dialer.ok()) return dialer.status();
     std::optional<Result<std::string>> answer;
     EndpointList members(**dialer);
-    members.Ask(path, request, {FinalUnlessUnavailable},
+    members.Ask(path, request, {final_error, /*rounds=*/2},
                 [&](Result<std::string> message) { answer = std::move(message); });
-    while (!answer) real.loop().RunTurn(env::seconds(1));
+    while (!answer) real_.loop().RunTurn(env::seconds(1));
     return *std::move(answer);
-  };
-  etcdserverpb::RangeRequest any;
-  any.set_key("/");
-  any.set_count_only(true);
-  const Result<std::string> read = ask("/etcdserverpb.KV/Range", any.SerializeAsString());
-  if (!read.ok()) return read;
-  etcdserverpb::RangeResponse now;
-  if (!now.ParseFromString(*read)) return Malformed();
-  etcdserverpb::CompactionRequest request;
-  request.set_revision(now.header().revision());
-  request.set_physical(true);
-  options->command_timeout = std::max(options->command_timeout, kCompactionTimeout);
-  const Result<std::string> done = ask("/etcdserverpb.KV/Compact", request.SerializeAsString());
-  if (!done.ok() && !IsEtcdError(done.status(), Reason::kCompacted)) return done;
-  return "compacted " + store + " at revision " + std::to_string(request.revision()) + "\n";
+  }
+  Result<std::string> Ask(const char* path, const google::protobuf::MessageLite& request) {
+    return Ask(of_store_, path, request.SerializeAsString(), FinalUnlessUnavailable);
+  }
+
+  Status DisarmShards() {
+    constexpr char kAlarmCall[] = "/etcdserverpb.Maintenance/Alarm";
+    etcdserverpb::AlarmRequest request;
+    const Result<std::string> listed = Ask(kAlarmCall, request);
+    if (!listed.ok()) return listed.status();
+    etcdserverpb::AlarmResponse raised;
+    if (!raised.ParseFromString(*listed)) return Malformed();
+    request.set_action(etcdserverpb::AlarmRequest::DEACTIVATE);
+    for (const auto& alarm : raised.alarms()) {
+      request.set_memberid(alarm.memberid());
+      request.set_alarm(alarm.alarm());
+      if (Status s = Ask(kAlarmCall, request).status(); !s.ok()) return s;
+    }
+    return OkStatus();
+  }
+
+  Status Download(Client& member, env::File& to) {
+    Status written = to.Truncate(0);
+    uint64_t size = 0;
+    std::optional<Status> end;
+    const auto write = [&](std::string_view message) {
+      etcdserverpb::SnapshotResponse piece;
+      if (!written.ok()) return;
+      written = piece.ParseFromString(std::string(message))
+                    ? to.WriteAt(size, std::string_view(piece.blob()))
+                    : Malformed();
+      size += piece.blob().size();
+    };
+    member.Stream("/etcdserverpb.Maintenance/Snapshot", "", Client::Requests::kClosed, write,
+                  [&](const Status& status) { end = status; });
+    while (!end && written.ok()) real_.loop().RunTurn(env::seconds(1));
+    if (!written.ok()) return written;
+    return end->ok() ? to.Sync() : *end;
+  }
+
+  const Invocation& call_;
+  const std::string store_;
+  const client::Options of_cluster_;
+  client::Options of_store_;
+  env::posix::RealEnv real_;
+};
+
+Result<int> Repair(const Invocation& call, Printed (StoreRepair::*verb)()) {
+  Result<client::Options> options = client::ReadOptions(call);
+  if (!options.ok()) return options.status();
+  StoreRepair repair(call, *std::move(options));
+  return client::Finish((repair.*verb)());
 }
 
 }  // namespace
@@ -266,8 +352,9 @@ Result<std::string> Remove(RootClient& cluster, const std::string& name_or_id, b
 }
 
 Result<int> LeadStore(const Invocation& call) { return Connected<MoveLeader>(call); }
-Result<int> DisarmStore(const Invocation& call) { return Connected<EndAlarms>(call); }
-Result<int> CompactStore(const Invocation& call) { return client::Finish(Compact(call)); }
+Result<int> DisarmStore(const Invocation& call) { return Repair(call, &StoreRepair::Disarm); }
+Result<int> CompactStore(const Invocation& call) { return Repair(call, &StoreRepair::Compact); }
+Result<int> SaveStore(const Invocation& call) { return Repair(call, &StoreRepair::Save); }
 
 frontend::Command MemberCommand() {
   return {

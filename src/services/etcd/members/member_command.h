@@ -16,9 +16,10 @@ frontend::Command MemberCommand();
 Result<std::string> Remove(frontend::RootClient& cluster, const std::string& name_or_id,
                            bool force);
 
-// The Verb::run of `cairn store lead`, `disarm` and `compact`.
+// The Verb::run of `cairn store lead`, `disarm`, `compact` and `save`.
 Result<int> LeadStore(const frontend::Invocation& call);
 Result<int> DisarmStore(const frontend::Invocation& call);
 Result<int> CompactStore(const frontend::Invocation& call);
+Result<int> SaveStore(const frontend::Invocation& call);
 
 }  // namespace cairn::etcd::members

@@ -499,7 +499,9 @@ frontend::Command StoreCommand() {
 verbs need the role root of the default store. See docs/operating/stores.md.
 
 --from also takes a file of `etcdctl snapshot save`. Write -- before keys that begin with a dash.
-`lead`, `compact` and `disarm` also take the name `default`.)",
+
+`lead`, `compact`, `disarm` and `save` also take the name `default`. If the store has users of its
+own, `compact`, `save` and the `disarm` of a sharded store need its root instead.)",
       {{"create", "NAME...", "make stores", RunStore},
        {"ls", "", "list all stores", RunStore},
        {"status", "NAME...", "show stores or shards with their replicas", RunStore},
@@ -516,6 +518,8 @@ verbs need the role root of the default store. See docs/operating/stores.md.
        {"compact", "NAME", "give up all old versions of keys, and free their space",
         members::CompactStore},
        {"disarm", "NAME", "end the alarms of a store or shard", members::DisarmStore},
+       {"save", "NAME FILE", "save one replica in etcd's format, also without a leader",
+        members::SaveStore},
        {"rm", "NAME...", "delete stores with all their data", RunStore}},
       FlagsWith({{"quota", "SIZE",
                   "the space quota, such as 500MB or 8GiB; also none, and default for the members' "
