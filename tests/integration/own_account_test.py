@@ -94,6 +94,11 @@ class OwnAccount(unittest.TestCase):
         self.refused("authentication failed", laptop, "login", HOST, "--user=anna:wrong")
         self.assertEqual(sorted(files.iterdir()), before)
         self.cairn(laptop, "login", HOST, "--user=anna:old")
+        self.assertEqual(sorted(files.iterdir()), before, "a renewal keeps the names that mounts know")
+        [own] = json.loads(self.cairn(laptop, "cert", "ls", "--json"))["certificates"]
+        self.cairn(self.root, "cert", "rm", own["id"], "--yes")
+        self.cairn(laptop, "login", HOST, "--user=anna:old")
+        self.assertIn("anna", self.cairn(laptop, "user", "status"))
         self.assertEqual(sorted(path.suffix for path in files.iterdir()), [".key", ".pem", ".pem", ".yml"])
         self.refused("is not from `cairn login`", self.root, "login", HOST, "--user=anna:old")
 

@@ -48,6 +48,8 @@ Result<int64_t> SecondsOfLifetime(const std::string& text) {
 Printed CreateCertificate(RootClient& cluster, const Invocation& call, const client::Identity& me) {
   const std::string user = call.operands.empty() ? me.user : call.operands[0];
   if (user.empty()) return Invalid("name the user: cairn cert create USER");
+  if (!me.root && user != me.user)
+    return Status(StatusCode::kPermissionDenied, "another user's certificate needs the role root");
   if (!call.Has("out") && user.find('/') != std::string::npos)
     return Invalid("this user's name is no name for a file; give --out");
   const Result<int64_t> seconds = SecondsOfLifetime(call.Get("lifetime"));

@@ -49,7 +49,7 @@ Result<std::vector<std::string>> ReadFingerprints(const std::string& list) {
 }
 
 // The new CA, key and certificate get names of their own, and the client file is replaced last. So a
-// login that fails or is killed leaves the earlier one working.
+// login that fails or is killed leaves the earlier one working. A renewal keeps the key.
 class HostLogin {
  public:
   HostLogin(const frontend::Invocation& call, std::string path, client::Options options)
@@ -72,6 +72,8 @@ class HostLogin {
     if (s.ok()) s = SaveAuthorities();
     file_.endpoints = options_.endpoints;
     if (s.ok() && !options_.user.empty()) s = LogIn();
+    if (s.ok() && !file_.cacert.empty() && IsRenewable(earlier_.cacert))
+      s = TakePlaceOf(earlier_.cacert, &file_.cacert);
     if (s.ok())
       s = env::ReplaceFile(files(), file_.path,
                            std::string(kWrittenByLogin) + config::FormatClientFile(file_));
@@ -86,7 +88,8 @@ class HostLogin {
   std::string Beside(const std::string& name) const {
     return env::ParentOf(file_.path) + "/" + name;
   }
-  std::string Stem() const { return file_.path.substr(file_.path.rfind('/') + 1) + "."; }
+  static std::string NameOf(const std::string& path) { return path.substr(path.rfind('/') + 1); }
+  std::string Stem() const { return NameOf(file_.path) + "."; }
 
   Status ReadEarlierFile() {
     if (!files().Exists(file_.path)) return OkStatus();
@@ -102,13 +105,21 @@ class HostLogin {
     return OkStatus();
   }
 
+  bool IsOwnFile(const std::string& path) const { return path.starts_with(Beside(Stem())); }
+  bool IsRenewable(const std::string& path) const {
+    return IsOwnFile(path) && std::ranges::count(earlier_.endpoints, host()) > 0;
+  }
+  // A mount reads its certificates again under the names that it knows.
+  Status TakePlaceOf(const std::string& earlier, std::string* name) {
+    return files().Rename(Beside(std::exchange(*name, NameOf(earlier))), earlier);
+  }
+
   std::vector<std::string> FilesOfEarlierLogin() const {
     std::vector<std::string> paths = {earlier_.cacert, earlier_.cert, earlier_.key,
                                       earlier_.access_key_file};
-    std::erase_if(paths, [this](const std::string& path) {
-      return !path.starts_with(Beside(Stem())) || path == Beside(file_.access_key_file) ||
-             path == file_.cert || path == file_.key;
-    });
+    for (const std::string& used : {file_.cacert, file_.cert, file_.key, file_.access_key_file})
+      std::erase_if(paths, [&](const auto& path) { return NameOf(path) == NameOf(used); });
+    std::erase_if(paths, [this](const std::string& path) { return !IsOwnFile(path); });
     return paths;
   }
 
@@ -227,15 +238,33 @@ class HostLogin {
     file_.s3_endpoint = Join(gateways, ",");
   }
 
+  Result<std::string> Sign(const std::string& key) {
+    if (!host().tls()) return Status(StatusCode::kFailedPrecondition, "this endpoint has no TLS");
+    return Call(options_, pki::kSignUserCall,
+                codec::Encode(pki::UserRequest{"", tls::PublicKeyOf(key), 0}));
+  }
+
+  // Empty unless this login renews the earlier one.
+  std::string EarlierKey() {
+    if (!IsRenewable(earlier_.key) || !IsRenewable(earlier_.cert)) return "";
+    const Result<std::string> key = env::ReadWholeFile(files(), earlier_.key);
+    const Result<std::string> pem = env::ReadWholeFile(files(), earlier_.cert);
+    const auto said = key.ok() && pem.ok() ? tls::ReadUnchecked(*pem) : std::nullopt;
+    return said && said->common_name == options_.user ? *key : "";
+  }
+
   // With a certificate, no password lies on the disk, and the login ends by itself.
   Status GetCertificate() {
-    const std::string key = tls::MakeKey();
-    const pki::UserRequest request{"", tls::PublicKeyOf(key), 0};
-    const Result<std::string> answer =
-        host().tls() ? Call(options_, pki::kSignUserCall, codec::Encode(request))
-                     : Status(StatusCode::kFailedPrecondition, "this endpoint has no TLS");
+    std::string key = EarlierKey();
+    Result<std::string> answer = key.empty() ? Invalid("there is no key") : Sign(key);
+    const bool renews = answer.ok();  // not if the key was revoked
+    if (!renews) {
+      key = tls::MakeKey();
+      answer = Sign(key);
+    }
     const StatusCode code = answer.status().code();
-    if (code == StatusCode::kFailedPrecondition || code == StatusCode::kUnimplemented) {
+    if (code == StatusCode::kFailedPrecondition || code == StatusCode::kUnimplemented ||
+        code == StatusCode::kPermissionDenied) {
       KeepPassword(answer.status());
       return OkStatus();
     }
@@ -244,8 +273,10 @@ class HostLogin {
     if (!made) return {StatusCode::kInternal, "the member's answer is malformed"};
     notes_ += "; you log in as " + monitor::Printable(options_.user) + " with the certificate " +
               made->id;
-    const Status saved = Save(".key", key, &file_.key);
-    return saved.ok() ? Save(".pem", made->certificate, &file_.cert) : saved;
+    if (Status s = Save(".pem", made->certificate, &file_.cert); !s.ok()) return s;
+    if (!renews) return Save(".key", key, &file_.key);
+    file_.key = NameOf(earlier_.key);
+    return TakePlaceOf(earlier_.cert, &file_.cert);
   }
 
   void KeepPassword(const Status& why) {
