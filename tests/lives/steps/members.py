@@ -27,11 +27,21 @@ def admit_nodes(admin, nodes):
         admin.start(node)
 
 
-def admit(admin, world, member, learner=False):
-    def lacks(*roles):
+def uses_cairn(admin, world):
+    """Operators use both programs, but the previous release has only etcd's commands."""
+    return world.is_upgraded() and admin.choose([True, False])
+
+
+def await_role(world, member, *roles):
+    def obstacle():
         rows = [row for row in (member.report() or {}).get("members", []) if row["name"] == member.name]
         return not any(row["role"] in roles and row["state"] == "ok" for row in rows) and f"it sees itself as {rows}"
-    admin.command("etcdctl", "member", "add", member.name, f"--peer-urls={member.peer_url()}",
+    world.wait(HEALTH, f"{member.name} to be {' or '.join(roles)}", obstacle)
+
+
+def admit(admin, world, member, learner=False):
+    program = "cairn" if uses_cairn(admin, world) else "etcdctl"
+    admin.command(program, "member", "add", member.name, f"--peer-urls={member.peer_url()}",
                   *(["--learner"] if learner else []), done="already exist")
     member.initial_cluster = ",".join(f"{each.name}={each.peer_url()}" for each in [*world.site.members, member])
     member.state = "existing"
@@ -39,9 +49,9 @@ def admit(admin, world, member, learner=False):
         member.binary = world.binary  # the cluster may have switched to the new formats
     admin.start(member)
     if learner:
-        world.wait(HEALTH, f"{member.name} to catch up", lambda: lacks("learner"))
-        admin.command("etcdctl", "member", "promote", id_of(world, member), done="only promote a learner member\n")
-    world.wait(HEALTH, f"{member.name} to vote", lambda: lacks("follower", "leader"))
+        await_role(world, member, "learner")
+        admin.command(program, "member", "promote", id_of(world, member), done="only promote a learner member\n")
+    await_role(world, member, "follower", "leader")
     world.site.members = [*world.site.members, member]
 
 
@@ -57,7 +67,10 @@ def id_of(world, member):
 
 def expel(admin, world, member):
     world.site.members = [each for each in world.site.members if each is not member]
-    admin.command("etcdctl", "member", "remove", id_of(world, member), done="member not found")
+    if uses_cairn(admin, world):
+        admin.cairn("member", "rm", member.name, "--yes", done="there is no member")
+    else:
+        admin.command("etcdctl", "member", "remove", id_of(world, member), done="member not found")
 
 
 def drain(admin, world, machine):
@@ -92,6 +105,65 @@ def replace_member(admin, world):
     admin.erase(member.data_dir)
     expel(admin, world, member)
     admit(admin, world, member)
+
+
+def lose_data(admin, world, member, state):
+    """The member starts again with an empty directory, and its usual flags apart from the state."""
+    admin.require(spare_members(world), "a store would lose its majority")
+    admin.kill(member)
+    admin.erase(member.data_dir)
+    member.state = state
+    admin.start(member)
+
+
+@step(fault=True, lock="machines", on_previous=False)
+def replace_waiting_member(admin, world):
+    member = admin.take(world.site.members)
+    lose_data(admin, world, member, "existing")
+    admin.linger([0.2, 3])
+    admin.cairn("member", "replace", member.name, "--yes", done="runs, and has data")
+    await_role(world, member, "follower", "leader")
+
+
+@step(fault=True, alone=True, on_previous=False)
+def member_replaces_itself(admin, world):
+    """One other member with `auto` is enough. Either of the two may crash at any point."""
+    admin.require(spare_members(world), "a store would lose its majority")
+    member, granter = admin.take_some(world.site.members, 2)
+    usual, granter.state = granter.state, "auto"
+    admin.stop(granter)
+    admin.start(granter)
+    await_role(world, granter, "follower", "leader")
+    member.initial_cluster = ",".join(f"{each.name}={each.peer_url()}" for each in world.site.members)
+    lose_data(admin, world, member, "auto")
+    admin.linger([0.2, 0.5, 1, 2])
+    crashed = admin.choose([member, granter])
+    admin.kill(crashed)
+    admin.start(crashed)
+    await_role(world, member, "follower", "leader")
+    member.state, granter.state = "existing", usual
+
+
+@step(fault=True, alone=True, on_previous=False)
+def move_member(admin, world):
+    """Only its peer port changes, so that the clients need not follow."""
+    member = admin.take(world.site.members)
+    admin.stop(member)
+    old_url = member.peer_url()
+    member.peer = f"{member.address}:{2390 if member.peer.endswith(':2380') else 2380}"
+    member.initial_cluster = member.initial_cluster.replace(old_url, member.peer_url())
+    member.state = "existing"
+    if admin.choose([True, False]):
+        member.extra = [*member.extra, f"--address={member.address}"]
+    admin.start(member)
+    if f"--address={member.address}" not in member.extra:
+        admin.cairn("member", "update", member.name, f"--peer-urls={member.peer_url()}")
+    id_of(world, member)
+
+
+@step(fault=True, lock="machines", on_previous=False)
+def hand_over(admin, world):
+    admin.cairn("store", "lead", "default", admin.take(world.site.members).name)
 
 
 @step(lock="machines")
