@@ -74,10 +74,10 @@ class Machine:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         context.maximum_version = ssl.TLSVersion.TLSv1_2  # so a refusal is part of the handshake
-        context.load_cert_chain(pair.with_suffix(".pem"), pair.with_suffix(".key"))
         try:
+            context.load_cert_chain(pair.with_suffix(".pem"), pair.with_suffix(".key"))
             context.wrap_socket(socket.create_connection((self.address, port), PATIENCE_S)).close()
-        except ssl.SSLError:
+        except ssl.SSLError:  # also for a key and a certificate that do not match yet
             return False
         return True
 
@@ -178,7 +178,7 @@ class Trust(unittest.TestCase):
         m1.must("cairn", "backup", self.folder / "saved")
         m1.must("cairn", "invite", "rm", self.tokens[0])
         self.refused(stranger, self.tokens[0])
-        m1.process.terminate()
+        self.check_names_outlast_a_restart()
         shutil.rmtree(m1.home / "data")
         m1.must("cairn", "restore", self.folder / "saved", "--name=m1", f"--data-dir={m1.home}/data",
                 f"--initial-advertise-peer-urls=https://{m1.address}:2380",
@@ -188,6 +188,20 @@ class Trust(unittest.TestCase):
         self.assertEqual(json.loads(m1.must("cairn", "invite", "ls", "--json"))["invitations"], [])
         self.assertEqual(m1.ca_status()["exposed"], [])
         self.assertFalse(m1.accepts(2379, boss))
+
+    def check_names_outlast_a_restart(self) -> None:
+        """Leaves the member stopped."""
+        m1 = self.m1
+        shown = ["openssl", "x509", "-noout", "-text", "-in", m1.pki / "member.pem"]
+        m1.must("cairn", "settings", "set", "certificate-hosts=balancer.example")
+        wait_for(lambda: "DNS:balancer.example" in m1.must(*shown), "the certificate has the name")
+        m1.process.terminate()
+        before = m1.must(*shown)
+        with socket.create_server((m1.address, 2380)):  # so the start ends before it can read the settings
+            m1.process.start()
+            self.assertEqual(m1.process.process.wait(PATIENCE_S), 1)
+        self.assertNotEqual(m1.must(*shown), before)
+        self.assertIn("DNS:balancer.example", m1.must(*shown))
 
     def test_a_removed_member_opens_nothing_once_the_cas_are_replaced(self) -> None:
         m1 = self.m1
@@ -231,6 +245,15 @@ class Trust(unittest.TestCase):
         m4.start()
         self.assertEqual((m4.pki / "ca.key").read_text(), (m1.pki / "ca.key").read_text())
         m4.must(*ETCDCTL, "put", "back", "again")
+
+        # With its own folder of keys, it takes its place again, and is no danger.
+        m4.process.kill()
+        shutil.rmtree(m4.home / "data")
+        old = shutil.copytree(m4.pki, self.folder / "old") / "root"
+        m1.must("cairn", "member", "replace", "m4", "--yes")
+        m4.start()
+        wait_for(lambda: m1.accepts(2379, m4.pki / "root") and not m1.accepts(2379, old) and
+                 not m1.ca_status()["exposed"], "m4 has a new key of root")
         wait_for(lambda: not [code for code in m1.problems() if code.startswith("ca_")], "the status is content")
         self.assertEqual(m1.ca_status(), {"phase": "settled", "replacements": 1, "members": ["m1", "m2", "m4"],
                                           "awaited": [], "exposed": []})
