@@ -37,7 +37,7 @@ class Machine:
         subprocess.run(["ip", "address", "add", f"{self.address}/32", "dev", "lo"], check=True)
         member = role == "server"
         self.home = self.prefix / ("var/lib/cairn" if member else f"var/lib/cairn-{role}")
-        self.pki, self.ready = self.home / "pki", f"http://{self.address}:{2381 if member else 2386}/readyz"
+        self.pki, self.is_member = self.home / "pki", member
         config = self.prefix / ("etc/cairn.yml" if member else f"etc/cairn/{role}.yml")
         self.process = Process(name, [str(BINARY), role, f"--config-file={config}"], folder / f"{name}.log")
         self.flags = [f"--prefix={self.prefix}", f"--name={name}", f"--address={self.address}", "--no-worker"]
@@ -56,19 +56,18 @@ class Machine:
         assert done.returncode == 0, f"{command}: {done.stdout}\n{self.process.log_end(30)}"
         return done.stdout
 
-    def invite(self, role: str = "member", **variables: object) -> str:
-        return self.must("cairn", "invite", role, **variables).split()[-1]
+    def invite(self, role: str = "member", *flags: str, **variables: object) -> str:
+        return self.must("cairn", "invite", role, *flags, **variables).split()[-1]
 
     def join(self, token: str) -> subprocess.CompletedProcess:
         return self.run("cairn", "join", token, *self.flags, endpoints="", cacert="", cert="", key="")
 
     def start(self) -> None:
+        if not self.is_member:
+            return self.process.start_until("has joined its cluster")
         self.process.start()
-        self.wait_ready()
-
-    def wait_ready(self) -> None:
-        wait_for(lambda: self.run("curl", "-sf", "-m5", self.ready).returncode == 0, f"{self.name} is ready",
-                 explain=lambda: self.process.log_end(30))
+        wait_for(lambda: self.run("curl", "-sf", "-m5", f"http://{self.address}:2381/readyz").returncode == 0,
+                 f"{self.name} is ready", explain=lambda: self.process.log_end(30))
 
     def accepts(self, port: int, pair: pathlib.Path) -> bool:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -206,7 +205,7 @@ class Trust(unittest.TestCase):
     def test_a_removed_member_opens_nothing_once_the_cas_are_replaced(self) -> None:
         m1 = self.m1
         m2, m3 = self.joined("m2", self.tokens[0]), self.joined("m3", self.tokens[1])
-        node = self.joined("node", m1.invite("data-node"), "data-node")
+        node = self.joined("node", m1.invite("data-node", f"--address=10.9.0.{Machine.count + 1}"), "data-node")
         of_m2, of_m3 = m2.invite(), m3.invite()
 
         # It is removed while it is off, so that no peer can tell it.
