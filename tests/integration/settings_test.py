@@ -28,8 +28,8 @@ class SettingsTest(unittest.TestCase):
         return result.stdout + result.stderr
 
     def row(self, name):
-        rows = json.loads(self.settings("ls", "--json").splitlines()[0])["settings"]
-        return next(row for row in rows if row["name"] == name)
+        row, = json.loads(self.settings("status", name, "--json").splitlines()[0])["settings"]
+        return row
 
     def wait(self, condition, what):
         return wait_for(condition, what, explain=self.cluster.logs)
@@ -76,7 +76,8 @@ class Members(SettingsTest):
         self.settings("set", f"quota-backend-bytes={SMALL}")
         self.wait_quota(SMALL, cluster.members)
         away = cluster.followers()[0]
-        away.terminate()
+        applied = away.metric("etcd_server_proposals_applied_total")
+        self.assertEqual(away.terminate(), 0)
         for store in self.STORES:
             refusals = (self.put(store, f"full/{number}") for number in range(40))
             self.assertIn("database space exceeded", next(filter(None, refusals), ""), store)
@@ -88,8 +89,12 @@ class Members(SettingsTest):
             for alarm in cluster.running()[0].post("/v3/maintenance/alarm", {}, headers)["alarms"]:
                 self.assertEqual(self.refusal(store, "/v3/maintenance/alarm", {**alarm, "action": "DEACTIVATE"}), "")
             self.assertEqual([self.put(store, f"more/{number}") for number in range(8)], [""] * 8, store)
-        cluster.write(300, "so that the default store needs a snapshot")
+        # The new quota then comes in a snapshot, which the other stores overtake.
+        cluster.write(500, "while away")
+        self.wait(lambda: all(member.metric("cairn_log_first_index") > applied + 10 for member in cluster.running()),
+                  "the log is cut")
         away.start()
+        self.wait(lambda: "a snapshot is put in use" in away.log_text(), "it gets a snapshot")
         self.wait_quota(LARGE, [away])
         cluster.wait_shown(r"\bHEALTHY", "status")
         for store in self.STORES:
@@ -155,7 +160,10 @@ class OwnFlags(SettingsTest):
             self.wait(lambda: follows.metric(QUOTA) == LARGE, "m1 follows")
             self.assertEqual(differs.metric(QUOTA), SMALL)
             self.wait(lambda: follows.metric("cairn_store_flush_duration_seconds_count") > 0, "m1 has flushed")
-            cluster.kill()
+            differs.kill()
+            self.wait(lambda: follows.metric("etcd_server_has_leader") == 0, "m1 has no leader")
+            self.assertRegex(self.settings("ls"), f"(?s)quota-backend-bytes +{LARGE} +set.*this may be old")
+            follows.kill()
             follows.start()
             self.wait(lambda: follows.metric_is(QUOTA, lambda found: found == LARGE), "m1 remembers")
             differs.extra.clear()

@@ -67,7 +67,12 @@ class SettingsService final : public frontend::Running {
       follow_.Request();
     });
     parts_.front_end.replica_observers().Add(this, [this] { Doubt(); });
-    parts_.front_end.ExtendFirst([this](etcd::StoreApi&) { Doubt(); });
+    parts_.front_end.ExtendFirst([this](etcd::StoreApi& api) {
+      Doubt();
+      // A RootCall would need a leader.
+      api.services().HandleForRoot(frontend::kListSettingsCall, /*reads=*/true,
+                                   std::bind_front(&SettingsService::OnList, this));
+    });
     Tick();
   }
   ~SettingsService() override {
@@ -85,16 +90,12 @@ class SettingsService final : public frontend::Running {
   }
   std::vector<frontend::RootCall> RootCalls() override {
     using Answer = frontend::RootCall::Answer;
-    const auto list = [this](std::string_view, env::Time deadline, Answer answer) {
-      calls_.Start(++last_call_, Serve(List(deadline), std::move(answer)));
-    };
     const auto change = [this](std::string_view request, env::Time deadline, Answer answer) {
       std::optional<SettingsChange> parsed = codec::Parse<SettingsChange>(request);
       if (!parsed) return answer(command::Malformed());
       calls_.Start(++last_call_, Serve(Change(*std::move(parsed), deadline), std::move(answer)));
     };
-    return {{frontend::kListSettingsCall, list},
-            {frontend::kChangeSettingsCall, change, DescribeSettingsChange}};
+    return {{frontend::kChangeSettingsCall, change, DescribeSettingsChange}};
   }
 
  private:
@@ -163,6 +164,7 @@ class SettingsService final : public frontend::Running {
     if (places == Places::kUnknown) resolved.paused.clear();
     description_ = DescriptionOf(resolved, places);
     std::vector<std::string> taken;
+    taken.reserve(resolved.taken.given.size());
     for (const auto& [name, setting] : resolved.taken.given)
       taken.push_back(name + "=" + setting.value);
     if (taken_ == taken) return;
@@ -200,6 +202,13 @@ class SettingsService final : public frontend::Running {
   static env::Routine<> Serve(Reply call, frontend::RootCall::Answer answer) {
     const Result<std::string> reply = co_await call;
     answer(reply);
+  }
+
+  void OnList(std::string_view, env::Time deadline, http::UnaryCall call) {
+    const auto answer = [call](const Result<std::string>& list) mutable {
+      list.ok() ? call.Reply(*list) : call.Fail(list.status());
+    };
+    calls_.Start(++last_call_, Serve(List(deadline), answer));
   }
 
   // Waits for a read or a proposal. Ok: `record_` is current, and first() is there.
@@ -295,7 +304,9 @@ class SettingsService final : public frontend::Running {
     if (claims) next.owner = parts_.host.identity();
     if (claims && next.owner == 0)
       return Status(StatusCode::kUnavailable, "the cluster has no identity yet; try again");
-    if (value_in(record_, kQuotaSetting) == value_in(next, kQuotaSetting)) return next;
+    // `cairn init` never lowers the quota, and must not fail on large data from a restore.
+    if (change.only_first || value_in(record_, kQuotaSetting) == value_in(next, kQuotaSetting))
+      return next;
     if (Status s = CheckQuota(value_in(next, kQuotaSetting)); !s.ok()) return s;
     return next;
   }

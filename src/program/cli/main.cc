@@ -445,9 +445,9 @@ int Recover(const FolderFlags& flags) {
           : "This member is a cluster of its own now. Start it without --initial-cluster, or with "
             "--initial-cluster-state=existing.\n",
       stdout);
-  std::fputs(place.c_str(), stdout);
   std::fputs("Backups by the cluster's settings pause until you set backup-repository again.\n",
              stdout);
+  std::fputs(place.c_str(), stdout);
   std::fputs(NotesOn(plan->stores.KeptKinds(), &frontend::OutsideData::after_going_back).c_str(),
              stdout);
   return 0;

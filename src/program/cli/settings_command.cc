@@ -8,8 +8,10 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
+#include "src/program/cli/services.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/client/output.h"
+#include "src/services/common/help.h"
 #include "src/services/common/settings_calls.h"
 
 namespace cairn::cli {
@@ -52,11 +54,22 @@ std::string ShowSettings(const frontend::Invocation& call,
   return call.On("json") ? client::JsonList("settings", listing.objects()) : listing.Table();
 }
 
+// Adds what the flag's help says, if this release has the flag.
+std::string ExplainSetting(const frontend::Invocation& call, const frontend::SettingRow& row) {
+  const config::FlagSpec* const flag = AllFlags().Find(row.name);
+  const bool explains = flag != nullptr && !call.On("json");
+  return ShowSettings(call, {row}) + (explains ? "\n" + frontend::Wrapped("", flag->help, 0) : "");
+}
+
 Result<int> ListSettings(const frontend::Invocation& call) {
   const auto list = AskAboutSettings<frontend::SettingList>(call, frontend::kListSettingsCall, "");
   if (!list.ok()) return client::Finish(list.status());
   if (list->outdated) frontend::Complain("the member has no leader, so this may be old", 0);
-  return client::Finish(ShowSettings(call, list->rows));
+  if (call.Is("ls")) return client::Finish(ShowSettings(call, list->rows));
+  const auto row = std::ranges::find(list->rows, call.operands[0], &frontend::SettingRow::name);
+  if (row != list->rows.end()) return client::Finish(ExplainSetting(call, *row));
+  return Invalid("there is no setting " + Quoted(call.operands[0]) +
+                 "; `cairn settings ls` shows all");
 }
 
 Result<int> ChangeSettings(const frontend::Invocation& call) {
@@ -96,6 +109,7 @@ the name and the syntax of a flag of `cairn server`. A member that is given that
 value. With authentication on, this needs the role root. See docs/operating/settings.md.)",
       {{"ls", "", "show each setting, its default, and the members whose flags differ",
         ListSettings},
+       {"status", "NAME", "show one setting, and what it means", ListSettings},
        {"set", "NAME=VALUE...", "change these settings, all or none", ChangeSettings},
        {"rm", "NAME...", "bring the defaults of these settings back", ChangeSettings}},
       {{"", {client::kJsonFlag}}, client::ConnectionFlags()},

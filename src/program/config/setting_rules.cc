@@ -30,7 +30,8 @@ Status CheckSettingText(const FlagSpec& flag, const std::string& value) {
 
 }  // namespace
 
-SettingRules::SettingRules(FlagValues own, const std::vector<SettingGroup>& groups, Check check)
+SettingRules::SettingRules(FlagValues own, const std::vector<SettingGroup>& groups,
+                           const Check& check)
     : own_(std::move(own)) {
   groups_.reserve(groups.size());
   for (const SettingGroup& group : groups) {

@@ -28,7 +28,7 @@ class SettingRules {
   };
 
   // The table of `own` has the flags of all groups. `check` is for groups without a check.
-  SettingRules(FlagValues own, const std::vector<SettingGroup>& groups, Check check);
+  SettingRules(FlagValues own, const std::vector<SettingGroup>& groups, const Check& check);
 
   // In order of name.
   std::vector<const FlagSpec*> All() const;
