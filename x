@@ -89,7 +89,7 @@ Without RUN, clients want more memory than a member has; as root. That run takes
   --backup      total loss with MinIO and Cairn as targets, 200 kills, and 10 GB beside restic
   --bank        a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
   --bursts      the same lists, watches and paused readers for Cairn and etcd 3.5; 2 minutes; as root
-  --containers  the Helm chart and the compose file, with new addresses; needs micromamba; 5 minutes; as root
+  --containers  the image under Docker and a kubelet: upgrade, lost volumes, growth, restore; needs micromamba; as root
   --disks       disks that rot, fill, hang, come and go, and a simulated month of 100 disks; as root
   --jobs        1,000 random local jobs with real programs, each compared with a plain reference
   --kubernetes  kube-apiserver on a sharded store during splits, and as a provider; needs micromamba; 2 minutes
@@ -99,6 +99,7 @@ Without RUN, clients want more memory than a member has; as root. That run takes
   --s3          a member with little memory: many large uploads at once, and ten times the objects
   --services    another name for lives --minutes=20
   --sqlite      random SQL on a volume while programs and members fail; 2 GiB imported and scanned
+  --systemd     the package under systemd: upgrade, reboots, a lost disk, new addresses and CAs, restore; as root
 END
 }
 
@@ -536,6 +537,17 @@ cmd_lives() {
   exec env PYTHONPATH=tests /usr/bin/python3 -B -m lives "$@"
 }
 
+# on_real_hosts TEST OPTION...: runs a test of tests/hosts on this checkout's packages and the previous release's.
+on_real_hosts() {
+  script=tests/hosts/$1.py
+  shift
+  packages iproute2
+  case "$*" in *--help* | *--package*) exec python3 -B "$script" "$@" ;; esac
+  ./x package
+  previous=$(python3 -B tools/previous_release.py --packages)
+  exec python3 -B "$script" --package "$PWD/build/packages" --previous "$previous" "$@"
+}
+
 cmd_endurance() {
   if [ "${1:-}" = --help ] || [ "${1:-}" = -h ]; then
     endurance_help
@@ -582,10 +594,11 @@ cmd_endurance() {
   fi
   if [ "${1:-}" = --containers ]; then
     shift
-    # shellcheck disable=SC2046,SC2086
-    packages $CLIENT_PACKAGES iproute2 $(test_packages tests/integration/services_test.py)
-    build release cairn cairn-sqlite
-    exec python3 -B tests/integration/containers.py "$@"
+    on_real_hosts kubernetes "$@"
+  fi
+  if [ "${1:-}" = --systemd ]; then
+    shift
+    on_real_hosts systemd "$@"
   fi
   if [ "${1:-}" = --kubernetes ]; then
     shift

@@ -18,10 +18,9 @@ import sys
 from collections.abc import Callable
 
 import gaps
+import previous_release
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-# 0.4.0. docs/internals/adding.md#a-release says when this changes.
-PREVIOUS_RELEASE = "4696c9e3"
 SEEDS = 200
 LIVES_MINUTES = 90
 UPGRADE_MINUTES = 20
@@ -107,15 +106,16 @@ def lives(step: Step) -> None:
 
 def upgrade(step: Step) -> None:
     """lives that begin on the previous release's own binary, and upgrade one machine at a time"""
-    old = ROOT / f"build/previous/{PREVIOUS_RELEASE}"
-    if not old.exists():
-        step.call("git", "clone", "--no-checkout", ROOT, old)
-    step.call("git", "-C", old, "checkout", "--force", "--detach", PREVIOUS_RELEASE)
     step.call("./x", "deps")
-    step.call("cmake", "-S", old, "--preset=release")
-    step.call("cmake", "--build", old / "build/release", "--target", "cairn", "cairn-sqlite")
+    step.call(sys.executable, "-B", previous_release.__file__)
     # No --strict: so few lives would miss some kind of step by chance.
-    step.call("./x", "lives", f"--minutes={UPGRADE_MINUTES}", f"--previous={old}/build/release/cairn")
+    step.call("./x", "lives", f"--minutes={UPGRADE_MINUTES}", f"--previous={previous_release.PROGRAMS}/cairn")
+
+
+def hosts(step: Step) -> None:
+    """the package under systemd, and the image under Docker and a kubelet, beginning with the previous release's"""
+    step.call("./x", "endurance", "--systemd")
+    step.call("./x", "endurance", "--containers")
 
 
 def mutations(step: Step) -> None:
@@ -138,7 +138,7 @@ def fuzzers(step: Step) -> None:
     step.call("./x", "fuzz")
 
 
-ACTIONS = (lint, tests, seeds, lives, upgrade, mutations, sanitizers, races, fuzzers)
+ACTIONS = (lint, tests, seeds, lives, upgrade, hosts, mutations, sanitizers, races, fuzzers)
 
 
 def new_node() -> str:

@@ -143,6 +143,12 @@ class Load:
         if not error:
             until(lambda: not any(thread.is_alive() for thread in self.threads), "the last writes have ended")
 
+    @contextlib.contextmanager
+    def paused(self):
+        self.__exit__(None)
+        yield
+        self.__enter__()
+
     def repeat(self, client):
         while not self.ending.is_set():
             number = next(self.numbers)

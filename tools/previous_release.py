@@ -1,0 +1,38 @@
+#!/usr/bin/env python3
+"""Builds the previous release from git, for the tests that upgrade from it, and prints the folder with the result."""
+
+import argparse
+import pathlib
+import subprocess
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+# 0.4.0. docs/internals/adding.md#a-release says when this changes.
+COMMIT = "4696c9e3"
+CHECKOUT = ROOT / f"build/previous/{COMMIT}"
+PROGRAMS = CHECKOUT / "build/release"
+PACKAGES = CHECKOUT / "build/packages"
+
+
+def call(*command: str | pathlib.Path) -> None:
+    subprocess.run(command, stdout=sys.stderr, check=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--packages", action="store_true", help="make its packages too")
+    packages = parser.parse_args().packages
+    if not CHECKOUT.exists():
+        call("git", "clone", "--no-checkout", ROOT, CHECKOUT)
+    call("git", "-C", CHECKOUT, "checkout", "--force", "--detach", COMMIT)
+    call("cmake", "-S", CHECKOUT, "--preset=release")
+    # Its own `./x package` would compile everything a second time, with a profile.
+    more = ["cairn-portable", "cairn_libraries"] if packages else []
+    call("cmake", "--build", PROGRAMS, "--target", "cairn", "cairn-sqlite", *more)
+    if packages:
+        call(sys.executable, "-B", CHECKOUT / "packaging/package.py", PROGRAMS, PACKAGES)
+    print(PACKAGES if packages else PROGRAMS)
+
+
+if __name__ == "__main__":
+    main()
