@@ -179,13 +179,13 @@ class Year:
         self.members.pop().run("cairn leave --yes; ! systemctl is-enabled cairn && test ! -e /etc/cairn.yml")
         self.wait_until_healthy()
         gone = self.members.pop()
-        self.admin(f"cairn member rm {gone.name} --yes")
+        self.admin(f"cairn disk drain {gone.name}; cairn member rm {gone.name} --yes")
         until(lambda: gone.run("systemctl show --value -p ExecMainStatus cairn") == "3\n", "the removed member ends")
         until(lambda: gone.run(f"! cairn user ls --endpoints=https://{self.members[0].address}:2379 "
                                "--cacert=/etc/cairn/ca.pem --cert=/var/lib/cairn/pki/root.pem "
                                "--key=/var/lib/cairn/pki/root.key"), "its certificate opens nothing")
         until(lambda: "cairn ca replace" in self.admin("cairn status || true"), "the status asks for new CAs")
-        self.admin(f"cairn node rm {gone.name} --yes")
+        until(lambda: self.admin(f"cairn node rm {gone.name} --yes"), "its disk counts as gone")
         self.admin("cairn ca replace --yes")
         self.load.wait_for_progress()
         self.trust(self.members[0])
