@@ -667,6 +667,8 @@ cmd_lint() {
   say "lint: scripts"
   shellcheck -s sh x .ci/run packaging/*mounts packaging/cairn-generator packaging/*mount.*cairn \
     packaging/debian/*.post* packaging/debian/*.pre*
+  shellcheck -s sh packaging/chart/scripts/s*.sh
+  shellcheck -s bash packaging/chart/scripts/restore.sh
   say "lint: Python"
   git ls-files --cached --others --exclude-standard -- '*.py' | xargs flake8
   mypy --no-error-summary bench packaging tools examples/python/cairn_raft.py

@@ -3,6 +3,7 @@
 
 import argparse
 import pathlib
+import shutil
 import subprocess
 import sys
 
@@ -20,7 +21,7 @@ def call(*command: str | pathlib.Path) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--packages", action="store_true", help="make its packages too")
+    parser.add_argument("--packages", action="store_true", help="make its packages too, and put its chart beside them")
     packages = parser.parse_args().packages
     if not CHECKOUT.exists():
         call("git", "clone", "--no-checkout", ROOT, CHECKOUT)
@@ -31,6 +32,7 @@ def main() -> None:
     call("cmake", "--build", PROGRAMS, "--target", "cairn", "cairn-sqlite", *more)
     if packages:
         call(sys.executable, "-B", CHECKOUT / "packaging/package.py", PROGRAMS, PACKAGES)
+        shutil.copytree(CHECKOUT / "packaging/chart", PACKAGES / "chart", dirs_exist_ok=True)
     print(PACKAGES if packages else PROGRAMS)
 
 

@@ -16,7 +16,6 @@ import subprocess
 import time
 import unittest
 
-import base
 import docker_compose
 import docker_machine
 import holder
@@ -26,7 +25,6 @@ from kubernetes_cluster import Kubernetes
 from kubernetes_release import CHART, Release, SecureRelease
 
 OLD, NEW = "cairn:old", "cairn:new"
-OLD_CHART = "4696c9e3"  # the commit of 0.4.0
 expect = unittest.TestCase()
 
 
@@ -65,17 +63,10 @@ class Scenarios:
         release.make_load()
         return release
 
-    def old_chart(self):
-        if (self.previous / "chart").exists():
-            return self.previous / "chart"
-        holder.shell('git -C "$1" archive "$2" packaging/chart | tar -x -C "$3"', base.ROOT, OLD_CHART,
-                     self.kubernetes.folder)
-        return self.kubernetes.folder / "packaging/chart"
-
     def upgrade(self):
         """From 0.4.0: first the chart with all values unchanged, and then the image."""
         release = self.release(Release, "old")
-        release.install(self.old_chart(), image=OLD)
+        release.install(self.previous / "chart", image=OLD)
         release.wait_healthy()
         release.key = docker_compose.read_key(release.cairn("key", "add", "load"))
         release.make_load()
@@ -245,10 +236,12 @@ def main():
     names = ("compose", *Scenarios.NAMES)
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--package", type=pathlib.Path, required=True, help="a folder that `./x package` has filled")
-    parser.add_argument("--previous", type=pathlib.Path, help="the same of 0.4.0, for the scenario upgrade")
+    parser.add_argument("--previous", type=pathlib.Path, help="the same of 0.4.0, with its chart, for the upgrade")
     parser.add_argument("scenarios", nargs="*", metavar="SCENARIO", help=f"default: all of {', '.join(names)}")
+    groups = {"compose": ["compose"], "chart": Scenarios.NAMES, "tls": Scenarios.NAMES}
+    parser.add_argument("--only", choices=groups, help="all scenarios of the compose file, or of the chart")
     options = parser.parse_args()
-    chosen = set(options.scenarios or names)
+    chosen = set(options.scenarios or groups.get(options.only, names))
     if unknown := chosen - set(names):
         parser.error(f"there is no scenario {unknown.pop()}")
     if "upgrade" in chosen and not options.previous:
