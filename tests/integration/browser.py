@@ -83,7 +83,7 @@ class Browser:
 
     def fill(self, label, text):
         """Types into the dialog's field with this label, instead of what it has."""
-        script = """return [...document.querySelectorAll("dialog label")]
+        script = """return [...document.querySelectorAll("dialog[open] label")]
             .find((e) => e.textContent.startsWith(arguments[0]))?.control"""
         [reference] = wait_for(lambda: self.run(script, label), f"the dialog asks for {label!r}").values()
         self.call(f"/element/{reference}/clear", {})

@@ -274,13 +274,14 @@ class Closed(unittest.TestCase):
         wait_for_no_dialog()
         browser.choose("Give a role")
         browser.fill("Role", "staff" + ENTER)
+        wait_for_no_dialog()
         browser.wait_for_text("#rights", "volume:ledger")
         [described] = json.loads(self.as_root("status", NAME, "--json").stdout)["users"]
         self.assertEqual(described["rights"], ["read volume:ledger", f"readwrite bucket:private/{MARKUP}"])
         browser.choose("Set a password")
-        browser.press(f"second{TAB}second{ENTER}")
+        browser.press(f"unheard{TAB}unheard{ENTER}")
         browser.wait_for_text("dialog", "The password is set")
-        self.assertEqual([bool(self.session(NAME, each)) for each in ("first", "second")], [False, True])
+        self.assertEqual([bool(self.session(NAME, each)) for each in ("first", "unheard")], [False, True])
         browser.press(ENTER)
 
         browser.choose("New access key")
@@ -315,7 +316,7 @@ class Closed(unittest.TestCase):
         changes = self.cluster.folder / "audit/changes.log"  # as for the command, no user can push these out
         wait_for(lambda: '"Auth/UserDelete","user":"root"' in changes.read_text().rpartition(key.id)[2], "a line")
         for file in changes.parent.iterdir():
-            self.assertNotRegex(file.read_text(), f"{key.secret}|second")
+            self.assertNotRegex(file.read_text(), f"{key.secret}|unheard")
         browser.choose("Audit log")
         browser.wait_for_text("h1", "Audit log of m1")
         browser.wait_for_text("#rows", NAME)

@@ -107,7 +107,7 @@ export function live(parent, load) {
 
 // For `ask`: it takes the place of the form, so that nobody repeats the change. `copy` is a text to take along.
 export const finalText = (text, copy) => html("div", { class: "final" }, html("p", {}, text), copy &&
-  html("textarea", { rows: 4, readonly: "", "aria-label": text, onfocus: ({ target }) => target.select() }, copy));
+  html("textarea", { rows: 7, readonly: "", "aria-label": text, onfocus: ({ target }) => target.select() }, copy));
 
 // Runs `act` only after the user's yes. It stays open if that fails, or gives something to show.
 export function ask(question, content, verb, act) {

@@ -172,7 +172,7 @@ export const account = {
     const head = (...actions) => title(null, "Your account", ...actions);
     if (!report.users) return show(root, head(), note("Users are off, so nobody has an account. ", manualLink(MANUAL)));
     Promise.all([call("user"), me()]).then(([user, { closed }]) => show(root,
-      head(bdi(user.name), user.password && button("Change your password", () => changeOwnPassword(user.name))),
+      head(user.password && button("Change your password", () => changeOwnPassword(user.name))),
       section("Permissions"), rightsTable(user),
       report.objects && keysOf({ user: user.name, own: true }, closed)),
     async (why) => show(root, head(), await failure(why)));

@@ -35,7 +35,7 @@ function keyTable(parent, { user, own }, filter = () => "") {
       Name: (k) => [bdi(k.name), small(k.id.startsWith("console~") && "for the console's links and uploads")],
       Id: (k) => code(k.id),
       ...(!user && { User: (k) => (k.user ? link(["users", k.user]) : ["None", small("account ", bdi(k.account))]) }),
-      May: (k) => [k.may, small(bdi(k.where))],
+      May: (k) => [k.may.replaceAll(",", ", "), small(bdi(k.where === "*" ? "all buckets" : k.where))],
       Created: (k) => day(k.created_ms),
       Actions: (k) => deleteButton("access key", k.name, "Its clients and its links lose their access at once.",
         () => call(own ? "me/rm-access-key" : "access-keys/delete", { target: k.user, key: k.id }).then(reload)),
