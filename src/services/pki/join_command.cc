@@ -128,6 +128,7 @@ class Installer {
       return Invalid(member_.data_dir() + " has the data of an earlier member" + kLeaveFirst);
     const Result<Admission> admission = Approach(member_, token);
     if (!admission.ok()) return admission.status();
+    if (Status s = NoteEndpoints({config::UrlOf(host_, kClientPort)}); !s.ok()) return s;
     if (Status s = KeepAuthorities(*admission); !s.ok()) return s;
     MemberCalls calls(AsRoot(host_));
     if (Status s = knows_key_ ? OkStatus() : TakeMasterKey(KeyOfCluster()); !s.ok()) return s;

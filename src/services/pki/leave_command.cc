@@ -47,6 +47,7 @@ struct Part {
   std::string data_dir = is.data_dir(), wal_dir;
   std::vector<std::string> disks = is.disks();
   std::vector<std::string> members;  // hosts
+  std::string peer_url;              // a member's own; empty: it is unknown
   std::optional<objects::Token> token;
 };
 
@@ -168,6 +169,7 @@ class Departure {
     const std::string list =
         is.role() == Role::kMember ? is.pki().PathOf("endpoints") : is.home() + "/members";
     AddHosts(Trim(OrEmpty(env::ReadWholeFile(files_, list))), &part->members);
+    if (!part->members.empty()) part->peer_url = config::UrlOf(part->members.front(), kPeerPort);
     const auto token = objects::ParseToken(OrEmpty(env::ReadWholeFile(files_, is.token_file())));
     if (token.ok()) {
       part->token = *token;
@@ -178,13 +180,21 @@ class Departure {
              (is.role() == Role::kMember &&
               (files_.Exists(is.EtcFile("client.sh")) || files_.Exists(is.data_dir() + "/member")));
     }
+    if (Status s = ReadSettings(part); !s.ok()) return s;
+    return true;
+  }
+
+  Status ReadSettings(Part* part) {
+    const Installation& is = part->is;
     using enum config::FlagKind;
-    static constexpr auto kKeys =
-        std::to_array<config::FlagSpec>({{"data-dir", kPath, "", {}, ""},
-                                         {"disk", kPaths, "", {}, ""},
-                                         {"initial-cluster", kList, "", {}, ""},
-                                         {"pki-dir", kPath, "", {}, ""},
-                                         {"wal-dir", kPath, "", {}, ""}});
+    static constexpr auto kKeys = std::to_array<config::FlagSpec>({
+        {"data-dir", kPath, "", {}, ""},
+        {"disk", kPaths, "", {}, ""},
+        {"initial-advertise-peer-urls", kList, "", {}, ""},
+        {"initial-cluster", kList, "", {}, ""},
+        {"pki-dir", kPath, "", {}, ""},
+        {"wal-dir", kPath, "", {}, ""},
+    });
     config::FlagTable table;
     table.Add({kKeys});
     const Result<std::string> text = env::ReadWholeFile(files_, is.config_file());
@@ -199,11 +209,18 @@ class Departure {
                      " is not from `cairn init` or `cairn join`, because its pki-dir is not " +
                      is.home() + "/pki; see docs/operating/changing-members.md");
     }
-    if (values->Given("data-dir")) part->data_dir = values->Get("data-dir");
-    part->wal_dir = values->Get("wal-dir");
-    part->disks = values->GetList("disk");
+    // The member's unit runs in its home.
+    const auto whole = [&is](std::string_view path) {
+      return (path.starts_with('/') ? "" : is.home() + "/") + std::string(path);
+    };
+    if (values->Given("data-dir")) part->data_dir = whole(values->Get("data-dir"));
+    if (values->Given("wal-dir")) part->wal_dir = whole(values->Get("wal-dir"));
+    part->disks.clear();
+    for (const std::string& disk : values->GetList("disk")) part->disks.push_back(whole(disk));
+    if (values->Given("initial-advertise-peer-urls"))
+      part->peer_url = values->Get("initial-advertise-peer-urls");
     AddHosts(values->Get("initial-cluster"), &part->members);
-    return true;
+    return OkStatus();
   }
 
   std::string Question() const {
@@ -357,7 +374,8 @@ class Departure {
       return Invalid("the cluster does not answer: " + report.status().message() + kOrForce);
     const cairnpb::Member* const self = FindSelf(*report);
     if (Status s = self != nullptr ? CheckMajority(*report, *self) : OkStatus(); !s.ok()) return s;
-    for (Part& part : parts_) {
+    for (const Part& part : parts_) {
+      if (&part == member_ && self == nullptr) continue;  // it can no longer serve its disks
       if (Status s = Drain(cluster, part); !s.ok()) return s;
     }
     for (const Part& part : parts_) {
@@ -376,11 +394,10 @@ class Departure {
 
   // A member that has never run, or has lost its data, is known only by its address.
   const cairnpb::Member* FindSelf(const cairnpb::Report& report) const {
-    if (member_ == nullptr || member_->members.empty()) return nullptr;
-    const std::string peer_url = config::UrlOf(member_->members.front(), kPeerPort);
+    if (member_ == nullptr) return nullptr;
     for (const cairnpb::Member& member : report.members()) {
       if (identity_ ? member.id() == log::Hex(identity_->self.value)
-                    : std::ranges::count(member.peer_urls(), peer_url) > 0)
+                    : std::ranges::count(member.peer_urls(), member_->peer_url) > 0)
         return &member;
     }
     return nullptr;
