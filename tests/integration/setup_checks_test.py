@@ -39,19 +39,20 @@ def ip(words: str) -> None:
 
 
 @contextlib.contextmanager
-def firewall(address: str, port: int, action: str = "prohibit"):
-    ip(f"rule add pref 1 to {address} ipproto tcp dport {port} {action}")
+def firewall(address: str, port: int):
+    ip(f"rule add pref 1 to {address} ipproto tcp dport {port} prohibit")
     try:
         yield
     finally:
         ip("rule del pref 1")
 
 
-def shifted_clock(shift: str) -> list[str]:
+def shifted_clock(shift: str) -> list[str] | None:
+    """faketime hangs with jemalloc. Two further libraries keep that out, but not from a package's binary."""
+    if b"libjemalloc" not in subprocess.check_output(["ldd", BINARY]):
+        return None
     library, = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-    # The two further libraries keep jemalloc out, with which faketime hangs.
-    return ["env", f"LD_PRELOAD={library} libstdc++.so.6 libc.so.6", "DONT_FAKE_MONOTONIC=1", f"FAKETIME={shift}",
-            "ASAN_OPTIONS=verify_asan_link_order=0"]
+    return ["env", f"LD_PRELOAD={library} libstdc++.so.6 libc.so.6", "DONT_FAKE_MONOTONIC=1", f"FAKETIME={shift}"]
 
 
 class Machine:
@@ -60,8 +61,7 @@ class Machine:
         self.processes = {}
 
     def run(self, *command) -> tuple[int, str]:
-        environment = INHERITED | {"PATH": f"{BINARY.resolve().parent}:{os.environ['PATH']}"}
-        done = subprocess.run(command, cwd=self.folder, env=environment, stdin=subprocess.DEVNULL, text=True,
+        done = subprocess.run(command, cwd=self.folder, env=INHERITED, stdin=subprocess.DEVNULL, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=3 * PATIENCE_S, check=False)
         return done.returncode, done.stdout
 
@@ -112,6 +112,10 @@ class Machines(unittest.TestCase):
     def invite(self, role: str, machine: Machine) -> str:
         return self.must(self.m1.as_root(f"cairn invite {role} --address={machine.address}")).split()[-1]
 
+    def wait_for_three_replicas(self) -> None:
+        wait_for(lambda: len(re.findall(r" ok +m. +m.,m.,m. ", self.m1.as_root("cairn store ls")[1])) == 2,
+                 "the stores of S3 and ZooKeeper are on all members")
+
     def has_left(self, machine: Machine, *flags: str) -> None:
         self.must(machine.set_up("leave", "--yes", *flags))
         self.assertEqual(machine.files(), [])
@@ -128,6 +132,8 @@ class Machines(unittest.TestCase):
 
         def fails(machine: Machine, pattern: str, *words: str, around=()) -> None:
             with self.subTest(pattern):
+                if around is None:
+                    self.skipTest("this binary's clock cannot be shifted")
                 self.refused(machine.set_up(*words, around=around), pattern)
                 self.assertFalse(machine.root.exists())
         fails(m1, "cannot run a worker.*--no-worker", "init", around=NO_SANDBOX)
@@ -146,8 +152,7 @@ class Machines(unittest.TestCase):
 
         self.must(m1.set_up("init", "--no-worker", f"--master-key-file={key}"))
         m1.start("member")
-        wait_for(lambda: '"master_key":"' in m1.as_root("cairn status --json")[1].replace('key":""', ""),
-                 "the cluster encrypts")
+        wait_for(lambda: re.search(r'"master_key":"\w', m1.as_root("cairn status --json")[1]), "the cluster encrypts")
         join = ("join", self.invite("member", m2), "--no-worker")
         with firewall(m2.address, 2380):
             fails(m2, f"the member cannot reach {m2.address} at the port 2380", *join)
@@ -209,12 +214,15 @@ class Machines(unittest.TestCase):
         self.refused(d1.set_up("leave", "--yes", *login), "the data-node stays.*--fewer-copies")
         self.must(m3.set_up("join", self.invite("member", m3), "--no-worker"))
         m3.start("member")
+        wait_for(lambda: re.search(r"m3 .* ok ", m1.as_root("cairn disk ls")[1]), "m3 has its disk")
         self.has_left(d1, *login)
 
         wait_for(lambda: any((m3.root / "var/lib/cairn/objects/extents").iterdir()), "m3 has a copy")
+        self.wait_for_three_replicas()
         m3.processes["member"].kill()
         self.refused(m3.set_up("leave", "--yes"), "does not run")
         m3.start("member")
+        self.wait_for_three_replicas()
         self.has_left(m2, "--fewer-copies")
         self.assertEqual(json.loads(self.must(m1.as_root("cairn node tokens --json")))["tokens"], [])
         self.assertEqual(re.findall(r"started, (\w+)", self.must(m1.as_root("etcdctl member list"))).count("m2"), 0)
@@ -222,6 +230,7 @@ class Machines(unittest.TestCase):
         # Nobody has drained this one, and it is off when it is removed.
         self.must(m2.set_up("join", self.invite("member", m2), "--no-worker"))
         m2.start("member")
+        self.wait_for_three_replicas()
         m3.processes["member"].kill()
         wait_for(lambda: m1.as_root("cairn member rm m3 --yes")[0] == 0, "m3 is removed")
         self.assertIn("Kept ", self.must(m3.set_up("leave", "--yes")))
