@@ -405,6 +405,14 @@ class Departure {
 
   static Status CheckMajority(const cairnpb::Report& report, const cairnpb::Member& self) {
     using cairnpb::Member;
+    for (const cairnpb::Store& store : report.stores()) {
+      if (store.kind() != "files" || report.members_size() != 2 || store.moving() ||
+          std::ranges::count(store.copies(), self.name(), &cairnpb::Store::Copy::member) == 0)
+        continue;
+      return Invalid(
+          "the store `files` needs both of the two members for its majority; join another member "
+          "first, or see docs/operating/setup.md#leaving");
+    }
     std::vector<std::string> away;
     size_t voters = 0;
     for (const Member& other : report.members()) {
