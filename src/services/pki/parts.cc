@@ -75,7 +75,8 @@ env::Routine<Result<trust::Record>> Parts::Commit(trust::Change change, auth::Ca
   host.group().replica().ReadIndex(Deadline(), read.Setter());
   const Status fresh = co_await read;
   if (!fresh.ok() || !HasState()) co_return fresh.ok() ? NotServing() : fresh;
-  const trust::Command command = CommandOf(std::move(change), std::move(caller));
+  trust::Command command = CommandOf(std::move(change), std::move(caller));
+  if (Stored().cluster != command.cluster) command.inherited = Stored();
   Result<trust::Record> tried = Try(command);
   if (!tried.ok() || codec::Encode(*tried) == stored_bytes_) co_return tried;
   std::string entry;

@@ -182,7 +182,7 @@ class Authority final : public frontend::Running {
   }
 
   const PkiConfig config_;
-  std::optional<Parts> parts_;  // these three are there unless the service is off
+  std::optional<Parts> parts_;  // these four are there unless the service is off
   std::optional<CheckService> checks_;
   std::optional<Keeper> keeper_;
   std::optional<RecordedNodes> nodes_;
