@@ -2,6 +2,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/cluster/datadir/identity.h"
 #include "src/services/common/config/flag_reader.h"
 #include "src/services/etcd/api/calls/call_audit.h"
 #include "src/services/etcd/wiring/etcd_front_end.h"
@@ -193,7 +194,8 @@ class Authority final : public frontend::Running {
 // If this fails, the earlier files may still do. The running service tries again, and warns.
 void PrepareFolder(const PkiConfig& pki, const std::string& data_dir, const env::Env& env) {
   const Folder folder(env.files, pki.folder);
-  if (!env.files.Exists(data_dir + "/member")) (void)folder.ReplaceUsedKeys();
+  if (datadir::ReadIdentity(env.files, data_dir).status().code() == StatusCode::kNotFound)
+    (void)folder.ReplaceUsedKeys();
   Issuing settings = pki.settings;
   if (const auto saved = folder.Read(kHostsFile); saved.ok() && settings.hosts.empty()) {
     for (const std::string_view host : SplitList(*saved)) settings.hosts.emplace_back(host);
