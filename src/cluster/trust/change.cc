@@ -165,7 +165,9 @@ class Rules {
     const auto known = record_.certificates.find(certify.key);
     if (known != record_.certificates.end() && known->second.user == user &&
         !known->second.revoked) {
-      known->second.authority = certify.certificate.authority;
+      // A member that is a phase behind signs with the old CA. Settle must not forget the key then.
+      if (!record_.replacement || known->second.authority != record_.replacement->authority)
+        known->second.authority = certify.certificate.authority;
       known->second.until = std::max(known->second.until, certify.certificate.until);
       return OkStatus();
     }

@@ -286,6 +286,7 @@ TEST_F(TrustTest, EachPhaseWaitsForEveryMachine) {
   ASSERT_TRUE(Begins().ok());
   EXPECT_FALSE(Claims("h") || Invites("boss", "later").ok());
   ASSERT_TRUE(Certifies("anna", "new", "anna", "ca2").ok());
+  ASSERT_TRUE(Certifies("anna", "new", "anna", "ca1").ok()) << "by a member that is behind";
   for (const Phase phase : {Phase::kTrustBoth, Phase::kSignWithNew, Phase::kDropOld}) {
     EXPECT_EQ(Awaited(record(), cluster_), (Names{"a", "b", "n"}));
     Confirm(kA, "a");
