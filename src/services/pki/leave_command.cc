@@ -279,9 +279,8 @@ class Departure {
                      ". To delete the cluster anyway, give --force");
     };
     const Installation& is = member_->is;
-    // It has never served clients.
-    if (!is.finished() && (!identity_ || !files_.Exists(is.EtcFile("client.sh"))))
-      return OkStatus();
+    // It has never run. Data without settings may be restored, or have outlived the disk with /etc.
+    if (!is.finished() && !identity_) return OkStatus();
     if (!is.finished() || !identity_)
       return unknown((identity_ ? is.config_file() : member_->data_dir) + " is missing");
     Result<std::unique_ptr<env::posix::Child>> server = std::unique_ptr<env::posix::Child>();
