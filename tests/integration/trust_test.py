@@ -96,11 +96,15 @@ class Machine:
                             f"https://{self.address}:2379/cairnpb.Trust/{name}")
         return int(re.search(r"grpc-status: (\d+)", headers)[1]), answer.read_bytes()[5:]
 
-    def certify(self, user: str, pair: pathlib.Path, caller: pathlib.Path, seconds: int = 0) -> int:
+    def certify(self, user: str, pair: pathlib.Path, caller: pathlib.Path, seconds: int = 0, signed=True) -> int:
         """Returns gRPC's status."""
-        self.must("openssl", "genpkey", "-algorithm", "ed25519", "-out", pair.with_suffix(".key"))
-        public = self.must("openssl", "pkey", "-pubout", "-in", pair.with_suffix(".key"))
-        request = b"".join(varint(len(text)) + text.encode() for text in (user, public)) + varint(seconds)
+        key = pair.with_suffix(".key")
+        self.must("openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", key)
+        public = self.must("openssl", "pkey", "-pubout", "-in", key)
+        proof = subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", key],
+                                        input=f"cairn certify {public if signed else 'another key'}".encode())
+        request = b"".join(varint(len(text)) + text.encode() for text in (user, public))
+        request += varint(seconds) + varint(len(proof)) + proof
         status, answer = self.call("SignUser", request, caller)
         if status == 0:
             pair.with_suffix(".pem").write_bytes(re.findall(rb"-----BEGIN.*?END CERTIFICATE-----\n", answer, re.S)[-1])
@@ -154,6 +158,7 @@ class Trust(unittest.TestCase):
         self.assertEqual([m1.certify("anna", anna, root), m1.certify("boss", boss, root)], [0, 0])
         as_anna, as_boss = ({"cert": f"{pair}.pem", "key": f"{pair}.key"} for pair in (anna, boss))
         denied, missing = 7, 5
+        self.assertEqual(m1.certify("", second, anna, signed=False), 7)
         self.assertEqual([m1.certify("root", second, anna), m1.certify("", second, anna, seconds=100 * 86400),
                           m1.certify("nobody", second, root), m1.certify("", second, anna)],
                          [denied, denied, missing, 0])

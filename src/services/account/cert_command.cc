@@ -12,6 +12,7 @@
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/file.h"
+#include "src/net/tls/keys.h"
 #include "src/net/tls/pem.h"
 #include "src/net/tls/self_signed.h"
 #include "src/services/common/client/from_file.h"
@@ -65,11 +66,11 @@ Printed CreateCertificate(RootClient& cluster, const Invocation& call, const cli
     return s;
   const Result<std::string> key = env::ReadWholeFile(files, key_path);
   if (!key.ok()) return key;
-  const pki::UserRequest request{user, tls::PublicKeyOf(*key), *seconds};
-  if (request.public_key.empty())
-    return Invalid(key_path + " is not a private key; give another --out");
+  const Result<pki::UserRequest> request = CertificateRequest(user, *key, *seconds);
+  if (!request.ok())
+    return Invalid(key_path + ": " + request.status().message() + "; give another --out");
   const auto made =
-      AnswerIn<pki::UserFiles>(cluster.Tell(pki::kSignUserCall, codec::Encode(request)));
+      AnswerIn<pki::UserFiles>(cluster.Tell(pki::kSignUserCall, codec::Encode(*request)));
   if (!made.ok()) {
     if (is_new) (void)files.Remove(key_path);
     return made.status();
@@ -164,6 +165,14 @@ come from `cairn init`. The private key never leaves this machine. See docs/oper
        {"rm", {{"yes", "", "do not ask; scripts need this"}}},
        client::ConnectionFlags()},
       "cairn cert create app --lifetime=365d"};
+}
+
+Result<pki::UserRequest> CertificateRequest(const std::string& user, const std::string& key,
+                                            int64_t seconds) {
+  const std::string public_key = tls::PublicKeyOf(key);
+  const Result<std::string> proof = tls::SignBytes(key, pki::ProofText(public_key));
+  if (!proof.ok()) return proof.status();
+  return pki::UserRequest{user, public_key, seconds, *proof};
 }
 
 }  // namespace cairn::account

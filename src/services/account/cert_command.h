@@ -6,6 +6,7 @@
 
 #include "src/base/status.h"
 #include "src/services/common/command.h"
+#include "src/services/pki/protocol.h"
 
 namespace cairn::account {
 
@@ -17,5 +18,9 @@ struct Authority {
 };
 // The certificates in a text. It skips all else.
 std::vector<Authority> AuthoritiesIn(const std::string& text);
+
+// Asks for a certificate for this private key, which stays here.
+Result<pki::UserRequest> CertificateRequest(const std::string& user, const std::string& key,
+                                            int64_t seconds);
 
 }  // namespace cairn::account

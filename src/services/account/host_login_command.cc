@@ -240,8 +240,9 @@ class HostLogin {
 
   Result<std::string> Sign(const std::string& key) {
     if (!host().tls()) return Status(StatusCode::kFailedPrecondition, "this endpoint has no TLS");
-    return Call(options_, pki::kSignUserCall,
-                codec::Encode(pki::UserRequest{"", tls::PublicKeyOf(key), 0}));
+    const Result<pki::UserRequest> request = CertificateRequest("", key, 0);
+    if (!request.ok()) return request.status();
+    return Call(options_, pki::kSignUserCall, codec::Encode(*request));
   }
 
   // Empty unless this login renews the earlier one.

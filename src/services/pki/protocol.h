@@ -111,8 +111,14 @@ struct UserRequest {
   std::string user;  // empty: the caller
   std::string public_key;
   int64_t seconds = 0;  // 0: --certificate-lifetime, which only the role root may exceed
+  // The key's signature of ProofText. A user may revoke its certificates, and with them their keys, so
+  // it must not get one for a key that is somebody else's.
+  std::string proof;
 };
-void Fields(auto& io, Is<UserRequest> auto& v) { io(v.user, v.public_key, v.seconds); }
+void Fields(auto& io, Is<UserRequest> auto& v) { io(v.user, v.public_key, v.seconds, v.proof); }
+inline std::string ProofText(const std::string& public_key) {
+  return "cairn certify " + public_key;
+}
 
 struct UserFiles {
   std::string authorities, certificate, id;

@@ -25,6 +25,8 @@ Status CheckWish(Parts& parts, const UserRequest& wish, const auth::Caller& call
   if (wish.seconds < 0 || wish.seconds > kLongestUserSeconds)
     return Invalid("a certificate lasts 87600h at most");
   if (as_root.ok()) return OkStatus();
+  if (!tls::IsSignedBy(wish.public_key, ProofText(wish.public_key), wish.proof))
+    return {StatusCode::kPermissionDenied, "the request is not signed with the certificate's key"};
   if (wish.seconds > parts.own.lifetime) {
     return {StatusCode::kPermissionDenied,
             "only the role root may make certificates that last over " +
