@@ -75,6 +75,8 @@ Result<Machine> ReadMachine(const Invocation& call, const JoinToken* token) {
   return machine;
 }
 
+constexpr char kNewMark[] = "new-cluster";
+
 class Installer {
  public:
   explicit Installer(Machine machine) : machine_(std::move(machine)) {}
@@ -86,6 +88,7 @@ class Installer {
     const auto earlier = datadir::ReadIdentity(files_, member_.data_dir());
     if (Status s = CheckForInit(earlier); !s.ok()) return s;
     if (Status s = MakeFolders(); !s.ok()) return s;
+    if (Status s = earlier.ok() ? OkStatus() : MarkAsNew(); !s.ok()) return s;
     const Result<std::unique_ptr<env::posix::Child>> server = StartAlone();
     if (!server.ok()) return server.status();
     MemberCalls calls(AsRoot(machine_.address), env::seconds(60), [&] {
@@ -280,11 +283,20 @@ class Installer {
     return env::posix::Child::Start(options);
   }
 
-  // A restored cluster keeps the settings that it had.
+  // A repeated command finds data too. This mark tells it that the data is not from a restore.
+  Status MarkAsNew() {
+    const ActingAs owner(member_.account());
+    return member_.pki().Write(kNewMark, "");
+  }
+
+  // A restored cluster keeps the settings that it had, because compaction would drop its history.
   Status ChooseSettings(MemberCalls& calls, const std::string& lifetime) {
     const Result<env::DiskSpace> space = files_.Space(member_.data_dir());
     if (!space.ok()) return space.status();
-    std::vector changes = {frontend::LastingSettings(space->total_bytes)};
+    const std::string mark = member_.pki().PathOf(kNewMark);
+    const bool is_new = files_.Exists(mark);
+    std::vector<frontend::SettingsChange> changes;
+    if (is_new) changes.push_back(frontend::LastingSettings(space->total_bytes));
     if (!lifetime.empty()) changes.push_back({.values = {{"certificate-lifetime", lifetime}}});
     for (const frontend::SettingsChange& change : changes) {
       const auto answer = calls.Ask(frontend::kChangeSettingsCall, codec::Encode(change));
@@ -292,7 +304,8 @@ class Installer {
       const auto done = codec::Parse<frontend::SettingsChanged>(*answer);
       if (done && !done->refusal.empty()) return Invalid(done->refusal);
     }
-    return OkStatus();
+    const ActingAs owner(member_.account());
+    return is_new ? files_.Remove(mark) : OkStatus();
   }
 
   // A cluster from 0.4.0 has the lifetime in each member's file, and not among its settings.
