@@ -164,7 +164,9 @@ void FirstStart::FoundOrWait() {
   std::vector<std::string> silent;
   std::vector<std::string> errors;
   for (const Other& o : others_) {
-    if (o.standing.kind == Standing::Kind::kFounder || !o.listed) continue;
+    // A member that has dialled may be of the cluster in which this one has lost its data.
+    const bool awaited = o.listed || (config_.initial_cluster_state_auto && !o.cluster);
+    if (o.standing.kind == Standing::Kind::kFounder || !awaited) continue;
     silent.push_back(o.name);
     if (!o.standing.why.empty()) errors.push_back(o.name + ": " + o.standing.why);
   }
