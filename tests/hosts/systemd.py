@@ -162,11 +162,12 @@ class Year:
 
     def move(self) -> None:
         """a new machine and one of the previous release get new addresses"""
-        for machine in self.members[-1], self.members[2]:
-            old, new = machine.address, f"10.0.0.1{machine.name[1:]:0>2}"
-            lines = machine.run(f"cat /etc/cairn.yml /etc/cairn/worker.yml | grep -cF {old}")
-            print(f"  {machine.name} has its address in {lines.strip()} lines", flush=True)
-            machine.run(f"sed -i 's/{old}\\b/{new}/g' /etc/cairn.yml /etc/cairn/worker.yml /etc/cairn/client.sh")
+        one_line = "sed -i 's/^address:.*/address: {}/' /etc/cairn.yml"
+        # The files of 0.4.0 list each URL.
+        all_urls = "sed -Ei -e '/-urls?:/d' -e '1a address: {}' /etc/cairn.yml /etc/cairn/worker.yml"
+        for machine, edit in (self.members[-1], one_line), (self.members[2], all_urls):
+            new = f"10.0.0.1{machine.name[1:]:0>2}"
+            machine.run(edit.format(new))
             booted.shut_down(machine)
             machine.set_address(new)
             booted.boot(machine)
