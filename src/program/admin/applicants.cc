@@ -9,6 +9,7 @@
 #include "src/base/audit.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/cluster/membership/addresses.h"
 #include "src/cluster/membership/next_id.h"
 #include "src/cluster/membership/url.h"
 #include "src/cluster/placement/planner.h"
@@ -23,8 +24,10 @@ constexpr int kApplicantPatience = 4;  // in election timeouts
 
 }  // namespace
 
-Applicants::Applicants(member::Host& host, MemberChanges& changes, const std::string& token)
-    : host_(host),
+Applicants::Applicants(env::Env peers, member::Host& host, MemberChanges& changes,
+                       const std::string& token)
+    : peers_(peers),
+      host_(host),
       changes_(changes),
       token_(membership::HashOfToken(token) ^ host.options().cluster.value) {
   host.SetApplicantHandler([this](const transport::Applicant& a) { return OnApplicant(a); });
@@ -71,6 +74,13 @@ env::Routine<Result<NodeId>> Applicants::Place(const transport::Applicant& appli
   if (replaces) {
     if (!membership::HasRun(*old, (*cluster)->FirstMembers())) co_return old->id;
     if (Status s = MayReplace(**cluster, *old, applicant.name); !s.ok()) co_return s;
+    const bool vacant = co_await IsVacant(old->peer_urls);
+    if (!vacant) {
+      co_return Status(
+          StatusCode::kFailedPrecondition,
+          "the others do not reach this process at " + Join(old->peer_urls, ",") +
+              " yet. If this lasts, check that no other process has this name and address");
+    }
     who.id = old->id;
     who.learner = old->is_learner;
   }
@@ -92,6 +102,21 @@ env::Routine<Result<NodeId>> Applicants::Place(const transport::Applicant& appli
   co_return kNobody;
 }
 
+// A process without data that knows of a cluster refuses the question, and says why.
+env::Routine<bool> Applicants::IsVacant(const std::vector<std::string>& peer_urls) {
+  for (const env::Address& address : membership::AddressesOf(peer_urls)) {
+    env::Future<bool> refused;
+    const auto set = refused.Setter();
+    transport::IntroductionClient asking(
+        peers_, std::vector<env::Address>(1, address), [set](std::string_view) { set(false); },
+        [set](const Status& why) { set(why.message().ends_with(membership::kHasNoData)); });
+    const bool vacant = co_await refused;
+    co_await env::NextTurn(host_.executor());  // the client must not be destroyed within its call
+    if (vacant) co_return true;
+  }
+  co_return false;
+}
+
 Status Applicants::MayReplace(const membership::Cluster& cluster, const membership::Member& old,
                               const std::string& name) const {
   const auto wait = [](std::string why) {
@@ -101,13 +126,6 @@ Status Applicants::MayReplace(const membership::Cluster& cluster, const membersh
     return wait("the member " + Quoted(old.name) +
                 " has this peer URL; correct it, or run `cairn member rm " +
                 log::Hex(old.id.value) + "`");
-  }
-  const std::vector<transport::PeerStats> links = host_.peer_stats();
-  const auto link = std::ranges::find(links, old.id, &transport::PeerStats::peer);
-  if (link == links.end() || link->connected ||
-      !link->last_error.ends_with(membership::kHasNoData)) {
-    return wait("the others do not reach this process at " + Join(old.peer_urls, ",") +
-                " yet. If this lasts, check that no other process has this name and address");
   }
   const Status survive = placement::CheckStoresSurvive(
       host_.stores(), cluster, old.id,

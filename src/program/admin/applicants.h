@@ -5,8 +5,8 @@
 // anyway. The checks here are against mistakes:
 //
 //   - It must have this member's --initial-cluster-token, and mean this cluster's id.
-//   - It replaces only a member with its own name and peer URLs, and only if the process that this
-//     member has last reached there said that it has no data.
+//   - It replaces only a member with its own name and peer URLs, and only if the process at that
+//     address says that it has no data.
 //   - No store may depend on the old member, whose disk may yet turn up.
 //
 // An applicant asks several times a second, and gets the outcome of the last attempt for it.
@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "src/cluster/membership/introduction.h"
 #include "src/net/transport/introduction_client.h"
@@ -24,8 +25,8 @@ namespace cairn::admin {
 
 class Applicants {
  public:
-  // Both references outlive it.
-  Applicants(member::Host& host, MemberChanges& changes, const std::string& token);
+  // `peers` has the network of the peer ports. Both references outlive it.
+  Applicants(env::Env peers, member::Host& host, MemberChanges& changes, const std::string& token);
   Applicants(const Applicants&) = delete;
   Applicants& operator=(const Applicants&) = delete;
   ~Applicants();
@@ -41,7 +42,9 @@ class Applicants {
   env::Routine<Result<NodeId>> Place(const transport::Applicant& applicant);
   Status MayReplace(const membership::Cluster& cluster, const membership::Member& old,
                     const std::string& name) const;
+  env::Routine<bool> IsVacant(const std::vector<std::string>& peer_urls);
 
+  const env::Env peers_;
   member::Host& host_;
   MemberChanges& changes_;
   const uint64_t token_;

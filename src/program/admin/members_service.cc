@@ -58,10 +58,11 @@ struct PassedCall final : http::FollowingReceiver {
 
 class MembersService final : public frontend::Running {
  public:
-  MembersService(member::Host& host, relay::Relay& others, const config::Config& config)
+  MembersService(env::Env peers, member::Host& host, relay::Relay& others,
+                 const config::Config& config)
       : host_(host), others_(others), changes_(host) {
     if (config.initial_cluster_state_auto)
-      applicants_.emplace(host, changes_, config.initial_cluster_token);
+      applicants_.emplace(peers, host, changes_, config.initial_cluster_token);
     if (!config.address.empty())
       routines_.Start(0, PublishAddress(TextsOf(config.advertise_peer_urls)));
   }
@@ -236,9 +237,10 @@ class MembersService final : public frontend::Running {
 
 }  // namespace
 
-std::unique_ptr<frontend::Running> ServeMembers(member::Host& host, etcd::EtcdFrontEnd& front_end,
+std::unique_ptr<frontend::Running> ServeMembers(env::Env peers, member::Host& host,
+                                                etcd::EtcdFrontEnd& front_end,
                                                 const config::Config& config) {
-  return std::make_unique<MembersService>(host, front_end.router().to_members(), config);
+  return std::make_unique<MembersService>(peers, host, front_end.router().to_members(), config);
 }
 
 }  // namespace cairn::admin

@@ -13,8 +13,9 @@ class Host;
 
 namespace cairn::admin {
 
-// The references outlive the result.
-std::unique_ptr<frontend::Running> ServeMembers(member::Host& host, etcd::EtcdFrontEnd& front_end,
+// `peers` has the network of the peer ports. The references outlive the result.
+std::unique_ptr<frontend::Running> ServeMembers(env::Env peers, member::Host& host,
+                                                etcd::EtcdFrontEnd& front_end,
                                                 const config::Config& config);
 
 }  // namespace cairn::admin

@@ -289,7 +289,7 @@ Status ServerImpl::StartServices() {
   auto settings = admin::ServeSettings({*host_, port_->front_end(), *config_.settings,
                                         tell_services, [this] { return status_->Look(); }});
   services_.push_back(std::move(settings));
-  services_.push_back(admin::ServeMembers(*host_, port_->front_end(), config_));
+  services_.push_back(admin::ServeMembers(env_, *host_, port_->front_end(), config_));
   if (objects_.node) objects_.node->Start();
   return OkStatus();
 }
