@@ -67,6 +67,12 @@ bool RunCipher(const CipherPtr& cipher, std::string& bytes) {
          EVP_CipherFinal_ex(cipher.get(), Room(bytes) + size, &size) == 1;
 }
 
+// Edwards keys hash by themselves, and refuse a digest.
+const EVP_MD* DigestFor(const EVP_PKEY* key) {
+  const int type = EVP_PKEY_get_base_id(key);
+  return type == EVP_PKEY_ED25519 || type == EVP_PKEY_ED448 ? nullptr : EVP_sha256();
+}
+
 }  // namespace
 
 std::string KeyId(const std::string& pem) {
@@ -82,7 +88,7 @@ Result<std::string> SignBytes(const std::string& private_key, std::string_view b
   const DigestPtr digest(EVP_MD_CTX_new());
   std::string signature(static_cast<size_t>(EVP_PKEY_get_size(key.get())), '\0');
   size_t size = signature.size();
-  if (EVP_DigestSignInit(digest.get(), nullptr, EVP_sha256(), nullptr, key.get()) != 1 ||
+  if (EVP_DigestSignInit(digest.get(), nullptr, DigestFor(key.get()), nullptr, key.get()) != 1 ||
       EVP_DigestSign(digest.get(), Room(signature), &size, Octets(bytes), bytes.size()) != 1) {
     return Invalid("the key cannot sign: " + TakeError());
   }
@@ -95,7 +101,7 @@ bool IsSignedBy(const std::string& pem, std::string_view bytes, std::string_view
   const DigestPtr digest(EVP_MD_CTX_new());
   const bool good =
       key != nullptr &&
-      EVP_DigestVerifyInit(digest.get(), nullptr, EVP_sha256(), nullptr, key.get()) == 1 &&
+      EVP_DigestVerifyInit(digest.get(), nullptr, DigestFor(key.get()), nullptr, key.get()) == 1 &&
       EVP_DigestVerify(digest.get(), Octets(signature), signature.size(), Octets(bytes),
                        bytes.size()) == 1;
   ERR_clear_error();

@@ -72,6 +72,8 @@ Reply SignUser(Parts& parts, const Call& call) {
     co_return Status(StatusCode::kFailedPrecondition,
                      "a certificate cannot hold this name, which may have 64 characters of UTF-8");
   }
+  // A text with two keys could prove one, and have the other signed.
+  if (tls::KeyId(files->certificate) != tls::KeyId(wish->public_key)) co_return MalformedCall();
   // By this machine's clock, like the certificate.
   const int64_t until = parts.env.executor.UnixNanos() / 1'000'000'000 + seconds;
   const trust::Certify certify{tls::KeyId(files->certificate),
