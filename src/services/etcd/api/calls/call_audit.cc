@@ -308,12 +308,14 @@ class AuditNote final : public http::CallNote {
     std::string call(texts.path.substr(texts.path.rfind('.') + 1));
     if (!step.empty()) call.append("/").append(step);
     const std::string error = status.ok() ? details.error : status.message();
+    // Users may renew their certificates without limit, which must not fill the cluster's own file.
+    const bool of_tenant = call.starts_with("Trust/") && !who.may_administer;
     audit::Write(kind, {.service = texts.path.starts_with("/cairnpb.") ? "cairn" : "etcd",
                         .call = call,
                         .user = who.user,
                         .certificate = texts.certificate,
                         .peer = texts.peer,
-                        .target = texts.store,
+                        .target = of_tenant ? std::string_view() : texts.store,
                         .key = key.empty() ? texts.key : key,
                         .request = details.request,
                         .error = error});
