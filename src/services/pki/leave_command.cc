@@ -209,6 +209,11 @@ class Departure {
                      " is not from `cairn init` or `cairn join`, because its pki-dir is not " +
                      is.home() + "/pki; see docs/operating/changing-members.md");
     }
+    for (const std::string& disk : values->GetList("disk")) {
+      if (is.role() != Role::kMember && !disk.starts_with('/'))
+        return Invalid(is.config_file() + " has the relative disk " + disk +
+                       "; give its whole path");
+    }
     // The member's unit runs in its home.
     const auto whole = [&is](std::string_view path) {
       return (path.starts_with('/') ? "" : is.home() + "/") + std::string(path);
