@@ -10,6 +10,9 @@
 {{- end }}
 {{- end }}
 {{- if gt $before $members }}
+{{- if and (eq $members 1) (int .Values.disks.count) }}
+{{- fail "a cluster with disks cannot shrink to one member: see docs/operating/containers.md#the-number-of-members" }}
+{{- end }}
 {{- $endpoints := list }}
 {{- range until $members }}
 {{- $endpoints = append $endpoints (printf "%s://%s-%d.%s:2379" (include "cairn.scheme" $) $.Release.Name . (include "cairn.domain" $)) }}
