@@ -121,10 +121,11 @@ void CheckAlarms(const Report& report, Findings& found) {
   for (const auto& [type, members] : by_type) {
     const std::string raised = "The alarm " + type + " is raised for " + Listed(members) + ".";
     if (type == "NOSPACE") {
-      found.push_back({Problem::CRITICAL, "no_space",
-                       raised + " Puts and new leases fail; reads and deletes work.",
-                       "Delete keys and compact, or raise --quota-backend-bytes. Then run:",
-                       "docs/operating/capacity.md#make-room", "cairn store disarm default"});
+      found.push_back(
+          {Problem::CRITICAL, "no_space",
+           raised + " Puts and new leases fail; reads and deletes work.",
+           "Delete keys and compact, or raise the setting quota-backend-bytes. Then run:",
+           "docs/operating/capacity.md#make-room", "cairn store disarm default"});
     } else if (type == "CORRUPT") {
       found.push_back({Problem::CRITICAL, "corrupt", raised + " The members' states differ.",
                        "Decide which member is right, make it the leader, and replace the others. "
@@ -242,10 +243,10 @@ void CheckSpace(const Report& report, Findings& found) {
       full.push_back(member.name() + " (" + Grouped(percent) + "%)");
   }
   if (full.empty()) return;
-  found.push_back({Problem::WARNING, "nearly_full",
-                   "The quota is nearly used up on " + Listed(full) + ".",
-                   "Delete keys and compact, or raise --quota-backend-bytes, before puts fail.",
-                   "docs/operating/capacity.md#make-room"});
+  found.push_back(
+      {Problem::WARNING, "nearly_full", "The quota is nearly used up on " + Listed(full) + ".",
+       "Delete keys and compact, or raise the setting quota-backend-bytes, before puts fail.",
+       "docs/operating/capacity.md#make-room"});
 }
 
 void CheckVersions(const Report& report, Findings& found) {
