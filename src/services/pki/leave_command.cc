@@ -307,9 +307,13 @@ class Departure {
     if (member_ != nullptr && !IsOutAlready()) {
       MemberCalls cluster(AsOwnRoot(), kPatienceToLeave);
       // Unlike the report, this needs a majority.
-      if (const auto found = AskMembers<cairnpb::Objects>(cluster, s3::calls::kFigures);
-          !found.ok())
-        return Invalid("the cluster does not answer: " + found.status().message() + kOrForce);
+      const auto found = AskMembers<cairnpb::Objects>(cluster, s3::calls::kFigures);
+      // Without its data, a member cannot ask whether it was removed. Its disks may still be needed.
+      const char* const unless_removed =
+          identity_ ? "" : ". If it has removed this member, see docs/operating/setup.md#leaving";
+      if (!found.ok())
+        return Invalid("the cluster does not answer: " + found.status().message() + unless_removed +
+                       kOrForce);
       return TakeOutWith(cluster);
     }
     const auto node = std::ranges::find_if(
