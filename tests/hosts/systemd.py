@@ -19,6 +19,7 @@ from load import Dialer, Keys, Load, Objects, Refused, until
 LOGIN = ("app", "a-password")
 REPOSITORY = "--repository=/shared/backups --encryption-key-file=/shared/backup.key"
 TLS_OPTIONS = "cacert=/etc/cairn/ca.pem,cert=/var/lib/cairn/pki/root.pem,key=/var/lib/cairn/pki/root.key"
+ROOT_FLAGS = " ".join(f"--{option}" for option in TLS_OPTIONS.split(","))
 # Like a database, this service saves its state while its machine shuts down.
 SAVER = """[Unit]
 RequiresMountsFor=/mnt/home
@@ -180,11 +181,11 @@ class Year:
         self.members.pop().run("cairn leave --yes; ! systemctl is-enabled cairn && test ! -e /etc/cairn.yml")
         self.wait_until_healthy()
         gone = self.members.pop()
+        as_its_root = f"cairn user ls --endpoints=https://{self.members[0].address}:2379 {ROOT_FLAGS}"
+        assert LOGIN[0] in gone.run(as_its_root)
         self.admin(f"cairn disk drain {gone.name}; cairn member rm {gone.name} --yes")
         until(lambda: gone.run("systemctl show --value -p ExecMainStatus cairn") == "3\n", "the removed member ends")
-        until(lambda: gone.run(f"! cairn user ls --endpoints=https://{self.members[0].address}:2379 "
-                               "--cacert=/etc/cairn/ca.pem --cert=/var/lib/cairn/pki/root.pem "
-                               "--key=/var/lib/cairn/pki/root.key"), "its certificate opens nothing")
+        until(lambda: gone.run(f"{as_its_root} 2>&1 | grep -i certificate"), "its certificate opens nothing")
         until(lambda: "cairn ca replace" in self.admin("cairn status || true"), "the status asks for new CAs")
         until(lambda: self.admin(f"cairn node rm {gone.name} --yes"), "its disk counts as gone")
         self.admin("cairn ca replace --yes")
