@@ -80,19 +80,35 @@ Printed CreateCertificate(RootClient& cluster, const Invocation& call, const cli
          (is_new ? ", and its key to " : ", for the key in ") + key_path + "\n";
 }
 
-Printed ListCertificates(RootClient& cluster, const Invocation& call, const client::Identity&) {
+// The operand, if there is one, must equal that field.
+Result<client::Listing> Certificates(RootClient& cluster, const Invocation& call,
+                                     std::string pki::UserCertificate::*field) {
   const auto all =
       AnswerIn<std::vector<pki::UserCertificate>>(cluster.Tell(pki::kCertificatesCall, {}));
   if (!all.ok()) return all.status();
   client::Listing listing({"ID", "USER", "UNTIL"});
   for (const pki::UserCertificate& each : *all) {
-    if (!call.operands.empty() && call.operands[0] != each.user) continue;
+    if (!call.operands.empty() && call.operands[0] != each.*field) continue;
     listing.Add({each.id,
                  {monitor::Printable(each.user), Quoted(each.user)},
                  absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(each.until),
                                   absl::UTCTimeZone())});
   }
-  return call.On("json") ? client::JsonList("certificates", listing.objects()) : listing.Table();
+  return listing;
+}
+
+Printed ListCertificates(RootClient& cluster, const Invocation& call, const client::Identity&) {
+  const auto found = Certificates(cluster, call, &pki::UserCertificate::user);
+  if (!found.ok()) return found.status();
+  return call.On("json") ? client::JsonList("certificates", found->objects()) : found->Table();
+}
+
+Printed ShowCertificate(RootClient& cluster, const Invocation& call, const client::Identity&) {
+  const auto found = Certificates(cluster, call, &pki::UserCertificate::id);
+  if (!found.ok()) return found.status();
+  if (found->objects().empty())
+    return Status(StatusCode::kNotFound, "there is no such certificate; see `cairn cert ls`");
+  return call.On("json") ? found->objects().front() + "\n" : found->Table();
 }
 
 Printed RevokeCertificate(RootClient& cluster, const Invocation& call, const client::Identity&) {
@@ -153,6 +169,7 @@ come from `cairn init`. The private key never leaves this machine. See docs/oper
       {{"create", "[USER]", "write USER.pem, and USER.key unless that exists",
         AsAnyUser<CreateCertificate>},
        {"ls", "[USER]", "list the certificates that are valid", AsAnyUser<ListCertificates>},
+       {"status", "ID", "show one", AsAnyUser<ShowCertificate>},
        {"rm|revoke", "ID", "revoke a certificate, and close its connections",
         AsAnyUser<RevokeCertificate>},
        {"fingerprint", "", "print the fingerprint of the CA, for `cairn login`", ShowFingerprints}},
@@ -161,7 +178,7 @@ come from `cairn init`. The private key never leaves this machine. See docs/oper
          {"lifetime", "TIME",
           "such as 12h or 30d; default: certificate-lifetime, which only the role root may "
           "exceed"}}},
-       {"ls", {client::kJsonFlag}},
+       {"ls status", {client::kJsonFlag}},
        {"rm", {{"yes", "", "do not ask; scripts need this"}}},
        client::ConnectionFlags()},
       "cairn cert create app --lifetime=365d"};

@@ -67,6 +67,11 @@ Printed Create(RootClient& cluster, const Invocation& call) {
   return token.ok() ? "cairn join " + *token + "\n" : token;
 }
 
+std::string IdIn(const std::string& id_or_token) {
+  const Result<JoinToken> token = ParseJoinToken(id_or_token);
+  return token.ok() ? InvitationId(Fingerprint(token->secret)) : id_or_token;
+}
+
 Printed List(RootClient& cluster, const Invocation& call) {
   const auto open = AskFor<std::vector<OpenInvitation>>(cluster, kInvitationsCall);
   if (!open.ok()) return open.status();
@@ -75,18 +80,23 @@ Printed List(RootClient& cluster, const Invocation& call) {
                         : client::Listing::Cell(monitor::Printable(text), Quoted(text));
   };
   client::Listing listing({"ID", "ROLE", "ADDRESS", "MAKER", "EXPIRES", "USED-BY"});
+  const bool all = call.operands.empty();
   for (const OpenInvitation& each : *open) {
+    if (!all && each.id != IdIn(call.operands[0])) continue;
     const std::string until = absl::FormatTime(
         "%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(each.until), absl::UTCTimeZone());
     listing.Add({each.id, NameOf(each.terms.role), cell(each.terms.address), cell(each.maker),
                  until, cell(each.used_by)});
   }
-  return call.On("json") ? client::JsonList("invitations", listing.objects()) : listing.Table();
+  if (!all && listing.objects().empty())
+    return Status(StatusCode::kNotFound, "there is no such join token; see `cairn invite ls`");
+  if (!call.On("json")) return listing.Table();
+  return all ? client::JsonList("invitations", listing.objects())
+             : listing.objects().front() + "\n";
 }
 
 Printed End(RootClient& cluster, const Invocation& call) {
-  const Result<JoinToken> token = ParseJoinToken(call.operands[0]);
-  const std::string id = token.ok() ? InvitationId(Fingerprint(token->secret)) : call.operands[0];
+  const std::string id = IdIn(call.operands[0]);
   const Result<std::string> ended = cluster.Ask(kEndInvitationCall, id);
   return ended.ok() ? "ended the join token " + id + "\n" : ended;
 }
@@ -201,13 +211,14 @@ frontend::Command InviteCommand() {
       "role root. See docs/operating/certificates.md.",
       {{"", "member|data-node|worker", "", Connected<Create>},
        {"ls", "", "list the join tokens that have not expired", Connected<List>},
+       {"status", "ID", "show one, given by its id or its text", Connected<List>},
        {"rm", "ID", "end a join token, given by its id or its text", Connected<End>}},
       {{"",
         {{"ttl", "TIME", "how long a new token lasts, up to 24h", "1h"},
          {"address", "HOST",
           "the new machine's address; a data node or worker needs this unless it connects from "
           "that IP address"}}},
-       {"ls", {client::kJsonFlag}},
+       {"ls status", {client::kJsonFlag}},
        client::ConnectionFlags()},
       "cairn invite data-node"};
 }

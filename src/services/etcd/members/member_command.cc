@@ -95,12 +95,17 @@ Printed ListMembers(RootClient& cluster, const Invocation& call) {
     return client::Listing::Cell(Join(shown, ","), "[" + Join(quoted, ",") + "]");
   };
   client::Listing members({"NAME", "ID", "ROLE", "STATE", "PEER-URLS", "CLIENT-URLS"});
+  const bool all = call.operands.empty();
   for (const cairnpb::Member& m : report->members()) {
+    if (!all && call.operands[0] != m.name() && call.operands[0] != m.id()) continue;
     members.Add({m.name(), m.id(), absl::AsciiStrToLower(cairnpb::Member::Role_Name(m.role())),
                  absl::AsciiStrToLower(cairnpb::Member::State_Name(m.state())), cell(m.peer_urls()),
                  cell(m.client_urls())});
   }
-  return call.On("json") ? client::JsonList("members", members.objects()) : members.Table();
+  if (!all && members.objects().empty())
+    return Status(StatusCode::kNotFound, "there is no such member; see `cairn member ls`");
+  if (!call.On("json")) return members.Table();
+  return all ? client::JsonList("members", members.objects()) : members.objects().front() + "\n";
 }
 
 Printed AddMember(RootClient& cluster, const Invocation& call) {
@@ -366,6 +371,7 @@ They are refused if they would cost the cluster or a store its majority, and may
 cluster from `cairn init`, add machines with `cairn invite`. See
 docs/operating/changing-members.md.)",
       {{"ls", "", "list the members, also without a majority", Connected<ListMembers>},
+       {"status", "MEMBER", "show one", Connected<ListMembers>},
        {"add", "NAME --peer-urls=URLS", "add a member, and print its settings",
         Connected<AddMember>},
        {"rm", "MEMBER", "remove a member for good", Connected<RemoveMember>},
@@ -374,7 +380,7 @@ docs/operating/changing-members.md.)",
        {"promote", "MEMBER", "let a learner vote", Connected<PromoteMember>},
        {"update", "MEMBER --peer-urls=URLS", "record a member's new address",
         Connected<UpdateMember>}},
-      {{"ls", {client::kJsonFlag}},
+      {{"ls status", {client::kJsonFlag}},
        {"add replace update",
         {{"peer-urls", "URLS", "where the other members reach it, comma-separated"}}},
        {"add", {{"learner", "", "it does not vote until you promote it"}}},
