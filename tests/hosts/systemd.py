@@ -197,7 +197,8 @@ class Year:
         """all machines are lost, and new ones take the newest backup"""
         saved = self.load.mark()
         self.admin(f"cairn backup {REPOSITORY}; chown -R cairn /shared/backups")
-        for machine in self.members:
+        lost = self.members
+        for machine in lost:
             machine.pull_plug()
         with self.load.paused():
             self.load.rewind(saved)
@@ -209,6 +210,8 @@ class Year:
                 self.join(machine)
             self.trust(first)
             self.admin(f"cairn repository refill {REPOSITORY}; cairn fs fsck home; cairn objects resume")
+            for machine in lost:
+                self.admin(f"cairn node rm {machine.name} --yes")
 
 
 STEPS = (Year.upgrade, Year.change_settings, Year.reboot, Year.lose_volume, Year.grow, Year.move, Year.shrink,
