@@ -146,6 +146,7 @@ class OwnAccount(unittest.TestCase):
         status = ("user", "status", "--cert=dan.pem", "--key=dan.key", "--command-timeout=2s")
         self.assertIn("dan", self.cairn(self.root, *status[:-1]))
         self.assertIn(made, self.cairn(dan, "cert", "ls"))
+        self.assertEqual(json.loads(self.cairn(dan, "cert", "status", made, "--json"))["user"], "dan")
         self.cairn(dan, "cert", "rm", made, "--yes")
         self.assertNotIn(made, self.cairn(self.root, "cert", "ls", "dan"))
         wait_for(lambda: self.attempt(self.root, BINARY, *status).returncode == 1, "the certificate is refused")

@@ -171,6 +171,7 @@ class Trust(unittest.TestCase):
 
         of_boss = m1.invite(**as_boss)
         listed = json.loads(m1.must("cairn", "invite", "ls", "--json"))["invitations"]
+        self.assertEqual(json.loads(m1.must("cairn", "invite", "status", listed[-1]["id"], "--json")), listed[-1])
         self.assertCountEqual([each["maker"] for each in listed], ["root", "root", "boss"])
         m1.must("cairn", "user", "rm", "boss", "--yes")
         m1.must("cairn", "user", "add", "boss", "--no-password")

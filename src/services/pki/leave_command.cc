@@ -310,7 +310,9 @@ class Departure {
       const auto found = AskMembers<cairnpb::Objects>(cluster, s3::calls::kFigures);
       // Without its data, a member cannot ask whether it was removed. Its disks may still be needed.
       const char* const unless_removed =
-          identity_ ? "" : ". If it has removed this member, see docs/operating/setup.md#leaving";
+          identity_
+              ? ""
+              : ". If it has removed this member, see docs/operating/setup.md#replacing-a-machine";
       if (!found.ok())
         return Invalid("the cluster does not answer: " + found.status().message() + unless_removed +
                        kOrForce);
