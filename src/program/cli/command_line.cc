@@ -157,7 +157,7 @@ std::string ServerFlagsHelp() {
       "name data-dir config-file address listen-client-urls advertise-client-urls listen-peer-urls "
       "initial-advertise-peer-urls initial-cluster initial-cluster-state listen-zookeeper-urls "
       "listen-s3-urls listen-mount-urls disk cert-file key-file trusted-ca-file "
-      "quota-backend-bytes auto-compaction-retention backup-repository log-level",
+      "quota-backend-bytes auto-compaction-retention log-level",
       ' ');
   const auto lines_of = [](const config::FlagSpec& flag) {
     const std::string value = (flag.fallback.empty() ? "" : "=") + std::string(flag.fallback);
