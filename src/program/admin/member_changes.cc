@@ -256,7 +256,7 @@ MemberChanges::Outcome MemberChanges::Promote(NodeId id, env::Time deadline) {
   return Carry(plan, deadline);
 }
 
-MemberChanges::Outcome MemberChanges::Update(Who who, env::Time deadline) {
+MemberChanges::Outcome MemberChanges::Update(const Who& who, env::Time deadline) {
   const auto plan = [this, who](const membership::Cluster& cluster,
                                 Changed*) -> Result<std::string> {
     Who moved{.id = who.id, .peer_urls = who.peer_urls};

@@ -36,7 +36,7 @@ class MemberChanges {
   Outcome Remove(NodeId id, env::Time deadline);
   Outcome Replace(Who who, env::Time deadline);
   Outcome Promote(NodeId id, env::Time deadline);
-  Outcome Update(Who who, env::Time deadline);
+  Outcome Update(const Who& who, env::Time deadline);
 
  private:
   // The command that is still to be done. Empty: none is.

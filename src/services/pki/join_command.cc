@@ -176,8 +176,9 @@ class Installer {
   Status Lock() {
     if (lock_ != nullptr) return OkStatus();
     auto lock = LockMachine(files_, machine_);
-    if (lock.ok()) lock_ = *std::move(lock);
-    return lock.status();
+    if (!lock.ok()) return lock.status();
+    lock_ = *std::move(lock);
+    return OkStatus();
   }
 
   // Until MakeFolders, nothing on this machine changes.
