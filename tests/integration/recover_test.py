@@ -100,7 +100,7 @@ class Recover(unittest.TestCase):
                 shutil.rmtree(member.data_dir)
                 refused = run_cairn("server", *member.flags())
                 self.assertEqual(refused.returncode, 1, refused.stderr)
-                self.assertIn("--initial-cluster-state=existing", refused.stderr.splitlines()[-1])
+                self.assertIn(f"cairn member add {member.name} ", refused.stderr.splitlines()[-1])
                 self.assertFalse(member.data_dir.exists())
 
     def test_force_new_cluster(self):
