@@ -326,14 +326,15 @@ void Cluster::AskOthers(size_t i, Process& process) {
   config.advertise_peer_urls = {*membership::ParseUrl(url(i))};
   config.listen_peer_urls = config.advertise_peer_urls;
   config.speaks = Speaks(i);
-  const auto answered = [this, i, &process](const Result<bool>& begun) {
+  const auto answered = [this, i, &process](const Result<server::Beginning>& found) {
     Node& node = *nodes_[i];
-    if (!begun.ok()) return Fail(i, process, begun.status());
-    if (!*begun && node.lost_all) {
+    if (!found.ok()) return Fail(i, process, found.status());
+    const bool begun = found->late || found->joined;
+    if (!begun && node.lost_all) {
       violations_.Report("first start",
                          "member " + std::to_string(i) + " has lost everything and begins as new");
     }
-    if (*begun) {
+    if (begun) {
       const Status s =
           member::NoteRejoin(process.env().files, "/data/wal", "the others have begun");
       if (!s.ok()) return Fail(i, process, s);
