@@ -214,6 +214,9 @@ class Trust(unittest.TestCase):
         node = self.joined("node", m1.invite("data-node", f"--address=10.9.0.{Machine.count + 1}"), "data-node")
         of_m2, of_m3 = m2.invite(), m3.invite()
 
+        wait_for(lambda: len(re.findall(r" ok +m. +m.,m.,m. ", m1.run("cairn", "store", "ls").stdout)) == 2,
+                 "the stores of S3 and ZooKeeper are on all members")
+
         # It is removed while it is off, so that no peer can tell it.
         m3.process.kill()
         self.remove(m3)

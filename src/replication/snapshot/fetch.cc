@@ -69,9 +69,12 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
     if (piece.file == kManifestFile) return OnManifest(piece.bytes);
     if (phase_ != Phase::kFetching || piece.identity != identity_) return;
     // Also for a piece that arrived before: then the link is slow, and the pieces after it are not
-    // lost.
-    BePatient(2 * took);
-    if (!window_->MaybeTake(piece)) return;
+    // lost. That is remembered for a while. Otherwise a small piece would shorten the wait again, and
+    // repeated requests would fill the link with copies.
+    const bool taken = window_->MaybeTake(piece);
+    slowest_copy_ = taken ? slowest_copy_ - slowest_copy_ / 8 : std::max(slowest_copy_, took);
+    BePatient(2 * std::max(took, slowest_copy_));
+    if (!taken) return;
     auto result = std::make_shared<Status>();
     Work([folder = folder_, info = window_->manifest().files[piece.file - 1], offset = piece.offset,
           bytes = piece.bytes, result] { *result = folder->Write(info, offset, bytes.view()); },
@@ -226,6 +229,7 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
 
   env::Time heard_;  // when something last arrived, or the wait for it began
   env::Duration patience_{0};
+  env::Duration slowest_copy_{0};  // the longest recent wait for a piece that was of no use
   env::Time ask_again_at_;
   env::Time allowed_at_;  // when the next request may be sent
   env::TimerId timer_;
