@@ -228,7 +228,7 @@ class SignOn(unittest.TestCase):
         self.assertFalse(self.logs_in(user, password))
 
     def test_a_sign_on_makes_nothing_that_outlasts_it(self):
-        user, password, _ = log_in(self.cluster, self.issuer.token("eve", "staff"))
+        user, password, _ = log_in(self.cluster, self.issuer.token("gwen", "staff"))
         login = (f"--endpoints={self.cluster.members[0].client_url()}", f"--user={user}:{password}")
         self.assertIn("bucket:data", run_cairn("user", "status", *login).stdout)
         for words in (("key", "create", "mine"), ("user", "passwd")):
