@@ -211,7 +211,8 @@ class Year:
             self.trust(first)
             self.admin(f"cairn repository refill {REPOSITORY}; cairn fs fsck home; cairn objects resume")
             for machine in lost:
-                self.admin(f"! cairn node ls | grep -w ^{machine.name} || cairn node rm {machine.name} --yes")
+                forget = f"! cairn node ls | grep -w ^{machine.name} || cairn node rm {machine.name} --yes"
+                until(lambda: self.admin(forget), f"the cluster has counted its copies without {machine.name}")
 
 
 STEPS = (Year.upgrade, Year.change_settings, Year.reboot, Year.lose_volume, Year.grow, Year.move, Year.shrink,
