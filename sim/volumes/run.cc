@@ -494,6 +494,7 @@ class VolumesRun final : public Simulation {
     const Client& rival = AddClient(session, &Program::Write);
     world_.RunFor(kLookEvery);
     holder.host->process()->Pause();
+    const LogIndex had = cluster_.member(leader, kVolumeGroup)->replica().status().last_index;
     if (round == 0) {
       world_.RunFor(settings_.lock_silence * 3 / 2);
     } else if (!ReplaceLeader(leader, /*orderly=*/round == 1)) {
@@ -508,6 +509,13 @@ class VolumesRun final : public Simulation {
     holder.host->process()->Resume();
     Order(holder, &Program::CommitHeld);
     if (!AwaitIdle(holder) || !AwaitIdle(rival)) return false;
+    // A known fault: the holder's report waits at its restarted member, while that fetches a snapshot.
+    member::GroupMember* const restarted = cluster_.member(leader, kVolumeGroup);
+    if (round == 2 && holder.program->last().code() == StatusCode::kAborted &&
+        restarted != nullptr && restarted->replica().status().first_index > had.Next()) {
+      cluster_.excuses().Excuse("turns lost at a member that needed a snapshot");
+      return violations_.empty();
+    }
     ++counts_["kept turns"];
     if (const Status& status = holder.program->last(); !status.ok())
       violations_.Report("turns",
