@@ -1,5 +1,7 @@
 """Machines that join and leave (docs/operating/changing-members.md)."""
 
+import shutil
+
 from ..model import COMMAND, HEALTH
 from ..plan import step
 
@@ -95,6 +97,24 @@ def remove_member(admin, world):
     expel(admin, world, member)
     world.wait(COMMAND, f"the end of {member.name}", lambda: member.running() and "it still runs")
     admin.erase(member.data_dir, *member.disks)
+
+
+@step(fault=True, alone=True, on_previous=False)
+def leave_cluster(admin, world):
+    """Lives start members by flags, so this first writes the files that `cairn join` would have left."""
+    admin.require(world.shape.pki, "the cluster has no CAs of its own")
+    admin.require(len(world.site.members) >= 3 and spare_members(world), "a store would lose its majority")
+    member = admin.take(world.site.members)
+    prefix = world.folder / world.new_name(f"{member.name}.root")
+    pki, settings = prefix / "var/lib/cairn/pki", prefix / "etc/cairn.yml"
+    shutil.copytree(member.pki, pki, ignore=shutil.ignore_patterns("*.new", "*.tmp"))
+    settings.parent.mkdir()
+    settings.write_text(f"pki-dir: {pki}\ndata-dir: {member.data_dir}\ndisk: {','.join(map(str, member.disks))}\n")
+    member.usual_statuses = (REMOVED, 0)
+    world.site.members = [each for each in world.site.members if each is not member]
+    admin.cairn("leave", f"--prefix={prefix}", "--yes", "--fewer-copies")
+    world.wait(COMMAND, f"the end of {member.name} and its files", lambda: (
+        member.running() or settings.exists() or (member.data_dir / "member").exists()) and "something stays")
 
 
 @step(fault=True, lock="machines")
