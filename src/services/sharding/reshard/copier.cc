@@ -267,7 +267,7 @@ void Copier::Tick() {
                   (trouble_.ok() ? std::string() : ": " + trouble_.message()));
   }
   if (sealed || !tap_) return;
-  throttle_.OnTick(tap_->through(), root_.group().store().revision());
+  throttle_.OnTick(tap_->through(), root_.sequencer().revision());
   const uint64_t rest_ms = kCopierTick / env::milliseconds(1) * throttle_.rest_percent() / 100;
   if (rest_ms == 0) return;
   for (const Shard& shard : plan_.from) {
