@@ -205,7 +205,7 @@ TEST_F(BlockCallsTest, ARefillOutlastsRivalsRepeatsAndPowerLoss) {
   EXPECT_EQ(Refill(1, 1, {5, 30}, true), StatusCode::kAborted);
   EXPECT_EQ(Refill(2, 0, {0, 5}, false), StatusCode::kOk);
   EXPECT_EQ(Refill(3, 0, {0, 7}, false, 0), StatusCode::kAborted);
-  world_.RunFor(env::seconds(3));
+  world_.RunFor(env::seconds(10));
   EXPECT_EQ(Refill(3, 0, {0, 7}, false, 0), StatusCode::kOk);
   EXPECT_EQ(Refill(2, 1, {5, 30}, true), StatusCode::kAborted);
   for (const size_t at : {0, 1}) EXPECT_EQ(Refill(3, 1, {7, 9}, false, at), StatusCode::kOk);

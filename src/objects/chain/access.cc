@@ -37,6 +37,7 @@ constexpr std::array kAccessRows = std::to_array<AccessRow>({
     {Deed::kFrame,       36, "Inspect",        {kYes, kYes, kYes, kYes}},
     {Deed::kFrame,       37, "Permit",         {kYes, kYes, kYes,  kNo}},
     {Deed::kFrame,       38, "ReadInput",      { kNo, kOwn,  kNo,  kNo}},
+    {Deed::kFrame,       43, "FillBlocks",     { kNo,  kNo,  kNo,  kNo}},
     {Deed::kFrame,       47, "Rebuild",        { kNo,  kNo,  kNo, kYes}},
     {Deed::kFrame,       48, "Fetch",          { kNo, kOwn,  kNo, kYes}},
     {Deed::kCommand,    104, "LedgerCommand",  {kYes, kYes, kYes, kYes}},

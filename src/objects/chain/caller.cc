@@ -17,13 +17,13 @@ class Caller::Line final : private Channel::Handler {
 
   bool ended() const { return channel_.closed(); }
 
-  void Call(FrameType type, std::string_view fields, OnReply done) {
+  void Call(FrameType type, std::string_view fields, OnReply done, SharedBytes blocks) {
     if (calls_.empty()) silent_ticks_ = 0;
     if (++last_call_ == kPingCall) ++last_call_;
     const bool pulls = type == FrameType::kPull || type == FrameType::kRebuild;
     const uint64_t deadline = pulls ? UINT64_MAX : ticks_ + kHungTicks;
     calls_.emplace(last_call_, Waiting{std::move(done), deadline, type == FrameType::kPropose});
-    channel_.Send(type, last_call_, fields);
+    channel_.Send(type, last_call_, fields, std::move(blocks));
     ticker_.Start();
   }
 
@@ -107,7 +107,7 @@ Caller::Caller(Port& port) : port_(port), deliver_(port.executor, [this] { Deliv
 Caller::~Caller() = default;
 
 void Caller::Call(const env::Address& address, Lane lane, FrameType type, std::string_view fields,
-                  OnReply done) {
+                  OnReply done, SharedBytes blocks) {
   auto line = lines_.find(std::tie(lane.disk, lane.bulk, address.text));
   if (line == lines_.end()) {
     line = lines_.emplace(std::tuple(lane.disk, lane.bulk, address.text), nullptr).first;
@@ -115,7 +115,7 @@ void Caller::Call(const env::Address& address, Lane lane, FrameType type, std::s
   if (line->second == nullptr || line->second->ended()) {
     line->second = std::make_unique<Line>(*this, address);
   }
-  line->second->Call(type, fields, std::move(done));
+  line->second->Call(type, fields, std::move(done), std::move(blocks));
 }
 
 void Caller::Finish(OnReply done, Result<Reply> reply) {

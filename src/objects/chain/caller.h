@@ -41,7 +41,7 @@ class Caller {
 
   // A Propose that may have arrived fails with outcome_unknown().
   void Call(const env::Address& address, Lane lane, FrameType type, std::string_view fields,
-            OnReply done);
+            OnReply done, SharedBytes blocks = {});
 
  private:
   class Line;

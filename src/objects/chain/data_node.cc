@@ -113,7 +113,7 @@ class DataNode::Server::Visitor final : private Channel::Handler {
     if (chain_) {
       return head.type == FrameType::kAppend && chain_->OnAppend(fields, std::move(blocks));
     }
-    if (!blocks.empty()) return false;
+    if (!blocks.empty() && head.type != FrameType::kFillBlocks) return false;
     const Deed deed(Deed::kFrame, head.type);
     const Access access = Judge(head.type);
     if (!calls_ && head.type == FrameType::kOpen && access != Access::kNo)
@@ -126,7 +126,7 @@ class DataNode::Server::Visitor final : private Channel::Handler {
     }
     const bool reads = head.type == FrameType::kRead || head.type == FrameType::kReadInput;
     // A service checks its own calls.
-    if (access == Access::kYes || !reads) return calls_->OnCall(head, fields);
+    if (access == Access::kYes || !reads) return calls_->OnCall(head, fields, std::move(blocks));
     if (permitted_.size() >= kMaxAwaitingPermits) return false;
     if (head.type == FrameType::kReadInput) {
       InputRead read;

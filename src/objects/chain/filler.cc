@@ -8,15 +8,31 @@
 namespace cairn::objects {
 namespace {
 
-constexpr size_t kMaxFillings = 32;
+constexpr size_t kMaxFillings = 64, kMaxOpenFills = 8;
 // Two callers that took a copy from each other at once would never finish it.
-constexpr env::Duration kFillingYieldsAfter = env::seconds(3);
+constexpr env::Duration kFillingYieldsAfter = env::seconds(10);
 constexpr env::Duration kFillingAbandonedAfter = env::seconds(60);
 
 Status FillingEnded() { return {StatusCode::kAborted, "the disk has given the refill up"}; }
 Status FillerIsBusy() { return {StatusCode::kUnavailable, "the disk is busy with a refill"}; }
 
 }  // namespace
+
+std::optional<FillCall> ParseFillCall(FrameType type, std::string_view fields, SharedBytes blocks) {
+  FillCall call;
+  if (!DecodeFields(fields, &call)) return std::nullopt;
+  uint32_t end = 0;
+  for (const BlockRange range : call.blocks) {
+    if (range.begin < std::exchange(end, range.end) || range.begin > range.end) return std::nullopt;
+  }
+  const uint32_t count = CountBlocks(call.blocks);
+  const bool fits = type == FrameType::kFill
+                        ? blocks.empty() && call.data.size() == size_t{count} * kBlockDataBytes
+                        : call.data.empty() && blocks.size() == BytesOf(count);
+  if (!fits || count > kMaxFillBlocks || end > kExtentBlocks) return std::nullopt;
+  call.stored = std::move(blocks);
+  return call;
+}
 
 Result<Filler::Filling*> Filler::FindOrBegin(const FillCall& call) {
   const auto found = fillings_.find(call.copy);
@@ -31,7 +47,7 @@ Result<Filler::Filling*> Filler::FindOrBegin(const FillCall& call) {
   if (fillings_.size() >= kMaxFillings) return FillerIsBusy();
   Filling& filling = fillings_.try_emplace(call.copy, executor_).first->second;
   filling.id = call.filling;
-  filling.writer = disk_.Receive(
+  filling.writer = disk_.disk().Receive(
       call.copy, [this, copy = call.copy](const Result<uint32_t>& end) { OnWritten(copy, end); });
   return &filling;
 }
@@ -40,44 +56,66 @@ void Filler::Fill(const FillCall& call, Answer done) {
   const Result<Filling*> found = FindOrBegin(call);
   if (!found.ok()) return done(found.status());
   Filling& filling = **found;
-  if (filling.waiting) return done(FillerIsBusy());
-  filling.waiting = std::move(done);
-  filling.step = call.step;
+  if (filling.publishing || filling.waiting.size() >= kMaxOpenFills) return done(FillerIsBusy());
   filling.heard = executor_.Now();
   filling.abandoned.After(kFillingAbandonedAfter,
                           [this, copy = call.copy] { End(copy, FillingEnded()); });
-  if (call.step == FillCall::Step::kDiscard) return End(call.copy, OkStatus());
-  if (call.step == FillCall::Step::kPublish) return filling.writer->Publish();
-  if (call.number < filling.appends) return Confirm(filling);
-  if (call.number > filling.appends++) return End(call.copy, FillingEnded());
-  std::string_view data = call.data;
-  for (const BlockRange range : call.blocks) {
-    if (range.begin == range.end) continue;
-    const size_t bytes = size_t{range.end - range.begin} * kBlockDataBytes;
-    BlockBuffer buffer = AllocateBlocks(range.end - range.begin);
-    FillBlocks(buffer.memory, 0, data.substr(0, bytes));
-    StampBlocks(call.copy.extent, range.begin, buffer.memory);
-    filling.writer->Append(range.begin, std::move(buffer.bytes));
-    AppendRange(range, &filling.blocks);
-    data.remove_prefix(bytes);
+  const bool appends = call.step <= FillCall::Step::kAppendLast;
+  if (call.step == FillCall::Step::kDiscard || (appends && call.number > filling.appends)) {
+    End(call.copy, FillingEnded());
+    return appends ? done(FillingEnded()) : done(std::vector<BlockRange>());
   }
-  if (call.data.empty()) Confirm(filling);
+  if (!appends) {
+    filling.publishing = true;
+    filling.waiting.push_back({CopyWriter::kPublished, false, std::move(done)});
+    return filling.writer->Publish();
+  }
+  if (call.number == filling.appends) Append(call, filling);
+  filling.waiting.push_back({filling.blocks.empty() ? 0 : filling.blocks.back().end,
+                             call.step == FillCall::Step::kAppendLast, std::move(done)});
+  Confirm(filling);
+}
+
+void Filler::Append(const FillCall& call, Filling& filling) {
+  ++filling.appends;
+  size_t before = 0;  // blocks of this call
+  for (const BlockRange range : call.blocks) {
+    const uint32_t count = range.end - range.begin;
+    if (count == 0) continue;
+    if (call.data.empty()) {
+      filling.writer->Append(range.begin, call.stored.Slice(before * kBlockBytes, BytesOf(count)));
+    } else {
+      const std::string_view data = call.data;
+      BlockBuffer buffer = AllocateBlocks(count);
+      FillBlocks(buffer.memory, 0,
+                 data.substr(before * kBlockDataBytes, size_t{count} * kBlockDataBytes));
+      StampBlocks(call.copy.extent, range.begin, buffer.memory);
+      filling.writer->Append(range.begin, std::move(buffer.bytes));
+    }
+    AppendRange(range, &filling.blocks);
+    before += count;
+  }
 }
 
 void Filler::OnWritten(CopyId copy, const Result<uint32_t>& end) {
   if (!end.ok() || *end == CopyWriter::kPublished) return End(copy, end.status());
   Filling& filling = fillings_.at(copy);
-  if (*end == filling.blocks.back().end) Confirm(filling);
+  filling.written = *end;
+  Confirm(filling);
 }
 
 void Filler::Confirm(Filling& filling) {
-  const bool last = filling.step == FillCall::Step::kAppendLast;
-  std::exchange(filling.waiting, nullptr)(last ? filling.blocks : std::vector<BlockRange>());
+  for (; !filling.waiting.empty() && filling.waiting.front().end <= filling.written;
+       filling.waiting.pop_front()) {
+    Waiting& first = filling.waiting.front();
+    first.done(first.last ? filling.blocks : std::vector<BlockRange>());
+  }
 }
 
 void Filler::End(CopyId copy, const Status& outcome) {
-  Answer waiting = std::move(fillings_.extract(copy).mapped().waiting);
-  if (waiting) outcome.ok() ? waiting(std::vector<BlockRange>()) : waiting(outcome);
+  std::deque<Waiting> all = std::move(fillings_.extract(copy).mapped().waiting);
+  for (Waiting& waiting : all)
+    outcome.ok() ? waiting.done(std::vector<BlockRange>()) : waiting.done(outcome);
 }
 
 }  // namespace cairn::objects

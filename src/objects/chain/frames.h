@@ -52,7 +52,8 @@ enum class FrameType : uint16_t {
   kAskLeader = 35,
   kInspect = 36,
   kPermit = 37,
-  kReadInput = 38,  // the port's own
+  kReadInput = 38,   // the port's own
+  kFillBlocks = 43,  // likewise
   // The port's own. A node of 0.3.0 answers it with Unimplemented, and keeps the connection.
   kRebuild = 47,
   // Services take numbers from 48 on.

@@ -73,7 +73,7 @@ class Puller {
   std::deque<Order> orders_;
   // A former leader's order may come after its successor's Delete, and would leave a stray file.
   std::deque<CopyId> deleted_;
-  Filler filler_{port_.executor, disk_.disk()};
+  Filler filler_{port_.executor, disk_};
   Run run_;
   node::Timer pause_;
   node::Timer hung_;

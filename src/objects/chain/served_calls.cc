@@ -28,7 +28,7 @@ bool AreInOrder(const std::vector<BlockRange>& ranges) {
 
 }  // namespace
 
-bool ServedCalls::OnCall(const FrameHead& head, std::string_view fields) {
+bool ServedCalls::OnCall(const FrameHead& head, std::string_view fields, SharedBytes blocks) {
   switch (head.type) {
     case FrameType::kPing:
       Answer(head.call, OkStatus());
@@ -50,7 +50,8 @@ bool ServedCalls::OnCall(const FrameHead& head, std::string_view fields) {
     case FrameType::kVerify:
       return OnVerify(head.call, fields);
     case FrameType::kFill:
-      return OnFill(head.call, fields);
+    case FrameType::kFillBlocks:
+      return OnFill(head, fields, std::move(blocks));
     default:
       if (head.type < FrameType::kVisit) return false;
       HandOn(head, fields);
@@ -236,13 +237,11 @@ bool ServedCalls::OnVerify(uint32_t call, std::string_view fields) {
   return true;
 }
 
-bool ServedCalls::OnFill(uint32_t call, std::string_view fields) {
-  FillCall fill;
-  if (!DecodeFields(fields, &fill) || !AreInOrder(fill.blocks)) return false;
-  const size_t count = CountBlocks(fill.blocks);
-  if (count > kMaxFillBlocks || fill.data.size() != count * kBlockDataBytes) return false;
-  if (ServedDisk* disk = Admit(call, fill.disk))
-    pullers_.at(&disk->disk())->Fill(fill, RangesSettler(call));
+bool ServedCalls::OnFill(const FrameHead& head, std::string_view fields, SharedBytes blocks) {
+  const std::optional<FillCall> fill = ParseFillCall(head.type, fields, std::move(blocks));
+  if (!fill) return false;
+  if (ServedDisk* disk = Admit(head.call, fill->disk))
+    pullers_.at(&disk->disk())->Fill(*fill, RangesSettler(head.call));
   return true;
 }
 

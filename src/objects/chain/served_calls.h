@@ -26,7 +26,7 @@ class ServedCalls {
       : disks_(disks), pullers_(pullers), handlers_(handlers), channel_(channel) {}
 
   // Returns false if the frame breaks the protocol.
-  bool OnCall(const FrameHead& head, std::string_view fields);
+  bool OnCall(const FrameHead& head, std::string_view fields, SharedBytes blocks = {});
   // Begins the waiting reads for which there is memory.
   void BeginReads();
   bool has_work() const { return !reads_.empty() || !busy_.empty() || handed_on_ > 0; }
@@ -48,7 +48,7 @@ class ServedCalls {
   bool OnDelete(uint32_t call, std::string_view fields);
   bool OnPull(uint32_t call, FrameType type, std::string_view fields);
   bool OnVerify(uint32_t call, std::string_view fields);
-  bool OnFill(uint32_t call, std::string_view fields);
+  bool OnFill(const FrameHead& head, std::string_view fields, SharedBytes blocks);
   void HandOn(const FrameHead& head, std::string_view fields);
   void BeginFirstRead(ServedDisk& disk, Budget::Loan loan);
   // If the result is null, the call has been answered. Otherwise Settle must answer it.

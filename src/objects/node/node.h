@@ -58,6 +58,8 @@ struct NodeOptions {
   ClientOptions client{};
   SessionOptions session{};  // `node` is set from `name`
   ManagerOptions manager{};
+  // Makes the loops for the bytes of backups, and outlives the node. Null: it serves no backups.
+  env::Loops* backup_loops = nullptr;
 };
 
 class Node {
