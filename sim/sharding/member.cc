@@ -120,7 +120,7 @@ void Member::BackUp(GroupId root) {
   Call call{Call::Kind::kRange, "a backup", ""};
   call.invoked = process_.world().now();
   call.floor = crowd_.history.seen_revision;
-  backup_ = group->gather()(folder, [this, folder, call](const Status& status) {
+  backup_ = group->gather()(folder, /*since=*/0, [this, folder, call](const Status& status) {
     env::EnterMain();
     process_.SetInspecting(true);
     if (status.ok()) ReadBackup(folder, call);

@@ -148,6 +148,8 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
 
   void Flush() override { sealer_.Flush(); }
   void Checkpoint(std::string folder, std::string system_key, CheckpointDone done) override;
+  void AddMark(const ChangeMark&) override {}
+  bool HasMark(uint64_t) const override { return false; }
   void CompareLatest(std::string from, size_t about_bytes, LatestCompared done) override;
   bool was_rebuilt() const override { return memory_.view().latest != LatestState::kRight; }
   bool overloaded() const override { return sealer_.overloaded(); }

@@ -32,6 +32,7 @@ namespace cairn::mvcc {
 
 class MemoryBudget;
 class SortedFiles;
+struct ChangeMark;
 
 // main: the transaction; sub: the change within it, from 0.
 struct Revision {
@@ -419,6 +420,11 @@ class Store {
   };
   using CheckpointDone = absl::AnyInvocable<void(Result<CheckpointInfo>)>;
   virtual void Checkpoint(std::string folder, std::string system_key, CheckpointDone done) = 0;
+  // A backup has the state that `mark` names. From the next flush on, the files note which entries
+  // change, as long as that is cheaper than reading them all (files/change_journal.h).
+  virtual void AddMark(const ChangeMark& mark) = 0;
+  // True: this store has been in that state. It says nothing of what the files have noted.
+  virtual bool HasMark(uint64_t id) const = 0;
 
   // Merges all files in the background, to remove everything that compactions hide. Without this
   // call, each merge drops what it meets, and an idle store keeps only a little that is not worth a

@@ -47,12 +47,19 @@ struct Tree {
 };
 void Fields(auto& io, Is<Tree> auto& v) { io(v.levels, v.root, v.bytes, v.written); }
 
+// What has changed in a store from one backup to a later one: see chain.h.
+struct Link {
+  Tree tree;
+  uint64_t bytes = 0;  // before compression
+};
+
 struct SavedStore {
   std::string name;
   std::string description;  // a cairnpb::BackupStore
   std::string stamp;        // cairnpb::BackupPiece's
   uint64_t bytes = 0;       // before compression
-  Tree tree;
+  Tree tree;  // the base. Read a store through chain.h, because the links belong to it
+  std::vector<Link> links = {};  // the oldest first
 };
 void Fields(auto& io, Is<SavedStore> auto& v) {
   io(v.name, v.description, v.stamp, v.bytes, v.tree);
@@ -72,6 +79,15 @@ struct Manifest {
       if (store.name == name) return &store;
     }
     return nullptr;
+  }
+  // The bases and links of all stores. Their leaves name no other blobs.
+  std::vector<Tree> StoreTrees() const {
+    std::vector<Tree> trees;
+    for (const SavedStore& store : stores) {
+      trees.push_back(store.tree);
+      for (const Link& link : store.links) trees.push_back(link.tree);
+    }
+    return trees;
   }
 
   BackupId id;               // from the file's name

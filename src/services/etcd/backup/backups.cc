@@ -88,8 +88,8 @@ Backup::Backup(env::Executor& executor, mvcc::Store& store, const Source& source
       store_(store),
       folder_(std::move(folder)),
       removed_(std::move(removed)),
-      gather_(source.gather),
-      stream_(std::make_unique<Stream>(source, folder_, stop_)),
+      source_(source),
+      stream_(std::make_unique<Stream>(source_, folder_, stop_)),
       worker_(executor.NewWorker("backup", env::Priority::kOrdinary)) {}
 
 Backup::~Backup() {
@@ -101,8 +101,11 @@ void Backup::Next(Done done) {
   done_ = std::move(done);
   if (state_ != State::kNew) return Read();
   state_ = State::kLinking;
-  if (gather_ != nullptr && *gather_) {
-    gathering_ = (*gather_)(folder_, [this](const Status& made) { OnLinked(made); });
+  if (source_.gather != nullptr && *source_.gather) {
+    gathering_ = (*source_.gather)(folder_, source_.gather_since, [this](const Status& made) {
+      if (source_.gathered) source_.gathered(gathering_->partial());
+      OnLinked(made);
+    });
     return;
   }
   store_.Checkpoint(folder_, "", [weak = weak_from_this()](const auto& made) {
@@ -166,22 +169,22 @@ void Backup::Remove() {
       [removed = removed_] { removed(); });  // destroys this object
 }
 
-Result<std::weak_ptr<Backup>> Backups::Begin() {
-  if (!source_.open) {
+Result<std::weak_ptr<Backup>> Backups::Begin(const Source& source) {
+  if (!source.open) {
     return Status(StatusCode::kUnavailable, "this member has no state to back up; ask another one");
   }
   if (running_.size() >= kMost) {
     return Status(StatusCode::kResourceExhausted, Reason::kTooManyRequests,
                   "too many backups at a time");
   }
-  if (const std::string others = source_.left_out ? source_.left_out() : ""; !others.empty()) {
+  if (const std::string others = source.left_out ? source.left_out() : ""; !others.empty()) {
     log::Warn("this backup holds one store, and leaves out the others",
               {{"left-out", others}, {"what-to-do", "`cairn backup` saves the whole cluster"}});
   }
   const uint64_t id = ++last_;
-  auto backup = std::make_shared<Backup>(executor_, store_, source_,
-                                         source_.folder + "-" + std::to_string(id),
-                                         [this, id] { running_.erase(id); });
+  auto backup =
+      std::make_shared<Backup>(executor_, store_, source, source.folder + "-" + std::to_string(id),
+                               [this, id] { running_.erase(id); });
   running_[id] = backup;
   return std::weak_ptr<Backup>(backup);
 }

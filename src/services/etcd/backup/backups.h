@@ -60,6 +60,9 @@ struct Source {
   std::function<std::unique_ptr<Content>(std::unique_ptr<mvcc::SortedFiles>)> content = {};
   // If it points to a function, that makes the folder, and not the store.
   const member::Gather* gather = nullptr;
+  int64_t gather_since = 0;  // see member::Gather
+  // Is called on the loop once the folder is made. True: it lacks the versions up to that revision.
+  std::function<void(bool partial)> gathered = {};
 };
 
 struct Piece {
@@ -82,6 +85,8 @@ class Backup : public std::enable_shared_from_this<Backup> {
   // DataLoss: the store's files are damaged.
   using Done = absl::AnyInvocable<void(Result<Piece>)>;
   void Next(Done done);
+  // Only before the first Next.
+  void SetGatherSince(int64_t revision) { source_.gather_since = revision; }
   // The reader needs no more. The folder is removed in the background, and then this object.
   void End();
   // Rises while Source::gather works.
@@ -104,7 +109,7 @@ class Backup : public std::enable_shared_from_this<Backup> {
   mvcc::Store& store_;
   const std::string folder_;
   const std::function<void()> removed_;
-  const member::Gather* const gather_;
+  Source source_;
   std::unique_ptr<member::Gathering> gathering_;
   State state_ = State::kNew;
   Done done_;
@@ -128,7 +133,8 @@ class Backups {
 
   // The backup lives until its End, or until this object is destroyed. Errors: kTooManyRequests,
   // Unavailable.
-  Result<std::weak_ptr<Backup>> Begin();
+  Result<std::weak_ptr<Backup>> Begin() { return Begin(source_); }
+  Result<std::weak_ptr<Backup>> Begin(const Source& source);
 
  private:
   env::Executor& executor_;

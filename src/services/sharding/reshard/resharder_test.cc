@@ -285,7 +285,7 @@ TEST_P(ReshardTest, ABackupHasOneRevisionOfAllShardsWhileTheyAreReplaced) {
   const int64_t acknowledged = Put("a");
   std::unique_ptr<member::Gathering> gathering;
   std::optional<Status> made;
-  On(0, [&] { gathering = group.gather()("/data/backup", [&](const Status& s) { made = s; }); });
+  On(0, [&] { gathering = group.gather()("/data/backup", 0, [&](const Status& s) { made = s; }); });
   Fulfil(ask);
   ASSERT_TRUE(Until([&] { return made.has_value(); }));
   On(0, [&] {
@@ -337,7 +337,7 @@ TEST_P(ReshardTest, CopiesAndBackupsStopBeforeADiskIsFull) {
   std::optional<Status> made;
   On(0, [&] {
     gathering =
-        processes_[0]->Find(root_)->gather()("/data/backup", [&](const Status& s) { made = s; });
+        processes_[0]->Find(root_)->gather()("/data/backup", 0, [&](const Status& s) { made = s; });
   });
   EXPECT_TRUE(Until([&] { return made.has_value(); }));
   On(0, [&] { gathering.reset(); });

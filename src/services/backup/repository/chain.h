@@ -1,0 +1,63 @@
+// In a repository, a store is a *chain*: a base, and links with what has changed since
+// (docs/reference/formats/backup.md#chains). These functions read chains.
+//
+// An *entry* is as in archive::VisitEntries: its key begins with its part (archive/parts.h). So the
+// versions come first, in the order of their keys. Then come revisions, records and the point.
+//
+// All calls block. DataLoss: a pack is damaged or missing.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "src/services/backup/repository/tree.h"
+
+namespace cairn::backup {
+
+// Gives the entries of a saved store, except those that its compactions hide.
+class StoreReader {
+ public:
+  // It reads the entries whose keys begin with `prefix`. `blobs` outlives it.
+  StoreReader(BlobReader& blobs, const SavedStore& store, std::string_view prefix = {});
+  ~StoreReader();
+
+  // Some more entries. Empty: there are none.
+  Result<std::vector<Entry>> Next();
+
+ private:
+  class Walk;
+  const std::unique_ptr<Walk> walk_;
+};
+
+// No value: it is removed. The views are valid during the call. An error ends the visit.
+using ChangeVisitor =
+    absl::FunctionRef<Status(std::string_view key, std::optional<std::string_view> value)>;
+
+// Visits the entries that turn the store `from` into `to`, in order:
+//
+//   versions     those above the revision of `from`. Each key that has gone gets a tombstone, even
+//                if a compaction hides that. Its revision may then be earlier than the true one.
+//
+//   revisions    the chunks above that revision, from the compacted revision on.
+//
+//   records      those that differ, perhaps some that do not, and removals. Nothing else is removed.
+//
+//   the point    always. Its compacted revision hides what `from` has too much.
+//
+// It reads only the trees that the two do not share, which are usually the newest links. With an empty
+// `from` it visits all of `to`.
+//
+// FailedPrecondition, perhaps after some entries: `to` does not continue the history of `from`.
+Status VisitChanges(BlobReader& blobs, const SavedStore& from, const SavedStore& to,
+                    ChangeVisitor visit);
+
+// The same for the store's own keys that begin with `prefix`: each changed key once, with its newest
+// value.
+Status VisitChangedKeys(BlobReader& blobs, const SavedStore& from, const SavedStore& to,
+                        std::string_view prefix, ChangeVisitor visit);
+
+}  // namespace cairn::backup
