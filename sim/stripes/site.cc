@@ -100,7 +100,7 @@ struct Site::Leader final : objects::LedgerClient {
     return reply;
   }
 
-  void Create(std::vector<objects::DiskId>, objects::Done<objects::Chain> done) override {
+  void Create(objects::ExtentWish, objects::Done<objects::Chain> done) override {
     pb::LedgerCommand command;
     command.mutable_create_extent()->set_session(site.session_);
     command.mutable_create_extent()->set_handle(++site.last_handle_);

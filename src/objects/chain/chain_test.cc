@@ -59,12 +59,12 @@ class FakeLedger final : public LedgerClient {
   FakeLedger(env::Executor& executor, Records& records, size_t first)
       : executor_(executor), records_(records), first_(first) {}
 
-  void Create(std::vector<DiskId> avoid, Done<Chain> done) override {
+  void Create(ExtentWish wish, Done<Chain> done) override {
     if (!records_.create_error.ok()) return Answer(std::move(done), records_.create_error);
     Chain chain{{records_.extents.size() + 1, executor_.random().Next()}, {}};
     for (size_t i = 0; i < records_.disks.size() && chain.places.size() < 3; ++i) {
       const Place& place = records_.disks[(first_ + i) % records_.disks.size()];
-      if (std::ranges::count(avoid, place.disk) == 0) chain.places.push_back(place);
+      if (std::ranges::count(wish.avoid, place.disk) == 0) chain.places.push_back(place);
     }
     if (chain.places.empty()) chain.places.push_back(records_.disks.front());
     records_.extents[chain.extent].chain = chain;

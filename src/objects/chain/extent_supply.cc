@@ -64,7 +64,7 @@ void ExtentSupply::Replenish(size_t wanted) {
     avoid.reserve(failed_at_.size());
     for (const auto& [disk, time] : failed_at_) avoid.push_back(disk);
     ++creating_;
-    ledger_.Create(std::move(avoid),
+    ledger_.Create({.avoid = std::move(avoid)},
                    lifetime_.Guard([this, session = session_, now](Result<Chain> chain) {
                      OnCreated(session, now, std::move(chain));
                    }));

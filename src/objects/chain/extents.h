@@ -63,6 +63,14 @@ class Extents {
   virtual void OnSessionEnded() = 0;
 };
 
+struct ExtentWish {
+  std::vector<DiskId> avoid{};   // they have just failed this writer
+  std::vector<DiskId> beside{};  // this writer is busy with them, so others are better
+  // Fragments in place of copies, in the order of their indexes. Before format version 6, the store
+  // makes a chain anyway.
+  bool stripe = false;
+};
+
 // What Extents asks of the store, in the name of its session.
 class LedgerClient {
  public:
@@ -71,9 +79,11 @@ class LedgerClient {
   // PermissionDenied: the store is encrypted, and this process lacks the master key. Uploads and
   // downloads fail with that too.
   virtual Status CheckKeys() const { return OkStatus(); }
-  // Makes an extent that the session holds. `avoid` has disks that have just failed this writer.
-  // ResourceExhausted: no chain has room.
-  virtual void Create(std::vector<DiskId> avoid, Done<Chain> done) = 0;
+  // Makes an extent that the session holds. ResourceExhausted: no chain has room.
+  // FailedPrecondition: the store makes no stripe now.
+  virtual void Create(ExtentWish wish, Done<Chain> done) = 0;
+  // How many disks took new extents when the last one was made. 0: unknown.
+  virtual uint32_t usable_disks() const { return 0; }
   // These two are repeated until they are applied, or until the session has ended.
   virtual void Seal(ExtentId extent, uint32_t blocks) = 0;
   virtual void Release(ExtentId extent) = 0;

@@ -69,7 +69,7 @@ class FixedSession final : public Session {
   void SetExtents(Extents*) override {}
   void SetPlacement(std::string, bool) override {}
   void Pin(const pb::SliceList&, Done<std::unique_ptr<Held>>) override {}
-  void Create(std::vector<DiskId>, Done<Chain>) override {}
+  void Create(ExtentWish, Done<Chain>) override {}
   void Seal(ExtentId, uint32_t) override {}
   void Release(ExtentId) override {}
   void Locate(ExtentId, Done<Chain>) override {}

@@ -75,8 +75,8 @@ class StoreSession final : public Session {
     });
   }
 
-  void Create(std::vector<DiskId> avoid, Done<Chain> done) override {
-    if (id_ == SessionId()) return waiting_.push_back({std::move(avoid), std::move(done)});
+  void Create(ExtentWish wish, Done<Chain> done) override {
+    if (id_ == SessionId()) return waiting_.push_back({std::move(wish), std::move(done)});
     const Handle handle{id_, ++last_handle_};
     const uint64_t random = executor_.random().Next();
     pb::LedgerCommand command;
@@ -86,7 +86,7 @@ class StoreSession final : public Session {
     create.set_random(random);
     create.set_node(options_.node);
     create.set_never_alone(options_.never_alone);
-    for (const DiskId disk : avoid) create.add_avoid(disk.value);
+    for (const DiskId disk : wish.avoid) create.add_avoid(disk.value);
     Propose(command, [this, handle, random,
                       done = std::move(done)](const Result<pb::LedgerReply>& reply) mutable {
       done(OnCreated(handle, random, reply));
@@ -135,7 +135,7 @@ class StoreSession final : public Session {
     env::Task release_;
   };
   struct Waiting {
-    std::vector<DiskId> avoid;
+    ExtentWish wish;
     Done<Chain> done;
   };
   using OnReply = absl::AnyInvocable<void(const Result<pb::LedgerReply>&)>;
@@ -183,7 +183,7 @@ class StoreSession final : public Session {
       }
       for (Waiting& waiting : std::exchange(waiting_, {})) {
         if (reply.ok()) {
-          Create(std::move(waiting.avoid), std::move(waiting.done));
+          Create(std::move(waiting.wish), std::move(waiting.done));
         } else {
           After({}, [done = std::move(waiting.done)]() mutable { done(NoSession()); });
         }
