@@ -56,7 +56,8 @@ class MemoryPool {
 
   explicit MemoryPool(size_t max_lent_bytes) : lendable_(static_cast<int64_t>(max_lent_bytes)) {}
 
-  // Only the pool's owner calls these two, on one thread.
+  // Only the pool's owner calls these two, on one thread. A service with several loops adds a part
+  // for each, one after the other. They lend to each other, and count as one in the statistics.
   Share Add(std::string service, size_t own_bytes) {
     Account& account = accounts_.emplace_back(*this, std::move(service), own_bytes);
     unused_ += account.own;
@@ -65,10 +66,21 @@ class MemoryPool {
   std::vector<Stats> stats() const {
     std::vector<Stats> all;
     all.reserve(accounts_.size());
+    int64_t own = 0, borrowed = 0;
     for (const Account& account : accounts_) {
-      all.push_back({account.service, static_cast<size_t>(account.used.load()),
-                     static_cast<size_t>(account.own) + CreditOf(account), account.waits.load(),
-                     account.refusals.load()});
+      if (all.empty() || all.back().service != account.service) {
+        all.push_back({account.service});
+        own = borrowed = 0;
+      }
+      Stats& sum = all.back();
+      const int64_t used = account.used;
+      own += account.own;
+      borrowed += account.BorrowedAt(used);
+      sum.used_bytes += static_cast<size_t>(used);
+      sum.limit_bytes =
+          static_cast<size_t>(own) + Credit(own - static_cast<int64_t>(sum.used_bytes), borrowed);
+      sum.waits += account.waits;
+      sum.refusals += account.refusals;
     }
     return all;
   }
@@ -91,8 +103,11 @@ class MemoryPool {
   // The result may be off by a change that another thread is just making.
   size_t CreditOf(const Account& account) const {
     const int64_t used = account.used;
-    const int64_t unused_by_others = unused_ - (account.own - used);
-    const int64_t lendable = lendable_ + account.BorrowedAt(used);
+    return Credit(account.own - used, account.BorrowedAt(used));
+  }
+  size_t Credit(int64_t unused, int64_t borrowed) const {
+    const int64_t unused_by_others = unused_ - unused;
+    const int64_t lendable = lendable_ + borrowed;
     return static_cast<size_t>(std::max<int64_t>(std::min(unused_by_others, lendable), 0));
   }
   void SetUsed(Account& account, size_t bytes) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -118,6 +119,65 @@ void ServedDisk::OnProgress(CopyId copy, const Result<uint32_t>& end) {
   if (appender == nullptr) return;
   if (end.ok()) return appender->OnSynced(settled);
   appender->OnDiskFailed(end.status());
+}
+
+// While clients use the disk, it passes on one append at a time.
+class ServedDisk::PacedWriter final : public CopyWriter {
+ public:
+  PacedWriter(ServedDisk& disk, CopyId copy, OnProgress progress)
+      : disk_(disk),
+        progress_(std::move(progress)),
+        writer_(disk.disk_.Receive(copy,
+                                   [this](Result<uint32_t> end) { OnWritten(std::move(end)); })) {}
+
+  void Append(uint32_t first, SharedBytes blocks) override {
+    waiting_.emplace_back(first, std::move(blocks));
+    Advance();
+  }
+  void Publish() override {
+    publishes_ = true;
+    Advance();
+  }
+
+ private:
+  void Advance() {
+    while (!pausing_ && !waiting_.empty() && (!began_ || !disk_.pacer_.in_demand())) {
+      pausing_ = true;
+      disk_.AfterPause(lifetime_.Guard([this] { PassOne(); }));
+    }
+    if (waiting_.empty() && std::exchange(publishes_, false)) writer_->Publish();
+  }
+  void PassOne() {
+    pausing_ = false;
+    auto [first, blocks] = std::move(waiting_.front());
+    waiting_.pop_front();
+    if (!began_) began_ = disk_.port_.executor.Now();
+    passed_ = first + BlocksIn(blocks.size());
+    writer_->Append(first, std::move(blocks));
+    Advance();
+  }
+  void OnWritten(Result<uint32_t> end) {
+    if (end.ok() && began_ && *end >= passed_) {
+      disk_.pacer_.Charge(*std::exchange(began_, std::nullopt));
+      Advance();
+    }
+    progress_(std::move(end));
+  }
+
+  ServedDisk& disk_;
+  OnProgress progress_;
+  const std::unique_ptr<CopyWriter> writer_;
+  std::deque<std::pair<uint32_t, SharedBytes>> waiting_;
+  std::optional<env::Time> began_;  // set while the disk has appends
+  uint32_t passed_ = 0;             // their end
+  bool pausing_ = false, publishes_ = false;
+  Lifetime lifetime_;
+};
+
+std::unique_ptr<CopyWriter> ServedDisk::Receive(CopyId copy, bool urgent,
+                                                CopyWriter::OnProgress progress) {
+  if (urgent) return disk_.Receive(copy, std::move(progress));
+  return std::make_unique<PacedWriter>(*this, copy, std::move(progress));
 }
 
 Status ServedDisk::Read(CopyId copy, BlockRange blocks, bool for_repair,

@@ -9,6 +9,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "src/base/lifetime.h"
@@ -37,6 +38,8 @@ class ServedDisk {
   ServedDisk& operator=(const ServedDisk&) = delete;
   ~ServedDisk();
 
+  DiskId id() const { return disk_.id(); }
+  const std::string& path() const { return disk_.path(); }
   Disk& disk() { return disk_; }
   DiskReport Report() const;
   // Rises whenever some append is done.
@@ -57,6 +60,9 @@ class ServedDisk {
   // No event follows.
   void End(CopyId copy);
 
+  // As Disk::Receive. Unless it is `urgent`, each append waits until the pacer allows it.
+  std::unique_ptr<CopyWriter> Receive(CopyId copy, bool urgent, CopyWriter::OnProgress progress);
+
   // If the result is not Ok, `done` is dropped. So it is when this object is destroyed.
   Status Read(CopyId copy, BlockRange blocks, bool for_repair,
               absl::AnyInvocable<void(Result<SharedBytes>)> done);
@@ -65,6 +71,8 @@ class ServedDisk {
               NodeClient::Answer<std::vector<BlockRange>> done);
 
  private:
+  class PacedWriter;
+
   // The reads or the writes that the disk has not finished.
   struct Backlog {
     uint32_t blocks = 0;

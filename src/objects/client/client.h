@@ -57,6 +57,7 @@ struct ClientOptions {
   size_t max_listings = 8;           // further lists wait
   // How often it looks for deferred work, such as dropping the parts of a large upload.
   env::Duration sweep_interval = std::chrono::seconds(1);
+  bool sweeps = true;  // one client of a member is enough for that
 };
 
 // A user that a provider's token has proved, and until when that counts.

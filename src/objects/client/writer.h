@@ -9,11 +9,14 @@
 
 namespace cairn::objects {
 
+struct Port;
+
 struct Writer {
   env::Env env;  // on a member, without TLS
   Client& client;
   Session& session;
   Extents& extents;
+  Port* port = nullptr;  // for calls to data ports
 };
 
 }  // namespace cairn::objects

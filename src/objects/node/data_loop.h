@@ -30,7 +30,7 @@ class DataLoop {
   // The first address of the data port.
   const env::Address& bound() const { return bound_; }
   Client* client() { return client_.get(); }
-  Writer writer() { return {loop_->env(), *client_, *session_, *extents_}; }
+  Writer writer() { return {loop_->env(), *client_, *session_, *extents_, &*port_}; }
 
   void Start();
   void Stop() { loop_->Stop(); }

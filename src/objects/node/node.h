@@ -38,6 +38,7 @@ struct NodeOptions {
   std::string name{};   // the member's
   std::string zone{};   // empty: its name
   bool writes = false;  // it has clients, who need a Writer
+  size_t loops = 1;     // data loops; they divide the limits in `port` and `client`
 
   std::vector<std::string> disks{};
   uint32_t disk_copies = 0;  // --disk-copies
@@ -73,6 +74,9 @@ class Node {
   // Only with NodeOptions::writes. It is the data loop's: between Start and Stop, reach it by Post
   // alone.
   virtual Writer writer() = 0;
+  // One for each data loop; the first is writer(). Their networks share ports: listen on the first,
+  // and then on the others with the address that it has bound.
+  virtual std::vector<Writer> writers() { return {writer()}; }
   // See Client. It also serves the gateways of data nodes.
   virtual void SetSignOn(const SignOnByToken& sign_on) = 0;
   virtual void Start() = 0;

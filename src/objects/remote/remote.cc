@@ -69,7 +69,7 @@ class LinkedRemote final : public Remote {
     if (session_) session_->SetExtents(nullptr);
   }
 
-  Writer writer() override { return {env_, client_, *session_, *extents_}; }
+  Writer writer() override { return {env_, client_, *session_, *extents_, &port_}; }
   Client& client() override { return client_; }
   DataNode& server() override { return server_; }
   Port& port() override { return port_; }
