@@ -79,6 +79,12 @@ class BridgesImpl final : public Bridges {
     return way != ways_.end() && way->second.broken();
   }
 
+  std::set<std::string> Callers() const override {
+    std::set<std::string> hosts;
+    for (const Accepted* accepted : accepted_) hosts.insert(HostOf(accepted->PeerName()));
+    return hosts;
+  }
+
  private:
   class Dial;
 
@@ -161,13 +167,15 @@ class BridgesImpl final : public Bridges {
   // A peer port knows only the machines of the members' data ports. No record has the ports of
   // workers, but each keeps a connection to some member.
   bool LeadsTo(PortKind kind, const env::Address& target) const {
-    const std::vector<env::Address> known = routes_().targets;
+    const Routes routes = routes_();
+    const std::vector<env::Address>& known = routes.targets;
     if (Has(known, target)) return kind == kind_;
     const std::string host = HostOf(target.text);
     if (kind != PortKind::kData || known.empty() || host.empty()) return false;
     const auto is_there = [&host](const std::string& address) { return HostOf(address) == host; };
-    return kind_ == PortKind::kPeer ? std::ranges::any_of(known, is_there, &env::Address::text)
-                                    : std::ranges::any_of(accepted_, is_there, &Accepted::PeerName);
+    if (kind_ == PortKind::kPeer) return std::ranges::any_of(known, is_there, &env::Address::text);
+    return routes.callers.contains(host) ||
+           std::ranges::any_of(accepted_, is_there, &Accepted::PeerName);
   }
 
   // A caller without TLS must not borrow this member's certificate.

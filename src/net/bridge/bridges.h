@@ -12,6 +12,8 @@
 
 #include <functional>
 #include <memory>
+#include <set>
+#include <string>
 #include <vector>
 
 #include "src/env/executor.h"
@@ -27,6 +29,8 @@ struct Routes {
   std::vector<env::Address> thirds = {};
   // Where this process leads others. If there are any, it also looks for no way to other addresses.
   std::vector<env::Address> targets = {};
+  // Bridges::Callers of the loops that share this port.
+  std::set<std::string> callers = {};
   friend bool operator==(const Routes&, const Routes&) = default;
 };
 
@@ -40,6 +44,8 @@ class Bridges : public env::Network {
   virtual void Follow(std::function<Routes()> routes) = 0;
   // Whether open or new connections to this address use a bridge, or need one and find none.
   virtual bool IsBridged(const env::Address& address) const = 0;
+  // The hosts that have a connection to its listeners. It also leads others to their data ports.
+  virtual std::set<std::string> Callers() const = 0;
 };
 
 }  // namespace cairn::bridge
