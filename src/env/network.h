@@ -39,7 +39,7 @@ class StreamHandler {
   virtual void OnData(std::string_view bytes) = 0;
   // Where the handler would copy the next bytes to, if it knows that. The stream may then receive
   // them right there, and OnData gets a view of this memory.
-  virtual std::span<char> Destination() { return {}; }
+  virtual std::span<char> NextBuffer() { return {}; }
   // There is room again after a Write that did not take everything.
   virtual void OnWritable() = 0;
   // The peer closed normally (Ok), or the connection failed or could not be established (an error).

@@ -126,9 +126,10 @@ bool SocketStream::FinishConnect(uint32_t events) {
 void SocketStream::ReadAvailable() {
   const FdToken self = token_;
   Loop& loop = loop_;
-  const std::span<char> buffer = loop.read_buffer();
   size_t budget = kReadBytesPerTurn;
   while (reading_ && state_ == State::kOpen) {
+    std::span<char> buffer = handler_->NextBuffer();
+    if (buffer.empty()) buffer = loop.read_buffer();
     const ssize_t n = ::recv(fd_, buffer.data(), buffer.size(), 0);
     if (n > 0) {
       const auto size = static_cast<size_t>(n);

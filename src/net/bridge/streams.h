@@ -37,6 +37,7 @@ class Socket final : private env::StreamHandler {
  private:
   void OnConnected() override { handler_->OnConnected(); }
   void OnData(std::string_view bytes) override { handler_->OnData(bytes); }
+  std::span<char> NextBuffer() override { return handler_->NextBuffer(); }
   void OnWritable() override;
   void OnClosed(const Status& why) override { handler_->OnClosed(why); }
 
@@ -60,6 +61,9 @@ class Wrapped : public env::Stream, protected env::StreamHandler {
  protected:
   Wrapped(std::unique_ptr<env::Stream> stream, PortKind kind)
       : socket_(std::make_unique<Socket>(std::move(stream))), kind_(kind) {}
+  std::span<char> NextBuffer() override {
+    return passing_ ? handler_->NextBuffer() : std::span<char>();
+  }
   void OnWritable() override;
 
   std::unique_ptr<Socket> socket_;

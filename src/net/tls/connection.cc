@@ -248,23 +248,24 @@ void Connection::ReadRecords() {
       more_ = true;
       return;
     }
+    std::span<char> buffer = handler_->NextBuffer();
+    if (buffer.empty()) buffer = shared_.opened;
     size_t size = 0;
-    const int error = OpenRecords(&size);
+    const int error = OpenRecords(buffer, &size);
     Flush();  // the answer to a key update
     const bool ended = error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ;
     const Status why = ended && error != SSL_ERROR_ZERO_RETURN ? WhyBroken() : OkStatus();
-    if (size > 0) handler_->OnData({shared_.opened.data(), size});
+    if (size > 0) handler_->OnData({buffer.data(), size});
     if (error == SSL_ERROR_WANT_READ) return;
     if (ended && state_ == State::kOpen) return End(why);
   }
 }
 
-int Connection::OpenRecords(size_t* size) {
+int Connection::OpenRecords(std::span<char> buffer, size_t* size) {
   ERR_clear_error();
-  while (*size < shared_.opened.size()) {
+  while (*size < buffer.size()) {
     size_t read = 0;
-    const int result = SSL_read_ex(ssl_.get(), shared_.opened.data() + *size,
-                                   shared_.opened.size() - *size, &read);
+    const int result = SSL_read_ex(ssl_.get(), buffer.data() + *size, buffer.size() - *size, &read);
     if (result != 1) return SSL_get_error(ssl_.get(), result);
     *size += read;
     // Asking once more only to hear that nothing is left costs as much as a small record.
