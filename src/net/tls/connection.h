@@ -109,7 +109,7 @@ class Connection final : private env::StreamHandler {
   void ShakeHands();
   void FinishHandshake(const Status& result);
   void ReadRecords();
-  // Reads until the shared buffer is full or no whole record is left. Returns OpenSSL's reason.
+  // Reads until the buffer is full or no whole record is left. Returns OpenSSL's reason.
   int OpenRecords(std::span<char> buffer, size_t* size);
   // Calls Use with what was kept, in a turn of its own.
   void Later();

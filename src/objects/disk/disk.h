@@ -34,6 +34,9 @@ struct DiskOptions {
   std::string log_path;
   // Files that stay open for reading. Each CopyWriter and each busy worker has one more.
   size_t open_files = 64;
+  // The loop itself copies this many blocks from the page cache. That costs less than the way to a
+  // worker and back, but a loop that reads for several others could not keep up with them.
+  uint32_t blocks_read_on_loop = 128;
 };
 
 // At most about a second old.

@@ -9,8 +9,6 @@ namespace cairn::objects {
 namespace {
 
 constexpr size_t kReadLanes = 16;
-// Up to here, a copy from the page cache costs the loop less than the way to a worker and back.
-constexpr uint32_t kBlocksReadOnLoop = 128;
 
 // Adds the bad ones of `blocks` to `bad`, and the fillers as NodeClient::Verify says.
 Status FindBadBlocks(env::BulkFile& file, CopyId copy, BlockRange blocks,
@@ -81,7 +79,8 @@ void DiskReader::Read(CopyId copy, BlockRange blocks, OnBlocks done) {
   const uint64_t offset = uint64_t{blocks.begin} * kBlockBytes;
   BlockBuffer buffer = AllocateBlocks(count);
   const std::shared_ptr<OpenCopy>& open = Use(copy);
-  if (open->file && count <= kBlocksReadOnLoop && open->file->ReadCached(offset, buffer.memory)) {
+  if (open->file && count <= folder_.options().blocks_read_on_loop &&
+      open->file->ReadCached(offset, buffer.memory)) {
     return AnswerSoon(std::move(done), std::move(buffer.bytes));
   }
   auto job = std::make_shared<Job>(Job{copy, offset, std::move(buffer), open->file, {}});

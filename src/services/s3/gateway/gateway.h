@@ -48,6 +48,7 @@ struct GatewayOptions {
   // time at most.
   env::Duration pin_after = env::seconds(60);
   env::Duration lifecycle_day = env::seconds(24 * 3600);
+  bool applies_lifecycle = true;             // one gateway of a process is enough for that
   std::vector<std::string> cors_origins;     // allowed in buckets without CORS rules
   std::vector<std::string> trusted_proxies;  // as from IpNetworkBytes
   std::string initial_key, initial_secret;   // empty: none
