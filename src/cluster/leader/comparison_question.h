@@ -7,10 +7,23 @@
 #include <string>
 #include <string_view>
 
+#include "src/base/fields.h"
 #include "src/base/types.h"
 #include "src/cluster/leader/comparison_round.h"
+#include "src/cluster/version/version.h"
 
 namespace cairn::leader {
+
+// A member of an earlier release can only hash all keys.
+inline constexpr version::Version kComparedParts = version::kSixth;
+
+// As for mvcc::HashScan::Limit.
+struct ComparedPart {
+  uint64_t versions = 0;
+  std::string from;
+};
+
+void Fields(auto& io, Is<ComparedPart> auto& v) { io(v.versions, v.from); }
 
 struct ComparisonQuestion {
   NodeId member;                 // the member that asks

@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "src/base/types.h"
@@ -19,6 +20,7 @@ namespace cairn::leader {
 struct ComparedState {
   int64_t revision = 0;  // 0: no state
   int64_t compacted_revision = 0;
+  std::string part = {};  // an encoded ComparedPart; empty: all keys
   friend bool operator==(const ComparedState&, const ComparedState&) = default;
 };
 

@@ -28,12 +28,14 @@ constexpr env::Duration kAlarmPatience = env::seconds(10);
 
 StateComparison::StateComparison(env::Executor& executor, replica::Replica& replica,
                                  mvcc::Store& store, const membership::Cluster& cluster,
-                                 NodeId self, const ComparisonOptions& options,
+                                 const version::Versions& versions, NodeId self,
+                                 const ComparisonOptions& options,
                                  std::function<void(const Status&)> damaged)
     : executor_(executor),
       replica_(replica),
       store_(store),
       cluster_(cluster),
+      versions_(versions),
       self_(self),
       options_(options),
       damaged_(std::move(damaged)),

@@ -24,6 +24,7 @@
 #include "src/cluster/leader/comparison_question.h"
 #include "src/cluster/leader/comparison_round.h"
 #include "src/cluster/membership/cluster.h"
+#include "src/cluster/version/versions.h"
 #include "src/env/executor.h"
 #include "src/replication/replica/replica.h"
 #include "src/store/mvcc/store.h"
@@ -40,6 +41,9 @@ struct ComparisonOptions {
   // After this time without news from the members that are still missing, the leader judges the
   // round as it is.
   env::Duration patience = std::chrono::minutes(30);
+  // A hash keeps compacted versions from being freed. So a round covers at most about this many
+  // versions, and a larger state takes several rounds.
+  uint64_t part_versions = 4'000'000;
 };
 
 struct ComparisonStats {
@@ -53,7 +57,8 @@ class StateComparison {
   // arguments must outlive this object. After its destruction, the loop must not run completions of
   // the replica any more.
   StateComparison(env::Executor& executor, replica::Replica& replica, mvcc::Store& store,
-                  const membership::Cluster& cluster, NodeId self, const ComparisonOptions& options,
+                  const membership::Cluster& cluster, const version::Versions& versions,
+                  NodeId self, const ComparisonOptions& options,
                   std::function<void(const Status&)> damaged);
   ~StateComparison();
   StateComparison(const StateComparison&) = delete;
@@ -86,13 +91,17 @@ class StateComparison {
   replica::Replica& replica_;
   mvcc::Store& store_;
   const membership::Cluster& cluster_;
+  const version::Versions& versions_;
   const NodeId self_;
   const ComparisonOptions options_;
   std::function<void(const Status&)> damaged_;
 
   std::unique_ptr<mvcc::HashScan> scan_;
+  ComparedState scanned_;
   env::Time scan_began_;
-  std::optional<Hash> hash_;  // computed, and not judged yet
+  std::string next_part_;        // where it begins; empty: at the first key
+  env::Duration hashed_for_{0};  // in the parts before it
+  std::optional<Hash> hash_;     // computed, and not judged yet
   bool asking_ = false;
   env::TimerId ask_timer_, scan_timer_;
 

@@ -171,7 +171,7 @@ void GroupMember::StartLeaderDuties() {
   leases_ = std::make_unique<leader::LeaseDuties>(executor, *replica_, lessor(), self, leases);
   if (damage().ok()) {
     comparison_ = std::make_unique<leader::StateComparison>(
-        executor, *replica_, store(), cluster(), self, options_.comparison,
+        executor, *replica_, store(), cluster(), versions(), self, options_.comparison,
         [this](const Status& why) { failures_->OnFailure(why); });
   }
   StartAutoCompactor();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "src/base/check.h"
 #include "src/base/checksum.h"
@@ -202,7 +203,12 @@ class HashScanImpl final : public HashScan {
   }
 
   Result<bool> Step(size_t max_versions, size_t max_bytes) override;
+  void Limit(std::string from, uint64_t versions) override {
+    key_ = std::move(from);
+    versions_left_ = versions;
+  }
   uint64_t hash() const override { return hash_; }
+  const std::string& rest() const override { return rest_; }
   int64_t revision() const override { return revision_; }
   int64_t compacted_revision() const override { return compacted_; }
 
@@ -225,6 +231,8 @@ class HashScanImpl final : public HashScan {
   std::string key_;
   Revision from_ = kNewest;
   bool hidden_ = false;  // a newer version hides the rest of key_
+  uint64_t versions_left_ = UINT64_MAX;
+  std::string rest_;  // set once they are used up
   std::string record_;
 };
 
@@ -235,6 +243,8 @@ Result<bool> HashScanImpl::Step(size_t max_versions, size_t max_bytes) {
   Piece piece(view_, revision_, key_, from_, max_versions);
   size_t versions = 0, bytes = 0;
   while (piece.Valid()) {
+    done_ = !rest_.empty() && piece.key() >= rest_;
+    if (done_) return false;
     const Revision at = piece.revision();
     GoOnFrom(piece.key(), at);
     if (versions > 0 && (versions >= max_versions || bytes >= max_bytes)) return true;
@@ -256,6 +266,7 @@ Result<bool> HashScanImpl::Step(size_t max_versions, size_t max_bytes) {
   }
   if (!piece.status().ok()) return piece.status();
   done_ = !piece.paused();
+  if (done_) rest_.clear();
   if (!done_ && piece.resume_key() != key_) GoOnFrom(piece.resume_key(), kNewest);
   return !done_;
 }
@@ -272,6 +283,8 @@ void HashScanImpl::Include(std::string_view key, Revision revision, const Versio
   w.Varint(static_cast<uint64_t>(meta.lease));
   w.Bytes(value);
   hash_ = Checksum(record_, hash_);
+  versions_left_ -= std::min<uint64_t>(versions_left_, 1 + record_.size() / 1024);
+  if (versions_left_ == 0) rest_ = std::string(key) + '\0';
 }
 
 }  // namespace

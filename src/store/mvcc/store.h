@@ -15,12 +15,14 @@
 #include <absl/functional/any_invocable.h>
 #include <absl/functional/function_ref.h>
 
+#include <any>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "src/base/status.h"
@@ -156,8 +158,13 @@ class HashScan {
   // Returns true if there is more to do. Bounds and errors are as for RangeScan, but each version
   // counts.
   virtual Result<bool> Step(size_t max_versions, size_t max_bytes) = 0;
-  // Valid once Step has returned false.
+  // Before the first step: it covers only a part. That begins at the key `from`, and ends behind the
+  // key with which it has that many versions. Each KiB counts as a further version.
+  virtual void Limit(std::string from, uint64_t versions) = 0;
+  // These two are valid once Step has returned false. The next part begins at rest(). Empty: there
+  // is none.
   virtual uint64_t hash() const = 0;
+  virtual const std::string& rest() const = 0;
   virtual int64_t revision() const = 0;
   virtual int64_t compacted_revision() const = 0;
 };
@@ -402,6 +409,10 @@ class Store {
 
   virtual std::optional<std::string> System(std::string_view key) const = 0;
   virtual void VisitSystem(std::string_view prefix, RecordVisitor visit) const = 0;
+  // The state machine may leave here what it has parsed of these records. Readers on the store's
+  // thread then need not parse them again.
+  const std::any& parsed() const { return parsed_; }
+  void set_parsed(std::any parsed) { parsed_ = std::move(parsed); }
   // Reads from the files the records (SetRecord) whose keys begin with `prefix`, and visits them in
   // order. Their owner calls it after Open and before the first entry. Later a CHECK fails.
   virtual Status VisitRecords(std::string_view prefix, RecordVisitor visit) = 0;
@@ -453,6 +464,9 @@ class Store {
   // The disk has no room for the windows (SortedFiles::RoomBytes). So clients should add nothing,
   // and only read, delete and compact. Cheap.
   virtual bool DiskIsNearlyFull() = 0;
+
+ private:
+  std::any parsed_;
 };
 
 }  // namespace cairn::mvcc
