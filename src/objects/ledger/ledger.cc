@@ -1,6 +1,7 @@
 #include "src/objects/ledger/ledger.h"
 
 #include <algorithm>
+#include <any>
 #include <optional>
 #include <utility>
 
@@ -36,9 +37,11 @@ bool ParseState(const mvcc::Store& store, pb::LedgerState* state) {
 
 bool ParseNodes(const mvcc::Store& store, NodeRecords* nodes) {
   bool parsed = true;
+  std::vector<pb::NodeRecord> records;
   store.VisitSystem(kLedgerNodePrefix, [&](std::string_view, std::string_view value) {
-    parsed &= ParseRecord(value, &nodes->emplace_back());
+    parsed &= ParseRecord(value, &records.emplace_back());
   });
+  *nodes = NodeRecords(std::move(records));
   return parsed;
 }
 
@@ -213,8 +216,9 @@ Result<std::unique_ptr<Ledger>> Ledger::Open(mvcc::Store& store, lease::Lessor& 
       keys.keys().empty() != (state.encrypted_from() == 0)) {
     return DamagedLedger();
   }
-  return std::unique_ptr<Ledger>(
-      new Ledger(std::make_unique<Parts>(std::move(state), std::move(nodes), lessor, store)));
+  auto parts = std::make_unique<Parts>(std::move(state), std::move(nodes), lessor, store);
+  store.set_parsed(parts->nodes.Share());
+  return std::unique_ptr<Ledger>(new Ledger(std::move(parts)));
 }
 
 Ledger::Ledger(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
@@ -275,7 +279,9 @@ pb::LedgerState ReadLedgerState(const mvcc::Store& store) {
   return state;
 }
 
-std::vector<pb::NodeRecord> ReadNodes(const mvcc::Store& store) {
+NodeRecords ReadNodes(const mvcc::Store& store) {
+  const auto* shared = std::any_cast<std::weak_ptr<const NodeRecords>>(&store.parsed());
+  if (const auto table = shared != nullptr ? shared->lock() : nullptr) return *table;
   NodeRecords nodes;
   ParseNodes(store, &nodes);
   return nodes;

@@ -19,6 +19,7 @@
 #include "proto/cairn/ledger.pb.h"
 #include "src/base/status.h"
 #include "src/objects/extent.h"
+#include "src/objects/ledger/nodes.h"
 #include "src/store/command/command.h"
 
 namespace cairn::apply {
@@ -115,7 +116,8 @@ Result<std::vector<Slice>> ReadSlices(mvcc::Store& store, const pb::SliceList& l
 
 // Has the store's id and the data port's secret. The id is 0 until the command Start.
 pb::LedgerState ReadLedgerState(const mvcc::Store& store);
-std::vector<pb::NodeRecord> ReadNodes(const mvcc::Store& store);
+// It shares the open ledger's table, so it costs next to nothing. Keep it on the store's loop.
+NodeRecords ReadNodes(const mvcc::Store& store);
 // Whether the store comes from a restore or a recovery, and nobody has said Resume since.
 bool IsFrozen(const pb::LedgerState& state, ClusterId cluster);
 // A frozen store purges only the lists before its holds, which frees no byte yet. The cluster that

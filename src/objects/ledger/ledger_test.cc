@@ -290,11 +290,10 @@ TEST_F(LedgerTest, NothingIsPurgedOutOfTurnAfterARecovery) {
 }
 
 TEST_F(LedgerTest, TheOnlyMachineGetsAsManyCopiesAsFit) {
-  NodeRecords nodes(1);
-  pb::NodeRecord& node = nodes[0];
+  pb::NodeRecord node;
   pb::LedgerState ledger_state;
   const auto plan = [&](bool shares_room = false) {
-    return PlanDiskCopies(node, ledger_state, nodes, 0, shares_room);
+    return PlanDiskCopies(node, ledger_state, NodeRecords(std::vector{node}), 0, shares_room);
   };
   const auto add = [&](uint64_t blocks, uint64_t free_blocks) {
     pb::DiskRecord& disk = *node.add_disks();

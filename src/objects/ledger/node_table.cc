@@ -58,14 +58,9 @@ std::string TwinAdvice(FoundDisk holder) {
 }
 
 pb::DiskRecord* NodeTable::Change(uint64_t disk) {
-  for (pb::NodeRecord& node : nodes_) {
-    for (pb::DiskRecord& record : *node.mutable_disks()) {
-      if (record.id() != disk) continue;
-      changed_.insert(node.name());
-      return &record;
-    }
-  }
-  return nullptr;
+  pb::DiskRecord* record = nodes_.Change(disk);
+  if (record != nullptr) changed_.insert(FindDisk(nodes_, disk).node->name());
+  return record;
 }
 
 void NodeTable::SetState(pb::DiskRecord::State state, pb::DiskRecord* disk) {
@@ -116,10 +111,10 @@ void NodeTable::EndSurvey(uint64_t id) {
   for (Twin& twin : *disk.mutable_twins()) twin.set_proven(true);
 }
 
-pb::DiskRecord NodeTable::Take(uint64_t disk) {
+pb::DiskRecord NodeTable::Take(uint64_t disk, std::vector<pb::NodeRecord>* nodes) {
   pb::DiskRecord taken;
   taken.set_id(disk);
-  for (pb::NodeRecord& node : nodes_) {
+  for (pb::NodeRecord& node : *nodes) {
     auto& disks = *node.mutable_disks();
     const auto found = absl::c_find_if(disks, [&](const auto& d) { return d.id() == disk; });
     if (found == disks.end()) continue;
@@ -139,9 +134,10 @@ Status NodeTable::Register(const pb::NodeRecord& started) {
   if (txn_.state().refuses_twins()) {
     if (Status s = RefuseTwins(started); !s.ok()) return s;
   }
-  auto node = absl::c_find_if(nodes_, [&](const auto& n) { return n.name() >= started.name(); });
-  if (node == nodes_.end() || node->name() != started.name()) {
-    node = nodes_.emplace(node);
+  std::vector<pb::NodeRecord> nodes = Unshare();
+  auto node = absl::c_find_if(nodes, [&](const auto& n) { return n.name() >= started.name(); });
+  if (node == nodes.end() || node->name() != started.name()) {
+    node = nodes.emplace(node);
   } else if (IsNamesake(*node, started)) {
     return {StatusCode::kAlreadyExists, Reason::kOther,
             "the machine at " + node->address() + " has the name " + node->name()};
@@ -156,7 +152,7 @@ Status NodeTable::Register(const pb::NodeRecord& started) {
   changed_.insert(started.name());
 
   // It claims no disk of another any more.
-  for (pb::NodeRecord& holder : nodes_) {
+  for (pb::NodeRecord& holder : nodes) {
     for (pb::DiskRecord& disk : *holder.mutable_disks()) {
       if (disk.twins().empty()) continue;
       EraseTwins(&disk, [&](const Twin& twin) { return IsOfNode(twin, holder, started); });
@@ -174,13 +170,14 @@ Status NodeTable::Register(const pb::NodeRecord& started) {
   }
   // This brings back those that are still there, in a new turn: files may have gone meanwhile.
   for (const pb::DiskRecord& now : started.disks()) {
-    pb::DiskRecord disk = Take(now.id());
+    pb::DiskRecord disk = Take(now.id(), &nodes);
     disk.set_path(now.path());
     disk.set_state(pb::DiskRecord::UP);
     disk.set_turn(txn_.NextId());
     SetSpace(now, &disk);
     *node->add_disks() = std::move(disk);
   }
+  nodes_ = NodeRecords(std::move(nodes));
   return OkStatus();
 }
 
@@ -218,45 +215,53 @@ void NodeTable::AddFault(uint64_t disk) {
 void NodeTable::ShareMachines() {
   if (txn_.state().shares_machines()) return;
   txn_.ChangeState().set_shares_machines(true);
-  for (pb::NodeRecord& node : nodes_) {
+  std::vector<pb::NodeRecord> nodes = Unshare();
+  for (pb::NodeRecord& node : nodes) {
     node.set_shares_machines(true);
     changed_.insert(node.name());
     const bool shares_zone =
-        node.disks_size() > 1 || std::ranges::count(nodes_, node.zone(), &pb::NodeRecord::zone) > 1;
+        node.disks_size() > 1 || std::ranges::count(nodes, node.zone(), &pb::NodeRecord::zone) > 1;
     for (pb::DiskRecord& disk : *node.mutable_disks()) {
       if (shares_zone && disk.state() == pb::DiskRecord::UP && disk.copies() > 0)
         disk.set_turn(txn_.NextId());
     }
   }
+  nodes_ = NodeRecords(std::move(nodes));
 }
 
 void NodeTable::HalveFaults() {
-  for (pb::NodeRecord& node : nodes_) {
-    for (pb::DiskRecord& disk : *node.mutable_disks()) {
-      if (disk.faults() == 0 || disk.drain() != pb::DiskRecord::NONE) continue;
-      disk.set_faults(disk.faults() / 2);
-      changed_.insert(node.name());
+  const NodeRecords before = nodes_;
+  for (const pb::NodeRecord& node : before) {
+    for (const pb::DiskRecord& disk : node.disks()) {
+      if (disk.faults() > 0 && disk.drain() == pb::DiskRecord::NONE)
+        Change(disk.id())->set_faults(disk.faults() / 2);
     }
   }
 }
 
 void NodeTable::Save() {
   if (changed_.empty()) return;
-  for (pb::NodeRecord& node : nodes_) {
-    if (!changed_.contains(node.name())) continue;
-    auto& disks = *node.mutable_disks();
-    const auto gone = [](const pb::DiskRecord& disk) {
-      return disk.state() == pb::DiskRecord::REMOVED && disk.copies() == 0;
-    };
-    disks.erase(std::remove_if(disks.begin(), disks.end(), gone), disks.end());
-    const std::string key = std::string(kLedgerNodePrefix) + node.name();
-    if (disks.empty()) {
-      txn_.raw().EraseSystem(key);
-    } else {
-      txn_.raw().SetSystem(key, node.SerializeAsString());
+  const auto gone = [](const pb::DiskRecord& disk) {
+    return disk.state() == pb::DiskRecord::REMOVED && disk.copies() == 0;
+  };
+  const auto shrinks = [&](const pb::NodeRecord& node) {
+    return changed_.contains(node.name()) &&
+           (node.disks().empty() || absl::c_any_of(node.disks(), gone));
+  };
+  if (absl::c_any_of(nodes_, shrinks)) {
+    std::vector<pb::NodeRecord> nodes = Unshare();
+    for (pb::NodeRecord& node : nodes) {
+      auto& disks = *node.mutable_disks();
+      disks.erase(std::remove_if(disks.begin(), disks.end(), gone), disks.end());
+      if (disks.empty()) txn_.raw().EraseSystem(std::string(kLedgerNodePrefix) + node.name());
     }
+    std::erase_if(nodes, [](const pb::NodeRecord& node) { return node.disks().empty(); });
+    nodes_ = NodeRecords(std::move(nodes));
   }
-  std::erase_if(nodes_, [](const pb::NodeRecord& node) { return node.disks().empty(); });
+  for (const pb::NodeRecord& node : nodes_) {
+    if (changed_.contains(node.name()))
+      txn_.raw().SetSystem(std::string(kLedgerNodePrefix) + node.name(), node.SerializeAsString());
+  }
   changed_.clear();
 }
 

@@ -2,9 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "src/base/status.h"
 #include "src/objects/ledger/placement.h"
@@ -17,9 +19,12 @@ std::string TwinAdvice(FoundDisk holder);
 
 class NodeTable {
  public:
-  NodeTable(LedgerTxn& txn, NodeRecords nodes) : txn_(txn), nodes_(std::move(nodes)) {}
+  NodeTable(LedgerTxn& txn, NodeRecords nodes)
+      : txn_(txn), shared_(std::make_shared<NodeRecords>(std::move(nodes))) {}
 
   const NodeRecords& all() const { return nodes_; }
+  // It follows all changes, and ends with this table.
+  std::weak_ptr<const NodeRecords> Share() const { return shared_; }
   // Null: there is no such disk.
   pb::DiskRecord* Change(uint64_t disk);
 
@@ -40,10 +45,13 @@ class NodeTable {
   Status RefuseTwins(const pb::NodeRecord& started);
   void NoteTwin(const pb::NodeRecord& started, const pb::DiskRecord& claimed);
   // Takes the disk away from its node. The record is new if there was none.
-  pb::DiskRecord Take(uint64_t disk);
+  pb::DiskRecord Take(uint64_t disk, std::vector<pb::NodeRecord>* nodes);
+  // For the rare changes that are not of one disk. It copies all records.
+  std::vector<pb::NodeRecord> Unshare() const { return {nodes_.begin(), nodes_.end()}; }
 
   LedgerTxn& txn_;
-  NodeRecords nodes_;
+  const std::shared_ptr<NodeRecords> shared_;
+  NodeRecords& nodes_ = *shared_;
   std::set<std::string> changed_;  // names
 };
 

@@ -231,15 +231,6 @@ uint32_t KeptDiskCopies(const std::string& name, const pb::LedgerState& state,
 
 }  // namespace
 
-FoundDisk FindDisk(const NodeRecords& nodes, uint64_t disk) {
-  for (const pb::NodeRecord& node : nodes) {
-    for (const pb::DiskRecord& record : node.disks()) {
-      if (record.id() == disk) return {&node, &record};
-    }
-  }
-  return {};
-}
-
 Place PlaceOf(const pb::Copy& copy, const NodeRecords& nodes) {
   const FoundDisk found = FindDisk(nodes, copy.disk());
   return {DiskId(copy.disk()), copy.generation(),

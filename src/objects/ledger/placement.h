@@ -14,6 +14,7 @@
 #include "src/base/status.h"
 #include "src/cluster/version/version.h"
 #include "src/objects/extent.h"
+#include "src/objects/ledger/nodes.h"
 
 namespace cairn::objects {
 
@@ -21,18 +22,6 @@ inline constexpr uint32_t kMaxCopies = 3;
 // The command `share_machines`.
 inline constexpr version::Version kSharedMachines = version::kSixth;
 
-using NodeRecords = std::vector<pb::NodeRecord>;  // by name
-
-// Both are null if there is no such disk.
-struct FoundDisk {
-  const pb::NodeRecord* node = nullptr;
-  const pb::DiskRecord* disk = nullptr;
-
-  bool up() const { return disk != nullptr && disk->state() == pb::DiskRecord::UP; }
-  // It is up, and has shown its files since.
-  bool surveyed() const { return up() && disk->surveyed() == disk->turn(); }
-};
-FoundDisk FindDisk(const NodeRecords& nodes, uint64_t disk);
 Place PlaceOf(const pb::Copy& copy, const NodeRecords& nodes);
 
 // It may be taken out: no copy is left, but for those that it may be too broken to delete.

@@ -32,6 +32,7 @@ class LedgerKey {
     return {'w', static_cast<uint8_t>(good), extent};
   }
   static LedgerKey Queued(uint64_t extent) { return {'q', extent}; }
+  static LedgerKey Unswept(uint64_t extent) { return {'u', extent}; }
   static LedgerKey Segment(uint64_t tenant, uint64_t number) { return {'o', tenant, number}; }
 
   // Of a key whose numbers have 8 bytes.

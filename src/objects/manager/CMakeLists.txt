@@ -1,7 +1,7 @@
 # What the leader of the store `files` does for the disks.
 cairn_library(objects_manager
-  SOURCES audit.cc coder.cc collector.cc context.cc copier.cc figures.cc janitor.cc manager.cc move_plan.cc mover.cc
-    refusals.cc repairer.cc scrubber.cc surveyor.cc watcher.cc
+  SOURCES agenda.cc audit.cc coder.cc collector.cc context.cc copier.cc figures.cc janitor.cc manager.cc move_plan.cc
+    mover.cc refusals.cc repairer.cc scrubber.cc surveyor.cc watcher.cc
   DEPS cairn_background cairn_majority_clock cairn_objects_ledger cairn_alarm cairn_env)
 
 cairn_test(objects_manager_test SOURCES large_cluster_test.cc manager_test.cc placement_test.cc upkeep_test.cc

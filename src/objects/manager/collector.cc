@@ -95,6 +95,7 @@ env::Routine<Status> CollectGarbage(ManagerContext& context, background::Job& jo
     }
     if (!command.has_collected()) continue;
     const Status recorded = co_await context.Propose(command);
+    for (const auto& item : command.collected().items()) context.to_code.Add(item.extent());
     if (!recorded.ok()) co_return recorded;
     job.Advance(static_cast<uint64_t>(command.collected().items_size()));
   }

@@ -14,6 +14,7 @@
 #include "src/cluster/background/runner.h"
 #include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/records.h"
+#include "src/objects/manager/agenda.h"
 #include "src/objects/manager/manager.h"
 #include "src/objects/manager/refusals.h"
 
@@ -52,6 +53,9 @@ class ManagerContext {
   const Manager::Parts parts;
   ManagerOptions options;
   Refusals refusals;
+  // For the coder. The collector adds each extent that it has met: the released ones, and those
+  // that have lost blocks, or gained or lost a file.
+  Agenda to_code;
 
  private:
   struct Seen {

@@ -11,7 +11,7 @@ namespace cairn::objects {
 
 struct Figures {
   // With their disks' states. A disk's free space may be off by 1/64 of its size.
-  std::vector<pb::NodeRecord> nodes;
+  NodeRecords nodes;
   uint32_t wanted_copies = 0;  // of each extent
   uint64_t extents = 0;
   uint64_t missing_copies = 0;  // away, damaged or never made

@@ -35,6 +35,8 @@ struct ManagerOptions {
   env::Duration tick = env::milliseconds(500);
   env::Duration scrub_interval = std::chrono::hours(14 * 24);  // --scrub-interval; 0: never
   uint32_t failing_faults = 10;                                // this many get a disk drained
+  // The few dead blocks of an extent with many objects are freed after about this time.
+  env::Duration sweep_interval = std::chrono::hours(24);
 };
 
 class Manager {

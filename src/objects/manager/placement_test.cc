@@ -285,7 +285,7 @@ TEST_F(PlacementTest, SpreadingAvoidsFailingDisksAndTheLastTenth) {
   AddMachine(2, 1, /*free_bytes=*/0);
   Run(10);
   NodeRecords nodes = ReadNodes(store());
-  pb::DiskRecord& small = *nodes[1].mutable_disks(0);
+  pb::DiskRecord& small = *nodes.Change(nodes[1].disks(0).id());
   small.set_full(false);
   small.set_free_bytes(uint64_t{100} * kBlockBytes);
   small.set_blocks(800);
@@ -303,7 +303,7 @@ TEST_F(PlacementTest, ARefillLeavesTheReserveAlone) {
   lacking.clear_copies();
   NodeRecords nodes = ReadNodes(store());
   EXPECT_TRUE(PlanRefill(lacking, nodes).ok());
-  nodes[0].mutable_disks(0)->set_full(true);
+  nodes.Change(nodes[0].disks(0).id())->set_full(true);
   EXPECT_EQ(PlanRefill(lacking, nodes).status().code(), StatusCode::kResourceExhausted);
 }
 

@@ -172,7 +172,7 @@ TEST_F(NodeTest, AMemberWithACloneOfAnothersDiskWaitsUntilItIsEmptied) {
   Clone(0, 1, "/disk");
   EXPECT_TRUE(Complains(1, "/disk: it has the identity of /disk of m0"));
   EXPECT_EQ(StoreOf(1), nullptr);
-  EXPECT_EQ(FiguresAt(0).nodes.at(0).name(), "m0");
+  EXPECT_EQ(FiguresAt(0).nodes[0].name(), "m0");
   hosts_[1]->disk().Lose("/disk");
   EXPECT_TRUE(Until([&] { return StoreOf(1) != nullptr && nodes_[1]->unusable_disks().empty(); }));
 }

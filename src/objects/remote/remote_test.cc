@@ -58,7 +58,7 @@ class RemoteTest : public testing::Test, public NodesBase {
   }
   Token TokenWith(uint64_t id) {
     const mvcc::Store& store = StoreOf(0)->store();
-    return {"w", KeyOfToken(store, cluster_, id), {{ReadNodes(store).at(0).address()}}};
+    return {"w", KeyOfToken(store, cluster_, id), {{ReadNodes(store)[0].address()}}};
   }
   void StartExternalClient(Token token, PeerKind use = PeerKind::kGateway) {
     if (remote_ != nullptr) outside_.Kill(env::sim::CrashKind::kProcess);

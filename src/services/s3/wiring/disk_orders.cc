@@ -40,12 +40,12 @@ Status MayDrain(const objects::Figures& figures, const std::vector<uint64_t>& ch
   objects::NodeRecords after = figures.nodes;
   uint64_t leaving = 0, room = 0;
   bool changes = false, stays = false;
-  for (objects::pb::NodeRecord& node : after) {
-    for (DiskRecord& disk : *node.mutable_disks()) {
-      if (std::ranges::count(chosen, disk.id()) > 0) {
-        changes |= disk.drain() != DiskRecord::ORDERED;
-        disk.set_drain(DiskRecord::ORDERED);
-      }
+  for (const uint64_t id : chosen) {
+    changes |= after.Find(id).disk->drain() != DiskRecord::ORDERED;
+    after.Change(id)->set_drain(DiskRecord::ORDERED);
+  }
+  for (const objects::pb::NodeRecord& node : after) {
+    for (const DiskRecord& disk : node.disks()) {
       if (disk.drain() == DiskRecord::ORDERED) {
         leaving += disk.blocks() * objects::kBlockBytes;
       } else if (disk.state() == DiskRecord::UP) {

@@ -52,9 +52,10 @@ TEST_F(OperatorCallsTest, AlarmsCanBeEndedOnAMemberThatHasStartedUnderThem) {
 
 TEST(DiskOrders, DrainingTheSecondMachineNeedsConsentEvenIfAllCopiesStay) {
   objects::Figures figures;
+  std::vector<objects::pb::NodeRecord> nodes;
   uint64_t id = 0;
   for (const char* name : {"a", "b"}) {
-    objects::pb::NodeRecord& node = figures.nodes.emplace_back();
+    objects::pb::NodeRecord& node = nodes.emplace_back();
     node.set_name(name);
     node.set_shares_machines(true);
     for (int i = 0; i < 3; ++i) {
@@ -63,7 +64,8 @@ TEST(DiskOrders, DrainingTheSecondMachineNeedsConsentEvenIfAllCopiesStay) {
       disk.set_state(objects::pb::DiskRecord::UP);
     }
   }
-  figures.nodes[0].set_disk_copies(3);
+  nodes[0].set_disk_copies(3);
+  figures.nodes = objects::NodeRecords(nodes);
   figures.wanted_copies = 3;
   diskspb::Choice choice;
   choice.set_node("b");
