@@ -30,6 +30,9 @@
 #include "src/replication/replica/state_machine.h"
 #include "src/store/mvcc/store.h"
 
+namespace cairn::alarm {
+class Alarms;
+}
 namespace cairn::auth {
 class Directory;
 }
@@ -54,6 +57,8 @@ class Applier final : public replica::StateMachine {
   void SetFailureObserver(FailureObserver observer) { failure_observer_ = std::move(observer); }
   // For a machine that does not apply command::Kind::kClusterUsers itself.
   void KeepUsersIn(auth::Directory* directory) { directory_ = directory; }
+  // For a machine that does not enforce the alarm FENCED itself.
+  void FenceBy(const alarm::Alarms* alarms) { alarms_ = alarms; }
 
   Reply Apply(raft::EntryId id, std::string_view command, bool reply_wanted) override;
   Reply Continue() override;
@@ -98,6 +103,7 @@ class Applier final : public replica::StateMachine {
   membership::Cluster& cluster_;
   KindApplier& kind_;
   auth::Directory* directory_ = nullptr;
+  const alarm::Alarms* alarms_ = nullptr;
   const NodeId self_;
   const size_t slice_keys_;
   const bool first_group_;

@@ -42,6 +42,10 @@ class KindApplier : public CommandApplier {
   // As StateMachine::MayBatch. Neither the command nor its completion may then rely on an index of
   // its own.
   virtual bool MayBatch(command::Kind /*kind*/, std::string_view /*body*/) const { return false; }
+  // Whether the command changes nothing that a client could miss, so that the alarm FENCED lets it pass.
+  virtual bool PassesFence(command::Kind /*kind*/, std::string_view /*body*/) const {
+    return false;
+  }
   // The command is applied and visible to readers. Its client has no reply yet.
   virtual void Committed() {}
 };

@@ -79,6 +79,8 @@ std::string Name(Type type) {
       return "NOSPACE";
     case Type::kCorrupt:
       return "CORRUPT";
+    case Type::kFenced:
+      return "FENCED";
   }
   return std::to_string(static_cast<int32_t>(type));
 }

@@ -20,7 +20,9 @@
 namespace cairn::alarm {
 
 // etcdserverpb.AlarmType. A client may raise other numbers too: they are stored and forbid nothing.
-enum class Type : int32_t { kNone = 0, kNoSpace = 1, kCorrupt = 2 };
+//
+// kFenced is Cairn's own (src/cluster/apply/site.h). Its number is one that no old log has.
+enum class Type : int32_t { kNone = 0, kNoSpace = 1, kCorrupt = 2, kFenced = 0x46454e43 };
 
 struct Alarm {
   Type type = Type::kNone;
@@ -28,7 +30,7 @@ struct Alarm {
   friend auto operator<=>(const Alarm&, const Alarm&) = default;
 };
 
-// "NOSPACE", "CORRUPT", or the number.
+// "NOSPACE", "CORRUPT", "FENCED", or the number.
 std::string Name(Type type);
 // The text that etcd shows for an alarm in Status.errors.
 std::string ToString(const Alarm& alarm);

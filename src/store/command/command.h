@@ -62,6 +62,8 @@ enum class Kind : uint8_t {
   // These came with version::kSixth, and belong to the first group.
   kSettings = 49,  // changes the cluster's settings
   kTrust = 50,     // changes its invitations, keys or CAs
+  kSite = 52,      // changes whether it takes writes, or follows another site
+  // 53 is that of a standby's store `files`: src/objects/ledger/following.h.
   // 96 to 101 are ZooKeeper's: src/services/zookeeper/machine/commands.h.
   kRehearsal = 127,  // a put in a format that exists only in version::kRehearsal
   // 255 is part of replica::kBatchMark.
