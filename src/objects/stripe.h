@@ -2,7 +2,7 @@
 // which any k are enough. The extent is cut into *units*, which go to the fragments of data in turn.
 // The blocks at one position of all fragments are a *column*. Parity covers a column, so it stays
 // whole while any of its blocks is live. A *filler* stands for a block that was dead when the
-// stripe was made.
+// stripe was made. The parity of a *packed* stripe has other columns (stripe_layout.h).
 #pragma once
 
 #include <algorithm>
@@ -19,6 +19,8 @@ inline constexpr uint32_t kUnitBlocks = 64;
 inline constexpr uint32_t kMaxDataFragments = 12, kMaxParityFragments = 4;
 // A fragment's generation has k, m and its index in the bits above these. So has its file's name.
 inline constexpr uint32_t kSerialBits = 20;
+// There, packed parity adds this to m.
+inline constexpr uint32_t kPackedCode = 8;
 
 // The default value stands for whole copies.
 struct Scheme {
@@ -53,13 +55,19 @@ struct Scheme {
 struct Fragment {
   Scheme scheme;
   uint32_t index = 0;
+  bool packed = false;  // only parity is
 
   static constexpr Fragment Of(uint32_t generation) {
-    const Fragment fragment{Scheme::Of(generation >> (kSerialBits + 4)),
-                            generation >> kSerialBits & 15};
-    return fragment.index < fragment.scheme.width() ? fragment : Fragment();
+    const uint32_t code = generation >> (kSerialBits + 4);
+    const Fragment fragment{Scheme::Of(code & ~kPackedCode), generation >> kSerialBits & 15,
+                            (code & kPackedCode) != 0};
+    const uint32_t lowest = fragment.packed ? fragment.scheme.data : 0;
+    return fragment.index >= lowest && fragment.index < fragment.scheme.width() ? fragment
+                                                                                : Fragment();
   }
-  constexpr uint32_t bits() const { return (scheme.code() << 4 | index) << kSerialBits; }
+  constexpr uint32_t bits() const {
+    return ((scheme.code() | (packed ? kPackedCode : 0)) << 4 | index) << kSerialBits;
+  }
   bool is_parity() const { return index >= scheme.data; }
 
   friend bool operator==(const Fragment&, const Fragment&) = default;
