@@ -51,15 +51,51 @@ Result<membership::Url> ParseEndpoint(std::string text, std::string* host) {
   return url;
 }
 
+class LinkToS3 final : public GatewayLink, private env::StreamHandler {
+ public:
+  LinkToS3(std::unique_ptr<client::Dialer> dialer, std::vector<Signer> signers, Options options);
+  bool in_doubt() const override { return in_doubt_; }
+
+ private:
+  friend GatewayLink;
+  Result<ClientAnswer> Repeat(const ClientRequest& request, const RequestBody& body) override;
+  std::string Doubt() const;
+  Status ErrorOf(const ClientAnswer& answer) const;
+  Result<ClientAnswer> Exchange(ClientRequest request, const RequestBody& body);
+  void OnConnected() override;
+  void OnWritable() override;
+  void OnData(std::string_view bytes) override;
+  void OnClosed(const Status& why) override;
+  env::Time Now() const { return dialer_->env().executor.NowExact(); }
+
+  const std::unique_ptr<client::Dialer> dialer_;
+  std::vector<Signer> signers_;  // one for each endpoint
+  std::string session_token_;
+  size_t endpoint_ = 0;
+  const Options options_;
+  bool answered_ = false;  // any gateway, ever
+  bool in_doubt_ = false;
+  std::unique_ptr<env::Stream> stream_;
+  bool connected_ = false;
+
+  // Of the present exchange.
+  const RequestBody* body_ = nullptr;
+  uint64_t read_ = 0;  // of the body
+  std::string unsent_;
+  AnswerReader reader_;
+  Status failure_;
+  env::Time moved_;  // when bytes last did
+};
+
 }  // namespace
 
-std::string GatewayLink::Doubt() const {
+std::string LinkToS3::Doubt() const {
   return options_.foreign ? "; is this the address of an S3 store?"
                           : "; is AWS_ENDPOINT_URL one of Cairn's --listen-s3-urls?";
 }
 
 // Unavailable if the request should be repeated.
-Status GatewayLink::ErrorOf(const ClientAnswer& answer) const {
+Status LinkToS3::ErrorOf(const ClientAnswer& answer) const {
   if (const auto judged = options_.judge ? options_.judge(answer) : std::nullopt) return *judged;
   if (answer.status / 100 == 2) return OkStatus();
   XmlElement error;
@@ -117,16 +153,16 @@ Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
   Result<std::unique_ptr<client::Dialer>> dialer = client::Dialer::Create(env, std::move(dialing));
   if (!dialer.ok()) return Invalid("AWS_CA_BUNDLE is wrong: " + dialer.status().message());
   auto link =
-      std::make_unique<GatewayLink>(*std::move(dialer), std::move(signers), std::move(options));
+      std::make_unique<LinkToS3>(*std::move(dialer), std::move(signers), std::move(options));
   link->session_token_ = token;
-  return link;
+  return std::unique_ptr<GatewayLink>(std::move(link));
 }
 
-GatewayLink::GatewayLink(std::unique_ptr<client::Dialer> dialer, std::vector<Signer> signers,
-                         Options options)
+LinkToS3::LinkToS3(std::unique_ptr<client::Dialer> dialer, std::vector<Signer> signers,
+                   Options options)
     : dialer_(std::move(dialer)), signers_(std::move(signers)), options_(std::move(options)) {}
 
-Result<ClientAnswer> GatewayLink::Call(const ClientRequest& request, const RequestBody& body) {
+Result<ClientAnswer> LinkToS3::Repeat(const ClientRequest& request, const RequestBody& body) {
   in_doubt_ = false;
   std::optional<env::Time> since;  // the first failure
   size_t failures = 0;
@@ -157,7 +193,7 @@ Result<ClientAnswer> GatewayLink::Call(const ClientRequest& request, const Reque
   }
 }
 
-Result<ClientAnswer> GatewayLink::Exchange(ClientRequest request, const RequestBody& body) {
+Result<ClientAnswer> LinkToS3::Exchange(ClientRequest request, const RequestBody& body) {
   const Status interrupted(StatusCode::kCancelled, "interrupted");
   options_.run_turn({});  // the clock, and the end of an idle connection
   if (options_.gives_up()) return interrupted;
@@ -194,12 +230,12 @@ Result<ClientAnswer> GatewayLink::Exchange(ClientRequest request, const RequestB
   return std::move(reader_.answer());
 }
 
-void GatewayLink::OnConnected() {
+void LinkToS3::OnConnected() {
   connected_ = true;
   OnWritable();
 }
 
-void GatewayLink::OnWritable() {
+void LinkToS3::OnWritable() {
   while (body_ != nullptr && failure_.ok() && !reader_.done()) {
     if (read_ < body_->size && (unsent_.empty() || read_ == 0)) {
       const Result<std::string> piece = body_->read(read_);
@@ -217,7 +253,7 @@ void GatewayLink::OnWritable() {
   }
 }
 
-void GatewayLink::OnData(std::string_view bytes) {
+void LinkToS3::OnData(std::string_view bytes) {
   moved_ = Now();
   if (reader_.done()) return;
   reader_.Feed(bytes);
@@ -226,7 +262,7 @@ void GatewayLink::OnData(std::string_view bytes) {
   }
 }
 
-void GatewayLink::OnClosed(const Status& why) {
+void LinkToS3::OnClosed(const Status& why) {
   stream_.reset();
   if (!failure_.ok()) return;
   std::string reason = why.ok() ? "it has closed the connection" : why.message();

@@ -1,6 +1,8 @@
-// GatewayLink: how a command talks to S3's gateways. Its calls block, and turn the command's loop.
+// GatewayLink: how a command talks to the cluster's S3 gateways, or to any other S3 store. Its calls
+// block, and turn the command's loop.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -23,8 +25,12 @@ struct RequestBody {
   std::function<Result<std::string>(uint64_t offset)> read = {};
 };
 
-class GatewayLink final : private env::StreamHandler {
+class GatewayLink {
  public:
+  // What the links to one store have last seen of it. Only an outage of a store that is up gets the
+  // full patience.
+  enum class Seen : uint8_t { kNothing, kUp, kDown };
+
   struct Options {
     std::function<void(env::Duration max_wait)> run_turn;
     std::function<bool()> gives_up;                // ends a call with Cancelled
@@ -36,6 +42,8 @@ class GatewayLink final : private env::StreamHandler {
     // For answers that are not S3's. Unavailable: the request should be repeated.
     std::function<std::optional<Status>(const ClientAnswer&)> judge = {};
     bool foreign = false;  // it may be any S3 store, so errors give no advice about Cairn
+    // The links that are made from copies of these options share it.
+    std::shared_ptr<std::atomic<Seen>> seen = std::make_shared<std::atomic<Seen>>(Seen::kNothing);
   };
 
   // Takes the gateway and the key from the variables AWS_... in `environment`, which has "NAME=value".
@@ -43,42 +51,18 @@ class GatewayLink final : private env::StreamHandler {
   static Result<std::unique_ptr<GatewayLink>> Make(const env::Env& env,
                                                    std::span<const std::string> environment,
                                                    Options options);
-  GatewayLink(std::unique_ptr<client::Dialer> dialer, std::vector<Signer> signers,
-              Options options);  // for Make
+  virtual ~GatewayLink() = default;
 
   // A request that may be repeated. It is, at the next gateway, while one or its store is away. An
   // answer that is not a success becomes an error.
-  Result<ClientAnswer> Call(const ClientRequest& request, const RequestBody& body = {});
+  Result<ClientAnswer> Call(const ClientRequest& request, const RequestBody& body = {}) {
+    return Repeat(request, body);
+  }
   // Whether the present or last call may have an effect although it fails.
-  bool in_doubt() const { return in_doubt_; }
+  virtual bool in_doubt() const = 0;
 
  private:
-  std::string Doubt() const;
-  Status ErrorOf(const ClientAnswer& answer) const;
-  Result<ClientAnswer> Exchange(ClientRequest request, const RequestBody& body);
-  void OnConnected() override;
-  void OnWritable() override;
-  void OnData(std::string_view bytes) override;
-  void OnClosed(const Status& why) override;
-  env::Time Now() const { return dialer_->env().executor.NowExact(); }
-
-  const std::unique_ptr<client::Dialer> dialer_;
-  std::vector<Signer> signers_;  // one for each endpoint
-  std::string session_token_;
-  size_t endpoint_ = 0;
-  const Options options_;
-  bool answered_ = false;  // any gateway, ever
-  bool in_doubt_ = false;
-  std::unique_ptr<env::Stream> stream_;
-  bool connected_ = false;
-
-  // Of the present exchange.
-  const RequestBody* body_ = nullptr;
-  uint64_t read_ = 0;  // of the body
-  std::string unsent_;
-  AnswerReader reader_;
-  Status failure_;
-  env::Time moved_;  // when bytes last did
+  virtual Result<ClientAnswer> Repeat(const ClientRequest& request, const RequestBody& body) = 0;
 };
 
 }  // namespace cairn::s3

@@ -206,7 +206,9 @@ AnswerReader::State AnswerReader::OnHeadEnd() {
   if (head_request_ || answer_.status == 204 || answer_.status == 304) return State::kDone;
   chunked_ = answer_.Header("transfer-encoding") == "chunked";
   if (chunked_) return State::kChunkHead;
-  const std::optional<uint64_t> length = ParseNumber(answer_.Header("content-length").value_or(""));
+  const std::optional<std::string_view> header = answer_.Header("content-length");
+  unsized_ = takes_unsized_ && !header;
+  const std::optional<uint64_t> length = unsized_ ? UINT64_MAX : ParseNumber(header.value_or(""));
   if (!length) return State::kFailed;
   left_ = *length;
   return left_ == 0 ? State::kDone : State::kBody;

@@ -76,14 +76,18 @@ struct ClientAnswer {
 // Reads one answer with a length or in chunks. It skips 100 Continue.
 class AnswerReader {
  public:
-  // `head_request`: the answer has no body. Without `keep_body`, the body is only counted.
-  explicit AnswerReader(bool head_request = false, bool keep_body = true)
-      : head_request_(head_request), keep_body_(keep_body) {}
+  // `head_request`: the answer has no body. Without `keep_body`, the body is only counted. Without
+  // `takes_unsized`, an answer fails if only the end of its connection would end it.
+  explicit AnswerReader(bool head_request = false, bool keep_body = true,
+                        bool takes_unsized = false)
+      : head_request_(head_request), keep_body_(keep_body), takes_unsized_(takes_unsized) {}
 
   // Returns how many bytes it has used: all, unless it is done or has failed.
   size_t Feed(std::string_view bytes);
   bool done() const { return state_ == State::kDone; }
   bool failed() const { return state_ == State::kFailed; }  // this is not HTTP
+  // The head is over, and all that follows is the body. The reader is never done.
+  bool unsized() const { return unsized_; }
   ClientAnswer& answer() { return answer_; }
   uint64_t body_bytes() const { return body_bytes_; }
 
@@ -95,7 +99,8 @@ class AnswerReader {
 
   bool head_request_;
   bool keep_body_;
-  bool chunked_ = false;
+  bool takes_unsized_;
+  bool chunked_ = false, unsized_ = false;
   State state_ = State::kStatus;
   std::string line_;
   uint64_t left_ = 0;  // of the body or the chunk
