@@ -13,7 +13,7 @@ cairn_library(s3_import
   DEPS cairn_backup cairn_boost_json cairn_client cairn_service)
 cairn_library(backup_service
   SOURCES wiring/access.cc wiring/backup_flags.cc wiring/member_job.cc wiring/own_cluster.cc wiring/service.cc
-    wiring/console_calls.cc
+    wiring/console_calls.cc wiring/scheduling.cc
   DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_s3_import cairn_service
     cairn_console)
 
