@@ -99,6 +99,12 @@ class GroupMember final {
     leases_->SetLog(log);
     if (auto_compactor_) auto_compactor_->SetLog(log);
   }
+  // As Replica::Propose, for another duty of the leader that must go the same way.
+  void ProposeDuty(std::string_view command, env::Time deadline,
+                   replica::Replica::ProposeDone done) {
+    if (duty_log_ != nullptr) return duty_log_->ProposeDuty(command, deadline, std::move(done));
+    replica_->Propose(command, deadline, std::move(done));
+  }
   // While this is off, no lease ends here, and none is kept alive. Afterwards each lease gets its
   // time as from a new leader.
   void TimeLeases(bool on);
