@@ -1,276 +1,315 @@
 #include "src/services/s3/link/gateway_link.h"
 
-#include <absl/strings/str_replace.h>
-
 #include <algorithm>
-#include <initializer_list>
+#include <cstdlib>
 #include <utility>
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/services/common/client/from_file.h"
+#include "src/services/s3/link/amazon_host.h"
+#include "src/services/s3/link/http_link.h"
+#include "src/services/s3/link/key_source.h"
+#include "src/services/s3/link/variables.h"
+#include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/times.h"
 #include "src/services/s3/protocol/xml.h"
 
 namespace cairn::s3 {
 namespace {
 
-// A gateway that has never taken a connection is more likely a wrong address.
+// A gateway that has never answered is more likely a wrong address.
 constexpr env::Duration kFirstPatience = env::seconds(2);
-constexpr env::Duration kConnectTimeout = env::seconds(5);
-constexpr env::Duration kAnswerTimeout = env::seconds(20);
-constexpr env::Duration kPostTimeout = env::seconds(300);  // it may read all of the input
+// Our own gateways are back after an election. A foreign store may be asking for less load.
 constexpr env::Duration kRetryPause = env::milliseconds(250);
-constexpr uint64_t kMaxAnswerBytes = 64 << 20;
+constexpr env::Duration kFirstBackoff = env::milliseconds(100), kLongestBackoff = env::seconds(20);
+constexpr int kMostCorrections = 6;
 
-// The first of them that is set and not empty.
-std::string AwsVariable(std::span<const std::string> environment,
-                        std::initializer_list<std::string> names) {
-  for (const std::string& name : names) {
-    for (const std::string& entry : environment) {
-      if (!entry.starts_with(name + "=")) continue;
-      const std::string_view value = Trim(std::string_view(entry).substr(name.size() + 1));
-      if (!value.empty()) return std::string(value);
-    }
-  }
-  return "";
-}
-
-// `host` gets what the header Host should say.
-Result<membership::Url> ParseEndpoint(std::string text, std::string* host) {
+Result<client::WebUrl> ParseEndpoint(std::string text) {
   while (text.ends_with('/')) text.pop_back();
   const size_t slashes = text.find("://");
   if (slashes == std::string::npos) {
     return Invalid("AWS_ENDPOINT_URL must begin with http:// or https://");
   }
-  *host = text.substr(slashes + 3);
-  if (host->find(':') == std::string::npos || host->ends_with(']')) {
+  std::string host = text.substr(slashes + 3);
+  if (host.find(':') == std::string::npos || host.ends_with(']')) {
     text += slashes == std::string_view("https").size() ? ":443" : ":80";
   }
   Result<membership::Url> url = membership::ParseUrl(text);
   if (!url.ok()) return Invalid("AWS_ENDPOINT_URL is wrong: " + url.status().message());
-  return url;
+  return client::WebUrl{*std::move(url), std::move(host), "/"};
 }
 
-class LinkToS3 final : public GatewayLink, private env::StreamHandler {
+std::string SchemeOf(const client::WebUrl& url) {
+  return url.server.tls() ? "https://" : "http://";
+}
+
+// The document of an error. It is empty if the body is none.
+XmlElement ErrorIn(const ClientAnswer& answer) {
+  XmlElement error;
+  return ParseXml(answer.body, "Error", &error) ? XmlElement() : error;
+}
+
+class LinkToS3 final : public GatewayLink {
  public:
-  LinkToS3(std::unique_ptr<client::Dialer> dialer, std::vector<Signer> signers, Options options);
-  bool in_doubt() const override { return in_doubt_; }
+  LinkToS3(const env::Env& env, std::vector<std::string> variables, Options options)
+      : variables_(std::move(variables)), options_(std::move(options)), http_(env, options_) {}
+
+  Status ReadSettings();
+  bool in_doubt() const override { return in_doubt_ || (sending_ && http_.sent()); }
 
  private:
-  friend GatewayLink;
+  // Where one attempt goes.
+  struct Route {
+    client::WebUrl url;
+    std::string path;  // not encoded
+  };
+
   Result<ClientAnswer> Repeat(const ClientRequest& request, const RequestBody& body) override;
-  std::string Doubt() const;
-  Status ErrorOf(const ClientAnswer& answer) const;
-  Result<ClientAnswer> Exchange(ClientRequest request, const RequestBody& body);
-  void OnConnected() override;
-  void OnWritable() override;
-  void OnData(std::string_view bytes) override;
-  void OnClosed(const Status& why) override;
-  env::Time Now() const { return dialer_->env().executor.NowExact(); }
+  env::Duration PauseAfter(size_t rounds);
+  Result<ClientAnswer> Attempt(const ClientRequest& request, const RequestBody& body);
+  Result<Route> RouteOf(const std::string& path) const;
+  Result<ClientAnswer> Exchange(ClientRequest request, const RequestBody& body, const Route& route,
+                                const SigningCredentials& key);
+  bool MaybeAdoptRegion(const ClientAnswer& answer);
+  bool MaybeAdoptTime(const ClientAnswer& answer);
+  static bool MaybeFollow(const ClientAnswer& answer, Result<Route>* route);
+  static bool RefusesKey(const ClientAnswer& answer);
+  Status ErrorOf(const Result<ClientAnswer>& answer) const;
+  env::Time Now() const { return http_.env().executor.NowExact(); }
+  int64_t UnixSeconds() const { return http_.env().executor.UnixNanos() / 1'000'000'000; }
 
-  const std::unique_ptr<client::Dialer> dialer_;
-  std::vector<Signer> signers_;  // one for each endpoint
-  std::string session_token_;
-  size_t endpoint_ = 0;
+  const std::vector<std::string> variables_;
   const Options options_;
-  bool answered_ = false;  // any gateway, ever
-  bool in_doubt_ = false;
-  std::unique_ptr<env::Stream> stream_;
-  bool connected_ = false;
-
-  // Of the present exchange.
-  const RequestBody* body_ = nullptr;
-  uint64_t read_ = 0;  // of the body
-  std::string unsent_;
-  AnswerReader reader_;
-  Status failure_;
-  env::Time moved_;  // when bytes last did
+  HttpLink http_;
+  std::vector<client::WebUrl> endpoints_;
+  size_t endpoint_ = 0;
+  std::optional<KeySource> keys_;
+  std::string region_;
+  bool bucket_in_host_ = false;
+  int64_t store_ahead_seconds_ = 0;  // of this machine's clock
+  env::Duration retry_after_{0};     // as the last answer has asked
+  bool sending_ = false, in_doubt_ = false;
 };
 
-}  // namespace
-
-std::string LinkToS3::Doubt() const {
-  return options_.foreign ? "; is this the address of an S3 store?"
-                          : "; is AWS_ENDPOINT_URL one of Cairn's --listen-s3-urls?";
-}
-
-// Unavailable if the request should be repeated.
-Status LinkToS3::ErrorOf(const ClientAnswer& answer) const {
-  if (const auto judged = options_.judge ? options_.judge(answer) : std::nullopt) return *judged;
-  if (answer.status / 100 == 2) return OkStatus();
-  XmlElement error;
-  const bool of_s3 = !ParseXml(answer.body, "Error", &error);
-  const std::string name(error.TextOf("Code").value_or(""));
-  const bool passes = (answer.status >= 500 && answer.status != 501) || name == "RequestTimeout";
-  const StatusCode code = passes ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition;
-  if (of_s3) return {code, std::string(error.TextOf("Message").value_or("")) + " (" + name + ")"};
-  return {code, "it answers with status " + std::to_string(answer.status) + Doubt()};
-}
-
-Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
-                                                       std::span<const std::string> environment,
-                                                       Options options) {
-  std::vector<std::string> variables(environment.begin(), environment.end());
-  if (!options.foreign) {
-    auto with_file = client::WithFileVariables(environment, options.endpoints);
-    if (!with_file.ok()) return with_file.status();
-    variables = *std::move(with_file);
+Status LinkToS3::ReadSettings() {
+  const std::string endpoints =
+      options_.endpoints.empty()
+          ? FirstVariable(variables_, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"})
+          : options_.endpoints;
+  for (const std::string_view text : SplitList(endpoints)) {
+    Result<client::WebUrl> url = ParseEndpoint(std::string(text));
+    if (!url.ok()) return url.status();
+    if (Status s = options_.foreign ? ProxyFor(url->server, variables_).status() : OkStatus();
+        !s.ok())
+      return s;
+    endpoints_.push_back(*std::move(url));
   }
-  environment = variables;
-  if (options.endpoints.empty()) {
-    options.endpoints = AwsVariable(environment, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
-  }
-  if (SplitList(options.endpoints).empty()) {
-    return Invalid(options.foreign
+  if (endpoints_.empty()) {
+    return Invalid(options_.foreign
                        ? "set AWS_ENDPOINT_URL, or write https://HOST/BUCKET/PREFIX"
                        : "set AWS_ENDPOINT_URL to one of the cluster's --listen-s3-urls");
   }
-  Signer::Options key{.access_key = AwsVariable(environment, {"AWS_ACCESS_KEY_ID"}),
-                      .secret = AwsVariable(environment, {"AWS_SECRET_ACCESS_KEY"})};
-  if (key.access_key.empty() || key.secret.empty()) {
-    return Invalid("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" +
-                   (options.foreign ? "" : "; `" + options.key_command + "` prints them"));
-  }
-  const std::string region = AwsVariable(environment, {"AWS_REGION", "AWS_DEFAULT_REGION"});
-  if (!region.empty()) key.region = region;
-  // The variable may be left over from another key. Only the ids of our temporary keys begin so.
-  const bool has_token = options.foreign || key.access_key.starts_with("ASIA");
-  const std::string token = has_token ? AwsVariable(environment, {"AWS_SESSION_TOKEN"}) : "";
-  if (std::ranges::any_of(key.access_key + region + token,
-                          [](char c) { return c <= ' ' || c > '~'; })) {
-    return Invalid("AWS_ACCESS_KEY_ID and AWS_REGION must be one word each");
-  }
-  client::Options dialing;
-  std::vector<Signer> signers;
-  dialing.endpoints.clear();
-  for (const std::string_view endpoint : SplitList(options.endpoints)) {
-    Result<membership::Url> url = ParseEndpoint(std::string(endpoint), &key.host);
-    if (!url.ok()) return url.status();
-    if (url->tls()) dialing.ca_file = AwsVariable(environment, {"AWS_CA_BUNDLE"});
-    dialing.endpoints.push_back(*std::move(url));
-    signers.emplace_back(key);
-  }
-  Result<std::unique_ptr<client::Dialer>> dialer = client::Dialer::Create(env, std::move(dialing));
-  if (!dialer.ok()) return Invalid("AWS_CA_BUNDLE is wrong: " + dialer.status().message());
-  auto link =
-      std::make_unique<LinkToS3>(*std::move(dialer), std::move(signers), std::move(options));
-  link->session_token_ = token;
-  return std::unique_ptr<GatewayLink>(std::move(link));
-}
+  Result<KeySource> keys = KeySource::Make(variables_, endpoints_.front(), options_);
+  if (!keys.ok()) return keys.status();
+  keys_ = *std::move(keys);
 
-LinkToS3::LinkToS3(std::unique_ptr<client::Dialer> dialer, std::vector<Signer> signers,
-                   Options options)
-    : dialer_(std::move(dialer)), signers_(std::move(signers)), options_(std::move(options)) {}
+  region_ = AmazonHost::Of(endpoints_.front().server.host).value_or(AmazonHost()).region;
+  if (region_.empty()) region_ = FirstVariable(variables_, {"AWS_REGION", "AWS_DEFAULT_REGION"});
+  if (region_.empty()) region_ = Signer::Options().region;
+  if (std::ranges::any_of(region_, [](char c) { return c <= ' ' || c > '~'; }))
+    return Invalid("AWS_REGION must be one word");
+  const std::string style =
+      options_.foreign ? FirstVariable(variables_, {"AWS_S3_ADDRESSING_STYLE"}) : "";
+  bucket_in_host_ = style == "virtual";
+  if (!bucket_in_host_ && !style.empty() && style != "path" && style != "auto")
+    return Invalid("AWS_S3_ADDRESSING_STYLE must be path or virtual");
+
+  const auto has_tls = [](const client::WebUrl& url) { return url.server.tls(); };
+  const bool tls =
+      std::ranges::any_of(endpoints_, has_tls) || (keys_->issuer() && has_tls(*keys_->issuer()));
+  const Status trusts = http_.Trust(tls ? FirstVariable(variables_, {"AWS_CA_BUNDLE"}) : "");
+  return trusts.ok() ? trusts : Invalid("AWS_CA_BUNDLE is wrong: " + trusts.message());
+}
 
 Result<ClientAnswer> LinkToS3::Repeat(const ClientRequest& request, const RequestBody& body) {
   in_doubt_ = false;
   std::optional<env::Time> since;  // the first failure
   size_t failures = 0;
   for (bool told = false;;) {
-    const std::string gateway = "the gateway " + dialer_->options().endpoints[endpoint_].text;
-    const bool doubted = in_doubt_;
-    Result<ClientAnswer> answer = Exchange(request, body);
-    const Status error = answer.ok() ? ErrorOf(*answer) : answer.status();
-    if (error.code() == StatusCode::kFailedPrecondition) {
-      in_doubt_ = doubted;
-      return Status(error.code(), gateway + " refuses: " + error.message());
-    }
-    if (error.ok()) return answer;
-    if (error.code() != StatusCode::kUnavailable) return error;
+    Result<ClientAnswer> answer = Attempt(request, body);
+    const Status outage = answer.status();
+    if (outage.code() != StatusCode::kUnavailable) return answer;
     if (!since) since = Now();
-    const std::string outage = gateway + " does not serve: " + error.message();
-    if (signers_.size() > 1) stream_.reset();
-    endpoint_ = (endpoint_ + 1) % signers_.size();
-    if (++failures % signers_.size() != 0) continue;
-    if (Now() - *since >= (answered_ ? options_.patience : kFirstPatience)) {
-      return Status(error.code(), outage);
+    if (endpoints_.size() > 1) http_.Close();
+    endpoint_ = (endpoint_ + 1) % endpoints_.size();
+    if (++failures % endpoints_.size() != 0) continue;
+    const env::Time end =
+        *since + (*options_.seen == Seen::kUp ? options_.patience : kFirstPatience);
+    if (Now() >= end) {
+      // Or else each call that cleans up would wait as long again.
+      if (options_.foreign) *options_.seen = Seen::kDown;
+      return outage;
     }
-    if (Now() - *since >= kFirstPatience && !std::exchange(told, true)) {
-      options_.note(outage + "; trying for " + options_.patience_text);
+    if (Now() - *since >= kFirstPatience && !std::exchange(told, true))
+      options_.note(outage.message() + "; trying for " + options_.patience_text);
+    const env::Time until = std::min(Now() + PauseAfter(failures / endpoints_.size()), end);
+    while (Now() < until && !options_.gives_up()) options_.run_turn(until - Now());
+  }
+}
+
+// The pause doubles, and its second half is random, so that clients do not come back together.
+env::Duration LinkToS3::PauseAfter(size_t rounds) {
+  if (!options_.foreign) return kRetryPause;
+  const env::Duration half =
+      std::min(kFirstBackoff * (1 << std::min<size_t>(rounds - 1, 16)), kLongestBackoff) / 2;
+  const uint64_t jitter = http_.env().executor.random().Below(static_cast<uint64_t>(half.count()));
+  return std::max(half, retry_after_) + env::Duration(static_cast<int64_t>(jitter));
+}
+
+// A foreign store may correct the request: its region, its address, its time or its key.
+Result<ClientAnswer> LinkToS3::Attempt(const ClientRequest& request, const RequestBody& body) {
+  retry_after_ = {};
+  Result<Route> route = RouteOf(request.path);
+  bool forgot_key = false;
+  for (int corrections = 0; route.ok(); ++corrections) {
+    const Result<SigningCredentials> key = keys_->Get(http_);
+    if (!key.ok()) return key.status();
+    const bool doubted = in_doubt_;
+    Result<ClientAnswer> answer = Exchange(request, body, *route, *key);
+    if (options_.foreign && answer.ok() && answer->status >= 300 &&
+        corrections < kMostCorrections) {
+      if (MaybeAdoptRegion(*answer)) {
+        route = RouteOf(request.path);
+        continue;
+      }
+      if (MaybeFollow(*answer, &route) || MaybeAdoptTime(*answer)) continue;
+      if (RefusesKey(*answer) && !std::exchange(forgot_key, true) && keys_->MaybeForget()) continue;
     }
-    for (const env::Time until = Now() + kRetryPause; Now() < until;)
-      options_.run_turn(until - Now());
+    const Status error = ErrorOf(answer);
+    const bool passes = error.code() == StatusCode::kUnavailable;
+    if (answer.ok() && (!passes || *options_.seen == Seen::kNothing)) *options_.seen = Seen::kUp;
+    if (error.ok()) return answer;
+    const std::string gateway = "the gateway " + route->url.server.text;
+    if (passes) return Status(error.code(), gateway + " does not serve: " + error.message());
+    if (error.code() != StatusCode::kFailedPrecondition) return error;
+    in_doubt_ = doubted;
+    return Status(error.code(), gateway + " refuses: " + error.message());
   }
+  return route.status();
 }
 
-Result<ClientAnswer> LinkToS3::Exchange(ClientRequest request, const RequestBody& body) {
-  const Status interrupted(StatusCode::kCancelled, "interrupted");
-  options_.run_turn({});  // the clock, and the end of an idle connection
-  if (options_.gives_up()) return interrupted;
-  if (!session_token_.empty()) request.headers.emplace_back("x-amz-security-token", session_token_);
-  unsent_ = signers_[endpoint_].Head(request, body.size, body.sha256,
-                                     dialer_->env().executor.UnixNanos() / 1'000'000'000);
-  body_ = &body;
-  read_ = 0;
-  reader_ = AnswerReader(request.method == "HEAD");
-  failure_ = OkStatus();
-  moved_ = Now();
-  if (stream_ == nullptr) {
-    connected_ = false;
-    stream_ = dialer_->DialHttp(dialer_->options().endpoints[endpoint_]);
-    stream_->Start(this);
-  } else {
-    OnWritable();
-  }
-  const env::Duration timeout = request.method == "POST" ? kPostTimeout : kAnswerTimeout;
-  while (failure_.ok() && !reader_.done()) {
-    const env::Time until = moved_ + (connected_ ? timeout : kConnectTimeout);
-    if (options_.gives_up()) {
-      failure_ = interrupted;
-    } else if (Now() >= until) {
-      failure_ = {StatusCode::kUnavailable, "it does not answer"};
-    } else {
-      options_.run_turn(until - Now());
-    }
-  }
-  body_ = nullptr;
-  if (!reader_.done() || !unsent_.empty() || read_ < body.size) stream_.reset();
-  if (!reader_.done()) return failure_;
-  answered_ = true;
-  return std::move(reader_.answer());
+Result<LinkToS3::Route> LinkToS3::RouteOf(const std::string& path) const {
+  const client::WebUrl& endpoint = endpoints_[endpoint_];
+  if (!bucket_in_host_ || path == "/") return Route{endpoint, path};
+  std::string_view key = std::string_view(path).substr(1);
+  const std::string bucket(TakeUntil('/', key));
+  const auto url = client::ParseWebUrl(SchemeOf(endpoint) + bucket + "." + endpoint.host);
+  if (!url.ok()) return Invalid(Quoted(bucket) + " cannot be a part of a host's name");
+  return Route{*url, "/" + std::string(key)};
 }
 
-void LinkToS3::OnConnected() {
-  connected_ = true;
-  OnWritable();
-}
-
-void LinkToS3::OnWritable() {
-  while (body_ != nullptr && failure_.ok() && !reader_.done()) {
-    if (read_ < body_->size && (unsent_.empty() || read_ == 0)) {
-      const Result<std::string> piece = body_->read(read_);
-      failure_ = piece.status();
-      if (!piece.ok()) return;
-      unsent_ += *piece;
-      read_ += piece->size();
-    }
-    if (unsent_.empty()) return;
-    const std::string_view bytes = unsent_;
-    unsent_.erase(0, stream_->Write({&bytes, 1}));
-    moved_ = Now();
-    if (!unsent_.empty()) return;
-    in_doubt_ |= read_ == body_->size;
+Result<ClientAnswer> LinkToS3::Exchange(ClientRequest request, const RequestBody& body,
+                                        const Route& route, const SigningCredentials& key) {
+  const Result<std::optional<Proxy>> proxy =
+      options_.foreign ? ProxyFor(route.url.server, variables_) : std::optional<Proxy>();
+  if (!proxy.ok()) return proxy.status();
+  request.path = route.path;
+  if (!key.token.empty()) request.headers.emplace_back("x-amz-security-token", key.token);
+  std::string head =
+      Signer({route.url.host, key.id, key.secret, region_})
+          .Head(std::move(request), body.size, body.sha256, UnixSeconds() + store_ahead_seconds_);
+  sending_ = true;
+  Result<ClientAnswer> answer = http_.Send(route.url, *proxy, std::move(head), body);
+  in_doubt_ = in_doubt();
+  sending_ = false;
+  if (answer.ok()) {
+    const uint64_t seconds = ParseNumber(answer->Header("retry-after").value_or("")).value_or(0);
+    retry_after_ = env::seconds(std::min<uint64_t>(seconds, 60));
   }
+  return answer;
 }
 
-void LinkToS3::OnData(std::string_view bytes) {
-  moved_ = Now();
-  if (reader_.done()) return;
-  reader_.Feed(bytes);
-  if (reader_.failed() || reader_.body_bytes() > kMaxAnswerBytes) {
-    failure_ = {StatusCode::kFailedPrecondition, "it does not speak S3" + Doubt()};
+// Amazon answers 301, 307 or 400 for a bucket in another region, depending on endpoint and age.
+bool LinkToS3::MaybeAdoptRegion(const ClientAnswer& answer) {
+  if (answer.status > 400) return false;
+  const XmlElement error = ErrorIn(answer);
+  const std::string region(
+      answer.Header("x-amz-bucket-region").value_or(error.TextOf("Region").value_or("")));
+  if (region.empty() ||
+      region.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
+    return false;
+  bool changed = std::exchange(region_, region) != region;
+  for (client::WebUrl& endpoint : endpoints_) {
+    const auto amazon = AmazonHost::Of(endpoint.server.host);
+    if (!amazon || amazon->region == region || !amazon->bucket.empty()) continue;
+    const auto moved = client::ParseWebUrl(SchemeOf(endpoint) + amazon->InRegion(region));
+    if (!moved.ok()) continue;
+    endpoint = *moved;
+    changed = true;
   }
+  return changed;
 }
 
-void LinkToS3::OnClosed(const Status& why) {
-  stream_.reset();
-  if (!failure_.ok()) return;
-  std::string reason = why.ok() ? "it has closed the connection" : why.message();
-  const bool distrusted =
-      absl::StrReplaceAll({{"--trusted-ca-file", "AWS_CA_BUNDLE"}}, &reason) > 0;
-  if (distrusted && options_.foreign && !dialer_->options().ca_file.empty())
-    reason += "; if client.sh has set that to the cluster's own CA, unset it";
-  failure_ = {StatusCode::kUnavailable, reason};
+bool LinkToS3::MaybeAdoptTime(const ClientAnswer& answer) {
+  const std::optional<int64_t> time = ParseHttpTime(answer.Header("date").value_or(""));
+  if (!time || ErrorIn(answer).TextOf("Code") != "RequestTimeTooSkewed") return false;
+  const int64_t ahead = *time - UnixSeconds();
+  return std::abs(ahead - std::exchange(store_ahead_seconds_, ahead)) > 60;
+}
+
+// The new address counts for this request alone. A page for logging in comes with 302 or 303.
+bool LinkToS3::MaybeFollow(const ClientAnswer& answer, Result<Route>* route) {
+  if (answer.status != 301 && answer.status != 307 && answer.status != 308) return false;
+  const client::WebUrl& from = (*route)->url;
+  std::string location(answer.Header("location").value_or(""));
+  if (location.starts_with('/')) location.insert(0, SchemeOf(from) + from.host);
+  const Result<client::WebUrl> to = client::ParseWebUrl(location);
+  if (!to.ok() || (from.server.tls() && !to->server.tls())) return false;
+  const auto path = PercentDecoded(to->path.substr(0, to->path.find('?')), UrlPart::kPath);
+  if (path) *route = Route{*to, *path};
+  return path.has_value();
+}
+
+bool LinkToS3::RefusesKey(const ClientAnswer& answer) {
+  const std::string code(ErrorIn(answer).TextOf("Code").value_or(""));
+  return code == "ExpiredToken" || code == "InvalidToken" || code == "TokenRefreshRequired" ||
+         code == "InvalidAccessKeyId";
+}
+
+// Unavailable if the request should be repeated.
+Status LinkToS3::ErrorOf(const Result<ClientAnswer>& answer) const {
+  const char* const doubt = options_.foreign
+                                ? "; is this the address of an S3 store?"
+                                : "; is AWS_ENDPOINT_URL one of Cairn's --listen-s3-urls?";
+  if (answer.status().code() == StatusCode::kUnknown)
+    return {StatusCode::kFailedPrecondition, std::string("it does not speak S3") + doubt};
+  if (!answer.ok()) return answer.status();
+  if (const auto judged = options_.judge ? options_.judge(*answer) : std::nullopt) return *judged;
+  const int status = answer->status;
+  if (status / 100 == 2) return OkStatus();
+  const XmlElement error = ErrorIn(*answer);
+  const std::string name(error.TextOf("Code").value_or(""));
+  const bool passes = (status >= 500 && status != 501) || status == 408 || name == "RequestTimeout";
+  const StatusCode code = passes ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition;
+  if (!error.name.empty())
+    return {code, std::string(error.TextOf("Message").value_or("")) + " (" + name + ")"};
+  if (status == 407) return {code, "the proxy wants a login; write http://USER:PASSWORD@HOST:PORT"};
+  return {code, "it answers with status " + std::to_string(status) + doubt};
+}
+
+}  // namespace
+
+Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
+                                                       std::span<const std::string> environment,
+                                                       Options options) {
+  Result<std::vector<std::string>> variables =
+      options.foreign ? std::vector<std::string>(environment.begin(), environment.end())
+                      : client::WithFileVariables(environment, options.endpoints);
+  if (!variables.ok()) return variables.status();
+  auto link = std::make_unique<LinkToS3>(env, *std::move(variables), std::move(options));
+  if (Status s = link->ReadSettings(); !s.ok()) return s;
+  return std::unique_ptr<GatewayLink>(std::move(link));
 }
 
 }  // namespace cairn::s3
