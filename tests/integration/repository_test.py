@@ -2,11 +2,15 @@
 """Backups into a repository, as an operator meets them (docs/operating/backup.md). repository_disaster_test.py has a
 cluster with all services."""
 
+import contextlib
 import http.server
 import json
 import random
 import re
+import select
 import shutil
+import socket
+import ssl
 import subprocess
 import threading
 import types
@@ -56,6 +60,30 @@ class SwallowingProxy(http.server.BaseHTTPRequestHandler):
     def do_PUT(self):
         self.rfile.read(int(self.headers["Content-Length"]))
         self.answer(200, b"<html>Please log in</html>")
+
+
+class Pod(http.server.BaseHTTPRequestHandler):
+    """What a pod has around it: an agent that gives a key for its token, and a proxy. Each of the proxy's tunnels ends
+    at `server.target`, behind TLS."""
+
+    def do_GET(self):
+        key = self.server.target.key
+        self.send_response_only(200 if self.headers["Authorization"] == "the token" else 403)
+        self.end_headers()
+        self.wfile.write(json.dumps({"AccessKeyId": key.id, "SecretAccessKey": key.secret}).encode())
+
+    def do_CONNECT(self):
+        self.server.tunnels.add(self.path)
+        self.send_response_only(200)
+        self.end_headers()
+        host, port = self.server.target.members[0].s3.split(":")
+        with (self.server.tls.wrap_socket(self.connection, server_side=True) as client,
+              socket.create_connection((host, int(port))) as store, contextlib.suppress(OSError)):
+            while True:
+                ready = select.select([client, store], [], [])[0][0]
+                if not (data := ready.recv(1 << 16)):
+                    return
+                (store if ready is client else client).sendall(data)
 
 
 class RepositoryTest(unittest.TestCase):
@@ -234,10 +262,69 @@ class RepositoryTest(unittest.TestCase):
             self.assertIn("several clusters", self.cairn(*restore, status=1))
             self.cairn(*restore, f"--backup={old.popitem()[1]}")
 
-    def test_an_upload_without_an_etag_has_failed(self):
-        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), SwallowingProxy))
+    def serve(self, handler):
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler))
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.shutdown)
+        return server
+
+    def test_a_pod_reaches_a_virtual_host_through_a_proxy(self):
+        with S3Cluster(size=1, extra=["--s3-domain=s3.test"], production=False) as target, Cluster(size=1) as cluster:
+            target.client().put("backups").ok()
+            authority = Authority(cluster.folder / "store")
+            authority.sign("store", hosts="DNS:*.s3.test")
+            pod = self.serve(Pod)
+            pod.target, pod.tunnels, pod.tls = target, set(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            pod.tls.load_cert_chain(authority.path("store.pem"), authority.path("store.key"))
+            (token := cluster.folder / "token").write_text("the token\n")
+            address = f"http://127.0.0.1:{pod.server_port}"
+            self.environment = {"https_proxy": address, "AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{address}/key",
+                                "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": str(token), "AWS_REGION": "us-east-1",
+                                "AWS_CA_BUNDLE": authority.path("ca.pem"), "AWS_EC2_METADATA_DISABLED": "true"}
+            self.assertIn("AWS_S3_ADDRESSING_STYLE=virtual",
+                          self.cairn("repository", "ls", "--repository=https://backups.s3.test/site", status=1))
+            self.environment["AWS_S3_ADDRESSING_STYLE"] = "virtual"
+            place = "--repository=https://s3.test/backups/site"
+            for _ in range(2):
+                cluster.put_again("key", "saved")
+                self.back_up(cluster, place)
+            self.cairn("repository", "prune", "--keep=last=1", "--yes", place)
+            self.assertIn("1 backup is sound", self.cairn("repository", "check", place))
+            self.assertIn("site/config", target.client().keys("backups"))
+            self.assertEqual(pod.tunnels, {"backups.s3.test:443"})
+
+    def test_the_schedule_finds_and_replaces_a_damaged_file_and_follows_a_new_key(self):
+        def whole_after(number):
+            return [each for each in self.listed(*flags) if int(each["backup"]) > number and each["state"] == "whole"]
+
+        cluster = S3Cluster(size=1)
+        folder, key, new_key = (cluster.folder / name for name in ("backups", "key", "new-key"))
+        key.write_text("old")
+        new_key.write_text("new")
+        flags = (f"--repository={folder}", f"--encryption-key-file={key}")
+        cluster.members[0].extra += [f"--backup-repository={folder}", f"--backup-encryption-key-file={key}",
+                                     "--backup-every=1s", "--backup-keep=all", "--backup-check-every=2s"]
+        with cluster:
+            cluster.client().put("bucket").ok()
+            cluster.client().put("bucket/object", BODIES["bucket/300000"]).ok()
+            wait_for(lambda: any(each["size"] > 300_000 for each in whole_after(0)), "a backup has the object")
+            with max(folder.glob("data/*/*-????????"), key=lambda path: path.stat().st_size).open("r+b") as file:
+                file.write(b"rot")
+            cluster.wait_status(r"1\s+damaged\s+file")
+            self.assertEqual(cluster.members[0].metric("cairn_backup_damaged_files"), 1)
+            last = max(int(each["backup"]) for each in self.listed(*flags) if each["state"] == "damaged")
+            wait_for(lambda: whole_after(last), "a later backup does without it", explain=cluster.logs)
+
+            for _ in range(2):
+                self.cairn("repository", "change-key", f"--new-key-file={new_key}", *flags)
+            self.assertIn("the key is wrong", self.cairn("repository", "ls", *flags, status=1))
+            cluster.wait_status(r"key\s+is\s+wrong")
+            key.write_text("new")
+            last = int(self.listed(*flags)[-1]["backup"])
+            wait_for(lambda: whole_after(last), "the member reads the new key", explain=cluster.logs)
+
+    def test_an_upload_without_an_etag_has_failed(self):
+        server = self.serve(SwallowingProxy)
         self.environment = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_REGION": "us-east-1",
                             "AWS_EC2_METADATA_DISABLED": "true"}
         place = f"--repository=http://127.0.0.1:{server.server_port}/bucket"

@@ -76,6 +76,12 @@ Result<uint64_t> ReadRate(const frontend::Invocation& call) {
   return rate.ok() ? rate : Invalid("--limit-rate: " + rate.status().message());
 }
 
+Result<std::string> ReadPassphrase(const frontend::Invocation& call, const std::string& flag) {
+  const Result<std::string> key = ReadSecretFile(call.Get(flag));
+  const Result<std::string> passphrase = key.ok() ? backup::PassphraseIn(*key) : key;
+  return passphrase.ok() ? passphrase : Invalid("--" + flag + ": " + passphrase.status().message());
+}
+
 Result<backup::Access> ReadAccess(const frontend::Invocation& call) {
   backup::Access access{call.Get("repository")};
   // A shell leaves the tilde after '=' as it is.
@@ -94,9 +100,8 @@ Result<backup::Access> ReadAccess(const frontend::Invocation& call) {
   if (archive::IsArchive(RealFiles(), access.place))
     return Invalid(Quoted(access.place) + " is a file of `cairn backup`, and no repository");
   if (!call.Has("encryption-key-file")) return access;
-  const Result<std::string> key = ReadSecretFile(call.Get("encryption-key-file"));
-  const Result<std::string> passphrase = key.ok() ? backup::PassphraseIn(*key) : key;
-  if (!passphrase.ok()) return Invalid("--encryption-key-file: " + passphrase.status().message());
+  const Result<std::string> passphrase = ReadPassphrase(call, "encryption-key-file");
+  if (!passphrase.ok()) return passphrase.status();
   access.passphrase = *passphrase;
   return access;
 }

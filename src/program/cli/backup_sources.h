@@ -16,6 +16,8 @@ inline constexpr frontend::Flag kLimitRateFlag = {"limit-rate", "SIZE",
 
 // InvalidArgument: the command line is wrong.
 Result<uint64_t> ReadRate(const frontend::Invocation& call);
+// From the file that this flag names.
+Result<std::string> ReadPassphrase(const frontend::Invocation& call, const std::string& flag);
 Result<backup::Access> ReadAccess(const frontend::Invocation& call);
 Result<std::unique_ptr<backup::Repository>> OpenRepository(
     const backup::Access& access, backup::Repository::Mode mode = backup::Repository::Mode::kOpen);

@@ -236,6 +236,34 @@ Printed RefillCluster(const Invocation& call, const Repository& repository) {
   return "sent " + monitor::Size(*sent) + "; the cluster has the bytes of all objects and files\n";
 }
 
+Printed ChangeKeyOf(const Repository& repository, const std::string& passphrase) {
+  const Result<backup::Marks> marks = backup::Marks::Read(repository);
+  if (!marks.ok()) return marks.status();
+  if (Status s = repository.ChangeKey(passphrase); !s.ok()) return s;
+  if (std::ranges::any_of(marks->pins, [](const backup::Pin& pin) { return pin.restore != 0; })) {
+    std::fputs("cairn: a restore or a standby reads this repository, and needs the new key too\n",
+               stderr);
+  }
+  return std::string(
+      "changed the key; put it into the members' key files now\n"
+      "The old key and an older copy of the file `config` still open all backups, also later "
+      "ones.\n");
+}
+
+Result<int> ChangeKey(const Invocation& call) {
+  const Result<std::string> passphrase = ReadPassphrase(call, "new-key-file");
+  Result<backup::Access> access = passphrase.ok() ? ReadAccess(call) : passphrase.status();
+  if (!access.ok()) return access.status();
+  if (access->passphrase == *passphrase) return Invalid("--new-key-file has the old key");
+  auto repository = OpenRepository(*access);
+  if (repository.status().code() == StatusCode::kFailedPrecondition) {  // this may be a repetition
+    access->passphrase = *passphrase;
+    if (auto again = OpenRepository(*access); again.ok()) repository = std::move(again);
+  }
+  return client::Finish(repository.ok() ? ChangeKeyOf(**repository, *passphrase)
+                                        : repository.status());
+}
+
 }  // namespace
 
 frontend::Command RepositoryCommand() {
@@ -261,6 +289,8 @@ perhaps AWS_REGION. See docs/operating/backup.md.)",
         WithRepository<ReleaseBackups>},
        {"rm", "NUMBER... --repository=PLACE", "remove these backups",
         WithRepository<RemoveBackups>},
+       {"change-key", "--repository=PLACE --new-key-file=FILE", "let another key open it",
+        ChangeKey},
        {"refill", "--repository=PLACE", "give the running cluster the bytes that its disks lack",
         WithRepository<RefillCluster>}},
       {{"", {frontend::kRepositoryFlag, frontend::kEncryptionKeyFlag, frontend::kCredentialsFlag}},
@@ -269,6 +299,8 @@ perhaps AWS_REGION. See docs/operating/backup.md.)",
        {"prune rm",
         {{"dry-run", "", "only say which backups would go"},
          {"yes", "", "do not ask; scripts need this"}}},
+       {"change-key",
+        {{"new-key-file", "FILE", "has the key that replaces --encryption-key-file"}}},
        {"refill", {kLimitRateFlag}},
        client::ConnectionFlags("refill")},
       "cairn repository prune --repository=/mnt/backups --keep=daily=7,weekly=4"};

@@ -3,6 +3,7 @@ find_library(ZSTD zstd REQUIRED)
 cairn_library(backup
   SOURCES repository/cipher.cc repository/folder_place.cc repository/packs.cc repository/repository.cc
     repository/s3_place.cc repository/tree.cc repository/upkeep.cc repository/windows.cc transfer/block_saver.cc
+    transfer/caretaker.cc
     transfer/cluster.cc transfer/refill.cc transfer/save.cc transfer/saved.cc transfer/schedule.cc
     transfer/store_fetcher.cc repository/s3_client.cc transfer/decrypted.cc repository/choice.cc repository/marks.cc
     repository/needed_key.cc
@@ -17,4 +18,4 @@ cairn_library(backup_service
   DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_s3_import cairn_service
     cairn_console)
 
-cairn_test(backup_test SOURCES backup_test.cc DEPS cairn_backup_service)
+cairn_test(backup_test SOURCES backup_test.cc caretaker_test.cc DEPS cairn_backup_service)

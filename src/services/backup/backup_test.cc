@@ -8,6 +8,7 @@
 #include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/tree.h"
 #include "src/services/backup/repository/upkeep.h"
+#include "src/services/backup/transfer/caretaker.h"
 #include "src/services/backup/transfer/refill.h"
 #include "src/services/backup/transfer/save.h"
 #include "src/services/backup/transfer/saved.h"
@@ -59,7 +60,10 @@ class BackupTest : public testing::Test {
   }
   Status BackUpBySchedule() {
     cluster_.Pause(env::seconds(60));
-    return Schedule({"m1", 60, *Retention::Parse("last=1")}).Look(cluster_, **Open(), 0);
+    const Schedule::Options options{"m1", 60, *Retention::Parse("last=1")};
+    const Status saved = Schedule(options).Look(cluster_, **Open(), 0);
+    const Status pruned = Caretaker(options).Run(cluster_, **Open());
+    return saved.ok() ? pruned : saved;
   }
   void RemoveFinished() {
     const auto repository = *Open();
@@ -541,6 +545,8 @@ TEST_F(BackupTest, OneMemberKeepsTheScheduleAndAnotherStepsIn) {
       next = cluster_.Now() + schedule.pause();
     }
   }
+  ASSERT_EQ(Caretaker({"m2", 60, *Retention::Parse("last=2")}).Run(cluster_, *repository),
+            OkStatus());
   EXPECT_THAT(CheckAll().sound, ElementsAre("11", "10", "1"));
   EXPECT_EQ(Choose(*repository, "")->scheduled_by, "m2");
 }

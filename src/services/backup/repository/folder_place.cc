@@ -72,6 +72,27 @@ class Folder final : public Place {
 
 }  // namespace
 
+Result<std::vector<std::string>> Place::ListAfter(const std::string& folder,
+                                                  const std::string& after, size_t most) {
+  Result<std::vector<std::string>> top = List(folder);
+  if (!top.ok()) return top;
+  std::ranges::sort(*top);
+  std::vector<std::string> names;
+  for (const std::string& name : *top) {
+    if (names.size() >= most) break;
+    if (name.size() != 2 && name > after) names.push_back(name);
+    if (name.size() != 2 || name < after.substr(0, 2)) continue;
+    const auto below = List(folder + "/" + name);
+    if (!below.ok()) return below;
+    for (const std::string& file : *below) {
+      if (name + "/" + file > after) names.push_back(name + "/" + file);
+    }
+  }
+  std::ranges::sort(names);
+  names.resize(std::min(names.size(), most));
+  return names;
+}
+
 std::unique_ptr<Place> FolderPlace(env::FileSystem& files, std::string path,
                                    std::function<bool()> gives_up) {
   return std::make_unique<Folder>(files, std::move(path), std::move(gives_up));

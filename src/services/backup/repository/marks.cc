@@ -51,8 +51,8 @@ Status OutrunPrune(const Repository& repository, BackupId id) {
 }  // namespace
 
 Result<Marks> Marks::Read(const Repository& repository) {
-  const auto names = repository.place().List("backups");
-  if (!names.ok()) return repository.Explain(names.status());
+  const auto names = repository.ListNames();
+  if (!names.ok()) return names.status();
   Marks marks;
   for (const std::string& name : *names) ParseMark("backups/" + name, &marks);
   return marks;

@@ -15,15 +15,16 @@ constexpr size_t kMostBuffers = 64;
 
 }  // namespace
 
-std::string PackFolder(uint32_t number) { return absl::StrFormat("data/%02x", number); }
-
-std::string PackFile(PackId pack) {
-  return PackFolder(FolderOf(pack)) + absl::StrFormat("/%016x-%08x", pack.run, pack.number);
+std::string PackName(PackId pack) {
+  return absl::StrFormat("%02x/%016x-%08x", (pack.run + pack.number) % 256, pack.run, pack.number);
 }
+
+std::string PackFile(PackId pack) { return absl::StrFormat("%s/%s", kPackFolder, PackName(pack)); }
 
 std::optional<PackId> ParsePackName(const std::string& name) {
   PackId pack;
-  if (std::sscanf(name.c_str(), "%" SCNx64 "-%" SCNx32, &pack.run, &pack.number) != 2)
+  if (std::sscanf(name.c_str(), "%*x/%" SCNx64 "-%" SCNx32, &pack.run, &pack.number) != 2 ||
+      !name.starts_with(PackName(pack)))
     return std::nullopt;
   return pack;
 }

@@ -13,13 +13,11 @@
 
 namespace cairn::backup {
 
-inline constexpr uint32_t kPackFolders = 256;
-std::string PackFolder(uint32_t number);
-inline uint32_t FolderOf(PackId pack) {
-  return static_cast<uint32_t>((pack.run + pack.number) % kPackFolders);
-}
+inline constexpr char kPackFolder[] = "data";
+// Within that folder, such as "3f/NAME".
+std::string PackName(PackId pack);
 std::string PackFile(PackId pack);
-// Also for the rest of an interrupted write. `name` is without its folder.
+// Also for the rest of an interrupted write.
 std::optional<PackId> ParsePackName(const std::string& name);
 
 // What the writers of one backup share.

@@ -27,6 +27,10 @@ class Place {
   virtual Result<std::string> Get(const std::string& name, uint64_t offset, uint64_t length) = 0;
   // The names in a folder, without the folder. A missing one is empty.
   virtual Result<std::vector<std::string>> List(const std::string& folder) = 0;
+  // The first `most` names that sort behind `after`, in order. It goes into subfolders, whose names
+  // have two characters, and gives such names as "3f/NAME". S3 needs a request for each thousand.
+  virtual Result<std::vector<std::string>> ListAfter(const std::string& folder,
+                                                     const std::string& after, size_t most);
   // Durable too. Ok if there is no such file.
   virtual Status Remove(const std::string& name) = 0;
 
@@ -43,8 +47,9 @@ std::unique_ptr<Place> FolderPlace(env::FileSystem& files, std::string path,
 
 // Whether it is meant as a URL, and not as a folder.
 bool IsUrl(std::string_view place);
-// `url` is s3://BUCKET/PREFIX or http(s)://HOST/BUCKET/PREFIX. `variables` are like
-// "AWS_ACCESS_KEY_ID=...". It does not connect yet. Calls end with Cancelled once `gives_up`.
+// `url` is s3://BUCKET/PREFIX, http(s)://HOST/BUCKET/PREFIX, or one of Amazon's with the bucket in
+// the host's name. `variables` are like "AWS_ACCESS_KEY_ID=...". It does not connect yet. Calls wait
+// five minutes for a store that was up before. They end with Cancelled once `gives_up`.
 Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::string> variables,
                                        std::function<bool()> gives_up);
 // Checks only the form of such a URL.

@@ -27,6 +27,32 @@ Status Refusal(std::string message) {
 
 bool IsAbsent(const Status& status) { return status.code() == StatusCode::kNotFound; }
 
+// The salt never changes, so it tells repositories apart.
+struct KeyRecord {
+  static std::optional<KeyRecord> In(std::string_view config) {
+    uint64_t format = 0;
+    KeyRecord record;
+    if (!codec::Decode(config, format, record.salt, record.sealed) || format != kRepositoryFormat)
+      return std::nullopt;
+    return record;
+  }
+  std::optional<std::string> Open(std::string_view passphrase) const {
+    return Cipher::OfPassphrase(passphrase, salt).Open("key", 0, sealed);
+  }
+
+  std::string salt, sealed;
+};
+
+std::string ConfigWith(std::string_view salt, std::string_view passphrase, std::string_view key) {
+  std::string sealed;
+  if (!passphrase.empty()) Cipher::OfPassphrase(passphrase, salt).Seal("key", key, &sealed);
+  return codec::Encode(kRepositoryFormat, salt, sealed);
+}
+
+std::string SaltIn(std::string_view config) {
+  return KeyRecord::In(config).value_or(KeyRecord()).salt;
+}
+
 }  // namespace
 
 std::string FileOf(BackupId id, Stage stage) {
@@ -67,11 +93,9 @@ Result<std::unique_ptr<Repository>> Repository::Open(std::unique_ptr<Place> plac
 
 // Another process may be faster. Its key counts then.
 Status Repository::Create(std::string_view passphrase) {
-  const std::string salt = RandomBytes(16);
-  std::string wrapped, file;
-  if (!passphrase.empty())
-    Cipher::OfPassphrase(passphrase, salt).Seal("key", RandomBytes(kKeyBytes), &wrapped);
-  Cipher().Seal(kConfigFiles[0], codec::Encode(kRepositoryFormat, salt, wrapped), &file);
+  std::string file;
+  Cipher().Seal(kConfigFiles[0], ConfigWith(RandomBytes(16), passphrase, RandomBytes(kKeyBytes)),
+                &file);
   if (Status s = place_->PutIfAbsent(kConfigFiles[0], file); !s.ok()) return Explain(s);
   if (Status s = Unlock(passphrase); !s.ok()) return s;
   is_new_ = true;
@@ -82,20 +106,44 @@ Status Repository::Unlock(std::string_view passphrase) {
   const Result<std::string> config = ReadConfig();
   if (!config.ok()) return config.status();
   config_ = *config;
-  uint64_t format = 0;
-  std::string salt, wrapped;
-  if (!codec::Decode(config_, format, salt, wrapped) || format != kRepositoryFormat)
-    return Explain(Refusal("it is from a newer release of Cairn; use that"));
-  if (wrapped.empty() != passphrase.empty()) {
-    return Explain(Refusal(wrapped.empty()
+  const std::optional<KeyRecord> record = KeyRecord::In(config_);
+  if (!record) return Explain(Refusal("it is from a newer release of Cairn; use that"));
+  if (record->sealed.empty() != passphrase.empty()) {
+    return Explain(Refusal(record->sealed.empty()
                                ? "it is not encrypted; give no key, or choose a new place"
                                : "it is encrypted; give its key with --encryption-key-file"));
   }
-  if (wrapped.empty()) return OkStatus();
-  const auto key = Cipher::OfPassphrase(passphrase, salt).Open("key", 0, wrapped);
-  if (!key) return Explain(Refusal("the key is wrong; give the one that its first backup had"));
-  cipher_ = Cipher(*key);
+  if (record->sealed.empty()) return OkStatus();
+  std::optional<std::string> key = record->Open(passphrase);
+  if (!key) {  // a change of the key may be half done
+    const Result<std::string> copy = ReadFile(kConfigFiles[1], Cipher());
+    const auto other = copy.ok() && *copy != config_ ? KeyRecord::In(*copy) : std::nullopt;
+    if (other && other->salt == record->salt) key = other->Open(passphrase);
+  }
+  if (!key) {
+    return Explain(
+        Refusal("the key is wrong; give the one of its first backup, or of its last `change-key`"));
+  }
+  key_ = *key;
+  cipher_ = Cipher(key_);
   return OkStatus();
+}
+
+// Programs of 0.4.0 read the copy only if the original is damaged. So that changes last.
+Status Repository::ChangeKey(std::string_view passphrase) const {
+  CHECK(!passphrase.empty());
+  if (key_.empty())
+    return Explain(Refusal("it is not encrypted; back up into a new place, with a key"));
+  if (Status s = CheckIdentity(); !s.ok()) return s;
+  const std::string config = ConfigWith(SaltIn(config_), passphrase, key_);
+  if (Status s = WriteFile(kConfigFiles[1], config, Cipher()); !s.ok()) return s;
+  return WriteFile(kConfigFiles[0], config, Cipher());
+}
+
+bool Repository::HasNewKey() const {
+  if (key_.empty()) return false;
+  const Result<std::string> config = ReadConfig();
+  return config.ok() && *config != config_ && SaltIn(*config) == SaltIn(config_);
 }
 
 Result<std::string> Repository::ReadConfig() const {
@@ -112,29 +160,53 @@ Result<std::string> Repository::ReadConfig() const {
 
 Status Repository::CheckIdentity() const {
   const Result<std::string> config = ReadConfig();
-  if (!config.ok() || *config == config_) return config.status();
+  if (!config.ok() || SaltIn(*config) == SaltIn(config_)) return config.status();
   return Explain(Refusal("another one has taken its place meanwhile; try again"));
 }
 
 std::vector<Status> Repository::CheckConfig() const {
-  std::vector<Status> errors;
-  for (const char* name : kConfigFiles) {
-    if (Status s = ReadFile(name, Cipher()).status(); !s.ok()) errors.push_back(s);
+  const Result<std::string> first = ReadFile(kConfigFiles[0], Cipher());
+  const Result<std::string> copy = ReadFile(kConfigFiles[1], Cipher());
+  std::vector<Status> errors = {first.status(), copy.status()};
+  std::erase(errors, OkStatus());
+  if (errors.empty() && *first != *copy) {
+    errors.push_back(Explain(
+        Refusal("a change of its key is half done; run `cairn repository change-key` again")));
   }
   return errors;
 }
 
+// What Open has read may have a key that is out of use by now.
 Status Repository::MendConfig() const {
-  for (const char* name : kConfigFiles) {
-    if (ReadFile(name, Cipher()).ok()) continue;
-    if (Status s = WriteFile(name, config_, Cipher()); !s.ok()) return s;
-  }
-  return OkStatus();
+  const Result<std::string> first = ReadFile(kConfigFiles[0], Cipher());
+  const Result<std::string> copy = ReadFile(kConfigFiles[1], Cipher());
+  if (first.ok() == copy.ok()) return first.status();
+  return WriteFile(kConfigFiles[first.ok() ? 1 : 0], first.ok() ? *first : *copy, Cipher());
+}
+
+// Numbers with more than eight digits do not sort as names.
+Repository Repository::Since(uint64_t number) const {
+  Repository part = *this;
+  part.since_ = number < 90'000'000 ? number : 0;
+  return part;
+}
+
+Result<std::vector<std::string>> Repository::ListNames() const {
+  const std::string first = absl::StrFormat("%08u-", since_);
+  auto names =
+      is_partial() ? place_->ListAfter("backups", first, SIZE_MAX) : place_->List("backups");
+  const auto is_of_first = [&](const std::string& name) {
+    return name.starts_with(first) && name.find('.') == std::string::npos;
+  };
+  if (is_partial() && names.ok() && std::ranges::none_of(*names, is_of_first))
+    names = place_->List("backups");
+  if (!names.ok()) return Explain(names.status());
+  return names;
 }
 
 Result<Contents> Repository::List() const {
-  const auto names = place_->List("backups");
-  if (!names.ok()) return Explain(names.status());
+  const auto names = ListNames();
+  if (!names.ok()) return names.status();
   Contents contents;
   for (const std::string& name : *names) {
     BackupId id;

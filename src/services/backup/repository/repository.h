@@ -3,7 +3,7 @@
 // killed.
 //
 // All calls block, and any number of threads may make them. Errors name the repository. DataLoss: a
-// file is damaged or missing.
+// file is damaged or missing. Copies share the place.
 #pragma once
 
 #include <functional>
@@ -58,7 +58,17 @@ class Repository {
   std::vector<Status> CheckConfig() const;
   // Writes them again.
   Status MendConfig() const;
+  // Seals the key of the data under another passphrase. After a crash, both may open it.
+  Status ChangeKey(std::string_view passphrase) const;
+  // Whether that has happened since Open. It affects only the next Open.
+  bool HasNewKey() const;
 
+  // A copy whose listings leave out the backups before this one, and their marks. So their cost does
+  // not grow with the repository. If that backup goes, they have all again. No prune may use it.
+  Repository Since(uint64_t number) const;
+  bool is_partial() const { return since_ > 0; }
+  // The names in the folder `backups`.
+  Result<std::vector<std::string>> ListNames() const;
   Result<Contents> List() const;
   // NotFound: there is no such file, perhaps since a moment ago.
   Result<Manifest> Read(BackupId id, Stage stage) const;
@@ -71,6 +81,10 @@ class Repository {
   Status Remove(BackupId id, Stage end = kStages) const;
   Result<BackupId> Find(const Contents& contents, std::string_view name) const;
 
+  // For small files. NotFound: there is none.
+  Result<std::string> ReadFile(const std::string& name, const Cipher& cipher) const;
+  Status WriteFile(const std::string& name, std::string_view plain, const Cipher& cipher) const;
+
   Status Explain(const Status& error) const;
   Status Damaged(std::string_view file, std::string_view how = "damaged") const;
 
@@ -78,13 +92,13 @@ class Repository {
   Status Create(std::string_view passphrase);
   Status Unlock(std::string_view passphrase);
   Result<std::string> ReadConfig() const;
-  Result<std::string> ReadFile(const std::string& name, const Cipher& cipher) const;
-  Status WriteFile(const std::string& name, std::string_view plain, const Cipher& cipher) const;
 
-  const std::unique_ptr<Place> place_;
-  const std::string name_;
+  std::shared_ptr<Place> place_;
+  std::string name_;
   std::string config_;
+  std::string key_;  // of the data; empty: it is not encrypted
   Cipher cipher_;
+  uint64_t since_ = 0;
   bool is_new_ = false;
 };
 

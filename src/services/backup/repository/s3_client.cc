@@ -36,6 +36,8 @@ class PooledS3Client final : public S3Client {
 
 Result<std::unique_ptr<S3Client>> S3Client::Make(std::vector<std::string> variables,
                                                  s3::GatewayLink::Options options) {
+  using Seen = s3::GatewayLink::Seen;
+  options.seen = std::make_shared<std::atomic<Seen>>(Seen::kNothing);  // for this pool alone
   auto connect = [own = std::move(options),
                   all = std::move(variables)]() mutable -> Result<std::unique_ptr<S3Connection>> {
     auto made = std::make_unique<S3Connection>();

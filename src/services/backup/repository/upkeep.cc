@@ -29,16 +29,19 @@ class Walk {
         visit_(std::move(visit)),
         suspect_(std::move(suspect)) {}
 
+  void ReadDataOnlyIn(Slice slice) { slice_ = slice; }
+
   // It goes on after damage, and returns DataLoss at the end.
   Status Through(const Manifest& manifest) {
     Status status = Node(manifest.windows.root.blob, manifest.windows.levels, /*of_windows=*/true);
-    for (const SavedStore& store : manifest.stores) {
-      if (GoesOn(status)) Note(Node(store.tree.root.blob, store.tree.levels, false), &status);
+    for (const Tree& tree : manifest.StoreTrees()) {
+      if (GoesOn(status)) Note(Node(tree.root.blob, tree.levels, false), &status);
     }
     return status;
   }
 
  private:
+  bool Reads(const Blob& blob) const { return reads_data_ && slice_.Has(blob.pack); }
   static bool GoesOn(const Status& s) { return s.ok() || s.code() == StatusCode::kDataLoss; }
   static void Note(const Status& outcome, Status* worst) {
     if (!outcome.ok()) *worst = outcome;
@@ -47,7 +50,7 @@ class Walk {
   Status Node(const Blob& blob, size_t levels, bool of_windows) {
     if (levels == 0 || seen_.contains(blob)) return OkStatus();
     if (suspect_.contains(blob.pack)) return blobs_.Damaged(blob);
-    if (levels == 1 && !of_windows) return reads_data_ ? Seen(blob, Data(blob)) : Data(blob);
+    if (levels == 1 && !of_windows) return Reads(blob) ? Seen(blob, Data(blob)) : Data(blob);
     const auto entries = ReadNode(blobs_, blob);
     Status status = entries.status();
     visit_(blob, status);
@@ -64,7 +67,7 @@ class Walk {
     const Result<std::vector<Part>> parts = DecodeParts(value);
     Status status = parts.status();
     for (size_t i = 0; parts.ok() && i < parts->size() && GoesOn(status); ++i)
-      Note(reads_data_ ? Frames((*parts)[i]) : Data((*parts)[i].index), &status);
+      Note(Reads((*parts)[i].index) ? Frames((*parts)[i]) : Data((*parts)[i].index), &status);
     return status;
   }
 
@@ -79,7 +82,7 @@ class Walk {
 
   Status Data(const Blob& blob) {
     if (suspect_.contains(blob.pack)) return blobs_.Damaged(blob);
-    const Status status = reads_data_ ? blobs_.Read(blob).status() : OkStatus();
+    const Status status = Reads(blob) ? blobs_.Read(blob).status() : OkStatus();
     visit_(blob, status);
     return status;
   }
@@ -96,6 +99,7 @@ class Walk {
 
   BlobReader blobs_;
   const bool reads_data_;
+  Slice slice_;
   const Visitor visit_;
   const std::set<PackId> suspect_;
   std::map<Blob, bool> seen_;
@@ -117,25 +121,25 @@ Status RemoveAbandoned(const Repository& repository) {
   return OkStatus();
 }
 
-// The packs of some folders, and whether a backup names each, or may yet name it.
+// The packs in a range of names, and whether a backup names each, or may yet name it.
 struct ListedPacks {
   bool Covers(PackId pack) const {
-    return FolderOf(pack) >= first_folder && FolderOf(pack) < end_folder;
+    return (after.empty() || PackName(pack) > after) && (is_last || PackName(pack) <= last);
   }
 
-  uint32_t first_folder = 0, end_folder = 0;
+  std::string after = {}, last = {};
+  bool is_last = false;
   std::map<PackId, bool> named = {};
 };
 
 Status ListNext(const Repository& repository, size_t most, ListedPacks* packs) {
-  *packs = {packs->end_folder, packs->end_folder};
-  for (; packs->end_folder < kPackFolders && packs->named.size() < most; ++packs->end_folder) {
-    const auto names = repository.place().List(PackFolder(packs->end_folder));
-    if (!names.ok()) return repository.Explain(names.status());
-    for (const std::string& name : *names) {
-      const std::optional<PackId> pack = ParsePackName(name);
-      if (pack && FolderOf(*pack) == packs->end_folder) packs->named[*pack] = false;
-    }
+  const auto names = repository.place().ListAfter(kPackFolder, packs->last, most);
+  if (!names.ok()) return repository.Explain(names.status());
+  *packs = {packs->last, names->empty() ? "" : names->back(), names->size() < most};
+  for (const std::string& name : *names) {
+    // The rest of an interrupted write may follow a pack of the previous range.
+    const std::optional<PackId> pack = ParsePackName(name);
+    if (pack && packs->Covers(*pack)) packs->named[*pack] = false;
   }
   return OkStatus();
 }
@@ -163,7 +167,7 @@ Walk NamingWalk(const Repository& repository, ListedPacks* packs, Damage* found)
 // Finds missing packs and damaged branches, without reading the data.
 Result<Damage> LookForDamage(const Repository& repository, const std::vector<Manifest>& backups) {
   Damage found;
-  for (ListedPacks packs; !backups.empty() && packs.end_folder < kPackFolders;) {
+  for (ListedPacks packs; !backups.empty() && !packs.is_last;) {
     if (Status s = ListNext(repository, kMostListedPacks, &packs); !s.ok()) return s;
     Walk walk = NamingWalk(repository, &packs, &found);
     for (const Manifest& backup : backups) {
@@ -272,49 +276,63 @@ const Manifest* ApplyRule(const frontend::Retention& rule,
   return sound;
 }
 
+void NoteProblem(const Status& status, Checked* checked) {
+  std::vector<std::string>& all = checked->problems;
+  if (!status.ok() && all.size() < kMostProblems && std::ranges::count(all, status.message()) == 0)
+    all.push_back(status.message());
+}
+
+// These files have no marks, so their damage is news each time.
+void NoteSmallFile(const Status& status, Checked* checked) {
+  NoteProblem(status, checked);
+  if (!status.ok()) checked->news = status;
+}
+
 }  // namespace
 
 Result<Checked> Check(const Repository& repository,
-                      const std::function<void(const Checked&)>& progress) {
+                      const std::function<void(const Checked&)>& progress, Slice slice) {
   Checked checked;
-  const auto note = [&](const Status& status) {
-    std::vector<std::string>& all = checked.problems;
-    if (!status.ok() && all.size() < kMostProblems &&
-        std::ranges::count(all, status.message()) == 0)
-      all.push_back(status.message());
-  };
   Result<Marks> marks = Marks::Read(repository);
   if (!marks.ok()) return marks.status();
   Damage found;
   std::set<PackId> read_again;  // of those with a mark
   Walk walk(repository, /*reads_data=*/true, [&](const Blob& blob, const Status& status) {
     if (status.code() == StatusCode::kDataLoss) found.emplace(blob.pack, status);
+    NoteProblem(status, &checked);
+    if (!slice.Has(blob.pack)) return;
     if (status.ok() && marks->damaged.contains(blob.pack)) read_again.insert(blob.pack);
-    note(status);
     checked.bytes += blob.length;
     progress(checked);
   });
-  std::ranges::for_each(repository.CheckConfig(), note);
+  walk.ReadDataOnlyIn(slice);
+  for (const Status& error : repository.CheckConfig()) NoteSmallFile(error, &checked);
   const Result<Contents> contents = repository.List();
   if (!contents.ok()) return contents.status();
   for (const auto& [id, stages] : *contents) {
     if (!stages.finished()) continue;
     const size_t earlier_problems = checked.problems.size();
+    const Status earlier_news = checked.news;
     found.clear();
-    note(repository.Read(id, kDone).status());
-    if (stages.has[kCopy]) note(repository.Read(id, kCopy).status());
+    if (slice.Has({id.run, 0})) {
+      NoteSmallFile(repository.Read(id, kDone).status(), &checked);
+      // A prune removes the copy first.
+      const Status copy = stages.has[kCopy] ? repository.Read(id, kCopy).status() : OkStatus();
+      if (copy.code() != StatusCode::kNotFound) NoteSmallFile(copy, &checked);
+    }
     const Result<Manifest> manifest = repository.Read(id, stages);
     const Status status = manifest.ok() ? walk.Through(*manifest) : manifest.status();
-    note(status);
-    if (!status.ok() || checked.problems.size() > earlier_problems) {
+    NoteProblem(status, &checked);
+    if (!status.ok() || checked.news != earlier_news) {
       const Result<Contents> now = repository.List();
       if (!now.ok()) return now.status();
       if (!now->contains(id)) {  // a prune has removed it
         checked.problems.resize(earlier_problems);
+        checked.news = earlier_news;
         continue;
       }
       if (!status.ok() && status.code() != StatusCode::kDataLoss) return status;
-      note(MarkDamage(repository, found, &*marks, nullptr));
+      NoteSmallFile(MarkDamage(repository, found, &*marks, &checked.news), &checked);
     }
     (status.ok() ? checked.sound : checked.damaged).push_back(NameIn(*contents, id));
   }
@@ -361,6 +379,7 @@ Result<std::set<BackupId>> KnownDamaged(const Repository& repository, const Cont
 
 Result<std::vector<BackupId>> Expired(const Repository& repository, const frontend::Retention& rule,
                                       const std::function<bool(const Manifest&)>& counts) {
+  CHECK(!repository.is_partial());
   const Result<Contents> contents = repository.List();
   if (!contents.ok()) return contents.status();
   Result<Marks> marks = Marks::Read(repository);
@@ -404,13 +423,14 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
 }
 
 Result<uint64_t> Sweep(const Repository& repository, size_t most_packs) {
+  CHECK(!repository.is_partial());
   if (Status s = RemoveAbandoned(repository); !s.ok()) return s;
   if (Status s = ClearStaleMarks(repository); !s.ok()) return s;
   Result<Marks> marks = Marks::Read(repository);
   if (!marks.ok()) return marks.status();
   uint64_t removed = 0;
   Status news;
-  for (ListedPacks packs; packs.end_folder < kPackFolders;) {
+  for (ListedPacks packs; !packs.is_last;) {
     if (Status s = ListNext(repository, most_packs, &packs); !s.ok()) return s;
     if (Status s = NameAllPacks(repository, &packs, &*marks, &news); !s.ok()) return s;
     if (Status s = repository.CheckIdentity(); !s.ok()) return s;

@@ -16,15 +16,27 @@ namespace cairn::backup {
 inline constexpr int64_t kLongestSilenceSeconds = 15 * 60;
 inline constexpr size_t kMostListedPacks = 1 << 18;
 
+// A share of the packs and manifests: those whose hashes fall on an arc of a circle.
+struct Slice {
+  static constexpr uint32_t kCircle = 1 << 20;
+  bool Has(PackId pack) const {
+    const uint64_t hash = (pack.run + pack.number) * 0x9e3779b97f4a7c15 >> 44;
+    return (hash - begin) % kCircle < length;
+  }
+
+  uint32_t begin = 0, length = kCircle;
+};
+
 struct Checked {
   uint64_t bytes = 0;
   std::vector<std::string> sound, damaged;  // names of backups
   std::vector<std::string> problems;        // the first ones
+  Status news;                              // one of them that no mark has told before
 };
-// Reads every blob of every finished backup. It marks damaged packs, so that the next backup
-// replaces them.
+// Reads every blob of every finished backup in `slice`, and the blobs that lead to these. It marks
+// damaged packs, so that the next backup replaces them.
 Result<Checked> Check(const Repository& repository,
-                      const std::function<void(const Checked&)>& progress);
+                      const std::function<void(const Checked&)>& progress, Slice slice = {});
 
 // A quick look: DataLoss if a pack with bytes of objects or files is missing, or marked as damaged.
 Status FindBytes(const Repository& repository, Manifest manifest);

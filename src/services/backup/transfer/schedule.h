@@ -5,22 +5,29 @@
 // backups at once do no harm.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "proto/cairn/backup.pb.h"
-#include "src/services/backup/repository/repository.h"
+#include "src/services/backup/repository/marks.h"
 #include "src/services/backup/transfer/cluster.h"
 #include "src/services/common/retention.h"
 
 namespace cairn::backup {
 
-// A cluster without an identity prunes nothing. Its schedule reports that beyond this many overdue
-// backups, so that an ordinary rolling upgrade stays healthy.
-inline constexpr size_t kMostOverdueBackups = 30;
+// What a schedule has seen. Any thread may read it, also while a backup hangs.
+struct ScheduleNews {
+  std::atomic<int64_t> last_whole_seconds = 0;  // when the newest whole backup began; 0: unknown
+  std::atomic<int64_t> age_seconds = 0;         // of that backup, when it was seen
+  std::atomic<uint64_t> attempts = 0;           // backups of this member, also failed ones
+  std::atomic<bool> has_turn = false;           // no other member has saved since its last attempt
+  std::atomic<uint64_t> damaged_packs = 0;
+};
 
 class Schedule {
  public:
@@ -29,27 +36,27 @@ class Schedule {
     int64_t every_seconds = 0;
     std::optional<frontend::Retention> keep;
     uint64_t bytes_a_second = 0;
+    int64_t check_every_seconds = 0;  // 0: never
   };
-  explicit Schedule(Options options) : options_(std::move(options)) {}
+  explicit Schedule(Options options,
+                    std::shared_ptr<ScheduleNews> news = std::make_shared<ScheduleNews>())
+      : options_(std::move(options)), news_(std::move(news)) {}
 
-  // Makes a backup if it is this member's turn, and prunes. A backup with gaps is an error. `rank`
-  // counts the members before this one. It blocks.
+  // Makes a backup if it is this member's turn. A backup with gaps is an error. `rank` counts the
+  // members before this one. It blocks. The Caretaker does the rest.
   Status Look(Cluster& cluster, const Repository& repository, size_t rank);
   // From the end of the last Look to the next.
   env::Duration pause() const { return pause_; }
-  // When the newest whole backup of the schedule began, as far as it knows. 0: never.
-  int64_t last_whole_seconds() const { return last_whole_seconds_; }
 
  private:
   Result<int64_t> SecondsToWait(const Repository& repository, const cairnpb::BackupPlan& plan,
                                 size_t rank);
-  Status Prune(Cluster& cluster, const Repository& repository, const cairnpb::BackupPlan& plan);
+  void NoteWhole(const Manifest& backup, int64_t now, const Marks& marks);
 
   const Options options_;
+  const std::shared_ptr<ScheduleNews> news_;
   env::Duration pause_{0};
-  env::Time next_prune_;
-  Status pruned_;
-  int64_t last_whole_seconds_ = 0;
+  uint64_t since_ = 0;  // the next backup needs none before this number
   bool looked_ = false;
 };
 
@@ -60,8 +67,10 @@ class ScheduleWatch {
   ScheduleWatch(int64_t every_seconds, env::Time now)
       : every_seconds_(every_seconds), changed_(now) {}
 
-  // Takes Schedule::last_whole_seconds. Returns for how long that has stood still, if it is too long.
-  std::optional<env::Duration> Observe(int64_t last_whole_seconds, env::Time now);
+  // Takes the ScheduleNews. Returns for how long the time has stood still, if that is too long. The
+  // first one counts with its age, so that a restart hides nothing.
+  std::optional<env::Duration> Observe(int64_t last_whole_seconds, env::Time now,
+                                       int64_t age_seconds = 0);
 
  private:
   int64_t every_seconds_;

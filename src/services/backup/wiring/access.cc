@@ -3,6 +3,7 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "src/base/invalid.h"
@@ -16,13 +17,33 @@ std::string_view WithoutByteOrderMark(std::string_view text) {
   return text.substr(text.starts_with("\xEF\xBB\xBF") ? 3 : 0);
 }
 
+void AddOfProcess(std::initializer_list<std::string> names, std::vector<std::string>* variables) {
+  for (const std::string& name : names) {
+    if (const char* value = std::getenv(name.c_str())) variables->push_back(name + "=" + value);
+  }
+}
+
+bool IsAboutProxies(std::string_view variable) {
+  const std::string_view name = variable.substr(0, variable.find('='));
+  return name == "HTTPS_PROXY" || name == "HTTP_PROXY" || name == "NO_PROXY";
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Place>> Access::Reach(env::FileSystem& files,
                                              std::function<bool()> gives_up) const {
   if (!gives_up) gives_up = [] { return false; };
   if (!IsUrl(place)) return FolderPlace(files, env::NormalPath(place), std::move(gives_up));
-  return S3Place(place, variables, std::move(gives_up));
+  return ReachS3(std::move(gives_up));
+}
+
+Result<std::unique_ptr<Place>> Access::ReachS3(std::function<bool()> gives_up) const {
+  std::vector<std::string> all = variables;
+  if (std::ranges::none_of(all, IsAboutProxies)) {
+    AddOfProcess({"HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY", "https_proxy", "http_proxy", "no_proxy"},
+                 &all);
+  }
+  return S3Place(place, std::move(all), std::move(gives_up));
 }
 
 Result<std::unique_ptr<Repository>> Access::Open(env::FileSystem& files, Repository::Mode mode,
@@ -57,8 +78,21 @@ std::vector<std::string> VariablesIn(std::string_view file) {
     const bool quoted = value.starts_with('"') || value.starts_with('\'');
     value =
         quoted ? value.substr(1, value.find(value[0], 1) - 1) : value.substr(0, value.find(" #"));
-    if (name.starts_with("AWS_")) variables.push_back(name + "=" + std::string(Trim(value)));
+    if (name.starts_with("AWS_") || IsAboutProxies(name))
+      variables.push_back(name + "=" + std::string(Trim(value)));
   }
+  return variables;
+}
+
+std::vector<std::string> VariablesOfProcess() {
+  std::vector<std::string> variables;
+  AddOfProcess(
+      {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_REGION",
+       "AWS_DEFAULT_REGION", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_CA_BUNDLE",
+       "AWS_S3_ADDRESSING_STYLE", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN",
+       "AWS_ROLE_SESSION_NAME", "AWS_ENDPOINT_URL_STS", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+       "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "AWS_CONTAINER_AUTHORIZATION_TOKEN"},
+      &variables);
   return variables;
 }
 

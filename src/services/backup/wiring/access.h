@@ -17,9 +17,11 @@ struct Access {
   std::string passphrase = {};              // empty: it is not encrypted
   std::vector<std::string> variables = {};  // for S3, such as "AWS_REGION=eu-west-1"
 
-  // `files` outlives the result. InvalidArgument: the settings are wrong.
+  // `files` outlives the result. InvalidArgument: the settings are wrong. If the variables say
+  // nothing about proxies, those of this process count.
   Result<std::unique_ptr<Place>> Reach(env::FileSystem& files,
                                        std::function<bool()> gives_up) const;
+  Result<std::unique_ptr<Place>> ReachS3(std::function<bool()> gives_up) const;
   Result<std::unique_ptr<Repository>> Open(env::FileSystem& files, Repository::Mode mode,
                                            std::function<bool()> gives_up = nullptr) const;
 };
@@ -28,8 +30,11 @@ void Fields(auto& io, Is<Access> auto& v) { io(v.place, v.passphrase, v.variable
 inline constexpr size_t kMostKeyFileBytes = 64 << 10;
 // All bytes of a key's file, but for those that editors add around a text.
 Result<std::string> PassphraseIn(std::string_view file);
-// The variables AWS_... of a script for a shell, a file for systemd, or a file of AWS's credentials.
+// The variables AWS_... and ..._PROXY of a script for a shell, a file for systemd, or a file of AWS's
+// credentials.
 std::vector<std::string> VariablesIn(std::string_view file);
+// Those of this process.
+std::vector<std::string> VariablesOfProcess();
 // Such as "50MB" or "50MiB/s". Empty or "0": no limit.
 Result<uint64_t> ParseRate(std::string_view text);
 

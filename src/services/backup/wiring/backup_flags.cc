@@ -1,7 +1,6 @@
 #include "src/services/backup/wiring/backup_flags.h"
 
 #include <array>
-#include <cstdlib>
 
 #include "src/services/common/config/flag_reader.h"
 
@@ -9,6 +8,9 @@ namespace cairn::config {
 namespace {
 
 constexpr std::array kBackupFlags = std::to_array<FlagSpec>({
+    {"backup-check-every", FlagKind::kDuration, "720h", FlagTopic::kOwn,
+     "the schedule reads all of the repository once in this time, a part after each backup; 0: "
+     "never"},
     {"backup-credentials-file", FlagKind::kPath, "", FlagTopic::kOwn,
      "file with the variables AWS_... for a repository in S3 (default: those of the process)"},
     {"backup-encryption-key-file", FlagKind::kPath, "", FlagTopic::kOwn,
@@ -22,18 +24,8 @@ constexpr std::array kBackupFlags = std::to_array<FlagSpec>({
      "make backups into this folder, or into https://HOST/BUCKET/PREFIX"},
 });
 
-std::vector<std::string> VariablesOfProcess() {
-  std::vector<std::string> variables;
-  for (const std::string name :
-       {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_REGION",
-        "AWS_DEFAULT_REGION", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_CA_BUNDLE"}) {
-    if (const char* value = std::getenv(name.c_str())) variables.push_back(name + "=" + value);
-  }
-  return variables;
-}
-
 Result<std::vector<std::string>> VariablesOf(const std::string& credentials_file, TextOfFile read) {
-  if (credentials_file.empty()) return VariablesOfProcess();
+  if (credentials_file.empty()) return backup::VariablesOfProcess();
   const Result<std::string> text = read(credentials_file);
   if (!text.ok()) return text.status();
   return backup::VariablesIn(*text);
@@ -53,7 +45,7 @@ FlagSet BackupFlags() { return {kBackupFlags, "Backups on a schedule:"}; }
 SettingGroup BackupSettings() {
   return {.names =
               "backup-repository backup-credentials-file backup-encryption-key-file backup-every "
-              "backup-keep backup-limit-rate",
+              "backup-keep backup-limit-rate backup-check-every",
           .check = [](const FlagValues& values) { return ParseBackup(values).status(); },
           .names_place = true};
 }
@@ -63,11 +55,11 @@ Result<backup::Access> BackupConfig::PresentAccess(env::FileSystem& files) const
     return Status(StatusCode::kFailedPrecondition, flag + ": " + why.message());
   };
   backup::Access present = access;
-  if (!key_file.empty() && present.passphrase.empty()) {
+  if (!key_file.empty()) {
     const Result<std::string> text = env::ReadWholeFile(files, key_file);
     const Result<std::string> key = text.ok() ? backup::PassphraseIn(*text) : text;
-    if (!key.ok()) return failed("backup-encryption-key-file", key.status());
-    present.passphrase = *key;
+    if (key.ok()) present.passphrase = *key;
+    if (present.passphrase.empty()) return failed("backup-encryption-key-file", key.status());
   }
   const Result<std::vector<std::string>> variables =
       VariablesOf(credentials_file,
@@ -102,6 +94,8 @@ Result<BackupConfig> ParseBackup(const FlagValues& values) {
   schedule.every_seconds = reader.NotNegative("backup-every") / env::seconds(1);
   if (schedule.every_seconds < 1 || schedule.every_seconds > 366 * 86400)
     reader.RefuseValue("backup-every", ": give a time from a second to a year, such as 1m or 24h");
+  const env::Duration round = reader.NotNegative("backup-check-every");
+  schedule.check_every_seconds = std::chrono::ceil<env::seconds>(round).count();
   if (const std::string rule = reader.Word("backup-keep"); rule != "all")
     schedule.keep = OrRefuse(reader, "backup-keep", frontend::Retention::Parse(rule));
   schedule.bytes_a_second =
@@ -123,7 +117,7 @@ Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read) {
   access.variables =
       OrRefuse(reader, "backup-credentials-file", VariablesOf(made->credentials_file, read));
   if (backup::IsUrl(access.place)) {
-    const auto place = backup::S3Place(access.place, access.variables, nullptr);
+    const auto place = access.ReachS3(nullptr);
     if (!place.ok()) reader.Refuse("backup-repository", ": " + place.status().message());
   }
   if (!reader.status().ok()) return reader.status();

@@ -11,8 +11,8 @@
 namespace cairn::config {
 
 struct BackupConfig {
-  // Reads the files that it has not read yet. It reads the credentials each time, because keys
-  // change. It blocks.
+  // Reads the files each time, because keys change. For a file that has gone, it takes what
+  // ReadBackup has read. It blocks.
   Result<backup::Access> PresentAccess(env::FileSystem& files) const;
 
   backup::Access access;  // without a place, this member makes no backups

@@ -1,11 +1,13 @@
 #include "src/services/backup/wiring/scheduling.h"
 
+#include <algorithm>
 #include <atomic>
 #include <optional>
 #include <utility>
 
 #include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/words.h"
+#include "src/services/backup/transfer/caretaker.h"
 #include "src/services/backup/wiring/console_calls.h"
 #include "src/services/backup/wiring/member_job.h"
 #include "src/services/common/metrics_text.h"
@@ -14,34 +16,34 @@ namespace cairn::backup {
 namespace {
 
 constexpr char kBackupJob[] = "back up";
+constexpr char kCareJob[] = "prune and check backups";
+// These two only carry news in the vitals.
 constexpr char kLateJob[] = "back up in time";
+constexpr char kDamageJob[] = "keep backups sound";
 
-// The schedule under one set of settings. Only the job's thread uses it.
+// A job's repository under one set of settings.
 class ScheduledRepository {
  public:
-  ScheduledRepository(env::FileSystem& files, std::string note, config::BackupConfig config)
-      : files_(files),
-        note_(std::move(note)),
-        config_(std::move(config)),
-        schedule_(config_.schedule) {}
+  // With a `note`, it may create the repository.
+  ScheduledRepository(env::FileSystem& files, config::BackupConfig config, std::string note = "")
+      : files_(files), config_(std::move(config)), note_(std::move(note)) {}
 
-  Status Pass(Cluster& cluster, MemberJob::Turn& turn) {
+  // It opens the repository again after a failure, because the files with the keys may be new. It
+  // also does so for a new key, so that an outdated file shows now, and not at the next restart.
+  Status With(Cluster& cluster, const std::function<Status(const Repository&)>& use) {
+    if (repository_ != nullptr && repository_->HasNewKey()) repository_.reset();
     Status status = repository_ == nullptr ? Open(cluster) : OkStatus();
-    if (status.ok()) {
-      status = schedule_.Look(cluster, *repository_, turn.rank);
-      turn.pause = schedule_.pause();
-    }
+    if (status.ok()) status = use(*repository_);
     if (!status.ok()) repository_.reset();
     return status;
   }
-  int64_t last_whole_seconds() const { return schedule_.last_whole_seconds(); }
 
  private:
   // It makes a repository only once, because one that is gone may be on a disk that is not mounted.
   Status Open(Cluster& cluster) {
     const Result<Access> access = config_.PresentAccess(files_);
     if (!access.ok()) return access.status();
-    const Result<std::string> noted = env::ReadWholeFile(files_, note_);
+    const auto noted = note_.empty() ? access->place : env::ReadWholeFile(files_, note_);
     const bool known = noted.ok() && *noted == access->place;
     auto opened =
         access->Open(files_, known ? Repository::Mode::kOpen : Repository::Mode::kOpenOrCreate,
@@ -56,66 +58,148 @@ class ScheduledRepository {
   }
 
   env::FileSystem& files_;
-  const std::string note_;
   const config::BackupConfig config_;
-  Schedule schedule_;
+  const std::string note_;
   std::unique_ptr<Repository> repository_;
 };
 
-// Follows the settings of the schedule.
-class MemberSchedule final : public Scheduling {
+// What a job does under one set of settings. Only the job's thread uses it.
+class ScheduledWork {
  public:
-  explicit MemberSchedule(const frontend::Process& process)
-      : process_(process),
-        files_(process.env.files),
-        executor_(process.env.executor),
-        member_(process.name),
-        note_(process.config.data_dir + "/member/repository"),
-        watch_(0, executor_.Now()) {}
+  virtual ~ScheduledWork() = default;
+  virtual Status Pass(Cluster& cluster, MemberJob::Turn& turn) = 0;
+};
 
-  bool is_on() const { return !config_.access.place.empty(); }
-  void Use(config::BackupConfig config) override {
-    config_ = std::move(config);
-    config_.schedule.member = member_;
-    changed_ = true;
-    watch_ = ScheduleWatch(config_.schedule.every_seconds, executor_.Now());
-    if (saving_) return saving_->Restart();
-    if (!is_on()) return;
-    saving_.emplace(process_, kBackupJob, std::bind_front(&MemberSchedule::Pass, this),
-                    std::bind_front(&MemberSchedule::BeforePass, this));
-  }
-  void Stop() override {
-    if (saving_) saving_->Stop();
-  }
-  // On the main loop, while no pass runs.
-  void BeforePass() {
-    if (!std::exchange(changed_, false)) return;
-    wanted_ = config_;
-    last_whole_seconds_ = 0;
-  }
+class ScheduledBackups final : public ScheduledWork {
+ public:
+  ScheduledBackups(const frontend::Process& process, const config::BackupConfig& config,
+                   std::shared_ptr<ScheduleNews> news)
+      : repository_(process.env.files, config, process.config.data_dir + "/member/repository"),
+        schedule_(config.schedule, std::move(news)) {}
 
-  // On the job's thread.
-  Status Pass(Cluster& cluster, MemberJob::Turn& turn) {
-    if (std::optional<config::BackupConfig> wanted = std::exchange(wanted_, std::nullopt)) {
-      present_.reset();
-      if (!wanted->access.place.empty()) present_.emplace(files_, note_, *std::move(wanted));
-    }
-    if (!present_) {
-      turn.pause = std::chrono::hours(24);
-      return OkStatus();
-    }
+  Status Pass(Cluster& cluster, MemberJob::Turn& turn) override {
     // A member that has just started could only report a failure.
     had_leader_ = had_leader_ || turn.has_leader;
     if (!had_leader_) return OkStatus();
+    return repository_.With(cluster, [&](const Repository& repository) {
+      Status status = schedule_.Look(cluster, repository, turn.rank);
+      turn.pause = schedule_.pause();
+      return status;
+    });
+  }
+
+ private:
+  ScheduledRepository repository_;
+  Schedule schedule_;
+  bool had_leader_ = false;
+};
+
+// Runs the Caretaker after this member's backups.
+class ScheduledCare final : public ScheduledWork {
+ public:
+  ScheduledCare(env::FileSystem& files, const config::BackupConfig& config,
+                std::shared_ptr<const ScheduleNews> news)
+      : repository_(files, config),
+        caretaker_(config.schedule),
+        news_(std::move(news)),
+        every_(env::seconds(config.schedule.every_seconds)) {}
+
+  Status Pass(Cluster& cluster, MemberJob::Turn& turn) override {
+    if (const uint64_t attempts = news_->attempts; std::exchange(attempts_, attempts) != attempts) {
+      outcome_ = repository_.With(cluster, [&](const Repository& repository) {
+        return caretaker_.Run(cluster, repository);
+      });
+    }
+    if (!news_->has_turn) outcome_ = OkStatus();
+    // Each pass that returns an error counts as a failure.
+    turn.pause = std::min<env::Duration>(outcome_.ok() ? every_ / 4 : every_,
+                                         env::seconds(outcome_.ok() ? 5 : 300));
+    return outcome_;
+  }
+
+ private:
+  ScheduledRepository repository_;
+  Caretaker caretaker_;
+  const std::shared_ptr<const ScheduleNews> news_;
+  const env::Duration every_;
+  uint64_t attempts_ = 0;
+  Status outcome_;
+};
+
+// A job whose work changes with the settings.
+class ScheduledJob {
+ public:
+  ScheduledJob(const frontend::Process& process, const char* name)
+      : job_(process, name, std::bind_front(&ScheduledJob::Pass, this), [this] {
+          if (wanted_) handed_ = std::exchange(wanted_, std::nullopt);
+        }) {}
+
+  // Null: there is none.
+  void Use(std::unique_ptr<ScheduledWork> work) {
+    wanted_ = std::move(work);
+    job_.Restart();
+  }
+  MemberJob& job() { return job_; }
+  uint64_t failures() const { return failures_; }
+
+ private:
+  Status Pass(Cluster& cluster, MemberJob::Turn& turn) {
+    if (auto handed = std::exchange(handed_, std::nullopt)) present_ = *std::move(handed);
+    if (present_ == nullptr) {
+      turn.pause = std::chrono::hours(24);
+      return OkStatus();
+    }
     Status status = present_->Pass(cluster, turn);
     if (!status.ok() && !cluster.stops()) ++failures_;
-    last_whole_seconds_ = present_->last_whole_seconds();
     return status;
   }
 
+  std::optional<std::unique_ptr<ScheduledWork>> wanted_;  // the main loop's
+  std::optional<std::unique_ptr<ScheduledWork>> handed_;  // the job's while a pass runs
+  std::unique_ptr<ScheduledWork> present_;                // likewise
+  std::atomic<uint64_t> failures_ = 0;
+  MemberJob job_;
+};
+
+class MemberSchedule final : public Scheduling {
+ public:
+  explicit MemberSchedule(const frontend::Process& process)
+      : process_(process), watch_(0, process.env.executor.Now()) {}
+
+  void Use(config::BackupConfig config) override {
+    config_ = std::move(config);
+    config_.schedule.member = process_.name;
+    news_ = std::make_shared<ScheduleNews>();
+    watch_ = ScheduleWatch(config_.schedule.every_seconds, process_.env.executor.Now());
+    if (is_on() && saving_ == nullptr) {
+      saving_ = std::make_unique<ScheduledJob>(process_, kBackupJob);
+      caring_ = std::make_unique<ScheduledJob>(process_, kCareJob);
+    }
+    if (saving_ == nullptr) return;
+    saving_->Use(is_on() ? std::make_unique<ScheduledBackups>(process_, config_, news_) : nullptr);
+    caring_->Use(is_on() ? std::make_unique<ScheduledCare>(process_.env.files, config_, news_)
+                         : nullptr);
+  }
+
+  void Stop() override {
+    if (saving_ == nullptr) return;
+    saving_->job().Stop();
+    caring_->job().Stop();
+  }
+
   void Describe(cairnpb::Vitals* vitals) const override {
-    if (is_on()) saving_->Describe(vitals);
-    const auto silence = watch_.Observe(last_whole_seconds_, executor_.Now());
+    if (!is_on()) return;
+    saving_->job().Describe(vitals);
+    caring_->job().Describe(vitals);
+    if (const uint64_t packs = news_->damaged_packs; packs > 0) {
+      background::JobReport damage;
+      damage.name = kDamageJob;
+      damage.done = packs;
+      monitor::AddBackground({damage}, vitals);
+    }
+    const int64_t last_whole = news_->last_whole_seconds;  // before its age, which is set first
+    const auto silence =
+        watch_.Observe(last_whole, process_.env.executor.Now(), news_->age_seconds);
     if (!silence) return;
     background::JobReport late;
     late.name = kLateJob;
@@ -124,36 +208,43 @@ class MemberSchedule final : public Scheduling {
         "no whole backup for " + monitor::Span(static_cast<uint64_t>(*silence / env::seconds(1)));
     monitor::AddBackground({late}, vitals);
   }
+
   void AddConsoleCalls(frontend::ConsoleCalls& calls) const override {
-    AddBackupCalls(files_, config_, calls);
+    AddBackupCalls(process_.env.files, config_, calls);
   }
+
   void AddMetrics(frontend::MetricsText* page) const override {
+    const uint64_t failures = saving_ == nullptr ? 0 : saving_->failures() + caring_->failures();
     page->Gauge("cairn_backup_interval_seconds", "The value of --backup-every; 0: no schedule",
                 static_cast<double>(config_.schedule.every_seconds));
     page->Gauge("cairn_backup_scheduled_timestamp_seconds",
                 "Unix time at which the last complete scheduled backup began; 0: none known",
-                static_cast<double>(last_whole_seconds_));
+                static_cast<double>(news_->last_whole_seconds));
+    page->Gauge("cairn_backup_damaged_files",
+                "Files of the schedule's repository that a check has found damaged or missing",
+                static_cast<double>(news_->damaged_packs));
     page->Counter("cairn_backup_failures_total",
                   "Failures of this member's schedule, including incomplete backups and pruning",
-                  static_cast<double>(failures_));
+                  static_cast<double>(failures));
   }
 
  private:
+  bool is_on() const { return !config_.access.place.empty(); }
+
   const frontend::Process process_;  // its `http` is gone
-  env::FileSystem& files_;
-  env::Executor& executor_;
-  const std::string member_, note_;
-  // These are the main loop's.
   config::BackupConfig config_;
-  bool changed_ = false;
+  std::shared_ptr<ScheduleNews> news_ = std::make_shared<ScheduleNews>();
   mutable ScheduleWatch watch_;
-  // These are the job's while a pass runs.
-  std::optional<config::BackupConfig> wanted_;
-  std::optional<ScheduledRepository> present_;
-  bool had_leader_ = false;
-  std::atomic<int64_t> last_whole_seconds_ = 0, failures_ = 0;
-  std::optional<MemberJob> saving_;  // from the first schedule on
+  std::unique_ptr<ScheduledJob> saving_, caring_;  // from the first schedule on
 };
+
+// The first member's that has failed, or whose news it is.
+const cairnpb::BackgroundJob* JobIn(const cairnpb::Report& report, std::string_view name) {
+  for (const cairnpb::BackgroundJob& job : report.background()) {
+    if (job.name() == name && (job.failures() > 0 || name == kDamageJob)) return &job;
+  }
+  return nullptr;
+}
 
 }  // namespace
 
@@ -162,25 +253,36 @@ std::unique_ptr<Scheduling> Scheduling::Make(const frontend::Process& process) {
 }
 
 void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
-  for (const cairnpb::BackgroundJob& job : report.background()) {
-    if (job.name() != kBackupJob || job.failures() == 0) continue;
-    return risks->push_back(
+  constexpr char kPage[] = "docs/operating/backup.md#on-a-schedule";
+  const auto* backup = JobIn(report, kBackupJob);
+  if (const auto* job = backup != nullptr ? backup : JobIn(report, kCareJob)) {
+    risks->push_back(
         {"backups fail",
          "",
          {cairnpb::Problem::WARNING, "backup_fails",
-          "The last backup or prune on " + job.member() + " has failed: " + job.error() + ".",
+          (job == backup ? "The last backup on " : "The last prune or check on ") + job->member() +
+              " has failed: " + job->error() + ".",
           "Fix the cause. The member retries a backup within five minutes, and a prune after a "
           "later backup.",
-          "docs/operating/backup.md#on-a-schedule"}});
-  }
-  for (const cairnpb::BackgroundJob& job : report.background()) {
-    if (job.name() != kLateJob) continue;
-    return risks->push_back(
+          kPage}});
+  } else if (const auto* late = JobIn(report, kLateJob)) {
+    risks->push_back(
         {"backups are late",
          "",
-         {cairnpb::Problem::WARNING, "backup_late", job.member() + " has seen " + job.error() + ".",
+         {cairnpb::Problem::WARNING, "backup_late",
+          late->member() + " has seen " + late->error() + ".",
           "Check that the repository answers. If backups take this long, raise --backup-every.",
-          "docs/operating/backup.md#on-a-schedule"}});
+          kPage}});
+  }
+  if (const auto* job = JobIn(report, kDamageJob)) {
+    risks->push_back(
+        {"the repository has damaged files",
+         "",
+         {cairnpb::Problem::NOTE, "backup_damaged",
+          "The repository has " + monitor::Counted(job->done(), "damaged file", "damaged files") +
+              ". New backups do without them.",
+          "Look after its storage. `cairn repository ls` shows the older backups that they spoil.",
+          "docs/operating/backup.md#check-and-prune"}});
   }
 }
 
