@@ -1,15 +1,18 @@
 #include "src/objects/backup/block_calls.h"
 
+#include <absl/algorithm/container.h>
+
 #include <map>
 #include <optional>
 #include <utility>
 
 #include "src/base/invalid.h"
 #include "src/cluster/membership/majority_clock.h"
+#include "src/objects/backup/refill_plan.h"
 #include "src/objects/backup/steps.h"
 #include "src/objects/block_ranges.h"
 #include "src/objects/catalog/reads.h"
-#include "src/objects/chain/filler.h"
+#include "src/objects/ledger/ledger.h"
 
 namespace cairn::objects {
 namespace {
@@ -64,7 +67,9 @@ env::Routine<Status> HoldBlocks(ManagerContext& context, const blockspb::HoldReq
 }
 
 Result<std::string> AnswerHold(mvcc::Store& store, const blockspb::HoldRequest& request) {
-  if (request.bucket().empty()) return std::string();
+  blockspb::HoldReply reply;
+  reply.set_last_extent(ReadLedgerState(store).last_id());
+  if (request.bucket().empty()) return reply.SerializeAsString();
   catalogpb::Read read;
   read.mutable_caller()->set_is_operator(true);
   read.set_bucket(request.bucket());
@@ -72,7 +77,6 @@ Result<std::string> AnswerHold(mvcc::Store& store, const blockspb::HoldRequest& 
   read.mutable_get()->set_head(true);
   const Result<catalogpb::ReadReply> found = ReadAtOnce(store, read);
   if (!found.ok()) return found.status();
-  blockspb::HoldReply reply;
   reply.set_has_object(found->outcome() == catalogpb::OK);
   return reply.SerializeAsString();
 }
@@ -80,10 +84,49 @@ Result<std::string> AnswerHold(mvcc::Store& store, const blockspb::HoldRequest& 
 // The collector has counted its live blocks since it last lost a reference.
 bool IsFullyLive(const pb::ExtentRecord& extent) {
   return extent.session() == 0 && !extent.waiting() && extent.blocks() > 0 &&
-         extent.live_blocks() == extent.blocks();
+         extent.live_blocks() == extent.blocks() && extent.removed_bytes() == extent.swept_bytes();
 }
 
-env::Routine<Result<std::string>> ListBlocks(ManagerContext& context,
+void AddNear(uint64_t disk, const NodeRecords& nodes, blockspb::Blocks* to) {
+  const FoundDisk found = FindDisk(nodes, disk);
+  if (found.up() && !absl::c_linear_search(to->near(), found.node->name()))
+    to->add_near(found.node->name());
+}
+
+void DescribeLacking(const pb::ExtentRecord& extent, const std::vector<BlockRange>& live,
+                     const RefillPlanner& planner, const NodeRecords& nodes,
+                     const BlockTools& tools, blockspb::Blocks* to) {
+  if (const Result<RefillPlan> plan = planner.Plan(extent, live); plan.ok()) {
+    for (const uint64_t disk : plan->disks) AddNear(disk, nodes, to);
+  }
+  const auto kept = tools.kept.find({to->extent(), to->random()});
+  if (kept == tools.kept.end() || PlacesThatAreUp(extent, nodes, tools.node).empty()) return;
+  for (const BlockRange range : CommonBlocks(kept->second, live)) {
+    to->add_kept(range.begin);
+    to->add_kept(range.end);
+  }
+}
+
+// At most one more than a page takes.
+env::Routine<Result<std::vector<uint64_t>>> ExtentsToList(ManagerContext& context,
+                                                          const blockspb::ListRequest& request) {
+  std::vector<uint64_t> numbers(request.only().begin(), request.only().end());
+  if (!numbers.empty()) {
+    if (request.lacking() || !absl::c_is_sorted(numbers)) co_return MalformedBlockCall();
+    numbers.resize(std::min(numbers.size(), kListedExtents + 1));
+    co_return numbers;
+  }
+  const auto key = [&](uint64_t number) {
+    return request.lacking() ? LedgerKey::Weak(0, number) : LedgerKey::Extent(number);
+  };
+  background::Pages page = context.Keys(key(request.from()), key(UINT64_MAX), kListedExtents + 1);
+  co_await page.Next();
+  if (!page.status().ok()) co_return page.status();
+  for (const auto& record : page) numbers.push_back(LedgerKey::LastNumber(record.key));
+  co_return numbers;
+}
+
+env::Routine<Result<std::string>> ListBlocks(ManagerContext& context, const BlockTools& tools,
                                              const blockspb::ListRequest& request,
                                              const Status& reclaimed) {
   Status status = co_await LookAfresh(context);
@@ -93,18 +136,16 @@ env::Routine<Result<std::string>> ListBlocks(ManagerContext& context,
   blockspb::ListReply reply;
   reply.set_last_extent(context.state().last_id());
   reply.set_named_bytes(context.state().named_bytes());
-  const auto key = [&](uint64_t number) {
-    return request.lacking() ? LedgerKey::Weak(0, number) : LedgerKey::Extent(number);
-  };
-  background::Pages page = context.Keys(key(request.from()), key(UINT64_MAX), kListedExtents);
-  co_await page.Next();
-  if (!page.status().ok()) co_return page.status();
-  if (page.size() == kListedExtents) reply.set_next(LedgerKey::LastNumber(page.back().key) + 1);
+  reply.set_filtered(!request.only().empty());
+  const Result<std::vector<uint64_t>> numbers = co_await ExtentsToList(context, request);
+  if (!numbers.ok()) co_return numbers.status();
+  std::optional<RefillPlanner> planner;
+  if (request.lacking() && !numbers->empty()) planner.emplace(context.state(), context.nodes());
   uint64_t references = 0;
   pb::ExtentRecord extent;
-  for (const auto& record : page) {
-    const uint64_t number = LedgerKey::LastNumber(record.key);
-    if (references >= kListedReferences) {
+  for (size_t i = 0; i < numbers->size(); ++i) {
+    const uint64_t number = (*numbers)[i];
+    if (references >= kListedReferences || i == kListedExtents) {
       reply.set_next(number);
       break;
     }
@@ -117,7 +158,15 @@ env::Routine<Result<std::string>> ListBlocks(ManagerContext& context,
       live = co_await context.ReadLiveBlocks(number);
     }
     if (!live.ok()) co_return live.status();
-    if (!live->empty()) SetBlocks({number, extent.random()}, *live, reply.add_extents());
+    if (live->empty()) continue;
+    blockspb::Blocks* const listed = reply.add_extents();
+    SetBlocks({number, extent.random()}, *live, listed);
+    if (planner) {
+      DescribeLacking(extent, *live, *planner, context.nodes(), tools, listed);
+    } else {
+      for (const pb::Copy& copy : ReadableCopies(extent))
+        AddNear(copy.disk(), context.nodes(), listed);
+    }
   }
   co_return reply.SerializeAsString();
 }
@@ -159,48 +208,59 @@ env::Routine<Status> SetHold(ManagerContext& context, uint64_t id, uint32_t seco
 }
 
 struct BlockCalls::State {
-  State(Manager::Parts given, Port& port, std::string name)
-      : parts(std::move(given)), node(std::move(name)), fetcher(port, nullptr), caller(port) {}
+  using Reply = env::Routine<Result<std::string>>;
 
+  State(Manager::Parts given, Port& port, std::string name, BackupLoops loops)
+      : parts(std::move(given)),
+        tools{std::move(name), Caller(port), BlockMovers(port, std::move(loops))} {}
+
+  // NOLINTBEGIN(performance-unnecessary-value-param): these routines outlast their callers
   // `bytes` are valid until the first wait.
-  env::Routine<Result<std::string>> Handle(Kind kind, std::string_view bytes,
-                                           const Status& reclaimed) {
+  Reply Handle(Kind kind, std::string_view bytes, Status reclaimed) {
     ManagerContext context(parts, {});
     blockspb::ListRequest list;
     if (kind == Kind::kList && ParseRecord(bytes, &list))
-      co_return co_await ListBlocks(context, list, reclaimed);
+      co_return co_await ListBlocks(context, tools, list, reclaimed);
     blockspb::Blocks blocks;
     if (kind == Kind::kRead && ParseRecord(bytes, &blocks))
-      co_return co_await ReadBlocks(context, fetcher, node, blocks);
-    Status status = MalformedBlockCall();
+      co_return co_await ReadBlocks(context, tools, blocks);
     blockspb::HoldRequest hold;
-    if (kind == Kind::kHold && ParseRecord(bytes, &hold)) {
-      status = co_await HoldBlocks(context, hold);
-      if (status.ok()) co_return AnswerHold(parts.store, hold);
-    }
-    blockspb::RefillRequest refill;
-    if (kind == Kind::kRefill && ParseRecord(bytes, &refill))
-      status = co_await RefillExtent(context, caller, refill);
-    if (!status.ok()) co_return status;
-    co_return std::string();
+    if (kind != Kind::kHold || !ParseRecord(bytes, &hold)) co_return MalformedBlockCall();
+    const Status held = co_await HoldBlocks(context, hold);
+    if (!held.ok()) co_return held;
+    co_return AnswerHold(parts.store, hold);
   }
 
-  env::Routine<> Run(uint64_t call, Kind kind, std::string_view bytes, Status reclaimed) {
-    Result<std::string> reply = co_await Handle(kind, bytes, reclaimed);
-    answers.extract(call).mapped()(std::move(reply));
+  Reply HandleRefill(std::shared_ptr<const blockspb::RefillRequest> request) {
+    ManagerContext context(parts, {});
+    const Status filled = co_await RefillExtent(context, tools, request);
+    if (!filled.ok()) co_return filled;
+    co_return std::string();
+  }
+  // NOLINTEND(performance-unnecessary-value-param)
+
+  void Begin(Reply reply, Answer answer) {
+    if (calls.size() >= kMaxBlockCalls)
+      return answer(Status(StatusCode::kUnavailable, "too many backups and restores run"));
+    const uint64_t call = ++last_call;
+    answers[call] = std::move(answer);
+    calls.Start(call, Run(call, std::move(reply)));
+  }
+
+  env::Routine<> Run(uint64_t call, Reply reply) {
+    Result<std::string> bytes = co_await reply;
+    answers.extract(call).mapped()(std::move(bytes));
   }
 
   const Manager::Parts parts;
-  const std::string node;
-  Fetcher fetcher;  // that of repairs: it reports no damage, and yields to clients
-  Caller caller;
+  BlockTools tools;
   uint64_t last_call = 0;
   std::map<uint64_t, Answer> answers;
   env::RoutineSet<uint64_t> calls;
 };
 
-BlockCalls::BlockCalls(Manager::Parts parts, Port& port, std::string node)
-    : state_(std::make_unique<State>(std::move(parts), port, std::move(node))) {}
+BlockCalls::BlockCalls(Manager::Parts parts, Port& port, std::string node, BackupLoops loops)
+    : state_(std::make_unique<State>(std::move(parts), port, std::move(node), std::move(loops))) {}
 
 BlockCalls::~BlockCalls() {
   for (auto& [call, answer] : state_->answers) {
@@ -213,11 +273,15 @@ BlockCalls::~BlockCalls() {
 
 void BlockCalls::Serve(Kind kind, std::string_view request, const Status& reclaimed,
                        Answer answer) {
-  if (state_->calls.size() >= kMaxBlockCalls)
-    return answer(Status(StatusCode::kUnavailable, "too many backups and restores run"));
-  const uint64_t call = ++state_->last_call;
-  state_->answers[call] = std::move(answer);
-  state_->calls.Start(call, state_->Run(call, kind, request, reclaimed));
+  if (kind != Kind::kRefill)
+    return state_->Begin(state_->Handle(kind, request, reclaimed), std::move(answer));
+  auto refill = std::make_shared<blockspb::RefillRequest>();
+  if (!ParseRecord(request, refill.get())) return answer(MalformedBlockCall());
+  Refill(std::move(refill), std::move(answer));
+}
+
+void BlockCalls::Refill(std::shared_ptr<const blockspb::RefillRequest> request, Answer answer) {
+  state_->Begin(state_->HandleRefill(std::move(request)), std::move(answer));
 }
 
 }  // namespace cairn::objects

@@ -1,7 +1,9 @@
-// BlockCalls: serves the calls of proto/cairn/blocks.proto on one member's main loop. It need not
-// lead or have disks. It keeps nothing between calls, so a caller may go on at another member.
+// BlockCalls: serves the calls of proto/cairn/blocks.proto on one member. It need not lead or have
+// disks. It reads and changes the records on the main loop, and leaves the bytes to side loops. A
+// caller may go on at another member, but then begins a half-filled stripe again.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -11,7 +13,23 @@
 #include "src/objects/chain/port.h"
 #include "src/objects/manager/manager.h"
 
+namespace cairn::blockspb {
+class RefillRequest;
+}
+namespace cairn::env {
+struct Env;
+class Loops;
+}  // namespace cairn::env
+
 namespace cairn::objects {
+
+struct BackupLoops {
+  env::Loops& source;
+  size_t count = 1;
+  // As in NodeOptions.
+  std::function<Result<std::unique_ptr<env::Network>>(const env::Env&)> wrap;
+  std::function<bridge::Routes()> routes;
+};
 
 class BlockCalls {
  public:
@@ -19,13 +37,15 @@ class BlockCalls {
   using Answer = std::function<void(Result<std::string>)>;
 
   // `node` is the name of this member, whose disks are read first.
-  BlockCalls(Manager::Parts parts, Port& port, std::string node);
+  BlockCalls(Manager::Parts parts, Port& port, std::string node, BackupLoops loops);
   // Open calls get Unavailable.
   ~BlockCalls();
 
   // `reclaimed` says whether all tenants have claimed their bytes since a restore. `answer` may run
   // inside this call.
   void Serve(Kind kind, std::string_view request, const Status& reclaimed, Answer answer);
+  // The same for a caller in this process. The main loop then does not even copy the bytes.
+  void Refill(std::shared_ptr<const blockspb::RefillRequest> request, Answer answer);
 
  private:
   struct State;

@@ -2,12 +2,14 @@
 
 #include <gtest/gtest.h>
 
+#include <deque>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "src/objects/backup/steps.h"
 #include "src/objects/ledger/slices.h"
+#include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/figures.h"
 #include "src/objects/node/node_harness.h"
 
@@ -27,7 +29,8 @@ class BlockCallsTest : public testing::Test, public NodesBase {
       options.manager.trash_time = env::seconds(1);
       options.disks = {disk_};
       options.writes = i != kDiskless;
-      if (i == kDiskless) options.disks.clear();
+      if (i == kDiskless && !third_disk_) options.disks.clear();
+      options.backup_loops = &loops_.emplace_back(*hosts_[i]->process());
     };
   }
   ~BlockCallsTest() override { End(); }
@@ -54,9 +57,9 @@ class BlockCallsTest : public testing::Test, public NodesBase {
         0, [&](const Writer& writer, auto done) { writer.client.Write(write, std::move(done)); });
     ASSERT_EQ(reply->outcome(), catalogpb::OK);
   }
-  void Put(char name) {
+  void Put(char name, uint32_t blocks = kEach) {
     std::string bytes;
-    for (uint32_t i = 0; i < kEach; ++i)
+    for (uint32_t i = 0; i < blocks; ++i)
       bytes.append(kBlockDataBytes, static_cast<char>(name + 3 * i));
     data_ += bytes;
     std::unique_ptr<Upload> upload;
@@ -121,7 +124,10 @@ class BlockCallsTest : public testing::Test, public NodesBase {
     }
     blockspb::ListReply reply;
     EXPECT_TRUE(reply.ParseFromString(*bytes));
-    return reply.extents().empty() ? std::vector<BlockRange>() : *RangesOf(reply.extents(0));
+    std::vector<BlockRange> ranges;
+    for (int i = 0; !reply.extents().empty() && i < reply.extents(0).bounds_size(); i += 2)
+      ranges.push_back({reply.extents(0).bounds(i), reply.extents(0).bounds(i + 1)});
+    return ranges;
   }
   Result<blockspb::ReadReply> Read(BlockRange range = {0, 3 * kEach}) {
     blockspb::Blocks request;
@@ -138,7 +144,9 @@ class BlockCallsTest : public testing::Test, public NodesBase {
     request.set_filling(filling);
     request.set_number(number);
     SetBlocks(extent_, {range}, request.mutable_blocks());
-    request.set_data(DataOf(range));
+    if (!kept_) request.set_data(DataOf(range));
+    request.set_kept(kept_);
+    request.set_may_code(may_code_);
     request.set_last(last);
     return Call(Kind::kRefill, request, at).status().code();
   }
@@ -161,6 +169,32 @@ class BlockCallsTest : public testing::Test, public NodesBase {
     }
   }
 
+  // Afterwards the extent has 390 blocks, of which [90, 150) are dead, and three new disks.
+  void LoseAnExtentThatIsWorthCoding() {
+    for (const char name : {'d', 'e', 'f', 'g', 'h', 'i'}) Put(name, 60);
+    Delete("e");
+    pb::LedgerCommand command;
+    *command.mutable_coding() = UsualCoding();
+    command.mutable_coding()->set_scheme(Scheme{2, 1}.code());
+    command.mutable_coding()->set_least_blocks(1);
+    ASSERT_TRUE(Await<std::string>(0, [&](const Writer& writer, auto done) {
+                  writer.client.Propose(EncodeCommand(command), std::move(done));
+                }).ok());
+    world_.RunFor(env::seconds(10));
+    ASSERT_EQ(List(false), (std::vector<BlockRange>{{0, 90}, {150, 390}}));
+    third_disk_ = may_code_ = true;
+    Restart("/new");
+    ASSERT_FALSE(List(true).empty());
+  }
+  pb::ExtentRecord record() {
+    pb::ExtentRecord extent;
+    EXPECT_TRUE(
+        *ReadRecord(StoreOf(kDiskless)->store(), LedgerKey::Extent(extent_.number), &extent));
+    return extent;
+  }
+
+  std::deque<env::sim::SimLoops> loops_;
+  bool third_disk_ = false, may_code_ = false, kept_ = false;
   std::string disk_ = "/disk", data_;
   ExtentId extent_;
 };
@@ -252,6 +286,73 @@ TEST_F(BlockCallsTest, LostBlocksHarmOnlyTheirObjectsAndComeBackOneByOne) {
   EXPECT_TRUE(List(true).empty());
   EXPECT_EQ(Read()->data(), data_);
   EXPECT_TRUE(Until([&] { return figures().missing_copies == 0; }));
+}
+
+TEST_F(BlockCallsTest, ItListsSingleExtentsAndTheirNodes) {
+  blockspb::ListRequest request;
+  for (const uint64_t number : {extent_.number, extent_.number + 1000}) request.add_only(number);
+  request.set_from(extent_.number + 1);
+  blockspb::ListReply reply;
+  ASSERT_TRUE(reply.ParseFromString(*Call(Kind::kList, request)));
+  EXPECT_TRUE(reply.filtered());
+  ASSERT_EQ(reply.extents_size(), 1);
+  EXPECT_EQ(reply.extents(0).near_size(), 2);
+  request.add_only(1);
+  EXPECT_EQ(Call(Kind::kList, request).status().code(), StatusCode::kInvalidArgument);
+}
+
+TEST_F(BlockCallsTest, KeptBlocksComeFromDamagedCopies) {
+  EXPECT_TRUE(List(true).empty());
+  DamageEverywhere(25);
+  EXPECT_EQ(Read()->lost(), 1u);
+  EXPECT_FALSE(List(true).empty());
+  kept_ = true;
+  EXPECT_EQ(Refill(1, 0, {0, 26}, false), StatusCode::kAborted);
+  EXPECT_EQ(Refill(1, 0, {0, 20}, false), StatusCode::kOk);
+  kept_ = false;
+  EXPECT_EQ(Refill(1, 1, {20, 30}, true), StatusCode::kOk);
+  EXPECT_EQ(Read()->data(), data_);
+}
+
+TEST_F(BlockCallsTest, ARefilledStripeOutlastsRivalsPowerLossAndThenAnyDisk) {
+  ASSERT_NO_FATAL_FAILURE(LoseAnExtentThatIsWorthCoding());
+  EXPECT_EQ(Refill(1, 0, {0, 90}, false), StatusCode::kOk);
+  EXPECT_EQ(Refill(2, 0, {0, 90}, false, 0), StatusCode::kAborted);
+  EXPECT_EQ(Refill(1, 1, {150, 300}, false, 0), StatusCode::kAborted);
+  EXPECT_EQ(Refill(1, 1, {150, 300}, false), StatusCode::kOk);
+  Restart("/new");
+  EXPECT_FALSE(List(true).empty());
+  EXPECT_EQ(Refill(1, 2, {300, 390}, true), StatusCode::kAborted);
+  EXPECT_EQ(Refill(3, 0, {0, 90}, false), StatusCode::kOk);
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(Refill(3, 1, {150, 300}, false), StatusCode::kOk);
+  EXPECT_EQ(Refill(3, 2, {300, 390}, true), StatusCode::kOk);
+  EXPECT_EQ(SchemeOf(record()), (Scheme{2, 1}));
+  EXPECT_EQ(GoodCopies(record()), 2u);
+  for (size_t down = 0; down < kMembers; ++down) {
+    Kill(down, env::sim::CrashKind::kPower);
+    world_.RunFor(env::seconds(10));
+    for (const BlockRange range : {BlockRange{0, 90}, BlockRange{150, 390}}) {
+      blockspb::Blocks request;
+      SetBlocks(extent_, {range}, &request);
+      blockspb::ReadReply reply;
+      ASSERT_TRUE(reply.ParseFromString(*Call(Kind::kRead, request, (down + 1) % kMembers)));
+      EXPECT_TRUE(reply.data() == DataOf(range)) << down;
+    }
+    Restart("/new");
+    ASSERT_TRUE(Until([&] { return figures().missing_copies == 0; }));
+  }
+}
+
+TEST_F(BlockCallsTest, AStripeThatLacksBlocksNeverCountsAndMakesWayForACopy) {
+  ASSERT_NO_FATAL_FAILURE(LoseAnExtentThatIsWorthCoding());
+  EXPECT_EQ(Refill(1, 0, {0, 90}, true), StatusCode::kAborted);
+  EXPECT_EQ(GoodCopies(record()), 0u);
+  EXPECT_EQ(Refill(2, 0, {0, 90}, false), StatusCode::kOk);
+  may_code_ = false;
+  EXPECT_EQ(Refill(2, 0, {0, 90}, false), StatusCode::kOk);
+  EXPECT_EQ(Refill(2, 1, {150, 390}, true), StatusCode::kOk);
+  EXPECT_FALSE(record().has_stripe());
+  EXPECT_TRUE(Read({150, 390})->data() == DataOf({150, 390}));
 }
 
 }  // namespace

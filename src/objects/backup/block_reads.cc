@@ -1,8 +1,4 @@
-#include <algorithm>
-#include <deque>
-#include <map>
 #include <memory>
-#include <numeric>
 #include <utility>
 
 #include "src/base/wire.h"
@@ -16,64 +12,6 @@ namespace {
 
 // Copies may move while they are read.
 constexpr int kBlockReadAttempts = 4;
-
-using BlockRuns = std::map<uint32_t, SharedBytes>;  // by their first block
-
-std::vector<BlockRange> RangesIn(const BlockRuns& runs) {
-  std::vector<BlockRange> ranges;
-  for (const auto& [first, run] : runs) AppendRange({first, first + BlocksIn(run.size())}, &ranges);
-  return ranges;
-}
-
-std::vector<Place> PlacesThatAreUp(const pb::ExtentRecord& extent, const NodeRecords& nodes,
-                                   const std::string& own) {
-  std::vector<Place> places;
-  for (const pb::Copy& copy : ReadableCopies(extent)) {
-    const FoundDisk found = FindDisk(nodes, copy.disk());
-    if (!found.up()) continue;
-    const bool first = found.node->name() == own && copy.state() == pb::Copy::GOOD;
-    places.insert(first ? places.begin() : places.end(), PlaceOf(copy, nodes));
-  }
-  return places;
-}
-
-// `narrows`: it also finds the good blocks beside bad ones. An error: some copy has not answered.
-env::Routine<Status> FetchRuns(Fetcher& fetcher, const Chain& sources,
-                               const std::vector<BlockRange>& wanted, bool narrows,
-                               BlockRuns* runs) {
-  struct Asked {
-    BlockRange blocks;
-    env::Future<Result<SharedBytes>> bytes;
-    std::shared_ptr<Fetcher::Fetch> fetch;
-  };
-  if (sources.places.empty()) co_return OkStatus();
-  const auto chain = std::make_shared<const Chain>(sources);
-  std::deque<Asked> asked;
-  const auto ask = [&](BlockRange blocks) {
-    Asked& one = asked.emplace_back();
-    one.blocks = blocks;
-    one.fetch = fetcher.Start(chain, blocks, one.bytes.Setter());
-  };
-  for (const BlockRange range : wanted) {
-    for (uint32_t first = range.begin; first < range.end; first += kMaxFrameBlocks)
-      ask({first, std::min(range.end, first + kMaxFrameBlocks)});
-  }
-  Status silence;
-  for (; !asked.empty(); asked.pop_front()) {
-    const Asked& first = asked.front();
-    Result<SharedBytes> bytes = co_await first.bytes;
-    const uint32_t middle = std::midpoint(first.blocks.begin, first.blocks.end);
-    if (bytes.ok()) {
-      runs->emplace(first.blocks.begin, *std::move(bytes));
-    } else if (bytes.status().code() != StatusCode::kDataLoss) {
-      silence = bytes.status();
-    } else if (narrows && middle > first.blocks.begin) {
-      ask({first.blocks.begin, middle});
-      ask({middle, first.blocks.end});
-    }
-  }
-  co_return silence;
-}
 
 // The field `data` is written in place, which saves a copy of all bytes.
 std::string EncodeReadReply(ExtentId extent, const BlockRuns& runs, uint32_t lost) {
@@ -100,25 +38,64 @@ Result<pb::ExtentRecord> RecordOf(const ManagerContext& context, ExtentId id) {
   return *found && extent.random() == id.random ? extent : pb::ExtentRecord();
 }
 
+// A mover has it while the main loop waits.
+struct BlockRead {
+  Chain sources;
+  std::vector<BlockRange> missing;
+  bool narrows = false;
+  bool final = false;  // fetch no more
+  uint32_t lost = 0;
+  BlockRuns runs = {};
+  std::string reply = {};  // once it is final, or nothing is missing
+};
+
+env::Routine<Status> AdvanceRead(BlockMover& mover, BlockRead& read) {
+  Status answered;
+  if (!read.final)
+    answered = co_await mover.Fetch(read.sources, read.missing, read.narrows, &read.runs);
+  read.missing = BlocksWithout(read.missing, RangesIn(read.runs));
+  if (read.final || read.missing.empty())
+    read.reply = EncodeReadReply(read.sources.extent, read.runs, read.lost);
+  co_return answered;
+}
+
+env::Future<Status> AdvanceAside(BlockTools& tools, const std::shared_ptr<BlockRead>& read) {
+  return tools.movers.Run(++tools.reads,
+                          [read](BlockMover& mover) { return AdvanceRead(mover, *read); });
+}
+
 }  // namespace
+
+std::vector<Place> PlacesThatAreUp(const pb::ExtentRecord& extent, const NodeRecords& nodes,
+                                   const std::string& own) {
+  std::vector<Place> places;
+  for (const pb::Copy& copy : ReadableCopies(extent)) {
+    const FoundDisk found = FindDisk(nodes, copy.disk());
+    if (!found.up()) continue;
+    const bool first = found.node->name() == own && copy.state() == pb::Copy::GOOD;
+    places.insert(first ? places.begin() : places.end(), PlaceOf(copy, nodes));
+  }
+  return places;
+}
 
 // A block with the right checksum is right, however old the records are. Only one that is absent
 // needs a fresh look: if it was freed, its references went first.
-env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, Fetcher& fetcher,
-                                             const std::string& node,
+env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, BlockTools& tools,
                                              const blockspb::Blocks& request) {
-  Result<std::vector<BlockRange>> missing = RangesOf(request);
-  if (!missing.ok()) co_return missing.status();
+  const Result<std::vector<BlockRange>> wanted = RangesOf(request);
+  if (!wanted.ok()) co_return wanted.status();
   const ExtentId id{request.extent(), request.random()};
   context.Observe();
   Result<pb::ExtentRecord> extent = RecordOf(context, id);
   if (!extent.ok()) co_return extent.status();
-  BlockRuns runs;
-  for (int attempt = 0; attempt < kBlockReadAttempts; ++attempt) {
-    const Chain sources{id, PlacesThatAreUp(*extent, context.nodes(), node)};
-    const Status answered = co_await FetchRuns(fetcher, sources, *missing, attempt > 0, &runs);
-    *missing = BlocksWithout(*missing, RangesIn(runs));
-    if (missing->empty()) co_return EncodeReadReply(id, runs, 0);
+  const auto read = std::make_shared<BlockRead>();
+  read->sources.extent = id;
+  read->missing = *wanted;
+  for (int attempt = 0; attempt < kBlockReadAttempts && !read->final; ++attempt) {
+    read->sources.places = PlacesThatAreUp(*extent, context.nodes(), tools.node);
+    read->narrows = attempt > 0;
+    const Status answered = co_await AdvanceAside(tools, read);
+    if (!read->reply.empty()) co_return std::move(read->reply);
 
     const Status fresh = co_await LookAfresh(context);
     if (!fresh.ok()) co_return fresh;
@@ -126,17 +103,25 @@ env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, Fetcher& f
     if (!live.ok()) co_return live.status();
     extent = RecordOf(context, id);
     if (!extent.ok()) co_return extent.status();
-    *missing = CommonBlocks(*missing, *live);
-    if (missing->empty() || IsDead(*extent)) co_return EncodeReadReply(id, runs, 0);
-    if (attempt == 0 || sources.places != PlacesThatAreUp(*extent, context.nodes(), node)) continue;
+    read->missing = CommonBlocks(read->missing, *live);
+    read->final = read->missing.empty() || IsDead(*extent);
+    if (read->final || attempt == 0 ||
+        read->sources.places != PlacesThatAreUp(*extent, context.nodes(), tools.node))
+      continue;
     if (!answered.ok() || MayStillAppear(*extent, context.nodes())) break;
     // So the status shows the loss.
     if (GoodCopies(*extent) > 0) (void)co_await Audit(context, id.number, AuditDepth::kAllCopies);
-    co_return EncodeReadReply(id, runs, CountBlocks(*missing));
+    read->lost = CountBlocks(read->missing);
+    read->final = true;
   }
-  co_return Status(StatusCode::kUnavailable, "the disks of the extent " +
-                                                 std::to_string(id.number) +
-                                                 " do not answer; see `cairn disk ls`");
+  if (!read->final) {
+    co_return Status(StatusCode::kUnavailable, "the disks of the extent " +
+                                                   std::to_string(id.number) +
+                                                   " do not answer; see `cairn disk ls`");
+  }
+  const Status encoded = co_await AdvanceAside(tools, read);
+  if (!encoded.ok()) co_return encoded;
+  co_return std::move(read->reply);
 }
 
 }  // namespace cairn::objects

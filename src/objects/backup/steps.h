@@ -2,14 +2,26 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "proto/cairn/blocks.pb.h"
-#include "src/objects/chain/fetcher.h"
+#include "src/objects/backup/block_mover.h"
 #include "src/objects/manager/context.h"
 
 namespace cairn::objects {
+
+// What outlasts the calls.
+struct BlockTools {
+  const std::string node;  // this member's name
+  Caller caller;           // for orders without bytes
+  BlockMovers movers;
+  uint64_t reads = 0;
+  // What this member has last given to extents that still grow. Their damaged copies have it.
+  std::map<ExtentId, std::vector<BlockRange>> kept = {};
+};
 
 // block_calls.cc. InvalidArgument: they are too many for one call, or not in order.
 Result<std::vector<BlockRange>> RangesOf(const blockspb::Blocks& blocks);
@@ -19,9 +31,11 @@ env::Routine<Status> LookAfresh(ManagerContext& context);
 env::Routine<Status> SetHold(ManagerContext& context, uint64_t id, uint32_t seconds);
 
 // block_reads.cc
-env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, Fetcher& fetcher,
-                                             const std::string& node,
+env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, BlockTools& tools,
                                              const blockspb::Blocks& request);
+// The files that may have blocks. A good one of the node `own` is first.
+std::vector<Place> PlacesThatAreUp(const pb::ExtentRecord& extent, const NodeRecords& nodes,
+                                   const std::string& own);
 
 // lacking.cc: makes the records show which extents lack a copy. Unavailable: they do not yet.
 env::Routine<Status> SettleLacking(ManagerContext& context, const Status& reclaimed);
@@ -31,7 +45,7 @@ env::Routine<Status> ReleaseLacking(ManagerContext& context);
 env::Routine<Status> ForgetOldDisks(ManagerContext& context);
 
 // refill.cc
-env::Routine<Status> RefillExtent(ManagerContext& context, Caller& caller,
-                                  const blockspb::RefillRequest& request);
+env::Routine<Status> RefillExtent(ManagerContext& context, BlockTools& tools,
+                                  const std::shared_ptr<const blockspb::RefillRequest>& request);
 
 }  // namespace cairn::objects

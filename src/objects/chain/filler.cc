@@ -39,7 +39,7 @@ Result<Filler::Filling*> Filler::FindOrBegin(const FillCall& call) {
   if (found != fillings_.end() && found->second.id == call.filling) return &found->second;
   if (call.number != 0 || call.step > FillCall::Step::kAppendLast) return FillingEnded();
   if (found != fillings_.end()) {
-    if (executor_.Now() - found->second.heard < kFillingYieldsAfter)
+    if (found->second.failure.ok() && executor_.Now() - found->second.heard < kFillingYieldsAfter)
       return Status(StatusCode::kAborted, "another refill is busy with the extent");
     End(call.copy, FillingEnded());
     return FillerIsBusy();  // its writer ends only in a later turn
@@ -56,14 +56,20 @@ void Filler::Fill(const FillCall& call, Answer done) {
   const Result<Filling*> found = FindOrBegin(call);
   if (!found.ok()) return done(found.status());
   Filling& filling = **found;
+  if (const Status failure = filling.failure; !failure.ok()) {
+    End(call.copy, failure);
+    return done(failure);
+  }
   if (filling.publishing || filling.waiting.size() >= kMaxOpenFills) return done(FillerIsBusy());
   filling.heard = executor_.Now();
   filling.abandoned.After(kFillingAbandonedAfter,
                           [this, copy = call.copy] { End(copy, FillingEnded()); });
   const bool appends = call.step <= FillCall::Step::kAppendLast;
-  if (call.step == FillCall::Step::kDiscard || (appends && call.number > filling.appends)) {
+  const bool discards = call.step == FillCall::Step::kDiscard;
+  // After a restart, a repeated first append may have begun this filling anew.
+  if (discards || (appends ? call.number > filling.appends : !filling.complete)) {
     End(call.copy, FillingEnded());
-    return appends ? done(FillingEnded()) : done(std::vector<BlockRange>());
+    return discards ? done(std::vector<BlockRange>()) : done(FillingEnded());
   }
   if (!appends) {
     filling.publishing = true;
@@ -78,6 +84,7 @@ void Filler::Fill(const FillCall& call, Answer done) {
 
 void Filler::Append(const FillCall& call, Filling& filling) {
   ++filling.appends;
+  filling.complete = call.step == FillCall::Step::kAppendLast;
   size_t before = 0;  // blocks of this call
   for (const BlockRange range : call.blocks) {
     const uint32_t count = range.end - range.begin;
@@ -98,8 +105,12 @@ void Filler::Append(const FillCall& call, Filling& filling) {
 }
 
 void Filler::OnWritten(CopyId copy, const Result<uint32_t>& end) {
-  if (!end.ok() || *end == CopyWriter::kPublished) return End(copy, end.status());
   Filling& filling = fillings_.at(copy);
+  if (!end.ok() && filling.waiting.empty()) {
+    filling.failure = end.status();
+    return;
+  }
+  if (!end.ok() || *end == CopyWriter::kPublished) return End(copy, end.status());
   filling.written = *end;
   Confirm(filling);
 }

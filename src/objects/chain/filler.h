@@ -62,7 +62,8 @@ class Filler {
 
     uint64_t id = 0;
     uint32_t appends = 0, written = 0;
-    bool publishing = false;
+    bool complete = false, publishing = false;
+    Status failure;  // that no call has been told yet
     std::vector<BlockRange> blocks;
     env::Time heard;
     std::deque<Waiting> waiting;

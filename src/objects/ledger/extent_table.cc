@@ -436,6 +436,7 @@ Status ExtentTable::BeginRecode(Command::Recode recode, Entry* entry, pb::Ledger
 Status ExtentTable::Recode(const Command::Recode& recode, pb::LedgerReply* reply) {
   Entry* entry = Load(recode.extent());
   if (entry == nullptr) return CopyNotNeeded();
+  if (recode.refills()) return RefillStripe(recode, entry);
   if (recode.step() == Command::Recode::BEGIN) return BeginRecode(recode, entry, reply);
   std::vector<pb::Copy*> made;
   for (pb::Copy& copy : *entry->record.mutable_copies()) {
@@ -457,6 +458,53 @@ Status ExtentTable::Recode(const Command::Recode& recode, pb::LedgerReply* reply
       copy->set_stray(false);
       Admit(entry->record, nodes_.all(), copy);
     }
+  }
+  return OkStatus();
+}
+
+// No file has the bytes meanwhile, so this is no conversion, and the coder leaves it alone.
+Status ExtentTable::RefillStripe(Command::Recode recode, Entry* entry) {
+  pb::ExtentRecord& record = entry->record;
+  const auto takes = [&](uint64_t disk) { return FindDisk(nodes_.all(), disk).surveyed(); };
+  if (recode.step() == Command::Recode::BEGIN) {
+    const Scheme scheme = Scheme::Of(recode.scheme());
+    const std::set<uint64_t> disks(recode.disks().begin(), recode.disks().end());
+    const auto is_a_rival = [&](const pb::Copy& copy) {
+      return copy.state() == pb::Copy::PENDING && FindDisk(nodes_.all(), copy.disk()).up();
+    };
+    if (!scheme.coded() || disks.size() != scheme.width() ||
+        std::ssize(disks) != recode.disks_size() || !absl::c_all_of(disks, takes) ||
+        record.session() != 0 || IsDead(record) || GoodCopies(record) > 0 ||
+        absl::c_any_of(record.copies(), is_a_rival) || !HasSerialsLeft(record) ||
+        record.copies_size() > kMostCopiesBeforeRecode) {
+      return CopyNotNeeded();
+    }
+    entry->changed = true;
+    recode.set_generation(record.generation() + 1);
+    uint32_t index = 0;
+    for (const uint64_t disk : recode.disks())
+      AddCopy(&record, disk, GenerationIn(recode, index++), pb::Copy::PENDING);
+    return OkStatus();
+  }
+  std::vector<pb::Copy*> made;
+  for (pb::Copy& copy : *record.mutable_copies()) {
+    if (copy.state() == pb::Copy::PENDING && SerialOf(copy.generation()) == recode.generation())
+      made.push_back(&copy);
+  }
+  if (made.empty()) return OkStatus();
+  entry->changed = entry->collect = true;
+  const Scheme scheme = FragmentOf(*made[0]).scheme;
+  // If the old disks have come back, their files count, and these are not needed.
+  if (recode.step() != Command::Recode::END || made.size() != scheme.width() ||
+      GoodCopies(record) > 0 ||
+      !absl::c_all_of(made, [&](const pb::Copy* copy) { return takes(copy->disk()); })) {
+    for (pb::Copy* copy : made) copy->set_state(pb::Copy::DROPPED);
+    return OkStatus();
+  }
+  ChangeScheme(scheme.code(), recode.fragment_blocks(), &record);
+  for (pb::Copy* copy : made) {
+    copy->set_stray(false);
+    Admit(record, nodes_.all(), copy);
   }
   return OkStatus();
 }

@@ -69,6 +69,7 @@ class ExtentTable {
   void SurveyFiles(uint64_t disk, const Command::Survey::Item& item, Entry* entry);
   Result<uint32_t> BeginMove(const Command::BeginCopy& begin);
   Status BeginRecode(Command::Recode recode, Entry* entry, pb::LedgerReply* reply);
+  Status RefillStripe(Command::Recode recode, Entry* entry);
   void CountStripe(const pb::Stripe& stripe, bool adding);
   bool DropSurplus(pb::ExtentRecord* record);
   void Reindex(uint64_t extent, const Indexed& from, const Indexed& to);

@@ -51,7 +51,9 @@ class HostedNode final : public Node {
   }
   member::GroupMember* store() override { return ready_ ? &serving_->group : nullptr; }
   Checks* checks() override { return ready_ && serving_->checks ? &*serving_->checks : nullptr; }
-  BlockCalls* block_calls() override { return checks() ? &*serving_->block_calls : nullptr; }
+  BlockCalls* block_calls() override {
+    return ready_ && serving_->block_calls ? &*serving_->block_calls : nullptr;
+  }
   std::vector<std::string> unusable_disks() const override {
     std::vector<std::string> all = disks_.unusable;
     if (!twin_.empty()) all.push_back(twin_);
@@ -342,7 +344,10 @@ Status HostedNode::StartManager() {
       .store_name = kStoreName};
   serving_->manager.emplace(parts, options_.manager);
   serving_->checks.emplace(parts);
-  serving_->block_calls.emplace(parts, port, options_.name);
+  if (options_.backup_loops == nullptr) return OkStatus();
+  serving_->block_calls.emplace(parts, port, options_.name,
+                                BackupLoops{*options_.backup_loops, options_.loops, options_.wrap,
+                                            [this] { return routes_; }});
   return OkStatus();
 }
 

@@ -60,6 +60,7 @@ objects::NodeOptions NodeOptionsOf(const S3Config& s3, const frontend::Process& 
   node.wrap = [settings = s3.data_tls, limits = TlsLimitsOf(budget)](const env::Env& env) {
     return tls::Wrap(env, settings, limits);
   };
+  node.backup_loops = &process.loops;
   node.session.master_key_file = s3.master_key_file;
   node.manager.trash_time = s3.trash_time;
   node.manager.repair_after = s3.repair_after;
