@@ -105,7 +105,8 @@ objects::NodeOptions StoreRun::NodeOptionsOf(size_t i) const {
   o.manager = {.trash_time = store_settings_.trash_time,
                .repair_after = store_settings_.repair_after,
                .away_after = milliseconds(800),
-               .tick = milliseconds(150)};
+               .tick = milliseconds(150),
+               .sweep_interval = env::seconds(3)};
   return o;
 }
 

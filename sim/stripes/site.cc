@@ -75,7 +75,8 @@ struct Site::Leader final : objects::LedgerClient {
                                             .away_after = milliseconds(800),
                                             .tick = milliseconds(150),
                                             .scrub_interval = env::seconds(20),
-                                            .failing_faults = 1000});
+                                            .failing_faults = 1000,
+                                            .sweep_interval = env::seconds(3)});
   }
 
   void Later(env::Task task) {

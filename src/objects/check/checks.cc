@@ -16,20 +16,21 @@ namespace cairn::objects {
 namespace {
 
 constexpr size_t kMaxChecks = 4;
+// With more extents that have lost blocks, a check goes through the objects several times.
+constexpr size_t kMostLossesAtOnce = 1 << 18;
 constexpr env::Duration kCheckAbandonedAfter = env::seconds(30);
 constexpr env::Duration kSurveyPatience = env::seconds(10);
 
-// Returns the extents with lost blocks.
-env::Routine<Result<AuditOutcomes>> CheckExtents(ManagerContext& context, AuditDepth depth,
+// Returns the next extents with lost blocks. At the end, `extents` is empty.
+env::Routine<Result<AuditOutcomes>> CheckExtents(ManagerContext& context,
+                                                 background::Pages& extents, AuditDepth depth,
                                                  diskspb::CheckReport* report) {
   AuditOutcomes losses;
-  context.Observe();
-  background::Pages extents =
-      context.Keys(LedgerKey::Extent(0), LedgerKey::Extent(UINT64_MAX), context.Width());
-  for (;; context.Observe()) {
+  while (losses.size() < kMostLossesAtOnce) {
+    context.Observe();
     co_await extents.Next();
     if (!extents.status().ok()) co_return extents.status();
-    if (extents.empty()) co_return losses;
+    if (extents.empty()) break;
     const Result<AuditOutcomes> outcomes = co_await AuditAll(context, extents, depth);
     if (!outcomes.ok()) co_return outcomes.status();
     for (const auto& [number, outcome] : *outcomes) {
@@ -41,6 +42,7 @@ env::Routine<Result<AuditOutcomes>> CheckExtents(ManagerContext& context, AuditD
       if (!outcome.lost.empty()) losses[number] = outcome;
     }
   }
+  co_return losses;
 }
 
 // Until a disk has shown its files, no byte counts as lost. One that hangs must not stop the check.
@@ -65,10 +67,15 @@ env::Routine<Status> CheckAll(ManagerContext& context, diskspb::CheckRequest req
                      "and let any refill from a repository end");
   }
   const AuditDepth depth = request.quick() ? AuditDepth::kLastBlock : AuditDepth::kAllCopies;
-  const Result<AuditOutcomes> losses = co_await CheckExtents(context, depth, report);
-  if (!losses.ok()) co_return losses.status();
-  const Status owners = co_await CheckOwners(context, *losses, request.drop_lost(), report);
-  if (!owners.ok()) co_return owners;
+  background::Pages extents =
+      context.Keys(LedgerKey::Extent(0), LedgerKey::Extent(UINT64_MAX), context.Width());
+  do {
+    const Result<AuditOutcomes> losses = co_await CheckExtents(context, extents, depth, report);
+    if (!losses.ok()) co_return losses.status();
+    report->clear_owners();
+    const Status owners = co_await CheckOwners(context, *losses, request.drop_lost(), report);
+    if (!owners.ok()) co_return owners;
+  } while (!extents.empty());
   co_return co_await CheckOrphans(context, request.delete_orphans(), report);
 }
 

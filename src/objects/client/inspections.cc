@@ -4,6 +4,7 @@
 
 #include "src/base/wire.h"
 #include "src/objects/cipher/keys.h"
+#include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
@@ -24,7 +25,9 @@ Result<std::string> LookUpExtent(mvcc::Store& store, ExtentId extent) {
   }
   pb::LedgerReply reply;
   reply.set_key(DataKeyOf(ReadWrappedKeys(store), extent.number));
-  DescribeChain(record, ReadNodes(store), &reply);
+  const NodeRecords nodes = ReadNodes(store);
+  NoteAbsences(nodes, &record);
+  DescribeChain(record, nodes, &reply);
   return reply.SerializeAsString();
 }
 
@@ -35,6 +38,7 @@ Result<std::string> ReviewExtents(mvcc::Store& store, const std::vector<ExtentId
   for (const ExtentId extent : extents) {
     const Result<bool> found = ReadRecord(store, LedgerKey::Extent(extent.number), &record);
     if (!found.ok()) return found.status();
+    if (*found) NoteAbsences(nodes, &record);
     verdicts.push_back(*found && ShouldRetire(record, nodes) ? 1 : 0);
   }
   return verdicts;

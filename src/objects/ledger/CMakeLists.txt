@@ -1,6 +1,6 @@
 # Where the bytes of objects are, and who needs them.
 cairn_library(objects_ledger
-  SOURCES extent_table.cc ledger.cc list_table.cc losses.cc node_table.cc nodes.cc placement.cc records.cc
+  SOURCES absence.cc extent_table.cc ledger.cc list_table.cc losses.cc node_table.cc nodes.cc placement.cc records.cc
     segment_table.cc session_table.cc stripes.cc tokens.cc key_table.cc
   DEPS cairn_objects_cipher cairn_objects_proto cairn_apply cairn_lease cairn_mvcc cairn_base)
 

@@ -9,7 +9,9 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/base/probe.h"
+#include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/stripes.h"
+#include "src/objects/ledger/unswept.h"
 
 namespace cairn::objects {
 namespace {
@@ -129,6 +131,14 @@ void ChangeScheme(uint32_t scheme, uint32_t fragment_blocks, pb::ExtentRecord* r
   record->set_fragment_blocks(fragment_blocks);
 }
 
+void CountAlike(const pb::Stripe& stripe, bool adding,
+                google::protobuf::RepeatedPtrField<pb::Stripe>* all) {
+  const auto found = absl::c_find_if(*all, [&](const auto& s) { return AreAlike(s, stripe); });
+  pb::Stripe& alike = found != all->end() ? *found : (*all->Add() = stripe);
+  alike.set_extents(adding ? alike.extents() + 1 : alike.extents() - 1);
+  if (alike.extents() == 0) all->erase(found);
+}
+
 }  // namespace
 
 ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
@@ -143,6 +153,8 @@ ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
   indexed.disks.reserve(record.copies_size());
   for (const pb::Copy& copy : record.copies()) {
     indexed.disks.push_back(copy.disk());
+    if (record.tallied() && copy.state() == pb::Copy::GOOD)
+      indexed.good_disks.push_back(copy.disk());
     indexed.moving |= IsMove(copy);
     indexed.recoding |= IsRecoding(copy);
     if (IsKept(copy) && record.live_blocks() > 0) indexed.keepers.push_back(copy.disk());
@@ -157,6 +169,9 @@ ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
     if (absl::c_none_of(record.copies(), needs_it)) indexed.dropped.push_back(disk);
   }
   indexed.waiting = record.waiting();
+  indexed.unswept = IsUnswept(record) && !record.waiting();
+  indexed.tallied = record.tallied();
+  indexed.tally = TallyOf(record);
   return indexed;
 }
 
@@ -169,6 +184,7 @@ ExtentTable::Entry* ExtentTable::Load(uint64_t extent) {
     return nullptr;
   }
   entry.stored = IndexOf(entry.record);
+  NoteAbsences(nodes_.all(), &entry.record);
   return &entry;
 }
 
@@ -227,12 +243,17 @@ void ExtentTable::AddReference(uint64_t extent) {
   if (entry != nullptr) entry->record.set_references(entry->record.references() + 1);
 }
 
-void ExtentTable::RemoveReference(uint64_t extent) {
+void ExtentTable::RemoveReference(uint64_t extent, const pb::Slice* slice) {
   Entry* entry = ChangeNamed(extent);
   if (entry == nullptr) return;
   const bool forgets_others = MUTATION("objects-other-owner-ignored");
   entry->record.set_references(forgets_others ? 0 : entry->record.references() - 1);
-  entry->collect = true;
+  if (slice != nullptr && txn_.state().shares_machines() && entry->record.session() == 0 &&
+      !IsDead(entry->record)) {
+    NoteRemoval(*slice, &entry->record);
+  } else {
+    entry->collect = true;
+  }
 }
 
 void ExtentTable::Damage(const Command::Damage& damage) {
@@ -511,7 +532,7 @@ Status ExtentTable::RefillStripe(Command::Recode recode, Entry* entry) {
 
 void ExtentTable::Collected(const Command::Collected::Item& item) {
   const pb::ExtentRecord* found = Find(item.extent());
-  if (found == nullptr || !found->waiting()) return;
+  if (found == nullptr || (!found->waiting() && !IsUnswept(*found))) return;
   Entry* entry = Change(item.extent());
   pb::ExtentRecord& record = entry->record;
   const auto confirmed = [&](const pb::Copy& copy) {
@@ -523,7 +544,7 @@ void ExtentTable::Collected(const Command::Collected::Item& item) {
   EraseCopies(&record, [&](const pb::Copy& copy) {
     return copy.state() == pb::Copy::DROPPED && confirmed(copy);
   });
-  if (record.queued() != item.queued()) return;
+  if (record.queued() != item.queued() || record.swept_bytes() > item.removed_bytes()) return;
   record.set_live_blocks(std::min(item.live_blocks(), kExtentBlocks));
   if (record.has_stripe()) record.set_fragment_blocks(item.fragment_blocks());
 
@@ -544,6 +565,8 @@ void ExtentTable::Collected(const Command::Collected::Item& item) {
   if (!DropSurplus(&smaller)) {
     record.set_waiting(again);
     record.set_owed(owed);
+    if (!again) record.set_swept_bytes(std::min(item.removed_bytes(), record.removed_bytes()));
+    if (!again && !IsUnswept(record)) record.clear_unswept_parts();
   } else if (vouched) {
     record = std::move(smaller);
     entry->collect = true;
@@ -578,11 +601,11 @@ void ExtentTable::Save() {
     if (IsDead(record)) {
       for (pb::Copy& copy : *record.mutable_copies()) copy.set_state(pb::Copy::DROPPED);
     }
-    if (record.has_stripe()) *record.mutable_stripe() = MeasureStripe(record, nodes_.all());
-    record.clear_spread();
-    if (const pb::Stripe spread = MeasureSpread(record, nodes_.all()); spread.disks() > 0)
-      *record.mutable_spread() = spread;
-    if (entry.collect && (record.session() == 0 || MUTATION("objects-free-while-held"))) {
+    Remeasure(nodes_.all(), &record);
+    record.set_tallied(txn_.state().shares_machines());
+    if (entry.collect) record.clear_unswept_parts();
+    const bool due = entry.collect || (!record.waiting() && IsWorthCollecting(record));
+    if (due && (record.session() == 0 || MUTATION("objects-free-while-held"))) {
       record.set_queued(record.queued() + 1);
       record.set_waiting(true);
     }
@@ -599,14 +622,30 @@ void ExtentTable::Save() {
 
 void ExtentTable::CountStripe(const pb::Stripe& stripe, bool adding) {
   pb::LedgerState& state = txn_.ChangeState();
-  auto& all = stripe.scheme() != 0 ? *state.mutable_stripes() : *state.mutable_spreads();
-  const auto found = absl::c_find_if(all, [&](const pb::Stripe& s) { return AreAlike(s, stripe); });
-  pb::Stripe& alike = found != all.end() ? *found : (*all.Add() = stripe);
-  alike.set_extents(adding ? alike.extents() + 1 : alike.extents() - 1);
-  if (alike.extents() == 0) all.erase(found);
+  CountAlike(stripe, adding,
+             stripe.scheme() != 0 ? state.mutable_stripes() : state.mutable_spreads());
+}
+
+void ExtentTable::Tally(const Indexed& from, const Indexed& to) {
+  const bool same = AreAlike(from.tally, to.tally) && from.good_disks == to.good_disks;
+  for (const bool adding : {false, true}) {
+    const Indexed& side = adding ? to : from;
+    const Indexed& other = adding ? from : to;
+    for (const uint64_t id : side.good_disks) {
+      if (pb::DiskRecord* disk = same ? nullptr : nodes_.Change(id))
+        CountAlike(side.tally, adding, disk->mutable_tallies());
+    }
+    for (const uint64_t id : side.disks) {
+      if (!side.tallied || (other.tallied && absl::c_linear_search(other.disks, id))) continue;
+      if (pb::DiskRecord* disk = nodes_.Change(id))
+        disk->set_tallied(adding ? disk->tallied() + 1 : disk->tallied() - 1);
+    }
+  }
 }
 
 void ExtentTable::Reindex(uint64_t extent, const Indexed& from, const Indexed& to) {
+  Tally(from, to);
+  if (from.unswept != to.unswept) txn_.Mark(LedgerKey::Unswept(extent), to.unswept);
   for (const bool adding : {false, true}) {
     const Indexed& side = adding ? to : from;
     const Indexed& other = adding ? from : to;

@@ -25,7 +25,8 @@ class ExtentTable {
   void Seal(const Command::Seal& seal);
   void Release(uint64_t extent);
   void AddReference(uint64_t extent);
-  void RemoveReference(uint64_t extent);
+  // Without the reference's slice, all of the extent is collected at once.
+  void RemoveReference(uint64_t extent, const pb::Slice* slice = nullptr);
 
   void Damage(const Command::Damage& damage);
   void NoteLoss(const Command::Loss& loss);
@@ -53,12 +54,16 @@ class ExtentTable {
     pb::Stripe stripe;              // or the spread of its copies
     std::vector<uint64_t> keepers;  // the disks of the copies that count
     uint32_t blocks = 0;
+    bool unswept = false;
+    bool tallied = false;
+    pb::Stripe tally;
+    std::vector<uint64_t> good_disks;  // only if it is tallied
   };
   struct Entry {
     pb::ExtentRecord record;
     Indexed stored;
     bool changed = false;
-    bool collect = false;  // it may have garbage now
+    bool collect = false;  // it may have garbage now, anywhere
   };
 
   static Indexed IndexOf(const pb::ExtentRecord& record);
@@ -70,6 +75,7 @@ class ExtentTable {
   Result<uint32_t> BeginMove(const Command::BeginCopy& begin);
   Status BeginRecode(Command::Recode recode, Entry* entry, pb::LedgerReply* reply);
   Status RefillStripe(Command::Recode recode, Entry* entry);
+  void Tally(const Indexed& from, const Indexed& to);
   void CountStripe(const pb::Stripe& stripe, bool adding);
   bool DropSurplus(pb::ExtentRecord* record);
   void Reindex(uint64_t extent, const Indexed& from, const Indexed& to);

@@ -7,6 +7,7 @@
 
 #include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/records.h"
+#include "src/objects/ledger/unswept.h"
 
 namespace cairn::objects {
 namespace {
@@ -23,6 +24,8 @@ void AuditChangedExtent(mvcc::Audit& audit, const std::string& key,
           "an extent counts its references");
   require(extent.waiting() == audit.Has(LedgerKey::Queued(number).view()),
           "the collector's queue has exactly the waiting extents");
+  require((IsUnswept(extent) && !extent.waiting()) == audit.Has(LedgerKey::Unswept(number).view()),
+          "the sweep finds each extent that has lost references, and does not wait");
   require(record == nullptr || extent.sealed() || extent.session() != 0,
           "a released extent is sealed");
   std::set<uint64_t> disks;

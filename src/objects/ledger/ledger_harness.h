@@ -13,9 +13,11 @@
 #include <vector>
 
 #include "src/cluster/apply/kind_applier.h"
+#include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/records.h"
+#include "src/objects/ledger/unswept.h"
 #include "src/store/alarm/alarms.h"
 #include "src/store/lease/entries.h"
 #include "src/store/lease/lessor.h"
@@ -76,6 +78,7 @@ class LedgerHarness {
     apply::Context context(store(), files_.next(), kCluster, NodeId(1), true, 1000, 1 << 20,
                            stats_);
     const command::Kind kind{static_cast<uint8_t>(command[0])};
+    log_bytes += command.size();
     command.remove_prefix(1);
     if (machine_) machine_->Expect(kind, command);
     Result<std::string> reply =
@@ -251,6 +254,7 @@ class LedgerHarness {
         spreads += extent.has_spread();
       }
       if (extent.waiting()) index(LedgerKey::Queued(number));
+      if (!extent.waiting() && IsUnswept(extent)) index(LedgerKey::Unswept(number));
       for (const pb::Copy& copy : extent.copies()) {
         copies[copy.disk()] += index(LedgerKey::OnDisk(copy.disk(), number));
         const bool kept = copy.state() == pb::Copy::GOOD || copy.state() == pb::Copy::AWAY;
@@ -259,7 +263,8 @@ class LedgerHarness {
       }
     }
     EXPECT_TRUE(references.empty());
-    for (const char letter : {'w', 'q', 'd'})
+    CheckTallies();
+    for (const char letter : {'w', 'q', 'd', 'u'})
       EXPECT_TRUE(Table(letter) == indexes[letter]) << letter;
     for (const auto& [disk, count] : copies) EXPECT_EQ(Disk(disk).copies(), count);
     for (const auto& [disk, count] : blocks) EXPECT_EQ(Disk(disk).blocks(), count);
@@ -280,6 +285,35 @@ class LedgerHarness {
               static_cast<uint64_t>(std::distance(from(gapless), trash.end())));
   }
 
+  void CheckTallies() {
+    std::map<uint64_t, std::map<std::string, uint64_t>> tallies;
+    std::map<uint64_t, uint64_t> tallied;
+    for (const auto& [key, value] : Table('e')) {
+      pb::ExtentRecord extent;
+      ASSERT_TRUE(extent.ParseFromString(value));
+      if (!extent.tallied()) continue;
+      std::set<uint64_t> disks;
+      for (const pb::Copy& copy : extent.copies()) {
+        tallied[copy.disk()] += disks.insert(copy.disk()).second;
+        if (copy.state() == pb::Copy::GOOD)
+          ++tallies[copy.disk()][TallyOf(extent).SerializeAsString()];
+      }
+    }
+    for (const pb::NodeRecord& node : ReadNodes(store())) {
+      for (const pb::DiskRecord& disk : node.disks()) {
+        std::map<std::string, uint64_t> recorded;
+        for (pb::Stripe tally : disk.tallies()) {
+          const uint64_t extents = tally.extents();
+          tally.clear_extents();
+          recorded[tally.SerializeAsString()] = extents;
+        }
+        EXPECT_TRUE(recorded == tallies[disk.id()] && disk.tallied() == tallied[disk.id()])
+            << disk.ShortDebugString();
+      }
+    }
+  }
+
+  uint64_t log_bytes = 0;
   std::function<void()> between_slices;  // of a long entry
 
  private:

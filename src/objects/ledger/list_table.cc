@@ -333,7 +333,7 @@ uint32_t ListTable::PurgePage(const pb::SliceList& list, uint32_t first) {
   }
   for (const pb::Slice& slice : IsPaged(list) ? page.slices() : list.slices()) {
     txn_.Delete(LedgerKey::Reference(slice.extent(), list.id(), index++));
-    extents_.RemoveReference(slice.extent());
+    extents_.RemoveReference(slice.extent(), &slice);
     if (!list.copied()) state.set_named_bytes(state.named_bytes() - slice.length());
   }
   return index - first;

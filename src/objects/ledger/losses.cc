@@ -6,6 +6,7 @@
 #include <string>
 
 #include "src/base/proto.h"
+#include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/records.h"
 #include "src/objects/ledger/stripes.h"
 
@@ -65,6 +66,7 @@ Status Losses::Load(ExtentId id) {
   if (!found.ok()) return found.status();
   loaded_ = id;
   absent_.clear();
+  NoteAbsences(nodes_, &extent);
   if (!*found || extent.random() != id.random || IsDead(extent) || GoodCopies(extent) > 0)
     return OkStatus();
   may_appear_ = MayStillAppear(extent, nodes_);

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "src/base/mutation.h"
+#include "src/objects/ledger/absence.h"
 
 namespace cairn::objects {
 namespace {
@@ -57,14 +58,24 @@ std::string TwinAdvice(FoundDisk holder) {
          node + " " + path + " --cancel`";
 }
 
+NodeTable::NodeTable(LedgerTxn& txn, NodeRecords nodes)
+    : txn_(txn),
+      shared_(std::make_shared<NodeRecords>(std::move(nodes))),
+      one_machine_left_(HasOneMachineLeft(nodes_)) {}
+
 pb::DiskRecord* NodeTable::Change(uint64_t disk) {
   pb::DiskRecord* record = nodes_.Change(disk);
   if (record != nullptr) changed_.insert(FindDisk(nodes_, disk).node->name());
   return record;
 }
 
+void NodeTable::SurveyAgain(pb::DiskRecord* disk) {
+  if (!disk->tallies().empty()) disk->set_turn(txn_.NextId());
+}
+
 void NodeTable::SetState(pb::DiskRecord::State state, pb::DiskRecord* disk) {
-  // The copies on a lost disk are away too, so that step needs no survey.
+  if (IsAwaited(*disk) && state == pb::DiskRecord::LOST) SurveyAgain(disk);
+  // Otherwise the records have the copies on a lost disk as away already.
   const auto coarse = [](pb::DiskRecord::State of) {
     return of == pb::DiskRecord::LOST ? pb::DiskRecord::AWAY : of;
   };
@@ -201,6 +212,7 @@ void NodeTable::Drain(const pb::LedgerCommand::Drain& drain) {
       disk->set_faults(0);
       disk->clear_twins();
     }
+    if (IsAwaited(*disk) && drain.drain() != pb::DiskRecord::NONE) SurveyAgain(disk);
     if (drain.drain() != pb::DiskRecord::FAILING || disk->drain() == pb::DiskRecord::NONE) {
       disk->set_drain(drain.drain());
     }
@@ -241,6 +253,15 @@ void NodeTable::HalveFaults() {
 
 void NodeTable::Save() {
   if (changed_.empty()) return;
+  // The last copies that had to wait can be doubled now.
+  if (std::exchange(one_machine_left_, HasOneMachineLeft(nodes_)) && !one_machine_left_) {
+    const NodeRecords before = nodes_;
+    for (const pb::NodeRecord& node : before) {
+      for (const pb::DiskRecord& disk : node.disks()) {
+        if (IsAwaited(disk)) SurveyAgain(Change(disk.id()));
+      }
+    }
+  }
   const auto gone = [](const pb::DiskRecord& disk) {
     return disk.state() == pb::DiskRecord::REMOVED && disk.copies() == 0;
   };

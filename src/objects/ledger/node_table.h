@@ -19,8 +19,7 @@ std::string TwinAdvice(FoundDisk holder);
 
 class NodeTable {
  public:
-  NodeTable(LedgerTxn& txn, NodeRecords nodes)
-      : txn_(txn), shared_(std::make_shared<NodeRecords>(std::move(nodes))) {}
+  NodeTable(LedgerTxn& txn, NodeRecords nodes);
 
   const NodeRecords& all() const { return nodes_; }
   // It follows all changes, and ends with this table.
@@ -42,6 +41,8 @@ class NodeTable {
 
  private:
   void SetState(pb::DiskRecord::State state, pb::DiskRecord* disk);
+  // For a disk that is not up, when more of its extents' records must say so.
+  void SurveyAgain(pb::DiskRecord* disk);
   Status RefuseTwins(const pb::NodeRecord& started);
   void NoteTwin(const pb::NodeRecord& started, const pb::DiskRecord& claimed);
   // Takes the disk away from its node. The record is new if there was none.
@@ -53,6 +54,7 @@ class NodeTable {
   const std::shared_ptr<NodeRecords> shared_;
   NodeRecords& nodes_ = *shared_;
   std::set<std::string> changed_;  // names
+  bool one_machine_left_;          // as of the last entry
 };
 
 }  // namespace cairn::objects

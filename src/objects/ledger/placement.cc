@@ -12,6 +12,7 @@
 
 #include "src/base/mutation.h"
 #include "src/base/random.h"
+#include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
@@ -330,6 +331,10 @@ uint64_t MissingCopies(const pb::LedgerState& state, const NodeRecords& nodes) {
   for (const pb::Stripe& stripe : state.stripes()) {
     if (stripe.disks() > 0)
       missing += stripe.extents() * (Scheme::Of(stripe.scheme()).parity + 1 - stripe.disks());
+  }
+  for (const UnrecordedAbsence& absence : FindUnrecordedAbsences(nodes)) {
+    if (absence.left.scheme() != 0 || std::cmp_less(absence.left.disks(), wanted))
+      missing += absence.copies;
   }
   return missing;
 }

@@ -9,6 +9,8 @@
 #include <set>
 #include <string_view>
 
+#include "src/objects/ledger/absence.h"
+
 namespace cairn::objects {
 namespace {
 
@@ -133,6 +135,7 @@ pb::Stripe FindWeakest(const pb::LedgerState& state, const NodeRecords& nodes) {
   };
   absl::c_for_each(state.stripes(), lower);
   absl::c_for_each(state.spreads(), lower);
+  for (const UnrecordedAbsence& absence : FindUnrecordedAbsences(nodes)) lower(absence.left);
   return weakest;
 }
 

@@ -17,7 +17,6 @@
 namespace cairn::objects {
 namespace {
 
-constexpr size_t kCodingPage = 128;
 // An extent is coded about this fraction of its age late.
 constexpr int kAgeSamples = 8;
 constexpr env::Duration kLongestCodingRest = env::seconds(600);
@@ -162,8 +161,9 @@ void Coder::NoteChanges() {
   needs_reserve_ = short_of_room_ && HasFullDisk(SpreadDisks(Scheme::Of(scheme_).width(),
                                                              /*seed=*/0, context_.nodes()),
                                                  context_.nodes());
-  const std::string situation = absl::StrCat(scheme_, " ", widest_, " ", state.coding().after_ms(),
-                                             " ", state.cluster(), short_of_room_ ? " short" : "");
+  const std::string situation = absl::StrCat(
+      scheme_, " ", widest_, " ", state.coding().after_ms(), " ", state.cluster(), " ",
+      state.coding().least_blocks(), " ", state.shares_machines(), short_of_room_ ? " short" : "");
   // A command of a former leader may have begun a conversion, which keeps the extent from moving.
   const bool unattended = running_.empty() && state.recoding_extents() > 0;
   if (std::exchange(situation_, situation) != situation || unattended) job_.Hurry();
@@ -228,6 +228,13 @@ Status Coder::PlanStripe(const pb::ExtentRecord& extent, const std::vector<Block
                    best.name(), "; add a disk, or delete objects")};
 }
 
+bool Coder::MayBecomeDue(const pb::ExtentRecord& extent) const {
+  if (extent.session() != 0 || IsDead(extent)) return false;
+  if (extent.has_stripe())
+    return SchemeOf(extent).width() > widest_ || !HasAllCopies(extent, context_.nodes());
+  return scheme_ != 0 && extent.live_blocks() >= context_.state().coding().least_blocks();
+}
+
 Status Coder::PlanCopies(const pb::ExtentRecord& extent, Recode* recode) const {
   const NodeRecords& nodes = context_.nodes();
   const std::vector<uint64_t> disks =
@@ -249,23 +256,28 @@ env::Routine<Status> Coder::Pass() {
   const env::Time began = context_.now();
   const std::string situation = situation_;
   bool uncodes = false;
-  background::Pages extents =
-      context_.Keys(LedgerKey::Extent(0), LedgerKey::Extent(UINT64_MAX), kCodingPage);
+  if (std::exchange(read_all_in_, situation) != situation ||
+      context_.state().recoding_extents() > 0)
+    context_.to_code.AddAll();
+  Agenda agenda = context_.to_code.Take();
+  Result<std::vector<uint64_t>> extents = std::vector<uint64_t>();
   do {
-    co_await extents.Next();
-    for (const auto& record : extents) {
+    extents = co_await agenda.Next(context_.parts.executor, context_.parts.store);
+    if (!extents.ok()) break;
+    for (const uint64_t number : *extents) {
       while (running_.size() >= (needs_reserve_ ? 1 : context_.Width() / 2))
         co_await running_.OneEnded();
-      const uint64_t number = LedgerKey::LastNumber(record.key);
       std::optional<pb::ExtentRecord> extent = context_.FindExtent(number);
       if (!extent) continue;
       uncodes |= ShouldUncode(*extent);
       // A frozen store would keep the old files.
       const bool due = !context_.frozen() && (MayCode(number, *extent) || ShouldUncode(*extent));
+      if (due || MayBecomeDue(*extent)) context_.to_code.Add(number);
       if (due || absl::c_any_of(extent->copies(), IsRecoding))
         running_.Start(number, Perform(number, *std::move(extent)));
     }
-  } while (!extents.empty());
+  } while (!extents->empty());
+  if (!extents.ok()) context_.to_code.AddAll();
   co_await running_.AllEnded();
   const bool refused = context_.refusals.Avoided(kExtentBlocks, context_.now()) !=
                        context_.refusals.Avoided(kExtentBlocks, context_.now(), kLastingRefusals);

@@ -21,6 +21,8 @@ class Coder {
  private:
   using Recode = pb::LedgerCommand::Recode;
 
+  // With time, or when disks return. The collector would not tell of that.
+  bool MayBecomeDue(const pb::ExtentRecord& extent) const;
   env::Duration age() const;
   bool MayCode(uint64_t number, const pb::ExtentRecord& extent) const;
   bool ShouldUncode(const pb::ExtentRecord& extent) const;
@@ -41,6 +43,8 @@ class Coder {
   bool short_of_room_ = false;  // so extents do not wait for their age
   bool needs_reserve_ = false;  // each stripe has a fragment on a full disk
   std::string situation_;
+  // The situation of the last pass over all extents. Later ones read only their agenda.
+  std::string read_all_in_;
   // A stripe takes room on more disks than it frees. So in the reserve, the extents of the fullest
   // disk go first, unless the last pass has found none.
   bool fullest_first_ = true;

@@ -1,12 +1,15 @@
 #include <absl/algorithm/container.h>
 
+#include <algorithm>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "src/base/mutation.h"
 #include "src/objects/block_ranges.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/ledger/stripes.h"
+#include "src/objects/ledger/unswept.h"
 #include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
@@ -20,6 +23,25 @@ std::vector<BlockRange> DeadBlocks(Scheme scheme, const std::vector<BlockRange>&
   if (MUTATION("objects-half-live-column-punched"))
     return ColumnsOf(scheme, BlocksWithout({&all, 1}, live));
   return BlocksWithout({&all, 1}, ColumnsOf(scheme, live));
+}
+
+// The holes that have a block of `fresh`. Each is whole, because a file system may free only larger
+// units than blocks.
+std::vector<BlockRange> HolesWith(std::vector<BlockRange> holes,
+                                  std::span<const BlockRange> fresh) {
+  std::erase_if(holes, [&](BlockRange hole) {
+    const auto next = std::ranges::upper_bound(fresh, hole.begin, {}, &BlockRange::end);
+    return next == fresh.end() || next->begin >= hole.end;
+  });
+  return holes;
+}
+
+// The blocks that earlier collections may have left on the disks.
+std::vector<BlockRange> UnfreedBlocks(const pb::ExtentRecord& extent,
+                                      const std::vector<BlockRange>& live) {
+  const BlockRange all{0, kExtentBlocks};
+  const std::vector<BlockRange> dead = BlocksWithout({&all, 1}, live);
+  return BlocksWithout({&all, 1}, BlocksWithout(dead, UnsweptBlocks(extent)));
 }
 
 bool IsDropped(const pb::Copy& copy) { return copy.state() == pb::Copy::DROPPED; }
@@ -45,13 +67,18 @@ env::Routine<Collected> FreeDeadBlocks(const ManagerContext& context, uint64_t n
     if (IsDropped(copy)) {
       context.parts.nodes.Delete(id, place, orders.back().done.Setter());
     } else {
-      context.parts.nodes.Punch(id, place, DeadBlocks(FragmentOf(copy).scheme, live),
-                                orders.back().done.Setter());
+      std::vector<BlockRange> holes = DeadBlocks(FragmentOf(copy).scheme, live);
+      if (extent.unswept_parts() != 0) {
+        const auto old = DeadBlocks(FragmentOf(copy).scheme, UnfreedBlocks(extent, live));
+        holes = HolesWith(holes, BlocksWithout(holes, old));
+      }
+      context.parts.nodes.Punch(id, place, std::move(holes), orders.back().done.Setter());
     }
   }
   pb::LedgerCommand::Collected::Item item;
   item.set_extent(number);
   item.set_queued(extent.queued());
+  item.set_removed_bytes(extent.removed_bytes());
   item.set_live_blocks(CountBlocks(live));
   if (extent.has_stripe()) item.set_fragment_blocks(CountBlocks(ColumnsOf(SchemeOf(extent), live)));
   bool failed = false;
@@ -65,14 +92,11 @@ env::Routine<Collected> FreeDeadBlocks(const ManagerContext& context, uint64_t n
   co_return item;
 }
 
-}  // namespace
-
-// It goes through the queue in batches: orders to the disks, and then one command.
-env::Routine<Status> CollectGarbage(ManagerContext& context, background::Job& job) {
-  if (context.state().queued_extents() == 0 || context.frozen()) co_return OkStatus();
+// It goes through an index in batches: orders to the disks, and then one command.
+env::Routine<Status> CollectIndexed(ManagerContext& context, LedgerKey (*key_of)(uint64_t),
+                                    background::Job& job) {
   job.Rest();
-  background::Pages queue =
-      context.Keys(LedgerKey::Queued(0), LedgerKey::Queued(UINT64_MAX), kCollectedAtOnce);
+  background::Pages queue = context.Keys(key_of(0), key_of(UINT64_MAX), kCollectedAtOnce);
   for (;;) {
     co_await queue.Next();
     if (queue.empty() || context.frozen()) co_return queue.status();
@@ -95,10 +119,35 @@ env::Routine<Status> CollectGarbage(ManagerContext& context, background::Job& jo
     }
     if (!command.has_collected()) continue;
     const Status recorded = co_await context.Propose(command);
-    for (const auto& item : command.collected().items()) context.to_code.Add(item.extent());
+    for (const auto& item : command.collected().items()) {
+      context.to_code.Add(item.extent());
+      context.to_move.Add(item.extent());
+    }
     if (!recorded.ok()) co_return recorded;
     job.Advance(static_cast<uint64_t>(command.collected().items_size()));
   }
+}
+
+bool HasAFullDisk(const pb::NodeRecord& node) {
+  return absl::c_any_of(node.disks(), [](const pb::DiskRecord& disk) {
+    return disk.state() == pb::DiskRecord::UP && disk.full();
+  });
+}
+
+}  // namespace
+
+env::Routine<Status> CollectGarbage(ManagerContext& context, background::Job& job) {
+  if (context.state().queued_extents() == 0 || context.frozen()) co_return OkStatus();
+  co_return co_await CollectIndexed(context, LedgerKey::Queued, job);
+}
+
+env::Routine<Status> SweepGarbage(ManagerContext& context, background::Job& job) {
+  const bool due = context.now() - context.swept >= context.options.sweep_interval ||
+                   absl::c_any_of(context.nodes(), HasAFullDisk);
+  if (!due || context.frozen()) co_return OkStatus();
+  const Status swept = co_await CollectIndexed(context, LedgerKey::Unswept, job);
+  if (swept.ok()) context.swept = context.now();
+  co_return swept;
 }
 
 }  // namespace cairn::objects

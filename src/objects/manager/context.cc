@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/ledger.h"
 
 namespace cairn::objects {
@@ -24,7 +25,7 @@ void ManagerContext::Observe() {
   std::map<uint64_t, Seen> turns;
   for (const pb::NodeRecord& node : nodes_) {
     for (const pb::DiskRecord& disk : node.disks()) {
-      turns[disk.id()] = {disk.turn(), TurnBegan(disk)};
+      turns[disk.id()] = {disk.turn(), TurnBegan(disk), disk.state() == pb::DiskRecord::AWAY};
     }
   }
   turns_ = std::move(turns);
@@ -50,13 +51,16 @@ size_t ManagerContext::Width() const {
 
 env::Time ManagerContext::TurnBegan(const pb::DiskRecord& disk) const {
   const auto seen = turns_.find(disk.id());
-  return seen != turns_.end() && seen->second.number == disk.turn() ? seen->second.at : now();
+  if (seen == turns_.end()) return now();
+  const bool stays_away = seen->second.away && disk.state() == pb::DiskRecord::AWAY;
+  return stays_away || seen->second.number == disk.turn() ? seen->second.at : now();
 }
 
 std::optional<pb::ExtentRecord> ManagerContext::FindExtent(uint64_t extent) const {
   pb::ExtentRecord record;
   const Result<bool> found = ReadRecord(parts.store, LedgerKey::Extent(extent), &record);
   if (!found.ok() || !*found) return std::nullopt;
+  NoteAbsences(nodes_, &record);
   return record;
 }
 

@@ -39,10 +39,10 @@ class ManagerContext {
   int64_t unix_ms() const { return parts.executor.UnixNanos() / 1'000'000; }
   // The lists before this position have been in the trash for long enough.
   uint64_t ripe_trash_end() const { return ripe_trash_end_; }
-  // When this member first saw the disk's current turn.
+  // When this member first saw the disk's current turn. One that stays away may have several.
   env::Time TurnBegan(const pb::DiskRecord& disk) const;
 
-  // Nothing: there is no such extent, or the store has failed.
+  // With NoteAbsences. Nothing: there is no such extent, or the store has failed.
   std::optional<pb::ExtentRecord> FindExtent(uint64_t extent) const;
   background::Pages Keys(const LedgerKey& from, const LedgerKey& to, size_t page_size) const;
   // The blocks that references touch.
@@ -53,14 +53,16 @@ class ManagerContext {
   const Manager::Parts parts;
   ManagerOptions options;
   Refusals refusals;
-  // For the coder. The collector adds each extent that it has met: the released ones, and those
-  // that have lost blocks, or gained or lost a file.
-  Agenda to_code;
+  // The collector adds each extent that it has met: the released ones, and those that have lost
+  // blocks, or gained or lost a file.
+  Agenda to_code, to_move;
+  env::Time swept = now();  // when this member last ended a sweep, or else its start
 
  private:
   struct Seen {
     uint64_t number = 0;
     env::Time at;
+    bool away = false;  // of a turn
   };
   void Refresh();
 

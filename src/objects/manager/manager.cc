@@ -63,6 +63,8 @@ class LeaderJobs {
                            std::bind_front(ReleaseEndedSessions, std::ref(context_), &swept_)};
   background::Job collect_{runner_, "free space", "extents",
                            std::bind_front(CollectGarbage, std::ref(context_))};
+  background::Job sweep_{runner_, "free remaining space", "extents",
+                         std::bind_front(SweepGarbage, std::ref(context_))};
   background::Job repair_{runner_, "repair copies", "copies",
                           std::bind_front(RepairCopies, std::ref(context_), &repairs_)};
   Mover mover_{context_, runner_, repairs_};

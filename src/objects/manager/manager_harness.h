@@ -63,6 +63,7 @@ class FakeNodes final : public NodeClient {
   }
   void Punch(ExtentId extent, const Place& place, std::vector<BlockRange> dead,
              Confirm done) override {
+    holes += dead.size();
     Order(place, std::move(done), [extent, place, dead](FakeDisk& disk) {
       const auto file = disk.files.find({extent, place.generation});
       if (file == disk.files.end()) return OkStatus();
@@ -123,7 +124,7 @@ class FakeNodes final : public NodeClient {
 
   std::map<uint64_t, FakeDisk> disks;
   std::vector<ExtentId> pulled;
-  uint64_t verified = 0;
+  uint64_t verified = 0, holes = 0;
   uint64_t max_delay_ms = 5;
   env::Duration read_time{0};  // of a pull or a verification
 

@@ -64,6 +64,7 @@ MovePlan::MovePlan(const NodeRecords& nodes, const Moves& running) : wanted_(Wan
 bool MovePlan::MayImprove() const {
   if (zones_ > 1 && zones_ < machines_) return true;
   for (const Slot& to : slots_) {
+    if (slots_.back().fill() <= kImbalance * to.fill()) break;
     if (!to.takes) continue;
     // If each machine has a copy of everything, copies can move only within one.
     const auto gives = [&](const Slot& from) {

@@ -30,6 +30,19 @@ bool SomeShareAMachine(const ManagerContext& context) {
          absl::c_any_of(context.state().spreads(), shares);
 }
 
+// Whether some disk has gained or lost a 64th of its copies' blocks, or of its size in free space.
+bool HaveDisksDrifted(const NodeRecords& then, const NodeRecords& now) {
+  const auto drifted = [&](const pb::DiskRecord& disk) {
+    const pb::DiskRecord* old = FindDisk(then, disk.id()).disk;
+    return old == nullptr || old->free_bytes() != disk.free_bytes() ||
+           std::max(old->blocks(), disk.blocks()) - std::min(old->blocks(), disk.blocks()) >
+               old->blocks() / 64;
+  };
+  return CountDisks(then) != CountDisks(now) || absl::c_any_of(now, [&](const auto& node) {
+           return absl::c_any_of(node.disks(), drifted);
+         });
+}
+
 }  // namespace
 
 Mover::Mover(ManagerContext& context, background::Runner& runner, const Repairs& repairs)
@@ -60,6 +73,7 @@ void Mover::NoteChanges() {
   full_disks_ = full_disks;
   draining_ = std::move(draining);
   rest_ = {};
+  settled_.reset();
   job_.Hurry();
 }
 
@@ -90,16 +104,8 @@ env::Routine<Status> Mover::Pass() {
   if (!IsPressing(plan) && !improves_ && context_.state().moving_copies() == 0)
     co_return OkStatus();
 
-  env::Duration read_time{0};
-  for (uint64_t from = 1; from != 0;) {
-    const env::Time began = context_.now();
-    std::vector<uint64_t> found;
-    from = co_await Find(from, &found);
-    read_time += context_.now() - began;
-    for (const uint64_t number : found) {
-      while (running_.size() >= context_.Width() || !Begin(number)) co_await running_.OneEnded();
-    }
-  }
+  const env::Routine<env::Duration> moves = IsSettled(plan) ? MoveAmongChanged() : MoveAmongAll();
+  const env::Duration read_time = co_await moves;
   co_await running_.AllEnded();
 
   const MovePlan after(context_.nodes(), {});
@@ -111,6 +117,56 @@ env::Routine<Status> Mover::Pass() {
   rest_ = moved ? env::Duration(0) : std::min(4 * rest_ + context_.options.tick, longest);
   job_.PauseFor(moved ? rest_ : rest_ + kRestPerIdlePass * read_time);
   co_return OkStatus();
+}
+
+bool Mover::IsSettled(const MovePlan& plan) const {
+  return settled_ && !plan.drains() && context_.state().moving_copies() == 0 &&
+         (settled_->improves || !improves_) && settled_->frozen == context_.frozen() &&
+         !HaveDisksDrifted(settled_->nodes, context_.nodes());
+}
+
+env::Routine<env::Duration> Mover::MoveAmongAll() {
+  settled_ = Settled{context_.nodes(), improves_, context_.frozen()};
+  context_.to_move.Take();
+  env::Duration read_time{0};
+  for (uint64_t from = 1; from != 0;) {
+    const env::Time began = context_.now();
+    std::vector<uint64_t> found;
+    from = co_await Find(from, &found);
+    read_time += context_.now() - began;
+    co_await BeginAll(found);
+  }
+  if (settled_ && !improves_) settled_->improves = false;
+  co_return read_time;
+}
+
+env::Routine<env::Duration> Mover::MoveAmongChanged() {
+  Agenda changed = context_.to_move.Take();
+  settled_->improves = improves_;
+  env::Duration read_time{0};
+  while (settled_) {
+    const env::Time began = context_.now();
+    Result<std::vector<uint64_t>> found =
+        co_await changed.Next(context_.parts.executor, context_.parts.store);
+    job_.Note(found.status());
+    if (!found.ok()) settled_.reset();
+    if (!found.ok() || found->empty()) break;
+    const MovePlan plan(context_.nodes(), moves_);
+    std::erase_if(*found, [&](uint64_t number) {
+      const std::optional<pb::ExtentRecord> extent = context_.FindExtent(number);
+      return !extent || !Choose(plan, *extent);
+    });
+    read_time += context_.now() - began;
+    co_await BeginAll(*found);
+  }
+  co_return read_time;
+}
+
+env::Routine<> Mover::BeginAll(const std::vector<uint64_t>& extents) {
+  if (!extents.empty()) settled_.reset();
+  for (const uint64_t number : extents) {
+    while (running_.size() >= context_.Width() || !Begin(number)) co_await running_.OneEnded();
+  }
 }
 
 env::Routine<uint64_t> Mover::Find(uint64_t from, std::vector<uint64_t>* found) {
@@ -135,6 +191,7 @@ env::Routine<uint64_t> Mover::Find(uint64_t from, std::vector<uint64_t>* found) 
   const Status read =
       co_await background::Scan(context_.parts.executor, context_.parts.store, range, visit);
   job_.Note(read);
+  if (!read.ok()) settled_.reset();
   co_return next;
 }
 

@@ -10,7 +10,8 @@
 
 namespace cairn::objects {
 
-// A pass reads all extents' records. Passes that move nothing become rare, until a disk changes.
+// A pass reads all extents' records. Once one has found nothing to do, the next ones read only those
+// that have changed, until a disk does.
 class Mover {
  public:
   Mover(ManagerContext& context, background::Runner& runner, const Repairs& repairs);
@@ -23,6 +24,11 @@ class Mover {
   bool MayImprove(const MovePlan& plan) const;
   std::optional<Move> Choose(const MovePlan& plan, const pb::ExtentRecord& extent) const;
   env::Routine<Status> Pass();
+  bool IsSettled(const MovePlan& plan) const;
+  // These two return how long their reads took.
+  env::Routine<env::Duration> MoveAmongAll();
+  env::Routine<env::Duration> MoveAmongChanged();
+  env::Routine<> BeginAll(const std::vector<uint64_t>& extents);
   // Some extents from `from` on that have something to do. Returns where to go on, or 0.
   env::Routine<uint64_t> Find(uint64_t from, std::vector<uint64_t>* found);
   // Returns false if the extent must wait for a running move.
@@ -37,6 +43,12 @@ class Mover {
   bool stuck_ = false;     // pressing moves are, so they do not keep the others waiting
   bool shares_ = false;    // at the last tick, some extent could use more machines
   env::Duration rest_{0};
+  // What a pass over all extents was based on, if it has found nothing to do.
+  struct Settled {
+    NodeRecords nodes;
+    bool improves = false, frozen = false;
+  };
+  std::optional<Settled> settled_;
   // The disks at the last tick.
   uint64_t last_turn_ = 0;
   size_t full_disks_ = 0;

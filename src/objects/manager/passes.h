@@ -20,6 +20,8 @@ env::Routine<Status> ReleaseEndedSessions(ManagerContext& context, uint64_t* swe
 
 // collector.cc: gives the space of dead blocks and dropped copies back to the disks.
 env::Routine<Status> CollectGarbage(ManagerContext& context, background::Job& job);
+// The same for the unswept extents: once in each interval, and while a disk is full.
+env::Routine<Status> SweepGarbage(ManagerContext& context, background::Job& job);
 
 // copier.cc: as the command BeginCopy, and then has the disk pull the copy. A failed one stays
 // pending.

@@ -51,6 +51,8 @@ env::Routine<Status> ScrubCopies(ManagerContext& context, background::Job& job) 
     if (!audits.ok()) co_return audits.status();
     record.set_next(batch.size() < width ? 0 : LedgerKey::LastNumber(batch.back().key) + 1);
     record.set_extents(record.extents() + batch.size());
+    // The coder hears nothing of an extent that a former leader has collected late.
+    for (const auto& read : batch) context.to_code.Add(LedgerKey::LastNumber(read.key));
     if (record.next() == 0) record.set_ended_ms(context.unix_ms());
     const Status recorded = co_await context.Propose(command);
     job.Advance(batch.size());

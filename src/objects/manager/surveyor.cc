@@ -7,6 +7,7 @@
 
 #include "src/base/log.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/passes.h"
 
@@ -48,7 +49,8 @@ std::optional<pb::LedgerCommand::Survey::Item> CompareCopies(uint64_t number,
     known.push_back(copy.generation());
     const bool good = copy.state() == pb::Copy::GOOD, away = copy.state() == pb::Copy::AWAY;
     if (!up) {
-      differs |= good || disk.state() == pb::DiskRecord::REMOVED;
+      differs |= disk.state() == pb::DiskRecord::REMOVED ||
+                 (good && MustRecordAbsence(extent, disk, nodes));
     } else if (needs_file && !absl::c_linear_search(files, CopyId{id, copy.generation()})) {
       if (good || away) item.add_absent(copy.generation());
     } else if (away) {
@@ -92,6 +94,7 @@ env::Routine<Result<SurveyPage>> ReadSurveyPage(ManagerContext& context, const D
   constexpr size_t kPage = NodeClient::kListPage;
   const uint64_t disk = survey.disk.id();
   SurveyPage page;
+  if (NoRecordNeedsAbsence(survey.disk, context.nodes())) co_return page;
   page.revision = context.parts.store.revision();
   if (survey.disk.state() == pb::DiskRecord::UP) {
     const env::Future<Result<std::vector<CopyId>>> listing;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "src/objects/chain/roster.h"
+#include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
 
@@ -137,6 +138,7 @@ Result<std::string> PermitSearch::Step(mvcc::Store& store) {
   } else if (input_.empty() && std::ranges::none_of(extent.copies(), is_own)) {
     return NotOwn();
   }
+  NoteAbsences(nodes, &extent);
   Permit permit;
   for (const pb::Copy& copy : ReadableCopies(extent)) permit.places.push_back(PlaceOf(copy, nodes));
   std::ranges::sort(input_, {}, &DataRange::begin);
