@@ -120,6 +120,23 @@ TEST_F(CaretakerTest, APruneNeedsFewListsAndAFiftiethOfTheTime) {
   EXPECT_LT((*Open())->List()->size(), 40u);
 }
 
+TEST_F(CaretakerTest, ASweepEndsBesideBackupsThatWritePacksFasterThanItCanAskForThem) {
+  int backups = 0, calls = 0;
+  const auto back_up = [&] {
+    for (int i = 0; i < 30; ++i) AddExtent(1);
+    const auto other = Repository::Open(std::make_unique<MemoryPlace>(files_, nullptr), "place", "",
+                                        Repository::Mode::kOpenOrCreate);
+    return ++backups < 10 && Save(cluster_, **other, {}).ok();
+  };
+  ASSERT_TRUE(back_up());
+  // The first comes while it walks the backup that it has listed.
+  hook_ = [&] { return calls++ % 20 != 8 || back_up(); };
+  EXPECT_EQ(Sweep(**Open()).status(), OkStatus());
+  EXPECT_GT(backups, 1);
+  hook_ = nullptr;
+  EXPECT_THAT(Check(**Open(), [](auto&) {})->problems, ElementsAre());
+}
+
 TEST_F(CaretakerTest, ASweepInSeveralRangesSparesAPackBesideTheRestOfItsFirstWrite) {
   for (int i = 0; i < 5; ++i) AddExtent(1);
   ASSERT_TRUE(Save(cluster_, **Open(), {}).ok());

@@ -60,7 +60,7 @@ class Walk {
       if (levels > 1 && !codec::Decode(value, child)) return blobs_.Damaged(blob);
       Note(levels > 1 ? Node(child.blob, levels - 1, of_windows) : Window(value), &status);
     }
-    return Seen(blob, status, /*is_node=*/true);
+    return Seen(blob, status, levels);
   }
 
   Status Window(std::string_view value) {
@@ -87,13 +87,13 @@ class Walk {
     return status;
   }
 
-  // When the set is full, forget the blobs that name no others: they save the least.
-  Status Seen(const Blob& blob, const Status& status, bool is_node = false) {
-    if (seen_.size() >= kMostRemembered) {
-      std::erase_if(seen_, [](const auto& each) { return !each.second; });
-      if (seen_.size() >= kMostRemembered / 2) seen_.clear();
-    }
-    if (status.ok()) seen_[blob] = is_node;
+  // When the set is full, forget the lowest blobs: they save the least. A prune must get through a
+  // new backup before the next one is there.
+  Status Seen(const Blob& blob, const Status& status, size_t levels = 0) {
+    const bool full = seen_.size() >= kMostRemembered;
+    for (size_t lowest = 0; full && seen_.size() >= kMostRemembered / 2; ++lowest)
+      std::erase_if(seen_, [lowest](const auto& each) { return each.second == lowest; });
+    if (status.ok()) seen_[blob] = levels;
     return status;
   }
 
@@ -102,7 +102,7 @@ class Walk {
   Slice slice_;
   const Visitor visit_;
   const std::set<PackId> suspect_;
-  std::map<Blob, bool> seen_;
+  std::map<Blob, size_t> seen_;  // with the levels of nodes
 };
 
 // Only the cluster's times are compared. A mistake here fails a backup, but spoils none.
@@ -130,6 +130,7 @@ struct ListedPacks {
   std::string after = {}, last = {};
   bool is_last = false;
   std::map<PackId, bool> named = {};
+  bool is_outdated = false;  // the backups at hand are newer, so it lacks their own packs
 };
 
 Status ListNext(const Repository& repository, size_t most, ListedPacks* packs) {
@@ -148,7 +149,7 @@ Status ListNext(const Repository& repository, size_t most, ListedPacks* packs) {
 bool NamePack(const Repository& repository, PackId pack, ListedPacks* packs) {
   if (!packs->Covers(pack)) return false;
   const bool listed = !packs->named.insert_or_assign(pack, true).second;
-  return !listed &&
+  return !listed && !packs->is_outdated &&
          repository.place().Get(PackFile(pack), 0, 1).status().code() == StatusCode::kNotFound;
 }
 
@@ -234,6 +235,7 @@ Status NameAllPacks(const Repository& repository, ListedPacks* packs, Marks* mar
                                  NameIn(*contents, id) + " exists; run `cairn repository check`"};
     }
     walked = *contents;
+    packs->is_outdated = true;
   }
 }
 

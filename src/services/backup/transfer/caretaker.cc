@@ -71,6 +71,7 @@ bool Caretaker::MaybeCheck(Cluster& cluster, const Repository& repository, int64
     checked_ = noted.status();
     return true;
   }
+  if (checked_.code() == StatusCode::kUnavailable) checked_ = OkStatus();
   if (!noted.ok() || !codec::Decode(*noted, slice.begin, last) || last > now + every)
     last = now - std::max(every, round / kMostSlices + 1);
   if ((now - last) * kMostSlices < round) return false;

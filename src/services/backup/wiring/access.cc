@@ -34,10 +34,6 @@ Result<std::unique_ptr<Place>> Access::Reach(env::FileSystem& files,
                                              std::function<bool()> gives_up) const {
   if (!gives_up) gives_up = [] { return false; };
   if (!IsUrl(place)) return FolderPlace(files, env::NormalPath(place), std::move(gives_up));
-  return ReachS3(std::move(gives_up));
-}
-
-Result<std::unique_ptr<Place>> Access::ReachS3(std::function<bool()> gives_up) const {
   std::vector<std::string> all = variables;
   if (std::ranges::none_of(all, IsAboutProxies)) {
     AddOfProcess({"HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY", "https_proxy", "http_proxy", "no_proxy"},

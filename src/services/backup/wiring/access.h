@@ -21,7 +21,6 @@ struct Access {
   // nothing about proxies, those of this process count.
   Result<std::unique_ptr<Place>> Reach(env::FileSystem& files,
                                        std::function<bool()> gives_up) const;
-  Result<std::unique_ptr<Place>> ReachS3(std::function<bool()> gives_up) const;
   Result<std::unique_ptr<Repository>> Open(env::FileSystem& files, Repository::Mode mode,
                                            std::function<bool()> gives_up = nullptr) const;
 };

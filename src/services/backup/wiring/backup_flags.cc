@@ -117,7 +117,8 @@ Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read) {
   access.variables =
       OrRefuse(reader, "backup-credentials-file", VariablesOf(made->credentials_file, read));
   if (backup::IsUrl(access.place)) {
-    const auto place = access.ReachS3(nullptr);
+    // Without the proxies of the process, which should keep no member from starting.
+    const auto place = backup::S3Place(access.place, access.variables, nullptr);
     if (!place.ok()) reader.Refuse("backup-repository", ": " + place.status().message());
   }
   if (!reader.status().ok()) return reader.status();
