@@ -7,6 +7,7 @@
 #include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/ledger.h"
+#include "src/objects/ledger/new_extent.h"
 #include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/records.h"
 
@@ -33,13 +34,16 @@ Result<std::string> LookUpExtent(mvcc::Store& store, ExtentId extent) {
 
 Result<std::string> ReviewExtents(mvcc::Store& store, const std::vector<ExtentId>& extents) {
   const NodeRecords nodes = ReadNodes(store);
+  const pb::Coding coding = ReadLedgerState(store).coding();
   std::string verdicts;
   pb::ExtentRecord record;
   for (const ExtentId extent : extents) {
     const Result<bool> found = ReadRecord(store, LedgerKey::Extent(extent.number), &record);
     if (!found.ok()) return found.status();
     if (*found) NoteAbsences(nodes, &record);
-    verdicts.push_back(*found && ShouldRetire(record, nodes) ? 1 : 0);
+    const bool retires = *found && (record.has_stripe() ? ShouldRetireStripe(record, coding, nodes)
+                                                        : ShouldRetire(record, nodes));
+    verdicts.push_back(retires ? 1 : 0);
   }
   return verdicts;
 }

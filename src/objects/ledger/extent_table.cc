@@ -10,6 +10,7 @@
 #include "src/base/mutation.h"
 #include "src/base/probe.h"
 #include "src/objects/ledger/absence.h"
+#include "src/objects/ledger/new_extent.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/ledger/unswept.h"
 
@@ -206,18 +207,16 @@ const pb::ExtentRecord* ExtentTable::Find(uint64_t extent) {
 }
 
 Result<uint64_t> ExtentTable::Create(const Command::CreateExtent& request) {
-  const Result<std::vector<uint64_t>> disks = ChooseChain(request, nodes_.all());
-  if (!disks.ok()) return disks.status();
-  if (txn_.state().awaits_machines() && disks->size() <= CopiesOnAMachine(nodes_.all())) {
-    return Status(StatusCode::kUnavailable, Reason::kOther,
-                  "the store is new, and waits for the disks of other members");
-  }
+  const Result<NewExtent> placed = PlaceNewExtent(request, txn_.state(), nodes_.all());
+  if (!placed.ok()) return placed.status();
   const uint64_t extent = txn_.NextId();
   Entry& entry = entries_[extent];
   entry.changed = true;
   entry.record.set_random(request.random());
   entry.record.set_session(request.session());
-  for (const uint64_t disk : *disks) AddCopy(&entry.record, disk, 1, pb::Copy::GOOD);
+  if (placed->scheme.coded()) entry.record.mutable_stripe()->set_scheme(placed->scheme.code());
+  for (uint32_t i = 0; i < placed->disks.size(); ++i)
+    AddCopy(&entry.record, placed->disks[i], placed->GenerationOf(i), pb::Copy::GOOD);
   return extent;
 }
 
@@ -228,6 +227,7 @@ void ExtentTable::Seal(const Command::Seal& seal) {
   record.set_sealed(true);
   record.set_blocks(std::min(seal.blocks(), kExtentBlocks));
   record.set_live_blocks(record.blocks());
+  if (record.has_stripe()) record.set_fragment_blocks(record.blocks() / SchemeOf(record).data);
 }
 
 void ExtentTable::Release(uint64_t extent) {

@@ -20,7 +20,7 @@ class ExtentTable {
 
   // Null: there is no such extent. Valid until Save.
   const pb::ExtentRecord* Find(uint64_t extent);
-  // Returns its number. Errors are as for ChooseChain.
+  // Returns its number. Errors are as for PlaceNewExtent.
   Result<uint64_t> Create(const Command::CreateExtent& request);
   void Seal(const Command::Seal& seal);
   void Release(uint64_t extent);

@@ -12,6 +12,7 @@
 #include "src/objects/ledger/extent_table.h"
 #include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/list_table.h"
+#include "src/objects/ledger/new_extent.h"
 #include "src/objects/ledger/node_table.h"
 #include "src/objects/ledger/records.h"
 #include "src/objects/ledger/segment_table.h"
@@ -79,6 +80,7 @@ struct Ledger::Parts {
     const Result<uint64_t> extent = sessions.CreateExtent(request);
     if (!extent.ok()) return extent.status();
     reply->set_extent(*extent);
+    reply->set_usable_disks(CountUsableDisks(nodes.all()));
     reply->set_key(DataKeyOf(ReadWrappedKeys(store), *extent));
     DescribeChain(*extents.Find(*extent), nodes.all(), reply);
     return OkStatus();

@@ -60,6 +60,7 @@ struct Drawbacks {
   bool begins_anew = false;
   bool failing = false;
   ptrdiff_t in_zone = 0;
+  bool busy = false;  // with the writer's other chains
 
   friend auto operator<=>(const Drawbacks&, const Drawbacks&) = default;
 };
@@ -82,7 +83,8 @@ void WeighForRepair(const pb::ExtentRecord& extent, FoundDisk found, Drawbacks* 
 // Adds a disk with the least drawbacks. The chance of each is its share of the free space. Chains
 // are part of the log's format, and so is each draw that this makes for them.
 bool AddDisk(const NodeRecords& nodes, DiskFilter allowed, size_t sharing, Random& random,
-             std::vector<FoundDisk>* taken, const pb::ExtentRecord* repaired = nullptr) {
+             std::vector<FoundDisk>* taken, const pb::ExtentRecord* repaired = nullptr,
+             std::span<const uint64_t> busy = {}) {
   FoundDisk best;
   std::optional<Drawbacks> least;
   uint64_t weights = 0;
@@ -94,7 +96,10 @@ bool AddDisk(const NodeRecords& nodes, DiskFilter allowed, size_t sharing, Rando
       const FoundDisk found{&node, &disk};
       if (!found.up() || IsOrderedOut(disk) || !MayJoin(*taken, found, sharing) || !allowed(found))
         continue;
-      Drawbacks drawbacks{.full = disk.full(), .on_machine = on_machine, .in_zone = in_zone};
+      Drawbacks drawbacks{.full = disk.full(),
+                          .on_machine = on_machine,
+                          .in_zone = in_zone,
+                          .busy = IsAmong(busy, found)};
       if (repaired != nullptr) WeighForRepair(*repaired, found, &drawbacks);
       if (least && drawbacks > *least) continue;
       if (std::exchange(least, drawbacks) != drawbacks) weights = 0;
@@ -368,6 +373,12 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
   const uint32_t least = wanted == kMaxCopies || (wanted == 2 && request.never_alone()) ? 2 : 1;
   Random random(request.random());
   std::vector<FoundDisk> chain;
+  // Until then, a member of 0.4.0 may apply this command too, and would ignore them.
+  std::vector<uint64_t> busy;
+  if (SharesMachines(nodes)) busy.assign(request.beside().begin(), request.beside().end());
+  const auto add = [&](DiskFilter allowed) {
+    return AddDisk(nodes, allowed, sharing, random, &chain, /*repaired=*/nullptr, busy);
+  };
   const auto fill = [&](uint32_t length, bool avoiding) {
     const auto allowed = [&](FoundDisk found) {
       return !found.disk->full() &&
@@ -377,11 +388,8 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
     const auto own = [&](FoundDisk found) {
       return found.node->name() == request.node() && sound(found);
     };
-    if (chain.empty() && (nodes.size() <= wanted || !IsAboveShare(request.node(), nodes))) {
-      AddDisk(nodes, own, sharing, random, &chain);
-    }
-    while (chain.size() < length && (AddDisk(nodes, sound, sharing, random, &chain) ||
-                                     AddDisk(nodes, allowed, sharing, random, &chain))) {
+    if (chain.empty() && (nodes.size() <= wanted || !IsAboveShare(request.node(), nodes))) add(own);
+    while (chain.size() < length && (add(sound) || add(allowed))) {
     }
   };
   fill(wanted, /*avoiding=*/true);

@@ -203,6 +203,7 @@ Result<objects::pb::Coding> CodingOf(const Invocation& call) {
   objects::pb::Coding coding = objects::UsualCoding();
   coding.set_on(text != "off");
   coding.set_scheme(scheme.code());
+  coding.set_copies_first(call.Has("copies-first"));
   if (!call.Has("after")) return coding;
   const auto after = config::ParseDuration(call.Get("after"));
   if (!after || after->count() < 0) return Invalid("--after needs a time such as 0s, 30m or 24h");
@@ -274,8 +275,9 @@ Printed ShowOrSetCoding(RootClient& cluster, const Invocation& call) {
     Status set = cluster.Tell(calls::kCoding, request).status();
     if (set.code() == StatusCode::kUnavailable) set = cluster.Ask(calls::kCoding, request).status();
     if (!set.ok()) return set;
-  } else if (call.Has("after")) {
-    return Invalid("--after needs a scheme, such as auto");
+  } else if (call.Has("after") || call.Has("copies-first")) {
+    return Invalid(std::string(call.Has("after") ? "--after" : "--copies-first") +
+                   " needs a scheme, such as auto");
   }
   const Result<cairnpb::Objects> figures = AskForFigures(cluster);
   if (!figures.ok()) return figures.status();
