@@ -208,6 +208,7 @@ class EncryptionTest(unittest.TestCase):
         member.extra += [f"--disk={disk}" for disk in disks]
         with site:
             site.client().put("bucket").ok()
+            site.must("objects", "coding", "auto", "--copies-first")
             site.client().put("bucket/large", body).ok()
             self.expect_object(site.client(), "bucket/large", body)
             member.key_file.write_text(secrets.token_hex(32))

@@ -35,12 +35,24 @@ class Coding(unittest.TestCase):
 
     def fill(self, cluster):
         """After a stall, most of the bytes may be in an extent that is still open. So it writes more then."""
+        cluster.must("objects", "coding", "auto", "--copies-first")
         cluster.client().put("bucket").ok()
         for suffix in ("", "-2", "-3"):
             cluster.client().put(f"bucket/large{suffix}", BODY).ok()
             with contextlib.suppress(FileNotFoundError):
                 if any(path.stat().st_size > 63.9 * (1 << 20) for path in cluster.folder.glob("*/extents/*")):
                     break
+
+    def upload_into_a_stripe(self, cluster, disks):
+        """Returns the body. The gateway may take a moment to learn that `--copies-first` has ended."""
+        cluster.must("objects", "coding", "auto")
+        body, before = BODY[-(4 << 20):], {path.name[:34] for path in fragments(disks)}
+
+        def is_coded():
+            cluster.client().put("bucket/direct", body).ok()
+            return {path.name[:34] for path in fragments(disks) if path.name.endswith("00001")} - before
+        wait_for(is_coded, "an upload is coded as it arrives", explain=cluster.logs)
+        return body
 
     def wait_replaced(self, cluster, files):
         wait_for(lambda: not any(path.exists() for path in files), "bad files are replaced", explain=cluster.logs)
@@ -75,11 +87,13 @@ class Coding(unittest.TestCase):
             cluster.wait_status("2 disks, 2 machines or 2 zones may fail")
             self.assertIn("would no longer fit", cluster.must("disk", "drain", "d0", status=1))
 
+            direct = self.upload_into_a_stripe(cluster, [cluster.members[0].disk, *nodes])
             lost = [path.parents[1] for path in stripe if path.parents[1] in nodes][:2]
             for disk in lost:
                 nodes[disk].kill()
                 shutil.rmtree(disk)
             self.read(cluster)
+            self.assertTrue(cluster.client().read("bucket/direct") == direct)
             cluster.wait_status("0 disks, 0 machines or 0 zones may fail")
             for disk in lost:
                 nodes[disk].start()

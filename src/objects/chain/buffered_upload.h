@@ -2,6 +2,8 @@
 //
 // An upload that waits for memory holds none but what is on its way to the disks. So there is no
 // deadlock. One that fills its buffer slowly loses it when others wait (Tick).
+//
+// Where large bodies are coded, a piece is one row of a stripe. What fills no row goes to a chain.
 #pragma once
 
 #include <cstdint>
@@ -44,12 +46,20 @@ class BufferedUpload final : public Upload {
   void Finish(Done<std::vector<Slice>> done) override;
 
   uint64_t number() const { return number_; }
-  bool is_small() const;
+  // Whether the piece should share an append with those of other uploads.
+  bool IsSmall(const Piece& piece) const;
+  // It is large, and its further bytes come quickly.
+  bool wants_rows() const;
+  // The most that it has on the way to the disks.
+  size_t window() const;
   bool has_all_bytes() const { return finishing_ || size_ == written_ || !status_.ok(); }
   bool has_written() const { return !holds_.empty(); }
   // In order. Those at the front are dropped once they are durable.
   const std::deque<std::shared_ptr<Piece>>& pieces() const { return pieces_; }
 
+  // The size of its further pieces, if they are rows. 0: they are not. Nothing: the owner does not
+  // know yet, so the upload waits.
+  void SetRowBlocks(std::optional<uint32_t> blocks);
   void OnDurable(Piece& piece, const std::shared_ptr<ExtentHold>& hold);
   // A piece has lost its slice.
   void OnReturned() { owner_.OnPieces(*this); }
@@ -57,12 +67,22 @@ class BufferedUpload final : public Upload {
   void Tick();
 
  private:
+  bool is_small() const;
+  // The bytes that no buffer has had yet. 0 may mean that their number is unknown.
+  uint64_t Rest() const;
   uint32_t BlocksForRest() const;
+  bool NextIsRow() const;
   uint32_t NextBlocks() const;
   bool InWindow() const;
   bool MayAllocate() const;
+  // Whether so many bytes must wait for their buffer.
+  bool MustKeep(size_t bytes) const;
+  void Keep(std::string_view bytes, std::vector<SharedBytes>* copied);
+  void PlaceKept();
+  void Place(std::string_view bytes, std::vector<SharedBytes>* copied);
   void OpenBuffer(Budget::Loan loan);
   void Submit();
+  void SubmitLast();
   // Submits the whole blocks of the buffer, and keeps the rest outside it.
   void Park();
   void DropPieces();
@@ -73,11 +93,15 @@ class BufferedUpload final : public Upload {
   const uint64_t number_;
   const std::optional<uint64_t> size_;
   uint64_t written_ = 0;
+  uint64_t placed_ = 0;  // the same, without kept_
   Status status_;
 
+  std::optional<uint32_t> row_blocks_ = 0;
+  bool has_rows_ = false;
   std::shared_ptr<Piece> buffer_;           // being filled
-  bool buffer_is_old_ = false;              // it has seen a tick
+  std::optional<uint32_t> length_at_tick_;  // of that buffer
   std::string tail_;                        // less than a block, while there is no buffer
+  std::string kept_;                        // what follows it, while there is none for a row
   uint32_t pace_blocks_ = kMaxFrameBlocks;  // what the client is likely to send in good time
   Budget::Ticket ticket_;
 

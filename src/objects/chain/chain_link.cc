@@ -5,12 +5,16 @@
 #include <vector>
 
 #include "src/base/mutation.h"
+#include "src/library/node/timer.h"
 #include "src/objects/chain/channel.h"
 #include "src/objects/chain/served_disk.h"
 #include "src/objects/chain/ticker.h"
 
 namespace cairn::objects {
 namespace {
+
+// How long a disk waits for an append that was announced. The sender may be slow, or gone.
+constexpr env::Duration kWaitForMore = env::milliseconds(50);
 
 class RemoteLink final : public ChainLink, private Channel::Handler {
  public:
@@ -20,9 +24,14 @@ class RemoteLink final : public ChainLink, private Channel::Handler {
                   EncodeFields(extent, std::vector<Place>(places.begin(), places.end())));
   }
 
-  void Append(SharedBytes blocks) override {
-    const uint32_t first = std::exchange(appended_, appended_ + BlocksIn(blocks.size()));
-    channel_.Send(FrameType::kAppend, 0, EncodeFields(first), std::move(blocks));
+  void Append(SharedBytes blocks, bool more) override {
+    for (size_t at = 0; at < blocks.size();) {
+      const size_t size = std::min(blocks.size() - at, BytesOf(kMaxFrameBlocks));
+      const uint32_t first = std::exchange(appended_, appended_ + BlocksIn(size));
+      channel_.Send(FrameType::kAppend, more || at + size < blocks.size() ? kMoreFollows : 0,
+                    EncodeFields(first), blocks.Slice(at, size));
+      at += size;
+    }
   }
 
   Holdup Tick() override {
@@ -84,22 +93,25 @@ class RemoteLink final : public ChainLink, private Channel::Handler {
 
 class LocalLink final : public ChainLink, private ChainLink::Events, private ServedDisk::Appender {
  public:
-  LocalLink(CopyId copy, DiskId disk, ChainLink::Events& events)
-      : events_(events), copy_(copy), disk_id_(disk) {}
+  LocalLink(env::Executor& executor, CopyId copy, DiskId disk, ChainLink::Events& events)
+      : events_(events), copy_(copy), disk_id_(disk), wait_(executor) {}
   ~LocalLink() override { Close(); }
 
   Status Begin(Port& port, ServedDisk& disk, std::span<const Place> followers) {
     if (Status status = disk.Begin(copy_, *this); !status.ok()) return status;
     disk_ = &disk;
-    if (!followers.empty()) next_ = ConnectChain(port, copy_.extent, followers, *this);
+    ChainLink::Events& events = *this;
+    if (!followers.empty())
+      next_ = std::make_unique<RemoteLink>(port, copy_.extent, followers, events);
     return OkStatus();
   }
 
-  void Append(SharedBytes blocks) override {
+  void Append(SharedBytes blocks, bool more) override {
     if (disk_ == nullptr) return;
-    const uint32_t first = std::exchange(appended_, appended_ + BlocksIn(blocks.size()));
-    if (next_ != nullptr) next_->Append(blocks);
-    disk_->Append(copy_, first, std::move(blocks));
+    if (next_ != nullptr) next_->Append(blocks, more);
+    gathered_.push_back(std::move(blocks));
+    if (!more) return WriteGathered();
+    wait_.After(kWaitForMore, [this] { WriteGathered(); });
   }
 
   Holdup Tick() override {
@@ -115,9 +127,21 @@ class LocalLink final : public ChainLink, private ChainLink::Events, private Ser
   void Close() override {
     if (disk_ != nullptr) std::exchange(disk_, nullptr)->End(copy_);
     if (next_ != nullptr) next_->Close();
+    wait_.Cancel();
+    gathered_.clear();
   }
 
  private:
+  // The appends of one turn share a write and a sync.
+  void WriteGathered() {
+    wait_.Cancel();
+    for (SharedBytes& blocks : gathered_) {
+      const uint32_t first = std::exchange(appended_, appended_ + BlocksIn(blocks.size()));
+      disk_->Append(copy_, first, std::move(blocks));
+    }
+    gathered_.clear();
+  }
+
   void OnSynced(uint32_t end) override {
     synced_ = end;
     Acknowledge();
@@ -149,7 +173,9 @@ class LocalLink final : public ChainLink, private ChainLink::Events, private Ser
   const DiskId disk_id_;
   ServedDisk* disk_ = nullptr;  // null once it is closed
   std::unique_ptr<ChainLink> next_;
-  uint32_t appended_ = 0;
+  std::vector<SharedBytes> gathered_;
+  node::Timer wait_;
+  uint32_t appended_ = 0;  // to the disk
   uint32_t synced_ = 0;
   uint32_t durable_further_ = 0;
   uint32_t acknowledged_ = 0;
@@ -159,8 +185,18 @@ class LocalLink final : public ChainLink, private ChainLink::Events, private Ser
 
 }  // namespace
 
-std::unique_ptr<ChainLink> ConnectChain(Port& port, ExtentId extent, std::span<const Place> places,
-                                        ChainLink::Events& events) {
+// The order of a chain does not matter for safety, and the own disk needs no socket as the head.
+std::unique_ptr<ChainLink> OpenChain(Port& port, ServedDisks* local, ExtentId extent,
+                                     std::vector<Place> places, ChainLink::Events& events) {
+  for (auto place = places.begin(); local != nullptr && place != places.end(); ++place) {
+    ServedDisk* disk = local->Find(place->disk);
+    if (disk == nullptr) continue;
+    std::rotate(places.begin(), place, place + 1);
+    auto link = BeginChain(port, *disk, extent, places, events);
+    if (link.ok()) return *std::move(link);
+    events.OnBroken(places.front().disk, link.status());
+    return nullptr;
+  }
   return std::make_unique<RemoteLink>(port, extent, places, events);
 }
 
@@ -168,7 +204,8 @@ Result<std::unique_ptr<ChainLink>> BeginChain(Port& port, ServedDisk& disk, Exte
                                               std::span<const Place> places,
                                               ChainLink::Events& events) {
   const Place& own = places.front();
-  auto link = std::make_unique<LocalLink>(CopyId{extent, own.generation}, own.disk, events);
+  auto link =
+      std::make_unique<LocalLink>(port.executor, CopyId{extent, own.generation}, own.disk, events);
   if (Status status = link->Begin(port, disk, places.subspan(1)); !status.ok()) return status;
   return std::unique_ptr<ChainLink>(std::move(link));
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <vector>
 
 #include "src/base/bytes.h"
 #include "src/base/status.h"
@@ -14,6 +15,10 @@
 namespace cairn::objects {
 
 class ServedDisk;
+class ServedDisks;
+
+// The `call` of an Append whose successor follows at once. A node of 0.4.0 ignores it.
+inline constexpr uint32_t kMoreFollows = 1;
 
 // The disk that a chain waits for.
 struct Holdup {
@@ -36,17 +41,18 @@ class ChainLink {
 
   virtual ~ChainLink() = default;
 
-  // At the end, which must stay inside the extent. At most kMaxFrameBlocks.
-  virtual void Append(SharedBytes blocks) = 0;
+  // At the end, which must stay inside the extent. With `more`, the disks wait a moment for the next
+  // append, so that both share one write and one sync.
+  virtual void Append(SharedBytes blocks, bool more) = 0;
   // Call it once a tick while an append is not durable. It may cause OnBroken.
   virtual Holdup Tick() = 0;
   // No event follows.
   virtual void Close() = 0;
 };
 
-// Over a connection to the first of `places`.
-std::unique_ptr<ChainLink> ConnectChain(Port& port, ExtentId extent, std::span<const Place> places,
-                                        ChainLink::Events& events);
+// For the writer. `local` may be null. Null: its own disk has refused, and `events` has heard so.
+std::unique_ptr<ChainLink> OpenChain(Port& port, ServedDisks* local, ExtentId extent,
+                                     std::vector<Place> places, ChainLink::Events& events);
 // `disk` is the first of `places`. An error is that disk's.
 Result<std::unique_ptr<ChainLink>> BeginChain(Port& port, ServedDisk& disk, ExtentId extent,
                                               std::span<const Place> places,

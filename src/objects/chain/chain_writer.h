@@ -1,10 +1,12 @@
-// ChainWriter: sends the pieces of all uploads to open extents, once a turn.
+// ChainWriter: sends the pieces of all uploads to open extents, once a turn. A large upload has
+// a stripe or a chain to itself. Small ones share appends to a chain.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -35,7 +37,8 @@ class ChainWriter final : private BufferedUpload::Owner {
   };
   // The extents that one round of sending lacks.
   struct Lack {
-    size_t own = 0;
+    size_t stripes = 0;
+    size_t chains = 0;
     bool shared = false;
   };
 
@@ -43,12 +46,15 @@ class ChainWriter final : private BufferedUpload::Owner {
   void OnDestroyed(BufferedUpload& upload) override;
   uint32_t FairBlocks() const override;
 
+  // Tells each upload whether its pieces are rows.
+  void AssignRows();
   void SendAll();
   // These return false if they lack an extent.
   bool Send(Sender& sender, Lack& lack);
-  bool SendAlone(Sender& sender, const std::shared_ptr<Piece>& piece);
+  bool SendAlone(Sender& sender, const std::shared_ptr<Piece>& piece, bool coded);
   bool SendShared(const std::shared_ptr<Piece>& piece);
   void SendBatch();
+  void TurnToOtherDisks();
   // Why the piece's upload must fail, if so.
   Status Verdict(const Piece& piece) const;
   void GiveBack(Sender& sender);
@@ -65,6 +71,12 @@ class ChainWriter final : private BufferedUpload::Owner {
   std::shared_ptr<OpenExtent> shared_;
   std::vector<std::shared_ptr<Piece>> batch_;  // the next append to shared_
   size_t batch_bytes_ = 0;
+  // Under load, shared_ takes turns with chains on the other disks.
+  std::deque<std::shared_ptr<OpenExtent>> resting_;
+  env::Time turn_began_;
+  size_t turn_bytes_ = 0;
+  bool has_sent_rows_ = false;  // in this round
+  env::TurnTask assign_;
   env::TurnTask send_;
   Ticker ticker_;
 };

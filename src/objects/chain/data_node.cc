@@ -111,7 +111,7 @@ class DataNode::Server::Visitor final : private Channel::Handler {
   bool OnFrame(const FrameHead& head, std::string_view fields, SharedBytes blocks) override {
     used_ = true;
     if (chain_) {
-      return head.type == FrameType::kAppend && chain_->OnAppend(fields, std::move(blocks));
+      return head.type == FrameType::kAppend && chain_->OnAppend(head, fields, std::move(blocks));
     }
     if (!blocks.empty() && head.type != FrameType::kFillBlocks) return false;
     const Deed deed(Deed::kFrame, head.type);

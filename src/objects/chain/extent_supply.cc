@@ -5,6 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/objects/chain/frames.h"
+#include "src/objects/chain/stripe_link.h"
 #include "src/objects/chain/ticker.h"
 
 namespace cairn::objects {
@@ -16,6 +17,7 @@ constexpr env::Duration kAvoidFor = env::seconds(10);
 // Of an extent that lacks a copy. Its repair begins only after the seal.
 constexpr env::Duration kShortLifetime = env::seconds(15);
 constexpr env::Duration kFullFor = env::seconds(1);
+constexpr env::Duration kNoStripesFor = env::seconds(2);
 constexpr env::Duration kSlownessLasts = env::seconds(60);
 
 }  // namespace
@@ -37,64 +39,107 @@ uint32_t ExtentSupply::LeastPatience() const {
   return static_cast<uint32_t>(std::max<int64_t>(1, port_.options.stall / kTick));
 }
 
-std::shared_ptr<OpenExtent> ExtentSupply::Take(uint32_t blocks) {
-  while (!ready_.empty()) {
-    std::shared_ptr<OpenExtent> extent = std::move(ready_.front());
-    ready_.pop_front();
+std::shared_ptr<OpenExtent> ExtentSupply::Take(Pool& pool, uint32_t blocks) {
+  while (!pool.ready.empty()) {
+    std::shared_ptr<OpenExtent> extent = std::move(pool.ready.front());
+    pool.ready.pop_front();
     if (extent->room() >= blocks) return extent;
     extent->Retire();
   }
   return nullptr;
 }
 
+std::shared_ptr<OpenExtent> ExtentSupply::TakeChainBeside(std::vector<DiskId> busy) {
+  std::shared_ptr<OpenExtent> extent = Take(beside_, 1);
+  if (extent == nullptr && beside_.creating == 0 && MayCreate()) Create(beside_, std::move(busy));
+  return extent;
+}
+
 void ExtentSupply::GiveBack(std::shared_ptr<OpenExtent> extent) {
-  if (extent->room() > 0) ready_.push_front(std::move(extent));
+  if (extent->room() == 0) return;
+  if (extent->row_blocks() == 0) return chains_.ready.push_front(std::move(extent));
+  if (extent->row_blocks() != row_blocks_) return extent->Retire();
+  stripes_.ready.push_front(std::move(extent));
 }
 
 bool ExtentSupply::exhausted() const {
-  return creating_ == 0 && port_.executor.Now() < full_until_;
+  return chains_.creating == 0 && port_.executor.Now() < full_until_;
 }
 
-void ExtentSupply::Replenish(size_t wanted) {
+bool ExtentSupply::MayCreate() const {
+  return port_.executor.Now() >= std::max(paused_until_, full_until_);
+}
+
+void ExtentSupply::ReplenishChains(size_t wanted) {
+  while (MayCreate() && chains_.ready.size() + chains_.creating < wanted + kSpareExtents)
+    Create(chains_);
+}
+
+void ExtentSupply::ReplenishStripes(size_t wanted) {
+  if (row_blocks_.value_or(0) == 0 || port_.executor.Now() < paused_until_) return;
+  while (stripes_.ready.size() + stripes_.creating < wanted + kSpareExtents) Create(stripes_);
+}
+
+void ExtentSupply::LookForStripes() {
+  if (row_blocks_.value_or(0) > 0 || stripes_.creating > 0) return;
+  if (!row_blocks_ || port_.executor.Now() >= no_stripes_until_) Create(stripes_);
+}
+
+void ExtentSupply::Create(Pool& pool, std::vector<DiskId> beside) {
   const env::Time now = port_.executor.Now();
-  if (now < std::max(paused_until_, full_until_)) return;
-  while (ready_.size() + creating_ < wanted + kSpareExtents) {
-    std::erase_if(failed_at_, [&](const auto& disk) { return now - disk.second >= kAvoidFor; });
-    std::vector<DiskId> avoid;
-    avoid.reserve(failed_at_.size());
-    for (const auto& [disk, time] : failed_at_) avoid.push_back(disk);
-    ++creating_;
-    ledger_.Create({.avoid = std::move(avoid)},
-                   lifetime_.Guard([this, session = session_, now](Result<Chain> chain) {
-                     OnCreated(session, now, std::move(chain));
-                   }));
-  }
+  std::erase_if(failed_at_, [&](const auto& disk) { return now - disk.second >= kAvoidFor; });
+  ExtentWish wish{.beside = std::move(beside), .stripe = &pool == &stripes_};
+  wish.avoid.reserve(failed_at_.size());
+  for (const auto& [disk, time] : failed_at_) wish.avoid.push_back(disk);
+  ++pool.creating;
+  ledger_.Create(std::move(wish),
+                 lifetime_.Guard([this, &pool, session = session_, now](Result<Chain> chain) {
+                   OnCreated(pool, session, now, std::move(chain));
+                 }));
 }
 
-void ExtentSupply::OnCreated(const SessionLedger& session, env::Time asked, Result<Chain> chain) {
+void ExtentSupply::NoteRowBlocks(uint32_t blocks) {
+  if (blocks == 0) no_stripes_until_ = port_.executor.Now() + kNoStripesFor;
+  if (std::exchange(row_blocks_, blocks) == blocks) return;
+  for (const auto& stripe : std::exchange(stripes_.ready, {})) stripe->Retire();
+}
+
+void ExtentSupply::OnCreated(Pool& pool, const SessionLedger& session, env::Time asked,
+                             Result<Chain> chain) {
   if (session != session_) {
     // Either session may hold it.
     if (chain.ok()) ExtentHold(session_, chain->extent).Seal(0);
     return;
   }
-  --creating_;
+  --pool.creating;
+  on_created_(chain.ok() ? &*chain : nullptr);
+  const bool for_stripe = &pool == &stripes_;
   if (chain.ok()) {
-    on_created_(&*chain);
-    return Adopt(*std::move(chain), asked);
+    const Scheme scheme = SchemeOf(*chain);
+    if (for_stripe) NoteRowBlocks(RowBlocksOf(scheme));
+    if (!for_stripe || scheme.coded()) return Adopt(pool, *std::move(chain), asked);
+    // Before format version 6, each such question makes a chain.
+    if (chains_.ready.size() >= kSpareExtents) return ExtentHold(session_, chain->extent).Seal(0);
+    return Adopt(chains_, *std::move(chain), asked);
   }
+  // If the store is merely silent, it would make no chain either.
+  const StatusCode code = chain.status().code();
+  if (for_stripe && (code != StatusCode::kUnavailable || row_blocks_.value_or(0) == 0))
+    return NoteRowBlocks(0);
   last_failure_ = chain.status();
   const env::Time now = port_.executor.Now();
   paused_until_ = now + kTick;
-  if (last_failure_.code() == StatusCode::kResourceExhausted) full_until_ = now + kFullFor;
-  on_created_(nullptr);
+  if (code == StatusCode::kResourceExhausted) full_until_ = now + kFullFor;
 }
 
-void ExtentSupply::Adopt(Chain chain, env::Time asked) {
-  const size_t length = chain.places.size();
-  CHECK(length > 0 && length <= kMaxChainLength);
-  longest_chain_ = std::max(longest_chain_, length);
+void ExtentSupply::Adopt(Pool& pool, Chain chain, env::Time asked) {
   env::Duration lifetime = port_.options.seal_after;
-  if (length < longest_chain_) lifetime = std::min(lifetime, kShortLifetime);
+  if (&pool != &stripes_) {
+    const size_t length = chain.places.size();
+    CHECK_LE(length, kMaxChainLength);
+    longest_chain_ = std::max(longest_chain_, length);
+    if (length < longest_chain_) lifetime = std::min(lifetime, kShortLifetime);
+  }
   OpenExtent::Owner& owner = *this;
   const auto extent =
       std::make_shared<OpenExtent>(port_, local_, owner, session_, std::move(chain), lifetime);
@@ -103,7 +148,7 @@ void ExtentSupply::Adopt(Chain chain, env::Time asked) {
     return disk.second > asked && extent->Uses(disk.first);
   };
   if (std::ranges::any_of(failed_at_, has_failed_since)) return extent->Retire();
-  ready_.push_back(extent);
+  pool.ready.push_back(extent);
 }
 
 void ExtentSupply::OnFailed(const OpenExtent& extent, DiskId disk, const Status& why) {
@@ -155,12 +200,13 @@ void ExtentSupply::Retire(ExtentId extent) {
 void ExtentSupply::OnSessionEnded() {
   *session_ = nullptr;
   session_ = std::make_shared<LedgerClient*>(&ledger_);
-  creating_ = 0;
+  chains_.creating = stripes_.creating = beside_.creating = 0;
   for (const auto& extent : extents_) extent->Close();
 }
 
 void ExtentSupply::Sweep() {
-  std::erase_if(ready_, [](const auto& extent) { return extent->room() == 0; });
+  for (Pool* pool : {&chains_, &stripes_, &beside_})
+    std::erase_if(pool->ready, [](const auto& extent) { return extent->room() == 0; });
   std::erase_if(extents_, [](const auto& extent) { return extent->sealed(); });
 }
 

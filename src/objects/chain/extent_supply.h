@@ -9,6 +9,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "src/base/lifetime.h"
@@ -25,11 +26,22 @@ class ExtentSupply final : private OpenExtent::Owner {
                absl::AnyInvocable<void(const Chain*)> on_created);
   ~ExtentSupply();
 
-  // A ready extent with room for so many blocks, or null.
-  std::shared_ptr<OpenExtent> Take(uint32_t blocks);
+  // A ready chain with room for so many blocks, or null.
+  std::shared_ptr<OpenExtent> TakeChain(uint32_t blocks) { return Take(chains_, blocks); }
+  // A ready stripe with rows of row_blocks(), or null.
+  std::shared_ptr<OpenExtent> TakeStripe() { return Take(stripes_, 1); }
+  // A chain that avoids the disks `busy` as far as it can. Null: it has been asked for.
+  std::shared_ptr<OpenExtent> TakeChainBeside(std::vector<DiskId> busy);
   void GiveBack(std::shared_ptr<OpenExtent> extent);
-  // Asks the ledger for so many, and for spare ones. After a failure it waits, so call it again.
-  void Replenish(size_t wanted);
+  // These ask the ledger for so many, and for spare ones. After a failure they wait, so call them
+  // again.
+  void ReplenishChains(size_t wanted);
+  void ReplenishStripes(size_t wanted);
+
+  // Of the stripes that the ledger makes now. 0: it makes none. Nothing: it has never answered.
+  std::optional<uint32_t> row_blocks() const { return row_blocks_; }
+  // While it makes none, this asks again from time to time.
+  void LookForStripes();
   // The ledger has just found no room, and no extent is on its way.
   bool exhausted() const;
   // Why the last chain failed or could not be made.
@@ -41,10 +53,19 @@ class ExtentSupply final : private OpenExtent::Owner {
   void OnSessionEnded();
 
  private:
+  struct Pool {
+    std::deque<std::shared_ptr<OpenExtent>> ready;  // the used ones first
+    size_t creating = 0;
+  };
+
+  static std::shared_ptr<OpenExtent> Take(Pool& pool, uint32_t blocks);
+  bool MayCreate() const;
+  void Create(Pool& pool, std::vector<DiskId> beside = {});
+  void NoteRowBlocks(uint32_t blocks);
   void OnRetired() override { sweep_.Request(); }
   void OnFailed(const OpenExtent& extent, DiskId disk, const Status& why) override;
-  void OnCreated(const SessionLedger& session, env::Time asked, Result<Chain> chain);
-  void Adopt(Chain chain, env::Time asked);
+  void OnCreated(Pool& pool, const SessionLedger& session, env::Time asked, Result<Chain> chain);
+  void Adopt(Pool& pool, Chain chain, env::Time asked);
   void Sweep();
   uint32_t LeastPatience() const;
 
@@ -54,8 +75,9 @@ class ExtentSupply final : private OpenExtent::Owner {
   absl::AnyInvocable<void(const Chain*)> on_created_;
   SessionLedger session_;
   std::vector<std::shared_ptr<OpenExtent>> extents_;  // all, until they are sealed
-  std::deque<std::shared_ptr<OpenExtent>> ready_;     // the used ones first
-  size_t creating_ = 0;
+  Pool chains_, stripes_, beside_;
+  std::optional<uint32_t> row_blocks_;
+  env::Time no_stripes_until_;
   size_t longest_chain_ = 0;
 
   std::map<DiskId, env::Time> failed_at_;

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "src/objects/chain/buffered_upload.h"
-#include "src/objects/chain/served_disk.h"
+#include "src/objects/chain/stripe_link.h"
 #include "src/objects/chain/ticker.h"
 #include "src/objects/cipher/key_stream.h"
 #include "src/objects/disk/blocks.h"
@@ -31,6 +31,7 @@ OpenExtent::OpenExtent(Port& port, ServedDisks* local, Owner& owner, SessionLedg
       local_(local),
       owner_(owner),
       chain_(std::move(chain)),
+      row_blocks_(RowBlocksOf(SchemeOf(chain_))),
       lifetime_(lifetime),
       hold_(std::make_shared<ExtentHold>(std::move(ledger), chain_.extent)),
       age_(port.executor) {
@@ -41,11 +42,18 @@ bool OpenExtent::Uses(DiskId disk) const {
   return std::ranges::find(chain_.places, disk, &Place::disk) != chain_.places.end();
 }
 
+uint32_t OpenExtent::room() const {
+  if (retired_) return 0;
+  const uint32_t blocks = kExtentBlocks - appended_;
+  return row_blocks_ == 0 ? blocks : blocks - blocks % row_blocks_;
+}
+
 // A single piece is sent from its own buffer, unless that has the checksums of another extent.
 SharedBytes OpenExtent::Pack(const std::vector<std::shared_ptr<Piece>>& pieces) {
   uint32_t length = 0;
   for (const auto& piece : pieces) length += piece->length;
-  const auto count = static_cast<uint32_t>(BlocksFor(length));
+  const auto filled = static_cast<uint32_t>(BlocksFor(length));
+  const uint32_t count = std::max(filled, row_blocks_);
   const Piece& first = *pieces.front();
   const bool in_place = pieces.size() == 1 && !first.unstamped.empty();
   const BlockBuffer buffer = in_place ? BlockBuffer{first.unstamped.first(BytesOf(count)),
@@ -61,6 +69,7 @@ SharedBytes OpenExtent::Pack(const std::vector<std::shared_ptr<Piece>>& pieces) 
     offset += piece->length;
   }
   if (length % kBlockDataBytes != 0) PadBlock(buffer.memory, length);
+  std::ranges::fill(buffer.memory.subspan(BytesOf(filled)), 0);
   // The pieces stay plain, because they may still be hashed, or be sent to another extent.
   const BlockBuffer sent = chain_.key.empty() ? buffer : AllocateBlocks(count);
   if (!chain_.key.empty())
@@ -69,33 +78,26 @@ SharedBytes OpenExtent::Pack(const std::vector<std::shared_ptr<Piece>>& pieces) 
   return sent.bytes;
 }
 
-void OpenExtent::Append(std::vector<std::shared_ptr<Piece>> pieces) {
+void OpenExtent::Append(std::vector<std::shared_ptr<Piece>> pieces, size_t unsynced_bytes) {
   SharedBytes blocks = Pack(pieces);
-  CHECK_LE(BlocksIn(blocks.size()), std::min(room(), kMaxFrameBlocks));
-  appended_ += BlocksIn(blocks.size());
+  const uint32_t count = BlocksIn(blocks.size());
+  CHECK_LE(count, room());
+  appended_ += count;
+  const bool more = BytesOf(appended_ - sync_asked_) <= unsynced_bytes && room() >= count;
+  if (!more) sync_asked_ = appended_;
   in_flight_.push_back({appended_, std::move(pieces)});
   ++port_.counters.appends;
   if (link_ == nullptr) Connect();
   if (sealed()) return;
-  link_->Append(std::move(blocks));
+  link_->Append(std::move(blocks), more);
   if (room() == 0) Retire();
 }
 
 void OpenExtent::Connect() {
   first_append_ = port_.executor.Now();
   age_.After(lifetime_, [this] { Retire(); });
-  // The order of a chain does not matter for safety, and the own disk needs no socket as the head.
-  std::vector<Place>& places = chain_.places;
-  for (auto place = places.begin(); local_ != nullptr && place != places.end(); ++place) {
-    ServedDisk* disk = local_->Find(place->disk);
-    if (disk == nullptr) continue;
-    std::rotate(places.begin(), place, place + 1);
-    auto link = BeginChain(port_, *disk, chain_.extent, places, *this);
-    if (!link.ok()) return OnBroken(places.front().disk, link.status());
-    link_ = *std::move(link);
-    return;
-  }
-  link_ = ConnectChain(port_, chain_.extent, places, *this);
+  link_ = row_blocks_ > 0 ? OpenStripe(port_, local_, chain_, *this)
+                          : OpenChain(port_, local_, chain_.extent, chain_.places, *this);
 }
 
 void OpenExtent::OnDurable(uint32_t end) {

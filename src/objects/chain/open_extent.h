@@ -1,7 +1,8 @@
-// OpenExtent: an extent that this writer appends to, until it seals it. The chain is connected at the
-// first append.
+// OpenExtent: a chain or a stripe that this writer appends to, until it seals it. Its disks are
+// connected at the first append.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -13,8 +14,6 @@
 #include "src/objects/chain/port.h"
 
 namespace cairn::objects {
-
-class ServedDisks;
 
 class OpenExtent final : private ChainLink::Events {
  public:
@@ -37,14 +36,17 @@ class OpenExtent final : private ChainLink::Events {
 
   const Chain& chain() const { return chain_; }
   bool Uses(DiskId disk) const;
+  // 0: it is a chain.
+  uint32_t row_blocks() const { return row_blocks_; }
   // In blocks.
-  uint32_t room() const { return retired_ ? 0 : kExtentBlocks - appended_; }
+  uint32_t room() const;
   bool sealed() const { return hold_ == nullptr; }
   bool busy() const { return !in_flight_.empty(); }
   env::Time first_append() const { return first_append_; }
 
-  // Packs the pieces into one append, which must fit into room() and into a frame.
-  void Append(std::vector<std::shared_ptr<Piece>> pieces);
+  // Packs the pieces into one append, which must fit into room(). A stripe takes one row. The disks
+  // may wait for the next append, as long as at most `unsynced_bytes` wait.
+  void Append(std::vector<std::shared_ptr<Piece>> pieces, size_t unsynced_bytes = 0);
   // Seals it once what is in flight is durable.
   void Retire();
   // Seals it now.
@@ -66,12 +68,14 @@ class OpenExtent final : private ChainLink::Events {
   Port& port_;
   ServedDisks* local_;
   Owner& owner_;
-  Chain chain_;
+  const Chain chain_;
+  const uint32_t row_blocks_;
   const env::Duration lifetime_;
   std::shared_ptr<ExtentHold> hold_;
   std::unique_ptr<ChainLink> link_;
   std::deque<InFlight> in_flight_;
   uint32_t appended_ = 0;
+  uint32_t sync_asked_ = 0;  // the end of the last append that did not let the disks wait
   uint32_t durable_ = 0;
   uint32_t waited_ticks_ = 0;  // since durable_ last rose
   uint32_t held_up_ticks_ = 0;

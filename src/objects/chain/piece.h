@@ -46,6 +46,8 @@ struct Piece {
   std::span<char> unstamped;  // the same memory, until it is first sent
   uint32_t offset = 0;        // of the data in `blocks`
   uint32_t length = 0;
+  uint32_t row_blocks = 0;  // not 0: it fills, or nearly fills, a stripe's row of this size
+  bool more = false;        // the upload's next piece is known to be of the same kind
   Budget::Loan loan;
 
   std::optional<Slice> slice;  // while a chain has it, and after it is durable

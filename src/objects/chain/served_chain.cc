@@ -1,5 +1,7 @@
 #include "src/objects/chain/served_chain.h"
 
+#include <algorithm>
+
 namespace cairn::objects {
 namespace {
 
@@ -33,7 +35,7 @@ bool ServedChain::OnBlocksAhead(uint32_t count) {
   return false;
 }
 
-bool ServedChain::OnAppend(std::string_view fields, SharedBytes blocks) {
+bool ServedChain::OnAppend(const FrameHead& head, std::string_view fields, SharedBytes blocks) {
   uint32_t first = 0;
   const uint32_t count = BlocksIn(blocks.size());
   if (!DecodeFields(fields, &first) || first != appended_ || count == 0 ||
@@ -43,7 +45,10 @@ bool ServedChain::OnAppend(std::string_view fields, SharedBytes blocks) {
   appended_ += count;
   if (arriving_.bytes() == 0) arriving_ = memory_->Take(blocks.size());
   in_flight_.emplace_back(appended_, std::move(arriving_));
-  link_->Append(std::move(blocks));
+  // Blocks that wait hold their memory, and the next ones must still find some.
+  const bool more = head.call == kMoreFollows &&
+                    memory_->Fits(std::max(memory_->limit() / 4, BytesOf(kMaxFrameBlocks)));
+  link_->Append(std::move(blocks), more);
   return true;
 }
 

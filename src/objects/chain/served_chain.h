@@ -23,7 +23,7 @@ class ServedChain final : private ChainLink::Events {
 
   // As in Channel::Handler.
   bool OnBlocksAhead(uint32_t count);
-  bool OnAppend(std::string_view fields, SharedBytes blocks);
+  bool OnAppend(const FrameHead& head, std::string_view fields, SharedBytes blocks);
   // Tells the client what it waits for. `starved_ticks`: for so long, a frame has not gone on.
   // Returns whether it has work.
   bool Tick(uint32_t starved_ticks);

@@ -87,11 +87,15 @@ class StoreSession final : public Session {
     create.set_node(options_.node);
     create.set_never_alone(options_.never_alone);
     for (const DiskId disk : wish.avoid) create.add_avoid(disk.value);
+    for (const DiskId disk : wish.beside) create.add_beside(disk.value);
+    create.set_stripe(wish.stripe);
     Propose(command, [this, handle, random,
                       done = std::move(done)](const Result<pb::LedgerReply>& reply) mutable {
       done(OnCreated(handle, random, reply));
     });
   }
+
+  uint32_t usable_disks() const override { return usable_disks_; }
 
   void Seal(ExtentId extent, uint32_t blocks) override {
     if (open_.erase(extent) == 0) return;
@@ -206,6 +210,7 @@ class StoreSession final : public Session {
       const ExtentId extent{reply->extent(), random};
       handles_[extent] = handle.number;
       open_.insert(extent);
+      usable_disks_ = reply->usable_disks();
       Result<Chain> chain = ChainWithKey(extent, *reply);
       if (!chain.ok()) Release(extent);
       return chain;
@@ -213,7 +218,8 @@ class StoreSession final : public Session {
     const Status status = reply.status();
     if (status.outcome_unknown()) After(options_.retry, [this, handle] { ReleaseHandle(handle); });
     if (status.code() == StatusCode::kAborted) KeepAlive();
-    if (status.reason() == Reason::kNoSpace) return status;
+    if (status.reason() == Reason::kNoSpace || status.code() == StatusCode::kFailedPrecondition)
+      return status;
     return Status(StatusCode::kUnavailable, status.message());
   }
 
@@ -273,6 +279,7 @@ class StoreSession final : public Session {
   Extents* extents_ = nullptr;
   SessionId id_;  // 0 while Open is tried
   uint64_t last_handle_ = 0;
+  uint32_t usable_disks_ = 0;
   absl::flat_hash_map<ExtentId, uint64_t> handles_;  // of the extents that it holds
   std::set<ExtentId> open_;                          // those that are not sealed
   std::vector<Waiting> waiting_;                     // for Open
