@@ -8,6 +8,7 @@
 #include "src/env/sim/process.h"
 #include "src/objects/chain/new_extents.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/chain/served_disk.h"
 #include "src/objects/disk/disk.h"
 #include "src/objects/ledger/invariants.h"
 #include "src/objects/ledger/ledger.h"
@@ -21,8 +22,6 @@ namespace {
 
 using env::milliseconds;
 using objects::ExtentId;
-
-objects::PortKey SiteKey() { return {kSiteCluster, 1, "secret"}; }
 
 // Runs `begin` in the process, and waits for what it gives to its callback.
 template <class T>
@@ -42,6 +41,8 @@ env::sim::Process& Restart(env::sim::Host& host) {
 }
 
 }  // namespace
+
+objects::PortKey SiteKey() { return {kSiteCluster, 1, "secret"}; }
 
 struct Site::Machine {
   explicit Machine(const env::Env& env) : port{env.executor, env.network, {}, SiteKey()} {}
@@ -186,8 +187,8 @@ void Site::StartMachine(size_t i, const std::set<size_t>& absent_disks) {
   Apply(command);
 }
 
-pb::LedgerReply Site::Apply(const pb::LedgerCommand& command) {
-  return *objects::DecodeLedgerReply(leader_->Apply(objects::EncodeCommand(command)));
+Result<pb::LedgerReply> Site::Try(const pb::LedgerCommand& command) {
+  return objects::DecodeLedgerReply(leader_->Apply(objects::EncodeCommand(command)));
 }
 
 pb::LedgerState Site::state() const { return objects::ReadLedgerState(*leader_->store); }
@@ -200,6 +201,14 @@ std::map<uint64_t, pb::ExtentRecord> Site::extents() const {
   };
   CHECK(leader_->store->Range({.keys = {"Le", "Lf"}}, note).ok());
   return all;
+}
+
+uint64_t Site::syncs() const {
+  uint64_t sum = 0;
+  for (const auto& running : machines_) {
+    for (const auto& disk : running->disks) sum += running->node.disks().Find(disk->id())->syncs();
+  }
+  return sum;
 }
 
 Result<std::vector<objects::Slice>> Site::Write(const std::string& bytes) {

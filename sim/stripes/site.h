@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "src/env/sim/world.h"
+#include "src/objects/chain/port.h"
 #include "src/objects/ledger/placement.h"
 
 namespace cairn::sim::stripes {
@@ -17,6 +18,7 @@ namespace cairn::sim::stripes {
 namespace pb = objects::pb;
 
 inline constexpr ClusterId kSiteCluster{7};
+objects::PortKey SiteKey();
 
 struct Shape {
   size_t machines;
@@ -40,10 +42,14 @@ class Site {
   void StartManager(size_t entries);
   size_t entries() const { return log_.size(); }
 
-  pb::LedgerReply Apply(const pb::LedgerCommand& command);
+  Result<pb::LedgerReply> Try(const pb::LedgerCommand& command);
+  pb::LedgerReply Apply(const pb::LedgerCommand& command) { return *Try(command); }
   pb::LedgerState state() const;
   objects::NodeRecords nodes() const;
   std::map<uint64_t, pb::ExtentRecord> extents() const;
+
+  // Of appends, on all disks since their machines started.
+  uint64_t syncs() const;
 
   uint64_t session() const { return session_; }
   // The session holds the extents until ReleaseAll.

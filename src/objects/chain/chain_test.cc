@@ -381,24 +381,6 @@ TEST_F(ChainTest, LargeUploadsHaveOneSliceEachUpToTheLimitOfExtents) {
   EXPECT_EQ(End(*puts[2])->at(0).extent, End(*puts[3])->at(0).extent);
 }
 
-TEST_F(ChainTest, ALargeUploadIsSyncedOnceForEachHalfOfItsWindow) {
-  options_.memory_bytes = 128 * kMiB;
-  Begin(3);
-  const auto syncs = [&] {
-    uint64_t sum = 0;
-    for (size_t i = 0; i < 3; ++i) sum += members_[i]->node->disks().Find(DiskOf(i))->syncs();
-    return sum;
-  };
-  const std::string bytes = Bytes(4 * kMiB);
-  world_->network().options().bytes_per_second = 100 * kMiB;
-  ExpectOnAllDisks(Write(gateway_, bytes));
-  EXPECT_EQ(syncs(), 3u);
-  // The disks do not wait long for a client that falls silent.
-  BeginPut(gateway_, bytes).stop_at = 600'000;
-  world_->RunFor(milliseconds(100));
-  EXPECT_EQ(Counters(gateway_).uploaded_bytes, bytes.size() + kMaxFrameBlocks * kBlockDataBytes);
-}
-
 TEST_F(ChainTest, AFullExtentIsSealedAndReleasedAfterItsUpload) {
   Begin(1);
   const std::string bytes = Bytes(65 * kMiB);
