@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "src/env/sim/loops.h"
+
 namespace cairn::sim::fleet {
 
 void Machines::Add(env::sim::Host& host, objects::StandaloneOptions options, std::string identity) {
@@ -19,7 +21,8 @@ void Machines::Start(Machine& machine) {
           CHECK(files.CreateDirectories(disk).ok() &&
                 env::ReplaceFile(files, disk + "/identity", machine.identity).ok());
         }
-        machine.node = objects::StandaloneNode::Make(process.env(), machine.options);
+        env::sim::SimLoops loops(process);
+        machine.node = objects::StandaloneNode::Make(loops, machine.options);
         const env::Address address{machine.host.name() + ":2390"};
         if (machine.node->server().Listen(address).ok()) machine.node->Begin(address);
       })

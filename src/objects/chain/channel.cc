@@ -13,6 +13,8 @@ namespace {
 // Only a peer that asks without reading the answers gets this far.
 constexpr size_t kMaxUnsentTextBytes = 16 << 20;
 constexpr size_t kSignatureBytes = 16;
+// A shorter rest of a frame is copied, so that one read also brings the frames after it.
+constexpr size_t kLeastDirectBytes = 32 << 10;
 
 Status BadFrame(const std::string& peer) {
   return {StatusCode::kInvalidArgument, peer + " does not follow the data port's protocol"};
@@ -65,6 +67,10 @@ void Channel::Close() {
 void Channel::End(const Status& why) {
   Close();
   handler_.OnEnd(why);
+}
+
+void Channel::EndForBadFrame() {
+  if (!closed()) End(BadFrame(peer()));
 }
 
 void Channel::OnClosed(const Status& why) {
@@ -211,6 +217,11 @@ void Channel::OnData(std::string_view bytes) {
   Consume(bytes);
 }
 
+std::span<char> Channel::NextBuffer() {
+  if (!has_fields_ || paused_ || ignoring_ || missing_.size() < kLeastDirectBytes) return {};
+  return missing_;
+}
+
 void Channel::Resume() {
   if (closed()) return;
   paused_ = false;
@@ -265,7 +276,9 @@ bool Channel::ReadBlocks(std::string_view& bytes) {
     blocks_ = AllocateBlocks(head_.blocks);
     missing_ = blocks_.memory;
   }
-  return framing::Fill(missing_, bytes);
+  if (bytes.data() != missing_.data()) return framing::Fill(missing_, bytes);
+  missing_ = missing_.subspan(std::exchange(bytes, {}).size());
+  return missing_.empty();
 }
 
 void Channel::Dispatch() {

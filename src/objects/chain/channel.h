@@ -58,6 +58,8 @@ class Channel final : private env::StreamHandler {
   void IgnoreInput();
   // No event follows.
   void Close();
+  // As if OnFrame had returned false.
+  void EndForBadFrame();
 
   bool closed() const { return stream_ == nullptr; }
   bool trusted() const { return expected_ == FrameType{}; }
@@ -87,6 +89,7 @@ class Channel final : private env::StreamHandler {
 
   void OnConnected() override;
   void OnData(std::string_view bytes) override;
+  std::span<char> NextBuffer() override;
   void OnWritable() override;
   void OnClosed(const Status& why) override;
 

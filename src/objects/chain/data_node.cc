@@ -12,6 +12,7 @@
 #include "src/env/log_limit.h"
 #include "src/objects/chain/access.h"
 #include "src/objects/chain/channel.h"
+#include "src/objects/chain/guest_disk.h"
 #include "src/objects/chain/input_reads.h"
 #include "src/objects/chain/roster.h"
 #include "src/objects/chain/served_calls.h"
@@ -31,12 +32,14 @@ class DataNode::Server {
  public:
   explicit Server(Port& port)
       : port_(port),
+        mail_(port.executor),
         disks_(port),
         fetcher_(port, &disks_),
         reap_(port.executor, [this] { Reap(); }) {}
 
   ServedDisks& disks() { return disks_; }
   CallHandlers& handlers() { return handlers_; }
+  static void Link(const std::vector<Server*>& all);
   Result<env::Address> Listen(const env::Address& address);
   void AddDisk(Disk& disk);
   void RemoveDisk(Disk& disk);
@@ -44,15 +47,24 @@ class DataNode::Server {
  private:
   class Visitor;
 
+  // Has each other loop call `work` with its server.
+  void TellGuests(const auto& work);
+  Result<env::Address> ListenHere(const env::Address& address);
+  void Serve(std::unique_ptr<ServedDisk> disk);
+  void Withdraw(DiskId disk);
   void Accept(std::unique_ptr<env::Stream> stream);
   void Refused(const Status& why);
   void Reap();
 
   Port& port_;
+  LoopMail mail_;
+  std::vector<Server*> all_;  // only their own loops may use the others
   ServedDisks disks_;
+  std::multimap<DiskId, std::unique_ptr<DiskHost>> hosts_;
   Fetcher fetcher_;
   InputServer inputs_{port_, disks_};
   Pullers pullers_;
+  ServedOrders orders_{mail_, disks_, pullers_};
   CallHandlers handlers_;
   std::map<uint64_t, std::unique_ptr<Visitor>> visitors_;
   std::set<uint64_t> strangers_;
@@ -118,7 +130,7 @@ class DataNode::Server::Visitor final : private Channel::Handler {
     const Access access = Judge(head.type);
     if (!calls_ && head.type == FrameType::kOpen && access != Access::kNo)
       return OnOpen(fields, access);
-    if (!calls_) calls_.emplace(server_.disks_, server_.pullers_, server_.handlers_, channel_);
+    if (!calls_) calls_.emplace(server_.disks_, server_.orders_, server_.handlers_, channel_);
     ticker_.Start();
     if (access == Access::kNo) {
       Answer(head.call, {Deny(channel_.who(), deed)});
@@ -244,7 +256,36 @@ class DataNode::Server::Visitor final : private Channel::Handler {
   uint32_t clogged_ticks_ = 0;  // the peer does not read
 };
 
+void DataNode::Server::Link(const std::vector<Server*>& all) {
+  std::vector<env::Executor*> loops;
+  std::vector<ServedOrders*> orders;
+  for (Server* server : all) {
+    loops.push_back(&server->port_.executor);
+    orders.push_back(&server->orders_);
+  }
+  for (size_t i = 0; i < all.size(); ++i) {
+    all[i]->all_ = all;
+    all[i]->mail_.Link(loops, i);
+    all[i]->orders_.Link(orders);
+  }
+}
+
+void DataNode::Server::TellGuests(const auto& work) {
+  for (size_t i = kHomeLoop + 1; i < all_.size(); ++i)
+    mail_.Send(i, [work, guest = all_[i]] { work(*guest); });
+}
+
 Result<env::Address> DataNode::Server::Listen(const env::Address& address) {
+  Result<env::Address> bound = ListenHere(address);
+  if (!bound.ok()) return bound;
+  TellGuests([shared = *bound](Server& guest) {
+    const Result<env::Address> joined = guest.ListenHere(shared);
+    CHECK(joined.ok(), joined.status().message());
+  });
+  return bound;
+}
+
+Result<env::Address> DataNode::Server::ListenHere(const env::Address& address) {
   auto listener = port_.bridges->Listen(
       address, [this](std::unique_ptr<env::Stream> stream) { Accept(std::move(stream)); });
   if (!listener.ok()) return listener.status();
@@ -276,20 +317,46 @@ void DataNode::Server::Reap() {
 }
 
 void DataNode::Server::AddDisk(Disk& disk) {
-  pullers_[&disk] = std::make_unique<Puller>(port_, disks_.Add(disk), fetcher_);
+  auto home = std::make_unique<HomeDisk>(port_, disk);
+  for (size_t i = kHomeLoop + 1; i < all_.size(); ++i) {
+    const auto host = hosts_.emplace(disk.id(), DiskHost::Make(port_, mail_, *home, i));
+    mail_.Send(i, [guest = all_[i], line = host->second->line()] {
+      guest->Serve(NewGuestDisk(guest->port_, guest->mail_, line));
+    });
+  }
+  Serve(std::move(home));
+}
+
+void DataNode::Server::Serve(std::unique_ptr<ServedDisk> disk) {
+  ServedDisk& served = disks_.Add(std::move(disk));
+  pullers_[served.id()] = std::make_unique<Puller>(port_, served, fetcher_);
 }
 
 void DataNode::Server::RemoveDisk(Disk& disk) {
-  // Calls that the disk has would never be answered.
+  hosts_.erase(disk.id());
+  Withdraw(disk.id());
+  TellGuests([id = disk.id()](Server& guest) { guest.Withdraw(id); });
+}
+
+void DataNode::Server::Withdraw(DiskId disk) {
+  // Reads that the disk has would never be answered.
   for (const auto& [number, visitor] : visitors_) {
     if (visitor->carries_calls()) visitor->Dismiss();
   }
-  pullers_.erase(&disk);
+  orders_.OnRemoved(disk);
+  pullers_.erase(disk);
   disks_.Remove(disk);
 }
 
 DataNode::DataNode(Port& port) : server_(std::make_unique<Server>(port)) {}
 DataNode::~DataNode() = default;
+
+void DataNode::Link(const std::vector<DataNode*>& nodes) {
+  std::vector<Server*> servers;
+  servers.reserve(nodes.size());
+  for (DataNode* node : nodes) servers.push_back(node->server_.get());
+  Server::Link(servers);
+}
 
 Result<env::Address> DataNode::Listen(const env::Address& address) {
   return server_->Listen(address);

@@ -1,8 +1,9 @@
 // DataNode: serves the disks of a process: appends, reads, and the manager's orders (node_client.h).
-// It lives on the loop of its Port and its disks.
+// It lives on the loop of its Port. A process with several data loops has one on each.
 #pragma once
 
 #include <memory>
+#include <vector>
 
 #include "src/base/status.h"
 #include "src/objects/chain/call_handler.h"
@@ -20,6 +21,11 @@ class DataNode {
   DataNode(const DataNode&) = delete;
   DataNode& operator=(const DataNode&) = delete;
   ~DataNode();
+
+  // Makes them serve the addresses and the disks of the first; give the others none. Their networks
+  // must share ports (LoopGroup). Call it before all else, and before their loops run. Stop all loops
+  // before you destroy one of the nodes.
+  static void Link(const std::vector<DataNode*>& nodes);
 
   // Returns the address in use. Call it once for each address.
   Result<env::Address> Listen(const env::Address& address);

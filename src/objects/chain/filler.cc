@@ -47,8 +47,9 @@ Result<Filler::Filling*> Filler::FindOrBegin(const FillCall& call) {
   if (fillings_.size() >= kMaxFillings) return FillerIsBusy();
   Filling& filling = fillings_.try_emplace(call.copy, executor_).first->second;
   filling.id = call.filling;
-  filling.writer = disk_.disk().Receive(
-      call.copy, [this, copy = call.copy](const Result<uint32_t>& end) { OnWritten(copy, end); });
+  filling.writer = disk_.Receive(
+      call.copy, /*urgent=*/true,
+      [this, copy = call.copy](const Result<uint32_t>& end) { OnWritten(copy, end); });
   return &filling;
 }
 

@@ -76,34 +76,33 @@ void Puller::Begin() {
   if (scheme.coded()) run_.step_blocks = kUnitBlocks;
   run_.memory =
       memory.Take(StepsAtOnce(orders_.front().copy) * BytesOf(run_.step_blocks) * scheme.data);
-  run_.writer = disk_.disk().Receive(orders_.front().copy,
-                                     [this](const Result<uint32_t>& end) { OnWritten(end); });
+  run_.writer = disk_.Receive(orders_.front().copy, IsUrgent(),
+                              [this](const Result<uint32_t>& end) { OnWritten(end); });
   Watch();
   Advance();
 }
 
 void Puller::Watch() {
   hung_.After(kTick * kHungTicks, [this] {
-    End({StatusCode::kUnavailable, "the disk " + disk_.disk().path() + " hangs"});
+    End({StatusCode::kUnavailable, "the disk " + disk_.path() + " hangs"});
   });
 }
 
 void Puller::Advance() {
-  if (run_.pausing || run_.publishing) return;
+  if (run_.publishing) return;
   Order& order = orders_.front();
   if (order.missing.empty() && run_.fetching.empty()) {
     run_.publishing = true;
     return run_.writer->Publish();
   }
   const Fetcher::Target target{order.copy.generation, order.live, IsUrgent()};
-  const size_t steps = disk_.pacer().in_demand() && !target.urgent ? 1 : StepsAtOnce(order.copy);
+  const size_t steps = StepsAtOnce(order.copy);
   while (!order.missing.empty() && run_.fetching.size() + run_.unwritten.size() < steps) {
     BlockRange& rest = order.missing.front();
     BlockRange blocks{rest.begin, std::min(rest.end, rest.begin + run_.step_blocks)};
     if (IsFragment(target.generation)) blocks.end = std::min(blocks.end, EndOfUnit(blocks.begin));
     rest.begin = blocks.end;
     if (rest.begin == rest.end) order.missing.pop_front();
-    run_.step_began = port_.executor.Now();
     Step& step = run_.fetching.emplace_back(Step{blocks});
     step.fetch =
         fetcher_.StartFor(target, order.sources, blocks, [this, &step](Result<SharedBytes> bytes) {
@@ -152,22 +151,13 @@ void Puller::OnWritten(const Result<uint32_t>& end) {
   if (*end == CopyWriter::kPublished) return End(OkStatus());
   Watch();
   while (!run_.unwritten.empty() && run_.unwritten.front() <= *end) run_.unwritten.pop_front();
-  if (IsUrgent()) return Advance();
-  disk_.pacer().Charge(run_.step_began);
-  const env::Duration rest = disk_.pacer().Pause();
-  if (rest == env::Duration(0)) return Advance();
-  run_.pausing = true;
-  pause_.After(rest, [this] {
-    run_.pausing = false;
-    Advance();
-  });
+  Advance();
 }
 
 void Puller::End(const Status& outcome) {
   orders_.front().done(outcome);
   orders_.pop_front();
   run_ = {};
-  pause_.Cancel();
   hung_.Cancel();
   if (!orders_.empty()) Begin();
 }

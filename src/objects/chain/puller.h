@@ -20,7 +20,7 @@ namespace cairn::objects {
 class Puller {
  public:
   Puller(Port& port, ServedDisk& disk, Fetcher& fetcher)
-      : port_(port), disk_(disk), fetcher_(fetcher), pause_(port.executor), hung_(port.executor) {}
+      : port_(port), disk_(disk), fetcher_(fetcher), hung_(port.executor) {}
 
   // See NodeClient::Pull. A repeated order takes over from the earlier one, and the work goes on.
   // `done` may run inside a call of this class, and must not call it.
@@ -51,8 +51,6 @@ class Puller {
     Budget::Loan memory;
     std::deque<Step> fetching;
     std::deque<uint32_t> unwritten;  // the ends of the appends
-    env::Time step_began;
-    bool pausing = false;
     bool publishing = false;
   };
 
@@ -75,7 +73,6 @@ class Puller {
   std::deque<CopyId> deleted_;
   Filler filler_{port_.executor, disk_};
   Run run_;
-  node::Timer pause_;
   node::Timer hung_;
 };
 

@@ -29,34 +29,34 @@ bool AreInOrder(const std::vector<BlockRange>& ranges) {
 }  // namespace
 
 bool ServedCalls::OnCall(const FrameHead& head, std::string_view fields, SharedBytes blocks) {
+  if (const std::optional<size_t> loop = orders_.LoopOf(head.type, fields)) {
+    Order(*loop, head, fields, std::move(blocks));
+    return true;
+  }
   switch (head.type) {
     case FrameType::kPing:
       Answer(head.call, OkStatus());
       return fields.empty();
-    case FrameType::kReport:
-      Answer(head.call, OkStatus(), EncodeFields(disks_.Report()));
-      return fields.empty();
     case FrameType::kRead:
       return OnRead(head.call, fields);
-    case FrameType::kList:
-      return OnList(head.call, fields);
-    case FrameType::kPunch:
-      return OnPunch(head.call, fields);
-    case FrameType::kDelete:
-      return OnDelete(head.call, fields);
-    case FrameType::kPull:
-    case FrameType::kRebuild:
-      return OnPull(head.call, head.type, fields);
-    case FrameType::kVerify:
-      return OnVerify(head.call, fields);
-    case FrameType::kFill:
-    case FrameType::kFillBlocks:
-      return OnFill(head, fields, std::move(blocks));
     default:
       if (head.type < FrameType::kVisit) return false;
       HandOn(head, fields);
       return true;
   }
+}
+
+void ServedCalls::Order(size_t loop, const FrameHead& head, std::string_view fields,
+                        SharedBytes blocks) {
+  // Without its report, the manager would take a busy node for dead.
+  if (open_orders_ >= kMaxOrders && head.type != FrameType::kReport)
+    return Answer(head.call, TooManyCalls());
+  ++open_orders_;
+  const auto done = [this, call = head.call](const std::optional<std::string>& answer) {
+    --open_orders_;
+    answer ? channel_.Send(FrameType::kAnswer, call, *answer) : channel_.EndForBadFrame();
+  };
+  orders_.RunOn(loop, head.type, fields, std::move(blocks), lifetime_.Guard(done));
 }
 
 void ServedCalls::HandOn(const FrameHead& head, std::string_view fields) {
@@ -141,36 +141,117 @@ void ServedCalls::BeginFirstRead(ServedDisk& disk, Budget::Loan loan) {
 
 // ---- Orders ----
 
-ServedDisk* ServedCalls::Admit(uint32_t call, DiskId disk) {
-  ServedDisk* served = disks_.Find(disk);
-  if (served == nullptr || orders_ >= kMaxOrders) {
-    Answer(call, served == nullptr ? NoSuchDisk(disk) : TooManyCalls());
-    return nullptr;
+std::optional<size_t> ServedOrders::LoopOf(FrameType type, std::string_view fields) const {
+  switch (type) {
+    case FrameType::kReport:
+    case FrameType::kList:
+    case FrameType::kPunch:
+    case FrameType::kVerify:
+      return kHomeLoop;
+    case FrameType::kDelete:
+    case FrameType::kPull:
+    case FrameType::kRebuild:
+    case FrameType::kFill:
+    case FrameType::kFillBlocks: {
+      WireReader in(fields);
+      in.U64();  // the disk
+      const ExtentId extent{in.U64(), in.U64()};
+      const size_t first = FirstBusyLoop(mail_.loops());
+      return first + (extent.number + extent.random) % (mail_.loops() - first);
+    }
+    default:
+      return std::nullopt;
   }
-  ++orders_;
+}
+
+void ServedOrders::RunOn(size_t loop, FrameType type, std::string_view fields, SharedBytes blocks,
+                         Done done) {
+  if (loop == mail_.own()) {
+    const uint64_t call = ++last_call_;
+    open_.emplace(call, OpenOrder{std::move(done)});
+    if (!OnOrder(call, type, fields, std::move(blocks))) End(call, std::nullopt);
+    return;
+  }
+  Done back = [there = all_[loop], here = mail_.own(),
+               done = std::move(done)](std::optional<std::string> answer) mutable {
+    there->mail_.Send(here, [then = std::move(done), answer = std::move(answer)]() mutable {
+      then(std::move(answer));
+    });
+  };
+  mail_.Send(loop, [there = all_[loop], loop, type, own = std::string(fields),
+                    blocks = std::move(blocks), back = std::move(back)]() mutable {
+    there->RunOn(loop, type, own, std::move(blocks), std::move(back));
+  });
+}
+
+bool ServedOrders::OnOrder(uint64_t call, FrameType type, std::string_view fields,
+                           SharedBytes blocks) {
+  switch (type) {
+    case FrameType::kReport:
+      if (fields.empty()) Settle(call, OkStatus(), EncodeFields(disks_.Report()));
+      return fields.empty();
+    case FrameType::kList:
+      return OnList(call, fields);
+    case FrameType::kPunch:
+      return OnPunch(call, fields);
+    case FrameType::kDelete:
+      return OnDelete(call, fields);
+    case FrameType::kPull:
+    case FrameType::kRebuild:
+      return OnPull(call, type, fields);
+    case FrameType::kVerify:
+      return OnVerify(call, fields);
+    case FrameType::kFill:
+    case FrameType::kFillBlocks:
+      return OnFill(call, type, fields, std::move(blocks));
+    default:
+      return false;
+  }
+}
+
+void ServedOrders::OnRemoved(DiskId disk) {
+  std::vector<uint64_t> calls;
+  for (const auto& [call, order] : open_) {
+    if (order.disk == disk) calls.push_back(call);
+  }
+  for (const uint64_t call : calls) Settle(call, NoSuchDisk(disk));
+}
+
+ServedDisk* ServedOrders::Admit(uint64_t call, DiskId disk) {
+  open_.at(call).disk = disk;
+  ServedDisk* served = disks_.Find(disk);
+  if (served == nullptr) Settle(call, NoSuchDisk(disk));
   return served;
 }
 
-void ServedCalls::Settle(uint32_t call, const Status& status, std::string_view result) {
-  --orders_;
-  Answer(call, status, result);
+HomeDisk* ServedOrders::AdmitAtHome(uint64_t call, DiskId disk) {
+  return Admit(call, disk) != nullptr ? disks_.FindHome(disk) : nullptr;
 }
 
-Disk::OnStatus ServedCalls::Settler(uint32_t call) {
+void ServedOrders::Settle(uint64_t call, const Status& status, std::string_view result) {
+  End(call, EncodeFields(status).append(result));
+}
+
+// A disk that was removed may still answer.
+void ServedOrders::End(uint64_t call, std::optional<std::string> answer) {
+  if (auto order = open_.extract(call)) order.mapped().done(std::move(answer));
+}
+
+Disk::OnStatus ServedOrders::Settler(uint64_t call) {
   return lifetime_.Guard([this, call](const Status& status) { Settle(call, status); });
 }
 
-NodeClient::Answer<std::vector<BlockRange>> ServedCalls::RangesSettler(uint32_t call) {
+NodeClient::Answer<std::vector<BlockRange>> ServedOrders::RangesSettler(uint64_t call) {
   return lifetime_.Guard([this, call](const Result<std::vector<BlockRange>>& ranges) {
     Settle(call, ranges.status(), ranges.ok() ? EncodeFields(*ranges) : "");
   });
 }
 
-bool ServedCalls::OnList(uint32_t call, std::string_view fields) {
+bool ServedOrders::OnList(uint64_t call, std::string_view fields) {
   DiskId id;
   CopyId after;
   if (!DecodeFields(fields, &id, &after)) return false;
-  ServedDisk* disk = Admit(call, id);
+  HomeDisk* disk = AdmitAtHome(call, id);
   if (disk == nullptr) return true;
   disk->disk().List(lifetime_.Guard([this, call, after](const Result<std::vector<CopyId>>& copies) {
     if (!copies.ok()) return Settle(call, copies.status());
@@ -181,12 +262,12 @@ bool ServedCalls::OnList(uint32_t call, std::string_view fields) {
   return true;
 }
 
-bool ServedCalls::OnPunch(uint32_t call, std::string_view fields) {
+bool ServedOrders::OnPunch(uint64_t call, std::string_view fields) {
   DiskId id;
   CopyId copy;
   std::vector<BlockRange> dead;
   if (!DecodeFields(fields, &id, &copy, &dead)) return false;
-  ServedDisk* disk = Admit(call, id);
+  HomeDisk* disk = AdmitAtHome(call, id);
   if (disk == nullptr) return true;
   disk->disk().Punch(copy, std::move(dead), lifetime_.Guard([this, call](const Status& status) {
     Settle(call, status.code() == StatusCode::kNotFound ? OkStatus() : status);
@@ -194,18 +275,23 @@ bool ServedCalls::OnPunch(uint32_t call, std::string_view fields) {
   return true;
 }
 
-bool ServedCalls::OnDelete(uint32_t call, std::string_view fields) {
+bool ServedOrders::OnDelete(uint64_t call, std::string_view fields) {
   DiskId id;
   CopyId copy;
   if (!DecodeFields(fields, &id, &copy)) return false;
   ServedDisk* disk = Admit(call, id);
   if (disk == nullptr) return true;
-  pullers_.at(&disk->disk())->Abort(copy);
-  disk->disk().Delete(copy, Settler(call));
+  pullers_.at(disk->id())->Abort(copy);
+  if (HomeDisk* home = disks_.FindHome(id)) {
+    home->disk().Delete(copy, Settler(call));
+  } else {
+    RunOn(kHomeLoop, FrameType::kDelete, fields, {},
+          [this, call](std::optional<std::string> answer) { End(call, std::move(answer)); });
+  }
   return true;
 }
 
-bool ServedCalls::OnPull(uint32_t call, FrameType type, std::string_view fields) {
+bool ServedOrders::OnPull(uint64_t call, FrameType type, std::string_view fields) {
   DiskId id;
   CopyId copy;
   std::vector<Place> from;
@@ -216,32 +302,33 @@ bool ServedCalls::OnPull(uint32_t call, FrameType type, std::string_view fields)
   };
   if (!(type == FrameType::kPull ? decode() : decode(&manner.urgent))) return false;
   if (!AreInOrder(live) || from.size() > kMaxSources) {
-    Answer(call, {StatusCode::kInvalidArgument,
+    Settle(call, {StatusCode::kInvalidArgument,
                   "a pull has at most 64 sources, and its ranges are in order"});
   } else if (ServedDisk* disk = Admit(call, id)) {
-    pullers_.at(&disk->disk())->Pull(copy, std::move(from), std::move(live), manner, Settler(call));
+    pullers_.at(disk->id())->Pull(copy, std::move(from), std::move(live), manner, Settler(call));
   }
   return true;
 }
 
-bool ServedCalls::OnVerify(uint32_t call, std::string_view fields) {
+bool ServedOrders::OnVerify(uint64_t call, std::string_view fields) {
   DiskId id;
   CopyId copy;
   std::vector<BlockRange> live;
   if (!DecodeFields(fields, &id, &copy, &live)) return false;
   if (!AreInOrder(live)) {
-    Answer(call, {StatusCode::kInvalidArgument, "the ranges are not in order"});
-  } else if (ServedDisk* disk = Admit(call, id)) {
+    Settle(call, {StatusCode::kInvalidArgument, "the ranges are not in order"});
+  } else if (HomeDisk* disk = AdmitAtHome(call, id)) {
     disk->Verify(copy, live, RangesSettler(call));
   }
   return true;
 }
 
-bool ServedCalls::OnFill(const FrameHead& head, std::string_view fields, SharedBytes blocks) {
-  const std::optional<FillCall> fill = ParseFillCall(head.type, fields, std::move(blocks));
+bool ServedOrders::OnFill(uint64_t call, FrameType type, std::string_view fields,
+                          SharedBytes blocks) {
+  const std::optional<FillCall> fill = ParseFillCall(type, fields, std::move(blocks));
   if (!fill) return false;
-  if (ServedDisk* disk = Admit(head.call, fill->disk))
-    pullers_.at(&disk->disk())->Fill(*fill, RangesSettler(head.call));
+  if (ServedDisk* disk = Admit(call, fill->disk))
+    pullers_.at(disk->id())->Fill(*fill, RangesSettler(call));
   return true;
 }
 

@@ -25,32 +25,32 @@ Status NoSuchDisk(DiskId disk) {
   return {StatusCode::kUnavailable, "the node does not serve the disk " + log::Hex(disk.value)};
 }
 
-void ServedDisk::Backlog::Add(uint32_t count, env::Time now) {
+void HomeDisk::Backlog::Add(uint32_t count, env::Time now) {
   if (blocks == 0) moved = now;
   blocks += count;
 }
 
-void ServedDisk::Backlog::Finish(uint32_t count, env::Time now) {
+void HomeDisk::Backlog::Finish(uint32_t count, env::Time now) {
   blocks -= count;
   moved = now;
 }
 
-bool ServedDisk::Backlog::Hangs(env::Time now) const {
+bool HomeDisk::Backlog::Hangs(env::Time now) const {
   return blocks > 0 && now - moved >= kHangsAfter;
 }
 
-ServedDisk::ServedDisk(Port& port, Disk& disk)
-    : port_(port), disk_(disk), read_memory_(port, 0), pull_memory_(port, 0) {
+ServedDisk::ServedDisk(Port& port, DiskId id, std::string path)
+    : port_(port), id_(id), path_(std::move(path)), read_memory_(port, 0), pull_memory_(port, 0) {
   for (auto& memory : append_memory_) memory = std::make_unique<Budget>(port, 0);
 }
 
-ServedDisk::~ServedDisk() {
+HomeDisk::~HomeDisk() {
   for (auto& [copy, writing] : writing_) {
     if (writing.appender != nullptr) writing.appender->OnDiskFailed(NoSuchDisk(disk_.id()));
   }
 }
 
-DiskReport ServedDisk::Report() const {
+DiskReport HomeDisk::Report() const {
   const env::Time now = port_.executor.Now();
   const DiskRoom room = disk_.room();
   const std::set<CopyId>& damaged = disk_.damaged();
@@ -70,28 +70,35 @@ void ServedDisk::SetMemory(size_t bytes) {
   read_memory_.SetLimit(bytes / 2 - pull_memory_.limit());
 }
 
-Status ServedDisk::MayGrow(const Backlog& backlog) const {
+Status HomeDisk::MayGrow(const Backlog& backlog) const {
   if (backlog.Hangs(port_.executor.Now())) {
     return {StatusCode::kUnavailable, "the disk " + disk_.path() + " hangs"};
   }
-  // All who wait for the disk have a loan. Blocks beyond the loans are for those who have given up.
-  if (BytesOf(backlog.blocks) > port_.counters.buffered_bytes + port_.options.memory_bytes / 4) {
-    return {StatusCode::kUnavailable, "the disk " + disk_.path() + " lags behind"};
-  }
-  return OkStatus();
+  return CheckLag(backlog.blocks - std::min(backlog.blocks, guest_blocks_));
 }
 
-Status ServedDisk::Begin(CopyId copy, Appender& appender) {
+// All who wait for the disk have a loan. Blocks beyond the loans are for those who have given up.
+Status ServedDisk::CheckLag(uint32_t backlog) const {
+  if (BytesOf(backlog) <= port_.counters.buffered_bytes + port_.options.memory_bytes / 4)
+    return OkStatus();
+  return {StatusCode::kUnavailable, "the disk " + path_ + " lags behind"};
+}
+
+Status ServedDisk::CopyWasBegun() {
+  return {StatusCode::kAlreadyExists, "another connection has begun this copy"};
+}
+
+Status HomeDisk::Begin(CopyId copy, Appender& appender) {
   if (Status status = MayGrow(writes_); !status.ok()) return status;
   const auto [at, is_new] = writing_.try_emplace(copy);
-  if (!is_new) return {StatusCode::kAlreadyExists, "another connection has begun this copy"};
+  if (!is_new) return CopyWasBegun();
   at->second.appender = &appender;
   at->second.writer =
       disk_.Create(copy, [this, copy](const Result<uint32_t>& end) { OnProgress(copy, end); });
   return OkStatus();
 }
 
-void ServedDisk::Append(CopyId copy, uint32_t first, SharedBytes blocks) {
+void HomeDisk::Append(CopyId copy, uint32_t first, SharedBytes blocks) {
   const env::Time now = port_.executor.Now();
   const uint32_t count = BlocksIn(blocks.size());
   pacer_.BeginClient(count);
@@ -101,13 +108,13 @@ void ServedDisk::Append(CopyId copy, uint32_t first, SharedBytes blocks) {
   writing.writer->Append(first, std::move(blocks));
 }
 
-void ServedDisk::End(CopyId copy) {
+void HomeDisk::End(CopyId copy) {
   Writing& writing = writing_.at(copy);
   writing.appender = nullptr;
   if (writing.synced == writing.appended) writing_.erase(copy);
 }
 
-void ServedDisk::OnProgress(CopyId copy, const Result<uint32_t>& end) {
+void HomeDisk::OnProgress(CopyId copy, const Result<uint32_t>& end) {
   Writing& writing = writing_.at(copy);
   Appender* const appender = writing.appender;
   const uint32_t settled = end.ok() ? *end : writing.appended;
@@ -122,9 +129,9 @@ void ServedDisk::OnProgress(CopyId copy, const Result<uint32_t>& end) {
 }
 
 // While clients use the disk, it passes on one append at a time.
-class ServedDisk::PacedWriter final : public CopyWriter {
+class HomeDisk::PacedWriter final : public CopyWriter {
  public:
-  PacedWriter(ServedDisk& disk, CopyId copy, OnProgress progress)
+  PacedWriter(HomeDisk& disk, CopyId copy, OnProgress progress)
       : disk_(disk),
         progress_(std::move(progress)),
         writer_(disk.disk_.Receive(copy,
@@ -164,7 +171,7 @@ class ServedDisk::PacedWriter final : public CopyWriter {
     progress_(std::move(end));
   }
 
-  ServedDisk& disk_;
+  HomeDisk& disk_;
   OnProgress progress_;
   const std::unique_ptr<CopyWriter> writer_;
   std::deque<std::pair<uint32_t, SharedBytes>> waiting_;
@@ -174,14 +181,14 @@ class ServedDisk::PacedWriter final : public CopyWriter {
   Lifetime lifetime_;
 };
 
-std::unique_ptr<CopyWriter> ServedDisk::Receive(CopyId copy, bool urgent,
-                                                CopyWriter::OnProgress progress) {
+std::unique_ptr<CopyWriter> HomeDisk::Receive(CopyId copy, bool urgent,
+                                              CopyWriter::OnProgress progress) {
   if (urgent) return disk_.Receive(copy, std::move(progress));
   return std::make_unique<PacedWriter>(*this, copy, std::move(progress));
 }
 
-Status ServedDisk::Read(CopyId copy, BlockRange blocks, bool for_repair,
-                        absl::AnyInvocable<void(Result<SharedBytes>)> done) {
+Status HomeDisk::Read(CopyId copy, BlockRange blocks, bool for_repair,
+                      absl::AnyInvocable<void(Result<SharedBytes>)> done) {
   if (Status status = MayGrow(reads_); !status.ok()) return status;
   if (for_repair) {
     AfterPause([this, copy, blocks, done = std::move(done)]() mutable {
@@ -193,14 +200,14 @@ Status ServedDisk::Read(CopyId copy, BlockRange blocks, bool for_repair,
   return OkStatus();
 }
 
-void ServedDisk::AfterPause(env::Task step) {
+void HomeDisk::AfterPause(env::Task step) {
   const env::Duration pause = pacer_.Pause();
   if (pause == env::Duration(0)) return step();
   port_.executor.Schedule(port_.executor.Now() + pause, lifetime_.Guard(std::move(step)));
 }
 
-void ServedDisk::BeginRead(CopyId copy, BlockRange blocks, bool for_repair,
-                           absl::AnyInvocable<void(Result<SharedBytes>)> done) {
+void HomeDisk::BeginRead(CopyId copy, BlockRange blocks, bool for_repair,
+                         absl::AnyInvocable<void(Result<SharedBytes>)> done) {
   const env::Time began = port_.executor.Now();
   const uint32_t count = blocks.end - blocks.begin;
   reads_.Add(count, began);
@@ -214,8 +221,8 @@ void ServedDisk::BeginRead(CopyId copy, BlockRange blocks, bool for_repair,
   disk_.Read(copy, blocks, lifetime_.Guard(std::move(finish)));
 }
 
-void ServedDisk::Verify(CopyId copy, const std::vector<BlockRange>& live,
-                        NodeClient::Answer<std::vector<BlockRange>> done) {
+void HomeDisk::Verify(CopyId copy, const std::vector<BlockRange>& live,
+                      NodeClient::Answer<std::vector<BlockRange>> done) {
   if (Status status = MayGrow(reads_); !status.ok()) return done(std::move(status));
   if (verifying_.size() >= kMaxVerifying) {
     return done(Status(StatusCode::kUnavailable, "too many copies wait to be verified"));
@@ -224,7 +231,7 @@ void ServedDisk::Verify(CopyId copy, const std::vector<BlockRange>& live,
   if (verifying_.size() == 1) AfterPause([this] { VerifySome(); });
 }
 
-void ServedDisk::VerifySome() {
+void HomeDisk::VerifySome() {
   Verifying& first = verifying_.front();
   std::vector<BlockRange> step;
   uint32_t count = 0;
@@ -247,7 +254,7 @@ void ServedDisk::VerifySome() {
                }));
 }
 
-void ServedDisk::OnVerified(const Result<std::vector<BlockRange>>& bad) {
+void HomeDisk::OnVerified(const Result<std::vector<BlockRange>>& bad) {
   Verifying& first = verifying_.front();
   if (bad.ok()) {
     for (const BlockRange range : *bad) AppendRange(range, &first.bad);
@@ -259,14 +266,14 @@ void ServedDisk::OnVerified(const Result<std::vector<BlockRange>>& bad) {
   if (!verifying_.empty()) AfterPause([this] { VerifySome(); });
 }
 
-ServedDisk& ServedDisks::Add(Disk& disk) {
-  disks_.push_back(std::make_unique<ServedDisk>(port_, disk));
+ServedDisk& ServedDisks::Add(std::unique_ptr<ServedDisk> disk) {
+  disks_.push_back(std::move(disk));
   ShareMemory();
   return *disks_.back();
 }
 
-void ServedDisks::Remove(Disk& disk) {
-  std::erase_if(disks_, [&](const auto& served) { return &served->disk() == &disk; });
+void ServedDisks::Remove(DiskId id) {
+  std::erase_if(disks_, [id](const auto& served) { return served->id() == id; });
   ShareMemory();
 }
 
@@ -277,7 +284,7 @@ void ServedDisks::ShareMemory() {
 
 ServedDisk* ServedDisks::Find(DiskId id) const {
   for (const auto& served : disks_) {
-    if (served->disk().id() == id && served->disk().health().ok()) return served.get();
+    if (served->id() == id && served->healthy()) return served.get();
   }
   return nullptr;
 }
@@ -285,7 +292,8 @@ ServedDisk* ServedDisks::Find(DiskId id) const {
 std::vector<DiskReport> ServedDisks::Report() const {
   std::vector<DiskReport> reports;
   for (const auto& served : disks_) {
-    if (served->disk().health().ok()) reports.push_back(served->Report());
+    const auto* home = dynamic_cast<const HomeDisk*>(served.get());
+    if (home != nullptr && home->healthy()) reports.push_back(home->Report());
   }
   return reports;
 }

@@ -1,4 +1,4 @@
-// ServedDisk: a Disk as the data port sees it: its memory, the copies that chains write, and
+// ServedDisk: a Disk as the data port of one loop sees it: its memory, the copies that chains write, and
 // whether it gets on. No callback runs inside the call that takes it.
 #pragma once
 
@@ -33,19 +33,18 @@ class ServedDisk {
     ~Appender() = default;
   };
 
-  ServedDisk(Port& port, Disk& disk);
   ServedDisk(const ServedDisk&) = delete;
   ServedDisk& operator=(const ServedDisk&) = delete;
-  ~ServedDisk();
+  virtual ~ServedDisk() = default;
 
-  DiskId id() const { return disk_.id(); }
-  const std::string& path() const { return disk_.path(); }
-  Disk& disk() { return disk_; }
-  DiskReport Report() const;
-  // Rises whenever some append is done.
-  uint64_t syncs() const { return syncs_; }
-  Pacer& pacer() { return pacer_; }
+  DiskId id() const { return id_; }
+  const std::string& path() const { return path_; }
+  // False: it has failed, and will be removed.
+  virtual bool healthy() const = 0;
+  // Rises whenever some append is done, also one of another loop.
+  virtual uint64_t syncs() const = 0;
 
+  // Each loop has its own memory for the disk.
   void SetMemory(size_t bytes);
   // `followers`: how many disks come after this one in the chain.
   Budget& append_memory(size_t followers) { return *append_memory_[followers]; }
@@ -54,18 +53,58 @@ class ServedDisk {
   Budget& pull_memory() { return pull_memory_; }
 
   // This and Read refuse a disk that hangs or lags far behind, because memory would pile up in its
-  // queue.
-  Status Begin(CopyId copy, Appender& appender);
-  void Append(CopyId copy, uint32_t first, SharedBytes blocks);
+  // queue. The refusal may also come as an event.
+  virtual Status Begin(CopyId copy, Appender& appender) = 0;
+  virtual void Append(CopyId copy, uint32_t first, SharedBytes blocks) = 0;
   // No event follows.
-  void End(CopyId copy);
+  virtual void End(CopyId copy) = 0;
 
   // As Disk::Receive. Unless it is `urgent`, each append waits until the pacer allows it.
-  std::unique_ptr<CopyWriter> Receive(CopyId copy, bool urgent, CopyWriter::OnProgress progress);
+  virtual std::unique_ptr<CopyWriter> Receive(CopyId copy, bool urgent,
+                                              CopyWriter::OnProgress progress) = 0;
 
   // If the result is not Ok, `done` is dropped. So it is when this object is destroyed.
+  virtual Status Read(CopyId copy, BlockRange blocks, bool for_repair,
+                      absl::AnyInvocable<void(Result<SharedBytes>)> done) = 0;
+
+ protected:
+  ServedDisk(Port& port, DiskId id, std::string path);
+
+  // `backlog`: the blocks that the disk still has to read or to write for this loop.
+  Status CheckLag(uint32_t backlog) const;
+  static Status CopyWasBegun();
+
+  Port& port_;
+
+ private:
+  const DiskId id_;
+  const std::string path_;
+  std::array<std::unique_ptr<Budget>, kMaxChainLength> append_memory_;
+  Budget read_memory_;
+  Budget pull_memory_;
+};
+
+// The disk on the loop that has it. All other loops use it through this one (guest_disk.h).
+class HomeDisk final : public ServedDisk {
+ public:
+  HomeDisk(Port& port, Disk& disk) : ServedDisk(port, disk.id(), disk.path()), disk_(disk) {}
+  ~HomeDisk() override;
+
+  Disk& disk() { return disk_; }
+  DiskReport Report() const;
+  bool healthy() const override { return disk_.health().ok(); }
+  uint64_t syncs() const override { return syncs_; }
+  // Other loops limit their own parts of the backlog.
+  void AddGuestBlocks(uint32_t count) { guest_blocks_ += count; }
+  void RemoveGuestBlocks(uint32_t count) { guest_blocks_ -= count; }
+
+  Status Begin(CopyId copy, Appender& appender) override;
+  void Append(CopyId copy, uint32_t first, SharedBytes blocks) override;
+  void End(CopyId copy) override;
+  std::unique_ptr<CopyWriter> Receive(CopyId copy, bool urgent,
+                                      CopyWriter::OnProgress progress) override;
   Status Read(CopyId copy, BlockRange blocks, bool for_repair,
-              absl::AnyInvocable<void(Result<SharedBytes>)> done);
+              absl::AnyInvocable<void(Result<SharedBytes>)> done) override;
   // See NodeClient::Verify. `done` may run inside this call, and is dropped with this object.
   void Verify(CopyId copy, const std::vector<BlockRange>& live,
               NodeClient::Answer<std::vector<BlockRange>> done);
@@ -106,14 +145,11 @@ class ServedDisk {
   void OnProgress(CopyId copy, const Result<uint32_t>& end);
   Status MayGrow(const Backlog& backlog) const;
 
-  Port& port_;
   Disk& disk_;
-  std::array<std::unique_ptr<Budget>, kMaxChainLength> append_memory_;
-  Budget read_memory_;
-  Budget pull_memory_;
   std::map<CopyId, Writing> writing_;
   Backlog writes_;
   Backlog reads_;
+  uint32_t guest_blocks_ = 0;
   uint64_t syncs_ = 0;
   std::deque<Verifying> verifying_;
   Pacer pacer_{port_};
@@ -124,10 +160,12 @@ class ServedDisks {
  public:
   explicit ServedDisks(Port& port) : port_(port) {}
 
-  ServedDisk& Add(Disk& disk);
-  void Remove(Disk& disk);
+  ServedDisk& Add(std::unique_ptr<ServedDisk> disk);
+  void Remove(DiskId id);
   // Null if there is no such disk, or if it is not healthy.
   ServedDisk* Find(DiskId id) const;
+  // These two find only disks of this loop.
+  HomeDisk* FindHome(DiskId id) const { return dynamic_cast<HomeDisk*>(Find(id)); }
   std::vector<DiskReport> Report() const;
 
  private:

@@ -149,7 +149,7 @@ void StoreProxy::Tick() {
 
 // Every member does this, since the leader need not have a Client. A Sweep too many does nothing.
 void StoreProxy::Sweep() {
-  if (!Serves() || group_->sweeping) return;
+  if (!options_.sweeps || !Serves() || group_->sweeping) return;
   const std::optional<int64_t> reached = group_->clock.ReachedMs();
   const int64_t now =
       reached ? *reached : TimeThatForgetsNothing(group_->store).value_or(group_->clock.NowMs());

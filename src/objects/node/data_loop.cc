@@ -1,5 +1,7 @@
 #include "src/objects/node/data_loop.h"
 
+#include <array>
+#include <bit>
 #include <utility>
 #include <vector>
 
@@ -12,49 +14,81 @@
 #include "src/objects/remote/store_calls.h"
 
 namespace cairn::objects {
+namespace {
 
-DataLoop::DataLoop(env::Loops& loops, const NodeOptions& options, Hooks hooks)
+void AddCounters(const PortCounters& more, PortCounters* sum) {
+  using Numbers = std::array<uint64_t, sizeof(PortCounters) / sizeof(uint64_t)>;
+  auto numbers = std::bit_cast<Numbers>(*sum);
+  for (size_t i = 0; i < numbers.size(); ++i) numbers[i] += std::bit_cast<Numbers>(more)[i];
+  *sum = std::bit_cast<PortCounters>(numbers);
+}
+
+}  // namespace
+
+DataLoops::DataLoops(env::Loops& loops, const NodeOptions& options, Hooks hooks)
     : main_(loops.env().executor),
       options_(options),
       hooks_(std::move(hooks)),
-      loop_(loops.NewLoop("data")) {}
+      news_(options.loops),
+      first_(loops.NewLoop("data")),
+      group_(first_->env(), loops, options.loops) {}
 
-DataLoop::~DataLoop() {
+DataLoops::~DataLoops() {
   Stop();
-  if (session_ != nullptr) session_->SetExtents(nullptr);
+  for (Loop& loop : loops_) {
+    if (loop.session != nullptr) loop.session->SetExtents(nullptr);
+  }
 }
 
-Status DataLoop::Build() {
-  const env::Env env = loop_->env();
-  if (options_.wrap) {
+Status DataLoops::Build() {
+  for (size_t i = 0; i < size(); ++i) {
+    if (Status s = BuildLoop(i); !s.ok()) return s;
+  }
+  return options_.disks.empty() ? OkStatus() : ServeDisks();
+}
+
+Status DataLoops::BuildLoop(size_t number) {
+  const env::Env env = group_.env(number);
+  const PortOptions limits = PartOf(options_.port, size());
+  Loop& loop = loops_.emplace_back();
+  if (number > 0) {
+    loop.network = TlsLike(loops_.front().network.get(), env, limits.max_connections);
+  } else if (options_.wrap) {
     auto network = options_.wrap(env);
     if (!network.ok()) return network.status();
-    network_ = *std::move(network);
+    loop.network = *std::move(network);
   }
-  port_.emplace(Port{env.executor, network_ ? *network_ : env.network, options_.port});
-  if (Status s = options_.disks.empty() ? OkStatus() : ServeDisks(); !s.ok()) return s;
-  client_ = Client::Create(env.executor, main_, options_.client);
-  if (data_node_)
-    authority_ = ServeStore(*port_, *data_node_, *client_, options_.session.never_alone);
+  Port& port =
+      loop.port.emplace(Port{env.executor, loop.network ? *loop.network : env.network, limits});
+  DataNode* const node = options_.disks.empty() ? nullptr : &loop.data_node.emplace(port);
+  ClientOptions client = PartOf(options_.client, size());
+  client.sweeps = number == 0;
+  loop.client = Client::Create(env.executor, main_, client);
+  if (node != nullptr)
+    loop.authority = ServeStore(port, *node, *loop.client, options_.session.never_alone);
   if (options_.writes || !options_.session.master_key_file.empty()) {
     SessionOptions session = options_.session;
     session.node = options_.name;
     session.name = options_.name;
     session.files = &env.files;
-    session_ = Session::Make(env.executor, *client_, std::move(session));
-    extents_ = NewExtents(*port_, *session_, data_node_ ? &*data_node_ : nullptr);
-    session_->SetExtents(extents_.get());
+    loop.session = Session::Make(env.executor, *loop.client, std::move(session));
+    loop.extents = NewExtents(port, *loop.session, node);
+    loop.session->SetExtents(loop.extents.get());
   }
-  if (data_node_) ServeExtentKeys(*data_node_, session_.get());
+  if (node != nullptr) ServeExtentKeys(*node, loop.session.get());
   return OkStatus();
 }
 
-Status DataLoop::ServeDisks() {
+Status DataLoops::ServeDisks() {
   CHECK(!options_.listen.empty(), "disks need a data port");
-  data_node_.emplace(*port_);
+  std::vector<DataNode*> nodes;
+  nodes.reserve(size());
+  for (Loop& loop : loops_) nodes.push_back(&*loop.data_node);
+  DataNode::Link(nodes);
+  DataNode& node = *nodes.front();
   for (const env::Address& address : options_.listen) {
     const Result<env::Address> bound =
-        bound_.text.empty() ? ListenAsBefore(address) : data_node_->Listen(address);
+        bound_.text.empty() ? ListenAsBefore(address) : node.Listen(address);
     if (!bound.ok()) return bound.status();
     log::Info("serving the data port", {{"address", bound->text}});
     if (bound_.text.empty()) bound_ = *bound;
@@ -65,25 +99,26 @@ Status DataLoop::ServeDisks() {
     disks.push_back({.path = path,
                      .mounts_folder = options_.mounts_folder,
                      .log_path = options_.log_path,
-                     .open_files = options_.open_files});
+                     .open_files = options_.open_files,
+                     .blocks_read_on_loop = BlocksReadOnHomeLoop(size())});
   }
-  disks_.emplace(loop_->env(), *data_node_, std::move(disks), [this](DiskList changed) {
+  loops_.front().disks.emplace(first_->env(), node, std::move(disks), [this](DiskList changed) {
     main_.Post(lifetime_.Guard([this, list = std::move(changed)] { hooks_.disks_changed(list); }));
   });
   return OkStatus();
 }
 
-Result<env::Address> DataLoop::ListenAsBefore(const env::Address& address) {
-  if (!address.text.ends_with(":0") || options_.mounts_folder.empty())
-    return data_node_->Listen(address);
-  env::FileSystem& files = loop_->env().files;
+Result<env::Address> DataLoops::ListenAsBefore(const env::Address& address) {
+  DataNode& node = *loops_.front().data_node;
+  if (!address.text.ends_with(":0") || options_.mounts_folder.empty()) return node.Listen(address);
+  env::FileSystem& files = first_->env().files;
   const std::string note = options_.mounts_folder + "/port";
   if (const Result<std::string> before = env::ReadWholeFile(files, note); before.ok()) {
     const std::string host = address.text.substr(0, address.text.size() - 1);
-    Result<env::Address> again = data_node_->Listen({host + std::string(Trim(*before))});
+    Result<env::Address> again = node.Listen({host + std::string(Trim(*before))});
     if (again.ok()) return again;
   }
-  Result<env::Address> bound = data_node_->Listen(address);
+  Result<env::Address> bound = node.Listen(address);
   if (!bound.ok()) return bound;
   Status noted = files.CreateDirectories(options_.mounts_folder);
   if (noted.ok())
@@ -92,30 +127,76 @@ Result<env::Address> DataLoop::ListenAsBefore(const env::Address& address) {
   return bound;
 }
 
-void DataLoop::Start() {
-  loop_->env().executor.Post([this] { Tick(); });
-  loop_->Start();
+std::vector<Client*> DataLoops::clients() const {
+  std::vector<Client*> all;
+  all.reserve(size());
+  for (const Loop& loop : loops_) all.push_back(loop.client.get());
+  return all;
 }
 
-void DataLoop::SetKey(PortKey key, std::shared_ptr<const Roster> roster) {
-  loop_->env().executor.Post([this, key = std::move(key), roster = std::move(roster)] {
-    if (port_->key.store == key.store) return AdoptRoster(*port_, roster);
-    port_->roster = roster;
-    port_->key = key;
-    if (disks_) disks_->SetStore(key.store);
-  });
+Writer DataLoops::writer(size_t loop) {
+  Loop& parts = loops_[loop];
+  return {group_.env(loop), *parts.client, *parts.session, *parts.extents, &*parts.port};
 }
 
-void DataLoop::SetRoutes(bridge::Routes routes) {
-  loop_->env().executor.Post(
-      [this, now = std::move(routes)] { port_->bridges->Follow([now] { return now; }); });
+void DataLoops::Start() {
+  for (size_t i = 0; i < size(); ++i) group_.env(i).executor.Post([this, i] { Tick(i); });
+  group_.Start();
+  first_->Start();
 }
 
-void DataLoop::Tick() {
-  env::Executor& executor = port_->executor;
-  executor.Schedule(executor.Now() + env::seconds(1), [this] { Tick(); });
-  if (disks_) disks_->Check();
-  main_.Post(lifetime_.Guard([this, counters = port_->counters] { hooks_.counted(counters); }));
+void DataLoops::Stop() {
+  first_->Stop();
+  group_.Stop();
+}
+
+void DataLoops::SetKey(const PortKey& key, const std::shared_ptr<const Roster>& roster) {
+  for (Loop& loop : loops_) {
+    loop.port->executor.Post([&loop, key, roster] {
+      if (loop.port->key.store == key.store) return AdoptRoster(*loop.port, roster);
+      loop.port->roster = roster;
+      loop.port->key = key;
+      if (loop.disks) loop.disks->SetStore(key.store);
+    });
+  }
+}
+
+void DataLoops::SetRoutes(bridge::Routes routes) {
+  routes.callers = std::move(routes_.callers);
+  routes_ = std::move(routes);
+  TellRoutes();
+}
+
+void DataLoops::TellRoutes() {
+  for (Loop& loop : loops_) {
+    loop.port->executor.Post(
+        [&loop, now = routes_] { loop.port->bridges->Follow([now] { return now; }); });
+  }
+}
+
+void DataLoops::Tick(size_t number) {
+  Loop& loop = loops_[number];
+  env::Executor& executor = loop.port->executor;
+  executor.Schedule(executor.Now() + env::seconds(1), [this, number] { Tick(number); });
+  if (loop.disks) loop.disks->Check();
+  News news{loop.port->counters, {}};
+  if (size() > 1) news.callers = loop.port->bridges->Callers();
+  main_.Post(lifetime_.Guard(
+      [this, number, news = std::move(news)]() mutable { OnNews(number, std::move(news)); }));
+}
+
+void DataLoops::OnNews(size_t number, News news) {
+  news_[number] = std::move(news);
+  PortCounters sum;
+  std::set<std::string> callers;
+  for (const News& each : news_) {
+    AddCounters(each.counters, &sum);
+    callers.insert(each.callers.begin(), each.callers.end());
+  }
+  hooks_.counted(sum);
+  if (callers == routes_.callers) return;
+  routes_.callers = std::move(callers);
+  if (!routes_.targets.empty()) TellRoutes();
 }
 
 }  // namespace cairn::objects

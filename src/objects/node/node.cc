@@ -42,7 +42,13 @@ class HostedNode final : public Node {
 
   Status Build(env::Loops& loops);
 
-  Writer writer() override { return data_->writer(); }
+  Writer writer() override { return data_->writer(0); }
+  std::vector<Writer> writers() override {
+    std::vector<Writer> all;
+    all.reserve(data_->size());
+    for (size_t i = 0; i < data_->size(); ++i) all.push_back(data_->writer(i));
+    return all;
+  }
   void Start() override {
     if (data_) data_->Start();
   }
@@ -62,7 +68,7 @@ class HostedNode final : public Node {
     return all;
   }
   void SetSignOn(const SignOnByToken& sign_on) override {
-    if (client() != nullptr) client()->SetSignOn(sign_on);
+    for (Client* client : clients()) client->SetSignOn(sign_on);
   }
   void SetTimes(env::Duration repair_after, env::Duration scrub_interval) override {
     options_.manager.repair_after = repair_after;
@@ -89,7 +95,7 @@ class HostedNode final : public Node {
     Lifetime lifetime;
   };
 
-  Client* client() { return data_ ? data_->client() : nullptr; }
+  std::vector<Client*> clients() const { return data_ ? data_->clients() : std::vector<Client*>(); }
   void FollowStore();
   void SetReady(bool ready);
   void Look();
@@ -125,7 +131,7 @@ class HostedNode final : public Node {
   bool ready_ = false;
   env::TimerId timer_;
   env::LogLimit errors_;
-  std::optional<DataLoop> data_;
+  std::optional<DataLoops> data_;
   std::unique_ptr<env::Network> network_;  // the manager's; null without TLS
   std::optional<Serving> serving_;
   std::optional<member::ServiceStore> store_;
@@ -139,7 +145,7 @@ Status HostedNode::Build(env::Loops& loops) {
       Look();
     };
     data_.emplace(loops, options_,
-                  DataLoop::Hooks{on_disks, [this](const PortCounters& now) { counters_ = now; }});
+                  DataLoops::Hooks{on_disks, [this](const PortCounters& now) { counters_ = now; }});
     if (Status s = data_->Build(); !s.ok()) return s;
   }
   FollowStore();
@@ -152,12 +158,16 @@ void HostedNode::FollowStore() {
   if (data_) store.clients = "objects";
   store.since = version::kObjects;
   store.quota_bytes = -1;
-  if (client() != nullptr) {
+  if (data_) {
     store.opened = [this](member::GroupMember& group) {
-      client()->Attach(group.replica(), group.store(), group.files(), group.UseClock());
-      client()->Follow(group.directory(), group.versions(), cluster_);
+      for (Client* client : clients()) {
+        client->Attach(group.replica(), group.store(), group.files(), group.UseClock());
+        client->Follow(group.directory(), group.versions(), cluster_);
+      }
     };
-    store.closing = [this] { client()->Detach(); };
+    store.closing = [this] {
+      for (Client* client : clients()) client->Detach();
+    };
   }
   store.attach = [this](member::GroupMember& group) {
     serving_.emplace(group);
@@ -171,7 +181,8 @@ void HostedNode::FollowStore() {
 }
 
 void HostedNode::SetReady(bool ready) {
-  if (std::exchange(ready_, ready) != ready && client() != nullptr) client()->SetServes(ready);
+  if (std::exchange(ready_, ready) == ready) return;
+  for (Client* client : clients()) client->SetServes(ready);
 }
 
 // Takes the next step that the store lacks. Clients wait for this member's disks, because an upload

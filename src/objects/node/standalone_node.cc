@@ -3,7 +3,9 @@
 #include <optional>
 #include <utility>
 
+#include "src/base/wire.h"
 #include "src/objects/client/inspections.h"
+#include "src/objects/node/loop_group.h"
 #include "src/objects/node/own_disks.h"
 
 namespace cairn::objects {
@@ -11,25 +13,51 @@ namespace {
 
 constexpr env::Duration kBetweenDiskChecks = env::seconds(1);
 
-RemoteOptions RemoteOptionsOf(const StandaloneOptions& options) {
+RemoteOptions RemoteOptionsOf(const StandaloneOptions& options, size_t loop) {
   RemoteOptions remote{.token = options.token,
                        .use = options.writes ? PeerKind::kGateway : PeerKind::kDataNode,
-                       .port = options.port,
-                       .on_contact = options.on_contact};
+                       .port = PartOf(options.port, options.loops)};
+  remote.client = PartOf(remote.client, options.loops);
+  if (loop == 0) remote.on_contact = options.on_contact;
   if (!options.disks.empty()) remote.session.node = options.token.name;
   return remote;
 }
 
 class LinkedStandaloneNode final : public StandaloneNode {
  public:
-  LinkedStandaloneNode(const env::Env& env, StandaloneOptions options)
-      : env_(env),
+  LinkedStandaloneNode(env::Loops& loops, StandaloneOptions options)
+      : env_(loops.env()),
         options_(std::move(options)),
-        remote_(Remote::Make(env, RemoteOptionsOf(options_))),
-        timer_(env.executor) {}
+        group_(env_, loops, options_.loops),
+        timer_(env_.executor) {
+    std::vector<DataNode*> servers;
+    for (size_t i = 0; i < group_.size(); ++i) {
+      const env::Env plain = group_.env(i);
+      RemoteOptions remote = RemoteOptionsOf(options_, i);
+      Loop& loop = loops_.emplace_back();
+      loop.network = TlsLike(options_.tls, plain, remote.port.max_connections);
+      loop.remote =
+          Remote::Make({plain.executor, plain.files, loop.network ? *loop.network : plain.network},
+                       std::move(remote));
+      servers.push_back(&loop.remote->server());
+    }
+    DataNode::Link(servers);
+    remote_ = loops_.front().remote.get();
+    group_.Start();
+  }
+  ~LinkedStandaloneNode() override { group_.Stop(); }
 
+  void Stop() override { group_.Stop(); }
   DataNode& server() override { return remote_->server(); }
-  Writer writer() override { return remote_->writer(); }
+  std::vector<Writer> writers() override {
+    std::vector<Writer> all;
+    for (const Loop& loop : loops_) {
+      const Writer secure = loop.remote->writer();
+      all.push_back(
+          {group_.env(all.size()), secure.client, secure.session, secure.extents, secure.port});
+    }
+    return all;
+  }
   bool joined() const override {
     return options_.disks.empty() ? !remote_->contact().members.empty() : registered_ > 0;
   }
@@ -44,7 +72,8 @@ class LinkedStandaloneNode final : public StandaloneNode {
       disks.push_back({.path = path,
                        .mounts_folder = options_.mounts_folder,
                        .log_path = "",
-                       .open_files = options_.open_files});
+                       .open_files = options_.open_files,
+                       .blocks_read_on_loop = BlocksReadOnHomeLoop(group_.size())});
     }
     disks_.emplace(env_, server(), std::move(disks), [this](DiskList list) {
       list_ = std::move(list);
@@ -56,6 +85,12 @@ class LinkedStandaloneNode final : public StandaloneNode {
   }
 
  private:
+  // Each loop has its own link to a member, and so its own roster and session.
+  struct Loop {
+    std::unique_ptr<env::Network> network;  // null without TLS
+    std::unique_ptr<Remote> remote;
+  };
+
   void Tick() {
     timer_.After(kBetweenDiskChecks, [this] {
       disks_->Check();
@@ -114,16 +149,17 @@ class LinkedStandaloneNode final : public StandaloneNode {
   bool calling_ = false;
   Status refusal_;
   // Each uses only those above it.
-  const std::unique_ptr<Remote> remote_;
+  LoopGroup group_;
+  std::vector<Loop> loops_;
+  Remote* remote_ = nullptr;  // the main loop's
   std::optional<OwnDisks> disks_;
   node::Timer timer_;
 };
 
 }  // namespace
 
-std::unique_ptr<StandaloneNode> StandaloneNode::Make(const env::Env& env,
-                                                     StandaloneOptions options) {
-  return std::make_unique<LinkedStandaloneNode>(env, std::move(options));
+std::unique_ptr<StandaloneNode> StandaloneNode::Make(env::Loops& loops, StandaloneOptions options) {
+  return std::make_unique<LinkedStandaloneNode>(loops, std::move(options));
 }
 
 }  // namespace cairn::objects

@@ -17,9 +17,13 @@ using enum FlagKind;
 using enum FlagTopic;
 using membership::Url;
 
+constexpr int64_t kMostDataLoops = 64;
+
 constexpr std::array kS3Flags = std::to_array<FlagSpec>({
     {"advertise-data-url", kText, "", kOwn,
      "where other members reach the data port (default: where it listens, or the peer URL's host)"},
+    {"data-loops", kText, "auto", kOwn,
+     "threads for the sockets, TLS and checksums of objects; auto: a third of the cores, up to 16"},
     {"disk", kPaths, "", kOwn,
      "a folder for the bytes of objects; may be repeated (default with S3 or mounts: "
      "DATA-DIR.objects, or DATA-DIR/objects if DATA-DIR is a mount point)",
@@ -237,6 +241,20 @@ std::string ReadZone(Reader* reader) {
   return zone;
 }
 
+std::optional<size_t> ReadDataLoops(Reader* reader) {
+  if (reader->Word("data-loops") == "auto") return std::nullopt;
+  return reader->Integer("data-loops", 1, kMostDataLoops);
+}
+
+size_t UsualDataLoops(size_t cores, size_t buffer_bytes, size_t connections) {
+  // Hashes, disks and the kernel need the other cores. More than 16 would only wait for the main loop.
+  // With less memory or fewer connections, a loop could not keep its clients busy.
+  return std::clamp<size_t>(std::min({cores / 3, buffer_bytes / (32 << 20), connections / 256}), 1,
+                            16);
+}
+
+size_t HashWorkersOfLoop(size_t cores, size_t loops) { return std::max<size_t>(cores / loops, 2); }
+
 S3Config ReadLoneGateway(const FlagValues& values, Reader* reader) {
   Common nobody;
   S3Config s3;
@@ -253,6 +271,7 @@ Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_dis
     member->warnings.emplace_back("--s3-initial-key has no effect without --listen-s3-urls");
   ReadDisks(values, needs_disk || !s3.listen.empty(), member, &reader, &s3);
   ReadDataPort(values, member, &reader, &s3);
+  s3.data_loops = ReadDataLoops(&reader);
   s3.trash_time = reader.NotNegative("objects-trash-time");
   s3.lifecycle_day = reader.NotNegative("s3-lifecycle-day");
   if (reader.status().ok() &&

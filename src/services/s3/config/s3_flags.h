@@ -30,6 +30,7 @@ struct S3Config {
   std::vector<env::Address> listen_data;       // not empty if there are disks
   std::optional<env::Address> advertise_data;  // not set: the host of the peer URL
   tls::Settings data_tls;                      // also for the manager, on every member
+  std::optional<size_t> data_loops;            // not set: UsualDataLoops
 
   env::Duration trash_time{0}, repair_after{0}, scrub_interval{0};
   std::string master_key_file;  // empty: there is none
@@ -38,11 +39,17 @@ struct S3Config {
 class Reader;
 
 FlagSet S3Flags();
-// These two are also for `cairn data-node`. The disks are in their normal form, and each is there once.
+// These three are also for `cairn data-node`. The disks are in their normal form, and each is there once.
 std::vector<std::string> ReadDiskPaths(const FlagValues& values);
 std::string ReadZone(Reader* reader);
+std::optional<size_t> ReadDataLoops(Reader* reader);
 // Likewise: only the flags of the gateway.
 S3Config ReadLoneGateway(const FlagValues& values, Reader* reader);
+
+// For a process with this much memory for transfers, and this many connections at its data port.
+size_t UsualDataLoops(size_t cores, size_t buffer_bytes, size_t connections);
+// They start only when bodies wait for them.
+size_t HashWorkersOfLoop(size_t cores, size_t loops);
 
 // InvalidArgument has one line that says what to do. Adds to the warnings of `member`.
 // With `needs_disk`, the member gets the default disk even without a gateway.

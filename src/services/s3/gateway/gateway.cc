@@ -32,7 +32,8 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
                 std::min<env::Duration>(env::seconds(60), options.lifecycle_day / 10)),
         expire_(runner_, "apply lifecycle rules", "pages",
                 std::bind_front(ExpireObjects, std::ref(env.executor), std::ref(client),
-                                options.lifecycle_day)),
+                                options.lifecycle_day),
+                [this] { return context_.options.applies_lifecycle; }),
         server_(http::NewExchangeServer(env, ServerOptionsOf(options), this)) {
     context_.server = server_.get();
     for (size_t i = 0; i < kOperations; ++i) {

@@ -1,5 +1,5 @@
 # Puts the object store and S3's gateway on a member. The simulator runs this too.
-cairn_library(s3_wiring SOURCES hosted_gateway.cc inner_port.cc
+cairn_library(s3_wiring SOURCES gateways.cc hosted_gateway.cc inner_port.cc
   DEPS cairn_objects_node cairn_s3_gateway cairn_s3_webhooks)
 
 # For processes that are not members: data nodes and workers.

@@ -8,6 +8,7 @@
 #include "src/cluster/monitor/page_files.h"
 #include "src/env/posix/limits.h"
 #include "src/env/posix/real_env.h"
+#include "src/env/posix/real_loops.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
 #include "src/library/node/timer.h"
@@ -16,6 +17,7 @@
 #include "src/services/common/config/flag_reader.h"
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/wiring/external_client.h"
+#include "src/services/s3/wiring/gateways.h"
 
 namespace cairn::s3 {
 namespace {
@@ -30,6 +32,7 @@ struct DataNodeFlags {
   ExternalClientFlags port;
   config::S3Config s3;  // of its gateway
   std::vector<OwnPath> own_paths;
+  std::optional<size_t> loops;
 
   bool has_gateway() const { return !s3.listen.empty(); }
 };
@@ -45,18 +48,19 @@ class DataNodeProcess {
     // This must come before any thread starts.
     const env::posix::SignalWatcher signals(real_.loop(), {SIGTERM, SIGINT}, [this](int signal) {
       log::Info("received signal; shutting down", {{"signal", signal}});
-      if (gateway_ == nullptr || std::exchange(stopping_, true)) return real_.loop().Stop();
-      gateway_->Shutdown(kGatewayGrace, [this] { real_.loop().Stop(); });
+      if (gateways_ == nullptr || std::exchange(stopping_, true)) return real_.loop().Stop();
+      gateways_->Shutdown(kGatewayGrace, [this] { real_.loop().Stop(); });
     });
     if (Status s = external_client_.Open(std::bind_front(&DataNodeProcess::AddMetrics, this));
         !s.ok())
       return s;
     external_client_.WhenCertified([this](const Status& certified) {
       if (!certified.ok()) return Fail(certified);
-      node_ = objects::StandaloneNode::Make(external_client_.env(), Options());
+      node_ = objects::StandaloneNode::Make(loops_, Options());
       Watch();
     });
     real_.loop().Run();
+    if (node_ != nullptr) node_->Stop();
     return failure_;
   }
 
@@ -77,6 +81,7 @@ class DataNodeProcess {
         .mounts_folder = flags_.data_dir + "/disks",
         .open_files =
             std::clamp<size_t>(files_ / 8 / std::max<size_t>(flags_.disks.size(), 1), 4, 256),
+        .tls = &external_client_.env().network,
         .writes = flags_.has_gateway(),
         .on_contact = [this](const objects::Contact& contact) { OnContact(contact); }};
     // Without clients, it uses only the half for its disks.
@@ -86,14 +91,14 @@ class DataNodeProcess {
         std::clamp<size_t>(files_ / (flags_.has_gateway() ? 8 : 4), 8, 16384);
     options.port.max_own_extents =
         std::min(options.port.max_own_extents, options.port.max_connections / 4);
+    options.loops = flags_.loops.value_or(
+        config::UsualDataLoops(cores_, memory_, options.port.max_connections));
     return options;
   }
 
   // After the node has joined. Before, its writer might take a cloned disk for the original.
   Status OpenGateway() {
-    auto network = tls::Wrap(real_.env(), flags_.s3.tls);
-    if (!network.ok()) return network.status();
-    clients_ = *std::move(network);
+    const std::vector<objects::Writer> writers = node_->writers();
     GatewayOptions options;
     options.region = flags_.s3.region;
     options.domain = flags_.s3.domain;
@@ -105,16 +110,15 @@ class DataNodeProcess {
     options.pin_after = env::seconds(5);
     options.own_paths = flags_.own_paths;
     options.page_file = monitor::PageFile;
-    const objects::Writer writer = node_->writer();
-    gateway_ = Gateway::Create({writer.env.executor, writer.env.files, *clients_}, writer.client,
-                               writer.session, writer.extents, options);
-    for (const env::Address& address : flags_.s3.listen) {
-      const Result<env::Address> bound = gateway_->Listen(address);
-      if (!bound.ok())
-        return {bound.status().code(), bound.status().message() + "; see --listen-s3-urls"};
-      log::Info("serving S3's clients", {{"address", bound->text}});
-    }
-    return OkStatus();
+    options.hash_workers = config::HashWorkersOfLoop(cores_, writers.size());
+    auto network = tls::Wrap(writers.front().env, flags_.s3.tls);
+    if (!network.ok()) return network.status();
+    gateways_ = std::make_unique<Gateways>(real_.loop(), writers);
+    const Status opened = gateways_->Open(
+        flags_.s3.listen, [&network](const env::Env&) { return std::move(network); }, options,
+        nullptr);
+    return opened.ok() ? opened
+                       : Status(opened.code(), opened.message() + "; see --listen-s3-urls");
   }
 
   void OnContact(const objects::Contact& contact) {
@@ -145,6 +149,7 @@ class DataNodeProcess {
   }
 
   const DataNodeFlags flags_;
+  const uint64_t cores_ = env::posix::CoreLimit();
   const uint64_t files_ = env::posix::RaiseOpenFileLimit();
   const uint64_t memory_ = std::min<uint64_t>(env::posix::MemoryLimit() / 2, 512 << 20);
   env::Address address_;
@@ -152,10 +157,10 @@ class DataNodeProcess {
   bool ready_ = false, stopping_ = false;
   // Each uses only those above it.
   env::posix::RealEnv real_;
+  env::posix::RealLoops loops_{real_};
   ExternalClient external_client_;
   std::unique_ptr<objects::StandaloneNode> node_;
-  std::unique_ptr<env::Network> clients_;
-  std::unique_ptr<Gateway> gateway_;
+  std::unique_ptr<Gateways> gateways_;
   node::Timer watch_{real_.loop()};
 };
 
@@ -192,7 +197,8 @@ Result<int> RunDataNodeCommand(const std::vector<OwnPath>& own_paths,
                  config::ReadDiskPaths(values),
                  ReadExternalClientFlags(reader, "listen-data-urls", "advertise-data-url"),
                  config::ReadLoneGateway(values, &reader),
-                 own_paths};
+                 own_paths,
+                 config::ReadDataLoops(&reader)};
         if (flags.token.empty())
           reader.Fail("--token is missing; `cairn node create NAME` makes one");
         if (!flags.has_gateway() && flags.disks.empty())
@@ -229,6 +235,8 @@ frontend::Command DataNodeCommand(std::vector<OwnPath> own_paths) {
          {"listen-data-urls", "URL",
           "its data port; default: the address by which it reaches the members, with any free "
           "port"},
+         {"data-loops", "COUNT",
+          "threads for sockets, TLS and checksums; auto: a third of the cores", "auto"},
          {"audit-log", "DIR", "folder for the audit log of its data port and its gateway"},
          {"audit-log-data", "", "that log also has each access of S3's clients to data"},
          {"advertise-data-url", "URL", "where others reach it; default: where it listens"}},

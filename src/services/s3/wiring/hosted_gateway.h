@@ -1,4 +1,4 @@
-// HostedGateway: the object store on a member, with S3's gateway on its data loop. Use it on the main
+// HostedGateway: the object store on a member, with S3's gateway on its data loops. Use it on the main
 // loop.
 #pragma once
 
@@ -6,22 +6,21 @@
 #include <memory>
 #include <vector>
 
-#include "src/base/lifetime.h"
 #include "src/objects/node/node.h"
 #include "src/objects/node/store_kind.h"
-#include "src/services/s3/gateway/gateway.h"
+#include "src/services/s3/wiring/gateways.h"
 
 namespace cairn::s3 {
 
 class EventDispatcher;
-class InnerPort;
 
 struct HostedGatewayOptions {
   objects::NodeOptions node{};         // `listen` also sets `writes`
   std::vector<env::Address> listen{};  // empty: the member has no gateway
-  // Puts the gateway's TLS around the network of the data loop. Null: no TLS.
-  std::function<Result<std::unique_ptr<env::Network>>(const env::Env&)> wrap{};
+  // These three are as in Gateways::Open.
+  Gateways::Wrap wrap{};
   GatewayOptions gateway{};
+  MemoryPool* pool = nullptr;
   env::Duration webhook_timeout = env::seconds(30);  // for each POST
 };
 
@@ -39,29 +38,21 @@ class HostedGateway {
 
   const std::shared_ptr<objects::Node>& shared_node() { return node_; }
   objects::Node& node() { return *node_; }
-  bool has_gateway() const { return gateway_ != nullptr; }
-  // Only with a gateway. Use it on the data loop.
-  const InnerPort& inner_port() const { return *inner_port_; }
+  bool has_gateway() const { return gateways_ != nullptr; }
+  // Only with a gateway. Use it on the first data loop.
+  const InnerPort& inner_port() const { return gateways_->inner_port(); }
   // About half a second old.
-  const GatewayStats& stats() const { return stats_; }
+  GatewayStats stats() const { return gateways_ ? gateways_->stats() : GatewayStats(); }
   // Of the jobs on the main loop.
   void AddReports(background::JobReports* reports) const;
   // See Gateway. The disks serve on.
   void Shutdown(env::Duration grace, env::Task done);
 
  private:
-  Status OpenGateway(const HostedGatewayOptions& options);
-  void PostStats();
-
   env::Executor& main_;
-  GatewayStats stats_;
-  Lifetime lifetime_;
   const std::shared_ptr<objects::Node> node_;
   std::unique_ptr<EventDispatcher> events_;
-  // These three are the data loop's.
-  std::unique_ptr<env::Network> network_;
-  std::unique_ptr<InnerPort> inner_port_;
-  std::unique_ptr<Gateway> gateway_;
+  std::unique_ptr<Gateways> gateways_;
 };
 
 }  // namespace cairn::s3

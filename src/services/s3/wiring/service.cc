@@ -14,6 +14,7 @@
 #include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/page_files.h"
 #include "src/cluster/monitor/words.h"
+#include "src/env/posix/limits.h"
 #include "src/net/tls/network.h"
 #include "src/objects/backup/block_calls.h"
 #include "src/services/common/config/values.h"
@@ -39,9 +40,15 @@ size_t ConnectionsOfEach(const frontend::Budget& budget) {
   return std::max<size_t>(budget.connections * 7 / 24, 8);
 }
 
-tls::Limits TlsLimitsOf(const frontend::Budget& budget) {
+size_t DataLoopsOf(const S3Config& s3, const frontend::Budget& budget) {
+  return s3.data_loops.value_or(config::UsualDataLoops(env::posix::CoreLimit(), budget.buffer_bytes,
+                                                       ConnectionsOfEach(budget)));
+}
+
+// For the first of `loops`.
+tls::Limits TlsLimitsOf(const frontend::Budget& budget, size_t loops) {
   tls::Limits limits;
-  limits.handshakes = std::clamp<size_t>(budget.connections / 16, 1, limits.handshakes);
+  limits.handshakes = std::clamp<size_t>(budget.connections / 16 / loops, 1, limits.handshakes);
   return limits;
 }
 
@@ -51,13 +58,15 @@ objects::NodeOptions NodeOptionsOf(const S3Config& s3, const frontend::Process& 
                             .name = process.name,
                             .zone = s3.zone,
                             .writes = process.config.writes_objects,
+                            .loops = DataLoopsOf(s3, budget),
                             .disks = s3.disks,
                             .disk_copies = s3.disk_copies,
                             .mounts_folder = process.config.data_dir + "/member/disks",
                             .log_path = process.config.wal_dir,
                             .listen = s3.listen_data,
                             .advertise = s3.advertise_data};
-  node.wrap = [settings = s3.data_tls, limits = TlsLimitsOf(budget)](const env::Env& env) {
+  const tls::Limits limits = TlsLimitsOf(budget, node.loops);
+  node.wrap = [settings = s3.data_tls, limits](const env::Env& env) {
     return tls::Wrap(env, settings, limits);
   };
   node.backup_loops = &process.loops;
@@ -78,7 +87,7 @@ objects::NodeOptions NodeOptionsOf(const S3Config& s3, const frontend::Process& 
 
 HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& process) {
   HostedGatewayOptions options{.node = NodeOptionsOf(s3, process), .listen = s3.listen};
-  options.wrap = [settings = s3.tls, limits = TlsLimitsOf(process.budget),
+  options.wrap = [settings = s3.tls, limits = TlsLimitsOf(process.budget, options.node.loops),
                   own = s3.tls.cert_file != process.config.client_tls.cert_file](
                      const env::Env& env) -> Result<std::unique_ptr<env::Network>> {
     auto network = tls::Wrap(env, settings, limits);
@@ -96,6 +105,7 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
   gateway.initial_secret = s3.initial_secret;
   gateway.page_file = monitor::PageFile;
   gateway.lifecycle_day = s3.lifecycle_day;
+  gateway.hash_workers = config::HashWorkersOfLoop(env::posix::CoreLimit(), options.node.loops);
   gateway.max_connections = ConnectionsOfEach(process.budget);
   const frontend::Budget& budget = process.budget;
   // Writes of records need only a little of the service's part for clients.
@@ -141,8 +151,9 @@ class RunningS3 final : public frontend::Running {
     vitals->mutable_machine()->set_zone(zone_);
     background::JobReports jobs;
     if (hosted_->has_gateway()) {
-      AddGatewayRow(hosted_->stats(), vitals);
-      jobs = hosted_->stats().jobs;
+      GatewayStats stats = hosted_->stats();
+      AddGatewayRow(stats, vitals);
+      jobs = std::move(stats.jobs);
     }
     hosted_->AddReports(&jobs);
     monitor::AddBackground(jobs, vitals);
@@ -224,8 +235,9 @@ Result<std::unique_ptr<frontend::Running>> StartS3(const S3Config& s3,
   }
   if (Status s = CheckMasterKeyFile(process, options.node); !s.ok()) return s;
   options.gateway.own_paths = own_paths;
-  if (!s3.disks.empty())
-    options.gateway.memory = process.budget.pool->Add("s3", options.gateway.memory_bytes);
+  options.pool = process.budget.pool;
+  // Without a gateway, it only lends its part.
+  if (!s3.disks.empty() && s3.listen.empty()) options.pool->Add("s3", options.gateway.memory_bytes);
   auto hosted = HostedGateway::Build(process.loops, process.host, std::move(options));
   if (!hosted.ok()) return hosted.status();
   process.objects = {(*hosted)->shared_node(), process.budget, s3.trash_time, {}};
