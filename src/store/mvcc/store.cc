@@ -67,7 +67,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
         prefetch_(executor, *files_, applied_, memory_, options.value_cache_bytes),
         removal_(executor, *files_, applied_, [this](const Status& s) { OnReclaimed(s); }),
         flusher_(executor, *files_, *this),
-        sealer_(executor, options, applied_, memory_, system_, flusher_),
+        sealer_(executor, options, applied_, memory_, system_, marks_, flusher_),
         txn_(Txn::Parts{.applied = applied_,
                         .memory = memory_,
                         .reader = reader_,
@@ -148,8 +148,8 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
 
   void Flush() override { sealer_.Flush(); }
   void Checkpoint(std::string folder, std::string system_key, CheckpointDone done) override;
-  void AddMark(const ChangeMark&) override {}
-  bool HasMark(uint64_t) const override { return false; }
+  void AddMark(const ChangeMark& mark) override { marks_.Add(mark); }
+  bool HasMark(uint64_t id) const override { return marks_.Has(id); }
   void CompareLatest(std::string from, size_t about_bytes, LatestCompared done) override;
   bool was_rebuilt() const override { return memory_.view().latest != LatestState::kRight; }
   bool overloaded() const override { return sealer_.overloaded(); }
@@ -198,6 +198,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
   StoreObservers observers_;
   AppliedPoint applied_;
   SystemRecords system_;
+  ChangeMarks marks_;
   std::optional<MemoryBudget> own_budget_;
   Memory memory_;
   FlushedValues flushed_values_;
@@ -220,6 +221,7 @@ Status StoreImpl::Load(LatestState latest, LatestFromVersions* rebuild) {
     if (Status s = CheckEmpty(*files_); !s.ok()) return s;
   }
   if (Status s = system_.Load(*files_); !s.ok()) return s;
+  if (Status s = marks_.Load(*files_); !s.ok()) return s;
   applied_.Restore(found->value_or(DurablePoint()));
   flusher_.StartAt(applied_.entry());
   memory_.Start(applied_.revision(), latest);

@@ -105,7 +105,7 @@ bool MadeTheKey(const Version& oldest_in_window) { return oldest_in_window.meta(
 
 // Leaves out versions below `bound` if the key has a newer version at or below it.
 void AddVersions(const std::vector<const Version*>& versions, int64_t bound,
-                 SortedFiles::Batch* batch) {
+                 SortedFiles::Batch* batch, JournalWriter& journal) {
   const Places sorted = SortVersions(versions);
   const auto at = [&](size_t i) { return versions[sorted[i].position]; };
   const size_t n = sorted.size();
@@ -125,6 +125,7 @@ void AddVersions(const std::vector<const Version*>& versions, int64_t bound,
       EncodeVersionKey(v.key(), v.revision(), &key);
       EncodeVersion(v.meta(), v.value(), &value);
       batch->Put(Family::kVersions, key, value);
+      if (journal.on()) journal.Add(Family::kVersions, key, !v.live());
     }
     hidden = v.main <= bound;
     if (i + 1 < n && at(i + 1)->state == v.state) continue;
@@ -155,15 +156,33 @@ struct KeysOfRecords {
   }
 };
 
-// The last of several records for one name counts. If a name was added and erased again since the
-// last flush, the files never had it and need no deletion.
-void AddRecords(const RecordJournal& records, SortedFiles::Batch* batch) {
+std::vector<RecordPlace> SortRecords(const RecordJournal& records) {
   std::vector<RecordPlace> sorted;
   sorted.reserve(records.size());
   records.Visit([&](RecordJournal::Position position, const RecordJournal::Record&) {
     sorted.push_back({0, position});
   });
   SortByKey(std::span(sorted), KeysOfRecords{records});
+  return sorted;
+}
+
+// Also a record that has come and gone in this window, because another replica may have saved it.
+void NoteRecords(const SealedWindow& sealed, const std::vector<RecordPlace>& sorted,
+                 JournalWriter& journal) {
+  std::string key;
+  for (const RecordPlace& place : sorted) {
+    const std::string_view name = sealed.window->records().At(place.position).key;
+    if (!key.empty() && std::string_view(key).substr(1) == name) continue;
+    journal.Add(Family::kSystem, key.assign(1, kOwnedRecordPrefix).append(name));
+  }
+  for (const auto& [name, record] : sealed.system)
+    journal.Add(Family::kSystem, key.assign(1, kSystemRecordPrefix).append(name));
+}
+
+// The last of several records for one name counts. If a name was added and erased again since the
+// last flush, the files never had it and need no deletion.
+void AddRecords(const RecordJournal& records, const std::vector<RecordPlace>& sorted,
+                SortedFiles::Batch* batch) {
   const auto at = [&](size_t i) {
     if (i + kAhead < sorted.size()) records.PrefetchAt(sorted[i + kAhead].position);
     return records.At(sorted[i].position);
@@ -197,9 +216,14 @@ size_t BytesOf(const std::deque<SealedWindow>& sealed) {
 
 Status WriteSealed(const SealedWindow& sealed, int64_t bound, SortedFiles& files) {
   std::unique_ptr<SortedFiles::Batch> batch = files.NewBatch();
+  JournalWriter journal(files, *batch);
+  if (Status s = journal.Begin(sealed.marks); !s.ok()) return s;
   const std::span versions(sealed.window->versions());
   AddRevisions(versions.subspan(sealed.window->FirstAtOrAfter(bound)), batch.get());
-  AddVersions(sealed.window->versions(), bound, batch.get());
+  AddVersions(sealed.window->versions(), bound, batch.get(), journal);
+  const std::vector<RecordPlace> records = SortRecords(sealed.window->records());
+  if (journal.on()) NoteRecords(sealed, records, journal);
+  journal.End(sealed.point);
   if (MUTATION("flush-in-two-steps")) {
     if (Status s = batch->Commit(); !s.ok()) return s;
     batch = files.NewBatch();
@@ -208,7 +232,7 @@ Status WriteSealed(const SealedWindow& sealed, int64_t bound, SortedFiles& files
   if (sealed.latest != LatestState::kUnknown) {
     batch->Put(Family::kSystem, kLatestMarkKey, EncodeLatestMark(sealed.latest, sealed.point));
   }
-  AddRecords(sealed.window->records(), batch.get());
+  AddRecords(sealed.window->records(), records, batch.get());
   std::string key;
   for (const auto& [name, record] : sealed.system) {
     key.assign(1, kSystemRecordPrefix).append(name);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/files/change_journal.h"
 #include "src/store/mvcc/files/latest_family.h"
 #include "src/store/mvcc/files/sorted_files.h"
 #include "src/store/mvcc/memory/window.h"
@@ -22,6 +23,7 @@ struct SealedWindow {
   LatestState latest = LatestState::kUnknown;
   // Records that changed since the previous seal, sorted by key. No value: erased.
   std::vector<std::pair<std::string, std::optional<std::string>>> system;
+  std::vector<ChangeMark> marks = {};  // all of the store
 };
 
 // The memory that all their windows take.

@@ -15,13 +15,14 @@ constexpr env::Duration kFlushAfterCompaction = env::seconds(5);
 }  // namespace
 
 Sealer::Sealer(env::Executor& executor, const StoreOptions& options, const AppliedPoint& applied,
-               Memory& memory, SystemRecords& system, Flusher& flusher)
+               Memory& memory, SystemRecords& system, ChangeMarks& marks, Flusher& flusher)
     : executor_(executor),
       window_bytes_(options.window_bytes),
       max_sealed_windows_(options.max_sealed_windows),
       applied_(applied),
       memory_(memory),
       system_(system),
+      marks_(marks),
       flusher_(flusher),
       open_bytes_(&memory.budget().sums().open_windows[lane_], window_bytes_),
       sealed_bytes_(&memory.budget().sums().sealed_windows[lane_], window_bytes_) {}
@@ -44,7 +45,8 @@ void Sealer::SealNow() {
   SealedWindow sealed{.window = memory_.TakeWindow(applied_.revision()),
                       .point = applied_.get(),
                       .latest = memory_.view().latest,
-                      .system = system_.TakeChanges()};
+                      .system = system_.TakeChanges(),
+                      .marks = marks_.Take()};
   if (MUTATION("durable-point-behind")) sealed.point.applied = sealed_.applied;
   sealed_ = applied_.get();
   DrawLimit();
@@ -72,7 +74,8 @@ void Sealer::Seal() {
 }
 
 void Sealer::Flush() {
-  if (applied_.entry().index != sealed_.applied.index || applied_.in_batch()) Seal();
+  if (applied_.entry().index != sealed_.applied.index || applied_.in_batch() || marks_.changed())
+    Seal();
 }
 
 void Sealer::FlushCompactionSoon() {

@@ -23,7 +23,7 @@ class Sealer {
  public:
   // All but `options` outlive it.
   Sealer(env::Executor& executor, const StoreOptions& options, const AppliedPoint& applied,
-         Memory& memory, SystemRecords& system, Flusher& flusher);
+         Memory& memory, SystemRecords& system, ChangeMarks& marks, Flusher& flusher);
   Sealer(const Sealer&) = delete;
   Sealer& operator=(const Sealer&) = delete;
   ~Sealer() { executor_.Cancel(compaction_timer_); }
@@ -43,7 +43,7 @@ class Sealer {
   size_t sealable_bytes() const { return applied_.within_entry() ? 0 : open_bytes_.own(); }
   // Seals the window now, or at the end of the entry that is being applied.
   void Seal();
-  // Does the same, but only if something has been applied since the last seal.
+  // Does the same, but only if something has been applied or marked since the last seal.
   void Flush();
 
   // The files can drop what a compaction hides only when their durable point has its revision. So a
@@ -73,6 +73,7 @@ class Sealer {
   const AppliedPoint& applied_;
   Memory& memory_;
   SystemRecords& system_;
+  ChangeMarks& marks_;
   Flusher& flusher_;
   const env::Lane lane_ = executor_.lane();
   env::LaneTally open_bytes_, sealed_bytes_;  // as the budget knows them
