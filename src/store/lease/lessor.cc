@@ -107,6 +107,28 @@ std::optional<std::string> RecordWithin(std::string_view prefix, std::string_vie
   return RecordWithoutKeys(lease).append(kept.packed());
 }
 
+bool VisitHeldKeys(std::string_view key, std::string_view record,
+                   absl::FunctionRef<void(int64_t lease, std::string_view held)> visit) {
+  const bool apart = key.starts_with(kKeyPrefix);
+  if (!apart && !key.starts_with(kLeasePrefix)) return false;
+  key.remove_prefix((apart ? kKeyPrefix : kLeasePrefix).size());
+  Lessor::Lease lease;
+  HeldKeys packed;
+  if (key.size() < kIdBytes || (!apart && !DecodeLease(record, &lease, &packed))) return false;
+  if (apart) visit(ReadId(key), key.substr(kIdBytes));
+  packed.Visit(std::nullopt, [&](std::string_view held, HeldKeys::Place) {
+    visit(ReadId(key), held);
+    return true;
+  });
+  return true;
+}
+
+std::string HeldKeyRecord(int64_t lease, std::string_view held) {
+  std::string key;
+  KeyRecordKey(lease, held, &key);
+  return key;
+}
+
 Lessor::Lessor(mvcc::Store& store) : store_(store) { store_.observers().lease = this; }
 
 Lessor::~Lessor() { store_.observers().lease = nullptr; }

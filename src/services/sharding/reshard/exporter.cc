@@ -70,8 +70,8 @@ Status Exporter::Begin(const AskVersions& ask, Reader& reader) {
   if (compacted > std::max(ask.base, ask.main) && !MUTATION("shard-import-passes-compaction"))
     return mvcc::RevisionIsCompacted();
   reader.hold = store_.HoldChanges(compacted);
-  if (ask.main < compacted || (!ask.near && store_.stats().files_bytes > options_.bulk_bytes))
-    BeginBulk(ask, reader);
+  const bool much = !ask.near && !ask.changes && store_.stats().files_bytes > options_.bulk_bytes;
+  if (ask.main < compacted || much) BeginBulk(ask, reader);
   return OkStatus();
 }
 
@@ -80,7 +80,8 @@ void Exporter::BeginBulk(const AskVersions& ask, Reader& reader) {
   const uint64_t id = reader.bulk = ++last_bulk_;
   reader.next = {ask.main, ask.sub};
   const std::string folder = group.ScratchFolder("export-" + std::to_string(id));
-  const OldVersions::Wanted wanted{reader.hold->revision(), reader.next, options_.piece_bytes};
+  const OldVersions::Wanted wanted{reader.hold->revision(), reader.next, options_.piece_bytes,
+                                   ask.changes};
   env::FileSystem* const system = &group.env().files;
   Bulk& bulk = bulks_[id];
   bulk.source = {.files = system,

@@ -13,6 +13,7 @@
 #include "src/services/sharding/reshard/room.h"
 #include "src/services/sharding/state/import.h"
 #include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/files/latest_family.h"
 
 namespace cairn::sharding::reshard {
 namespace {
@@ -27,7 +28,7 @@ Status NoAnswer(const Status& why) {
 
 }  // namespace
 
-Gatherer::Gatherer(RootCopy& root, const ReshardOptions& options, std::string folder,
+Gatherer::Gatherer(RootCopy& root, const ReshardOptions& options, std::string folder, int64_t since,
                    std::string self, std::function<void(const Status&)> done)
     : root_(root),
       options_(options),
@@ -38,6 +39,7 @@ Gatherer::Gatherer(RootCopy& root, const ReshardOptions& options, std::string fo
       folder_(std::move(folder)),
       self_(std::move(self)),
       seed_(executor_.random().Next()),
+      since_(since),
       worker_(executor_.NewWorker("gather", env::Priority::kOrdinary)) {
   run_.Start([this, tell = std::move(done)] {
     executor_.Post(lifetime_.Guard([tell, status = run_.result()] { tell(status); }));
@@ -47,6 +49,7 @@ Gatherer::Gatherer(RootCopy& root, const ReshardOptions& options, std::string fo
 env::Routine<Status> Gatherer::Run() {
   const Status read = co_await ReadShards();
   if (!read.ok()) co_return read;
+  const int64_t compacted = records_.backup.compacted_revision;
   const auto end_history = [this] { return EndHistory(); };
   const Status ended = co_await background::OnWorker(*worker_, end_history);
   if (!ended.ok()) co_return ended;
@@ -56,7 +59,10 @@ env::Routine<Status> Gatherer::Run() {
   auto store = OpenWithRecords(executor_, std::move(files_), records_, history_->leased_keys());
   if (!store.ok()) co_return store.status();
   history_.reset();
-  co_return co_await etcd::restore::FlushAndClose(executor_, *std::move(store));
+  const Status closed = co_await etcd::restore::FlushAndClose(executor_, *std::move(store));
+  if (!closed.ok() || !partial()) co_return closed;
+  const auto compact = [this, compacted] { return WriteCompaction(compacted); };
+  co_return co_await background::OnWorker(*worker_, compact);
 }
 
 env::Routine<Status> Gatherer::ReadShards() {
@@ -83,6 +89,14 @@ env::Routine<Status> Gatherer::ReadShards() {
     }
     if (std::exchange(seen_bytes, bytes()) != bytes()) progressed = executor_.Now();
     if (why.reason() == Reason::kCompacted) tap_.reset();
+    if (partial() && why == ChangesAreGone()) {
+      since_ = 0;
+      tap_.reset();
+      const auto discard = [this] { return Discard(); };
+      const Status discarded = co_await background::OnWorker(*worker_, discard);
+      if (!discarded.ok()) co_return discarded;
+      progressed = executor_.Now();
+    }
     if (executor_.Now() - progressed > options_.patience * election_timeout_)
       co_return NoAnswer(why);
     co_await env::Sleep(executor_, kGatherRetry);
@@ -163,9 +177,33 @@ void Gatherer::ReadRoot(int64_t now) {
   revision_ = std::max(now, group.store().revision());
   records_ = RecordsOfRoot(group.store(), group.lessor());
   root_.machine().requests().Export(0, mvcc::AnyKey, SIZE_MAX, &records_.requests);
+  if (since_ > revision_) since_ = 0;
   tap_.emplace(executor_, root_.calls(),
-               Tap::Options{records_.backup.compacted_revision, 1, options_.piece_bytes,
-                            5 * election_timeout_, options_.reader_silence});
+               Tap::Options{records_.backup.compacted_revision, std::max<int64_t>(since_, 1),
+                            options_.piece_bytes, 5 * election_timeout_, options_.reader_silence,
+                            partial()});
+}
+
+Status Gatherer::Discard() {
+  if (!history_) return OkStatus();
+  history_.reset();
+  files_.reset();
+  return env::RemoveTree(system_, folder_);
+}
+
+Status Gatherer::WriteCompaction(int64_t compacted) {
+  const auto files = open_(system_, folder_);
+  if (!files.ok()) return files.status();
+  const Result<mvcc::LatestState> latest = mvcc::ReadLatestState(**files);
+  if (!latest.ok()) return latest.status();
+  const auto written = mvcc::ReadDurablePoint(**files);
+  if (!written.ok()) return written.status();
+  mvcc::DurablePoint point = written->value_or(mvcc::DurablePoint());
+  point.compacted_revision = compacted;
+  const auto batch = (*files)->NewBatch();
+  batch->Put(mvcc::Family::kSystem, mvcc::kDurablePointKey, mvcc::EncodeDurablePoint(point));
+  batch->Put(mvcc::Family::kSystem, mvcc::kLatestMarkKey, mvcc::EncodeLatestMark(*latest, point));
+  return batch->Commit();
 }
 
 Status Gatherer::Open() {
@@ -197,6 +235,8 @@ Status Gatherer::EndHistory() {
   };
   if (Status s = history_->EndOld(revision_, go_on); !s.ok()) return s;
   SortLeases(&records_.backup);
+  // The store that writes the records would drop the tombstones. So WriteCompaction comes after it.
+  if (partial()) records_.backup.compacted_revision = 0;
   return history_->Finish(records_.backup).status();
 }
 

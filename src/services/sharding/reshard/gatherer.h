@@ -1,6 +1,9 @@
 // Gatherer: makes the files of one plain store from a sharded one, for a backup. They have its history
 // up to one revision, and the leases, users, alarms and request ids of that revision.
 //
+// For a backup that continues another, they have only the versions after that one, with all
+// tombstones. Their leases then hold only the keys of these versions.
+//
 // It works at a copy of the root. Shards may be replaced meanwhile.
 #pragma once
 
@@ -25,14 +28,15 @@ namespace cairn::sharding::reshard {
 class Gatherer final : public member::Gathering {
  public:
   // As member::Gather. `self` names this member. It may be destroyed after the referenced objects, if their group has closed.
-  Gatherer(RootCopy& root, const ReshardOptions& options, std::string folder, std::string self,
-           std::function<void(const Status&)> done);
+  Gatherer(RootCopy& root, const ReshardOptions& options, std::string folder, int64_t since,
+           std::string self, std::function<void(const Status&)> done);
   Gatherer(const Gatherer&) = delete;
   Gatherer& operator=(const Gatherer&) = delete;
   // The loop waits here for the worker's job.
   ~Gatherer() override { stop_ = true; }
 
   uint64_t bytes() const override { return bytes_ + counted_ + (tap_ ? tap_->work() : 0); }
+  bool partial() const override { return since_ != 0; }
 
  private:
   env::Routine<Status> Run();
@@ -51,6 +55,8 @@ class Gatherer final : public member::Gathering {
   Status Add(std::string_view versions);
   Status EndHistory();
   Status WriteRequests();
+  Status Discard();
+  Status WriteCompaction(int64_t compacted);
 
   RootCopy& root_;
   const ReshardOptions& options_;
@@ -62,6 +68,7 @@ class Gatherer final : public member::Gathering {
       open_;
   const std::string folder_, self_;
   const uint64_t seed_;
+  int64_t since_;  // 0: it reads the whole history
 
   // The root's part.
   int64_t revision_ = 0;

@@ -25,6 +25,9 @@ struct AskVersions {
   // The copy first closes up to this revision. `item` is the shard's in a Now that is not below it.
   int64_t through = 0, item = 0;
   bool near = false;  // little is missing
+  // The reader has all versions before `main`, even if that is compacted. So it also needs compacted
+  // tombstones. The copy takes them from its journal, or answers with ChangesAreGone.
+  bool changes = false;
 
   struct Answer {
     int64_t main = 0, sub = 0;  // for the next call
@@ -33,6 +36,7 @@ struct AskVersions {
 };
 void Fields(auto& io, Is<AskVersions> auto& v) {
   io(v.reader, v.base, v.main, v.sub, v.through, v.item, v.near);
+  io.Tail(v.changes, v.changes);
 }
 void Fields(auto& io, Is<AskVersions::Answer> auto& v) { io(v.main, v.sub, v.versions); }
 
@@ -141,6 +145,10 @@ void Fields(auto& io, Is<TellSample> auto& v) { io(v.sample); }
 std::string Pack(const auto& message) { return codec::Encode(message); }
 
 inline Status Malformed() { return {StatusCode::kInternal, "a member's message is malformed"}; }
+
+inline Status ChangesAreGone() {
+  return {StatusCode::kOutOfRange, "the shard has not noted all changes since that revision"};
+}
 
 // Later fields are ignored.
 template <class Message>

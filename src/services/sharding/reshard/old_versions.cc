@@ -5,7 +5,9 @@
 
 #include "src/services/sharding/reshard/messages.h"
 #include "src/services/sharding/state/import.h"
+#include "src/services/sharding/state/import_applier.h"
 #include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/files/change_journal.h"
 #include "src/store/mvcc/reader.h"
 
 namespace cairn::sharding::reshard {
@@ -45,16 +47,51 @@ Result<std::string> OldVersions::Next() {
 }
 
 Status OldVersions::Sort() {
-  const Result<bool> more = lister_.Step(kPiecesInAStep * wanted_.piece_bytes, &order_);
+  const size_t bytes = kPiecesInAStep * wanted_.piece_bytes;
+  const Result<bool> more = wanted_.changes ? ListChanges(bytes) : lister_.Step(bytes, &order_);
   if (!more.ok() || *more) return more.status();
   if (Status s = order_.Finish(); !s.ok()) return s;
   cursor_.emplace(order_);
   return OkStatus();
 }
 
+Status OldVersions::OpenChanges() {
+  const mvcc::Moment since{0, wanted_.from.main - 1};
+  const Result<bool> covered = mvcc::JournalCovers(*files_, since);
+  if (!covered.ok()) return covered.status();
+  // A new shard has never seen the deletions before the base of its import.
+  const Result<bool> imported = files_->Get(
+      mvcc::Family::kSystem, mvcc::kOwnedRecordPrefix + std::string(kImportBaseKey), &stored_);
+  if (!imported.ok()) return imported.status();
+  const int64_t base = *imported ? codec::Parse<int64_t>(stored_).value_or(INT64_MAX) : 0;
+  if (!*covered || base > wanted_.from.main) return ChangesAreGone();
+  changes_ = mvcc::NewChangedVersions(*files_, since, wanted_.compacted);
+  changes_->Seek("");
+  return OkStatus();
+}
+
+Result<bool> OldVersions::ListChanges(size_t bytes) {
+  if (Status s = changes_ ? OkStatus() : OpenChanges(); !s.ok()) return s;
+  for (size_t seen = 0; changes_->Valid() && seen < bytes; changes_->Next()) {
+    seen += changes_->key().size() + changes_->value().size();
+    std::string_view value;
+    const auto version = mvcc::DecodeVersionKey(changes_->key(), &key_);
+    const auto meta = mvcc::DecodeVersion(changes_->value(), &value);
+    if (!version || !meta)
+      return Status(StatusCode::kDataLoss, "store: a version cannot be decoded");
+    const Status added = order_.Add({version->revision, !meta->live(), value.size(), version->key});
+    if (!added.ok()) return added;
+  }
+  if (Status s = changes_->status(); !s.ok()) return s;
+  return changes_->Valid();
+}
+
 Status OldVersions::Append(const etcd::backup::ListedVersion& version, std::string* to) {
   mvcc::EncodeVersionKey(version.key, version.revision, &key_);
-  const Result<bool> found = files_->Get(mvcc::Family::kVersions, key_, &stored_);
+  // The files may have dropped a tombstone that the journal names.
+  if (version.deleted) mvcc::EncodeVersion({}, {}, &stored_);
+  const Result<bool> found =
+      version.deleted ? Result<bool>(true) : files_->Get(mvcc::Family::kVersions, key_, &stored_);
   if (!found.ok()) return found.status();
   std::string_view value;
   const auto meta = *found ? mvcc::DecodeVersion(stored_, &value) : std::nullopt;

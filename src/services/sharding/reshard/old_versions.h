@@ -18,6 +18,7 @@ class OldVersions final : public etcd::backup::Content {
     int64_t compacted;  // it leaves out what this hides
     mvcc::Revision from;
     size_t piece_bytes;
+    bool changes = false;  // as in AskVersions
   };
   // Temporary files go to `folder`.
   OldVersions(std::unique_ptr<mvcc::SortedFiles> files, env::FileSystem& system, std::string folder,
@@ -28,11 +29,14 @@ class OldVersions final : public etcd::backup::Content {
 
  private:
   Status Sort();
+  Status OpenChanges();
+  Result<bool> ListChanges(size_t bytes);
   Status Append(const etcd::backup::ListedVersion& version, std::string* to);
 
   const std::unique_ptr<mvcc::SortedFiles> files_;
   const Wanted wanted_;
   etcd::backup::VersionLister lister_;
+  std::unique_ptr<mvcc::SortedFiles::Cursor> changes_;  // instead of the lister
   etcd::backup::RevisionOrder order_;
   std::optional<etcd::backup::RevisionOrder::Cursor> cursor_;  // once they are sorted
   mvcc::Revision next_;

@@ -137,9 +137,9 @@ class MemberResharder final : public Resharder {
     std::erase_if(drivers_, [](const auto& each) { return each.second.expired(); });
     drivers_[root.group().id()] = driver;
     root.Keep(std::move(driver));
-    root.group().gather() = [this, &root](const std::string& folder, int64_t,
+    root.group().gather() = [this, &root](const std::string& folder, int64_t since,
                                           std::function<void(const Status&)> done) {
-      return std::make_unique<Gatherer>(root, options_, folder, OwnName(), std::move(done));
+      return std::make_unique<Gatherer>(root, options_, folder, since, OwnName(), std::move(done));
     };
   }
 

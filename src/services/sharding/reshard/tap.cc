@@ -46,7 +46,7 @@ void Tap::AskAll() {
     if (source.asked || source.next.main > goal_ || has_enough || !error_.ok()) continue;
     source.asked = true;
     const AskVersions ask{source.reader, options_.base, source.next.main, source.next.sub, goal_,
-                          source.item,   near_};
+                          source.item,   near_,         options_.changes};
     Call(calls_, group, Place::kCopy, ask, executor_.Now() + options_.timeout,
          lifetime_.Guard([this, id = group, reader = source.reader](const auto& answer) {
            OnAnswer(id, reader, answer);

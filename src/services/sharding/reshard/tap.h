@@ -26,6 +26,7 @@ class Tap {
     size_t piece_bytes;
     env::Duration timeout;  // of each call
     env::Duration silence;  // as ReshardOptions::reader_silence
+    bool changes = false;   // as in AskVersions
   };
   struct Piece {
     std::string versions;  // as in Import

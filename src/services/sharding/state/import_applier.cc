@@ -9,7 +9,6 @@
 namespace cairn::sharding {
 namespace {
 
-constexpr std::string_view kImportBaseKey = "import/base";
 constexpr std::string_view kKeptPrefix = "import/kept/";
 // Copying this many bytes takes as long as adding a small version.
 constexpr size_t kImportBytesForAKey = 1024;

@@ -12,6 +12,9 @@
 
 namespace cairn::sharding {
 
+// The record with Import::base. It stays when the shard opens.
+inline constexpr std::string_view kImportBaseKey = "import/base";
+
 // Lets a shard's keys use the lease. Only an item ends it.
 void LearnLease(lease::Lessor& lessor, mvcc::WriteTxn& txn, int64_t id);
 
