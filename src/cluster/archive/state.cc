@@ -138,11 +138,12 @@ StateSaver::StateSaver(mvcc::SortedFiles& files, SaveRecord save, size_t piece_b
 Status StateSaver::Begin() {
   const auto point = mvcc::ReadDurablePoint(files_);
   if (!point.ok()) return point.status();
-  point_ = point->value_or(mvcc::DurablePoint());
   const Result<mvcc::LatestState> latest = mvcc::ReadLatestState(files_);
   if (!latest.ok()) return latest.status();
-  rebuilt_ = *latest != mvcc::LatestState::kRight;
-  hidden_.emplace(point_.compacted_revision, /*whole=*/true);
+  const mvcc::DurablePoint durable = point->value_or(mvcc::DurablePoint());
+  point_ = {durable.applied.index.value, durable.revision, durable.compacted_revision,
+            *latest != mvcc::LatestState::kRight};
+  hidden_.emplace(point_.compacted_revision, whole_ && !since_);
   part_ = kVersionsPart;
   return OkStatus();
 }
@@ -154,21 +155,15 @@ Result<std::string> StateSaver::Next() {
   WireWriter w(&piece);
   w.U8(part_);
   if (part_ == kPointPart) {
-    w.Varint(point_.applied.index.value);
-    w.Varint(static_cast<uint64_t>(point_.revision));
-    w.Varint(static_cast<uint64_t>(point_.compacted_revision));
-    w.U8(rebuilt_ ? 1 : 0);
+    codec::Append(&piece, point_);
     ++part_;
     return piece;
   }
-  if (cursor_ == nullptr) {
-    cursor_ = files_.NewCursor(FamilyOf(part_));
-    cursor_->Seek("");
-  }
+  if (cursor_ == nullptr) OpenCursor();
   // What is left out counts too, so that no call takes long.
   for (size_t seen = 0; cursor_->Valid() && seen < piece_bytes_; cursor_->Next()) {
     seen += cursor_->key().size() + cursor_->value().size();
-    Add(cursor_->key(), cursor_->value(), &piece);
+    if (Status s = Add(cursor_->key(), cursor_->value(), &piece); !s.ok()) return s;
   }
   if (Status s = cursor_->status(); !s.ok()) return s;
   if (!cursor_->Valid()) {
@@ -178,22 +173,52 @@ Result<std::string> StateSaver::Next() {
   return piece;
 }
 
-void StateSaver::Add(std::string_view key, std::string_view value, std::string* piece) {
+void StateSaver::OpenCursor() {
+  std::string first;
+  if (part_ == kRevisionsPart && since_)
+    mvcc::EncodeRevision({std::max(since_->revision + 1, point_.compacted_revision), 0}, &first);
+  if (part_ == kRecordsPart) first.assign(1, mvcc::kOwnedRecordPrefix);
+  if (!since_ || part_ == kRevisionsPart) {
+    cursor_ = files_.NewCursor(FamilyOf(part_));
+  } else if (part_ == kVersionsPart) {
+    cursor_ = mvcc::NewChangedVersions(files_, *since_, point_.compacted_revision);
+  } else {
+    cursor_ = mvcc::NewChangedRecords(files_, *since_);
+  }
+  cursor_->Seek(first);
+}
+
+Status StateSaver::Add(std::string_view key, std::string_view value, std::string* piece) {
   std::string saved;
   if (part_ == kVersionsPart) {
-    if (hidden_->Drops(key, value)) return;
+    if (hidden_->Drops(key, value)) return OkStatus();
   } else if (part_ == kRevisionsPart) {
     const std::optional<mvcc::Revision> last = mvcc::DecodeRevision(key);
-    if (last && last->main < point_.compacted_revision) return;
-  } else if (key.starts_with(mvcc::kSystemRecordPrefix)) {
-    if (IsOfCluster(key.substr(1))) return;
-    if (save_) value = saved = save_(key.substr(1), value);
-  } else if (!key.starts_with(mvcc::kOwnedRecordPrefix)) {
-    return;
+    if (last && last->main < point_.compacted_revision) return OkStatus();
+    if (since_) {
+      std::optional<std::string> above = RevisionsAbove(since_->revision, value);
+      if (!above) return {StatusCode::kDataLoss, "store: a chunk of revisions cannot be decoded"};
+      value = saved = *std::move(above);
+    }
+  } else {
+    const bool system = key.starts_with(mvcc::kSystemRecordPrefix);
+    if (system ? IsOfCluster(key.substr(1)) : !key.starts_with(mvcc::kOwnedRecordPrefix))
+      return OkStatus();
+    if (system && save_ && !cursor_->deleted()) value = saved = save_(key.substr(1), value);
+    if (since_)
+      value = saved = (cursor_->deleted() ? kRemovedRecord : kPresentRecord) + std::string(value);
   }
-  WireWriter w(piece);
-  w.String(key);
-  w.String(value);
+  codec::Append(piece, key, value);
+  return OkStatus();
+}
+
+std::optional<std::string> RevisionsAbove(int64_t revision, std::string_view chunk) {
+  mvcc::RevisionChunk above;
+  const bool sound = mvcc::VisitRevisionChunk(chunk, [&](mvcc::Revision at, std::string_view key) {
+    if (at.main > revision) above.Add(at, key);
+  });
+  if (!sound) return std::nullopt;
+  return std::string(above.bytes());
 }
 
 // A key begins with its part. The point has no other key.

@@ -1,5 +1,6 @@
 #include "src/program/admin/backup_readings.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -20,18 +21,40 @@ constexpr env::Duration kLongestSilence = env::seconds(300);
 // After this time it makes room for a new reading, if that is needed.
 constexpr env::Duration kLongestSilenceInTheWay = env::seconds(5);
 
-class SavedState final : public etcd::backup::Content {
+}  // namespace
+
+struct BackupReadings::Saving {
+  std::optional<mvcc::Moment> since;  // no value: the whole store
+  BackupPiece::Scope scope = BackupPiece::WHOLE;
+  archive::SavedPoint point;  // set with the first piece
+};
+
+class BackupReadings::SavedState final : public etcd::backup::Content {
  public:
-  SavedState(std::unique_ptr<mvcc::SortedFiles> files, archive::StateSaver::SaveRecord save)
-      : files_(std::move(files)), saver_(*files_, std::move(save)) {}
-  Result<std::string> Next() override { return saver_.Next(); }
+  SavedState(std::unique_ptr<mvcc::SortedFiles> files, archive::StateSaver::SaveRecord save,
+             std::shared_ptr<Saving> saving)
+      : files_(std::move(files)), saver_(*files_, std::move(save)), saving_(std::move(saving)) {}
+
+  Result<std::string> Next() override {
+    if (std::exchange(begun_, true)) return saver_.Next();
+    if (saving_->scope == BackupPiece::CHANGES_AND_RECORDS) saver_.KeepTombstones();
+    if (const std::optional<mvcc::Moment> since = saving_->since) {
+      const Result<bool> covered = mvcc::JournalCovers(*files_, *since);
+      if (!covered.ok()) return covered.status();
+      if (*covered) saver_.SaveOnlyChanges(*since);
+      if (*covered) saving_->scope = BackupPiece::CHANGES;
+    }
+    Result<std::string> piece = saver_.Next();
+    saving_->point = saver_.point();
+    return piece;
+  }
 
  private:
   const std::unique_ptr<mvcc::SortedFiles> files_;
   archive::StateSaver saver_;
+  const std::shared_ptr<Saving> saving_;
+  bool begun_ = false;
 };
-
-}  // namespace
 
 BackupPiece BackupPieceOf(BackupPiece::Outcome outcome, std::string data) {
   BackupPiece piece;
@@ -41,11 +64,12 @@ BackupPiece BackupPieceOf(BackupPiece::Outcome outcome, std::string data) {
 }
 
 BackupReadings::BackupReadings(env::Executor& executor, member::Host& host, Kinds kinds,
-                               env::Duration patience)
+                               env::Duration patience, SendMark send_mark)
     : executor_(executor),
       host_(host),
       kinds_(std::move(kinds)),
       patience_(patience),
+      send_mark_(std::move(send_mark)),
       life_(executor.random().Next()) {
   host_.AddObserver(this);
 }
@@ -84,13 +108,11 @@ Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
   if (group == nullptr) return {StatusCode::kUnavailable, "its copy is not open"};
   if (!group->serves())
     return {StatusCode::kUnavailable, "its replica is damaged, is moving or has not caught up"};
-  auto backups = backups_.find(group_id);
-  if (backups == backups_.end()) {
-    backups =
-        backups_.try_emplace(group_id, group->env().executor, group->store(), SourceOf(*group))
-            .first;
-  }
-  auto backup = backups->second.Begin();
+  const auto saving = std::make_shared<Saving>();
+  const auto backups =
+      backups_.try_emplace(group_id, group->env().executor, group->store(), etcd::backup::Source())
+          .first;
+  auto backup = backups->second.Begin(SourceOf(*group, saving));
   if (!backup.ok()) {
     DropSilent(kLongestSilenceInTheWay, group_id);
     return backup.status();
@@ -101,14 +123,15 @@ Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
   }
   readings_[id].group = group_id;
   readings_[id].backup = *backup;
-  const auto on_fresh = [this, id, own = *backup, unless = request.unless()](
-                            const Status& fresh, const member::AfterSave& after = {}) {
+  readings_[id].saving = saving;
+  const auto on_fresh = [this, id, own = *backup, request](const Status& fresh,
+                                                           const member::AfterSave& after = {}) {
     // It may have been dropped, and even begun again.
     const auto found = readings_.find(id);
     if (found == readings_.end() || found->second.backup.lock() != own.lock())
       return ProposeAfterSave(after);
     found->second.after = after;
-    if (fresh.ok()) return OnFresh(id, unless);
+    if (fresh.ok()) return OnFresh(request);
     OnReady(id, BackupPieceOf(BackupPiece::FAILED,
                               "no leader confirms that its replica is recent: " + fresh.message()));
   };
@@ -122,25 +145,60 @@ Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
   return OkStatus();
 }
 
-// The saved state may be later than its stamp. Then the store has passed that stamp for good.
-void BackupReadings::OnFresh(uint64_t id, const std::string& unless) {
+void BackupReadings::OnFresh(const cairnpb::BackupReadRequest& request) {
+  const uint64_t id = request.reading();
   Reading& reading = readings_.at(id);
   member::GroupMember& group = *host_.Find(reading.group);
-  if (group.kind() != placement::kShardedKind)  // its data is in other groups
-    reading.stamp = codec::Encode(life_, reading.group, group.store().applied().index);
-  if (unless.empty() || unless != reading.stamp) return Prepare(id);
-  OnReady(id, BackupPieceOf(BackupPiece::UNCHANGED));
+  mvcc::Store& store = group.store();
+  const bool sharded = group.kind() == placement::kShardedKind;  // its data is in other groups
+  archive::Stamp& stamp = reading.stamp;
+  if (!codec::Decode(request.unless(), stamp) || stamp.group != reading.group.value) stamp = {};
+  const bool same_cluster = stamp.identity != 0 && stamp.identity == host_.identity();
+  const bool marked = same_cluster && store.HasMark(stamp.mark);
+  if (!sharded && (marked || stamp.life == life_) &&
+      stamp.moment.index == store.applied().index.value)
+    return OnReady(id, BackupPieceOf(BackupPiece::UNCHANGED));
+
+  const uint64_t files_bytes = sharded ? 0 : store.stats().files_bytes;
+  if (request.changes() && same_cluster && stamp.mark != 0 && !stamp.WantsNewBase(files_bytes)) {
+    if (!marked) {  // it was away during the last backup, so the client should ask another replica
+      reading.saving->scope = BackupPiece::CHANGES;
+      return OnReady(id, BackupPieceOf(BackupPiece::FAILED, "it lacks the last backup's mark"));
+    }
+    if (sharded) reading.backup.lock()->SetGatherSince(stamp.moment.revision);
+    if (!sharded) reading.saving->since = stamp.moment;
+  }
+  reading.before = stamp;
+  stamp.identity = host_.identity();
+  stamp.group = reading.group.value;
+  stamp.life = life_;
+  stamp.mark = request.changes() ? executor_.random().Next() | 1 : 0;
+  if (stamp.line == 0) stamp.line = stamp.mark;
+  ++stamp.number;
+  reading.files_bytes = files_bytes;
+  // The flush for this reading makes the mark durable, so the journal misses nothing after it.
+  if (stamp.mark != 0 && !sharded) {
+    store.AddMark({stamp.mark, stamp.line, stamp.number,
+                   mvcc::Moment{store.applied().index.value, store.revision()}});
+  }
+  Prepare(id);
 }
 
-etcd::backup::Source BackupReadings::SourceOf(member::GroupMember& group) const {
-  auto content = [save = kinds_.at(group.kind()).save](std::unique_ptr<mvcc::SortedFiles> files) {
-    return std::make_unique<SavedState>(std::move(files), save);
+etcd::backup::Source BackupReadings::SourceOf(member::GroupMember& group,
+                                              const std::shared_ptr<Saving>& saving) const {
+  auto content = [save = kinds_.at(group.kind()).save,
+                  saving](std::unique_ptr<mvcc::SortedFiles> files) {
+    return std::make_unique<SavedState>(std::move(files), save, saving);
+  };
+  auto gathered = [saving](bool partial) {
+    if (partial) saving->scope = BackupPiece::CHANGES_AND_RECORDS;
   };
   return {.files = &group.env().files,
           .folder = group.ScratchFolder("archive"),
           .open = group.files_kind().open_to_read,
           .content = content,
-          .gather = &group.gather()};
+          .gather = &group.gather(),
+          .gathered = gathered};
 }
 
 void BackupReadings::Prepare(uint64_t id) {
@@ -166,15 +224,74 @@ void BackupReadings::ProposeAfterSave(const member::AfterSave& after) {
 }
 
 void BackupReadings::OnReady(uint64_t id, BackupPiece piece) {
-  ProposeAfterSave(std::exchange(readings_.at(id).after, {}));
+  Reading& reading = readings_.at(id);
+  ProposeAfterSave(std::exchange(reading.after, {}));
   // The state is fixed by now. That of a shard would not be the plain store that was asked for.
-  member::GroupMember* const group = host_.Find(readings_.at(id).group);
-  if (readings_.at(id).given == 0 && group != nullptr &&
-      group->store().System(sharding::kShardRecord))
+  member::GroupMember* const group = host_.Find(reading.group);
+  if (reading.given == 0 && group != nullptr && group->store().System(sharding::kShardRecord))
     piece = BackupPieceOf(BackupPiece::FAILED, "the store has just become sharded; try again");
-  piece.set_stamp(readings_.at(id).stamp);
-  readings_.at(id).ready = std::move(piece);
+  if (piece.outcome() == BackupPiece::PIECE) {
+    if (reading.given == 0) OnFixed(reading);
+    const bool whole = reading.saving->scope == BackupPiece::WHOLE;
+    (whole ? reading.stamp.base_bytes : reading.stamp.link_bytes) += piece.data().size();
+  }
+  if (piece.outcome() == BackupPiece::END) piece.set_stamp(codec::Encode(reading.stamp));
+  piece.set_scope(reading.saving->scope);
+  reading.ready = std::move(piece);
   Give(id);
+}
+
+void BackupReadings::OnFixed(Reading& reading) {
+  archive::Stamp& stamp = reading.stamp;
+  // The shards of an idle store need not flush for a new mark.
+  if (reading.saving->scope == BackupPiece::CHANGES_AND_RECORDS &&
+      reading.saving->point.revision == reading.before.moment.revision) {
+    stamp = reading.before;
+    return;
+  }
+  if (reading.saving->scope == BackupPiece::WHOLE)
+    stamp.base_bytes = stamp.link_bytes = stamp.most_files_bytes = 0;
+  stamp.most_files_bytes = std::max(stamp.most_files_bytes, reading.files_bytes);
+  stamp.moment = {reading.saving->point.index, reading.saving->point.revision};
+  if (stamp.mark == 0) return;
+  mvcc::ChangeMark mark{stamp.mark, stamp.line, stamp.number, stamp.moment};
+  // The root's mark proves the history, and those of its shards keep their journals.
+  const placement::StoreRecord* const store = host_.stores().Find(reading.group);
+  if (store != nullptr && store->kind == placement::kShardedKind) {
+    mark.since = mvcc::Moment{0, stamp.moment.revision};
+    for (const auto& [group, each] : host_.stores().all()) {
+      if (each.owner == reading.group) SendMarks(group, mark);
+    }
+    mark.since.reset();
+  }
+  SendMarks(reading.group, mark);
+}
+
+void BackupReadings::SendMarks(GroupId group, const mvcc::ChangeMark& mark) {
+  cairnpb::BackupReadRequest request;
+  request.set_group(group.value);
+  request.set_mark(codec::Encode(mark));
+  if (const placement::StoreRecord* const store = host_.stores().Find(group)) {
+    for (const NodeId holder : store->holders) send_mark_(holder, request);
+  } else if (group == kFirstGroup) {
+    for (const membership::Member& member : host_.group().cluster().Members())
+      send_mark_(member.id, request);
+  }
+}
+
+// A mark says that the replica has been in that state, so it must catch up first.
+void BackupReadings::OnMark(const cairnpb::BackupReadRequest& request) {
+  const GroupId id(request.group());
+  const auto mark = codec::Parse<mvcc::ChangeMark>(request.mark());
+  member::GroupMember* const group = host_.Find(id);
+  if (!mark || group == nullptr || !group->serves() || group->store().HasMark(mark->id)) return;
+  const auto add = [this, id, added = *mark](const Status& fresh) {
+    member::GroupMember* const open = host_.Find(id);
+    if (!fresh.ok() || open == nullptr || !open->serves()) return;
+    open->store().AddMark(added);
+    open->store().Flush();
+  };
+  group->replica().ReadIndex(executor_.Now() + patience_, lifetime_.Guard(add));
 }
 
 void BackupReadings::Give(uint64_t id) {

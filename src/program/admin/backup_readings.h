@@ -2,11 +2,15 @@
 // is one store at one moment. It has every write that was acknowledged before its first request.
 //
 // One piece is kept for a repeated request, and one more is prepared. So memory is bounded.
+//
+// A reading has only the changes if the client's stamp names a mark of this replica, and its journal
+// reaches back to that. Each such backup leaves a new mark at all replicas, so any can give the next.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -14,6 +18,7 @@
 
 #include "proto/cairn/backup.pb.h"
 #include "src/base/lifetime.h"
+#include "src/cluster/archive/stamp.h"
 #include "src/cluster/member/host.h"
 #include "src/services/etcd/backup/backups.h"
 
@@ -26,16 +31,24 @@ class BackupReadings final : private member::GroupObserver {
   using Kinds = decltype(member::HostOptions::kinds);
   // Runs once, within a quarter of a second, and perhaps inside Read.
   using Answer = absl::AnyInvocable<void(const cairnpb::BackupPiece&)>;
+  // Sends a request with a mark to that member, which may be this one. It may get lost.
+  using SendMark = std::function<void(NodeId, const cairnpb::BackupReadRequest&)>;
 
   // `patience`: how long a reading may wait for the leader. The references outlive this object.
-  BackupReadings(env::Executor& executor, member::Host& host, Kinds kinds, env::Duration patience);
+  BackupReadings(env::Executor& executor, member::Host& host, Kinds kinds, env::Duration patience,
+                 SendMark send_mark);
   BackupReadings(const BackupReadings&) = delete;
   BackupReadings& operator=(const BackupReadings&) = delete;
   ~BackupReadings();
 
   void Read(const cairnpb::BackupReadRequest& request, Answer answer);
+  void OnMark(const cairnpb::BackupReadRequest& request);
 
  private:
+  // What a reading's worker is to save, and what it has found. The loop and the worker take turns.
+  struct Saving;
+  class SavedState;
+
   struct Reading {
     GroupId group;
     std::weak_ptr<etcd::backup::Backup> backup;
@@ -43,7 +56,9 @@ class BackupReadings final : private member::GroupObserver {
     cairnpb::BackupPiece latest;                // the last of them
     std::optional<cairnpb::BackupPiece> ready;  // the next one
     Answer waiting;
-    std::string stamp;
+    std::shared_ptr<Saving> saving;
+    archive::Stamp before, stamp;  // the client's, and the one that it will get
+    uint64_t files_bytes = 0;      // of the store, when the reading began
     env::Time asked;
     member::AfterSave after;  // until its state is fixed
   };
@@ -52,10 +67,13 @@ class BackupReadings final : private member::GroupObserver {
   void OnClosing(member::GroupMember& group) override;
 
   Status Begin(const cairnpb::BackupReadRequest& request);
-  void OnFresh(uint64_t id, const std::string& unless);
-  etcd::backup::Source SourceOf(member::GroupMember& group) const;
+  void OnFresh(const cairnpb::BackupReadRequest& request);
+  etcd::backup::Source SourceOf(member::GroupMember& group,
+                                const std::shared_ptr<Saving>& saving) const;
   void Prepare(uint64_t id);
   void OnReady(uint64_t id, cairnpb::BackupPiece piece);
+  void OnFixed(Reading& reading);
+  void SendMarks(GroupId group, const mvcc::ChangeMark& mark);
   void ProposeAfterSave(const member::AfterSave& after);
   void Give(uint64_t id);
   void Tick();
@@ -66,6 +84,7 @@ class BackupReadings final : private member::GroupObserver {
   member::Host& host_;
   const Kinds kinds_;
   const env::Duration patience_;
+  const SendMark send_mark_;
   uint64_t life_;  // random; it tells stamps of different processes and openings apart
   std::map<GroupId, etcd::backup::Backups> backups_;
   std::map<uint64_t, Reading> readings_;

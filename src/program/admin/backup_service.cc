@@ -25,7 +25,8 @@ class ClusterBackups final : public BackupService {
         host_(host),
         self_(options.self),
         saved_(options.saved),
-        readings_(executor, host, options.kinds, options.request_timeout),
+        readings_(executor, host, options.kinds, options.request_timeout,
+                  std::bind_front(&ClusterBackups::SendMark, this)),
         last_tag_(executor.random().Next()) {
     etcd.ExtendFirst([this](etcd::StoreApi& api) {
       for (const frontend::RootCall& call : Calls()) Handle(api, call);
@@ -145,6 +146,11 @@ class ClusterBackups final : public BackupService {
     passed_on_[tag] = {reply, executor_.Schedule(until, [this, tag] { GiveUp(tag); })};
   }
 
+  void SendMark(NodeId to, const cairnpb::BackupReadRequest& request) {
+    if (to == self_) return readings_.OnMark(request);
+    Send(to, kBackupReadFrame, /*tag=*/0, request);
+  }
+
   void GiveUp(uint64_t tag) {
     Answer(tag, BackupPieceOf(cairnpb::BackupPiece::UNREACHABLE,
                               "it does not answer; it may be down, or run an older release")
@@ -172,6 +178,7 @@ class ClusterBackups final : public BackupService {
     if (kind == kBackupPieceFrame) return Answer(tag, reader.rest());
     cairnpb::BackupReadRequest request;
     if (!etcd::Parse(reader.rest(), &request)) return;
+    if (!request.mark().empty()) return readings_.OnMark(request);
     readings_.Read(request, [this, from, tag](const cairnpb::BackupPiece& piece) {
       Send(from, kBackupPieceFrame, tag, piece);
     });

@@ -1,7 +1,8 @@
 # Repositories of backups (docs/reference/formats/backup.md#repository).
 find_library(ZSTD zstd REQUIRED)
 cairn_library(backup
-  SOURCES repository/cipher.cc repository/folder_place.cc repository/packs.cc repository/repository.cc
+  SOURCES repository/chain.cc transfer/record_changes.cc transfer/store_saver.cc
+    repository/cipher.cc repository/folder_place.cc repository/packs.cc repository/repository.cc
     repository/s3_place.cc repository/tree.cc repository/upkeep.cc repository/windows.cc transfer/block_saver.cc
     transfer/caretaker.cc
     transfer/cluster.cc transfer/refill.cc transfer/save.cc transfer/saved.cc transfer/schedule.cc
@@ -9,6 +10,7 @@ cairn_library(backup
     repository/needed_key.cc
   DEPS cairn_archive cairn_blocks_proto cairn_monitor cairn_retention cairn_s3_link absl::str_format absl::time ${ZSTD}
     cairn_objects_cipher)
+cairn_test(backup_chain_test SOURCES repository/chain_test.cc DEPS cairn_backup cairn_env_sim)
 cairn_library(s3_import
   SOURCES import/import_command.cc import/minio_policy.cc import/pass.cc import/side.cc import/version_copy.cc
   DEPS cairn_backup cairn_boost_json cairn_client cairn_service)

@@ -1,5 +1,5 @@
 // In a repository, a store is a *chain*: a base, and links with what has changed since
-// (docs/reference/formats/backup.md#chains). These functions read chains.
+// (docs/reference/formats/backup.md#chains).
 //
 // An *entry* is as in archive::VisitEntries: its key begins with its part (archive/parts.h). So the
 // versions come first, in the order of their keys. Then come revisions, records and the point.
@@ -11,9 +11,11 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
+#include "src/cluster/archive/state.h"
 #include "src/services/backup/repository/tree.h"
 
 namespace cairn::backup {
@@ -27,11 +29,17 @@ class StoreReader {
 
   // Some more entries. Empty: there are none.
   Result<std::vector<Entry>> Next();
+  // All that are left. An error ends the visit.
+  Status Visit(absl::FunctionRef<Status(const Entry&)> visit);
 
  private:
   class Walk;
   const std::unique_ptr<Walk> walk_;
 };
+
+Result<archive::SavedPoint> ReadPoint(BlobReader& blobs, const SavedStore& store);
+// Whether they have the same trees. It reads nothing.
+bool IsSameState(const SavedStore& a, const SavedStore& b);
 
 // No value: it is removed. The views are valid during the call. An error ends the visit.
 using ChangeVisitor =
@@ -59,5 +67,13 @@ Status VisitChanges(BlobReader& blobs, const SavedStore& from, const SavedStore&
 // value.
 Status VisitChangedKeys(BlobReader& blobs, const SavedStore& from, const SavedStore& to,
                         std::string_view prefix, ChangeVisitor visit);
+
+// Replaces the newest links by one, if there are many of similar size. `tick` runs often.
+Status MergeLinks(NewPacks& packs, BlobReader& blobs, absl::FunctionRef<Status()> tick,
+                  SavedStore* store);
+
+// A manifest with its links, as in its file.
+std::string EncodeManifest(Manifest manifest);
+bool DecodeManifest(std::string_view bytes, Manifest* manifest);
 
 }  // namespace cairn::backup

@@ -7,7 +7,7 @@
 #include "src/cluster/archive/state.h"
 #include "src/objects/ledger/key_table.h"
 #include "src/objects/node/store_kind.h"
-#include "src/services/backup/repository/tree.h"
+#include "src/services/backup/repository/chain.h"
 #include "src/store/mvcc/codec.h"
 
 namespace cairn::backup {
@@ -25,15 +25,13 @@ NeededKey NeededKey::Of(const Repository& repository, const Manifest& manifest) 
   const SavedStore* store = manifest.Find(objects::kStoreName);
   if (store == nullptr) return key;
   BlobReader blobs(repository);
-  TreeReader tree(blobs, store->tree);
   for (const std::string_view name : {objects::kLedgerKeysRecord, objects::kKeyHolderPrefix}) {
-    const std::string prefix = EntryOfRecord(name);
-    auto rest = tree.Seek(prefix);
-    for (; rest.ok() && !rest->empty() && rest->front().key.starts_with(prefix);
-         rest = tree.Seek(rest->front().key + '\0')) {
-      key.AddEntry(rest->front().key, rest->front().value);
-    }
-    if (!rest.ok()) key.skipped_ = rest.status();
+    const Status read =
+        StoreReader(blobs, *store, EntryOfRecord(name)).Visit([&](const Entry& entry) {
+          key.AddEntry(entry.key, entry.value);
+          return OkStatus();
+        });
+    if (!read.ok()) key.skipped_ = read;
   }
   return key;
 }

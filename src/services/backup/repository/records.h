@@ -57,7 +57,7 @@ struct SavedStore {
   std::string name;
   std::string description;  // a cairnpb::BackupStore
   std::string stamp;        // cairnpb::BackupPiece's
-  uint64_t bytes = 0;       // before compression
+  uint64_t bytes = 0;       // of all its trees, before compression
   Tree tree;  // the base. Read a store through chain.h, because the links belong to it
   std::vector<Link> links = {};  // the oldest first
 };

@@ -12,6 +12,7 @@
 #include "proto/cairn/backup.pb.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
+#include "src/services/backup/repository/chain.h"
 
 namespace cairn::backup {
 namespace {
@@ -223,7 +224,7 @@ Result<Manifest> Repository::Read(BackupId id, Stage stage) const {
   if (!bytes.ok()) return bytes.status();
   Manifest manifest;
   cairnpb::BackupHead head;
-  if (!codec::Decode(*bytes, manifest) || !head.ParseFromString(manifest.head))
+  if (!DecodeManifest(*bytes, &manifest) || !head.ParseFromString(manifest.head))
     return Damaged(FileOf(id, stage));
   manifest.id = id;
   manifest.identity = head.identity();
@@ -253,7 +254,7 @@ Result<std::vector<Manifest>> Repository::ReadFinished(const Contents& contents)
 }
 
 Status Repository::Write(const Manifest& manifest, Stage stage) const {
-  return WriteFile(FileOf(manifest.id, stage), codec::Encode(manifest), cipher_);
+  return WriteFile(FileOf(manifest.id, stage), EncodeManifest(manifest), cipher_);
 }
 
 Status Repository::Remove(BackupId id, Stage end) const {

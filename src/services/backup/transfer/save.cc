@@ -4,13 +4,12 @@
 #include <optional>
 #include <utility>
 
-#include "src/cluster/archive/state.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/backup/repository/choice.h"
 #include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/upkeep.h"
 #include "src/services/backup/transfer/block_saver.h"
-#include "src/services/backup/transfer/store_fetcher.h"
+#include "src/services/backup/transfer/store_saver.h"
 #include "src/services/mount/machine/commands.h"
 
 namespace cairn::backup {
@@ -39,7 +38,7 @@ std::vector<BackupId> PossibleBases(const Contents& contents, const Marks& marks
   return ids;
 }
 
-class Saving final : private PieceSink {
+class Saving {
  public:
   Saving(Cluster& cluster, const Repository& repository, const SaveOptions& options)
       : cluster_(cluster),
@@ -206,9 +205,10 @@ class Saving final : private PieceSink {
       return OkStatus();
     }
     const SavedStore* before = base_.Find(store.name());
-    store_ = before != nullptr ? *before : SavedStore();
-    if (Status s = ForgetStampIfDamaged(); !s.ok()) return s;
-    const Result<FetchedStore> got = fetcher_.Fetch(plan_, place, *this, store_.stamp);
+    StoreSaver saver(
+        packs_, blobs_, meter_, [this] { return Tick(); },
+        before != nullptr ? *before : SavedStore());
+    const Result<FetchedStore> got = saver.Run(fetcher_, plan_, place);
     if (!got.ok() || got->outcome == FetchedStore::kRemoved) return got.status();
     if (got->outcome == FetchedStore::kUnreadable) {
       // No cluster can be made without the default store.
@@ -217,45 +217,12 @@ class Saving final : private PieceSink {
       made_.missing_stores.push_back(store.name());
       return OkStatus();
     }
-    if (got->outcome == FetchedStore::kSaved) {
-      const Result<Tree> tree = writer_->Finish();
-      if (!tree.ok()) return tree.status();
-      store_ = {store.name(), {}, got->text, store_bytes_, *tree};
-    }
-    store_.description = store.SerializeAsString();
-    made_.stores.push_back(store_);
-    made_.bytes += store_.bytes;
+    made_.stores.push_back(saver.store());
+    made_.bytes += saver.store().bytes;
     return OkStatus();
   }
 
-  // Without its stamp, the store is read again although it is unchanged.
-  Status ForgetStampIfDamaged() {
-    Manifest only;
-    only.stores = {store_};
-    const auto damaged = NeedingAny(repository_, packs_.damaged, {only});
-    if (damaged.ok() && !damaged->empty()) store_.stamp.clear();
-    return damaged.status();
-  }
-
-  Status Begin(const cairnpb::BackupStore&) override {
-    writer_.emplace(packs_, blobs_, store_.tree);
-    store_bytes_ = 0;
-    return OkStatus();
-  }
-
-  Status Add(std::string_view piece) override {
-    store_bytes_ += piece.size();
-    const uint64_t written = writer_->written();
-    const Status added = archive::VisitEntries(
-        piece,
-        [&](std::string_view key, std::string_view value) { return writer_->Add(key, value); });
-    meter_.Pass(writer_->written() - written);
-    return added;
-  }
-
-  Status Undo(const std::string&) override { return OkStatus(); }
-
-  Status Tick() override {
+  Status Tick() {
     const env::Time now = cluster_.Now();
     if (Status s = holds_ && now - renewed_ > kBetweenRenewals ? Renew() : OkStatus(); !s.ok())
       return s;
@@ -329,11 +296,6 @@ class Saving final : private PieceSink {
   std::vector<BackupId> passed_full_;  // this backup takes their place as the best base
   env::Time began_, renewed_, next_note_;
   bool holds_ = false, has_progress_ = false;
-  // Of the current store:
-  SavedStore store_;  // as in `base_`, until it is saved
-  std::optional<TreeWriter> writer_;
-  uint64_t store_bytes_ = 0;
-
   std::optional<BlockSaver> blocks_;
 };
 

@@ -7,6 +7,7 @@
 #include "src/base/quoted.h"
 #include "src/cluster/archive/state.h"
 #include "src/objects/disk/blocks.h"
+#include "src/services/backup/repository/chain.h"
 #include "src/services/backup/repository/windows.h"
 
 namespace cairn::backup {
@@ -27,11 +28,12 @@ class ArchiveMaker {
   }
 
   Result<size_t> Read(std::span<char> into) {
-    while (ready_.size() < into.size() && next_store_ <= manifest_.stores.size()) {
-      if (Status s = tree_ ? AddLeaf() : BeginStore(); !s.ok()) return s;
+    while (ready_.size() - given_ < into.size() && next_store_ <= manifest_.stores.size()) {
+      ready_.erase(0, std::exchange(given_, 0));
+      if (Status s = store_ ? AddEntries() : BeginStore(); !s.ok()) return s;
     }
-    const size_t count = ready_.copy(into.data(), into.size());
-    ready_.erase(0, count);
+    const size_t count = ready_.copy(into.data(), into.size(), given_);
+    given_ += count;
     return count;
   }
 
@@ -42,28 +44,26 @@ class ArchiveMaker {
     } else {
       const SavedStore& store = manifest_.stores[next_store_];
       ready_ += writer_.Store(MessageOf<cairnpb::BackupStore>(store.description));
-      tree_.emplace(blobs_, store.tree);
-      from_.clear();
+      store_.emplace(blobs_, store);
     }
     ++next_store_;
     return OkStatus();
   }
 
-  Status AddLeaf() {
-    const auto entries = tree_->Seek(from_);
+  Status AddEntries() {
+    const auto entries = store_->Next();
     if (!entries.ok()) {
       return {entries.status().code(), "the store " +
                                            Quoted(manifest_.stores[next_store_ - 1].name) +
                                            " cannot be read: " + entries.status().message()};
     }
     if (entries->empty()) {
-      tree_.reset();
+      store_.reset();
       return OkStatus();
     }
     std::vector<std::string> pieces;
     for (const Entry& entry : *entries) archive::AppendEntry(entry.key, entry.value, &pieces);
     for (const std::string& piece : pieces) ready_ += writer_.Piece(piece);
-    from_ = entries->back().key + '\0';
     return OkStatus();
   }
 
@@ -71,8 +71,9 @@ class ArchiveMaker {
   const Manifest manifest_;
   archive::Writer writer_;
   size_t next_store_ = 0;
-  std::optional<TreeReader> tree_;
-  std::string from_, ready_;
+  std::optional<StoreReader> store_;
+  std::string ready_;
+  size_t given_ = 0;  // of these bytes
 };
 
 // What the two sources share.

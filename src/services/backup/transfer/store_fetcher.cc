@@ -32,6 +32,7 @@ class PlannedSink final : public PieceSink {
  public:
   PlannedSink(const cairnpb::BackupStore& store, PieceSink& sink) : store_(store), sink_(sink) {}
   Status Begin(const cairnpb::BackupStore&) override { return sink_.Begin(store_); }
+  Status BeginChanges(BackupPiece::Scope scope) override { return sink_.BeginChanges(scope); }
   Status Add(std::string_view piece) override { return sink_.Add(piece); }
   Status Undo(const std::string& why) override { return sink_.Undo(why); }
   Status Tick() override { return sink_.Tick(); }
@@ -61,7 +62,11 @@ void StoreFetcher::NoteDone() {
 }
 
 Result<FetchedStore> StoreFetcher::Fetch(const BackupPlan& plan, int place, PieceSink& sink,
-                                         const std::string& unless) {
+                                         const std::string& unless, bool changes) {
+  cairnpb::BackupReadRequest request;
+  request.set_held(held_);
+  request.set_unless(unless);
+  request.set_changes(changes);
   BackupPlan::Source source = plan.sources(place);
   PlannedSink planned(plan.sources(place).store(), sink);
   label_ = "[" + std::to_string(place + 1) + "/" + std::to_string(plan.sources_size()) + "] " +
@@ -73,12 +78,19 @@ Result<FetchedStore> StoreFetcher::Fetch(const BackupPlan& plan, int place, Piec
     std::stable_partition(holders.begin(), holders.end(),
                           [&](const auto& h) { return !failed_.contains(h.id()); });
     std::vector<std::string> errors;
+    bool lacks_changes = false;
     for (const BackupPlan::Holder& holder : holders) {
-      const Result<FetchedStore> got = FetchFrom(source.store(), holder, planned, unless);
+      const Result<FetchedStore> got = FetchFrom(source.store(), holder, planned, request);
       if (!got.ok()) return Status(got.status().code(), failure + got.status().message());
       if (got->outcome != FetchedStore::kUnreadable) return got;
+      lacks_changes = lacks_changes || got->text.empty();
+      if (got->text.empty()) continue;
       failed_.insert(holder.id());
       errors.push_back(got->text);
+    }
+    if (lacks_changes) {
+      request.clear_unless();
+      continue;
     }
     const bool last_round = cluster_.Now() >= until;
     cluster_.Pause(kBetweenAttempts);
@@ -98,34 +110,39 @@ Result<FetchedStore> StoreFetcher::Fetch(const BackupPlan& plan, int place, Piec
   }
 }
 
+// kUnreadable without a text: the holder cannot give the changes, but perhaps the whole store.
 Result<FetchedStore> StoreFetcher::FetchFrom(const cairnpb::BackupStore& store,
                                              const BackupPlan::Holder& holder, PieceSink& sink,
-                                             const std::string& unless) {
-  cairnpb::BackupReadRequest request;
+                                             cairnpb::BackupReadRequest request) {
   request.set_reading(RandomNumber());
   request.set_holder(holder.id());
   request.set_group(store.group());
-  request.set_held(held_);
-  request.set_unless(unless);
   for (uint64_t bytes = 0;; request.set_number(request.number() + 1)) {
     const Result<BackupPiece> piece = AwaitPiece(request, sink);
     if (!piece.ok()) return piece.status();
     const bool first = request.number() == 0;
-    if (piece->outcome() == BackupPiece::UNCHANGED && !unless.empty()) {
+    const bool whole = piece->scope() == BackupPiece::WHOLE;
+    if (piece->outcome() == BackupPiece::UNCHANGED && !request.unless().empty()) {
       cluster_.Report(label_ + "unchanged");
       return FetchedStore{FetchedStore::kUnchanged};
     }
     if (piece->outcome() == BackupPiece::END && !first) {
-      cluster_.Report(label_ + monitor::Size(bytes) + " from " + holder.name());
+      cluster_.Report(label_ + monitor::Size(bytes) + (whole ? "" : " of changes") + " from " +
+                      holder.name());
       return FetchedStore{FetchedStore::kSaved, piece->stamp()};
     }
+    if (piece->outcome() == BackupPiece::FAILED && first && !whole && !request.unless().empty())
+      return FetchedStore{FetchedStore::kUnreadable};
     if (piece->outcome() != BackupPiece::PIECE) {
       const std::string why =
           holder.name() + ": " + (piece->data().empty() ? "its answer is unknown" : piece->data());
       if (Status s = first ? OkStatus() : sink.Undo(why); !s.ok()) return s;
       return FetchedStore{FetchedStore::kUnreadable, why};
     }
-    if (Status s = first ? sink.Begin(store) : OkStatus(); !s.ok()) return s;
+    if (first) {
+      if (Status s = whole ? sink.Begin(store) : sink.BeginChanges(piece->scope()); !s.ok())
+        return s;
+    }
     if (Status s = sink.Add(piece->data()); !s.ok()) return s;
     bytes += piece->data().size();
     if (meter_.IsTimeToReport()) cluster_.Report(label_ + monitor::Size(bytes) + " so far");

@@ -15,6 +15,10 @@ class PieceSink {
  public:
   // Runs before the first piece, and again whenever another copy begins anew.
   virtual Status Begin(const cairnpb::BackupStore& store) = 0;
+  // Runs instead if only changes follow. That needs a Fetch with `changes`.
+  virtual Status BeginChanges(cairnpb::BackupPiece::Scope) {
+    return {StatusCode::kInternal, "the member has sent only a part of the store"};
+  }
   virtual Status Add(std::string_view piece) = 0;
   // A copy has failed after Begin, for this reason. All that was added is void.
   virtual Status Undo(const std::string& why) = 0;
@@ -40,16 +44,17 @@ class StoreFetcher {
   StoreFetcher(Cluster& cluster, bool held) : cluster_(cluster), held_(held), meter_(cluster, 0) {}
 
   Result<cairnpb::BackupPlan> Plan();
-  // After an error, no other copy or store would fare better.
+  // After an error, no other copy or store would fare better. `unless` and `changes` are as in
+  // cairnpb::BackupReadRequest.
   Result<FetchedStore> Fetch(const cairnpb::BackupPlan& plan, int place, PieceSink& sink,
-                             const std::string& unless = "");
+                             const std::string& unless = "", bool changes = false);
   // Tells the cluster that a whole backup is durable.
   void NoteDone();
 
  private:
   Result<FetchedStore> FetchFrom(const cairnpb::BackupStore& store,
                                  const cairnpb::BackupPlan::Holder& holder, PieceSink& sink,
-                                 const std::string& unless);
+                                 cairnpb::BackupReadRequest request);
   Result<cairnpb::BackupPiece> AwaitPiece(const cairnpb::BackupReadRequest& request,
                                           PieceSink& sink);
 
