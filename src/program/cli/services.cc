@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "src/base/invalid.h"
+#include "src/env/posix/limits.h"
 #include "src/program/config/setting_rules.h"
 #include "src/services/account/service.h"
 #include "src/services/backup/wiring/backup_flags.h"
@@ -80,10 +81,18 @@ bool AddService(frontend::Service (*make)()) {
 std::span<const frontend::Service> AllServices() {
   static const std::vector<frontend::Service> kServices = [] {
     std::vector<frontend::Service> all = {
-        etcd::AsService(),    zookeeper::AsService(), s3::AsService({jobs::ApiPath({})}),
-        mount::AsService(),   volumes::AsService(),   jobs::AsService(),
-        primary::AsService(), sharding::AsService(),  backup::AsService(),
-        pki::AsService(),     signon::AsService(),    account::AsService()};
+        etcd::AsService(),
+        zookeeper::AsService(),
+        s3::AsService({jobs::ApiPath({})}, env::posix::CoreLimit()),
+        mount::AsService(),
+        volumes::AsService(),
+        jobs::AsService(),
+        primary::AsService(),
+        sharding::AsService(),
+        backup::AsService(),
+        pki::AsService(),
+        signon::AsService(),
+        account::AsService()};
     for (const auto make : AddedServices()) all.push_back(make());
     return all;
   }();

@@ -31,6 +31,7 @@ struct S3Config {
   std::optional<env::Address> advertise_data;  // not set: the host of the peer URL
   tls::Settings data_tls;                      // also for the manager, on every member
   std::optional<size_t> data_loops;            // not set: UsualDataLoops
+  size_t cores = 1;                            // of the process; no flag sets it
 
   env::Duration trash_time{0}, repair_after{0}, scrub_interval{0};
   std::string master_key_file;  // empty: there is none

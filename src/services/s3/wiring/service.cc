@@ -14,7 +14,6 @@
 #include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/page_files.h"
 #include "src/cluster/monitor/words.h"
-#include "src/env/posix/limits.h"
 #include "src/net/tls/network.h"
 #include "src/objects/backup/block_calls.h"
 #include "src/services/common/config/values.h"
@@ -41,8 +40,8 @@ size_t ConnectionsOfEach(const frontend::Budget& budget) {
 }
 
 size_t DataLoopsOf(const S3Config& s3, const frontend::Budget& budget) {
-  return s3.data_loops.value_or(config::UsualDataLoops(env::posix::CoreLimit(), budget.buffer_bytes,
-                                                       ConnectionsOfEach(budget)));
+  return s3.data_loops.value_or(
+      config::UsualDataLoops(s3.cores, budget.buffer_bytes, ConnectionsOfEach(budget)));
 }
 
 // For the first of `loops`.
@@ -105,7 +104,7 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
   gateway.initial_secret = s3.initial_secret;
   gateway.page_file = monitor::PageFile;
   gateway.lifecycle_day = s3.lifecycle_day;
-  gateway.hash_workers = config::HashWorkersOfLoop(env::posix::CoreLimit(), options.node.loops);
+  gateway.hash_workers = config::HashWorkersOfLoop(s3.cores, options.node.loops);
   gateway.max_connections = ConnectionsOfEach(process.budget);
   const frontend::Budget& budget = process.budget;
   // Writes of records need only a little of the service's part for clients.
@@ -245,11 +244,12 @@ Result<std::unique_ptr<frontend::Running>> StartS3(const S3Config& s3,
       std::make_unique<RunningS3>(process, *std::move(hosted), s3));
 }
 
-Result<frontend::Setup> ConfigureS3(const std::vector<OwnPath>& own_paths,
+Result<frontend::Setup> ConfigureS3(const std::vector<OwnPath>& own_paths, size_t cores,
                                     const config::FlagValues& values, config::TextOfFile text_of,
                                     config::Common* member) {
   auto s3 = config::ReadS3(values, member, member->writes_objects);
   if (!s3.ok()) return s3.status();
+  s3->cores = cores;
   if (Status s = config::ReadInitialKey(values, text_of, &*s3); !s.ok()) return s;
   frontend::Setup setup{.add_store_kinds = objects::AddStoreKind,
                         .add_risks = AddRisksOfObjects,
@@ -263,7 +263,7 @@ Result<frontend::Setup> ConfigureS3(const std::vector<OwnPath>& own_paths,
 
 }  // namespace
 
-frontend::Service AsService(std::vector<OwnPath> own_paths) {
+frontend::Service AsService(std::vector<OwnPath> own_paths, size_t cores) {
   static_assert(objects::kBackupHoldTime == std::chrono::hours(48), "the text below names it");
   const frontend::OutsideData bytes{
       .kind = objects::kStoreName,
@@ -280,7 +280,7 @@ frontend::Service AsService(std::vector<OwnPath> own_paths) {
   return {.flags = config::S3Flags(),
           .commands = ObjectsCommands(own_paths),
           .outside_data = {bytes},
-          .configure = std::bind_front(ConfigureS3, std::move(own_paths))};
+          .configure = std::bind_front(ConfigureS3, std::move(own_paths), cores)};
 }
 
 }  // namespace cairn::s3

@@ -8,7 +8,7 @@
 
 namespace cairn::s3 {
 
-// Its gateway also serves these paths of other services.
-frontend::Service AsService(std::vector<OwnPath> own_paths);
+// Its gateway also serves these paths of other services. The process may use this many `cores`.
+frontend::Service AsService(std::vector<OwnPath> own_paths, size_t cores);
 
 }  // namespace cairn::s3
