@@ -137,6 +137,23 @@ TEST_F(CaretakerTest, ASweepEndsBesideBackupsThatWritePacksFasterThanItCanAskFor
   EXPECT_THAT(Check(**Open(), [](auto&) {})->problems, ElementsAre());
 }
 
+TEST_F(CaretakerTest, ASweepEndsAlthoughEachListingShowsANewBackup) {
+  int backups = 0;
+  const auto back_up = [&] {
+    AddExtent(1);
+    const auto other = Repository::Open(std::make_unique<MemoryPlace>(files_, nullptr), "place", "",
+                                        Repository::Mode::kOpenOrCreate);
+    return ++backups < 30 && Save(cluster_, **other, {}).ok();
+  };
+  ASSERT_TRUE(back_up());
+  size_t lists = 0;
+  hook_ = [&] { return std::exchange(lists, costs_.lists) == costs_.lists || back_up(); };
+  EXPECT_EQ(Sweep(**Open()).status(), OkStatus());
+  EXPECT_GT(backups, 2);
+  hook_ = nullptr;
+  EXPECT_THAT(Check(**Open(), [](auto&) {})->problems, ElementsAre());
+}
+
 TEST_F(CaretakerTest, ASweepInSeveralRangesSparesAPackBesideTheRestOfItsFirstWrite) {
   for (int i = 0; i < 5; ++i) AddExtent(1);
   ASSERT_TRUE(Save(cluster_, **Open(), {}).ok());

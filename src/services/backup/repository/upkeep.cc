@@ -209,34 +209,42 @@ Status MarkDamage(const Repository& repository, const Damage& found, Marks* mark
 Status NameAllPacks(const Repository& repository, ListedPacks* packs, Marks* marks, Status* news) {
   Damage found;
   Walk walk = NamingWalk(repository, packs, &found);
-  // While one backup is read, another may begin on it, and it may go. So list until nothing changes.
-  for (std::optional<Contents> walked;;) {
+  // A backup that begins after a listing names only newer packs, and those of a listed backup. So a
+  // listing counts if none of its backups goes before it is walked. It takes two in a row, because a
+  // listing may miss a backup whose files change meanwhile.
+  Contents walked;
+  for (int whole_listings = 0; whole_listings < 2;) {
     const Result<Contents> contents = repository.List();
     if (!contents.ok()) return contents.status();
-    if (*contents == walked) return OkStatus();
+    ++whole_listings;
     for (const auto& [id, stages] : *contents) {
-      if (walked && walked->contains(id) && walked->at(id) == stages) continue;
+      if (walked.contains(id) && walked.at(id) == stages) continue;
       if (!stages.finished() && !stages.has[kBegun]) continue;
       for (auto own = packs->named.lower_bound({id.run, 0});
            !stages.finished() && own != packs->named.end() && own->first.run == id.run; ++own) {
         own->second = true;
       }
-      const auto manifest =
-          stages.finished() ? repository.Read(id, stages) : repository.Read(id, kBegun);
+      auto manifest = stages.finished() ? repository.Read(id, stages) : repository.Read(id, kBegun);
+      if (!stages.finished() && manifest.status().code() == StatusCode::kNotFound)
+        manifest = repository.Read(id, kDone);
       found.clear();
       const Status status = manifest.ok() ? walk.Through(*manifest) : manifest.status();
+      if (status.ok()) walked[id] = stages;
       if (status.ok() && found.empty()) continue;
       const Result<Contents> now = repository.List();
-      if (now.ok() && (!now->contains(id) || now->at(id) != stages)) continue;
+      if (now.ok() && (!now->contains(id) || now->at(id) != stages)) {
+        whole_listings = 0;
+        continue;
+      }
       if (Status s = MarkDamage(repository, found, marks, news); !s.ok()) return s;
       if (status.ok()) continue;  // the missing packs name no others
       if (status.code() != StatusCode::kDataLoss) return status;
       return {status.code(), status.message() + ". No space is freed while the backup " +
                                  NameIn(*contents, id) + " exists; run `cairn repository check`"};
     }
-    walked = *contents;
     packs->is_outdated = true;
   }
+  return OkStatus();
 }
 
 // The backups that nobody may be able to decrypt.
