@@ -1,5 +1,7 @@
 #include "src/services/s3/link/gateway_link.h"
 
+#include <absl/strings/match.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <utility>
@@ -44,6 +46,13 @@ std::string SchemeOf(const client::WebUrl& url) {
   return url.server.tls() ? "https://" : "http://";
 }
 
+// Whether a store may pass a request on to `host`, with its signature, its token and its bytes.
+bool BelongsTo(const client::WebUrl& store, const std::string& host) {
+  const std::string& own = store.server.host;
+  return absl::EndsWithIgnoreCase("." + host, "." + own) ||
+         (AmazonHost::Of(own) && AmazonHost::Of(host));
+}
+
 // The document of an error. It is empty if the body is none.
 XmlElement ErrorIn(const ClientAnswer& answer) {
   XmlElement error;
@@ -73,7 +82,7 @@ class LinkToS3 final : public GatewayLink {
                                 const SigningCredentials& key);
   bool MaybeAdoptRegion(const ClientAnswer& answer);
   bool MaybeAdoptTime(const ClientAnswer& answer);
-  static bool MaybeFollow(const ClientAnswer& answer, Result<Route>* route);
+  bool MaybeFollow(const ClientAnswer& answer, Result<Route>* route) const;
   static bool RefusesKey(const ClientAnswer& answer);
   Status ErrorOf(const Result<ClientAnswer>& answer) const;
   env::Time Now() const { return http_.env().executor.NowExact(); }
@@ -259,13 +268,20 @@ bool LinkToS3::MaybeAdoptTime(const ClientAnswer& answer) {
 }
 
 // The new address counts for this request alone. A page for logging in comes with 302 or 303.
-bool LinkToS3::MaybeFollow(const ClientAnswer& answer, Result<Route>* route) {
+bool LinkToS3::MaybeFollow(const ClientAnswer& answer, Result<Route>* route) const {
   if (answer.status != 301 && answer.status != 307 && answer.status != 308) return false;
   const client::WebUrl& from = (*route)->url;
   std::string location(answer.Header("location").value_or(""));
   if (location.starts_with('/')) location.insert(0, SchemeOf(from) + from.host);
   const Result<client::WebUrl> to = client::ParseWebUrl(location);
   if (!to.ok() || (from.server.tls() && !to->server.tls())) return false;
+  if (std::ranges::none_of(endpoints_,
+                           [&](const auto& each) { return BelongsTo(each, to->server.host); })) {
+    *route = Status(StatusCode::kFailedPrecondition,
+                    "the gateway " + from.server.text + " redirects to another host; give " +
+                        Quoted(to->host) + " as its address, if you trust that");
+    return true;
+  }
   const auto path = PercentDecoded(to->path.substr(0, to->path.find('?')), UrlPart::kPath);
   if (path) *route = Route{*to, *path};
   return path.has_value();

@@ -172,14 +172,15 @@ TEST_F(LinkTest, AnswersWithoutALengthCountAndRetryAfterIsObeyed) {
 
 TEST_F(LinkTest, ARegionIsLearnedOnceAndATemporaryAddressNever) {
   Serve("store.test:80", [](const std::string& request) {
-    if (Has(request, "/north-2/s3/")) return Answer(307, "", "Location: http://b.test:9/a%20b\r\n");
+    if (Has(request, "/north-2/s3/"))
+      return Answer(307, "", "Location: http://b.store.test:9/a%20b\r\n");
     return Answer(400, "<Error><Region>north-2</Region></Error>");
   });
-  ServeInTurn("b.test:9", {Answer(200)});
+  ServeInTurn("b.store.test:9", {Answer(200)});
   GatewayLink& link = Link();
   for (int i = 0; i < 2; ++i) ASSERT_EQ(Put(link), OkStatus());
   const auto first = HasSubstr("host: store.test\r\n");
-  const auto moved = AllOf(StartsWith("PUT /a%20b "), HasSubstr("host: b.test:9\r\n"),
+  const auto moved = AllOf(StartsWith("PUT /a%20b "), HasSubstr("host: b.store.test:9\r\n"),
                            HasSubstr("/north-2/s3/"), HasSubstr("\r\n\r\nbytes"));
   EXPECT_THAT(requests_, ElementsAre(first, first, moved, first, moved));
 }
@@ -202,6 +203,13 @@ TEST_F(LinkTest, RedirectsEndAndNoneLeadsToALoginPage) {
   EXPECT_THAT(Put(Link()).message(), HasSubstr("status 302"));
   EXPECT_EQ(requests_.size(), 1u);
   EXPECT_THAT(Put(Link()).message(), HasSubstr("status 307"));
+}
+
+TEST_F(LinkTest, ARedirectTakesNoKeyToAnotherHost) {
+  ServeInTurn("store.test:80", {Answer(307, "", "Location: http://otherstore.test/a\r\n")});
+  ServeInTurn("otherstore.test:80", {Answer(200)});
+  EXPECT_THAT(Put(Link()).message(), HasSubstr("redirects to another host"));
+  EXPECT_EQ(requests_.size(), 1u);
 }
 
 TEST_F(LinkTest, AWrongClockIsCorrected) {
@@ -301,6 +309,10 @@ TEST(KeySourceTest, ATokenGoesOnlyWhereItBelongs) {
   const std::vector<std::string> web = {"AWS_WEB_IDENTITY_TOKEN_FILE=/t", "AWS_ROLE_ARN=r"};
   EXPECT_EQ(issuer("https://s3.eu-west-1.amazonaws.com", web), "sts.eu-west-1.amazonaws.com");
   EXPECT_EQ(issuer("https://store.test:9000", web), "store.test:9000");
+  EXPECT_THAT(issuer("http://store.test", web), HasSubstr("who may get the token"));
+  EXPECT_THAT(
+      issuer("https://store.test", {web[0], "AWS_ROLE_ARN=arn:aws:iam::111122223333:role/r"}),
+      HasSubstr("who may get the token"));
   const std::string uri = "AWS_CONTAINER_CREDENTIALS_FULL_URI=";
   for (const std::string host : {"169.254.170.23", "[fd00:ec2::23]", "localhost"})
     EXPECT_EQ(issuer("https://store.test", {uri + "http://" + host + "/v1"}), host);

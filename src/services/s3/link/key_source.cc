@@ -38,6 +38,13 @@ bool IsContainerAgent(const std::string& host) {
       });
 }
 
+// Such as arn:aws:iam::111122223333:role/NAME. Other stores have no such numbers for accounts.
+bool IsAmazonsRole(std::string_view role) {
+  const std::vector<std::string_view> parts = Split(role, ':');
+  return parts.size() > 4 && parts[1].starts_with("aws") && parts[4].size() == 12 &&
+         parts[4].find_first_not_of("0123456789") == std::string_view::npos;
+}
+
 void AddLeaves(const XmlElement& element, NamedValues* fields) {
   if (element.children.empty()) fields->emplace_back(element.name, Trim(element.text));
   for (const XmlElement& child : element.children) AddLeaves(child, fields);
@@ -118,6 +125,13 @@ Status KeySource::UseWebIdentity(std::span<const std::string> variables,
     std::string region = FirstVariable(variables, {"AWS_REGION", "AWS_DEFAULT_REGION"});
     if (region.empty()) region = amazon->region.empty() ? "us-east-1" : amazon->region;
     url = "https://sts." + region + "." + amazon->domain;
+  }
+  // EKS sets the variables unasked, and whoever sees the token can take the role.
+  if (url.empty() && !IsThisMachine(store.server.host) &&
+      (!store.server.tls() || IsAmazonsRole(role))) {
+    return Invalid(
+        "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ENDPOINT_URL_STS to say who may "
+        "get the token in AWS_WEB_IDENTITY_TOKEN_FILE");
   }
   const Result<client::WebUrl> sts = url.empty() ? store : client::ParseWebUrl(url);
   if (!sts.ok()) return Invalid("AWS_ENDPOINT_URL_STS is wrong: " + sts.status().message());
