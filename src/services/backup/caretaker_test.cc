@@ -6,6 +6,7 @@
 
 #include "src/services/backup/backup_harness.h"
 #include "src/services/backup/repository/choice.h"
+#include "src/services/backup/repository/packs.h"
 #include "src/services/backup/repository/upkeep.h"
 #include "src/services/backup/transfer/save.h"
 
