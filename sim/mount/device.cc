@@ -7,6 +7,9 @@
 
 namespace cairn::sim::fs {
 
+// The runs move so few bytes that no frame passes this size by much.
+constexpr size_t kSmallFrameBytes = 1000;
+
 // The process's executor, but its wall clock is the tree's counter.
 class Device::Clock final : public env::Executor {
  public:
@@ -38,7 +41,9 @@ Device::Device(env::sim::Process& process, mount::ClientOptions options, PlainTr
       world_(process.world()),
       tree_(tree),
       random_(process.random().Fork()),
-      clock_(std::make_unique<Clock>(process, tree)) {
+      clock_(std::make_unique<Clock>(process, tree)),
+      side_objects_(process, process),
+      side_loop_{side_objects_, process.env().network} {
   options.on_change = [this](mount::Request request, const mount::Item& item) {
     if (!process_.alive()) return;
     const auto it = waiting_.find(request);
@@ -46,6 +51,8 @@ Device::Device(env::sim::Process& process, mount::ClientOptions options, PlainTr
     log::Debug("change", {{"request", request.value}, {"stamp", item.time}});
     tree_.OnChange(call, client_->session(), item);
   };
+  // The side loops are the client's own. Their messages still wait for a later turn.
+  options.side_loops.assign(options.side_bytes < kSmallFrameBytes ? 3 : 0, &side_loop_);
   mount::Kernel& kernel = *this;
   client_ =
       std::make_unique<mount::Client>(*clock_, process.env().network, kernel, std::move(options));

@@ -142,6 +142,8 @@ class Device final : private mount::Kernel {
   Random random_;
   const bool can_prune_ = random_.Chance(0.5);
   std::unique_ptr<Clock> clock_;
+  env::SideObjects side_objects_;
+  mount::SideLoop side_loop_;
   std::unique_ptr<mount::Client> client_;
   std::optional<Lifetime> plug_{std::in_place};
   uint64_t last_request_ = 0;

@@ -79,6 +79,7 @@ Settings SettingsOf(const RunOptions& options) {
   s.programs = random.Between(1, 3);
   s.fault_gap_max = milliseconds(OneOf(random, {1500, 4000}));
   s.snapshots = OneOf<size_t>(random, {0, 0, 2, 5});
+  if (random.Chance(0.5)) s.gateway.side_bytes = client.side_bytes = OneOf<size_t>(random, {1, 40});
   return s;
 }
 

@@ -4,6 +4,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/services/mount/wire/side_channel.h"
 
 namespace cairn::mount {
 namespace {
@@ -62,6 +63,11 @@ env::Duration GatewayLink::cache_timeout() const {
 
 // ---- Connections ----
 
+// A gateway keeps room for the extra connections of each mount that could open them.
+uint32_t GatewayLink::WantedVersion() const {
+  return context_.options.side_loops.empty() ? wire::kSubtreesVersion : wire::kProtocolVersion;
+}
+
 void GatewayLink::Connect() {
   if (closed_ || control_ != nullptr) return;
   const ClientOptions& options = context_.options;
@@ -80,9 +86,28 @@ void GatewayLink::Connect() {
                              .root = root_});
 }
 
+void GatewayLink::Join(const wire::Welcome& welcome) {
+  data_ = std::make_unique<wire::Channel>(context_.executor, network_, address_, receiver_);
+  data_->Send(wire::Join{welcome.ticket});
+  for (const SideLoop* loop : context_.options.side_loops) {
+    if (extra_.size() == welcome.extra_connections) break;
+    const auto open = [loop, address = address_](wire::FrameStream::Handler& handler) {
+      return std::make_unique<wire::Channel>(loop->objects.side(), loop->network, address, handler);
+    };
+    extra_.push_back(std::make_unique<wire::SideChannel>(loop->objects, open, receiver_));
+    extra_.back()->Send(wire::Join{welcome.ticket});
+  }
+}
+
+wire::FrameStream& GatewayLink::ChooseConnection(size_t bytes) {
+  if (extra_.empty() || bytes < context_.options.side_bytes) return *data_;
+  return *extra_[next_extra_++ % extra_.size()];
+}
+
 void GatewayLink::Disconnect() {
   control_.reset();
   data_.reset();
+  extra_.clear();
   keep_alive_ = 0;
   stalled_ticks_ = 0;
   open_reads_ = 0;
@@ -96,7 +121,7 @@ void GatewayLink::TryNext(const std::string& why, env::Duration pause) {
     log::Warn("the mount tries another gateway", {{"problem", problem_}});
   Disconnect();
   ++next_gateway_;
-  version_ = wire::kProtocolVersion;
+  version_ = WantedVersion();
   if (++failures_ % gateways == 0) pause = std::max(pause, context_.options.silence / 10);
   context_.After(pause, [this] { Connect(); });
 }
@@ -155,7 +180,7 @@ void GatewayLink::SendChange(uint64_t number, std::string_view frame,
                              std::span<const SharedBytes> data) {
   if (!linked()) return;
   last_change_ = number;
-  data_->SendEncoded(frame, data);
+  ChooseConnection(wire::SizeOf(data)).SendEncoded(frame, data);
 }
 
 void GatewayLink::AddQuestion(wire::Frame frame, OnAnswer on_answer) {
@@ -164,10 +189,11 @@ void GatewayLink::AddQuestion(wire::Frame frame, OnAnswer on_answer) {
 }
 
 void GatewayLink::SendQuestion(uint64_t call, const wire::Frame& frame) {
-  if (!std::holds_alternative<wire::Read>(frame)) return control_->Send(frame);
+  const auto* read = std::get_if<wire::Read>(&frame);
+  if (read == nullptr) return control_->Send(frame);
   if (open_reads_ == wire::kMaxOpenReads) return unsent_reads_.push_back(call);
   ++open_reads_;
-  data_->Send(frame);
+  ChooseConnection(read->length).Send(frame);
 }
 
 // ---- Frames from the gateway ----
@@ -243,8 +269,7 @@ bool GatewayLink::OnWelcome(const wire::Welcome& welcome) {
   squashed_ = welcome.squashed;
   lease_ = env::milliseconds(welcome.lease_ms);
   last_change_ = confirmed_ = welcome.applied;
-  data_ = std::make_unique<wire::Channel>(context_.executor, network_, address_, receiver_);
-  data_->Send(wire::Join{welcome.ticket});
+  Join(welcome);
   SendKeepAlive();
   for (const auto& [call, question] : questions_) SendQuestion(call, question.frame);
   if (leaving_) Send(wire::Goodbye{});
@@ -253,9 +278,10 @@ bool GatewayLink::OnWelcome(const wire::Welcome& welcome) {
 
 void GatewayLink::OnFarewell(const wire::Farewell& farewell) {
   using Cause = wire::Farewell::Cause;
-  if (farewell.cause == Cause::kVersion && version_ != wire::kOldestProtocolVersion &&
-      context_.options.path.empty()) {
-    version_ = wire::kOldestProtocolVersion;
+  const uint32_t oldest =
+      context_.options.path.empty() ? wire::kOldestProtocolVersion : wire::kSubtreesVersion;
+  if (farewell.cause == Cause::kVersion && version_ > oldest) {
+    --version_;
     Disconnect();
     context_.After({}, [this] { Connect(); });
     return;

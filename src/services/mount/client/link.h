@@ -96,7 +96,11 @@ class GatewayLink {
     GatewayLink& link;
   };
 
+  uint32_t WantedVersion() const;
   void Connect();
+  void Join(const wire::Welcome& welcome);
+  // For a frame that moves so many bytes of a file.
+  wire::FrameStream& ChooseConnection(size_t bytes);
   void Disconnect();
   void TryNext(const std::string& why, env::Duration pause = {});
   void Fail(const Status& why);
@@ -121,6 +125,8 @@ class GatewayLink {
   Receiver receiver_{*this};
   std::unique_ptr<wire::Channel> control_;
   std::unique_ptr<wire::Channel> data_;
+  std::vector<std::unique_ptr<wire::FrameStream>> extra_;  // data connections on the side loops
+  size_t next_extra_ = 0;
   bool started_ = false;  // a lease has been valid
   bool leaving_ = false;
   bool closed_ = false;
@@ -128,11 +134,11 @@ class GatewayLink {
 
   std::vector<env::Address> gateways_;
   size_t next_gateway_ = 0;
-  env::Address address_;                       // of the current one
-  uint32_t version_ = wire::kProtocolVersion;  // likewise
-  size_t failures_ = 0;                        // since the last renewal
-  int patience_ = 1;                           // in units of ClientOptions::silence
-  std::string problem_;                        // the last one
+  env::Address address_;                // of the current one
+  uint32_t version_ = WantedVersion();  // likewise
+  size_t failures_ = 0;                 // since the last renewal
+  int patience_ = 1;                    // in units of ClientOptions::silence
+  std::string problem_;                 // the last one
   std::string password_;
   std::optional<env::Time> denied_since_;
 

@@ -8,11 +8,18 @@
 #include <vector>
 
 #include "src/env/network.h"
+#include "src/env/side_objects.h"
 #include "src/env/time.h"
 #include "src/services/mount/client/kernel.h"
 #include "src/services/mount/wire/frames.h"
 
 namespace cairn::mount {
+
+// A further thread of the mount. It runs a data connection of its own.
+struct SideLoop {
+  env::SideObjects& objects;  // its home is the client's loop
+  env::Network& network;      // as the client's, but for this loop
+};
 
 struct ClientOptions {
   std::string name{};  // of the file system
@@ -26,6 +33,9 @@ struct ClientOptions {
   std::string host{};                           // how `cairn fs status` names this mount
   bool read_only = false;
   bool sync_close = false;  // `close` waits for the handle's writes
+  // They outlive the client, and take the reads and writes of at least `side_bytes` in turn.
+  std::vector<SideLoop*> side_loops{};
+  size_t side_bytes = 64 << 10;
 
   env::Duration start_timeout = env::seconds(10);
   env::Duration silence = env::milliseconds(1000);  // after this, a gateway is left for the next

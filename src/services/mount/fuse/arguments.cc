@@ -1,5 +1,7 @@
 #include "src/services/mount/fuse/arguments.h"
 
+#include <absl/strings/numbers.h>
+
 #include <algorithm>
 #include <initializer_list>
 #include <string_view>
@@ -8,6 +10,7 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/services/mount/tree/records.h"
+#include "src/services/mount/wire/frames.h"
 
 namespace cairn::mount {
 namespace {
@@ -72,6 +75,11 @@ Result<MountArguments> ReadMountArguments(const frontend::Invocation& given) {
   result.foreground = call->On("foreground");
   result.read_only = call->On("read-only");
   result.sync_close = call->On("sync-close");
+  if (call->Has("threads") && (!absl::SimpleAtoi(call->Get("threads"), &result.threads.emplace()) ||
+                               *result.threads > wire::kMaxExtraConnections)) {
+    return Invalid("--threads takes a number from 0 to " +
+                   std::to_string(wire::kMaxExtraConnections));
+  }
   if (words[0].empty() || words[1].empty()) return Invalid("`cairn mount` needs NAME DIR");
   const std::string& source = words[0];
   const bool prefixed = source.starts_with("cairn:");

@@ -1,6 +1,8 @@
 // The command line of `cairn mount`, with the options of fstab.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,6 +21,7 @@ struct MountArguments {
   bool foreground = false;
   bool read_only = false;
   bool sync_close = false;
+  std::optional<uint32_t> threads;          // not set: by the cores
   std::vector<std::string> kernel_options;  // such as "noexec", in the order given
 };
 

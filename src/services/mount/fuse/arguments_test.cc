@@ -54,6 +54,7 @@ TEST(MountArguments, ErrorsNameTheMistake) {
   EXPECT_THAT(error({"home"}), HasSubstr("NAME DIR"));
   EXPECT_THAT(error({"home", "/mnt", "-o"}), HasSubstr("-o needs a value"));
   EXPECT_THAT(error({"home", "/mnt", "-o", "uid=5"}), HasSubstr("no flag \"--uid\""));
+  EXPECT_THAT(error({"home", "/mnt", "-o", "threads=5"}), HasSubstr("from 0 to 4"));
   EXPECT_THAT(error({"home", "/mnt", "--read-only=perhaps"}), HasSubstr("true or false"));
   EXPECT_THAT(error({"home", "/mnt", "--password-file", "/none"}), HasSubstr("--password-file"));
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <deque>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -11,7 +12,8 @@
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/env/posix/guard/names.h"
-#include "src/env/posix/real_env.h"
+#include "src/env/posix/limits.h"
+#include "src/env/posix/real_loops.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
 #include "src/net/tls/network.h"
@@ -27,13 +29,37 @@ namespace {
 constexpr env::Duration kDrainPatience = std::chrono::hours(24);
 constexpr env::Duration kSearchPeriod = env::seconds(5);
 
+// A mount's own thread needs about a core, and so do the programs that use it.
+uint32_t UsualThreads() {
+  const auto cores = static_cast<uint32_t>(env::posix::CoreLimit());
+  return cores < 4 ? 0 : std::min(cores / 2, wire::kMaxExtraConnections);
+}
+
+// A thread for large reads and writes. Stop it before the client ends, and destroy it afterwards.
+struct DataThread {
+  DataThread(env::posix::RealEnv& main, const env::Network& like)
+      : thread(env::posix::RealLoops(main).NewLoop("data")),
+        network(tls::WrapLike(like, thread->env(), {})),
+        objects(main.loop(), thread->env().executor) {
+    thread->Start();
+  }
+
+  const std::unique_ptr<env::SideLoop> thread;
+  const std::unique_ptr<env::Network> network;
+  env::SideObjects objects;
+  SideLoop loop{objects, *network};
+};
+
 class MountProcess {
  public:
   MountProcess(MountArguments arguments, const Libfuse& libfuse, Background& background)
       : arguments_(std::move(arguments)), background_(background), kernel_(loop(), libfuse) {}
   MountProcess(const MountProcess&) = delete;
   MountProcess& operator=(const MountProcess&) = delete;
-  ~MountProcess() { kernel_.Unmount(); }
+  ~MountProcess() {
+    kernel_.Unmount();
+    for (const DataThread& each : threads_) each.thread->Stop();
+  }
 
   int Run() {
     if (Status s = OpenNetworks(); !s.ok())
@@ -79,6 +105,8 @@ class MountProcess {
     options.read_only = arguments_.read_only;
     options.sync_close = arguments_.sync_close;
     options.start_timeout = std::max(options.start_timeout, arguments_.cluster.command_timeout);
+    for (uint32_t left = arguments_.threads.value_or(UsualThreads()); left > 0; --left)
+      options.side_loops.push_back(&threads_.emplace_back(real_, *network_).loop);
     client_.emplace(loop(), *network_, kernel_, std::move(options));
     client_->Start([this](const Status& status) { status.ok() ? Mount() : GiveUp(status); },
                    [this](const Status& why) {
@@ -175,6 +203,7 @@ class MountProcess {
       loop(), {SIGTERM, SIGINT, SIGHUP}, [this](int signal) { OnSignal(signal); }};
   std::unique_ptr<client::Dialer> dialer_;
   std::unique_ptr<env::Network> network_;
+  std::deque<DataThread> threads_;
   std::optional<GatewayFinder> finder_;
   FuseKernel kernel_;
   std::optional<Client> client_;
@@ -230,6 +259,9 @@ it. It reads --password-file anew after each refusal. See docs/using/mount.md.)"
         {{"foreground|f", "", "do not return, and log to stderr"},
          {"read-only", "", "refuse all changes; also chosen if the user may only read"},
          {"sync-close", "", "let `close` wait until the file's writes are durable"},
+         {"threads", "N",
+          "further threads for large reads and writes, each with its own connection: 0 to 4 "
+          "(default: none below 4 cores, then one for every 2)"},
          {"options|o", "LIST",
           "as in fstab: these flags without their dashes, and ro, rw, suid, nosuid, dev, nodev, "
           "exec, noexec, sync and allow_other"}},

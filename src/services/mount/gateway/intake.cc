@@ -106,11 +106,10 @@ bool Intake::Begin(Draft& draft) {
       const wire::Confirmed early{draft.batch.first + draft.batch.items.size() - 1};
       coordinator_.Call(&CoordinatorSide::Serve, link_, wire::Frame(early), false);
     }
-    draft.write =
-        std::make_unique<SegmentWrite>(port_.writer, draft.data, tenant_,
-                                       [this, &draft](Result<std::vector<NewSegment>> segments) {
-                                         OnWritten(draft, std::move(segments));
-                                       });
+    draft.write = port_.loops.Write(std::move(draft.data), tenant_,
+                                    [this, &draft](Result<std::vector<NewSegment>> segments) {
+                                      OnWritten(draft, std::move(segments));
+                                    });
   }
   draft.data = {};
   return true;

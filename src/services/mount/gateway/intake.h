@@ -1,4 +1,4 @@
-// Intake: takes the journal of one link, on the data loop. It cuts the items into batches, stores
+// Intake: takes the journal of one link, on the first data loop. It cuts the items into batches, stores
 // their bytes, and passes the batches on in order. It keeps no byte for a second try: after a failure
 // the link ends, and the mount sends its journal again.
 #pragma once
@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
+#include "src/services/mount/gateway/data_loops.h"
 #include "src/services/mount/gateway/options.h"
 #include "src/services/mount/gateway/sides.h"
-#include "src/services/mount/gateway/transfers.h"
 
 namespace cairn::mount {
 
@@ -26,7 +26,8 @@ struct PortCommons {
   size_t intake_limit() const { return limit() - std::min(read_bytes, read_limit()); }
   void ReportMemory() const { options.memory.SetUsed(held_bytes + read_bytes); }
 
-  objects::Writer writer;
+  DataLoops& loops;
+  objects::Writer writer;  // of the first
   GatewayOptions options;
   size_t held_bytes = 0;   // of all intakes
   size_t read_bytes = 0;   // being read, or waiting for a socket
@@ -47,6 +48,7 @@ class Intake {
   Intake& operator=(const Intake&) = delete;
   ~Intake() { port_.held_bytes -= held_bytes_; }
 
+  uint64_t next_number() const { return last_number_ + 1; }
   // False: it is not the next item, or it is too large.
   bool Add(wire::Change change, SharedBytes data);
   void SetInlining(Inlining inlining) { inlining_ = inlining; }
@@ -61,7 +63,7 @@ class Intake {
     std::vector<SharedBytes> data{};
     size_t data_bytes = 0;
     size_t field_bytes = 0;
-    std::unique_ptr<SegmentWrite> write{};
+    DataLoops::Transfer write{};
     bool ready = false;
 
     bool begun() const { return ready || write != nullptr; }

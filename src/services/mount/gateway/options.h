@@ -14,6 +14,7 @@ struct GatewayOptions {
   env::Duration revoke_limit = env::seconds(60);  // a mount that ignores a revocation is evicted
   env::Duration request_timeout = env::seconds(5);
   size_t max_connections = 1024;
+  size_t side_bytes = 64 << 10;  // smaller reads and writes stay on the first data loop
 
   // A journal is cut into batches. Each has one upload at most, and goes into one entry.
   size_t batch_items = 256;

@@ -1,5 +1,7 @@
 #include "src/services/mount/gateway/port.h"
 
+#include <deque>
+#include <optional>
 #include <utility>
 
 #include "src/base/log.h"
@@ -13,6 +15,8 @@ constexpr int kSilentLeases = 3;
 // Only a mount that asks without reading the answers gets this far.
 constexpr size_t kMaxUnsentControlBytes = 64 << 20;
 constexpr size_t kTicketSecretBytes = 16;
+// A connection is read until it has so many changes that wait for one on another connection.
+constexpr size_t kMaxEarlyChanges = 2;
 
 bool IsControlRequest(const wire::Frame& frame) {
   return std::holds_alternative<wire::KeepAlive>(frame) ||
@@ -42,12 +46,14 @@ std::string MakeTicket(LinkId link, env::Executor& executor) {
   return ticket + secret;
 }
 
-class MountPort::Connection final : public wire::Channel::Handler {
+class MountPort::Connection final : public wire::FrameStream::Handler {
  public:
-  Connection(MountPort& port, LinkId own, std::unique_ptr<env::Stream> stream)
+  Connection(MountPort& port, LinkId own, const DataLoops::Accepted& accepted)
       : id(own),
+        address(accepted.address),
+        common_name(accepted.common_name),
         heard(port.commons_.writer.env.executor.Now()),
-        channel(port.commons_.writer.env.executor, std::move(stream), *this),
+        channel(accepted.open(*this)),
         port_(port) {}
 
   void OnFrame(wire::Frame&& frame, SharedBytes data) override {
@@ -56,23 +62,26 @@ class MountPort::Connection final : public wire::Channel::Handler {
     if (link == nullptr) return port_.OnGreeting(id, std::move(frame));
     const bool fits = link->control.get() == this
                           ? port_.OnControl(id, *link, std::move(frame))
-                          : OnData(*link, std::move(frame), std::move(data));
+                          : OnData(*link, *this, std::move(frame), std::move(data));
     if (!fits) port_.Drop(id);
   }
   void OnDrained() override {
-    Link* link = port_.Find(id);
-    if (link != nullptr && link->data.get() == this) link->reads->BeginMore();
+    if (reads) reads->BeginMore();
   }
   void OnEnd(const Status&) override { port_.Drop(id); }
 
   LinkId id;  // after a Join, that of its link
+  const std::string address, common_name;
   env::Time heard;
   bool reading = true;
-  wire::Channel channel;
+  const std::unique_ptr<wire::FrameStream> channel;
+  // Only a data connection has these.
+  std::optional<Reads> reads;
+  std::deque<std::pair<wire::Change, SharedBytes>> changes;  // not in the intake yet
 
   void SetReading(bool on) {
     if (std::exchange(reading, on) == on) return;
-    channel.SetReading(on);
+    channel->SetReading(on);
     const PortCommons& all = port_.commons_;
     if (!on && all.held_bytes >= all.intake_limit()) all.options.memory.CountWait();
   }
@@ -81,24 +90,17 @@ class MountPort::Connection final : public wire::Channel::Handler {
   MountPort& port_;
 };
 
-MountPort::MountPort(const objects::Writer& writer, env::Network& network,
-                     const GatewayOptions& options, Bridges<CoordinatorSide>& coordinator)
-    : commons_{writer, options},
+MountPort::MountPort(const std::vector<DataLoops::Loop>& loops, const GatewayOptions& options,
+                     Bridges<CoordinatorSide>& coordinator)
+    : loops_(loops, options.side_bytes, [this](const auto& accepted) { Accept(accepted); }),
+      commons_{loops_, loops_.first(), options},
       coordinator_(coordinator),
-      network_(network),
-      tick_(writer.env.executor) {}
+      tick_(loops_.first().env.executor) {}
 
 MountPort::~MountPort() = default;
 
-Result<env::Address> MountPort::Listen(const env::Address& address) {
-  auto listener = network_.Listen(
-      address, [this](std::unique_ptr<env::Stream> stream) { Accept(std::move(stream)); });
-  if (!listener.ok()) return listener.status();
-  return listeners_.emplace_back(*std::move(listener))->BoundTo();
-}
-
 void MountPort::Shut() {
-  listeners_.clear();
+  loops_.StopListening();
   greeting_.clear();
   while (!links_.empty()) {
     End(links_.begin()->first, {wire::Farewell::Cause::kElsewhere, "the member stops"});
@@ -106,13 +108,14 @@ void MountPort::Shut() {
 }
 
 // The oldest stranger makes room, so silent connections cannot keep mounts out.
-void MountPort::Accept(std::unique_ptr<env::Stream> stream) {
-  if (greeting_.size() + 2 * links_.size() >= commons_.options.max_connections) {
-    if (greeting_.empty() && 2 * links_.size() > commons_.options.max_connections) return;
+void MountPort::Accept(const DataLoops::Accepted& accepted) {
+  const LinkId id(++last_id_);
+  auto connection = std::make_unique<Connection>(*this, id, accepted);
+  if (greeting_.size() + linked_connections() >= commons_.options.max_connections) {
+    if (greeting_.empty() && linked_connections() > commons_.options.max_connections) return;
     if (!greeting_.empty()) greeting_.erase(greeting_.begin());
   }
-  const LinkId id(++last_id_);
-  greeting_.emplace(id, std::make_unique<Connection>(*this, id, std::move(stream)));
+  greeting_.emplace(id, std::move(connection));
   if (!std::exchange(ticking_, true)) Tick();
 }
 
@@ -123,13 +126,18 @@ void MountPort::OnGreeting(LinkId id, wire::Frame frame) {
   }
   auto* hello = std::get_if<wire::Hello>(&frame);
   if (hello == nullptr) return;
+  // Extra connections only add speed, so they leave most of the room to further mounts.
+  if (hello->version == wire::kExtraConnectionsVersion &&
+      linked_connections() + wire::kMaxExtraConnections < commons_.options.max_connections / 4) {
+    links_[id].extra_connections = wire::kMaxExtraConnections;
+    extra_connections_ += wire::kMaxExtraConnections;
+  }
   coordinator_[env::kMainLoop].Call(&CoordinatorSide::Open, id, std::move(*hello),
-                                    connection->channel.stream().PeerCommonName(),
-                                    connection->channel.stream().PeerName());
+                                    connection->common_name, connection->address);
   links_[id].control = std::move(connection);
   if (const Status keys = commons_.writer.session.CheckKeys(); !keys.ok())
     return End(id, {wire::Farewell::Cause::kElsewhere, keys.message()});
-  if (2 * links_.size() > commons_.options.max_connections) {
+  if (linked_connections() > commons_.options.max_connections) {
     End(id, {wire::Farewell::Cause::kElsewhere, "the member has too many mounts"});
   }
 }
@@ -137,11 +145,12 @@ void MountPort::OnGreeting(LinkId id, wire::Frame frame) {
 void MountPort::Join(std::unique_ptr<Connection> connection, const std::string& ticket) {
   const LinkId id(WireReader(ticket).U64());
   Link* link = Find(id);
-  if (link == nullptr || !link->intake || link->data || !IsSameTicket(link->ticket, ticket)) return;
+  if (link == nullptr || !link->intake || !IsSameTicket(link->ticket, ticket)) return;
+  if (link->data.size() > link->extra_connections) return;
   connection->id = id;
-  link->reads =
-      std::make_unique<Reads>(commons_, coordinator_[link->lane], id, connection->channel);
-  link->data = std::move(connection);
+  connection->reads.emplace(commons_, coordinator_[link->lane], id, *connection->channel,
+                            link->data.size());
+  link->data.push_back(std::move(connection));
 }
 
 bool MountPort::OnControl(LinkId id, Link& link, wire::Frame frame) {
@@ -151,14 +160,37 @@ bool MountPort::OnControl(LinkId id, Link& link, wire::Frame frame) {
   return true;
 }
 
-bool MountPort::OnData(Link& link, wire::Frame frame, SharedBytes data) {
-  if (const auto* read = std::get_if<wire::Read>(&frame)) return link.reads->Add(*read);
+bool MountPort::OnData(Link& link, Connection& from, wire::Frame frame, SharedBytes data) {
+  if (const auto* read = std::get_if<wire::Read>(&frame)) return from.reads->Add(*read);
   auto* change = std::get_if<wire::Change>(&frame);
   // The state machine would refuse a reader's item too, but only after its bytes are stored.
   if (change == nullptr || !link.may_write) return false;
-  if (!link.intake->Add(std::move(*change), std::move(data))) return false;
-  link.data->SetReading(link.intake->HasRoom());
+  from.changes.emplace_back(std::move(*change), std::move(data));
+  if (!TakeChanges(link)) return false;
+  FollowRoom(link);
   return true;
+}
+
+// Passes the changes of all connections on in the order of their numbers, up to the first gap.
+bool MountPort::TakeChanges(Link& link) {
+  for (bool took = true; std::exchange(took, false);) {
+    for (const std::unique_ptr<Connection>& connection : link.data) {
+      for (auto& changes = connection->changes; !changes.empty(); changes.pop_front()) {
+        auto& [change, data] = changes.front();
+        if (link.extra_connections > 0 && change.number > link.intake->next_number()) break;
+        if (!link.intake->Add(std::move(change), std::move(data))) return false;
+        took = true;
+      }
+    }
+  }
+  return true;
+}
+
+// The connection that brings the next change has no earlier one waiting, so a gap never pauses it.
+void MountPort::FollowRoom(Link& link) {
+  const bool room = link.intake->HasRoom();
+  for (const std::unique_ptr<Connection>& connection : link.data)
+    connection->SetReading(room && connection->changes.size() < kMaxEarlyChanges);
 }
 
 MountPort::Link* MountPort::Find(LinkId id) {
@@ -168,14 +200,16 @@ MountPort::Link* MountPort::Find(LinkId id) {
 
 void MountPort::Drop(LinkId id) {
   greeting_.erase(id);
-  if (const auto left = links_.extract(id))
-    coordinator_[left.mapped().lane].Call(&CoordinatorSide::Close, id);
+  const auto left = links_.extract(id);
+  if (left.empty()) return;
+  extra_connections_ -= left.mapped().extra_connections;
+  coordinator_[left.mapped().lane].Call(&CoordinatorSide::Close, id);
 }
 
 void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::Lane lane) {
   Link* found = Find(link);
   if (found == nullptr) return;
-  const auto progress = [found] { found->data->SetReading(found->intake->HasRoom()); };
+  const auto progress = [found] { FollowRoom(*found); };
   const auto failed = [this, link](const Status& why) {
     log::Warn("the bytes of a mount cannot be stored; it will send them again", {{"error", why}});
     End(link, {wire::Farewell::Cause::kElsewhere, why.message()});
@@ -185,14 +219,15 @@ void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::La
   found->may_write = !welcome.read_only;
   found->intake = std::make_unique<Intake>(commons_, coordinator_[lane], link, tenant,
                                            welcome.applied, Intake::Hooks{progress, failed});
-  found->control->channel.Send(std::move(welcome));
+  welcome.extra_connections = found->extra_connections;
+  found->control->channel->Send(std::move(welcome));
 }
 
 void MountPort::Send(LinkId link, wire::Frame frame) {
   Link* found = Find(link);
   if (found == nullptr) return;
-  found->control->channel.Send(frame);
-  if (found->control->channel.unsent_bytes() <= kMaxUnsentControlBytes) return;
+  found->control->channel->Send(frame);
+  if (found->control->channel->unsent_bytes() <= kMaxUnsentControlBytes) return;
   commons_.options.memory.CountRefusal();
   Drop(link);
 }
@@ -204,14 +239,15 @@ void MountPort::SetInlining(LinkId link, Inlining inlining) {
 void MountPort::Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) {
   if (const Status keys = commons_.writer.session.CheckKeys(); !keys.ok())
     return End(link, {wire::Farewell::Cause::kElsewhere, keys.message()});
-  if (Link* found = Find(link)) found->reads->Fetch(call, std::move(sources));
+  if (Link* found = Find(link))
+    found->data.at(Reads::PlaceOf(call))->reads->Fetch(call, std::move(sources));
 }
 
 void MountPort::End(LinkId link, wire::Farewell farewell) {
   Link* found = Find(link);
   if (found == nullptr) return;
-  found->control->channel.Send(std::move(farewell));
-  found->control->channel.Flush();
+  found->control->channel->Send(std::move(farewell));
+  found->control->channel->Flush();
   Drop(link);
 }
 
@@ -222,12 +258,10 @@ void MountPort::Copy(std::vector<Source> sources, Tenant tenant, SegmentWrite::D
   };
   Copying& copying = copies_[id];
   copying.done = std::move(done);
-  copying.read = std::make_unique<SourceRead>(
-      commons_.writer, std::move(sources),
-      [this, &copying, tenant, finish](const Result<std::vector<SharedBytes>>& pieces) {
-        if (!pieces.ok()) return finish(pieces.status());
-        copying.write = std::make_unique<SegmentWrite>(commons_.writer, *pieces, tenant, finish);
-        copying.read.reset();
+  copying.transfer = loops_.Read(
+      std::move(sources), [this, &copying, tenant, finish](Result<std::vector<SharedBytes>> read) {
+        if (!read.ok()) return finish(read.status());
+        copying.transfer = loops_.Write(*std::move(read), tenant, finish);
       });
 }
 

@@ -1,4 +1,4 @@
-// MountPort: the gateway's side on the data loop. It has the connections, and pairs them to links.
+// MountPort: the gateway's side on the first data loop. It has the connections, and pairs them to links.
 #pragma once
 
 #include <cstdint>
@@ -16,12 +16,12 @@ namespace cairn::mount {
 
 class MountPort final : public PortSide {
  public:
-  // `network` and `coordinator` outlive it.
-  MountPort(const objects::Writer& writer, env::Network& network, const GatewayOptions& options,
+  // `coordinator`, and what `loops` refer to, outlive it.
+  MountPort(const std::vector<DataLoops::Loop>& loops, const GatewayOptions& options,
             Bridges<CoordinatorSide>& coordinator);
   ~MountPort();
 
-  Result<env::Address> Listen(const env::Address& address);
+  Result<env::Address> Listen(const env::Address& address) { return loops_.Listen(address); }
   // Takes no more connections, and sends all mounts to other members.
   void Shut();
   // Reads the sources, and stores their bytes as new segments.
@@ -38,36 +38,39 @@ class MountPort final : public PortSide {
   // It has the id of its control connection.
   struct Link {
     std::unique_ptr<Connection> control;
-    std::unique_ptr<Connection> data;  // null before the Join
-    std::string ticket;                // these two from the Welcome on
+    std::vector<std::unique_ptr<Connection>> data;  // in the order of their Joins
+    uint32_t extra_connections = 0;                 // that it may have
+    std::string ticket;                             // these two from the Welcome on
     std::unique_ptr<Intake> intake;
-    std::unique_ptr<Reads> reads;  // with `data`
     bool may_write = false;
     env::Lane lane = env::kMainLoop;
   };
   struct Copying {
     SegmentWrite::Done done;
-    std::unique_ptr<SourceRead> read;
-    std::unique_ptr<SegmentWrite> write;
+    DataLoops::Transfer transfer;
   };
 
-  void Accept(std::unique_ptr<env::Stream> stream);
+  // Those that links have, or may open.
+  size_t linked_connections() const { return 2 * links_.size() + extra_connections_; }
+  void Accept(const DataLoops::Accepted& accepted);
   void OnGreeting(LinkId id, wire::Frame frame);
   void Join(std::unique_ptr<Connection> connection, const std::string& ticket);
-  // These two return false if the frame does not belong there.
+  // These three return false if the frame does not belong there.
   bool OnControl(LinkId id, Link& link, wire::Frame frame);
-  static bool OnData(Link& link, wire::Frame frame, SharedBytes data);
+  static bool OnData(Link& link, Connection& from, wire::Frame frame, SharedBytes data);
+  static bool TakeChanges(Link& link);
+  static void FollowRoom(Link& link);
   void Drop(LinkId id);
   Link* Find(LinkId id);
   void Tick();
 
+  DataLoops loops_;
   PortCommons commons_;
   Bridges<CoordinatorSide>& coordinator_;
-  env::Network& network_;
-  std::vector<std::unique_ptr<env::Listener>> listeners_;
   std::map<LinkId, std::unique_ptr<Connection>> greeting_;  // their first frame has not come
   std::map<LinkId, Link> links_;
   std::map<uint64_t, Copying> copies_;
+  size_t extra_connections_ = 0;  // of all links
   uint64_t last_id_ = 0;
   bool ticking_ = false;
   node::Timer tick_;

@@ -22,7 +22,7 @@ bool Reads::Add(const wire::Read& read) {
   return true;
 }
 
-// A link may always have one read, so it never waits for another mount. Beyond that it holds no more
+// A connection may always have one read, so it never waits for another mount. Beyond that it holds no more
 // than stays free for the others.
 bool Reads::MaybeTakeRoom() {
   const size_t own = charged_.own();
@@ -45,7 +45,8 @@ void Reads::Flush() {
 void Reads::BeginMore() {
   charged_.Set(open_bytes_ + channel_.unsent_bytes());
   for (; !waiting_.empty() && MaybeTakeRoom(); waiting_.pop_front()) {
-    open_[++last_number_] = {waiting_.front(), port_.writer.env.executor.Now()};
+    last_number_ += kMaxOfLink;
+    open_[last_number_] = {waiting_.front(), port_.writer.env.executor.Now()};
     open_bytes_ += waiting_.front().length;
     Locate(last_number_);
   }
@@ -62,8 +63,8 @@ void Reads::Locate(uint64_t number) {
 void Reads::Fetch(uint64_t call, Result<std::vector<Source>> sources) {
   open_.at(call).removed = sources.status().code() == StatusCode::kNotFound;
   if (!sources.ok()) return OnRead(call, sources.status());
-  open_.at(call).transfer = std::make_unique<SourceRead>(
-      port_.writer, *std::move(sources),
+  open_.at(call).transfer = port_.loops.Read(
+      *std::move(sources),
       [this, call](const Result<std::vector<SharedBytes>>& pieces) { OnRead(call, pieces); });
 }
 

@@ -1,4 +1,4 @@
-// Reads: answers the reads of one link, on the data loop. The coordinator says where their bytes are.
+// Reads: answers the reads of one data connection. The coordinator says where their bytes are.
 #pragma once
 
 #include <cstdint>
@@ -15,10 +15,19 @@ namespace cairn::mount {
 
 class Reads {
  public:
-  // The references outlive it.
+  static constexpr uint64_t kMaxOfLink = 1 + wire::kMaxExtraConnections;
+
+  // The references outlive it. `place` tells it from the others of its link, and is below kMaxOfLink.
   Reads(PortCommons& port, Bridge<CoordinatorSide>& coordinator, LinkId link,
-        wire::Channel& channel)
-      : port_(port), coordinator_(coordinator), link_(link), channel_(channel) {}
+        wire::FrameStream& channel, uint64_t place)
+      : port_(port),
+        coordinator_(coordinator),
+        link_(link),
+        channel_(channel),
+        last_number_(place) {}
+
+  // Of the one that awaits this call of Fetch.
+  static uint64_t PlaceOf(uint64_t call) { return call % kMaxOfLink; }
 
   // False: it is one too many.
   bool Add(const wire::Read& read);
@@ -32,7 +41,7 @@ class Reads {
     env::Time began{};
     int failures = 0;
     bool removed = false;  // its snapshot
-    std::unique_ptr<SourceRead> transfer{};
+    DataLoops::Transfer transfer{};
   };
 
   bool MaybeTakeRoom();
@@ -43,10 +52,10 @@ class Reads {
   PortCommons& port_;
   Bridge<CoordinatorSide>& coordinator_;
   const LinkId link_;
-  wire::Channel& channel_;
+  wire::FrameStream& channel_;
   std::deque<wire::Read> waiting_;
   std::map<uint64_t, Open> open_;  // by a number of our own, because a mount's may repeat
-  uint64_t last_number_ = 0;
+  uint64_t last_number_;
   size_t open_bytes_ = 0;
   Tally charged_{&port_.read_bytes};  // those, and the unsent ones
   bool wait_counted_ = false;         // of the first in `waiting_`

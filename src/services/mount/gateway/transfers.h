@@ -1,4 +1,4 @@
-// Moves the bytes of files to and from the object store, on the data loop. `done` runs once, never
+// Moves the bytes of files to and from the object store, on one data loop. `done` runs once, never
 // inside the call that takes it, and may destroy its object. Destroying that earlier cancels it.
 #pragma once
 

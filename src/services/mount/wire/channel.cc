@@ -8,13 +8,21 @@ namespace {
 // Up to this size, a copy is cheaper than one more piece of a write.
 constexpr size_t kCopiedDataBytes = 1024;
 
+}  // namespace
+
 size_t SizeOf(std::span<const SharedBytes> data) {
   size_t size = 0;
   for (const SharedBytes& piece : data) size += piece.size();
   return size;
 }
 
-}  // namespace
+void FrameStream::Send(const Frame& frame, std::span<const SharedBytes> data) {
+  Add([&](std::string* text) { Encode(frame, SizeOf(data), text); }, data);
+}
+
+void FrameStream::SendEncoded(std::string_view frame, std::span<const SharedBytes> data) {
+  Add([frame](std::string* text) { text->append(frame); }, data);
+}
 
 Channel::Channel(env::Executor& executor, env::Network& network, const env::Address& address,
                  Handler& handler)
@@ -26,7 +34,7 @@ Channel::Channel(env::Executor& executor, std::unique_ptr<env::Stream> accepted,
 Channel::Channel(env::Executor& executor, std::unique_ptr<env::Stream> stream, Handler& handler,
                  bool accepted)
     : stream_(std::move(stream)),
-      handler_(&handler),
+      handler_(handler),
       awaits_greeting_(accepted),
       writable_(accepted),
       flush_(executor, [this] { Flush(); }) {
@@ -39,7 +47,7 @@ Channel::~Channel() {
 
 void Channel::OnClosed(const Status& why) {
   if (std::exchange(ended_, true)) return;
-  handler_->OnEnd(
+  handler_.OnEnd(
       {StatusCode::kUnavailable, why.ok() ? "the peer has closed the connection" : why.message()});
 }
 
@@ -58,14 +66,14 @@ void Channel::OnData(std::string_view bytes) {
     frame_.reset();
     // It may have waited for a member that stood still, and would keep a dead mount's locks.
     if (std::holds_alternative<KeepAlive>(frame) && stream_->PeerHasClosed()) continue;
-    handler_->OnFrame(std::move(frame), std::exchange(data_, {}));
+    handler_.OnFrame(std::move(frame), std::exchange(data_, {}));
     if (destroyed) return;
   }
   destroyed_ = nullptr;
   if (!bad_) return;
   ended_ = true;
   stream_->SetReading(false);
-  handler_->OnEnd({StatusCode::kInvalidArgument, "the peer does not follow the mount protocol"});
+  handler_.OnEnd({StatusCode::kInvalidArgument, "the peer does not follow the mount protocol"});
 }
 
 bool Channel::ReadFields(std::string_view& bytes) {
@@ -96,17 +104,8 @@ bool Channel::ReadFields(std::string_view& bytes) {
 
 // ---- Output ----
 
-void Channel::Send(const Frame& frame, std::span<const SharedBytes> data) {
-  output_.AddText([&](std::string* text) { Encode(frame, SizeOf(data), text); });
-  Attach(data);
-}
-
-void Channel::SendEncoded(std::string_view frame, std::span<const SharedBytes> data) {
-  output_.AddText([frame](std::string* text) { text->append(frame); });
-  Attach(data);
-}
-
-void Channel::Attach(std::span<const SharedBytes> data) {
+void Channel::Add(absl::FunctionRef<void(std::string*)> encode, std::span<const SharedBytes> data) {
+  output_.AddText(encode);
   for (const SharedBytes& piece : data) {
     if (piece.size() <= kCopiedDataBytes) {
       output_.AddText([&piece](std::string* text) { text->append(piece.view()); });
@@ -125,7 +124,7 @@ void Channel::OnConnected() {
 void Channel::OnWritable() {
   writable_ = true;
   Flush();
-  if (output_.empty() && !ended_) handler_->OnDrained();
+  if (output_.empty() && !ended_) handler_.OnDrained();
 }
 
 void Channel::Flush() {

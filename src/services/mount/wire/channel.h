@@ -1,6 +1,8 @@
 // Channel: one connection of a link, on either side. It turns bytes into frames and back.
 #pragma once
 
+#include <absl/functional/function_ref.h>
+
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -17,14 +19,17 @@
 
 namespace cairn::mount::wire {
 
-class Channel final : private env::StreamHandler {
+size_t SizeOf(std::span<const SharedBytes> data);
+
+// What the users of a connection see, whether it runs on their own loop or on another.
+class FrameStream {
  public:
-  // No event comes inside a call of the channel. In an event the handler may destroy the channel.
+  // No event comes inside a call of the stream. In an event the handler may destroy the stream.
   class Handler {
    public:
     // `data` has a block of its own, and may be kept.
     virtual void OnFrame(Frame&& frame, SharedBytes data) = 0;
-    // unsent_bytes() has fallen to 0, after the socket was full.
+    // unsent_bytes() has fallen. It comes at the latest when that is 0 again after a Flush.
     virtual void OnDrained() {}
     // The last event. InvalidArgument: the peer has sent a bad frame.
     virtual void OnEnd(const Status& why) = 0;
@@ -33,30 +38,38 @@ class Channel final : private env::StreamHandler {
     ~Handler() = default;
   };
 
-  // A mount's side. Frames may be sent at once.
-  Channel(env::Executor& executor, env::Network& network, const env::Address& address,
-          Handler& handler);
-  // A gateway's side. The first frame must be a Hello or a Join, within kMaxGreetingBytes.
-  Channel(env::Executor& executor, std::unique_ptr<env::Stream> accepted, Handler& handler);
   // Frames that wait are lost. To send a last one, call Flush first.
-  ~Channel() override;
-
-  void SetHandler(Handler& handler) { handler_ = &handler; }
+  virtual ~FrameStream() = default;
 
   // The frames of a turn leave together, at its end. `data` is the frame's file data, in pieces.
   // Large pieces are not copied.
   void Send(const Frame& frame, std::span<const SharedBytes> data = {});
   // The same for a head and fields from Encode.
   void SendEncoded(std::string_view frame, std::span<const SharedBytes> data = {});
-  // Gives the socket what it has room for, now.
-  void Flush();
-  // Frames of the read in progress still come after a pause.
-  void SetReading(bool on);
+  // Gives the socket what it has room for, without waiting for the end of the turn.
+  virtual void Flush() = 0;
+  // Frames that are being read still come after a pause.
+  virtual void SetReading(bool on) = 0;
+  // The stream sets no limit on them.
+  virtual size_t unsent_bytes() const = 0;
 
-  // The channel sets no limit on them.
-  size_t unsent_bytes() const { return output_.bytes(); }
-  // Valid until the channel is destroyed.
-  const env::Stream& stream() const { return *stream_; }
+ private:
+  virtual void Add(absl::FunctionRef<void(std::string*)> encode,
+                   std::span<const SharedBytes> data) = 0;
+};
+
+class Channel final : public FrameStream, private env::StreamHandler {
+ public:
+  // A mount's side. Frames may be sent at once.
+  Channel(env::Executor& executor, env::Network& network, const env::Address& address,
+          Handler& handler);
+  // A gateway's side. The first frame must be a Hello or a Join, within kMaxGreetingBytes.
+  Channel(env::Executor& executor, std::unique_ptr<env::Stream> accepted, Handler& handler);
+  ~Channel() override;
+
+  void Flush() override;
+  void SetReading(bool on) override;
+  size_t unsent_bytes() const override { return output_.bytes(); }
 
  private:
   Channel(env::Executor& executor, std::unique_ptr<env::Stream> stream, Handler& handler,
@@ -69,10 +82,11 @@ class Channel final : private env::StreamHandler {
 
   // Takes a head and fields from `bytes`, and returns whether they are complete.
   bool ReadFields(std::string_view& bytes);
-  void Attach(std::span<const SharedBytes> data);
+  void Add(absl::FunctionRef<void(std::string*)> encode,
+           std::span<const SharedBytes> data) override;
 
   std::unique_ptr<env::Stream> stream_;
-  Handler* handler_;
+  Handler& handler_;
   bool* destroyed_ = nullptr;  // set during OnData
   bool awaits_greeting_;
   bool bad_ = false;

@@ -60,7 +60,8 @@ void Fields(auto& io, Is<Flushed> auto& v) { io(v.number); }
 
 void Fields(auto& io, Is<Welcome> auto& v) {
   io(v.identity, v.session, v.applied, v.lease_ms, v.read_only, v.ticket);
-  io.Tail(v.root != kRootIno || v.squashed, v.root, v.squashed);
+  io.Tail(v.root != kRootIno || v.squashed || v.extra_connections > 0, v.root, v.squashed);
+  AddedField(io, v.extra_connections);
 }
 void Fields(auto& io, Is<Farewell> auto& v) { io(v.cause, v.message); }
 void Fields(auto& io, Is<Alive> auto& v) { io(v.call, v.space); }

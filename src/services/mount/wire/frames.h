@@ -6,6 +6,10 @@
 //
 //     control: Hello, Welcome, then anything         data, after the Welcome: Join, then anything
 //
+// A Welcome may allow further data connections, so that both sides can move bytes on several threads.
+// Each has its own Join. A Read is answered on its connection. Changes may take any connection, in the
+// order of their numbers, and the gateway puts them back in order.
+//
 // The gateway serves each request, or else closes the link. It repeats commands that a change of
 // leader has lost. Nothing that came over an older link of the session is applied after a Welcome.
 // The mount then repeats all that has no answer, and the gateway repeats all open Revokes.
@@ -29,9 +33,11 @@
 
 namespace cairn::mount::wire {
 
-// Version 2 adds snapshots and subtrees. A mount that is refused for its version tries the oldest one.
-inline constexpr uint32_t kProtocolVersion = 2;
+// A mount that is refused for its version tries the one before.
 inline constexpr uint32_t kOldestProtocolVersion = 1;
+inline constexpr uint32_t kSubtreesVersion = 2;  // it also adds snapshots
+inline constexpr uint32_t kExtraConnectionsVersion = 3;
+inline constexpr uint32_t kProtocolVersion = kExtraConnectionsVersion;
 constexpr bool IsKnownVersion(uint32_t version) {
   return version >= kOldestProtocolVersion && version <= kProtocolVersion;
 }
@@ -51,6 +57,7 @@ inline constexpr uint32_t kMaxListed = 1024;
 inline constexpr size_t kMaxUnconfirmedBytes = 32 << 20;
 inline constexpr size_t kItemOverheadBytes = 192;
 inline constexpr size_t kMaxOpenReads = 64;
+inline constexpr uint32_t kMaxExtraConnections = 4;
 
 // Tells a file system from all others, also from one that was restored from its backup.
 struct Identity {
@@ -91,7 +98,7 @@ struct Hello {
   Ino root{};           // that folder, from the first Welcome
 };
 
-// The first frame of the data connection. It has no answer, and other frames follow at once.
+// The first frame of a data connection. It has no answer, and other frames follow at once.
 struct Join {
   std::string ticket{};
 };
@@ -200,7 +207,8 @@ struct Welcome {
   bool read_only = false;  // as asked, or because the user may only read
   std::string ticket{};    // cannot be guessed; for the Join
   Ino root = kRootIno;
-  bool squashed = false;  // the mount must treat root as nobody
+  bool squashed = false;           // the mount must treat root as nobody
+  uint32_t extra_connections = 0;  // data connections that the mount may add to the first
 };
 
 // The gateway's last frame on a link. It may come at any time.

@@ -11,7 +11,7 @@ namespace cairn::mount::wire {
 inline std::vector<Frame> SampleFrames() {
   const LockId content{Ino(7)}, of_file_locks{Ino(8), LockPart::kFileLocks};
   const Inode inode{.mode = 0100644, .links = 1, .xattr_bytes = 7, .size = 9, .mtime = -1};
-  return {Hello{kProtocolVersion, "home", "ann", "secret", "laptop", true, {1, 2}, SessionId(3)},
+  return {Hello{kSubtreesVersion, "home", "ann", "secret", "laptop", true, {1, 2}, SessionId(3)},
           Join{"ticket"},
           KeepAlive{1},
           LockRequest{{{content, LockMode::kShared}, {of_file_locks, LockMode::kExclusive}}},

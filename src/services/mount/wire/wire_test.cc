@@ -3,6 +3,7 @@
 #include "src/env/sim/process.h"
 #include "src/services/mount/wire/channel.h"
 #include "src/services/mount/wire/samples.h"
+#include "src/services/mount/wire/side_channel.h"
 
 namespace cairn::mount::wire::wire_test {
 
@@ -36,9 +37,9 @@ TEST(Frames, TheBytesStayTheSame) {
 }
 
 TEST(Frames, AHelloOfAnotherVersionMayHaveAnyFields) {
-  const std::optional<Frame> hello = Decode(Bytes(Hello{3}).substr(kHeadBytes) + "future", 0);
+  const std::optional<Frame> hello = Decode(Bytes(Hello{4}).substr(kHeadBytes) + "future", 0);
   ASSERT_TRUE(hello);
-  EXPECT_EQ(std::get<Hello>(*hello).version, 3u);
+  EXPECT_EQ(std::get<Hello>(*hello).version, 4u);
 }
 
 TEST(Frames, LimitsAreChecked) {
@@ -55,18 +56,20 @@ TEST(Frames, LimitsAreChecked) {
   EXPECT_FALSE(Decodes(Listed{.more = true}));
 }
 
-class Channels : public testing::Test, protected Channel::Handler {
+// The parameter says whether the gateway's end is a SideChannel.
+class Channels : public testing::TestWithParam<bool>, protected Channel::Handler {
  protected:
   Channels() {
     world_.AddHost("a").Start([this](env::sim::Process& process) {
       listener_ = *process.env().network.Listen({"a:1"}, [&](std::unique_ptr<env::Stream> stream) {
-        gateway_.emplace(process, std::move(stream), static_cast<Handler&>(*this));
+        gateway_ = Accept(process, std::move(stream));
       });
       mount_.emplace(process, process.env().network, env::Address{"a:1"},
                      static_cast<Handler&>(*this));
       process.OnDeath([this] {
         mount_.reset();
         gateway_.reset();
+        side_.reset();
         listener_.reset();
       });
     });
@@ -74,6 +77,14 @@ class Channels : public testing::Test, protected Channel::Handler {
   }
   ~Channels() override { world_.hosts()[0]->Kill(env::sim::CrashKind::kProcess); }
 
+  std::unique_ptr<FrameStream> Accept(env::Executor& loop, std::unique_ptr<env::Stream> stream) {
+    auto open = [&loop, accepted = std::move(stream)](Handler& handler) mutable {
+      return std::make_unique<Channel>(loop, std::move(accepted), handler);
+    };
+    Handler& handler = *this;
+    if (!GetParam()) return open(handler);
+    return std::make_unique<SideChannel>(side_.emplace(loop, loop), std::move(open), handler);
+  }
   void Run(env::Task task) {
     world_.hosts()[0]->process()->Post(std::move(task));
     world_.RunFor(env::seconds(5));
@@ -86,13 +97,15 @@ class Channels : public testing::Test, protected Channel::Handler {
 
   env::sim::World world_{1, {.disk = {}, .network = {.split_chance = 0.9, .buffer_bytes = 10'000}}};
   std::unique_ptr<env::Listener> listener_;
-  std::optional<Channel> mount_, gateway_;
+  std::optional<env::SideObjects> side_;
+  std::optional<Channel> mount_;
+  std::unique_ptr<FrameStream> gateway_;
   bool leaves_ = false;
   std::string received_;
   std::vector<StatusCode> ends_;
 };
 
-TEST_F(Channels, FramesAndDataArriveWhole) {
+TEST_P(Channels, FramesAndDataArriveWhole) {
   std::string sent;
   Run([&] {
     for (const Frame& frame : SampleFrames()) {
@@ -111,18 +124,18 @@ TEST_F(Channels, FramesAndDataArriveWhole) {
   EXPECT_EQ(mount_->unsent_bytes(), 0u);
 }
 
-TEST_F(Channels, AStrangerGetsNoMemory) {
+TEST_P(Channels, AStrangerGetsNoMemory) {
   Run([&] { mount_->Send(Hello{.name = std::string(kMaxGreetingBytes, 'n')}); });
   EXPECT_EQ(received_, "");
   EXPECT_EQ(ends_, std::vector{StatusCode::kInvalidArgument});
 }
 
-TEST_F(Channels, TheFirstFrameIsAGreeting) {
+TEST_P(Channels, TheFirstFrameIsAGreeting) {
   Run([&] { mount_->Send(KeepAlive{}); });
   EXPECT_EQ(ends_, std::vector{StatusCode::kInvalidArgument});
 }
 
-TEST_F(Channels, AMountThatHasLeftKeepsNothingAlive) {
+TEST_P(Channels, AMountThatHasLeftKeepsNothingAlive) {
   Run([&] { mount_->Send(Join{}); });
   Run([&] {
     mount_->Send(KeepAlive{});
@@ -134,7 +147,7 @@ TEST_F(Channels, AMountThatHasLeftKeepsNothingAlive) {
   EXPECT_EQ(received_, Bytes(Join{}) + Bytes(Goodbye{}));
 }
 
-TEST_F(Channels, AHandlerMayDestroyItsChannel) {
+TEST_P(Channels, AHandlerMayDestroyItsChannel) {
   leaves_ = true;
   Run([&] {
     for (const Frame& frame : {Frame(Join{}), Frame(Goodbye{}), Frame(KeepAlive{})})
@@ -143,5 +156,32 @@ TEST_F(Channels, AHandlerMayDestroyItsChannel) {
   EXPECT_EQ(received_, Bytes(Join{}) + Bytes(Goodbye{}));
   EXPECT_EQ(ends_, std::vector{StatusCode::kUnavailable});
 }
+
+TEST_P(Channels, APausedEndHoldsItsPeerBack) {
+  const SharedBytes data = SharedBytes::Copy(std::string(20'000, 'w'));
+  Run([&] {
+    mount_->Send(Join{});
+    gateway_->SetReading(false);
+  });
+  Run([&] {
+    for (int i = 0; i < 10; ++i) mount_->Send(Data{1}, {&data, 1});
+  });
+  EXPECT_GT(mount_->unsent_bytes(), 8 * data.size());
+  Run([&] { gateway_->SetReading(true); });
+  EXPECT_EQ(received_.size(), Bytes(Join{}).size() + 10 * (Bytes(Data{1}).size() + data.size()));
+}
+
+TEST_P(Channels, BytesCountAsUnsentUntilTheSocketTakesThem) {
+  const SharedBytes data = SharedBytes::Copy(std::string(100'000, 'w'));
+  Run([&] {
+    mount_->SetReading(false);
+    gateway_->Send(Data{1}, {&data, 1});
+  });
+  EXPECT_GT(gateway_->unsent_bytes(), data.size() / 2);
+  Run([&] { mount_->SetReading(true); });
+  EXPECT_EQ(gateway_->unsent_bytes(), 0u);
+}
+
+INSTANTIATE_TEST_SUITE_P(OnEitherLoop, Channels, testing::Bool());
 
 }  // namespace cairn::mount::wire::wire_test

@@ -58,13 +58,16 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
 
  private:
   Status OpenGateway() {
-    const objects::Writer writer = node_.writer();
-    data_ = &writer.env.executor;
-    if (options_.wrap) {
-      auto network = options_.wrap(writer.env);
-      if (!network.ok()) return network.status();
-      network_ = *std::move(network);
+    std::vector<DataLoops::Loop> loops;
+    for (const objects::Writer& writer : node_.writers()) {
+      if (options_.wrap) {
+        auto network = options_.wrap(writer.env);
+        if (!network.ok()) return network.status();
+        networks_.push_back(*std::move(network));
+      }
+      loops.push_back({writer, options_.wrap ? *networks_.back() : writer.env.network});
     }
+    data_ = &loops.front().writer.env.executor;
     for (env::Executor* lane : host_.lanes()) {
       to_coordinator_.emplace_back(*data_, *lane);
       to_port_.emplace_back(*lane, *data_);
@@ -72,8 +75,7 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
     coordinator_.emplace(
         Coordinator::Parts{main_, host_, to_port_, [this] { return node_.store(); }},
         options_.gateway);
-    port_.emplace(writer, network_ ? *network_ : writer.env.network, options_.gateway,
-                  to_coordinator_);
+    port_.emplace(loops, options_.gateway, to_coordinator_);
     for (auto& bridge : to_coordinator_) bridge.Connect(*coordinator_);
     for (auto& bridge : to_port_) bridge.Connect(*port_);
     for (const env::Address& address : options_.listen) {
@@ -149,9 +151,9 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
   objects::Node& node_;
   const HostedMountsOptions options_;
   uint64_t copied_bytes_ = 0;
-  // The gateway. `network_`, `to_coordinator_` and `port_` are the data loop's.
+  // The gateway. `to_coordinator_` and `port_` are the first data loop's.
   env::Executor* data_ = nullptr;
-  std::unique_ptr<env::Network> network_;  // null without TLS
+  std::vector<std::unique_ptr<env::Network>> networks_;  // of each data loop; none without TLS
   Bridges<CoordinatorSide> to_coordinator_;
   Bridges<PortSide> to_port_;
   std::optional<Coordinator> coordinator_;

@@ -34,7 +34,7 @@ struct HostedMountsOptions {
   NodeId self{};
   std::vector<env::Address> listen{};  // not empty: the node needs NodeOptions::writes
   std::string urls{};                  // where mounts reach those, with commas
-  // Puts the port's TLS around the network of the data loop. Null: no TLS.
+  // Puts the port's TLS around the network of a data loop. Null: no TLS.
   std::function<Result<std::unique_ptr<env::Network>>(const env::Env&)> wrap{};
   GatewayOptions gateway{};
   CleanerOptions cleaner{};
