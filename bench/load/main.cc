@@ -23,7 +23,7 @@ int Main(int argc, char** argv) {
   settings.ca_file = options.ca_file;
   settings.cert_file = options.cert_file;
   settings.key_file = options.key_file;
-  settings.protocols = {"h2"};
+  if (options.service_load == nullptr) settings.protocols = {"h2"};
   const auto network = tls::Wrap(world.env(), settings);
   if (!network.ok()) {
     std::fprintf(stderr, "%s\n", network.status().message().c_str());

@@ -1,4 +1,4 @@
-"""S3: three members of Cairn beside MinIO, with the same load generator.
+"""S3: three members of Cairn beside MinIO, with the same load generator, and with TLS on all connections.
 
 MinIO is one process with four folders, two of them parity. Like Cairn's three copies, that survives the loss of two
 disks, and both sync before they answer. But MinIO writes each byte only twice, and needs no network for it.
@@ -6,8 +6,8 @@ disks, and both sync before they answer. But MinIO writes each byte only twice, 
 One cluster of each system serves all shapes of a round. PUTs are measured from rest to rest, so that their costs
 include the work that they leave behind.
 
-In the shapes `coded-*`, each system is one process with six folders and 4+2. The cost of Cairn's PUTs includes their
-later conversion to stripes.
+In the shapes `coded-*`, each system is one process with six folders and 4+2. The cost of Cairn's PUTs includes the
+later coding of whatever they have left in copies.
 """
 
 import argparse
@@ -27,7 +27,7 @@ from .errors import ShapeFailed, Skipped
 from .loading import Figures
 from .mode import Mode, Prepared, beside
 from .page import MS, OURS, Row, Table
-from .processes import START_TIMEOUT_S, Cluster, Member, bytes_of, free_ports
+from .processes import START_TIMEOUT_S, Cluster, Member, System, bytes_of, free_ports
 
 THEIRS = "minio"
 PREFIX = pathlib.Path(__file__).resolve().parents[2] / "build/minio"
@@ -84,8 +84,28 @@ class Store(Cluster):
     def make_member(self, number: int, size: int, *flags: str) -> Member:
         last_port = int(self.addresses[-1][1].split(":")[1])
         address = f"127.0.0.1:{free_ports(size, last_port + 1)[number]}"
-        member = super().make_member(number, size, f"--listen-s3-urls=http://{address}", *flags)
-        return Gateway(member.name, member.command, address, member.peer, self.folder)
+        scheme = "https" if self.certificate else "http"
+        member = super().make_member(number, size, f"--listen-s3-urls={scheme}://{address}", *flags)
+        return self.gateway(member.name, member.command, address, member.peer)
+
+    def gateway(self, name: str, command: Sequence[str], address: str, peer: str) -> Gateway:
+        made = Gateway(name, command, address, peer, self.folder)
+        if self.certificate:
+            made.client_scheme, made.ssl_context = "https", self.certificate.context
+        return made
+
+    def trust(self) -> list[str]:
+        return [f"--cacert={self.certificate.file}"] if self.certificate else []
+
+    def run(self, *words: str) -> str:
+        """Runs a command of Cairn, and returns its output."""
+        endpoint = f"{self.members[0].client_scheme}://{self.addresses[0][0]}"
+        done = subprocess.run([self.system.command[0], *words, f"--endpoints={endpoint}", *self.trust()],
+                              capture_output=True, text=True, check=False, timeout=START_TIMEOUT_S,
+                              env={"PATH": os.environ["PATH"]})
+        if done.returncode != 0:
+            raise ShapeFailed(f"cairn {' '.join(words)}: {done.stderr}")
+        return done.stdout
 
     def start(self) -> None:
         """Also gives the generator an access key."""
@@ -95,23 +115,21 @@ class Store(Cluster):
         else:
             user = self.make_minio()
             super().start()
-        self.client_flags = [f"--user={user}"]
+        self.client_flags = [f"--user={user}", *self.trust()]
 
     def add_key(self) -> str:
-        done = subprocess.run([self.system.command[0], "key", "add", "bench", f"--endpoints={self.addresses[0][0]}"],
-                              capture_output=True, text=True, check=False, timeout=START_TIMEOUT_S,
-                              env={"PATH": os.environ["PATH"]})
-        values = re.findall(r"^export AWS_\w+=(\S+)$", done.stdout, re.MULTILINE)
-        if len(values) != 2:
-            raise ShapeFailed(f"no access key: {done.stderr}")
-        return ":".join(values)
+        return ":".join(re.findall(r"^export AWS_\w+=(\S+)$", self.run("key", "add", "bench"), re.MULTILINE))
 
     def make_minio(self) -> str:
         secret, address = secrets.token_hex(20), self.members[0].client
         command = ["env", f"HOME={self.folder}", "MINIO_ROOT_USER=bench", f"MINIO_ROOT_PASSWORD={secret}",
                    *MINIO_SETTINGS, *self.system.command, "server", "--quiet", f"--certs-dir={self.folder}/certs",
                    f"--address={address}", f"{self.folder}/{{1...{self.FOLDERS}}}"]
-        self.members = [Gateway(THEIRS, command, address, "", self.folder)]
+        if self.certificate:
+            (self.folder / "certs").mkdir(exist_ok=True)
+            shutil.copy(self.certificate.file, self.folder / "certs/public.crt")
+            shutil.copy(self.certificate.key, self.folder / "certs/private.key")
+        self.members = [self.gateway(THEIRS, command, address, "")]
         return f"bench:{secret}"
 
 
@@ -132,9 +150,7 @@ class CodedStore(Store):
         """Returns the seconds of CPU that it takes to code that many bytes."""
         self.restart()  # its open extents are then released sooner
         before, deadline = self.usage(), time.monotonic() + CODING_PATIENCE_S
-        command = [self.system.command[0], "objects", "coding", "4+2", "--after=0s"]
-        subprocess.run([*command, f"--endpoints={self.addresses[0][0]}"], capture_output=True, check=True,
-                       timeout=START_TIMEOUT_S, env={"PATH": os.environ["PATH"]})
+        self.run("objects", "coding", "4+2", "--after=0s")
         while True:
             self.settle()
             if self.disk_bytes() < 1.55 * size:
@@ -236,7 +252,8 @@ TABLE = Table("s3", peer="MinIO", rows=[
 
 
 def prepare(options: argparse.Namespace) -> Prepared:
-    return shapes.chosen(options.shapes, GROUPS), beside(options, THEIRS, minio)
+    systems = [System(each.name, each.command, tls=True) for each in beside(options, THEIRS, minio)]
+    return shapes.chosen(options.shapes, GROUPS), systems
 
 
 MODE = Mode("s3", f"compare with MinIO, in the shapes {', '.join([*LOADS, *CODED])}; status 1 if a goal is missed",

@@ -9,6 +9,7 @@
 
 #include "bench/load/keys.h"
 #include "bench/load/load.h"
+#include "src/net/tls/network.h"
 #include "src/services/s3/protocol/client.h"
 #include "src/services/s3/protocol/xml.h"
 
@@ -90,7 +91,8 @@ class Objects final : public Load {
 
 Objects::Client::Client(Objects& owner, const std::string& endpoint)
     : load(owner),
-      signer({endpoint, owner.options_.user, owner.options_.password}),
+      signer({endpoint.substr(endpoint.starts_with(tls::kPrefix) ? tls::kPrefix.size() : 0),
+              owner.options_.user, owner.options_.password}),
       stream(owner.env_.network.Connect({endpoint})) {
   stream->Start(this);
 }
