@@ -38,7 +38,6 @@ class UploadsTest : public testing::Test {
     pb::LedgerCommand command;
     *command.mutable_coding() = coding;
     site_->Apply(command);
-    Pass(seconds(1));
   }
   void Pass(env::Duration time) {
     gateway_->Await(time, [] { return false; });
@@ -63,11 +62,6 @@ class UploadsTest : public testing::Test {
       coded += site_->extents()[slice.extent.number].has_stripe() ? slice.length : 0;
     return coded;
   }
-  uint64_t UsedBytes(size_t machines) {
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < machines; ++i) bytes += site_->machine(i).disk().used_bytes();
-    return bytes;
-  }
 
   std::deque<Body> bodies_;
   std::optional<stripes::Site> site_;
@@ -75,11 +69,12 @@ class UploadsTest : public testing::Test {
 };
 
 TEST_F(UploadsTest, TheFirstLargeBodyTakesHalfTheRoomOfCopies) {
-  Build({6, 1, 6});
+  Build({1, 6, 1});
+  ASSERT_NE(site_->nodes()[0].disks(5).surveyed(), site_->nodes()[0].disks(5).turn());
   const Body& body = Begin(4 * kMiB);
   EXPECT_EQ(End(body), 4 * kRow);
   EXPECT_EQ((*body.result)->size(), 2u);
-  EXPECT_LT(UsedBytes(6), 4 * kMiB * 152 / 100);
+  EXPECT_LT(site_->machine(0).disk().used_bytes(), 4 * kMiB * 152 / 100);
 }
 
 TEST_F(UploadsTest, ABodyOfFourMiBTakesOneSyncOnEachDisk) {

@@ -37,12 +37,9 @@ bool DependsOnAZone(const NewExtent& stripe, const NodeRecords& nodes) {
 Result<NewExtent> PlaceNewStripe(const pb::LedgerCommand::CreateExtent& request,
                                  const pb::LedgerState& state, const NodeRecords& nodes) {
   NewExtent stripe{SchemeForUploads(state.coding(), nodes), {}};
-  const std::vector<uint64_t> avoided(request.avoid().begin(), request.avoid().end());
   if (stripe.scheme.coded() && !state.awaits_machines())
-    stripe.disks = SpreadDisks(stripe.scheme.width(), request.random(), nodes, avoided);
-  const auto is_usable = [&](uint64_t disk) { return IsUsable(FindDisk(nodes, disk)); };
-  if (stripe.disks.empty() || !absl::c_all_of(stripe.disks, is_usable) ||
-      DependsOnAZone(stripe, nodes))
+    stripe.disks = ChooseStripeDisks(stripe.scheme.width(), request, nodes);
+  if (stripe.disks.empty() || DependsOnAZone(stripe, nodes))
     return Status(StatusCode::kFailedPrecondition, Reason::kOther, "no stripe fits now");
   return stripe;
 }

@@ -112,6 +112,19 @@ bool AddDisk(const NodeRecords& nodes, DiskFilter allowed, size_t sharing, Rando
   return best.disk != nullptr;
 }
 
+std::vector<uint64_t> SpreadOver(DiskFilter allowed, uint32_t count, uint64_t seed,
+                                 const NodeRecords& nodes) {
+  const uint32_t sharing = NeededSharing(count, nodes);
+  Random random(seed);
+  std::vector<FoundDisk> taken;
+  std::vector<uint64_t> disks;
+  while (disks.size() < count) {
+    if (!AddDisk(nodes, allowed, sharing, random, &taken)) return {};
+    disks.push_back(taken.back().disk->id());
+  }
+  return disks;
+}
+
 // Whether a place for a copy is full: a machine, or a disk of the only machine.
 bool LacksRoom(const NodeRecords& nodes) {
   const bool by_disk = CopiesOnAMachine(nodes) > 1;
@@ -413,6 +426,16 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
   return disks;
 }
 
+std::vector<uint64_t> ChooseStripeDisks(uint32_t width,
+                                        const pb::LedgerCommand::CreateExtent& request,
+                                        const NodeRecords& nodes) {
+  const auto allowed = [&](FoundDisk found) {
+    return IsSound(found) && !found.disk->full() &&
+           !absl::c_linear_search(request.avoid(), found.disk->id());
+  };
+  return SpreadOver(allowed, width, request.random(), nodes);
+}
+
 std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes,
                                    std::span<const uint64_t> avoided) {
   const bool empty = extent.session() != 0 ? extent.blocks() == 0 : extent.references() == 0;
@@ -457,15 +480,7 @@ std::vector<uint64_t> SpreadDisks(uint32_t count, uint64_t seed, const NodeRecor
   const auto sound = [&](FoundDisk found) {
     return found.surveyed() && IsSound(found) && !IsAmong(avoided, found);
   };
-  const uint32_t sharing = NeededSharing(count, nodes);
-  Random random(seed);
-  std::vector<FoundDisk> taken;
-  std::vector<uint64_t> disks;
-  while (disks.size() < count) {
-    if (!AddDisk(nodes, sound, sharing, random, &taken)) return {};
-    disks.push_back(taken.back().disk->id());
-  }
-  return disks;
+  return SpreadOver(sound, count, seed, nodes);
 }
 
 bool WantsPartialCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk) {

@@ -85,6 +85,11 @@ void DescribeChain(const pb::ExtentRecord& extent, const NodeRecords& nodes,
 // Reason::kNoSpace: a machine is full. Unavailable: too few are up.
 Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent& request,
                                           const NodeRecords& nodes);
+// The same for a new stripe, as far apart as can be. Like a chain, and unlike a conversion, it takes
+// no full disk, and waits for no survey. Empty: there are too few disks now.
+std::vector<uint64_t> ChooseStripeDisks(uint32_t width,
+                                        const pb::LedgerCommand::CreateExtent& request,
+                                        const NodeRecords& nodes);
 // The disk that should pull a copy of a sealed extent now, if any. It is none of `avoided`, and may
 // be a full one, which has a reserve for this.
 std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes,
