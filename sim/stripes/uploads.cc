@@ -242,7 +242,10 @@ class UploadsRun {
           site_.machine(std::stoul(at.node->name().substr(1))).disk().Peek(path);
       uint32_t blocks = 0;
       for (; !file.empty(); file.remove_prefix(std::min<size_t>(file.size(), objects::kBlockBytes)))
-        blocks += file.substr(0, objects::kBlockBytes).find_first_not_of('\0') != file.npos ? 1 : 0;
+        blocks +=
+            file.substr(0, objects::kBlockBytes).find_first_not_of('\0') != std::string_view::npos
+                ? 1
+                : 0;
       if (blocks != objects::BlocksOfEachCopy(extent))
         return fmt::format("has {} blocks in {}", blocks, path);
     }

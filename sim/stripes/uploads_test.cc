@@ -29,9 +29,9 @@ class UploadsTest : public testing::Test {
     log::SetSink(nullptr, log::Level::kWarn);
   }
 
-  void Build(stripes::Shape shape, size_t memory_bytes = 64 * kMiB) {
+  void Build(stripes::Shape shape, const objects::PortOptions& options = {}) {
     site_.emplace(1, shape);
-    gateway_.emplace(*site_, objects::PortOptions{.memory_bytes = memory_bytes}, false);
+    gateway_.emplace(*site_, options, false);
     Code(objects::UsualCoding());
   }
   void Code(const pb::Coding& coding) {
@@ -157,7 +157,7 @@ TEST_F(UploadsTest, AStoreThatMayHaveOldMembersMakesChainsAsTheyDo) {
 }
 
 TEST_F(UploadsTest, RowsStayWholeWhileUploadsWaitForMemory) {
-  Build({6, 1, 6}, 16 * kMiB);
+  Build({6, 1, 6}, {.memory_bytes = 16 * kMiB});
   for (size_t i = 0; i < 6; ++i) site_->machine(i).disk().faults().sync_slowdown = 50;
   for (int i = 0; i < 3; ++i) Begin(3 * kRow);
   uint64_t peak = 0;
@@ -172,8 +172,15 @@ TEST_F(UploadsTest, RowsStayWholeWhileUploadsWaitForMemory) {
   }
 }
 
+TEST_F(UploadsTest, StripesTakeNoMoreDescriptorsThanTheWriterHas) {
+  Build({6, 1, 6}, {.max_connections = 24});
+  const Body &first = Begin(3 * kRow), &second = Begin(3 * kRow);
+  EXPECT_EQ(End(first), 3 * kRow);
+  EXPECT_LT(End(second), 3 * kRow);
+}
+
 TEST_F(UploadsTest, IdleRowsStarveNobody) {
-  Build({6, 1, 6}, 16 * kMiB);
+  Build({6, 1, 6}, {.memory_bytes = 16 * kMiB});
   for (size_t i = 1; i <= 20; ++i) Begin(2 * kMiB).stop_at = 3000 * i;
   const env::Time began = site_->world().now();
   (void)End(Begin(2 * kMiB));

@@ -124,11 +124,9 @@ bool ChainWriter::Send(Sender& sender, Lack& lack) {
     if (piece->slice) continue;
     Status verdict = Verdict(*piece);
     if (verdict.ok()) {
-      const bool may_own = sender.own != nullptr || own_extents_ + lack.stripes + lack.chains <
-                                                        port_.options.max_own_extents;
-      const bool coded = may_own && piece->row_blocks > 0 &&
-                         piece->row_blocks == supply_.row_blocks() &&
-                         piece->failures < kTriesOnStripes;
+      const size_t others = own_extents_ + lack.stripes + lack.chains;
+      const bool may_own = sender.own != nullptr || others < port_.options.max_own_extents;
+      const bool coded = may_own && MayCode(sender, *piece, others);
       const bool has_chain = sender.own != nullptr && sender.own->row_blocks() == 0;
       const bool alone = coded || has_chain || (may_own && !upload.IsSmall(*piece));
       if (alone && SendAlone(sender, piece, coded)) continue;
@@ -146,6 +144,15 @@ bool ChainWriter::Send(Sender& sender, Lack& lack) {
     break;
   }
   return true;
+}
+
+bool ChainWriter::MayCode(const Sender& sender, const Piece& piece, size_t own_extents) const {
+  const uint32_t row = piece.row_blocks;
+  if (row == 0 || row != supply_.row_blocks() || piece.failures >= kTriesOnStripes) return false;
+  if (sender.own != nullptr && sender.own->row_blocks() == row) return true;
+  // A chain takes one of this process's descriptors, and a stripe one for each fragment.
+  const size_t most_fragments = row / kUnitBlocks + kMaxParityFragments;
+  return own_extents * most_fragments <= port_.options.max_connections / 4;
 }
 
 Status ChainWriter::Verdict(const Piece& piece) const {

@@ -55,6 +55,7 @@ class ChainWriter final : private BufferedUpload::Owner {
   bool SendShared(const std::shared_ptr<Piece>& piece);
   void SendBatch();
   void TurnToOtherDisks();
+  bool MayCode(const Sender& sender, const Piece& piece, size_t own_extents) const;
   // Why the piece's upload must fail, if so.
   Status Verdict(const Piece& piece) const;
   void GiveBack(Sender& sender);
