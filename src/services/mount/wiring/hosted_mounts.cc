@@ -8,6 +8,7 @@
 #include "src/base/log.h"
 #include "src/cluster/member/service_store.h"
 #include "src/env/lanes.h"
+#include "src/objects/node/loop_group.h"
 #include "src/objects/node/node.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/mount/cleaner/cleaner.h"
@@ -59,8 +60,12 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
  private:
   Status OpenGateway() {
     std::vector<DataLoops::Loop> loops;
-    for (const objects::Writer& writer : node_.writers()) {
-      if (options_.wrap) {
+    const std::vector<objects::Writer> writers = node_.writers();
+    for (const objects::Writer& writer : writers) {
+      if (!networks_.empty()) {
+        networks_.push_back(objects::TlsLike(networks_.front().get(), writer.env,
+                                             options_.gateway.max_connections / writers.size()));
+      } else if (options_.wrap) {
         auto network = options_.wrap(writer.env);
         if (!network.ok()) return network.status();
         networks_.push_back(*std::move(network));
