@@ -10,6 +10,8 @@ import itertools
 import json
 import os
 import pathlib
+import random
+import shutil
 import sqlite3
 import sys
 import tempfile
@@ -21,7 +23,7 @@ import needs
 import volumes
 from cluster import PATIENCE_S, free_ports, local_cluster, run_cairn, wait_for
 from contents import EVERYTHING, encoded, text
-from s3_client import BROKEN
+from s3_client import BROKEN, MIB
 from s3_cluster import STEADY_MS, S3Cluster
 from secure import switch_users_on
 
@@ -236,6 +238,55 @@ class Disaster(unittest.TestCase):
             self.check_load(new, names, "shards2", "load2", "shop2")
             new.must("objects", "check")
             wait_for(new.is_healthy, "the status is healthy", explain=lambda: new.cairn("status").stdout)
+
+    def test_members_share_the_bytes_and_bring_them_back_as_stripes(self):
+        def newest():
+            listed = run_cairn("repository", "ls", "--json", f"--repository={folder}")
+            backups = json.loads(listed.stdout)["backups"] if listed.returncode == 0 else []
+            return max((int(backup["backup"]) for backup in backups if backup["state"] == "whole"), default=0)
+
+        def put(name, size):
+            bodies[name] = random.Random(name).randbytes(size)
+            cluster.client().put(f"bucket/{name}", bodies[name]).ok()
+
+        with S3Cluster(election_ms=STEADY_MS, extra=["--objects-trash-time=100ms"]) as cluster:
+            folder, bodies = cluster.folder / "backups", {}
+            cluster.wait_shown("coding 2", "objects", "coding", "2+1")
+            cluster.client().put("bucket").ok()
+            put("large", 40 * MIB)
+            put("small", 5000)
+            cluster.wait_shown("", "settings", "set", f"backup-repository={folder}", "backup-every=1s")
+            wait_for(newest, "the schedule saves", explain=cluster.logs)
+            self.assertGreater(sum(member.metric("cairn_backup_helped_bytes_total") for member in cluster.members), MIB)
+            # This goes into an extent that the first backup has listed.
+            put("later", 5000)
+            before = newest()
+            wait_for(lambda: newest() >= before + 2, "a backup has begun since", explain=cluster.logs)
+
+            for member in cluster.members:
+                member.kill()
+            for member in cluster.members:
+                shutil.rmtree(member.data_dir)
+                shutil.rmtree(member.disk)
+                own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
+                done = run_cairn("restore", f"--repository={folder}", *own)
+                self.assertEqual(done.returncode, 0, done)
+            # With this much room, the first members would not wait for the last.
+            aside = folder.rename(cluster.folder / "aside")
+            for member in cluster.members:
+                member.start()
+            cluster.wait_objects(lambda figures: not figures["counting"] and
+                                 [disk["state"] for disk in figures["disks"]].count("ok") == 3, "all new disks are up")
+            aside.rename(folder)
+            wait_for(lambda: not any((member.data_dir / "member/refill").exists() for member in cluster.members),
+                     "the bytes are back", explain=cluster.logs)
+            cluster.wait_whole()
+            self.assertGreater(cluster.objects()["coded_extents"], 0)
+            used = sum(path.stat().st_blocks * 512 for member in cluster.members
+                       for path in member.disk.glob("extents/*"))
+            self.assertLess(used, 2 * 40 * MIB)
+            for name, body in bodies.items():
+                self.assertTrue(cluster.client().read(f"bucket/{name}") == body, name)
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 #include <absl/time/clock.h>
 
 #include <cstdio>
+#include <deque>
 #include <utility>
 
 #include "proto/cairn/monitor.pb.h"
@@ -34,7 +35,10 @@ std::optional<Status> FinalErrorForBackups(const Status& why) {
 class RemoteCluster final : public backup::Cluster {
  public:
   RemoteCluster(const frontend::Invocation& call, bool patient)
-      : patient_(patient), clients_([&call] { return ClusterClient::Make(call); }) {}
+      : patient_(patient), clients_([&call] { return ClusterClient::Make(call); }) {
+    while (lines_.size() < backup::kTransferThreads)
+      lines_.emplace_back([&call] { return ClusterClient::Make(call); });
+  }
 
   Status ReadSettings() {
     return clients_.With([this](ClusterClient& client) {
@@ -43,10 +47,11 @@ class RemoteCluster final : public backup::Cluster {
     });
   }
   Result<std::string> Call(const std::string& path, const std::string& request) override {
-    return clients_.With([&](ClusterClient& client) {
-      return client.Ask(path, request, FinalErrorForBackups,
-                        (patient_ ? 2 : 0) * client.options().command_timeout);
-    });
+    return CallOn(clients_, path, request);
+  }
+  Status Refill(size_t line,
+                const std::shared_ptr<const blockspb::RefillRequest>& request) override {
+    return CallOn(lines_[line], "/cairnpb.Blocks/Refill", request->SerializeAsString()).status();
   }
   env::Duration timeout() const override { return timeout_; }
   void Report(const std::string& line) override {
@@ -54,9 +59,18 @@ class RemoteCluster final : public backup::Cluster {
   }
 
  private:
+  Result<std::string> CallOn(backup::Pool<ClusterClient>& pool, const std::string& path,
+                             const std::string& request) const {
+    return pool.With([&](ClusterClient& client) {
+      return client.Ask(path, request, FinalErrorForBackups,
+                        (patient_ ? 2 : 0) * client.options().command_timeout);
+    });
+  }
+
   const bool patient_;
   env::Duration timeout_{0};
   backup::Pool<ClusterClient> clients_;
+  std::deque<backup::Pool<ClusterClient>> lines_;  // each has one connection
 };
 
 // It may be a pipe, so that the key need not be on a disk.

@@ -4,7 +4,7 @@ cairn_library(backup
   SOURCES repository/chain.cc transfer/record_changes.cc transfer/store_saver.cc
     repository/cipher.cc repository/folder_place.cc repository/packs.cc repository/repository.cc
     repository/s3_place.cc repository/tree.cc repository/upkeep.cc repository/windows.cc transfer/block_saver.cc
-    transfer/caretaker.cc
+    repository/tree_edit.cc transfer/caretaker.cc
     transfer/cluster.cc transfer/refill.cc transfer/save.cc transfer/saved.cc transfer/schedule.cc
     transfer/store_fetcher.cc repository/s3_client.cc transfer/decrypted.cc repository/choice.cc repository/marks.cc
     repository/needed_key.cc
@@ -15,9 +15,9 @@ cairn_library(s3_import
   SOURCES import/import_command.cc import/minio_policy.cc import/pass.cc import/side.cc import/version_copy.cc
   DEPS cairn_backup cairn_boost_json cairn_client cairn_service)
 cairn_library(backup_service
-  SOURCES wiring/access.cc wiring/backup_flags.cc wiring/member_job.cc wiring/own_cluster.cc wiring/service.cc
-    wiring/console_calls.cc wiring/scheduling.cc
+  SOURCES wiring/access.cc wiring/backup_flags.cc wiring/helper.cc wiring/member_job.cc wiring/own_cluster.cc
+    wiring/service.cc wiring/console_calls.cc wiring/scheduling.cc
   DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_s3_import cairn_service
-    cairn_console)
+    cairn_console cairn_objects_backup)
 
-cairn_test(backup_test SOURCES backup_test.cc caretaker_test.cc DEPS cairn_backup_service)
+cairn_test(backup_test SOURCES backup_test.cc block_saver_test.cc caretaker_test.cc DEPS cairn_backup_service)

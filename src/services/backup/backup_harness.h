@@ -157,6 +157,8 @@ class FakeCluster final : public Cluster {
   std::string List(const blockspb::ListRequest& request) {
     blockspb::ListReply reply;
     reply.set_last_extent(1000);
+    for (const auto& [number, blocks] : data.blocks)
+      reply.set_named_bytes(reply.named_bytes() + blocks.size() * objects::kBlockDataBytes);
     const auto extent = data.blocks.lower_bound(request.from());
     if (extent == data.blocks.end()) return reply.SerializeAsString();
     reply.set_next(extent->first + 1);

@@ -10,7 +10,7 @@ namespace cairn::backup {
 namespace {
 
 constexpr size_t kFrameBlocks = 64;
-constexpr size_t kMostCachedBlobs = 32;
+constexpr size_t kMostCachedBlobs = 16;
 
 }  // namespace
 
@@ -66,11 +66,12 @@ BlockReader::BlockReader(const Repository& repository, std::span<const Tree> tre
   for (const Tree& tree : trees) trees_.emplace_back(blobs_, tree);
 }
 
-Result<std::string_view> BlockReader::Read(objects::ExtentId extent, uint32_t block) {
+Result<std::string_view> BlockReader::Read(objects::ExtentId extent, uint32_t block,
+                                           uint32_t most) {
   const std::string window = WindowKey(extent, block);
   Result<std::string_view> outcome = std::string_view();
   for (size_t tried = 0; tried < trees_.size(); ++tried, lucky_ = (lucky_ + 1) % trees_.size()) {
-    const auto data = ReadIn(trees_[lucky_], window, block % kWindowBlocks);
+    const auto data = ReadIn(trees_[lucky_], window, block % kWindowBlocks, most);
     if (data.ok() ? !data->empty() : data.status().code() != StatusCode::kDataLoss) return data;
     if (!data.ok()) outcome = data;
   }
@@ -78,7 +79,7 @@ Result<std::string_view> BlockReader::Read(objects::ExtentId extent, uint32_t bl
 }
 
 Result<std::string_view> BlockReader::ReadIn(TreeReader& tree, const std::string& window,
-                                             uint32_t block) {
+                                             uint32_t block, uint32_t most) {
   const Result<std::string_view> value = tree.Get(window);
   if (!value.ok()) return value;
   const Result<std::vector<Part>> parts = DecodeParts(*value);
@@ -87,14 +88,14 @@ Result<std::string_view> BlockReader::ReadIn(TreeReader& tree, const std::string
     uint32_t before = 0;
     for (const objects::BlockRange range : part.blocks) {
       if (block >= range.begin && block < range.end)
-        return ReadFrom(part, before + block - range.begin);
+        return ReadFrom(part, before + block - range.begin, std::min(most, range.end - block));
       before += range.end - range.begin;
     }
   }
   return std::string_view();
 }
 
-Result<std::string_view> BlockReader::ReadFrom(const Part& part, uint32_t place) {
+Result<std::string_view> BlockReader::ReadFrom(const Part& part, uint32_t place, uint32_t most) {
   const Result<std::string_view> index = Cached(part.index);
   if (!index.ok()) return index;
   std::vector<Blob> frames;
@@ -104,7 +105,8 @@ Result<std::string_view> BlockReader::ReadFrom(const Part& part, uint32_t place)
   if (!frame.ok()) return frame;
   const size_t offset = place % kFrameBlocks * objects::kBlockDataBytes;
   if (offset + objects::kBlockDataBytes > frame->size()) return blobs_.Damaged(part.index);
-  return frame->substr(offset, objects::kBlockDataBytes);
+  const size_t left = (frame->size() - offset) / objects::kBlockDataBytes;
+  return frame->substr(offset, std::min<size_t>(most, left) * objects::kBlockDataBytes);
 }
 
 // Damage is kept too, or each block of a missing pack would cost a request.

@@ -61,12 +61,14 @@ class BlockReader {
   BlockReader(const BlockReader&) = delete;
   BlockReader& operator=(const BlockReader&) = delete;
 
-  // Valid until the next call. Empty: no backup has it. DataLoss: only damaged ones may.
-  Result<std::string_view> Read(objects::ExtentId extent, uint32_t block);
+  // The data of that block, and perhaps of those that follow it, `most` in all. It is valid until the
+  // next call. Empty: no backup has the block. DataLoss: only damaged ones may.
+  Result<std::string_view> Read(objects::ExtentId extent, uint32_t block, uint32_t most = 1);
 
  private:
-  Result<std::string_view> ReadIn(TreeReader& tree, const std::string& window, uint32_t block);
-  Result<std::string_view> ReadFrom(const Part& part, uint32_t place);
+  Result<std::string_view> ReadIn(TreeReader& tree, const std::string& window, uint32_t block,
+                                  uint32_t most);
+  Result<std::string_view> ReadFrom(const Part& part, uint32_t place, uint32_t most);
   Result<std::string_view> Cached(const Blob& blob);
 
   BlobReader blobs_;

@@ -1,9 +1,26 @@
 #include "src/services/backup/transfer/cluster.h"
 
 #include <algorithm>
+#include <iterator>
 #include <thread>
 
 namespace cairn::backup {
+
+std::vector<std::string> Team::Near(const blockspb::Blocks& extent) const {
+  std::vector<std::string> near;
+  std::ranges::copy_if(members, std::back_inserter(near), [&](const std::string& member) {
+    return std::ranges::count(extent.near(), member) > 0;
+  });
+  return near.empty() ? members : near;
+}
+
+Status Cluster::Refill(size_t, const std::shared_ptr<const blockspb::RefillRequest>& request) {
+  return Call("/cairnpb.Blocks/Refill", request->SerializeAsString()).status();
+}
+
+Result<blockspb::SaveReply> Cluster::SaveAt(const std::string&, const blockspb::SaveRequest&) {
+  return Status(StatusCode::kUnimplemented, "only members share a backup");
+}
 
 bool Cluster::IsFinal(const Status& error) {
   return error.code() == StatusCode::kAborted || error.code() == StatusCode::kDataLoss;

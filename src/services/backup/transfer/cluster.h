@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <vector>
@@ -15,6 +16,17 @@
 namespace cairn::backup {
 
 inline constexpr uint32_t kCallBlocks = 256;  // the most that one call carries
+
+inline constexpr size_t kTransferThreads = 4;  // of a backup or a refill, for each member
+
+// The members that may share the bytes of a backup or a refill.
+struct Team {
+  // Those that should move the extent's bytes: the ones next to its disks, or else all.
+  std::vector<std::string> Near(const blockspb::Blocks& extent) const;
+
+  std::string self;
+  std::vector<std::string> members;  // in order; empty: this process is no member
+};
 
 class Cluster {
  public:
@@ -29,6 +41,14 @@ class Cluster {
   virtual void Report(const std::string& /*line*/) {}
   virtual void CountBytes(uint64_t /*bytes*/) {}
   virtual bool stops() const { return false; }
+
+  // Like Call. The calls of one `line` go to one member, while that answers. It is below
+  // kTransferThreads, and has one thread at a time.
+  virtual Status Refill(size_t line, const std::shared_ptr<const blockspb::RefillRequest>& request);
+  virtual Team team() const { return {}; }
+  // Asks another member of the team, once.
+  virtual Result<blockspb::SaveReply> SaveAt(const std::string& member,
+                                             const blockspb::SaveRequest& request);
 
   virtual env::Time Now() const;
   virtual void Pause(env::Duration time);
@@ -54,6 +74,7 @@ class Meter {
 
   void Pass(uint64_t bytes);
   uint64_t bytes();
+  bool is_limited() const { return rate_ != 0; }
   // True every two seconds. For one thread.
   bool IsTimeToReport();
 

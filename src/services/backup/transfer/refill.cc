@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <deque>
 #include <future>
+#include <memory>
+#include <optional>
 #include <utility>
 
+#include "src/base/checksum.h"
 #include "src/cluster/monitor/words.h"
 #include "src/services/backup/repository/windows.h"
 #include "src/services/backup/transfer/store_fetcher.h"
@@ -12,10 +15,11 @@
 namespace cairn::backup {
 namespace {
 
-constexpr size_t kRefillingThreads = 4;
+// The first call finds out whether another refill has the extent, so it is small.
+constexpr uint32_t kFirstCallBlocks = 64;
 // A new cluster needs some seconds to see which disks are gone. Another refill may be in the way.
 constexpr env::Duration kRefillPatience = env::seconds(60);
-constexpr env::Duration kBetweenRefillAttempts = env::milliseconds(500);
+constexpr env::Duration kBetweenRefillAttempts = env::milliseconds(250);
 
 Result<blockspb::ListReply> ListLacking(Cluster& cluster, uint64_t from) {
   blockspb::ListRequest request;
@@ -29,23 +33,148 @@ Result<blockspb::ListReply> ListLacking(Cluster& cluster, uint64_t from) {
   }
 }
 
+// Of all backups, the newest first.
+Result<std::vector<Tree>> ReadWindowTrees(const Repository& repository) {
+  const Result<Contents> contents = repository.List();
+  if (!contents.ok()) return contents.status();
+  const Result<std::vector<Manifest>> all = repository.ReadFinished(*contents);
+  if (!all.ok()) return all.status();
+  std::vector<Tree> trees;
+  for (const Manifest& each : *all) {
+    if (trees.empty() || trees.back().root.blob != each.windows.root.blob)
+      trees.push_back(each.windows);
+  }
+  if (!trees.empty()) return trees;
+  return repository.Explain({StatusCode::kNotFound, "it has no backup that can be read"});
+}
+using WindowTrees = std::shared_future<Result<std::vector<Tree>>>;
+
+// Sends one extent after another, on one thread at a time.
+class RefillLine {
+ public:
+  RefillLine(Cluster& cluster, const Repository& repository, Meter& meter, size_t line,
+             const Manifest* first, WindowTrees trees)
+      : cluster_(cluster),
+        repository_(repository),
+        meter_(meter),
+        line_(line),
+        trees_(std::move(trees)) {
+    if (first != nullptr) first_.emplace(repository, std::span(&first->windows, 1));
+  }
+
+  Status Fill(const blockspb::Blocks& wanted) {
+    filling_ = RandomNumber();
+    const Status filled = Attempt(wanted, /*may_code=*/true);
+    return filled.code() == StatusCode::kDataLoss && !ended_ ? Attempt(wanted, false) : filled;
+  }
+
+ private:
+  // If it `may_code`, it stops at the first block that the backups lack.
+  Status Attempt(const blockspb::Blocks& wanted, bool may_code) {
+    const objects::ExtentId extent{wanted.extent(), wanted.random()};
+    request_ = std::make_shared<blockspb::RefillRequest>();
+    request_->set_filling(filling_);
+    request_->set_may_code(may_code);
+    *request_->mutable_blocks() = NoBlocksOf(extent);
+    count_ = 0;
+    ended_ = false;
+    const Status absent = repository_.Explain({StatusCode::kDataLoss, "no backup has them"});
+    Status lack = absent;
+    for (int i = 0; i + 1 < wanted.bounds_size(); i += 2) {
+      const uint32_t end = std::min(wanted.bounds(i + 1), objects::kExtentBlocks);
+      for (uint32_t block = wanted.bounds(i); block < end;) {
+        // The disks have the blocks after an odd number of these bounds.
+        const auto bound = std::ranges::upper_bound(wanted.kept(), block);
+        const bool kept = (bound - wanted.kept().begin()) % 2 == 1;
+        const uint32_t left = std::min(end, bound == wanted.kept().end() ? end : *bound) - block;
+        const bool goes_on = count_ < Room() && (count_ == 0 || kept == request_->kept());
+        uint32_t count = std::min(left, goes_on ? Room() - count_ : kFirstCallBlocks);
+        const Result<std::string_view> data =
+            kept ? std::string_view() : Read(extent, block, count);
+        if (!kept && (!data.ok() || data->empty())) {
+          if (!data.ok()) lack = data.status();
+          if (may_code || lack.code() != StatusCode::kDataLoss) return lack;
+          ++block;
+          continue;
+        }
+        if (Status s = goes_on ? OkStatus() : Send(); !s.ok()) return s;
+        if (!kept) count = static_cast<uint32_t>(data->size() / objects::kBlockDataBytes);
+        request_->set_kept(kept);
+        request_->mutable_data()->append(*data);
+        for (count_ += count; count > 0; --count) AddBlock(block++, request_->mutable_blocks());
+      }
+    }
+    request_->set_last(true);
+    ended_ = true;
+    const Status sent = Send();
+    return sent.code() == StatusCode::kDataLoss ? lack : sent;
+  }
+
+  uint32_t Room() const { return request_->number() == 0 ? kFirstCallBlocks : kCallBlocks; }
+
+  Result<std::string_view> Read(objects::ExtentId extent, uint32_t block, uint32_t most) {
+    if (first_) {
+      const Result<std::string_view> data = first_->Read(extent, block, most);
+      if (data.ok() ? !data->empty() : data.status().code() != StatusCode::kDataLoss) return data;
+    }
+    if (!trees_.get().ok()) return trees_.get().status();
+    if (!all_) all_.emplace(repository_, *trees_.get());
+    return all_->Read(extent, block, most);
+  }
+
+  // A member may still read the request after a timeout, so the next is a new one.
+  Status Send() {
+    const auto sent = std::exchange(request_, std::make_shared<blockspb::RefillRequest>());
+    const Status status = cluster_.Refill(line_, sent);
+    if (status.ok()) meter_.Pass(sent->data().size());
+    request_->set_filling(filling_);
+    request_->set_number(sent->number() + 1);
+    *request_->mutable_blocks() = NoBlocksOf({sent->blocks().extent(), sent->blocks().random()});
+    if (!sent->last()) request_->mutable_data()->reserve(kCallBlocks * objects::kBlockDataBytes);
+    count_ = 0;
+    return status;
+  }
+
+  Cluster& cluster_;
+  const Repository& repository_;
+  Meter& meter_;
+  const size_t line_;
+  const WindowTrees trees_;
+  std::optional<BlockReader> first_, all_;
+  // Of the current extent:
+  uint64_t filling_ = 0;
+  std::shared_ptr<blockspb::RefillRequest> request_;
+  uint32_t count_ = 0;  // its blocks
+  bool ended_ = false;
+};
+
 class Refilling {
  public:
-  Refilling(Cluster& cluster, const Repository& repository, uint64_t bytes_a_second)
-      : cluster_(cluster), repository_(repository), meter_(cluster, bytes_a_second) {}
+  Refilling(Cluster& cluster, const Repository& repository, const RefillOptions& options)
+      : cluster_(cluster),
+        options_(options),
+        meter_(cluster, options.bytes_a_second),
+        trees_(std::async(std::launch::deferred, ReadWindowTrees, std::cref(repository))) {
+    for (size_t line = 0; line < kTransferThreads; ++line)
+      lines_.emplace_back(cluster, repository, meter_, line, options.first, trees_);
+  }
 
   Result<uint64_t> Run() {
-    if (Status s = FindTrees(); !s.ok()) return s;
-    for (env::Time until = cluster_.Now() + kRefillPatience;;
-         cluster_.Pause(kBetweenRefillAttempts)) {
+    if (options_.first == nullptr && !trees_.get().ok()) return trees_.get().status();
+    const bool divides = team_.members.size() > 1;
+    if (divides && options_.share == RefillOptions::kOwnFirst) {
+      if (Status s = Pass(/*only_own=*/true); !s.ok()) return s;
+    }
+    for (env::Time until = cluster_.Now() + kRefillPatience;;) {
       pass_ = {};
-      if (Status s = Pass(); !s.ok()) return s;
+      if (Status s = Pass(divides && options_.share == RefillOptions::kOwn); !s.ok()) return s;
       // Only a pass that fills nothing proves that all is back.
       if (pass_.interrupted.ok() && pass_.filled == 0) break;
       if (pass_.filled > 0 || pass_.first_interrupted != stuck_at_)
         until = cluster_.Now() + kRefillPatience;
       stuck_at_ = pass_.first_interrupted;
       if (cluster_.Now() > until) return pass_.interrupted;
+      if (!pass_.interrupted.ok()) cluster_.Pause(kBetweenRefillAttempts);
     }
     if (pass_.lost.ok()) return meter_.bytes();
     return Status(StatusCode::kDataLoss,
@@ -54,30 +183,25 @@ class Refilling {
   }
 
  private:
-  Status FindTrees() {
-    const Result<Contents> contents = repository_.List();
-    if (!contents.ok()) return contents.status();
-    const Result<std::vector<Manifest>> all = repository_.ReadFinished(*contents);
-    if (!all.ok()) return all.status();
-    for (const Manifest& each : *all) {
-      if (trees_.empty() || trees_.back().root.blob != each.windows.root.blob)
-        trees_.push_back(each.windows);
-    }
-    if (!trees_.empty()) return OkStatus();
-    return repository_.Explain({StatusCode::kNotFound, "it has no backup that can be read"});
+  bool IsOwn(const blockspb::Blocks& extent) const {
+    const std::vector<std::string> near = team_.Near(extent);
+    // The disks were drawn with the extent's random number.
+    return near[Checksum(std::to_string(extent.extent())) % near.size()] == team_.self;
   }
 
-  Status Pass() {
+  Status Pass(bool only_own) {
     uint64_t from = 0;
     do {
       const Result<blockspb::ListReply> page = ListLacking(cluster_, from);
       if (!page.ok()) return page.status();
       total_bytes_ = page->named_bytes();
       for (const blockspb::Blocks& extent : page->extents()) {
-        if (Status s = open_.size() < kRefillingThreads ? OkStatus() : EndFirst(); !s.ok())
-          return s;
+        if (only_own && !IsOwn(extent)) continue;
+        if (Status s = open_.size() < lines_.size() ? OkStatus() : EndFirst(); !s.ok()) return s;
+        // Extents end in their order, so this line is free.
+        RefillLine* const line = &lines_[begun_++ % lines_.size()];
         open_.emplace_back(extent.extent(),
-                           std::async(std::launch::async, &Refilling::Fill, this, extent));
+                           std::async(std::launch::async, &RefillLine::Fill, line, extent));
       }
       from = page->next();
     } while (from != 0);
@@ -103,43 +227,13 @@ class Refilling {
     return Cluster::IsFinal(filled) ? OkStatus() : filled;
   }
 
-  Status Fill(const blockspb::Blocks& wanted) {
-    const objects::ExtentId extent{wanted.extent(), wanted.random()};
-    BlockReader reader(repository_, trees_);
-    blockspb::RefillRequest request;
-    request.set_filling(RandomNumber());
-    *request.mutable_blocks() = NoBlocksOf(extent);
-    Status lack = repository_.Explain({StatusCode::kDataLoss, "no backup has them"});
-    for (const uint32_t block : NumbersOf(wanted)) {
-      const Result<std::string_view> data = reader.Read(extent, block);
-      if (!data.ok()) lack = data.status();
-      if (lack.code() != StatusCode::kDataLoss) return lack;
-      if (!data.ok() || data->empty()) continue;
-      const bool full = request.data().size() == size_t{kCallBlocks} * objects::kBlockDataBytes;
-      if (Status s = full ? Send(&request) : OkStatus(); !s.ok()) return s;
-      AddBlock(block, request.mutable_blocks());
-      request.mutable_data()->append(*data);
-    }
-    request.set_last(true);
-    const Status sent = Send(&request);
-    return sent.code() == StatusCode::kDataLoss ? lack : sent;
-  }
-
-  Status Send(blockspb::RefillRequest* request) {
-    const Status sent =
-        cluster_.Call("/cairnpb.Blocks/Refill", request->SerializeAsString()).status();
-    if (sent.ok()) meter_.Pass(request->data().size());
-    request->set_number(request->number() + 1);
-    request->mutable_blocks()->clear_bounds();
-    request->clear_data();
-    return sent;
-  }
-
   Cluster& cluster_;
-  const Repository& repository_;
+  const RefillOptions& options_;
+  const Team team_ = cluster_.team();
   Meter meter_;
-  std::vector<Tree> trees_;  // the newest first
-  uint64_t total_bytes_ = 0, stuck_at_ = 0;
+  const WindowTrees trees_;
+  std::deque<RefillLine> lines_;
+  uint64_t begun_ = 0, total_bytes_ = 0, stuck_at_ = 0;
   struct {
     uint64_t filled = 0, first_interrupted = 0;
     Status lost, interrupted;
@@ -159,11 +253,12 @@ Result<uint64_t> FirstLacking(Cluster& cluster) {
   }
 }
 
-Result<uint64_t> Refill(Cluster& cluster, const Repository& repository, uint64_t bytes_a_second) {
+Result<uint64_t> Refill(Cluster& cluster, const Repository& repository,
+                        const RefillOptions& options) {
   // If the cluster does not answer yet, the refill waits for it.
   const auto plan = StoreFetcher(cluster, /*held=*/true).Plan();
   if (plan.ok() && !HasBytes(*plan)) return uint64_t{0};
-  return Refilling(cluster, repository, bytes_a_second).Run();
+  return Refilling(cluster, repository, options).Run();
 }
 
 }  // namespace cairn::backup

@@ -135,6 +135,7 @@ class Saving {
   // A cluster without any takes another's, because it may have been restored from that.
   Result<std::vector<BackupId>> ChooseBase(const Contents& contents, const Marks& marks) {
     base_ = made_;
+    forerunner_ = {};
     passed_full_.clear();
     std::vector<BackupId> sources;
     if (options_.full) return sources;
@@ -162,7 +163,10 @@ class Saving {
 
   bool BuildOn(const Manifest& earlier) {
     bool used = base_.windows.levels == 0 && earlier.windows.levels > 0;
-    if (used) base_.windows = earlier.windows;
+    if (used) {
+      base_.windows = earlier.windows;
+      forerunner_ = earlier;
+    }
     for (const SavedStore& store : earlier.stores) {
       if (base_.Find(store.name) != nullptr) continue;
       base_.stores.push_back(store);
@@ -173,9 +177,11 @@ class Saving {
 
   // The hold begins first, and the blocks are listed last. So they include all that the stores name.
   Status SaveAll() {
+    uint64_t last_extent = 0;
     if (HasBytes(plan_)) {
       const Result<blockspb::HoldReply> held = Hold(kLongestSilenceSeconds);
       holds_ = held.ok();
+      if (holds_) last_extent = held->last_extent();
       if (!holds_) cluster_.Report("objects and files cannot be saved: " + held.status().message());
       if (holds_ && held->has_object()) {
         return repository_.Explain(
@@ -190,11 +196,9 @@ class Saving {
     if (!holds_) return OkStatus();
     blocks_.emplace(cluster_, meter_, packs_, base_.windows,
                     [this](bool in_doubt) { return in_doubt ? Renew() : Tick(); });
-    const Result<Tree> windows = blocks_->Run();
-    if (!windows.ok()) return windows.status();
-    made_.windows = *windows;
-    made_.bytes += blocks_->bytes();
-    made_.missing_bytes = blocks_->missing_bytes();
+    const Result<WindowScope> scope = FindWindowScope(blobs_, forerunner_, made_, packs_.damaged);
+    if (!scope.ok()) return scope.status();
+    if (Status s = blocks_->Run(*scope, last_extent, &made_); !s.ok()) return s;
     return Renew();
   }
 
@@ -296,6 +300,7 @@ class Saving {
   std::vector<BackupId> passed_full_;  // this backup takes their place as the best base
   env::Time began_, renewed_, next_note_;
   bool holds_ = false, has_progress_ = false;
+  Manifest forerunner_;  // whose windows `base_` has
   std::optional<BlockSaver> blocks_;
 };
 

@@ -9,13 +9,15 @@
 #include "src/services/backup/repository/marks.h"
 #include "src/services/backup/transfer/refill.h"
 #include "src/services/backup/wiring/backup_flags.h"
+#include "src/services/backup/wiring/helper.h"
 #include "src/services/backup/wiring/member_job.h"
 #include "src/services/backup/wiring/scheduling.h"
 
 namespace cairn::backup {
 namespace {
 
-// The leader fetches the bytes. Other members step in if it makes no progress for this long.
+// Each member fetches its share of the bytes, and the leader then all that is left. The others step in
+// if it makes no progress for this long.
 constexpr env::Duration kLongestRefillStall = env::seconds(60);
 // What looks like a loss may be a disk that is away.
 constexpr env::Duration kRetryAfterLoss = env::seconds(300);
@@ -44,11 +46,14 @@ class Fetching {
     const env::Time now = cluster.Now();
     if (std::exchange(first_lacking_, *first) != *first) lacking_since_ = now;
     if (now < retry_at_) return outcome_;
-    if (!turn.leads && now - lacking_since_ < kLongestRefillStall) {
+    const bool takes_all = turn.leads || now - lacking_since_ >= kLongestRefillStall;
+    if (!takes_all && has_own_share_) {
       turn.pause = env::seconds(1);
       return OkStatus();
     }
-    outcome_ = Fetch(cluster);
+    outcome_ = Fetch(cluster, takes_all ? RefillOptions::kOwnFirst : RefillOptions::kOwn);
+    has_own_share_ = has_own_share_ || outcome_.ok();
+    if (outcome_.ok()) turn.pause = env::milliseconds(10);
     if (outcome_.code() == StatusCode::kDataLoss) retry_at_ = cluster.Now() + kRetryAfterLoss;
     return outcome_;
   }
@@ -66,10 +71,13 @@ class Fetching {
                             [&cluster] { return cluster.stops(); });
   }
 
-  Status Fetch(Cluster& cluster) const {
+  Status Fetch(Cluster& cluster, RefillOptions::Share share) const {
     const Result<RefillNote> note = ReadNote();
     const auto repository = note.ok() ? Open(*note, cluster) : note.status();
-    return repository.ok() ? Refill(cluster, **repository, 0).status() : repository.status();
+    if (!repository.ok()) return repository.status();
+    const Result<uint64_t> bytes = Refill(cluster, **repository, RefillOptions{.share = share});
+    if (bytes.ok() && *bytes > 0) log::Info("fetched bytes from the backup", {{"bytes", *bytes}});
+    return bytes.status();
   }
 
   Status Unpin(Cluster& cluster) const {
@@ -82,6 +90,7 @@ class Fetching {
   env::FileSystem& files_;
   const std::string note_;
   uint64_t first_lacking_ = 0;
+  bool has_own_share_ = false;
   env::Time lacking_since_, retry_at_;
   Status outcome_;
 };
@@ -97,15 +106,20 @@ class MemberBackups final : public frontend::Running {
  public:
   MemberBackups(const frontend::Process& process, config::BackupConfig config,
                 std::vector<std::string> values)
-      : values_(std::move(values)), fetching_(process), scheduling_(Scheduling::Make(process)) {
+      : values_(std::move(values)),
+        fetching_(process),
+        helper_(process),
+        scheduling_(Scheduling::Make(process)) {
     if (fetching_.IsNeeded())
       refill_.emplace(process, "fetch bytes from the backup",
                       std::bind_front(&Fetching::Pass, &fetching_));
+    helper_.Use(config);
     scheduling_->Use(std::move(config));
   }
 
   void Stop(env::Duration, env::Task done) override {
     if (refill_) refill_->Stop();
+    helper_.Stop();
     scheduling_->Stop();
     done();
   }
@@ -116,6 +130,7 @@ class MemberBackups final : public frontend::Running {
     values_ = std::move(wanted);
     Result<config::BackupConfig> config = config::ParseBackup(values);
     CHECK(config.ok(), "the process has checked the settings");
+    helper_.Use(*config);
     scheduling_->Use(*std::move(config));
   }
   void Describe(cairnpb::Vitals* vitals) const override {
@@ -125,12 +140,16 @@ class MemberBackups final : public frontend::Running {
   void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
     scheduling_->AddConsoleCalls(calls);
   }
-  void AddMetrics(frontend::MetricsText* page) const override { scheduling_->AddMetrics(page); }
+  void AddMetrics(frontend::MetricsText* page) const override {
+    scheduling_->AddMetrics(page);
+    helper_.AddMetrics(page);
+  }
 
  private:
   std::vector<std::string> values_;  // of the flags in force
   Fetching fetching_;
   std::optional<MemberJob> refill_;
+  Helper helper_;
   const std::unique_ptr<Scheduling> scheduling_;
 };
 

@@ -1,0 +1,53 @@
+// Helper: saves windows for the member that makes a scheduled backup. So their bytes go from the disks
+// next to this member into the repository. Use it on the main loop.
+//
+// It helps only if it finds that backup's announcement in the repository of its own schedule. So no
+// credentials travel, and members with folders of their own just refuse.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "src/env/routine.h"
+#include "src/services/backup/wiring/backup_flags.h"
+#include "src/services/backup/wiring/own_cluster.h"
+#include "src/services/common/metrics_text.h"
+
+namespace cairn::backup {
+
+class Helper {
+ public:
+  explicit Helper(const frontend::Process& process);
+  // Waits for its threads.
+  ~Helper();
+
+  void Use(const config::BackupConfig& config);
+  void Stop() { cluster_.Stop(); }
+  void AddMetrics(frontend::MetricsText* page) const;
+
+ private:
+  struct Errand;
+
+  void OnRequest(NodeId from, std::string_view payload);
+  env::Routine<> Serve(NodeId from, uint64_t tag, std::shared_ptr<Errand> errand);
+  Status Open(Errand& errand);
+  Status Save(Errand& errand);
+  void Reply(NodeId to, uint64_t tag, const blockspb::SaveReply& reply);
+
+  env::Executor& executor_;
+  env::FileSystem& files_;
+  member::HostView& host_;
+  OwnCluster cluster_;
+  std::shared_ptr<const config::BackupConfig> config_;
+  uint64_t errands_ = 0, saved_bytes_ = 0;
+  // These are the opener's.
+  uint64_t run_ = 0;
+  std::shared_ptr<const Repository> repository_;
+  // The first is the opener. They start with the first request.
+  std::vector<std::unique_ptr<env::Worker>> workers_;
+  env::RoutineSet<uint64_t> running_;
+};
+
+}  // namespace cairn::backup
