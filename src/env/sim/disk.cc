@@ -312,10 +312,30 @@ Status Disk::Sync(Inode& file) {
   return OkStatus();
 }
 
+Duration Disk::MoveArm(Time begin, Motion motion, const Inode* file, uint64_t offset,
+                       uint64_t bytes) {
+  if (!arm_) return Duration(0);
+  ArmCounts& counts = arm_->counts;
+  ++(motion == Motion::kRead    ? counts.reads
+     : motion == Motion::kWrite ? counts.writes
+                                : counts.syncs);
+  (motion == Motion::kRead ? counts.read_bytes : counts.written_bytes) += bytes;
+  const bool seeks = file == nullptr || file != arm_->file || offset != arm_->offset;
+  counts.seeks += seeks ? 1 : 0;
+  arm_->file = file;
+  arm_->offset = offset + bytes;
+  arm_->free_at =
+      std::max(arm_->free_at, begin) + (seeks ? arm_->kind.seek_time : Duration(0)) +
+      Duration(static_cast<int64_t>(bytes * 1'000'000'000 / arm_->kind.bytes_per_second));
+  return arm_->free_at - begin;
+}
+
 Duration Disk::SyncTime(Time begin) {
   const auto drawn = random_.Between(static_cast<uint64_t>(options_.sync_min.count()),
                                      static_cast<uint64_t>(options_.sync_max.count()));
-  const Duration time(static_cast<int64_t>(static_cast<double>(drawn) * faults_.sync_slowdown));
+  const Duration time =
+      Duration(static_cast<int64_t>(static_cast<double>(drawn) * faults_.sync_slowdown)) +
+      MoveArm(begin, Motion::kSync);
   return begin < faults_.hangs_until ? faults_.hangs_until - begin + time : time;
 }
 

@@ -23,6 +23,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -56,6 +57,18 @@ struct DiskOptions {
   double writeback_chance = 0.25;
 };
 
+// One arm, which serves reads, writes and syncs in the order of their arrival. Nothing is cached or
+// read ahead. A job seeks unless it begins where the last one ended, and a sync always does.
+struct HardDisk {
+  Duration seek_time = milliseconds(8);
+  uint64_t bytes_per_second = 200'000'000;
+};
+
+// What the arm of a hard disk has done.
+struct ArmCounts {
+  uint64_t reads = 0, read_bytes = 0, writes = 0, written_bytes = 0, syncs = 0, seeks = 0;
+};
+
 class Disk {
  public:
   Disk(Random random, DiskOptions options);
@@ -66,6 +79,10 @@ class Disk {
   DiskFaults& faults() { return faults_; }
   // The folders that MountOf takes for file systems of their own, besides "/".
   std::set<std::string>& mount_points() { return mount_points_; }
+
+  // From now on it is such a disk, and its counts begin anew.
+  void Spin(HardDisk kind = {}) { arm_ = Arm{kind}; }
+  const ArmCounts& arm_counts() const { return arm_.value().counts; }
 
   // Reduces the disk to what survives a power loss.
   void PowerLoss();
@@ -139,6 +156,19 @@ class Disk {
     std::string name;
   };
 
+  struct Arm {
+    HardDisk kind;
+    ArmCounts counts = {};
+    Time free_at = {};
+    const Inode* file = nullptr;  // where it stands
+    uint64_t offset = 0;
+  };
+  enum class Motion { kRead, kWrite, kSync };
+
+  // How long such a job takes on a hard disk, if it arrives at `begin`. On other disks: 0.
+  Duration MoveArm(Time begin, Motion motion, const Inode* file = nullptr, uint64_t offset = 0,
+                   uint64_t bytes = 0);
+
   Place Find(const std::string& path) const;
   InodePtr Lookup(const std::string& path) const;
 
@@ -174,6 +204,7 @@ class Disk {
   Random random_;
   DiskOptions options_;
   DiskFaults faults_;
+  std::optional<Arm> arm_;
   InodePtr root_;
   std::vector<Change> changes_;  // directory changes, oldest first
   std::set<std::string> locks_;

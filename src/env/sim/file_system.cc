@@ -44,6 +44,7 @@ class SimFile final : public BulkFile, public DirectReads {
     inode_->data.copy(into.data(), n, offset);
     if (direct_) ShowStale(offset, into.first(n));
     disk_.read_bytes_ += n;
+    if (!process_.inspecting()) MoveArm(Disk::Motion::kRead, offset, n);
     return n;
   }
 
@@ -59,6 +60,7 @@ class SimFile final : public BulkFile, public DirectReads {
       return Dead();
     }
     process_.Spend(disk_.options_.write_time);
+    MoveArm(Disk::Motion::kWrite, offset, bytes);
     const uint64_t old_size = inode_->data.size();
     Status written = disk_.WriteAt(*inode_, offset, pieces);
     if (sparse_ && inode_->data.size() > offset) Disk::AddHoles(*inode_, old_size, offset);
@@ -66,7 +68,7 @@ class SimFile final : public BulkFile, public DirectReads {
   }
 
   bool ReadCached(uint64_t offset, std::span<char> into) override {
-    if (!disk_.random_.Chance(0.5)) return false;
+    if (disk_.arm_ || !disk_.random_.Chance(0.5)) return false;
     const Result<size_t> read = ReadAt(offset, into);
     return read.ok() && *read == into.size();
   }
@@ -104,6 +106,10 @@ class SimFile final : public BulkFile, public DirectReads {
   bool WereDirect() const override { return direct_; }
 
  private:
+  void MoveArm(Disk::Motion motion, uint64_t offset, uint64_t bytes) {
+    process_.Spend(disk_.MoveArm(process_.Moment(), motion, inode_.get(), offset, bytes));
+  }
+
   // A direct read sees what a failed sync has left on the medium.
   void ShowStale(uint64_t offset, std::span<char> into) const {
     for (const auto& [sector, old] : inode_->stale) {
