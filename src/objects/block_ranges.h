@@ -17,6 +17,16 @@ inline void AppendRange(BlockRange range, std::vector<BlockRange>* to) {
   to->back().end = range.end;
 }
 
+// Whether they are such a set, within one extent.
+inline bool AreRangesInOrder(std::span<const BlockRange> ranges) {
+  uint32_t end = 0;
+  for (const BlockRange range : ranges) {
+    if (range.begin < end) return false;
+    end = range.end;
+  }
+  return end <= kExtentBlocks;
+}
+
 inline uint32_t CountBlocks(std::span<const BlockRange> ranges) {
   uint32_t count = 0;
   for (const BlockRange range : ranges) count += range.end - range.begin;
@@ -32,6 +42,19 @@ inline std::vector<BlockRange> CommonBlocks(std::span<const BlockRange> a,
     first = first.subspan(1);
   }
   return common;
+}
+
+inline std::vector<BlockRange> BlocksOfEither(std::span<const BlockRange> a,
+                                              std::span<const BlockRange> b) {
+  std::vector<BlockRange> either;
+  while (!a.empty() || !b.empty()) {
+    std::span<const BlockRange>& first =
+        b.empty() || (!a.empty() && a[0].begin < b[0].begin) ? a : b;
+    AppendRange({std::max(first[0].begin, either.empty() ? 0 : either.back().end), first[0].end},
+                &either);
+    first = first.subspan(1);
+  }
+  return either;
 }
 
 inline std::vector<BlockRange> BlocksWithout(std::span<const BlockRange> all,

@@ -134,7 +134,8 @@ std::string CodingLine(const Objects& objects) {
     line += " (" + (objects.scheme().empty() ? "no stripe fits" : objects.scheme()) + ")";
   if (objects.scheme().empty() && objects.coded_extents() == 0) return line;
   return line + ", " + Grouped(objects.coded_extents()) + " of " +
-         Counted(objects.extents(), "extent", "extents") + " coded";
+         Counted(objects.extents(), "extent", "extents") + " coded" +
+         (objects.dead_bytes() > 0 ? ", " + Size(objects.dead_bytes()) + " dead in stripes" : "");
 }
 
 void CheckObjects(const cairnpb::Report& report, Findings& found) {

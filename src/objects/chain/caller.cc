@@ -20,7 +20,8 @@ class Caller::Line final : private Channel::Handler {
   void Call(FrameType type, std::string_view fields, OnReply done, SharedBytes blocks) {
     if (calls_.empty()) silent_ticks_ = 0;
     if (++last_call_ == kPingCall) ++last_call_;
-    const bool pulls = type == FrameType::kPull || type == FrameType::kRebuild;
+    const bool pulls =
+        type == FrameType::kPull || type == FrameType::kRebuild || type == FrameType::kMake;
     const uint64_t deadline = pulls ? UINT64_MAX : ticks_ + kHungTicks;
     calls_.emplace(last_call_, Waiting{std::move(done), deadline, type == FrameType::kPropose});
     channel_.Send(type, last_call_, fields, std::move(blocks));

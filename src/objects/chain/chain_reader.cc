@@ -17,7 +17,7 @@ namespace cairn::objects {
 namespace {
 
 constexpr size_t kFreeDownloadBytes = 32 << 10;
-constexpr size_t kDownloadWindowBytes = 2 << 20;
+constexpr size_t kDownloadWindowBytes = 2 * BytesOf(kLargeStepBlocks);
 // These two matter for tiny slices.
 constexpr size_t kMaxReadsAhead = 64;
 constexpr size_t kMaxPartsOfRead = 1024;
@@ -208,7 +208,9 @@ class ChainReader::SliceDownload final : public Download {
     return std::clamp(Window() / 2, kFreeDownloadBytes, BytesOf(kMaxFrameBlocks));
   }
 
+  // It fills at least half the window at once, so that each disk gets its part as one large read.
   void ReadAhead() {
+    if (held_bytes_ > Window() / 2) return;
     const size_t step = Step();
     while (cursor_.slice < slices_.size() && reads_.size() < kMaxReadsAhead &&
            held_bytes_ + step <= Window()) {

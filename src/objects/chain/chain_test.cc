@@ -840,6 +840,7 @@ TEST_F(ChainTest, APullLeavesTimeForClientsAndEndsWithItsCopy) {
     EXPECT_EQ(Call<Status>(0, [&](auto done) { pull(generation, done); }), OkStatus());
     return world_->now() - began;
   };
+  Host(3).disk().Spin({.seek_time = env::microseconds(100)});
   const env::Duration alone = time_of(2);
   for (int i = 0; i < 4; ++i) {
     world_->RunFor(milliseconds(500));
@@ -847,7 +848,7 @@ TEST_F(ChainTest, APullLeavesTimeForClientsAndEndsWithItsCopy) {
   }
   EXPECT_LT(time_of(3), alone * 3 / 2);
   KeepBusy(3);
-  EXPECT_GT(time_of(4), alone * 2);
+  EXPECT_GT(time_of(4), alone * 3 / 2);
   manner.urgent = true;
   EXPECT_LT(time_of(5), alone * 3 / 2);
   const auto pull_and_delete = [&](auto done) {

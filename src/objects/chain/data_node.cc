@@ -34,7 +34,7 @@ class DataNode::Server {
       : port_(port),
         mail_(port.executor),
         disks_(port),
-        fetcher_(port, &disks_),
+        pull_parts_(port, disks_),
         reap_(port.executor, [this] { Reap(); }) {}
 
   ServedDisks& disks() { return disks_; }
@@ -61,7 +61,7 @@ class DataNode::Server {
   std::vector<Server*> all_;  // only their own loops may use the others
   ServedDisks disks_;
   std::multimap<DiskId, std::unique_ptr<DiskHost>> hosts_;
-  Fetcher fetcher_;
+  PullParts pull_parts_;
   InputServer inputs_{port_, disks_};
   Pullers pullers_;
   ServedOrders orders_{mail_, disks_, pullers_};
@@ -125,7 +125,8 @@ class DataNode::Server::Visitor final : private Channel::Handler {
     if (chain_) {
       return head.type == FrameType::kAppend && chain_->OnAppend(head, fields, std::move(blocks));
     }
-    if (!blocks.empty() && head.type != FrameType::kFillBlocks) return false;
+    if (!blocks.empty() && head.type != FrameType::kFillBlocks && head.type != FrameType::kPush)
+      return false;
     const Deed deed(Deed::kFrame, head.type);
     const Access access = Judge(head.type);
     if (!calls_ && head.type == FrameType::kOpen && access != Access::kNo)
@@ -329,7 +330,7 @@ void DataNode::Server::AddDisk(Disk& disk) {
 
 void DataNode::Server::Serve(std::unique_ptr<ServedDisk> disk) {
   ServedDisk& served = disks_.Add(std::move(disk));
-  pullers_[served.id()] = std::make_unique<Puller>(port_, served, fetcher_);
+  pullers_[served.id()] = std::make_unique<Puller>(pull_parts_, served);
 }
 
 void DataNode::Server::RemoveDisk(Disk& disk) {

@@ -20,23 +20,29 @@ constexpr env::Duration kLeastPatience = env::milliseconds(50);
 constexpr env::Duration kMostPatience = env::seconds(1);
 constexpr env::Duration kShunFor = env::seconds(2);
 constexpr uint32_t kSmallReadBlocks = 8;
+// Each read earns this many second ones.
+constexpr double kSpareReadsPerRead = 0.05;
+// A repair's read may first wait for the pacer.
+constexpr env::Duration kRepairReadHangsAfter = env::seconds(4);
 
 }  // namespace
 
 class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_this<FileFetch> {
  public:
   FileFetch(Fetcher& fetcher, std::shared_ptr<const Chain> chain, BlockRange blocks, OnBlocks done,
-            bool urgent)
+            bool urgent, bool is_live)
       : fetcher_(fetcher),
         port_(fetcher.port_),
         chain_(std::move(chain)),
         blocks_(blocks),
         yields_(fetcher.for_repair() && !urgent),
+        is_live_(is_live),
         done_(std::move(done)),
         timer_(port_.executor) {}
 
   void Begin() {
     began_ = port_.executor.Now();
+    fetcher_.spare_reads_ = std::min(fetcher_.spare_reads_ + kSpareReadsPerRead, kMostSpareReads);
     const std::vector<Place>& places = chain_->places;
     // A later file of a fragment may be of another stripe.
     const bool in_order = fetcher_.for_repair() || HasFragments(*chain_);
@@ -74,7 +80,7 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
         continue;
       }
       sources_[index].awaited = true;
-      if (asked_ < sources_.size()) return timer_.After(fetcher_.Patience(), [this] { AskNext(); });
+      if (asked_ < sources_.size()) return AwaitAnswer(port_.executor.Now());
     }
     if (std::ranges::none_of(sources_, &Source::awaited)) return timer_.Soon([this] { GiveUp(); });
     timer_.After(port_.options.give_up_after, [this] {
@@ -82,18 +88,28 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
     });
   }
 
+  void AwaitAnswer(env::Time asked) {
+    timer_.After(fetcher_.Patience(), [this, asked] {
+      const bool may = fetcher_.MayAskAnother(sources_[asked_ - 1].place->disk, asked, 1);
+      may ? AskNext() : AwaitAnswer(asked);
+    });
+  }
+
   Status Ask(size_t index) {
     const Place& place = *sources_[index].place;
     const CopyId copy{chain_->extent, place.generation};
-    auto done = [weak = weak_from_this(), index](Result<SharedBytes> bytes) {
-      if (const auto self = weak.lock()) self->OnAnswer(index, std::move(bytes));
-    };
+    auto done = fetcher_.lifetime_.Guard([weak = weak_from_this(), index, fetcher = &fetcher_,
+                                          from = place.disk,
+                                          asked = port_.executor.Now()](Result<SharedBytes> bytes) {
+      if (const auto self = weak.lock()) return self->OnAnswer(index, std::move(bytes));
+      if (bytes.ok()) fetcher->OnLateAnswer(from, asked);
+    });
     if (ServedDisk* disk = LocalDisk(place)) {
       return disk->Read(copy, blocks_, yields_, std::move(done));
     }
     fetcher_.caller_.Call(place.address, {place.disk, count() > kSmallReadBlocks}, FrameType::kRead,
                           EncodeFields(place.disk, copy, blocks_, yields_),
-                          [done = std::move(done)](Result<Caller::Reply> reply) {
+                          [done = std::move(done)](Result<Caller::Reply> reply) mutable {
                             if (!reply.ok()) return done(reply.status());
                             done(std::move(reply->blocks));
                           });
@@ -132,6 +148,7 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
   }
 
   void NoteDamage(const Place& place) {
+    if (!is_live_) return;
     ++port_.counters.damaged_reads;
     if (!fetcher_.for_repair())
       return fetcher_.on_damage_({chain_->extent, place.generation}, place.disk);
@@ -189,6 +206,7 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
   const std::shared_ptr<const Chain> chain_;
   const BlockRange blocks_;
   const bool yields_;  // to clients
+  const bool is_live_;
   OnBlocks done_;
   node::Timer timer_;
   env::Time began_;
@@ -211,9 +229,10 @@ Fetcher::Fetcher(Port& port, ServedDisks* local, Budget* memory, OnDamage on_dam
 Fetcher::Fetcher(Port& port, ServedDisks* local) : Fetcher(port, local, nullptr, nullptr) {}
 
 std::shared_ptr<Fetcher::Fetch> Fetcher::FromFiles(std::shared_ptr<const Chain> chain,
-                                                   BlockRange blocks, OnBlocks done, bool urgent) {
-  auto fetch =
-      std::make_shared<FileFetch>(*this, std::move(chain), blocks, std::move(done), urgent);
+                                                   BlockRange blocks, OnBlocks done, bool urgent,
+                                                   bool is_live) {
+  auto fetch = std::make_shared<FileFetch>(*this, std::move(chain), blocks, std::move(done), urgent,
+                                           is_live);
   fetch->Begin();
   return fetch;
 }
@@ -224,6 +243,22 @@ env::Duration Fetcher::Patience() const {
   return std::clamp(4 * usual_latency_, kLeastPatience, kMostPatience);
 }
 
+// If all disks are busy, second reads only make them slower. So those are rationed, unless the disk
+// seems to hang.
+bool Fetcher::MayAskAnother(DiskId disk, env::Time asked, uint32_t reads) {
+  const env::Duration waited = port_.executor.Now() - asked;
+  if (waited < Patience()) return false;
+  if (waited >= (for_repair() ? kRepairReadHangsAfter : kMostPatience)) return true;
+  if (spare_reads_ < reads) return IsShunned(disk);
+  spare_reads_ -= reads;
+  return true;
+}
+
+// A disk that was only busy for a moment would otherwise leave its reads to others for seconds.
+void Fetcher::OnLateAnswer(DiskId disk, env::Time asked) {
+  if (port_.executor.Now() - asked < 2 * Patience()) shunned_.erase(disk);
+}
+
 bool Fetcher::IsShunned(DiskId disk) {
   const auto shunned = shunned_.find(disk);
   if (shunned == shunned_.end()) return false;
@@ -232,6 +267,8 @@ bool Fetcher::IsShunned(DiskId disk) {
   return false;
 }
 
-void Fetcher::Shun(DiskId disk) { shunned_[disk] = port_.executor.Now() + kShunFor; }
+void Fetcher::Shun(DiskId disk) {
+  if (disk != DiskId()) shunned_[disk] = port_.executor.Now() + kShunFor;
+}
 
 }  // namespace cairn::objects

@@ -4,16 +4,19 @@
 #include <absl/container/flat_hash_map.h>
 #include <absl/functional/any_invocable.h>
 
+#include <map>
 #include <memory>
-#include <span>
+#include <vector>
 
 #include "src/base/bytes.h"
+#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/env/log_limit.h"
+#include "src/env/routine.h"
 #include "src/objects/chain/budget.h"
 #include "src/objects/chain/caller.h"
 #include "src/objects/chain/port.h"
-#include "src/objects/extent.h"
+#include "src/objects/stripe_layout.h"
 
 namespace cairn::objects {
 
@@ -26,10 +29,11 @@ class Fetcher {
   class Fetch {};
   // The file that a pull makes.
   struct Target {
-    uint32_t generation = 0;
-    std::span<const BlockRange> live = {};  // of the extent; used only inside the call
+    Fragment fragment = {};
+    std::shared_ptr<const Layout> layout = nullptr;  // of a fragment, and of all sources
     bool urgent = false;
   };
+  using Reading = env::Routine<Result<SharedBytes>>;
   using OnDamage = absl::AnyInvocable<void(CopyId, DiskId)>;
   // DataLoss: every copy has answered, and none has some block. Otherwise Unavailable.
   using OnBlocks = absl::AnyInvocable<void(Result<SharedBytes>)>;
@@ -44,22 +48,29 @@ class Fetcher {
   // also inside `done`, and before the fetcher is destroyed.
   std::shared_ptr<Fetch> Start(std::shared_ptr<const Chain> chain, BlockRange blocks,
                                OnBlocks done);
-  // The same for the blocks of that file. Those of a fragment must lie in one unit.
-  std::shared_ptr<Fetch> StartFor(const Target& target, std::shared_ptr<const Chain> chain,
-                                  BlockRange blocks, OnBlocks done);
+  // The same for the blocks of that file.
+  Reading Read(Target target, std::shared_ptr<const Chain> chain, BlockRange blocks);
 
  private:
   class FileFetch;
   class StripeFetch;
 
-  // All places have the same content: whole copies, or one fragment.
+  static constexpr double kMostSpareReads = 64;
+
+  std::shared_ptr<Fetch> StartFor(Target target, std::shared_ptr<const Chain> chain,
+                                  BlockRange blocks, OnBlocks done);
+  // All places have the same content: whole copies, or one fragment. Only a file that lacks blocks
+  // which are known to be live counts as damaged.
   std::shared_ptr<Fetch> FromFiles(std::shared_ptr<const Chain> chain, BlockRange blocks,
-                                   OnBlocks done, bool urgent);
+                                   OnBlocks done, bool urgent, bool is_live = true);
   bool for_repair() const { return on_damage_ == nullptr; }
   // How long a copy may take before the next one is asked too.
   env::Duration Patience() const;
+  // Whether that many further reads may begin now, because one from `disk` is slow. If so, they count.
+  bool MayAskAnother(DiskId disk, env::Time asked, uint32_t reads);
   bool IsShunned(DiskId disk);
   void Shun(DiskId disk);
+  void OnLateAnswer(DiskId disk, env::Time asked);
 
   Port& port_;
   ServedDisks* local_;
@@ -70,6 +81,13 @@ class Fetcher {
   env::Duration usual_latency_{0};
   // Disks that were slow or away, and until when they are asked last.
   absl::flat_hash_map<DiskId, env::Time> shunned_;
+  double spare_reads_ = kMostSpareReads;
+  std::map<CopyId, SharedBytes> covers_;  // of packed parity
+  Lifetime lifetime_;
 };
+
+// The blocks of the parts in a row, and then zeros, `count` in all.
+Fetcher::Reading JoinBlocks(std::vector<Fetcher::Reading> parts, uint32_t count,
+                            bool at_once = true);
 
 }  // namespace cairn::objects

@@ -8,7 +8,9 @@
 namespace cairn::objects {
 namespace {
 
-constexpr size_t kMaxFillings = 64, kMaxOpenFills = 8;
+constexpr size_t kMaxFillings = 64;
+// Each block of a pushed step may come by itself.
+constexpr size_t kMaxOpenFills = 2 * kLargeStepBlocks;
 // Two callers that took a copy from each other at once would never finish it.
 constexpr env::Duration kFillingYieldsAfter = env::seconds(10);
 constexpr env::Duration kFillingAbandonedAfter = env::seconds(60);
@@ -34,7 +36,7 @@ std::optional<FillCall> ParseFillCall(FrameType type, std::string_view fields, S
   return call;
 }
 
-Result<Filler::Filling*> Filler::FindOrBegin(const FillCall& call) {
+Result<Filler::Filling*> Filler::FindOrBegin(const FillCall& call, bool urgent) {
   const auto found = fillings_.find(call.copy);
   if (found != fillings_.end() && found->second.id == call.filling) return &found->second;
   if (call.number != 0 || call.step > FillCall::Step::kAppendLast) return FillingEnded();
@@ -48,13 +50,13 @@ Result<Filler::Filling*> Filler::FindOrBegin(const FillCall& call) {
   Filling& filling = fillings_.try_emplace(call.copy, executor_).first->second;
   filling.id = call.filling;
   filling.writer = disk_.Receive(
-      call.copy, /*urgent=*/true,
+      call.copy, urgent,
       [this, copy = call.copy](const Result<uint32_t>& end) { OnWritten(copy, end); });
   return &filling;
 }
 
-void Filler::Fill(const FillCall& call, Answer done) {
-  const Result<Filling*> found = FindOrBegin(call);
+void Filler::Fill(const FillCall& call, Answer done, bool urgent) {
+  const Result<Filling*> found = FindOrBegin(call, urgent);
   if (!found.ok()) return done(found.status());
   Filling& filling = **found;
   if (const Status failure = filling.failure; !failure.ok()) {

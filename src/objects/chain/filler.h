@@ -49,7 +49,8 @@ class Filler {
   Filler(env::Executor& executor, ServedDisk& disk) : executor_(executor), disk_(disk) {}
 
   // `done` may run inside this call. A few appends of one filling may be open at once.
-  void Fill(const FillCall& call, Answer done);
+  // `urgent` is as for ServedDisk::Receive.
+  void Fill(const FillCall& call, Answer done, bool urgent = true);
 
  private:
   struct Waiting {
@@ -71,7 +72,7 @@ class Filler {
     std::unique_ptr<CopyWriter> writer;
   };
 
-  Result<Filling*> FindOrBegin(const FillCall& call);
+  Result<Filling*> FindOrBegin(const FillCall& call, bool urgent);
   static void Append(const FillCall& call, Filling& filling);
   void OnWritten(CopyId copy, const Result<uint32_t>& end);
   static void Confirm(Filling& filling);

@@ -53,7 +53,10 @@ enum class FrameType : uint16_t {
   kInspect = 36,
   kPermit = 37,
   kReadInput = 38,   // the port's own
-  kFillBlocks = 43,  // likewise
+  kFillBlocks = 43,  // likewise, as are the next three
+  kExpect = 44,
+  kPush = 45,
+  kMake = 46,
   // The port's own. A node of 0.3.0 answers it with Unimplemented, and keeps the connection.
   kRebuild = 47,
   // Services take numbers from 48 on.

@@ -12,11 +12,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "src/base/status.h"
 #include "src/objects/chain/port.h"
-#include "src/objects/extent.h"
+#include "src/objects/stripe.h"
 
 namespace cairn::objects {
 
@@ -39,6 +41,34 @@ struct PullManner {
   bool urgent = false;   // it does not yield to clients
 };
 
+// New files of an extent: whole copies, fragments of a new stripe, or one of a stripe that exists.
+struct MakeOrder {
+  ExtentId extent;
+  std::vector<Place> to;  // the node of the first does the work
+  // Each block comes from whichever has a good one, so name damaged files too, last. One of them may
+  // be on a disk of `to`.
+  std::vector<Place> from;
+  std::vector<BlockRange> live;  // in order, without overlap
+  PullManner manner = {};
+  // The fragments are computed from the live blocks. Otherwise `from` has only files of their stripe.
+  bool encodes = false;
+  std::string cover = {};  // of the fragments, if their stripe is packed
+  uint64_t ticket = 0;     // the client sets it; see Puller::Expect
+};
+
+// Outside packed stripes, the sources say whether a fragment must be encoded.
+inline MakeOrder OrderOfOneFile(ExtentId extent, const Place& to, std::vector<Place> from,
+                                std::vector<BlockRange> live, PullManner manner) {
+  bool encodes = IsFragment(to.generation);
+  for (const Place& place : from) encodes = encodes && !IsFragment(place.generation);
+  return {extent, {to}, std::move(from), std::move(live), manner, encodes};
+}
+
+struct MakeOutcome {
+  Status status = {};
+  DiskId disk = {};  // that could not write, if that was the error
+};
+
 class NodeClient {
  public:
   template <class T>
@@ -59,17 +89,20 @@ class NodeClient {
                      Confirm done) = 0;
   // Deletes the copy of exactly this generation, and ends a pull into it. Ok if there is none.
   virtual void Delete(ExtentId extent, const Place& place, Confirm done) = 0;
-  // Makes the new copy `to`, with the blocks `live` (in order, without overlap). Each block comes
-  // from whichever of `from` has a good one, so name damaged copies too, last. One of them may be on
-  // the same disk. Ok: the copy is durable. DataLoss: all sources answer, and none has some block.
-  // ResourceExhausted: the disk is full. After an error, repeat the order or delete the copy.
+  // Ok: all files are durable. DataLoss: all sources answer, and none has some block.
+  // ResourceExhausted: a disk is full. Unimplemented: a node is too old for this order. After an error,
+  // repeat the order or delete the files. A file that exists stays as it is.
   //
-  // A copy that exists stays as it is. If `to` is a fragment, `from` has either whole copies or
-  // fragments of its stripe.
-  //
-  // It takes as long as it needs. A disk runs one pull at a time, and queues the others.
-  virtual void Pull(ExtentId extent, const Place& to, std::vector<Place> from,
-                    std::vector<BlockRange> live, PullManner manner, Confirm done) = 0;
+  // It takes as long as it needs. The first disk queues its orders, the urgent ones first.
+  virtual void Make(MakeOrder order, absl::AnyInvocable<void(MakeOutcome)> done) = 0;
+  // Nodes of 0.4.0 know only such orders, for one file outside packed stripes.
+  void Pull(ExtentId extent, const Place& to, std::vector<Place> from, std::vector<BlockRange> live,
+            PullManner manner, Confirm done) {
+    Make(OrderOfOneFile(extent, to, std::move(from), std::move(live), manner),
+         [then = std::move(done)](const MakeOutcome& made) mutable { then(made.status); });
+  }
+  // Unimplemented: the node of that disk knows no packed stripes.
+  virtual void CheckPacking(const Place& place, Confirm done) = 0;
   // Reads the blocks `live` (in order, without overlap) past the page cache, and gives those that
   // are wrong, unreadable or absent. A disk verifies one copy at a time, and queues the others.
   // A fragment's blocks count within its file. It also gives its fillers, with kExtentBlocks added.

@@ -1,79 +1,74 @@
-// Puller: makes new copies on one disk, one at a time, from the other copies of their extents.
+// Puller: the orders for new files that one disk has got. One at a time writes, so that a hard disk
+// need not seek between them. The next one meanwhile fetches its first steps.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
+#include <absl/functional/function_ref.h>
 
 #include <cstdint>
 #include <deque>
+#include <list>
+#include <map>
 #include <memory>
-#include <optional>
+#include <utility>
 #include <vector>
 
-#include "src/library/node/timer.h"
-#include "src/objects/chain/budget.h"
-#include "src/objects/chain/fetcher.h"
+#include "src/objects/chain/caller.h"
 #include "src/objects/chain/filler.h"
+#include "src/objects/chain/maker.h"
 #include "src/objects/chain/served_disk.h"
 
 namespace cairn::objects {
 
+class Puller;
+
+// What the pullers of one loop share. It outlives them.
+struct PullParts : MakerParts {
+  using MakerParts::MakerParts;
+
+  Caller caller{port};
+  std::map<DiskId, Puller*> pullers;
+};
+
+// No `done` may call this class. Each may run inside one of its calls.
 class Puller {
  public:
-  Puller(Port& port, ServedDisk& disk, Fetcher& fetcher)
-      : port_(port), disk_(disk), fetcher_(fetcher), hung_(port.executor) {}
+  using OnMade = absl::AnyInvocable<void(MakeOutcome)>;
 
-  // See NodeClient::Pull. A repeated order takes over from the earlier one, and the work goes on.
-  // `done` may run inside a call of this class, and must not call it.
+  Puller(PullParts& parts, ServedDisk& disk);
+  ~Puller();
+
+  // See NodeClient::Make. A repeated order takes over from the earlier one, and the work goes on.
+  void Make(MakeOrder order, OnMade done);
+  // The order of the frames Pull and Rebuild.
   void Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live, PullManner manner,
             Disk::OnStatus done);
+  // Another node will push this file, and show the ticket. It needs no other right for that.
+  void Expect(CopyId copy, uint64_t ticket);
+  void Push(const FillCall& call, Filler::Answer done);
   // It goes ahead of a pull into the same copy, whose sources lack blocks.
   void Fill(const FillCall& call, Filler::Answer done);
   void Abort(CopyId copy);
 
  private:
   struct Order {
-    CopyId copy;
-    std::shared_ptr<const Chain> sources;
-    std::vector<BlockRange> live;
-    std::deque<BlockRange> missing;  // not yet asked for
-    PullManner manner;
-    Disk::OnStatus done;
-  };
-  struct Step {
-    BlockRange blocks;
-    std::shared_ptr<Fetcher::Fetch> fetch = nullptr;
-    std::optional<Result<SharedBytes>> bytes = std::nullopt;
-  };
-  // The state of the first order.
-  struct Run {
-    std::unique_ptr<CopyWriter> writer;
-    uint32_t step_blocks = 0;
-    Budget::Loan memory;
-    std::deque<Step> fetching;
-    std::deque<uint32_t> unwritten;  // the ends of the appends
-    bool publishing = false;
+    std::unique_ptr<Maker> maker;
+    OnMade done;
   };
 
-  void Cancel(CopyId copy, const Status& why);
-  // An urgent order also hurries those that it waits for.
-  bool IsUrgent() const;
-  void Begin();
+  bool WasDeleted(CopyId copy) const;
+  void Cancel(absl::FunctionRef<bool(const MakeOrder&)> is_meant, const Status& why);
   void Advance();
-  void AppendFetched();
-  void Narrow();
-  void OnWritten(const Result<uint32_t>& end);
-  void Watch();
-  void End(const Status& outcome);
+  void Start(Maker& maker);
 
-  Port& port_;
+  PullParts& parts_;
   ServedDisk& disk_;
-  Fetcher& fetcher_;
-  std::deque<Order> orders_;
+  env::TurnTask advance_;
+  std::list<Order> orders_;
   // A former leader's order may come after its successor's Delete, and would leave a stray file.
   std::deque<CopyId> deleted_;
-  Filler filler_{port_.executor, disk_};
-  Run run_;
-  node::Timer hung_;
+  std::deque<std::pair<CopyId, uint64_t>> expected_;  // the newest first
+  Filler filler_{parts_.port.executor, disk_};
 };
 
 }  // namespace cairn::objects

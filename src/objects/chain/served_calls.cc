@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -14,17 +15,8 @@ namespace {
 constexpr size_t kMaxWaitingReads = 65536;
 constexpr size_t kMaxOrders = 4096;
 constexpr size_t kMaxHandedOn = 4096;
-constexpr size_t kMaxSources = 64;
 
 Status TooManyCalls() { return {StatusCode::kUnavailable, "the data node has too many calls"}; }
-
-bool AreInOrder(const std::vector<BlockRange>& ranges) {
-  uint32_t end = 0;
-  for (const BlockRange& range : ranges) {
-    if (range.begin < std::exchange(end, range.end)) return false;
-  }
-  return end <= kExtentBlocks;
-}
 
 }  // namespace
 
@@ -152,7 +144,10 @@ std::optional<size_t> ServedOrders::LoopOf(FrameType type, std::string_view fiel
     case FrameType::kPull:
     case FrameType::kRebuild:
     case FrameType::kFill:
-    case FrameType::kFillBlocks: {
+    case FrameType::kFillBlocks:
+    case FrameType::kExpect:
+    case FrameType::kPush:
+    case FrameType::kMake: {
       WireReader in(fields);
       in.U64();  // the disk
       const ExtentId extent{in.U64(), in.U64()};
@@ -199,10 +194,15 @@ bool ServedOrders::OnOrder(uint64_t call, FrameType type, std::string_view field
     case FrameType::kPull:
     case FrameType::kRebuild:
       return OnPull(call, type, fields);
+    case FrameType::kMake:
+      return OnMake(call, fields);
+    case FrameType::kExpect:
+      return OnExpect(call, fields);
     case FrameType::kVerify:
       return OnVerify(call, fields);
     case FrameType::kFill:
     case FrameType::kFillBlocks:
+    case FrameType::kPush:
       return OnFill(call, type, fields, std::move(blocks));
     default:
       return false;
@@ -301,12 +301,34 @@ bool ServedOrders::OnPull(uint64_t call, FrameType type, std::string_view fields
     return DecodeFields(fields, &id, &copy, &from, &live, &manner.partial, more...);
   };
   if (!(type == FrameType::kPull ? decode() : decode(&manner.urgent))) return false;
-  if (!AreInOrder(live) || from.size() > kMaxSources) {
-    Settle(call, {StatusCode::kInvalidArgument,
-                  "a pull has at most 64 sources, and its ranges are in order"});
-  } else if (ServedDisk* disk = Admit(call, id)) {
+  if (ServedDisk* disk = Admit(call, id))
     pullers_.at(disk->id())->Pull(copy, std::move(from), std::move(live), manner, Settler(call));
-  }
+  return true;
+}
+
+bool ServedOrders::OnMake(uint64_t call, std::string_view fields) {
+  DiskId id;
+  MakeOrder order;
+  if (!DecodeFields(fields, &id, &order) || order.to.empty() || order.to[0].disk != id)
+    return false;
+  ServedDisk* disk = Admit(call, id);
+  if (disk == nullptr) return true;
+  pullers_.at(disk->id())
+      ->Make(std::move(order), lifetime_.Guard([this, call](const MakeOutcome& made) {
+        Settle(call, OkStatus(), EncodeFields(made.status, made.disk));
+      }));
+  return true;
+}
+
+bool ServedOrders::OnExpect(uint64_t call, std::string_view fields) {
+  DiskId id;
+  CopyId copy;
+  uint64_t ticket = 0;
+  if (!DecodeFields(fields, &id, &copy, &ticket)) return false;
+  ServedDisk* disk = Admit(call, id);
+  if (disk == nullptr) return true;
+  pullers_.at(disk->id())->Expect(copy, ticket);
+  Settle(call, OkStatus());
   return true;
 }
 
@@ -315,7 +337,7 @@ bool ServedOrders::OnVerify(uint64_t call, std::string_view fields) {
   CopyId copy;
   std::vector<BlockRange> live;
   if (!DecodeFields(fields, &id, &copy, &live)) return false;
-  if (!AreInOrder(live)) {
+  if (!AreRangesInOrder(live)) {
     Settle(call, {StatusCode::kInvalidArgument, "the ranges are not in order"});
   } else if (HomeDisk* disk = AdmitAtHome(call, id)) {
     disk->Verify(copy, live, RangesSettler(call));
@@ -327,8 +349,9 @@ bool ServedOrders::OnFill(uint64_t call, FrameType type, std::string_view fields
                           SharedBytes blocks) {
   const std::optional<FillCall> fill = ParseFillCall(type, fields, std::move(blocks));
   if (!fill) return false;
+  const auto take = type == FrameType::kPush ? &Puller::Push : &Puller::Fill;
   if (ServedDisk* disk = Admit(call, fill->disk))
-    pullers_.at(disk->id())->Fill(*fill, RangesSettler(call));
+    std::invoke(take, *pullers_.at(disk->id()), *fill, RangesSettler(call));
   return true;
 }
 

@@ -57,6 +57,8 @@ class ServedOrders {
   bool OnPunch(uint64_t call, std::string_view fields);
   bool OnDelete(uint64_t call, std::string_view fields);
   bool OnPull(uint64_t call, FrameType type, std::string_view fields);
+  bool OnMake(uint64_t call, std::string_view fields);
+  bool OnExpect(uint64_t call, std::string_view fields);
   bool OnVerify(uint64_t call, std::string_view fields);
   bool OnFill(uint64_t call, FrameType type, std::string_view fields, SharedBytes blocks);
   // If the result is null, the call has been answered. Otherwise Settle must answer it.

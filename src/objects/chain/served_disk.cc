@@ -8,6 +8,7 @@
 
 #include "src/base/log.h"
 #include "src/objects/block_ranges.h"
+#include "src/objects/disk/blocks.h"
 
 namespace cairn::objects {
 namespace {
@@ -16,7 +17,6 @@ constexpr env::Duration kHangsAfter = env::seconds(3);
 // For any one job, whatever the others do. Deleting a large file may take seconds.
 constexpr env::Duration kJobHangsAfter = env::seconds(30);
 constexpr size_t kMaxVerifying = 256;
-constexpr uint32_t kVerifiedAtOnce = 256;  // blocks
 constexpr size_t kMaxReportedDamage = 1024;
 
 }  // namespace
@@ -40,7 +40,7 @@ bool HomeDisk::Backlog::Hangs(env::Time now) const {
 }
 
 ServedDisk::ServedDisk(Port& port, DiskId id, std::string path)
-    : port_(port), id_(id), path_(std::move(path)), read_memory_(port, 0), pull_memory_(port, 0) {
+    : port_(port), id_(id), path_(std::move(path)), read_memory_(port, 0) {
   for (auto& memory : append_memory_) memory = std::make_unique<Budget>(port, 0);
 }
 
@@ -66,8 +66,7 @@ DiskReport HomeDisk::Report() const {
 
 void ServedDisk::SetMemory(size_t bytes) {
   for (auto& memory : append_memory_) memory->SetLimit(bytes / 2 / kMaxChainLength);
-  pull_memory_.SetLimit(bytes / 16);
-  read_memory_.SetLimit(bytes / 2 - pull_memory_.limit());
+  read_memory_.SetLimit(bytes / 2);
 }
 
 Status HomeDisk::MayGrow(const Backlog& backlog) const {
@@ -128,56 +127,64 @@ void HomeDisk::OnProgress(CopyId copy, const Result<uint32_t>& end) {
   appender->OnDiskFailed(end.status());
 }
 
-// While clients use the disk, it passes on one append at a time.
+// It passes all waiting appends on as one step, when the last one has ended and the pacer allows it.
 class HomeDisk::PacedWriter final : public CopyWriter {
  public:
   PacedWriter(HomeDisk& disk, CopyId copy, OnProgress progress)
       : disk_(disk),
-        progress_(std::move(progress)),
+        progress_(std::make_shared<OnProgress>(std::move(progress))),
         writer_(disk.disk_.Receive(copy,
                                    [this](Result<uint32_t> end) { OnWritten(std::move(end)); })) {}
 
   void Append(uint32_t first, SharedBytes blocks) override {
+    unbooked_ += BlocksIn(blocks.size());
     waiting_.emplace_back(first, std::move(blocks));
-    Advance();
+    advance_.Request();
   }
   void Publish() override {
     publishes_ = true;
-    Advance();
+    advance_.Request();
   }
 
  private:
   void Advance() {
-    while (!pausing_ && !waiting_.empty() && (!began_ || !disk_.pacer_.in_demand())) {
-      pausing_ = true;
-      disk_.AfterPause(lifetime_.Guard([this] { PassOne(); }));
+    if (busy_) return;
+    if (waiting_.empty()) {
+      if (std::exchange(publishes_, false)) writer_->Publish();
+      return;
     }
-    if (waiting_.empty() && std::exchange(publishes_, false)) writer_->Publish();
+    busy_ = true;
+    disk_.RunAt(disk_.pacer_.Book(std::exchange(unbooked_, 0)),
+                lifetime_.Guard([this] { Pass(); }));
   }
-  void PassOne() {
-    pausing_ = false;
-    auto [first, blocks] = std::move(waiting_.front());
-    waiting_.pop_front();
-    if (!began_) began_ = disk_.port_.executor.Now();
-    passed_ = first + BlocksIn(blocks.size());
-    writer_->Append(first, std::move(blocks));
-    Advance();
+  void Pass() {
+    (void)disk_.pacer_.Book(std::exchange(unbooked_, 0));
+    began_ = disk_.port_.executor.Now();
+    for (auto& [first, blocks] : std::exchange(waiting_, {})) {
+      passed_blocks_ += BlocksIn(blocks.size());
+      writer_->Append(first, std::move(blocks));
+    }
   }
+  // The callback may destroy this object.
   void OnWritten(Result<uint32_t> end) {
-    if (end.ok() && began_ && *end >= passed_) {
-      disk_.pacer_.Charge(*std::exchange(began_, std::nullopt));
-      Advance();
+    if (end.ok() && passed_blocks_ > 0) {
+      disk_.pacer_.Charge(began_, std::exchange(passed_blocks_, 0));
+      busy_ = false;
+      advance_.Request();
     }
-    progress_(std::move(end));
+    const std::shared_ptr<OnProgress> progress = progress_;
+    (*progress)(std::move(end));
   }
 
   HomeDisk& disk_;
-  OnProgress progress_;
+  const std::shared_ptr<OnProgress> progress_;
   const std::unique_ptr<CopyWriter> writer_;
-  std::deque<std::pair<uint32_t, SharedBytes>> waiting_;
-  std::optional<env::Time> began_;  // set while the disk has appends
-  uint32_t passed_ = 0;             // their end
-  bool pausing_ = false, publishes_ = false;
+  std::vector<std::pair<uint32_t, SharedBytes>> waiting_;
+  uint32_t unbooked_ = 0, passed_blocks_ = 0;
+  env::Time began_;
+  bool busy_ = false;  // a step waits, or is being written
+  bool publishes_ = false;
+  env::TurnTask advance_{disk_.port_.executor, [this] { Advance(); }};
   Lifetime lifetime_;
 };
 
@@ -191,7 +198,14 @@ Status HomeDisk::Read(CopyId copy, BlockRange blocks, bool for_repair,
                       absl::AnyInvocable<void(Result<SharedBytes>)> done) {
   if (Status status = MayGrow(reads_); !status.ok()) return status;
   if (for_repair) {
-    AfterPause([this, copy, blocks, done = std::move(done)]() mutable {
+    const env::Time begin = pacer_.Book(blocks.end - blocks.begin);
+    if (copy == paced_.copy && blocks.begin == paced_.blocks.end &&
+        blocks.end - paced_.blocks.begin <= kLargeStepBlocks) {
+      paced_.blocks.end = blocks.end;
+    } else {
+      paced_ = {copy, blocks, begin};
+    }
+    RunAt(paced_.begin, [this, copy, blocks, done = std::move(done)]() mutable {
       BeginRead(copy, blocks, /*for_repair=*/true, std::move(done));
     });
   } else {
@@ -200,10 +214,9 @@ Status HomeDisk::Read(CopyId copy, BlockRange blocks, bool for_repair,
   return OkStatus();
 }
 
-void HomeDisk::AfterPause(env::Task step) {
-  const env::Duration pause = pacer_.Pause();
-  if (pause == env::Duration(0)) return step();
-  port_.executor.Schedule(port_.executor.Now() + pause, lifetime_.Guard(std::move(step)));
+void HomeDisk::RunAt(env::Time time, env::Task step) {
+  if (time <= port_.executor.Now()) return step();
+  port_.executor.Schedule(time, lifetime_.Guard(std::move(step)));
 }
 
 void HomeDisk::BeginRead(CopyId copy, BlockRange blocks, bool for_repair,
@@ -215,7 +228,7 @@ void HomeDisk::BeginRead(CopyId copy, BlockRange blocks, bool for_repair,
   auto finish = [this, count, began, for_repair,
                  done = std::move(done)](Result<SharedBytes> bytes) mutable {
     reads_.Finish(count, port_.executor.Now());
-    for_repair ? pacer_.Charge(began) : pacer_.EndClient(count);
+    for_repair ? pacer_.Charge(began, count) : pacer_.EndClientRead(began, count);
     done(std::move(bytes));
   };
   disk_.Read(copy, blocks, lifetime_.Guard(std::move(finish)));
@@ -228,27 +241,32 @@ void HomeDisk::Verify(CopyId copy, const std::vector<BlockRange>& live,
     return done(Status(StatusCode::kUnavailable, "too many copies wait to be verified"));
   }
   verifying_.push_back({copy, {live.begin(), live.end()}, {}, std::move(done)});
-  if (verifying_.size() == 1) AfterPause([this] { VerifySome(); });
+  if (verifying_.size() == 1) VerifySome();
 }
 
 void HomeDisk::VerifySome() {
   Verifying& first = verifying_.front();
   std::vector<BlockRange> step;
   uint32_t count = 0;
-  while (count < kVerifiedAtOnce && !first.unread.empty()) {
+  while (count < kLargeStepBlocks && !first.unread.empty()) {
     BlockRange& rest = first.unread.front();
-    const uint32_t taken = std::min(rest.end - rest.begin, kVerifiedAtOnce - count);
+    const uint32_t taken = std::min(rest.end - rest.begin, kLargeStepBlocks - count);
     AppendRange({rest.begin, rest.begin + taken}, &step);
     count += taken;
     rest.begin += taken;
     if (rest.begin == rest.end) first.unread.pop_front();
   }
+  RunAt(pacer_.Book(count), [this, blocks = std::move(step)] { BeginVerify(blocks); });
+}
+
+void HomeDisk::BeginVerify(std::vector<BlockRange> step) {
   const env::Time began = port_.executor.Now();
+  const uint32_t count = CountBlocks(step);
   reads_.Add(count, began);
-  disk_.Verify(first.copy, std::move(step),
+  disk_.Verify(verifying_.front().copy, std::move(step),
                lifetime_.Guard([this, count, began](const Result<std::vector<BlockRange>>& bad) {
                  reads_.Finish(count, port_.executor.Now());
-                 pacer_.Charge(began);
+                 pacer_.Charge(began, count);
                  port_.counters.verified_bytes += BytesOf(count);
                  OnVerified(bad);
                }));
@@ -263,7 +281,7 @@ void HomeDisk::OnVerified(const Result<std::vector<BlockRange>>& bad) {
     bad.ok() ? first.done(std::move(first.bad)) : first.done(bad);
     verifying_.pop_front();
   }
-  if (!verifying_.empty()) AfterPause([this] { VerifySome(); });
+  if (!verifying_.empty()) VerifySome();
 }
 
 ServedDisk& ServedDisks::Add(std::unique_ptr<ServedDisk> disk) {

@@ -49,8 +49,6 @@ class ServedDisk {
   // `followers`: how many disks come after this one in the chain.
   Budget& append_memory(size_t followers) { return *append_memory_[followers]; }
   Budget& read_memory() { return read_memory_; }
-  // A pull waits for the reads of other nodes, so it must not hold what theirs need.
-  Budget& pull_memory() { return pull_memory_; }
 
   // This and Read refuse a disk that hangs or lags far behind, because memory would pile up in its
   // queue. The refusal may also come as an event.
@@ -81,7 +79,6 @@ class ServedDisk {
   const std::string path_;
   std::array<std::unique_ptr<Budget>, kMaxChainLength> append_memory_;
   Budget read_memory_;
-  Budget pull_memory_;
 };
 
 // The disk on the loop that has it. All other loops use it through this one (guest_disk.h).
@@ -136,11 +133,19 @@ class HomeDisk final : public ServedDisk {
     NodeClient::Answer<std::vector<BlockRange>> done;
   };
 
-  // Runs `step` once background work may go on, perhaps at once.
-  void AfterPause(env::Task step);
+  // The last reads for a repair that follow each other in one file. They wait together.
+  struct PacedReads {
+    CopyId copy;
+    BlockRange blocks;
+    env::Time begin;
+  };
+
+  // Perhaps at once.
+  void RunAt(env::Time time, env::Task step);
   void BeginRead(CopyId copy, BlockRange blocks, bool for_repair,
                  absl::AnyInvocable<void(Result<SharedBytes>)> done);
   void VerifySome();
+  void BeginVerify(std::vector<BlockRange> step);
   void OnVerified(const Result<std::vector<BlockRange>>& bad);
   void OnProgress(CopyId copy, const Result<uint32_t>& end);
   Status MayGrow(const Backlog& backlog) const;
@@ -153,6 +158,7 @@ class HomeDisk final : public ServedDisk {
   uint64_t syncs_ = 0;
   std::deque<Verifying> verifying_;
   Pacer pacer_{port_};
+  PacedReads paced_;
   Lifetime lifetime_;
 };
 

@@ -8,7 +8,6 @@
 #include <set>
 #include <utility>
 
-#include "src/env/routine.h"
 #include "src/library/node/timer.h"
 #include "src/objects/chain/fetcher.h"
 #include "src/objects/disk/blocks.h"
@@ -18,77 +17,40 @@ namespace cairn::objects {
 
 class Fetcher::StripeFetch final : public Fetch {
  public:
-  using Reading = env::Routine<Result<SharedBytes>>;
-
-  StripeFetch(Fetcher& fetcher, std::shared_ptr<const Chain> chain, bool urgent)
+  StripeFetch(Fetcher& fetcher, Target target, std::shared_ptr<const Chain> chain)
       : fetcher_(fetcher),
+        target_(std::move(target)),
         chain_(std::move(chain)),
-        urgent_(urgent),
         soon_(fetcher.port_.executor) {}
 
-  void Run(Reading reading, OnBlocks done) {
+  void Run(BlockRange blocks, OnBlocks done) {
     done_ = std::move(done);
-    reading_.emplace(std::move(reading)).Start([this] {
+    reading_.emplace(Get(blocks)).Start([this] {
       began_ ? Finish() : soon_.Soon([this] { Finish(); });
     });
     began_ = true;
   }
 
-  // The blocks of a fragment, or of the extent. Each file may lack others, so a failed range is halved.
-  Reading Get(Fragment wanted, BlockRange blocks) {
-    uint32_t middle = EndOfUnit(blocks.begin);
-    const bool in_one_unit = middle >= blocks.end;
-    if (in_one_unit) {
-      const Reading attempt = wanted.scheme.coded() ? FromScheme(wanted, blocks) : FromAny(blocks);
-      Result<SharedBytes> bytes = co_await attempt;
-      middle = std::midpoint(blocks.begin, blocks.end);
-      if (bytes.ok() || middle == blocks.begin) co_return bytes;
-    }
-    Reading first = Get(wanted, {blocks.begin, middle}), second = Get(wanted, {middle, blocks.end});
-    if (!in_one_unit) second.Start();
-    const Result<SharedBytes> head = co_await first;
-    if (!head.ok()) co_return head;
-    const Result<SharedBytes> tail = co_await second;
-    if (!tail.ok()) co_return tail;
-    BlockBuffer both = AllocateBlocks(blocks.end - blocks.begin);
-    absl::c_copy(tail->view(), absl::c_copy(head->view(), both.memory.data()));
-    co_return std::move(both.bytes);
-  }
-
-  // Makes blocks of a fragment from whole copies.
-  Reading Encode(Fragment wanted, BlockRange columns, std::span<const BlockRange> live) {
-    std::map<uint32_t, Reading> units;
-    for (uint32_t index = 0; index < wanted.scheme.data; ++index) {
-      if (!wanted.is_parity() && index != wanted.index) continue;
-      const uint32_t first = wanted.scheme.BlockAt(index, columns.begin);
-      const BlockRange blocks{first, first + columns.end - columns.begin};
-      units.try_emplace(index, WithFillers(blocks, CommonBlocks({&blocks, 1}, live)))
-          .first->second.Start();
-    }
-    std::map<uint32_t, SharedBytes> data;
-    for (const auto& unit : units) {
-      Result<SharedBytes> bytes = co_await unit.second;
-      if (!bytes.ok() || !wanted.is_parity()) co_return bytes;
-      data[unit.first] = *std::move(bytes);
-    }
-    co_return ComputeFragment(chain_->extent, wanted, columns.begin, data);
-  }
-
  private:
   static constexpr env::Duration kAskAgainWithin = env::milliseconds(2500);
+  static constexpr size_t kMaxKnownCovers = 1024;
 
-  // The files with the same content.
-  struct Source {
-    uint32_t index = 0;
-    std::vector<Place> places = {};
-    std::shared_ptr<Fetch> fetch = nullptr;  // while it is awaited
+  // One way to get some blocks.
+  struct Attempt {
+    uint32_t key;
+    DiskId disk;     // that it waits for, if that is only one
+    uint32_t reads;  // that it causes
+    Reading reading;
+    int rank = 0;
+    env::Time began = {};
     bool slow = false;
-    bool asked_again = false;
-    Budget::Loan memory = {};
   };
+  using Attempts = std::vector<Attempt>;
+  using Given = std::map<uint32_t, SharedBytes>;  // by key
 
   // It may destroy this object.
   void Finish() { std::exchange(done_, nullptr)(reading_->result()); }
+  env::Time now() const { return fetcher_.port_.executor.Now(); }
 
   Status Failure() const {
     if (!silence_.ok()) return silence_;
@@ -97,20 +59,32 @@ class Fetcher::StripeFetch final : public Fetch {
                                        " have some of its blocks"};
   }
 
-  Reading WithFillers(BlockRange blocks, std::vector<BlockRange> live) {
-    std::vector<env::Future<Result<SharedBytes>>> answers(live.size());
-    std::vector<std::shared_ptr<Fetch>> fetches(live.size());
-    for (size_t i = 0; i < live.size(); ++i)
-      fetches[i] = fetcher_.FromFiles(chain_, live[i], answers[i].Setter(), urgent_);
-    if (!live.empty() && live[0] == blocks) co_return co_await answers[0];
-    BlockBuffer buffer = AllocateBlocks(blocks.end - blocks.begin);
-    MakeFillers(chain_->extent, blocks.begin, buffer.memory);
-    for (size_t i = 0; i < live.size(); ++i) {
-      const Result<SharedBytes> bytes = co_await answers[i];
-      if (!bytes.ok()) co_return bytes;
-      absl::c_copy(bytes->view(), &buffer.memory[BytesOf(live[i].begin - blocks.begin)]);
+  std::vector<Place> PlacesOf(Fragment fragment) const {
+    std::vector<Place> places;
+    for (const Place& place : chain_->places) {
+      if (Fragment::Of(place.generation) == fragment && !silent_.contains(place.disk))
+        places.push_back(place);
     }
-    co_return std::move(buffer.bytes);
+    return places;
+  }
+
+  // Each file may lack other blocks, so a failed range is halved.
+  Reading Get(BlockRange blocks) {
+    uint32_t middle = EndOfUnit(blocks.begin);
+    if (middle >= blocks.end) {
+      const Reading attempt =
+          target_.fragment.scheme.coded() ? FromScheme(target_.fragment, blocks) : FromAny(blocks);
+      Result<SharedBytes> bytes = co_await attempt;
+      middle = std::midpoint(blocks.begin, blocks.end);
+      if (bytes.ok() || middle == blocks.begin) co_return bytes;
+    }
+    std::vector<Reading> halves;
+    halves.push_back(Get({blocks.begin, middle}));
+    halves.push_back(Get({middle, blocks.end}));
+    // After a failure, the second half waits. It is useless if the first has a lost block.
+    const bool at_once = EndOfUnit(blocks.begin) < blocks.end;
+    const Reading both = JoinBlocks(std::move(halves), blocks.end - blocks.begin, at_once);
+    co_return co_await both;
   }
 
   // Blocks of one unit. Around a conversion or a restore, there are both copies and fragments.
@@ -121,99 +95,201 @@ class Fetcher::StripeFetch final : public Fetch {
       if (absl::c_linear_search(tried, scheme)) continue;
       tried.push_back(scheme);
       const Fragment wanted{scheme, scheme.IndexOf(blocks.begin)};
-      const BlockRange columns{scheme.ColumnOf(blocks.begin), scheme.ColumnOf(blocks.end - 1) + 1};
-      Result<SharedBytes> bytes = co_await FromScheme(wanted, columns);
+      const BlockRange own{scheme.ColumnOf(blocks.begin), scheme.ColumnOf(blocks.end - 1) + 1};
+      Result<SharedBytes> bytes = co_await FromScheme(wanted, own);
       if (bytes.ok() && !HasFiller(chain_->extent, blocks.begin, bytes->view())) co_return bytes;
     }
     co_return Failure();
   }
 
-  // In the order in which they are asked.
-  std::vector<Source> SourcesOf(Fragment wanted) {
-    std::vector<Source> sources;
-    for (const Place& place : chain_->places) {
-      const Fragment fragment = Fragment::Of(place.generation);
-      if (fragment.scheme != wanted.scheme || silent_.contains(place.disk)) continue;
-      const auto same = std::ranges::find(sources, fragment.index, &Source::index);
-      (same != sources.end() ? *same : sources.emplace_back(Source{fragment.index}))
-          .places.push_back(place);
-    }
-    const auto rank = [&](const Source& source) {
-      return std::pair(fetcher_.IsShunned(source.places[0].disk), source.index != wanted.index);
-    };
-    absl::c_stable_sort(sources,
-                        [&](const Source& a, const Source& b) { return rank(a) < rank(b); });
-    return sources;
+  // Asks the wanted fragment. If that is bad, slow or away, any k others will do.
+  Reading FromScheme(Fragment wanted, BlockRange blocks) {
+    Attempts ways;
+    if (const std::vector<Place> own = PlacesOf(wanted); !own.empty())
+      ways.push_back({0, own[0].disk, 1, FromPlaces(own, blocks, /*is_live=*/true)});
+    if (wanted.scheme.coded()) ways.push_back({1, {}, wanted.scheme.data, Decode(wanted, blocks)});
+    const env::Routine<Given> gathering = Gather(std::move(ways), 1);
+    const Given given = co_await gathering;
+    if (given.empty()) co_return Failure();
+    co_return given.begin()->second;
   }
 
-  // Asks the wanted fragment. If that is bad, slow or away, any k others will do.
-  Reading FromScheme(Fragment wanted, BlockRange columns) {
-    std::vector<Source> sources = SourcesOf(wanted);
-    std::map<uint32_t, SharedBytes> given;
+  // Around a packing or a restore, the files of parity may have different layouts.
+  Reading Decode(Fragment wanted, BlockRange blocks) {
+    const SharedBytes unchecked;
+    if (wanted == target_.fragment)
+      co_return co_await DecodeBy(*target_.layout, unchecked, wanted.index, blocks);
+    std::vector<Place> packed;
+    for (uint32_t index = wanted.scheme.data; index < wanted.scheme.width(); ++index)
+      absl::c_copy(PlacesOf({wanted.scheme, index, true}), std::back_inserter(packed));
+    for (std::vector<SharedBytes> tried; !packed.empty();) {
+      Attempts covers;
+      for (const Place& place : packed)
+        covers.push_back({static_cast<uint32_t>(covers.size()), place.disk, 1, CoverOf(place)});
+      const env::Routine<Given> gathering = Gather(std::move(covers), 1);
+      const Given given = co_await gathering;
+      if (given.empty()) break;
+      packed.erase(packed.begin() + given.begin()->first);
+      const SharedBytes cover = given.begin()->second;
+      const std::optional<std::vector<BlockRange>> covered = DecodeCover(cover.view());
+      if (!covered || absl::c_linear_search(tried, cover)) continue;
+      tried.push_back(cover);
+      const Layout layout(wanted.scheme, *covered);
+      Result<SharedBytes> bytes = co_await DecodeBy(layout, cover, wanted.index, blocks);
+      if (bytes.ok()) co_return bytes;
+    }
+    const Layout plain(wanted.scheme);
+    co_return co_await DecodeBy(plain, unchecked, wanted.index, blocks);
+  }
+
+  // Unless `cover` is empty, only parity that names it is used.
+  Reading DecodeBy(const Layout& layout, const SharedBytes& cover, uint32_t wanted,
+                   BlockRange blocks) {
+    const uint32_t count = blocks.end - blocks.begin, k = layout.scheme().data;
+    const std::vector<BlockRange> columns = layout.ColumnsAt(wanted, {&blocks, 1});
+    if (CountBlocks(columns) != count) co_return Failure();
+    Attempts others;
+    for (uint32_t index = 0; index < layout.scheme().width(); ++index) {
+      if (index == wanted) continue;
+      const std::vector<Place> places = PlacesOf(layout.FragmentAt(index));
+      if (layout.Length(index) <= columns[0].begin) {
+        others.push_back({index, {}, 0, JoinBlocks({}, count)});
+      } else if (!places.empty()) {
+        others.push_back({index, places[0].disk, 1, Columns(layout, cover, index, columns[0])});
+      }
+    }
+    if (others.size() < k) co_return Failure();
+    Budget::Loan memory;
+    if (fetcher_.memory_ != nullptr) memory = fetcher_.memory_->Take(BytesOf(count) * k);
+    const env::Routine<Given> gathering = Gather(std::move(others), k);
+    const Given given = co_await gathering;
+    if (given.size() < k) co_return Failure();
+    co_return ComputeFragment(chain_->extent, layout.FragmentAt(wanted), blocks.begin, given);
+  }
+
+  // What another fragment has in these columns.
+  Reading Columns(const Layout& layout, const SharedBytes& cover, uint32_t index,
+                  BlockRange columns) {
+    const Fragment fragment = layout.FragmentAt(index);
+    const std::vector<Place> all_places = PlacesOf(fragment);
+    std::vector<Place> places;
+    for (const Place& place : all_places) {
+      Result<SharedBytes> own = cover;
+      if (fragment.packed && !cover.empty()) own = co_await CoverOf(place);
+      if (own.ok() && *own == cover) places.push_back(place);
+    }
+    if (places.empty()) co_return Failure();
+    // A reader's places may be older than a packing, which has freed the dead blocks of the data.
+    const bool is_live = fragment.is_parity() || fetcher_.for_repair();
+    std::vector<Reading> parts;
+    for (const BlockRange blocks : layout.BlocksAt(index, {&columns, 1}))
+      parts.push_back(FromPlaces(places, blocks, is_live));
+    const Reading all = JoinBlocks(std::move(parts), columns.end - columns.begin);
+    co_return co_await all;
+  }
+
+  // NOLINTBEGIN(performance-unnecessary-value-param): these routines outlast their arguments
+  Reading CoverOf(Place place) {
+    const CopyId file{chain_->extent, place.generation};
+    if (const auto known = fetcher_.covers_.find(file); known != fetcher_.covers_.end())
+      co_return known->second;
+    const Reading reading = FromPlaces({place}, {0, 1}, /*is_live=*/true);
+    const Result<SharedBytes> block = co_await reading;
+    if (!block.ok()) co_return block;
+    if (fetcher_.covers_.size() >= kMaxKnownCovers) fetcher_.covers_.clear();
+    co_return fetcher_.covers_[file] = SharedBytes::Copy(CoverIn(block->view()));
+  }
+
+  // The files have the same content.
+  Reading FromPlaces(std::vector<Place> places, BlockRange blocks, bool is_live) {
+    const auto files = std::make_shared<Chain>();
+    files->extent = chain_->extent;
+    files->places = std::move(places);
+    for (bool again = false;; again = true) {
+      const env::Future<Result<SharedBytes>> answer;
+      const auto fetch =
+          fetcher_.FromFiles(files, blocks, answer.Setter(), target_.urgent, is_live);
+      Result<SharedBytes> bytes = co_await answer;
+      if (bytes.ok() || bytes.status().code() == StatusCode::kDataLoss) co_return bytes;
+      // A machine that has restarted resets its old connection. Without its fragment, this read
+      // might wait for dead ones.
+      if (!again && now() - made_ < kAskAgainWithin) continue;
+      silence_ = bytes.status();
+      for (const Place& place : files->places) {
+        if (files->places.size() == 1 || fetcher_.IsShunned(place.disk)) silent_.insert(place.disk);
+      }
+      co_return bytes;
+    }
+  }
+  // NOLINTEND(performance-unnecessary-value-param)
+
+  // Those that cost nothing come first, and those of shunned disks last.
+  Attempts Ranked(Attempts attempts) {
+    for (Attempt& one : attempts)
+      one.rank = one.reads == 0 ? 0 : fetcher_.IsShunned(one.disk) ? 2 : 1;
+    Attempts ranked;
+    ranked.reserve(attempts.size());
+    for (const int rank : {0, 1, 2}) {
+      for (Attempt& one : attempts) {
+        if (one.rank == rank) ranked.push_back(std::move(one));
+      }
+    }
+    return ranked;
+  }
+
+  // Starts the attempts in their order, until `needed` have succeeded or all have ended. A further one
+  // starts for each that fails or is slow.
+  env::Routine<Given> Gather(Attempts all, size_t needed) {
     env::Task wake;
     node::Timer patience(fetcher_.port_.executor);
-    const auto expects_enough = [&] {
-      size_t expected = given.size();
-      for (const Source& source : sources) {
-        if (source.fetch && !source.slow)
-          expected += source.index == wanted.index ? wanted.scheme.data : 1;
-      }
-      return expected >= wanted.scheme.data;
+    Attempts attempts = Ranked(std::move(all));  // they must end with the two above
+    const auto notify = [&wake] {
+      if (wake) std::exchange(wake, nullptr)();
     };
-    for (size_t asked = 0; !given.contains(wanted.index) && given.size() < wanted.scheme.data;) {
-      for (; asked < sources.size() && !expects_enough(); ++asked) {
-        if (asked == 1) ++fetcher_.port_.counters.second_reads;
-        if (asked > 0 && fetcher_.memory_ != nullptr)
-          sources[asked].memory = fetcher_.memory_->Take(BytesOf(columns.end - columns.begin));
-        Ask(&sources[asked], columns, &given, &wake);
-        patience.After(fetcher_.Patience(), [&] {
-          for (Source& source : sources) source.slow = source.fetch != nullptr;
-          std::exchange(wake, nullptr)();
-        });
+    for (size_t asked = 0;;) {
+      Given given;
+      size_t running = 0, expected = 0;
+      for (size_t i = 0; i < asked; ++i) {
+        Attempt& one = attempts[i];
+        if (one.reading.done() && one.reading.result().ok()) given[one.key] = *one.reading.result();
+        running += one.reading.done() ? 0 : 1;
+        expected += one.reading.done() || one.slow ? 0 : 1;
       }
-      if (absl::c_none_of(sources, [](const Source& s) { return s.fetch != nullptr; }))
-        co_return Failure();
+      if (given.size() >= needed || (running == 0 && asked == attempts.size())) {
+        for (const Attempt& one : attempts) {
+          if (one.slow && !one.reading.done()) fetcher_.Shun(one.disk);
+        }
+        co_return given;
+      }
+      if (given.size() + expected < needed && asked < attempts.size()) {
+        if (asked == needed) ++fetcher_.port_.counters.second_reads;
+        attempts[asked].began = now();
+        attempts[asked++].reading.Start(notify);
+        continue;
+      }
+      if (MarkSlow(attempts, asked)) continue;
+      if (asked < attempts.size()) patience.After(fetcher_.Patience(), notify);
       const env::Future<> woken;
       wake = woken.Setter();
       co_await woken;
     }
-    for (const Source& source : sources) {
-      if (source.fetch && source.slow) fetcher_.Shun(source.places[0].disk);
-    }
-    if (given.contains(wanted.index)) co_return given[wanted.index];
-    co_return ComputeFragment(chain_->extent, wanted, columns.begin, given);
   }
 
-  void Ask(Source* source, BlockRange columns, std::map<uint32_t, SharedBytes>* given,
-           env::Task* wake) {
-    const auto files = std::make_shared<Chain>();
-    files->extent = chain_->extent;
-    files->places = source->places;
-    const auto done = [this, source, columns, given, wake](Result<SharedBytes> bytes) {
-      source->fetch.reset();
-      if (bytes.ok()) {
-        (*given)[source->index] = *std::move(bytes);
-      } else if (bytes.status().code() != StatusCode::kDataLoss) {
-        // A machine that has restarted resets its old connection. Without its fragment, this read
-        // might wait for dead ones.
-        const bool early = fetcher_.port_.executor.Now() - made_ < kAskAgainWithin;
-        if (early && !std::exchange(source->asked_again, true))
-          return Ask(source, columns, given, wake);
-        silence_ = bytes.status();
-        for (const Place& place : source->places) {
-          if (source->places.size() == 1 || fetcher_.IsShunned(place.disk))
-            silent_.insert(place.disk);
-        }
-      }
-      std::exchange(*wake, nullptr)();
-    };
-    source->fetch = fetcher_.FromFiles(files, columns, done, urgent_);
+  // Returns whether the next attempt should start in place of one of the first `asked`.
+  bool MarkSlow(Attempts& attempts, size_t asked) {
+    for (size_t i = 0; i < asked && asked < attempts.size(); ++i) {
+      Attempt& one = attempts[i];
+      if (one.slow || one.reading.done()) continue;
+      one.slow = fetcher_.MayAskAnother(one.disk, one.began, attempts[asked].reads);
+      if (one.slow) return true;
+    }
+    return false;
   }
 
   Fetcher& fetcher_;
+  const Target target_;
   const std::shared_ptr<const Chain> chain_;
-  const bool urgent_;
-  const env::Time made_ = fetcher_.port_.executor.Now();
+  const env::Time made_ = now();
   OnBlocks done_;
   bool began_ = false;
   node::Timer soon_;
@@ -227,21 +303,42 @@ bool HasFragments(const Chain& chain) {
                         [](const Place& place) { return IsFragment(place.generation); });
 }
 
+Fetcher::Reading JoinBlocks(std::vector<Fetcher::Reading> parts, uint32_t count, bool at_once) {
+  for (Fetcher::Reading& part : parts) {
+    if (at_once) part.Start();
+  }
+  std::vector<SharedBytes> pieces;
+  for (const Fetcher::Reading& part : parts) {
+    Result<SharedBytes> bytes = co_await part;
+    if (!bytes.ok()) co_return bytes;
+    if (pieces.empty() || !pieces.back().TryExtend(*bytes)) pieces.push_back(*std::move(bytes));
+  }
+  if (!pieces.empty() && pieces[0].size() == BytesOf(count)) co_return std::move(pieces[0]);
+  BlockBuffer joined = AllocateBlocks(count);
+  auto end = joined.memory.begin();
+  for (const SharedBytes& piece : pieces) end = absl::c_copy(piece.view(), end);
+  std::fill(end, joined.memory.end(), '\0');
+  co_return std::move(joined.bytes);
+}
+
 std::shared_ptr<Fetcher::Fetch> Fetcher::Start(std::shared_ptr<const Chain> chain,
                                                BlockRange blocks, OnBlocks done) {
   return StartFor({}, std::move(chain), blocks, std::move(done));
 }
 
-std::shared_ptr<Fetcher::Fetch> Fetcher::StartFor(const Target& target,
-                                                  std::shared_ptr<const Chain> chain,
+Fetcher::Reading Fetcher::Read(Target target, std::shared_ptr<const Chain> chain,
+                               BlockRange blocks) {
+  const env::Future<Result<SharedBytes>> answer;
+  const auto fetch = StartFor(std::move(target), std::move(chain), blocks, answer.Setter());
+  co_return co_await answer;
+}
+
+std::shared_ptr<Fetcher::Fetch> Fetcher::StartFor(Target target, std::shared_ptr<const Chain> chain,
                                                   BlockRange blocks, OnBlocks done) {
-  const Fragment wanted = Fragment::Of(target.generation);
-  const bool from_copies = !HasFragments(*chain);
-  if (from_copies && !wanted.scheme.coded())
+  if (!HasFragments(*chain) && !target.fragment.scheme.coded())
     return FromFiles(std::move(chain), blocks, std::move(done), target.urgent);
-  auto fetch = std::make_shared<StripeFetch>(*this, std::move(chain), target.urgent);
-  fetch->Run(from_copies ? fetch->Encode(wanted, blocks, target.live) : fetch->Get(wanted, blocks),
-             std::move(done));
+  auto fetch = std::make_shared<StripeFetch>(*this, std::move(target), std::move(chain));
+  fetch->Run(blocks, std::move(done));
   return fetch;
 }
 

@@ -14,6 +14,9 @@
 
 namespace cairn::objects {
 
+// A hard disk that seeks once for this many still works at 0.7 of its speed.
+inline constexpr uint32_t kLargeStepBlocks = 1024;
+
 // How many blocks hold this much data.
 constexpr uint64_t BlocksFor(uint64_t data_bytes) {
   return (data_bytes + kBlockDataBytes - 1) / kBlockDataBytes;

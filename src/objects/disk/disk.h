@@ -109,13 +109,14 @@ class Disk {
   // with its writer or in a crash. It may use the reserve, but for the log's part.
   virtual std::unique_ptr<CopyWriter> Receive(CopyId copy, CopyWriter::OnProgress progress) = 0;
 
-  // Whole blocks, which are not verified: a hole reads as zeros. NotFound: no such copy.
+  // Whole blocks, which are not verified: a hole reads as zeros. Neighbouring reads of one turn reach
+  // the device as one. NotFound: no such copy.
   // DataLoss: it is too short, or the disk cannot read it. Other errors say nothing about the copy.
   virtual void Read(CopyId copy, BlockRange blocks,
                     absl::AnyInvocable<void(Result<SharedBytes>)> done) = 0;
 
   // Reads the blocks past the page cache, and gives those that are wrong, unreadable or absent. The
-  // ranges are in order, with a few hundred blocks in all. An error says nothing about the copy.
+  // ranges are in order, with a few MiB in all. An error says nothing about the copy.
   virtual void Verify(CopyId copy, std::vector<BlockRange> blocks,
                       absl::AnyInvocable<void(Result<std::vector<BlockRange>>)> done) = 0;
 

@@ -93,4 +93,43 @@ Result<SharedBytes> ComputeFragment(ExtentId extent, Fragment wanted, uint32_t f
   return std::move(buffer.bytes);
 }
 
+Result<std::vector<SharedBytes>> ComputeParity(ExtentId extent, Fragment parity, uint32_t first,
+                                               const std::map<uint32_t, SharedBytes>& data) {
+  const Scheme scheme = parity.scheme;
+  std::vector<SharedBytes> made;
+  for (; parity.index < scheme.width(); ++parity.index)
+    made.push_back(*ComputeFragment(extent, parity, first, data));
+  // The last k fragments include all parity, and the first depends on each of them.
+  std::vector<uint32_t> indexes;
+  std::vector<const char*> inputs;
+  for (uint32_t index = scheme.parity; index < scheme.width(); ++index) {
+    indexes.push_back(index);
+    inputs.push_back((index < scheme.data ? data.at(index) : made[index - scheme.data]).data());
+  }
+  const std::string_view expected = data.at(0).view();
+  const BlockBuffer decoded = AllocateBlocks(static_cast<uint32_t>(expected.size() / kBlockBytes));
+  SumProducts(FactorsFor(0, indexes), inputs, decoded.memory);
+  for (size_t at = 0; at < expected.size(); at += kBlockBytes) {
+    if (std::memcmp(&decoded.memory[at], &expected[at], kCodedBytes) == 0) continue;
+    return Status(StatusCode::kDataLoss, "this machine has computed wrong parity; test its memory");
+  }
+  return made;
+}
+
+SharedBytes MakeCoverBlock(ExtentId extent, Fragment parity, std::string_view cover) {
+  BlockBuffer block = AllocateBlocks(1);
+  const auto size = static_cast<uint16_t>(cover.size());
+  std::memset(block.memory.data(), 0, kBlockBytes);
+  std::memcpy(block.memory.data(), &size, sizeof size);
+  FillBlocks(block.memory, sizeof size, cover);
+  CompleteBlock(extent, parity, 0, block.memory.data());
+  return std::move(block.bytes);
+}
+
+std::string_view CoverIn(std::string_view block) {
+  uint16_t size = 0;
+  std::memcpy(&size, block.data(), sizeof size);
+  return block.substr(sizeof size, size);
+}
+
 }  // namespace cairn::objects

@@ -1,5 +1,8 @@
 #include "src/objects/disk/reader.h"
 
+#include <algorithm>
+#include <tuple>
+
 #include "src/base/mutation.h"
 #include "src/objects/block_ranges.h"
 #include "src/objects/disk/blocks.h"
@@ -9,6 +12,8 @@ namespace cairn::objects {
 namespace {
 
 constexpr size_t kReadLanes = 16;
+// 4 MiB of data, at any offset, fit into this.
+constexpr uint32_t kMostBlocksInARow = kLargeStepBlocks + 8;
 
 // Adds the bad ones of `blocks` to `bad`, and the fillers as NodeClient::Verify says.
 Status FindBadBlocks(env::BulkFile& file, CopyId copy, BlockRange blocks,
@@ -69,6 +74,7 @@ DiskReader::DiskReader(env::Executor& executor, const DiskFolder& folder, std::s
               [this] {
                 for (auto& [done, result] : std::exchange(answers_, {})) done(std::move(result));
               }),
+      begin_(executor, [this] { BeginRequests(); }),
       lanes_(executor, threads, kReadLanes) {}
 
 void DiskReader::Read(CopyId copy, BlockRange blocks, OnBlocks done) {
@@ -76,21 +82,64 @@ void DiskReader::Read(CopyId copy, BlockRange blocks, OnBlocks done) {
     return AnswerSoon(std::move(done), Status(StatusCode::kInvalidArgument, "no such blocks"));
   }
   const uint32_t count = blocks.end - blocks.begin;
-  const uint64_t offset = uint64_t{blocks.begin} * kBlockBytes;
-  BlockBuffer buffer = AllocateBlocks(count);
-  const std::shared_ptr<OpenCopy>& open = Use(copy);
-  if (open->file && count <= folder_.options().blocks_read_on_loop &&
-      open->file->ReadCached(offset, buffer.memory)) {
-    return AnswerSoon(std::move(done), std::move(buffer.bytes));
+  const std::shared_ptr<env::BulkFile>& file = Use(copy)->file;
+  // After a miss, the neighbours are hardly in the cache, and each try would make the kernel read.
+  const bool missed = !requests_.empty() && requests_.back().copy == copy;
+  if (file && !missed && count <= folder_.options().blocks_read_on_loop) {
+    BlockBuffer buffer = AllocateBlocks(count);
+    if (file->ReadCached(uint64_t{blocks.begin} * kBlockBytes, buffer.memory))
+      return AnswerSoon(std::move(done), std::move(buffer.bytes));
   }
-  auto job = std::make_shared<Job>(Job{copy, offset, std::move(buffer), open->file, {}});
+  requests_.push_back({copy, blocks, std::move(done)});
+  begin_.Request();
+}
+
+void DiskReader::BeginRequests() {
+  std::vector<Request> all = std::exchange(requests_, {}), row;
+  std::stable_sort(all.begin(), all.end(), [](const Request& a, const Request& b) {
+    return std::tie(a.copy, a.blocks.begin) < std::tie(b.copy, b.blocks.begin);
+  });
+  for (Request& request : all) {
+    if (!row.empty() &&
+        (request.copy != row[0].copy || request.blocks.begin != row.back().blocks.end ||
+         request.blocks.end - row[0].blocks.begin > kMostBlocksInARow))
+      Begin(std::exchange(row, {}));
+    row.push_back(std::move(request));
+  }
+  if (!row.empty()) Begin(std::move(row));
+}
+
+void DiskReader::Begin(std::vector<Request> requests) {
+  const CopyId copy = requests[0].copy;
+  const uint32_t first = requests[0].blocks.begin;
+  const std::shared_ptr<OpenCopy>& open = Use(copy);
+  auto job = std::make_shared<Job>(Job{copy,
+                                       uint64_t{first} * kBlockBytes,
+                                       AllocateBlocks(requests.back().blocks.end - first),
+                                       open->file,
+                                       {}});
   lanes_.Run([this, job] { job->status = ReadOnWorker(*job); },
-             [job, entry = std::weak_ptr(open), then = std::move(done)]() mutable {
+             [this, job, entry = std::weak_ptr(open), row = std::move(requests)]() mutable {
                if (const auto kept = entry.lock(); kept && !kept->file) kept->file = job->file;
-               if (job->status.ok()) return then(std::move(job->buffer.bytes));
-               if (job->status.code() != StatusCode::kInternal) return then(job->status);
-               then(Status(StatusCode::kDataLoss, job->status.message()));
+               End(*job, std::move(row));
              });
+}
+
+void DiskReader::End(const Job& job, std::vector<Request> requests) {
+  const bool is_bad = job.status.code() == StatusCode::kInternal;
+  for (Request& request : requests) {
+    if (job.status.ok()) {
+      request.done(
+          job.buffer.bytes.Slice(uint64_t{request.blocks.begin} * kBlockBytes - job.offset,
+                                 size_t{request.blocks.end - request.blocks.begin} * kBlockBytes));
+    } else if (requests.size() > 1) {  // one bad sector must not fail the others
+      std::vector<Request> alone;
+      alone.push_back(std::move(request));
+      Begin(std::move(alone));
+    } else {
+      request.done(is_bad ? Status(StatusCode::kDataLoss, job.status.message()) : job.status);
+    }
+  }
 }
 
 Status DiskReader::ReadOnWorker(Job& job) const {

@@ -36,9 +36,18 @@ class DiskReader {
     std::shared_ptr<env::BulkFile> file;  // null until a read has opened it
   };
   using Recent = std::list<std::shared_ptr<OpenCopy>>;  // the last used first
+  struct Request {
+    CopyId copy;
+    BlockRange blocks;
+    OnBlocks done;
+  };
   struct Job;
 
   const std::shared_ptr<OpenCopy>& Use(CopyId copy);
+  void BeginRequests();
+  // They follow each other in one file.
+  void Begin(std::vector<Request> requests);
+  void End(const Job& job, std::vector<Request> requests);
   Status ReadOnWorker(Job& job) const;
   void AnswerSoon(OnBlocks done, Result<SharedBytes> result);
 
@@ -46,7 +55,9 @@ class DiskReader {
   Recent recent_;
   std::map<CopyId, Recent::iterator> open_;
   std::vector<std::pair<OnBlocks, Result<SharedBytes>>> answers_;
+  std::vector<Request> requests_;  // of this turn
   env::TurnTask answer_;
+  env::TurnTask begin_;
   DiskLanes lanes_;
 };
 

@@ -116,6 +116,12 @@ void MakeStray(pb::Copy* copy) {
   copy->set_recodes(false);
 }
 
+bool HasPackedStray(const pb::ExtentRecord& record) {
+  return absl::c_any_of(record.copies(), [](const pb::Copy& copy) {
+    return copy.stray() && FragmentOf(copy).packed;
+  });
+}
+
 void AbandonRecode(pb::ExtentRecord* record) {
   for (pb::Copy& copy : *record->mutable_copies()) {
     if (IsRecoding(copy)) MakeStray(&copy);
@@ -128,7 +134,17 @@ void ChangeScheme(uint32_t scheme, uint32_t fragment_blocks, pb::ExtentRecord* r
     if (copy.state() != pb::Copy::DROPPED) MakeStray(&copy);
   }
   record->clear_stripe();
+  record->clear_packing();
   if (scheme != 0) record->mutable_stripe()->set_scheme(scheme);
+  record->set_fragment_blocks(fragment_blocks);
+}
+
+// Only its fragments of data count any more.
+void GiveUpParity(uint32_t fragment_blocks, pb::ExtentRecord* record) {
+  for (pb::Copy& copy : *record->mutable_copies()) {
+    if (!FragmentOf(copy).is_parity()) continue;
+    copy.state() == pb::Copy::DROPPED ? copy.set_stray(true) : MakeStray(&copy);
+  }
   record->set_fragment_blocks(fragment_blocks);
 }
 
@@ -161,6 +177,8 @@ ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
     if (IsKept(copy) && record.live_blocks() > 0) indexed.keepers.push_back(copy.disk());
   }
   indexed.blocks = BlocksOfEachCopy(record);
+  indexed.reclaimable = record.reclaimable_blocks();
+  indexed.other_parity = HasOtherParity(record);
   absl::c_sort(indexed.disks);
   indexed.disks.erase(std::unique(indexed.disks.begin(), indexed.disks.end()), indexed.disks.end());
   for (const uint64_t disk : indexed.disks) {
@@ -270,7 +288,9 @@ void ExtentTable::Damage(const Command::Damage& damage) {
                                                  {"extent", damage.extent()},
                                                  {"good_copies", GoodCopies(entry->record)}});
   }
-  nodes_.AddFault(damage.disk());
+  // Restored records may not know of a packing, which has freed blocks that they expect.
+  if (!IsFragment(damage.generation()) || !HasPackedStray(entry->record))
+    nodes_.AddFault(damage.disk());
   txn_.ChangeState().set_bad_blocks(txn_.state().bad_blocks() + damage.blocks());
   entry->collect = HasAllCopies(entry->record, nodes_.all());
 }
@@ -334,7 +354,8 @@ Result<uint32_t> ExtentTable::BeginCopy(const Command::BeginCopy& begin) {
   if (found == nullptr || !found->sealed() || IsDead(*found) ||
       !FindDisk(nodes_.all(), begin.disk()).surveyed() || HasAllCopies(*found, nodes_.all()) ||
       fragment.scheme != (GoodCopies(*found) > 0 ? SchemeOf(*found) : Scheme()) ||
-      (fragment.scheme.coded() && !HasSerialsLeft(*found)) ||
+      (fragment.scheme.coded() &&
+       (!HasSerialsLeft(*found) || fragment != FragmentAt(*found, fragment.index))) ||
       absl::c_any_of(found->copies(), is_good_there)) {
     return CopyNotNeeded();
   }
@@ -422,7 +443,11 @@ Status ExtentTable::BeginRecode(Command::Recode recode, Entry* entry, pb::Ledger
   pb::ExtentRecord& record = entry->record;
   const Scheme scheme = Scheme::Of(recode.scheme());
   const std::set<uint64_t> disks(recode.disks().begin(), recode.disks().end());
-  const size_t count = scheme.coded() ? scheme.width() : WantedCopies(nodes_.all());
+  const bool repacks = recode.packs() && record.has_stripe() && scheme == SchemeOf(record) &&
+                       HasAllCopies(record, nodes_.all());
+  const size_t count = repacks          ? scheme.parity
+                       : scheme.coded() ? scheme.width()
+                                        : WantedCopies(nodes_.all());
   const auto is_pending = [](const pb::Copy& copy) { return copy.state() == pb::Copy::PENDING; };
   const auto takes = [&](uint64_t disk) { return FindDisk(nodes_.all(), disk).surveyed(); };
   // Readers could mix the fragments of an earlier attempt with the new ones. The way back does not
@@ -434,7 +459,7 @@ Status ExtentTable::BeginRecode(Command::Recode recode, Entry* entry, pb::Ledger
   const bool busy =
       absl::c_any_of(record.copies(), hinders) || (scheme.coded() && !HasSerialsLeft(record));
   if (busy || record.session() != 0 || GoodCopies(record) == 0 ||
-      scheme.coded() == record.has_stripe() || disks.size() != count ||
+      (scheme.coded() == record.has_stripe() && !repacks) || disks.size() != count ||
       static_cast<size_t>(recode.disks_size()) != count || !absl::c_all_of(disks, takes) ||
       record.copies_size() > kMostCopiesBeforeRecode) {
     return CopyNotNeeded();
@@ -473,8 +498,17 @@ Status ExtentTable::Recode(const Command::Recode& recode, pb::LedgerReply* reply
   if (recode.step() == Command::Recode::FAIL) {
     for (pb::Copy* copy : made) copy->set_state(pb::Copy::DROPPED);
   } else if (recode.step() == Command::Recode::END && std::ssize(made) == recode.disks_size() &&
-             absl::c_all_of(made, is_there)) {
-    ChangeScheme(FragmentOf(*made[0]).scheme.code(), recode.fragment_blocks(), &entry->record);
+             absl::c_all_of(made, is_there) &&
+             FragmentOf(*made.back()).packed == DecodeCover(recode.packing().cover()).has_value()) {
+    if (FragmentOf(*made[0]).packed) {
+      GiveUpParity(recode.fragment_blocks(), &entry->record);
+    } else {
+      ChangeScheme(FragmentOf(*made[0]).scheme.code(), recode.fragment_blocks(), &entry->record);
+    }
+    if (FragmentOf(*made.back()).packed) {
+      *entry->record.mutable_packing() = recode.packing();
+      entry->record.set_live_blocks(recode.packing().blocks());
+    }
     for (pb::Copy* copy : made) {
       copy->set_stray(false);
       Admit(entry->record, nodes_.all(), copy);
@@ -603,6 +637,11 @@ void ExtentTable::Save() {
     }
     Remeasure(nodes_.all(), &record);
     record.set_tallied(txn_.state().shares_machines());
+    if (KnowsPacking(txn_.state())) {
+      record.set_reclaimable_blocks(ReclaimableBlocks(record));
+      // The collector has left the data alone meanwhile.
+      entry.collect |= record.has_stripe() && entry.stored.other_parity && !HasOtherParity(record);
+    }
     if (entry.collect) record.clear_unswept_parts();
     const bool due = entry.collect || (!record.waiting() && IsWorthCollecting(record));
     if (due && (record.session() == 0 || MUTATION("objects-free-while-held"))) {
@@ -646,6 +685,10 @@ void ExtentTable::Tally(const Indexed& from, const Indexed& to) {
 void ExtentTable::Reindex(uint64_t extent, const Indexed& from, const Indexed& to) {
   Tally(from, to);
   if (from.unswept != to.unswept) txn_.Mark(LedgerKey::Unswept(extent), to.unswept);
+  if (from.reclaimable != to.reclaimable) {
+    txn_.ChangeState().set_reclaimable_blocks(txn_.state().reclaimable_blocks() + to.reclaimable -
+                                              from.reclaimable);
+  }
   for (const bool adding : {false, true}) {
     const Indexed& side = adding ? to : from;
     const Indexed& other = adding ? from : to;

@@ -51,6 +51,8 @@ class ExtentTable {
     bool waiting = false;
     bool moving = false;
     bool recoding = false;
+    bool other_parity = false;
+    uint32_t reclaimable = 0;
     pb::Stripe stripe;              // or the spread of its copies
     std::vector<uint64_t> keepers;  // the disks of the copies that count
     uint32_t blocks = 0;

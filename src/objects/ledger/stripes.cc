@@ -6,9 +6,13 @@
 #include <bit>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string_view>
+#include <utility>
 
+#include "src/base/check.h"
+#include "src/base/mutation.h"
 #include "src/objects/ledger/absence.h"
 
 namespace cairn::objects {
@@ -41,37 +45,108 @@ uint32_t FewestWith(uint32_t fragments, const CountsByName& groups) {
   return count;
 }
 
-std::vector<BlockRange> UndecodableBlocks(Scheme scheme, std::span<const BlockRange> live,
+std::vector<BlockRange> UndecodableBlocks(const Layout& layout, std::span<const BlockRange> live,
                                           std::span<const FileState> files) {
-  // For each column, one bit for each fragment that has it, and for each that has no filler there.
-  const uint32_t columns = EndOfUnit(scheme.ColumnOf(kExtentBlocks - 1));
-  const BlockRange all{0, columns};
-  std::vector<uint32_t> sound(columns), written(columns);
+  const Scheme scheme = layout.scheme();
+  const BlockRange all{0, kExtentBlocks};
+  // One bit for each fragment: that has a column, that has a block of its file, and that has no
+  // filler there.
+  std::vector<uint16_t> given(kExtentBlocks), sound(kExtentBlocks), written(kExtentBlocks);
+  const auto mark = [](uint32_t index, const std::vector<BlockRange>& ranges, auto& bits) {
+    for (const BlockRange range : ranges) {
+      for (uint32_t i = range.begin; i < range.end; ++i)
+        bits[i] |= static_cast<uint16_t>(1 << index);
+    }
+  };
+  for (uint32_t index = 0; index < scheme.data; ++index)
+    mark(index, {{layout.Length(index), kExtentBlocks}}, given);
   for (const FileState& file : files) {
     const Fragment fragment = Fragment::Of(file.generation);
-    if (fragment.scheme != scheme) continue;
-    const auto mark = [&](std::span<const BlockRange> ranges, std::vector<uint32_t>& bits) {
-      for (const BlockRange range : ranges) {
-        for (uint32_t i = range.begin; i < range.end; ++i) bits[i] |= 1u << fragment.index;
-      }
-    };
+    if (fragment != layout.FragmentAt(fragment.index)) continue;
+    if (fragment.packed && (file.stray || (!file.bad.empty() && file.bad[0].begin == 0))) continue;
     const std::vector<BlockRange> has = BlocksWithout({&all, 1}, file.bad);
-    mark(has, sound);
-    mark(BlocksWithout(has, file.fillers), written);
+    mark(fragment.index, layout.ColumnsAt(fragment.index, has), given);
+    mark(fragment.index, has, sound);
+    mark(fragment.index, BlocksWithout(has, file.fillers), written);
   }
   std::vector<BlockRange> lost;
   for (const BlockRange range : live) {
     for (uint32_t block = range.begin; block < range.end; ++block) {
-      const uint32_t column = scheme.ColumnOf(block), own = 1u << scheme.IndexOf(block);
-      const bool decodable = static_cast<uint32_t>(std::popcount(sound[column])) >= scheme.data;
-      const bool readable = (sound[column] & own) != 0 ? (written[column] & own) != 0 : decodable;
-      if (!readable) AppendRange({block, block + 1}, &lost);
+      const uint32_t index = scheme.IndexOf(block);
+      const BlockRange own{scheme.ColumnOf(block), scheme.ColumnOf(block) + 1};
+      if ((written[own.begin] >> index & 1) != 0) continue;
+      const std::vector<BlockRange> column = layout.ColumnsAt(index, {&own, 1});
+      if ((sound[own.begin] >> index & 1) != 0 || column.empty() ||
+          std::cmp_less(std::popcount(given[column[0].begin]), scheme.data))
+        AppendRange({block, block + 1}, &lost);
     }
   }
   return lost;
 }
 
+Layout LayoutOfScheme(const pb::ExtentRecord& extent, Scheme scheme) {
+  return scheme == SchemeOf(extent) ? LayoutOf(extent) : Layout(scheme);
+}
+
+// What remains of `room` if `live` blocks take the ratio `room_then` to `live_then`.
+uint32_t Excess(uint32_t room, uint32_t live, uint32_t room_then, uint32_t live_then) {
+  const uint64_t needed = (uint64_t{live} * room_then + live_then - 1) / live_then;
+  return room - static_cast<uint32_t>(std::min<uint64_t>(room, needed));
+}
+
+// A packing reads all that lives. By a quarter, it frees a byte for each two that it reads.
+bool IsWorthPacking(uint32_t reclaimable, uint32_t room) {
+  constexpr uint32_t kLeastReclaimed = 16;
+  return reclaimable >= kLeastReclaimed && 4 * reclaimable >= room;
+}
+
 }  // namespace
+
+Layout LayoutOf(const pb::ExtentRecord& extent) {
+  if (!extent.has_packing()) return Layout(SchemeOf(extent));
+  const std::optional<std::vector<BlockRange>> covered = DecodeCover(extent.packing().cover());
+  CHECK(covered.has_value(), "the ledger accepts no malformed cover");
+  return {SchemeOf(extent), *covered};
+}
+
+std::vector<BlockRange> KeptBlocks(const pb::ExtentRecord& extent, const pb::Copy& copy,
+                                   std::span<const BlockRange> live) {
+  const Fragment fragment = FragmentOf(copy);
+  const Layout layout = LayoutOfScheme(extent, fragment.scheme);
+  if (fragment != layout.FragmentAt(fragment.index) || (fragment.packed && copy.stray())) return {};
+  if (MUTATION("objects-packed-column-punched") && layout.packed() && !fragment.is_parity())
+    return Layout(fragment.scheme, live).KeptBlocks(fragment.index, live);
+  return layout.KeptBlocks(fragment.index, live);
+}
+
+uint32_t FragmentBlocksOf(const Layout& layout, std::span<const BlockRange> live) {
+  return (layout.Room(live) + layout.scheme().width() - 1) / layout.scheme().width();
+}
+
+bool HasOtherParity(const pb::ExtentRecord& extent) {
+  return absl::c_any_of(extent.copies(), [](const pb::Copy& copy) {
+    return FragmentOf(copy).is_parity() && (copy.stray() || IsRecoding(copy));
+  });
+}
+
+uint32_t ReclaimableBlocks(const pb::ExtentRecord& extent) {
+  if (!extent.has_stripe() || extent.session() != 0 || IsDead(extent)) return 0;
+  const Scheme scheme = SchemeOf(extent);
+  const uint32_t room = scheme.width() * extent.fragment_blocks();
+  const pb::Packing& last = extent.packing();
+  return last.blocks() > 0 ? Excess(room, extent.live_blocks(), last.room(), last.blocks())
+                           : Excess(room, extent.live_blocks(), scheme.width(), scheme.data);
+}
+
+bool ShouldPack(const pb::ExtentRecord& extent) {
+  return IsWorthPacking(ReclaimableBlocks(extent),
+                        SchemeOf(extent).width() * extent.fragment_blocks());
+}
+
+bool IsSparse(Scheme scheme, std::span<const BlockRange> live) {
+  const uint32_t room = Layout(scheme).Room(live);
+  return IsWorthPacking(Excess(room, CountBlocks(live), scheme.width(), scheme.data), room);
+}
 
 uint32_t WidestStripe(const NodeRecords& nodes) {
   const uint32_t machines = CountMachines(nodes);
@@ -139,7 +214,8 @@ pb::Stripe FindWeakest(const pb::LedgerState& state, const NodeRecords& nodes) {
   return weakest;
 }
 
-std::vector<BlockRange> UnreadableBlocks(std::vector<BlockRange> live,
+std::vector<BlockRange> UnreadableBlocks(const pb::ExtentRecord& extent,
+                                         std::vector<BlockRange> live,
                                          std::span<const FileState> files) {
   std::set<uint32_t> tried;
   for (const FileState& file : files) {
@@ -147,7 +223,7 @@ std::vector<BlockRange> UnreadableBlocks(std::vector<BlockRange> live,
     if (!scheme.coded()) {
       live = CommonBlocks(live, file.bad);
     } else if (tried.insert(scheme.code()).second) {
-      live = UndecodableBlocks(scheme, live, files);
+      live = UndecodableBlocks(LayoutOfScheme(extent, scheme), live, files);
     }
   }
   return live;

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "src/objects/ledger/placement.h"
-#include "src/objects/stripe.h"
+#include "src/objects/stripe_layout.h"
 
 namespace cairn::objects {
 
@@ -15,11 +15,44 @@ inline Scheme SchemeOf(const pb::ExtentRecord& extent) {
 }
 inline Fragment FragmentOf(const pb::Copy& copy) { return Fragment::Of(copy.generation()); }
 
-// Of the file on the i-th disk of a conversion. All have one serial number.
+inline Fragment FragmentAt(const pb::ExtentRecord& extent, uint32_t index) {
+  return {SchemeOf(extent), index, extent.has_packing() && index >= SchemeOf(extent).data};
+}
+
+// Of the file on the i-th disk of a conversion. All have one serial number. With fewer disks than
+// fragments, it makes only the parity.
 inline uint32_t GenerationIn(const pb::LedgerCommand::Recode& recode, uint32_t i) {
   const Scheme scheme = Scheme::Of(recode.scheme());
-  return Fragment{scheme, scheme.coded() ? i : 0}.bits() + recode.generation();
+  if (!scheme.coded()) return recode.generation();
+  const uint32_t index = scheme.width() - static_cast<uint32_t>(recode.disks_size()) + i;
+  return Fragment{scheme, index, recode.packs() && index >= scheme.data}.bits() +
+         recode.generation();
 }
+
+// ---- Dead blocks. `live` counts the blocks of the extent.
+
+// Packing came with format version 6, like the command `share_machines`.
+inline bool KnowsPacking(const pb::LedgerState& state) { return state.shares_machines(); }
+Layout LayoutOf(const pb::ExtentRecord& extent);
+// The blocks of its file that a copy or fragment must have.
+std::vector<BlockRange> KeptBlocks(const pb::ExtentRecord& extent, const pb::Copy& copy,
+                                   std::span<const BlockRange> live);
+// The same, as a mean over the fragments.
+uint32_t FragmentBlocksOf(const Layout& layout, std::span<const BlockRange> live);
+// Whether some parity has, or is about to get, another layout than the record. It needs other blocks
+// of the data, and restored records may rely on it as long as its file exists.
+bool HasOtherParity(const pb::ExtentRecord& extent);
+inline bool MayPunch(const pb::ExtentRecord& extent, const pb::Copy& copy) {
+  return !IsFragment(copy.generation()) || (!copy.stray() && !HasOtherParity(extent));
+}
+// About how many blocks of the disks a packing would free. The fragments of a packed stripe differ in
+// length, so this expects a packing to do no better than the last one.
+uint32_t ReclaimableBlocks(const pb::ExtentRecord& extent);
+bool ShouldPack(const pb::ExtentRecord& extent);
+// Whether a new stripe should be packed from the start.
+bool IsSparse(Scheme scheme, std::span<const BlockRange> live);
+
+// ---- Schemes
 
 // That of a new store.
 inline pb::Coding UsualCoding() {
@@ -47,9 +80,12 @@ pb::Stripe FindWeakest(const pb::LedgerState& state, const NodeRecords& nodes);
 struct FileState {
   uint32_t generation = 0;
   std::vector<BlockRange> bad = {}, fillers = {};
+  bool stray = false;
 };
-// Those of the extent's blocks `live` that the files can neither give nor decode.
-std::vector<BlockRange> UnreadableBlocks(std::vector<BlockRange> live,
+// Those of the extent's blocks `live` that the files can neither give nor decode. Packed parity counts
+// only if it has the record's layout.
+std::vector<BlockRange> UnreadableBlocks(const pb::ExtentRecord& extent,
+                                         std::vector<BlockRange> live,
                                          std::span<const FileState> files);
 // The same for all blocks, if the files on the disks that are up were sound.
 std::vector<BlockRange> BlocksOutOfReach(const pb::ExtentRecord& extent, const NodeRecords& nodes);

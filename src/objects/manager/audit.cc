@@ -26,8 +26,8 @@ struct AskedCopy {
   std::optional<FileState> file;  // not set: no answer
 };
 
-FileState StateOfFile(uint32_t generation, const std::vector<BlockRange>& answer) {
-  FileState file{generation};
+FileState StateOfFile(const pb::Copy& copy, const std::vector<BlockRange>& answer) {
+  FileState file{.generation = copy.generation(), .stray = copy.stray()};
   for (const BlockRange range : answer) {
     range.begin < kExtentBlocks
         ? file.bad.push_back(range)
@@ -36,13 +36,14 @@ FileState StateOfFile(uint32_t generation, const std::vector<BlockRange>& answer
   return file;
 }
 
-std::vector<BlockRange> LostBlocksOf(const std::vector<BlockRange>& live,
+std::vector<BlockRange> LostBlocksOf(const pb::ExtentRecord& extent,
+                                     const std::vector<BlockRange>& live,
                                      const std::vector<AskedCopy>& asked) {
   std::vector<FileState> files;
   for (const AskedCopy& one : asked) {
     if (one.file) files.push_back(*one.file);
   }
-  return UnreadableBlocks(live, files);
+  return UnreadableBlocks(extent, live, files);
 }
 
 env::Routine<std::vector<AskedCopy>> VerifyCopies(const ManagerContext& context, uint64_t number,
@@ -57,14 +58,14 @@ env::Routine<std::vector<AskedCopy>> VerifyCopies(const ManagerContext& context,
     const auto answer = answers.emplace_back().Setter();
     if (FindDisk(context.nodes(), copy.disk()).up()) {
       context.parts.nodes.Verify({number, extent.random()}, PlaceOf(copy, context.nodes()),
-                                 ColumnsOf(FragmentOf(copy).scheme, blocks), answer);
+                                 KeptBlocks(extent, copy, blocks), answer);
     } else {
       answer(Status(StatusCode::kUnavailable, "its disk is away"));
     }
   }
   for (size_t i = 0; i < asked.size(); ++i) {
     const Result<std::vector<BlockRange>> bad = co_await answers[i];
-    if (bad.ok()) asked[i].file = StateOfFile(asked[i].copy.generation(), *bad);
+    if (bad.ok()) asked[i].file = StateOfFile(asked[i].copy, *bad);
   }
   co_return asked;
 }
@@ -75,11 +76,11 @@ std::vector<pb::LedgerCommand> FindDamage(uint64_t number, const pb::ExtentRecor
                                           const std::vector<AskedCopy>& asked,
                                           AuditOutcome* outcome) {
   std::vector<pb::LedgerCommand> reports;
-  outcome->lost = LostBlocksOf(live, asked);
+  outcome->lost = LostBlocksOf(extent, live, asked);
   for (const AskedCopy& one : asked) {
     if (!one.file) continue;
     const std::vector<BlockRange> bad =
-        CommonBlocks(one.file->bad, ColumnsOf(FragmentOf(one.copy).scheme, live));
+        CommonBlocks(one.file->bad, KeptBlocks(extent, one.copy, live));
     const auto counts = [&](const pb::Copy& copy) {
       return IsSameCopy(copy, one.copy) && copy.state() == pb::Copy::GOOD;
     };
@@ -119,11 +120,12 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
     bool damage = false;
     for (const AskedCopy& one : asked) {
       outcome.unanswered |= !one.file;
-      if (one.file)
-        outcome.read_blocks += CountBlocks(ColumnsOf(FragmentOf(one.copy).scheme, *live));
+      if (one.file) outcome.read_blocks += CountBlocks(KeptBlocks(*extent, one.copy, *live));
       damage |= one.file && !one.file->bad.empty();
     }
-    if (!damage && (depth == AuditDepth::kGoodCopies || LostBlocksOf(*live, asked).empty())) break;
+    if (!damage &&
+        (depth == AuditDepth::kGoodCopies || LostBlocksOf(*extent, *live, asked).empty()))
+      break;
     if (depth == AuditDepth::kLastBlock) {
       depth = AuditDepth::kAllCopies;
       continue;

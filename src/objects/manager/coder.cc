@@ -7,7 +7,6 @@
 #include <map>
 #include <optional>
 #include <set>
-#include <span>
 #include <string_view>
 
 #include "src/objects/chain/node_client.h"
@@ -24,11 +23,27 @@ constexpr int kRestPerCodingPass = 9;
 constexpr env::Duration kShortCodingRest = env::seconds(2);
 // After fewer refusals, the collector may just be about to make room.
 constexpr int kLastingRefusals = 2;
+constexpr env::Duration kPackingCheckedFor = env::seconds(10);
 
-// The margin keeps an extent from going back and forth.
-bool SavesEnough(Scheme scheme, const std::vector<BlockRange>& live) {
-  return 5 * scheme.width() * CountBlocks(ColumnsOf(scheme, live)) <=
-         4 * kMaxCopies * CountBlocks(live);
+Layout ChooseLayout(Scheme scheme, const std::vector<BlockRange>& live, bool may_pack) {
+  return may_pack && IsSparse(scheme, live) ? Layout(scheme, live) : Layout(scheme);
+}
+
+// A stripe is slower to read and to repair, so it must save a fifth.
+bool SavesEnough(const Layout& layout, const std::vector<BlockRange>& live) {
+  return layout.scheme().coded() && 5 * layout.Room(live) <= 4 * kMaxCopies * CountBlocks(live);
+}
+
+// For the step END.
+void DescribeStripe(const std::vector<BlockRange>& live, pb::LedgerCommand::Recode* recode) {
+  const Scheme scheme = Scheme::Of(recode->scheme());
+  if (!scheme.coded()) return;
+  recode->set_fragment_blocks(
+      FragmentBlocksOf(recode->packs() ? Layout(scheme, live) : Layout(scheme), live));
+  if (!recode->packs()) return;
+  recode->mutable_packing()->set_cover(EncodeCover(live));
+  recode->mutable_packing()->set_blocks(CountBlocks(live));
+  recode->mutable_packing()->set_room(scheme.width() * recode->fragment_blocks());
 }
 
 // While a zone is away or full, the others could get more fragments than may be lost.
@@ -108,27 +123,31 @@ bool HasRoomForCopies(const pb::ExtentRecord& extent, const std::vector<uint64_t
          });
 }
 
-// Has each of `to` pull its file, and then read it past the page cache.
-env::Routine<Status> PullAndVerify(ManagerContext& context, ExtentId id, std::span<const Place> to,
-                                   std::vector<Place> from, const std::vector<BlockRange>& live) {
-  if (from.empty()) co_return Status(StatusCode::kUnavailable, "no copy is up");
-  NodeClient& nodes = context.parts.nodes;
-  std::vector<env::Future<Status>> pulls(to.size());
-  for (size_t i = 0; i < to.size(); ++i) {
-    // A disk that has a source needs no network for it.
-    std::vector<Place> sources = from;
-    absl::c_stable_partition(sources, [&](const Place& p) { return p.address == to[i].address; });
-    nodes.Pull(id, to[i], std::move(sources), live, {}, pulls[i].Setter());
+// Has the files made, and then read past the page cache.
+env::Routine<Status> MakeAndVerify(ManagerContext& context, MakeOrder order, const Layout& layout) {
+  if (order.from.empty()) co_return Status(StatusCode::kUnavailable, "no copy is up");
+  // A node that has a source needs no network for it.
+  absl::c_stable_partition(order.to, [&](const Place& to) {
+    return std::ranges::count(order.from, to.address, &Place::address) > 0;
+  });
+  absl::c_stable_partition(order.from,
+                           [&](const Place& from) { return from.address == order.to[0].address; });
+  const env::Future<MakeOutcome> making;
+  context.parts.nodes.Make(order, making.Setter());
+  const MakeOutcome made = co_await making;
+  std::vector<env::Future<Result<std::vector<BlockRange>>>> reads(order.to.size());
+  for (size_t i = 0; i < order.to.size(); ++i) {
+    const Place& to = order.to[i];
+    if (made.status.ok() || made.disk == to.disk) {
+      context.refusals.Note(FindDisk(context.nodes(), to.disk.value),
+                            FragmentBlocksOf(layout, order.live), made.status, context.now());
+    }
+    if (!made.status.ok()) continue;
+    context.parts.nodes.Verify(order.extent, to,
+                               layout.KeptBlocks(Fragment::Of(to.generation).index, order.live),
+                               reads[i].Setter());
   }
-  std::vector<env::Future<Result<std::vector<BlockRange>>>> reads(to.size());
-  for (size_t i = 0; i < to.size(); ++i) {
-    const Status pulled = co_await pulls[i];
-    std::vector<BlockRange> blocks = ColumnsOf(Fragment::Of(to[i].generation).scheme, live);
-    context.refusals.Note(FindDisk(context.nodes(), to[i].disk.value), CountBlocks(blocks), pulled,
-                          context.now());
-    if (!pulled.ok()) co_return pulled;
-    nodes.Verify(id, to[i], std::move(blocks), reads[i].Setter());
-  }
+  if (!made.status.ok()) co_return made.status;
   for (const auto& read : reads) {
     const Result<std::vector<BlockRange>> found = co_await read;
     if (!found.ok()) co_return found.status();
@@ -136,6 +155,21 @@ env::Routine<Status> PullAndVerify(ManagerContext& context, ExtentId id, std::sp
       co_return Status(StatusCode::kDataLoss, "a disk cannot read back what it has written");
   }
   co_return OkStatus();
+}
+
+// A node of 0.4.0 makes only its own file, and does not test parity. So the first fragment is decoded
+// from the last k, which include all parity.
+env::Routine<Status> MakeOneByOne(ManagerContext& context, const MakeOrder& all,
+                                  const Layout& layout) {
+  Status made;
+  for (size_t i = all.to.size(); i-- > 0 && made.ok();) {
+    std::vector<Place> from = all.from;
+    if (i == 0 && all.encodes) from.assign(all.to.begin() + layout.scheme().parity, all.to.end());
+    const env::Routine<Status> making =
+        MakeAndVerify(context, OrderOfOneFile(all.extent, all.to[i], from, all.live, {}), layout);
+    made = co_await making;
+  }
+  co_return made;
 }
 
 }  // namespace
@@ -147,6 +181,11 @@ Coder::Coder(ManagerContext& context, background::Runner& runner, const Repairs&
 
 env::Duration Coder::age() const {
   return env::milliseconds(static_cast<int64_t>(context_.state().coding().after_ms()));
+}
+
+// A repair may take days. It comes first, but copies must not pile up meanwhile.
+size_t Coder::ConversionsAtOnce() const {
+  return needs_reserve_ ? 1 : std::max<size_t>(1, context_.Width() / (repairs_.empty() ? 2 : 8));
 }
 
 void Coder::NoteChanges() {
@@ -173,12 +212,12 @@ bool Coder::MayCode(uint64_t number, const pb::ExtentRecord& extent) const {
   if (needs_reserve_ && fullest_first_ && !IsOnFullestDisk(extent, context_.nodes())) return false;
   return scheme_ != 0 && !extent.has_stripe() && (number <= old_up_to_ || short_of_room_) &&
          extent.session() == 0 &&
-         extent.live_blocks() >= context_.state().coding().least_blocks() && repairs_.empty() &&
+         extent.live_blocks() >= context_.state().coding().least_blocks() &&
          HasAllCopies(extent, context_.nodes());
 }
 
 bool Coder::ShouldUncode(const pb::ExtentRecord& extent) const {
-  if (extent.stripe().disks() == 0) return false;
+  if (extent.stripe().disks() == 0 || extent.session() != 0) return false;
   const NodeRecords& nodes = context_.nodes();
   const Scheme scheme = SchemeOf(extent);
   const uint32_t width = scheme.width(), disks = CountDisks(nodes), copies = WantedCopies(nodes);
@@ -189,30 +228,54 @@ bool Coder::ShouldUncode(const pb::ExtentRecord& extent) const {
   // Such a drain has no other way to end, and its operator has given --fewer-copies.
   if (width > disks && absl::c_any_of(extent.copies(), leaves)) return true;
   // Once repaired, the stripe outlasts more disks than copies would.
-  if (std::min(width, disks) >= scheme.data + copies) return false;
-  const bool sparse =
-      width * extent.fragment_blocks() > kMaxCopies * extent.live_blocks() && copies == kMaxCopies;
-  if (width <= widest_ && !sparse) return false;
+  if (std::min(width, disks) >= scheme.data + copies || width <= widest_) return false;
   // A repair would abandon the conversion.
   return !PlanRepair(extent, nodes,
                      context_.refusals.Avoided(extent.fragment_blocks(), context_.now()));
 }
 
+bool Coder::MayPack(const pb::ExtentRecord& extent) const {
+  return KnowsPacking(context_.state()) && ShouldPack(extent) && !extent.waiting() &&
+         HasAllCopies(extent, context_.nodes());
+}
+
+// The members' format version says nothing about data nodes.
+env::Routine<Status> Coder::CheckPacking() {
+  if (context_.now() < packing_expires_) co_return packing_;
+  std::vector<env::Future<Status>> answers;
+  for (const pb::NodeRecord& node : context_.nodes()) {
+    const auto up = std::ranges::find(node.disks(), pb::DiskRecord::UP, &pb::DiskRecord::state);
+    if (!node.standalone() || up == node.disks().end()) continue;
+    context_.parts.nodes.CheckPacking({DiskId(up->id()), 0, {node.address()}},
+                                      answers.emplace_back().Setter());
+  }
+  Status known;
+  for (const env::Future<Status>& answer : answers) {
+    const Status status = co_await answer;
+    if (status.code() == StatusCode::kUnimplemented) known = status;
+  }
+  packing_expires_ = context_.now() + kPackingCheckedFor;
+  co_return packing_ = known;
+}
+
 Status Coder::PlanStripe(const pb::ExtentRecord& extent, const std::vector<BlockRange>& live,
-                         Recode* recode) const {
+                         bool may_pack, Recode* recode) const {
   const NodeRecords& nodes = context_.nodes();
   const pb::Coding& coding = context_.state().coding();
   const Scheme best = ChooseScheme(coding, nodes);
-  if (!best.coded() || !SavesEnough(best, live)) return OkStatus();
-  for (Scheme scheme = best; scheme.coded() && SavesEnough(scheme, live);
-       scheme = ChooseScheme(coding, nodes, scheme.width() - 1)) {
-    const uint32_t blocks = CountBlocks(ColumnsOf(scheme, live));
+  for (Scheme scheme = best;; scheme = ChooseScheme(coding, nodes, scheme.width() - 1)) {
+    const Layout layout = ChooseLayout(scheme, live, may_pack);
+    if (!SavesEnough(layout, live)) {
+      if (scheme == best) return OkStatus();
+      break;
+    }
+    const uint32_t blocks = FragmentBlocksOf(layout, live);
     const std::vector<uint64_t> avoided = context_.refusals.Avoided(blocks, context_.now());
     const std::vector<uint64_t> disks =
         SpreadDisks(scheme.width(), SeedOfRecode(extent), nodes, avoided);
     if (!disks.empty() && OutlastsAZone(scheme, disks, nodes)) {
       recode->set_scheme(scheme.code());
-      recode->set_fragment_blocks(blocks);
+      recode->set_packs(layout.packed());
       recode->mutable_disks()->Add(disks.begin(), disks.end());
       return OkStatus();
     }
@@ -230,8 +293,10 @@ Status Coder::PlanStripe(const pb::ExtentRecord& extent, const std::vector<Block
 
 bool Coder::MayBecomeDue(const pb::ExtentRecord& extent) const {
   if (extent.session() != 0 || IsDead(extent)) return false;
-  if (extent.has_stripe())
-    return SchemeOf(extent).width() > widest_ || !HasAllCopies(extent, context_.nodes());
+  if (extent.has_stripe()) {
+    return SchemeOf(extent).width() > widest_ || !HasAllCopies(extent, context_.nodes()) ||
+           ShouldPack(extent);
+  }
   return scheme_ != 0 && extent.live_blocks() >= context_.state().coding().least_blocks();
 }
 
@@ -247,6 +312,25 @@ Status Coder::PlanCopies(const pb::ExtentRecord& extent, Recode* recode) const {
     return {StatusCode::kResourceExhausted, "its copies would fill the disks; add a machine"};
   recode->mutable_disks()->Add(disks.begin(), disks.end());
   return OkStatus();
+}
+
+// The new parity goes beside the old, so the stripe outlasts the same losses.
+void Coder::PlanPacking(const pb::ExtentRecord& extent, Recode* recode) const {
+  const Scheme scheme = SchemeOf(extent);
+  const std::vector<uint64_t> avoided =
+      context_.refusals.Avoided(extent.live_blocks() / scheme.data, context_.now());
+  std::vector<uint64_t> disks(scheme.parity);
+  for (const pb::Copy& copy : extent.copies()) {
+    const FoundDisk found = FindDisk(context_.nodes(), copy.disk());
+    if (copy.state() == pb::Copy::GOOD && FragmentOf(copy).is_parity() && found.surveyed() &&
+        found.disk->drain() != pb::DiskRecord::ORDERED &&
+        !absl::c_linear_search(avoided, copy.disk()))
+      disks[FragmentOf(copy).index - scheme.data] = copy.disk();
+  }
+  if (absl::c_linear_search(disks, uint64_t{0})) return;
+  recode->set_scheme(scheme.code());
+  recode->set_packs(true);
+  recode->mutable_disks()->Add(disks.begin(), disks.end());
 }
 
 env::Routine<Status> Coder::Pass() {
@@ -265,13 +349,13 @@ env::Routine<Status> Coder::Pass() {
     extents = co_await agenda.Next(context_.parts.executor, context_.parts.store);
     if (!extents.ok()) break;
     for (const uint64_t number : *extents) {
-      while (running_.size() >= (needs_reserve_ ? 1 : context_.Width() / 2))
-        co_await running_.OneEnded();
+      while (running_.size() >= ConversionsAtOnce()) co_await running_.OneEnded();
       std::optional<pb::ExtentRecord> extent = context_.FindExtent(number);
       if (!extent) continue;
       uncodes |= ShouldUncode(*extent);
       // A frozen store would keep the old files.
-      const bool due = !context_.frozen() && (MayCode(number, *extent) || ShouldUncode(*extent));
+      const bool due = !context_.frozen() &&
+                       (MayCode(number, *extent) || ShouldUncode(*extent) || MayPack(*extent));
       if (due || MayBecomeDue(*extent)) context_.to_code.Add(number);
       if (due || absl::c_any_of(extent->copies(), IsRecoding))
         running_.Start(number, Perform(number, *std::move(extent)));
@@ -307,45 +391,67 @@ env::Routine<Status> Coder::Convert(uint64_t number, const pb::ExtentRecord& ext
     recode.set_generation(SerialOf(left->generation()));
     co_return co_await context_.Propose(command);
   }
-  // The records alone say whether copies have a place, which spares the scan of the references.
-  Status planned = extent.has_stripe() ? PlanCopies(extent, &recode) : OkStatus();
-  if (extent.has_stripe() && recode.disks().empty()) co_return planned;
-  // All fragments get this one list, so they agree on the fillers.
-  const Result<std::vector<BlockRange>> live = co_await context_.ReadLiveBlocks(number);
-  if (!live.ok() || live->empty()) co_return live.status();
-  if (!extent.has_stripe()) planned = PlanStripe(extent, *live, &recode);
+  std::vector<BlockRange> live;
+  const Status planned = co_await Plan(number, extent, &recode, &live);
   if (recode.disks().empty()) co_return planned;
   pb::LedgerReply reply;
   const Status begun = co_await context_.Propose(command, &reply);
   if (!begun.ok()) co_return begun.code() == StatusCode::kFailedPrecondition ? OkStatus() : begun;
   recode.set_generation(reply.generation());
-  const Status made = co_await MakeFiles(recode, extent, *live);
+  Status made;
+  // Until BEGIN, the collector could still order punches in the data. Blocks that are live after it
+  // are in none of those orders, however late they arrive.
+  if (extent.has_stripe()) {
+    Result<std::vector<BlockRange>> found = co_await context_.ReadLiveBlocks(number);
+    made = found.status();
+    if (found.ok()) live = *std::move(found);
+  }
+  if (made.ok() && live.empty()) co_return OkStatus();  // the ledger has dropped all files
+  if (made.ok()) {
+    DescribeStripe(live, &recode);
+    made = co_await MakeFiles(recode, extent, live);
+  }
   recode.set_step(made.ok() ? Recode::END : Recode::FAIL);
   const Status ended = co_await context_.Propose(command);
   if (made.ok() && ended.ok()) job_.Advance();
   co_return made.ok() ? ended : made;
 }
 
-// The first fragment is decoded from the last k, which include all parity. Its checksums then prove
-// that each column outlasts the loss of the others.
+// Only a new stripe needs `live` for this. Otherwise the records spare the scan of the references.
+env::Routine<Status> Coder::Plan(uint64_t number, const pb::ExtentRecord& extent, Recode* recode,
+                                 std::vector<BlockRange>* live) {
+  Status packing(StatusCode::kFailedPrecondition, "packing needs format version 6");
+  if (KnowsPacking(context_.state())) packing = co_await CheckPacking();
+  if (!extent.has_stripe()) {
+    Result<std::vector<BlockRange>> found = co_await context_.ReadLiveBlocks(number);
+    if (!found.ok() || found->empty()) co_return found.status();
+    *live = *std::move(found);
+    co_return PlanStripe(extent, *live, packing.ok(), recode);
+  }
+  const Status uncoding = ShouldUncode(extent) ? PlanCopies(extent, recode) : OkStatus();
+  if (!recode->disks().empty() || !MayPack(extent)) co_return uncoding;
+  if (packing.ok()) PlanPacking(extent, recode);
+  co_return packing;
+}
+
 env::Routine<Status> Coder::MakeFiles(const Recode& recode, const pb::ExtentRecord& extent,
                                       const std::vector<BlockRange>& live) {
   const Scheme scheme = Scheme::Of(recode.scheme());
-  const ExtentId id{recode.extent(), extent.random()};
-  std::vector<Place> to;
+  const Layout layout = recode.packs() ? Layout(scheme, live) : Layout(scheme);
+  MakeOrder order{{recode.extent(), extent.random()}, {}, {}, live};
+  order.encodes = scheme.coded();
+  order.cover = recode.packing().cover();
   for (const uint64_t disk : recode.disks()) {
     pb::Copy copy;
     copy.set_disk(disk);
-    copy.set_generation(GenerationIn(recode, static_cast<uint32_t>(to.size())));
-    to.push_back(PlaceOf(copy, context_.nodes()));
+    copy.set_generation(GenerationIn(recode, static_cast<uint32_t>(order.to.size())));
+    order.to.push_back(PlaceOf(copy, context_.nodes()));
   }
-  std::vector<Place> from = SourcesOf(extent, to[0].generation, context_.nodes());
-  const std::span<const Place> all(to);
-  const size_t decoded = scheme.coded() ? 1 : 0;
-  const Status made = co_await PullAndVerify(context_, id, all.subspan(decoded), from, live);
-  if (!made.ok() || decoded == 0) co_return made;
-  from.assign(to.begin() + scheme.parity, to.end());
-  co_return co_await PullAndVerify(context_, id, all.first(1), from, live);
+  order.from = SourcesOf(extent, order.to[0].generation, context_.nodes());
+  const env::Routine<Status> making = MakeAndVerify(context_, order, layout);
+  const Status made = co_await making;
+  if (made.code() != StatusCode::kUnimplemented || recode.packs()) co_return made;
+  co_return co_await MakeOneByOne(context_, order, layout);
 }
 
 }  // namespace cairn::objects

@@ -1,5 +1,5 @@
-// Coder: converts extents from copies to stripes. It converts them back if they are mostly dead, or
-// if they no longer fit the machines, but only to copies that outlast as much.
+// Coder: converts extents from copies to stripes, and packs the stripes of which much is dead. It
+// converts them back if they no longer fit the machines, but only to copies that outlast as much.
 #pragma once
 
 #include <cstdint>
@@ -24,12 +24,19 @@ class Coder {
   // With time, or when disks return. The collector would not tell of that.
   bool MayBecomeDue(const pb::ExtentRecord& extent) const;
   env::Duration age() const;
+  size_t ConversionsAtOnce() const;
   bool MayCode(uint64_t number, const pb::ExtentRecord& extent) const;
   bool ShouldUncode(const pb::ExtentRecord& extent) const;
+  bool MayPack(const pb::ExtentRecord& extent) const;
+  // Whether all data nodes can read and repair packed stripes.
+  env::Routine<Status> CheckPacking();
   // These set the scheme and the disks. Without disks, the conversion waits.
   Status PlanStripe(const pb::ExtentRecord& extent, const std::vector<BlockRange>& live,
-                    Recode* recode) const;
+                    bool may_pack, Recode* recode) const;
   Status PlanCopies(const pb::ExtentRecord& extent, Recode* recode) const;
+  void PlanPacking(const pb::ExtentRecord& extent, Recode* recode) const;
+  env::Routine<Status> Plan(uint64_t number, const pb::ExtentRecord& extent, Recode* recode,
+                            std::vector<BlockRange>* live);
   env::Routine<Status> Pass();
   env::Routine<> Perform(uint64_t number, pb::ExtentRecord extent);
   env::Routine<Status> Convert(uint64_t number, const pb::ExtentRecord& extent);
@@ -51,6 +58,8 @@ class Coder {
   // The ledger has no times. So a leader notes when it saw which number.
   std::deque<std::pair<uint64_t, env::Time>> young_;
   uint64_t old_up_to_ = 0;
+  Status packing_;  // from CheckPacking
+  env::Time packing_expires_;
   env::RoutineSet<uint64_t> running_;
   background::Job job_;
 };

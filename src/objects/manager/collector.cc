@@ -18,11 +18,13 @@ namespace {
 constexpr size_t kCollectedAtOnce = 16;
 
 // This includes what a failed chain wrote beyond the seal.
-std::vector<BlockRange> DeadBlocks(Scheme scheme, const std::vector<BlockRange>& live) {
+std::vector<BlockRange> DeadBlocks(const pb::ExtentRecord& extent, const pb::Copy& copy,
+                                   const std::vector<BlockRange>& live) {
   const BlockRange all{0, kExtentBlocks};
+  if (!MayPunch(extent, copy)) return {};
   if (MUTATION("objects-half-live-column-punched"))
-    return ColumnsOf(scheme, BlocksWithout({&all, 1}, live));
-  return BlocksWithout({&all, 1}, ColumnsOf(scheme, live));
+    return ColumnsOf(FragmentOf(copy).scheme, BlocksWithout({&all, 1}, live));
+  return BlocksWithout({&all, 1}, KeptBlocks(extent, copy, live));
 }
 
 // The holes that have a block of `fresh`. Each is whole, because a file system may free only larger
@@ -67,9 +69,9 @@ env::Routine<Collected> FreeDeadBlocks(const ManagerContext& context, uint64_t n
     if (IsDropped(copy)) {
       context.parts.nodes.Delete(id, place, orders.back().done.Setter());
     } else {
-      std::vector<BlockRange> holes = DeadBlocks(FragmentOf(copy).scheme, live);
+      std::vector<BlockRange> holes = DeadBlocks(extent, copy, live);
       if (extent.unswept_parts() != 0) {
-        const auto old = DeadBlocks(FragmentOf(copy).scheme, UnfreedBlocks(extent, live));
+        const auto old = DeadBlocks(extent, copy, UnfreedBlocks(extent, live));
         holes = HolesWith(holes, BlocksWithout(holes, old));
       }
       context.parts.nodes.Punch(id, place, std::move(holes), orders.back().done.Setter());
@@ -80,7 +82,7 @@ env::Routine<Collected> FreeDeadBlocks(const ManagerContext& context, uint64_t n
   item.set_queued(extent.queued());
   item.set_removed_bytes(extent.removed_bytes());
   item.set_live_blocks(CountBlocks(live));
-  if (extent.has_stripe()) item.set_fragment_blocks(CountBlocks(ColumnsOf(SchemeOf(extent), live)));
+  if (extent.has_stripe()) item.set_fragment_blocks(FragmentBlocksOf(LayoutOf(extent), live));
   bool failed = false;
   for (const Order& order : orders) {
     const Status status = co_await order.done;
@@ -109,6 +111,9 @@ env::Routine<Status> CollectIndexed(ManagerContext& context, LedgerKey (*key_of)
       Result<std::vector<BlockRange>> live = std::vector<BlockRange>();
       if (!IsDead(*extent)) live = co_await context.ReadLiveBlocks(number);
       job.Note(live.status());
+      // A packing that has begun meanwhile may cover blocks that have died since.
+      const std::optional<pb::ExtentRecord> later = context.FindExtent(number);
+      if (!later || later->generation() != extent->generation()) continue;
       if (live.ok())
         batch.emplace_back(FreeDeadBlocks(context, number, *extent, *live, job)).Start();
     }

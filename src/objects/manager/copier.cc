@@ -49,10 +49,16 @@ env::Routine<Status> PullCopy(ManagerContext& context, uint64_t number, const pb
   const bool wants_rest = !partial && !moves && !IsFragment(copy.generation()) &&
                           WantsPartialCopy(*extent, context.nodes(), copy.disk());
   const PullManner manner{.partial = partial, .urgent = !moves && GoodCopies(*extent) <= 1};
-  const env::Future<Status> pull;
-  context.parts.nodes.Pull({number, extent->random()}, PlaceOf(copy, context.nodes()),
-                           std::move(sources), std::move(live), manner, pull.Setter());
-  const Status pulled = co_await pull;
+  MakeOrder order{{number, extent->random()},
+                  {PlaceOf(copy, context.nodes())},
+                  std::move(sources),
+                  std::move(live),
+                  manner};
+  if (IsFragment(copy.generation())) order.cover = extent->packing().cover();
+  const env::Future<MakeOutcome> pull;
+  context.parts.nodes.Make(std::move(order), pull.Setter());
+  const MakeOutcome made = co_await pull;
+  const Status& pulled = made.status;
   context.refusals.Note(FindDisk(context.nodes(), copy.disk()), BlocksOfEachCopy(*extent), pulled,
                         context.now());
   const bool lacks_blocks = wants_rest && pulled.code() == StatusCode::kDataLoss;
@@ -74,8 +80,11 @@ env::Routine<Status> CopyExtent(ManagerContext& context, uint64_t number, uint64
   command.mutable_begin_copy()->set_extent(number);
   command.mutable_begin_copy()->set_disk(disk);
   command.mutable_begin_copy()->set_replaces(replaces);
-  if (const auto before = context.FindExtent(number); before && replaces == 0)
-    command.mutable_begin_copy()->set_fragment(FragmentToRepair(*before, context.nodes()));
+  if (const auto before = context.FindExtent(number); before && replaces == 0) {
+    const Fragment lacking = Fragment::Of(FragmentToRepair(*before, context.nodes()));
+    if (lacking.scheme.coded())
+      command.mutable_begin_copy()->set_fragment(FragmentAt(*before, lacking.index).bits());
+  }
   pb::LedgerReply reply;
   const Status begun = co_await context.Propose(command, &reply);
   const std::optional<pb::ExtentRecord> extent = context.FindExtent(number);

@@ -35,6 +35,7 @@ Figures ReadFigures(const mvcc::Store& store, ClusterId cluster) {
   figures.coding = state.coding();
   figures.stripes.assign(state.stripes().begin(), state.stripes().end());
   figures.recoding_extents = state.recoding_extents();
+  figures.dead_bytes = state.reclaimable_blocks() * kBlockBytes;
   figures.weakest = FindWeakest(state, figures.nodes);
   figures.frozen = state.store_id() != 0 && IsFrozen(state, cluster);
   return figures;

@@ -28,8 +28,9 @@ struct Figures {
   pb::Coding coding;
   std::vector<pb::Stripe> stripes;
   uint64_t recoding_extents = 0;
-  pb::Stripe weakest;   // the least of each figure, over stripes and copies
-  bool frozen = false;  // nothing is freed until `cairn objects resume`
+  uint64_t dead_bytes = 0;  // that packing would give back to the disks
+  pb::Stripe weakest;       // the least of each figure, over stripes and copies
+  bool frozen = false;      // nothing is freed until `cairn objects resume`
 };
 
 Figures ReadFigures(const mvcc::Store& store, ClusterId cluster);

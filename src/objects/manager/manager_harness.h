@@ -14,7 +14,7 @@
 #include "src/objects/ledger/ledger_harness.h"
 #include "src/objects/manager/figures.h"
 #include "src/objects/manager/manager.h"
-#include "src/objects/stripe.h"
+#include "src/objects/stripe_layout.h"
 
 namespace cairn::objects {
 
@@ -33,6 +33,7 @@ class FakeNodes final : public NodeClient {
     bool stalled = false, read_only = false;
     uint64_t errors = 0;
     bool has_reserve = true;  // otherwise a pull fails without `free_bytes`
+    bool is_old = false;      // its node has release 0.4.0
   };
 
   explicit FakeNodes(env::Executor& executor) : executor_(executor) {}
@@ -80,27 +81,13 @@ class FakeNodes final : public NodeClient {
       return OkStatus();
     });
   }
-  void Pull(ExtentId extent, const Place& to, std::vector<Place> from, std::vector<BlockRange> live,
-            PullManner manner, Confirm done) override {
-    pulled.push_back(extent);
-    Order(
-        to, std::move(done),
-        [this, extent, to, from, live, partial = manner.partial](FakeDisk& disk) {
-          if (disk.free_bytes == 0 && !disk.has_reserve)
-            return Status(StatusCode::kResourceExhausted, "full");
-          Blocks blocks;
-          const Scheme scheme = Fragment::Of(to.generation).scheme;
-          for (const BlockRange range : live) {
-            for (uint32_t block = range.begin; block < range.end; ++block) {
-              const bool found = CanGive(from, extent, block);
-              if (!found && !partial) return Status(StatusCode::kDataLoss, "");
-              if (found) blocks.insert(scheme.ColumnOf(block));
-            }
-          }
-          disk.files.try_emplace({extent, to.generation}, blocks);
-          return OkStatus();
-        },
-        read_time);
+  void Make(MakeOrder order, absl::AnyInvocable<void(MakeOutcome)> done) override {
+    pulled.push_back(order.extent);
+    Later([this, order, done = std::move(done)]() mutable { done(MakeFiles(order)); }, read_time);
+  }
+  void CheckPacking(const Place& place, Confirm done) override {
+    Order(place, std::move(done),
+          [](FakeDisk& disk) { return disk.is_old ? TooOld() : OkStatus(); });
   }
   void Verify(ExtentId extent, const Place& place, std::vector<BlockRange> live,
               Answer<std::vector<BlockRange>> done) override {
@@ -130,13 +117,46 @@ class FakeNodes final : public NodeClient {
 
  private:
   static Status Away() { return {StatusCode::kUnavailable, "away"}; }
+  static Status TooOld() { return {StatusCode::kUnimplemented, "too old"}; }
+  MakeOutcome MakeFiles(const MakeOrder& order) {
+    const Scheme scheme = Fragment::Of(order.to[0].generation).scheme;
+    const Layout layout =
+        order.cover.empty() ? Layout(scheme) : Layout(scheme, DecodeCover(order.cover).value());
+    for (const Place& to : order.to) {
+      const FakeDisk& disk = disks[to.disk.value];
+      if (!disk.up || disk.read_only) return {Away()};
+      if (disk.is_old && (order.to.size() > 1 || layout.packed())) return {TooOld()};
+      if (disk.free_bytes == 0 && !disk.has_reserve)
+        return {{StatusCode::kResourceExhausted, "full"}, to.disk};
+    }
+    std::vector<BlockRange> given;
+    for (const BlockRange range : order.live) {
+      for (uint32_t block = range.begin; block < range.end; ++block) {
+        const bool found = CanGive(order.from, order.extent, block);
+        if (!found && !order.manner.partial) return {{StatusCode::kDataLoss, ""}};
+        if (found) AppendRange({block, block + 1}, &given);
+      }
+    }
+    for (const Place& to : order.to) {
+      Blocks blocks;
+      for (BlockRange rest : layout.KeptBlocks(Fragment::Of(to.generation).index, given)) {
+        while (rest.begin < rest.end) blocks.insert(rest.begin++);
+      }
+      disks[to.disk.value].files.try_emplace({order.extent, to.generation}, blocks);
+    }
+    return {};
+  }
+  // Of a packed stripe, it asks only whether enough files exist.
   bool CanGive(const std::vector<Place>& from, ExtentId extent, uint32_t block) {
+    const bool packed = std::ranges::any_of(
+        from, [](const Place& place) { return Fragment::Of(place.generation).packed; });
     std::set<uint32_t> indexes;
     for (const Place& place : from) {
       const Fragment fragment = Fragment::Of(place.generation);
       const uint64_t disk = place.disk.value;
-      if (!disks[disk].up ||
-          !Has(disk, {extent, place.generation}, fragment.scheme.ColumnOf(block)))
+      const CopyId file{extent, place.generation};
+      if (!disks[disk].up || !(packed ? disks[disk].files.contains(file)
+                                      : Has(disk, file, fragment.scheme.ColumnOf(block))))
         continue;
       indexes.insert(fragment.index);
       if (indexes.size() >= fragment.scheme.data) return true;

@@ -75,7 +75,8 @@ env::Routine<Status> RepairCopies(ManagerContext& context, Repairs* repairs, bac
     do {
       co_await weak.Next();
       for (const auto& record : weak) {
-        while (repairs->size() >= context.Width()) co_await repairs->OneEnded();
+        // One for each disk, since a repair reads from k others.
+        while (repairs->size() >= 2 * context.Width()) co_await repairs->OneEnded();
         const uint64_t number = LedgerKey::LastNumber(record.key);
         repairs->Start(number, RepairExtent(context, number, job));
       }

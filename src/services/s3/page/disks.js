@@ -32,7 +32,8 @@ function objectFacts(objects, now) {
     ...(objects.may_fail ? [
       fact("May fail", counted(objects.may_fail.disks, "disk"),
         `or ${counted(objects.may_fail.machines, "machine")}, or ${counted(objects.may_fail.zones, "zone")}`),
-      fact("Erasure coding", objects.scheme || "none", `${counted(objects.coded_extents, "extent")} coded`),
+      fact("Erasure coding", objects.scheme || "none",
+        `${counted(objects.coded_extents, "extent")} coded, ${size(objects.dead_bytes)} dead`),
     ] : []),
     fact("Trash", size(objects.trash_bytes), `backups hold ${size(objects.backup_bytes)}`),
     fact("Missing copies", number(objects.missing_copies), `${number(objects.repaired_copies)} repaired so far`,

@@ -64,6 +64,7 @@ void AddCoding(const objects::Figures& figures, cairnpb::Objects* report) {
   for (const objects::pb::Stripe& stripe : figures.stripes)
     report->set_coded_extents(report->coded_extents() + stripe.extents());
   report->set_recoding_extents(figures.recoding_extents);
+  report->set_dead_bytes(figures.dead_bytes);
   cairnpb::Objects::Tolerance& may_fail = *report->mutable_may_fail();
   may_fail.set_disks(std::max(figures.weakest.disks(), 1u) - 1);
   may_fail.set_machines(std::max(figures.weakest.machines(), 1u) - 1);
@@ -291,6 +292,8 @@ void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* pa
   gauge("bytes", "Bytes of objects, open uploads and files in extents", objects.bytes());
   gauge("extents", "Extents that are in use", objects.extents());
   gauge("coded_extents", "Extents that are erasure-coded", objects.coded_extents());
+  gauge("dead_bytes", "Bytes on the disks that packing the stripes would free",
+        objects.dead_bytes());
   gauge("disks_may_fail", "How many more disks can fail without data loss",
         objects.may_fail().disks());
   gauge("machines_may_fail", "How many more machines can fail without data loss",
