@@ -5,6 +5,7 @@
 
 #include "src/cluster/apply/context.h"
 #include "src/cluster/membership/majority_clock.h"
+#include "src/env/routine.h"
 #include "src/env/sim/process.h"
 #include "src/objects/chain/new_extents.h"
 #include "src/objects/chain/node_client.h"
@@ -45,7 +46,8 @@ env::sim::Process& Restart(env::sim::Host& host) {
 objects::PortKey SiteKey() { return {kSiteCluster, 1, "secret"}; }
 
 struct Site::Machine {
-  explicit Machine(const env::Env& env) : port{env.executor, env.network, {}, SiteKey()} {}
+  Machine(const env::Env& env, size_t memory_bytes)
+      : port{env.executor, env.network, {.memory_bytes = memory_bytes}, SiteKey()} {}
 
   objects::Port port;
   std::vector<std::unique_ptr<objects::Disk>> disks;
@@ -69,15 +71,16 @@ struct Site::Leader final : objects::LedgerClient {
       Later([then = std::move(done)]() mutable { then(OkStatus()); });
     };
     const auto always = [](auto...) { return true; };
-    manager.emplace(objects::Manager::Parts{env.executor, *store, *nodes, kSiteCluster, always,
-                                            propose, catch_up, always, clock},
-                    objects::ManagerOptions{.trash_time = milliseconds(100),
-                                            .repair_after = env::seconds(2),
-                                            .away_after = milliseconds(800),
-                                            .tick = milliseconds(150),
-                                            .scrub_interval = env::seconds(20),
-                                            .failing_faults = 1000,
-                                            .sweep_interval = env::seconds(3)});
+    manager.emplace(
+        objects::Manager::Parts{env.executor, *store, *nodes, kSiteCluster, always, propose,
+                                catch_up, always, clock},
+        objects::ManagerOptions{.trash_time = milliseconds(100),
+                                .repair_after = env::seconds(2),
+                                .away_after = milliseconds(800),
+                                .tick = milliseconds(150),
+                                .scrub_interval = env::seconds(site.shape_.scrubs ? 20 : 0),
+                                .failing_faults = 1000,
+                                .sweep_interval = env::seconds(3)});
   }
 
   void Later(env::Task task) {
@@ -121,6 +124,19 @@ struct Site::Leader final : objects::LedgerClient {
     site.Apply(objects::DamageCommand(copy, disk));
   }
 
+  env::Routine<> ReadForEver(std::function<objects::Slice()> next) const {
+    for (;;) {
+      const auto download = reader->BeginDownload({next()});
+      for (bool more = true; more;) {
+        const env::Future<Result<std::vector<SharedBytes>>> answer;
+        download->Next(answer.Setter());
+        const Result<std::vector<SharedBytes>> pieces = co_await answer;
+        CHECK(pieces.ok(), pieces.status().message());
+        more = !pieces->empty();
+      }
+    }
+  }
+
   Site& site;
   objects::Port port;
   std::unique_ptr<mvcc::Store> store;
@@ -132,6 +148,7 @@ struct Site::Leader final : objects::LedgerClient {
   std::unique_ptr<objects::NodeClient> nodes = objects::NewNodeClient(port);
   std::unique_ptr<objects::Extents> reader = objects::NewExtents(port, *this, nullptr);
   std::optional<objects::Manager> manager;
+  env::RoutineSet<size_t> readers;
 };
 
 Site::Site(uint64_t seed, Shape shape) : shape_(shape), machines_(shape.machines), world_(seed) {
@@ -164,7 +181,8 @@ void Site::StartMachine(size_t i, const std::set<size_t>& absent_disks) {
   if (absent_disks.size() == shape_.disks) return machine(i).Kill(env::sim::CrashKind::kPower);
   env::sim::Process& process = Restart(machine(i));
   process.OnDeath([this, i] { machines_[i].reset(); });
-  Machine& started = *(machines_[i] = std::make_unique<Machine>(process.env()));
+  Machine& started =
+      *(machines_[i] = std::make_unique<Machine>(process.env(), shape_.memory_bytes));
   pb::LedgerCommand command;
   pb::NodeRecord& node = *command.mutable_register_node();
   node.set_name(machine(i).name());
@@ -238,5 +256,14 @@ Result<std::string> Site::Read(const objects::Slice& slice) {
     for (const SharedBytes& piece : *pieces) bytes += piece.view();
   }
 }
+
+void Site::KeepReading(std::function<objects::Slice()> next) {
+  machine(shape_.machines).process()->Post([leader = leader_.get(), choose = std::move(next)] {
+    leader->readers.Start(leader->readers.size(), leader->ReadForEver(choose));
+  });
+}
+
+uint64_t Site::downloaded_bytes() const { return leader_->port.counters.downloaded_bytes; }
+uint64_t Site::second_reads() const { return leader_->port.counters.second_reads; }
 
 }  // namespace cairn::sim::stripes

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -24,6 +25,8 @@ struct Shape {
   size_t machines;
   size_t disks;  // of each
   size_t zones;
+  size_t memory_bytes = size_t{64} << 20;  // of each data port
+  bool scrubs = true;
 };
 
 // Call it from outside the world. Most calls let some time pass.
@@ -56,6 +59,10 @@ class Site {
   Result<std::vector<objects::Slice>> Write(const std::string& bytes);
   void ReleaseAll();
   Result<std::string> Read(const objects::Slice& slice);
+  // Starts a client that reads one such slice after another, as long as the manager lives.
+  void KeepReading(std::function<objects::Slice()> next);
+  uint64_t downloaded_bytes() const;
+  uint64_t second_reads() const;
 
  private:
   struct Leader;

@@ -25,6 +25,8 @@ constexpr base::MutationInfo kMutations[] = {
     {"objects-fragments-swapped", "a decoder takes one fragment for another"},
     {"objects-half-live-column-punched",
      "a column is punched as soon as one of its blocks is dead"},
+    {"objects-packed-column-punched",
+     "a packed stripe frees dead blocks that its parity still covers"},
     {"objects-recode-drops-first", "a conversion gives up the old files at its beginning"},
     {"objects-restore-ignores-fragments", "restored records do not learn of later fragments"},
 };
@@ -35,16 +37,55 @@ constexpr int kRounds = 4;
 Shape ShapeOf(const RunOptions& options) {
   constexpr Shape kShapes[] = {{6, 1, 6}, {1, 6, 1}, {8, 1, 4}, {6, 2, 3},
                                {1, 8, 1}, {4, 1, 4}, {9, 1, 3}, {6, 1, 1}};
-  return kShapes[options.seed % std::size(kShapes)];
+  Shape shape = kShapes[options.seed % std::size(kShapes)];
+  // With little memory, even these small extents take several steps.
+  if (options.seed % 3 == 0) shape.memory_bytes = 16 << 20;
+  return shape;
+}
+
+// What each file must keep for the extent's `blocks`, worked out block by block.
+std::vector<std::set<uint32_t>> NeededBlocks(const pb::ExtentRecord& extent,
+                                             const std::set<uint32_t>& blocks) {
+  const objects::Scheme scheme = objects::SchemeOf(extent);
+  std::vector<std::set<uint32_t>> needed(scheme.width());
+  if (!extent.has_packing()) {
+    for (const uint32_t block : blocks) {
+      for (std::set<uint32_t>& file : needed) file.insert(scheme.ColumnOf(block));
+    }
+    return needed;
+  }
+  std::vector<std::vector<uint32_t>> covered(scheme.data);
+  std::set<uint32_t> columns;
+  const auto cover = objects::DecodeCover(extent.packing().cover());
+  for (BlockRange rest : cover.value()) {
+    for (; rest.begin < rest.end; ++rest.begin) {
+      std::vector<uint32_t>& own = covered[scheme.IndexOf(rest.begin)];
+      if (blocks.contains(rest.begin)) columns.insert(static_cast<uint32_t>(own.size()));
+      own.push_back(scheme.ColumnOf(rest.begin));
+    }
+  }
+  for (uint32_t index = 0; index < scheme.width(); ++index) {
+    for (const uint32_t column : columns) {
+      if (index >= scheme.data) {
+        needed[index].insert({0, column + 1});
+      } else if (column < covered[index].size()) {
+        needed[index].insert(covered[index][column]);
+      }
+    }
+  }
+  return needed;
 }
 
 class StripesRun {
  public:
   explicit StripesRun(const RunOptions& options)
       : shape_(ShapeOf(options)), site_(options.seed, shape_), absent_(shape_.machines) {
-    for (const char* name : {"drains", "losses in a conversion", "losses in a repair", "restores",
-                             "rotten files", "stripes", "stripes that went back"})
+    for (const char* name :
+         {"drains", "losses in a conversion", "losses in a packing", "losses in a repair",
+          "packed stripes", "restores", "rotten files", "stripes", "stripes that went back"})
       counts_[name] = 0;
+    for (size_t i = 0; i < shape_.machines && options.seed % 5 == 0; ++i)
+      site_.machine(i).disk().Spin();
   }
 
   RunResult Go(bool log) {
@@ -130,8 +171,9 @@ class StripesRun {
   }
 
   void DeleteSome() {
+    const double share = random_.Chance(0.25) ? 0.35 : 0.05;
     std::erase_if(objects_, [&](const auto& object) {
-      if (!random_.Chance(0.08)) return false;
+      if (!random_.Chance(share)) return false;
       pb::LedgerCommand command;
       command.mutable_disclaim()->add_segments(object.first);
       site_.Apply(command);
@@ -178,7 +220,21 @@ class StripesRun {
     pb::LedgerCommand command;
     command.mutable_resume()->set_cluster(0);
     site_.Apply(command);
-    for (size_t i = 0; i < shape_.machines; ++i) site_.StartMachine(i, {});
+    // Without one disk, reads need parity that the records may not know.
+    const size_t late = random_.Below(shape_.machines);
+    if (random_.Chance(0.5)) absent_[late].insert(random_.Below(shape_.disks));
+    for (size_t i = 0; i < shape_.machines; ++i) site_.StartMachine(i, absent_[i]);
+    if (!absent_[late].empty()) {
+      const auto is_counted = [](const pb::NodeRecord& node) {
+        return std::ranges::all_of(node.disks(), [](const pb::DiskRecord& disk) {
+          return disk.surveyed() == disk.turn();
+        });
+      };
+      for (int i = 0; i < 1000 && !std::ranges::all_of(site_.nodes(), is_counted); ++i)
+        world_.RunFor(milliseconds(20));
+      ReadAll();
+      Replace();
+    }
     Await([&] {
       return site_.state().recoding_extents() > 0 ? "a conversion is left" : BusyDisk(false);
     });
@@ -190,14 +246,20 @@ class StripesRun {
 
   // ---- Faults
 
-  // Waits until some way into a pull, if one comes. Returns its file.
-  pb::Copy AwaitPull() {
+  // Waits until some way into a pull, if one comes. If that makes fragments, it returns their purpose.
+  std::string AwaitPull() {
     for (int i = 0; i < 400; ++i) {
       world_.RunFor(milliseconds(5));
       for (const auto& [number, extent] : site_.extents()) {
         for (const pb::Copy& copy : extent.copies()) {
-          if (copy.state() == pb::Copy::PENDING && random_.Chance(copy.recodes() ? 0.03 : 0.3))
-            return copy;
+          const bool packs = copy.recodes() && extent.has_stripe();
+          if (copy.state() != pb::Copy::PENDING ||
+              !random_.Chance(copy.recodes() && !packs ? 0.05 : 0.3))
+            continue;
+          return !objects::IsFragment(copy.generation()) ? ""
+                 : packs                                 ? "packing"
+                 : copy.recodes()                        ? "conversion"
+                                                         : "repair";
         }
       }
     }
@@ -212,8 +274,7 @@ class StripesRun {
 
   // A machine, a disk, or a block of each file on a disk.
   void Lose() {
-    if (const pb::Copy pulled = AwaitPull(); objects::IsFragment(pulled.generation()))
-      ++counts_[pulled.recodes() ? "losses in a conversion" : "losses in a repair"];
+    if (const std::string work = AwaitPull(); !work.empty()) ++counts_["losses in a " + work];
     const size_t i = random_.Below(shape_.machines), chosen = random_.Below(shape_.disks);
     env::sim::Disk& medium = site_.machine(i).disk();
     if (random_.Chance(0.2)) {
@@ -257,18 +318,21 @@ class StripesRun {
     Await([&]() -> std::string {
       const pb::LedgerState state = site_.state();
       const objects::NodeRecords nodes = site_.nodes();
-      uint64_t stripes = 0;
+      uint64_t stripes = 0, reclaimable = 0;
       for (const auto& [number, extent] : site_.extents()) {
         if (const std::string why = Flaw(number, extent, nodes); !why.empty())
           return fmt::format("extent {} {}: {}", number, why, extent.ShortDebugString());
         stripes += extent.has_stripe() ? 1 : 0;
         if (extent.has_stripe() && coded_.insert(number).second) ++counts_["stripes"];
+        if (extent.has_packing() && packed_.insert(number).second) ++counts_["packed stripes"];
+        reclaimable += objects::ReclaimableBlocks(extent);
         if (!extent.has_stripe()) counts_["stripes that went back"] += coded_.erase(number);
       }
       for (const pb::Stripe& stripe : state.stripes()) stripes -= stripe.extents();
       const pb::Stripe weakest = objects::FindWeakest(state, nodes);
       if (stripes + state.recoding_extents() + objects::MissingCopies(state, nodes) != 0 ||
-          weakest.disks() != 3 || weakest.machines() != (shape_.machines > 1 ? 3 : 1) ||
+          state.reclaimable_blocks() != reclaimable || weakest.disks() != 3 ||
+          weakest.machines() != (shape_.machines > 1 ? 3 : 1) ||
           (weakest.zones() > 1) != (shape_.zones > 1))
         return "the status is wrong: " + state.ShortDebugString();
       return BusyDisk(true);
@@ -294,14 +358,13 @@ class StripesRun {
         !std::ranges::all_of(extent.copies(), is_good))
       return "lacks a file, or has one too many";
     const objects::Scheme due = objects::ChooseScheme(site_.state().coding(), nodes);
-    std::set<uint32_t> blocks, columns, due_columns;
+    std::set<uint32_t> blocks, due_columns;
     uint64_t references = 0;
     for (const auto& [segment, object] : objects_) {
       if (object.slice.extent.number != number) continue;
       ++references;
       for (BlockRange rest = objects::BlocksOf(object.slice); rest.begin < rest.end; ++rest.begin) {
         blocks.insert(rest.begin);
-        columns.insert(scheme.ColumnOf(rest.begin));
         due_columns.insert(due.ColumnOf(rest.begin));
       }
     }
@@ -310,15 +373,15 @@ class StripesRun {
     if (purged && due.coded() && !scheme.coded() &&
         due.width() * due_columns.size() <= 2 * blocks.size())
       return "is not coded";
-    // Three copies are no substitute for three fragments of parity.
-    if (purged && scheme.parity < 3 && scheme.width() * columns.size() > 3 * blocks.size())
-      return "is larger than copies";
+    if (objects::ShouldPack(extent)) return "is not packed";
+    const std::vector<std::set<uint32_t>> needed = NeededBlocks(extent, blocks);
     for (const pb::Copy& copy : extent.copies()) {
       const objects::FoundDisk at = objects::FindDisk(nodes, copy.disk());
       const std::string path = fmt::format("{}/extents/{:016x}-{:016x}-{:08x}", at.disk->path(),
                                            number, extent.random(), copy.generation());
       std::string_view file =
           site_.machine(std::stoul(at.node->name().substr(1))).disk().Peek(path);
+      const std::set<uint32_t>& columns = needed[objects::FragmentOf(copy).index];
       size_t sound = 0;
       for (uint32_t column = 0; !file.empty(); ++column, file.remove_prefix(kBlockBytes)) {
         if (!objects::VerifyStoredBlocks({{number, extent.random()}, copy.generation()}, column,
@@ -340,7 +403,7 @@ class StripesRun {
   Violations violations_;
   std::map<uint64_t, Object> objects_;    // by segment
   std::vector<std::set<size_t>> absent_;  // the lost disks of each machine
-  std::set<uint64_t> coded_;              // extents
+  std::set<uint64_t> coded_, packed_;     // extents
   uint64_t drained_ = 0;                  // a disk
 };
 
@@ -358,7 +421,7 @@ RunResult RunSeed(const RunOptions& options, bool log) {
 
 constexpr Workload kWorkload{
     .name = "stripes",
-    .help = "erasure coding, with two losses at a time, drains and restores",
+    .help = "erasure coding and packing, with two losses at a time, drains and restores",
     .adapt = [](RunOptions*) {},
     .describe = Describe,
     .run = RunSeed,
