@@ -101,6 +101,47 @@ class Coding(unittest.TestCase):
             cluster.wait_copies()
             self.assertIn("no object has lost bytes", cluster.must("objects", "check"))
 
+    def test_packing_keeps_what_locks_and_backups_hold(self):
+        cluster = GrowingCluster(1, election_ms=STEADY_MS)
+        member, disks = cluster.members[0], [cluster.folder / f"disk{i}" for i in range(6)]
+        member.extra += ["--objects-trash-time=1s", *(f"--disk={disk}" for disk in disks)]
+        file = cluster.folder / "backup.cairn"
+        bodies = {f"locked/{i}": BODY[i * 900_000:][:1_000_000] for i in range(70)}
+        names = list(bodies)
+        with cluster:
+            cluster.wait_objects(lambda figures: len(figures["disks"]) == 6 and figures["wanted_copies"] == 3,
+                                 "all disks are known")
+            s3 = cluster.client()
+            s3.put("locked", headers={"x-amz-bucket-object-lock-enabled": "true"}).ok()
+            versions = {name: s3.put(name, body).ok().headers["x-amz-version-id"] for name, body in bodies.items()}
+            stripe = self.code(cluster, disks)
+            for name in names[::4]:
+                s3.put(name, b"<LegalHold><Status>ON</Status></LegalHold>", query={"legal-hold": ""}).ok()
+
+            def delete(some):
+                return {s3.delete(name, query={"versionId": versions[name]}).status for name in some}
+            self.assertEqual(delete(names[1::2]), {204})
+            cluster.must("backup", file)
+            self.assertEqual(delete(names[2::4]), {204})
+            self.assertEqual(delete(names[::4]), {403})
+
+            def room():
+                with contextlib.suppress(FileNotFoundError):
+                    return sum(path.stat().st_blocks * 512
+                               for disk in disks for path in disk.glob(f"extents/{stripe[0].name[:34]}*"))
+            wait_for(lambda: not stripe[5].exists() and 0 < (room() or 0) < 1.8 * (32 << 20), "the stripe is packed",
+                     explain=cluster.logs)
+
+            member.kill()
+            stripe[1].unlink()
+            shutil.rmtree(member.data_dir)
+            own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
+            self.assertEqual(run_cairn("restore", file, *own).returncode, 0)
+            member.start()
+            cluster.wait_whole()
+            for name in names[::2]:
+                self.assertTrue(cluster.client().read(name) == bodies[name], name)
+
     def test_one_machine_with_backups(self):
         cluster = GrowingCluster(1, election_ms=STEADY_MS)
         member, disks = cluster.members[0], [cluster.folder / f"disk{i}" for i in range(6)]
