@@ -207,11 +207,13 @@ class Maker {
     return Fits();
   }
 
+  // The head gets a batch of its own, because the keys of the change journal sort before it.
   Result<bool> AddRecords(const DurablePoint& point) {
     to_.Put(Family::kSystem, kHeadKey, EncodeHead({options_.since, point}));
     const Result<LatestState> latest = ReadLatestState(whole_);
     if (!latest.ok()) return latest.status();
     if (*latest == LatestState::kRight) to_.Put(Family::kSystem, kRightSourceKey, "");
+    if (Status s = to_.Commit(); !s.ok()) return s;
     const auto records = whole_.NewCursor(Family::kSystem);
     for (records->Seek(""); records->Valid(); records->Next()) {
       if (SpeaksOfTheFiles(records->key())) continue;
@@ -316,17 +318,27 @@ class Adder {
     return chunks->status();
   }
 
-  // The increment has all records, so others are deleted.
+  // The keys of the change journal sort before the durable point, and the records after it.
   Status AddRecords(const DurablePoint& point, LatestState latest) {
+    if (Status s = ReplaceSystemKeys("", kDurablePointKey); !s.ok()) return s;
     to_.Put(Family::kSystem, kDurablePointKey, EncodeDurablePoint(point));
     if (latest != LatestState::kUnknown) {
       to_.Put(Family::kSystem, kLatestMarkKey, EncodeLatestMark(latest, point));
     }
+    if (Status s = ReplaceSystemKeys(kDurablePointKey, ""); !s.ok()) return s;
+    return to_.Commit();
+  }
+
+  // The increment has all keys of the family, so others are deleted. An empty `end` is no limit.
+  Status ReplaceSystemKeys(std::string_view begin, std::string_view end) {
     const auto had = files_.NewCursor(Family::kSystem);
     const auto has = increment_.NewCursor(Family::kSystem);
-    had->Seek("");
-    has->Seek("");
-    while (had->Valid() || has->Valid()) {
+    const auto within = [end](const SortedFiles::Cursor& cursor) {
+      return cursor.Valid() && (end.empty() || cursor.key() < end);
+    };
+    had->Seek(begin);
+    has->Seek(begin);
+    while (within(*had) || within(*has)) {
       if (had->Valid() && SpeaksOfTheFiles(had->key())) {
         had->Next();
       } else if (has->Valid() && SpeaksOfTheIncrement(has->key())) {
@@ -345,8 +357,7 @@ class Adder {
       if (Status s = GoOn(); !s.ok()) return s;
     }
     if (Status s = had->status(); !s.ok()) return s;
-    if (Status s = has->status(); !s.ok()) return s;
-    return to_.Commit();
+    return has->status();
   }
 
   SortedFiles& increment_;

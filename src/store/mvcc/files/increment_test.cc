@@ -13,6 +13,7 @@
 
 #include "src/base/random.h"
 #include "src/env/posix/real_env.h"
+#include "src/store/mvcc/files/change_journal.h"
 #include "src/store/mvcc/store.h"
 #include "src/store/mvcc/tables/table_files.h"
 
@@ -114,6 +115,29 @@ class IncrementTest : public ::testing::Test {
   uint64_t compact_at_ = 0;
   int64_t compact_to_ = 0;
 };
+
+TEST_F(IncrementTest, ItBringsTheJournalOfChanges) {
+  std::unique_ptr<Store> ahead = Open("a"), behind = Open("b");
+  ApplyUpTo(*ahead, 100);
+  ApplyUpTo(*behind, 100);
+  const Moment marked{100, ahead->revision()};
+  ahead->AddMark({1, 1, 1, marked});
+  behind->AddMark({2, 2, 1, marked});
+  ApplyUpTo(*behind, 150);
+  ApplyUpTo(*ahead, 600);
+  const int64_t since = behind->revision();
+  ahead.reset();
+  behind.reset();
+
+  const Result<bool> added = Transfer("a", since, "b");
+  ASSERT_TRUE(added.ok() && *added) << added.status();
+  const Result<bool> covered = JournalCovers(*FilesToRead("b"), marked);
+  EXPECT_TRUE(covered.ok() && *covered) << covered.status();
+  behind = Open("b");
+  EXPECT_TRUE(behind->HasMark(1));
+  EXPECT_FALSE(behind->HasMark(2));
+  ApplyUpTo(*behind, 700);
+}
 
 TEST_F(IncrementTest, WhoGetsItIsAsWhoGaveIt) {
   const auto compact_when = {0, 900, 1500};
