@@ -86,7 +86,7 @@ set(folders
   cluster/background cluster/membership cluster/version cluster/monitor cluster/placement cluster/trust cluster/apply
   cluster/archive cluster/leader cluster/witness cluster/member cluster/datadir
   objects services
-  program/config program/offline program/logging program/admin program/server
+  program/config program/offline program/logging program/admin program/standby program/server
   program/witness program/declare program/cli)
 list(TRANSFORM folders PREPEND src/)
 list(PREPEND folders proto)

@@ -41,7 +41,8 @@ cairn_unit(cli cli offline status_command)
 cairn_unit(sim_objects sim_objects sim_disks sim_jobs sim_mount sim_s3)
 cairn_unit(sim_stores sim_primary sim_sharding sim_volumes sim_zookeeper)
 
-cairn_cold(account_service backup backup_service pki_service signon_service console s3_import declare)
+cairn_cold(account_service backup backup_service pki_service signon_service console s3_import declare
+  standby)
 cairn_cold(disks_proto jobs_proto monitor sharding_recovery unit_children unit_cli unit_config unit_etcd_commands
   unit_etcd_files unit_jobs_members unit_mount_wiring unit_s3_commands unit_server unit_settings unit_sharding_reshard
   unit_zookeeper_tools raft_proto)

@@ -28,7 +28,7 @@ LAYERS = {
     "src/services/sharding": "state < order < gateway < reshard < recovery wiring",
     "src/services/volumes": "format < session state < api sqlite < wiring",
     "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",
-    "src/program": "config declare < offline logging < admin < server < witness < cli",
+    "src/program": "config declare < offline logging < admin standby < server < witness < cli",
 }
 RANKS = {folder: {part: rank for rank, layer in enumerate(layers.split("<")) for part in layer.split()}
          for folder, layers in LAYERS.items()}

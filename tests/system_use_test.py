@@ -77,6 +77,8 @@ SYSTEM_ALLOWED = {
     "src/program/logging/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
     "src/program/logging/log_sink.cc":
         ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
+    "src/program/standby/site_job.h": ({"mutex"}, "a standby applies backups on a thread, off the member's loops"),
+    "src/program/standby/site_member.cc": ({"future"}, "that thread waits for the main loop"),
     "src/services/backup/repository/pool.h": ({"mutex"}, "a backup blocks on a few threads, off the member's loops"),
     "src/services/backup/import/pass.cc": ({"future", "mutex"}, "see pool.h"),
     "src/services/backup/transfer/block_saver.h": ({"future"}, "see pool.h"),

@@ -168,7 +168,7 @@ class Worker(Node):
 
 
 class Site:
-    """One cluster. A life has a second one while it tries a backup."""
+    """One cluster. A life has a second one while it tries a backup, or has a standby."""
 
     def __init__(self, world, binary, root=None):
         self.world, self.shape, self.folder = world, world.shape, world.folder

@@ -6,11 +6,20 @@
 #include "src/base/mutation.h"
 #include "src/base/wire.h"
 #include "src/cluster/apply/entry_auditor.h"
+#include "src/cluster/apply/site.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/conf_record.h"
 #include "src/store/auth/directory.h"
 
 namespace cairn::apply {
+namespace {
+
+bool IsUpkeep(command::Kind kind) {
+  return kind == command::Kind::kAlarm || kind == command::Kind::kCompact ||
+         kind == command::Kind::kLeaseCheckpoint;
+}
+
+}  // namespace
 
 Applier::Applier(mvcc::Store& store, membership::Cluster& cluster, KindApplier& kind, NodeId self,
                  size_t slice_keys, GroupId group)
@@ -35,6 +44,10 @@ replica::StateMachine::Reply Applier::Apply(raft::EntryId id, std::string_view c
   if (kind == command::Kind::kClusterUsers && directory_ != nullptr) [[unlikely]] {
     const bool taken = directory_->TakeCopy(context_->txn(), command.substr(1));
     return End(EmptyReply(taken ? OkStatus() : command::Malformed()));
+  }
+  if (alarms_ != nullptr && alarms_->IsRaised(alarm::Type::kFenced) && !IsUpkeep(kind) &&
+      !kind_.PassesFence(kind, command.substr(1))) [[unlikely]] {
+    return End(FencedError(*alarms_));
   }
   return End(kind_.Apply(*context_, kind, command.substr(1)));
 }

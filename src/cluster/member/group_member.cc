@@ -5,6 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/cluster/apply/site.h"
 #include "src/cluster/member/groups/group_frames.h"
 #include "src/cluster/member/lanes/group_lanes.h"
 #include "src/cluster/member/lanes/lane_log.h"
@@ -218,6 +219,10 @@ void GroupMember::AnswerQuestions() {
         if (own != query_handlers_.end() && own->second) {
           return own->second(term, query, std::move(answer));
         }
+        // Another site may end the lease, so its holder must not count on a lock here.
+        if (alarms().IsRaised(alarm::Type::kFenced) &&
+            !kind_applier().PassesFence(command::Kind::kLeaseCheckpoint, {}))
+          return answer(apply::FencedError(alarms()));
         if (times_leases_) leases_->keeper().Handle(term, query, std::move(answer));
       });
   replica_->SetDelayedQueryObserver([this](Term term, std::string_view query) {

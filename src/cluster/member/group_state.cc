@@ -97,8 +97,10 @@ Status Opener::Load(GroupState& state) const {
   state.applier.emplace(*state.store, state.cluster, *state.kind_applier, host_.self,
                         options_.apply_slice_keys, state.group);
   if (record_.kind != placement::kEtcdKind && record_.kind != placement::kShardedKind &&
-      !record_.is_shard())
+      !record_.is_shard()) {
     state.applier->KeepUsersIn(&state.directory);
+    state.applier->FenceBy(&state.alarms);
+  }
   state.applier->SetMostAnswerBytes(options_.apply_answer_bytes);
   return OkStatus();
 }

@@ -14,7 +14,7 @@ add_custom_command(
 # The report of the cluster, for `cairn status` and the status page.
 cairn_library(monitor
   SOURCES background.cc contacts.cc diagnosis.cc history.cc journal.cc json.cc logs.cc monitor.cc objects.cc risk_log.cc
-    risks.cc screen.cc service_rows.cc shards.cc stores.cc survey.cc words.cc
+    risks.cc screen.cc service_rows.cc shards.cc site.cc stores.cc survey.cc words.cc
     causes.cc
   DEPS cairn_base cairn_proto cairn_raft_proto absl::strings)
 target_sources(cairn_monitor PRIVATE ${embedded})

@@ -13,6 +13,7 @@
 #include "src/cluster/monitor/finding.h"
 #include "src/cluster/monitor/objects.h"
 #include "src/cluster/monitor/risks.h"
+#include "src/cluster/monitor/site.h"
 #include "src/cluster/monitor/words.h"
 
 namespace cairn::monitor {
@@ -319,6 +320,7 @@ void Add(const Finding& finding, Report* report) {
 
 std::string Summary(const Report& report) {
   if (!report.has_leader() || report.stalled()) return "Writes and linearizable reads fail.";
+  if (report.has_site()) return "The cluster takes no writes: it is " + SiteLine(report) + ".";
   if (report.health() == Report::FAILING) return "An alarm stops writes.";
   if (report.voters() == 1) return "The cluster serves. It depends on its only voter.";
   if (report.data_copies() == 1) return "The cluster serves, but has only one copy of new writes.";
@@ -341,6 +343,7 @@ void Diagnose(const Risks& risks, Report* report) {
   CheckObjects(*report, found);
   CheckVersions(*report, found);
   CheckRisks(*report, risks, found);
+  CheckSite(*report, found);
   report->set_health(Report::HEALTHY);
   for (const Finding& finding : found) Add(finding, report);
   FindCauses(report);

@@ -5,6 +5,7 @@
 #include "src/base/log.h"
 #include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/service_rows.h"
+#include "src/cluster/monitor/site.h"
 #include "src/cluster/monitor/stores.h"
 #include "src/cluster/monitor/words.h"
 
@@ -253,6 +254,7 @@ cairnpb::Report Survey::Facts() const {
     if (const Vitals* vitals = Fresh(member.id)) {
       CountRows(NameOf(member.id), *vitals, &report);
       MergeBackground(NameOf(member.id), *vitals, &report);
+      MergeSite(*vitals, &report);
     }
   }
   std::sort(report.mutable_members()->pointer_begin(), report.mutable_members()->pointer_end(),

@@ -11,6 +11,7 @@
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/records.h"
 #include "src/objects/catalog/writes.h"
+#include "src/objects/ledger/following.h"
 #include "src/objects/ledger/ledger.h"
 
 namespace cairn::objects {
@@ -36,7 +37,8 @@ class FilesMachine final : public apply::KindApplier {
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override {
     const bool own = kind == kCatalogBatch || kind == kCatalogSweep;
-    if (!own && !Ledger::Takes(kind)) return common_.Apply(context, kind, body);
+    if (!own && !Ledger::Takes(kind) && kind != kFollowCommand)
+      return common_.Apply(context, kind, body);
     if (alarms_.IsRaised(alarm::Type::kCorrupt) && !OnlyKeepsBytes(kind, body)) {
       return apply::CorruptCluster();
     }
@@ -57,6 +59,10 @@ class FilesMachine final : public apply::KindApplier {
         store_.Expect(catalog_keys::Object(bucket.id(), target.key()));
       }
     }
+  }
+
+  bool PassesFence(command::Kind kind, std::string_view body) const override {
+    return LedgerPassesFence(store_, kind, body);
   }
 
   Ledger& ledger() { return *ledger_; }

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "src/cluster/apply/common_commands.h"
+#include "src/cluster/apply/site.h"
 #include "src/cluster/membership/majority_clock.h"
 #include "src/cluster/version/versions.h"
 #include "src/objects/catalog/commands.h"
@@ -12,6 +13,7 @@
 #include "src/objects/catalog/reads.h"
 #include "src/objects/catalog/temporary_keys.h"
 #include "src/objects/ledger/expiry.h"
+#include "src/objects/ledger/following.h"
 #include "src/replication/replica/replica.h"
 #include "src/store/alarm/alarms.h"
 
@@ -41,6 +43,12 @@ bool IsRead(const StoreCall& call) {
 // Nobody knows then which member is right. A client that mirrors a wrong list deletes its own files.
 bool StatesDiffer(const mvcc::Store& store) {
   return alarm::Alarms(store).IsRaised(alarm::Type::kCorrupt);
+}
+
+// Its records may be between two backups, and their bytes may not be here yet.
+Status IsStandby() {
+  return {StatusCode::kFailedPrecondition, Reason::kOther,
+          "this cluster serves no objects, because it is a standby; see `cairn status`"};
 }
 
 Status NoRoomOnDisks() {
@@ -153,7 +161,7 @@ void StoreProxy::Sweep() {
   const std::optional<int64_t> reached = group_->clock.ReachedMs();
   const int64_t now =
       reached ? *reached : TimeThatForgetsNothing(group_->store).value_or(group_->clock.NowMs());
-  if (!HasDeferredWork(group_->store, now)) return;
+  if (!HasDeferredWork(group_->store, now) || apply::IsFenced(group_->store)) return;
   group_->sweeping = true;
   group_->replica.Propose(EncodeSweep(now), executor_.Now() + options_.timeout,
                           group_->lifetime.Guard([this](const Result<std::string>& reply) {
@@ -180,6 +188,7 @@ void StoreProxy::Start(StoreCalls calls) {
   const uint64_t ticket = Park(std::move(calls));
   group_->replica.ReadIndex(deadline, group_->lifetime.Guard([this, ticket](Status status) {
     if (status.ok() && StatesDiffer(group_->store)) status = apply::CorruptCluster();
+    if (status.ok() && group_->store.System(follow::kRecord)) status = IsStandby();
     for (Call& call : Unpark(ticket)) {
       if (status.ok()) {
         group_->fresh.push_back(std::move(call));

@@ -274,6 +274,45 @@ void ExtentTable::RemoveReference(uint64_t extent, const pb::Slice* slice) {
   }
 }
 
+void ExtentTable::Adopt(uint64_t extent, const pb::ExtentRecord& theirs, bool keeps) {
+  Entry* entry = Change(extent);
+  if (entry == nullptr) entry = &entries_[extent];
+  entry->changed = true;
+  pb::ExtentRecord& record = entry->record;
+  if (record.random() != theirs.random()) {
+    // This cluster had the number for other bytes. Their files become orphans.
+    record.clear_copies();
+    ChangeScheme(0, 0, &record);
+    record.set_random(theirs.random());
+  }
+  record.set_session(0);
+  record.set_sealed(true);
+  record.set_blocks(theirs.blocks());
+  if (record.references() == 0) record.set_live_blocks(theirs.live_blocks());
+  record.set_grows(record.grows() || theirs.session() != 0);
+  if (keeps) record.set_references(record.references() + 1);
+}
+
+void ExtentTable::EndAdoption(uint64_t extent, bool grows) {
+  RemoveReference(extent);
+  if (Entry* entry = Change(extent)) entry->record.set_grows(grows);
+}
+
+// The refill may take blocks from the last good copies. Earlier ones would only pile up.
+void ExtentTable::Outdate(uint64_t extent) {
+  Entry* entry = ChangeNamed(extent);
+  if (entry == nullptr) return;
+  const bool has_good = GoodCopies(entry->record) > 0;
+  for (pb::Copy& copy : *entry->record.mutable_copies()) {
+    if (copy.state() == pb::Copy::PENDING || (has_good && copy.state() == pb::Copy::DAMAGED)) {
+      copy.set_state(pb::Copy::DROPPED);
+      entry->collect = true;
+    }
+  }
+  ChangeScheme(0, 0, &entry->record);
+  entry->record.clear_lost();
+}
+
 void ExtentTable::Damage(const Command::Damage& damage) {
   const pb::ExtentRecord* found = Find(damage.extent());
   if (found == nullptr || found->random() != damage.random()) return;

@@ -28,6 +28,13 @@ class ExtentTable {
   // Without the reference's slice, all of the extent is collected at once.
   void RemoveReference(uint64_t extent, const pb::Slice* slice = nullptr);
 
+  // For a standby (following.h). Adopt gives an extent of the followed site a sealed record. If it
+  // `keeps` the extent, that has one more reference until EndAdoption.
+  void Adopt(uint64_t extent, const pb::ExtentRecord& theirs, bool keeps);
+  void EndAdoption(uint64_t extent, bool grows);
+  // Its copies may lack a block that has just become live.
+  void Outdate(uint64_t extent);
+
   void Damage(const Command::Damage& damage);
   void NoteLoss(const Command::Loss& loss);
   void Survey(const Command::Survey& survey);

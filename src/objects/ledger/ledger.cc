@@ -10,6 +10,7 @@
 #include "src/cluster/apply/context.h"
 #include "src/objects/cipher/keys.h"
 #include "src/objects/ledger/extent_table.h"
+#include "src/objects/ledger/following.h"
 #include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/list_table.h"
 #include "src/objects/ledger/new_extent.h"
@@ -228,6 +229,14 @@ Ledger::~Ledger() = default;
 
 Result<std::string> Ledger::Apply(apply::Context& context, command::Kind kind,
                                   std::string_view body) {
+  if (kind == kFollowCommand) {
+    Begin(context.txn());
+    Result<std::string> reply =
+        Following(context.store(), parts_->txn, parts_->extents, parts_->sessions, parts_->lessor)
+            .Apply(body);
+    context.store_failure = End();
+    return reply;
+  }
   LedgerCommand command;
   if (kind == kLedgerCommand && !ParseRecord(body, &command)) return command::Malformed();
   pb::LedgerReply reply;

@@ -1,4 +1,5 @@
 #include "src/cluster/membership/majority_clock.h"
+#include "src/objects/ledger/following.h"
 #include "src/objects/ledger/list_table.h"
 #include "src/objects/manager/passes.h"
 
@@ -25,6 +26,7 @@ pb::LedgerCommand NextPurge(const ManagerContext& context) {
 }  // namespace
 
 env::Routine<Status> PurgeTrash(ManagerContext& context, background::Job& job) {
+  if (follow::Read(context.parts.store)) co_return OkStatus();  // the followed site does it
   for (;; job.Advance()) {
     const pb::LedgerCommand command = NextPurge(context);
     if (command.what_case() == pb::LedgerCommand::WHAT_NOT_SET) co_return OkStatus();
@@ -36,7 +38,7 @@ env::Routine<Status> PurgeTrash(ManagerContext& context, background::Job& job) {
 env::Routine<Status> ReleaseEndedSessions(ManagerContext& context, uint64_t* swept,
                                           background::Job& job) {
   const uint64_t ended = context.state().ended_sessions();
-  if (ended == *swept) co_return OkStatus();
+  if (ended == *swept || follow::Read(context.parts.store)) co_return OkStatus();
   background::Pages held =
       context.Keys(LedgerKey::Holding(0, 0), LedgerKey::Holding(UINT64_MAX, 0), kReleasedAtOnce);
   for (;;) {

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "src/base/log.h"
+#include "src/objects/ledger/following.h"
 #include "src/objects/manager/audit.h"
 #include "src/objects/manager/passes.h"
 #include "src/objects/stripe.h"
@@ -47,6 +48,8 @@ env::Routine<> RepairExtent(ManagerContext& context, uint64_t number, background
   Status copied;
   for (int target = 0; target < kTargetsInAPass; ++target) {
     extent = context.FindExtent(number);
+    // In a standby, only the refill has the blocks that all copies lack.
+    if (extent && GoodCopies(*extent) == 0 && follow::Read(context.parts.store)) co_return;
     const std::optional<uint64_t> disk =
         extent ? PlanRepair(*extent, context.nodes(), DisksToAvoid(context, *extent))
                : std::nullopt;

@@ -5,6 +5,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/base/log.h"
+#include "src/cluster/apply/site.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/member/service_store.h"
 #include "src/cluster/membership/addresses.h"
@@ -305,7 +306,8 @@ void HostedNode::StartLedger() {
 // A member with a master key takes no client before this ends, so it never stores a plain byte.
 bool HostedNode::AwaitsEncryption() const {
   return !options_.session.master_key_file.empty() &&
-         ReadLedgerState(serving_->group.store()).encrypted_from() == 0;
+         ReadLedgerState(serving_->group.store()).encrypted_from() == 0 &&
+         !apply::IsFenced(serving_->group.store());
 }
 
 void HostedNode::StartEncryption() {

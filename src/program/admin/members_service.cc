@@ -10,6 +10,7 @@
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/cluster/apply/site.h"
 #include "src/cluster/member/store_handle.h"
 #include "src/env/log_limit.h"
 #include "src/program/admin/applicants.h"
@@ -193,7 +194,7 @@ class MembersService final : public frontend::Running {
   Outcome Disarm(GroupId group, env::Time deadline) {
     const member::StoreHandle store(host_, group);
     const auto next_command = [](member::GroupMember& copy) {
-      const std::vector<alarm::Alarm> alarms = copy.alarms().Get(alarm::Type::kNone);
+      const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(copy.alarms());
       return alarms.empty() ? std::string() : alarm::DisarmCommand(alarms.front());
     };
     for (members::Answer answer;; answer.changed = true) {

@@ -62,6 +62,7 @@ void DescribeCopy(const StatusSource& source, member::GroupMember& group,
   copy->set_keys(store.keys);
   copy->set_data_bytes(frontend::DataBytes(store));
   for (const alarm::Alarm& alarm : group.alarms().Get(alarm::Type::kNone)) {
+    if (alarm.type == alarm::Type::kFenced) continue;  // the report has the site's role instead
     const std::string name = alarm::Name(alarm.type);
     if (std::ranges::count(copy->alarms(), name) == 0) copy->add_alarms(name);
   }
@@ -121,7 +122,8 @@ monitor::Observation StatusSource::operator()() const {
     if (peer.connected) seen.links.back().connected_since = peer.connected_since;
   }
   for (const alarm::Alarm& alarm : group.alarms().Get(alarm::Type::kNone)) {
-    seen.alarms.push_back({alarm::Name(alarm.type), alarm.member});
+    if (alarm.type != alarm::Type::kFenced)
+      seen.alarms.push_back({alarm::Name(alarm.type), alarm.member});
   }
   seen.format_version = group.versions().agreed().value;
   seen.revision = store.revision;

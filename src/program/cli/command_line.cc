@@ -15,6 +15,7 @@
 #include "src/program/cli/services.h"
 #include "src/program/cli/settings_command.h"
 #include "src/program/cli/standalone_command.h"
+#include "src/program/cli/standby_command.h"
 #include "src/program/cli/status_command.h"
 #include "src/program/config/data_dir.h"
 #include "src/services/common/config/address.h"
@@ -390,6 +391,7 @@ std::span<const frontend::Command> AllCommands() {
     all.push_back(SettingsCommand());
     all.push_back(ApplyCommand());
     all.push_back(StandaloneCommand());
+    all.push_back(StandbyCommand());
     return all;
   }();
   return kCommands;

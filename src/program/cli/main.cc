@@ -50,6 +50,7 @@
 #include "src/program/server/joining.h"
 #include "src/program/server/old_members.h"
 #include "src/program/server/server.h"
+#include "src/program/standby/switch.h"
 #include "src/program/witness/process.h"
 #include "src/services/common/command.h"
 #include "src/services/common/new_member.h"
@@ -128,6 +129,19 @@ Status ConvertEtcdsData(const config::Config& config) {
       });
   real.loop().Run();
   return outcome;
+}
+
+// Does nothing unless this member's standby has been promoted.
+Status SwitchToPromotedStores(const config::Config& config) {
+  env::posix::RealEnv real;
+  if (!standby::IsSwitchOrdered(real.env().files, config.data_dir)) return OkStatus();
+  offline::OfflineFolder folder =
+      offline::RealFolder(config.data_dir, config.wal_dir, config.memory_limit);
+  folder.files = member::RealFilesKind();
+  const auto lock = offline::LockFolder(real.env().files, folder);
+  if (!lock.ok()) return lock.status();
+  return standby::Switch({real.env(), folder, RecoverCommands(), [&real] { real.loop().Run(); },
+                          [&real] { real.loop().Stop(); }});
 }
 
 // One run of a member. The process may restart itself, see main().
@@ -233,6 +247,7 @@ class Life {
   Status PrepareDirectory() {
     if (config_.witness) return OkStatus();
     if (Status s = ConvertEtcdsData(config_); !s.ok()) return s;
+    if (Status s = SwitchToPromotedStores(config_); !s.ok()) return s;
     if (config_.force_new_cluster) {
       const Result<bool> forced = ForceNewCluster(config_);
       if (!forced.ok()) {

@@ -7,7 +7,7 @@ cairn_library(first_start
 cairn_library(server
   SOURCES budgets.cc hand_over.cc probes.cc server.cc
   DEPS cairn_first_start cairn_admin cairn_offline cairn_config cairn_http cairn_member_rocksdb
-    cairn_logging)
+    cairn_logging cairn_standby)
 
 cairn_test(server_test
   SOURCES first_start_sim_test.cc joining_test.cc

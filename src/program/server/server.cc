@@ -30,6 +30,7 @@
 #include "src/program/logging/trouble_log.h"
 #include "src/program/server/budgets.h"
 #include "src/program/server/hand_over.h"
+#include "src/program/standby/service.h"
 #include "src/services/common/service.h"
 #include "src/services/etcd/api/version.h"
 #include "src/services/etcd/wiring/service.h"
@@ -134,6 +135,7 @@ class ServerImpl final : public Server {
  private:
   Status OpenMember();
   Status OpenClientPort();
+  frontend::Process ProcessFor(const frontend::Budget& budget, const http::Options& http);
   Status StartServices();
   Result<std::unique_ptr<http::Server>> NewHttpServer(const http::Options& options);
   void StartAdmin();
@@ -260,28 +262,34 @@ Status ServerImpl::OpenClientPort() {
        }});
 }
 
+frontend::Process ServerImpl::ProcessFor(const frontend::Budget& budget,
+                                         const http::Options& http) {
+  return {.env = client_env_,
+          .loops = *loops_.source,
+          .host = *host_,
+          .clients = port_->front_end(),
+          .objects = objects_,
+          .self = dir_->identity().self,
+          .name = dir_->identity().name,
+          .config = config_,
+          .budget = budget,
+          .http = http,
+          .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); },
+          .call_as_root = std::bind_front(&ServerImpl::CallAsRoot, this),
+          .login_for = std::bind_front(&etcd::EtcdFrontEnd::LoginFor, &port_->front_end()),
+          .removed = [this] { OnRemoved(); }};
+}
+
 Status ServerImpl::StartServices() {
   for (const auto& setup : config_.services) {
     if (!setup->start) continue;
     const frontend::Budget budget = BudgetOf(config_, setup->weight, memory_);
-    auto running = setup->start(
-        {.env = client_env_,
-         .loops = *loops_.source,
-         .host = *host_,
-         .clients = port_->front_end(),
-         .objects = objects_,
-         .self = dir_->identity().self,
-         .name = dir_->identity().name,
-         .config = config_,
-         .budget = budget,
-         .http = HttpForClients(config_, budget),
-         .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); },
-         .call_as_root = std::bind_front(&ServerImpl::CallAsRoot, this),
-         .login_for = std::bind_front(&etcd::EtcdFrontEnd::LoginFor, &port_->front_end()),
-         .removed = [this] { OnRemoved(); }});
+    auto running = setup->start(ProcessFor(budget, HttpForClients(config_, budget)));
     if (!running.ok()) return running.status();
     services_.push_back(*std::move(running));
   }
+  services_.push_back(
+      standby::ServeSite({ProcessFor({}, {}), *host_, *config_.settings, [this] { restart_(); }}));
   services_.push_back(admin::ServeStrangers(*host_, port_->front_end()));
   const auto tell_services = [this](const config::FlagValues& values) {
     for (const auto& service : services_) service->OnSettings(values);

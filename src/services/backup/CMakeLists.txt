@@ -15,8 +15,8 @@ cairn_library(s3_import
   SOURCES import/import_command.cc import/minio_policy.cc import/pass.cc import/side.cc import/version_copy.cc
   DEPS cairn_backup cairn_boost_json cairn_client cairn_service)
 cairn_library(backup_service
-  SOURCES wiring/access.cc wiring/backup_flags.cc wiring/helper.cc wiring/member_job.cc wiring/own_cluster.cc
-    wiring/service.cc wiring/console_calls.cc wiring/scheduling.cc
+  SOURCES wiring/access.cc wiring/backup_flags.cc wiring/fenced_scheduling.cc wiring/helper.cc wiring/member_job.cc
+    wiring/own_cluster.cc wiring/service.cc wiring/console_calls.cc wiring/scheduling.cc
   DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_s3_import cairn_service
     cairn_console cairn_objects_backup)
 

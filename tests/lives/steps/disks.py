@@ -126,7 +126,8 @@ def code(admin, world):
     machines = world.site.machines()
     places = len(machines) if len(machines) > 1 else len(machines[0].disks)
     schemes = [f"{data}+{parity}" for data, parity in ((2, 1), (2, 2), (3, 2), (4, 2)) if data + parity <= places]
-    admin.cairn("objects", "coding", admin.choose(["auto", *schemes]), "--after=0s")
+    admin.cairn("objects", "coding", admin.choose(["auto", *schemes]), "--after=0s",
+                *admin.choose([[], ["--copies-first"]] if world.is_upgraded() else [[]]))
     admin.tell(f"# 68 MB go to large in {client}")
     world.insist("a large upload", lambda: client.write("large", 68_000_000))
 

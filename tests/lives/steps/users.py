@@ -13,7 +13,7 @@ from ..services import access_key
 def close_cluster(admin, world):
     admin.cairn("user", "close", "--yes", f"--new-password-file={admin.password_file('root')}",
                 done="user name is empty|--user")
-    world.site.root = "root"
+    admin.site.root = "root"
 
 
 def add_key(admin, name, *flags):

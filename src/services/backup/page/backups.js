@@ -1,7 +1,7 @@
 // The backups in this member's repository, and when each store was last saved.
 
 import { show } from "./dom.js";
-import { ago, day, number, size, span } from "./format.js";
+import { ago, day, number, size, span, word } from "./format.js";
 import { call } from "./member.js";
 import { badge, box, code, fact, facts, live, manualLink, note, rows, section, small, title } from "./parts.js";
 import { allStores, storeLink } from "./stores.js";
@@ -18,6 +18,11 @@ async function repository() {
   }, backups), small(`Every ${span(every_seconds)}, to `, code(place), more > 0 && `. ${number(more)} more are older`)];
 }
 
+function siteFact({ role, backup, lag_seconds }) {
+  const lag = lag_seconds == null ? "" : `, ${span(lag_seconds)} behind`;
+  return fact("Site", word(role) + lag, backup > 0 && `at the backup ${backup}`);
+}
+
 export function open({ root }) {
   const [top, list, bottom] = [box("summary"), box("repository"), box("details")];
   show(root, title(null, "Backups"), top, section("Repository"), list, section("Stores"), bottom);
@@ -25,7 +30,8 @@ export function open({ root }) {
   live(list, repository)();
   return (report) => {
     const stores = allStores(report);
-    show(top, facts(fact("Last backup of the whole cluster", ago(report.cluster_backup_ms, report.time_ms)),
+    show(top, facts(report.site && siteFact(report.site),
+      fact("Last backup of the whole cluster", ago(report.cluster_backup_ms, report.time_ms)),
       fact("Stores without a backup", number(stores.filter((store) => !store.backup_ms).length)),
       report.objects && fact("Deleted bytes that backups hold", size(report.objects.backup_bytes))));
     show(bottom, rows("stores",

@@ -9,6 +9,7 @@
 #include "src/services/backup/repository/marks.h"
 #include "src/services/backup/transfer/refill.h"
 #include "src/services/backup/wiring/backup_flags.h"
+#include "src/services/backup/wiring/fenced_scheduling.h"
 #include "src/services/backup/wiring/helper.h"
 #include "src/services/backup/wiring/member_job.h"
 #include "src/services/backup/wiring/scheduling.h"
@@ -109,7 +110,7 @@ class MemberBackups final : public frontend::Running {
       : values_(std::move(values)),
         fetching_(process),
         helper_(process),
-        scheduling_(Scheduling::Make(process)) {
+        scheduling_(MakeFencedScheduling(process)) {
     if (fetching_.IsNeeded())
       refill_.emplace(process, "fetch bytes from the backup",
                       std::bind_front(&Fetching::Pass, &fetching_));

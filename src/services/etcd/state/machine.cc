@@ -3,6 +3,7 @@
 #include "src/base/check.h"
 #include "src/cluster/apply/map_applier.h"
 #include "src/cluster/apply/settings_applier.h"
+#include "src/cluster/apply/site.h"
 #include "src/cluster/apply/trust_applier.h"
 #include "src/cluster/apply/version_applier.h"
 #include "src/services/etcd/state/appliers/alarm_applier.h"
@@ -25,6 +26,7 @@ Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms
   if (group == kFirstGroup) {
     chain = std::make_unique<apply::TrustApplier>(cluster, directory, std::move(chain));
     chain = std::make_unique<apply::SettingsApplier>(versions, cluster, std::move(chain));
+    chain = std::make_unique<apply::SiteApplier>(versions, alarms, std::move(chain));
     chain = std::make_unique<apply::MapApplier>(cluster, std::move(map_changed), std::move(chain));
     chain = std::make_unique<MembershipApplier>(cluster, std::move(chain));
   }

@@ -53,6 +53,9 @@ class JobsMachine final : public Machine {
   }
 
   void Expect(command::Kind kind, std::string_view body) override { files_->Expect(kind, body); }
+  bool PassesFence(command::Kind kind, std::string_view body) const override {
+    return files_->PassesFence(kind, body);
+  }
 
   void Committed() override {
     files_->Committed();

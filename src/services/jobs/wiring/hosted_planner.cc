@@ -72,7 +72,8 @@ class HostedPlanner::Copy {
 
   void Follow() {
     replica::Replica& replica = group_.replica();
-    const bool leads = replica.leader() == self_ && replica.stopped().ok();
+    const bool leads = replica.leader() == self_ && replica.stopped().ok() &&
+                       !group_.alarms().IsRaised(alarm::Type::kFenced);
     if (!leads || replica.term() != term_) planner_.reset();
     if (!leads || planner_) return;
     term_ = replica.term();

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/apply/site.h"
 #include "src/cluster/member/service_store.h"
 #include "src/env/lanes.h"
 #include "src/objects/node/loop_group.h"
@@ -141,7 +142,9 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
   }
   std::optional<FilesCopy> LedFiles() {
     std::optional<FilesCopy> files = Files();
-    if (files && files->replica.leader() == options_.self) return files;
+    // A standby's `files` has the file systems of another map.
+    if (files && files->replica.leader() == options_.self && !apply::IsFenced(files->store))
+      return files;
     return std::nullopt;
   }
   // A restored `files` may know a file system that was made during the backup. Another store then

@@ -8,6 +8,7 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/base/text.h"
+#include "src/cluster/apply/site.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
@@ -314,7 +315,7 @@ void OperatorCalls::Evict(const Call& call, member::GroupMember& group) {
 }
 
 void OperatorCalls::Disarm(const Call& call, member::GroupMember& group) {
-  const std::vector<alarm::Alarm> alarms = group.alarms().Get(alarm::Type::kNone);
+  const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(group.alarms());
   if (alarms.empty()) return call.Reply({group.name() + " has no alarm now\n"});
   group.replica().Propose(alarm::DisarmCommand(alarms.front()), call.deadline,
                           lifetime_.Guard([this, call](const Result<std::string>& reply) {

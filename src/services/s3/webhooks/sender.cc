@@ -9,6 +9,7 @@
 
 #include "src/base/checksum.h"
 #include "src/base/mutation.h"
+#include "src/cluster/apply/site.h"
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/member/host_view.h"
 #include "src/net/tls/network.h"
@@ -74,6 +75,8 @@ bool WebhookSender::IsFor(const catalogpb::EventQueue& queue) const {
 env::Routine<Status> WebhookSender::Pass(background::Job& job) {
   // The job takes a pass that never waits for no proof that the trouble is over.
   if (failed_) co_await env::NextTurn(store_.env.executor);
+  // The site that takes writes also posts the events.
+  if (store_.Led() != nullptr && apply::IsFenced(store_.Led()->store())) co_return OkStatus();
   const env::Time until = Now() + kLongestSenderPass;
   Status status = Refill();
   const bool was_full = objects::IsFull(queue_);

@@ -5,6 +5,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/log.h"
+#include "src/cluster/apply/site.h"
 #include "src/cluster/member/host_view.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/events.h"
@@ -236,7 +237,7 @@ void OperatorCalls::Check(member::GroupMember&, const Call& call) {
 }
 
 void OperatorCalls::Disarm(member::GroupMember& files, const Call& call) {
-  const std::vector<alarm::Alarm> alarms = files.alarms().Get(alarm::Type::kNone);
+  const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(files.alarms());
   if (alarms.empty()) return call.answer(std::string());
   ProposeAndRepeat(files, alarm::DisarmCommand(alarms.front()), &OperatorCalls::Disarm, call);
 }

@@ -112,6 +112,7 @@ constexpr auto kAuditRules = std::to_array<AuditRule>({
     {"Objects/Tokens"},
     {"Objects/Write", nullptr, "catalogpb.Write"},
     {"Settings/List"},
+    {"Site/Get"},
     {"Stores/List"},
     {"Stores/Upload"},
     {"Trust/Certificates"},

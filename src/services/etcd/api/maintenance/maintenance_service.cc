@@ -132,6 +132,9 @@ void MaintenanceService::Alarm(const http::CallInfo& info, std::string_view mess
   switch (request.action()) {
     case etcdserverpb::AlarmRequest::ACTIVATE:
     case etcdserverpb::AlarmRequest::DEACTIVATE: {
+      if (alarm::Type{static_cast<int32_t>(request.alarm())} == alarm::Type::kFenced)
+        return call.Fail(
+            {StatusCode::kFailedPrecondition, "only `cairn standby` changes that alarm"});
       Result<Conditions> conditions = callers_.ConditionsOf(info, command::Kind::kAlarm, message);
       if (!conditions.ok()) return call.Fail(conditions.status());
       // Members propose alarms too, so one without a caller is not refused when it is applied.

@@ -4,6 +4,7 @@
 
 #include "src/base/proto.h"
 #include "src/cluster/apply/common_commands.h"
+#include "src/cluster/apply/site.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/services/etcd/state/requests.h"
 #include "src/services/etcd/state/space_cost.h"
@@ -51,6 +52,8 @@ Result<std::string> AlarmApplier::Apply(apply::Context& context, command::Kind k
                                         std::string_view body) {
   if (kind == command::Kind::kAlarm) return ApplyAlarm(context, body);
   if (alarms_.IsRaised(alarm::Type::kCorrupt) && TouchesData(kind)) return apply::CorruptCluster();
+  if (alarms_.IsRaised(alarm::Type::kFenced) && apply::FenceRefuses(alarms_, kind, body))
+    return apply::FencedError(alarms_);
   if (alarms_.IsRaised(alarm::Type::kNoSpace) && AddsData(kind, body)) return NoSpace();
   return next_->Apply(context, kind, body);
 }

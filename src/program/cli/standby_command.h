@@ -1,0 +1,10 @@
+// `cairn standby`: makes a cluster follow another site's backups, and switches between the sites.
+#pragma once
+
+#include "src/services/common/command.h"
+
+namespace cairn::cli {
+
+frontend::Command StandbyCommand();
+
+}  // namespace cairn::cli

@@ -1,0 +1,48 @@
+// The calls behind `cairn standby`. They need the role root, and answer with a SiteState.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "src/cluster/apply/site.h"
+
+namespace cairn::standby {
+
+inline constexpr char kGetSiteCall[] = "/cairnpb.Site/Get";
+// It takes a SiteOrder, and may be repeated. The members then do the work, whatever the caller does.
+inline constexpr char kOrderSiteCall[] = "/cairnpb.Site/Order";
+
+struct SiteOrder {
+  enum class Kind : uint8_t { kFollow, kPromote, kHandOver, kResume };
+
+  Kind kind = Kind::kFollow;
+  // As the fields of apply::SiteRecord.
+  uint64_t wanted_source = 0;
+  bool only_planned = false;
+  std::string wanted_backup = {};
+};
+void Fields(auto& io, Is<SiteOrder> auto& v) {
+  io(v.kind, codec::Fixed(v.wanted_source), v.only_planned, v.wanted_backup);
+  io.Check(v.kind <= SiteOrder::Kind::kResume);
+}
+
+// The record after the order, which is `site` itself if there is nothing to do. FailedPrecondition
+// says why the cluster cannot obey.
+Result<apply::SiteRecord> Obey(const apply::SiteRecord& site, const SiteOrder& order,
+                               uint64_t next_identity);
+
+struct SiteState {
+  std::string refusal;     // not empty: the order has changed nothing, for this reason
+  apply::SiteRecord site;  // without its plan
+  // The rest is as the answering member sees it.
+  std::string repository;
+  apply::SiteBackup applied;
+  int64_t now_seconds = 0;
+  std::string failure;  // of its last attempt
+  std::string witness;  // a name
+};
+void Fields(auto& io, Is<SiteState> auto& v) {
+  io(v.refusal, v.repository, v.applied, v.now_seconds, v.failure, v.witness, v.site);
+}
+
+}  // namespace cairn::standby

@@ -1,0 +1,303 @@
+#include "src/program/standby/switch.h"
+
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "src/base/file_fields.h"
+#include "src/base/log.h"
+#include "src/cluster/datadir/identity.h"
+#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/groups/catalog.h"
+#include "src/cluster/member/log_folder.h"
+#include "src/cluster/member/repair/lost_log.h"
+#include "src/cluster/membership/lineage.h"
+#include "src/cluster/placement/map_commands.h"
+#include "src/cluster/trust/record.h"
+#include "src/objects/ledger/following.h"
+#include "src/objects/node/store_kind.h"
+#include "src/program/standby/stage.h"
+#include "src/replication/replica/command_tag.h"
+#include "src/replication/replica/conf_record.h"
+#include "src/replication/wal/segment_files.h"
+#include "src/services/etcd/restore/without_keys.h"
+#include "src/store/auth/records.h"
+#include "src/store/mvcc/files/files_home.h"
+#include "src/store/mvcc/files/latest_family.h"
+
+namespace cairn::standby {
+namespace {
+
+// A site that is cut off would need twelve days at a million writes a second to use this many.
+constexpr int64_t kSkippedRevisions = int64_t{1} << 40;
+// For numbers that rise more slowly, and for the revisions that a root hands out in advance.
+constexpr int64_t kSkippedNumbers = int64_t{1} << 32;
+
+std::string PlanFile(const std::string& stage) { return stage + "/plan"; }
+std::string OrderFile(const std::string& stage) { return stage + "/switch"; }
+// The member's old stores are gone, so those in their place are new.
+std::string EmptiedFile(const std::string& stage) { return stage + "/emptied"; }
+
+template <class T>
+Result<T> ReadChecked(env::FileSystem& files, const std::string& path) {
+  const Result<std::string> bytes = env::ReadWholeFile(files, path);
+  if (!bytes.ok()) return bytes.status();
+  const std::optional<std::string_view> body = codec::WithoutChecksum(*bytes);
+  if (std::optional<T> value = body ? codec::Parse<T>(*body) : std::nullopt)
+    return *std::move(value);
+  return Status(StatusCode::kDataLoss, path + " is damaged; replace this member");
+}
+
+using RecordChanges = std::map<std::string, std::optional<std::string>>;
+
+std::string SystemKey(std::string_view name) {
+  return mvcc::kSystemRecordPrefix + std::string(name);
+}
+
+class Switching {
+ public:
+  explicit Switching(const SwitchParts& parts)
+      : parts_(parts),
+        files_(parts.env.files),
+        folder_(parts.folder),
+        member_(folder_.data_dir + "/member"),
+        stage_(StageFolder(folder_.data_dir)) {}
+
+  Status Run() {
+    const Result<uint64_t> identity = ReadChecked<uint64_t>(files_, OrderFile(stage_));
+    if (!identity.ok()) return identity.status();
+    const auto found = datadir::ReadIdentity(files_, folder_.data_dir);
+    if (!found.ok()) return found.status();
+    own_ = found->identity;
+    // Without its disk, the old log would come back later.
+    const auto log = member::LookAtLogFolder(files_, LogFolder(folder_));
+    if (!log.ok()) return log.status();
+    if (!log->has_log() && !files_.Exists(EmptiedFile(stage_)))
+      return {StatusCode::kFailedPrecondition, "no log is in " + LogFolder(folder_)};
+    if (Status s = Empty(*log); !s.ok()) return s;
+    if (Status s = HasPlan(files_, stage_) ? TakeStage() : Rejoin(); !s.ok()) return s;
+    if (Status s = RecordIdentity(*identity); !s.ok()) return s;
+    // All of the stage goes at once, because a later promotion must find none of it.
+    const std::string used = stage_ + ".old";
+    if (Status s = env::RemoveTree(files_, used); !s.ok()) return s;
+    if (Status s = files_.Rename(stage_, used); !s.ok()) return s;
+    if (Status s = files_.SyncDirectory(member_); !s.ok()) return s;
+    log::Info("this member has switched to the promoted stores",
+              {{"identity", log::Hex(*identity)}});
+    return env::RemoveTree(files_, used);
+  }
+
+ private:
+  // Where a group's log begins, and its first commands.
+  struct Log {
+    raft::EntryId base;
+    std::vector<std::string> commands = {};
+  };
+
+  Status Empty(const member::LogFolderLook& log) {
+    if (!files_.Exists(EmptiedFile(stage_))) {
+      for (const std::string& old : {StoreFolder(folder_, kFirstGroup), GroupsFolder(folder_)}) {
+        if (Status s = env::RemoveTree(files_, old); !s.ok()) return s;
+      }
+      if (Status s = files_.SyncDirectory(member_); !s.ok()) return s;
+      if (Status s = env::ReplaceFile(files_, EmptiedFile(stage_), ""); !s.ok()) return s;
+    }
+    for (const std::string& name : log.files) {
+      if (Status s = files_.Remove(LogFolder(folder_) + "/" + name); !s.ok()) return s;
+    }
+    return files_.SyncDirectory(LogFolder(folder_));
+  }
+
+  Status Rejoin() {
+    return member::NoteRejoin(files_, LogFolder(folder_),
+                              "the standby was promoted before this member was ready");
+  }
+
+  Status TakeStage() {
+    Result<SwitchPlan> plan = ReadChecked<SwitchPlan>(files_, PlanFile(stage_));
+    if (!plan.ok()) return plan.status();
+    plan_ = *std::move(plan);
+    const std::optional<placement::StoreMap> map = placement::DecodeMap(plan_.map);
+    if (!map) return {StatusCode::kDataLoss, PlanFile(stage_) + " has no map of stores"};
+    if (Status s = files_.CreateDirectories(GroupsFolder(folder_)); !s.ok()) return s;
+    if (Status s = TakeStore(member::FirstRecord()); !s.ok()) return s;
+    command::Encode(command::Kind::kStoreMap, placement::EncodeMapCommand(placement::Replace{*map}),
+                    &logs_.at(kFirstGroup).commands.emplace_back());
+    for (const auto& [group, store] : map->all()) {
+      if (!store.IsHolder(own_.self) || store.kind == placement::kShardedKind) continue;
+      if (Status s = TakeStore(store); !s.ok()) return s;
+    }
+    for (const std::string& folder : {GroupsFolder(folder_), member_}) {
+      if (Status s = files_.SyncDirectory(folder); !s.ok()) return s;
+    }
+    // The catalog says that no copy has promised anything before.
+    const Status noted = member::WriteCatalog(files_, GroupsFolder(folder_), {*map, {}, false});
+    return noted.ok() ? BeginLog() : noted;
+  }
+
+  Result<std::unique_ptr<mvcc::SortedFiles>> OpenSet(GroupId group) {
+    const auto home = mvcc::FilesHome::Open(files_, StoreFolder(folder_, group));
+    if (!home.ok()) return home.status();
+    auto set = folder_.files.open(files_, home->current());
+    const Status named = set.ok() ? files_.SyncDirectory(StoreFolder(folder_, group)) : OkStatus();
+    if (!named.ok()) return named;
+    return set;
+  }
+
+  Status TakeStore(const placement::StoreRecord& store) {
+    const std::string staged = StagedFolder(stage_, store), own = StoreFolder(folder_, store.group);
+    if (Status s = files_.Exists(own) ? OkStatus() : files_.Rename(staged, own); !s.ok()) return s;
+    const auto set = OpenSet(store.group);
+    if (!set.ok()) return set.status();
+    const Result<mvcc::DurablePoint> point = Adapt(store, **set);
+    if (!point.ok()) return point.status();
+    Log& log = logs_[store.group] = {point->applied};
+    if (store.kind == objects::kStoreName) {
+      log.commands.push_back(objects::follow::Encode(
+          objects::follow::End{plan_.takeovers * static_cast<uint64_t>(kSkippedNumbers)}));
+    }
+    if (parts_.commands.contains(store.kind))
+      log.commands.push_back(parts_.commands.at(store.kind));
+    if (!store.is_shard()) return OkStatus();
+    logs_[store.owner] = {point->applied};
+    if (Status s = env::RemoveTree(files_, StoreFolder(folder_, store.owner)); !s.ok()) return s;
+    const auto root = OpenSet(store.owner);
+    return root.ok() ? etcd::restore::CopyWithoutKeys(**set, **root) : root.status();
+  }
+
+  // One batch makes a staged store a group's state. It removes the label, so it counts only once.
+  Result<mvcc::DurablePoint> Adapt(const placement::StoreRecord& store, mvcc::SortedFiles& set) {
+    const auto stored = mvcc::ReadDurablePoint(set);
+    if (!stored.ok()) return stored.status();
+    if (!*stored)
+      return Status(StatusCode::kDataLoss, "the staged store " + store.name + " is empty");
+    std::string label;
+    const Result<bool> staged = set.Get(mvcc::Family::kSystem, kLabelKey, &label);
+    if (!staged.ok()) return staged.status();
+    // `files` has no label, and a repetition changes nothing there.
+    if (!*staged && store.kind != objects::kStoreName) return **stored;
+    const Result<mvcc::LatestState> latest = mvcc::ReadLatestState(set);
+    Result<RecordChanges> records = latest.ok() ? ChangedRecords(store, set) : latest.status();
+    if (!records.ok()) return records.status();
+    const mvcc::DurablePoint point = Raised(store, **stored);
+    (*records)[std::string(mvcc::kDurablePointKey)] = mvcc::EncodeDurablePoint(point);
+    if (*latest != mvcc::LatestState::kUnknown)
+      (*records)[std::string(mvcc::kLatestMarkKey)] = mvcc::EncodeLatestMark(*latest, point);
+    const auto batch = set.NewBatch();
+    for (const auto& [key, value] : *records) {
+      value ? batch->Put(mvcc::Family::kSystem, key, *value)
+            : batch->Delete(mvcc::Family::kSystem, key);
+    }
+    if (Status s = batch->Commit(); !s.ok()) return s;
+    return point;
+  }
+
+  Result<RecordChanges> ChangedRecords(const placement::StoreRecord& store,
+                                       mvcc::SortedFiles& set) {
+    RecordChanges records = {{std::string(kLabelKey), std::nullopt},
+                             {SystemKey(replica::kConfRecord), std::nullopt},
+                             {SystemKey(auth::kCopyKey), std::nullopt}};
+    // Alarms name members of the other site, or may differ between the replicas of `files`. A store
+    // whose cause lasts raises its alarm again.
+    const std::string alarms = SystemKey(alarm::kRecordPrefix);
+    const auto cursor = set.NewCursor(mvcc::Family::kSystem);
+    for (cursor->Seek(alarms); cursor->Valid() && cursor->key().starts_with(alarms); cursor->Next())
+      records[std::string(cursor->key())] = std::nullopt;
+    if (Status s = cursor->status(); !s.ok()) return s;
+    if (store.group != kFirstGroup) return records;
+    records[SystemKey(trust::kRecordName)] = std::nullopt;
+    for (const auto& [name, value] : plan_.records) records[SystemKey(name)] = value;
+    return records;
+  }
+
+  mvcc::DurablePoint Raised(const placement::StoreRecord& store, mvcc::DurablePoint point) const {
+    if (store.kind == objects::kStoreName) {
+      point.applied = {plan_.term, LogIndex(plan_.files_index + kSkippedNumbers)};
+      point.compacted_revision = point.revision;
+      return point;
+    }
+    int64_t skipped = static_cast<int64_t>(plan_.takeovers) * kSkippedRevisions;
+    if (plan_.planned) skipped = store.is_shard() ? kSkippedNumbers : 0;
+    point.applied = {plan_.term,
+                     LogIndex(point.applied.index.value + static_cast<uint64_t>(skipped) + 1)};
+    point.revision += skipped;
+    // A watcher that has seen lost writes must read everything again. But a volume needs its past to
+    // undo an open upload, and its programs notice the loss by the ids of commits.
+    if (!plan_.planned && store.kind != placement::kVolumeKind)
+      point.compacted_revision = point.revision;
+    return point;
+  }
+
+  Status BeginLog() {
+    const std::string folder = LogFolder(folder_);
+    if (Status s = member::ForgetRejoin(files_, folder); !s.ok()) return s;
+    own_.log = wal::DrawLogId(parts_.env.executor.random());
+    if (Status s = datadir::WriteIdentity(files_, folder_.data_dir, own_); !s.ok()) return s;
+    wal::Options options;
+    options.directory = folder;
+    options.log_id = *own_.log;
+    options.segment_bytes = folder_.segment_bytes;
+    auto log = wal::Wal::Open(parts_.env, options);
+    if (!log.ok()) return log.status();
+    Status outcome;
+    size_t open = logs_.size();
+    BytesArena arena(0);
+    for (const auto& [group, begun] : logs_) {
+      wal::Write write;
+      write.group = group;
+      write.reset = begun.base;
+      LogIndex last = begun.base.index;
+      for (const std::string& command : begun.commands) {
+        last = last.Next();
+        write.entries.push_back(
+            {plan_.term, last, raft::EntryType::kNormal, replica::TagCommand(arena, {}, command)});
+      }
+      write.hard_state = raft::HardState{plan_.term, kNobody, last};
+      (*log)->Append(std::move(write), [&](const Status& written) {
+        if (outcome.ok()) outcome = written;
+        if (--open == 0) parts_.stop();
+      });
+    }
+    parts_.run();
+    return outcome;
+  }
+
+  Status RecordIdentity(uint64_t identity) {
+    membership::LineageFile lineage(parts_.env, member_);
+    if (Status s = lineage.Load(); !s.ok()) return s;
+    return lineage.Record({.identity = identity, .settled = true, .format = lineage.get().format});
+  }
+
+  const SwitchParts& parts_;
+  env::FileSystem& files_;
+  const datadir::OfflineFolder& folder_;
+  const std::string member_, stage_;
+  datadir::Identity own_;
+  SwitchPlan plan_;
+  std::map<GroupId, Log> logs_;
+};
+
+}  // namespace
+
+Status WritePlan(env::FileSystem& files, const std::string& stage, const std::string& plan) {
+  return env::ReplaceFile(files, PlanFile(stage), codec::WithChecksum(plan));
+}
+
+bool HasPlan(env::FileSystem& files, const std::string& stage) {
+  return files.Exists(PlanFile(stage));
+}
+
+Status OrderSwitch(env::FileSystem& files, const std::string& stage, uint64_t identity) {
+  if (Status s = files.CreateDirectories(stage); !s.ok()) return s;
+  if (Status s = env::SyncFoldersAbove(files, stage); !s.ok()) return s;
+  return env::ReplaceFile(files, OrderFile(stage), codec::WithChecksum(codec::Encode(identity)));
+}
+
+bool IsSwitchOrdered(env::FileSystem& files, const std::string& data_dir) {
+  return files.Exists(OrderFile(StageFolder(data_dir)));
+}
+
+Status Switch(const SwitchParts& parts) { return Switching(parts).Run(); }
+
+}  // namespace cairn::standby
