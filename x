@@ -438,7 +438,7 @@ cmd_races() {
   for script in $scripts; do
     say "$script"
     # Members are often killed, so their exit status would not tell of a race.
-    CAIRN_BINARY=$PWD/build/tsan/cairn ETCD_CONNECTION_LOOPS=2 ETCD_GROUP_LOOPS=4 \
+    CAIRN_BINARY=$PWD/build/tsan/cairn ETCD_CONNECTION_LOOPS=2 ETCD_GROUP_LOOPS=4 ETCD_DATA_LOOPS=4 \
       TSAN_OPTIONS="log_path='$reports/race' atexit_sleep_ms=0 history_size=4" \
       /usr/bin/python3 -B "$script" || failed="$failed $script"
   done

@@ -32,6 +32,21 @@ TEST(MemoryPool, AllLoansTogetherHaveALimit) {
   EXPECT_EQ(b.credit(), 2 * kMiB);
 }
 
+TEST(MemoryPool, ThePartsOfOneServiceLendToEachOtherAndCountAsOne) {
+  MemoryPool pool(100 * kMiB);
+  const MemoryPool::Share first = pool.Add("a", 2 * kMiB), second = pool.Add("a", 2 * kMiB);
+  pool.Add("b", 3 * kMiB);
+  second.SetUsed(kMiB);
+  second.CountWait();
+  EXPECT_EQ(first.credit(), 4 * kMiB);
+  first.SetUsed(3 * kMiB);
+  const std::vector<MemoryPool::Stats> all = pool.stats();
+  ASSERT_EQ(all.size(), 2u);
+  EXPECT_EQ(all[0].used_bytes, 4 * kMiB);
+  EXPECT_EQ(all[0].limit_bytes, 7 * kMiB);
+  EXPECT_EQ(all[0].waits, 1u);
+}
+
 TEST(MemoryPool, ThreadsLoseNothing) {
   MemoryPool pool(2 * kMiB);
   const MemoryPool::Share a = pool.Add("a", 2 * kMiB), b = pool.Add("b", 2 * kMiB);

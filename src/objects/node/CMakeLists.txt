@@ -5,5 +5,5 @@ cairn_library(objects_node
     cairn_objects_backup cairn_objects_manager cairn_objects_remote cairn_service_store cairn_tls)
 
 cairn_test(objects_node_test SOURCES node_test.cc ../backup/block_calls_test.cc ../remote/remote_test.cc
-  ../backup/refill_plan_test.cc
+  loops_test.cc ../backup/refill_plan_test.cc
   DEPS cairn_objects_node cairn_etcd_kind cairn_proto cairn_env_sim)

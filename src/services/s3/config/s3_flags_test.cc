@@ -47,6 +47,19 @@ TEST(S3Flags, TheGatewayAloneGetsADiskBesideTheDataDirectory) {
   EXPECT_EQ(Read({"--disk=/a", "--disk=/b", "--disk=/a/"})->disks, (Texts{"/a", "/b"}));
 }
 
+TEST(S3Flags, DataLoopsFollowTheCoresAsFarAsMemoryAndDescriptorsAllow) {
+  EXPECT_EQ(Read({})->data_loops, std::nullopt);
+  EXPECT_EQ(Read({"--data-loops=8"})->data_loops, 8u);
+  EXPECT_FALSE(Read({"--data-loops=0"}).ok());
+  EXPECT_FALSE(Read({"--data-loops=many"}).ok());
+  constexpr size_t kMuch = 1 << 30;
+  EXPECT_EQ(UsualDataLoops(2, kMuch, kMuch), 1u);
+  EXPECT_EQ(UsualDataLoops(32, kMuch, kMuch), 10u);
+  EXPECT_EQ(UsualDataLoops(256, kMuch, kMuch), 16u);
+  EXPECT_EQ(UsualDataLoops(32, 64 << 20, kMuch), 2u);
+  EXPECT_EQ(UsualDataLoops(32, kMuch, 200), 1u);
+}
+
 TEST(S3Flags, ANewDefaultDiskStaysOnTheVolumeAndAnOldOneStaysWhereItIs) {
   env::sim::World world(1);
   env::sim::Host& host = world.AddHost("m");
