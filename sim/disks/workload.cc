@@ -136,7 +136,8 @@ class DisksRun final : public bucket::StoreRun {
                                        .disks = {"/a", "/b"},
                                        .mounts_folder = "/data/mounts",
                                        .open_files = 4,
-                                       .port = NodeOptionsOf(0).port};
+                                       .port = NodeOptionsOf(0).port,
+                                       .loops = NodeOptionsOf(0).loops};
     options.token = tokens_.at(machines_.size());
     machines_.Add(world_.AddHost("m" + std::to_string(number)), std::move(options),
                   std::move(identity));

@@ -20,6 +20,8 @@ constexpr env::Duration kLookInterval = milliseconds(150);
 constexpr char kMasterKeyFile[] = "/master.key";
 
 bool EncryptsObjects(const RunOptions& options) { return options.seed % 4 == 3; }
+// Each number of loops meets encryption.
+size_t DataLoopsOf(const RunOptions& options) { return 1 + (options.seed + options.seed / 4) % 4; }
 
 std::string SetUpCommand(catalogpb::AccessKey key) {
   catalogpb::Batch batch;
@@ -91,12 +93,13 @@ objects::NodeOptions StoreRun::NodeOptionsOf(size_t i) const {
   const std::string name = "m" + std::to_string(i);
   objects::NodeOptions o{.self = cluster_.id(i),
                          .name = name,
+                         .loops = DataLoopsOf(options_),
                          .disks = {"/disk"},
                          .mounts_folder = "/data/mounts",
                          .open_files = 4,
                          .listen = {env::Address{name + ":2390"}}};
   if (i == 0) o.disks.emplace_back("/second-disk");
-  o.port.memory_bytes = store_settings_.memory_bytes;
+  o.port.memory_bytes = store_settings_.memory_bytes * o.loops;
   o.port.seal_after = store_settings_.seal_after;
   o.port.stall = std::max<env::Duration>(milliseconds(300), options_.election);
   o.session.ttl = kSessionTtl;

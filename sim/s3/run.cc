@@ -136,11 +136,12 @@ class S3Run final : public StoreRun {
     world_.After(delay, [this, member, length] {
       const env::sim::Process* process = cluster_.host(member).process();
       if (process == nullptr) return;
-      // The gateway's loop is the last.
-      env::sim::Process& loop =
-          *(random_.Chance(0.8) ? process->loops().back() : process->loops().front());
-      if (loop.stopped()) return;
-      loop.StallFor(length);
+      // The gateway's loops are the last.
+      const std::span all(process->loops());
+      const size_t gateways = std::min(NodeOptionsOf(member).loops, all.size());
+      const std::span loops = random_.Chance(0.8) ? all.last(gateways) : all.first(1);
+      if (loops.front()->stopped()) return;
+      for (env::sim::Process* loop : loops) loop->StallFor(length);
       ++counts_["hangs"];
     });
   }
