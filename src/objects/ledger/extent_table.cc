@@ -400,10 +400,14 @@ Result<uint32_t> ExtentTable::BeginCopy(const Command::BeginCopy& begin) {
   }
   Entry* entry = Change(begin.extent());
   AbandonRecode(&entry->record);
+  // Only a refill has several. Its stripe has other fillers than one that has come back.
+  const bool of_refill =
+      std::ranges::count(entry->record.copies(), pb::Copy::PENDING, &pb::Copy::state) > 1;
   for (pb::Copy& copy : *entry->record.mutable_copies()) {
-    if (copy.state() != pb::Copy::PENDING) continue;  // there is at most one
+    if (copy.state() != pb::Copy::PENDING) continue;
     copy.set_replaces(0);
-    if (copy.disk() == begin.disk() && FragmentOf(copy) == fragment) return copy.generation();
+    if (!of_refill && copy.disk() == begin.disk() && FragmentOf(copy) == fragment)
+      return copy.generation();
     // Restored records may not know that a fragment was finished, and it may now be the k-th.
     const bool may_help = IsFragment(copy.generation()) && !fragment.scheme.coded();
     may_help ? MakeStray(&copy) : copy.set_state(pb::Copy::DROPPED);
