@@ -186,16 +186,16 @@ class BlockMover::StripeFill {
       }
       data[index] = row_.bytes.Slice(BytesOf(first - first_), BytesOf(count));
     }
+    const Result<std::vector<SharedBytes>> parity =
+        ComputeParity(target_.extent, {scheme_, scheme_.data}, begin, data);
+    if (!parity.ok()) return parity.status();
     ++appends_;
     for (uint32_t index = 0; index < scheme_.width(); ++index) {
-      Result<SharedBytes> blocks =
-          index < scheme_.data ? Result<SharedBytes>(data.at(index))
-                               : ComputeFragment(target_.extent, {scheme_, index}, begin, data);
-      if (!blocks.ok()) return blocks.status();
+      SharedBytes blocks = index < scheme_.data ? data.at(index) : (*parity)[index - scheme_.data];
       const Place& file = target_.files[index];
       FillCall call = FillCallFor(target_, file, FillCall::Step::kAppend, appends_);
       call.blocks = columns;
-      call.stored = WithoutGaps(*std::move(blocks), columns);
+      call.stored = WithoutGaps(std::move(blocks), columns);
       open_.push_back(SendFill(caller_, file, FrameType::kFillBlocks, call));
     }
     in_row_.clear();
