@@ -317,6 +317,7 @@ void ExtentTable::Damage(const Command::Damage& damage) {
   const pb::ExtentRecord* found = Find(damage.extent());
   if (found == nullptr || found->random() != damage.random()) return;
   if (IsFragment(damage.generation()) && !damage.of_fragment()) return;
+  if (found->has_packing() && !damage.knows_packing()) return;
   Entry* entry = Change(damage.extent());
   pb::Copy* copy = FindCopy(&entry->record, damage.disk(), damage.generation());
   if (!MaybeMarkDamaged(copy)) return;

@@ -327,6 +327,7 @@ pb::LedgerCommand DamageCommand(CopyId copy, DiskId disk) {
   damage.set_disk(disk.value);
   damage.set_generation(copy.generation);
   damage.set_of_fragment(IsFragment(copy.generation));
+  damage.set_knows_packing(damage.of_fragment());
   return command;
 }
 

@@ -107,6 +107,22 @@ TEST_F(PackingTest, AnOldDataNodeTakesFragmentsButDelaysPacking) {
   EXPECT_TRUE(record().has_packing());
 }
 
+// If a fragment is slow, such a reader asks the others for the same blocks of their files.
+TEST_F(PackingTest, AnOldReaderCannotCondemnTheDataOfAPackedStripe) {
+  Code();
+  DeleteEverySecond();
+  Run(30);
+  ASSERT_TRUE(record().has_packing());
+  const pb::Copy data = record().copies(0);
+  pb::LedgerCommand report = DamageCommand({extent_.id, data.generation()}, DiskId(data.disk()));
+  report.mutable_damage()->set_knows_packing(false);
+  Must(report);
+  EXPECT_EQ(GoodCopies(record()), 3u);
+  report.mutable_damage()->set_knows_packing(true);
+  Must(report);
+  EXPECT_EQ(GoodCopies(record()), 2u);
+}
+
 TEST_F(PackingTest, CodingGoesOnBesideARepair) {
   const Made other = Store(1);
   nodes_.read_time = env::seconds(60);
