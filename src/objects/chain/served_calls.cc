@@ -253,12 +253,10 @@ bool ServedOrders::OnList(uint64_t call, std::string_view fields) {
   if (!DecodeFields(fields, &id, &after)) return false;
   HomeDisk* disk = AdmitAtHome(call, id);
   if (disk == nullptr) return true;
-  disk->disk().List(lifetime_.Guard([this, call, after](const Result<std::vector<CopyId>>& copies) {
-    if (!copies.ok()) return Settle(call, copies.status());
-    const auto first = std::ranges::upper_bound(*copies, after);
-    const auto count = std::min<ptrdiff_t>(copies->end() - first, NodeClient::kListPage);
-    Settle(call, OkStatus(), EncodeFields(std::vector<CopyId>(first, first + count)));
-  }));
+  const auto settle = [this, call](const Result<std::vector<CopyId>>& copies) {
+    Settle(call, copies.status(), copies.ok() ? EncodeFields(*copies) : "");
+  };
+  disk->disk().List(after, NodeClient::kListPage, lifetime_.Guard(settle));
   return true;
 }
 

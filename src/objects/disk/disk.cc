@@ -12,6 +12,7 @@
 #include "src/objects/disk/copy_file.h"
 #include "src/objects/disk/folder.h"
 #include "src/objects/disk/lanes.h"
+#include "src/objects/disk/listing.h"
 #include "src/objects/disk/reader.h"
 
 namespace cairn::objects {
@@ -106,7 +107,8 @@ class FolderDisk final : public Disk {
   }
   void Punch(CopyId copy, std::vector<BlockRange> dead, OnStatus done) override;
   void Delete(CopyId copy, OnStatus done) override;
-  void List(absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) override;
+  void List(CopyId after, size_t most,
+            absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) override;
 
   // For CopyWriters. These two act at the end of the turn.
   void Wake(const CopyInProgressPtr& writing);
@@ -151,6 +153,7 @@ class FolderDisk final : public Disk {
   std::vector<CopyInProgressPtr> due_;
   std::deque<CopyInProgressPtr> held_back_;
   std::set<CopyId> damaged_;
+  DiskListing listing_;
   uint64_t errors_ = 0;
   env::TurnTask advance_;
 
@@ -234,6 +237,7 @@ DiskRoom FolderDisk::room() const {
 
 void FolderDisk::MeasureLater() {
   measure_timer_ = executor_.Schedule(executor_.Now() + kMeasureInterval, [this] {
+    listing_.Expire(executor_.Now());
     Measure();
     MeasureLater();
   });
@@ -258,9 +262,12 @@ void FolderDisk::Measure() {
       });
 }
 
-void FolderDisk::List(absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) {
-  Offload(
-      looks_, [this] { return folder_.List(); }, std::move(done));
+void FolderDisk::List(CopyId after, size_t most,
+                      absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) {
+  std::set<CopyId> writing;
+  for (const auto& each : writing_) writing.insert(each.first);
+  Offload(looks_, listing_.Plan(folder_, after, most, std::move(writing), executor_.Now()),
+          std::move(done));
 }
 
 void FolderDisk::NoteDamage(CopyId copy, const Status& why) {
@@ -379,6 +386,7 @@ void FolderDisk::Retire(const CopyInProgressPtr& writing) {
                        });
   }
   w.file.Close();
+  listing_.NoteChange(w.copy);
   const auto it = writing_.find(w.copy);
   if (it != writing_.end() && it->second == writing) writing_.erase(it);
   for (env::Task& order : std::exchange(w.orders, {})) order();
@@ -422,6 +430,7 @@ void FolderDisk::Delete(CopyId copy, OnStatus done) {
     Offload(orders_, std::move(work), [this, copy, then = std::move(tell)](Status status) mutable {
       reader_.Forget(copy);
       CountError(status);
+      listing_.NoteChange(copy);
       if (status.ok()) damaged_.erase(copy);
       then(std::move(status));
     });

@@ -126,8 +126,9 @@ class Disk {
   // Ok if there is no such copy.
   virtual void Delete(CopyId copy, OnStatus done) = 0;
 
-  // The copies that the folder has now, sorted.
-  virtual void List(absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) = 0;
+  // The first `most` of the copies above `after` that the folder has now, sorted.
+  virtual void List(CopyId after, size_t most,
+                    absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) = 0;
 };
 
 // Does no I/O. `env.files` must be the real or the simulated file system.

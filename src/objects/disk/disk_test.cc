@@ -84,7 +84,7 @@ class Rig {
     return Await<Status>([&](auto done) { disk->Delete(copy, done); }).code();
   }
   std::vector<CopyId> List() {
-    return *Await<Result<std::vector<CopyId>>>([&](auto done) { disk->List(done); });
+    return *Await<Result<std::vector<CopyId>>>([&](auto done) { disk->List({}, 1000, done); });
   }
 
   Writer& Begin(CopyId copy, bool repair = false) {
@@ -118,6 +118,31 @@ class DiskTest : public testing::Test, public Rig {
     ASSERT_EQ(Restart(), StatusCode::kOk);
   }
 };
+
+TEST_F(DiskTest, LaterPagesOfAListDoNotReadTheFolderButHaveAllOwnChanges) {
+  const auto copy = [](uint64_t number) { return CopyId{{number, 1}, 1}; };
+  const auto page = [&](uint64_t after) {
+    std::vector<uint64_t> numbers;
+    const auto list = [&](auto done) { disk->List(copy(after), 2, done); };
+    const auto copies = Await<Result<std::vector<CopyId>>>(list);
+    for (const CopyId each : *copies) numbers.push_back(each.extent.number);
+    return numbers;
+  };
+  using Numbers = std::vector<uint64_t>;
+  for (const uint64_t number : {1, 2, 4, 5, 7, 8, 9}) Write(copy(number), 1).handle.reset();
+  Settle();
+  EXPECT_EQ(page(0), (Numbers{1, 2}));
+  Write(copy(3), 1).handle.reset();
+  Write(copy(6), 1);
+  Begin(copy(10), /*repair=*/true);
+  for (const uint64_t number : {4, 5}) EXPECT_EQ(Delete(copy(number)), StatusCode::kOk);
+  ASSERT_TRUE(host.disk().Lose("/mnt/d/extents/0000000000000008-0000000000000001-00000001"));
+  EXPECT_EQ(page(2), (Numbers{3, 6}));
+  EXPECT_EQ(page(6), (Numbers{7, 8}));
+  EXPECT_EQ(page(8), Numbers{9});
+  page(0);
+  EXPECT_EQ(page(6), (Numbers{7, 9})) << "the next list sees what others have done";
+}
 
 // Runs `story` with a crash at each file operation in turn, and `check` after a restart. A power
 // loss may also follow a kill and a restart. `check` must then still hold.
