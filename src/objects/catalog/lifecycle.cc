@@ -15,6 +15,12 @@ namespace {
 
 constexpr size_t kPassPageRecords = 1000;
 constexpr int kPassPageTargets = 256;
+// Even a bucket at rest is read this often, so a wrong clock delays nothing for longer.
+constexpr int64_t kMostQuietDays = 30;
+
+void LowerToFuture(int64_t time, int64_t now, int64_t* earliest) {
+  if (time > now) *earliest = std::min(*earliest, time);
+}
 
 bool RuleCovers(const catalogpb::LifecycleRule& rule, std::string_view key,
                 const catalogpb::ObjectRecord& record) {
@@ -69,12 +75,14 @@ class PassPage {
       catalogpb::Upload upload;
       if (!ParseRecord(kv.value, &upload)) return false;
       key_ = upload.key();
+      NoteQuiet(upload);
       if (rules_.Ends(upload, now_)) Add(upload.id()).set_is_upload(true);
       return true;
     }
     catalogpb::ObjectRecord record;
     if (!ParseRecord(kv.value, &record)) return false;
     const catalogpb::Object& object = record.object();
+    NoteQuiet(object);
     if (encode == catalog_keys::Object) {
       key_ = kv.key.substr(range_bytes);
       if (rules_.EndsObject(key_, record, now_)) Add(object.id());
@@ -92,6 +100,11 @@ class PassPage {
     }
     if (!object.delete_marker()) ++newer_;
     return true;
+  }
+
+  void NoteQuiet(const auto& record) {
+    if (page_->quiet_until() > now_)
+      page_->set_quiet_until(std::min(page_->quiet_until(), rules_.QuietUntil(record, now_)));
   }
 
   catalogpb::Expire::Target& Add(uint64_t id) {
@@ -183,6 +196,30 @@ bool Lifecycle::Ends(const catalogpb::Upload& upload, int64_t now) const {
   });
 }
 
+// It ignores the rules' filters, and so errs early.
+int64_t Lifecycle::QuietUntil(const catalogpb::Object& object, int64_t now) const {
+  int64_t earliest = INT64_MAX;
+  LowerToFuture(object.lock().until(), now, &earliest);
+  for (const catalogpb::LifecycleRule& rule : setting_.lifecycle()) {
+    LowerToFuture(rule.date(), now, &earliest);
+    for (const uint32_t days : {rule.days(), rule.marker_days()}) {
+      if (days != 0) LowerToFuture(After(object.modified(), days), now, &earliest);
+    }
+    if (rule.noncurrent_days() != 0 && object.superseded() != 0)
+      LowerToFuture(After(object.superseded(), rule.noncurrent_days()), now, &earliest);
+  }
+  return earliest;
+}
+
+int64_t Lifecycle::QuietUntil(const catalogpb::Upload& upload, int64_t now) const {
+  int64_t earliest = INT64_MAX;
+  for (const catalogpb::LifecycleRule& rule : setting_.lifecycle()) {
+    if (rule.upload_days() != 0)
+      LowerToFuture(After(upload.created(), rule.upload_days()), now, &earliest);
+  }
+  return earliest;
+}
+
 std::optional<std::string_view> Lifecycle::FirstRuled(std::string_view key) const {
   std::optional<std::string_view> first;
   for (const catalogpb::LifecycleRule& rule : setting_.lifecycle()) {
@@ -205,10 +242,20 @@ bool IsPassDue(const catalogpb::Bucket& bucket, int64_t now) {
   return due != 0 && !IsFilling(bucket) && (due <= now || due - 2 * kDayMillis > now);
 }
 
+// A pass proves something only if no write has come since before its first read. So the first pass
+// after a write only leaves a time long past, which the next write would clear.
+int64_t QuietAfter(const catalogpb::Bucket& bucket, const catalogpb::Expire& page) {
+  if (page.quiet_until() <= 0 || !page.targets().empty()) return 0;
+  if (!page.next().empty()) return bucket.quiet_until();
+  return bucket.quiet_until() != 0 ? page.quiet_until() : 1;
+}
+
 BegunList ListExpired(mvcc::Store& store, CatalogRecords& records, const catalogpb::Bucket& bucket,
                       const catalogpb::FindExpired& find, catalogpb::Expire* page) {
   records.Find(catalog_keys::ExpiryPass(bucket.id()), page);
   page->set_day(find.day());
+  if (page->from().empty() && find.foresees())
+    page->set_quiet_until(find.time() + kMostQuietDays * find.day());
   const std::string from = std::max(page->from(), catalog_keys::Object(bucket.id(), ""));
   return Listing::Begin(
       store, {catalog_keys::Contents(bucket.id()), from, kPassPageRecords + 1},

@@ -7,11 +7,15 @@
 #include <string_view>
 
 #include "proto/cairn/objects.pb.h"
+#include "src/cluster/version/version.h"
 #include "src/objects/catalog/lists.h"
 
 namespace cairn::objects {
 
 class CatalogRecords;
+
+// A pass skips a bucket that has not changed, if nothing in it can expire yet.
+inline constexpr version::Version kQuietBuckets = version::kSixth;
 
 class Lifecycle {
  public:
@@ -28,6 +32,9 @@ class Lifecycle {
   bool EndsAllVersions(std::string_view key, const catalogpb::ObjectRecord& record,
                        int64_t now) const;
   bool Ends(const catalogpb::Upload& upload, int64_t now) const;
+  // No rule ends it between `now` and that time, unless one does now, or a write changes the bucket.
+  int64_t QuietUntil(const catalogpb::Object& object, int64_t now) const;
+  int64_t QuietUntil(const catalogpb::Upload& upload, int64_t now) const;
   // The first key from `key` on that has the prefix of a rule, if there is one.
   std::optional<std::string_view> FirstRuled(std::string_view key) const;
   // With this many newer versions, more of them make no difference to any rule.
@@ -47,6 +54,8 @@ std::optional<catalogpb::Expiry> ExpiryOf(CatalogRecords& records, const catalog
                                           const catalogpb::ObjectRecord& record);
 
 bool IsPassDue(const catalogpb::Bucket& bucket, int64_t now);
+// The bucket's `quiet_until` once this page is applied.
+int64_t QuietAfter(const catalogpb::Bucket& bucket, const catalogpb::Expire& page);
 // Fills `page` from where the pass has got to.
 BegunList ListExpired(mvcc::Store& store, CatalogRecords& records, const catalogpb::Bucket& bucket,
                       const catalogpb::FindExpired& find, catalogpb::Expire* page);

@@ -233,6 +233,11 @@ class CatalogRead {
   Outcome Expired(const catalogpb::FindExpired& find) {
     if (find.day() <= 0 || find.day() > kDayMillis) return catalogpb::MALFORMED;
     if (!IsPassDue(preconditions_.bucket, find.time())) return catalogpb::CHANGED;
+    if (find.time() < preconditions_.bucket.quiet_until()) {
+      reply_->mutable_expired()->set_day(find.day());
+      reply_->mutable_expired()->set_quiet_until(preconditions_.bucket.quiet_until());
+      return catalogpb::OK;
+    }
     return List(
         ListExpired(store_, records_, preconditions_.bucket, find, reply_->mutable_expired()));
   }

@@ -69,8 +69,8 @@ void CatalogRecords::Delete(std::string_view key) {
   Records::Delete(key);
 }
 
-void CatalogRecords::SaveBucket(const catalogpb::Bucket& bucket) {
-  buckets_[bucket.name()] = bucket;
+void CatalogRecords::SaveBucket(const catalogpb::Bucket& bucket, int64_t quiet_until) {
+  (buckets_[bucket.name()] = bucket).set_quiet_until(quiet_until);
 }
 
 void CatalogRecords::DeleteBucket(std::string_view name) {

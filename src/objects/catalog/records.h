@@ -55,7 +55,11 @@ class CatalogRecords : private apply::Records<ProtoFormat<DamagedCatalog>> {
   void Put(std::string_view key, const google::protobuf::MessageLite& record, bool fresh = false);
   void Delete(std::string_view key);
   // The sums change with each write, so End writes each bucket once.
-  void SaveBucket(const catalogpb::Bucket& bucket);
+  void SaveBucket(const catalogpb::Bucket& bucket, int64_t quiet_until = 0);
+  // For a write that leaves the sums alone, but may make a lifecycle rule apply sooner.
+  void EndQuiet(const catalogpb::Bucket& bucket) {
+    if (bucket.quiet_until() != 0) SaveBucket(bucket);
+  }
   void DeleteBucket(std::string_view name);
   void SetPolicy(const catalogpb::Policy& policy, catalogpb::Bucket* bucket);  // and saves it
   void SetEventRules(const catalogpb::EventRules& rules, catalogpb::Bucket* bucket);  // likewise

@@ -348,6 +348,7 @@ catalogpb::Outcome CatalogWrites::SetLock(Preconditions& preconditions, const Wr
   if (!preconditions.events().HaveRoom(EventOf(write), write.key())) return catalogpb::EVENTS_FULL;
   preconditions.events().Add(EventOf(write), write.key(), preconditions.object, now_);
   records_.Put(preconditions.object_key, preconditions.object);
+  records_.EndQuiet(preconditions.bucket);
   return catalogpb::OK;
 }
 
@@ -517,6 +518,7 @@ catalogpb::Outcome CatalogWrites::SetTags(Preconditions& preconditions, Write& w
   preconditions.events().Add(EventOf(write), write.key(), preconditions.object, now_);
   preconditions.object.mutable_tags()->Swap(set.mutable_tags());
   records_.Put(preconditions.object_key, preconditions.object);
+  records_.EndQuiet(preconditions.bucket);
   reply->mutable_object()->Swap(preconditions.object.mutable_object());
   return catalogpb::OK;
 }
@@ -582,10 +584,11 @@ catalogpb::Outcome CatalogWrites::Expire(Preconditions& preconditions, const Wri
     }
   }
   pass.set_from(page.next());
+  pass.set_quiet_until(page.quiet_until());
   page.next().empty() ? records_.Delete(pass_key) : records_.Put(pass_key, pass);
   if (page.next().empty())
     preconditions.bucket.set_expiry_due((now_ / page.day() + 1) * page.day());
-  records_.SaveBucket(preconditions.bucket);
+  records_.SaveBucket(preconditions.bucket, QuietAfter(preconditions.bucket, page));
   return catalogpb::OK;
 }
 
@@ -613,6 +616,7 @@ catalogpb::Outcome CatalogWrites::CreateUpload(Preconditions& preconditions, Wri
   upload.mutable_headers()->Swap(write.mutable_create_upload()->mutable_headers());
   upload.mutable_tags()->Swap(write.mutable_create_upload()->mutable_tags());
   records_.Put(catalog_keys::Upload(preconditions.bucket.id(), write.key(), upload.id()), upload);
+  records_.EndQuiet(preconditions.bucket);
   reply->set_upload(upload.id());
   if (ledger_.is_encrypted()) reply->mutable_object()->set_encrypted(true);
   return catalogpb::OK;

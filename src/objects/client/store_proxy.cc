@@ -10,6 +10,7 @@
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/deferred_work.h"
 #include "src/objects/catalog/events.h"
+#include "src/objects/catalog/lifecycle.h"
 #include "src/objects/catalog/reads.h"
 #include "src/objects/catalog/temporary_keys.h"
 #include "src/objects/ledger/expiry.h"
@@ -319,6 +320,8 @@ void StoreProxy::Answer(Call call) {
     const std::optional<int64_t> reached = group_->clock.ReachedMs();
     if (!reached) return End(std::move(call), ClocksInDoubt());
     read.mutable_find_expired()->set_time(*reached);
+    read.mutable_find_expired()->set_foresees(group_->versions != nullptr &&
+                                              group_->versions->Allows(kQuietBuckets));
   }
   Result<Unfinished> rest = BeginRead(group_->store, read, call->fetches >= kMaxFetches, &reply,
                                       group_->directory, temporary ? group_->clock.NowMs() : 0);
