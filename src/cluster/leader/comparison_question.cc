@@ -13,9 +13,11 @@ constexpr auto kKind = static_cast<uint8_t>(command::QueryKind::kComparison);
 void Fields(auto& io, Is<ComparedState> auto& v) { io(v.revision, v.compacted_revision); }
 void Fields(auto& io, Is<ComparisonQuestion> auto& v) {
   io(codec::Always(kKind), codec::Fixed(v.member), v.state, codec::Fixed(codec::Loose(v.hash)));
+  io.Tail(!v.state.part.empty(), v.state.part);
 }
 void Fields(auto& io, Is<ComparisonAnswer> auto& v) {
   io(codec::Fixed(v.verdict), v.next);
+  io.Tail(!v.next.part.empty(), v.next.part);
   io.Check(v.verdict <= ComparisonRound::Verdict::kDiffers);
 }
 

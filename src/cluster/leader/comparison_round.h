@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "src/base/types.h"
@@ -32,7 +33,7 @@ class ComparisonRound {
     kDiffers = 2,  // a majority of the voters has another state
   };
 
-  explicit ComparisonRound(ComparedState state) : state_(state) {}
+  explicit ComparisonRound(ComparedState state) : state_(std::move(state)) {}
   const ComparedState& state() const { return state_; }
 
   void Add(NodeId member, uint64_t hash) { hashes_[member] = hash; }

@@ -22,6 +22,8 @@ constexpr int kRestTimes = 20;
 
 // If a round cannot be finished, the next one starts after this many question intervals.
 constexpr int kRoundsApart = 4;
+// Each member gets its verdict with its next question, so the next part waits for this many intervals.
+constexpr int kVerdictsWithin = 2;
 constexpr env::Duration kAlarmPatience = env::seconds(10);
 
 }  // namespace
@@ -62,7 +64,7 @@ void StateComparison::Ask() {
   asking_ = true;
   ComparisonQuestion question{.member = self_, .state = {}, .hash = {}};
   if (scan_ != nullptr) {
-    question.state = {scan_->revision(), scan_->compacted_revision()};
+    question.state = scanned_;
   } else if (hash_) {
     question.state = hash_->state;
     question.hash = hash_->value;
@@ -98,8 +100,11 @@ void StateComparison::StartHash(const ComparedState& state) {
       store_.compacted_revision() != state.compacted_revision) {
     return;
   }
+  const std::optional<ComparedPart> part = codec::Parse<ComparedPart>(state.part);
   auto scan = store_.ScanHash(state.revision);
   if (!scan.ok()) return;
+  if (part) (*scan)->Limit(part->from, part->versions);
+  scanned_ = state;
   hash_.reset();
   scan_ = *std::move(scan);
   scan_began_ = executor_.Now();
@@ -120,12 +125,15 @@ void StateComparison::HashSome() {
     scan_timer_ = executor_.Schedule(executor_.Now() + pause, [this] { HashSome(); });
     return;
   }
-  hash_ = {{scan_->revision(), scan_->compacted_revision()}, scan_->hash()};
+  hash_ = {scanned_, scan_->hash()};
+  next_part_ = scan_->rest();
   scan_.reset();
   ++stats_.hashes;
-  next_round_ =
-      executor_.Now() +
-      std::max<env::Duration>(options_.interval, kRestTimes * (executor_.Now() - scan_began_));
+  hashed_for_ += executor_.Now() - scan_began_;
+  env::Duration rest = kVerdictsWithin * options_.ask_every;
+  if (next_part_.empty())
+    rest = std::max<env::Duration>(options_.interval, kRestTimes * std::exchange(hashed_for_, {}));
+  next_round_ = executor_.Now() + rest;
   Ask();
 }
 
@@ -140,7 +148,10 @@ void StateComparison::Answer(Term term, std::string_view question,
   // Other members have led since, so the round may be out of date.
   if (std::exchange(term_, term) != term) round_.reset();
   if (options_.interval > env::Duration(0) && cluster_.Members().size() > 1 && WantsRound(*asked)) {
-    round_.emplace(ComparedState{store_.revision(), store_.compacted_revision()});
+    ComparedState state{store_.revision(), store_.compacted_revision()};
+    if (versions_.Allows(kComparedParts))
+      state.part = codec::Encode(ComparedPart{options_.part_versions, next_part_});
+    round_.emplace(std::move(state));
     round_over_ = false;
     began_ = last_heard_ = executor_.Now();
   }
@@ -173,6 +184,7 @@ ComparisonAnswer StateComparison::Judge(const ComparisonQuestion& asked) {
   const bool waited = executor_.Now() - last_heard_ >= options_.patience;
   if (!round_over_ && (round_->Complete(members) || waited)) {
     round_over_ = true;
+    next_round_ = std::max(next_round_, executor_.Now() + kVerdictsWithin * options_.ask_every);
     if (round_->Undecided(members)) RaiseCorrupt();
   }
   return judgement;

@@ -36,7 +36,8 @@ class ComparisonTest : public ::testing::Test, public TrioBase {
           o.comparison = {.interval = seconds(5),
                           .first_after = seconds(1),
                           .ask_every = milliseconds(300),
-                          .patience = seconds(20)};
+                          .patience = seconds(20),
+                          .part_versions = part_versions_};
         },
         [this, i] { died_[i] = true; });
     world_.RunFor(milliseconds(1));
@@ -115,6 +116,7 @@ class ComparisonTest : public ::testing::Test, public TrioBase {
     ASSERT_EQ(Read(i, "k3"), to);
   }
 
+  uint64_t part_versions_ = 1000;
   std::array<int, kMembers> lives_{};
   std::array<bool, kMembers> died_{};
 };
@@ -136,6 +138,20 @@ TEST_F(ComparisonTest, AMemberThatDiffersFromTheMajorityFetchesANewState) {
   ASSERT_TRUE(Until([this] { return Read(1, "k3") == "right" && members_[1]->whole(); }));
   EXPECT_FALSE(Corrupt());
   EXPECT_TRUE(Put("k3").ok());
+}
+
+// "k3" is the 14th of 20 keys.
+TEST_F(ComparisonTest, ALargeStateIsComparedInPartsAndADifferenceInALateOneIsFound) {
+  part_versions_ = 3;
+  ASSERT_NO_FATAL_FAILURE(Begin());
+  ASSERT_TRUE(Until([this] { return members_[0]->versions().Allows(leader::kComparedParts); }));
+  const uint64_t before = members_[0]->comparison_stats().hashes;
+  world_.RunFor(seconds(15));
+  EXPECT_GE(members_[0]->comparison_stats().hashes, before + 7);
+  EXPECT_EQ(closings(0) + closings(1) + closings(2), 0);
+  ASSERT_NO_FATAL_FAILURE(Spoil(1, "wrong"));
+  ASSERT_TRUE(Until([this] { return Read(1, "k3") == "right" && members_[1]->whole(); }));
+  EXPECT_FALSE(Corrupt());
 }
 
 TEST_F(ComparisonTest, WithoutAMajorityWritesStop) {
