@@ -20,6 +20,10 @@ constexpr uint64_t kMostBuffers = 512 << 20;
 // little more than this exceeds its limit.
 constexpr uint64_t kRest = 96 << 20;
 constexpr uint64_t kLeastIndexes = 16 << 20;
+// The limits above suit a member with this much. The caches and buffers get a share of all beyond.
+constexpr uint64_t kAmple = uint64_t{4} << 30;
+// They fill 25 Gbit/s and a few dozen disks.
+constexpr uint64_t kMostFurtherBuffers = uint64_t{7} << 29;
 
 }  // namespace
 
@@ -37,13 +41,15 @@ Memory ShareMemory(uint64_t given, bool with_buffers) {
   const auto part = [](uint64_t share, uint64_t most) {
     return static_cast<size_t>(std::min(share, most));
   };
-  const size_t buffers = with_buffers ? part(given / 4, kMostBuffers) : 0;
+  const size_t further = given - std::min(given, kAmple);
+  const size_t buffers =
+      with_buffers ? part(given / 4, kMostBuffers) + part(further / 8, kMostFurtherBuffers) : 0;
   given -= buffers;
   return {.key_table = part(given / 16 * 7, UINT64_MAX),
-          .value_cache = part(given / 8, kMostValues),
+          .value_cache = part(given / 8, kMostValues) + further / 16,
           .window = part(given / 32, kMostWindow),
-          .file_blocks = part(given / 32, kMostFileBlocks),
-          .file_indexes = part(kLeastIndexes + given / 48, UINT64_MAX),
+          .file_blocks = part(given / 32, kMostFileBlocks) + further / 32,
+          .file_indexes = kLeastIndexes + given / 48 + further / 16,
           .clients = part(given / 12, kMostClientBytes),
           .answers = part(given / 16, kMostAnswers),
           .watches = part(given / 32, kMostWatches),

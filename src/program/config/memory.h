@@ -30,9 +30,10 @@ uint64_t PhysicalMemoryBytes();
 // other processes need the rest. `limit`: UINT64_MAX or 0 means none.
 uint64_t MemoryGiven(uint64_t limit, uint64_t machine);
 
-// Divides what remains after about 100 MB for everything else. The store's parts stop growing at
-// 1.4 GiB, those for clients at 6 GiB. The key table and the indexes are exceptions. They only take memory for
-// existing keys, and looking up a key in the files costs ten times as much as a put.
+// Divides what remains after about 100 MB for everything else. The windows stop growing at 2 GiB,
+// the parts for clients at 16 GiB, and the buffers at 32 GiB. The key table and the caches grow on.
+// They only take memory for what exists, and looking up a key in the files costs ten times as much
+// as a put.
 Memory ShareMemory(uint64_t given, bool with_buffers = false);
 
 }  // namespace cairn::config

@@ -34,13 +34,18 @@ TEST(MemoryTest, KeysOfFourTimesTheMemoryFit) {
   EXPECT_GE(ShareMemory(1 << 30).key_table, (size_t{4} << 20) * mvcc::KeyTable::Cost(16));
 }
 
-TEST(MemoryTest, WithPlentyOnlyKeyTableAndIndexesGrow) {
-  const Memory some = ShareMemory(uint64_t{4} << 30), plenty = ShareMemory(uint64_t{128} << 30);
-  EXPECT_EQ(plenty.value_cache, some.value_cache);
+TEST(MemoryTest, WithPlentyTheCachesAndBuffersGrowButNotTheWindows) {
+  constexpr uint64_t kPlenty = uint64_t{128} << 30;
+  const Memory some = ShareMemory(uint64_t{4} << 30, true), plenty = ShareMemory(kPlenty, true);
   EXPECT_EQ(plenty.window, some.window);
-  EXPECT_EQ(plenty.file_blocks, some.file_blocks);
-  EXPECT_GT(plenty.file_indexes, 16 * some.file_indexes);
-  EXPECT_GT(plenty.key_table, 32 * some.key_table);
+  EXPECT_EQ(plenty.buffers, uint64_t{4} << 30);
+  uint64_t sum = plenty.buffers;
+  for (const auto cache :
+       {&Memory::value_cache, &Memory::file_blocks, &Memory::file_indexes, &Memory::key_table}) {
+    EXPECT_GT(plenty.*cache, 32 * some.*cache);
+    sum += plenty.*cache;
+  }
+  EXPECT_LT(sum, kPlenty / 3 * 2) << "the page cache needs the rest";
 }
 
 }  // namespace
