@@ -166,8 +166,9 @@ class MountRun final : public bucket::StoreRun {
     if (!i) return std::nullopt;
     current_ = *i;
     const Inspection inspection(cluster_.host(*i));
-    const mount::FsckReport report =
-        *mount::Fsck::Run(Copy(*i)->store(), [&](const mount::NewSegment& segment) {
+    const mount::FsckReport report = *mount::Fsck::Run(
+        Copy(*i)->store(),
+        [&](const mount::NewSegment& segment) {
           mount::LostBlocks readable;
           Result<bool> kept = mount::IsKept(store().store(), home_, segment, readable);
           // Failed reads mark whole copies as damaged. RestPhase waits for their repair.
@@ -176,7 +177,8 @@ class MountRun final : public bucket::StoreRun {
           cluster_.excuses().Excuse("segments that waited for their repair after failed reads");
           readable[segment.slice.extent.number] = {};
           return mount::IsKept(store().store(), home_, segment, readable);
-        });
+        },
+        {}, /*parts=*/2);
     if (report.problems > 0) violations_.Report("fsck", report.lines.front());
     if (const auto parts = parts_[*i].lock(); parts != nullptr) {
       counts_["copied bytes"] = std::max(counts_["copied bytes"], parts->mounts->copied_bytes());

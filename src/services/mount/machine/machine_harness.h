@@ -71,7 +71,12 @@ class MachineTest : public testing::Test {
   Machine& machine() { return Machine::Of(*applier_); }
   const Counts& counts() { return machine().head().counts; }
   std::vector<std::string> Check(Fsck::IsKept is_kept = nullptr) {
-    return Fsck::Run(store(), std::move(is_kept))->lines;
+    const FsckReport whole = *Fsck::Run(store(), is_kept);
+    const FsckReport divided = *Fsck::Run(store(), std::move(is_kept), {}, /*parts=*/3);
+    EXPECT_TRUE(std::ranges::is_permutation(divided.lines, whole.lines))
+        << testing::PrintToString(divided.lines) << testing::PrintToString(whole.lines);
+    EXPECT_EQ(divided.counts, whole.counts);
+    return whole.lines;
   }
 
   Result<std::string> ApplyBytes(std::string_view command) {

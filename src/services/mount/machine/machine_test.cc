@@ -499,6 +499,34 @@ TEST_F(MachineTest, FsckNamesLostBytesAndDamagedRecords) {
   EXPECT_THAT(Check(), Contains(HasSubstr("its number of links is wrong")));
 }
 
+TEST_F(MachineTest, FsckFollowsPathsAndRingsOfFoldersAcrossItsParts) {
+  Mount a = Attach();
+  RequestLock(a, kRoot, kExclusive);
+  Ino last = kRootIno;
+  for (const std::string name : {"a", "b", "c", "f"}) {
+    item::Make make = NewFile(a, name);
+    make.parent = std::exchange(last, make.ino);
+    if (name != "f") make.mode = ModeOf(FileType::kDirectory, 0755);
+    Journal(a, {make});
+  }
+  Journal(a, {item::Write{last, 0, 9}}, "123456789");
+  EXPECT_THAT(Check([](const NewSegment&) { return false; }),
+              ElementsAre("/a/b/c/f: 9 bytes have no good copy"));
+
+  damaged_ = true;
+  mvcc::WriteTxn& txn = store().Begin(files_.next());
+  for (uint64_t i = 0; i < 4; ++i) {
+    const Ino ino(100 + i), parent(100 + (i + 1) % 4);
+    const Node node{
+        {.mode = ModeOf(FileType::kDirectory, 0755), .links = 3, .size = 1, .parent = parent}};
+    const Entry entry{ino, FileType::kDirectory};
+    EXPECT_EQ(txn.Put(KeyOf(Table::kNodes, ino.value), codec::Encode(node), 0), OkStatus());
+    EXPECT_EQ(txn.Put(EntryKey(parent, "ring"), codec::Encode(entry), 0), OkStatus());
+  }
+  txn.Commit();
+  EXPECT_THAT(Check(), Contains(HasSubstr("no path leads to it from the root")).Times(4));
+}
+
 class SnapshotTest : public MachineTest {
  protected:
   using Files = std::map<std::string, std::string>;

@@ -9,6 +9,8 @@ namespace {
 
 constexpr size_t kSegmentsPerStep = 256;
 constexpr size_t kExtentsAtOnce = 8;
+// The segments of an extent have nearly the same age, so few extents are read twice.
+constexpr size_t kRememberedWholeExtents = 1 << 16;
 
 }  // namespace
 
@@ -37,12 +39,14 @@ Result<bool> DiskReading::Step(mvcc::Store& store, objects::Checks* checks) {
     auto lost = checks->PollExtent(check_, unread_[i]);
     if (!lost.ok()) return lost.status();
     if (*lost) {
+      if ((*lost)->empty()) whole_.push_back(unread_[i]);
       lost_[unread_[i]] = std::move(**lost);
       unread_.erase(unread_.begin() + static_cast<ptrdiff_t>(i));
     } else {
       ++i;
     }
   }
+  for (; whole_.size() > kRememberedWholeExtents; whole_.pop_front()) lost_.erase(whole_.front());
   return next_segment_.has_value() || !unread_.empty();
 }
 

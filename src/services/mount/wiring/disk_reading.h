@@ -34,6 +34,7 @@ class DiskReading {
   uint64_t check_;
   std::optional<std::string> next_segment_ = KeyOf(Table::kSegments);
   std::deque<uint64_t> unread_;
+  std::deque<uint64_t> whole_;  // those in `lost_` that lack nothing
   LostBlocks lost_;
 };
 

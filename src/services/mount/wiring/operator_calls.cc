@@ -81,8 +81,8 @@ OperatorAnswer VerdictOf(const FsckReport& report) {
 void OperatorCalls::Call::Reply(const OperatorAnswer& reply) const { answer(codec::Encode(reply)); }
 
 OperatorCalls::OperatorCalls(env::Executor& executor, member::HostView& host, objects::Node& node,
-                             NodeId self)
-    : executor_(executor), host_(host), node_(node), self_(self) {
+                             NodeId self, uint64_t check_bytes)
+    : executor_(executor), host_(host), node_(node), self_(self), check_bytes_(check_bytes) {
   host_.AddObserver(this);
 }
 
@@ -369,10 +369,10 @@ void OperatorCalls::CheckRecords(uint64_t id, Check& check) {
     if (files == nullptr) return FilesDoNotServe();
     return IsKept(files->store(), check.group, segment, check.disks.lost());
   };
-  check.fsck =
-      std::make_unique<Fsck>(host_.Find(check.group)->store(), is_kept, check.disks.lost());
-  check.failure = check.fsck->Step().status();
-  CatchUp(id);
+  mvcc::Store& store = host_.Find(check.group)->store();
+  check.fsck = std::make_unique<Fsck>(store, is_kept, check.disks.lost(),
+                                      Fsck::PartsFor(store, check_bytes_));
+  StepCheck(id);
 }
 
 // It takes half of the loop's time at most.
@@ -387,6 +387,7 @@ void OperatorCalls::StepCheck(uint64_t id) {
     more = check.failure;
   } else if (check.fsck != nullptr) {
     more = check.fsck->Step();
+    if (more.ok() && check.fsck->chose_revision()) return CatchUp(id);
   } else {
     more = check.disks.Step(host_.Find(check.group)->store(), node_.checks());
     if (more.ok() && !*more) return CheckRecords(id, check);

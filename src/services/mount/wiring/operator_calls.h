@@ -28,8 +28,9 @@ class OperatorCalls final : private member::GroupObserver {
  public:
   using Answer = frontend::RootCall::Answer;
 
-  // All outlive it.
-  OperatorCalls(env::Executor& executor, member::HostView& host, objects::Node& node, NodeId self);
+  // All outlive it. Each check of a file system may take `check_bytes` of memory.
+  OperatorCalls(env::Executor& executor, member::HostView& host, objects::Node& node, NodeId self,
+                uint64_t check_bytes);
   OperatorCalls(const OperatorCalls&) = delete;
   OperatorCalls& operator=(const OperatorCalls&) = delete;
   ~OperatorCalls();
@@ -96,6 +97,7 @@ class OperatorCalls final : private member::GroupObserver {
   member::HostView& host_;
   objects::Node& node_;
   const NodeId self_;
+  const uint64_t check_bytes_;
   std::map<uint64_t, Check> checks_;
   std::map<GroupId, env::RoutineSet<uint64_t>> takings_;  // of snapshots
   uint64_t last_taking_ = 0;

@@ -62,7 +62,8 @@ class RunningMounts final : public frontend::Running {
         host_(process.host),
         lost_files_(host_, *process.objects.node),
         hosted_(std::move(hosted)),
-        calls_(executor_, host_, *process.objects.node, process.self),
+        calls_(executor_, host_, *process.objects.node, process.self,
+               process.objects.budget.memory_limit / 16),
         fills_(executor_, host_, *process.objects.node, *hosted_, process.self) {
     ServeOn(process.clients);
     process.objects.resume_checks.emplace_back([this] { return MayResume(); });
