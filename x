@@ -97,6 +97,7 @@ Without RUN, clients want more memory than a member has; as root. That run takes
   --mount       two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root; --kernel: in qemu
   --primary     500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes
   --s3          a member with little memory: many large uploads at once, and ten times the objects
+  --scale       what a GET, a DELETE and a reboot cost at ten times the disks, extents and objects; 5 minutes
   --services    another name for lives --minutes=20
   --sqlite      random SQL on a volume while programs and members fail; 2 GiB imported and scanned
   --systemd     the package under systemd: upgrade, reboots, a lost disk, new addresses and CAs, restore; as root
@@ -552,6 +553,11 @@ cmd_endurance() {
   if [ "${1:-}" = --help ] || [ "${1:-}" = -h ]; then
     endurance_help
     return
+  fi
+  if [ "${1:-}" = --scale ]; then
+    shift
+    build release cairn-scale-bench
+    exec build/release/bench/scale/cairn-scale-bench "$@"
   fi
   if [ "${1:-}" = --library ]; then
     shift

@@ -1,4 +1,4 @@
-foreach(folder http lease load node)
+foreach(folder http lease load node scale)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()
