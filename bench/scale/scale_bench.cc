@@ -102,11 +102,11 @@ class Disks final : public NodeClient {
     files[place.disk.value].erase({extent, place.generation});
     Give(OkStatus(), std::move(done));
   }
-  void Pull(ExtentId extent, const Place& to, std::vector<Place>, std::vector<BlockRange>,
-            PullManner, Confirm done) override {
-    files[to.disk.value].insert({extent, to.generation});
-    Give(OkStatus(), std::move(done));
+  void Make(MakeOrder order, absl::AnyInvocable<void(MakeOutcome)> done) override {
+    for (const Place& to : order.to) files[to.disk.value].insert({order.extent, to.generation});
+    Give(MakeOutcome(), std::move(done));
   }
+  void CheckPacking(const Place&, Confirm done) override { Give(OkStatus(), std::move(done)); }
   void Verify(ExtentId, const Place&, std::vector<BlockRange>,
               Answer<std::vector<BlockRange>> done) override {
     Give(std::vector<BlockRange>(), std::move(done));
