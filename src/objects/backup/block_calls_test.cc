@@ -343,6 +343,19 @@ TEST_F(BlockCallsTest, ARefilledStripeOutlastsRivalsPowerLossAndThenAnyDisk) {
   }
 }
 
+TEST_F(BlockCallsTest, APendingCopyKeepsAStripeAwayOnlyWhileSomebodyFillsIt) {
+  ASSERT_NO_FATAL_FAILURE(LoseAnExtentThatIsWorthCoding());
+  may_code_ = false;
+  EXPECT_EQ(Refill(1, 0, {0, 90}, false), StatusCode::kOk);
+  may_code_ = true;
+  EXPECT_EQ(Refill(2, 0, {0, 90}, false), StatusCode::kAborted);
+  world_.RunFor(env::seconds(10));
+  EXPECT_EQ(Refill(2, 0, {0, 90}, false), StatusCode::kOk);
+  EXPECT_EQ(Refill(2, 1, {150, 390}, true), StatusCode::kOk);
+  EXPECT_TRUE(record().has_stripe());
+  EXPECT_TRUE(Until([&] { return ReadableCopies(record()).size() == 3; }));
+}
+
 TEST_F(BlockCallsTest, AStripeThatLacksBlocksNeverCountsAndMakesWayForACopy) {
   ASSERT_NO_FATAL_FAILURE(LoseAnExtentThatIsWorthCoding());
   EXPECT_EQ(Refill(1, 0, {0, 90}, true), StatusCode::kAborted);

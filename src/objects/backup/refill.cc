@@ -47,6 +47,7 @@ class Refill {
   env::Routine<Status> Begin();
   env::Routine<Status> BeginCopy(uint64_t disk);
   env::Routine<Status> BeginStripe(const RefillPlan& plan);
+  env::Routine<Status> Discard();
   env::Routine<Status> DropStripe();
   env::Routine<Status> Order(FillCall::Step step) {
     return OrderFill(tools_.caller, context_.parts.executor, target_, step);
@@ -154,13 +155,17 @@ env::Routine<Status> Refill::BeginCopy(uint64_t disk) {
 
 // Unimplemented: it must be a copy.
 env::Routine<Status> Refill::BeginStripe(const RefillPlan& plan) {
+  FindFiles();
+  if (codes()) co_return RefillDisturbed();
+  Status status = co_await Discard();
+  if (!status.ok()) co_return status;
   pb::LedgerCommand command;
   Recode& recode = *command.mutable_recode();
   recode.set_refills(true);
   recode.set_extent(id_.number);
   recode.set_scheme(plan.scheme.code());
   recode.mutable_disks()->Add(plan.disks.begin(), plan.disks.end());
-  Status status = co_await context_.Propose(command);
+  status = co_await context_.Propose(command);
   if (status.code() == StatusCode::kFailedPrecondition)
     co_return Status(StatusCode::kUnimplemented, status.message());
   if (!status.ok()) co_return status;
@@ -172,8 +177,8 @@ env::Routine<Status> Refill::BeginStripe(const RefillPlan& plan) {
   co_return dropped.ok() ? status : dropped;
 }
 
-// No attempt goes on with the fragments of another, whose fillers may differ.
-env::Routine<Status> Refill::DropStripe() {
+// Ends what is unpublished of the pending files. Aborted: another refill is busy with them.
+env::Routine<Status> Refill::Discard() {
   const auto is_away = [this](const Place& file) {
     return !FindDisk(context_.nodes(), file.disk.value).up();
   };
@@ -185,6 +190,13 @@ env::Routine<Status> Refill::DropStripe() {
   const Status taken = co_await OrderFill(tools_.caller, executor, first, FillCall::Step::kAppend);
   if (taken.code() == StatusCode::kAborted) co_return taken;
   (void)co_await OrderFill(tools_.caller, executor, reachable, FillCall::Step::kDiscard);
+  co_return OkStatus();
+}
+
+// No attempt goes on with the fragments of another, whose fillers may differ.
+env::Routine<Status> Refill::DropStripe() {
+  const Status discarded = co_await Discard();
+  if (!discarded.ok()) co_return discarded;
   co_return co_await EndStripe(Recode::FAIL, 0);
 }
 

@@ -60,12 +60,11 @@ Result<RefillPlan> RefillPlanner::PlanCopy(const pb::ExtentRecord& extent) const
 
 Result<RefillPlan> RefillPlanner::Plan(const pb::ExtentRecord& extent,
                                        std::span<const BlockRange> live) const {
-  // The repair works on such an extent too, and makes whole copies.
-  const auto is_here = [&](const pb::Copy& copy) {
-    return copy.state() != pb::Copy::DROPPED && FindDisk(nodes_, copy.disk()).up();
-  };
+  // The repair works on an extent with such a file too, and makes whole copies. A pending file does
+  // not count: after a restore, the repair begins many before it sees that their sources are gone.
+  const auto is_here = [&](const pb::Copy& copy) { return FindDisk(nodes_, copy.disk()).up(); };
   const uint32_t blocks = CountBlocks(live);
-  if (present_.empty() || extent.grows() || absl::c_any_of(extent.copies(), is_here) ||
+  if (present_.empty() || extent.grows() || absl::c_any_of(ReadableCopies(extent), is_here) ||
       (!extent.has_stripe() && blocks < coding_.least_blocks()))
     return PlanCopy(extent);
 

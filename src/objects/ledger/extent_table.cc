@@ -568,13 +568,14 @@ Status ExtentTable::RefillStripe(Command::Recode recode, Entry* entry) {
   if (recode.step() == Command::Recode::BEGIN) {
     const Scheme scheme = Scheme::Of(recode.scheme());
     const std::set<uint64_t> disks(recode.disks().begin(), recode.disks().end());
-    const auto is_a_rival = [&](const pb::Copy& copy) {
-      return copy.state() == pb::Copy::PENDING && FindDisk(nodes_.all(), copy.disk()).up();
-    };
+    // A repair has only one. That stays until the stripe is whole, because it may have been finished.
+    const auto pending_fragments = absl::c_count_if(record.copies(), [](const pb::Copy& copy) {
+      return copy.state() == pb::Copy::PENDING && !copy.recodes() && IsFragment(copy.generation());
+    });
     if (!scheme.coded() || disks.size() != scheme.width() ||
         std::ssize(disks) != recode.disks_size() || !absl::c_all_of(disks, takes) ||
         record.session() != 0 || IsDead(record) || GoodCopies(record) > 0 ||
-        absl::c_any_of(record.copies(), is_a_rival) || !HasSerialsLeft(record) ||
+        pending_fragments > 1 || !HasSerialsLeft(record) ||
         record.copies_size() > kMostCopiesBeforeRecode) {
       return CopyNotNeeded();
     }
