@@ -1,10 +1,12 @@
 #include "src/services/etcd/state/appliers/alarm_applier.h"
 
 #include <optional>
+#include <variant>
 
 #include "src/base/proto.h"
 #include "src/cluster/apply/common_commands.h"
 #include "src/cluster/apply/site.h"
+#include "src/cluster/placement/map_records.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/services/etcd/state/requests.h"
 #include "src/services/etcd/state/space_cost.h"
@@ -42,6 +44,18 @@ bool TouchesData(command::Kind kind) {
   }
 }
 
+// A root removes the shards that it no longer uses. They cannot get its fence, so a hand-over would
+// wait for them for ever.
+bool RemovesShard(const mvcc::Store& store, command::Kind kind, std::string_view body) {
+  if (kind != command::Kind::kStoreMap) return false;
+  const std::optional<placement::MapCommand> change = placement::DecodeMapCommand(body);
+  const auto* removal = change ? std::get_if<placement::Remove>(&*change) : nullptr;
+  if (removal == nullptr) return false;
+  const placement::StoreMap map = placement::MapRecords(store).Read();
+  const placement::StoreRecord* record = map.Find(removal->group);
+  return record != nullptr && record->is_shard();
+}
+
 Status NoSpace() {
   return {StatusCode::kResourceExhausted, Reason::kNoSpace, "database space exceeded"};
 }
@@ -52,7 +66,8 @@ Result<std::string> AlarmApplier::Apply(apply::Context& context, command::Kind k
                                         std::string_view body) {
   if (kind == command::Kind::kAlarm) return ApplyAlarm(context, body);
   if (alarms_.IsRaised(alarm::Type::kCorrupt) && TouchesData(kind)) return apply::CorruptCluster();
-  if (alarms_.IsRaised(alarm::Type::kFenced) && apply::FenceRefuses(alarms_, kind, body))
+  if (alarms_.IsRaised(alarm::Type::kFenced) && apply::FenceRefuses(alarms_, kind, body) &&
+      !RemovesShard(context.store(), kind, body))
     return apply::FencedError(alarms_);
   if (alarms_.IsRaised(alarm::Type::kNoSpace) && AddsData(kind, body)) return NoSpace();
   return next_->Apply(context, kind, body);
