@@ -47,10 +47,22 @@ class SiteClient {
   Result<SiteState> Await(const SiteOrder& order, bool (*is_done)(const apply::SiteRecord&)) {
     Result<SiteState> state = Order(order);
     if (!state.ok()) return state;
+    SiteState last = *state;
     for (env::Time heard = Now(), well = heard; !state.ok() || !is_done(state->site); Pause()) {
-      if (state.ok()) heard = Now();
+      if (state.ok()) {
+        last = *state;
+        heard = Now();
+      }
       if (!state.ok() || state->failure.empty()) well = Now();
-      if (Now() - heard > kSiteSilence || state.status().code() == StatusCode::kPermissionDenied)
+      const bool locked_out = state.status().code() == StatusCode::kPermissionDenied ||
+                              state.status().code() == StatusCode::kUnauthenticated;
+      // Behind the fence, only the switch changes the users.
+      if (locked_out && last.site.role == SiteRole::kPromoting && last.site.backup.number != 0) {
+        frontend::Say("The users are those of the backup now, so log in as its root.");
+        last.site.role = SiteRole::kActive;
+        return last;
+      }
+      if (locked_out || Now() - heard > kSiteSilence)
         return Status(state.status().code(), state.status().message() + "; see `cairn status`");
       if (Now() - well > kSiteFailurePatience) {
         return Status(
@@ -144,6 +156,11 @@ client::Printed PromoteSite(SiteClient& site, const frontend::Invocation& call) 
       if (state->applied.number != 0)
         frontend::Say("This cluster has " + BackupOfSite(state->applied, state->now_seconds) + ".");
     }
+    if (state->site.follows()) {
+      frontend::Say(
+          "If the other site is only cut off, STOP IT: it takes writes until it reaches "
+          "the repository.");
+    }
     if (Status s = client::ConfirmAlways(call, "Take over from the other site?"); !s.ok()) return s;
     order.only_planned = false;
     order.wanted_backup = call.Get("backup");
@@ -154,9 +171,7 @@ client::Printed PromoteSite(SiteClient& site, const frontend::Invocation& call) 
       "This cluster serves, from " + BackupOfSite(state->site.backup, state->now_seconds) + ".\n";
   told += state->site.planned
               ? "The other site had handed over, so no write is lost.\n"
-              : "Writes that the other site has acknowledged since then may be LOST.\n"
-                "If that site is only cut off, STOP IT: it takes writes until it reaches the "
-                "repository.\n";
+              : "Writes that the other site has acknowledged since then may be LOST.\n";
   if (!state->witness.empty())
     told += "Start the witness " + state->witness + " again, with an empty directory.\n";
   return told +

@@ -13,8 +13,8 @@ namespace cairn::standby {
 namespace {
 
 constexpr env::Duration kFencePatience = env::seconds(2);
-// A command of an earlier leader may arrive late.
-constexpr env::Duration kBetweenFenceRounds = env::seconds(10);
+// A command for an earlier record may arrive late, also when the cluster takes writes again.
+constexpr env::Duration kBetweenFenceRounds = env::seconds(5), kRoundsAfterFence = env::seconds(60);
 
 }  // namespace
 
@@ -54,12 +54,13 @@ bool FenceKeeper::Mend(GroupId group, const Seen& seen, NodeId wanted) {
   for (const alarm::Alarm& raised : seen.fences) {
     if (raised != fence) command = alarm::DisarmCommand(raised);
   }
-  if (wanted != NodeId() && std::ranges::count(seen.fences, fence) == 0)
-    command = alarm::RaiseCommand(fence);
+  const bool lacks = wanted != NodeId() && std::ranges::count(seen.fences, fence) == 0;
+  if (lacks) command = alarm::RaiseCommand(fence);
   if (command.empty() || !seen.leads) return command.empty();
-  // A shard gets its alarms from its root, in the order of the revisions.
+  // A shard gets a fence from its root, in the order of the revisions. But the root may never tell it
+  // to drop one that a restore has brought along.
   const placement::StoreRecord* store = host_.stores().Find(group);
-  if (store != nullptr && store->is_shard()) return false;
+  if (lacks && store != nullptr && store->is_shard()) return false;
   const env::Time deadline = host_.executor().Now() + kFencePatience;
   const auto propose = [deadline, command](member::GroupMember& copy,
                                            const member::StoreHandle::Done<std::string>& back) {
@@ -75,7 +76,8 @@ bool FenceKeeper::Mend(GroupId group, const Seen& seen, NodeId wanted) {
 env::Routine<Status> FenceKeeper::Pass(background::Job&) {
   const apply::SiteRecord known = Site();
   const env::Time now = host_.executor().Now(), deadline = now + kFencePatience;
-  const bool due = known.role != apply::SiteRole::kActive && now >= next_round_;
+  if (known.role != apply::SiteRole::kActive) rounds_until_ = now + kRoundsAfterFence;
+  const bool due = now < rounds_until_ && now >= next_round_;
   if (std::exchange(record_, known.number) != known.number || due) {
     for (const member::GroupMember* group : host_.OpenGroups()) unchecked_.insert(group->id());
     next_round_ = now + kBetweenFenceRounds;

@@ -37,7 +37,7 @@ class FenceKeeper final : private member::GroupObserver {
   // An ordinary cluster has none, so this costs it nothing.
   std::set<GroupId> unchecked_;
   uint64_t record_ = 0;  // the number of the last one that it has seen
-  env::Time next_round_;
+  env::Time next_round_, rounds_until_;
   background::Job job_;
 };
 

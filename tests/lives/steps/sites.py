@@ -29,7 +29,7 @@ def found_standby(admin, world):
     with admin.at(standby):
         admin.start(*standby.members)
         world.wait(HEALTH, "a second cluster", lambda: checks.unrest(standby))
-        if world.shape.users:
+        if world.shape.users and (world.shape.pki or admin.choose([True, False])):
             users.close_cluster(admin, world)
         standby.data_nodes = [standby.new_data_node() for _ in world.site.data_nodes[:3]]
         members.admit_nodes(admin, standby.nodes())
@@ -103,8 +103,7 @@ def promote(admin, world, standby, *flags):
         admin.kill(victim)
     killer = world.spawn(kill_and_start if trouble == "killed" else lambda: None)
     with admin.at(standby):
-        standby.root = standby.root or world.site.root
-        said = admin.cairn("standby", "promote", *flags, done="is no standby")
+        said = admin.cairn("standby", "promote", *flags, done="is no standby|needs the role root")
     killer.join()
     if away:
         admin.start(victim)
@@ -168,7 +167,7 @@ def lose_site(admin, world):
     with world.clients_stopped():
         disasters.rewind(world)
         said = promote(admin, world, standby, "--yes")
-        if "is no standby" not in said and "STOP IT" not in said:
+        if "This cluster serves" in said and "STOP IT" not in said:
             raise Violation(COMMAND, f"the promotion does not warn of the other site: {said}")
         move_to(admin, world, standby, before)
     return old
