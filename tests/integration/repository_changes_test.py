@@ -111,6 +111,12 @@ class RepositoryChangesTest(unittest.TestCase):
         self.back_up()
         self.assertLess(sum(file.stat().st_size for file in set(self.folder.glob("data/*/*")) - packs), 1000)
 
+        # New shards have never seen the deletions that were compacted before the split.
+        self.change(10 * KEYS)
+        wait_for(lambda: self.cluster.cairn("store", "split", "shards", "7").returncode == 0, "the shard is split",
+                 explain=self.cluster.logs)
+        self.assertEqual(["of changes" in told for told in self.back_up()], [True, False])
+
         for store in STORES:
             for lease in (1, 2, 3):
                 self.call(store, "lease/grant", ID=lease, TTL=3600)
