@@ -219,8 +219,8 @@ std::vector<std::string> TaskTable::MembersWith(objects::CatalogRecords& records
     return members;
   }
   for (const objects::pb::Copy& copy : extent.copies()) {
-    const objects::pb::NodeRecord* node = objects::FindDisk(nodes_, copy.disk()).node;
-    if (node != nullptr && copy.state() == objects::pb::Copy::GOOD) members.push_back(node->name());
+    const objects::FoundDisk at = objects::FindDisk(nodes_, copy.disk());
+    if (at.up() && copy.state() == objects::pb::Copy::GOOD) members.push_back(at.node->name());
   }
   return members;
 }
