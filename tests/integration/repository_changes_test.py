@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A backup into a repository reads and writes only what has changed (docs/operating/backup.md#what-a-backup-costs)."""
 
+import contextlib
 import pathlib
 import random
 import re
@@ -24,6 +25,16 @@ def key_of(number):
 def bytes_read(process):
     """A process also counts those of its children, once they have ended."""
     return int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{process}/io").read_text())[1])
+
+
+def bytes_read_without_merges(member):
+    """A store merges its files at moments of its own, with or without backups."""
+    pid, merged = member.process.pid, 0
+    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(OSError):  # another thread may have ended
+            if (thread / "comm").read_text().strip() in ("merge", "reclaim"):
+                merged += bytes_read(f"{pid}/task/{thread.name}")
+    return bytes_read(pid) - merged
 
 
 class RepositoryChangesTest(unittest.TestCase):
@@ -75,9 +86,9 @@ class RepositoryChangesTest(unittest.TestCase):
             self.assertIn("of changes", told)
 
     def cost(self, keys):
-        """The bytes that the members and the command read, and that the repository gets."""
+        """The median bytes that the members and the command read, and that the repository gets."""
         def counts():
-            return (sum(bytes_read(member.process.pid) for member in self.cluster.members), bytes_read("self"),
+            return (sum(map(bytes_read_without_merges, self.cluster.members)), bytes_read("self"),
                     sum(file.stat().st_size for file in self.folder.glob("data/*/*")))
         rounds = []
         for _ in range(3):
@@ -85,7 +96,8 @@ class RepositoryChangesTest(unittest.TestCase):
             before = counts()
             self.back_up_changes()
             rounds.append([after - earlier for after, earlier in zip(counts(), before)])
-        return [min(each) for each in zip(*rounds)]  # merges of the members' files read too
+        print(keys, "keys; read by members, read by the command, written:", rounds)
+        return [sorted(each)[1] for each in zip(*rounds)]
 
     def contents(self, store):
         leases = [self.call(store, "lease/timetolive", ID=lease["ID"], keys=True)
@@ -103,7 +115,6 @@ class RepositoryChangesTest(unittest.TestCase):
                 self.change(keys)
             self.back_up()
             costs.append(self.cost(keys))
-        print("bytes read by members, read by the command, and written:", *costs)
         for small, large in zip(*costs):
             self.assertLess(large, 1.5 * small, costs)
 
