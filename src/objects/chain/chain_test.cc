@@ -848,6 +848,7 @@ TEST_F(ChainTest, APullLeavesTimeForClientsAndEndsWithItsCopy) {
   }
   EXPECT_LT(time_of(3), alone * 3 / 2);
   KeepBusy(3);
+  (void)time_of(1);  // the next step waits for what this one has cost
   EXPECT_GT(time_of(4), alone * 3 / 2);
   manner.urgent = true;
   EXPECT_LT(time_of(5), alone * 3 / 2);
