@@ -39,7 +39,8 @@ def bytes_read_without_merges(member):
 
 class RepositoryChangesTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(extra=["--scrub-interval=0"], election_ms=STEADY_MS))
+        cluster = Cluster(extra=["--scrub-interval=0"], election_ms=STEADY_MS)
+        self.cluster = self.enterContext(cluster.with_loops_and_peer_tls())
         self.cluster.ensure_created("store", "shards", "--sharded", "--split-at=5")
         self.folder, self.random = self.cluster.folder / "backups", random.Random(1)
 
