@@ -23,7 +23,7 @@ sys.path.append(str(TESTS))
 
 from lives.plan import Move, Plan, Shape
 
-SHAPE = Shape(members=3, data_nodes=0, disks=1, zones=0, connection_loops=0, group_loops=3, repair_after="10m",
+SHAPE = Shape(members=1, data_nodes=0, disks=3, zones=0, connection_loops=0, group_loops=3, repair_after="10m",
               tls=True, users=True, encrypted=True, scheduled_backups=False, short_log=False, leader_lease=False,
               followers=False)
 
@@ -33,7 +33,7 @@ class TwoSites(unittest.TestCase):
     def test_a_site_is_lost_and_comes_back(self):
         with tempfile.TemporaryDirectory() as folder:
             plan = pathlib.Path(folder, "plan.json")
-            plan.write_text(Plan(1, SHAPE, [[Move("code", 1)], [Move("fail_over_and_back", 1)]]).to_json())
+            plan.write_text(Plan(1, SHAPE, [[Move("code", 5)], [Move("fail_over_and_back", 1)]]).to_json())
             life = subprocess.run([sys.executable, "-Bm", "lives", f"--replay={plan}", f"--binary={BINARY}",
                                    f"--folder={folder}", "--shorten=0"], cwd=TESTS, capture_output=True, text=True,
                                   check=False)
