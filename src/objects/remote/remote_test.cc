@@ -169,9 +169,8 @@ class RemoteTest : public testing::Test, public NodesBase {
     const auto events = std::make_shared<Events>();
     kept_.push_back(events);
     const Place place = PlaceOnFirst(extent);
-    outside_.process()->Post([&] {
-      kept_.emplace_back(ConnectChain(remote_->port(), extent, {&place, 1}, *events));
-    });
+    outside_.process()->Post(
+        [&] { kept_.emplace_back(OpenChain(remote_->port(), nullptr, extent, {place}, *events)); });
     world_.RunFor(env::milliseconds(500));
     return events->code;
   }
