@@ -116,8 +116,8 @@ void ReadAsClient(Machine& machine, objects::Port& port, Side side, std::string_
   const Place place{kTheDisk, 1, NodeAddress()};
   if (side == Side::kToWriter) {
     Sink writer;
-    const auto link = objects::ConnectChain(port, kCopy.extent, {&place, 1}, writer);
-    link->Append(SharedBytes::Copy(std::string(objects::BytesOf(2), 'x')));
+    const auto link = objects::OpenChain(port, nullptr, kCopy.extent, {place}, writer);
+    link->Append(SharedBytes::Copy(std::string(objects::BytesOf(2), 'x')), /*more=*/false);
     machine.Wait(env::seconds(1));
     return;
   }
