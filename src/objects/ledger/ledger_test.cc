@@ -292,8 +292,9 @@ TEST_F(LedgerTest, NothingIsPurgedOutOfTurnAfterARecovery) {
 TEST_F(LedgerTest, TheOnlyMachineGetsAsManyCopiesAsFit) {
   pb::NodeRecord node;
   pb::LedgerState ledger_state;
+  const auto nodes = [&] { return NodeRecords(std::vector{node}); };
   const auto plan = [&](bool shares_room = false) {
-    return PlanDiskCopies(node, ledger_state, NodeRecords(std::vector{node}), 0, shares_room);
+    return PlanDiskCopies(node, ledger_state, nodes(), 0, shares_room);
   };
   const auto add = [&](uint64_t blocks, uint64_t free_blocks) {
     pb::DiskRecord& disk = *node.add_disks();
@@ -312,16 +313,16 @@ TEST_F(LedgerTest, TheOnlyMachineGetsAsManyCopiesAsFit) {
   node.set_disk_copies(0);
   EXPECT_EQ(add(0, 1000), 3u);
   EXPECT_EQ(plan(/*shares_room=*/true), 0u);
-  EXPECT_EQ(PlanDiskCopies(node, ledger_state, nodes, /*chosen=*/1, false), 1u);
+  EXPECT_EQ(PlanDiskCopies(node, ledger_state, nodes(), /*chosen=*/1, false), 1u);
   node.set_disk_copies(3);
   ledger_state.Clear();
   node.mutable_disks(0)->set_blocks(1'000'000);
   EXPECT_EQ(plan(), 3u) << "it never falls by itself";
   pb::NodeRecord renamed = node;
   renamed.set_name("restored");
-  EXPECT_EQ(PlanDiskCopies(renamed, ledger_state, nodes, 0, false), 3u);
+  EXPECT_EQ(PlanDiskCopies(renamed, ledger_state, nodes(), 0, false), 3u);
   renamed.mutable_disks()->RemoveLast();
-  EXPECT_EQ(PlanDiskCopies(renamed, ledger_state, nodes, 3, false), 0u)
+  EXPECT_EQ(PlanDiskCopies(renamed, ledger_state, nodes(), 3, false), 0u)
       << "there is another machine";
 }
 
