@@ -564,6 +564,31 @@ class Secure(Case):
         plain = cluster.mount("home:/ann/plain", 0, "--user=ann:ann")
         self.assertEqual(shell("touch f; stat -c %u f", plain.path), f"{NOBODY}\n")
 
+    def test_large_files_pass_several_threads_on_both_sides(self):
+        cluster = MountCluster(size=1)
+        authority, member = Authority(cluster.folder / "certificates"), cluster.members[0]
+        for name in ("member", "root"):
+            authority.sign(name)
+        member.client_scheme, member.ssl_context = "https", authority.ssl_context("root")
+        member.extra += [*authority.server_flags("member"), "--data-loops=4"]
+        cluster.etcdctl_flags = authority.etcdctl_flags("root")
+        with cluster:
+            cluster.fs("create", "home")
+            writer, reader = (cluster.mount("home", 0, *cluster.etcdctl_flags, "-o", "threads=3") for _ in range(2))
+            expected = bytearray()
+            (writer / "f").touch()
+            for number in range(24):
+                expected += os.urandom(1 << 20)
+                # The small write takes another connection than the large one that it must follow.
+                with open(writer / "f", "r+b", buffering=0) as file:
+                    os.pwrite(file.fileno(), expected[number << 20:], number << 20)
+                    os.pwrite(file.fileno(), bytes([number]), (number << 20) + 5)
+                expected[(number << 20) + 5] = number
+                if number == 12:
+                    cluster.restart(member)
+            self.assertTrue((reader / "f").read_bytes() == expected)
+            self.assertEqual([writer.unmount(), reader.unmount()], [0, 0], cluster.logs())
+
     def test_tls_and_roles(self):
         cluster = MountCluster(size=1).with_loops_and_peer_tls()
         authority, member = Authority(cluster.folder / "certificates"), cluster.members[0]
