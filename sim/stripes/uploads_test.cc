@@ -174,7 +174,8 @@ TEST_F(UploadsTest, RowsStayWholeWhileUploadsWaitForMemory) {
 
 TEST_F(UploadsTest, StripesTakeNoMoreDescriptorsThanTheWriterHas) {
   Build({6, 1, 6}, {.max_connections = 24});
-  const Body &first = Begin(3 * kRow), &second = Begin(3 * kRow);
+  Body &first = Begin(3 * kRow), &second = Begin(3 * kRow);
+  first.gap = second.gap = env::milliseconds(1);  // so that they need their stripes together
   EXPECT_EQ(End(first), 3 * kRow);
   EXPECT_LT(End(second), 3 * kRow);
 }
