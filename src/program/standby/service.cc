@@ -68,8 +68,8 @@ class SiteService final : public frontend::Running {
 
   void AddMetrics(frontend::MetricsText* page) const override {
     page->Gauge("cairn_site_role",
-                "0: it takes writes, 1: standby, 2: promoting, 3: handing over, 4: handed over, 5: "
-                "superseded",
+                "0: it takes writes, 1: standby, 2: promoting, 3: handing over, "
+                "4: handed over, 5: superseded",
                 static_cast<double>(site_.role));
     const int64_t began = site_.follows() ? Progress().applied.unix_seconds : 0;
     page->Gauge("cairn_standby_backup_timestamp_seconds",
