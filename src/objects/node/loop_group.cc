@@ -30,6 +30,7 @@ class LoopGroup::Dealer final : public env::Network {
   }
 
   void SetListens(const std::string& address, size_t loop, bool listens) {
+    ++changes_;
     listening_[address].erase(loop);
     if (listens) listening_[address].insert(loop);
   }
@@ -38,7 +39,9 @@ class LoopGroup::Dealer final : public env::Network {
   struct OpenPort {
     AcceptHandler accept;
     std::string address = {};
-    std::vector<size_t> round = {};  // the loops that have not had their turn
+    std::vector<size_t> order = {};  // of the loops
+    size_t dealt = 0;                // in this order
+    uint64_t changes = 0;            // that it knows of
   };
 
   void Deal(OpenPort& port, std::unique_ptr<env::Stream> stream);
@@ -46,6 +49,7 @@ class LoopGroup::Dealer final : public env::Network {
   LoopGroup& group_;
   env::Network& real_;
   std::map<std::string, std::set<size_t>> listening_;  // the other loops, by address
+  uint64_t changes_ = 0;                               // of that
 };
 
 // A further loop, and its network.
@@ -105,18 +109,21 @@ class LoopGroup::Receiver final : public env::Network {
   std::map<std::string, std::shared_ptr<AcceptHandler>> ports_;
 };
 
-// Each loop gets one connection in each round. The order is random, because callers have patterns: a
-// member may follow each busy connection with an idle probe.
+// The loops take turns, so a burst of connections spreads evenly. Their order changes now and then,
+// because callers have patterns: one may follow each busy connection with an idle one.
 void LoopGroup::Dealer::Deal(OpenPort& port, std::unique_ptr<env::Stream> stream) {
-  if (port.round.empty()) {
+  constexpr size_t kRoundsInOneOrder = 16;
+  std::vector<size_t>& order = port.order;
+  if (std::exchange(port.changes, changes_) != changes_ ||
+      port.dealt == kRoundsInOneOrder * order.size()) {
     const std::set<size_t>& others = listening_[port.address];
-    port.round.assign(others.begin(), others.end());
-    if (others.empty() || FirstBusyLoop(group_.size()) == 0) port.round.push_back(0);
+    order.assign(others.begin(), others.end());
+    if (others.empty() || FirstBusyLoop(group_.size()) == 0) order.push_back(0);
+    for (size_t i = 1; i < order.size(); ++i)
+      std::swap(order[i], order[group_.first_.executor.random().Below(i + 1)]);
+    port.dealt = 0;
   }
-  std::swap(port.round[group_.first_.executor.random().Below(port.round.size())],
-            port.round.back());
-  const size_t loop = port.round.back();
-  port.round.pop_back();
+  const size_t loop = order[port.dealt++ % order.size()];
   if (loop == 0) return port.accept(std::move(stream));
   group_.others_[loop - 1]->Hand(port.address, std::move(stream));
 }
