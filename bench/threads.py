@@ -51,7 +51,10 @@ def threads_of(member: Member) -> Threads:
 
 
 def measure(what: str, members: dict[str, Member], gigabytes: float, work: Callable[[], object]) -> float:
-    """Prints a line for each of the members, which it knows by their roles. Returns the largest share."""
+    """Prints a line for each of the members, which it knows by their roles. Returns the largest share.
+
+    A member that has used less than a third of the busiest one's CPU has moved hardly any bytes, so it does not count.
+    """
     before = {role: threads_of(member) for role, member in members.items()}
     work()
     shares = []
@@ -59,10 +62,10 @@ def measure(what: str, members: dict[str, Member], gigabytes: float, work: Calla
         used = [(seconds - before[role].get(task, ("", 0))[1], name)
                 for task, (name, seconds) in threads_of(member).items()]
         total, (most, name) = sum(seconds for seconds, _ in used), max(used)
-        shares.append(most / total)
+        shares.append((total, most / total))
         print(f"{what:6} {role:8} {total / gigabytes:5.2f} s of CPU for a GB; the busiest thread, {name}, has "
               f"{most / total:.0%}", flush=True)
-    return max(shares)
+    return max(share for total, share in shares if total >= max(shares)[0] / 3)
 
 
 def run(options: argparse.Namespace, store: SecureStore) -> float:
@@ -92,7 +95,7 @@ def main() -> str | None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--loops", type=int, default=LOOPS_OF_GOAL, help="--data-loops (default 8); 0: give no flag")
     parser.add_argument("--megabytes", type=int, default=2048, help="of all objects (default 2048)")
-    parser.add_argument("--connections", type=int, default=32, help="default 32")
+    parser.add_argument("--connections", type=int, default=128, help="default 128; each writes its own extents")
     parser.add_argument("--disk", type=pathlib.Path, default=pathlib.Path(tempfile.gettempdir()),
                         help="folder for the data")
     parser.add_argument("--cairn", type=pathlib.Path, default=ROOT / "build/release/cairn")
