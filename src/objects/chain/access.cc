@@ -43,6 +43,7 @@ constexpr std::array kAccessRows = std::to_array<AccessRow>({
     {Deed::kFrame,       46, "Make",           { kNo,  kNo,  kNo, kYes}},
     {Deed::kFrame,       47, "Rebuild",        { kNo,  kNo,  kNo, kYes}},
     {Deed::kFrame,       48, "Fetch",          { kNo, kOwn,  kNo, kYes}},
+    {Deed::kCommand,     53, "FollowCommand",  { kNo,  kNo,  kNo,  kNo}},
     {Deed::kCommand,    104, "LedgerCommand",  {kYes, kYes, kYes, kYes}},
     {Deed::kCommand,    112, "CatalogBatch",   { kNo,  kNo, kYes,  kNo}},
     {Deed::kCommand,    113, "CatalogSweep",   { kNo,  kNo,  kNo,  kNo}},
