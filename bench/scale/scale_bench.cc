@@ -144,7 +144,11 @@ class Run {
     costs_.get = Each(CpuMicros() - began, kRequests);
     StartManager(std::chrono::hours(24));
     co_await Rest();
-    co_await Reboot();
+    // The mover may only have paused. Its work would count as that of the reboot.
+    for (uint64_t moved = UINT64_MAX; moved != ReadLedgerState(*store_).moved_copies();) {
+      moved = ReadLedgerState(*store_).moved_copies();
+      co_await Reboot();
+    }
     co_await Delete();
     co_await Sweep();
     manager_.reset();
