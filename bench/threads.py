@@ -94,8 +94,9 @@ def run(options: argparse.Namespace, store: SecureStore) -> float:
 def main() -> str | None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--loops", type=int, default=LOOPS_OF_GOAL, help="--data-loops (default 8); 0: give no flag")
-    parser.add_argument("--megabytes", type=int, default=2048, help="of all objects (default 2048)")
-    parser.add_argument("--connections", type=int, default=128, help="default 128; each writes its own extents")
+    parser.add_argument("--megabytes", type=int, default=8192,
+                        help="of all objects (default 8192); a repair of few extents cannot be even")
+    parser.add_argument("--connections", type=int, default=32, help="default 32")
     parser.add_argument("--disk", type=pathlib.Path, default=pathlib.Path(tempfile.gettempdir()),
                         help="folder for the data")
     parser.add_argument("--cairn", type=pathlib.Path, default=ROOT / "build/release/cairn")
