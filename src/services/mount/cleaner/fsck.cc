@@ -162,6 +162,7 @@ std::string Fsck::PathOf(Ino ino) const {
 // The lines about files come first.
 void Fsck::WriteReport() {
   std::vector<std::string> lines;
+  lines.reserve(findings_.lost.size() + findings_.faults.size());
   for (const auto& [file, bytes] : findings_.lost) {
     lines.push_back(PathOf(file.second) + (file.first.empty() ? "" : " in the snapshot ") +
                     file.first + ": " + std::to_string(bytes) + " bytes have no good copy");
