@@ -258,6 +258,7 @@ groups:
         expr: >-
           time() - max by (job) (cairn_backup_scheduled_timestamp_seconds{job=~".*cairn.*"})
           > 2 * min by (job) (cairn_backup_interval_seconds{job=~".*cairn.*"} > 0)
+          unless on (job) cairn_site_role{job=~".*cairn.*"} > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -265,19 +266,40 @@ groups:
           description: cairn status shows the error; see docs/operating/backup.md.
 
       - alert: CairnBackupOld
-        expr: time() - max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"} > 0) > 36 * 3600
+        expr: >-
+          time() - max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"} > 0) > 36 * 3600
+          unless on (job) cairn_site_role{job=~".*cairn.*"} > 0
         labels: {severity: warning}
         annotations:
           summary: "The last backup of the store {{ $labels.store }} is {{ $value | humanizeDuration }} old."
           description: Check the job that makes backups; see docs/operating/backup.md.
 
       - alert: CairnBackupMissing
-        expr: max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"}) == 0
+        expr: >-
+          max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"}) == 0
+          unless on (job) cairn_site_role{job=~".*cairn.*"} > 0
         for: 36h
         labels: {severity: info}
         annotations:
           summary: "No backup of the store {{ $labels.store }} of {{ $labels.job }} is known."
           description: Run cairn backup regularly; see docs/operating/backup.md.
+
+      - alert: CairnStandbyLate
+        expr: >-
+          max by (job) (cairn_standby_lag_seconds{job=~".*cairn.*"}) > 2 * 3600
+          and on (job) cairn_site_role{job=~".*cairn.*"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind."
+          description: This limit suits hourly backups, so lower it to fit yours; see docs/operating/standby.md.
+
+      - alert: CairnSiteSuperseded
+        expr: max by (job) (cairn_site_role{job=~".*cairn.*"}) == 5
+        labels: {severity: critical}
+        annotations:
+          summary: "Another site has taken over from {{ $labels.job }}, which now refuses writes."
+          description: Point the clients at the new site; see docs/operating/standby.md.
 
       - alert: CairnFewDescriptors
         expr: process_open_fds{job=~".*cairn.*"} / process_max_fds{job=~".*cairn.*"} > 0.8

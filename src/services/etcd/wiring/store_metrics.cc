@@ -46,8 +46,11 @@ void AddStoreMetrics(member::HostView& host, const std::function<int64_t(GroupId
       [](const Copy& c) { return frontend::DataBytes(c.store); });
   add("cairn_copy_quota_bytes", "The store's space quota; negative: no limit",
       [&](const Copy& c) { return quota_of(c.group.id()); });
-  add("cairn_copy_alarms", "Alarms that are raised",
-      [](const Copy& c) { return c.group.alarms().Get(alarm::Type::kNone).size(); });
+  // FENCED is no trouble: each store of a healthy standby has it. cairn_site_role tells of it.
+  add("cairn_copy_alarms", "Alarms that are raised", [](const Copy& c) {
+    return c.group.alarms().Get(alarm::Type::kNone).size() -
+           c.group.alarms().Get(alarm::Type::kFenced).size();
+  });
   add("cairn_copy_watches", "Watches that this replica serves",
       [](const Copy& c) { return c.group.watch_hub().stats().watches; });
 }
