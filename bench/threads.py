@@ -20,7 +20,7 @@ sys.path.insert(0, str(ROOT))
 from bench.suite.errors import ShapeFailed
 from bench.suite.loading import Running
 from bench.suite.processes import Cluster, Member, System, free_ports
-from tools.local_cluster import wait_for
+from local_cluster import wait_for
 
 GOAL, LOOPS_OF_GOAL = 0.25, 8
 LARGE = 4 << 20

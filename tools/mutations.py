@@ -330,7 +330,8 @@ each one. [testing.md](testing.md#mutations) explains mutations, and [the list](
 
 def declared() -> dict[str, str]:
     """Names and descriptions, without a build."""
-    paths = [ROOT / "src/base/mutation_list.h", *sorted(ROOT.glob("sim/*/workload.cc"))]
+    paths = [ROOT / "src/base/mutation_list.h", *sorted(ROOT.glob("sim/*/workload.cc")),
+             ROOT / "sim/stripes/uploads.cc"]
     literal = r'"((?:\\.|[^"\\])*)"'
     return {name: "".join(re.findall(literal, what)).replace('\\"', '"') for path in paths
             for name, what in re.findall(r'(?ms)^    {"([^"]+)",(.*?")}', path.read_text(encoding="utf-8"))}
