@@ -41,7 +41,8 @@ class SecureStore(Cluster):
     def add_key(self) -> str:
         """Returns the flag that gives it to the generator."""
         said = subprocess.run([self.system.command[0], "key", "add", "bench", f"--endpoints={self.endpoints()}",
-                               *self.client_flags], capture_output=True, text=True, check=True, env={}).stdout
+                               *self.client_flags], capture_output=True, text=True, check=True,
+                              env={"PATH": ""}).stdout
         return "--user=" + ":".join(re.findall(r"^export AWS_\w+=(\S+)$", said, re.MULTILINE))
 
 
