@@ -94,7 +94,7 @@ class FakeCluster final : public Cluster {
     if (path.ends_with("Backup/Read")) return ReadStore(As<cairnpb::BackupReadRequest>(request));
     if (path.ends_with("Blocks/List")) return List(As<blockspb::ListRequest>(request));
     if (path.ends_with("Blocks/Read")) return Read(As<blockspb::Blocks>(request));
-    if (path.ends_with("Blocks/Refill")) return Refill(As<blockspb::RefillRequest>(request));
+    if (path.ends_with("Blocks/Refill")) return TakeRefill(As<blockspb::RefillRequest>(request));
     if (path.ends_with("Hold") && As<blockspb::HoldRequest>(request).renews() && drops_holds)
       return Status(StatusCode::kFailedPrecondition, "released");
     return std::string();
@@ -182,7 +182,7 @@ class FakeCluster final : public Cluster {
     return reply.SerializeAsString();
   }
 
-  Result<std::string> Refill(const blockspb::RefillRequest& request) {
+  Result<std::string> TakeRefill(const blockspb::RefillRequest& request) {
     const uint64_t extent = request.blocks().extent();
     std::string right;
     for (const uint32_t block : NumbersOf(request.blocks())) {
