@@ -246,8 +246,8 @@ class StripesRun {
 
   // ---- Faults
 
-  // Waits until some way into a pull, if one comes. If that makes fragments, it returns their purpose.
-  std::string AwaitPull() {
+  // Waits until some way into a pull, if one comes. If that makes fragments, it names their count.
+  std::string_view AwaitPull() {
     for (int i = 0; i < 400; ++i) {
       world_.RunFor(milliseconds(5));
       for (const auto& [number, extent] : site_.extents()) {
@@ -257,9 +257,9 @@ class StripesRun {
               !random_.Chance(copy.recodes() && !packs ? 0.05 : 0.3))
             continue;
           return !objects::IsFragment(copy.generation()) ? ""
-                 : packs                                 ? "packing"
-                 : copy.recodes()                        ? "conversion"
-                                                         : "repair";
+                 : packs                                 ? "losses in a packing"
+                 : copy.recodes()                        ? "losses in a conversion"
+                                                         : "losses in a repair";
         }
       }
     }
@@ -274,7 +274,7 @@ class StripesRun {
 
   // A machine, a disk, or a block of each file on a disk.
   void Lose() {
-    if (const std::string work = AwaitPull(); !work.empty()) ++counts_["losses in a " + work];
+    if (const std::string_view count = AwaitPull(); !count.empty()) ++counts_[count];
     const size_t i = random_.Below(shape_.machines), chosen = random_.Below(shape_.disks);
     env::sim::Disk& medium = site_.machine(i).disk();
     if (random_.Chance(0.2)) {

@@ -121,8 +121,9 @@ Status SiteJob::Open() {
   if (!access.ok()) return access.status();
   auto opened = access->Open(files_, backup::Repository::Mode::kOpen,
                              [cluster = cluster_] { return cluster->stops(); });
-  if (opened.ok()) repository_ = *std::move(opened);
-  return opened.status();
+  if (!opened.ok()) return opened.status();
+  repository_ = *std::move(opened);
+  return OkStatus();
 }
 
 Status SiteJob::Change(SiteRecord next) {
