@@ -178,6 +178,9 @@ class UploadsRun {
     if (kind == 1) site_.StartMachine(i, {});
     if (kind == 2 && shape_.machines > 1)
       site_.machine(i).disk().faults().hangs_until = world_.now() + milliseconds(900);
+    // One machine lags, but too little to break the stripe. Its fragment must still be awaited.
+    env::sim::Process* lagging = site_.machine(random_.Below(shape_.machines)).process();
+    if (lagging != nullptr) lagging->StallFor(milliseconds(250));
   }
 
   void CutPower() {
