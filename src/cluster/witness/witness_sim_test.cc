@@ -33,7 +33,7 @@ class WitnessSimTest : public ::testing::Test, public Pair {
 TEST_F(WitnessSimTest, ItIsAMemberThatWritesNothingWhileBothCopiesLive) {
   world_.RunFor(seconds(3));
   const uint64_t syncs = witness()->log_stats().syncs;
-  world_.RunFor(seconds(60));
+  world_.RunFor(seconds(120));  // a round ends, and its verdicts take 30 s to go out
   EXPECT_EQ(witness()->log_stats().syncs, syncs);
   member::GroupMember& first = *Copy(0, kFirstGroup);
   const membership::Member member = *first.cluster().Find(first_[kWitness].id);
