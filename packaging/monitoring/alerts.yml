@@ -294,6 +294,16 @@ groups:
           summary: "The standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind."
           description: This limit suits hourly backups, so lower it to fit yours; see docs/operating/standby.md.
 
+      - alert: CairnStandbyEmpty
+        expr: >-
+          min by (job) (cairn_standby_backup_timestamp_seconds{job=~".*cairn.*"}) == 0
+          and on (job) cairn_site_role{job=~".*cairn.*"} == 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "A member of the standby {{ $labels.job }} has applied no backup."
+          description: The first one takes as long as a restore; see docs/operating/standby.md.
+
       - alert: CairnSiteSuperseded
         expr: max by (job) (cairn_site_role{job=~".*cairn.*"}) == 5
         labels: {severity: critical}
