@@ -339,7 +339,7 @@ class Run {
                                     .sweep_interval = sweep_interval});
   }
 
-  // What a gateway asks of a member, if it does not know the extent yet.
+  // The reads that a member serves for a GET, if the gateway does not know the extent yet.
   void Get() {
     catalogpb::Read read;
     read.mutable_caller()->set_access_key("key");

@@ -43,7 +43,7 @@ Shape ShapeOf(const RunOptions& options) {
   return shape;
 }
 
-// What each file must keep for the extent's `blocks`, worked out block by block.
+// The blocks that each file must keep for the extent's `blocks`, worked out one by one.
 std::vector<std::set<uint32_t>> NeededBlocks(const pb::ExtentRecord& extent,
                                              const std::set<uint32_t>& blocks) {
   const objects::Scheme scheme = objects::SchemeOf(extent);

@@ -54,7 +54,7 @@ struct SiteRecord {
   NodeId fence = {};  // the `member` of the alarm FENCED that all stores should have; 0: none
   // The last backup of a hand-over, or the one on which a promotion ends or has ended.
   SiteBackup backup = {};
-  // Who has done the present step: the groups that are fenced, or the members that are ready.
+  // The ids that have finished the present step: of fenced groups, or of members that are ready.
   std::vector<uint64_t> done = {};
   // The identity that has taken over from this one. In a promotion, it is the cluster's next.
   uint64_t successor = 0;

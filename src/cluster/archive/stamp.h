@@ -29,7 +29,7 @@ struct Stamp {
   uint64_t identity = 0, group = 0;
   uint64_t life = 0;  // of the process that has given it; this proves the state if there is no mark
   mvcc::Moment moment;
-  uint64_t mark = 0, line = 0, number = 0;  // as in mvcc::ChangeMark; mark 0: there is none
+  uint64_t mark = 0, line = 0, number = 0;  // as in mvcc::ChangeMark; 0 means no mark
   // Since the last base:
   uint64_t base_bytes = 0, link_bytes = 0;  // of the pieces
   uint64_t most_files_bytes = 0;

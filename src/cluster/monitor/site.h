@@ -1,4 +1,4 @@
-// What a report says of a cluster that takes no writes (docs/operating/standby.md).
+// The part of the status for a cluster that takes no writes (docs/operating/standby.md).
 #pragma once
 
 #include <string>

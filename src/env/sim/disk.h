@@ -64,7 +64,7 @@ struct HardDisk {
   uint64_t bytes_per_second = 200'000'000;
 };
 
-// What the arm of a hard disk has done.
+// Counts the operations and seeks of a hard disk.
 struct ArmCounts {
   uint64_t reads = 0, read_bytes = 0, writes = 0, written_bytes = 0, syncs = 0, seeks = 0;
 };

@@ -13,13 +13,13 @@
 
 namespace cairn::objects {
 
-// What outlasts the calls.
+// The state that all calls share. It outlives them.
 struct BlockTools {
   const std::string node;  // this member's name
   Caller caller;           // for orders without bytes
   BlockMovers movers;
   uint64_t reads = 0;
-  // What this member has last given to extents that still grow. Their damaged copies have it.
+  // The blocks that this member has last refilled in growing extents. Damaged copies have them.
   std::map<ExtentId, std::vector<BlockRange>> kept = {};
 };
 

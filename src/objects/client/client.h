@@ -1,4 +1,4 @@
-// Client: how the data loop uses the store `files`, which is on the main loop. A turn's requests go
+// Client: how a data loop uses the store `files`, which is on the main loop. A turn's requests go
 // there in one Post, and a turn's answers come back in one. The writes of a turn are one command,
 // and its reads share one ReadIndex. Requests that are open at the same time have no order.
 //

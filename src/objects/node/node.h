@@ -71,7 +71,7 @@ class Node {
                                             NodeOptions options);
   virtual ~Node() = default;
 
-  // Only with NodeOptions::writes. It is the data loop's: between Start and Stop, reach it by Post
+  // Only with NodeOptions::writes. It is the first data loop's: from Start to Stop, reach it by Post
   // alone.
   virtual Writer writer() = 0;
   // One for each data loop; the first is writer(). Their networks share ports: listen on the first,
@@ -80,7 +80,7 @@ class Node {
   // See Client. It also serves the gateways of data nodes.
   virtual void SetSignOn(const SignOnByToken& sign_on) = 0;
   virtual void Start() = 0;
-  // Waits for the data loop's current turn, which is its last.
+  // Waits for each data loop's current turn, which is its last.
   virtual void Stop() = 0;
 
   // Null unless this member's copy serves, the ledger has started, and it knows this member's disks.
@@ -92,7 +92,7 @@ class Node {
   virtual BlockCalls* block_calls() = 0;
   // "PATH: REASON" for each.
   virtual std::vector<std::string> unusable_disks() const = 0;
-  // Of the data loop; about a second old.
+  // Of all data loops; about a second old.
   virtual const PortCounters& counters() const = 0;
   virtual void AddReports(background::JobReports* reports) const = 0;
   // See Manager.

@@ -74,7 +74,7 @@ struct Budget {
 };
 
 // The member's part of the object store. S3's service has its flags, and fills this in when it starts.
-// The process starts the data loop after all services, and stops it before it destroys any.
+// The process starts the data loops after all services, and stops them before it destroys any.
 struct ObjectStore {
   std::shared_ptr<objects::Node> node;
   Budget budget;  // its users share it

@@ -95,7 +95,7 @@ def promote(admin, world, standby, *flags):
     delay_s = admin.random.uniform(0, 4)
 
     def kill_and_start():
-        time.sleep(delay_s)
+        time.sleep(delay_s)  # it awaits nothing, but picks a random moment for the fault
         admin.kill(victim)
         admin.start(victim)
     away = trouble == "away" and len(standby.members) > 2
