@@ -143,6 +143,8 @@ class MemberCommand(unittest.TestCase):
 
     def test_members_move_one_after_another(self):
         with Members(production=False) as cluster:
+            m1, m2, _ = cluster.members
+            m2.kill()  # so it does not learn where m1 goes
             for member in cluster.members:
                 member.kill()
                 member.client, member.peer = (f"127.0.0.1:{port}" for port in free_ports(2))
@@ -150,6 +152,10 @@ class MemberCommand(unittest.TestCase):
                                  *(f"--listen-{port}-urls=none" for port in ("s3", "zookeeper", "mount", "metrics"))]
                 member.start()
                 cluster.wait_logged(member, "published this member's new address")
+                if member is m1:
+                    # m2 needs the leader to publish its address, and the two know only each other's old ones.
+                    lead = ("store", "lead", "default", "m1", f"--endpoints={m1.endpoint()}")
+                    wait_for(lambda: run_cairn(*lead).returncode == 0, "m1 leads", explain=cluster.logs)
             # Their flags name none of the new addresses.
             cluster.put_again("k", "v")
             cluster.wait_level()

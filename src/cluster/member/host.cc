@@ -486,6 +486,7 @@ void Host::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {
     if (handler->second) handler->second(from, kind, std::move(payload));
     return;
   }
+  if (kind == transport::kAddressesNotice) return peer_addresses_->OnHearsay(payload.view());
   if (transport::IsNotice(kind)) {
     if (notice_observer_) notice_observer_(from, kind, payload.view());
     return;
@@ -514,6 +515,7 @@ void Host::TellReplicas(const std::function<void(replica::Replica&)>& tell) {
 
 void Host::OnPeerConnected(NodeId peer) {
   if (lane_sender_) lane_sender_->SetConnected(peer, true);
+  peer_addresses_->OnConnected(peer);
   clock_->OnPeerConnected(peer);
   TellReplicas([peer](replica::Replica& replica) { replica.OnPeerConnected(peer); });
 }

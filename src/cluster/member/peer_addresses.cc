@@ -4,10 +4,12 @@
 #include <optional>
 #include <utility>
 
+#include "src/base/fields.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/cluster/membership/addresses.h"
 #include "src/cluster/membership/commands.h"
+#include "src/net/transport/notice.h"
 
 namespace cairn::member {
 namespace {
@@ -20,6 +22,9 @@ constexpr size_t kMaxStrangers = 16;
 
 // How many addresses one member may announce.
 constexpr size_t kMaxAnnounced = 8;
+
+// The payload of transport::kAddressesNotice.
+using AddressBook = std::map<NodeId, std::vector<std::string>>;
 
 void AddNew(const std::vector<env::Address>& more, std::vector<env::Address>* to) {
   for (const env::Address& address : more) {
@@ -74,8 +79,10 @@ std::map<NodeId, PeerAddresses::Addresses> PeerAddresses::Wanted() const {
     const auto said = announced_.find(m.id);
     Addresses addresses = said != announced_.end() ? said->second : Addresses();
     AddNew(AddressesOf(m.peer_urls), &addresses);
-    // The command line is often out of date, so it only counts until the member has announced its
-    // address.
+    // Hearsay and the command line are often out of date, so they only count until the member has
+    // announced its address.
+    const auto heard = hearsay_.find(m.id);
+    if (said == announced_.end() && heard != hearsay_.end()) AddNew(heard->second, &addresses);
     for (const membership::Member& l : listed_) {
       if (said != announced_.end() || m.name.empty() || l.name != m.name) continue;
       AddNew(AddressesOf(l.peer_urls), &addresses);
@@ -119,6 +126,7 @@ void PeerAddresses::Refresh() {
     log::Warn("a member is no longer a peer", {{"peer", id}});
     transport_.RemovePeer(id);
     announced_.erase(id);
+    hearsay_.erase(id);
     peers_.erase(id);
     std::erase(strangers_, id);
   }
@@ -142,6 +150,35 @@ void PeerAddresses::OnAnnounced(NodeId node, const std::vector<std::string>& url
   Addresses& known = announced_[node];
   if (known == addresses) return;
   known = std::move(addresses);
+  refresh_.Request();
+}
+
+void PeerAddresses::OnConnected(NodeId node) {
+  const auto said = announced_.find(node);
+  if (cluster_ == nullptr || said == announced_.end()) return;
+  const std::optional<membership::Member> member = cluster_->Find(node);
+  if (!member || member->is_witness) return;
+  const Addresses recorded = AddressesOf(member->peer_urls);
+  Addresses all = recorded;
+  AddNew(said->second, &all);
+  if (all == recorded) return;  // it has not moved
+  AddressBook book;
+  for (const auto& [id, addresses] : peers_) {
+    for (const env::Address& address : addresses) book[id].push_back(address.text);
+  }
+  transport_.Send(node, transport::Channel::kControl,
+                  {transport::kAddressesNotice, codec::Encode(book), {}});
+}
+
+void PeerAddresses::OnHearsay(std::string_view payload) {
+  const auto book = codec::Parse<AddressBook>(payload);
+  if (!book) return;
+  for (const auto& [id, texts] : *book) {
+    if (!peers_.contains(id)) continue;
+    Addresses& heard = hearsay_[id];
+    for (const std::string& text : texts) AddNew({env::Address{text}}, &heard);
+    if (heard.size() > kMaxAnnounced) heard.erase(heard.begin(), heard.end() - kMaxAnnounced);
+  }
   refresh_.Request();
 }
 

@@ -7,11 +7,15 @@
 // address that it announces itself, and before that at the one on the command line. This is safe
 // because whoever answers must prove its id.
 //
+// Two members may move, each before it has learnt of the other's move. Neither can then announce
+// itself to the other. So whoever reaches a moved member tells it where the others are.
+//
 // On the executor's thread.
 #pragma once
 
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "src/cluster/membership/cluster.h"
@@ -44,6 +48,9 @@ class PeerAddresses {
   // As transport::Receiver::OnStranger.
   transport::Receiver::Stranger OnStranger(NodeId node, const std::vector<std::string>& urls);
   void OnAnnounced(NodeId node, const std::vector<std::string>& urls);
+  void OnConnected(NodeId node);
+  // Takes a transport::kAddressesNotice.
+  void OnHearsay(std::string_view payload);
   bool WasRemoved(NodeId node) const { return cluster_ != nullptr && cluster_->Removed(node); }
   const std::map<NodeId, std::vector<env::Address>>& peers() const { return peers_; }
 
@@ -63,6 +70,7 @@ class PeerAddresses {
   std::map<NodeId, Addresses> peers_;      // as given to the transport
   std::vector<NodeId> strangers_;          // some of them: connected although unknown, oldest first
   std::map<NodeId, Addresses> announced_;  // the addresses that members announce
+  std::map<NodeId, Addresses> hearsay_;    // where a third member reaches them
   const std::vector<membership::Member> listed_;
   env::TurnTask refresh_;
 };
