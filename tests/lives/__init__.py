@@ -2,6 +2,7 @@
 
 plan      what a seed chooses, and how a failing plan is shortened
 model     what clients may read, who may do what, and when an error or HEALTHY is acceptable
+networks  a namespace for each site
 machines  the processes and disks of a cluster
 services  one small interface to every service; `agent` makes the calls that may hang in the kernel
 clients   the threads that write and read all the time

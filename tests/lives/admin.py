@@ -68,8 +68,9 @@ class Admin:
     def run(self, words, kill_after_s=None):
         """One try. Returns the exit status and the output."""
         program = self.site.binary if words[0] == "cairn" else words[0]
-        with subprocess.Popen([program, *words[1:]], env=self.site.environment(self.site.root), text=True,
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+        with subprocess.Popen([*self.site.network.within, program, *words[1:]], text=True,
+                              env=self.site.environment(self.site.root), stdin=subprocess.DEVNULL,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
             try:
                 said = process.communicate(timeout=kill_after_s or 2 * PATIENCE_S)[0]
             except subprocess.TimeoutExpired:

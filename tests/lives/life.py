@@ -11,7 +11,7 @@ import sys
 
 from local_cluster import PATIENCE_S, introduce
 
-from . import checks, policies
+from . import checks, networks, policies
 from .admin import Admin, Skip
 from .machines import Worker
 from .model import SERVICE, Failure, Violation, moment
@@ -98,7 +98,8 @@ def live(world, plan):
     found(admin, world)
     for moves in plan.rounds:
         play_round(world, moves)
-    finish(admin, world)
+    with admin.at(world.site):  # a standby may have taken over
+        finish(admin, world)
     world.ends.put(None)
 
 
@@ -118,9 +119,7 @@ def prepare_namespaces(folder):
         sys.exit("A life takes the network away, so it runs only in a new namespace. Use ./x lives")
     folder.mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64g", "life", folder], check=True)
-    # The rule for local addresses moves back, so that rules which cut a machine off can come before it.
-    for words in ("link set lo up", "rule add priority 100 lookup local", "rule delete priority 0"):
-        subprocess.run(["ip", *words.split()], check=True)
+    networks.prepare()
     os.chdir(folder)
 
 

@@ -17,6 +17,8 @@ import process_ends
 from cluster import CUT_EARLY, Process
 from s3_client import BROKEN
 
+from .networks import Network
+
 ADDRESSES = [f"127.0.0.{number}" for number in range(1, 100)]
 DISK_SIZES_MIB = (600, 800, 1100)
 CALL_TIMEOUT_S = 30
@@ -26,6 +28,13 @@ AUTHORITY_FILES = ("ca.pem", "peer-ca.pem", "ca.key", "peer-ca.key")
 
 def password_of(user):
     return f"{user}-secret"
+
+
+class AtSite:
+    """A process that runs in its site's network."""
+
+    def popen(self, command, **options):
+        return super().popen([*self.site.network.within, *command], **options)
 
 
 class Machine:
@@ -52,7 +61,7 @@ class Machine:
                 *([f"--zone=z{ADDRESSES.index(self.address) % zones}"] if zones else [])]
 
 
-class Member(Machine, process_ends.Judged, local_cluster.Member):
+class Member(Machine, AtSite, process_ends.Judged, local_cluster.Member):
     inherited = {}
 
     def __init__(self, site, name, address):
@@ -121,7 +130,7 @@ class Member(Machine, process_ends.Judged, local_cluster.Member):
         return None
 
 
-class Node(Process):
+class Node(AtSite, Process):
     """A process that joins with a node token."""
 
     def __init__(self, site, name):
@@ -159,7 +168,7 @@ class DataNode(Machine, Node):
 class Worker(Node):
     def __init__(self, site, name):
         super().__init__(site, name)
-        self.address = next(site.world.addresses) if site.shape.pki else None
+        self.address = site.network.new_address() if site.shape.pki else None
 
     def flags(self):
         return [self.binary, "worker", f"--token={self.token}", f"--scratch={self.data_dir}", "--slots=2",
@@ -174,6 +183,7 @@ class Site:
         self.world, self.shape, self.folder = world, world.shape, world.folder
         self.binary = binary  # of commands, clients and new machines
         self.root = root  # the operator's user; None while the cluster is open
+        self.network = Network(world)
         self.members, self.data_nodes, self.workers = [], [], []
         self.scheme = "https" if self.shape.tls else "http"
         self.tls = world.authority.ssl_context() if self.shape.tls else None
@@ -183,10 +193,10 @@ class Site:
         self.write_keys(world.master_keys)
 
     def new_member(self, prefix="m"):
-        return Member(self, self.world.new_name(prefix), next(self.world.addresses))
+        return Member(self, self.world.new_name(prefix), self.network.new_address())
 
     def new_data_node(self):
-        return DataNode(self, self.world.new_name("d"), next(self.world.addresses))
+        return DataNode(self, self.world.new_name("d"), self.network.new_address())
 
     def machines(self):
         return self.members + self.data_nodes

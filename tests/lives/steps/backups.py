@@ -74,9 +74,9 @@ def refill(admin, world):
 
 
 @step(weight=2)
-def back_up(admin, world):
+def back_up(admin, world, *flags):
     began = moment()
-    admin.cairn("backup", place(world), *admin.choose([[], [], ["--full"]]))
+    admin.cairn("backup", place(world), *(flags or admin.choose([[], [], ["--full"]])))
     world.backup_began = max(world.backup_began, began)
 
 

@@ -62,9 +62,12 @@ def restart(admin, world):
 def cut_network(admin, world):
     """Drops all packets, or those for one machine's ports. That machine's own connections go on."""
     address = admin.choose(["127.0.0.0/8", admin.choose(world.site.machines()).address])
-    admin.system("ip", "rule", "add", "priority", 10, "to", address, "blackhole")
+    sides = ((), world.site.network.within)
+    for within in sides:
+        admin.system(*within, "ip", "rule", "add", "priority", 10, "to", address, "blackhole")
     admin.linger(OUTAGES_S)
-    admin.system("ip", "rule", "delete", "priority", 10)
+    for within in sides:
+        admin.system(*within, "ip", "rule", "delete", "priority", 10)
 
 
 @contextlib.contextmanager

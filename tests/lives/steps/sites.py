@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import threading
 import time
 
 from local_cluster import introduce
@@ -9,7 +10,7 @@ from s3_client import b64
 
 from .. import checks
 from ..machines import Site, Worker
-from ..model import BACKUP, COMMAND, DATA, HEALTH, Violation
+from ..model import BACKUP, COMMAND, DATA, HEALTH, RUNNER, Violation
 from ..plan import step
 from ..services import Keys
 from . import backups, disasters, members, settings, stores, users
@@ -21,7 +22,7 @@ def schedule(admin, world):
 
 
 def found_standby(admin, world):
-    """It has other machines, certificates, tokens and users of its own."""
+    """It has a network, machines, certificates, tokens and users of its own."""
     standby = Site(world, world.binary)
     standby.members = [standby.new_member("s") for _ in range(min(len(world.site.members), 3))]
     standby.workers = [Worker(standby, world.new_name("sw"))]
@@ -33,6 +34,8 @@ def found_standby(admin, world):
             users.close_cluster(admin, world)
         standby.data_nodes = [standby.new_data_node() for _ in world.site.data_nodes[:3]]
         members.admit_nodes(admin, standby.nodes())
+        if admin.run(["bash", "-c", f"</dev/tcp/{world.site.members[0].address}/2379"])[0] == 0:
+            raise Violation(RUNNER, "one site reaches the other")
         admin.cairn("standby", "follow", backups.place(world), f"--from={world.backup_row['identity']}", "--yes",
                     passing=settings.TOO_EARLY)
     return standby
@@ -55,13 +58,29 @@ def await_backup(admin, world, standby):
     await_role(world, standby, "standby", int(str(made["backup"]).partition("-")[0]))
 
 
+def some_members(admin, site):
+    return admin.random.sample(site.members, admin.random.randint(1, len(site.members)))
+
+
+def outlast_pins(admin, world):
+    """As after weeks: no backup is left that a standby has applied."""
+    old = backups.listed(admin, world)
+    backups.back_up(admin, world, "--full")
+    for row in old:
+        if row["pinned_by"]:
+            admin.run(["cairn", "repository", "release", str(row["backup"]), backups.place(world)])  # it may be gone
+    admin.cairn("repository", "prune", backups.place(world), "--keep=last=1", "--yes")
+
+
 def follow_through_trouble(admin, world, standby):
-    """Some of its members are away while the backups on which they stand are pruned."""
+    """Members of both sites are killed while backups are made and applied. The standby's may stay away for long."""
     await_backup(admin, world, standby)
-    away = admin.random.sample(standby.members, admin.random.randint(1, len(standby.members)))
+    away, crashing = some_members(admin, standby), admin.choose([[], some_members(admin, world.site)])
     admin.linger([0.1, 1, 2])
-    admin.kill(*away)
-    admin.linger([0, 8])
+    admin.kill(*away, *crashing)
+    admin.start(*crashing)
+    if admin.choose([True, False]):
+        outlast_pins(admin, world)
     admin.start(*away)
     await_backup(admin, world, standby)
     require_refusal(standby, "it is a standby")
@@ -89,22 +108,32 @@ def require_refusal(site, reason):
     site.world.wait(COMMAND, "a refusal that says why", obstacle)
 
 
-def promote(admin, world, standby, *flags):
-    """One member may miss all of it, or be killed at any moment. Returns what the command says."""
-    victim, trouble = admin.choose(standby.members), admin.choose(["none", "away", "killed", "killed"])
-    delay_s = admin.random.uniform(0, 4)
+@contextlib.contextmanager
+def crash(admin, victims, within_s, sign=None):
+    """Kills and starts them at a random moment. The time counts from when the file `sign` appears."""
+    delay_s, over = admin.random.uniform(0, within_s), threading.Event()
 
     def kill_and_start():
-        time.sleep(delay_s)  # it awaits nothing, but picks a random moment for the fault
-        admin.kill(victim)
-        admin.start(victim)
+        while sign and not sign.exists() and not over.wait(0.001):
+            pass
+        time.sleep(delay_s)  # it awaits nothing, but picks the moment of the fault
+        admin.kill(*victims)
+        admin.start(*victims)
+    killer = admin.world.spawn(kill_and_start if victims else lambda: None)
+    yield
+    over.set()
+    killer.join()
+
+
+def promote(admin, world, standby, *flags):
+    """One member may miss all of it. Returns what the command says."""
+    victim, trouble = admin.choose(standby.members), admin.choose(["none", "away", "killed", "killed in its switch"])
     away = trouble == "away" and len(standby.members) > 2
     if away:
         admin.kill(victim)
-    killer = world.spawn(kill_and_start if trouble == "killed" else lambda: None)
-    with admin.at(standby):
+    sign = victim.data_dir / "member/standby/emptied" if trouble == "killed in its switch" else None
+    with crash(admin, [victim] if "killed" in trouble else [], 0.02 if sign else 4, sign), admin.at(standby):
         said = admin.cairn("standby", "promote", *flags, done="is no standby|needs the role root")
-    killer.join()
     if away:
         admin.start(victim)
     return said
@@ -129,7 +158,8 @@ def move_to(admin, world, site, before):
 def switch(admin, world, standby):
     """The clients write until the fence stops them, and their models do not go back."""
     old, before = world.site, revisions(world)
-    admin.cairn("standby", "hand-over", "--yes")
+    with crash(admin, admin.choose([[], some_members(admin, old)]), 1.5):
+        admin.cairn("standby", "hand-over", "--yes")
     if admin.choose([True, False, False]):
         admin.cairn("standby", "resume")
         before = revisions(world)
@@ -148,22 +178,26 @@ def follow_again(admin, world, old):
     await_backup(admin, world, old)
 
 
-def give_up(admin, world, site):
+def give_up(admin, site):
     admin.kill(*site.processes())
     admin.erase(*(member.data_dir for member in site.members), *(d for each in site.machines() for d in each.disks))
+    admin.system("ip", "link", "delete", site.network.link)
 
 
 def end_schedule(admin, world):
     admin.cairn("settings", "rm", "backup-repository", "backup-every", "backup-keep")
 
 
-def lose_site(admin, world):
+def lose_site(admin, world, for_good):
     """Returns the lost site. All writes since the last backup may be gone."""
     schedule(admin, world)
     old, standby = world.site, found_standby(admin, world)
     follow_through_trouble(admin, world, standby)
     before = revisions(world)
-    admin.kill(*old.processes())
+    if for_good:
+        give_up(admin, old)
+    else:
+        admin.kill(*old.processes())
     with world.clients_stopped():
         disasters.rewind(world)
         said = promote(admin, world, standby, "--yes")
@@ -175,19 +209,19 @@ def lose_site(admin, world):
 
 @step(fault=True, alone=True, on_previous=False)
 def fail_over(admin, world):
-    give_up(admin, world, lose_site(admin, world))
+    lose_site(admin, world, for_good=True)
     end_schedule(admin, world)
 
 
 @step(fault=True, alone=True, on_previous=False)
 def fail_over_and_back(admin, world):
     """The lost site returns with writes that no backup has. It stops, follows, and takes over again."""
-    old = lose_site(admin, world)
+    old = lose_site(admin, world, for_good=False)
     admin.start(*old.processes())
     await_role(world, old, "superseded")
     require_refusal(old, "another site has taken over")
     follow_again(admin, world, old)
-    give_up(admin, world, switch(admin, world, old))
+    give_up(admin, switch(admin, world, old))
     end_schedule(admin, world)
 
 
@@ -198,5 +232,5 @@ def switch_and_back(admin, world):
     follow_through_trouble(admin, world, standby)
     old = switch(admin, world, standby)
     follow_again(admin, world, old)
-    give_up(admin, world, switch(admin, world, old))
+    give_up(admin, switch(admin, world, old))
     end_schedule(admin, world)
