@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Two sites with TLS, users, coding, encryption, and writers on all services. The first is lost, and the standby is
-promoted. The first returns, stops its writes, follows, and takes over again in a planned switch.
+"""A standby follows a site's backups, and takes over (docs/operating/standby.md). repository_endurance.py has longer
+trials."""
 
-This is one fixed life of `./x lives`, whose steps in tests/lives/steps/sites.py also run with random shapes."""
-
+import json
 import pathlib
+import random
 import subprocess
 import sys
 import tempfile
@@ -12,7 +12,9 @@ import unittest
 
 import mounts
 import needs
-from cluster import BINARY
+from cluster import BINARY, run_cairn
+from s3_cluster import S3Cluster, aws_environment
+from standbys import await_site, back_up, must, use_repository
 
 needs.program("openssl", "openssl")
 needs.program("iproute2", "ip")
@@ -30,16 +32,87 @@ SHAPE = Shape(members=1, data_nodes=0, disks=3, zones=0, connection_loops=0, gro
 
 @unittest.skipIf(HINDRANCE, HINDRANCE)
 class TwoSites(unittest.TestCase):
-    def test_a_site_is_lost_and_comes_back(self):
+    """Each has its own network, TLS, users, coding, encryption, and writers on all services.
+
+    This is one fixed life of `./x lives`, whose steps in tests/lives/steps/sites.py also run with random shapes."""
+
+    def test_a_site_is_destroyed_and_the_next_switches_there_and_back(self):
+        rounds = [[Move("code", 5)], [Move("fail_over", 1)], [Move("code", 5)], [Move("switch_and_back", 1)]]
         with tempfile.TemporaryDirectory() as folder:
             plan = pathlib.Path(folder, "plan.json")
-            plan.write_text(Plan(1, SHAPE, [[Move("code", 5)], [Move("fail_over_and_back", 1)]]).to_json())
+            plan.write_text(Plan(1, SHAPE, rounds).to_json())
             life = subprocess.run([sys.executable, "-Bm", "lives", f"--replay={plan}", f"--binary={BINARY}",
                                    f"--folder={folder}", "--shorten=0"], cwd=TESTS, capture_output=True, text=True,
                                   check=False)
         self.assertEqual(life.returncode, 0, life.stdout + life.stderr)
         self.assertIn("0 steps skipped", life.stdout)
         self.assertIn("1 lives with stripes", life.stdout)
+
+
+class Standbys(unittest.TestCase):
+    def setUp(self):
+        self.first, self.bodies = self.enterContext(S3Cluster(size=1)), {}
+        self.first.client().put("bucket").ok()
+
+    def write(self, site, name):
+        """A key and an object. The key is large enough for later backups to be links."""
+        self.bodies[name] = random.Random(name).randbytes(20_000).hex()
+        site.put_again(name, self.bodies[name])
+        site.client().put(f"bucket/{name}", self.bodies[name].encode()).ok()
+
+    def follower(self, flags, backup):
+        site = self.enterContext(S3Cluster(size=1))
+        site.key = self.first.key
+        must(site, "standby", "follow", "--yes", *flags)
+        await_site(site, "standby", backup)
+        return site
+
+    def promote(self, site, *flags, has):
+        self.assertIn("may be LOST", must(site, "standby", "promote", "--yes", *flags))
+        site.wait_serving()
+        wanted = {name: self.bodies[name] for name in has}
+        self.assertTrue(site.get_prefix("") == wanted)
+        s3 = site.client()
+        self.assertTrue({name: s3.read(f"bucket/{name}").decode() for name in s3.keys("bucket")} == wanted)
+
+    def bucket_for_backups(self):
+        """Of another cluster. Returns the flags."""
+        target, credentials = self.enterContext(S3Cluster(size=1)), self.first.folder / "backup.env"
+        target.client().put("backups").ok()
+        credentials.write_text("".join(f"{name}={value}\n"
+                                       for name, value in aws_environment(target.key, target.folder).items()))
+        return [f"--repository={target.url()}/backups/site", f"--credentials-file={credentials}"]
+
+    def outlast_base(self, standby, flags, base):
+        standby.kill()
+        self.first.etcdctl("del", "deleted")
+        self.first.client().delete("bucket/deleted").ok()
+        must(self.first, "backup", "--full", *flags)
+        for words in (f"release {base}", "prune --keep=last=1 --yes"):
+            self.assertEqual(run_cairn("repository", *words.split(), *flags).returncode, 0)
+        left = json.loads(run_cairn("repository", "ls", "--json", *flags).stdout)["backups"]
+        self.assertEqual([int(backup["backup"]) for backup in left], [base + 1])
+        standby.members[0].start()
+        await_site(standby, "standby", base + 1)
+
+    def test_two_standbys_follow_in_s3_and_take_over_in_turn(self):
+        flags = self.bucket_for_backups()
+        self.write(self.first, "early")
+        self.write(self.first, "deleted")
+        base = back_up(self.first, flags)
+        other = self.follower(flags, base)
+        self.outlast_base(other, flags, base)
+
+        self.write(self.first, "late")
+        use_repository(self.first, flags, "backup-every=1s")
+        one = self.follower(flags, back_up(self.first, flags))
+        self.promote(one, f"--backup={base + 1}", has=["early"])
+        await_site(self.first, "superseded")
+        self.assertIn("another site has taken over", self.first.etcdctl("put", "k", "v", check=False).stderr)
+
+        self.write(one, "next")
+        must(one, "backup", *flags)
+        self.promote(other, has=["early", "next"])
 
 
 if __name__ == "__main__":
