@@ -108,7 +108,12 @@ class Standbys(unittest.TestCase):
         one = self.follower(flags, back_up(self.first, flags))
         self.promote(one, f"--backup={base + 1}", has=["early"])
         await_site(self.first, "superseded")
-        self.assertIn("another site has taken over", self.first.etcdctl("put", "k", "v", check=False).stderr)
+        for site, why in ((self.first, "another site has taken over"), (other, "it is a standby")):
+            self.assertIn(why, site.etcdctl("put", "k", "v", check=False).stderr)
+            for size in (1, 300_000):
+                answer = site.client().put("bucket/refused", bytes(size))
+                self.assertEqual(answer.outcome(), "503 ServiceUnavailable")
+                self.assertIn(why, answer.one("Message"))
 
         self.write(one, "next")
         must(one, "backup", *flags)

@@ -112,6 +112,8 @@ Error ErrorOfStore(const Status& status) {
       return {kServiceUnavailable, "the store \"files\" does not answer: " + status.message()};
     case StatusCode::kResourceExhausted:
       return {kSlowDown, "this member has too many open requests: " + status.message()};
+    case StatusCode::kFailedPrecondition:  // another site serves, or soon will
+      return {kServiceUnavailable, status.message()};
     default:
       return {kInternalError, "the store \"files\" has failed: " + status.message()};
   }
@@ -127,6 +129,8 @@ Error ErrorOfBytes(const Status& status) {
       return {kServiceUnavailable, "the disks cannot be reached: " + status.message()};
     case StatusCode::kPermissionDenied:
       return {kServiceUnavailable, "this gateway cannot serve it: " + status.message()};
+    case StatusCode::kFailedPrecondition:  // as above
+      return {kServiceUnavailable, status.message()};
     case StatusCode::kNotFound:
       return {kServiceUnavailable, "the object was deleted meanwhile: " + status.message()};
     default:
