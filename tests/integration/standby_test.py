@@ -3,6 +3,7 @@
 trials."""
 
 import json
+import os
 import pathlib
 import random
 import subprocess
@@ -12,7 +13,7 @@ import unittest
 
 import mounts
 import needs
-from cluster import BINARY, run_cairn
+from cluster import BINARY, run_cairn, wait_for
 from s3_cluster import S3Cluster, aws_environment
 from standbys import await_site, back_up, must, use_repository
 
@@ -95,6 +96,16 @@ class Standbys(unittest.TestCase):
         standby.members[0].start()
         await_site(standby, "standby", base + 1)
 
+    def damage_stage(self, standby):
+        """No backup's changes make it read these bytes."""
+        member = standby.members[0]
+        member.kill()
+        with open(max(member.data_dir.glob("member/standby/1/*/db/*.values"), key=os.path.getsize), "r+b") as file:
+            file.seek(10_000)
+            file.write(b"damage")
+        member.start()
+        wait_for(lambda: "a staged store is damaged" in member.log_text(), "it sees the damage", explain=standby.logs)
+
     def test_two_standbys_follow_in_s3_and_take_over_in_turn(self):
         flags = self.bucket_for_backups()
         self.write(self.first, "early")
@@ -102,6 +113,7 @@ class Standbys(unittest.TestCase):
         base = back_up(self.first, flags)
         other = self.follower(flags, base)
         self.outlast_base(other, flags, base)
+        self.damage_stage(other)
 
         self.write(self.first, "late")
         use_repository(self.first, flags, "backup-every=1s")

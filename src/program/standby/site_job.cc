@@ -26,6 +26,7 @@ constexpr env::Duration kBusyLook = env::milliseconds(200), kIdleLook = env::sec
 constexpr env::Duration kLongestInterval = env::seconds(15);
 // Such a failure may come only after a whole store was read.
 constexpr int kRestAfterDamage = 4;
+constexpr env::Duration kBetweenStageScrubs = env::seconds(24 * 3600);
 
 std::string AppliedFile(const std::string& stage) { return stage + "/applied"; }
 
@@ -231,6 +232,11 @@ Status SiteJob::Follow() {
     if (Status s = Refill(&*newest); !s.ok()) return s;
   }
   if (Status s = NoteApplied(*newest); !s.ok()) return s;
+  if (cluster_->Now() >= next_scrub_) {
+    next_scrub_ = cluster_->Now() + kBetweenStageScrubs;
+    stage_.BeginScrub();
+  }
+  stage_.ScrubSome();
   return CheckMasterKey();
 }
 

@@ -92,7 +92,7 @@ class SiteJob {
   Stage stage_;
   std::map<NodeId, backup::BackupId> pinned_;  // by reader
   std::optional<env::Time> quorum_since_;
-  env::Time next_attempt_;
+  env::Time next_attempt_, next_scrub_;
   // Of the present pass:
   backup::Cluster* cluster_ = nullptr;
   SiteView view_;

@@ -7,6 +7,7 @@
 
 #include "proto/cairn/backup.pb.h"
 #include "src/base/checksum.h"
+#include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/archive/parts.h"
 #include "src/cluster/archive/state.h"
@@ -19,6 +20,9 @@ namespace cairn::standby {
 namespace {
 
 using mvcc::Family;
+
+// The next backup and a promotion wait for a step.
+constexpr uint64_t kStageScrubStepBytes = 64 << 20;
 
 // Each store ranks the members in an order of its own.
 placement::StoreRecord Placed(const cairnpb::BackupStore& store, std::vector<NodeId> members) {
@@ -274,12 +278,53 @@ Status Stage::AdvanceStore(const Work& work) {
   const auto known = labels_.find(work.folder);
   if (known != labels_.end() && known->second.HasSameState(work.to)) return OkStatus();
   labels_.erase(work.folder);
-  Status status = Update(work);
+  Status status = damaged_.contains(work.folder) ? Status(StatusCode::kDataLoss, "it is damaged")
+                                                 : Update(work);
   // The earlier backup may be pruned, or this member's files may be damaged.
   if (status.code() == StatusCode::kFailedPrecondition || status.code() == StatusCode::kDataLoss)
     status = Rebuild(work);
-  if (status.ok()) labels_.emplace(work.folder, work.to);
-  return status;
+  if (!status.ok()) return status;
+  labels_.emplace(work.folder, work.to);
+  damaged_.erase(work.folder);
+  return OkStatus();
+}
+
+void Stage::BeginScrub() {
+  if (!unscrubbed_.empty()) return;
+  for (const auto& each : labels_) unscrubbed_.insert(each.first);
+}
+
+void Stage::ScrubSome() {
+  if (unscrubbed_.empty()) return;
+  const std::string folder = *unscrubbed_.begin();
+  const Result<bool> ended = labels_.contains(folder) ? VerifySome(folder) : Result<bool>(true);
+  if (ended.ok() && !*ended) return;
+  unscrubbed_.erase(folder);
+  verified_.clear();
+  if (ended.ok()) return;
+  log::Warn("a staged store is damaged, so this member reads it from the repository again",
+            {{"error", ended.status()}});
+  labels_.erase(folder);
+  damaged_.insert(folder);
+}
+
+Result<bool> Stage::VerifySome(const std::string& folder) {
+  using Part = mvcc::SortedFiles::Part;
+  const auto home = mvcc::FilesHome::Open(files_, folder);
+  const auto set = home.ok() ? open_(files_, home->current()) : home.status();
+  if (!set.ok()) return set.status();
+  Result<std::vector<Part>> parts = (*set)->Parts();
+  if (!parts.ok()) return parts.status();
+  std::ranges::sort(*parts, {}, &Part::name);
+  uint64_t bytes = 0;
+  for (const Part& part : *parts) {
+    if (part.name <= verified_) continue;
+    if (bytes >= kStageScrubStepBytes) return false;
+    if (Status s = (*set)->VerifyPart(part); !s.ok()) return s;
+    verified_ = part.name;
+    bytes += part.bytes;
+  }
+  return true;
 }
 
 Status Stage::Update(const Work& work) {

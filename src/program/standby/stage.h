@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -60,6 +61,11 @@ class Stage {
   Status Advance(const backup::Repository& repository, const backup::Manifest& manifest,
                  const placement::StoreMap& map, NodeId self, const std::function<bool()>& stops);
 
+  // No scrub of a group reads these files, so their damage would show only after a promotion. A
+  // round reads all stores, some files in each step. The next Advance replaces a damaged store.
+  void BeginScrub();  // unless a round is running
+  void ScrubSome();
+
  private:
   struct Work {
     const backup::Repository& repository;
@@ -72,11 +78,15 @@ class Stage {
   Status Update(const Work& work);
   Status Rebuild(const Work& work);
   Status RemoveOthers(const std::vector<Work>& wanted);
+  // Returns whether it has read the store's last file.
+  Result<bool> VerifySome(const std::string& folder);
 
   env::FileSystem& files_;
   const member::FilesKind::Open open_;
   const std::string folder_;
-  std::map<std::string, Label> labels_;  // by folder; so an idle store is not opened
+  std::map<std::string, Label> labels_;         // by folder; so an idle store is not opened
+  std::set<std::string> unscrubbed_, damaged_;  // folders
+  std::string verified_;  // the last file that the scrub has read of the first unscrubbed store
 };
 
 }  // namespace cairn::standby
