@@ -86,7 +86,7 @@ Without RUN, clients want more memory than a member has; as root. That run takes
 --limit-mb N (default 512), and other builds of the programs with --cairn PATH and --load PATH. The other runs:
 
   --append      16 producers append a million lines to one object, while members are killed
-  --backup      total loss with MinIO and Cairn as targets, 200 kills, and 10 GB beside restic
+  --backup      total loss with MinIO and Cairn as targets, 200 kills, 10 GB beside restic, and a standby
   --bank        a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
   --bursts      the same lists, watches and paused readers for Cairn and etcd 3.5; 2 minutes; as root
   --containers  the image under Docker and a kubelet: upgrade, lost volumes, growth, restore; needs micromamba; as root
@@ -578,7 +578,7 @@ cmd_endurance() {
   fi
   if [ "${1:-}" = --backup ]; then
     shift
-    packages openssl python3-boto3 python3-kazoo restic
+    packages openssl python3-boto3 python3-kazoo restic strace
     build release cairn cairn-sqlite
     exec python3 -B tests/integration/repository_endurance.py "$@"
   fi
