@@ -4,6 +4,6 @@ cairn_library(tls
   DEPS cairn_base cairn_env OpenSSL::SSL OpenSSL::Crypto)
 cairn_position_independent(cairn_tls)
 cairn_test(tls_test
-  SOURCES ciphers_test.cc expiry_test.cc host_names_test.cc keys_test.cc network_sim_test.cc network_test.cc
-    pem_test.cc review_test.cc shared_port_test.cc subject_test.cc
+  SOURCES chain_test.cc ciphers_test.cc expiry_test.cc host_names_test.cc keys_test.cc network_sim_test.cc
+    network_test.cc pem_test.cc review_test.cc shared_port_test.cc subject_test.cc
   DEPS cairn_tls cairn_env_posix cairn_env_sim)

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/check.h"
 #include "src/net/tls/host_names.h"
 #include "src/net/tls/subject.h"
 
@@ -16,20 +17,13 @@ constexpr int kSearchSteps = 200;
 constexpr int kLeastRsaBits = 1024;
 constexpr int kMostRsaBits = 8192;  // of a leaf, whose signature the handshake checks
 
-// A certificate with any other critical extension is refused.
-constexpr std::array kKnownExtensions = {NID_key_usage,
-                                         NID_ext_key_usage,
-                                         NID_basic_constraints,
-                                         NID_subject_alt_name,
-                                         NID_subject_key_identifier,
-                                         NID_authority_key_identifier,
-                                         NID_info_access,
-                                         NID_name_constraints,
-                                         NID_crl_distribution_points,
-                                         NID_certificate_policies,
-                                         NID_policy_constraints,
-                                         NID_policy_mappings,
-                                         NID_inhibit_any_policy};
+// Each of the two refuses a critical extension that it does not know.
+constexpr std::array kOnlyGoKnows = {NID_subject_key_identifier, NID_authority_key_identifier,
+                                     NID_info_access};
+constexpr std::array kOnlyOpensslKnows = {NID_netscape_cert_type, NID_id_pkix_OCSP_noCheck,
+                                          NID_sbgp_ipAddrBlock, NID_sbgp_autonomousSysNum};
+
+using Chain = std::span<X509* const>;  // from the leaf to the trusted certificate
 
 Flaw MakeFlaw(X509* certificate, int error, const std::string& detail = "") {
   const std::string reason = X509_verify_cert_error_string(error);
@@ -42,10 +36,13 @@ ASN1_OCTET_STRING* ExtensionValue(const X509* certificate, int kind) {
   return extension != nullptr ? X509_EXTENSION_get_data(extension) : nullptr;
 }
 
-bool HasUnknownCriticalExtension(const X509* certificate) {
+bool HasCriticalExtensionUnknownToGo(const X509* certificate) {
   for (int i = -1; (i = X509_get_ext_by_critical(certificate, 1, i)) >= 0;) {
-    const int kind = OBJ_obj2nid(X509_EXTENSION_get_object(X509_get_ext(certificate, i)));
-    if (std::ranges::count(kKnownExtensions, kind) == 0) return true;
+    X509_EXTENSION* extension = X509_get_ext(certificate, i);
+    const int kind = OBJ_obj2nid(X509_EXTENSION_get_object(extension));
+    if (std::ranges::count(kOnlyGoKnows, kind) > 0) continue;
+    if (X509_supported_extension(extension) == 0 || std::ranges::count(kOnlyOpensslKnows, kind) > 0)
+      return true;
     if (kind == NID_name_constraints && HasOtherConstraints(certificate)) return true;
   }
   return false;
@@ -78,54 +75,60 @@ bool HasUsableSignature(X509* certificate) {
   return digest == NID_sha256 || digest == NID_sha384 || digest == NID_sha512;
 }
 
-// What is wrong with a certificate in any place of a chain.
-std::optional<Flaw> FlawOfItsOwn(X509* certificate, const ChainRules& rules) {
-  const bool of_server = rules.of_server;
-  if ((X509_get_extension_flags(certificate) & EXFLAG_INVALID) != 0 ||
-      HasRepeatedExtension(certificate)) {
-    return MakeFlaw(certificate, X509_V_ERR_INVALID_EXTENSION);
-  }
-  if (HasMalformedName(certificate)) {
-    return MakeFlaw(certificate, X509_V_ERR_INVALID_EXTENSION,
-                    "subjectAltName has a name that is not ASCII, or a malformed IP address");
-  }
-  if (HasUnknownCriticalExtension(certificate)) {
-    return MakeFlaw(certificate, X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION);
-  }
-  if (rules.checks_dates && X509_cmp_current_time(X509_get0_notBefore(certificate)) >= 0) {
-    return MakeFlaw(certificate, X509_V_ERR_CERT_NOT_YET_VALID);
-  }
-  if (rules.checks_dates && X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0) {
-    return MakeFlaw(certificate, X509_V_ERR_CERT_HAS_EXPIRED);
-  }
-  if (!HasExtendedUsage(certificate, of_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT)) {
-    return MakeFlaw(
-        certificate, X509_V_ERR_INVALID_PURPOSE,
-        std::string("extendedKeyUsage lacks ") + (of_server ? "serverAuth" : "clientAuth"));
-  }
-  if (!HasUsableKey(certificate)) {
-    return Flaw{certificate, X509_V_ERR_CERT_REJECTED,
-                std::string("its key is not ") + kUsableKeys};
-  }
-  return std::nullopt;
+// Versions 1 and 2 have no extensions. Go takes such a certificate for an authority if it is trusted.
+bool MayBeAuthority(Chain chain, size_t i) {
+  return (X509_get_extension_flags(chain[i]) & EXFLAG_CA) != 0 ||
+         (i + 1 == chain.size() && X509_get_version(chain[i]) != X509_VERSION_3);
 }
 
-// `below`: the certificates that depend on it, from the leaf on.
-std::optional<Flaw> FlawAsAuthority(X509* authority, std::span<X509* const> below, bool trusted) {
-  // Version 1 has no extensions. Such a certificate is an authority only if it is listed as one.
-  const bool old_root = trusted && X509_get_version(authority) != X509_VERSION_3;
-  if (!old_root && (X509_get_extension_flags(authority) & EXFLAG_CA) == 0) {
-    return MakeFlaw(authority, X509_V_ERR_INVALID_CA, "it lacks basicConstraints=CA:TRUE");
+Flaw NoAuthority(Chain chain, size_t i) {
+  return MakeFlaw(chain[i], X509_V_ERR_INVALID_CA,
+                  MayBeAuthority(chain, i) ? "keyUsage lacks keyCertSign"
+                                           : "it lacks basicConstraints=CA:TRUE");
+}
+
+// Where Go is more lenient: whether it accepts chain[i] despite this error of OpenSSL.
+bool IsExcused(int error, Chain chain, size_t i) {
+  switch (error) {
+    // See kOnlyGoKnows.
+    case X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION:
+      return !HasCriticalExtensionUnknownToGo(chain[i]);
+    // OpenSSL wants an old authority to be self-signed. For Go, an empty keyUsage is like none.
+    case X509_V_ERR_INVALID_CA:
+    case X509_V_ERR_KEYUSAGE_NO_CERTSIGN: {
+      const uint32_t usage = X509_get_key_usage(chain[i]);
+      return MayBeAuthority(chain, i) && (usage == 0 || (usage & KU_KEY_CERT_SIGN) != 0);
+    }
+    // Go ignores constraints on subjects, and those on email addresses and URIs include subdomains.
+    // OpenSSL does not say which name it objects to, so ConstraintsAllow then decides alone.
+    case X509_V_ERR_PERMITTED_VIOLATION:
+    case X509_V_ERR_EXCLUDED_VIOLATION:
+    case X509_V_ERR_UNSUPPORTED_CONSTRAINT_TYPE:
+      return !std::ranges::all_of(chain.subspan(i + 1), ConstrainsOnlyHosts);
+    // Go reads no email address in a subject, no distances in a name constraint, and no resources of
+    // RFC 3779. ConstraintsAllow deals with the names that it does read.
+    case X509_V_ERR_UNSUPPORTED_NAME_SYNTAX:
+    case X509_V_ERR_SUBTREE_MINMAX:
+    case X509_V_ERR_UNNESTED_RESOURCE:
+      return true;
+    default:
+      return false;
   }
-  const uint32_t usage = X509_get_key_usage(authority);
-  if (usage != 0 && (usage & KU_KEY_CERT_SIGN) == 0) {
-    return MakeFlaw(authority, X509_V_ERR_INVALID_CA, "keyUsage lacks keyCertSign");
-  }
+}
+
+// Where Go is stricter about an authority.
+std::optional<Flaw> AuthorityFlawOnlyForGo(Chain chain, size_t i) {
+  X509* authority = chain[i];
+  // For OpenSSL, a keyUsage is enough in a trusted certificate.
+  if (!MayBeAuthority(chain, i)) return NoAuthority(chain, i);
+  // OpenSSL does not count an authority that has its issuer's name.
   const long most_between = X509_get_pathlen(authority);
-  if (most_between >= 0 && std::ssize(below) - 1 > most_between) {
+  if (most_between >= 0 && std::cmp_greater(i - 1, most_between)) {
     return MakeFlaw(authority, X509_V_ERR_PATH_LENGTH_EXCEEDED);
   }
-  for (X509* certificate : below) {
+  // Go excludes more: a wildcard that stands for an excluded host, and the subdomains in email
+  // addresses and URIs.
+  for (X509* certificate : chain.first(i)) {
     if (ConstraintsAllow(authority, certificate)) continue;
     return Flaw{certificate, X509_V_ERR_CERT_REJECTED,
                 "the name constraints of \"" + SubjectOf(authority) +
@@ -134,23 +137,123 @@ std::optional<Flaw> FlawAsAuthority(X509* authority, std::span<X509* const> belo
   return std::nullopt;
 }
 
-// Policies only matter if an authority demands one.
-bool PoliciesAllow(std::span<X509* const> chain) {
-  STACK_OF(X509)* certificates = sk_X509_new_null();
-  for (X509* certificate : chain) sk_X509_push(certificates, certificate);
-  STACK_OF(ASN1_OBJECT)* any = sk_ASN1_OBJECT_new_null();
-  sk_ASN1_OBJECT_push(any, OBJ_nid2obj(NID_any_policy));
-  X509_POLICY_TREE* tree = nullptr;
-  int demanded = 0;
-  const int result = X509_policy_check(&tree, &demanded, certificates, any, 0);
-  X509_policy_tree_free(tree);
-  sk_ASN1_OBJECT_free(any);
-  sk_X509_free(certificates);
-  return result == X509_PCY_TREE_VALID;
+// Where Go is stricter, or has a rule in place of one that we do not ask OpenSSL to apply.
+std::optional<Flaw> FlawOnlyForGo(Chain chain, size_t i, bool of_server) {
+  X509* certificate = chain[i];
+  // Go's parser refuses these. OpenSSL looks for invalid extensions only in its own search.
+  if ((X509_get_extension_flags(certificate) & EXFLAG_INVALID) != 0 ||
+      HasRepeatedExtension(certificate)) {
+    return MakeFlaw(certificate, X509_V_ERR_INVALID_EXTENSION);
+  }
+  if (HasMalformedName(certificate)) {
+    return MakeFlaw(certificate, X509_V_ERR_INVALID_EXTENSION,
+                    "subjectAltName has a name that is not ASCII, or a malformed IP address");
+  }
+  // See kOnlyOpensslKnows.
+  if (HasCriticalExtensionUnknownToGo(certificate)) {
+    return MakeFlaw(certificate, X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION);
+  }
+  // OpenSSL's purposes also ask for a keyUsage and Netscape's type, and refuse anyExtendedKeyUsage.
+  if (!HasExtendedUsage(certificate, of_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT)) {
+    return MakeFlaw(
+        certificate, X509_V_ERR_INVALID_PURPOSE,
+        std::string("extendedKeyUsage lacks ") + (of_server ? "serverAuth" : "clientAuth"));
+  }
+  // Go has lists of keys and hashes. None of OpenSSL's security levels matches them.
+  if (!HasUsableKey(certificate)) {
+    return Flaw{certificate, X509_V_ERR_CERT_REJECTED,
+                std::string("its key is not ") + kUsableKeys};
+  }
+  if (i + 1 < chain.size() && !HasUsableSignature(certificate)) {
+    return Flaw{certificate, X509_V_ERR_CERT_REJECTED,
+                std::string("it is signed with ") +
+                    OBJ_nid2ln(X509_get_signature_nid(certificate)) +
+                    ": sign it with SHA-256, SHA-384 or SHA-512, and in RSA-PSS with a salt "
+                    "as long as the hash"};
+  }
+  return i > 0 ? AuthorityFlawOnlyForGo(chain, i) : std::nullopt;
 }
 
-// Serial numbers are unique for one issuer only, so its own lists decide. If it has none, any list
-// counts for a leaf, as in etcd. For an authority that could lock out everybody by accident.
+// What X509_verify_cert says about one chain: its signatures, dates, authorities, path lengths,
+// critical extensions, name constraints and policies. It checks signatures from the trusted end on, so a
+// stranger cannot keep the loop busy with expensive keys.
+class Verification {
+ public:
+  Verification(Chain chain, bool checks_dates) : chain_(chain), unchecked_(chain.size()) {
+    const std::unique_ptr<X509_STORE_CTX, Freer<X509_STORE_CTX_free>> owner(X509_STORE_CTX_new());
+    X509_STORE_CTX* store = owner.get();
+    CHECK(store != nullptr && X509_STORE_CTX_init(store, nullptr, chain[0], nullptr) == 1);
+    X509_STORE_CTX_set0_trusted_stack(store, nullptr);
+    X509_STORE_CTX_set_app_data(store, this);
+    X509_STORE_CTX_set_verify_cb(store, OnStep);
+    X509_VERIFY_PARAM* rules = X509_STORE_CTX_get0_param(store);
+    // As in Go, any certificate may be trusted, and a common name is never a host name.
+    X509_VERIFY_PARAM_set_flags(rules, X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_POLICY_CHECK |
+                                           (checks_dates ? 0 : X509_V_FLAG_NO_CHECK_TIME));
+    X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+    X509_VERIFY_PARAM_add0_policy(rules, OBJ_nid2obj(NID_any_policy));
+    const bool good = X509_verify_cert(store) == 1 && unchecked_ == 0;
+    if (!good && !flaw_) flaw_ = MakeFlaw(chain[0], X509_V_ERR_UNSPECIFIED);
+  }
+
+  // The place of an issuer that did not sign the certificate before it, or 0.
+  size_t wrong_issuer() const { return wrong_issuer_; }
+  // Of those that OpenSSL has found, the one nearest to the leaf. Nothing if the chain is good.
+  const std::optional<Flaw>& flaw() const { return flaw_; }
+
+ private:
+  static int OnStep(int ok, X509_STORE_CTX* store) {
+    auto& self = *static_cast<Verification*>(X509_STORE_CTX_get_app_data(store));
+    const auto i = static_cast<size_t>(X509_STORE_CTX_get_error_depth(store));
+    if (!self.handed_over_) return self.HandOver(store);
+    return ok == 1 ? self.OnChecked(i) : self.OnError(X509_STORE_CTX_get_error(store), i);
+  }
+
+  // OpenSSL has no call that verifies a given chain, and its search cannot be led along ours: it ends at
+  // any certificate that has its issuer's name. So it gets nothing to search in, and when it reports
+  // that, it gets our chain and goes on.
+  bool HandOver(X509_STORE_CTX* store) {
+    STACK_OF(X509)* certificates = sk_X509_new_null();
+    for (X509* certificate : chain_) {
+      X509_get_extension_flags(certificate);  // decodes them, as its search would have
+      CHECK(X509_add_cert(certificates, certificate, X509_ADD_FLAG_UP_REF) == 1);
+    }
+    X509_STORE_CTX_set0_verified_chain(store, certificates);
+    handed_over_ = true;
+    const int error = X509_STORE_CTX_get_error(store);
+    return error == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
+           error == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT;
+  }
+
+  bool OnChecked(size_t i) {
+    if (i + 1 == unchecked_) unchecked_ = i;
+    return i > 0 || !flaw_;
+  }
+
+  // After a flaw it goes on to the signatures, because the flaw of a forged chain says nothing.
+  bool OnError(int error, size_t i) {
+    if (IsExcused(error, chain_, i)) return true;
+    if (error == X509_V_ERR_CERT_SIGNATURE_FAILURE) wrong_issuer_ = i + 1;
+    if (error == X509_V_ERR_UNABLE_TO_DECODE_ISSUER_PUBLIC_KEY) wrong_issuer_ = i;
+    if (!flaw_ || i < flaw_at_) {
+      flaw_ = error == X509_V_ERR_INVALID_CA ? NoAuthority(chain_, i) : MakeFlaw(chain_[i], error);
+      flaw_at_ = i;
+    }
+    return wrong_issuer_ == 0;
+  }
+
+  const Chain chain_;
+  bool handed_over_ = false;
+  size_t
+      unchecked_;  // OpenSSL has not yet reported on the signatures of this many, from the leaf on
+  size_t wrong_issuer_ = 0;
+  std::optional<Flaw> flaw_;
+  size_t flaw_at_ = 0;
+};
+
+// OpenSSL would demand a current, signed list of every issuer, but etcd only compares serial numbers.
+// Those are unique for one issuer only, so its own lists decide. If it has none, any list counts for
+// a leaf, as in etcd. For an authority that could lock out everybody by accident.
 std::optional<Flaw> FlawIfRevoked(X509* certificate, bool leaf,
                                   std::span<const RevocationListPtr> lists) {
   const X509_NAME* issuer = X509_get_issuer_name(certificate);
@@ -189,10 +292,10 @@ class ChainSearch {
 
   std::optional<Flaw> Run() {
     X509* leaf = chain_[0];
-    for (const X509* trusted : rules_.authorities.Named(X509_get_subject_name(leaf))) {
-      if (X509_cmp(trusted, leaf) == 0) return FlawOfItsOwn(leaf, rules_);
-    }
-    if (Extend()) return std::nullopt;
+    const bool pinned =
+        std::ranges::any_of(rules_.authorities.Named(X509_get_subject_name(leaf)),
+                            [&](const X509* trusted) { return X509_cmp(trusted, leaf) == 0; });
+    if (pinned ? IsGood() : Extend()) return std::nullopt;
     if (flaw_) return flaw_;
     if (BytesOf(X509_get_issuer_name(leaf)) == BytesOf(X509_get_subject_name(leaf))) {
       return MakeFlaw(leaf, X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT);
@@ -220,46 +323,25 @@ class ChainSearch {
     if (std::ranges::any_of(chain_, [&](X509* one) { return AreEditions(one, issuer); }))
       return false;
     chain_.push_back(issuer);
-    const bool good = trusted ? IsSigned() && HasNoFlaw() : Extend();
+    const bool good = trusted ? IsGood() : Extend();
     chain_.pop_back();
     if (wrong_issuer_ == chain_.size()) wrong_issuer_ = 0;
     return good;
   }
 
-  // From the trusted end on, so that a stranger cannot keep the loop busy with expensive keys.
-  bool IsSigned() {
-    for (size_t i = chain_.size() - 1; i > 0; --i) {
-      if (--steps_left_ < 0) return false;
-      if (X509_verify(chain_[i - 1], X509_get0_pubkey(chain_[i])) == 1) continue;
-      namesake_ = true;
-      wrong_issuer_ = i;
-      return false;
-    }
-    return true;
-  }
-
-  bool HasNoFlaw() {
+  bool IsGood() {
+    const Verification verification(chain_, rules_.checks_dates);
+    wrong_issuer_ = verification.wrong_issuer();
+    steps_left_ -= static_cast<int>(chain_.size() - std::max<size_t>(wrong_issuer_, 1));
+    namesake_ = namesake_ || wrong_issuer_ != 0;
+    if (wrong_issuer_ != 0 || steps_left_ < 0) return false;
     std::optional<Flaw> flaw;
-    for (size_t i = 0; i < chain_.size() && !flaw; ++i) flaw = FlawAt(i);
-    if (!flaw && !PoliciesAllow(chain_)) flaw = MakeFlaw(chain_[0], X509_V_ERR_NO_EXPLICIT_POLICY);
+    for (size_t i = 0; i < chain_.size() && !flaw; ++i)
+      flaw = FlawOnlyForGo(chain_, i, rules_.of_server);
+    if (!flaw) flaw = verification.flaw();
+    if (!flaw && chain_.size() > 1) flaw = FlawIfRevoked(chain_.back(), false, rules_.revocations);
     if (flaw && !flaw_) flaw_ = flaw;
     return !flaw;
-  }
-
-  std::optional<Flaw> FlawAt(size_t i) const {
-    X509* certificate = chain_[i];
-    const bool trusted = i + 1 == chain_.size();
-    if (auto flaw = FlawOfItsOwn(certificate, rules_)) return flaw;
-    if (!trusted && !HasUsableSignature(certificate)) {
-      return Flaw{certificate, X509_V_ERR_CERT_REJECTED,
-                  std::string("it is signed with ") +
-                      OBJ_nid2ln(X509_get_signature_nid(certificate)) +
-                      ": sign it with SHA-256, SHA-384 or SHA-512, and in RSA-PSS with a salt "
-                      "as long as the hash"};
-    }
-    if (i == 0) return std::nullopt;
-    if (auto flaw = FlawAsAuthority(certificate, std::span(chain_).first(i), trusted)) return flaw;
-    return trusted ? FlawIfRevoked(certificate, false, rules_.revocations) : std::nullopt;
   }
 
   const std::span<X509* const> others_;

@@ -1,9 +1,9 @@
-// Decides whether a certificate leads to a trusted authority, by the rules of Go's crypto/x509, and
-// so of etcd. OpenSSL checks the signatures, but its own search differs too much:
+// Decides whether a certificate leads to a trusted authority. It accepts what Go's crypto/x509 accepts,
+// and so etcd.
 //
-//   - It tries only one issuer of a name. Go tries all, so an authority can be replaced.
-//   - It wants certain key usages in a leaf. Go looks only at the extended ones.
-//   - It takes key identifiers as binding, and its limits for keys depend on the distribution.
+// The search for chains is ours: OpenSSL's tries only one issuer of a name and takes key identifiers as
+// binding, while Go tries all, so that an authority can be replaced. OpenSSL verifies each chain that
+// we find. Where Go differs, IsExcused and FlawOnlyForGo in chain.cc name the difference.
 #pragma once
 
 #include <optional>

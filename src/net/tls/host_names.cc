@@ -116,6 +116,7 @@ struct NameConstraints {
   std::vector<AltName> permitted;
   std::vector<AltName> excluded;
   bool others = false;
+  bool only_hosts = true;
 
   bool Allow(const AltName& name) const {
     const auto cover = [&](const std::vector<AltName>& list, bool excluding) {
@@ -138,7 +139,8 @@ NameConstraints ConstraintsOf(const X509* authority) {
     for (int i = 0; i < sk_GENERAL_SUBTREE_num(from); ++i) {
       const std::optional<AltName> name = KnownName(sk_GENERAL_SUBTREE_value(from, i)->base);
       if (name) to->push_back(*name);
-      found.others = found.others || !name;
+      if (!name) found.others = true;
+      if (!name || name->type == GEN_EMAIL || name->type == GEN_URI) found.only_hosts = false;
     }
   }
   return found;
@@ -204,5 +206,7 @@ bool ConstraintsAllow(const X509* authority, const X509* certificate) {
 }
 
 bool HasOtherConstraints(const X509* authority) { return ConstraintsOf(authority).others; }
+
+bool ConstrainsOnlyHosts(const X509* authority) { return ConstraintsOf(authority).only_hosts; }
 
 }  // namespace cairn::tls

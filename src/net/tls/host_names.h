@@ -30,6 +30,8 @@ bool ConstraintsAllow(const X509* authority, const X509* certificate);
 // Whether it constrains other names than hosts, IP addresses, email addresses and URIs.
 // ConstraintsAllow ignores those.
 bool HasOtherConstraints(const X509* authority);
+// Whether it constrains nothing, or nothing but host names and IP addresses.
+bool ConstrainsOnlyHosts(const X509* authority);
 
 // Whether its subjectAltName has text that is not ASCII, or an IP address of a wrong length.
 bool HasMalformedName(const X509* certificate);
