@@ -21,6 +21,8 @@ option(CAIRN_RAFT_ONLY "Nothing but the Raft core, for which no package need be 
 cmake_dependent_option(CAIRN_SERVER "The program cairn beside the library" ${PROJECT_IS_TOP_LEVEL} "NOT CAIRN_RAFT_ONLY" OFF)
 cmake_dependent_option(CAIRN_TLS "TLS for the library; the program always has it" OFF "NOT CAIRN_RAFT_ONLY" OFF)
 cmake_dependent_option(CAIRN_INSTALL "Build and install the library" ${PROJECT_IS_TOP_LEVEL} "NOT CAIRN_EXPENSIVE_CHECKS" OFF)
+# Another project's tests are its own. The product's objects are the same with and without.
+cmake_dependent_option(CAIRN_TESTS "Tests, simulators and benchmarks" ON "CAIRN_SERVER;PROJECT_IS_TOP_LEVEL" OFF)
 
 find_program(CCACHE ccache)
 if(CCACHE)
@@ -71,10 +73,8 @@ if(NOT CAIRN_SERVER)
   return()
 endif()
 
-find_package(GTest REQUIRED)
 find_package(Protobuf REQUIRED)
 find_package(PkgConfig REQUIRED)
-pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 find_package(OpenSSL REQUIRED)
 
 set(folders
@@ -90,11 +90,17 @@ set(folders
   program/witness program/declare program/cli)
 list(TRANSFORM folders PREPEND src/)
 list(PREPEND folders proto)
-# Another project's tests are its own.
 if(PROJECT_IS_TOP_LEVEL)
-  enable_testing()
-  list(APPEND folders sim tests tools bench fuzz examples/queue_service)
+  list(APPEND folders tools)
 endif()
+if(CAIRN_TESTS)
+  find_package(GTest REQUIRED)
+  pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
+  enable_testing()
+  list(APPEND folders sim tests bench fuzz examples/queue_service)
+endif()
+# Here, or it would move with CAIRN_TESTS, and the product would be compiled again.
+cairn_precompile(server)
 foreach(folder ${folders})
   add_subdirectory(${folder})
 endforeach()
@@ -105,7 +111,10 @@ include(cmake/released_paths.cmake)
 if(CAIRN_SANITIZE AND PROJECT_IS_TOP_LEVEL)
   cairn_optimize_little(cairn cairn-next cairn_admin cairn_cli cairn_client cairn_etcd_client cairn_etcd_migration
     cairn_etcd_restore cairn_logging cairn_monitor cairn_offline cairn_server cairn_status_command cairn_witness_process
-    cairn-load cairn-http-echo cairn-lease-bench cairn-node-bench mvcc_bench wal_bench watch_bench)
+    mvcc_bench wal_bench watch_bench)
+  if(CAIRN_TESTS)
+    cairn_optimize_little(cairn-load cairn-http-echo cairn-lease-bench cairn-node-bench)
+  endif()
 endif()
 
 include(cmake/units.cmake)

@@ -11,10 +11,12 @@ unset LC_ALL LC_CTYPE LC_MESSAGES
 # Debian and Ubuntu packages, by what they are for. Each word is a dependency as in a package's control file, so a|b is
 # the first of the two that the release has. Product: everything that building, and so `./x run`, needs.
 BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
-  libabsl-dev libboost1.81-dev|libboost-dev(>=1.75) libcli11-dev libcrypt-dev libfmt-dev libgmock-dev libgtest-dev
-  libjemalloc-dev libnghttp2-dev libprotobuf-dev librocksdb-dev libssl-dev libxxhash-dev libyaml-cpp-dev
+  libabsl-dev libboost1.81-dev|libboost-dev(>=1.75) libcrypt-dev
+  libjemalloc-dev libprotobuf-dev librocksdb-dev libssl-dev libxxhash-dev libyaml-cpp-dev
   libbz2-dev libexpat1-dev libsnappy-dev libsqlite3-dev libzstd-dev zlib1g-dev protobuf-compiler
   libfuse3-dev libisal2 liblz4-dev"
+# What tests, simulators and benchmarks link beside that.
+TEST_LIBRARIES="libcli11-dev libfmt-dev libgmock-dev libgtest-dev libnghttp2-dev"
 # Clients for users and for the integration tests. Workers need bubblewrap, and mounts fuse3.
 CLIENT_PACKAGES="etcd-client bubblewrap fuse3 openssl"
 # The linker of test programs.
@@ -226,15 +228,27 @@ sudo chown -R $(id -un) '$PWD/build'"
   fi
 }
 
-# configure PRESET
+# Whether these targets can be built without TEST_LIBRARIES.
+are_product() {
+  for target in "$@"; do
+    case "$target" in cairn | cairn-sqlite | cairn-portable | cairn_libraries) ;; *) return 1 ;; esac
+  done
+}
+
+# configure PRESET [TARGET...]: with the tests, unless only the product is wanted. A folder that has them keeps them,
+# because Ninja would forget what it has compiled for them.
 configure() {
+  tests=ON libraries=$TEST_LIBRARIES
+  if [ $# -gt 1 ] && [ ! -e "build/$1/CTestTestfile.cmake" ] && (shift && are_product "$@"); then
+    tests=OFF libraries=""
+  fi
   # shellcheck disable=SC2086
-  packages $BUILD_PACKAGES
+  packages $BUILD_PACKAGES $libraries
   [ "$1" != clang ] || lint_packages
   # shellcheck disable=SC2086
   [ "$1" != fuzz ] || packages $FUZZ_PACKAGES
   prepare_folder "$1"
-  if ! configured=$(cmake --preset "$1" 2>&1); then
+  if ! configured=$(cmake --preset "$1" -DCAIRN_TESTS=$tests 2>&1); then
     say "$configured"
     die "cmake failed"
   fi
@@ -245,10 +259,10 @@ build() {
   preset=$1
   shift
   is_preset "$preset" || die "no preset \"$preset\": release, debug, asan, tsan or clang"
-  configure "$preset"
   if [ $# -eq 0 ]; then
     set -- all
   fi
+  configure "$preset" "$@"
   # Ninja would say that it has nothing to do. By its full name it does not take build.ninja for a file to be made anew.
   ! ninja -C "build/$preset" -f "$PWD/build/$preset/build.ninja" -n "$@" | grep -q 'no work to do' || return 0
   if [ "$1" = cairn ] && [ $# -le 2 ] && [ ! -e "build/$preset/cairn" ]; then
@@ -333,7 +347,9 @@ build_tests() {
 # The tests without the label "long".
 test_short() {
   # shellcheck disable=SC2046,SC2086
-  packages $BUILD_PACKAGES $CLIENT_PACKAGES $TEST_PACKAGES $(test_packages tests/integration/services_test.py)
+  packages $BUILD_PACKAGES $TEST_LIBRARIES $CLIENT_PACKAGES $TEST_PACKAGES \
+    $(test_packages tests/integration/services_test.py)
+  configure release
   say "On two cores the first ./x test takes $TEST_TIME after a ./x run, and later ones $RETEST_TIME."
   say "step 1 of 3: compiling cairn"
   build release cairn cairn-sqlite
@@ -347,7 +363,7 @@ test_short() {
 
 test_all() {
   # shellcheck disable=SC2046,SC2086
-  packages $BUILD_PACKAGES $CLIENT_PACKAGES $TEST_PACKAGES $(test_packages tests/integration/*.py)
+  packages $BUILD_PACKAGES $TEST_LIBRARIES $CLIENT_PACKAGES $TEST_PACKAGES $(test_packages tests/integration/*.py)
   node_client
   say "On two cores all tests take $ALL_TESTS_TIME after a ./x run."
   build release cairn cairn-next cairn-queue cairn-portable cairn-sqlite cairn_libraries
@@ -729,7 +745,7 @@ case "$command" in
     ;;
   deps)
     # shellcheck disable=SC2046,SC2086
-    packages $BUILD_PACKAGES $CLIENT_PACKAGES $TEST_PACKAGES $(test_packages tests/integration/*.py)
+    packages $BUILD_PACKAGES $TEST_LIBRARIES $CLIENT_PACKAGES $TEST_PACKAGES $(test_packages tests/integration/*.py)
     node_client
     (lint_packages) || say "x: everything but the tools of ./x lint is installed"
     ;;

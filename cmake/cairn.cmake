@@ -73,9 +73,9 @@ if(PROJECT_IS_TOP_LEVEL)
 endif()
 
 # cairn_test(wal_test SOURCES wal_test.cc DEPS cairn_wal [BACKGROUND] [LABELS long]): one gtest binary, one ctest entry.
-# Only `./x test --all` runs tests with the label long. Nothing within another project.
+# Only `./x test --all` runs tests with the label long. Nothing without CAIRN_TESTS.
 function(cairn_test name)
-  if(NOT PROJECT_IS_TOP_LEVEL OR NOT CAIRN_SERVER)
+  if(NOT CAIRN_TESTS)
     return()
   endif()
   cmake_parse_arguments(ARG "BACKGROUND" "TIMEOUT" "SOURCES;DEPS;LABELS;ARGS" ${ARGN})

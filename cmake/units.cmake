@@ -38,8 +38,10 @@ cairn_unit(config config first_start logging member_rocksdb)
 cairn_unit(server admin server witness_process)
 cairn_unit(cli cli offline status_command)
 
-cairn_unit(sim_objects sim_objects sim_disks sim_jobs sim_mount sim_s3)
-cairn_unit(sim_stores sim_primary sim_sharding sim_volumes sim_zookeeper)
+if(CAIRN_TESTS)
+  cairn_unit(sim_objects sim_objects sim_disks sim_jobs sim_mount sim_s3)
+  cairn_unit(sim_stores sim_primary sim_sharding sim_volumes sim_zookeeper)
+endif()
 
 cairn_cold(account_service backup backup_service pki_service signon_service console s3_import declare
   standby)

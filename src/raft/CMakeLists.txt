@@ -4,7 +4,7 @@ cairn_library(raft SOURCES
   step.cc transfer.cc witness.cc writes.cc conf_change/conf_change.cc quorum/quorum.cc tracker/inflights.cc
   tracker/progress.cc tracker/tracker.cc
   DEPS cairn_base)
-if(NOT CAIRN_SERVER)
+if(NOT CAIRN_TESTS)
   return()
 endif()
 

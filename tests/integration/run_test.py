@@ -339,7 +339,20 @@ esac''')
         packages = re.search("^apt-get update && apt-get satisfy (.*)$", told.stdout, re.MULTILINE).group(1).split()
         for package in ("g++", "librocksdb-dev", "etcd-client", "'libboost1.81-dev|libboost-dev(>=1.75)'"):
             self.assertIn(package, packages)
-        self.assertNotIn("git", packages)
+        for package in ("git", "libgtest-dev", "libnghttp2-dev"):
+            self.assertNotIn(package, packages)
+
+    def test_tests_are_configured_on_demand_and_then_stay(self):
+        self.installed(_=1)
+        self.stand_in("cmake", 'echo "$@" >asked; exit 1')
+
+        def configured(command):
+            self.x(command)
+            return (self.folder / "asked").read_text().split()[-1]
+        self.assertEqual((configured("run"), configured("sim")), ("-DCAIRN_TESTS=OFF", "-DCAIRN_TESTS=ON"))
+        (self.folder / "build" / "release").mkdir()
+        (self.folder / "build" / "release" / "CTestTestfile.cmake").touch()
+        self.assertEqual(configured("run"), "-DCAIRN_TESTS=ON")
 
     def test_wrong_options_are_refused_before_anything_is_installed_or_compiled(self):
         shutil.copytree(SCRIPT.parent, self.tools, dirs_exist_ok=True, ignore=shutil.ignore_patterns("__pycache__"))

@@ -14,7 +14,7 @@ cairn_test(auth_login_test
   DEPS cairn_auth_credentials cairn_env_sim cairn_auth_login)
 
 find_package(benchmark QUIET)
-if(benchmark_FOUND)
+if(benchmark_FOUND AND CAIRN_TESTS)
   add_executable(tokens_bench EXCLUDE_FROM_ALL tokens_bench.cc)
   target_link_libraries(tokens_bench PRIVATE cairn_auth_login cairn_allocations cairn_env_sim cairn_flags
     benchmark::benchmark GTest::gtest)
