@@ -15,6 +15,11 @@ option(CAIRN_EXPENSIVE_CHECKS "Check costly invariants in every program, and not
 # Never in a build that anybody uses: src/base/mutation.h.
 option(CAIRN_MUTATIONS "Known bugs that the simulator can switch on, to show that it finds them" OFF)
 option(CAIRN_JOIN_SOURCES "Compile the sources of each target as one file" ON)
+# Off, so that the warnings of an untested compiler stop nobody. The environment reaches every build below `./x ci`.
+option(CAIRN_WERROR "Warnings are errors" OFF)
+if(PROJECT_IS_TOP_LEVEL AND NOT "$ENV{CAIRN_WERROR}" STREQUAL "")
+  set_property(CACHE CAIRN_WERROR PROPERTY VALUE $ENV{CAIRN_WERROR})
+endif()
 # For other projects (docs/using/library.md#building).
 include(CMakeDependentOption)
 option(CAIRN_RAFT_ONLY "Nothing but the Raft core, for which no package need be installed" OFF)

@@ -729,6 +729,13 @@ cmd_ci() {
 
 command=${1:-help}
 [ $# -eq 0 ] || shift
+# Warnings are errors for these commands. A change of that compiles everything again, so build/release remembers it,
+# and the other folders follow: build/package takes objects from it through ccache.
+case "$command" in
+  ci | lint | release) CAIRN_WERROR=ON ;;
+  *) : "${CAIRN_WERROR:=$(sed -n 's/^CAIRN_WERROR:BOOL=//p' build/release/CMakeCache.txt 2>/dev/null || true)}" ;;
+esac
+export CAIRN_WERROR
 case "$command" in
   run | races | package | profile | sim | model | soak | witness | mutations | fuzz | bench | lives | endurance | engines | fmt) "cmd_$command" "$@" ;;
   test) counting_gaps cmd_test "${1:-}" ;;

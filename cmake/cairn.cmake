@@ -4,9 +4,8 @@ include(${CMAKE_CURRENT_LIST_DIR}/compile_time.cmake)
 
 add_library(cairn_flags INTERFACE)
 target_include_directories(cairn_flags INTERFACE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
-# Within another project a warning that its compiler alone gives must not stop its build.
 target_compile_options(cairn_flags INTERFACE
-  -Wall -Wextra -Wconversion -Wno-sign-conversion -Wshadow -Wnon-virtual-dtor $<$<BOOL:${PROJECT_IS_TOP_LEVEL}>:-Werror>
+  -Wall -Wextra -Wconversion -Wno-sign-conversion -Wshadow -Wnon-virtual-dtor $<$<BOOL:${CAIRN_WERROR}>:-Werror>
   -fno-omit-frame-pointer
   $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict -Wno-maybe-uninitialized -Wno-subobject-linkage>)
 if(CAIRN_EXPENSIVE_CHECKS)
