@@ -244,8 +244,9 @@ class Verification {
 
   const Chain chain_;
   bool handed_over_ = false;
-  size_t
-      unchecked_;  // OpenSSL has not yet reported on the signatures of this many, from the leaf on
+  // How many certificates, from the leaf on, OpenSSL has not yet confirmed. A version of it that
+  // ignored the hand-over would leave some, and so refuse the chain.
+  size_t unchecked_;
   size_t wrong_issuer_ = 0;
   std::optional<Flaw> flaw_;
   size_t flaw_at_ = 0;
