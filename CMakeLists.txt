@@ -92,7 +92,7 @@ set(folders
   cluster/archive cluster/leader cluster/witness cluster/member cluster/datadir
   objects services
   program/config program/offline program/logging program/admin program/standby program/server
-  program/witness program/declare program/cli)
+  program/witness program/declare program/console program/data_node legacy program/cli)
 list(TRANSFORM folders PREPEND src/)
 list(PREPEND folders proto)
 if(PROJECT_IS_TOP_LEVEL)
@@ -114,7 +114,7 @@ include(cmake/released_paths.cmake)
 
 # No simulator runs this code.
 if(CAIRN_SANITIZE AND PROJECT_IS_TOP_LEVEL)
-  cairn_optimize_little(cairn cairn-next cairn_admin cairn_cli cairn_client cairn_etcd_client cairn_etcd_migration
+  cairn_optimize_little(cairn cairn-next cairn_admin cairn_cli cairn_client cairn_grpc_client cairn_etcd_migration
     cairn_etcd_restore cairn_logging cairn_monitor cairn_offline cairn_server cairn_status_command cairn_witness_process
     mvcc_bench wal_bench watch_bench)
   if(CAIRN_TESTS)

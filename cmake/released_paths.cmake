@@ -13,4 +13,11 @@ foreach(folder src/net/transport src/replication/replica src/replication/snapsho
     endforeach()
   endforeach()
 endforeach()
+# Services that were written for a release include src/services/frontend by its older name.
+set(frontend ${PROJECT_SOURCE_DIR}/src/services/frontend)
+file(GLOB_RECURSE headers RELATIVE ${frontend} ${frontend}/*.h)
+foreach(header ${headers})
+  file(CONFIGURE OUTPUT ${released_paths}/src/services/common/${header}
+    CONTENT "#include \"src/services/frontend/${header}\"\n")
+endforeach()
 target_include_directories(cairn_base INTERFACE ${released_paths})

@@ -30,9 +30,9 @@ cairn_fuzzed_files(settings program/config/config.cc program/config/flag_table.c
 cairn_fuzzed_files(archive cluster/archive/file.cc cluster/archive/state.cc)
 cairn_fuzzed_files(tls net/tls/ciphers.cc net/tls/host_names.cc net/tls/pem.cc net/tls/self_signed.cc
   net/tls/subject.cc)
-cairn_fuzzed_files(config services/common/config/common.cc services/common/config/config_file.cc
-  services/common/config/flags.cc services/common/config/plain_text.cc services/common/config/settings_kind.cc
-  services/common/config/values.cc)
+cairn_fuzzed_files(config services/frontend/config/common.cc services/frontend/config/config_file.cc
+  services/frontend/config/flags.cc services/frontend/config/plain_text.cc services/frontend/config/settings_kind.cc
+  services/frontend/config/values.cc)
 cairn_fuzzed_files(json services/etcd/json/json_codec.cc services/etcd/json/json_decoder.cc)
 cairn_fuzzed_files(etcd services/etcd/backup/records.cc services/etcd/state/guard.cc services/etcd/state/requests.cc
   services/etcd/restore/etcd_log.cc)
@@ -40,7 +40,7 @@ cairn_fuzzed_files(peer cluster/membership/introduction.cc cluster/membership/me
   raft/codec.cc raft/conf_change/conf_change.cc raft/entries.cc replication/replica/commands/forward.cc
   replication/replica/log/lost_entry_frames.cc replication/replica/reads/query_frames.cc replication/snapshot/snapshot.cc
   cluster/witness/frames.cc)
-cairn_fuzzed_files(applier cluster/apply/applier.cc cluster/apply/common_commands.cc services/common/sliced_work.cc
+cairn_fuzzed_files(applier cluster/apply/applier.cc cluster/apply/common_commands.cc services/frontend/sliced_work.cc
   cluster/membership/cluster.cc)
 
 # A service adds its own to all these lists. They stay in one program, which compiles faster.

@@ -15,7 +15,7 @@ cairn_library(sim
   SOURCES administrator.cc client.cc cluster.cc coverage.cc group_checks.cc leadership_trial.cc lossy_link.cc
     member_changes.cc nemesis.cc options.cc run.cc simulation.cc stores.cc transactions.cc users.cc users_run.cc
     watchers.cc
-  DEPS cairn_sim_checkers cairn_sim_invariants cairn_env_sim cairn_first_start cairn_etcd_wiring cairn_proto fmt::fmt)
+  DEPS cairn_sim_checkers cairn_sim_invariants cairn_env_sim cairn_first_start cairn_router cairn_proto fmt::fmt)
 
 # cairn_seeds(NAME FIRST MORE OPTION...): `./x test` runs the FIRST seeds, and `./x test --all` MORE after them.
 # Each simulator gets the same CPU time, about 4 and 35 seconds on a fast machine.

@@ -262,28 +262,20 @@ void Clients::Ask(Client& client, size_t number, absl::AnyInvocable<void()> then
     return;
   }
   const uint64_t serial = process->serial();
-  process->Post([this, number, process, serial, settle] {
-    const Operation& asked = history_.at(number);
-    const auto answer = [this, process, serial, settle, member = asked.member](Answer a) {
-      if (!process->alive()) return;
-      // The answer leaves when the turn has reached this point, if the process is still alive then.
-      world_.At(process->Moment(), [this, serial, settle, member, a = std::move(a)]() mutable {
-        const Process* now = cluster_.host(member).process();
-        if (now != nullptr && now->serial() == serial) settle(std::move(a));
+  cluster_.Post(
+      op.member, group_, [this, number, serial, settle](Process& loop, member::GroupMember* copy) {
+        const Operation& asked = history_.at(number);
+        const auto answer = [this, &loop, serial, settle, member = asked.member](Answer a) {
+          if (!loop.alive()) return;
+          // The answer leaves when the turn has reached this point, if the process is still alive then.
+          world_.At(loop.Moment(), [this, serial, settle, member, a = std::move(a)]() mutable {
+            const Process* now = cluster_.host(member).process();
+            if (now != nullptr && now->serial() == serial) settle(std::move(a));
+          });
+        };
+        if (copy == nullptr) return answer({Outcome::kFailed, "not open yet"});
+        AskMember(loop, *copy, asked, answer);
       });
-    };
-    member::GroupMember* member = cluster_.member(asked.member, group_);
-    if (member == nullptr) {
-      answer({Outcome::kFailed, "not open yet"});
-    } else if (member->lane() != env::kMainLoop && number % 4 != 0) {
-      // Most calls come straight to the lane, as from a connection loop.
-      member->env().executor.Post([this, number, process, member, answer] {
-        AskMember(*process, *member, history_.at(number), answer);
-      });
-    } else {
-      AskMember(*process, *member, asked, answer);
-    }
-  });
   const env::Time give_up = world_.now() + options_.request_timeout + milliseconds(200);
   Watch(client, request, op.member, serial, give_up, [settle](const char* why) {
     settle({Outcome::kUnknown, why});

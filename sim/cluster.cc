@@ -251,15 +251,19 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
     return node.loop_server != nullptr ? node.loop_server->ReadUntil() : env::Time::Never();
   };
   o.interpose = [this, i, &process](transport::Sender& to) {
-    return std::make_unique<LossyLink>(
-        process, to, link_faults_,
-        [this, i](GroupId group, const raft::Message& m) { checks(group).OnSent(i, m); });
+    return std::make_unique<LossyLink>(process, to, link_faults_,
+                                       [this, i, &process](GroupId group, const raft::Message& m) {
+                                         process.SetInspecting(true);
+                                         checks(group).OnSent(i, m);
+                                         process.SetInspecting(false);
+                                       });
   };
   o.adjust = [](const placement::StoreRecord&, member::GroupOptions& named) {
     named.replica.flush_entries = 16;  // they get few entries, and should need snapshots too
     named.replica.least_log_behind_bytes = 0;
     named.replica.least_cut_entries = std::min<uint64_t>(named.replica.least_cut_entries, 4);
   };
+  o.loops.count = options_.group_loops;
   if (extension_.adjust) extension_.adjust(i, o);
   return o;
 }
@@ -268,11 +272,11 @@ void Cluster::Open(size_t i, Process& process) {
   Node& node = *nodes_[i];
   process.OnDeath([this, i, &node] {
     node.first_start.reset();
+    if (node.process) node.process->StopLoops();
     for (GroupChecks* group : std::exchange(node.open, {})) {
       invariants_.OnClosed(group->member(i));
       group->OnClosed(i);
     }
-    if (node.process) node.process->EndLanes();
     node.loop_server = nullptr;
     node.attached.reset();
     node.member = nullptr;
@@ -351,12 +355,12 @@ void Cluster::OpenMember(size_t i, Process& process) {
   Node& node = *nodes_[i];
   env::sim::SimLoops loops(process);
   member::MemberOptions options = OptionsOf(i, process);
-  options.loops = {.source = &loops, .count = options_.group_loops};
+  options.loops.source = &loops;
   auto opened = member::Host::Open(process.env(), std::move(options));
   if (!opened.ok()) return Fail(i, process, opened.status());
   node.process = std::move(*opened);
   node.had_log = true;
-  node.process->AddObserver(&node);
+  for (member::HostView* view : node.process->views()) view->AddObserver(&node);
   if (extension_.attach) node.attached = extension_.attach(i, process, *node.process);
   if (!options_.with_users) return;
   if (Status s = ServeUsers(i, process); !s.ok()) Fail(i, process, s);
@@ -370,11 +374,13 @@ std::unique_ptr<http::Server> Cluster::NewClientPort(Process& process,
   http.server_budget_bytes = options_.client_memory_bytes;
   http.connection_budget_bytes =
       std::min(http.connection_budget_bytes, http.server_budget_bytes / 2);
-  if (options_.connection_loops == 0) return http::Server::Create(process.env(), http);
   Node& node = *nodes_[process.host().index()];
+  const std::span<member::HostView* const> lanes = node.process->views().subspan(1);
+  if (options_.connection_loops == 0 && lanes.empty())
+    return http::Server::Create(process.env(), http);
   env::sim::SimLoops source(process);
-  http::ConnectionLoops loops{&source, options_.connection_loops};
-  loops.lanes.assign(node.process->lanes().begin(), node.process->lanes().end());
+  http::ConnectionLoops loops{&source, std::max<size_t>(1, options_.connection_loops)};
+  for (const member::HostView* lane : lanes) loops.lanes.push_back(&lane->executor());
   std::unique_ptr<http::LoopServer> server = *http::LoopServer::Create(loops, http);
   node.loop_server = server.get();
   return server;
@@ -383,14 +389,14 @@ std::unique_ptr<http::Server> Cluster::NewClientPort(Process& process,
 Status Cluster::ServeUsers(size_t i, Process& process) {
   Node& node = *nodes_[i];
   node.http = NewClientPort(process, /*site_field=*/"");
-  etcd::EtcdFrontEndOptions options{
+  router::EtcdFrontEndOptions options{
       .self = node.id,
       .speaks = Speaks(i),
       .login = {.token_life = options_.token_life, .bcrypt_cost = auth::kLeastBcryptCost},
       .api = {}};
   options.api.limits.election_timeout = options_.election;
   options.api.limits.request_timeout = etcd::Limits::RequestTimeout(options_.election);
-  auto api = etcd::EtcdFrontEnd::Make(process.env(), *node.process, *node.http, options);
+  auto api = router::EtcdFrontEnd::Make(process.env(), *node.process, *node.http, options);
   if (!api.ok()) return api.status();
   node.api = *std::move(api);
   return node.http->Listen({Connection::ClientAddress(i)}).status();
@@ -438,7 +444,8 @@ bool Cluster::LoseAll(size_t i) {
 bool Cluster::Stopped(size_t i) {
   return std::ranges::any_of(nodes_[i]->open, [&](const GroupChecks* group) {
     member::GroupMember& copy = *group->member(i);
-    return !copy.replica().stopped().ok() && !process(i)->StatusOf(copy.id()).closing;
+    const member::HostView& own = process(i)->On(copy.env().executor.lane());
+    return !copy.replica().stopped().ok() && !own.StatusOf(copy.id()).closing;
   });
 }
 
@@ -474,6 +481,23 @@ member::GroupMember* Cluster::member(size_t i, GroupId group) const {
   return found == groups_.end() ? nullptr : found->second.member(i);
 }
 
+Process* Cluster::LoopOf(size_t i, GroupId group) {
+  Process* const main = host(i).process();
+  if (main == nullptr || process(i) == nullptr) return main;
+  const auto found = std::ranges::find(main->loops(), process(i)->LaneOf(group), &Process::lane);
+  return found != main->loops().end() ? *found : main;
+}
+
+bool Cluster::Post(size_t i, GroupId group, CopyTask task) {
+  Process* const loop = LoopOf(i, group);
+  if (loop == nullptr) return false;
+  loop->Post([this, i, group, loop, run = std::move(task)]() mutable {
+    member::GroupMember* const copy = member(i, group);
+    run(*loop, copy != nullptr && copy->env().executor.lane() == loop->lane() ? copy : nullptr);
+  });
+  return true;
+}
+
 GroupChecks& Cluster::ChecksOf(const placement::StoreRecord& store) {
   if (groups_.contains(store.group)) return checks(store.group);
   std::vector<NodeId> machines;
@@ -504,7 +528,8 @@ void Cluster::OnOpened(size_t i, member::GroupMember& group) {
 void Cluster::OnClosing(size_t i, member::GroupMember& group) {
   Node& node = *nodes_[i];
   GroupChecks& closing = checks(group.id());
-  const placement::StoreRecord* store = node.process->stores().Find(group.id());
+  const placement::StoreRecord* store =
+      node.process->On(group.env().executor.lane()).stores().Find(group.id());
   if (store != nullptr && !store->HasCopyOn(node.id)) closing.OnMovedAway(i);
   closing.CheckWritesEnded(i);
   closing.OnClosed(i);
@@ -521,11 +546,13 @@ void Cluster::MaybeReopen(size_t i) {
   const bool busy = status.applied_index < status.last_index || group->wants_snapshot() ||
                     group->store().stats().sealed_bytes > 0 || !group->whole();
   if ((reopening.busy && !busy) || reopening.after-- > 0) return;
-  host(i).process()->Post([this, i, id = reopening.group] {
+  Post(i, reopening.group, [this, i, id = reopening.group](Process& loop, member::GroupMember*) {
+    host(i).observed()->SetInspecting(true);
     // After a failed sync, only a restart finds out what the disk holds.
-    if (Stopped(i)) return;
-    checks(id).OnReopening(i);
-    process(i)->Reopen(id);
+    const bool stopped = Stopped(i);
+    if (!stopped) checks(id).OnReopening(i);
+    host(i).observed()->SetInspecting(false);
+    if (!stopped) static_cast<member::HostLoop&>(process(i)->On(loop.lane())).Reopen(id);
   });
   nodes_[i]->reopening.reset();
 }

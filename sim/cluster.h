@@ -2,6 +2,8 @@
 // their groups has GroupChecks attached.
 #pragma once
 
+#include <absl/functional/any_invocable.h>
+
 #include <functional>
 #include <map>
 #include <memory>
@@ -20,7 +22,7 @@
 #include "src/env/sim/world.h"
 #include "src/net/http/loops/loop_server.h"
 #include "src/program/server/first_start.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/router/etcd_front_end.h"
 
 namespace cairn::sim {
 
@@ -42,7 +44,7 @@ class Cluster {
   void SetExtension(Extension extension) { extension_ = std::move(extension); }
   // For `attach`: the member's port for etcd's clients, which does not listen yet. Keep it until the process dies.
   std::unique_ptr<http::Server> NewClientPort(env::sim::Process& process,
-                                              std::string_view site_field = etcd::kStoreField);
+                                              std::string_view site_field = router::kStoreField);
 
   // The number of machines, including those of members to be added and of removed members.
   size_t size() const { return nodes_.size(); }
@@ -71,6 +73,11 @@ class Cluster {
   // Null also while that group is closed.
   member::GroupMember* member(size_t i) { return nodes_[i]->member; }
   member::GroupMember* member(size_t i, GroupId group) const;
+  // The loop that this member has for the group. Null while the member is down.
+  env::sim::Process* LoopOf(size_t i, GroupId group = kFirstGroup);
+  // Runs `task` on that loop, unless the member is down. `copy` is null if the group is not open there.
+  using CopyTask = absl::AnyInvocable<void(env::sim::Process& loop, member::GroupMember* copy)>;
+  bool Post(size_t i, GroupId group, CopyTask task);
   // The group must have been open on some member, or have been named to ChecksOf.
   GroupChecks& checks(GroupId group) { return groups_.at(group); }
   GroupChecks& ChecksOf(const placement::StoreRecord& store);
@@ -141,9 +148,11 @@ class Cluster {
 
  private:
   struct Node final : member::GroupObserver {
-    void OnOpened(member::GroupMember& group) override { cluster->OnOpened(host->index(), group); }
-    void OnClosing(member::GroupMember& group) override {
-      cluster->OnClosing(host->index(), group);
+    void OnOpened(member::StoreCopy& group) override {
+      cluster->OnOpened(host->index(), member::GroupMember::Of(group));
+    }
+    void OnClosing(member::StoreCopy& group) override {
+      cluster->OnClosing(host->index(), member::GroupMember::Of(group));
     }
 
     Cluster* cluster = nullptr;
@@ -157,7 +166,7 @@ class Cluster {
     http::LoopServer* loop_server = nullptr;  // the port, if that has connection loops
     // What users call, in runs that have them.
     std::unique_ptr<http::Server> http;
-    std::unique_ptr<etcd::EtcdFrontEnd> api;
+    std::unique_ptr<router::EtcdFrontEnd> api;
     uint64_t life = 0;
     bool disk_trouble = false;
     // From this life on, it supports the next version.

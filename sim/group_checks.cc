@@ -9,6 +9,13 @@
 #include "src/replication/replica/batch.h"
 
 namespace cairn::sim {
+namespace {
+
+bool OnMainLoop(const member::GroupMember& copy) {
+  return copy.env().executor.lane() == env::kMainLoop;
+}
+
+}  // namespace
 
 GroupChecks::GroupChecks(Violations& violations, std::string store, std::vector<NodeId> machines,
                          const raft::ConfState& first)
@@ -33,6 +40,7 @@ void GroupChecks::OnOpened(size_t i, member::GroupMember& member, wal::Wal& wal)
   copy.life += 1;
   copy.syncs_needed = 0;
   copy.fresh = true;
+  copy.lost = member.lost_entries();
   if (!member.replica().status().pleading) return;
   promises_.Forget(i);
   copy.doubtful = true;
@@ -42,7 +50,8 @@ void GroupChecks::OnReopening(size_t i) {
   Copy& copy = copies_[i];
   if (copy.member == nullptr || !copy.member->replica().stopped().ok()) return;
   const LogIndex written = copy.wal->Recovered(copy.member->id()).log.last;
-  if (written <= copy.member->replica().status().stable_index) return;
+  // A group loop may just not have heard yet that the write is durable.
+  if (written <= copy.member->replica().status().stable_index || !OnMainLoop(*copy.member)) return;
   copy.syncs_needed = copy.wal->stats().syncs + 1;
 }
 
@@ -181,9 +190,11 @@ std::optional<LogIndex> GroupChecks::Mirror(Copy& copy, const raft::NodeStatus& 
 void GroupChecks::Observe(size_t i, env::sim::Process& process) {
   Copy& copy = copies_[i];
   if (copy.member == nullptr) return;
-  // Not through the group: on a lane, that would hurry what waits for the log and the transport.
-  copy.lost = copy.wal->Lost(copy.member->id());
-  copy.has_lost = (copy.has_lost && !copy.fresh) || !copy.lost.empty();
+  std::vector<raft::EntryId> lost = copy.wal->Lost(copy.member->id());
+  copy.has_lost = (copy.has_lost && !copy.fresh) || !lost.empty();
+  // A group loop learns of new damage later, and its frames pass later. So there only counts what was
+  // lost when the group opened.
+  if (OnMainLoop(*copy.member)) copy.lost = std::move(lost);
   raft::NodeStatus status = copy.member->replica().status();
   const uint64_t records = copy.wal->stats().records;
   // Records of other groups change nothing in a log that is all committed.

@@ -91,11 +91,13 @@ TrialOutcome TransferToUnreachable(env::sim::World& world, Cluster& cluster,
   world.network().Block(host, cluster.host(to));
   world.network().Block(cluster.host(to), host);
   const auto answer = std::make_shared<std::optional<Status>>();
-  host.process()->Post([&cluster, leader, id = cluster.id(to), answer] {
-    if (member::GroupMember* member = cluster.member(leader); member != nullptr) {
-      member->replica().TransferLeadership(id, [answer](const Status& s) { *answer = s; });
-    }
-  });
+  cluster.Post(leader, kFirstGroup,
+               [id = cluster.id(to), answer](env::Executor&, member::GroupMember* copy) {
+                 if (copy != nullptr) {
+                   copy->replica().TransferLeadership(id,
+                                                      [answer](const Status& s) { *answer = s; });
+                 }
+               });
   // The leader gives up after an election timeout. An answer that has arrived by now is a refusal.
   until(options.election / 10, [] { return false; });
   TrialOutcome outcome{Trial::kSuccessorIsCutOff, !answer->has_value(), {}};
@@ -179,12 +181,13 @@ TrialOutcome RemoveInVain(env::sim::World& world, Cluster& cluster, const RunOpt
   const auto answer = std::make_shared<std::optional<Status>>();
   env::sim::Process* process = cluster.host(leader).process();
   const env::Time deadline = process->Now() + options.request_timeout;
-  process->Post([&cluster, leader, command, deadline, answer] {
-    if (member::GroupMember* member = cluster.member(leader); member != nullptr) {
-      member->replica().ProposeConfChange(
-          command, deadline, [answer](const Result<std::string>& r) { *answer = r.status(); });
-    }
-  });
+  cluster.Post(
+      leader, kFirstGroup, [command, deadline, answer](env::Executor&, member::GroupMember* copy) {
+        if (copy != nullptr) {
+          copy->replica().ProposeConfChange(
+              command, deadline, [answer](const Result<std::string>& r) { *answer = r.status(); });
+        }
+      });
   const auto status = [&] {
     member::GroupMember* member = cluster.member(leader);
     return member == nullptr ? raft::NodeStatus() : member->replica().status();

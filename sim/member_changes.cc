@@ -106,12 +106,9 @@ bool MemberChanges::MayRemove(NodeId id, const std::vector<membership::Member>& 
 }
 
 void MemberChanges::Ask(size_t i, const std::string& command) {
-  Process* process = cluster_.host(i).process();
-  if (process == nullptr) return;
-  process->Post([this, i, process, command] {
-    member::GroupMember* member = cluster_.member(i);
+  cluster_.Post(i, kFirstGroup, [this, command](Process& loop, member::GroupMember* member) {
     if (member == nullptr) return;
-    member->replica().ProposeConfChange(command, process->Now() + options_.request_timeout,
+    member->replica().ProposeConfChange(command, loop.Now() + options_.request_timeout,
                                         [this](const Result<std::string>& outcome) {
                                           if (outcome.ok()) ++done_;
                                         });
@@ -119,15 +116,13 @@ void MemberChanges::Ask(size_t i, const std::string& command) {
 }
 
 void MemberChanges::Publish(size_t i) {
-  Process* process = cluster_.host(i).process();
-  process->Post([this, i, process] {
-    member::GroupMember* member = cluster_.member(i);
+  cluster_.Post(i, kFirstGroup, [this, i](Process& loop, member::GroupMember* member) {
     if (member == nullptr) return;
     etcdserverpb::Member attributes;
     attributes.set_id(cluster_.id(i).value);
     attributes.set_name("m" + std::to_string(i));
     member->replica().Propose(Command(command::Kind::kMemberAttributes, attributes),
-                              process->Now() + options_.request_timeout,
+                              loop.Now() + options_.request_timeout,
                               [](const Result<std::string>&) {});
   });
 }

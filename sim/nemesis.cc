@@ -157,7 +157,9 @@ bool Nemesis::Pause(Fault fault) {
   Process* process = cluster_.host(i).process();
   if (process == nullptr || process->paused()) return false;
   if (const auto& loops = process->loops(); loops.size() > 1 && random_.Chance(0.5)) {
-    loops[random_.Below(loops.size())]->StallFor(std::min(Length(), 2 * options_.election));
+    Process& loop = *loops[random_.Below(loops.size())];
+    const Duration time = std::min(Length(), 2 * options_.election);
+    if (!loop.stopped()) loop.StallFor(time);
     return true;
   }
   if (fault == Fault::kSuspend) {
@@ -216,15 +218,13 @@ bool Nemesis::Transfer(Fault fault) {
 
 bool Nemesis::TransferTo(size_t leader, NodeId to, Fault fault) {
   Process* process = cluster_.host(leader).process();
-  if (process == nullptr) return false;
-  process->Post([this, process, to, fault, i = leader] {
-    member::GroupMember* member = cluster_.member(i);
-    if (member == nullptr) return;
-    member->replica().TransferLeadership(to, [this, process, fault](const Status&) {
-      if (fault == Fault::kPlannedStop && on_) process->Crash(CrashKind::kProcess);
-    });
-  });
-  return true;
+  return cluster_.Post(
+      leader, kFirstGroup, [this, process, to, fault](Process&, member::GroupMember* member) {
+        if (member == nullptr) return;
+        member->replica().TransferLeadership(to, [this, process, fault](const Status&) {
+          if (fault == Fault::kPlannedStop && on_) process->Crash(CrashKind::kProcess);
+        });
+      });
 }
 
 bool Nemesis::Crash(Fault fault) {

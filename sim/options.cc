@@ -178,7 +178,7 @@ RunOptions DrawOptions(uint64_t seed, const Overrides& overrides) {
   if (overrides.members) o.members = *overrides.members;
   if (overrides.clients) o.clients = *overrides.clients;
   if (overrides.group_loops) o.group_loops = *overrides.group_loops;
-  if (o.group_loops > 1) o.connection_loops = seed % 3;
+  if (o.group_loops > 1) o.connection_loops = 1 + seed % 2;
   if (overrides.safety_phase) o.safety_phase = *overrides.safety_phase;
   if (overrides.no_faults || overrides.only) {
     for (bool& on : o.fault_on) on = false;

@@ -29,7 +29,7 @@ namespace {
 constexpr int64_t kLongestTtl = 6;
 
 // Pending work may have to time out first: a connection, a request, a few elections.
-Duration PatienceOfKeys(const RunOptions& options) {
+Duration TimeoutOfKeys(const RunOptions& options) {
   return options.world.network.connect_timeout + options.request_timeout + options.election * 20 +
          seconds(10);
 }
@@ -39,7 +39,7 @@ class KeysRun final : public Simulation {
  public:
   explicit KeysRun(const RunOptions& options)
       : Simulation(options,
-                   {.patience = PatienceOfKeys(options), .seed_order = SeedOrder::kNemesisLast}) {}
+                   {.patience = TimeoutOfKeys(options), .seed_order = SeedOrder::kNemesisLast}) {}
 
  private:
   void Summarize(RunResult& result) override {

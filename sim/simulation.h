@@ -126,7 +126,7 @@ class Simulation {
 inline double Seconds(env::Duration time) { return static_cast<double>(time.count()) / 1e9; }
 
 // Rules::patience of most workloads.
-inline env::Duration UsualPatience(const RunOptions& options) {
+inline env::Duration UsualTimeout(const RunOptions& options) {
   return 40 * options.election + env::seconds(40);
 }
 

@@ -81,13 +81,13 @@ member::Where Stores::Anywhere() {
 
 void Stores::Ask(Request request) {
   const size_t i = cluster_.AnyMember(random_);
-  env::sim::Process* process = cluster_.host(i).process();
+  env::sim::Process* process = cluster_.LoopOf(i);
   if (process == nullptr) return;
-  const env::Duration patience = 4 * options_.election;
-  asking_until_ = world_.now() + patience;
-  process->Post([this, i, process, patience, request = std::move(request)] {
-    if (cluster_.process(i) == nullptr) return;
-    request(cluster_.process(i)->admin(), process->Now() + patience, [this, process](const auto&) {
+  const env::Duration timeout = 4 * options_.election;
+  asking_until_ = world_.now() + timeout;
+  process->Post([this, i, process, timeout, request = std::move(request)] {
+    if (cluster_.process(i) == nullptr || cluster_.process(i)->lane() != process->lane()) return;
+    request(cluster_.process(i)->admin(), process->Now() + timeout, [this, process](const auto&) {
       world_.At(process->Moment(), [this] {
         asking_until_ = {};
         FollowMap();

@@ -11,7 +11,7 @@
 namespace cairn::sim {
 namespace {
 
-env::Duration PatienceOfUsers(const RunOptions& options) {
+env::Duration TimeoutOfUsers(const RunOptions& options) {
   return options.world.network.connect_timeout + 2 * options.request_timeout +
          options.election * 20 + env::seconds(10);
 }
@@ -20,7 +20,7 @@ class UsersRun final : public Simulation {
  public:
   explicit UsersRun(const RunOptions& options)
       : Simulation(options,
-                   {.patience = PatienceOfUsers(options), .seed_order = SeedOrder::kNemesisLast}) {}
+                   {.patience = TimeoutOfUsers(options), .seed_order = SeedOrder::kNemesisLast}) {}
 
  private:
   void SetUp() override {

@@ -20,7 +20,7 @@ class Watchers::Stream final : public mvcc::WatchReceiver,
         client_(client),
         member_(member),
         process_(process),
-        serial_(process.serial()) {}
+        serial_(process.host().process()->serial()) {}
 
   // ---- On the member's loop ----
   void Open(mvcc::WatchHub& hub) {
@@ -206,15 +206,15 @@ void Watchers::Again(Client& client, Duration after) {
 
 void Watchers::Connect(Client& client) {
   const size_t member = cluster_.AnyMember(random_);
-  Process* process = cluster_.host(member).process();
+  Process* process = cluster_.LoopOf(member);
   if (process == nullptr) return Again(client, milliseconds(20));
   client.stream = std::make_shared<Stream>(*this, client, member, *process);
-  process->Post([this, member, stream = client.stream] {
-    member::GroupMember* there = cluster_.member(member);
-    if (!stream->alive()) return;
-    if (there == nullptr || !there->replica().health().ok()) return stream->Refuse();
-    stream->Open(there->watch_hub());
-  });
+  cluster_.Post(member, kFirstGroup,
+                [stream = client.stream](Process&, member::GroupMember* there) {
+                  if (!stream->alive()) return;
+                  if (there == nullptr || !there->replica().health().ok()) return stream->Refuse();
+                  stream->Open(there->watch_hub());
+                });
   Look(client);
 }
 
@@ -230,7 +230,7 @@ void Watchers::Look(Client& client) {
     }
     // The stream closes on its loop, and the client hears nothing more from it.
     if (client.stream->alive()) {
-      cluster_.host(client.stream->member()).process()->Post([s = client.stream] { s->Close(); });
+      cluster_.LoopOf(client.stream->member())->Post([s = client.stream] { s->Close(); });
     }
     client.stream = nullptr;
     Again(client, milliseconds(random_.Below(100)));

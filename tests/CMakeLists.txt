@@ -13,7 +13,7 @@ if(MOLD)
 endif()
 
 foreach(name data_port_table layering system_use file_length docs_lines docs_links library_page mutations_page profile
-    lives raft_rules release)
+    lives old_forms raft_rules release)
   add_test(NAME ${name}_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(${name}_test PROPERTIES TIMEOUT 60 LABELS tree)
 endforeach()

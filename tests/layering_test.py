@@ -17,10 +17,10 @@ LAYERS = {
     "src/cluster": "background membership < version monitor < placement trust < apply archive leader witness "
                    "< member < datadir",
     "src/objects": ". < cipher < disk ledger < chain catalog < client manager < backup check remote < node",
-    "src/services": "common < etcd s3 zookeeper < jobs mount pki primary sharding volumes < account < backup signon",
-    "src/services/backup": "repository < import transfer < wiring",
-    "src/services/etcd": "bolt state < backup < api restore < client config json < members "
-                         "< migration stores users < . < wiring",
+    "src/services": "frontend < console objects < etcd s3 zookeeper < members users < router stores "
+                    "< jobs mount pki primary sharding volumes < account setup < backup signon < s3_import",
+    "src/services/backup": "repository < transfer < wiring",
+    "src/services/etcd": "bolt state < backup < api restore < config json < migration < . < wiring",
     "src/services/jobs": "spec < core < programs records < local planner sandbox worker < api < wiring",
     "src/services/mount": "tree < wire < client machine < cleaner fuse gateway < wiring",
     "src/services/primary": ". < pair < wiring",
@@ -28,18 +28,24 @@ LAYERS = {
     "src/services/sharding": "state < order < gateway < reshard < recovery wiring",
     "src/services/volumes": "format < session state < api sqlite < wiring",
     "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",
-    "src/program": "config declare < offline logging < admin standby < server < witness < cli",
+    "src/program": "config declare data_node < offline logging < console legacy < admin standby < server < witness "
+                   "< cli",
 }
 RANKS = {folder: {part: rank for rank, layer in enumerate(layers.split("<")) for part in layer.split()}
          for folder, layers in LAYERS.items()}
+# Code for old releases is in one folder, but each part of it has the layer of the code that it extends.
+LEGACY = {"src/legacy/store/": "src/store/mvcc/", "src/legacy/start/": "src/program/legacy/"}
 # Include paths of released programs, which cmake/released_paths.cmake keeps working.
-RELEASED_PATHS = ("src/replica/", "src/snapshot/", "src/transport/", "src/wal/")
+RELEASED_PATHS = ("src/replica/", "src/services/common/", "src/snapshot/", "src/transport/", "src/wal/")
 # Services and the object store see their member through host_view.h.
 SERVICES = ("src/services/", "src/objects/", "examples/queue_service/")
-WHOLE_HOST = ("src/cluster/member/host.h", "src/cluster/member/data_copies.h")
+WHOLE_HOST = tuple(f"src/cluster/member/{name}.h" for name in
+                   ("all_groups", "group_member", "host", "host_context", "host_io", "host_loop"))
 
 
 def parts(path):
+    for folder, layer in LEGACY.items():
+        path = path.replace(folder, layer)
     return [*path.split("/")[:-1], "."]
 
 
@@ -75,6 +81,7 @@ BAD = [("src/base/x.h", "src/env/env.h"), ("src/raft/x.h", "src/env/time.h"), ("
        ("src/replication/wal/x.cc", "src/replication/replica/replica.h"), ("src/net/x.cc", "src/net/tls/context.h"),
        ("src/services/zookeeper/wiring/x.cc", "src/services/etcd/state/machine.h"),
        ("src/library/node/x.cc", "src/library/mailbox.h"), ("src/cluster/member/x.cc", "src/wal/wal.h"),
+       ("src/legacy/store/x.cc", "src/legacy/start/old_stores.h"),
        ("src/env/x.cc", "sim/world.h"), ("src/env/x.cc", "../base/types.h"),
        ("src/services/s3/wiring/x.cc", "src/cluster/member/host.h")]
 GOOD = [("src/library/x.cc", "src/library/node/node.h"), ("src/store/mvcc/x.cc", "src/store/mvcc/files/flush.h"),

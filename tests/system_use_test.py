@@ -12,10 +12,10 @@ from sources import check_all, includes_of, is_test
 
 # Only the code that starts a process or a node chooses an implementation of src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
-IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common/client/",
-                        "src/services/etcd/migration/", "src/services/etcd/stores/", "src/services/etcd/users/",
-                        "src/services/jobs/local/", "src/services/pki/installation.", "src/services/pki/member_calls.",
-                        "src/services/pki/checks.",
+IMPLEMENTATION_USERS = ("src/program/cli/", "src/program/data_node/", "src/library/", "src/services/frontend/client/",
+                        "src/services/etcd/migration/", "src/services/stores/", "src/services/users/",
+                        "src/services/jobs/local/", "src/services/setup/installation.",
+                        "src/services/setup/member_calls.", "src/services/setup/checks.",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
                         "src/services/mount/fuse/", "src/services/volumes/sqlite/",
                         "src/services/volumes/wiring/local_database.cc",
@@ -80,13 +80,13 @@ SYSTEM_ALLOWED = {
     "src/program/standby/site_job.h": ({"mutex"}, "a standby applies backups on a thread, off the member's loops"),
     "src/program/standby/site_member.cc": ({"future"}, "that thread waits for the main loop"),
     "src/services/backup/repository/pool.h": ({"mutex"}, "a backup blocks on a few threads, off the member's loops"),
-    "src/services/backup/import/pass.cc": ({"future", "mutex"}, "see pool.h"),
+    "src/services/s3_import/pass.cc": ({"future", "mutex"}, "see pool.h"),
     "src/services/backup/transfer/block_saver.h": ({"future"}, "see pool.h"),
     "src/services/backup/transfer/cluster.cc": ({"thread"}, "see pool.h"),
     "src/services/backup/transfer/cluster.h": ({"mutex"}, "see pool.h"),
     "src/services/backup/transfer/refill.cc": ({"future"}, "see pool.h"),
     "src/services/backup/wiring/own_cluster.cc": ({"future"}, "see pool.h"),
-    "src/services/common/process_stats.cc":
+    "src/services/frontend/process_stats.cc":
         ({"dirent.h", "fstream", "sys/resource.h", "unistd.h"},
          "what the process uses, for metrics; no decision depends on it"),
     "src/services/s3/link/append_command.cc": ({"poll.h", "unistd.h"}, "reads the command's stdin"),
@@ -94,8 +94,8 @@ SYSTEM_ALLOWED = {
         ({"filesystem", "sys/mman.h", "unistd.h"}, "looks at the real system, and hands bwrap a file in memory"),
     "src/services/jobs/sandbox/sandbox.cc": ({"sys/resource.h", "unistd.h"}, "names rlimits, and reads bwrap's error"),
     "src/services/jobs/wiring/worker_command.cc": ({"csignal"}, "the process itself: names of signals"),
-    "src/services/pki/installation.cc": ({"csignal"}, "names of signals"),
-    "src/services/s3/wiring/data_node_command.cc": ({"csignal"}, "the process itself: names of signals"),
+    "src/services/setup/installation.cc": ({"csignal"}, "names of signals"),
+    "src/program/data_node/data_node_command.cc": ({"csignal"}, "the process itself: names of signals"),
     "src/services/jobs/local/run_job.cc":
         ({"poll.h", "signal.h", "sys/signalfd.h"}, "the signals of the command's own process"),
     "src/services/jobs/local/local_files.cc":
@@ -118,9 +118,9 @@ SYSTEM_ALLOWED = {
     "src/services/volumes/wiring/local_database.cc":
         ({"csignal", "cstdio", "fcntl.h", "linux/limits.h", "linux/posix_acl.h", "sys/stat.h", "sys/xattr.h",
           "unistd.h"}, "the user's own database, its owner and its permissions"),
-    "src/store/mvcc/tables/commons.h": ({"mutex"}, "the loop and several workers use the tables"),
-    "src/store/mvcc/tables/folder.h": ({"mutex"}, "see commons.h"),
-    "src/store/mvcc/tables/merges.h": ({"mutex"}, "see commons.h"),
+    "src/store/mvcc/tables/table_cache.h": ({"mutex"}, "the loop and several workers use the tables"),
+    "src/store/mvcc/tables/folder.h": ({"mutex"}, "see table_cache.h"),
+    "src/store/mvcc/tables/merges.h": ({"mutex"}, "see table_cache.h"),
 }
 
 CXX_HEADERS = {

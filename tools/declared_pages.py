@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Writes the parts of the manual that follow from declarations in the source: the layouts of records, the JSON
-gateway's paths, and the map of zoo.cfg. With --check it writes nothing, and fails if one of them is outdated."""
+"""Writes the parts of the manual that follow from declarations in the source: the layouts of records, the calls for
+operators, the JSON gateway's paths, and the map of zoo.cfg. With --check it writes nothing, and fails if one of them is
+outdated."""
 
 import argparse
 import pathlib
@@ -8,19 +9,35 @@ import re
 import sys
 
 import layouts_page
-from cpp_declarations import ROOT, pairs
+from cpp_declarations import ROOT, code_of, pairs
 
 GATEWAY = ROOT / "src/services/etcd/json/json_gateway.cc"
 ZOO_CFG = ROOT / "src/services/zookeeper/config/zoo_cfg.cc"
+CALL = re.compile(r'constexpr Call<([\w:<>]+), ([\w:<>]+)> \w+\{ ?"/cairnpb\.([\w/]+)", Permission::k(\w+), (\w+)')
+AUDIT = {"OnlyReads": "read", "AlwaysChanges": "change"}
 
 
 def with_table(text: str, head: str, rows: list[str]) -> str:
     """Replaces the rows of the table that has this first line."""
-    table = "".join(f"{line}\n" for line in (head, "|---|---|", *rows))
+    table = "".join(f"{line}\n" for line in (head, "|---" * (head.count("|") - 1) + "|", *rows))
     text, count = re.subn(rf"(?m)^{re.escape(head)}\n(\|.*\n)*", lambda _: table, text)
     if count != 1 or not rows:
         sys.exit(f"the manual or the source has lost the table {head}")
     return text
+
+
+def type_in_words(name: str) -> str:
+    words = {"Empty": "nothing", "std::string": "bytes", "uint64_t": "a varint"}
+    return words.get(name) or re.sub(r"std::vector<(.*)>", r"list of \1", name).replace("::", ".")
+
+
+def call_rows() -> list[str]:
+    """One for each frontend::Call."""
+    found = [call for header in (ROOT / "src").rglob("*.h") if "/cairnpb." in header.read_text(encoding="utf-8")
+             for call in CALL.findall(code_of(header).replace("frontend::", ""))]
+    return [f"| {level.lower()} | `{path}` | {type_in_words(request)} | {type_in_words(answer)} | "
+            f"{AUDIT.get(audit, 'own rule')} |"
+            for request, answer, path, level, audit in sorted(found, key=lambda call: call[2])]
 
 
 def pages() -> dict[pathlib.Path, str]:
@@ -28,6 +45,9 @@ def pages() -> dict[pathlib.Path, str]:
     paths = [f"| `/v3{path}` | `{method}` |" for method, path in pairs(GATEWAY, "kPaths")]
     made = {ROOT / "docs/reference/formats/layouts.md": layouts_page.page(),
             keys: with_table(keys.read_text(encoding="utf-8"), "| path | gRPC method |", paths)}
+    rights = ROOT / "docs/reference/rights.md"
+    made[rights] = with_table(rights.read_text(encoding="utf-8"), "| level | call | request | answer | audit log |",
+                              call_rows())
     flags = [f"| `{key}` | `--{flag}` |" for key, flag in pairs(ZOO_CFG, "kZooCfgFlags")]
     losses = [f"| `{key}` | {why} |" for key, why in pairs(ZOO_CFG, "kZooCfgLosses")]
     text = with_table(zookeeper.read_text(encoding="utf-8"), "| key in `zoo.cfg` | flag with the same meaning |", flags)

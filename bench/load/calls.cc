@@ -16,7 +16,7 @@ constexpr env::Duration kTick = env::milliseconds(10);
 constexpr env::Duration kGrain = env::microseconds(50);
 // How long calls in flight may take after the load has ended.
 constexpr env::Duration kLastAnswers = env::seconds(5);
-constexpr env::Duration kSetUpPatience = env::seconds(30);
+constexpr env::Duration kSetUpTimeout = env::seconds(30);
 // The maximum number of puts (etcd accepts 128) and bytes in a transaction of the preload.
 constexpr uint64_t kBatchKeys = 64;
 constexpr uint64_t kBatchBytes = 256 << 10;
@@ -388,7 +388,7 @@ void Calls::Tick() {
     }
   }
   if (options_.progress && phase_ == Phase::kLoad) ShowProgress(now);
-  if (phase_ < Phase::kLoad && steps_left_ > 0 && now - last_step_ > kSetUpPatience) {
+  if (phase_ < Phase::kLoad && steps_left_ > 0 && now - last_step_ > kSetUpTimeout) {
     Fail(Status(StatusCode::kUnavailable,
                 "nothing was answered for 30 s: " + meter_.outcome().first_error));
     return;

@@ -10,7 +10,7 @@ namespace {
 
 constexpr env::Duration kTimeout = env::seconds(10);
 constexpr env::Duration kTryAgainAfter = env::milliseconds(50);
-constexpr env::Duration kLoginPatience = env::seconds(30);
+constexpr env::Duration kLoginTimeout = env::seconds(30);
 
 // Whether a later attempt may succeed: the member may have no leader, or too many logins.
 bool IsPassing(const Status& status) {
@@ -66,7 +66,7 @@ void Login::Try() {
 
 void Login::OnReply(uint64_t, const Status& status, std::string_view message) {
   const env::Time now = env_.executor.Now();
-  if (IsPassing(status) && now - since_ < kLoginPatience) {
+  if (IsPassing(status) && now - since_ < kLoginTimeout) {
     env_.executor.Schedule(now + kTryAgainAfter, lifetime_.Guard([this] { Try(); }));
     return;
   }

@@ -159,7 +159,8 @@ class Run {
  private:
   void Open() {
     const size_t cache = shape_.cache_kib << 10;
-    const mvcc::tables::Options tables{.commons = mvcc::tables::NewCommons(cache, 512, 1 << 30)};
+    const mvcc::tables::Options tables{.table_cache =
+                                           mvcc::tables::NewTableCache(cache, 512, 1 << 30)};
     store_ =
         mvcc::Store::Open(env_.executor, mvcc::tables::Open(env_.files, folder_, tables).value(),
                           {.key_table_bytes = cache, .value_cache_bytes = cache})

@@ -8,6 +8,7 @@
 #include "src/base/quoted.h"
 #include "src/cluster/apply/common_commands.h"
 #include "src/cluster/apply/records.h"
+#include "src/cluster/member/member_options.h"
 #include "src/cluster/member/service_store.h"
 
 namespace cairn::queue {
@@ -133,6 +134,7 @@ void AddStoreKind(member::HostOptions& options) {
     return std::unique_ptr<apply::KindApplier>(std::make_unique<Machine>(parts));
   };
   kind.adjust = member::KeepShortHistory;
+  kind.single = true;
 }
 
 std::string CommandOf(const Request& request) {

@@ -11,14 +11,13 @@
 #include <vector>
 
 #include "src/base/fields.h"
-#include "src/services/common/service.h"
+#include "src/services/frontend/call.h"
+#include "src/services/frontend/service.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::queue {
 
 inline constexpr const char* kStoreName = "queues";  // also its kind
-// It takes a Request. Its answer is a Status, which is Ok or a certain refusal, and then the reply.
-inline constexpr const char* kCall = "/cairnpb.Queues/Call";
 
 // Members check these limits when they apply a command. To change them, add a format version.
 inline constexpr int64_t kMostQueues = 100;
@@ -34,6 +33,15 @@ struct Request {
   std::string message = {};
 };
 void Fields(auto& io, Is<Request> auto& v) { io(v.verb, v.name, v.message); }
+
+struct Answer {
+  Status refusal = {};  // certain, unlike an error of the call
+  std::string reply = {};
+};
+void Fields(auto& io, Is<Answer> auto& v) { io(v.refusal, v.reply); }
+
+inline constexpr frontend::Call<Request, Answer> kCall{
+    "/cairnpb.Queues/Call", frontend::Permission::kRoot, frontend::AlwaysChanges};
 
 struct Queue {
   std::string name;

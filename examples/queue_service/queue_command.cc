@@ -1,7 +1,7 @@
 // `cairn queue`. Its help and completion follow from QueueCommand.
 #include "examples/queue_service/queue.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/client/output.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/client/output.h"
 
 namespace cairn::queue {
 namespace {
@@ -9,19 +9,15 @@ namespace {
 constexpr int kOutcomeUnknown = 3;
 
 // Turns the answer to kCall into its reply, or its refusal.
-Result<std::string> Unpack(const Result<std::string>& answer) {
-  if (!answer.ok()) return answer;
-  Status refusal;
-  std::string reply;
-  if (!codec::Decode(*answer, refusal, reply))
-    return Status::OutcomeUnknown(StatusCode::kInternal, "the member's answer is malformed");
-  if (!refusal.ok()) return refusal;
-  return reply;
+Result<std::string> Unpack(const Result<Answer>& answer) {
+  if (!answer.ok()) return answer.status();
+  if (!answer->refusal.ok()) return answer->refusal;
+  return answer->reply;
 }
 
 // A read may run twice, so it tries all members.
 Result<std::vector<Queue>> AskForQueues(frontend::RootClient& cluster) {
-  const Result<std::string> reply = Unpack(cluster.Ask(kCall, codec::Encode(Request())));
+  const Result<std::string> reply = Unpack(cluster.Ask(kCall));
   if (!reply.ok()) return reply.status();
   std::vector<Queue> queues;
   if (codec::Decode(*reply, queues)) return queues;
@@ -54,9 +50,9 @@ Result<int> Change(const frontend::Invocation& call) {
   const auto cluster = call.connect();
   const Status reached = cluster.ok() ? AskForQueues(**cluster).status() : cluster.status();
   if (!reached.ok()) return client::Finish(reached);
-  const Result<std::string> answer = (*cluster)->Tell(kCall, codec::Encode(request));
+  const Result<Answer> answer = (*cluster)->Tell(kCall, request);
   const Result<std::string> reply = Unpack(answer);
-  if (!answer.ok() || reply.status().outcome_unknown()) {
+  if (!answer.ok()) {
     return frontend::Complain(reply.status().message() + "; the change may still be made",
                               kOutcomeUnknown);
   }

@@ -1,5 +1,5 @@
 // The target client_file: the YAML that commands and link files read.
-#include "src/services/common/config/client_file.h"
+#include "src/services/frontend/config/client_file.h"
 
 #include "fuzz/machine.h"
 #include "fuzz/target.h"

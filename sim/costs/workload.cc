@@ -28,12 +28,12 @@ size_t ValueBytes(const RunOptions& options) { return options.seed % 2 == 0 ? 20
 class CostsRun final : public Simulation {
  public:
   explicit CostsRun(const RunOptions& options)
-      : Simulation(options, {.patience = UsualPatience(options),
+      : Simulation(options, {.patience = UsualTimeout(options),
                              .look_every = env::milliseconds(20),
                              .counted = {"bytes in the dearest search", "bytes after rest"}}) {
     cluster_.SetExtension({.adjust = [](size_t, member::MemberOptions& member) {
       mvcc::tables::Options tables = mvcc::tables::SmallOptions(kFileBytes);
-      tables.commons = mvcc::tables::NewCommons(0, 8);  // cached blocks would hide reads
+      tables.table_cache = mvcc::tables::NewTableCache(0, 8);  // cached blocks would hide reads
       member.files.open = [tables](env::FileSystem& files, const std::string& folder) {
         return mvcc::tables::Open(files, folder, tables);
       };
@@ -69,12 +69,12 @@ class CostsRun final : public Simulation {
     if (outcome_ != nullptr && !outcome_->has_value() && world_.now() < deadline_) return false;
     if (outcome_ != nullptr) return std::exchange(outcome_, nullptr)->value_or(false);
     const std::optional<size_t> leader = cluster_.Leader();
-    if (!leader || cluster_.host(*leader).process() == nullptr) return false;
+    if (!leader || cluster_.process(*leader) == nullptr) return false;
     std::string bytes;
     command::Encode(kind, request.SerializeAsString(), &bytes);
     outcome_ = std::make_shared<std::optional<bool>>();
     deadline_ = world_.now() + 4 * options_.election;
-    cluster_.host(*leader).process()->Post([this, i = *leader, bytes, outcome = outcome_] {
+    cluster_.process(*leader)->executor().Post([this, i = *leader, bytes, outcome = outcome_] {
       member::GroupMember* copy = cluster_.member(i);
       if (copy == nullptr) return;
       copy->replica().Propose(bytes, copy->env().executor.Now() + 4 * options_.election,
@@ -111,7 +111,7 @@ class CostsRun final : public Simulation {
   bool CheckReads() {
     for (size_t i = 0; i < options_.members; ++i) {
       const auto checked = std::make_shared<bool>();
-      cluster_.host(i).process()->Post([this, i, checked] {
+      cluster_.process(i)->executor().Post([this, i, checked] {
         CheckRead(i, "the head of the queue", {.keys = {"q/", "q0"}, .limit = 1});
         CheckRead(i, "a count of the queue", {.keys = {"q/", "q0"}, .count_only = true});
         CheckRead(i, "a list before the queue", {.keys = {"p0", "q"}});

@@ -3,4 +3,5 @@ cairn_library(sim_disks
   DEPS cairn_sim_objects)
 cairn_plug_in(cairn-sim cairn_sim_disks)
 
-cairn_seeds(disks 5 50 --disks)
+cairn_seeds(disks 4 45 --disks)
+cairn_seeds(disks_lanes 1 5 --disks --group-loops 4)

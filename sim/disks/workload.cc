@@ -13,7 +13,6 @@
 #include "sim/disks/machines.h"
 #include "sim/objects/store_run.h"
 #include "src/base/wire.h"
-#include "src/env/sim/loops.h"
 #include "src/objects/check/checks.h"
 #include "src/objects/ledger/placement.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
@@ -82,32 +81,34 @@ class DisksRun final : public bucket::StoreRun {
 
   std::shared_ptr<void> Serve(size_t i, env::sim::Process& process, member::Host& host) {
     if (!process.alive()) return nullptr;
-    env::sim::SimLoops loops(process);
-    s3::HostedGatewayOptions options{.node = NodeOptionsOf(i), .listen = {bucket::GatewayOf(i)}};
-    options.node.zone = ZoneOf(i);
+    objects::NodeOptions node = NodeOptionsOf(i);
+    node.zone = ZoneOf(i);
     if (settings_.one_machine) {
-      options.node.disks.clear();
+      node.disks.clear();
       for (size_t n = 0; i == 0 && n <= options_.members; ++n) {
-        options.node.disks.push_back("/disk" + std::to_string(n));
+        node.disks.push_back("/disk" + std::to_string(n));
       }
     }
-    options.node.manager.scrub_interval = env::seconds(3);
-    options.node.manager.failing_faults = 3;
+    node.manager.scrub_interval = env::seconds(3);
+    node.manager.failing_faults = 3;
+    s3::HostedGatewayOptions options;
     options.gateway.pin_after = settings_.store.trash_time / 2;
     std::shared_ptr<s3::HostedGateway> gateway =
-        *s3::HostedGateway::Make(loops, host, std::move(options));
-    process.Post([this, &process, weak = std::weak_ptr(gateway)] { Check(process, weak, {}); });
+        NewGateway(i, process, host, std::move(node), options);
+    gateway->node().Start();
+    env::Executor& loop = gateway->node().host().executor();
+    loop.Post([this, &loop, weak = std::weak_ptr(gateway)] { Check(loop, weak, {}); });
     return gateway;
   }
 
   // Each member runs one `cairn objects check --delete-orphans` after another.
-  void Check(env::sim::Process& process, const std::weak_ptr<s3::HostedGateway>& gateway,
+  void Check(env::Executor& loop, const std::weak_ptr<s3::HostedGateway>& gateway,
              diskspb::CheckRequest request) {
     if (gateway.expired()) return;
     request.set_begins(request.id() == 0);
     if (request.begins()) {
-      request.set_id(process.random().Next() | 1);
-      request.set_quick(process.random().Chance(0.5));
+      request.set_id(loop.random().Next() | 1);
+      request.set_quick(loop.random().Chance(0.5));
       request.set_delete_orphans(true);
     }
     objects::Checks* checks = gateway.lock()->node().checks();
@@ -115,10 +116,10 @@ class DisksRun final : public bucket::StoreRun {
         checks != nullptr ? checks->Poll(request) : Status(StatusCode::kAborted, "");
     if (report.ok()) CheckFindings(*report);
     const bool ended = !report.ok() || report->ended();
-    process.Schedule(process.Now() + (ended ? env::seconds(7) : env::milliseconds(300)),
-                     [this, &process, gateway, next = ended ? diskspb::CheckRequest() : request] {
-                       Check(process, gateway, next);
-                     });
+    loop.Schedule(loop.Now() + (ended ? env::seconds(7) : env::milliseconds(300)),
+                  [this, &loop, gateway, next = ended ? diskspb::CheckRequest() : request] {
+                    Check(loop, gateway, next);
+                  });
   }
 
   void CheckFindings(const diskspb::CheckReport& report) {

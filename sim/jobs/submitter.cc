@@ -147,7 +147,7 @@ void Submitter::Collect(std::vector<std::string> names) {
   names.pop_back();
   const auto take = [this, name, names](const s3::ClientAnswer& answer) {
     if (answer.status != 200) return false;
-    const std::string md5 = s3::Hex(s3::Hash(s3::Algorithm::kMd5, answer.body).view());
+    const std::string md5 = Hex(s3::Hash(s3::Algorithm::kMd5, answer.body).view());
     if (answer.Header("etag") != Quoted(md5)) {
       shared_.violations.Report("output", "the ETag is not the MD5: " + Describe());
     }

@@ -138,7 +138,7 @@ WorkerProcess::WorkerProcess(env::sim::Process& process, Shared& shared,
                           .make_programs = std::bind_front(&WorkerProcess::MakePrograms, this),
                           .remove_tree = remove,
                           .buffers = shared.buffers,
-                          .patience = env::seconds(1)});
+                          .timeout = env::seconds(1)});
   if (!made.ok() || !address.ok()) {
     process.Crash(env::sim::CrashKind::kProcess);
     return;

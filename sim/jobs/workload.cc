@@ -8,7 +8,6 @@
 
 #include "sim/jobs/workers.h"
 #include "sim/objects/store_run.h"
-#include "src/env/sim/loops.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/records.h"
 #include "src/services/jobs/api/api.h"
@@ -80,14 +79,14 @@ class JobsRun final : public bucket::StoreRun {
 
   std::shared_ptr<void> Serve(size_t i, env::sim::Process& process, member::Host& host) {
     if (!process.alive()) return nullptr;
-    env::sim::SimLoops loops(process);
-    s3::HostedGatewayOptions options{.node = NodeOptionsOf(i), .listen = {bucket::GatewayOf(i)}};
+    s3::HostedGatewayOptions options;
     options.gateway.pin_after = settings_.store.trash_time / 2;
     // However many faults there are, a job must succeed once they have ended.
     options.gateway.own_paths = {jobs::ApiPath({.max_machine_failures = 100'000})};
     auto served = std::make_shared<Served>();
-    served->gateway = *s3::HostedGateway::Make(loops, host, std::move(options));
-    served->planner.emplace(process, host, cluster_.id(i),
+    served->gateway = NewGateway(i, process, host, NodeOptionsOf(i), options);
+    served->gateway->node().Start();
+    served->planner.emplace(served->gateway->node().host(),
                             jobs::PlannerOptions{.hold = options_.election * 3 / 4,
                                                  .grace = options_.election,
                                                  .silent_after = settings_.silent_after,

@@ -10,6 +10,7 @@
 #include "sim/mount/computer.h"
 #include "src/env/sim/loops.h"
 #include "src/objects/ledger/placement.h"
+#include "src/objects/node/store_kind.h"
 #include "src/services/mount/cleaner/fsck.h"
 #include "src/services/mount/cleaner/tenancy.h"
 #include "src/services/mount/wiring/hosted_mounts.h"
@@ -82,10 +83,11 @@ class MountRun final : public bucket::StoreRun {
     objects::NodeOptions node = NodeOptionsOf(i);
     node.writes = true;
     auto parts = std::make_shared<MemberParts>();
-    parts->node = *objects::Node::Make(loops, host, node);
-    parts->mounts = *mount::HostedMounts::Make(process, host, *parts->node,
-                                               {.self = cluster_.id(i),
-                                                .listen = {MountPortOf(i)},
+    member::HostView& files = host.OfKind(objects::kStoreName);
+    env::LoopsAt beside_files(loops, files.env());
+    parts->node = *objects::Node::Make(beside_files, files, node);
+    parts->mounts = *mount::HostedMounts::Make(host, *parts->node,
+                                               {.listen = {MountPortOf(i)},
                                                 .urls = "http://" + MountPortOf(i).text,
                                                 .gateway = settings_.gateway,
                                                 .cleaner = settings_.cleaner});
@@ -169,19 +171,19 @@ class MountRun final : public bucket::StoreRun {
     const mount::FsckReport report = *mount::Fsck::Run(
         Copy(*i)->store(),
         [&](const mount::NewSegment& segment) {
-          mount::LostBlocks readable;
-          Result<bool> kept = mount::IsKept(store().store(), home_, segment, readable);
+          Result<bool> kept = mount::IsKept(store().store(), home_, segment, /*was_read=*/false);
           // Failed reads mark whole copies as damaged. RestPhase waits for their repair.
           if (!kept.ok() || *kept || repaired || !nemesis().HasInjected(Fault::kReadErrors))
             return kept;
           cluster_.excuses().Excuse("segments that waited for their repair after failed reads");
-          readable[segment.slice.extent.number] = {};
-          return mount::IsKept(store().store(), home_, segment, readable);
+          return mount::IsKept(store().store(), home_, segment, /*was_read=*/true);
         },
         {}, /*parts=*/2);
     if (report.problems > 0) violations_.Report("fsck", report.lines.front());
     if (const auto parts = parts_[*i].lock(); parts != nullptr) {
-      counts_["copied bytes"] = std::max(counts_["copied bytes"], parts->mounts->copied_bytes());
+      const uint64_t copied =
+          parts->mounts->FiguresOf(Copy(*i)->env().executor.lane()).copied_bytes;
+      counts_["copied bytes"] = std::max(counts_["copied bytes"], copied);
     }
     return report.counts;
   }
@@ -192,11 +194,12 @@ class MountRun final : public bucket::StoreRun {
   }
 
   void Propose(size_t i, const mount::Command& command) {
-    env::sim::Process& process = *cluster_.host(i).process();
-    process.Post([this, &process, i, command] {
-      if (Copy(i) == nullptr) return;
-      Copy(i)->replica().Propose(mount::EncodeCommand(command), process.Now() + env::seconds(2),
-                                 [](const Result<std::string>&) {});
+    member::GroupMember* const copy = Copy(i);
+    if (copy == nullptr) return;
+    copy->env().executor.Post([copy, command] {
+      copy->replica().Propose(mount::EncodeCommand(command),
+                              copy->env().executor.Now() + env::seconds(2),
+                              [](const Result<std::string>&) {});
     });
   }
 
@@ -291,13 +294,12 @@ class MountRun final : public bucket::StoreRun {
       for (const auto& [group, record] : host->stores().all())
         if (record.name == kFileSystem) home_ = record.group;
       if (home_ != GroupId()) return Copy(0) != nullptr && MachineOf(0).head().merges;
-      env::sim::Process& process = *cluster_.host(0).process();
-      process.Post([&process, host] {
+      host->executor().Post([host] {
         host->admin().Create({std::string(kFileSystem),
                               std::string(mount::kStoreKind),
                               {.copies = placement::kEverywhere},
                               -1},
-                             process.Now() + env::seconds(2), [](const auto&) {});
+                             host->executor().Now() + env::seconds(2), [](const auto&) {});
       });
       return false;
     };
@@ -432,9 +434,8 @@ class MountRun final : public bucket::StoreRun {
       }
       return;
     }
-    cluster_.host(i).process()->Post([this, i] {
-      if (Copy(i) != nullptr) Copy(i)->replica().TransferLeadership(kNobody, [](const Status&) {});
-    });
+    Copy(i)->env().executor.Post(
+        [copy = Copy(i)] { copy->replica().TransferLeadership(kNobody, [](const Status&) {}); });
   }
 
   // A fault of a mount. Half of the pauses and cuts outlast its lease.
@@ -572,10 +573,8 @@ class MountRun final : public bucket::StoreRun {
     if (Copy(current_)->store().Range({.keys = {from, to}}, [](const mvcc::KeyValue&) {})->count >
         0)
       return "versions outlive their snapshots";
-    const mount::FilesCopy files{store().store(), store().replica()};
-    const std::vector<uint64_t> claimed =
-        *mount::ListSegments(files, home_, 0, mount::LastSegmentNumber(files));
-    for (const uint64_t number : claimed) {
+    const mount::Claims claims = *mount::ListClaims(store().store(), home_, 0, UINT64_MAX);
+    for (const uint64_t number : claims.numbers) {
       mount::Segment segment;
       const auto key = mount::KeyOf(mount::Table::kSegments, number);
       if (!*mount::ReadRecord(Copy(current_)->store(), key, &segment))
@@ -667,8 +666,7 @@ class MountRun final : public bucket::StoreRun {
         member::GroupMember* copy = cluster_.member(i, group_);
         if (copy == nullptr) continue;
         const Inspection inspection(cluster_.host(i));
-        const mount::FilesCopy files{copy->store(), copy->replica()};
-        if (!mount::ListSegments(files, home_, 0, UINT64_MAX - 1)->empty()) return true;
+        if (!mount::ListClaims(copy->store(), home_, 0, UINT64_MAX)->numbers.empty()) return true;
       }
       return false;
     };

@@ -5,6 +5,8 @@
 
 #include "sim/objects/caller.h"
 #include "sim/workload.h"
+#include "src/cluster/member/all_groups.h"
+#include "src/env/sim/loops.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/reads.h"
 #include "src/objects/node/store_kind.h"
@@ -65,7 +67,7 @@ StoreRun::StoreRun(const RunOptions& options, const StoreSettings& settings,
                    std::initializer_list<std::string_view> counted)
     : Simulation(
           options,
-          {.patience = UsualPatience(options), .look_every = kLookInterval, .counted = counted}),
+          {.patience = UsualTimeout(options), .look_every = kLookInterval, .counted = counted}),
       store_settings_(settings) {}
 
 void StoreRun::Extend(decltype(Cluster::Extension::adjust) adjust,
@@ -113,6 +115,19 @@ objects::NodeOptions StoreRun::NodeOptionsOf(size_t i) const {
   return o;
 }
 
+std::unique_ptr<s3::HostedGateway> StoreRun::NewGateway(size_t i, env::sim::Process& process,
+                                                        member::Host& host,
+                                                        objects::NodeOptions node,
+                                                        s3::HostedGatewayOptions options) {
+  member::HostView& files = host.OfKind(objects::kStoreName);
+  env::sim::SimLoops source(process);
+  env::LoopsAt loops(source, files.env());
+  node.writes = true;
+  options.listen = {GatewayOf(i)};
+  return *s3::HostedGateway::Make(files.env(), *objects::Node::Make(loops, files, std::move(node)),
+                                  options);
+}
+
 bool StoreRun::UntilRecords(env::Duration bound, absl::FunctionRef<bool(const Records&)> done) {
   return Until(bound, [&] {
     std::optional<size_t> member;
@@ -131,7 +146,7 @@ bool StoreRun::UntilRecords(env::Duration bound, absl::FunctionRef<bool(const Re
 
 std::optional<size_t> StoreRun::CaughtUp() {
   if (group_ == kFirstGroup && cluster_.member(0) != nullptr) {
-    group_ = cluster_.process(0)->OpenGroups().back()->id();
+    group_ = member::GroupsOfAllLoops(*cluster_.process(0)).back()->id();
   }
   for (size_t i = 0; group_ != kFirstGroup && i < options_.members; ++i) {
     member::GroupMember* copy = cluster_.member(i, group_);
@@ -143,11 +158,11 @@ std::optional<size_t> StoreRun::CaughtUp() {
 }
 
 void StoreRun::Propose(std::string command) {
-  env::sim::Process& process = *cluster_.host(current_).process();
-  process.Post([this, &process, i = current_, bytes = std::move(command)] {
+  env::Executor& loop = cluster_.process(current_)->OfKind(objects::kStoreName).executor();
+  loop.Post([this, &loop, i = current_, bytes = std::move(command)] {
     member::GroupMember* copy = cluster_.member(i, group_);
     if (copy == nullptr) return;
-    copy->replica().Propose(bytes, process.Now() + seconds(2), [](const Result<std::string>&) {});
+    copy->replica().Propose(bytes, loop.Now() + seconds(2), [](const Result<std::string>&) {});
   });
 }
 

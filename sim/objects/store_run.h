@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <initializer_list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,6 +16,7 @@
 #include "sim/simulation.h"
 #include "src/objects/node/node.h"
 #include "src/objects/remote/token.h"
+#include "src/services/s3/wiring/hosted_gateway.h"
 
 namespace cairn::sim::bucket {
 
@@ -43,6 +45,11 @@ class StoreRun : public Simulation {
   void Extend(decltype(Cluster::Extension::adjust) adjust,
               decltype(Cluster::Extension::attach) attach);
   objects::NodeOptions NodeOptionsOf(size_t i) const;
+  // For `attach`: a node that has not started, with a gateway at GatewayOf(i).
+  static std::unique_ptr<s3::HostedGateway> NewGateway(size_t i, env::sim::Process& process,
+                                                       member::Host& host,
+                                                       objects::NodeOptions node,
+                                                       s3::HostedGatewayOptions options = {});
 
   // Waits for the members' disks, the bucket and `key`, which gets its id and secret here.
   bool AwaitStore(const catalogpb::AccessKey& key = {});

@@ -145,7 +145,7 @@ class Burst final : private http::UnaryReceiver, private http::StreamReceiver {
 class ReadersRun final : public Simulation {
  public:
   explicit ReadersRun(const RunOptions& options)
-      : Simulation(options, {.patience = UsualPatience(options) + env::seconds(60),
+      : Simulation(options, {.patience = UsualTimeout(options) + env::seconds(60),
                              .counted = {"frozen clients", "clients that open no window",
                                          "stalled calls that were ended"}}) {}
   ~ReadersRun() override { EndClients(); }

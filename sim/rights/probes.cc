@@ -149,7 +149,7 @@ class MountProbe final : public Probe, private mount::Kernel {
                                          .gateways = All(MountPortOf),
                                          .user = kUser,
                                          .password = kPassword,
-                                         .denial_patience = env::Duration(0)});
+                                         .denial_timeout = env::Duration(0)});
     client_->Start(
         [this](const Status& status) {
           started_ = status.ok();

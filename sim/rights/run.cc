@@ -7,7 +7,6 @@
 #include "sim/objects/store_run.h"
 #include "sim/rights/operator.h"
 #include "sim/rights/probes.h"
-#include "src/env/sim/loops.h"
 #include "src/objects/catalog/commands.h"
 #include "src/services/mount/wiring/hosted_mounts.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
@@ -25,10 +24,10 @@ struct Services {
   ~Services() { s3->node().Stop(); }
 
   std::unique_ptr<http::Server> http;
-  std::unique_ptr<etcd::EtcdFrontEnd> stores;
-  std::unique_ptr<sharding::Order> order;
+  std::unique_ptr<router::EtcdFrontEnd> stores;
+  sharding::Orders orders;
   std::unique_ptr<sharding::Gateways> gateways;
-  std::unique_ptr<sharding::Resharder> resharder;
+  sharding::Resharders resharders;
   std::unique_ptr<zookeeper::HostedFrontEnd> tree;
   std::unique_ptr<s3::HostedGateway> s3;
   std::unique_ptr<mount::HostedMounts> mounts;
@@ -78,36 +77,35 @@ class RightsRun final : public bucket::StoreRun {
     const NodeId self = cluster_.id(i);
     const auto all = std::make_shared<Services>();
     all->http = cluster_.NewClientPort(process);
-    etcd::EtcdFrontEndOptions options{
+    router::EtcdFrontEndOptions options{
         .self = self,
         .speaks = {},
         .login = {.token_life = env::seconds(100'000), .bcrypt_cost = auth::kLeastBcryptCost},
         .api = {},
         .json_gateway = false};
     options.api.limits.election_timeout = options_.election;
-    all->stores = *etcd::EtcdFrontEnd::Make(process.env(), host, *all->http, options);
-    etcd::EtcdFrontEnd* const stores = all->stores.get();
+    all->stores = *router::EtcdFrontEnd::Make(process.env(), host, *all->http, options);
+    router::EtcdFrontEnd* const stores = all->stores.get();
     volumes::ServeVolumes(*stores, self, {}, std::make_shared<volumes::VolumeStats>());
-    all->order = sharding::Order::Make(process, host);
-    all->gateways = sharding::Gateways::Make(process, host, *all->order, *stores);
-    all->resharder = sharding::Resharder::Make(process, host, *all->order, {.merge_bytes = 0});
+    all->orders = sharding::MakeOrders(host);
+    all->gateways = sharding::Gateways::Make(host, all->orders, *stores);
+    all->resharders = sharding::MakeResharders(host, all->orders, {.merge_bytes = 0});
     CHECK(all->http->Listen({Connection::ClientAddress(i)}).ok());
+    member::HostView& tree = host.OfKind("zookeeper");
     all->tree = *zookeeper::HostedFrontEnd::Make(
-        process.env(), host,
+        tree.env(), tree,
         {.self = self,
          .listen = {TreePortOf(i)},
-         .login_for = std::bind_front(&etcd::EtcdFrontEnd::LoginFor, stores)});
-    env::sim::SimLoops loops(process);
-    all->s3 = *s3::HostedGateway::Build(
-        loops, host, {.node = NodeOptionsOf(i), .listen = {bucket::GatewayOf(i)}});
-    all->mounts = *mount::HostedMounts::Make(
-        process, host, all->s3->node(),
-        {.self = self, .listen = {MountPortOf(i)}, .urls = "http://" + MountPortOf(i).text});
-    all->mounts->coordinator()->SetPasswordCheck(
-        [stores](const auto& user, const auto& password, const auto& done) {
-          stores->first()->login().CheckPassword(
-              user, password, [done](const auto& caller) { done(caller.status()); });
-        });
+         .login_for = std::bind_front(&router::EtcdFrontEnd::LoginFor, &stores->On(tree.lane()))});
+    all->s3 = NewGateway(i, process, host, NodeOptionsOf(i));
+    const auto check_password = [stores](const auto& user, const auto& password, const auto& done) {
+      stores->first()->login().CheckPassword(user, password,
+                                             [done](const auto& caller) { done(caller.status()); });
+    };
+    all->mounts = *mount::HostedMounts::Make(host, all->s3->node(),
+                                             {.listen = {MountPortOf(i)},
+                                              .urls = "http://" + MountPortOf(i).text,
+                                              .check_password = check_password});
     all->s3->node().Start();
     return all;
   }
@@ -117,12 +115,10 @@ class RightsRun final : public bucket::StoreRun {
   }
   void Create(const member::NewStore& store) {
     const size_t i = random_.Below(options_.members);
-    env::sim::Process* const process = cluster_.host(i).process();
-    if (process == nullptr) return;
-    process->Post([this, i, process, store] {
-      if (cluster_.member(i) == nullptr) return;
-      cluster_.process(i)->admin().Create(store, process->Now() + env::seconds(2),
-                                          [](const auto&) {});
+    member::Host* const host = cluster_.process(i);
+    if (host == nullptr) return;
+    host->executor().Post([host, store] {
+      host->admin().Create(store, host->executor().Now() + env::seconds(2), [](const auto&) {});
     });
   }
   void OnClient(env::Task task) {

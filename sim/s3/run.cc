@@ -9,9 +9,9 @@
 #include "sim/s3/producer.h"
 #include "sim/s3/quitter.h"
 #include "sim/s3/subscriber.h"
-#include "src/env/sim/loops.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/events.h"
+#include "src/objects/node/store_kind.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
 
 namespace cairn::sim::bucket {
@@ -59,12 +59,13 @@ class S3Run final : public StoreRun {
  private:
   std::shared_ptr<void> Serve(size_t i, env::sim::Process& process, member::Host& host) {
     if (!process.alive()) return nullptr;
-    env::sim::SimLoops loops(process);
-    s3::HostedGatewayOptions options{.node = NodeOptionsOf(i), .listen = {GatewayOf(i)}};
+    s3::HostedGatewayOptions options;
     options.gateway.pin_after = settings_.store.trash_time / 2;
     options.gateway.lifecycle_day = milliseconds(300);
     options.webhook_timeout = env::seconds(1);
-    return *s3::HostedGateway::Make(loops, host, std::move(options));
+    auto gateway = NewGateway(i, process, host, NodeOptionsOf(i), options);
+    gateway->node().Start();
+    return gateway;
   }
 
   void SetUp() override {
@@ -135,11 +136,12 @@ class S3Run final : public StoreRun {
     next_hang_ = world_.now() + length + env::sim::Upto(random_, milliseconds(500));
     world_.After(delay, [this, member, length] {
       const env::sim::Process* process = cluster_.host(member).process();
-      if (process == nullptr) return;
+      if (process == nullptr || cluster_.process(member) == nullptr) return;
+      const env::Lane files = cluster_.process(member)->OfKind(objects::kStoreName).lane();
       // The gateway's loops are the last.
       const std::span all(process->loops());
       const size_t gateways = std::min(NodeOptionsOf(member).loops, all.size());
-      const std::span loops = random_.Chance(0.8) ? all.last(gateways) : all.first(1);
+      const std::span loops = random_.Chance(0.8) ? all.last(gateways) : all.subspan(files, 1);
       if (loops.front()->stopped()) return;
       for (env::sim::Process* loop : loops) loop->StallFor(length);
       ++counts_["hangs"];

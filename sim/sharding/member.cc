@@ -37,7 +37,7 @@ std::string TextOf(const std::map<int64_t, Changes>& revisions, const sharding::
 Member::Member(env::sim::Process& process, member::Host& host, std::unique_ptr<http::Server> port,
                NodeId self, Crowd& crowd, const sharding::ReshardOptions& reshard)
     : process_(process), host_(host), crowd_(crowd), http_(std::move(port)) {
-  etcd::EtcdFrontEndOptions options{
+  router::EtcdFrontEndOptions options{
       .self = self,
       .speaks = {},
       .login = {.token_life = env::seconds(100'000), .bcrypt_cost = auth::kLeastBcryptCost},
@@ -45,21 +45,23 @@ Member::Member(env::sim::Process& process, member::Host& host, std::unique_ptr<h
       .json_gateway = false};
   options.api.limits.election_timeout = crowd.options.election;
   options.api.limits.request_timeout = etcd::Limits::RequestTimeout(crowd.options.election);
-  front_end_ = *etcd::EtcdFrontEnd::Make(process.env(), host, *http_, options);
-  order_ = sharding::Order::Make(process, host);
-  gateways_ = sharding::Gateways::Make(process, host, *order_, *front_end_);
-  resharder_ = sharding::Resharder::Make(process, host, *order_, reshard);
+  front_end_ = *router::EtcdFrontEnd::Make(process.env(), host, *http_, options);
+  orders_ = sharding::MakeOrders(host);
+  gateways_ = sharding::Gateways::Make(host, orders_, *front_end_);
+  resharders_ = sharding::MakeResharders(host, orders_, reshard);
   CHECK(http_->Listen({Connection::ClientAddress(process.host().index())}).ok());
-  host.AddObserver(this);
+  for (member::HostView* const view : host.views()) view->AddObserver(this);
 }
 
-Member::~Member() { host_.RemoveObserver(this); }
+Member::~Member() {
+  for (member::HostView* const view : host_.views()) view->RemoveObserver(this);
+}
 
-bool StoppedForSnapshot(member::GroupMember* group) {
+bool StoppedForSnapshot(member::StoreCopy* group) {
   return group->replica().health().message().starts_with("a snapshot takes the place");
 }
 
-void Member::OnClosing(member::GroupMember& group) {
+void Member::OnClosing(member::StoreCopy& group) {
   if (group.kind() == placement::kShardedKind) backup_.reset();
   if (StoppedForSnapshot(&group)) crowd_.last_snapshot = process_.world().now();
 }
@@ -74,7 +76,7 @@ std::optional<std::map<int64_t, Changes>> Member::ChangesFrom(mvcc::Store& store
   return found;
 }
 
-void Member::OnOpened(member::GroupMember& group) {
+void Member::OnOpened(member::StoreCopy& group) {
   const auto* const machine = dynamic_cast<sharding::ShardMachine*>(&group.kind_applier());
   if (machine == nullptr) return;
   mvcc::Store& store = group.store();
@@ -94,7 +96,7 @@ void Member::OnOpened(member::GroupMember& group) {
 }
 
 bool Member::Audit(GroupId group) {
-  sharding::ShardCopy* const shard = order_->FindShard(group);
+  sharding::ShardCopy* const shard = order(group).FindShard(group);
   if (shard == nullptr || shard->machine().phase() == Phase::kImporting) return false;
   mvcc::Store& store = shard->group().store();
   const int64_t first = std::max<int64_t>(store.compacted_revision(), 1);
@@ -114,25 +116,26 @@ bool Member::Audit(GroupId group) {
 }
 
 void Member::BackUp(GroupId root) {
-  member::GroupMember* const group = host_.Find(root);
-  if (backup_ != nullptr || group == nullptr || !group->serves()) return;
-  const std::string folder = group->ScratchFolder(std::to_string(process_.random().Next()));
+  member::HostView& loop = host_.On(LaneOf(root));
+  member::StoreCopy* const copy = loop.Find(root);
+  if (backup_ != nullptr || copy == nullptr || !copy->serves()) return;
+  member::KeyStoreCopy& group = member::KeyStoreCopy::Of(*copy);
+  const std::string folder = group.ScratchFolder(std::to_string(loop.executor().random().Next()));
   Call call{Call::Kind::kRange, "a backup", ""};
   call.invoked = process_.world().now();
   call.floor = crowd_.history.seen_revision;
-  backup_ = group->gather()(folder, /*since=*/0, [this, folder, call](const Status& status) {
-    env::EnterMain();
+  backup_ = group.gather()(folder, /*since=*/0, [this, &loop, folder, call](const Status& status) {
     process_.SetInspecting(true);
-    if (status.ok()) ReadBackup(folder, call);
+    if (status.ok()) ReadBackup(loop.env(), folder, call);
     process_.SetInspecting(false);
     backup_.reset();
   });
 }
 
-void Member::ReadBackup(const std::string& folder, Call call) {
-  auto files = mvcc::tables::Open(process_.env().files, folder);
+void Member::ReadBackup(const env::Env& env, const std::string& folder, Call call) {
+  auto files = mvcc::tables::Open(env.files, folder);
   if (!files.ok()) return;
-  const auto store = mvcc::Store::Open(process_, *std::move(files), {});
+  const auto store = mvcc::Store::Open(env.executor, *std::move(files), {});
   if (!store.ok()) return;
   etcdserverpb::RangeResponse response;
   const auto read =

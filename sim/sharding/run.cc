@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <deque>
 #include <functional>
 #include <set>
@@ -28,14 +29,18 @@ constexpr size_t kMostShards = 5;
 class ShardedRun final : public Simulation {
  public:
   ShardedRun(const RunOptions& options, const Settings& settings)
-      : Simulation(options, {.patience = UsualPatience(options),
+      : Simulation(options, {.patience = UsualTimeout(options),
                              .look_every = kLookEvery,
                              .counted = {"aimed faults", "answers", "backups", "broken links",
                                          "changes of rights", "events", "late repetitions",
                                          "merges", "moves", "refusals", "repeated writes", "splits",
                                          "transfers", "unknown outcomes"}}),
         settings_(settings) {
-    const auto adjust = [](size_t, member::MemberOptions& member) {
+    const auto adjust = [seed = options.seed](size_t i, member::MemberOptions& member) {
+      // Members with different numbers of loops must work together.
+      const size_t loops = member.loops.count;
+      if (loops > 1)
+        member.loops.count = std::array{loops, loops, loops - 1, size_t{1}}[(seed + i) % 4];
       member.replica.ticks_per_heartbeat = 2;  // the ticks of so many groups would be most turns
       // Such a run keeps no log for a member that is behind. But a move ends under load only if the
       // log stays while its snapshot is fetched, and no server can switch that off.
@@ -64,20 +69,24 @@ class ShardedRun final : public Simulation {
       cluster_.checks(copy.group().id())
           .SetCommandObserver(std::bind_front(&ShardedRun::OnCommand, this, copy.group().id()));
     };
-    member->order().ExtendRoots(aim);
-    member->order().ExtendShards(aim);
+    for (const std::unique_ptr<sharding::Order>& order : member->orders()) {
+      order->ExtendRoots(aim);
+      order->ExtendShards(aim);
+    }
     members_[i] = member;
     return member;
   }
 
-  // Runs `task` on member `i`, if that is up.
-  void On(size_t i, std::function<void(Member&, member::Host&, env::Time deadline)> task) {
-    Process* const process = cluster_.host(i).process();
-    if (process == nullptr) return;
-    process->Post([this, i, process, task = std::move(task)] {
+  // Runs `task` on the loop of `group` at member `i`, if that is up.
+  using Task = std::function<void(Member&, member::HostView&, env::Time deadline)>;
+  void On(size_t i, GroupId group, Task task) {
+    if (cluster_.host(i).process() == nullptr || MemberAt(i) == nullptr) return;
+    const auto views = cluster_.process(i)->views();
+    member::HostView* const loop = views[member::LaneById(group, views.size())];
+    loop->executor().Post([this, i, loop, run = std::move(task)] {
       Member* const member = MemberAt(i);
       if (member == nullptr || cluster_.member(i) == nullptr) return;
-      task(*member, *cluster_.process(i), process->Now() + seconds(5));
+      run(*member, *loop, loop->executor().Now() + seconds(5));
     });
   }
   Member* MemberAt(size_t i) { return members_[i].lock().get(); }
@@ -99,11 +108,11 @@ class ShardedRun final : public Simulation {
   // These two are null without a leader.
   sharding::RootCopy* Root() {
     const std::optional<size_t> i = LeaderOf(root_);
-    return i ? MemberAt(*i)->order().FindRoot(root_) : nullptr;
+    return i ? MemberAt(*i)->order(root_).FindRoot(root_) : nullptr;
   }
   sharding::ShardCopy* Shard(GroupId group) {
     const std::optional<size_t> i = LeaderOf(group);
-    return i ? MemberAt(*i)->order().FindShard(group) : nullptr;
+    return i ? MemberAt(*i)->order(group).FindShard(group) : nullptr;
   }
   bool AllShards(absl::FunctionRef<bool(sharding::ShardCopy&)> are) {
     return std::ranges::all_of(list_.shards, [&](const sharding::Shard& each) {
@@ -130,9 +139,9 @@ class ShardedRun final : public Simulation {
       return reshard_request_.reset();
     }
     if (!random_.Chance(0.3)) return;
-    On(AnyMember(),
-       [this, reshard = *reshard_request_](Member& member, member::Host&, env::Time deadline) {
-         member.resharder().Ask(root_, reshard, deadline, [](const auto&) {});
+    On(AnyMember(), kStoreGroup,
+       [this, reshard = *reshard_request_](Member& member, member::HostView&, env::Time deadline) {
+         member.resharder(kStoreGroup).Ask(root_, reshard, deadline, [](const auto&) {});
        });
   }
 
@@ -141,7 +150,7 @@ class ShardedRun final : public Simulation {
   bool IsSharded() const { return !list_.shards.empty(); }
 
   void MakeSharded() {
-    On(AnyMember(), [this](Member&, member::Host& host, env::Time deadline) {
+    On(AnyMember(), kFirstGroup, [this](Member&, member::HostView& host, env::Time deadline) {
       if (host.stores().last_group() != kStoreGroup) return;
       crowd_.hurry_until = world_.now() + kLookEvery;
       host.admin().MakeSharded(std::string(kStoreName), deadline, [](const auto&) {});
@@ -161,18 +170,19 @@ class ShardedRun final : public Simulation {
     }
     const GroupId group =
         random_.Chance(0.25) ? root_ : list_.shards[random_.Below(list_.shards.size())].group;
-    On(AnyMember(), [this, where, group](Member&, member::Host& host, env::Time deadline) {
-      const placement::StoreRecord* const store = host.stores().Find(group);
-      if (store == nullptr) return;
-      host.admin().Move(store->name, where, deadline, [this](const auto& moved) {
-        counts_["moves"] += moved.ok() && moved->moving() ? 1 : 0;
-      });
-    });
+    On(AnyMember(), group,
+       [this, where, group](Member&, member::HostView& host, env::Time deadline) {
+         const placement::StoreRecord* const store = host.stores().Find(group);
+         if (store == nullptr) return;
+         host.admin().Move(store->name, where, deadline, [this](const auto& moved) {
+           counts_["moves"] += moved.ok() && moved->moving() ? 1 : 0;
+         });
+       });
   }
 
   void BackUp() {
-    On(cluster_.AnyMember(random_, root_),
-       [this](Member& member, member::Host&, env::Time) { member.BackUp(root_); });
+    On(cluster_.AnyMember(random_, root_), root_,
+       [this](Member& member, member::HostView&, env::Time) { member.BackUp(root_); });
   }
 
   bool AtRest() {
@@ -253,9 +263,10 @@ class ShardedRun final : public Simulation {
                            .shards = static_cast<uint32_t>(settings_.split_at.size() + 1)};
     if (begins_plain_) store = {.name = std::string(kStoreName), .quota_bytes = -1};
     if (!Must("the store does not come up", [&] {
-          On(AnyMember(), [store](Member&, member::Host& host, env::Time deadline) {
-            host.admin().Create(store, deadline, [](const auto&) {});
-          });
+          On(AnyMember(), kFirstGroup,
+             [store](Member&, member::HostView& host, env::Time deadline) {
+               host.admin().Create(store, deadline, [](const auto&) {});
+             });
           return begins_plain_ ? LeaderOf(kStoreGroup).has_value() : IsSharded();
         })) {
       return;
@@ -371,9 +382,12 @@ class ShardedRun final : public Simulation {
     const sharding::Shard shard = list_.Owner(kBankBegin);
     const std::string prepare =
         sharding::PrepareCommand({}, {.user = settings_.users ? "root" : ""}, txn, shard.bounds);
-    On(AnyMember(), [this, shard, prepare](Member& member, member::Host&, env::Time deadline) {
-      member.order().FindStore(root_)->Write(shard.group, prepare, deadline, [](const auto&) {});
-    });
+    On(AnyMember(), kFirstGroup,
+       [this, shard, prepare](Member& member, member::HostView&, env::Time deadline) {
+         member.order(kFirstGroup)
+             .FindStore(root_)
+             ->Write(shard.group, prepare, deadline, [](const auto&) {});
+       });
     const auto has_none = [](sharding::ShardCopy& each) { return each.machine().parts() == 0; };
     return Must("a part is not stored", [&] { return !AllShards(has_none); }) &&
            Must(2 * options_.election, "the part of a dead gateway stays",

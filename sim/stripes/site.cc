@@ -1,8 +1,11 @@
 #include "sim/stripes/site.h"
 
+#include <fmt/format.h>
+
 #include <optional>
 #include <utility>
 
+#include "src/base/log.h"
 #include "src/cluster/apply/context.h"
 #include "src/cluster/membership/majority_clock.h"
 #include "src/env/routine.h"
@@ -265,5 +268,18 @@ void Site::KeepReading(std::function<objects::Slice()> next) {
 
 uint64_t Site::downloaded_bytes() const { return leader_->port.counters.downloaded_bytes; }
 uint64_t Site::second_reads() const { return leader_->port.counters.second_reads; }
+
+RunResult Site::EndRun(const std::vector<Violation>& violations, const Counts& counts) {
+  RunResult result;
+  result.violations = violations;
+  result.hash = world_.hash();
+  result.events = world_.events();
+  result.virtual_time = world_.now().since_start;
+  result.counts = counts;
+  result.summary = fmt::format("{} events", result.events);
+  for (const auto& [name, count] : counts) result.summary += fmt::format(", {} {}", count, name);
+  log::SetSink(nullptr, log::Level::kWarn);
+  return result;
+}
 
 }  // namespace cairn::sim::stripes

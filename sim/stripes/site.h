@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "sim/run.h"
 #include "src/env/sim/world.h"
 #include "src/objects/chain/port.h"
 #include "src/objects/ledger/placement.h"
@@ -63,6 +64,8 @@ class Site {
   void KeepReading(std::function<objects::Slice()> next);
   uint64_t downloaded_bytes() const;
   uint64_t second_reads() const;
+
+  RunResult EndRun(const std::vector<Violation>& violations, const Counts& counts);
 
  private:
   struct Leader;

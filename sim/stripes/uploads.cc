@@ -10,7 +10,6 @@
 #include "sim/run.h"
 #include "sim/stripes/gateway.h"
 #include "sim/workload.h"
-#include "src/base/log.h"
 #include "src/env/sim/process.h"
 #include "src/objects/ledger/stripes.h"
 
@@ -62,16 +61,7 @@ class UploadsRun {
     site_.Apply(command);
     Rest();
     for (int round = 0; round < kRounds && violations_.empty(); ++round) Round();
-    RunResult result;
-    result.violations = violations_.found();
-    result.hash = world_.hash();
-    result.events = world_.events();
-    result.virtual_time = world_.now().since_start;
-    result.counts = counts_;
-    result.summary = fmt::format("{} events", result.events);
-    for (const auto& [name, count] : counts_) result.summary += fmt::format(", {} {}", count, name);
-    log::SetSink(nullptr, log::Level::kWarn);
-    return result;
+    return site_.EndRun(violations_.found(), counts_);
   }
 
  private:

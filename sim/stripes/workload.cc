@@ -9,7 +9,6 @@
 #include "sim/log.h"
 #include "sim/run.h"
 #include "sim/stripes/site.h"
-#include "src/base/log.h"
 #include "src/objects/disk/blocks.h"
 #include "src/objects/disk/fragment_blocks.h"
 #include "src/objects/ledger/stripes.h"
@@ -94,16 +93,7 @@ class StripesRun {
     command.mutable_coding()->set_on(true);
     site_.Apply(command);
     for (int round = 0; round < kRounds && violations_.empty(); ++round) Round();
-    RunResult result;
-    result.violations = violations_.found();
-    result.hash = world_.hash();
-    result.events = world_.events();
-    result.virtual_time = world_.now().since_start;
-    result.counts = counts_;
-    result.summary = fmt::format("{} events", result.events);
-    for (const auto& [name, count] : counts_) result.summary += fmt::format(", {} {}", count, name);
-    log::SetSink(nullptr, log::Level::kWarn);
-    return result;
+    return site_.EndRun(violations_.found(), counts_);
   }
 
  private:

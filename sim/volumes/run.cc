@@ -9,6 +9,7 @@
 #include "sim/connection.h"
 #include "sim/simulation.h"
 #include "sim/volumes/program.h"
+#include "src/cluster/member/store_handle.h"
 #include "src/services/volumes/wiring/store_kind.h"
 
 namespace cairn::sim::volume {
@@ -26,35 +27,38 @@ constexpr env::Duration kLookEvery = milliseconds(100);
 // A member's port for clients. It also reports each change of the member's copy.
 class Port final : private member::GroupObserver {
  public:
-  using Changed = std::function<void(member::GroupMember&)>;
+  using Changed = std::function<void(member::StoreCopy&)>;
 
   Port(Process& process, member::Host& host, std::unique_ptr<http::Server> server,
-       const etcd::EtcdFrontEndOptions& options, Changed changed)
-      : process_(process), host_(host), changed_(std::move(changed)), http_(std::move(server)) {
-    front_end_ = *etcd::EtcdFrontEnd::Make(process.env(), host, *http_, options);
+       const router::EtcdFrontEndOptions& options, Changed changed)
+      : process_(process),
+        host_(host.On(member::LaneById(kVolumeGroup, host.views().size()))),
+        changed_(std::move(changed)),
+        http_(std::move(server)) {
+    front_end_ = *router::EtcdFrontEnd::Make(process.env(), host, *http_, options);
     CHECK(http_->Listen({Connection::ClientAddress(process.host().index())}).ok());
-    host.AddObserver(this);
+    host_.AddObserver(this);
   }
   Port(const Port&) = delete;
   Port& operator=(const Port&) = delete;
   ~Port() { host_.RemoveObserver(this); }
 
-  etcd::EtcdFrontEnd& front_end() { return *front_end_; }
+  router::EtcdFrontEnd& front_end() { return *front_end_; }
 
  private:
-  void OnOpened(member::GroupMember& group) override {
+  void OnOpened(member::StoreCopy& group) override {
     if (group.id() != kVolumeGroup) return;
     group.store().observers().commit.Add(this, [this, &group] {
       if (process_.alive()) changed_(group);
     });
   }
-  void OnClosing(member::GroupMember&) override {}
+  void OnClosing(member::StoreCopy&) override {}
 
   Process& process_;
-  member::Host& host_;
+  member::HostView& host_;  // of the volume's loop
   const Changed changed_;
   std::unique_ptr<http::Server> http_;
-  std::unique_ptr<etcd::EtcdFrontEnd> front_end_;
+  std::unique_ptr<router::EtcdFrontEnd> front_end_;
 };
 
 class VolumesRun final : public Simulation {
@@ -62,7 +66,7 @@ class VolumesRun final : public Simulation {
   VolumesRun(const RunOptions& options, const Settings& settings)
       : Simulation(
             options,
-            {.patience = UsualPatience(options),
+            {.patience = UsualTimeout(options),
              .look_every = kLookEvery,
              .counted = {"abandoned uploads", "commits", "compactions", "cuts", "dead programs",
                          "empty commits", "far-off clocks", "kept turns", "lagging members",
@@ -84,7 +88,7 @@ class VolumesRun final : public Simulation {
 
   std::shared_ptr<void> Serve(size_t i, Process& process, member::Host& host) {
     if (!process.alive()) return nullptr;
-    etcd::EtcdFrontEndOptions options{
+    router::EtcdFrontEndOptions options{
         .self = cluster_.id(i), .speaks = {}, .login = {}, .api = {}, .json_gateway = false};
     etcd::Limits& limits = options.api.limits;
     limits.election_timeout = options_.election;
@@ -106,7 +110,7 @@ class VolumesRun final : public Simulation {
 
   env::Duration Grace() const { return settings_.lock_silence / 4; }
 
-  void OnChanged(member::GroupMember& copy) {
+  void OnChanged(member::StoreCopy& copy) {
     const volumes::Machine& machine = volumes::MachineOf(copy);
     ledger_.OnHead(machine.head(), world_.now());
     // A monotonic clock runs less than 1.5 times too fast.
@@ -129,11 +133,10 @@ class VolumesRun final : public Simulation {
   // Runs `task` on any member that is up.
   void OnSomeMember(std::function<void(member::Host&, env::Time deadline)> task) {
     const size_t i = random_.Below(options_.members);
-    Process* const process = cluster_.host(i).process();
-    if (process == nullptr) return;
-    process->Post([this, i, process, task = std::move(task)] {
-      if (cluster_.member(i) != nullptr) task(*cluster_.process(i), process->Now() + seconds(5));
-    });
+    member::Host* const host = cluster_.process(i);
+    if (host == nullptr || cluster_.host(i).process() == nullptr) return;
+    host->executor().Post(
+        [host, run = std::move(task)] { run(*host, host->executor().Now() + seconds(5)); });
   }
 
   bool AnyCopy(absl::FunctionRef<bool(member::GroupMember&)> is) {
@@ -148,9 +151,9 @@ class VolumesRun final : public Simulation {
     const uint64_t keep_ms = volumes::InMs(settings_.keep);
     const auto make = [keep_ms](member::Host& host, env::Time deadline) {
       const auto ignore = [](const auto&) {};
-      if (member::GroupMember* copy = host.Find(kVolumeGroup))
-        return copy->replica().Propose(volumes::CommandOf(volumes::kKeepCommand, {keep_ms}),
-                                       deadline, ignore);
+      if (host.stores().Find(kVolumeGroup) != nullptr)
+        return member::StoreHandle(host, kVolumeGroup)
+            .Propose(volumes::CommandOf(volumes::kKeepCommand, {keep_ms}), deadline, ignore);
       host.admin().Create({.name = std::string(kVolumeName),
                            .kind = std::string(placement::kVolumeKind),
                            .quota_bytes = -1},
@@ -536,10 +539,9 @@ class VolumesRun final : public Simulation {
              Stalls("liveness", "the volume gets no new leader");
     };
     if (orderly) {
-      cluster_.host(i).process()->Post([this, i] {
-        cluster_.member(i, kVolumeGroup)->replica().TransferLeadership(kNobody, [](const Status&) {
-        });
-      });
+      member::GroupMember* const copy = cluster_.member(i, kVolumeGroup);
+      copy->env().executor.Post(
+          [copy] { copy->replica().TransferLeadership(kNobody, [](const Status&) {}); });
       if (!await_successor()) return false;
       world_.RunFor(kLookEvery);
     }

@@ -8,4 +8,5 @@ cairn_library(sim_zookeeper
   DEPS cairn_sim cairn_sim_zookeeper_checkers cairn_zookeeper_client cairn_zookeeper_wiring)
 cairn_plug_in(cairn-sim cairn_sim_zookeeper)
 
-cairn_seeds(zookeeper 30 270 --zookeeper)
+cairn_seeds(zookeeper 26 245 --zookeeper)
+cairn_seeds(zookeeper_lanes 4 25 --zookeeper --group-loops 4)

@@ -3,6 +3,7 @@
 #include "sim/simulation.h"
 #include "sim/zookeeper/checkers.h"
 #include "sim/zookeeper/clients.h"
+#include "src/services/zookeeper/machine/machine.h"
 #include "src/services/zookeeper/wiring/hosted_front_end.h"
 
 namespace cairn::sim::zk {
@@ -32,9 +33,10 @@ class ZooKeeperRun final : public Simulation {
     settings.options.min_session_timeout = settings_.session_timeout;
     settings.options.linearizable_reads = settings_.linearizable_reads;
     settings.options.sweep_interval = env::milliseconds(300);
-    auto served = std::make_shared<Served>(Served{{process, transcripts_}});
-    auto made = zookeeper::HostedFrontEnd::Make({process, process.env().files, served->tap}, host,
-                                                settings);
+    member::HostView& home = host.OfKind(zookeeper::kStoreName);
+    auto served = std::make_shared<Served>(Served{{process, home.env().network, transcripts_}});
+    auto made = zookeeper::HostedFrontEnd::Make({home.executor(), home.env().files, served->tap},
+                                                home, settings);
     if (process.alive()) served->front_end = *std::move(made);
     return served;
   }
@@ -49,7 +51,10 @@ class ZooKeeperRun final : public Simulation {
 
   void SetUp() override {
     const auto made = [this] {
-      if (cluster_.member(0) != nullptr) group_ = cluster_.process(0)->OpenGroups().back()->id();
+      const member::Host* host = cluster_.process(0);
+      const placement::StoreRecord* store =
+          host ? host->stores().Find(zookeeper::kStoreName) : nullptr;
+      if (store != nullptr) group_ = store->group;
       return group_ != kFirstGroup && AllCopies(&member::GroupMember::serves);
     };
     if (!Must("the store is not made", made)) return;

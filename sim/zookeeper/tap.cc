@@ -54,7 +54,7 @@ class TappedStream final : public env::Stream, private env::StreamHandler {
 
 Result<std::unique_ptr<env::Listener>> Tap::Listen(const env::Address& address,
                                                    AcceptHandler accept) {
-  return process_.env().network.Listen(
+  return network_.Listen(
       address, [this, next = std::move(accept)](std::unique_ptr<env::Stream> stream) mutable {
         Transcript& transcript = transcripts_.emplace_back();
         transcript.name = stream->PeerName() + " at " + process_.host().name();

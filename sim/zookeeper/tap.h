@@ -24,17 +24,19 @@ struct Transcript {
 
 class Tap final : public env::Network {
  public:
-  Tap(env::sim::Process& process, std::deque<Transcript>& transcripts)
-      : process_(process), transcripts_(transcripts) {}
+  // `network` is that of the front end's loop.
+  Tap(env::sim::Process& process, env::Network& network, std::deque<Transcript>& transcripts)
+      : process_(process), network_(network), transcripts_(transcripts) {}
 
   Result<std::unique_ptr<env::Listener>> Listen(const env::Address& address,
                                                 AcceptHandler accept) override;
   std::unique_ptr<env::Stream> Connect(const env::Address& address) override {
-    return process_.env().network.Connect(address);
+    return network_.Connect(address);
   }
 
  private:
   env::sim::Process& process_;
+  env::Network& network_;
   std::deque<Transcript>& transcripts_;
 };
 

@@ -102,8 +102,8 @@ Status ProbeDisk(FileSystem& files, const std::string& folder) {
 }
 
 Result<std::unique_ptr<File>> UncachedFiles::Open(const std::string& path, OpenMode mode) {
-  auto* const bulk = dynamic_cast<BulkFiles*>(&files_);
-  if (mode != OpenMode::kRead || bulk == nullptr) return files_.Open(path, mode);
+  auto* const bulk = dynamic_cast<BulkFiles*>(&inner());
+  if (mode != OpenMode::kRead || bulk == nullptr) return inner().Open(path, mode);
   auto file = bulk->OpenBulk(path, mode, Caching::kDirect);
   if (!file.ok()) return file.status();
   return std::unique_ptr<File>(std::make_unique<UncachedFile>(*std::move(file), ahead_bytes_));

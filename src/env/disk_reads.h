@@ -7,11 +7,11 @@
 #include <memory>
 #include <span>
 #include <string>
-#include <vector>
 
 #include "src/base/status.h"
 #include "src/env/bulk_file.h"
 #include "src/env/file.h"
+#include "src/env/forwarding_file_system.h"
 
 namespace cairn::env {
 
@@ -37,42 +37,25 @@ class DirectReads {
 
 // Passes all calls on. But a file that Open opens to be read comes from the disk and not from the
 // page cache, where the file system allows that. Its reads need no alignment.
-class UncachedFiles final : public FileSystem, public BulkFiles {
+class UncachedFiles final : public ForwardingFileSystem, public BulkFiles {
  public:
   // `files` outlives it. Small reads are served from pieces of `ahead_bytes`, so a file may not
   // show what was written after it was opened.
   explicit UncachedFiles(FileSystem& files, size_t ahead_bytes = 0)
-      : files_(files), ahead_bytes_(ahead_bytes) {}
+      : ForwardingFileSystem(files), ahead_bytes_(ahead_bytes) {}
 
   Result<std::unique_ptr<File>> Open(const std::string& path, OpenMode mode) override;
-  Status CreateDirectories(const std::string& path) override {
-    return files_.CreateDirectories(path);
-  }
-  Result<std::vector<std::string>> List(const std::string& path) override {
-    return files_.List(path);
-  }
-  bool Exists(const std::string& path) override { return files_.Exists(path); }
-  Status Rename(const std::string& from, const std::string& to) override {
-    return files_.Rename(from, to);
-  }
-  Status Remove(const std::string& path) override { return files_.Remove(path); }
-  Status SyncDirectory(const std::string& path) override { return files_.SyncDirectory(path); }
-  Result<std::unique_ptr<FileLock>> Lock(const std::string& path) override {
-    return files_.Lock(path);
-  }
-  Result<DiskSpace> Space(const std::string& path) override { return files_.Space(path); }
 
   Result<std::unique_ptr<BulkFile>> OpenBulk(const std::string& path, OpenMode mode,
                                              Caching caching) override {
-    return Of(files_).OpenBulk(path, mode, caching);
+    return Of(inner()).OpenBulk(path, mode, caching);
   }
   Status Link(const std::string& from, const std::string& to) override {
-    return Of(files_).Link(from, to);
+    return Of(inner()).Link(from, to);
   }
-  Result<Mount> MountOf(const std::string& path) override { return Of(files_).MountOf(path); }
+  Result<Mount> MountOf(const std::string& path) override { return Of(inner()).MountOf(path); }
 
  private:
-  FileSystem& files_;
   const size_t ahead_bytes_;
 };
 

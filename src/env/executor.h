@@ -11,8 +11,8 @@
 // work gets batched. A turn-end task may request further turn-end tasks; they run last in the same
 // turn.
 //
-// Call everything here on the loop's own thread, except Post, which any thread may call. The real
-// executor is an epoll loop (posix/); the simulated one is a queue in virtual time (sim/). Code
+// Call everything here on the loop's own thread, except Post, which any thread may call (loops.h). The
+// real executor is an epoll loop (posix/); the simulated one is a queue in virtual time (sim/). Code
 // that uses this interface cannot tell them apart.
 #pragma once
 
@@ -54,7 +54,7 @@ enum class Priority {
   kBackground,  // may be slow: yields to the loop and to ordinary workers
 };
 
-// The number of a loop that runs groups: see lanes.h.
+// The number of a loop that runs groups: 0 for the main loop, and from 1 for the group loops.
 using Lane = uint8_t;
 inline constexpr Lane kMainLoop = 0;
 inline constexpr Lane kMostLanes = 32;
@@ -85,7 +85,7 @@ class Executor {
 
   virtual std::unique_ptr<Worker> NewWorker(std::string_view name, Priority priority) = 0;
   // The source of all random numbers, so that runs can be replayed: election timeouts, ids,
-  // backoff. With lanes it is the calling loop's, so do not keep the reference.
+  // backoff.
   virtual Random& random() = 0;
   // Fills `bytes` with random bytes that nobody can guess: for keys, salts and tokens. The numbers
   // of random() can be computed from earlier ones. Simulated runs can be replayed here too.
@@ -94,11 +94,17 @@ class Executor {
     CHECK(false, "this executor has no source of secrets");
   }
 
-  // kMainLoop, unless this loop is a lane.
+  // kMainLoop, unless this is a group loop.
   virtual Lane lane() const { return kMainLoop; }
-  // The same loop, for tasks that use nothing of the lanes and change nothing that they read. Lanes do
-  // not wait for these. Ask for it after the lanes were made.
-  virtual Executor& io() { return *this; }
+  // Whether the caller may use this loop's objects: it runs on this loop, or the loop does not run.
+  virtual bool IsCurrent() const { return true; }
+  void AssertCurrent() const { DCHECK(IsCurrent(), "a task uses an object of another loop"); }
+
+  // An executor may pass its tasks on to another, and drop them when its owner ends. This is the loop
+  // behind it, which outlives it.
+  virtual Executor& loop() { return *this; }
+  // Wraps a task for loop(), so that it is dropped with those of this executor.
+  virtual Task Scoped(Task task) { return task; }
 };
 
 // A piece of work that runs at most once per turn, at its end, however often it is requested. The

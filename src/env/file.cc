@@ -47,6 +47,14 @@ std::string NormalPath(const std::string& path) {
   return normal.empty() && !path.empty() ? "." : normal;
 }
 
+Result<std::string> ReadUpTo(File& file, uint64_t offset, size_t size) {
+  std::string bytes(size, '\0');
+  const Result<size_t> read = file.ReadAt(offset, bytes);
+  if (!read.ok()) return read.status();
+  bytes.resize(*read);
+  return bytes;
+}
+
 Result<std::string> ReadWholeFile(FileSystem& files, const std::string& path) {
   return ReadWhole(files, path, /*around=*/false);
 }

@@ -85,6 +85,8 @@ std::string ParentOf(const std::string& path);
 // for the system to resolve.
 std::string NormalPath(const std::string& path);
 
+// Returns fewer than `size` bytes only at the end of the file.
+Result<std::string> ReadUpTo(File& file, uint64_t offset, size_t size);
 // Reads a complete small file.
 Result<std::string> ReadWholeFile(FileSystem& files, const std::string& path);
 // The same with ReadAround, for a file that stores its contents twice.

@@ -1,5 +1,5 @@
-// Guarded: a value that several loops change, with its mutex. Hold it briefly, and call nothing of
-// lanes.h meanwhile.
+// Guarded: a value that several loops change, with its mutex. Hold it briefly, and call no other
+// object meanwhile.
 #pragma once
 
 #include <mutex>

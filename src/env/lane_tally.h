@@ -27,6 +27,9 @@ class LaneSum {
         told_->fetch_add(std::exchange(untold_, 0), std::memory_order_relaxed);
     }
 
+    // Tells the others now.
+    void Settle() { Add(0, /*step=*/0); }
+
    private:
     std::atomic<ptrdiff_t>* told_;
     ptrdiff_t untold_ = 0;
@@ -34,11 +37,6 @@ class LaneSum {
 
   View& operator[](Lane lane) { return views_[lane]; }
   const View& operator[](Lane lane) const { return views_[lane]; }
-  // Makes all views exact, and returns the sum. Only while the lanes wait.
-  size_t Settle() {
-    for (View& view : views_) view.Add(0, /*step=*/0);
-    return views_.front().all();
-  }
 
  private:
   std::atomic<ptrdiff_t> told_ = 0;

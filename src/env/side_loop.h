@@ -1,6 +1,5 @@
 // SideLoop: a further loop of a process, on a thread of its own. Loops talk through
-// Executor::Post, and lanes also by the rules of lanes.h. So the simulator can run them on one
-// thread, in an order that its seed decides.
+// Executor::Post. So the simulator can run them on one thread, in an order that its seed decides.
 #pragma once
 
 #include <memory>
@@ -21,6 +20,8 @@ class SideLoop {
   virtual void Start() = 0;
   // Waits for the end of the current turn. No other turn follows.
   virtual void Stop() = 0;
+  // On this loop only. The current turn is its last.
+  virtual void Quit() { CHECK(false, "this loop cannot end itself"); }
 
   // Moves a connection here. `stream` was accepted by Loops::env().network, and is not started.
   // `take` runs on this loop, in order with the caller's posts.
@@ -31,14 +32,14 @@ class SideLoop {
   virtual void AfterReading(Task task) = 0;
 };
 
-// Makes side loops. Use it on the main loop.
+// Makes side loops. Any loop may use it.
 class Loops {
  public:
-  // Of the main loop, without TLS.
+  // Of the loop that owns the new ones, without TLS.
   virtual Env env() = 0;
   // ps and top show the first 15 characters of `name`.
   virtual std::unique_ptr<SideLoop> NewLoop(std::string_view name) = 0;
-  // A loop that follows the rules of lanes.h. Stop all lanes before you destroy one.
+  // A group loop, which shares its worker threads with the main loop. Stop all before you destroy one.
   virtual std::unique_ptr<SideLoop> NewLane(Lane /*lane*/) {
     CHECK(false, "these loops have no lanes");
     return nullptr;
@@ -46,6 +47,21 @@ class Loops {
 
  protected:
   ~Loops() = default;
+};
+
+// The same source of loops, for an owner on another loop.
+class LoopsAt final : public Loops {
+ public:
+  LoopsAt(Loops& source, Env home) : source_(source), home_(home) {}
+
+  Env env() override { return home_; }
+  std::unique_ptr<SideLoop> NewLoop(std::string_view name) override {
+    return source_.NewLoop(name);
+  }
+
+ private:
+  Loops& source_;
+  const Env home_;
 };
 
 }  // namespace cairn::env

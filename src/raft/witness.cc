@@ -24,15 +24,15 @@ using tracker::Progress;
 
 // Runs at each tick.
 void RawNode::Core::MeasurePaces(Leader& l) {
-  const uint64_t patience = config.witness_after_ticks;
-  const bool may_stand_in = patience > 0 && !conf().witnesses.empty();
+  const uint64_t timeout = config.witness_after_ticks;
+  const bool may_stand_in = timeout > 0 && !conf().witnesses.empty();
   for (Progress& p : l.tracker.all()) {
     if (!may_stand_in || p.witness || p.id == config.id || !confs.voters().contains(p.id)) {
       p.pace = tracker::Pace(p.match, now);
       continue;
     }
-    p.pace.Measure(p.match, log.stable_index(), now, patience);
-    if (now - p.last_heard >= patience + config.heartbeat_ticks) p.pace.LeaveOut();
+    p.pace.Measure(p.match, log.stable_index(), now, timeout);
+    if (now - p.last_heard >= timeout + config.heartbeat_ticks) p.pace.LeaveOut();
   }
   if (!conf().witnesses.empty() && DataCopies() == 1) ++one_copy_ticks;
 }

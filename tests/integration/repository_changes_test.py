@@ -2,6 +2,7 @@
 """A backup into a repository reads and writes only what has changed (docs/operating/backup.md#what-a-backup-costs)."""
 
 import contextlib
+import itertools
 import pathlib
 import random
 import re
@@ -86,13 +87,14 @@ class RepositoryChangesTest(unittest.TestCase):
         for told in self.back_up():
             self.assertIn("of changes", told)
 
-    def cost(self, keys):
+    def cost(self, keys, change_more=lambda: None):
         """The median bytes that the members and the command read, and that the repository gets."""
         def counts():
             return (sum(map(bytes_read_without_merges, self.cluster.members)), bytes_read("self"),
                     sum(file.stat().st_size for file in self.folder.glob("data/*/*")))
         rounds = []
         for _ in range(3):
+            change_more()
             self.change(keys)
             before = counts()
             self.back_up_changes()
@@ -146,7 +148,46 @@ class RepositoryChangesTest(unittest.TestCase):
             self.change(10 * KEYS)
             self.back_up_changes()
 
-        saved = [self.contents(store) for store in STORES]
+        self.expect_restores(STORES)
+
+    def test_a_sharded_stores_cost_does_not_follow_its_leases(self):
+        for store in STORES:
+            self.put(store, range(2 * KEYS))
+        self.back_up()
+        live, ids, costs = [], itertools.count(1), []
+
+        def grant(count):
+            """Each lease holds a key of its own."""
+            new = list(itertools.islice(ids, count))
+            for lease in new:
+                self.call("shards", "lease/grant", ID=lease, TTL=3600)
+            for first in range(0, count, 128):
+                self.call("shards", "kv/txn", success=[{"request_put": {"key": key_of(10 * KEYS + n), "lease": n}}
+                                                       for n in new[first:first + 128]])
+            live.extend(new)
+
+        def replace_some():
+            for _ in range(4):
+                self.call("shards", "lease/revoke", ID=live.pop(self.random.randrange(len(live))))
+            grant(4)
+
+        for leases in (100, 1000):
+            grant(leases - len(live))
+            self.back_up_changes()
+            costs.append(self.cost(2 * KEYS, replace_some))
+        for small, large in zip(*costs):
+            self.assertLess(large, 1.5 * small, costs)
+
+        # A change of leases alone makes no revision.
+        self.call("shards", "lease/grant", ID=5000, TTL=3600)
+        self.back_up()
+        self.call("shards", "lease/revoke", ID=5000)
+        self.call("shards", "lease/grant", ID=5001, TTL=3600)
+        self.back_up()
+        self.expect_restores(["shards"])
+
+    def expect_restores(self, stores):
+        saved = [self.contents(store) for store in stores]
         for member in self.cluster.members:
             member.kill()
             shutil.rmtree(member.data_dir)
@@ -156,7 +197,7 @@ class RepositoryChangesTest(unittest.TestCase):
         for member in self.cluster.members:
             member.start()
         self.cluster.wait_healthy()
-        self.assertTrue([self.contents(store) for store in STORES] == saved)
+        self.assertTrue([self.contents(store) for store in stores] == saved)
 
 
 if __name__ == "__main__":

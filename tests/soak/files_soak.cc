@@ -119,13 +119,14 @@ Result<std::unique_ptr<SortedFiles>> Run::OpenFiles() {
   const size_t cache_bytes = random_.Chance(0.5) ? 64 << 10 : 8 << 20;
   // 20: tables must be closed and opened again.
   const int descriptors = random_.Chance(0.3) ? 20 : 512;
-  const mvcc::tables::Options tables{.block_bytes = random_.Between(200, 5000),
-                                     .file_bytes = uint64_t{1} << random_.Between(15, 22),
-                                     .large_value_bytes = random_.Between(40, 130),
-                                     .step_bytes = random_.Between(10'000, 500'000),
-                                     .merge_width = random_.Between(2, 4),
-                                     .most_runs = random_.Between(8, 40),
-                                     .commons = mvcc::tables::NewCommons(cache_bytes, descriptors)};
+  const mvcc::tables::Options tables{
+      .block_bytes = random_.Between(200, 5000),
+      .file_bytes = uint64_t{1} << random_.Between(15, 22),
+      .large_value_bytes = random_.Between(40, 130),
+      .step_bytes = random_.Between(10'000, 500'000),
+      .merge_width = random_.Between(2, 4),
+      .most_runs = random_.Between(8, 40),
+      .table_cache = mvcc::tables::NewTableCache(cache_bytes, descriptors)};
   return mvcc::tables::Open(system_, folder_ + "/files", tables);
 }
 

@@ -101,7 +101,7 @@ void Objects::Client::Send(s3::ClientRequest request, std::string_view body, boo
   head = signer.Head(std::move(request), body.size(), s3::Hash(s3::Algorithm::kSha256, body),
                      load.env_.executor.UnixNanos() / 1'000'000'000);
   unsent = {head, body};
-  reader = s3::AnswerReader(/*head_request=*/false, keep_answer);
+  reader = s3::AnswerReader({.keep_body = keep_answer});
   since = load.env_.executor.NowExact();
   OnWritable();
 }

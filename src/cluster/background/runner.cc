@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <chrono>
+#include <tuple>
 #include <utility>
 
 #include "src/base/log.h"
@@ -21,6 +22,15 @@ constexpr env::Duration kRecentError = std::chrono::hours(1);
 
 }  // namespace
 
+JobReports Board::Reports() {
+  JobReports all;
+  const auto published = reports_.Lock();
+  for (const auto& [runner, reports] : *published)
+    all.insert(all.end(), reports.begin(), reports.end());
+  std::ranges::sort(all, {}, [](const JobReport& job) { return std::tie(job.store, job.name); });
+  return all;
+}
+
 Runner::Runner(env::Executor& executor, std::string store, env::Duration tick, env::Task on_tick)
     : executor_(executor), store_(std::move(store)), tick_(tick), on_tick_(std::move(on_tick)) {
   ScheduleTick();
@@ -28,23 +38,33 @@ Runner::Runner(env::Executor& executor, std::string store, env::Duration tick, e
 
 Runner::~Runner() {
   CHECK(jobs_.empty(), "a job outlives its runner");
-  executor_.Cancel(timer_);
+  Publish();
 }
 
 void Runner::SetTick(env::Duration tick) {
   tick_ = tick;
-  if (executor_.Now() + tick >= next_tick_) return;
-  executor_.Cancel(timer_);
-  ScheduleTick();
+  if (executor_.Now() + tick < next_tick_) ScheduleTick();
 }
 
 void Runner::ScheduleTick() {
   next_tick_ = executor_.Now() + tick_;
-  timer_ = executor_.Schedule(next_tick_, [this] {
+  timer_.At(next_tick_, [this] {
     ScheduleTick();
     if (on_tick_) on_tick_();
     for (Job* job : jobs_) job->Poll();
+    Publish();
   });
+}
+
+// A runner with nothing to report takes no lock.
+void Runner::Publish() {
+  if (board_ == nullptr) return;
+  JobReports reports;
+  AddReports(&reports);
+  if (!std::exchange(on_board_, !reports.empty()) && reports.empty()) return;
+  const auto published = board_->reports_.Lock();
+  published->erase(this);
+  if (on_board_) published->emplace(this, std::move(reports));
 }
 
 void Runner::AddReports(JobReports* reports) const {
@@ -98,6 +118,7 @@ void Job::End() {
   running_.reset();
   // A pass that had nothing to do says little about the next attempt.
   if (!failed_ && (waited_ || now() - error_at_ >= kIdleForgets)) failures_ = 0;
+  runner_.Publish();
   const env::Duration tick = runner_.tick_;
   backoff_ = failed_ && !paused_ ? std::min(2 * backoff_ + tick, kLongestBackoffInTicks * tick)
                                  : env::Duration(0);

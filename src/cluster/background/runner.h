@@ -5,17 +5,33 @@
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "src/base/status.h"
 #include "src/cluster/background/report.h"
+#include "src/env/guarded.h"
 #include "src/env/routine.h"
+#include "src/env/timer.h"
 
 namespace cairn::background {
 
 class Job;
+class Runner;
+
+// The reports of a member's runners, for its status. Runners of any loop write to it, and any loop
+// reads it. A report is at most one tick old.
+class Board {
+ public:
+  // Sorted by store and name.
+  JobReports Reports();
+
+ private:
+  friend class Runner;
+  env::Guarded<std::map<const Runner*, JobReports>> reports_;
+};
 
 class Runner {
  public:
@@ -31,18 +47,23 @@ class Runner {
   void SetTick(env::Duration tick);
   // Adds the jobs whose pass takes a while, and those with a recent error.
   void AddReports(JobReports* reports) const;
+  // Keeps these reports on `board`, which must outlive the runner.
+  void ReportTo(Board& board) { board_ = &board; }
 
  private:
   friend class Job;
   void ScheduleTick();
+  void Publish();
 
   env::Executor& executor_;
   const std::string store_;
   env::Duration tick_;
   env::Task on_tick_;
   env::Time next_tick_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   std::list<Job*> jobs_;
+  Board* board_ = nullptr;
+  bool on_board_ = false;
 };
 
 // A pass begins at the first tick after the last one's pause. It should end at once if there is
@@ -73,7 +94,7 @@ class Job {
   // ---- For its owner
 
   // Ends the pause.
-  void Hurry() { next_ = {}; }
+  void RunSoon() { next_ = {}; }
   // Does now what the next tick would do. Not from inside the pass.
   void Poll();
 

@@ -39,10 +39,28 @@ class RunnerTest : public testing::Test {
   Status outcome_;
   std::function<void(Job&)> prepare_;
   bool leads_ = true, idle_ = false;
+  Board board_;
   Runner runner_{executor_, "store", env::seconds(1)};
   Job job_{runner_, "work", "things", [this](Job& job) { return Pass(job); },
            [this] { return leads_; }};
 };
+
+TEST_F(RunnerTest, TheBoardHasTheFailuresOfAllRunnersThatStillExist) {
+  runner_.ReportTo(board_);
+  Run(3);
+  EXPECT_TRUE(board_.Reports().empty());
+  outcome_ = {StatusCode::kUnavailable, "no disk"};
+  {
+    Runner other(executor_, "other", env::seconds(1));
+    other.ReportTo(board_);
+    Job failing(other, "work", "things", [this](Job& job) { return Pass(job); });
+    Run(3);
+    ASSERT_EQ(board_.Reports().size(), 2u);
+    EXPECT_EQ(board_.Reports()[0].store, "other");
+  }
+  ASSERT_EQ(board_.Reports().size(), 1u);
+  EXPECT_EQ(board_.Reports()[0].error, "no disk");
+}
 
 TEST_F(RunnerTest, FailuresBackOffAndTheLastErrorIsReportedForAWhile) {
   outcome_ = {StatusCode::kUnavailable, "no disk"};
@@ -94,13 +112,13 @@ TEST_F(RunnerTest, TheErrorOfAPartFailsThePass) {
   EXPECT_EQ(Reports().at(0).error, "second");
 }
 
-TEST_F(RunnerTest, APassRestsOrPausesUntilItsOwnerHurries) {
+TEST_F(RunnerTest, APassRestsOrPausesUntilItsOwnerWakesIt) {
   takes_ = env::milliseconds(900);
   prepare_ = [](Job& job) { job.Rest(); };
   Run(3);
   prepare_ = [](Job& job) { job.PauseFor(env::seconds(100)); };
   files_.world().RunFor(env::milliseconds(47'500));
-  job_.Hurry();
+  job_.RunSoon();
   Run(2);
   EXPECT_THAT(began_, ElementsAre(1, 6, 51));
 }

@@ -14,7 +14,7 @@ namespace {
 constexpr env::Duration kRevisionInterval = env::seconds(300);
 constexpr env::Duration kLongestPause = env::seconds(3600);
 constexpr int64_t kNotesAPause = 10;
-constexpr env::Duration kPatience = env::seconds(10);
+constexpr env::Duration kTimeout = env::seconds(10);
 
 env::Duration Pause(env::Duration period) { return std::min(period, kLongestPause); }
 
@@ -42,10 +42,8 @@ AutoCompactor::AutoCompactor(env::Executor& executor, replica::Replica& replica,
   Wait();
 }
 
-AutoCompactor::~AutoCompactor() { executor_.Cancel(timer_); }
-
 void AutoCompactor::Wait() {
-  timer_ = executor_.Schedule(executor_.Now() + interval_, [this] { OnTimer(); });
+  timer_.After(interval_, [this] { OnTimer(); });
 }
 
 // Keeps as many revisions as there are checks in a period, so that the first one is a period old.
@@ -80,7 +78,7 @@ void AutoCompactor::Compact(int64_t revision) {
   auto done = lifetime_.Guard([this, revision](const Result<std::string>& reply) {
     OnCompacted(revision, reply.status());
   });
-  const env::Time deadline = executor_.Now() + kPatience;
+  const env::Time deadline = executor_.Now() + kTimeout;
   if (log_ != nullptr) return log_->ProposeDuty(command, deadline, std::move(done));
   replica_.Propose(command, deadline, std::move(done));
 }

@@ -21,7 +21,7 @@
 #include "src/base/types.h"
 #include "src/cluster/leader/auto_compaction.h"
 #include "src/cluster/leader/duty_log.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/replication/replica/replica.h"
 #include "src/store/mvcc/store.h"
 
@@ -32,9 +32,6 @@ class AutoCompactor {
   // Requires options.on(). The other arguments must outlive the compactor.
   AutoCompactor(env::Executor& executor, replica::Replica& replica, const mvcc::Store& store,
                 NodeId self, AutoCompaction options);
-  ~AutoCompactor();
-  AutoCompactor(const AutoCompactor&) = delete;
-  AutoCompactor& operator=(const AutoCompactor&) = delete;
 
   // Null, as initially: the replica and the store.
   void SetLog(DutyLog* log) { log_ = log; }
@@ -61,7 +58,7 @@ class AutoCompactor {
   env::Time last_success_;     // periodic: initially the start time
   env::Duration pause_;        // periodic: from the last success to the next compaction
   int64_t last_revision_ = 0;  // of the last compaction
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   Lifetime lifetime_;
 };
 

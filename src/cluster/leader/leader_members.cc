@@ -46,8 +46,6 @@ LeaderMembers::LeaderMembers(env::Executor& executor, replica::Replica& replica,
   replica_.SetConfHandler([this](std::string_view command) { return Judge(command); });
 }
 
-LeaderMembers::~LeaderMembers() { executor_.Cancel(timer_); }
-
 // ---- Whether a change is allowed ----
 
 Result<LeaderMembers::Changes> LeaderMembers::Judge(std::string_view command) const {
@@ -162,17 +160,14 @@ Result<LeaderMembers::Changes> LeaderMembers::JudgeWitness(NodeId id) const {
 
 void LeaderMembers::OnReplicaChanged() {
   const bool leads = replica_.health().ok() && replica_.leader() == self_;
-  if (leads == (timer_ != env::TimerId())) return;
-  executor_.Cancel(timer_);
-  timer_ = {};
+  if (leads == timer_.waiting()) return;
+  timer_.Cancel();
   promoting_ = false;
   open_.reset();
-  if (!leads) return;
-  timer_ = executor_.Schedule(executor_.Now() + options_.interval, [this] { OnTimer(); });
+  if (leads) timer_.Every(options_.interval, [this] { OnTimer(); });
 }
 
 void LeaderMembers::OnTimer() {
-  timer_ = executor_.Schedule(executor_.Now() + options_.interval, [this] { OnTimer(); });
   const raft::NodeStatus status = replica_.status();
   if (status.role != raft::Role::kLeader) return;
   if (!status.conf_committed) return MaybeUndo(status);

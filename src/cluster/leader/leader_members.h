@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "src/cluster/membership/cluster.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/replication/replica/replica.h"
 
 namespace cairn::leader {
@@ -49,9 +49,6 @@ class LeaderMembers {
   LeaderMembers(env::Executor& executor, replica::Replica& replica,
                 const membership::Cluster& cluster, NodeId self, ConnectedSince connected_since,
                 const LeaderMembersOptions& options);
-  LeaderMembers(const LeaderMembers&) = delete;
-  LeaderMembers& operator=(const LeaderMembers&) = delete;
-  ~LeaderMembers();
 
   // Call this from the replica's observer.
   void OnReplicaChanged();
@@ -87,7 +84,7 @@ class LeaderMembers {
   const NodeId self_;
   const ConnectedSince connected_since_;
   const LeaderMembersOptions options_;
-  env::TimerId timer_;  // active while this member leads
+  env::Timer timer_{executor_};  // active while this member leads
   bool promoting_ = false;
   // The uncommitted change, and since when the commit index has not moved. As long as it moves, the
   // change may only be waiting for many earlier entries.

@@ -24,7 +24,7 @@ constexpr int kRestTimes = 20;
 constexpr int kRoundsApart = 4;
 // Each member gets its verdict with its next question, so the next part waits for this many intervals.
 constexpr int kVerdictsWithin = 2;
-constexpr env::Duration kAlarmPatience = env::seconds(10);
+constexpr env::Duration kAlarmTimeout = env::seconds(10);
 
 }  // namespace
 
@@ -42,22 +42,10 @@ StateComparison::StateComparison(env::Executor& executor, replica::Replica& repl
       options_(options),
       damaged_(std::move(damaged)),
       next_round_(executor.Now() + options.first_after) {
-  Wait();
-}
-
-StateComparison::~StateComparison() {
-  executor_.Cancel(ask_timer_);
-  executor_.Cancel(scan_timer_);
+  ask_timer_.Every(options_.ask_every, [this] { Ask(); });
 }
 
 // ---- For every member ----
-
-void StateComparison::Wait() {
-  ask_timer_ = executor_.Schedule(executor_.Now() + options_.ask_every, [this] {
-    Wait();
-    Ask();
-  });
-}
 
 void StateComparison::Ask() {
   if (asking_ || !replica_.health().ok()) return;
@@ -122,7 +110,7 @@ void StateComparison::HashSome() {
   if (*more) {
     const env::Duration pause =
         std::max<env::Duration>(kLeastPause, kPauseTimes * (executor_.NowExact() - began));
-    scan_timer_ = executor_.Schedule(executor_.Now() + pause, [this] { HashSome(); });
+    scan_timer_.After(pause, [this] { HashSome(); });
     return;
   }
   hash_ = {scanned_, scan_->hash()};
@@ -198,7 +186,7 @@ void StateComparison::RaiseCorrupt() {
         "writes. Find the member that is right, remove the others' data, disarm the alarm",
         {{"member", member}, {"revision", round_->state().revision}, {"hash", log::Hex(hash)}});
     const std::string command = alarm::RaiseCommand({alarm::Type::kCorrupt, member});
-    replica_.Propose(command, executor_.Now() + kAlarmPatience, [](const Result<std::string>& r) {
+    replica_.Propose(command, executor_.Now() + kAlarmTimeout, [](const Result<std::string>& r) {
       if (!r.ok()) log::Warn("the alarm CORRUPT could not be raised", {{"error", r.status()}});
     });
   }

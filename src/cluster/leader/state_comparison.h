@@ -25,7 +25,7 @@
 #include "src/cluster/leader/comparison_round.h"
 #include "src/cluster/membership/cluster.h"
 #include "src/cluster/version/versions.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/replication/replica/replica.h"
 #include "src/store/mvcc/store.h"
 
@@ -60,9 +60,6 @@ class StateComparison {
                   const membership::Cluster& cluster, const version::Versions& versions,
                   NodeId self, const ComparisonOptions& options,
                   std::function<void(const Status&)> damaged);
-  ~StateComparison();
-  StateComparison(const StateComparison&) = delete;
-  StateComparison& operator=(const StateComparison&) = delete;
 
   // For replica::Replica::QueryHandler. Handles the questions of this kind.
   void Answer(Term term, std::string_view question, replica::Replica::QueryDone answer);
@@ -76,7 +73,6 @@ class StateComparison {
   };
 
   // For every member.
-  void Wait();
   void Ask();
   void OnAnswer(const std::string& answer);
   void StartHash(const ComparedState& state);
@@ -103,7 +99,7 @@ class StateComparison {
   env::Duration hashed_for_{0};  // in the parts before it
   std::optional<Hash> hash_;     // computed, and not judged yet
   bool asking_ = false;
-  env::TimerId ask_timer_, scan_timer_;
+  env::Timer ask_timer_{executor_}, scan_timer_{executor_};
 
   Term term_;  // the term in which the round started
   std::optional<ComparisonRound> round_;

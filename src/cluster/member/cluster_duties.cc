@@ -2,13 +2,14 @@
 
 #include <utility>
 
+#include "src/cluster/member/host_loop.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/cluster/placement/planner.h"
 
 namespace cairn::member {
 namespace {
 
-leader::LeaderMembersOptions RulesForMembers(const HostParts& host, const GroupState& state,
+leader::LeaderMembersOptions RulesForMembers(HostLoop& host, const GroupState& state,
                                              const GroupOptions& options) {
   const auto may_remove = [&host, &state](NodeId member) {
     return placement::CheckStoresSurvive(placement::MapRecords(*state.store).Read(), state.cluster,
@@ -25,14 +26,16 @@ leader::LeaderMembersOptions RulesForMembers(const HostParts& host, const GroupS
 
 }  // namespace
 
-ClusterDuties::ClusterDuties(const HostParts& host, env::Executor& executor,
-                             replica::Replica& replica, const GroupState& state,
-                             const GroupOptions& options, std::function<bool()> rejoining)
-    : versions_(
-          executor, replica, state.versions, state.cluster, host.options.self,
-          options.replica.election_timeout,
-          [&host, rejoins = std::move(rejoining)] { return !rejoins() && !host.map.doubtful(); }),
-      members_(executor, replica, state.cluster, host.options.self, host.connected_since,
+ClusterDuties::ClusterDuties(HostLoop& host, env::Executor& executor, replica::Replica& replica,
+                             const GroupState& state, const GroupOptions& options,
+                             std::function<bool()> rejoining)
+    : versions_(executor, replica, state.versions, state.cluster, host.self(),
+                options.replica.election_timeout,
+                [&host, rejoins = std::move(rejoining)] {
+                  return !rejoins() && !host.catalog().doubtful;
+                }),
+      members_(executor, replica, state.cluster, host.self(),
+               std::bind_front(&HostLoop::ConnectedSince, &host),
                RulesForMembers(host, state, options)) {}
 
 }  // namespace cairn::member

@@ -6,15 +6,16 @@
 
 #include "src/cluster/leader/leader_members.h"
 #include "src/cluster/member/group_state.h"
-#include "src/cluster/member/host_parts.h"
 #include "src/cluster/version/version_keeper.h"
 
 namespace cairn::member {
 
+class HostLoop;
+
 class ClusterDuties {
  public:
   // All arguments outlive it. It becomes the replica's conf handler.
-  ClusterDuties(const HostParts& host, env::Executor& executor, replica::Replica& replica,
+  ClusterDuties(HostLoop& host, env::Executor& executor, replica::Replica& replica,
                 const GroupState& state, const GroupOptions& options,
                 std::function<bool()> rejoining);
 

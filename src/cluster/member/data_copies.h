@@ -5,17 +5,16 @@
 #include <cstdint>
 #include <optional>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 
 namespace cairn::member {
 
-// The fewest among the stores that have a witness and that this member leads, if there are any.
-inline std::optional<uint32_t> FewestCopies(Host& host) {
-  const raft::NodeStatus first = host.group().replica().status();
-  if (first.conf.witnesses.empty()) return std::nullopt;
+// The fewest among this loop's stores that have a witness and that this member leads, if there are any.
+inline std::optional<uint32_t> FewestCopies(HostView& host) {
   std::optional<uint32_t> fewest;
-  for (GroupMember* group : host.OpenGroups()) {
-    if (group->replica().leader() != first.id) continue;
+  if (std::ranges::none_of(host.cluster().members, &membership::Member::is_witness)) return fewest;
+  for (StoreCopy* group : host.OpenGroups()) {
+    if (group->replica().leader() != host.self()) continue;
     const std::optional<uint32_t> copies = group->replica().stats().data_copies;
     if (copies) fewest = std::min(*copies, fewest.value_or(*copies));
   }

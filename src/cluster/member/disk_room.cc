@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/host_context.h"
 #include "src/net/transport/notice.h"
 
 namespace cairn::member {
@@ -34,23 +34,22 @@ bool FindsDiskNearlyFull(GroupMember* group) {
 
 }  // namespace
 
-DiskRoom::DiskRoom(Parts parts) : parts_(std::move(parts)) { LookAt(parts_.env.executor.Now()); }
+DiskRoom::DiskRoom(HostLoop& host) : host_(host) { LookAt(host_.executor().Now()); }
 
-void DiskRoom::OnNotice(NodeId from) { full_until_[from] = parts_.env.executor.Now() + kFullFor; }
+void DiskRoom::OnNotice(NodeId from) { full_until_[from] = host_.executor().Now() + kFullFor; }
 
 bool DiskRoom::Refuses(GroupMember& group) const {
   const bool full_here = group.store().DiskIsNearlyFull();
   if (!full_here && full_until_.empty()) [[likely]]
     return false;
-  env::EnterMain();
   const std::vector<NodeId> voters = group.replica().status().conf.voters;
-  const std::vector<transport::PeerStats> peers = parts_.transport.stats();
+  const std::vector<transport::PeerStats> peers = host_.peer_stats();
   size_t full = 0, with_room = 0;
   for (const NodeId voter : voters) {
     const auto peer = std::ranges::find(peers, voter, &transport::PeerStats::peer);
-    if (full_until_.contains(voter) || (voter == parts_.self && full_here)) {
+    if (full_until_.contains(voter) || (voter == host_.self() && full_here)) {
       ++full;
-    } else if (voter == parts_.self || (peer != peers.end() && peer->connected)) {
+    } else if (voter == host_.self() || (peer != peers.end() && peer->connected)) {
       ++with_room;
     }
   }
@@ -58,31 +57,31 @@ bool DiskRoom::Refuses(GroupMember& group) const {
 }
 
 void DiskRoom::LookAt(env::Time time) {
-  parts_.env.executor.Schedule(time, [this] { Look(); });
+  host_.executor().Schedule(time, [this] { Look(); });
 }
 
 void DiskRoom::Look() {
-  const env::Time now = parts_.env.executor.Now();
+  const env::Time now = host_.executor().Now();
   std::erase_if(full_until_, [now](const auto& member) { return member.second <= now; });
-  const auto space = parts_.env.files.Space(parts_.folder);
+  const auto space = host_.env().files.Space(host_.options().store_folder);
   const bool tight = space.ok() && space->free_bytes < kRoomyBytes;
   // At the same moments as the quotas, so that an idle process wakes up once.
   const env::Duration every = tight ? kLookAtTightEvery : kLookAtRoomyEvery;
   LookAt(now + (every - (now - env::Time()) % every));
 
-  const std::vector<GroupMember*> groups = parts_.groups();
+  const std::vector<GroupMember*> groups = host_.OpenGroups();
   const bool full = (tight && std::ranges::any_of(groups, FindsDiskNearlyFull)) ||
                     (!groups.empty() && LacksRoom(groups.front()));
-  if (!full) {
-    full_until_.erase(parts_.self);
-    removing_.clear();
-    return;
+  const NodeId self = host_.self();
+  if (std::exchange(full_, full) && !full) full_until_.erase(self);
+  if (full) {
+    host_.context().TellAll(host_, [self](HostLoop& loop) { loop.disk_room().OnNotice(self); });
+    for (const transport::PeerStats& peer : host_.peer_stats()) {
+      host_.sender().Send(peer.peer, transport::Channel::kControl,
+                          {transport::kNearlyFullNotice, {}, {}});
+    }
   }
-  OnNotice(parts_.self);
-  for (const transport::PeerStats& peer : parts_.transport.stats()) {
-    parts_.sender.Send(peer.peer, transport::Channel::kControl,
-                       {transport::kNearlyFullNotice, {}, {}});
-  }
+  if (!full_until_.contains(self)) return removing_.clear();
   for (GroupMember* group : groups) MakeRoom(*group);
 }
 
@@ -91,7 +90,7 @@ void DiskRoom::MakeRoom(GroupMember& group) {
   mvcc::Store& store = group.store();
   const int64_t removed = store.removed_revision();
   if (!group.replica().health().ok() || removed >= store.compacted_revision()) return;
-  const env::Time now = parts_.env.executor.Now();
+  const env::Time now = host_.executor().Now();
   if (const auto last = removing_.find(group.id()); last != removing_.end()) {
     const bool done = removed >= last->second.revision;
     if (now < last->second.since + (done ? kBetweenRemovals : kAskToRemoveAgainAfter)) return;

@@ -9,31 +9,21 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
-#include <string>
-#include <vector>
 
 #include "src/base/types.h"
-#include "src/env/env.h"
-#include "src/net/transport/transport.h"
+#include "src/env/time.h"
 
 namespace cairn::member {
 
 class GroupMember;
+class HostLoop;
 
+// Each loop has one, for its own groups.
 class DiskRoom {
  public:
-  struct Parts {
-    env::Env env;        // its timers end with this object
-    std::string folder;  // on the disk of the stores
-    NodeId self;
-    const transport::Transport& transport;
-    transport::Sender& sender;
-    std::function<std::vector<GroupMember*>()> groups;  // the open ones
-  };
-
-  explicit DiskRoom(Parts parts);
+  // Its timers end with `host`.
+  explicit DiskRoom(HostLoop& host);
 
   // `from` has sent kNearlyFullNotice.
   void OnNotice(NodeId from);
@@ -50,7 +40,8 @@ class DiskRoom {
   void Look();
   void MakeRoom(GroupMember& group);
 
-  const Parts parts_;
+  HostLoop& host_;
+  bool full_ = false;                       // for a group of this loop, at the last look
   std::map<NodeId, env::Time> full_until_;  // this member too
   std::map<GroupId, Removal> removing_;     // the last one that was requested
 };

@@ -7,8 +7,8 @@
 #include "src/base/mutation.h"
 #include "src/cluster/apply/site.h"
 #include "src/cluster/member/groups/group_frames.h"
-#include "src/cluster/member/lanes/group_lanes.h"
-#include "src/cluster/member/lanes/lane_log.h"
+#include "src/cluster/member/host_context.h"
+#include "src/cluster/member/loops/loop_log.h"
 #include "src/cluster/version/versions.h"
 #include "src/replication/replica/conf_record.h"
 
@@ -22,10 +22,12 @@ raft::ConfState FirstConf(const HostOptions& host) {
   return conf;
 }
 
-env::Lane LaneFor(const HostParts& host, const placement::StoreRecord& record) {
-  const auto kind = host.options.kinds.find(record.kind);
-  const bool may = kind != host.options.kinds.end() && kind->second.on_lanes;
-  return may && record.group != kFirstGroup ? host.lanes.LaneOf(record.group) : env::kMainLoop;
+// Null on the main loop.
+std::unique_ptr<wal::Wal> LogFor(HostLoop& host, GroupId group, LogOfGroup start) {
+  if (host.lane() == env::kMainLoop) return nullptr;
+  HostIo& io = *host.context().io;
+  return NewLoopLog(host.executor(), host.On(env::kMainLoop).executor(), io.log().wal(), group,
+                    std::move(start), group == kFirstGroup ? &io.first_refusal() : nullptr);
 }
 
 }  // namespace
@@ -36,42 +38,50 @@ placement::StoreRecord FirstRecord() {
           .kind = std::string(placement::kEtcdKind)};
 }
 
-GroupMember::GroupMember(const HostParts& host, placement::StoreRecord record, GroupOptions options)
+GroupMember::GroupMember(HostLoop& host, placement::StoreRecord record, GroupOptions options,
+                         LogOfGroup log)
     : host_(host),
       record_(std::move(record)),
       options_(std::move(options)),
-      lane_(LaneFor(host, record_)),
-      scope_(host.lanes.EnvOf(lane_).executor),
-      env_{scope_, host.lanes.EnvOf(lane_).files, host.env.network} {
-  if (lane_ == env::kMainLoop) return;
-  lane_log_ = NewLaneLog(host.log.wal(), record_.group, host.lanes.queue(),
-                         host.lanes.EnvOf(lane_).executor);
-}
+      scope_(host.executor().loop()),
+      env_{scope_, host.env().files, host.env().network},
+      loop_log_(LogFor(host, record_.group, std::move(log))),
+      wal_(loop_log_ ? *loop_log_ : host.context().io->log().wal()) {}
 
-Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,
+Result<std::unique_ptr<GroupMember>> GroupMember::Load(HostLoop& host,
                                                        placement::StoreRecord record,
-                                                       GroupOptions options, GroupFiles files) {
-  const bool only_copy =
-      record.group == kFirstGroup ? host.alone : record.holders == std::vector{host.options.self};
-  std::unique_ptr<GroupMember> member(new GroupMember(host, std::move(record), std::move(options)));
-  auto state = GroupState::Open(member->env_, member->record_, host.options, member->options_,
-                                host.log.wal(), host.budget, std::move(files), only_copy);
-  if (!state.ok()) return state.status();
-  member->state_ = *std::move(state);
+                                                       GroupOptions options, GroupFiles files,
+                                                       LogOfGroup log) {
+  const bool only_copy = record.group == kFirstGroup ? host.cluster().alone
+                                                     : record.holders == std::vector{host.self()};
+  std::unique_ptr<GroupMember> member(
+      new GroupMember(host, std::move(record), std::move(options), std::move(log)));
+  auto opened = GroupState::Open(member->env_, member->record_, host.options(), member->options_,
+                                 member->wal_, host.budget(), std::move(files), only_copy);
+  if (!opened.ok()) return opened.status();
+  member->state_ = *std::move(opened);
   const version::Version agreed = member->versions().agreed();
-  if (member->is_first() && !host.options.speaks.Contains(agreed)) {
-    return version::DoesNotSpeak(agreed, host.options.speaks);
+  if (member->is_first() && !host.options().speaks.Contains(agreed)) {
+    return version::DoesNotSpeak(agreed, host.options().speaks);
   }
   return member;
 }
 
-Status GroupMember::Start(transport::Sender& sender) {
-  sender_ = &sender;
-  scope_.SendThrough(sender_);
-  rejoin_.emplace(host_, id());
+background::Board& GroupMember::board() const { return host_.board(); }
+
+void GroupMember::CheckStore() const { host_.scrubber().CheckStoreNow(id()); }
+
+// The first group's rejoin request is recorded beside the log, because the member must know it before
+// it trusts anything else. It does so at once, so the others find it when they start. Theirs are in the
+// catalog, and any of them that finds a loss must restart the member.
+Status GroupMember::Start() {
+  scope_.SendThrough(&host_.sender());
+  MemberLog& log = host_.context().io->log();
+  rejoining_ = is_first() ? log.rejoining() : host_.catalog().rejoining.contains(id());
   const Status log_length = CheckLogIsLongEnough();
-  if (!log_length.ok()) {
-    if (Status s = rejoin_->Begin(log_length.message()); !s.ok()) return s;
+  rejoining_ = rejoining_ || !log_length.ok();
+  if (!log_length.ok() && is_first()) {
+    if (Status s = log.BeginRejoin(log_length.message()); !s.ok()) return s;
   }
   if (Status s = OpenReplica(); !s.ok()) return s;
   StartLeaderDuties();
@@ -83,12 +93,13 @@ Status GroupMember::Start(transport::Sender& sender) {
                                                       [this] { return rejoining(); });
     return OkStatus();
   }
-  mover_ = std::make_unique<Mover>(host_, scope_, *replica_, record_, options_.replica);
+  mover_ = std::make_unique<Mover>(host_, scope_, *replica_, record_, options_.replica,
+                                   [this] { return host_.HasOpenCalls(*this); });
   FollowFirstGroup();
   if (!log_length.ok()) failures_->OnPromisesLost(log_length.message());
   // A new store need not wait for an election timeout. The group's id decides who campaigns.
   const std::vector<NodeId>& first = record_.first.members;
-  if (replica_->term() == Term() && first[id().value % first.size()] == host_.options.self &&
+  if (replica_->term() == Term() && first[id().value % first.size()] == host_.self() &&
       options_.replica.election_delay == env::Duration(0)) {
     replica_->Campaign();
   }
@@ -99,10 +110,10 @@ Status GroupMember::Start(transport::Sender& sender) {
 // after confirming them. It may also have lost later promises. Only a start can find such a loss,
 // so it matters whether the member was alone then.
 Status GroupMember::CheckLogIsLongEnough() {
-  if (rejoining() || !damage().ok() || state_->home.installed() || host_.options.alone_at_start) {
+  if (rejoining() || !damage().ok() || state_->home.installed() || host_.options().alone_at_start) {
     return OkStatus();
   }
-  const LogIndex last = host_.log.wal().Recovered(id()).log.last;
+  const LogIndex last = wal_.Recovered(id()).log.last;
   if (store().durable().index <= last) return OkStatus();
   const std::string why = "the state holds entries up to " +
                           std::to_string(store().durable().index.value) + ", but the log ends at " +
@@ -116,12 +127,12 @@ Status GroupMember::CheckLogIsLongEnough() {
 
 Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& first) {
   replica::Options replica{options_.replica};
-  replica.self = host_.options.self;
+  replica.self = host_.self();
   replica.group = id();
-  replica.neighbours = &host_.neighbours;
+  replica.neighbours = &host_.context().neighbours;
   replica.advice.alone = "see `cairn help recover`";
-  replica.disks_are_full = [this] { return host_.disks_are_full(*this); };
-  if (is_first()) replica.refusal = host_.options.refusal;
+  replica.disks_are_full = [this] { return host_.disk_room().Refuses(*this); };
+  if (is_first()) replica.refusal = host_.options().refusal;
   auto conf = replica::ReadConfRecord(store().System(replica::kConfRecord), first);
   if (!conf.ok()) return conf.status();
   replica.conf = std::move(*conf);
@@ -132,43 +143,42 @@ Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& firs
   if (!MUTATION("damaged-store-used")) replica.damage = damage();
   replica.promises_lost = [this](const Status& why) { failures_->OnPromisesLost(why.message()); };
   if (!rejoining()) return replica;
-  if (!MUTATION("rejoin-forgotten")) replica.plea = host_.env.executor.random().Next() | 1;
+  if (!MUTATION("rejoin-forgotten")) replica.plea = scope_.random().Next() | 1;
   replica.readmitted = [this] { OnReadmitted(); };
   // A new log begins after the last entry of the state.
-  const LogIndex last = host_.log.wal().Recovered(id()).log.last;
+  const LogIndex last = wal_.Recovered(id()).log.last;
   if (damage().ok() && last < store().durable().index) replica.installed = store().durable();
   return replica;
 }
 
 Status GroupMember::OpenReplica() {
   const raft::ConfState first =
-      is_first() ? FirstConf(host_.options) : placement::ConfOf(record_.first);
+      is_first() ? FirstConf(host_.options()) : placement::ConfOf(record_.first);
   const auto options = ReplicaOptions(first);
   if (!options.ok()) return options.status();
-  wal::Wal& wal = this->wal();
-  auto opened = replica::Replica::Create(env_, *options, wal, scope_, state_->machine());
+  auto opened = replica::Replica::Create(env_, *options, wal_, scope_, state_->machine());
   if (!opened.ok()) return opened.status();
   replica_ = std::move(opened).value();
   failures_ = std::make_unique<FailureHandler>(env_, host_, options_, *state_, *replica_);
   snapshots_ = std::make_unique<Snapshots>(
       env_, id(), options_.snapshots, options_.files, state_->home, store(), *replica_, scope_,
-      first, [this] { host_.reopen(id()); }, [this] { CheckStore(); });
+      first, [this] { host_.Reopen(id()); }, [this] { CheckStore(); });
   replica_->SetSnapshotHooks(snapshots_.get());
-  if (!damage().ok()) snapshots_->Repair(wal.Recovered(id()).log.base.index);
+  if (!damage().ok()) snapshots_->Repair(wal_.Recovered(id()).log.base.index);
   return OkStatus();
 }
 
 // The parts that work while this member leads, and those that ask the leader.
 void GroupMember::StartLeaderDuties() {
   env::Executor& executor = scope_;
-  const NodeId self = host_.options.self;
+  const NodeId self = host_.self();
   const env::Duration election_timeout = options_.replica.election_timeout;
 
   lease::KeeperOptions leases;
   leases.allowance = election_timeout;
   leases.min_checkpoint_period = options_.min_lease_checkpoint_period;
   leases.read_until = options_.read_until;
-  if (lane_ != env::kMainLoop) leases.read_until = [this] { return host_.lanes.ReadUntil(); };
+  if (loop_log_) leases.read_until = [this] { return host_.ReadUntil(); };
   leases_ = std::make_unique<leader::LeaseDuties>(executor, *replica_, lessor(), self, leases);
   if (damage().ok()) {
     comparison_ = std::make_unique<leader::StateComparison>(
@@ -182,15 +192,15 @@ void GroupMember::StartAutoCompactor() {
   auto_compactor_.reset();
   if (!auto_compaction_.on()) return;
   auto_compactor_ = std::make_unique<leader::AutoCompactor>(scope_, *replica_, store(),
-                                                            host_.options.self, auto_compaction_);
+                                                            host_.self(), auto_compaction_);
   auto_compactor_->SetLog(duty_log_);
 }
 
 void GroupMember::SetAutoCompaction(leader::AutoCompaction wanted) {
   GroupOptions adjusted = options_;
   adjusted.auto_compaction = wanted;
-  const auto its_kind = host_.options.kinds.find(kind());
-  if (its_kind != host_.options.kinds.end() && its_kind->second.adjust)
+  const auto its_kind = host_.options().kinds.find(kind());
+  if (its_kind != host_.options().kinds.end() && its_kind->second.adjust)
     its_kind->second.adjust(adjusted);
   if (std::exchange(auto_compaction_, adjusted.auto_compaction) != adjusted.auto_compaction)
     StartAutoCompactor();
@@ -201,7 +211,7 @@ void GroupMember::TimeLeases(bool on) {
   if (!on) return leases_->keeper().OnRole(std::nullopt);
   // The first question starts the keeper.
   env_.executor.Post([this] {
-    if (replica_->leader() != host_.options.self) return;
+    if (replica_->leader() != host_.self()) return;
     replica_->AskLeader(lease::Encode(lease::Query{}), env::Time::Never(),
                         [](const Result<std::string>&) {});
   });
@@ -235,6 +245,7 @@ void GroupMember::Observe() {
     if (times_leases_) leases_->OnReplicaChanged();
     if (cluster_duties_) cluster_duties_->OnReplicaChanged();
     UpdateServes();
+    host_.OnCopyChanged(/*tell=*/false);
     if (!replica_->stopped().ok()) failures_->OnReplicaStopped();
     replica_observers_.Notify();
   });
@@ -253,36 +264,43 @@ void GroupMember::Observe() {
 // rejoin again after a crash, the others might no longer have a majority that could readmit it.
 void GroupMember::OnReadmitted() {
   scope_.SendThrough(nullptr);
-  rejoin_->End(scope_, [this](const Status& recorded) {
+  // After an error, the next start asks to rejoin again.
+  const auto ended = [this](const Status& recorded) {
+    rejoining_ = !recorded.ok();
     if (!recorded.ok()) replica_->Stop(recorded);
-    scope_.SendThrough(sender_);
+    scope_.SendThrough(&host_.sender());
     OnConfChanged();
-  });
+  };
+  if (is_first()) return ended(host_.context().io->log().EndRejoin());
+  const auto record_end = [&map = *host_.context().map,
+                           group = id()](const env::Reply<Status>& back) {
+    map.EndRejoin(group, [back] { back(OkStatus()); });
+  };
+  env::Ask<Status>(scope_, host_.first().executor(), record_end, scope_.Guard(ended));
 }
 
 void GroupMember::OnConfChanged() {
   UpdateServes();
-  host_.conf_changed(id());
+  conf_observer_();
 }
 
 bool GroupMember::LacksUsers() const {
   // Shards get the users from their root.
   if (is_first() || record_.is_shard() || MUTATION("new-store-begins-open")) return false;
-  GroupMember* const first = host_.map.first();
-  const bool closed = host_.map.map().closed() || (first != nullptr && first->directory().closed());
+  const bool closed = host_.stores().closed() || (host_.cluster().serves && host_.users().closed());
   return closed && state_->directory.copy_mark().origin != state_->cluster.id().value;
 }
 
 void GroupMember::UpdateServes() {
   bool serving = replica_->health().ok();
   if (serving && !is_first()) {
-    const NodeId self = host_.options.self;
+    const NodeId self = host_.self();
     const raft::ConfState conf = replica_->status().conf;
     const bool leaves = !record_.wanted.Has(self) && AllWantedVote(record_, conf);
     serving = !rejoining() && !leaves && std::ranges::binary_search(conf.voters, self) &&
               (serves_ || !LacksUsers());
   }
-  if (std::exchange(serves_, serving) != serving) host_.serving_changed();
+  if (std::exchange(serves_, serving) != serving) host_.OnCopyChanged(/*tell=*/true);
 }
 
 void GroupMember::SetRecord(const placement::StoreRecord& record) {
@@ -295,12 +313,12 @@ void GroupMember::SetRecord(const placement::StoreRecord& record) {
 
 void GroupMember::FollowFirstGroup() {
   if (is_first()) return;
-  GroupMember* first = host_.map.first();
+  const ClusterState& first = host_.cluster();
   state_->versions.Follow(version::kManyGroups);
-  if (first != nullptr) state_->versions.Follow(first->versions().agreed());
+  if (first.serves) state_->versions.Follow(first.agreed);
   std::vector<membership::Member> members;
   for (const NodeId holder : record_.holders) {
-    const auto known = (first != nullptr ? first : this)->cluster().Find(holder);
+    const auto known = first.serves ? first.Find(holder) : cluster().Find(holder);
     membership::Member& member = members.emplace_back(known.value_or(membership::Member()));
     member.id = holder;
     member.is_learner = member.joining = false;  // the first group's state may be old

@@ -12,7 +12,6 @@
 #include <utility>
 
 #include "src/env/executor.h"
-#include "src/env/lanes.h"
 #include "src/net/transport/transport.h"
 
 namespace cairn::member {
@@ -26,9 +25,12 @@ class GroupScope final : public env::Executor, public transport::Sender {
 
   // Null, as initially: all frames are lost.
   void SendThrough(transport::Sender* sender) { sender_ = sender; }
+  // Runs before each frame.
+  void SetSendObserver(env::Task observer) { send_observer_ = std::move(observer); }
   void Close() {
     *open_ = false;
     sender_ = nullptr;
+    send_observer_ = nullptr;
   }
   // Wraps `callback` for somebody outside the group. It does nothing after Close.
   template <class Callback>
@@ -54,8 +56,12 @@ class GroupScope final : public env::Executor, public transport::Sender {
   Random& random() override { return process_.random(); }
   void FillSecret(std::span<char> bytes) override { process_.FillSecret(bytes); }
   env::Lane lane() const override { return process_.lane(); }
+  env::Executor& loop() override { return process_.loop(); }
+  env::Task Scoped(env::Task task) override { return process_.Scoped(Own(std::move(task))); }
+  bool IsCurrent() const override { return process_.IsCurrent(); }
 
   bool Send(NodeId to, transport::Channel channel, transport::Frame frame) override {
+    if (send_observer_) send_observer_();
     return sender_ != nullptr && sender_->Send(to, channel, std::move(frame));
   }
   void Flush() override {
@@ -63,13 +69,11 @@ class GroupScope final : public env::Executor, public transport::Sender {
   }
 
  private:
-  // A task that is dropped may hold objects of any loop.
-  env::Task Own(env::Task task) const {
-    return [open = open_, run = std::move(task)]() mutable { *open ? run() : env::StopLanes(); };
-  }
+  env::Task Own(env::Task task) const { return Guard(std::move(task)); }
 
   env::Executor& process_;
   transport::Sender* sender_ = nullptr;
+  env::Task send_observer_;
   const std::shared_ptr<bool> open_ = std::make_shared<bool>(true);
 };
 

@@ -8,11 +8,8 @@
 #include <vector>
 
 #include "src/base/log.h"
-#include "src/cluster/member/group_member.h"
 #include "src/cluster/member/groups/group_frames.h"
-#include "src/cluster/version/lineages.h"
 #include "src/raft/codec.h"
-#include "src/store/command/command.h"
 
 namespace cairn::member {
 namespace {
@@ -28,11 +25,10 @@ bool IsOfNamedStore(uint8_t kind, std::string_view payload) {
 }
 
 // A restored state is no history: all members begin with it, and none has published its name there.
-bool HasHistory(GroupMember& first) {
-  const raft::NodeStatus status = first.replica().status();
+bool HasHistory(const FirstGroupStatus& first) {
   const auto has_run = [](const membership::Member& m) { return !m.is_witness && !m.name.empty(); };
-  return status.last_index > status.log.base.index ||
-         std::ranges::any_of(first.cluster().Members(), has_run);
+  return first.raft.last_index > first.raft.log.base.index ||
+         std::ranges::any_of(first.cluster->members, has_run);
 }
 
 // Nothing if the payload is no message of the first group's leader.
@@ -47,8 +43,8 @@ std::optional<Term> TermOfLeader(const SharedBytes& payload) {
 }
 
 // A record of its versions would prove less: a restore writes one for each member.
-bool HasPublishedName(GroupMember& first, NodeId peer) {
-  const std::optional<membership::Member> member = first.cluster().Find(peer);
+bool HasPublishedName(const FirstGroupStatus& first, NodeId peer) {
+  const std::optional<membership::Member> member = first.cluster->Find(peer);
   return member && !member->name.empty();
 }
 
@@ -63,93 +59,80 @@ bool GrantsVote(const SharedBytes& payload) {
 }  // namespace
 
 LineageKeeper::LineageKeeper(env::Env env, const MemberOptions& options,
-                             std::function<Status()> lock_out_old_programs)
-    : options_(options),
-      lock_out_old_programs_(std::move(lock_out_old_programs)),
+                             const FirstGroupStatus& first, Parts parts)
+    : executor_(env.executor),
+      options_(options),
+      first_(first),
+      parts_(std::move(parts)),
       file_(env, env::ParentOf(options.store_folder)) {}
 
 Status LineageKeeper::Load() {
-  if (Status s = file_.Load(); !s.ok()) return s;
+  if (Status s = Noted(file_.Load()); !s.ok()) return s;
   const version::Version required(RequiredFormat());
   if (required <= options_.speaks.highest) return OkStatus();
   return version::DoesNotSpeak(required, options_.speaks);
 }
 
 transport::Gate* LineageKeeper::Guard(transport::Options& options) {
-  if (options_.speaks.highest < kLineages) return nullptr;
+  if (!on_) return nullptr;
   options.on_older_connected = [this](NodeId peer, uint32_t highest) { older_[peer] = highest; };
   options.may_send_to_older = std::bind_front(&LineageKeeper::OnSendingToOlder, this);
   return this;
 }
 
-void LineageKeeper::Follow(GroupMember* first) {
-  if (options_.speaks.highest < kLineages) return;
-  if (first_ != nullptr) first_->replica_observers().Remove(this);
-  first_ = first;
-  if (first == nullptr) return;
-  file_.SetHistory(HasHistory(*first));
+void LineageKeeper::OnOpened() {
+  agreed_ = first_.cluster->agreed;
+  if (!on_) return;
+  file_.SetHistory(HasHistory(first_));
   // Release 0.4.0 has run here, and did not record what it took.
-  const std::optional<version::Range> before = first->versions().Of(options_.self);
-  if (before && before->highest == version::kFifth) RecordFormat(version::kFifth.value);
+  const auto before = first_.cluster->speaks.find(options_.self);
+  if (before != first_.cluster->speaks.end() && before->second.highest == version::kFifth)
+    RecordFormat(version::kFifth.value);
   RecordAgreedFormat();
-  first->replica_observers().Add(this, [this] { Lead(); });
-  Poll();
 }
 
 // ---- The identity ----
 
-bool LineageKeeper::Leads() const {
-  return first_ != nullptr && first_->replica().leader() == options_.self;
+// Takes the result of each change that may settle it.
+Status LineageKeeper::Noted(Status recorded) {
+  if (lineage().settled) parts_.identity = lineage().identity;
+  return recorded;
 }
 
-// This runs before a new leader's first message, and before any message that tells of a commit.
+bool LineageKeeper::Leads() const { return first_.raft.leader == options_.self; }
+
 void LineageKeeper::Lead() {
-  if (lineage().settled || !Leads()) return;
-  const Term term = first_->replica().term();
+  if (!on_ || lineage().settled || !Leads()) return;
+  const raft::NodeStatus& status = first_.raft;
+  const Term term = status.term;
   const bool just_elected = std::exchange(led_, term) != term;
   // An older program would acknowledge entries without recording the identity.
-  if (lineage().mixed && first_->versions().agreed() < kLineages) return file_.SetHistory(true);
-  const raft::NodeStatus status = first_->replica().status();
+  if (lineage().mixed && agreed_ < kLineages) return file_.SetHistory(true);
   if (proposed_ != term)
     settles_at_ = (just_elected ? status.commit_index : status.last_index).Next();
   const bool alone =
       status.conf.voters == std::vector{options_.self} && status.conf.voters_outgoing.empty();
   Lineage next = lineage();
   if (next.identity == 0) {
-    next.identity = membership::DrawIdentity(first_->env().executor.random());
+    next.identity = membership::DrawIdentity(executor_.random());
     if (!next.blank) next.identity |= kUpgradedBit;
   }
-  next.term = term;
+  next.term = std::max(term, next.term);  // the status may be older than a later leader's frame
   next.blank = false;
   next.settled = alone || status.commit_index >= settles_at_;
-  const Status recorded = file_.Record(next);
+  const Status recorded = Noted(file_.Record(next));
   if (recorded.ok()) proposed_ = term;
   // With an entry and no identity, this member would later look like one of another cluster.
-  if (just_elected && lineage().blank) first_->replica().Stop(recorded);
+  if (just_elected && lineage().blank) parts_.stop_first_group(recorded);
 }
 
-// An idle leader needs an entry to settle the identity. Publishing its versions again is harmless.
-void LineageKeeper::Poll() {
-  if (lineage().settled) return;
-  env::Executor& executor = first_->env().executor;
-  executor.Schedule(executor.Now() + options_.replica.heartbeat_interval, [this, &executor] {
-    if (first_ == nullptr) return;
-    Lead();
-    Poll();
-    replica::Replica& replica = first_->replica();
-    if (lineage().settled || !Leads() || proposed_ != replica.term()) return;
-    if (replica.status().last_index >= settles_at_) return;
-    std::string command;
-    command::Encode(command::Kind::kMemberVersion,
-                    version::EncodePublished({options_.self, options_.speaks}), &command);
-    replica.Propose(command, executor.Now() + options_.replica.election_timeout,
-                    [](const Result<std::string>&) {});
-  });
+bool LineageKeeper::NeedsEntry() const {
+  return !lineage().settled && Leads() && proposed_ == first_.raft.term &&
+         first_.raft.last_index < settles_at_;
 }
 
 bool LineageKeeper::HasSeen(NodeId peer) const {
-  if (first_ == nullptr) return false;
-  return HasPublishedName(*first_, peer) || first_->versions().Of(peer).has_value();
+  return HasPublishedName(first_, peer) || first_.cluster->speaks.contains(peer);
 }
 
 // A member publishes itself through a leader, whose identity it has recorded before. So a founder
@@ -161,18 +144,17 @@ bool LineageKeeper::MayHaveLostData(NodeId peer, const Lineage& theirs) const {
                   : theirs.blank && membership::PredatesIdentity(own);
   if (!lacks_history) return false;
   // The leader publishes for a witness, and an empty witness always asks to rejoin.
-  const std::optional<membership::Member> member = first_->cluster().Find(peer);
+  const std::optional<membership::Member> member = first_.cluster->Find(peer);
   if (member && member->is_witness) return false;
   // After a start, the entry that tells of the peer may still wait to be replayed.
-  const raft::NodeStatus status = first_->replica().status();
-  return HasPublishedName(*first_, peer) || status.applied_index < status.commit_index;
+  return HasPublishedName(first_, peer) || first_.raft.applied_index < first_.raft.commit_index;
 }
 
 // Empty members that are a majority begin without asking to rejoin. Only an old member can tell
 // that they have acknowledged entries before, which its own log may lack.
 bool LineageKeeper::RefuseVote(NodeId peer, const Lineage& theirs, const SharedBytes& payload) {
   if (!MayHaveLostData(peer, theirs) || !GrantsVote(payload)) return false;
-  if (HasPublishedName(*first_, peer) && refused_votes_.Allow(first_->env().executor.Now())) {
+  if (HasPublishedName(first_, peer) && refused_votes_.Allow(executor_.Now())) {
     log::Error(
         "a member has lost its data, so its vote does not count; see "
         "docs/operating/repair.md#members-of-different-clusters",
@@ -184,8 +166,7 @@ bool LineageKeeper::RefuseVote(NodeId peer, const Lineage& theirs, const SharedB
 Status LineageKeeper::Judge(NodeId peer, const Lineage& theirs) const {
   const Lineage& own = lineage();
   if (own.identity == theirs.identity) return OkStatus();
-  if (own.former != 0 && own.former == theirs.identity && first_ != nullptr &&
-      first_->cluster().Removed(peer)) {
+  if (own.former != 0 && own.former == theirs.identity && first_.cluster->Removed(peer)) {
     return {StatusCode::kAborted, "the cluster was recovered, and the other member removed"};
   }
   // Every entry of this cluster came with its identity, so the peer has its own from elsewhere.
@@ -202,7 +183,7 @@ bool LineageKeeper::LearnFrom(const Lineage& theirs) {
   const Lineage& own = lineage();
   const bool same = own.identity != 0 && own.identity == theirs.identity;
   if (theirs.settled && !own.settled && (same || membership::PredatesIdentity(own)))
-    return file_.Adopt(theirs).ok();
+    return Noted(file_.Adopt(theirs)).ok();
   return !same || !theirs.mixed || RecordMixed();
 }
 
@@ -212,9 +193,10 @@ bool LineageKeeper::FollowLeader(const Lineage& theirs, const SharedBytes& paylo
   if (own.settled && (own.identity == theirs.identity || predates)) return true;
   if (predates && theirs.identity == 0 && membership::PredatesIdentity(own)) return true;
   const std::optional<Term> term = TermOfLeader(payload);
-  if (!term || *term < first_->replica().term()) return true;
+  if (!term || *term < first_.raft.term) return true;
   if (own.settled) return false;
-  if (theirs.settled || theirs.term >= std::max(*term, own.term)) return file_.Adopt(theirs).ok();
+  if (theirs.settled || theirs.term >= std::max(*term, own.term))
+    return Noted(file_.Adopt(theirs)).ok();
   // The leader has proposed nothing. It waits for older programs, or its disk has failed.
   if (!predates || !RecordMixed()) return false;
   file_.SetHistory(true);
@@ -229,14 +211,19 @@ bool LineageKeeper::RecordMixed() {
 
 // ---- The format ----
 
+void LineageKeeper::OnAgreed(version::Version agreed) {
+  agreed_ = agreed;
+  if (on_) RecordAgreedFormat();
+}
+
+// False: the disk has failed.
 bool LineageKeeper::RecordAgreedFormat() {
-  if (first_ == nullptr || first_->versions().agreed() < version::kFifth) return true;
-  return RecordFormat(first_->versions().agreed().value);
+  return agreed_ < version::kFifth || RecordFormat(agreed_.value);
 }
 
 bool LineageKeeper::RecordFormat(uint32_t format) {
   if (format <= lineage().format) return true;
-  if (format >= kLineages.value && !lock_out_old_programs_().ok()) return false;
+  if (format >= kLineages.value && !parts_.lock_out_old_programs().ok()) return false;
   Lineage next = lineage();
   next.format = format;
   return file_.Record(next).ok();
@@ -265,7 +252,7 @@ bool LineageKeeper::OnSendingToOlder(NodeId peer, const transport::Frame& frame)
 
 bool LineageKeeper::OnReceiving(const transport::Remote& from, uint8_t kind,
                                 const SharedBytes& payload) {
-  if (first_ == nullptr || from.highest_format < RequiredFormat()) return false;
+  if (from.highest_format < RequiredFormat()) return false;
   if (!from.lineage && !RecordMixed()) return false;
   // A program that tells no lineage may hold any format that it speaks.
   const uint32_t untold = std::min(from.highest_format, version::kFifth.value);

@@ -10,36 +10,49 @@
 // - A member records a format version before its logs can hold anything of that version. It sends
 //   no entries to a program that does not speak the recorded version.
 //
-// It belongs to the main loop's thread.
+// It belongs to the main loop, and knows the first group by its FirstGroupStatus.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
 
+#include "src/cluster/member/first_group_status.h"
 #include "src/cluster/member/member_options.h"
 #include "src/cluster/membership/lineage.h"
+#include "src/cluster/version/lineages.h"
 #include "src/env/log_limit.h"
 #include "src/net/transport/gate.h"
 
 namespace cairn::member {
 
-class GroupMember;
-
 class LineageKeeper final : public transport::Gate {
  public:
-  // `options` outlives the keeper. For `lock_out_old_programs`, see Host::Open.
-  LineageKeeper(env::Env env, const MemberOptions& options,
-                std::function<Status()> lock_out_old_programs);
+  struct Parts {
+    std::function<Status()> lock_out_old_programs;  // see Host::Open
+    std::function<void(const Status& why)> stop_first_group;
+    std::atomic<uint64_t>& identity;  // the keeper sets it once it is settled
+  };
+
+  // The references outlive the keeper.
+  LineageKeeper(env::Env env, const MemberOptions& options, const FirstGroupStatus& first,
+                Parts parts);
 
   // FailedPrecondition: the logs may hold a format that this program does not speak.
   Status Load();
   // Sets the options about formats, and returns the gate for the transport.
   transport::Gate* Guard(transport::Options& options);
-  // Call it when the first group has started, and with null before that closes.
-  void Follow(GroupMember* first);
-  // Call it inside the entry that raises the version. False: the disk has failed.
-  bool RecordAgreedFormat();
+  // Call it when the first group has started.
+  void OnOpened();
+  // Call it after each later change of the status. That comes before a new leader's first message, and
+  // before any message that tells of a commit.
+  void Lead();
+  // Whether this member leads, and its log has no entry whose commit would settle the identity.
+  bool NeedsEntry() const;
+  // Call it when an entry has raised the version, before anything else reaches the log.
+  void OnAgreed(version::Version agreed);
+  version::Version agreed() const { return agreed_; }
 
   const transport::Lineage& lineage() const override { return file_.get(); }
   Status Judge(NodeId peer, const transport::Lineage& theirs) const override;
@@ -52,19 +65,22 @@ class LineageKeeper final : public transport::Gate {
   bool HasSeen(NodeId peer) const;
   bool MayHaveLostData(NodeId peer, const transport::Lineage& theirs) const;
   bool RefuseVote(NodeId peer, const transport::Lineage& theirs, const SharedBytes& payload);
-  void Lead();
-  void Poll();
+  Status Noted(Status recorded);
   bool LearnFrom(const transport::Lineage& theirs);
   bool FollowLeader(const transport::Lineage& theirs, const SharedBytes& payload);
   bool RecordMixed();
+  bool RecordAgreedFormat();
   bool RecordFormat(uint32_t format);
   uint32_t RequiredFormat() const;
   bool OnSendingToOlder(NodeId peer, const transport::Frame& frame);
 
+  env::Executor& executor_;
   const MemberOptions& options_;
-  const std::function<Status()> lock_out_old_programs_;
+  const FirstGroupStatus& first_;
+  const Parts parts_;
+  const bool on_ = options_.speaks.highest >= version::kLineages;
   membership::LineageFile file_;
-  GroupMember* first_ = nullptr;
+  version::Version agreed_ = version::kFirst;
   std::map<NodeId, uint32_t> older_;  // the highest format of each peer with an older program
   Term led_;                          // the last term in which this member led
   Term proposed_;                     // the last term in which it proposed the identity

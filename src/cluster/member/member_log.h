@@ -2,6 +2,8 @@
 // log was lost, and with it what this member had promised. Then the member asks to rejoin: it
 // neither votes nor acknowledges until a leader has readmitted it
 // (docs/internals/snapshots.md#damage, raft/rejoin.cc).
+//
+// The Wal belongs to the main loop. The rejoin request is the first group's, and belongs to its loop.
 #pragma once
 
 #include <memory>

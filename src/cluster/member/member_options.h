@@ -40,7 +40,7 @@ struct LogOptions {
 
 struct LoopOptions {
   env::Loops* source = nullptr;  // only used while the Host opens
-  size_t count = 1;              // of lanes; 1: all groups run on the main loop
+  size_t count = 1;              // of group loops; 1: all groups run on the main loop
 };
 
 // The member's identity and its operator's settings.
@@ -67,7 +67,8 @@ struct StartFacts {
   bool alone_at_start = false;
 };
 
-// The code that the process, or the simulator, gives to its Host.
+// The code that the process, or the simulator, gives to its Host. The first three run on the loops of
+// the groups, and the others on the main loop.
 struct HostHooks {
   // The kinds of store, by name. All members need all kinds, also those whose front end is switched
   // off here. The first group is of placement::kEtcdKind.
@@ -114,7 +115,7 @@ struct GroupOptions {
   replica::Settings replica;
   leader::AutoCompaction auto_compaction;
   env::Duration min_lease_checkpoint_period = lease::KeeperOptions().min_checkpoint_period;
-  std::function<env::Time()> read_until;  // as in lease::KeeperOptions
+  std::function<env::Time()> read_until;  // as in lease::KeeperOptions; runs on the main loop
   leader::ComparisonOptions comparison;
   bool times_leases = true;  // false: another group decides when its leases end
 };

@@ -8,7 +8,6 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/cluster/membership/addresses.h"
-#include "src/cluster/membership/commands.h"
 #include "src/net/transport/notice.h"
 
 namespace cairn::member {
@@ -42,29 +41,22 @@ bool IsTaken(const std::vector<env::Address>& addresses,
 
 }  // namespace
 
-PeerAddresses::PeerAddresses(env::Executor& executor, transport::Transport& transport, NodeId self,
-                             const std::vector<std::string>& self_urls, env::Duration interval,
-                             std::vector<membership::Member> listed)
-    : executor_(executor),
+PeerAddresses::PeerAddresses(env::Executor& executor, transport::Transport& transport,
+                             const MemberOptions& options, const FirstGroupStatus& first,
+                             std::function<void()> ask_again)
+    : first_(first),
+      ask_again_(std::move(ask_again)),
       transport_(transport),
-      self_(self),
-      own_(AddressesOf(self_urls)),
-      interval_(interval),
-      listed_(std::move(listed)),
+      self_(options.self),
+      own_(AddressesOf(options.self_urls)),
+      interval_(options.replica.heartbeat_interval),
+      timer_(executor),
+      listed_(options.listed),
       refresh_(executor, [this] { Refresh(); }) {}
 
-PeerAddresses::~PeerAddresses() { executor_.Cancel(timer_); }
-
-void PeerAddresses::Follow(replica::Replica& replica, const membership::Cluster& cluster) {
-  replica_ = &replica;
-  cluster_ = &cluster;
+void PeerAddresses::KeepAllAsStrangers() {
   strangers_.clear();
   for (const auto& [id, addresses] : peers_) strangers_.push_back(id);
-}
-
-void PeerAddresses::Unfollow() {
-  replica_ = nullptr;
-  cluster_ = nullptr;
 }
 
 std::map<NodeId, PeerAddresses::Addresses> PeerAddresses::Wanted() const {
@@ -75,7 +67,7 @@ std::map<NodeId, PeerAddresses::Addresses> PeerAddresses::Wanted() const {
     if (id == self_ || id == kNobody || addresses.empty()) return;
     wanted[id] = std::move(addresses);
   };
-  for (const membership::Member& m : cluster_->Members()) {
+  for (const membership::Member& m : first_.cluster->members) {
     const auto said = announced_.find(m.id);
     Addresses addresses = said != announced_.end() ? said->second : Addresses();
     AddNew(AddressesOf(m.peer_urls), &addresses);
@@ -89,10 +81,7 @@ std::map<NodeId, PeerAddresses::Addresses> PeerAddresses::Wanted() const {
     }
     want(m.id, std::move(addresses));
   }
-  for (const replica::UnappliedConf& conf : replica_->UnappliedConfs()) {
-    const std::optional<membership::Member> added = membership::AddedBy(conf.command.view());
-    if (added) want(added->id, AddressesOf(added->peer_urls));
-  }
+  for (const membership::Member& added : first_.added) want(added.id, AddressesOf(added.peer_urls));
   return wanted;
 }
 
@@ -101,24 +90,22 @@ std::map<NodeId, PeerAddresses::Addresses> PeerAddresses::Wanted() const {
 // yet.
 bool PeerAddresses::MayStay(NodeId id) const {
   if (MUTATION("removed-member-heard")) return true;
-  if (cluster_->Removed(id)) {
-    const raft::NodeStatus status = replica_->status();
-    return std::ranges::any_of(status.peers,
+  if (first_.cluster->Removed(id)) {
+    return std::ranges::any_of(first_.raft.peers,
                                [id](const raft::PeerStatus& p) { return p.id == id && p.leaving; });
   }
   return std::ranges::find(strangers_, id) != strangers_.end();
 }
 
 void PeerAddresses::Refresh() {
-  if (cluster_ == nullptr) return;
   std::map<NodeId, Addresses> wanted = Wanted();
   std::vector<NodeId> gone;
   bool somebody_goes = false;
   for (const auto& [id, addresses] : peers_) {
     if (wanted.contains(id)) continue;
-    if (!MayStay(id) || (cluster_->Removed(id) && IsTaken(addresses, wanted))) {
+    if (!MayStay(id) || (first_.cluster->Removed(id) && IsTaken(addresses, wanted))) {
       gone.push_back(id);
-    } else if (cluster_->Removed(id)) {
+    } else if (first_.cluster->Removed(id)) {
       somebody_goes = true;
     }
   }
@@ -137,11 +124,8 @@ void PeerAddresses::Refresh() {
     transport_.AddPeer(id, addresses);  // also updates an existing peer
     known = std::move(addresses);
   }
-  executor_.Cancel(timer_);
-  timer_ = {};
-  if (somebody_goes) {
-    timer_ = executor_.Schedule(executor_.Now() + interval_, [this] { Refresh(); });
-  }
+  timer_.Cancel();
+  if (somebody_goes) timer_.After(interval_, ask_again_);
 }
 
 void PeerAddresses::OnAnnounced(NodeId node, const std::vector<std::string>& urls) {
@@ -155,8 +139,8 @@ void PeerAddresses::OnAnnounced(NodeId node, const std::vector<std::string>& url
 
 void PeerAddresses::OnConnected(NodeId node) {
   const auto said = announced_.find(node);
-  if (cluster_ == nullptr || said == announced_.end()) return;
-  const std::optional<membership::Member> member = cluster_->Find(node);
+  if (said == announced_.end()) return;
+  const std::optional<membership::Member> member = first_.cluster->Find(node);
   if (!member || member->is_witness) return;
   const Addresses recorded = AddressesOf(member->peer_urls);
   Addresses all = recorded;
@@ -183,8 +167,7 @@ void PeerAddresses::OnHearsay(std::string_view payload) {
 }
 
 Stranger PeerAddresses::OnStranger(NodeId node, const std::vector<std::string>& urls) {
-  if (cluster_ == nullptr) return Stranger::kUnknown;
-  if (cluster_->Removed(node) && !MUTATION("removed-member-heard")) return Stranger::kRemoved;
+  if (first_.cluster->Removed(node) && !MUTATION("removed-member-heard")) return Stranger::kRemoved;
   Addresses addresses = AddressesOf(urls);
   if (addresses.empty() || strangers_.size() >= kMaxStrangers) return Stranger::kUnknown;
   log::Info("an unknown member has connected", {{"peer", node}});

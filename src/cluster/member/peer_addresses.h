@@ -10,36 +10,32 @@
 // Two members may move, each before it has learnt of the other's move. Neither can then announce
 // itself to the other. So whoever reaches a moved member tells it where the others are.
 //
-// On the executor's thread.
+// On the main loop.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "src/cluster/membership/cluster.h"
-#include "src/env/env.h"
+#include "src/cluster/member/first_group_status.h"
+#include "src/cluster/member/member_options.h"
+#include "src/env/timer.h"
 #include "src/net/transport/transport.h"
-#include "src/replication/replica/replica.h"
 
 namespace cairn::member {
 
 class PeerAddresses {
  public:
-  // All outlive it. `listed`: members on the command line, matched by name.
-  PeerAddresses(env::Executor& executor, transport::Transport& transport, NodeId self,
-                const std::vector<std::string>& self_urls, env::Duration interval,
-                std::vector<membership::Member> listed);
-  PeerAddresses(const PeerAddresses&) = delete;
-  PeerAddresses& operator=(const PeerAddresses&) = delete;
-  ~PeerAddresses();
+  // All outlive it. `ask_again` has `first` renewed, and Refresh called.
+  PeerAddresses(env::Executor& executor, transport::Transport& transport,
+                const MemberOptions& options, const FirstGroupStatus& first,
+                std::function<void()> ask_again);
 
   // Call it whenever the first group has opened. Its state may be older than before, or lost. Other
   // groups still need their connections, so the peers that it does not know stay as strangers.
-  void Follow(replica::Replica& replica, const membership::Cluster& cluster);
-  // The first group closes.
-  void Unfollow();
+  void KeepAllAsStrangers();
   const std::vector<NodeId>& strangers() const { return strangers_; }
 
   // Updates the transport.
@@ -51,7 +47,6 @@ class PeerAddresses {
   void OnConnected(NodeId node);
   // Takes a transport::kAddressesNotice.
   void OnHearsay(std::string_view payload);
-  bool WasRemoved(NodeId node) const { return cluster_ != nullptr && cluster_->Removed(node); }
   const std::map<NodeId, std::vector<env::Address>>& peers() const { return peers_; }
 
  private:
@@ -59,19 +54,18 @@ class PeerAddresses {
   std::map<NodeId, Addresses> Wanted() const;
   bool MayStay(NodeId id) const;
 
-  env::Executor& executor_;
-  replica::Replica* replica_ = nullptr;
-  const membership::Cluster* cluster_ = nullptr;
+  const FirstGroupStatus& first_;
+  const std::function<void()> ask_again_;
   transport::Transport& transport_;
   const NodeId self_;
   const Addresses own_;
   const env::Duration interval_;
-  env::TimerId timer_;                     // runs while a removed member is still connected
+  env::Timer timer_;                       // runs while a removed member is still connected
   std::map<NodeId, Addresses> peers_;      // as given to the transport
   std::vector<NodeId> strangers_;          // some of them: connected although unknown, oldest first
   std::map<NodeId, Addresses> announced_;  // the addresses that members announce
   std::map<NodeId, Addresses> hearsay_;    // where a third member reaches them
-  const std::vector<membership::Member> listed_;
+  const std::vector<membership::Member>& listed_;  // on the command line, matched by name
   env::TurnTask refresh_;
 };
 

@@ -1,9 +1,8 @@
 #include "src/cluster/member/rehearsal.h"
 
 #include <string>
-#include <utility>
 
-#include "src/cluster/version/versions.h"
+#include "src/cluster/background/report.h"
 
 namespace cairn::member {
 namespace {
@@ -13,37 +12,22 @@ constexpr uint64_t kMaxPuts = 5;
 
 }  // namespace
 
-Rehearsal::Rehearsal(env::Executor& executor, replica::Replica& replica, transport::Sender& sender,
-                     const version::Versions& versions, NodeId self,
-                     std::function<std::vector<NodeId>()> peers, env::Duration interval)
-    : executor_(executor),
-      replica_(replica),
-      sender_(sender),
-      versions_(versions),
-      self_(self),
-      peers_(std::move(peers)),
-      interval_(interval) {
-  Wait();
-}
-
-Rehearsal::~Rehearsal() { executor_.Cancel(timer_); }
-
-void Rehearsal::Wait() {
-  timer_ = executor_.Schedule(executor_.Now() + interval_, [this] {
-    if (versions_.Allows(version::kRehearsal)) Act();
-    Wait();
+Rehearsal::Rehearsal(HostView& host, KeyStoreCopy& first) : host_(host), first_(first) {
+  timer_.Every(first.election_timeout(), [this] {
+    if (first_.versions().Allows(version::kRehearsal)) Act();
   });
 }
 
 void Rehearsal::Act() {
-  for (const NodeId peer : peers_()) {
-    sender_.Send(peer, transport::Channel::kControl, transport::Frame{kRehearsalFrame, {}, {}});
-    sender_.Send(peer, transport::Channel::kBulk, transport::Frame{kRehearsalFrame, {}, {}});
+  for (const transport::PeerStats& peer : host_.peer_stats()) {
+    for (const auto channel : {transport::Channel::kControl, transport::Channel::kBulk})
+      host_.sender().Send(peer.peer, channel, transport::Frame{kRehearsalFrame, {}, {}});
   }
-  if (replica_.leader() == kNobody || puts_ == kMaxPuts) return;
-  const std::string command =
-      version::RehearsedPut("rehearsal/" + std::to_string(self_.value), std::to_string(++puts_));
-  replica_.Propose(command, executor_.Now() + interval_, [](const Result<std::string>&) {});
+  if (first_.replica().leader() == kNobody || puts_ == kMaxPuts) return;
+  const std::string command = version::RehearsedPut(
+      "rehearsal/" + std::to_string(host_.self().value), std::to_string(++puts_));
+  first_.replica().Propose(command, host_.executor().Now() + first_.election_timeout(),
+                           background::LogFailure("rehearse an upgrade"));
 }
 
 }  // namespace cairn::member

@@ -7,14 +7,9 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <vector>
 
-#include "src/base/types.h"
-#include "src/cluster/version/versions.h"
-#include "src/env/executor.h"
-#include "src/net/transport/transport.h"
-#include "src/replication/replica/replica.h"
+#include "src/cluster/member/host_view.h"
+#include "src/env/timer.h"
 
 namespace cairn::member {
 
@@ -23,28 +18,16 @@ inline constexpr uint8_t kRehearsalFrame = 127;
 
 class Rehearsal {
  public:
-  // Acts every `interval`. All references outlive it. As with every proposer, the loop must not run
-  // completions of the replica after its destruction.
-  Rehearsal(env::Executor& executor, replica::Replica& replica, transport::Sender& sender,
-            const version::Versions& versions, NodeId self,
-            std::function<std::vector<NodeId>()> peers, env::Duration interval);
-  ~Rehearsal();
-  Rehearsal(const Rehearsal&) = delete;
-  Rehearsal& operator=(const Rehearsal&) = delete;
+  // Acts once in an election timeout. Both outlive it.
+  Rehearsal(HostView& host, KeyStoreCopy& first);
 
  private:
-  void Wait();
   void Act();
 
-  env::Executor& executor_;
-  replica::Replica& replica_;
-  transport::Sender& sender_;
-  const version::Versions& versions_;
-  const NodeId self_;
-  const std::function<std::vector<NodeId>()> peers_;
-  const env::Duration interval_;
+  HostView& host_;
+  KeyStoreCopy& first_;
   uint64_t puts_ = 0;
-  env::TimerId timer_;
+  env::Timer timer_{host_.executor()};
 };
 
 }  // namespace cairn::member

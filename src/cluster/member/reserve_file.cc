@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/background/report.h"
+#include "src/env/worker.h"
 #include "src/store/mvcc/tables/stored_file.h"
 
 namespace cairn::member {
@@ -19,14 +21,12 @@ ReserveFile::ReserveFile(env::Env env, std::string path)
   Look();
 }
 
-ReserveFile::~ReserveFile() { env_.executor.Cancel(timer_); }
-
 // The file has two thirds of what the member keeps free, and goes when less than a third is left.
 // So the disk still counts as nearly full afterwards.
 void ReserveFile::Look() {
   const env::Time now = env_.executor.Now();
   const env::Duration wait = kLookAtReserveEvery - (now - env::Time()) % kLookAtReserveEvery;
-  timer_ = env_.executor.Schedule(now + wait, [this] { Look(); });
+  timer_.At(now + wait, [this] { Look(); });
   const auto space = env_.files.Space(env::ParentOf(path_));
   if (!space.ok() || taking_) return;
   worker_.reset();
@@ -45,19 +45,18 @@ void ReserveFile::Look() {
 
 // Some file systems must write all the bytes.
 void ReserveFile::Take(uint64_t bytes) {
-  const auto taken = std::make_shared<Status>();
   taking_ = true;
   worker_ = env_.executor.NewWorker("reserve", env::Priority::kBackground);
-  worker_->Run(
-      [this, bytes, taken] {
-        const auto file = env_.files.Open(path_, env::OpenMode::kCreate);
-        *taken = file.ok() ? (*file)->Allocate(bytes) : file.status();
-      },
-      [this, taken] {
-        whole_ = taken->ok();
-        take_after_ = env_.executor.Now() + kTakeReserveAfter;
-        taking_ = false;
-      });
+  const auto allocate = [this, bytes] {
+    const auto file = env_.files.Open(path_, env::OpenMode::kCreate);
+    return file.ok() ? (*file)->Allocate(bytes) : file.status();
+  };
+  env::OnWorker(*worker_, allocate, [this](const Status& taken) {
+    background::LogFailure("reserve room on the disk")(taken);
+    whole_ = taken.ok();
+    take_after_ = env_.executor.Now() + kTakeReserveAfter;
+    taking_ = false;
+  });
 }
 
 }  // namespace cairn::member

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "src/env/env.h"
+#include "src/env/timer.h"
 
 namespace cairn::member {
 
@@ -15,9 +16,6 @@ class ReserveFile {
  public:
   // The folder of `path` exists. Frees the room at once if the disk is full.
   ReserveFile(env::Env env, std::string path);
-  ReserveFile(const ReserveFile&) = delete;
-  ReserveFile& operator=(const ReserveFile&) = delete;
-  ~ReserveFile();
 
  private:
   void Look();
@@ -29,7 +27,7 @@ class ReserveFile {
   bool whole_ = false;        // this object has given the file its size
   bool taking_ = false;
   env::Time take_after_;
-  env::TimerId timer_;
+  env::Timer timer_{env_.executor};
   std::unique_ptr<env::Worker> worker_;  // takes the room
 };
 

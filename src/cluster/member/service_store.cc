@@ -4,12 +4,13 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/member/member_options.h"
 
 namespace cairn::member {
 namespace {
 
 constexpr env::Duration kCreateRetry = env::milliseconds(100);
-constexpr env::Duration kCreatePatience = env::seconds(5);
+constexpr env::Duration kCreateTimeout = env::seconds(5);
 
 const placement::StoreRecord* FindOfItsKind(const HostView& host, const std::string& name) {
   const placement::StoreRecord* store = host.stores().Find(name);
@@ -26,23 +27,17 @@ void KeepShortHistory(GroupOptions& group) {
   entries = std::min<size_t>(entries, 16 << 20);
 }
 
-ServiceStore::ServiceStore(env::Executor& executor, HostView& host, Options options)
-    : executor_(executor),
-      host_(host),
-      options_(std::move(options)),
-      follow_(executor, [this] { Follow(); }) {
+ServiceStore::ServiceStore(HostView& host, Options options)
+    : executor_(host.executor()), host_(host), options_(std::move(options)) {
+  CHECK(&host == &host.OfKind(options_.name), "the store is on another loop");
   warnings_.Allow(executor_.Now());  // a new cluster needs a moment, which is worth no warning
   host_.AddObserver(this);
   follow_.Request();
 }
 
-ServiceStore::~ServiceStore() {
-  host_.RemoveObserver(this);
-  executor_.Cancel(create_timer_);
-  executor_.Cancel(copy_timer_);
-}
+ServiceStore::~ServiceStore() { host_.RemoveObserver(this); }
 
-void ServiceStore::OnOpened(GroupMember& group) {
+void ServiceStore::OnOpened(StoreCopy& group) {
   if (group.name() != options_.name || group.kind() != options_.name) return;
   // A store that was removed may close after its successor has opened.
   if (group_ != nullptr) OnClosing(*group_);
@@ -51,7 +46,7 @@ void ServiceStore::OnOpened(GroupMember& group) {
   follow_.Request();
 }
 
-void ServiceStore::OnClosing(GroupMember& group) {
+void ServiceStore::OnClosing(StoreCopy& group) {
   if (&group != group_) return;
   if (std::exchange(attached_, false)) options_.detach();
   options_.closing();
@@ -69,14 +64,13 @@ void ServiceStore::Demand() {
   const placement::StoreRecord* store = FindOfItsKind(host_, options_.name);
   if (store == nullptr) return Create();
   if (group_ != nullptr) return;
-  host_.Hurry(store->group);
+  host_.Prioritize(store->group);
   WarnIfNoCopyComes();
 }
 
 void ServiceStore::WarnIfNoCopyComes() {
-  if (copy_timer_ != env::TimerId()) return;
-  copy_timer_ = executor_.Schedule(executor_.Now() + kCreatePatience, [this] {
-    copy_timer_ = {};
+  if (copy_timer_.waiting()) return;
+  copy_timer_.After(kCreateTimeout, [this] {
     if (group_ != nullptr) return;
     log::Warn(options_.clients +
               " are refused, because this member has no replica of their store yet; a learner gets "
@@ -87,18 +81,14 @@ void ServiceStore::WarnIfNoCopyComes() {
 void ServiceStore::Create() {
   if (std::exchange(creating_, true)) return;
   // StoreAdmin checks the version of named stores itself.
-  const GroupMember* first = host_.Find(kFirstGroup);
-  if (options_.since > version::kManyGroups) {
-    if (first == nullptr) return;  // the process is about to start again
-    const Status agreed = first->versions().Check(options_.since);
-    if (!agreed.ok()) return OnCreated(agreed);
-  }
+  if (options_.since > version::kManyGroups && host_.cluster().agreed < options_.since)
+    return OnCreated(version::NotAgreed());
   host_.admin().Create(
       {.name = options_.name,
        .kind = options_.name,
        .where = {.copies = placement::kEverywhere},
        .quota_bytes = options_.quota_bytes},
-      executor_.Now() + kCreatePatience,
+      executor_.Now() + kCreateTimeout,
       [this](const Result<placement::StoreRecord>& made) { OnCreated(made.status()); });
 }
 
@@ -108,7 +98,7 @@ void ServiceStore::OnCreated(const Status& made) {
     log::Warn(options_.clients + " are refused, because their store cannot be made yet",
               {{"error", made}});
   }
-  create_timer_ = executor_.Schedule(executor_.Now() + kCreateRetry, [this] {
+  create_timer_.After(kCreateRetry, [this] {
     creating_ = false;
     Follow();
   });

@@ -8,9 +8,11 @@
 #include <string>
 
 #include "src/cluster/member/store_handle.h"
+#include "src/cluster/member/store_kind.h"
 #include "src/cluster/version/version.h"
 #include "src/env/executor.h"
 #include "src/env/log_limit.h"
+#include "src/env/timer.h"
 
 namespace cairn::member {
 
@@ -27,15 +29,16 @@ class ServiceStore final : private GroupObserver {
     version::Version since = version::kManyGroups;  // the format version of its kind
     int64_t quota_bytes = 0;                        // as in placement::StoreRecord
     // See GroupObserver.
-    std::function<void(GroupMember&)> opened = [](GroupMember&) {};
+    std::function<void(StoreCopy&)> opened = [](StoreCopy&) {};
     std::function<void()> closing = [] {};
     // The copy begins to serve, or ends. They alternate between the two above.
-    std::function<void(GroupMember&)> attach = [](GroupMember&) {};
+    std::function<void(StoreCopy&)> attach = [](StoreCopy&) {};
     std::function<void()> detach = [] {};
   };
 
-  // `host` must outlive this object, but no further turn. Its destruction calls nobody.
-  ServiceStore(env::Executor& executor, HostView& host, Options options);
+  // `host` is the view of the store's loop (HostView::OfKind), where the callbacks run. It must outlive
+  // this object, but no further turn. Its destruction calls nobody.
+  ServiceStore(HostView& host, Options options);
   ServiceStore(const ServiceStore&) = delete;
   ServiceStore& operator=(const ServiceStore&) = delete;
   ~ServiceStore();
@@ -46,8 +49,8 @@ class ServiceStore final : private GroupObserver {
   }
 
  private:
-  void OnOpened(GroupMember& group) override;
-  void OnClosing(GroupMember& group) override;
+  void OnOpened(StoreCopy& group) override;
+  void OnClosing(StoreCopy& group) override;
   void OnStoresChanged() override { follow_.Request(); }
   // Acts on the present state of the store and of this member's copy.
   void Follow();
@@ -59,10 +62,10 @@ class ServiceStore final : private GroupObserver {
   env::Executor& executor_;
   HostView& host_;
   const Options options_;
-  GroupMember* group_ = nullptr;  // null while the store is not open here
+  StoreCopy* group_ = nullptr;  // null while the store is not open here
   bool attached_ = false, creating_ = false;
-  env::TurnTask follow_;
-  env::TimerId create_timer_, copy_timer_;
+  env::TurnTask follow_{executor_, [this] { Follow(); }};
+  env::Timer create_timer_{executor_}, copy_timer_{executor_};
   env::LogLimit warnings_;
 };
 

@@ -13,7 +13,7 @@ namespace cairn::member {
 struct StoreDefaults {
   struct Quota {
     int64_t bytes = -1;  // negative: no limit
-    // Whether this member may have missed a change of it. Null: never. Lanes may call it.
+    // Whether this member may have missed a change of it. Null: never. Any loop may call it.
     std::function<bool()> may_be_old = {};
   };
 

@@ -2,23 +2,23 @@
 
 namespace cairn::member {
 
+StoreHandle StoreHandle::OfKind(HostView& host, std::string_view kind) {
+  const placement::StoreRecord* const store = host.stores().Find(kind);
+  return {host,
+          store != nullptr && store->kind == kind ? std::optional(store->group) : std::nullopt};
+}
+
 void StoreHandle::Propose(std::string command, env::Time deadline, Done<std::string> done) const {
-  auto work = [deadline, bytes = std::move(command)](GroupMember& copy, Done<std::string> back) {
+  auto work = [deadline, bytes = std::move(command)](StoreCopy& copy, Done<std::string> back) {
     if (!copy.serves()) return back(DoesNotServe());
     copy.replica().Propose(bytes, deadline, std::move(back));
   };
   Post<std::string>(deadline, std::move(work), std::move(done));
 }
 
-void StoreHandle::Read(env::Time deadline, std::function<Result<std::string>(GroupMember&)> read,
-                       Done<std::string> done) const {
-  auto work = [deadline, run = std::move(read)](GroupMember& copy, const Done<std::string>& back) {
-    if (!copy.serves()) return back(DoesNotServe());
-    copy.replica().ReadIndex(deadline, [&copy, run, back](const Status& fresh) {
-      back(fresh.ok() ? run(copy) : fresh);
-    });
-  };
-  Post<std::string>(deadline, std::move(work), std::move(done));
+// The caller's map may be newer or older than that of `there`.
+StoreCopy* StoreHandle::FindOn(HostView& there, std::optional<GroupId> group) {
+  return group && there.LaneOf(*group) == there.lane() ? there.Find(*group) : nullptr;
 }
 
 Status StoreHandle::DoesNotServe() {

@@ -13,19 +13,22 @@ namespace {
 
 using Done = StoreHandle::Done<std::string>;
 
-class StoreHandleTest : public testing::Test, public TrioBase {
+// The parameter is the number of group loops. The calls come from the main loop.
+class StoreHandleTest : public testing::TestWithParam<size_t>, public TrioBase {
  protected:
   StoreHandleTest() : TrioBase(1) {
-    for (size_t i = 0; i < kMembers; ++i) Start(i, [](MemberOptions&, env::sim::Process&) {});
+    for (size_t i = 0; i < kMembers; ++i)
+      Start(i, [](MemberOptions& o, env::sim::Process&) { o.loops.count = GetParam(); });
     world_.RunFor(env::seconds(5));
   }
   ~StoreHandleTest() override { End(); }
 
   // Runs `call` on member `i`, and waits until well after its deadline.
-  Result<std::string> Ask(size_t i, const std::function<void(Host&, env::Time, Done)>& call) {
+  Result<std::string> Ask(size_t i, const std::function<void(HostLoop&, env::Time, Done)>& call) {
     std::vector<Result<std::string>> answers;
     hosts_[i]->process()->Post([&] {
-      call(*processes_[i], processes_[i]->executor().Now() + env::seconds(3),
+      auto& main = static_cast<HostLoop&>(processes_[i]->On(env::kMainLoop));
+      call(main, main.executor().Now() + env::seconds(3),
            [&](const Result<std::string>& answer) { answers.push_back(answer); });
       EXPECT_TRUE(answers.empty()) << "it has answered inside the call";
     });
@@ -34,15 +37,15 @@ class StoreHandleTest : public testing::Test, public TrioBase {
     return answers.at(0);
   }
   Result<std::string> CountKeys(size_t i, GroupId group = kFirstGroup) {
-    const auto count = [](GroupMember& copy) { return std::to_string(copy.store().stats().keys); };
-    return Ask(i, [&](Host& host, env::Time deadline, const Done& done) {
+    const auto count = [](StoreCopy& copy) { return std::to_string(copy.store().stats().keys); };
+    return Ask(i, [&](HostLoop& host, env::Time deadline, const Done& done) {
       StoreHandle(host, group).Read(deadline, count, done);
     });
   }
 };
 
-TEST_F(StoreHandleTest, AReadSeesAWriteOrFails) {
-  const auto put = [](Host& host, env::Time deadline, const Done& done) {
+TEST_P(StoreHandleTest, AReadSeesAWriteOrFails) {
+  const auto put = [](HostLoop& host, env::Time deadline, const Done& done) {
     StoreHandle(host, kFirstGroup)
         .Propose(Command(command::Kind::kPut, PutOf("a")), deadline, done);
   };
@@ -52,15 +55,15 @@ TEST_F(StoreHandleTest, AReadSeesAWriteOrFails) {
   EXPECT_FALSE(CountKeys(1).ok());
 }
 
-TEST_F(StoreHandleTest, WithoutACopyNothingIsDone) {
+TEST_P(StoreHandleTest, WithoutACopyNothingIsDone) {
   const Status refused = CountKeys(0, GroupId(77)).status();
   EXPECT_EQ(refused.code(), StatusCode::kUnavailable);
   EXPECT_FALSE(refused.outcome_unknown());
 }
 
-TEST_F(StoreHandleTest, TheOutcomeIsUnknownIfTheCopyClosesDuringTheWork) {
-  const auto call = [](Host& host, env::Time deadline, const Done& done) {
-    const auto slow = [](GroupMember& copy, const Done& back) {
+TEST_P(StoreHandleTest, TheOutcomeIsUnknownIfTheCopyClosesDuringTheWork) {
+  const auto call = [](HostLoop& host, env::Time deadline, const Done& done) {
+    const auto slow = [](StoreCopy& copy, const Done& back) {
       env::Executor& executor = copy.env().executor;
       executor.Schedule(executor.Now() + env::seconds(2), [back] { back(std::string()); });
     };
@@ -69,6 +72,8 @@ TEST_F(StoreHandleTest, TheOutcomeIsUnknownIfTheCopyClosesDuringTheWork) {
   };
   EXPECT_TRUE(Ask(0, call).status().outcome_unknown());
 }
+
+INSTANTIATE_TEST_SUITE_P(Loops, StoreHandleTest, testing::Values(1, 4));
 
 }  // namespace
 }  // namespace cairn::member::store_handle_test

@@ -20,7 +20,8 @@
 
 namespace cairn::member {
 
-class GroupMember;
+class HostView;
+class StoreCopy;
 struct GroupOptions;
 
 // Every group has these parts. They outlive its state machine.
@@ -59,11 +60,13 @@ struct StoreKind {
   // the value that the restored store should have, for example without secrets or old members. It
   // runs on another thread. Empty: the records are saved as they are.
   std::function<std::string(std::string_view name, std::string_view value)> save = {};
-  // Runs before `cairn backup` reads this copy. It must commit an entry, so that the copy is
-  // recent when `done` gets Ok. `done` runs at most once, and never inside the call. May be empty.
-  std::function<void(GroupMember&, env::Time deadline, BeforeSaveDone done)> before_save = {};
-  // Its groups may run on lanes, because all that serves them keeps the rules of src/env/lanes.h.
-  bool on_lanes = false;
+  // Runs on the copy's loop before `cairn backup` reads it. It must commit an entry, so that the copy
+  // is recent when `done` gets Ok. `done` runs at most once, and never inside the call. May be empty.
+  std::function<void(HostView&, StoreCopy&, env::Time deadline, BeforeSaveDone done)> before_save =
+      {};
+  // A cluster has one such store, with the kind's name. Its loop is known before it exists, so its
+  // service can live there: see HostView::OfKind.
+  bool single = false;
 };
 
 }  // namespace cairn::member

@@ -16,6 +16,7 @@
 #include "src/base/log.h"
 #include "src/cluster/member/host.h"
 #include "src/cluster/membership/member.h"
+#include "src/env/sim/loops.h"
 #include "src/env/sim/network.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
@@ -68,6 +69,7 @@ class TrioBase {
       size_t i, const Adjust& adjust, std::function<void()> died = [] {}) {
     hosts_[i]->Start([this, i, adjust, died = std::move(died)](env::sim::Process& process) {
       process.OnDeath([this, i, died] {
+        if (processes_[i]) processes_[i]->StopLoops();
         on_dying_(i);
         members_[i] = nullptr;
         processes_[i].reset();
@@ -83,6 +85,8 @@ class TrioBase {
       o.store_folder = "/data/store";
       o.files = SimFilesKind();
       etcd::AddStoreKind(o);
+      env::sim::SimLoops loops(process);
+      o.loops.source = &loops;
       adjust(o, process);
       auto host = Host::Open(process.env(), std::move(o));
       opened_[i] = host.status();
@@ -118,15 +122,19 @@ class TrioBase {
     command::Encode(kind, request.SerializeAsString(), &command);
     return command;
   }
+  // Of a running member's first group.
+  env::Executor& FirstLoop(size_t i) {
+    return processes_[i] ? processes_[i]->executor().loop() : *hosts_[i]->process();
+  }
   // Proposes a command at a running member. The outcome is empty until the member answers.
   using Outcome = std::shared_ptr<const std::optional<Status>>;
   Outcome Propose(size_t i, command::Kind kind, const google::protobuf::Message& request,
                   env::Duration patience = env::seconds(5)) {
     const auto outcome = std::make_shared<std::optional<Status>>();
-    hosts_[i]->process()->Post([=, this, command = Command(kind, request)] {
+    FirstLoop(i).Post([=, this, command = Command(kind, request)] {
       if (members_[i] == nullptr) return;
       replica::Replica& replica = members_[i]->replica();
-      const env::Time deadline = hosts_[i]->process()->Now() + patience;
+      const env::Time deadline = members_[i]->env().executor.Now() + patience;
       const auto done = [outcome](const Result<std::string>& r) { *outcome = r.status(); };
       if (kind == command::Kind::kMemberAdd || kind == command::Kind::kMemberRemove) {
         return replica.ProposeConfChange(command, deadline, done);
@@ -166,10 +174,10 @@ class TrioBase {
 
  private:
   struct Follower final : GroupObserver {
-    void OnOpened(GroupMember& group) override {
-      if (group.id() == kFirstGroup) *first = &group;
+    void OnOpened(StoreCopy& group) override {
+      if (group.id() == kFirstGroup) *first = &GroupMember::Of(group);
     }
-    void OnClosing(GroupMember& group) override {
+    void OnClosing(StoreCopy& group) override {
       if (group.id() != kFirstGroup) return;
       *first = nullptr;
       ++closings;

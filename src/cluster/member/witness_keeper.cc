@@ -12,19 +12,19 @@
 namespace cairn::member {
 
 void WitnessKeeper::OnGreeting(NodeId from, const witness::Greeting& greeting) {
-  GroupMember* first = host_.map.first();
+  GroupMember* first = map_.first();
   if (first == nullptr) return;
   const NodeId leader = first->replica().leader();
   if (leader == kNobody) return KeepLastWord(*first, greeting.noted);
   greetings_without_leader_ = 0;
   const std::optional<membership::Member> member = first->cluster().Find(from);
-  if (leader != host_.options.self || !member) return;
+  if (leader != host_.self() || !member) return;
   if (!proposing_) Admit(*first, *member, greeting);
   MaybeSendRoster(*first, from, greeting);
 }
 
 env::Time WitnessKeeper::Deadline() const {
-  return host_.loop.Now() + 5 * options_.replica.election_timeout;
+  return host_.executor().Now() + 5 * options_.replica.election_timeout;
 }
 
 // The mark needs a version that a new cluster agrees on only once the witness's are published.
@@ -53,7 +53,7 @@ void WitnessKeeper::Admit(GroupMember& first, const membership::Member& member,
 }
 
 void WitnessKeeper::WarnOfRefusal(NodeId id, const std::string& why) {
-  if (!refusal_limit_.Allow(host_.loop.Now())) return;
+  if (!refusal_limit_.Allow(host_.executor().Now())) return;
   log::Warn("a witness is not admitted yet; will retry", {{"member", id}, {"error", why}});
 }
 
@@ -63,16 +63,16 @@ void WitnessKeeper::MaybeSendRoster(GroupMember& first, NodeId to,
   const uint64_t incarnation = greeting.incarnation;
   if (refreshing_ || Checksum(Roster(first, incarnation)) == greeting.roster) return;
   refreshing_ = true;
-  host_.map.Refresh(Deadline(), [this, to, incarnation](const Status& refreshed) {
+  map_.Refresh(Deadline(), [this, to, incarnation](const Status& refreshed) {
     refreshing_ = false;
-    if (!refreshed.ok() || host_.map.first() == nullptr) return;
-    sender_.Send(to, transport::Channel::kControl,
-                 {witness::kRosterFrame, Roster(*host_.map.first(), incarnation), {}});
+    if (!refreshed.ok() || map_.first() == nullptr) return;
+    host_.sender().Send(to, transport::Channel::kControl,
+                        {witness::kRosterFrame, Roster(*map_.first(), incarnation), {}});
   });
 }
 
 std::string WitnessKeeper::Roster(GroupMember& first, uint64_t incarnation) const {
-  const placement::StoreMap& map = host_.map.map();
+  const placement::StoreMap& map = map_.map();
   witness::Roster roster{incarnation, map.version(), map.last_group()};
   for (const auto& [group, store] : map.all()) roster.groups.push_back(group);
   for (const membership::Member& m : first.cluster().Members()) roster.members.push_back(m.id);
@@ -81,11 +81,11 @@ std::string WitnessKeeper::Roster(GroupMember& first, uint64_t incarnation) cons
 
 void WitnessKeeper::KeepLastWord(GroupMember& first, raft::EntryId noted) {
   // An ordinary election is over by then, and must not wait for this write.
-  constexpr int kPatienceInGreetings = 3;
-  if (noted <= last_word_ || ++greetings_without_leader_ < kPatienceInGreetings) return;
+  constexpr int kTimeoutInGreetings = 3;
+  if (noted <= last_word_ || ++greetings_without_leader_ < kTimeoutInGreetings) return;
   last_word_ = noted;
   const std::string folder = env::ParentOf(options_.store_folder);
-  if (Status s = witness::WriteLastWord(host_.env.files, folder, noted); !s.ok()) {
+  if (Status s = witness::WriteLastWord(host_.env().files, folder, noted); !s.ok()) {
     log::Warn("cannot record the witness's last entry", {{"error", s}});
   }
   const LogIndex last = first.replica().status().last_index;

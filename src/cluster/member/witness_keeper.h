@@ -8,7 +8,8 @@
 #include <cstdint>
 #include <string>
 
-#include "src/cluster/member/host_parts.h"
+#include "src/cluster/member/groups/map_follower.h"
+#include "src/cluster/member/host_loop.h"
 #include "src/cluster/witness/frames.h"
 #include "src/env/log_limit.h"
 
@@ -17,8 +18,7 @@ namespace cairn::member {
 class WitnessKeeper {
  public:
   // All outlive it.
-  WitnessKeeper(const HostParts& host, const GroupOptions& options, transport::Sender& sender)
-      : host_(host), options_(options), sender_(sender) {}
+  WitnessKeeper(HostLoop& host, MapFollower& map) : host_(host), map_(map) {}
 
   void OnGreeting(NodeId from, const witness::Greeting& greeting);
 
@@ -31,9 +31,9 @@ class WitnessKeeper {
   void KeepLastWord(GroupMember& first, raft::EntryId noted);
   env::Time Deadline() const;
 
-  const HostParts& host_;
-  const GroupOptions& options_;
-  transport::Sender& sender_;
+  HostLoop& host_;
+  MapFollower& map_;
+  const GroupOptions& options_ = host_.options();
   bool proposing_ = false;
   bool refreshing_ = false;
   int greetings_without_leader_ = 0;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/base/hex.h"
 #include "src/cluster/membership/removed.h"
 
 namespace cairn::membership {
@@ -17,10 +18,7 @@ constexpr std::string_view kRemovedRecord("\x01", 1);  // the version of the rec
 
 // Always all 16 digits, so that the records sort by id.
 std::string RecordKey(NodeId id, std::string_view prefix = kPrefix) {
-  constexpr char kDigits[] = "0123456789abcdef";
-  std::string key(prefix);
-  for (int shift = 60; shift >= 0; shift -= 4) key.push_back(kDigits[id.value >> shift & 0xf]);
-  return key;
+  return std::string(prefix) + PaddedHex(id.value);
 }
 
 // The files are checksummed and only Save writes records, so an unreadable record is our own bug.

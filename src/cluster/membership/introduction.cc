@@ -27,10 +27,6 @@ Status ReadMembers(WireReader& from, std::vector<Member>* members) {
 
 }  // namespace
 
-Introduction Introduce(const Cluster& cluster, bool begun) {
-  return {cluster.id(), cluster.FirstMembers(), cluster.Members(), begun};
-}
-
 std::string EncodeIntroduction(const Introduction& introduction) {
   std::string bytes;
   WireWriter to(&bytes);

@@ -40,8 +40,6 @@ struct Introduction {
   friend bool operator==(const Introduction&, const Introduction&) = default;
 };
 
-Introduction Introduce(const Cluster& cluster, bool begun);
-
 std::string EncodeIntroduction(const Introduction& introduction);
 // DataLoss if `bytes` is not an introduction.
 Result<Introduction> DecodeIntroduction(std::string_view bytes);

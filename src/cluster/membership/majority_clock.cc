@@ -6,7 +6,6 @@
 
 #include "src/base/mutation.h"
 #include "src/base/wire.h"
-#include "src/env/lanes.h"
 #include "src/net/transport/notice.h"
 #include "src/net/transport/transport.h"
 
@@ -37,14 +36,8 @@ MajorityClock::MajorityClock(env::Executor& executor, transport::Sender& sender,
 MajorityClock::MajorityClock(env::Executor& executor)
     : executor_(executor), self_(kNobody), voters_{kNobody}, eager_rounds_left_(0) {}
 
-MajorityClock::~MajorityClock() {
-  if (timer_ != env::TimerId()) executor_.Cancel(timer_);
-}
-
 void MajorityClock::Start() {
-  if (sender_ == nullptr || timer_ != env::TimerId()) return;
-  env::EnterMain();
-  if (timer_ == env::TimerId()) Tick();
+  if (sender_ != nullptr && !timer_.waiting()) Tick();
 }
 
 void MajorityClock::Tick() {
@@ -58,7 +51,7 @@ void MajorityClock::Tick() {
   if (asked && eager_rounds_left_ > 0) --eager_rounds_left_;
   if (voters_ == std::vector{self_}) eager_rounds_left_ = 0;
   const env::Duration pause = awaits_answers() ? kAskEagerlyEvery : kAskEvery;
-  timer_ = executor_.Schedule(executor_.Now() + pause, [this] { Tick(); });
+  timer_.After(pause, [this] { Tick(); });
 }
 
 void MajorityClock::OnPeerConnected(NodeId peer) {

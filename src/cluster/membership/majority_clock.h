@@ -2,7 +2,7 @@
 //
 // A member asks the voters for their time once a second. Between answers, and after the last one,
 // their times advance with its boot clock. Stamp with NowMs, which errs late, and delete by
-// ReachedMs, which errs early. So an age is never too high. Use it on the main loop.
+// ReachedMs, which errs early. So an age is never too high. Use it on its executor's loop.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "src/base/types.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 
 namespace cairn::transport {
 class Sender;
@@ -30,9 +30,6 @@ class MajorityClock {
   MajorityClock(env::Executor& executor, transport::Sender& sender, NodeId self, Voters voters);
   // For a machine that has nobody to ask. It needs no Start.
   explicit MajorityClock(env::Executor& executor);
-  MajorityClock(const MajorityClock&) = delete;
-  MajorityClock& operator=(const MajorityClock&) = delete;
-  ~MajorityClock();
 
   // Further calls do nothing.
   void Start();
@@ -69,7 +66,7 @@ class MajorityClock {
   std::vector<NodeId> voters_;
   std::map<NodeId, int64_t> leads_ms_;  // how far each clock is ahead of our boot clock
   int eager_rounds_left_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace cairn::membership

@@ -35,7 +35,7 @@ void Contacts::Update(const Observation& seen) {
     }
     contact.link = link;
     const bool reached =
-        link.connected_since && (contact.older || contact.silent_ticks < Contact::kPatienceTicks);
+        link.connected_since && (contact.older || contact.silent_ticks < Contact::kTimeoutTicks);
     if (added || reconnected || reached != contact.reached) {
       contact.reached = reached;
       contact.changed = seen.now;

@@ -15,7 +15,7 @@ namespace cairn::monitor {
 struct Contact {
   // A member that has sent nothing for this many ticks hangs. Within as many, all members learn of
   // a change.
-  static constexpr uint64_t kPatienceTicks = 4;
+  static constexpr uint64_t kTimeoutTicks = 4;
 
   Link link;
   std::optional<cairnpb::Vitals> vitals;  // the latest, however old
@@ -34,7 +34,7 @@ struct Contact {
   // Whether `vitals` describe the member as it is now.
   bool fresh() const { return reached && vitals && heard >= *link.connected_since; }
   // Whether the others have had time to notice the last change of `reached` too.
-  bool settled() const { return unchanged_ticks >= kPatienceTicks; }
+  bool settled() const { return unchanged_ticks >= kTimeoutTicks; }
   // How far its clock is ahead of ours at least; negative: behind. A slow way never looks like a
   // difference. Not set: too few vitals have told their time.
   std::optional<int64_t> ClockAheadMs() const;

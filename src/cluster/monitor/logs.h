@@ -3,13 +3,11 @@
 
 #include <cstddef>
 #include <string>
-#include <string_view>
 
 #include "proto/cairn/raft.pb.h"
 
 namespace cairn::monitor {
 
-inline constexpr std::string_view kLogsMethod = "/cairnpb.Raft/GetLogs";
 // Each run begins a column, so a member need not tell more runs than this.
 inline constexpr size_t kLogColumns = 12;
 

@@ -21,14 +21,12 @@
 
 namespace cairn::monitor {
 
-inline constexpr std::string_view kReportMethod = "/cairnpb.Monitor/GetReport";
-
 class Monitor {
  public:
   static constexpr env::Duration kTick = env::seconds(1);
   // A member is behind if it lacks an entry that was committed this many ticks ago. It exceeds the
   // age of all vitals that count as fresh.
-  static constexpr size_t kBehindTicks = Contact::kPatienceTicks + 2;
+  static constexpr size_t kBehindTicks = Contact::kTimeoutTicks + 2;
 
   using Observe = std::function<Observation()>;
   // False: the peer is not connected, or its program takes no vitals.

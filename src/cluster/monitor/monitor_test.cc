@@ -379,14 +379,20 @@ TEST(Words, Examples) {
   EXPECT_EQ(Printable("Zürich\t"), "Zürich?");
 }
 
+// A member describes itself anew each time, but the fixture keeps its vitals.
+void SetRow(const ServiceRow& row, cairnpb::Vitals* vitals) {
+  vitals->clear_rows();
+  vitals->mutable_work()->clear_requests();
+  AddRow(row, vitals);
+}
+
 TEST_F(MonitorTest, TheRowsOfAServiceAddUpOverTheMembersThatTellThem) {
   EXPECT_EQ(Look().services_size(), 0);
   // m3 tells no rows, like a member of 0.2.0.
   for (uint64_t second = 1; second <= 10; ++second) {
     for (const uint64_t id : {1, 2}) {
       const uint64_t requests = 100 * id * second;
-      vitals_[id].clear_rows();
-      AddRow({.service = "Mail",
+      SetRow({.service = "Mail",
               .requests = requests,
               .time = env::milliseconds(2 * requests),
               .own = {{"connections", id}},
@@ -413,8 +419,7 @@ TEST_F(MonitorTest, AServiceIsJudgedByWhatItsClientsGet) {
   const auto answer = [&](uint64_t failed, uint64_t served) {
     row.requests += failed + served;
     row.failed += failed;
-    vitals_[3].clear_rows();
-    AddRow(row, &vitals_[3]);
+    SetRow(row, &vitals_[3]);
     Run(1);
   };
   Run(10);  // the first election is long past
@@ -438,8 +443,7 @@ TEST_F(MonitorTest, FailuresThatSomethingElseExplainsAreToldOnlyWhileTheyGoOn) {
   ServiceRow row{.service = "Mail"};
   const auto verdict_after_failures = [&] {
     row.requests = row.failed += 10;
-    vitals_[1].clear_rows();
-    AddRow(row, &vitals_[1]);
+    SetRow(row, &vitals_[1]);
     Run(1);
     EXPECT_NE(Verdict().find("requests_fail"), std::string::npos);
     Run(2);
@@ -470,17 +474,17 @@ TEST_F(MonitorTest, WhatALearnerRefusesIsNoFailure) {
   shared_.members[2].is_learner = true;
   shared_.voters.pop_back();
   Run(20);
-  AddRow({.service = "Mail", .requests = 10, .failed = 10}, &vitals_[3]);
+  SetRow({.service = "Mail", .requests = 10, .failed = 10}, &vitals_[3]);
   Run(2);
   EXPECT_EQ(Verdict().find("requests_fail"), std::string::npos);
-  AddRow({.service = "Mail", .requests = 20, .failed = 20}, &vitals_[3]);
+  SetRow({.service = "Mail", .requests = 20, .failed = 20}, &vitals_[3]);
   shared_.members[2].is_learner = false;
   shared_.voters.emplace_back(3);
   for (int second = 0; second < 6; ++second) {
     Run(1);
     EXPECT_EQ(Verdict(), "HEALTHY");
   }
-  AddRow({.service = "Mail", .requests = 30, .failed = 30}, &vitals_[3]);
+  SetRow({.service = "Mail", .requests = 30, .failed = 30}, &vitals_[3]);
   Run(2);
   EXPECT_EQ(Verdict(), "DEGRADED requests_fail");
 }

@@ -5,6 +5,8 @@
 namespace cairn::monitor {
 namespace {
 
+using Figures = google::protobuf::RepeatedPtrField<cairnpb::Figure>;
+
 template <typename Item>
 Item& FindOrAdd(const std::string& name, google::protobuf::RepeatedPtrField<Item>* items) {
   for (Item& item : *items) {
@@ -15,18 +17,59 @@ Item& FindOrAdd(const std::string& name, google::protobuf::RepeatedPtrField<Item
   return added;
 }
 
+void AddFigure(const std::string& name, uint64_t value, Figures* sums) {
+  cairnpb::Figure& sum = FindOrAdd(name, sums);
+  sum.set_value(sum.value() + value);
+}
+
+void RaiseFigure(const std::string& name, uint64_t value, Figures* highest) {
+  cairnpb::Figure& figure = FindOrAdd(name, highest);
+  figure.set_value(std::max(figure.value(), value));
+}
+
+cairnpb::Vitals::Row& RowOf(const std::string& service, cairnpb::Vitals* vitals) {
+  for (cairnpb::Vitals::Row& row : *vitals->mutable_rows()) {
+    if (row.service() == service) return row;
+  }
+  cairnpb::Vitals::Row& added = *vitals->add_rows();
+  added.set_service(service);
+  return added;
+}
+
+void AddRequests(const std::string& service, uint64_t count, uint64_t failed, double seconds,
+                 cairnpb::Vitals* vitals) {
+  cairnpb::Calls& calls = (*vitals->mutable_work()->mutable_requests())[service];
+  calls.set_count(calls.count() + count);
+  calls.set_failed(calls.failed() + failed);
+  calls.set_seconds(calls.seconds() + seconds);
+}
+
 }  // namespace
 
 void AddRow(const ServiceRow& row, cairnpb::Vitals* vitals) {
-  cairnpb::Calls& calls = (*vitals->mutable_work()->mutable_requests())[row.service];
-  calls.set_count(row.requests);
-  calls.set_failed(row.failed);
-  calls.set_seconds(std::chrono::duration<double>(row.time).count());
-  cairnpb::Vitals::Row& to = *vitals->add_rows();
-  to.set_service(row.service);
-  for (const auto& [name, value] : row.own) FindOrAdd(name, to.mutable_own()).set_value(value);
-  for (const auto& [name, value] : row.shared)
-    FindOrAdd(name, to.mutable_shared()).set_value(value);
+  AddRequests(row.service, row.requests, row.failed,
+              std::chrono::duration<double>(row.time).count(), vitals);
+  cairnpb::Vitals::Row& to = RowOf(row.service, vitals);
+  for (const auto& [name, value] : row.own) AddFigure(name, value, to.mutable_own());
+  for (const auto& [name, value] : row.shared) RaiseFigure(name, value, to.mutable_shared());
+}
+
+void AddVitals(cairnpb::Vitals part, cairnpb::Vitals* sum) {
+  for (const auto& [service, calls] : part.work().requests())
+    AddRequests(service, calls.count(), calls.failed(), calls.seconds(), sum);
+  for (const cairnpb::Vitals::Row& row : part.rows()) {
+    cairnpb::Vitals::Row& to = RowOf(row.service(), sum);
+    for (const auto& own : row.own()) AddFigure(own.name(), own.value(), to.mutable_own());
+    for (const auto& all : row.shared()) RaiseFigure(all.name(), all.value(), to.mutable_shared());
+  }
+  part.clear_work();
+  part.clear_rows();
+  if (sum->has_data_copies() && sum->data_copies() < part.data_copies()) part.clear_data_copies();
+  const int before = sum->copies_size();
+  sum->MergeFrom(part);
+  auto& copies = *sum->mutable_copies();
+  std::inplace_merge(copies.pointer_begin(), copies.pointer_begin() + before, copies.pointer_end(),
+                     [](const auto* a, const auto* b) { return a->group() < b->group(); });
 }
 
 void CountRows(const std::string& member, const cairnpb::Vitals& vitals, cairnpb::Report* report) {
@@ -35,14 +78,9 @@ void CountRows(const std::string& member, const cairnpb::Vitals& vitals, cairnpb
     cairnpb::Service& service = FindOrAdd(row.service(), &services);
     service.add_members(member);
     std::sort(service.mutable_members()->begin(), service.mutable_members()->end());
-    for (const cairnpb::Figure& figure : row.own()) {
-      cairnpb::Figure& sum = FindOrAdd(figure.name(), service.mutable_figures());
-      sum.set_value(sum.value() + figure.value());
-    }
-    for (const cairnpb::Figure& figure : row.shared()) {
-      cairnpb::Figure& highest = FindOrAdd(figure.name(), service.mutable_figures());
-      highest.set_value(std::max(highest.value(), figure.value()));
-    }
+    Figures* const figures = service.mutable_figures();
+    for (const auto& own : row.own()) AddFigure(own.name(), own.value(), figures);
+    for (const auto& all : row.shared()) RaiseFigure(all.name(), all.value(), figures);
   }
   std::sort(services.pointer_begin(), services.pointer_end(),
             [](const auto* a, const auto* b) { return a->name() < b->name(); });

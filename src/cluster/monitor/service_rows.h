@@ -22,7 +22,11 @@ struct ServiceRow {
   Figures shared = {};    // of the whole cluster, as this member knows them
 };
 
+// A service may do this on several loops. Its `shared` figures are then the highest, and all others
+// are sums.
 void AddRow(const ServiceRow& row, cairnpb::Vitals* vitals);
+// Adds what the services and copies of one loop have described.
+void AddVitals(cairnpb::Vitals part, cairnpb::Vitals* sum);
 
 // Counts the rows of one member into the report's services.
 void CountRows(const std::string& member, const cairnpb::Vitals& vitals, cairnpb::Report* report);

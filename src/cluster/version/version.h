@@ -32,6 +32,28 @@ inline constexpr Version kSixth{6};
 // Stands in for the next version in upgrade tests. Never released.
 inline constexpr Version kRehearsal{7};
 
+// The features of kFifth.
+inline constexpr Version kBatchedWrites = kFifth;
+inline constexpr Version kBridges = kFifth;
+inline constexpr Version kClosedClusters = kFifth;
+inline constexpr Version kDiskCopies = kFifth;
+inline constexpr Version kEncryption = kFifth;
+inline constexpr Version kErasureCoding = kFifth;
+inline constexpr Version kFileSystemSnapshots = kFifth;
+inline constexpr Version kFilledFileSystems = kFifth;
+inline constexpr Version kInPlaceWrites = kFifth;
+inline constexpr Version kJobOperators = kFifth;
+inline constexpr Version kLockHandOver = kFifth;
+inline constexpr Version kNarrowLeaseEnds = kFifth;
+inline constexpr Version kNewCatalogWrites = kFifth;
+inline constexpr Version kNewLedgerRules = kFifth;
+inline constexpr Version kNodeTokens = kFifth;
+inline constexpr Version kResharding = kFifth;
+inline constexpr Version kSavedMarks = kFifth;
+inline constexpr Version kShortManifests = kFifth;
+inline constexpr Version kUpgradedFileSystems = kFifth;
+inline constexpr Version kVolumeAges = kFifth;
+
 // The versions that a program supports.
 struct Range {
   Version lowest = kFirst;

@@ -11,7 +11,7 @@ namespace cairn::version {
 namespace {
 
 // Proposals may give up early, because the keeper tries again.
-constexpr int kPatienceInIntervals = 5;
+constexpr int kTimeoutInIntervals = 5;
 
 }  // namespace
 
@@ -28,10 +28,8 @@ VersionKeeper::VersionKeeper(env::Executor& executor, replica::Replica& replica,
   Wait();
 }
 
-VersionKeeper::~VersionKeeper() { executor_.Cancel(timer_); }
-
 void VersionKeeper::Wait() {
-  timer_ = executor_.Schedule(executor_.Now() + interval_, [this] {
+  timer_.After(interval_, [this] {
     Look();
     Wait();
   });
@@ -49,7 +47,7 @@ void VersionKeeper::Look() {
   const std::string command = NextCommand();
   if (command.empty()) return;
   under_way_ = true;
-  replica_.Propose(command, executor_.Now() + kPatienceInIntervals * interval_,
+  replica_.Propose(command, executor_.Now() + kTimeoutInIntervals * interval_,
                    [this](const Result<std::string>& reply) {
                      under_way_ = false;
                      // Publishing may have been the only thing missing.

@@ -12,7 +12,7 @@
 #include "src/base/types.h"
 #include "src/cluster/membership/cluster.h"
 #include "src/cluster/version/versions.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/replication/replica/replica.h"
 
 namespace cairn::version {
@@ -27,9 +27,6 @@ class VersionKeeper {
   VersionKeeper(env::Executor& executor, replica::Replica& replica, const Versions& versions,
                 const membership::Cluster& cluster, NodeId self, env::Duration interval,
                 std::function<bool()> ready);
-  ~VersionKeeper();
-  VersionKeeper(const VersionKeeper&) = delete;
-  VersionKeeper& operator=(const VersionKeeper&) = delete;
 
  private:
   void Wait();
@@ -46,7 +43,7 @@ class VersionKeeper {
   const std::function<bool()> ready_;
   bool under_way_ = false;
   bool published_ = false;  // as of the last look
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace cairn::version

@@ -4,6 +4,7 @@
 
 #include "src/base/check.h"
 #include "src/base/file_fields.h"
+#include "src/base/hex.h"
 #include "src/base/mutation.h"
 #include "src/base/proto.h"
 #include "src/store/command/command.h"
@@ -16,12 +17,7 @@ constexpr std::string_view kAgreedKey = "version/cluster";
 constexpr std::string_view kMemberPrefix = "version/member/";
 
 // Always all 16 digits, like the records of members.
-std::string MemberKey(NodeId id) {
-  constexpr char kDigits[] = "0123456789abcdef";
-  std::string key(kMemberPrefix);
-  for (int shift = 60; shift >= 0; shift -= 4) key.push_back(kDigits[id.value >> shift & 0xf]);
-  return key;
-}
+std::string MemberKey(NodeId id) { return std::string(kMemberPrefix) + PaddedHex(id.value); }
 
 }  // namespace
 
@@ -50,8 +46,9 @@ bool Versions::Allows(Version v) const {
   return v <= agreed_;
 }
 
-Status Versions::Check(Version v) const {
-  if (Allows(v)) return OkStatus();
+Status Versions::Check(Version v) const { return Allows(v) ? OkStatus() : NotAgreed(); }
+
+Status NotAgreed() {
   return {StatusCode::kFailedPrecondition, Reason::kOther,
           "not all members can do this yet: upgrade every member first"};
 }

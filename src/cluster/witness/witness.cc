@@ -22,8 +22,6 @@ Witness::Witness(env::Env env, Options options)
       incarnation_(env.executor.random().Next()),
       lineage_(env, env::ParentOf(options_.log_folder)) {}
 
-Witness::~Witness() { env_.executor.Cancel(timer_); }
-
 Result<std::unique_ptr<Witness>> Witness::Open(env::Env env, Options options) {
   std::unique_ptr<Witness> witness(new Witness(env, std::move(options)));
   if (Status s = witness->lineage_.Load(); !s.ok()) return s;
@@ -90,7 +88,7 @@ void Witness::OnTimer() {
   if (hasty) hasty_greetings_ -= 1;
   const replica::Options& timing = options_.replica;
   const env::Duration pause = hasty ? timing.heartbeat_interval : timing.election_timeout;
-  timer_ = env_.executor.Schedule(env_.executor.Now() + pause, [this] { OnTimer(); });
+  timer_.After(pause, [this] { OnTimer(); });
   const std::optional<Roster>& roster = voters_->roster();
   for (const transport::PeerStats& peer : transport_->stats()) {
     if (peer.connected) {
@@ -165,8 +163,7 @@ void Witness::OnPeerDisconnected(NodeId peer, const Status&) {
 // The log cannot be closed inside one of its completions.
 void Witness::Stop(const Status& why, env::Task then) {
   stopped_ = why;
-  env_.executor.Cancel(timer_);
-  timer_ = env_.executor.Schedule(env_.executor.Now(), [this, task = std::move(then)]() mutable {
+  timer_.Soon([this, task = std::move(then)]() mutable {
     voters_.reset();
     wal_.reset();
     task();

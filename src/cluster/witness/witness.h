@@ -17,6 +17,7 @@
 #include "src/cluster/membership/member.h"
 #include "src/cluster/witness/voters.h"
 #include "src/env/env.h"
+#include "src/env/timer.h"
 
 namespace cairn::witness {
 
@@ -41,7 +42,6 @@ class Witness final : private transport::Receiver, private transport::Gate {
  public:
   // Opens the log and listens. A damaged log is put aside, and the groups admit the witness again.
   static Result<std::unique_ptr<Witness>> Open(env::Env env, Options options);
-  ~Witness() override;
 
   // Not Ok: it takes no part any more, and why.
   const Status& stopped() const { return stopped_; }
@@ -80,7 +80,7 @@ class Witness final : private transport::Receiver, private transport::Gate {
   uint64_t roster_checksum_ = 0;
   int hasty_greetings_ = 50;  // that are left
   Status stopped_;
-  env::TimerId timer_;
+  env::Timer timer_{env_.executor};
   std::unique_ptr<transport::Transport> transport_;
   // Null once it has stopped.
   std::unique_ptr<wal::Wal> wal_;

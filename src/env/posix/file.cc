@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -185,8 +186,13 @@ class PosixFile final : public BulkFile, public DirectReads {
 
   bool ReadCached(uint64_t offset, std::span<char> into) override {
     const iovec all{into.data(), into.size()};
-    return ::preadv2(fd_.get(), &all, 1, static_cast<off_t>(offset), RWF_NOWAIT) ==
-           static_cast<ssize_t>(into.size());
+    const int flags = in_memory_.load(std::memory_order_relaxed) ? 0 : RWF_NOWAIT;
+    const ssize_t read = ::preadv2(fd_.get(), &all, 1, static_cast<off_t>(offset), flags);
+    if (read >= 0 || errno != EOPNOTSUPP || flags == 0) return read == std::ssize(into);
+    struct statfs system {};
+    if (::fstatfs(fd_.get(), &system) != 0 || system.f_type != TMPFS_MAGIC) return false;
+    in_memory_ = true;
+    return ReadCached(offset, into);
   }
 
   void StartWriteback(uint64_t offset, uint64_t bytes) override {
@@ -260,6 +266,7 @@ class PosixFile final : public BulkFile, public DirectReads {
 
   const std::string path_;
   const Descriptor fd_;
+  std::atomic<bool> in_memory_ = false;  // on tmpfs, which refuses RWF_NOWAIT
 };
 
 class PosixLock final : public FileLock {

@@ -14,13 +14,15 @@
 #include "src/base/check.h"
 #include "src/base/slots.h"
 #include "src/env/posix/error.h"
-#include "src/env/posix/loop_seat.h"
 
 namespace cairn::env::posix {
 namespace {
 
 // Marks the event descriptor among the tokens. No slot reaches this number.
 constexpr uint64_t kWakeUpMark = ~uint64_t{0};
+
+// The loop whose turn this thread runs, if that is a lane or has lanes.
+constinit thread_local Loop* joined_loop = nullptr;
 
 uint64_t Pack(FdToken token) { return uint64_t{token.generation} << 32 | token.slot; }
 FdToken Unpack(uint64_t data) {
@@ -66,50 +68,34 @@ Loop::~Loop() {
   // Tasks may call the loop when they are destroyed (to cancel a timer or close a stream). So
   // destroy them while everything else still exists.
   timers_.Clear();
-  io_timers_.Clear();
   std::exchange(turn_end_, {}).clear();
-  std::vector<Job> posted;
+  std::vector<Task> posted;
   {
     const std::lock_guard lock(mutex_);
     posted.swap(posted_);
   }
   posted.clear();
+  if (joined_loop != nullptr) std::erase(joined_loop->to_wake_, this);
   ::close(event_fd_);
   ::close(epoll_fd_);
 }
 
 void Loop::BecomeLane(Lane lane, Loop& main) {
-  if (main.seat_ == nullptr) {
-    main.seat_ = std::make_unique<LoopSeat>(main, kMainLoop, main);
-    main.seat_->Awake();
-  }
-  StopLanes();
-  seat_ = std::make_unique<LoopSeat>(*this, lane, main);
+  lane_ = lane;
+  main_ = &main;
+  if (main.main_ == nullptr) main.main_ = &main;
 }
 
-Lane Loop::lane() const { return seat_ != nullptr ? seat_->number : kMainLoop; }
-
-Executor& Loop::io() { return seat_ != nullptr ? static_cast<Executor&>(*seat_) : *this; }
-
-void Loop::Visit(bool wake) {
-  LoopSeat* const visitor = LoopSeat::Current();
-  if (visitor == nullptr || seat_ == nullptr || visitor == seat_.get()) [[likely]]
-    return;
-  DCHECK(visitor->alone, "a task uses the executor of another loop without env::Enter");
-  Enter(seat_->number);
-  if (wake) visitor->WakeLater(*seat_);
-}
-
-void Loop::BeforeTask(bool io) {
-  if (seat_ != nullptr) seat_->BeforeTask(io);
+bool Loop::IsCurrent() const {
+  const std::thread::id thread = thread_.load(std::memory_order_relaxed);
+  return thread == std::thread::id() || thread == std::this_thread::get_id();
 }
 
 void Loop::Run() {
-  if (lane() != kMainLoop) seat_->Awake();
+  thread_.store(std::this_thread::get_id(), std::memory_order_relaxed);
   while (!stop_.load(std::memory_order_relaxed)) RunTurn(Duration::max());
   stop_.store(false, std::memory_order_relaxed);
-  // The caller goes on like a task of the main loop.
-  lane() == kMainLoop ? BeforeTask(/*io=*/false) : seat_->Sleep();
+  thread_.store({}, std::memory_order_relaxed);
 }
 
 void Loop::Stop() {
@@ -123,14 +109,14 @@ void Loop::RunTurn(Duration max_wait) {
   now_ = NowExact();
   const Time until = max_wait == Duration::max() ? Time::Never() : now_ + max_wait;
   const int ready = Wait(until);
-  const Time began = now_ = NowExact();
+  now_ = NowExact();
   {
     const std::lock_guard lock(mutex_);
     asleep_ = false;
     running_.swap(posted_);
   }
-  // Turn-end tasks from other loops run before posts and timers, as they would with one loop.
-  if (seat_ != nullptr) RunTurnEnd();
+  const bool joined = main_ != nullptr;
+  if (joined) joined_loop = this;
   // Takes the wakes requested before this turn. Wakes requested by the handlers below belong to the
   // next turn.
   waking_.swap(woken_);
@@ -140,11 +126,14 @@ void Loop::RunTurn(Duration max_wait) {
   }
   RunWoken();
   // Posts are to a lane what sockets are to others.
-  if (lane() != kMainLoop) RunPosted();
-  RunTimers(timers_, began);
-  RunTimers(io_timers_, began);
+  if (lane_ != kMainLoop) RunPosted();
+  RunTimers();
   RunPosted();
   RunTurnEnd();
+  if (!joined) return;
+  joined_loop = nullptr;
+  for (Loop* const other : to_wake_) other->WakeUp(std::unique_lock(other->mutex_));
+  to_wake_.clear();
 }
 
 int Loop::Wait(Time until) {
@@ -155,14 +144,10 @@ int Loop::Wait(Time until) {
     // From here on Post writes to the event descriptor, so the loop cannot sleep through a task.
     asleep_ = !work_waits;
   }
-  const Time wake = work_waits ? now_ : std::min({until, timers_.Next(), io_timers_.Next()});
+  const Time wake = work_waits ? now_ : std::min(until, timers_.Next());
   const Duration timeout =
       wake == Time::Never() ? Duration::max() : std::max(wake - now_, Duration(0));
-  if (seat_ == nullptr) return WaitForEvents(timeout);
-  seat_->Sleep();
-  const int ready = WaitForEvents(timeout);
-  seat_->Awake();
-  return ready;
+  return WaitForEvents(timeout);
 }
 
 int Loop::WaitForEvents(Duration timeout) {
@@ -193,10 +178,7 @@ int Loop::WaitForEvents(Duration timeout) {
 }
 
 void Loop::Dispatch(FdToken token, uint32_t events) {
-  if (seat_ != nullptr && IsRegistered(token)) seat_->BeforeTask(slots_[token.slot].io);
-  dispatched_ = token;
   if (IsRegistered(token)) slots_[token.slot].handler->OnReady(events);
-  dispatched_ = {};
 }
 
 void Loop::RunWoken() {
@@ -208,46 +190,35 @@ void Loop::RunWoken() {
   waking_.clear();
 }
 
-void Loop::RunTimers(TimerQueue& timers, Time began) {
+void Loop::RunTimers() {
   // Runs only timers scheduled before now. A timer that reschedules itself without delay could
   // otherwise keep the turn from ending. Schedule never accepts a time before now_, so such a timer
   // sorts after all others.
-  const uint64_t limit = timers.next_sequence();
-  // A wait for the lanes advances now_. But timers must not overtake what has arrived meanwhile.
-  while (timers.Next() <= began) {
-    BeforeTask(&timers == &io_timers_);
-    Task task = timers.PopDue(began, limit);
-    if (!task) return;
-    task();
-  }
+  const uint64_t limit = timers_.next_sequence();
+  while (Task task = timers_.PopDue(now_, limit)) task();
 }
 
 void Loop::RunPosted() {
-  for (Job& job : running_) {
-    BeforeTask(job.io);
-    std::exchange(job.task, Task())();
-  }
+  for (Task& task : running_) std::exchange(task, Task())();
   running_.clear();
 }
 
 void Loop::RunTurnEnd() {
   for (size_t i = 0; i < turn_end_.size(); ++i) {
-    BeforeTask(turn_end_[i].io);
-    Task task = std::move(turn_end_[i].task);  // the vector may reallocate while the task runs
+    Task task = std::move(turn_end_[i]);  // the vector may reallocate while the task runs
     task();
   }
   turn_end_.clear();
 }
 
-// Another loop may have slept for long, so a task always gets the time of its own turn.
 Time Loop::Now() const {
-  const LoopSeat* const caller = LoopSeat::Current();
-  return caller != nullptr && seat_ != nullptr ? caller->loop_.now_ : now_;
+  AssertCurrent();
+  return now_;
 }
 
 Random& Loop::random() {
-  const LoopSeat* const caller = LoopSeat::Current();
-  return caller != nullptr && seat_ != nullptr ? caller->loop_.random_ : random_;
+  AssertCurrent();
+  return random_;
 }
 
 Time Loop::NowExact() const { return Time{ReadClock(CLOCK_MONOTONIC)}; }
@@ -258,13 +229,12 @@ int64_t Loop::UnixNanos() const { return ReadClock(CLOCK_REALTIME).count(); }
 
 void Loop::FillSecret(std::span<char> bytes) { FillFromSystem(bytes); }
 
-void Loop::PostJob(Job&& job) {
-  LoopSeat* const caller = LoopSeat::Current();
+void Loop::Post(Task task) {
   std::unique_lock lock(mutex_);
-  posted_.push_back(std::move(job));
+  posted_.push_back(std::move(task));
   if (!asleep_) return;
-  if (caller != nullptr && seat_ != nullptr) return caller->WakeLater(*seat_);
-  WakeUp(std::move(lock));
+  if (joined_loop == nullptr || joined_loop->main_ != main_) return WakeUp(std::move(lock));
+  if (std::ranges::count(joined_loop->to_wake_, this) == 0) joined_loop->to_wake_.push_back(this);
 }
 
 void Loop::WakeUp(std::unique_lock<std::mutex> lock) {
@@ -274,39 +244,39 @@ void Loop::WakeUp(std::unique_lock<std::mutex> lock) {
   CHECK(::write(event_fd_, &one, sizeof one) == sizeof one, std::strerror(errno));
 }
 
-void Loop::AddTurnEnd(Job&& job) {
-  Visit(/*wake=*/true);
-  turn_end_.push_back(std::move(job));
+void Loop::AtTurnEnd(Task task) {
+  AssertCurrent();
+  turn_end_.push_back(std::move(task));
 }
 
-TimerId Loop::AddTimer(TimerQueue& timers, Time at, Task&& task) {
-  Visit(/*wake=*/true);
-  return timers.Add(std::max(at, now_), std::move(task));
+TimerId Loop::Schedule(Time at, Task task) {
+  AssertCurrent();
+  return timers_.Add(std::max(at, now_), std::move(task));
 }
 
-bool Loop::CancelTimer(TimerQueue& timers, TimerId id) {
+bool Loop::Cancel(TimerId id) {
   if (id == TimerId()) return false;
-  Visit(/*wake=*/false);
-  return timers.Cancel(id);
+  AssertCurrent();
+  return timers_.Cancel(id);
 }
 
 std::unique_ptr<Worker> Loop::NewWorker(std::string_view name, Priority priority) {
-  return (seat_ != nullptr ? seat_->workers() : workers_).NewWorker(*this, name, priority);
+  return (main_ != nullptr ? main_ : this)->workers_.NewWorker(*this, name, priority);
 }
 
 FdToken Loop::Register(FdHandler* handler) {
-  Visit(/*wake=*/false);
+  AssertCurrent();
   const uint32_t index = TakeSlot(slots_, free_slots_);
   slots_[index].handler = handler;
   return {index, slots_[index].generation};
 }
 
 void Loop::Unregister(FdToken token) {
-  Visit(/*wake=*/false);
+  AssertCurrent();
   if (!IsRegistered(token)) return;
   Slot& slot = slots_[token.slot];
   slot.handler = nullptr;
-  slot.woken = slot.io = false;
+  slot.woken = false;
   // Skips the generation of the wake-up mark, and 0, which means "none".
   slot.generation = slot.generation >= UINT32_MAX - 1 ? 1 : slot.generation + 1;
   free_slots_.push_back(token.slot);
@@ -334,7 +304,7 @@ void Loop::Unwatch(int fd) {
 }
 
 void Loop::Wake(FdToken token) {
-  Visit(/*wake=*/true);
+  AssertCurrent();
   if (!IsRegistered(token) || slots_[token.slot].woken) return;
   slots_[token.slot].woken = true;
   woken_.push_back(token);

@@ -23,6 +23,7 @@
 #include <mutex>
 #include <span>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "src/base/random.h"
@@ -50,8 +51,6 @@ struct FdToken {
   uint32_t generation = 0;  // 0: none
 };
 
-class LoopSeat;
-
 class Loop final : public Executor {
  public:
   // Aborts if the system refuses an epoll descriptor, because nothing can run without one.
@@ -67,22 +66,23 @@ class Loop final : public Executor {
   // May be called from any thread and from a signal handler.
   void Stop();
 
-  // On the thread of `main`, before this loop runs. See src/env/lanes.h.
+  // On the thread of `main`, before this loop runs. It then uses the worker threads of `main`. Loops
+  // that are joined so wake each other at the end of their turns, so that each gets its tasks at once.
   void BecomeLane(Lane lane, Loop& main);
 
   Time Now() const override;
   Time NowExact() const override;
   Time BootTime() const override;
   int64_t UnixNanos() const override;
-  void Post(Task task) override { PostJob({std::move(task)}); }
-  void AtTurnEnd(Task task) override { AddTurnEnd({std::move(task)}); }
-  TimerId Schedule(Time at, Task task) override { return AddTimer(timers_, at, std::move(task)); }
-  bool Cancel(TimerId id) override { return CancelTimer(timers_, id); }
+  void Post(Task task) override;
+  void AtTurnEnd(Task task) override;
+  TimerId Schedule(Time at, Task task) override;
+  bool Cancel(TimerId id) override;
   std::unique_ptr<Worker> NewWorker(std::string_view name, Priority priority) override;
   Random& random() override;
   void FillSecret(std::span<char> bytes) override;
-  Lane lane() const override;
-  Executor& io() override;
+  Lane lane() const override { return lane_; }
+  bool IsCurrent() const override;
 
   // --- For the network, the signal watcher and similar code. Only on the loop's thread. ---
   FdToken Register(FdHandler* handler);
@@ -103,7 +103,6 @@ class Loop final : public Executor {
   std::span<char> read_buffer() { return {read_buffer_.get(), kReadBufferBytes}; }
 
  private:
-  friend class LoopSeat;
   static constexpr size_t kReadBufferBytes = 128 * 1024;
   static constexpr size_t kEventsPerTurn = 512;
 
@@ -111,27 +110,15 @@ class Loop final : public Executor {
     FdHandler* handler = nullptr;
     uint32_t generation = 1;
     bool woken = false;  // is in woken_
-    bool io = false;
-  };
-  struct Job {
-    Task task;
-    bool io = false;  // see Executor::io
   };
 
-  void PostJob(Job&& job);
-  void AddTurnEnd(Job&& job);
-  TimerId AddTimer(TimerQueue& timers, Time at, Task&& task);
-  bool CancelTimer(TimerQueue& timers, TimerId id);
   void WakeUp(std::unique_lock<std::mutex> lock);
-  // Before each change that another loop of the same lanes may make.
-  void Visit(bool wake);
-  void BeforeTask(bool io);
 
   int Wait(Time until);
   int WaitForEvents(Duration timeout);
   void Dispatch(FdToken token, uint32_t events);
   void RunWoken();
-  void RunTimers(TimerQueue& timers, Time began);
+  void RunTimers();
   void RunPosted();
   void RunTurnEnd();
 
@@ -141,23 +128,25 @@ class Loop final : public Executor {
   bool has_pwait2_ = true;  // epoll_pwait2 (Linux 5.11): timeouts finer than a millisecond
   Time now_;
   Random random_;
-  std::unique_ptr<LoopSeat> seat_;  // null without lanes
+  std::atomic<std::thread::id> thread_{std::thread::id()};  // while Run runs
+  Lane lane_ = kMainLoop;
+  Loop* main_ = nullptr;        // of a lane, and of its main loop too
+  std::vector<Loop*> to_wake_;  // at the end of this turn
 
   std::vector<Slot> slots_;
   std::vector<uint32_t> free_slots_;
   std::vector<FdToken> woken_;
   std::vector<FdToken> waking_;  // the part of woken_ that the current turn handles
-  FdToken dispatched_;           // its handler is running
-  TimerQueue timers_, io_timers_;
+  TimerQueue timers_;
   WorkerPools workers_;
-  std::vector<Job> turn_end_;
-  std::vector<Job> running_;  // the part of posted_ that the current turn handles
+  std::vector<Task> turn_end_;
+  std::vector<Task> running_;  // the part of posted_ that the current turn handles
   std::array<epoll_event, kEventsPerTurn> events_;
   std::unique_ptr<char[]> read_buffer_;
 
   std::mutex mutex_;
-  std::vector<Job> posted_;  // guarded by mutex_
-  bool asleep_ = false;      // guarded by mutex_: the loop waits or is about to wait
+  std::vector<Task> posted_;  // guarded by mutex_
+  bool asleep_ = false;       // guarded by mutex_: the loop waits or is about to wait
 };
 
 }  // namespace cairn::env::posix

@@ -6,6 +6,7 @@
 
 #include "src/env/posix/address.h"
 #include "src/env/posix/stream.h"
+#include "src/env/worker.h"
 
 namespace cairn::env::posix {
 
@@ -52,20 +53,16 @@ std::unique_ptr<Stream> PosixNetwork::Connect(const Address& address) {
 void PosixNetwork::Begin(const ParsedAddress& address, Lookup& lookup) {
   if (lookup.worker == nullptr) lookup.worker = loop_.NewWorker("resolver", Priority::kOrdinary);
   lookup.under_way = true;
-  auto found = std::make_shared<Result<std::vector<SocketAddress>>>(std::vector<SocketAddress>());
-  lookup.worker->Run([found, address] { *found = ResolveName(address); },
-                     [this, found, &lookup] {
-                       lookup.under_way = false;
-                       if (found->ok()) lookup.last = **found;
-                       for (const auto& [to, token] : std::exchange(lookup.waiting, {})) {
-                         if (!loop_.IsRegistered(token)) continue;  // destroyed while it waited
-                         if (found->ok()) {
-                           to->Dial(lookup.last);
-                         } else {
-                           to->Fail(found->status());
-                         }
-                       }
-                     });
+  const auto resolved = [this, &lookup](const Result<std::vector<SocketAddress>>& found) {
+    lookup.under_way = false;
+    if (found.ok()) lookup.last = *found;
+    for (const auto& [to, token] : std::exchange(lookup.waiting, {})) {
+      if (!loop_.IsRegistered(token)) continue;  // destroyed while it waited
+      found.ok() ? to->Dial(lookup.last) : to->Fail(found.status());
+    }
+  };
+  OnWorker(
+      *lookup.worker, [address] { return ResolveName(address); }, resolved);
 }
 
 }  // namespace cairn::env::posix

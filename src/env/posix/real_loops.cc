@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "src/base/check.h"
-#include "src/env/posix/loop_seat.h"
 #include "src/env/posix/stream.h"
 #include "src/env/posix/thread.h"
 
@@ -48,13 +47,9 @@ class ThreadLoop final : public SideLoop {
   void Stop() override {
     if (!thread_.joinable()) return;
     real_.loop().Stop();
-    if (real_.loop().lane() == kMainLoop) return thread_.join();
-    // A lane needs the lock to end its turn.
-    LoopSeat::Current()->Sleep();
     thread_.join();
-    LoopSeat::Current()->Awake();
-    StopLanes();
   }
+  void Quit() override { real_.loop().Stop(); }
 
   void Hand(std::unique_ptr<Stream> stream, Network::AcceptHandler take) override {
     auto* const socket = dynamic_cast<SocketStream*>(stream.get());

@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "src/env/lanes.h"
 #include "src/env/posix/thread.h"
 
 namespace cairn::env::posix {
@@ -95,8 +94,7 @@ class ThreadPool {
       // Also returns the job to the loop, so that what it holds is destroyed on the thread that
       // created it.
       queue.executor.Post([closed = queue.closed, back = std::move(job)]() mutable {
-        if (*closed) return StopLanes();  // the job may hold objects of any loop
-        if (back.done) back.done();
+        if (!*closed && back.done) back.done();
       });
       lock.lock();
       queue.running = false;

@@ -14,6 +14,7 @@ class SimSideLoop final : public SideLoop {
   Env env() override { return loop_.env(); }
   void Start() override { loop_.StallFor({}); }
   void Stop() override { loop_.StallForEver(); }
+  void Quit() override { Stop(); }
 
   void Hand(std::unique_ptr<Stream> stream, Network::AcceptHandler take) override {
     loop_.Post([moved = MoveStream(std::move(stream), loop_), take = std::move(take)]() mutable {

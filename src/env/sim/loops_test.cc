@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "src/env/loops.h"
+
 namespace cairn::env::sim::loops_test {
 namespace {
 
@@ -76,33 +78,46 @@ TEST(SimLoops, ACrashOfOneEndsAll) {
   EXPECT_EQ(machine.host.process(), nullptr);
 }
 
-TEST(SimLanes, TimeDoesNotGoBackFromOneToTheNext) {
+TEST(SimLanes, ASlowOneDelaysOnlyItsOwnMessages) {
   Machine machine(1, /*lanes=*/true);
-  std::vector<Time> seen;
-  for (Process* loop : machine.process->loops()) {
-    loop->Post([&, loop] {
-      seen.push_back(loop->Now());
-      machine.process->Spend(seconds(1));  // as a file does that the main loop has opened
-      seen.push_back(loop->NowExact());
-    });
-  }
-  machine.world.RunFor(seconds(4));
-  EXPECT_TRUE(std::ranges::is_sorted(seen));
-  EXPECT_GE(seen.back() - seen.front(), seconds(3));
-}
-
-TEST(SimLanes, TheTurnEndOfAVisitorComesFirstAndPostsKeepTheirOrder) {
-  Machine machine(1, /*lanes=*/true);
-  Process& lane = *machine.process->loops()[1];
-  machine.process->Post([&] {
-    lane.Post([&] { machine.ran += 'b'; });
-    lane.AtTurnEnd([&] {
-      machine.ran += 'a';
-      lane.Post([&] { machine.ran += 'c'; });
-    });
+  Process& main = *machine.process;
+  main.loops()[1]->Post([&] {
+    main.Post([&] { machine.ran += 'a'; });
+    main.Spend(seconds(1));  // as a file does
+    main.Post([&] { machine.ran += 'c'; });
   });
   machine.world.RunFor(milliseconds(1));
+  main.loops()[2]->Post([&] { main.Post([&] { machine.ran += 'b'; }); });
+  machine.world.RunFor(milliseconds(900));
+  EXPECT_EQ(machine.ran, "ab");
+  machine.world.RunFor(milliseconds(200));
   EXPECT_EQ(machine.ran, "abc");
+}
+
+TEST(SimLanes, AQuestionIsACallWithinALoopAndAMessageBetweenTwo) {
+  Machine machine(1, /*lanes=*/true);
+  Process &main = *machine.process, &lane = *main.loops()[1];
+  const auto note = [&](char letter) {
+    EXPECT_TRUE(main.IsCurrent() && !lane.IsCurrent());
+    machine.ran += letter;
+  };
+  const auto twice = [&](const Reply<char>& reply) {
+    reply(main.IsCurrent() ? 'a' : 'c');
+    reply('x');
+  };
+  main.Post([&] {
+    Ask<char>(main, lane, twice, note);
+    Ask<char>(main, main, twice, note);
+    note('b');
+  });
+  machine.world.RunFor(milliseconds(10));
+  EXPECT_EQ(machine.ran, "abc");
+}
+
+TEST(SimLanesDeathTest, ATaskMustNotUseAnotherLoop) {
+  Machine machine(1, /*lanes=*/true);
+  machine.process->Post([&] { machine.process->loops()[1]->AtTurnEnd([] {}); });
+  EXPECT_DEATH(machine.world.RunFor(milliseconds(1)), "another loop");
 }
 
 TEST(SimLanes, TheyShareTheCrashPointsOfTheMainLoop) {

@@ -307,7 +307,7 @@ size_t Fabric::Write(const ConnectionPtr& connection, int side,
   if (self.stream == nullptr) return total;  // a destructor writes after the death of its process
   Process& process = self.stream->process_;
   if (!process.alive() || self.broken || total == 0) return total;
-  process.CheckCaller();
+  process.AssertCurrent();
   if (!connection->established) {
     self.waits_for_room = true;
     return 0;

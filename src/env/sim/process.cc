@@ -56,13 +56,13 @@ Process::Process(Host& host, uint64_t serial, Random random, Process* main, Lane
     : host_(host),
       main_(main != nullptr ? *main : *this),
       core_(lane != kMainLoop ? main_ : *this),
+      lane_(lane),
       serial_(serial),
       random_(random),
       own_clock_(Upto(random_, seconds(3600))),
       files_(NewFileSystem(*this)),
       network_(NewNetwork(*this)) {
-  seat_.number = lane;
-  core_.has_lanes_ = lane != kMainLoop;
+  if (lane != kMainLoop) main_.has_lanes_ = true;
   own_clock_.SetRate(world().now(), host.clock_rate_);
 }
 
@@ -70,14 +70,23 @@ Process::~Process() = default;
 
 // ---- Time ----
 
-Time Process::Moment() const {
-  return core_.running_ ? world().now() + core_.spent_ : world().now();
+const Process& Process::Worked() const {
+  return active_ != nullptr && active_->lane_ != kMainLoop ? *active_ : *this;
 }
 
-Time Process::Now() const { return clock_.At(world().now()); }
+Time Process::Moment() const {
+  const Process& loop = Worked();
+  return loop.running_ ? world().now() + loop.spent_ : world().now();
+}
+
+Time Process::Now() const {
+  AssertCurrent();
+  return clock_.At(world().now());
+}
 
 Time Process::NowExact() const {
-  if (core_.running_ && !core_.in_job_) core_.spent_ += world().options_.step_time;
+  const Process& loop = Worked();
+  if (loop.running_ && !loop.in_job_) loop.spent_ += world().options_.step_time;
   return clock_.At(Moment());
 }
 
@@ -102,11 +111,11 @@ int64_t Process::UnixNanos() const {
 
 // ---- Tasks ----
 
-void Process::WantTurn() {
+void Process::WantTurn(Duration delay) {
   if (turn_wanted_ || paused() || stopped() || !alive_) return;
   turn_wanted_ = true;
   World& w = world();
-  Time at = std::max(w.now(), core_.busy_until_);
+  Time at = std::max(w.now() + delay, busy_until_);
   if (in_turn_) at = Moment();
   w.Push(std::max(at, stalled_until_), World::Kind::kTurn, serial_, 0, 0);
 }
@@ -124,37 +133,41 @@ void Process::Post(Task task) {
   Enqueue({std::move(task)});
 }
 
-// Each event takes the oldest task, so that the delays do not change the order. Lanes also
-// rely on the order among all senders, the loop itself included. So there only the wake-up is late.
+// Each event takes the oldest task, so that the delays do not change the order. Lanes rely on the order
+// among all senders, and a slow one must not hold up the others. So there a task arrives at the moment
+// when it was sent, and only the wake-up is late.
 void Process::EnqueueLater(Task task, Time sent) {
-  core_.has_lanes_ ? inbox_.push_back({std::move(task)}) : arriving_.push_back(std::move(task));
   World& w = world();
-  w.At(sent + Upto(w.timing_, w.options_.worker_start_max), [&w, serial = serial_] {
+  const Duration delay = Upto(w.timing_, w.options_.worker_start_max);
+  const Duration wake_up = main_.has_lanes_ ? delay : Duration(0);
+  arriving_.emplace(main_.has_lanes_ ? sent : Time(), std::move(task));
+  w.At(sent + (delay - wake_up), [&w, serial = serial_, wake_up] {
     Process* const loop = w.Living(serial);
     if (loop == nullptr) return;
-    if (!loop->arriving_.empty()) {
-      loop->inbox_.push_back({std::move(loop->arriving_.front())});
-      loop->arriving_.pop_front();
-    }
-    if (!loop->inbox_.empty()) loop->WantTurn();
+    if (!loop->arriving_.empty())
+      loop->inbox_.push_back(
+          {std::move(loop->arriving_.extract(loop->arriving_.begin()).mapped())});
+    if (!loop->inbox_.empty()) loop->WantTurn(wake_up);
   });
 }
 
-void Process::CheckCaller() const {
-  CHECK(RunsAlone() || in_turn_ || world().running_ != &host_,
-        "a task uses the executor or a stream of another loop without env::Enter");
+// Observers and other hosts may look at anything.
+bool Process::IsCurrent() const {
+  const Process* const active = main_.active_;
+  return active == nullptr || active == this || !active->in_turn_ || stopped() || !alive_ ||
+         main_.inspecting_;
 }
 
 void Process::AtTurnEnd(Task task) {
   if (!alive_) return;
-  CheckCaller();
+  AssertCurrent();
   turn_end_.push_back(std::move(task));
   if (!in_turn_) WantTurn();
 }
 
 TimerId Process::Schedule(Time at, Task task) {
   if (!alive_) return {};
-  CheckCaller();
+  AssertCurrent();
   const uint32_t slot = TakeSlot(timers_, free_timers_);
   Timer& timer = timers_[slot];
   timer.task = std::move(task);
@@ -176,7 +189,7 @@ bool Process::Cancel(TimerId id) {
   const uint32_t slot = static_cast<uint32_t>(id.value);
   const uint32_t generation = static_cast<uint32_t>(id.value >> 32);
   if (generation == 0 || slot >= timers_.size()) return false;
-  CheckCaller();
+  AssertCurrent();
   Timer& timer = timers_[slot];
   if (!timer.waiting || timer.generation != generation) return false;
   timer.waiting = false;
@@ -191,9 +204,8 @@ void Process::RunTask(Task& task) {
     return;
   }
   Spend(world().options_.task_time);
-  seat_.alone = false;
   task();
-  if (core_.has_lanes_) task = nullptr;  // the rules also hold for its destructor
+  if (main_.has_lanes_) task = nullptr;  // its destructor must keep to this loop too
 }
 
 void Process::RunItem(Item& item) {
@@ -213,17 +225,16 @@ void Process::RunItem(Item& item) {
 void Process::RunTurn() {
   turn_wanted_ = false;
   if (paused()) return;  // Resume requests a new one
-  if (world().now() < std::max(core_.busy_until_, stalled_until_)) {
+  if (world().now() < std::max(busy_until_, stalled_until_)) {
     WantTurn();
     return;
   }
-  in_turn_ = core_.running_ = true;
-  if (lane() != kMainLoop) LaneLoop::current = &seat_;
+  in_turn_ = running_ = true;
+  main_.active_ = this;
   world().running_ = &host_;
-  core_.spent_ = Upto(world().timing_, world().options_.turn_time_max);
+  spent_ = Upto(world().timing_, world().options_.turn_time_max);
   std::vector<Item> batch = std::move(inbox_);
   inbox_.clear();
-  if (core_.has_lanes_) RunTurnEnd();  // what other loops have left for the end of their turn
   // Like the real loop: a late loop first handles what arrived meanwhile and then its timers,
   // however long they have been due.
   for (const bool timers : {false, true}) {
@@ -231,20 +242,13 @@ void Process::RunTurn() {
       if (alive_ && (item.timer != UINT32_MAX) == timers) RunItem(item);
     }
   }
-  // A real lane may give way to the main loop before its turn ends. It then goes on as above.
-  if (lane() != kMainLoop && world().timing_.Chance(0.1)) {
-    stalled_until_ = Moment() + Upto(world().timing_, world().options_.worker_start_max);
-  } else {
-    RunTurnEnd();
-  }
-  core_.busy_until_ = Moment();
-  // The loops that have waited go first.
-  if (core_.has_lanes_) stalled_until_ = std::max(stalled_until_, Moment() + Duration(1));
-  in_turn_ = core_.running_ = false;
-  if (lane() != kMainLoop) LaneLoop::current = nullptr;
+  RunTurnEnd();
+  busy_until_ = Moment();
+  in_turn_ = running_ = false;
+  main_.active_ = nullptr;
   world().running_ = nullptr;
   World& w = world();
-  w.Mix(static_cast<uint64_t>(core_.spent_.count()));
+  w.Mix(static_cast<uint64_t>(spent_.count()));
   if (w.observer_) w.observer_(host_);
   if (alive_ && (!inbox_.empty() || !turn_end_.empty())) WantTurn();
   batch.clear();
@@ -319,15 +323,17 @@ void Process::RunWork(uint32_t number) {
     held_work_.push_back(number);
     return;
   }
-  core_.running_ = core_.in_job_ = true;
+  running_ = in_job_ = true;
+  main_.active_ = this;
   world().running_ = &host_;
-  core_.spent_ = {};
+  spent_ = {};
   worker->jobs_.front().work();
   World& w = world();
   const Time end = Moment();
-  core_.running_ = core_.in_job_ = false;
+  running_ = in_job_ = false;
+  main_.active_ = nullptr;
   w.running_ = nullptr;
-  w.Mix(static_cast<uint64_t>(core_.spent_.count()));
+  w.Mix(static_cast<uint64_t>(spent_.count()));
   if (w.observer_) w.observer_(host_);
   if (alive_) w.Push(end, World::Kind::kWorkDone, serial_, number, 0);
 }

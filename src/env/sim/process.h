@@ -1,12 +1,12 @@
 // Process: one run of a program on a Host, together with the env::Env that it uses. Created by
 // Host::Start. Each of its side loops (loops.h) is a further object of this class.
 //
-// The main loop and its lanes use each other's objects, for which time must not go back. So their
-// turns follow one another in virtual time, as on one core. They also share files and crash points.
+// Each loop has its own time, as on a core of its own. Lanes use the files and the crash points of
+// the main loop.
 #pragma once
 
 #include <cstdint>
-#include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "src/env/env.h"
-#include "src/env/lanes.h"
 #include "src/env/sim/clock.h"
 #include "src/env/sim/world.h"
 
@@ -78,18 +77,20 @@ class Process final : public Executor {
   TimerId Schedule(Time at, Task task) override;
   bool Cancel(TimerId id) override;
   std::unique_ptr<Worker> NewWorker(std::string_view name, Priority priority) override;
-  Random& random() override { return random_; }
+  Random& random() override {
+    AssertCurrent();
+    return random_;
+  }
   void FillSecret(std::span<char> bytes) override { random_.Fill(bytes); }
-  Lane lane() const override { return seat_.number; }
+  Lane lane() const override { return lane_; }
+  bool IsCurrent() const override;
 
   // ---- For files and network of this process ----
   World& world() const { return host_.world(); }
   // The current virtual time, including the progress of the running turn or job.
   Time Moment() const;
   // Makes the running task take this much longer.
-  void Spend(Duration time) { core_.spent_ += time; }
-  // Fails if another lane is running and has not called env::Enter.
-  void CheckCaller() const;
+  void Spend(Duration time) { Worked().spent_ += time; }
   // Counts a file operation. Returns false if the process is dead or dies at this operation.
   bool FileOperation(std::string_view kind, uint64_t detail);
   // While this is on, reading files takes no time and never fails. It also works for a process that
@@ -117,19 +118,15 @@ class Process final : public Executor {
     uint32_t generation = 0;
   };
 
-  // Turns never overlap here, so nobody waits. But each task of a lane must ask for its rights.
-  struct Seat final : LaneLoop {
-    void StopOthers(Others) override { alone = true; }
-    void ResumeOthers() override { alone = false; }
-  };
-
   void Enqueue(Item item);
   // For a task from another loop of this process, which has come to the time `sent`.
   void EnqueueLater(Task task, Time sent);
   // The latest time that a turn of any loop has seen.
   Time Seen() const;
   void DropTasks();
-  void WantTurn();
+  // Whose time passes: the lane that uses these files at the moment, or else this loop.
+  const Process& Worked() const;
+  void WantTurn(Duration delay = {});
   void RunTurn();
   void RunTurnEnd();
   void RunTask(Task& task);
@@ -144,7 +141,8 @@ class Process final : public Executor {
   Process& main_;
   Process& core_;                      // the main loop for a lane, otherwise this
   std::vector<Process*> loops_{this};  // of the main loop only
-  Seat seat_;
+  const Lane lane_;
+  Process* active_ = nullptr;  // of the main loop only: the loop whose turn or job runs
   uint64_t serial_;
   Random random_;
   bool alive_ = true;
@@ -167,7 +165,7 @@ class Process final : public Executor {
   Time busy_until_{};
   Time stalled_until_{};
 
-  std::deque<Task> arriving_;  // from other loops
+  std::multimap<Time, Task> arriving_;  // from other loops
   std::vector<Item> inbox_;
   std::vector<Task> turn_end_;
   std::vector<Timer> timers_;

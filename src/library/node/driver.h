@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "cairn/node.h"
+#include "src/env/timer.h"
 #include "src/library/node/directory.h"
 #include "src/library/node/settings.h"
-#include "src/library/node/timer.h"
 #include "src/library/node/user_state.h"
 
 namespace cairn::node {
@@ -91,8 +91,8 @@ class Driver {
   // While the node runs it has one of these two.
   std::unique_ptr<Founding> founding_;
   std::unique_ptr<Session> session_;
-  Timer tick_;
-  Timer change_;
+  env::Timer tick_;
+  env::Timer change_;
 };
 
 }  // namespace cairn::node

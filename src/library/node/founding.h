@@ -22,10 +22,10 @@
 #include <vector>
 
 #include "src/env/env.h"
+#include "src/env/timer.h"
 #include "src/library/node/directory.h"
 #include "src/library/node/introduction.h"
 #include "src/library/node/settings.h"
-#include "src/library/node/timer.h"
 #include "src/net/transport/introduction_client.h"
 
 namespace cairn::node {
@@ -74,8 +74,8 @@ class Founding final : private transport::Receiver {
   std::vector<ClusterId> callers_;  // the groups that have called this node, oldest first
   bool patient_ = true;             // a second group may still answer or call
   std::unique_ptr<transport::Transport> transport_;
-  Timer timer_;
-  Timer patience_;
+  env::Timer timer_;
+  env::Timer patience_;
 };
 
 }  // namespace cairn::node

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/env/worker.h"
 
 namespace cairn::node {
 namespace {
@@ -62,9 +63,9 @@ void Machine::Take() {
   if (Status s = user_.Freeze(&image); !s.ok()) return Fail(s);
   saving_ = std::move(image);
   bytes_since_snapshot_ = 0;
-  auto saved = std::make_shared<Result<SnapshotFile>>(SnapshotFile());
-  worker_->Run([this, saved] { *saved = directory_.Save(*saving_, ending_); },
-               [this, saved] { OnSaved(*saved); });
+  env::OnWorker(
+      *worker_, [this] { return directory_.Save(*saving_, ending_); },
+      [this](const Result<SnapshotFile>& saved) { OnSaved(saved); });
 }
 
 void Machine::OnSaved(const Result<SnapshotFile>& saved) {

@@ -13,8 +13,8 @@
 #include <string>
 #include <utility>
 
+#include "src/env/timer.h"
 #include "src/library/node/settings.h"
-#include "src/library/node/timer.h"
 #include "src/net/transport/introduction_client.h"
 
 namespace cairn::node {
@@ -45,7 +45,7 @@ class OtherGroups {
   const Stop stop_;
   std::map<NodeId, ClusterId> groups_;  // of listed nodes that are in another group
   std::unique_ptr<transport::IntroductionClient> asking_;
-  Timer end_asking_;
+  env::Timer end_asking_;
 };
 
 }  // namespace cairn::node

@@ -187,10 +187,10 @@ void Session::OnSought(ClusterId cluster, NodeId node, const std::vector<std::st
 }
 
 void Session::Inquire() {
-  constexpr int kPatience = 3;  // an election that takes longer may never end
+  constexpr int kTimeout = 3;  // an election that takes longer may never end
   ticks_without_leader_ =
-      replica_->leader() == kNobody ? std::min(ticks_without_leader_ + 1, kPatience) : 0;
-  const bool wanted = std::exchange(client_waits_, false) || ticks_without_leader_ == kPatience;
+      replica_->leader() == kNobody ? std::min(ticks_without_leader_ + 1, kTimeout) : 0;
+  const bool wanted = std::exchange(client_waits_, false) || ticks_without_leader_ == kTimeout;
   inquiry_.Ask(wanted ? members_->peers() : Addresses());
 }
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/env/worker.h"
 
 namespace cairn::node {
 
@@ -121,9 +122,9 @@ void SnapshotTransfer::OnFetched(const Result<snapshot::Manifest>& manifest) {
   }
   settling_ = true;
   const std::string& name = manifest->files.front().name;
-  auto file = std::make_shared<Result<SnapshotFile>>(SnapshotFile());
-  worker_->Run([&directory = directory_, name, file] { *file = directory.CheckIncoming(name); },
-               [this, name, file] { OnChecked(name, *file); });
+  env::OnWorker(
+      *worker_, [&directory = directory_, name] { return directory.CheckIncoming(name); },
+      [this, name](const Result<SnapshotFile>& file) { OnChecked(name, file); });
 }
 
 void SnapshotTransfer::OnChecked(const std::string& name, const Result<SnapshotFile>& file) {

@@ -7,9 +7,9 @@
 #include <optional>
 #include <string>
 
+#include "src/env/timer.h"
 #include "src/library/node/machine.h"
 #include "src/library/node/settings.h"
-#include "src/library/node/timer.h"
 #include "src/replication/replica/replica.h"
 #include "src/replication/snapshot/fetch.h"
 #include "src/replication/snapshot/piece_server.h"
@@ -62,7 +62,7 @@ class SnapshotTransfer final : public replica::SnapshotHooks, private snapshot::
   std::unique_ptr<snapshot::Fetch> fetch_;
   LogIndex last_offered_;  // to this node; the core waits to hear what became of it
   bool settling_ = false;  // the incoming folder is being checked or emptied
-  Timer pause_;
+  env::Timer pause_;
   std::unique_ptr<env::Worker> worker_;
 };
 

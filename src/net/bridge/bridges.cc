@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/env/timer.h"
 #include "src/net/bridge/probes.h"
 #include "src/net/bridge/streams.h"
 #include "src/net/tls/network.h"
@@ -51,9 +52,6 @@ class BridgesImpl final : public Bridges {
  public:
   BridgesImpl(env::Executor& executor, env::Network& direct, PortKind kind)
       : executor_(executor), direct_(direct), kind_(kind) {}
-  ~BridgesImpl() override {
-    if (timer_ != env::TimerId()) executor_.Cancel(timer_);
-  }
 
   Result<std::unique_ptr<env::Listener>> Listen(const env::Address& address,
                                                 AcceptHandler accept) override {
@@ -193,12 +191,10 @@ class BridgesImpl final : public Bridges {
   }
 
   void TickLater() {
-    if (timer_ == env::TimerId())
-      timer_ = executor_.Schedule(executor_.Now() + kTick, [this] { Tick(); });
+    if (!timer_.waiting()) timer_.After(kTick, [this] { Tick(); });
   }
 
   void Tick() {
-    timer_ = {};
     for (Pipe& pipe : pipes_) pipe.Tick(kPipeTicks);
     pipes_.remove_if([](const Pipe& pipe) { return pipe.closed(); });
     for (Echo& echo : echoes_) echo.Tick(kPipeTicks);
@@ -353,7 +349,7 @@ class BridgesImpl final : public Bridges {
   size_t held_bytes_ = 0;
   std::list<Pipe> pipes_;
   std::list<Echo> echoes_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace

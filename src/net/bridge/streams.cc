@@ -117,8 +117,8 @@ Echo::Echo(std::unique_ptr<Socket> socket, PortKind kind) : socket_(std::move(so
   socket_->Send(AnswerMagic(kind));
 }
 
-void Echo::Tick(int patience) {
-  if (++silent_ticks_ >= patience) socket_.reset();
+void Echo::Tick(int timeout) {
+  if (++silent_ticks_ >= timeout) socket_.reset();
 }
 
 void Echo::OnData(std::string_view bytes) {
@@ -148,10 +148,10 @@ void Pipe::Close() {
   }
 }
 
-void Pipe::Tick(int patience) {
+void Pipe::Tick(int timeout) {
   const bool waits = !joined_ || sides_[0].counted + sides_[1].counted > 0;
   waited_ticks_ = waits ? waited_ticks_ + 1 : 0;
-  if (waited_ticks_ >= patience) Close();
+  if (waited_ticks_ >= timeout) Close();
 }
 
 void Pipe::Side::Count() {

@@ -131,8 +131,8 @@ class Echo final : private env::StreamHandler {
   Echo(std::unique_ptr<Socket> socket, PortKind kind);
 
   bool closed() const { return socket_ == nullptr; }
-  // Closes it if the caller was silent during `patience` calls.
-  void Tick(int patience);
+  // Closes it if the caller was silent during `timeout` calls.
+  void Tick(int timeout);
 
  private:
   void OnData(std::string_view bytes) override;
@@ -155,8 +155,8 @@ class Pipe {
   ~Pipe() { Close(); }
 
   bool closed() const { return sides_[0].socket == nullptr && sides_[1].socket == nullptr; }
-  // Closes a pipe that has waited for one side during `patience` calls.
-  void Tick(int patience);
+  // Closes a pipe that has waited for one side during `timeout` calls.
+  void Tick(int timeout);
 
  private:
   struct Side final : env::StreamHandler {

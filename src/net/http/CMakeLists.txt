@@ -3,6 +3,7 @@ cairn_library(http_client
     frames/frames.cc frames/hpack.cc
   DEPS cairn_env absl::btree)
 cairn_position_independent(cairn_http_client)
+cairn_library(http1_client SOURCES client/answer_reader.cc client/http1_client.cc DEPS cairn_env absl::strings)
 cairn_library(http
   SOURCES admission.cc connection.cc exchange.cc http1_session.cc local_call.cc room.cc router.cc server.cc session.cc
     sites.cc http2/http2_answers.cc http2/http2_dispatcher.cc http2/http2_headers.cc http2/http2_input.cc

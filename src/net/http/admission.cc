@@ -28,18 +28,22 @@ Status NoMemoryForRequest() {
           "too many requests at a time: the server's memory for them is full"};
 }
 
+Admission::Admission(ServerContext& server) : server_(server), timer_(server.env.executor) {}
+
 void Admission::Place::HandOver() {
   if (admission_ != nullptr && std::exchange(coming_, false)) admission_->coming_bytes_ -= bytes_;
   Disarm();
 }
 
+void Admission::Place::LimitTime() {
+  if (admission_ == nullptr) return;
+  ServerContext& server = admission_->server_;
+  server.call_timers.Arm(*this, server.env.executor.Now() + kLeastTime);
+}
+
 void Admission::Place::Leave() {
   HandOver();
   if (Admission* admission = std::exchange(admission_, nullptr)) admission->bytes_ -= bytes_;
-}
-
-Admission::~Admission() {
-  if (timer_.value != 0) server_.env.executor.Cancel(timer_);
 }
 
 // All admitted requests together may use a quarter of the memory, and so may all waiting ones. The
@@ -74,7 +78,7 @@ bool Admission::MayWait() const {
 void Admission::Wait(CallRef call, size_t bytes) {
   server_.options.memory.CountWait();
   waiting_.push_back(
-      {call, bytes, server_.env.executor.Now() + server_.options.large_request_patience});
+      {call, bytes, server_.env.executor.Now() + server_.options.large_request_timeout});
   server_.request_flush();
 }
 
@@ -101,11 +105,8 @@ void Admission::Review() {
     session->RefuseWaiting(request.call, room);
     return true;
   });
-  if (waiting_.empty() || timer_.value != 0) return;
-  timer_ = server_.env.executor.Schedule(now + kReviewEvery, [this] {
-    timer_ = {};
-    server_.request_flush();
-  });
+  if (waiting_.empty() || timer_.waiting()) return;
+  timer_.At(now + kReviewEvery, [this] { server_.request_flush(); });
 }
 
 }  // namespace cairn::http

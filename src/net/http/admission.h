@@ -11,6 +11,7 @@
 
 #include "src/base/status.h"
 #include "src/env/env.h"
+#include "src/env/timer.h"
 #include "src/net/http/server.h"
 #include "src/net/http/timing_wheel.h"
 
@@ -33,6 +34,8 @@ class Admission {
     ~Place() override { Leave(); }
     // The request is complete. From now on, its handler accounts for the memory it uses.
     void HandOver();
+    // After HandOver, if the handler may be on another loop. One that is stuck must not keep the room.
+    void LimitTime();
     void Leave();
     void OnTimer() override { Leave(); }
 
@@ -43,10 +46,7 @@ class Admission {
     bool coming_ = false;  // not complete yet
   };
 
-  explicit Admission(ServerContext& server) : server_(server) {}
-  Admission(const Admission&) = delete;
-  Admission& operator=(const Admission&) = delete;
-  ~Admission();
+  explicit Admission(ServerContext& server);
 
   // Returns Ok if a request of `bytes` may be admitted now.
   Status MayEnter(std::string_view site, size_t bytes);
@@ -73,7 +73,7 @@ class Admission {
   size_t bytes_ = 0;         // of all places
   size_t coming_bytes_ = 0;  // of the requests that are not complete yet
   std::vector<Waiting> waiting_;
-  env::TimerId timer_;
+  env::Timer timer_;
 };
 
 }  // namespace cairn::http

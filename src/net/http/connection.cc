@@ -7,6 +7,7 @@
 #include "src/net/http/client_end.h"
 #include "src/net/http/http1_session.h"
 #include "src/net/http/http2/http2_session.h"
+#include "src/net/http/local_call.h"
 
 namespace cairn::http {
 namespace {
@@ -80,7 +81,8 @@ Result<std::unique_ptr<LocalCall>> ServerContext::StartLocal(const CallInfo& inf
                                                              LocalReceiver* receiver) {
   Method* method = router.FindMethod(info.path);
   if (method == nullptr) return Router::WhyMissing(info.path);
-  return local_calls.Start(*method, info, receiver);
+  return std::unique_ptr<LocalCall>(
+      LocalSession::Start(env.executor, options, *method, info, receiver));
 }
 
 bool ClientMayHaveLeft(CallRef call) {
@@ -100,9 +102,7 @@ Connection::Connection(ServerContext& server, std::unique_ptr<env::Stream> strea
   ++server_.stats.connections_total;
   UpdateTimer();
   stream_->Start(this);
-  if (server_.forwarding == nullptr) return;
-  number_ = server_.forwarding->OnOpened(*this);
-  UpdateReading();
+  if (server_.forwarding != nullptr) number_ = server_.forwarding->OnOpened(*this);
 }
 
 Connection::~Connection() {
@@ -343,7 +343,7 @@ void Connection::UpdateReading() {
   if (closed_) return;
   // Do not read from a client that does not read its answers. Otherwise its requests would pile up
   // here.
-  const bool on = session_wants_reading_ && !unwritten() && !server_.paused && !held_;
+  const bool on = session_wants_reading_ && !unwritten() && !held_;
   if (on == reading_) return;
   reading_ = on;
   if (on) ExpectClient();

@@ -9,7 +9,6 @@
 #include "src/env/env.h"
 #include "src/env/log_limit.h"
 #include "src/net/http/admission.h"
-#include "src/net/http/local_call.h"
 #include "src/net/http/room.h"
 #include "src/net/http/router.h"
 #include "src/net/http/server.h"
@@ -71,7 +70,6 @@ struct ServerContext {
   // Goes from call to call, so that each one's token lands in memory that the CPU has cached.
   std::vector<std::string> spare_metadata = {};
   Router router;
-  LocalCalls local_calls{env.executor, options};
   ServerStats stats;
   size_t unseen_bytes = 0;        // other lanes use this much of the budget, beyond `stats`
   env::Task update_unseen;        // empty without lanes
@@ -82,7 +80,6 @@ struct ServerContext {
   bool crowded = false;                  // the warning about connections is already logged
   Forwarding* forwarding = nullptr;      // null: the handlers are on this loop
   ExchangeHandler* exchanges = nullptr;  // null: requests go to the router
-  bool paused = false;                   // no connection reads, because the main loop is behind
   Gatekeeper gatekeeper;                 // may be empty
   env::LogLimit tls_limit;
   env::LogLimit host_limit;
@@ -127,9 +124,7 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   // turn.
   void Close();
   bool closed() const { return closed_; }
-  // Call this when ServerContext::paused has changed.
-  void UpdateReading();
-  // It reads nothing while it is held, so that other connections get their turn.
+  // It reads nothing while it is held: its handlers are behind, or it is the turn of other connections.
   void Hold(bool held) {
     held_ = held;
     UpdateReading();
@@ -178,6 +173,7 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
 
  private:
   void OnTimer() override;
+  void UpdateReading();
   void UpdateTimer();
   env::Time NextTimer() const;
   // Creates the session once the protocol is known. Until then it waits for the rest of the

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "src/base/hex.h"
+
 namespace cairn::http {
 
 std::optional<env::Duration> ParseGrpcTimeout(std::string_view text) {
@@ -61,7 +63,6 @@ std::string FormatGrpcTimeout(env::Duration timeout) {
 }
 
 std::string EncodeGrpcMessage(std::string_view message) {
-  static constexpr char kHex[] = "0123456789ABCDEF";
   std::string out;
   out.reserve(std::min(message.size(), kMaxGrpcMessageBytes));
   size_t character = 0;  // where the last one begins
@@ -71,9 +72,7 @@ std::string EncodeGrpcMessage(std::string_view message) {
     if (byte >= 0x20 && byte <= 0x7e && c != '%') {
       out.push_back(c);
     } else {
-      out.push_back('%');
-      out.push_back(kHex[byte >> 4]);
-      out.push_back(kHex[byte & 15]);
+      AppendPercentEscape(c, &out);
     }
     if (out.size() > kMaxGrpcMessageBytes) {
       out.resize(character);
@@ -83,29 +82,13 @@ std::string EncodeGrpcMessage(std::string_view message) {
   return out;
 }
 
-namespace {
-int HexDigit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return -1;
-}
-}  // namespace
-
 std::string DecodeGrpcMessage(std::string_view text) {
   std::string out;
   out.reserve(text.size());
   for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '%' && i + 2 < text.size()) {
-      const int high = HexDigit(text[i + 1]);
-      const int low = HexDigit(text[i + 2]);
-      if (high >= 0 && low >= 0) {
-        out.push_back(static_cast<char>(high << 4 | low));
-        i += 2;
-        continue;
-      }
-    }
-    out.push_back(text[i]);
+    const std::optional<char> byte = text[i] == '%' ? HexByte(text.substr(i + 1, 2)) : std::nullopt;
+    out.push_back(byte.value_or(text[i]));
+    if (byte) i += 2;
   }
   return out;
 }

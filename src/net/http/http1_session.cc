@@ -239,7 +239,7 @@ void Http1Session::IfClientWaits(env::Task then) {
   parser_->continued = true;  // it would come in the middle of the answer
   if (!streaming()) SendAnswerStart();
   env::Executor& executor = server_.env.executor;
-  executor.Schedule(executor.NowExact() + kResetPatience, [ref = self()] {
+  executor.Schedule(executor.NowExact() + kResetTimeout, [ref = self()] {
     if (Session* session = ref.session()) static_cast<Http1Session*>(session)->OnClientWaits();
   });
 }

@@ -81,7 +81,7 @@ class Http1Session : public Session {
   // Every answer begins like this, so it can be sent before the answer is known.
   static constexpr std::string_view kAnswerStart = "HTTP/1.1 ";
   // A client that has left answers any byte with a reset. This is the time for that round trip.
-  static constexpr env::Duration kResetPatience = env::milliseconds(250);
+  static constexpr env::Duration kResetTimeout = env::milliseconds(250);
 
   // A request and its answer move on independently, because a handler may take an open body.
   enum class Request : uint8_t {
@@ -151,7 +151,7 @@ class Http1Session : public Session {
   void EndAnswer();
   void ChargeBody();
   void UpdateReading();
-  env::Time PatientUntil() const { return serving_since_ + server_.options.half_closed_patience; }
+  env::Time PatientUntil() const { return serving_since_ + server_.options.half_closed_timeout; }
   bool Patient() const { return server_.env.executor.Now() < PatientUntil(); }
   void TellDrainedLater();
   void TellDrained(CallRef ref) override;

@@ -197,7 +197,7 @@ TEST_F(Http1Test, NorIsAGrpcCallWhoseClientHasLeftOrResetIt) {
 
 class ImpatientTest : public Http1Test {
  protected:
-  ImpatientTest() { options_.half_closed_patience = env::milliseconds(20); }
+  ImpatientTest() { options_.half_closed_timeout = env::milliseconds(20); }
 };
 
 // Without this check, a stream that sends nothing for a long time would not notice that its client

@@ -1,18 +1,43 @@
 #include "src/net/http/local_call.h"
 
-#include <functional>
 #include <utility>
 
 #include "src/base/check.h"
-#include "src/env/guarded.h"
+#include "src/base/wire.h"
 #include "src/net/http/grpc.h"
 
 namespace cairn::http {
 
+HttpHead HttpHead::Decode(std::string_view message) {
+  WireReader reader(message);
+  HttpHead head{static_cast<int>(reader.Varint()), reader.String()};
+  if (!reader.done()) head.body = reader.String();
+  return head;
+}
+
+std::string HttpHead::Encode() const {
+  std::string message;
+  WireWriter writer(&message);
+  writer.Varint(static_cast<uint64_t>(status));
+  writer.String(type);
+  if (body) writer.String(*body);
+  return message;
+}
+
+std::unique_ptr<LocalSession> LocalSession::Start(env::Executor& executor, const Options& options,
+                                                  Method& method, const CallInfo& info,
+                                                  LocalReceiver* receiver,
+                                                  FollowingReceiver* follower) {
+  std::unique_ptr<LocalSession> call(
+      new LocalSession(executor, options, method, info, receiver, follower));
+  call->Open();
+  return call;
+}
+
 LocalSession::LocalSession(env::Executor& executor, const Options& options, Method& method,
                            const CallInfo& info, LocalReceiver* receiver,
                            FollowingReceiver* follower)
-    : Session(executor, /*room=*/nullptr, executor.lane()),
+    : Session(executor, /*room=*/nullptr),
       started_(executor.Now()),
       max_message_bytes_(options.max_request_bytes),
       method_(method),
@@ -28,12 +53,10 @@ LocalSession::LocalSession(env::Executor& executor, const Options& options, Meth
   metadata_.resize(options.metadata.size());
 }
 
-void LocalSession::Start() {
-  done_ = false;
+void LocalSession::Open() {
   ++method_.stats.started;
   if (deadline_ != env::Time::Never()) {
-    deadline_timer_ = executor_.Schedule(deadline_, [this] {
-      deadline_timer_ = {};
+    deadline_timer_.At(deadline_, [this] {
       const CallRef ref = slot_.Ref(0, 0);
       if (done_) return;
       Finish(ref, Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
@@ -46,24 +69,10 @@ void LocalSession::Start() {
 }
 
 LocalSession::~LocalSession() {
-  if (deadline_timer_.value != 0) executor_.Cancel(deadline_timer_);
   if (done_) return;
   done_ = true;
   Count(StatusCode::kCancelled);
   if (handler_ != nullptr) handler_->OnCancelled();
-}
-
-void LocalSession::DropReceiver() {
-  struct Nobody final : LocalReceiver {
-    // It reads nothing, so that the handler pauses.
-    size_t OnMessage(std::string) override { return unsent_bytes(); }
-    void OnBegin(uint64_t) override {}
-    size_t OnPiece(std::string) override { return unsent_bytes(); }
-    size_t unsent_bytes() const override { return kMaxMessageBytes; }
-    void OnDone(const Status&) override {}
-  };
-  static Nobody nobody;
-  receiver_ = &nobody;
 }
 
 CallInfo LocalSession::Info() const {
@@ -173,79 +182,24 @@ size_t LocalSession::SendPiece(CallRef ref, std::string piece) {
   return unsent;
 }
 
-// The steps wait here and not in the executor, so that no session outlives its method.
-class LocalCalls::Queue : public std::enable_shared_from_this<Queue> {
- public:
-  explicit Queue(env::Executor& main) : main_(main) {}
-
-  void Post(env::Task step) {
-    steps_.Lock()->push_back(std::move(step));
-    main_.Post([weak = weak_from_this()] {
-      if (const auto queue = weak.lock()) queue->Run();
-    });
-  }
-  void Run() {
-    std::vector<env::Task> steps = std::exchange(*steps_.Lock(), {});
-    for (env::Task& step : steps) step();
-  }
-
- private:
-  env::Executor& main_;
-  env::Guarded<std::vector<env::Task>> steps_;
-};
-
-class LocalCalls::Call final : public LocalCall {
- public:
-  Call(std::weak_ptr<Queue> queue, std::shared_ptr<LocalSession> session)
-      : queue_(std::move(queue)), session_(std::move(session)) {
-    Do(&LocalSession::Start);
-  }
-  ~Call() override {
-    if (env::CurrentLane() == env::kMainLoop) return;
-    session_->DropReceiver();
-    const auto queue = queue_.lock();
-    if (queue == nullptr) {
-      env::EnterMain();  // its site is gone, but its timer may be left
-    } else {
-      queue->Post([last = std::move(session_)]() mutable { last.reset(); });
-    }
-  }
-
-  bool streaming() const override { return session_->streaming(); }
-  void Send(std::string_view message) override {
-    if (direct()) return session_->Send(message);
-    Do([kept = std::string(message)](LocalSession& session) { session.Send(kept); });
-  }
-  void HalfClose() override { Do(&LocalSession::HalfClose); }
-  void Drained() override { Do(&LocalSession::Drained); }
-
- private:
-  bool direct() const { return !posted_ && env::CurrentLane() == env::kMainLoop; }
-  template <class Step>
-  void Do(Step step) {
-    if (direct()) return std::invoke(step, *session_);
-    posted_ = true;
-    const auto queue = queue_.lock();
-    if (queue == nullptr) return;
-    queue->Post([weak = std::weak_ptr<LocalSession>(session_), later = std::move(step)] {
-      if (const auto session = weak.lock()) std::invoke(later, *session);
-    });
-  }
-
-  const std::weak_ptr<Queue> queue_;
-  std::shared_ptr<LocalSession> session_;
-  bool posted_ = false;  // later steps must not overtake
-};
-
-LocalCalls::LocalCalls(env::Executor& main, const Options& options)
-    : main_(main), options_(options), queue_(std::make_shared<Queue>(main)) {}
-
-std::unique_ptr<LocalCall> LocalCalls::Start(Method& method, const CallInfo& info,
-                                             LocalReceiver* receiver) {
-  return std::make_unique<Call>(
-      queue_, std::make_shared<LocalSession>(main_, options_, method, info, receiver));
+void LocalSession::HttpReply(CallRef ref, int status, std::string_view type, std::string body) {
+  if (!http_begun_) Reply(ref, HttpHead{status, type, body}.Encode());
 }
 
-void LocalCalls::CatchUp() { queue_->Run(); }
+void LocalSession::HttpBegin(CallRef ref, int status, std::string_view type) {
+  if (!std::exchange(http_begun_, true)) Send(ref, HttpHead{status, type}.Encode());
+}
+
+size_t LocalSession::HttpSend(CallRef ref, std::string piece) {
+  return http_begun_ ? Send(ref, std::move(piece)) : 0;
+}
+
+void LocalSession::HttpEnd(CallRef ref) {
+  if (http_begun_) Finish(ref, OkStatus());
+}
+
+void LocalSession::HttpBreak(CallRef ref) {
+  Finish(ref, {StatusCode::kAborted, "the answer was broken off"});
+}
 
 }  // namespace cairn::http

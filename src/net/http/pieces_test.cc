@@ -21,7 +21,7 @@ struct Maker final : AnswerMaker {
 
 class PiecesTest : public ServerTest {
  protected:
-  PiecesTest() { options_.half_closed_patience = env::milliseconds(20); }
+  PiecesTest() { options_.half_closed_timeout = env::milliseconds(20); }
 
   // Starts a call of /t.T/Later on stream 1, with a maker attached.
   std::unique_ptr<RawClient> Start(const Fields& more = {}) {

@@ -59,10 +59,6 @@ Room::Room(env::Executor& executor, MemoryPool::Share counters, absl::AnyInvocab
       end_stalled_(std::move(end_stalled)),
       review_(executor, [this] { Review(); }) {}
 
-Room::~Room() {
-  if (timer_ != env::TimerId()) executor_.Cancel(timer_);
-}
-
 // ---- What fits
 
 // The longer a message may stay, the earlier it stops. So it leaves memory to those that move.
@@ -254,9 +250,9 @@ Room::Fit Room::TryGrant(Entry& entry) {
 
 void Room::Review() {
   for (const Need need : {kSmall, kBulk, kLingering, kGrowth, kWork}) Serve(need);
-  if (waiting_ == 0 || timer_ != env::TimerId()) return;
+  if (waiting_ == 0 || timer_.waiting()) return;
   const env::Time due = executor_.Now() + kRoomTick;
-  timer_ = executor_.Schedule(due, [this, due] {
+  timer_.At(due, [this, due] {
     // No client could read meanwhile, so all get time to show that they do.
     if (executor_.Now() - due >= kLateTick) next_sweep_ = executor_.Now() + kShortStallTimeout;
     OnTick();
@@ -284,7 +280,6 @@ void Room::Serve(Need need) {
 }
 
 void Room::OnTick() {
-  timer_ = {};
   Review();
   const env::Time now = executor_.Now();
   if (now < next_sweep_) return;

@@ -26,7 +26,7 @@
 
 #include "src/base/memory_pool.h"
 #include "src/base/status.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 
 namespace cairn::http {
 
@@ -124,9 +124,6 @@ class Room {
   // `end_stalled` is like Client::EndStalledLater, for everybody who holds a part of Usage::unsent.
   Room(env::Executor& executor, MemoryPool::Share counters, absl::AnyInvocable<Usage()> usage,
        absl::AnyInvocable<void(env::Duration)> end_stalled);
-  Room(const Room&) = delete;
-  Room& operator=(const Room&) = delete;
-  ~Room();
 
   // The lanes of a server count their reservations together. `sum` must outlive this object.
   void ShareReservations(std::atomic<size_t>* sum) { all_reserved_ = sum; }
@@ -202,7 +199,7 @@ class Room {
   const Entry* overdrawn_ = nullptr;
   env::Time next_sweep_;
   env::Time next_relief_;  // a moment after stalled calls were last ended for other clients
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   env::TurnTask review_;
 };
 

@@ -30,6 +30,22 @@ void Restart(Method& method, CallInfo info, CallRef call, const Suspended& suspe
   if (half_closed && !stream.cancelled()) handler->OnHalfClose();
 }
 
+void AddMethodStats(std::span<const MethodStats> more, std::vector<MethodStats>* sum) {
+  for (const MethodStats& method : more) {
+    const auto to = std::ranges::lower_bound(*sum, method.path, {}, &MethodStats::path);
+    if (to == sum->end() || to->path != method.path) {
+      sum->insert(to, method);
+      continue;
+    }
+    to->started += method.started;
+    to->messages_received += method.messages_received;
+    to->messages_sent += method.messages_sent;
+    for (size_t code = 0; code < std::size(method.handled); ++code)
+      to->handled[code] += method.handled[code];
+    to->handling.Add(method.handling);
+  }
+}
+
 Method& Router::Add(const std::string& path) {
   auto method = std::make_unique<Method>();
   method->stats.path = path;

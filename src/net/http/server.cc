@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/env/timer.h"
 #include "src/net/http/connection.h"
 #include "src/net/http/http2/http2_session.h"
 
@@ -27,7 +28,6 @@ class ServerImpl final : public Server {
   }
 
   ~ServerImpl() override {
-    if (grace_timer_.value != 0) context_.env.executor.Cancel(grace_timer_);
     for (Connection* connection : InOrder()) connections_.erase(connection);
   }
 
@@ -72,8 +72,7 @@ class ServerImpl final : public Server {
     shutdown_done_ = std::move(done);
     listeners_.clear();
     for (Connection* connection : InOrder()) connection->StartDrain();
-    grace_timer_ = context_.env.executor.Schedule(context_.env.executor.Now() + grace, [this] {
-      grace_timer_ = {};
+    grace_timer_.After(grace, [this] {
       for (Connection* connection : InOrder()) connection->Close();
     });
     flush_.Request();  // needed if there is no connection
@@ -185,8 +184,7 @@ class ServerImpl final : public Server {
     if (context_.forwarding == nullptr) context_.options.memory.SetUsed(context_.stats.budget_used);
     if (!context_.dirty.empty()) flush_.Request();
     if (context_.draining && connections_.empty() && shutdown_done_) {
-      if (grace_timer_.value != 0) context_.env.executor.Cancel(grace_timer_);
-      grace_timer_ = {};
+      grace_timer_.Cancel();
       context_.env.executor.Post(std::exchange(shutdown_done_, nullptr));
     }
   }
@@ -210,7 +208,7 @@ class ServerImpl final : public Server {
   std::string scratch_;
   std::optional<env::Duration> stall_timeout_;  // EndStalled is due
   env::Task shutdown_done_;
-  env::TimerId grace_timer_;
+  env::Timer grace_timer_{context_.env.executor};
   env::TurnTask flush_;
 };
 

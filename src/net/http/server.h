@@ -9,8 +9,8 @@
 // A request that exceeds a limit of Options gets the documented gRPC or HTTP error. This affects
 // only its own stream or connection.
 //
-// Handlers run on the executor's thread, or on the lane of their site (sites.h). Any lane may answer a
-// call. Output is collected and written once for each connection at the end of the turn.
+// Handlers run on the executor's loop, or on that of their site (sites.h). Only that loop may use their
+// calls. Output is collected and written once for each connection at the end of the turn.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -42,8 +42,7 @@ class CallRef {
   CallRef(SessionSlot* slot, uint32_t generation, uint32_t index, int32_t stream)
       : slot_(slot), generation_(generation), index_(index), stream_(stream) {}
 
-  // Returns the call's session, or null if it is gone. It Enters the session's loop.
-  // For src/net/http only.
+  // Returns the call's session, or null if it is gone. For src/net/http only.
   Session* session() const;
   uint32_t index() const { return index_; }
   int32_t stream() const { return stream_; }
@@ -63,7 +62,7 @@ struct CallInfo {
   // have none.
   std::string_view common_name = {};
   // For a call from within the process: what its starter knows about the client. The handler must
-  // know its type.
+  // know its type. It is lost if the call has to wait, or to leave its loop.
   std::shared_ptr<const void> known = {};
   env::Time deadline = env::Time::Never();  // from grpc-timeout
   // The values of the fields that Options::metadata names, in that order. Missing ones are empty.
@@ -276,12 +275,12 @@ struct Options {
   // For a preface, header block or HTTP/1 request that makes no progress.
   env::Duration idle_request_timeout = env::seconds(30);
   // A large unary request that has waited this long for admission is refused.
-  env::Duration large_request_patience = env::seconds(7);
+  env::Duration large_request_timeout = env::seconds(7);
   // For an HTTP/1 connection between two requests.
   env::Duration idle_http1_timeout = env::seconds(120);
   // An HTTP/1 client may close its half after its requests and wait for the answers, or it may have
   // left. If the answer takes longer than this, the server assumes that it has left.
-  env::Duration half_closed_patience = env::seconds(5);
+  env::Duration half_closed_timeout = env::seconds(5);
   // For a client that reads none of its unsent data.
   env::Duration stalled_write_timeout = env::seconds(60);
   size_t max_connections = 65536;  // a further one takes the place of an idle one, or is closed
@@ -339,6 +338,9 @@ struct MethodStats {
   }
 };
 
+// Adds each of `more` to the method with its path. `sum` stays sorted by path.
+void AddMethodStats(std::span<const MethodStats> more, std::vector<MethodStats>* sum);
+
 // Where services register their handlers: a whole server, or one of its sites (sites.h).
 class Routes {
  public:
@@ -358,12 +360,10 @@ class Routes {
   // connection. `info` names the method, and its views are not used after this call. It may give
   // the values of the first fields of Options::metadata only. If there is no such method, this
   // fails like a call over a connection. `receiver` must outlive the call.
-  //
-  // A site on a lane takes these only from objects of that lane. For all others, see LocalCalls.
   virtual Result<std::unique_ptr<LocalCall>> StartLocal(const CallInfo& info,
                                                         LocalReceiver* receiver) = 0;
 
-  // These are of the whole server.
+  // These are of the whole server. The options never change, so any loop may read them.
   virtual const Options& options() const = 0;
   virtual ServerStats stats() const = 0;
   virtual std::vector<MethodStats> method_stats() const = 0;

@@ -60,10 +60,9 @@ bool Floods(Session& session, CallRef ref, size_t bytes) {
 
 }  // namespace
 
-SessionSlotHolder::SessionSlotHolder(Session* session, env::Lane lane)
+SessionSlotHolder::SessionSlotHolder(Session* session)
     : slot_(SlotPool::Instance().Take()),
       generation_(slot_->generation.load(std::memory_order_relaxed)) {
-  slot_->lane.store(lane, std::memory_order_relaxed);
   slot_->session = session;
 }
 

@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "src/env/lanes.h"
 #include "src/net/http/room.h"
 #include "src/net/http/server.h"
 
@@ -22,14 +21,13 @@ class Connection;
 // `session`: it differs if the slot has a new owner.
 struct SessionSlot {
   std::atomic<uint32_t> generation{0};
-  std::atomic<env::Lane> lane{env::kMainLoop};
   Session* session = nullptr;
 };
 
 // Owns a slot during the lifetime of a session.
 class SessionSlotHolder {
  public:
-  SessionSlotHolder(Session* session, env::Lane lane);
+  explicit SessionSlotHolder(Session* session);
   SessionSlotHolder(const SessionSlotHolder&) = delete;
   SessionSlotHolder& operator=(const SessionSlotHolder&) = delete;
   ~SessionSlotHolder();
@@ -37,23 +35,11 @@ class SessionSlotHolder {
   CallRef Ref(uint32_t index, int32_t stream) const {
     return CallRef(slot_, generation_, index, stream);
   }
-  env::Lane lane() const { return slot_->lane.load(std::memory_order_relaxed); }
 
  private:
   SessionSlot* slot_;
   uint32_t generation_;
 };
-
-inline Session* CallRef::session() const {
-  const auto gone = [this] {
-    return slot_->generation.load(std::memory_order_relaxed) != generation_;
-  };
-  if (slot_ == nullptr || gone()) return nullptr;
-  if (env::RunsAlone()) return slot_->session;
-  // Another loop may end its session until this returns.
-  env::Enter(slot_->lane.load(std::memory_order_relaxed));
-  return gone() ? nullptr : slot_->session;
-}
 
 // Learns how a handler ends a gRPC call, and is destroyed then. If the client has left, it may be
 // destroyed without that, at the latest with its session.
@@ -66,8 +52,8 @@ class CallNote {
 class Session : public Room::Client {
  public:
   // `room` is null if the answers stay within the process.
-  Session(env::Executor& executor, Room* room, env::Lane lane = env::kMainLoop)
-      : Client(room), executor_(executor), slot_(this, lane) {}
+  Session(env::Executor& executor, Room* room)
+      : Client(room), executor_(executor), slot_(this), lane_(executor.lane()) {}
 
   // ---- For the connection, if the session has one. Only EndStalled may destroy it. ----
 
@@ -102,7 +88,8 @@ class Session : public Room::Client {
   virtual bool AwaitsClient() const { return false; }
   // Whether it has ever begun to serve a call.
   virtual bool HasServed() const { return true; }
-  env::Lane lane() const { return slot_.lane(); }
+  env::Lane lane() const { return lane_; }
+  void AssertCurrent() const { executor_.AssertCurrent(); }
   // Refers to the session itself, not to a call.
   CallRef self() const { return slot_.Ref(0, 0); }
   CallRef Ref(uint32_t index, int32_t stream) const { return slot_.Ref(index, stream); }
@@ -155,8 +142,6 @@ class Session : public Room::Client {
 
   // Whether the call is open, or its handler or maker still belongs to this session.
   virtual bool Holds(CallRef ref) const { return !Cancelled(ref); }
-  // This session is on a lane, and the call gets a handler of another loop.
-  virtual void MarkForeign(CallRef) {}
   // Suspends the call and starts it again. False: its handler does not give it up.
   virtual bool HandOver(CallRef) { return false; }
   // Ends the call if it is open. Its handler is destroyed, and its maker destroyed or retired.
@@ -193,7 +178,15 @@ class Session : public Room::Client {
   void Wake(uint64_t call) final;
   void EndStalledLater(uint64_t call, env::Duration time) final;
 
+  const env::Lane lane_;
   std::vector<std::pair<int32_t, std::unique_ptr<CallNote>>> notes_;  // by index, with the stream
 };
+
+inline Session* CallRef::session() const {
+  if (slot_ == nullptr || slot_->generation.load(std::memory_order_relaxed) != generation_)
+    return nullptr;
+  slot_->session->AssertCurrent();
+  return slot_->session;
+}
 
 }  // namespace cairn::http

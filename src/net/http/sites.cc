@@ -1,26 +1,52 @@
 #include "src/net/http/sites.h"
 
+#include <functional>
+#include <map>
 #include <utility>
 
+#include "src/env/guarded.h"
+#include "src/env/loops.h"
+#include "src/net/http/local_call.h"
 #include "src/net/http/loops/loop_server.h"
 #include "src/net/http/session.h"
 
 namespace cairn::http {
 
-Sites::Sites(env::Executor& executor, Server& server, Fallback fallback)
+struct Sites::Shared {
+  struct Share {
+    ServerStats server;
+    std::vector<MethodStats> methods;
+  };
+
+  Sites& Of(CallRef call) const { return *all[call.session()->lane()]; }
+
+  std::vector<Sites*> all;  // by lane; complete before the loops start
+  env::Guarded<std::map<std::string, Entry, std::less<>>> entries;  // by path
+  env::Guarded<std::map<env::Lane, Share>> shares;
+};
+
+Sites::Sites(env::Executor& executor, Server& server, Fallback fallback, Sites* main)
     : executor_(executor),
       server_(server),
       loop_server_(dynamic_cast<LoopServer*>(&server)),
-      fallback_(std::move(fallback)) {
-  server.HandleHttp(
-      "/", [this](const HttpRequest& request, HttpCall call) { ServeHttp(request, call); });
+      shared_(main != nullptr ? main->shared_ : std::make_shared<Shared>()),
+      fallback_(std::move(fallback)),
+      steer_(executor, [this] {
+        for (const std::string& name : std::exchange(changed_, {}))
+          loop_server_->Steer(lane_, name, Find(name) != nullptr);
+      }) {
+  CHECK(lane_ == shared_->all.size(), "make the Sites in the order of their lanes");
+  shared_->all.push_back(this);
+  if (main != nullptr) return;
+  server.HandleHttp("/", std::bind_front(&Sites::ServeHttp, this));
   server.SetGatekeeper([this](std::string_view name, size_t bytes) {
-    Site* const site = Find(name);
-    return site != nullptr && site->gatekeeper_ ? site->gatekeeper_(name, bytes) : OkStatus();
+    const bool elsewhere = fallback_.gatekeeper && Find(name) == nullptr;
+    return elsewhere ? fallback_.gatekeeper(name, bytes) : MayEnter(name, bytes);
   });
 }
 
 Site* Sites::Find(std::string_view name) const {
+  executor_.AssertCurrent();
   if (name.empty()) return unnamed_;
   const auto found = named_.find(absl::string_view(name.data(), name.size()));
   return found == named_.end() ? nullptr : found->second;
@@ -28,90 +54,169 @@ Site* Sites::Find(std::string_view name) const {
 
 void Sites::ServeHttp(const HttpRequest& request, HttpCall call) {
   Site* const site = Find(request.site);
-  if (site == nullptr) return fallback_.http(request, call);
-  HttpRoute* const route = site->router_.FindHttp(request.path);
-  if (route == nullptr) return call.Reply(404, "text/plain; charset=utf-8", "not found\n");
-  site->Remember(call.ref(), env::kMainLoop);
-  route->handler(request, call);
+  site != nullptr ? site->ServeHttp(request, call) : fallback_.http(request, call);
 }
+
+Status Sites::MayEnter(std::string_view name, size_t bytes) const {
+  Site* const site = Find(name);
+  return site != nullptr && site->gatekeeper_ ? site->gatekeeper_(name, bytes) : OkStatus();
+}
+
+// ---- Methods
 
 size_t Sites::NumberOf(const std::string& path, bool stream) {
-  const auto [entry, is_new] = numbers_.emplace(path, numbers_.size());
-  const size_t number = entry->second;
-  if (!is_new) return number;
-  if (stream) {
-    server_.HandleStream(path, [this, number](const CallInfo& info, StreamCall call) {
-      Site* const site = Assign(info.site, number, call.ref());
-      if (site == nullptr) return fallback_.stream(info, call);
-      if (Method* const method = site->MethodOf(number)) return method->stream(info, call);
-      call.Finish(Router::WhyMissing(info.path));
-      return std::unique_ptr<StreamHandler>();
-    });
-    return number;
+  Entry entry{0, stream};
+  {
+    const auto entries = shared_->entries.Lock();
+    entry.number = entries->size();
+    const auto [known, is_new] = entries->emplace(path, entry);
+    if (!is_new) return known->second.number;
   }
-  server_.HandleUnary(
-      path, [this, number](const CallInfo& info, std::string_view message, UnaryCall call) {
-        Site* const site = Assign(info.site, number, call.ref());
-        if (site == nullptr) return fallback_.unary(info, message, call);
-        if (Method* const method = site->MethodOf(number))
-          return method->unary(info, message, call);
-        call.Fail(Router::WhyMissing(info.path));
-      });
-  return number;
+  Sites& main = *shared_->all.front();
+  // During the start this must not wait for a turn, or the first clients could come before it.
+  if (main.executor_.IsCurrent()) {
+    main.AddEntry(path, entry);
+  } else {
+    main.executor_.Post([&main, path, entry] { main.AddEntry(path, entry); });
+  }
+  return entry.number;
 }
 
-Site* Sites::Assign(std::string_view name, size_t method, CallRef call) {
-  Session& session = *call.session();
-  const env::Lane lane = session.lane();
-  const auto find = [&] {
-    Site* const named = Find(name);
-    return named != nullptr ? named->HandlerOf(method, lane) : nullptr;
+std::optional<Sites::Entry> Sites::FindEntry(std::string_view path) const {
+  const auto entries = shared_->entries.Lock();
+  const auto found = entries->find(path);
+  return found != entries->end() ? std::optional(found->second) : std::nullopt;
+}
+
+bool Sites::IsStream(std::string_view path) const {
+  const std::optional<Entry> entry = FindEntry(path);
+  return entry && entry->stream;
+}
+
+void Sites::AddEntry(const std::string& path, Entry entry) {
+  const Shared* const shared = shared_.get();
+  const size_t number = entry.number;
+  const auto open = [shared, number](const CallInfo& info, StreamCall call) {
+    Sites& here = shared->Of(call.ref());
+    Site* const site = here.Assign(info.site, call.ref());
+    if (site == nullptr) return here.fallback_.stream(info, call);
+    if (Method* const method = site->MethodOf(number)) return method->stream(info, call);
+    call.Finish(Router::WhyMissing(info.path));
+    return std::unique_ptr<StreamHandler>();
   };
-  Site* site = find();
-  // The site has left while the call was on its way, or has handed it over.
-  if (lane != env::kMainLoop && (site == nullptr || site->lane_ != lane)) [[unlikely]] {
-    session.MarkForeign(call);
-    env::StopLanes();
-    site = find();
-  }
-  if (site != nullptr) site->Remember(call, lane);
+  const auto handle = [shared, number](const CallInfo& info, std::string_view message,
+                                       UnaryCall call) {
+    Sites& here = shared->Of(call.ref());
+    Site* const site = here.Assign(info.site, call.ref());
+    if (site == nullptr) return here.fallback_.unary(info, message, call);
+    if (Method* const method = site->MethodOf(number)) return method->unary(info, message, call);
+    call.Fail(Router::WhyMissing(info.path));
+  };
+  if (lane_ != env::kMainLoop)
+    return entry.stream ? entries_.AddStream(path, open) : entries_.AddUnary(path, handle);
+  entry.stream ? server_.HandleStream(path, open) : server_.HandleUnary(path, handle);
+  if (loop_server_ != nullptr) loop_server_->AllowOnLanes(path);
+}
+
+Site* Sites::Assign(std::string_view name, CallRef call) {
+  Site* const site = Find(name);
+  if (site != nullptr) site->Remember(call);
   return site;
 }
 
+Result<std::unique_ptr<LocalCall>> Sites::StartLocal(const CallInfo& info,
+                                                     LocalReceiver* receiver) {
+  executor_.AssertCurrent();
+  if (lane_ == env::kMainLoop) return server_.StartLocal(info, receiver);
+  if (entries_.FindMethod(info.path) == nullptr) {
+    const std::optional<Entry> entry = FindEntry(info.path);
+    if (!entry) return Router::WhyMissing(info.path);
+    AddEntry(std::string(info.path), *entry);
+  }
+  return std::unique_ptr<LocalCall>(
+      LocalSession::Start(executor_, options(), *entries_.FindMethod(info.path), info, receiver));
+}
+
 void Sites::NoteChanged(const std::string& name) {
-  if (loop_server_ == nullptr) return;
+  if (loop_server_ == nullptr || lane_ == env::kMainLoop) return;
   changed_.insert(name);
   steer_.Request();
 }
 
-void Sites::SteerChanged() {
-  for (const std::string& name : std::exchange(changed_, {})) {
-    const Site* site = Find(name);
-    std::vector<env::Lane> lanes;
-    std::vector<std::string_view> paths;
-    if (site != nullptr) {
-      if (site->lane_ != env::kMainLoop) lanes.push_back(site->lane_);
-      for (const Site* twin : site->twins_) lanes.push_back(twin->lane_);
-      if (!site->twins_.empty()) site = site->twins_.front();
-      for (const Method* method : site->methods_) {
-        if (method != nullptr) paths.emplace_back(method->stats.path);
-      }
+Server& Sites::server() const {
+  CHECK(lane_ == env::kMainLoop, "the server's own handlers run on the main loop");
+  return server_;
+}
+
+void Sites::HandleUnary(std::string path, UnaryHandler handler) {
+  server().HandleUnary(std::move(path), std::move(handler));
+}
+
+void Sites::HandleStream(std::string path, StreamFactory factory) {
+  server().HandleStream(std::move(path), std::move(factory));
+}
+
+void Sites::HandleHttp(std::string prefix, HttpHandler handler) {
+  server().HandleHttp(std::move(prefix), std::move(handler));
+}
+
+// ---- Statistics
+
+void Sites::PublishStats() const {
+  executor_.AssertCurrent();
+  Shared::Share own;
+  if (lane_ == env::kMainLoop) {
+    own = {server_.stats(), server_.method_stats()};
+  } else {
+    own.methods = entries_.method_stats();
+    if (loop_server_ != nullptr) {
+      own.server.requests = loop_server_->RequestsOn(lane_);
+      AddMethodStats(loop_server_->MethodStatsOn(lane_), &own.methods);
     }
-    loop_server_->Steer(name, lanes, paths);
+  }
+  (*shared_->shares.Lock())[lane_] = std::move(own);
+}
+
+ServerStats Sites::stats() const {
+  PublishStats();
+  const auto shares = shared_->shares.Lock();
+  ServerStats all = (*shares)[env::kMainLoop].server;
+  for (const auto& [lane, share] : *shares) {
+    if (lane != env::kMainLoop) all.requests += share.server.requests;
+  }
+  return all;
+}
+
+std::vector<MethodStats> Sites::method_stats() const {
+  PublishStats();
+  std::vector<MethodStats> all;
+  const auto shares = shared_->shares.Lock();
+  for (const auto& [lane, share] : *shares) AddMethodStats(share.methods, &all);
+  return all;
+}
+
+void Sites::RefreshStats(env::Time deadline, env::Task done) {
+  if (shared_->all.size() == 1) return done();
+  const auto end = [open = std::make_shared<env::Task>(std::move(done))] {
+    if (*open) std::exchange(*open, nullptr)();
+  };
+  executor_.Schedule(deadline, end);
+  const auto missing = std::make_shared<size_t>(shared_->all.size());
+  for (const Sites* const there : shared_->all) {
+    const auto publish = [there] {
+      there->PublishStats();
+      return env::Nothing();
+    };
+    env::Ask<env::Nothing>(executor_, there->executor_, publish, [end, missing](env::Nothing) {
+      if (--*missing == 0) end();
+    });
   }
 }
 
-// A group's executor drops its timers when the group closes. So it is only used where it must be.
-Site::Site(Sites& sites, std::string name, env::Executor* executor)
-    : sites_(sites),
-      name_(std::move(name)),
-      executor_(executor != nullptr && executor->lane() != env::kMainLoop ? *executor
-                                                                          : sites.executor_) {}
+// ---- Site
 
 void Site::SetServing(bool on) {
   if (on == serving()) return;
-  env::EnterMain();
-  if (on == serving()) return;  // another lane has taken the name meanwhile
   sites_.NoteChanged(name_);
   if (name_.empty()) {
     sites_.unnamed_ = on ? this : nullptr;
@@ -146,89 +251,74 @@ void Site::HandleHttp(std::string prefix, HttpHandler handler) {
 }
 
 void Site::Number(const std::string& path, bool stream) {
-  env::EnterMain();
-  if (serving()) sites_.NoteChanged(name_);
   const size_t number = sites_.NumberOf(path, stream);
   if (methods_.size() <= number) methods_.resize(number + 1);
   methods_[number] = router_.FindMethod(path);
 }
 
 Result<Method*> Site::MethodOf(std::string_view path) const {
+  sites_.executor_.AssertCurrent();
   if (!closed_.ok()) return closed_;
   if (Method* const method = router_.FindMethod(path)) return method;
   return Router::WhyMissing(path);
 }
 
-Site* Site::HandlerOf(size_t method, env::Lane lane) {
-  if (twins_.empty() || twins_.front()->MethodOf(method) == nullptr) return this;
-  for (Site* const twin : twins_) {
-    if (twin->lane_ == lane) return twin;
-  }
-  return MethodOf(method) != nullptr ? this : twins_.front();
-}
-
 Result<std::unique_ptr<LocalCall>> Site::StartLocal(const CallInfo& info, LocalReceiver* receiver) {
-  DCHECK(lane_ == env::kMainLoop || lane_ == env::CurrentLane() || env::RunsAlone());
   const Result<Method*> method = MethodOf(info.path);
   if (!method.ok()) return method.status();
-  if (lane_ == env::kMainLoop) return local_calls_.Start(**method, info, receiver);
-  auto call = std::make_unique<LocalSession>(executor_, options(), **method, info, receiver);
-  call->Start();
-  return std::unique_ptr<LocalCall>(std::move(call));
+  return std::unique_ptr<LocalCall>(
+      LocalSession::Start(sites_.executor_, options(), **method, info, receiver));
 }
 
 Result<std::unique_ptr<LocalCall>> Site::Take(const CallInfo& info, FollowingReceiver* receiver) {
-  CHECK(env::RunsAlone());
   const Result<Method*> method = MethodOf(info.path);
-  if (!method.ok() && closed_.ok() && !twins_.empty()) return twins_.front()->Take(info, receiver);
   if (!method.ok()) return method.status();
-  auto call = std::make_unique<LocalSession>(sites_.executor_, options(), **method, info, receiver,
-                                             receiver);
-  call->Start();
-  Remember(call->self(), env::kMainLoop);
+  auto call = LocalSession::Start(sites_.executor_, options(), **method, info, receiver, receiver);
+  Remember(call->self());
   return std::unique_ptr<LocalCall>(std::move(call));
 }
 
-void Site::Remember(CallRef call, env::Lane lane) {
+void Site::ServeHttp(const HttpRequest& request, HttpCall call) {
+  HttpRoute* const route = router_.FindHttp(request.path);
+  if (route == nullptr) return call.Reply(404, "text/plain; charset=utf-8", "not found\n");
+  Remember(call.ref());
+  route->handler(request, call);
+}
+
+void Site::Remember(CallRef call) {
   constexpr size_t kLeastCalls = 64;
-  Calls& calls = lane == lane_ ? own_calls_ : foreign_calls_;
-  if (calls.refs.size() >= calls.weed_at) [[unlikely]] {
-    std::erase_if(calls.refs, [](CallRef each) {
+  if (calls_.size() >= weed_at_) [[unlikely]] {
+    std::erase_if(calls_, [](CallRef each) {
       const Session* const session = each.session();
       return session == nullptr || !session->Holds(each);
     });
-    calls.weed_at = 2 * calls.refs.size() + kLeastCalls;
+    weed_at_ = 2 * calls_.size() + kLeastCalls;
   }
-  calls.refs.push_back(call);
-}
-
-std::vector<CallRef> Site::TakeCalls() {
-  CHECK(env::CurrentLane() == env::kMainLoop, "a handler may be in Enter on another lane");
-  std::vector<CallRef> calls = std::exchange(own_calls_.refs, {});
-  calls.insert(calls.end(), foreign_calls_.refs.begin(), foreign_calls_.refs.end());
-  foreign_calls_ = {};
-  return calls;
+  calls_.push_back(call);
 }
 
 size_t Site::HandOver() {
   size_t open = 0;
-  for (const CallRef call : TakeCalls()) {
+  for (const CallRef call : std::exchange(calls_, {})) {
     Session* const session = call.session();
     if (session == nullptr || session->HandOver(call)) continue;
     if (!session->Cancelled(call)) ++open;
-    Remember(call, session->lane());
+    Remember(call);
   }
   return open;
 }
 
 void Site::Close(const Status& why) {
-  local_calls_.CatchUp();
   closed_ = why;
   SetServing(false);
-  for (const CallRef call : TakeCalls()) {
+  for (const CallRef call : std::exchange(calls_, {})) {
     if (Session* const session = call.session()) session->Evict(call, why);
   }
-  sites_.server_.DestroyRetired();
+  if (sites_.loop_server_ != nullptr) {
+    sites_.loop_server_->DestroyRetiredOn(sites_.lane_);
+  } else if (sites_.lane_ == env::kMainLoop) {
+    sites_.server_.DestroyRetired();
+  }
 }
 
 }  // namespace cairn::http

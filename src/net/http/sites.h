@@ -4,20 +4,21 @@
 //
 // Handlers that are registered with the server itself come first, and get the requests for all sites.
 //
-// A site is on the main loop or on a lane (src/env/lanes.h). A LoopServer brings small gRPC calls and
-// streams straight to that lane. For all other requests, its handlers run alone, on any loop.
+// Each loop has its own Sites, and knows only its own sites. A LoopServer brings small gRPC calls and
+// streams straight to a lane that serves their name. All other requests arrive on the main loop. Its
+// fallback must pass on those whose site is elsewhere: see src/net/relay/bridge.h.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
 
-#include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-#include "src/net/http/local_call.h"
 #include "src/net/http/router.h"
 #include "src/net/http/server.h"
 
@@ -26,18 +27,21 @@ namespace cairn::http {
 class LoopServer;
 class Site;
 
-class Sites {
+// As Routes, it stands for the server on its loop. Only that of the main loop takes handlers.
+class Sites final : public Routes {
  public:
-  // These get the requests for a name that no site serves now.
+  // These get the requests for a name that no site of this loop serves now.
   struct Fallback {
     UnaryHandler unary;
     StreamFactory stream;
     HttpHandler http;
+    Gatekeeper gatekeeper = nullptr;  // null: there is room
   };
 
-  // Takes the server's gatekeeper and its HTTP path "/". The server must outlive this object, and
-  // take no more requests once this is destroyed.
-  Sites(env::Executor& executor, Server& server, Fallback fallback);
+  // Make the main loop's first, and pass it as `main` to the others before their loops start. It takes
+  // the server's gatekeeper and its HTTP path "/". The server must outlive all of them, and take no more
+  // requests once one is destroyed.
+  Sites(env::Executor& executor, Server& server, Fallback fallback, Sites* main = nullptr);
   Sites(const Sites&) = delete;
   Sites& operator=(const Sites&) = delete;
 
@@ -45,57 +49,87 @@ class Sites {
   Site* Find(std::string_view name) const;
   // Gives a request to its site. It may have come to another server.
   void ServeHttp(const HttpRequest& request, HttpCall call);
+  // Asks the gatekeeper of the site. Ok if this loop has none.
+  Status MayEnter(std::string_view name, size_t bytes) const;
+  // Whether a site of any loop has registered this path as a stream.
+  bool IsStream(std::string_view path) const;
+
+  void HandleUnary(std::string path, UnaryHandler handler) override;
+  void HandleStream(std::string path, StreamFactory factory) override;
+  void HandleHttp(std::string prefix, HttpHandler handler) override;
+  void SetGatekeeper(Gatekeeper gatekeeper) override {
+    fallback_.gatekeeper = std::move(gatekeeper);
+  }
+  // As if a client's call had arrived on this loop.
+  Result<std::unique_ptr<LocalCall>> StartLocal(const CallInfo& info,
+                                                LocalReceiver* receiver) override;
+  const Options& options() const override { return server_.options(); }
+  // The shares of other loops date from the last RefreshStats of any loop.
+  ServerStats stats() const override;
+  std::vector<MethodStats> method_stats() const override;
+  // `done` runs when all other loops have told their shares, or at the deadline. Without other loops it
+  // runs inside the call.
+  void RefreshStats(env::Time deadline, env::Task done);
 
  private:
   friend class Site;
+  struct Shared;
+  // A method of any site.
+  struct Entry {
+    size_t number;
+    bool stream;
+  };
+
+  Server& server() const;
   // Registers the method with the server if it is new.
   size_t NumberOf(const std::string& path, bool stream);
-  // Gives a call to the site or twin that will handle it. Null: it is for the fallback.
-  Site* Assign(std::string_view name, size_t method, CallRef call);
-  // The connection loops will hear where the calls for this name go now.
+  std::optional<Entry> FindEntry(std::string_view path) const;
+  // Adds a handler that gives each call to its site, on whichever loop it runs.
+  void AddEntry(const std::string& path, Entry entry);
+  // Gives a call to the site that will handle it. Null: it is for the fallback.
+  Site* Assign(std::string_view name, CallRef call);
+  // The connection loops will hear whether this loop serves the name now.
   void NoteChanged(const std::string& name);
-  void SteerChanged();
+  void PublishStats() const;
 
   env::Executor& executor_;
+  const env::Lane lane_ = executor_.lane();
   Server& server_;
   LoopServer* const loop_server_;  // the same, or null
+  const std::shared_ptr<Shared> shared_;
   Fallback fallback_;
-  std::map<std::string, size_t> numbers_;  // of methods
+  Router entries_;  // for StartLocal on a lane; the main loop's are in the server
   Site* unnamed_ = nullptr;
   absl::flat_hash_map<std::string, Site*> named_;
   std::set<std::string> changed_;
-  env::TurnTask steer_{executor_, [this] { SteerChanged(); }};
+  env::TurnTask steer_;
 };
 
+// It belongs to the loop of its Sites. Several loops may each have a site of the same name.
 class Site final : public Routes {
  public:
   // An empty name: for requests that name no site. `sites` must outlive this object.
-  // It is on the lane of `executor`; null: on the main loop. Make and destroy it on the main loop.
-  Site(Sites& sites, std::string name, env::Executor* executor = nullptr);
+  Site(Sites& sites, std::string name) : sites_(sites), name_(std::move(name)) {}
   Site(const Site&) = delete;
   Site& operator=(const Site&) = delete;
   ~Site() override { SetServing(false); }
 
   // Whether new requests for its name come here; at first they do not. It takes the name from another
-  // site that has it.
+  // site of its loop that has it.
   void SetServing(bool on);
   bool serving() const { return sites_.Find(name_) == this; }
-
-  // Spreads a site of the main loop over lanes. Each connection's calls go to one of the twins, if they
-  // have the method. All twins have the same methods, and never call SetServing. Add them before this
-  // site serves, and close and destroy them with it.
-  void AddTwin(Site& twin) { twins_.push_back(&twin); }
 
   // It sees each gRPC call before its handler, and may give it a CallNote. A stream has no message.
   using Observer = absl::AnyInvocable<void(const CallInfo&, std::string_view message, CallRef)>;
   void SetObserver(Observer observer) { observer_ = std::move(observer); }
 
-  // Like StartLocal, for a client's call that has come by a detour. It counts among this site's open
+  // Like StartLocal, for a client's call that was forwarded. It counts among this site's open
   // calls. Those of StartLocal do not, because they belong to this site's own handlers.
-  // Only for the main loop and its handlers.
   Result<std::unique_ptr<LocalCall>> Take(const CallInfo& info, FollowingReceiver* receiver);
+  // Takes a request, whichever name it has.
+  void ServeHttp(const HttpRequest& request, HttpCall call);
 
-  // Call these two on the main loop, and not from within a handler of this site.
+  // Do not call these two from within a handler of this site.
   //
   // Suspends the calls whose handlers give them up now. They go on as new calls for the same name
   // would. Returns how many calls are still open.
@@ -110,9 +144,9 @@ class Site final : public Routes {
   void SetGatekeeper(Gatekeeper gatekeeper) override { gatekeeper_ = std::move(gatekeeper); }
   Result<std::unique_ptr<LocalCall>> StartLocal(const CallInfo& info,
                                                 LocalReceiver* receiver) override;
-  const Options& options() const override { return sites_.server_.options(); }
-  ServerStats stats() const override { return sites_.server_.stats(); }
-  std::vector<MethodStats> method_stats() const override { return sites_.server_.method_stats(); }
+  const Options& options() const override { return sites_.options(); }
+  ServerStats stats() const override { return sites_.stats(); }
+  std::vector<MethodStats> method_stats() const override { return sites_.method_stats(); }
 
  private:
   friend class Sites;
@@ -121,29 +155,18 @@ class Site final : public Routes {
     return number < methods_.size() ? methods_[number] : nullptr;
   }
   Result<Method*> MethodOf(std::string_view path) const;
-  // This site or a twin, for a call whose session is on `lane`.
-  Site* HandlerOf(size_t method, env::Lane lane);
-  void Remember(CallRef call, env::Lane lane);
-  std::vector<CallRef> TakeCalls();
+  void Remember(CallRef call);
 
   Sites& sites_;
   const std::string name_;
-  env::Executor& executor_;
-  const env::Lane lane_ = executor_.lane();
-  std::vector<Site*> twins_;
   Router router_;
   std::vector<Method*> methods_;  // by number; null: only other sites have it
   Gatekeeper gatekeeper_;
   Observer observer_;
   // Sessions do not tell when a call ends. Such calls are weeded out when the list has doubled.
-  struct Calls {
-    std::vector<CallRef> refs;
-    size_t weed_at = 0;
-  };
-  // Those with sessions on other loops are apart, because a look at them stops all lanes.
-  Calls own_calls_, foreign_calls_;
+  std::vector<CallRef> calls_;
+  size_t weed_at_ = 0;
   Status closed_;
-  LocalCalls local_calls_{sites_.executor_, sites_.server_.options()};
 };
 
 }  // namespace cairn::http

@@ -5,7 +5,6 @@
 namespace cairn::http {
 
 TimingWheel::~TimingWheel() {
-  if (wake_.value != 0) executor_.Cancel(wake_);
   for (ListNode& slot : slots_) {
     while (slot.next != &slot) slot.next->Unlink();
   }
@@ -31,13 +30,11 @@ void TimingWheel::WakeAt(int64_t tick) {
   // A timer that is further away is checked once per rotation.
   tick = std::min(tick, done_tick_ + kSlots);
   if (tick >= wake_tick_) return;
-  if (wake_.value != 0) executor_.Cancel(wake_);
   wake_tick_ = tick;
-  wake_ = executor_.Schedule(env::Time{tick_ * tick}, [this] { OnWake(); });
+  wake_.At(env::Time{tick_ * tick}, [this] { OnWake(); });
 }
 
 void TimingWheel::OnWake() {
-  wake_ = {};
   const env::Time now = executor_.Now();
   const int64_t now_tick = now.since_start / tick_;
   const int64_t first = std::max(done_tick_ + 1, now_tick - kSlots + 1);

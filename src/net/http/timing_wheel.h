@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 
 namespace cairn::http {
 
@@ -68,7 +68,7 @@ class TimingWheel {
   std::array<ListNode, kSlots> slots_;
   int64_t done_tick_ = -1;         // every tick up to this one has fired
   int64_t wake_tick_ = INT64_MAX;  // of the scheduled wake-up
-  env::TimerId wake_;
+  env::Timer wake_{executor_};
 };
 
 }  // namespace cairn::http

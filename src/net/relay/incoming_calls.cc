@@ -163,12 +163,13 @@ void IncomingCalls::Client::EndStalledLater(uint64_t call, env::Duration time) {
 }
 
 IncomingCalls::IncomingCalls(env::Executor& executor, NodeId from, uint64_t id, SendFrame send,
-                             const http::Options& options, Destination& destination)
+                             const http::Options& options, Destination& destination, size_t parts)
     : Link(executor, id, std::move(send)),
       executor_(executor),
       from_(from),
       options_(options),
       destination_(destination),
+      parts_(parts),
       sweep_(executor,
              [this] {
                for (const uint64_t call : std::exchange(ended_, {})) Erase(call);
@@ -184,7 +185,7 @@ IncomingCalls::~IncomingCalls() = default;
 
 // A link gets as much as one connection. The answers of calls that have ended are only in the backlog.
 http::Room::Usage IncomingCalls::AnswerUsage() const {
-  const size_t limit = options_.connection_budget_bytes + options_.memory.credit() / 2;
+  const size_t limit = (options_.connection_budget_bytes + options_.memory.credit() / 2) / parts_;
   return {.unsent = std::max<size_t>(unread_, backlog()), .limit = limit, .client_limit = limit};
 }
 
@@ -205,7 +206,7 @@ void IncomingCalls::Later(uint64_t call, std::function<void(Call&)> step) {
   }));
 }
 
-void IncomingCalls::OnTick() {
+void IncomingCalls::ConfirmRequests() {
   for (const uint64_t call : std::exchange(unconfirmed_, {})) {
     if (const auto found = calls_.find(call); found != calls_.end())
       found->second->ConfirmRequests();
@@ -236,7 +237,7 @@ void IncomingCalls::Open(uint64_t id, WireReader& body) {
   const GroupId group(body.Varint());
   const env::Duration timeout(body.Varint());
   http::CallInfo info;
-  if (timeout > env::Duration(0)) info.deadline = executor_.Now() + timeout;
+  if (timeout > env::Duration(0)) info.deadline = TimeBase(executor_) + timeout;
   for (std::string_view* text : {&info.path, &info.peer, &info.common_name, &info.resumed})
     *text = body.String();
   for (std::string& value : values_) value.clear();

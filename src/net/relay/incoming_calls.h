@@ -36,10 +36,14 @@ class Destination {
 
 class IncomingCalls final : public Link {
  public:
-  // The references must outlive this object.
+  // The references must outlive this object. It gets the memory of a link, divided by `parts`.
   IncomingCalls(env::Executor& executor, NodeId from, uint64_t id, SendFrame send,
-                const http::Options& options, Destination& destination);
+                const http::Options& options, Destination& destination, size_t parts = 1);
   ~IncomingCalls() override;
+
+  // The other end keeps each request until it hears that it was taken. Usually the answer says so.
+  // This confirms the requests that have none.
+  void ConfirmRequests();
 
  private:
   class Call;
@@ -47,9 +51,7 @@ class IncomingCalls final : public Link {
 
   void OnRecord(Record record, uint64_t call, WireReader& body) override;
   void OnBroken() override;
-  // The other end keeps each request until it hears that it was taken. Usually the answer says so.
-  // This confirms the requests that have none.
-  void OnTick() override;
+  void OnTick() override { ConfirmRequests(); }
   bool HasCalls() const override { return !calls_.empty(); }
   void Open(uint64_t id, WireReader& body);
   void Erase(uint64_t call);
@@ -63,6 +65,7 @@ class IncomingCalls final : public Link {
   const http::Options& options_;
   const std::vector<std::string>& metadata_ = options_.metadata;
   Destination& destination_;
+  const size_t parts_;
   std::vector<uint64_t> unconfirmed_;  // calls that may owe a confirmation
   std::vector<uint64_t> ended_;        // they are destroyed at the end of the turn
   env::TurnTask sweep_;

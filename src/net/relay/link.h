@@ -71,6 +71,9 @@ class Link {
   };
   void Share(Sums& sums, env::Lane own) { shared_.emplace(sums, own); }
 
+  // Both ends are in one process. So a deadline stays exact, however long its call is on the way.
+  void ShareClock() { shares_clock_ = true; }
+
   // `frame`: what follows the link's id.
   void OnFrame(std::string_view frame);
   // Call it every kTick. It tells the other end that this one lives, and notices silence.
@@ -96,6 +99,11 @@ class Link {
   uint64_t shared_backlog() const { return shared_ ? shared_->backlog.all() : backlog(); }
 
  protected:
+  // A deadline is sent as its distance from this time.
+  env::Time TimeBase(const env::Executor& executor) const {
+    return shares_clock_ ? env::Time() : executor.Now();
+  }
+
   // Neither runs within Write.
   virtual void OnRecord(Record record, uint64_t call, WireReader& body) = 0;
   virtual void OnBroken() = 0;
@@ -130,7 +138,7 @@ class Link {
   uint64_t received_ = 0, told_ = 0;  // the other end knows of told_
   uint64_t seen_ = 0;                 // written_ at the last TakeIdle
   int silent_ticks_ = 0, refused_ticks_ = 0;
-  bool broken_ = false, refused_ = false;
+  bool broken_ = false, refused_ = false, shares_clock_ = false;
   std::optional<Shared> shared_;
   env::TurnTask flush_;
 };

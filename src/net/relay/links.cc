@@ -46,12 +46,10 @@ bool Links::busy() const {
 }
 
 void Links::TickLater() {
-  if (timer_ == env::TimerId())
-    timer_ = executor_.Schedule(executor_.Now() + Link::kTick, [this] { Tick(); });
+  if (!timer_.waiting()) timer_.After(Link::kTick, [this] { Tick(); });
 }
 
 void Links::Tick() {
-  timer_ = {};
   replaced_.clear();
   for (auto& [key, outgoing] : outgoing_) {
     Link& link = *outgoing.link;  // its break may replace it

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "src/base/types.h"
+#include "src/env/timer.h"
 #include "src/net/relay/link.h"
 #include "src/net/transport/transport.h"
 
@@ -30,9 +31,6 @@ class Links {
   // outlive this object.
   Links(env::Executor& executor, transport::Sender& sender, uint8_t kind, Maker& maker)
       : executor_(executor), sender_(sender), kind_(kind), maker_(maker) {}
-  Links(const Links&) = delete;
-  Links& operator=(const Links&) = delete;
-  ~Links() { executor_.Cancel(timer_); }
 
   // The top 24 bits of a link's id, if the highest is set. The others are random.
   using Label = uint32_t;
@@ -62,7 +60,7 @@ class Links {
   std::map<std::pair<NodeId, Label>, Outgoing> outgoing_;
   std::vector<std::unique_ptr<Link>> replaced_;
   std::map<std::pair<NodeId, uint64_t>, std::unique_ptr<Link>> incoming_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace cairn::relay

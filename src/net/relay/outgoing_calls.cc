@@ -47,9 +47,9 @@ class OutgoingCalls::Call final : public http::LocalCall {
   void HalfClose() override {
     if (link_ != nullptr) link_->Write(Record::kHalfClose, id_);
   }
+  // A receiver that is itself the end of a link says this whenever its client has taken a part.
   void Drained() override {
-    if (link_ != nullptr && unread_ > 0)
-      link_->Write(Record::kRead, id_, Head().Varint(std::exchange(unread_, 0)).view());
+    if (link_ != nullptr) TellRead(receiver_->unsent_bytes());
   }
 
   void OnRecord(Record record, WireReader& body) {
@@ -108,7 +108,11 @@ class OutgoingCalls::Call final : public http::LocalCall {
     if (streaming_ || record == Record::kPiece) unread_ += bytes.size();
     const size_t unsent = record == Record::kPiece ? receiver_->OnPiece(std::move(bytes))
                                                    : receiver_->OnMessage(std::move(bytes));
-    if (unsent == 0) Drained();
+    if (unsent == 0) TellRead(0);
+  }
+  void TellRead(uint64_t unsent) {
+    if (link_ == nullptr || unread_ <= unsent) return;
+    link_->Write(Record::kRead, id_, Head().Varint(std::exchange(unread_, unsent) - unsent).view());
   }
   void Cancel() {
     if (link_ == nullptr) return;
@@ -154,9 +158,8 @@ Result<std::unique_ptr<http::LocalCall>> OutgoingCalls::Start(GroupId group,
   WireWriter writer(&opening_);
   writer.Varint(group.value);
   const bool timed = info.deadline != env::Time::Never();
-  writer.Varint(
-      timed ? static_cast<uint64_t>(std::max<int64_t>((info.deadline - executor_.Now()).count(), 1))
-            : 0);
+  const env::Duration timeout = timed ? info.deadline - TimeBase(executor_) : env::Duration();
+  writer.Varint(timed ? static_cast<uint64_t>(std::max<int64_t>(timeout.count(), 1)) : 0);
   for (const std::string_view text : {info.path, info.peer, info.common_name, info.resumed})
     writer.String(text);
   for (size_t i = 0; i < info.metadata.size(); ++i) {

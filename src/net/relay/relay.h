@@ -4,7 +4,7 @@
 //
 // A call runs at most once. Without calls, the relay sends nothing and has no timer.
 //
-// Use on the executor's thread only.
+// It belongs to the main loop. Other loops reach it through their Bridge.
 #pragma once
 
 #include <cstdint>

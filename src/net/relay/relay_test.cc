@@ -1,4 +1,5 @@
-// Sites, the detour and the relay together: three members on one simulated loop.
+// Sites, the forwarder and the relay together: three members on one simulated loop. Then the bridge:
+// three loops of one member.
 #include "src/net/relay/relay.h"
 
 #include <gtest/gtest.h>
@@ -7,10 +8,13 @@
 #include <deque>
 #include <functional>
 
+#include "src/env/sim/loops.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
+#include "src/net/http/local_call.h"
 #include "src/net/http/sites.h"
-#include "src/net/relay/detour.h"
+#include "src/net/relay/bridge.h"
+#include "src/net/relay/call_forwarder.h"
 
 namespace cairn::relay::relay_test {
 
@@ -133,11 +137,11 @@ struct Member final : transport::Sender, Guide, Destination {
   std::vector<http::StreamCall> streams;
   std::unique_ptr<http::Server> server;
   Relay relay{executor, *this, server->options(), *this};
-  Detour detour{executor, *this, {seconds(7), 1 << 20}};
+  CallForwarder forwarder{executor, *this, {seconds(7), 1 << 20}};
   http::Sites sites{executor,
                     *server,
-                    {std::bind_front(&Detour::Unary, &detour),
-                     std::bind_front(&Detour::Stream, &detour), nullptr}};
+                    {std::bind_front(&CallForwarder::Unary, &forwarder),
+                     std::bind_front(&CallForwarder::Stream, &forwarder), nullptr}};
   http::Site site{sites, "a"};
 };
 
@@ -207,7 +211,7 @@ TEST_F(RelayTest, ACallWaitsForItsStoreButNotForEver) {
   Run([&] { MoveTo(0); });
   EXPECT_EQ(client.end, OkStatus());
   EXPECT_EQ(members_[0].done, std::vector<std::string>{"y"});
-  EXPECT_EQ(members_[0].detour.calls(), 0u);
+  EXPECT_EQ(members_[0].forwarder.calls(), 0u);
 }
 
 TEST_F(RelayTest, AStreamLosesAndRepeatsNothingWhileItsStoreMoves) {
@@ -397,6 +401,195 @@ TEST_F(RelayTest, EachEndLearnsOfTheOthersEnd) {
     members_[1].site.Close({StatusCode::kNotFound, "removed"});
   });
   EXPECT_EQ(evicted.end, Status(StatusCode::kNotFound, "removed"));
+}
+
+// ---- The bridge
+
+// Its calls go to the loop `home`.
+struct Loop final : transport::Sender, Guide, Destination {
+  Loop(env::Executor& own, http::Server& server, const env::Lane& store, Loop* main)
+      : executor(own),
+        home(store),
+        sites(own, server,
+              {std::bind_front(&CallForwarder::Unary, &forwarder),
+               std::bind_front(&CallForwarder::Stream, &forwarder), nullptr},
+              main != nullptr ? &main->sites : nullptr),
+        bridge(own, *this, sites, *this, main != nullptr ? &main->bridge : nullptr) {
+    site.HandleStream("/t/Number", [](const http::CallInfo& info, http::StreamCall call) {
+      return std::make_unique<Numbering>(info, call);
+    });
+    site.HandleUnary("/t/Hold", [this](const http::CallInfo& info, auto, http::UnaryCall call) {
+      deadline = info.deadline;
+      held = call;
+    });
+  }
+  ~Loop() override { site.Close({StatusCode::kUnavailable, "closed"}); }
+
+  bool Send(NodeId, transport::Channel, transport::Frame) override { return false; }
+  void Flush() override {}
+  Started Lead(const http::CallInfo& info, Search&, http::FollowingReceiver* receiver) override {
+    return home == executor.lane() ? Take(kFirstGroup, info, receiver)
+                                   : bridge.StartOn(home, kFirstGroup, info, receiver);
+  }
+  Status Translate(const Status& error) const override { return error; }
+  Started Take(GroupId, const http::CallInfo& info, http::FollowingReceiver* receiver) override {
+    return site.serving() ? site.Take(info, receiver) : Started(nullptr);
+  }
+  void OnNote(NodeId, GroupId, std::string_view) override {}
+
+  env::Executor& executor;
+  const env::Lane& home;
+  http::UnaryCall held;
+  env::Time deadline;
+  http::Sites sites;
+  Bridge bridge;
+  CallForwarder forwarder{executor, *this, {seconds(7), 1 << 20}};
+  http::Site site{sites, ""};
+};
+
+class BridgeTest : public ::testing::Test {
+ protected:
+  BridgeTest() {
+    host_.Start([this](env::sim::Process& process) {
+      server_ = http::Server::Create(process.env(), Member::HttpOptions());
+      loops_.emplace_back(process, *server_, home_, nullptr);
+      for (env::Lane lane = 1; lane <= 2; ++lane) {
+        env::SideLoop& side = *sides_.emplace_back(env::sim::SimLoops(process).NewLane(lane));
+        loops_.emplace_back(side.env().executor, *server_, home_, &loops_.front());
+      }
+      for (const auto& side : sides_) side->Start();
+      process.OnDeath([this] {
+        clients_.clear();
+        loops_.clear();
+        server_.reset();
+        sides_.clear();
+      });
+    });
+    Run();
+    MoveTo(1);
+  }
+  void Run(env::Duration time = milliseconds(50)) { world_.RunFor(time); }
+  void Stall(env::Lane lane, env::Duration time) { host_.process()->loops()[lane]->StallFor(time); }
+  void MoveTo(env::Lane lane) {
+    home_ = lane;
+    for (Loop& loop : loops_) loop.site.SetServing(&loop == &loops_[lane]);
+    for (Loop& loop : loops_) {
+      if (!loop.site.serving()) loop.site.HandOver();
+    }
+  }
+  Client& Call(env::Lane from, std::string_view path, const std::string& message,
+               env::Time deadline = env::Time::Never()) {
+    Client& client = clients_.emplace_back();
+    client.call = *loops_[from].sites.StartLocal(
+        {.path = path, .peer = "c:1", .deadline = deadline}, &client);
+    client.call->Send(message);
+    return client;
+  }
+
+  env::Lane home_ = 1;
+  std::vector<std::unique_ptr<env::SideLoop>> sides_;
+  std::unique_ptr<http::Server> server_;
+  std::deque<Loop> loops_;
+  std::deque<Client> clients_;
+  env::sim::World world_{7};
+  env::sim::Host& host_ = world_.AddHost("h");
+};
+
+TEST_F(BridgeTest, AStreamLosesAndRepeatsNothingWhileLoopsStallAndItsSiteMoves) {
+  Client& client = Call(2, "/t/Number", "0");
+  Random random(1);
+  for (int i = 1; i < 2000; ++i) {
+    client.call->Send(std::to_string(i));
+    if (random.Below(20) == 0) MoveTo(static_cast<env::Lane>(random.Below(3)));
+    if (random.Below(20) == 0) Stall(static_cast<env::Lane>(random.Below(3)), milliseconds(2));
+    Run(env::microseconds(400));
+  }
+  client.call->HalfClose();
+  Run(seconds(1));
+  EXPECT_EQ(client.end, OkStatus());
+  ASSERT_EQ(client.answers.size(), 2000u);
+  for (size_t i = 0; i < 2000; ++i)
+    ASSERT_EQ(client.answers[i], std::to_string(i) + ":" + std::to_string(i));
+}
+
+TEST_F(BridgeTest, AnAnswerKeepsToThePaceOfItsClient) {
+  Client& client = Call(0, "/t/Number", "flood");
+  client.reads = false;
+  Run(seconds(30));
+  const size_t ahead = client.answers.size();
+  EXPECT_TRUE(ahead > 0 && ahead <= 3) << ahead;
+  client.call->Drained();  // as a link says it, although its client has taken nothing
+  Run();
+  EXPECT_EQ(client.answers.size(), ahead);
+  client.reads = true;
+  client.unread = 0;
+  client.call->Drained();
+  Run(seconds(1));
+  EXPECT_EQ(client.answers.size(), 100u);
+}
+
+TEST_F(BridgeTest, ACallOutlastsAStuckLoopAndKeepsItsDeadline) {
+  const env::Time deadline = loops_[0].executor.Now() + seconds(60);
+  Stall(1, seconds(30));
+  Client& client = Call(0, "/t/Hold", "", deadline);
+  Run(seconds(31));
+  EXPECT_FALSE(client.end.has_value());
+  EXPECT_EQ(loops_[1].deadline, deadline);
+  EXPECT_FALSE(loops_[1].held.cancelled());
+  client.call.reset();
+  Run();
+  EXPECT_TRUE(loops_[1].held.cancelled());
+}
+
+TEST_F(BridgeTest, RequestsPileUpOnlyToALimitAndOnlyWhileTheLoopIsStuck) {
+  const std::string request(500'000, '.');
+  Client& client = Call(0, "/t/Number", request);
+  const auto send = [&] {
+    for (int i = 0; i < 20; ++i) {
+      client.call->Send(request);
+      Run();
+    }
+  };
+  send();
+  EXPECT_FALSE(client.end.has_value());
+  Stall(1, seconds(30));
+  send();
+  EXPECT_EQ(client.end.value().code(), StatusCode::kResourceExhausted);
+}
+
+TEST_F(BridgeTest, PlainHttpIsAnsweredWholeOrInPieces) {
+  loops_[1].site.HandleHttp("/", [](const http::HttpRequest& request, http::HttpCall call) {
+    if (request.path == "/whole") return call.Reply(201, "a/b", std::string(request.body));
+    call.Begin(200, "c/d");
+    call.Send(std::string(request.query));
+    request.path == "/broken" ? call.Break() : call.End();
+  });
+  http::Method pass;
+  pass.unary = [this](const http::CallInfo& info, std::string_view, http::UnaryCall call) {
+    http::HttpRequest request;
+    request.path = info.path;
+    request.query = "q";
+    request.body = "body";
+    loops_[0].bridge.ServeOn(1, request, http::HttpCall(call.ref()));
+  };
+  const auto ask = [&](const char* path) -> const Client& {
+    Client& client = clients_.emplace_back();
+    pass.stats.path = path;
+    client.call = http::LocalSession::Start(loops_[0].executor, server_->options(), pass,
+                                            {.path = path, .peer = "c:1"}, &client);
+    client.call->Send("");
+    Run();
+    client.call.reset();
+    return client;
+  };
+  const std::vector<std::string> whole = {http::HttpHead{201, "a/b", "body"}.Encode()};
+  EXPECT_EQ(ask("/whole").answers, whole);
+  const std::vector<std::string> pieces = {http::HttpHead{200, "c/d"}.Encode(), "q"};
+  for (const char* path : {"/pieces", "/broken"}) {
+    const Client& client = ask(path);
+    EXPECT_EQ(client.answers, pieces);
+    EXPECT_EQ(client.end.value().ok(), path == std::string_view("/pieces"));
+  }
 }
 
 }  // namespace cairn::relay::relay_test

@@ -15,9 +15,9 @@ constexpr size_t kRecordBytes = 16 << 10;  // the most that TLS allows
 constexpr size_t kBatchBytes = 64 << 10;
 constexpr env::Duration kHandshakesPerTurn = env::milliseconds(2);
 // How long the rest of a closed connection may take to be sent.
-constexpr env::Duration kClosingPatience = env::seconds(30);
+constexpr env::Duration kClosingTimeout = env::seconds(30);
 // How long a refused client may take to read the alert, and how many of them may do so.
-constexpr env::Duration kAlertPatience = env::seconds(1);
+constexpr env::Duration kAlertTimeout = env::seconds(1);
 constexpr size_t kMostClosing = 64;
 
 // The first bytes of records: an alert, a handshake.
@@ -115,7 +115,7 @@ Connection::Connection(Shared& shared, std::shared_ptr<const Context> context,
   SSL_set_bio(ssl_.get(), bio, bio);
 }
 
-Connection::~Connection() { shared_.executor.Cancel(timer_); }
+Connection::~Connection() = default;
 
 const BIO_METHOD* Connection::Method() {
   static const BIO_METHOD* const method = [] {
@@ -181,9 +181,7 @@ void Connection::Use(std::string_view bytes) {
 }
 
 void Connection::Later() {
-  shared_.executor.Cancel(timer_);
-  timer_ = shared_.executor.Schedule(shared_.executor.Now(), [this] {
-    timer_ = {};
+  timer_.Soon([this] {
     if (state_ == State::kEnded) return End(std::exchange(broken_, OkStatus()));
     const std::string bytes = std::exchange(unread_, {});
     Use(bytes);
@@ -402,7 +400,7 @@ bool Connection::PeerHasClosed() const {
 }
 
 void Connection::Close() {
-  shared_.executor.Cancel(timer_);
+  timer_.Cancel();
   if (reviewed_) shared_.review.Remove(*reviewed_);
   reviewed_.reset();
   handler_ = nullptr;
@@ -423,8 +421,8 @@ void Connection::Close() {
   }
   more_ = false;
   UpdateReading();
-  const env::Duration patience = refused_ ? kAlertPatience : kClosingPatience;
-  timer_ = shared_.executor.Schedule(shared_.executor.Now() + patience, [this] {
+  const env::Duration timeout = refused_ ? kAlertTimeout : kClosingTimeout;
+  timer_.After(timeout, [this] {
     stream_.reset();
     shared_.RequestBurial();
   });

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "src/env/env.h"
+#include "src/env/timer.h"
 #include "src/net/tls/context.h"
 #include "src/net/tls/review.h"
 
@@ -133,15 +134,15 @@ class Connection final : private env::StreamHandler {
   State state_ = State::kHandshake;
   env::StreamHandler* handler_ = nullptr;
   Greeted greeted_;
-  std::string_view input_;     // received and not used yet, during Use
-  std::string unread_;         // the same between calls
-  std::string pending_;        // sealed, but the network had no room
-  env::TimerId timer_;         // for Later, then for the end of closing
-  Status broken_;              // why the connection ended, until the handler is told
-  uint64_t sealed_bytes_ = 0;  // since the last key update
-  bool using_ = false;         // Use is on the stack
-  bool more_ = false;          // stopped before all that arrived was delivered
-  bool reading_ = true;        // the user wants data
+  std::string_view input_;              // received and not used yet, during Use
+  std::string unread_;                  // the same between calls
+  std::string pending_;                 // sealed, but the network had no room
+  env::Timer timer_{shared_.executor};  // for Later, then for the end of closing
+  Status broken_;                       // why the connection ended, until the handler is told
+  uint64_t sealed_bytes_ = 0;           // since the last key update
+  bool using_ = false;                  // Use is on the stack
+  bool more_ = false;                   // stopped before all that arrived was delivered
+  bool reading_ = true;                 // the user wants data
   bool stream_reading_ = true;
   bool wants_writable_ = false;
   bool heard_ = false;    // something has arrived

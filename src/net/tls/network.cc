@@ -7,6 +7,7 @@
 #include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/env/log_limit.h"
+#include "src/env/timer.h"
 #include "src/net/tls/connection.h"
 #include "src/net/tls/credentials.h"
 #include "src/net/tls/expiry.h"
@@ -92,8 +93,10 @@ class SecureListener final : public env::Listener {
 
  private:
   struct Handshake {
+    explicit Handshake(env::Executor& executor) : timeout(executor) {}
+
     std::unique_ptr<Connection> connection;
-    env::TimerId timeout;
+    env::Timer timeout;
     bool looking_up = false;  // TLS itself is done
   };
 
@@ -103,18 +106,16 @@ class SecureListener final : public env::Listener {
            Status(StatusCode::kResourceExhausted, "too many TLS handshakes at a time"));
     }
     const uint64_t id = ++last_id_;
-    Handshake& handshake = handshakes_[id];
+    Handshake& handshake = handshakes_.try_emplace(id, shared_.executor).first->second;
     handshake.connection =
         std::make_unique<Connection>(shared_, credentials_.For(Role::kAccepts, shared_.executor),
                                      std::move(stream), Role::kAccepts);
-    handshake.timeout =
-        shared_.executor.Schedule(shared_.executor.Now() + limits_.handshake_timeout, [this, id] {
-          Fail(id,
-               Status(StatusCode::kDeadlineExceeded,
+    handshake.timeout.After(limits_.handshake_timeout, [this, id] {
+      Fail(id, Status(StatusCode::kDeadlineExceeded,
                       handshakes_.at(id).looking_up ? "the name server did not tell in time "
                                                       "whether its certificate is for its address"
                                                     : "no TLS handshake in time"));
-        });
+    });
     handshake.connection->Accept([this, id](const Status& result) {
       if (!result.ok()) return Fail(id, result);
       CheckSource(id);
@@ -151,9 +152,7 @@ class SecureListener final : public env::Listener {
   }
 
   std::unique_ptr<Connection> Take(uint64_t id) {
-    auto node = handshakes_.extract(id);
-    shared_.executor.Cancel(node.mapped().timeout);
-    return std::move(node.mapped().connection);
+    return std::move(handshakes_.extract(id).mapped().connection);
   }
 
   void Drop(std::unique_ptr<Connection> connection) {

@@ -13,8 +13,8 @@ constexpr env::Duration kReviewSlice = env::milliseconds(2);
 }  // namespace
 
 void Review::Begin() {
-  if (timer_ != env::TimerId()) return;
-  timer_ = executor_.Schedule(executor_.Now() + kBetweenReviews, [this] { Run(); });
+  if (timer_.waiting()) return;
+  timer_.After(kBetweenReviews, [this] { Run(); });
 }
 
 // A handshake that began before a change of the files may end after it.
@@ -46,7 +46,7 @@ void Review::Run() {
     pause = kReviewSlice;
     break;
   }
-  timer_ = executor_.Schedule(executor_.NowExact() + pause, [this] { Run(); });
+  timer_.At(executor_.NowExact() + pause, [this] { Run(); });
 }
 
 }  // namespace cairn::tls

@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <list>
 
-#include "src/env/executor.h"
 #include "src/env/log_limit.h"
+#include "src/env/timer.h"
 
 namespace cairn::tls {
 
@@ -26,9 +26,6 @@ class Review {
 
   Review(env::Executor& executor, Credentials& credentials)
       : executor_(executor), credentials_(credentials) {}
-  Review(const Review&) = delete;
-  Review& operator=(const Review&) = delete;
-  ~Review() { executor_.Cancel(timer_); }
 
   // Until then it does nothing, so a mere client reads its files only when it dials.
   void Begin();
@@ -41,7 +38,7 @@ class Review {
   env::Executor& executor_;
   Credentials& credentials_;
   std::list<Entry> entries_;  // those that the current files have judged come last
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   env::LogLimit log_limit_;
 };
 

@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "src/env/timer.h"
+
 namespace cairn::tls {
 namespace {
 
@@ -20,7 +22,6 @@ class PeekedStream final : public env::Stream, private env::StreamHandler {
       : executor_(executor), inner_(std::move(inner)), seen_(std::move(seen)) {
     inner_->Start(this);
   }
-  ~PeekedStream() override { executor_.Cancel(timer_); }
 
   void Start(env::StreamHandler* handler) override {
     handler_ = handler;
@@ -53,8 +54,8 @@ class PeekedStream final : public env::Stream, private env::StreamHandler {
   }
 
   void DeliverLater() {
-    executor_.Cancel(timer_);
-    if (handler_ != nullptr) timer_ = executor_.Schedule(executor_.Now(), [this] { Deliver(); });
+    timer_.Cancel();
+    if (handler_ != nullptr) timer_.Soon([this] { Deliver(); });
   }
   // One event at a time, because the handler may destroy the stream.
   void Deliver() {
@@ -79,7 +80,7 @@ class PeekedStream final : public env::Stream, private env::StreamHandler {
   // These wait to be delivered.
   std::string first_;
   std::optional<Status> end_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 class SharedPortListener final : public env::Listener {
@@ -103,17 +104,19 @@ class SharedPortListener final : public env::Listener {
 
  private:
   struct Silent {
+    explicit Silent(env::Executor& executor) : timeout(executor) {}
+
     std::unique_ptr<env::Stream> stream;
-    env::TimerId timeout;
+    env::Timer timeout;
   };
 
   void Peek(std::unique_ptr<env::Stream> stream) {
     if (silent_.size() >= limits_.handshakes) Take(silent_.begin()->first);
     const uint64_t id = ++last_id_;
-    silent_[id] = {
-        std::make_unique<PeekedStream>(executor_, std::move(stream),
-                                       [this, id](std::optional<char> first) { Pass(id, first); }),
-        executor_.Schedule(executor_.Now() + limits_.handshake_timeout, [this, id] { Take(id); })};
+    Silent& silent = silent_.try_emplace(id, executor_).first->second;
+    silent.stream = std::make_unique<PeekedStream>(
+        executor_, std::move(stream), [this, id](std::optional<char> first) { Pass(id, first); });
+    silent.timeout.After(limits_.handshake_timeout, [this, id] { Take(id); });
   }
 
   void Pass(uint64_t id, std::optional<char> first) {
@@ -124,9 +127,7 @@ class SharedPortListener final : public env::Listener {
   }
 
   std::unique_ptr<env::Stream> Take(uint64_t id) {
-    auto node = silent_.extract(id);
-    executor_.Cancel(node.mapped().timeout);
-    return std::move(node.mapped().stream);
+    return std::move(silent_.extract(id).mapped().stream);
   }
 
   env::Executor& executor_;

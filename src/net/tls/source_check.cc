@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "src/env/worker.h"
 #include "src/net/tls/host_names.h"
 
 namespace cairn::tls {
@@ -34,12 +35,12 @@ void SourceCheck::Check(const X509* certificate, const std::string& address, Don
   asked->second.push_back(std::move(done));
   if (!first) return;
   if (worker_ == nullptr) worker_ = executor_.NewWorker("resolver", env::Priority::kOrdinary);
-  auto fits = std::make_shared<bool>();
-  worker_->Run(
-      [this, fits, question] { *fits = SomeHostHas(resolver_, question.second, question.first); },
-      [this, fits, question] {
+  env::OnWorker(
+      *worker_,
+      [this, question] { return SomeHostHas(resolver_, question.second, question.first); },
+      [this, question](bool fits) {
         auto answered = waiting_.extract(question);
-        for (Done& each : answered.mapped()) each(*fits);
+        for (Done& each : answered.mapped()) each(fits);
       });
 }
 

@@ -41,7 +41,7 @@ struct Remote {
   std::optional<Lineage> lineage = {};  // nothing: its transport has no gate
 };
 
-// Its functions may run beside the lanes, and must not use the transport.
+// Its functions must not use the transport.
 class Gate {
  public:
   virtual const Lineage& lineage() const = 0;

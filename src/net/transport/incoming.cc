@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "src/env/lanes.h"
-
 namespace cairn::transport {
 
 Incoming::Incoming(env::Executor& executor, const Options& options,
@@ -15,17 +13,14 @@ Incoming::Incoming(env::Executor& executor, const Options& options,
       stream_(std::move(stream)),
       frames_(options.max_frame_bytes) {}
 
-Incoming::~Incoming() { executor_.Cancel(timer_); }
-
 void Incoming::Start() {
-  timer_ = executor_.Schedule(executor_.Now() + options_.handshake_timeout, [this] {
-    Break(Status(StatusCode::kDeadlineExceeded, "no hello in time"));
-  });
+  timer_.After(options_.handshake_timeout,
+               [this] { Break(Status(StatusCode::kDeadlineExceeded, "no hello in time")); });
   stream_->Start(this);
 }
 
 void Incoming::Accept(const Hello& hello, PeerStats* stats, const Answer& answer) {
-  executor_.Cancel(timer_);
+  timer_.Cancel();
   remote_ = {hello.from, hello.formats.highest, hello.lineage};
   channel_ = static_cast<Channel>(hello.channel);
   stats_ = stats;
@@ -49,14 +44,13 @@ void Incoming::Introduce(const Answer& answer, Frame introduction) {
 }
 
 void Incoming::Close() {
-  executor_.Cancel(timer_);
+  timer_.Cancel();
   stream_.reset();
 }
 
 void Incoming::OnData(std::string_view bytes) {
   if (introduced_) return;
   if (peer() == kNobody && !ReadHello(&bytes)) return;
-  env::MarkSocketAsIo();
   stats_->bytes_received += bytes.size();
   ReceivedFrame frame;
   while (!bytes.empty()) {

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "src/env/env.h"
+#include "src/env/timer.h"
 #include "src/net/transport/send_queue.h"
 #include "src/net/transport/transport.h"
 #include "src/net/transport/wire.h"
@@ -32,9 +33,6 @@ class Incoming final : private env::StreamHandler {
 
   Incoming(env::Executor& executor, const Options& options, std::unique_ptr<env::Stream> stream,
            Owner* owner);
-  Incoming(const Incoming&) = delete;
-  Incoming& operator=(const Incoming&) = delete;
-  ~Incoming() override;
 
   // Starts to read. A hello must arrive within the handshake timeout.
   void Start();
@@ -70,7 +68,7 @@ class Incoming final : private env::StreamHandler {
   HandshakeReader hello_{HandshakeReader::Kind::kHello};
   FrameReader frames_;
   SendQueue answer_;
-  env::TimerId timer_;  // ends the handshake if it takes too long
+  env::Timer timer_{executor_};  // ends the handshake if it takes too long
   Remote remote_;
   Channel channel_ = Channel::kControl;
   PeerStats* stats_ = nullptr;

@@ -8,7 +8,7 @@
 namespace cairn::transport {
 namespace {
 
-constexpr env::Duration kPatience = env::seconds(5);
+constexpr env::Duration kTimeout = env::seconds(5);
 constexpr env::Duration kBetweenTries = env::milliseconds(200);
 constexpr size_t kMaxIntroductionBytes = 1 << 20;
 
@@ -22,20 +22,17 @@ IntroductionClient::IntroductionClient(env::Env env, std::vector<env::Address> a
       missed_(std::move(missed)),
       applicant_(std::move(applicant)) {
   CHECK(!addresses_.empty());
-  timer_ = env_.executor.Schedule(env_.executor.Now(), [this] { Dial(); });
+  timer_.Soon([this] { Dial(); });
 }
-
-IntroductionClient::~IntroductionClient() { env_.executor.Cancel(timer_); }
 
 void IntroductionClient::Dial() {
   answer_ = HandshakeReader(HandshakeReader::Kind::kAnswer);
   answered_ = false;
   frame_ = std::make_unique<FrameReader>(kMaxIntroductionBytes);
   hello_.Clear();
-  timer_ = env_.executor.Schedule(env_.executor.Now() + kPatience, [this] {
-    Failed(Status(StatusCode::kDeadlineExceeded, "no answer in time"));
-  });
-  stream_ = env_.network.Connect(addresses_[next_]);
+  timer_.After(kTimeout,
+               [this] { Failed(Status(StatusCode::kDeadlineExceeded, "no answer in time")); });
+  stream_ = env_.network.Connect(rotation_.current());
   stream_->Start(this);
 }
 
@@ -44,12 +41,11 @@ void IntroductionClient::Failed(const Status& why) {
     missed_(why);
   } else if (const auto left_out = log_limit_.Allow(env_.executor.Now())) {
     log::Warn("cannot get the list of members, trying the next address",
-              {{"address", addresses_[next_].text}, {"error", why}, {"left-out", *left_out}});
+              {{"address", rotation_.current().text}, {"error", why}, {"left-out", *left_out}});
   }
   stream_.reset();
-  env_.executor.Cancel(timer_);
-  next_ = (next_ + 1) % addresses_.size();
-  timer_ = env_.executor.Schedule(env_.executor.Now() + kBetweenTries, [this] { Dial(); });
+  rotation_.Advance();
+  timer_.After(kBetweenTries, [this] { Dial(); });
 }
 
 void IntroductionClient::OnConnected() {
@@ -81,12 +77,11 @@ void IntroductionClient::OnData(std::string_view bytes) {
   const auto whole = frame_->Take(&bytes, &frame);
   if (!whole.ok()) return Failed(whole.status());
   if (!*whole) return;
-  env_.executor.Cancel(timer_);
   const std::string introduction(frame.payload.view());
   // Asks the next member, unless `done` ends the search.
-  timer_ = env_.executor.Schedule(env_.executor.Now() + kBetweenTries, [this] {
+  timer_.After(kBetweenTries, [this] {
     stream_.reset();
-    next_ = (next_ + 1) % addresses_.size();
+    rotation_.Advance();
     Dial();
   });
   done_(introduction);

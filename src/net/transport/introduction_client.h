@@ -14,8 +14,10 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/rotation.h"
 #include "src/env/env.h"
 #include "src/env/log_limit.h"
+#include "src/env/timer.h"
 #include "src/net/transport/send_queue.h"
 #include "src/net/transport/wire.h"
 
@@ -45,9 +47,6 @@ class IntroductionClient final : private env::StreamHandler {
   // `done` destroys the object. Without `missed`, it logs failures itself.
   IntroductionClient(env::Env env, std::vector<env::Address> addresses, Done done,
                      Missed missed = nullptr, Applicant applicant = {});
-  IntroductionClient(const IntroductionClient&) = delete;
-  IntroductionClient& operator=(const IntroductionClient&) = delete;
-  ~IntroductionClient() override;
 
  private:
   void OnConnected() override;
@@ -63,8 +62,8 @@ class IntroductionClient final : private env::StreamHandler {
   Done done_;
   Missed missed_;
   const Applicant applicant_;
-  size_t next_ = 0;
-  env::TimerId timer_;
+  Rotation<env::Address> rotation_{addresses_};
+  env::Timer timer_{env_.executor};
   std::unique_ptr<env::Stream> stream_;
   SendQueue hello_;
   HandshakeReader answer_{HandshakeReader::Kind::kAnswer};

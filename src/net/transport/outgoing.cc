@@ -5,7 +5,6 @@
 
 #include "src/base/check.h"
 #include "src/base/log.h"
-#include "src/env/lanes.h"
 #include "src/net/transport/notice.h"
 
 namespace cairn::transport {
@@ -37,8 +36,6 @@ Outgoing::Outgoing(env::Env env, const Options& options, NodeId peer, Channel ch
   DialAt(env_.executor.Now());
 }
 
-Outgoing::~Outgoing() { env_.executor.Cancel(timer_); }
-
 void Outgoing::SetAddresses(std::vector<env::Address> addresses) {
   CHECK(!addresses.empty(), "a peer has at least one address");
   if (addresses == addresses_ || state_ == State::kClosed) return;
@@ -59,8 +56,7 @@ void Outgoing::OnPeerHeard() {
           /*expected=*/true);
   } else if (dialling && !interrupted_ && options_.handshake_timeout > kLongWithoutAnswer) {
     // A younger dial may have gone to the peer's last life too.
-    env_.executor.Cancel(timer_);
-    timer_ = env_.executor.Schedule(dialled_at_ + kLongWithoutAnswer, [this] { OnPeerHeard(); });
+    timer_.At(dialled_at_ + kLongWithoutAnswer, [this] { OnPeerHeard(); });
   }
   if (state_ != State::kWaiting) return;
   next_address_ = 0;
@@ -68,8 +64,7 @@ void Outgoing::OnPeerHeard() {
 }
 
 void Outgoing::DialAt(env::Time at) {
-  env_.executor.Cancel(timer_);
-  timer_ = env_.executor.Schedule(at, [this] { Dial(); });
+  timer_.At(at, [this] { Dial(); });
 }
 
 void Outgoing::Dial() {
@@ -77,7 +72,7 @@ void Outgoing::Dial() {
   answer_ = HandshakeReader(HandshakeReader::Kind::kAnswer);
   next_frame_ = 0;
   blocked_ = false;
-  timer_ = env_.executor.Schedule(env_.executor.Now() + options_.handshake_timeout, [this] {
+  timer_.After(options_.handshake_timeout, [this] {
     Break(Status(StatusCode::kDeadlineExceeded, state_ == State::kConnecting
                                                     ? "no connection in time"
                                                     : "no answer to the handshake in time"));
@@ -133,7 +128,7 @@ void Outgoing::OnData(std::string_view bytes) {
   }
   interrupted_ = false;
   open_since_ = env_.executor.Now();
-  env_.executor.Cancel(timer_);
+  timer_.Cancel();
   LogOpen();
   owner_->OnOutgoingOpen(channel_);
 }
@@ -172,7 +167,6 @@ Status Outgoing::CheckAnswer(const Answer& answer) const {
 }
 
 void Outgoing::OnWritable() {
-  if (open()) env::MarkSocketAsIo();
   blocked_ = false;
   Flush();
 }
@@ -188,8 +182,7 @@ bool Outgoing::PassGate(FrameClass frame_class, const Frame& frame) {
   if (!theirs_) return true;
   if (Status s = gate_->Judge(peer_, *theirs_); !s.ok()) {
     // The owner must not hear of the break inside its own call.
-    env_.executor.Cancel(timer_);
-    timer_ = env_.executor.Schedule(env_.executor.Now(), [this, s] { Break(s); });
+    timer_.Soon([this, s] { Break(s); });
     return false;
   }
   if (told_ == gate_->lineage()) return true;
@@ -252,7 +245,7 @@ void Outgoing::Break(const Status& why, bool expected) {
 }
 
 void Outgoing::Close() {
-  env_.executor.Cancel(timer_);
+  timer_.Cancel();
   if (state_ == State::kOpen) stats_->frames_dropped += queue_.frames();
   queue_.Clear();
   stream_.reset();

@@ -11,6 +11,7 @@
 
 #include "src/env/env.h"
 #include "src/env/log_limit.h"
+#include "src/env/timer.h"
 #include "src/net/transport/send_queue.h"
 #include "src/net/transport/transport.h"
 #include "src/net/transport/wire.h"
@@ -36,9 +37,6 @@ class Outgoing final : private env::StreamHandler {
   // Counts sent and lost frames in `stats`. `stats` and `options` must outlive this object.
   Outgoing(env::Env env, const Options& options, NodeId peer, Channel channel,
            std::vector<env::Address> addresses, PeerStats* stats, Owner* owner, Gate* gate);
-  Outgoing(const Outgoing&) = delete;
-  Outgoing& operator=(const Outgoing&) = delete;
-  ~Outgoing() override;
 
   bool open() const { return state_ == State::kOpen; }
   // Closes the connection only if its address is no longer in the list.
@@ -96,9 +94,9 @@ class Outgoing final : private env::StreamHandler {
   std::optional<Lineage> theirs_;  // from the answer
   Lineage told_;                   // ours, as the peer knows it from this connection
   SendQueue queue_;
-  uint64_t next_frame_ = 0;  // the number of the next frame on this connection
-  bool blocked_ = false;     // waiting for OnWritable
-  env::TimerId timer_;       // for the next dial, or the timeout of the current one
+  uint64_t next_frame_ = 0;          // the number of the next frame on this connection
+  bool blocked_ = false;             // waiting for OnWritable
+  env::Timer timer_{env_.executor};  // for the next dial, or the timeout of the current one
   size_t next_address_ = 0;
   env::Address dialled_;
   env::Duration backoff_;

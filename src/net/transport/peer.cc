@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "src/env/lanes.h"
-
 namespace cairn::transport {
 
 Peer::Peer(env::Env env, const Options& options, NodeId id,
@@ -58,7 +56,6 @@ void Peer::OnOutgoingOpen(Channel channel) {
 }
 
 void Peer::OnOutgoingBroken(Channel channel, const Status& why) {
-  env::StopLanes();
   if (channel == Channel::kControl) stats_.round_trip = {};
   // Whatever broke this connection probably broke the other one too. That one may not notice for a
   // long time, because a blocked write to a dead peer gets no error.

@@ -9,6 +9,7 @@
 #include "src/base/check.h"
 #include "src/base/log.h"
 #include "src/env/log_limit.h"
+#include "src/env/timer.h"
 #include "src/net/transport/incoming.h"
 #include "src/net/transport/introduction_client.h"
 #include "src/net/transport/peer.h"
@@ -30,10 +31,8 @@ class TransportImpl final : public Transport, private Incoming::Owner {
         receiver_(receiver),
         gate_(gate),
         answer_applicant_(std::move(answer_applicant)),
-        flush_(env.executor.io(), [this] { Flush(); }),
+        flush_(env.executor, [this] { Flush(); }),
         bury_(env.executor, [this] { dead_incoming_.clear(), dead_peers_.clear(); }) {}
-
-  ~TransportImpl() override { env_.executor.Cancel(ping_timer_); }
 
   Status Listen() {
     for (const env::Address& address : options_.listen) {
@@ -42,7 +41,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
       if (!listener.ok()) return listener.status();
       listeners_.push_back(*std::move(listener));
     }
-    SchedulePings();
+    ping_timer_.Every(options_.ping_interval, [this] { PingPeers(); });
     return OkStatus();
   }
 
@@ -290,18 +289,15 @@ class TransportImpl final : public Transport, private Incoming::Owner {
     bury_.Request();
   }
 
-  void SchedulePings() {
-    ping_timer_ = env_.executor.Schedule(env_.executor.Now() + options_.ping_interval, [this] {
-      SchedulePings();
-      // Iterates over a copy: when a peer stops answering, the receiver is told and may add or
-      // remove peers.
-      std::vector<NodeId> ids;
-      ids.reserve(peers_.size());
-      for (const auto& [id, peer] : peers_) ids.push_back(id);
-      for (const NodeId id : ids) {
-        if (const auto peer = peers_.find(id); peer != peers_.end()) peer->second->OnPingTime();
-      }
-    });
+  void PingPeers() {
+    // Iterates over a copy: when a peer stops answering, the receiver is told and may add or
+    // remove peers.
+    std::vector<NodeId> ids;
+    ids.reserve(peers_.size());
+    for (const auto& [id, peer] : peers_) ids.push_back(id);
+    for (const NodeId id : ids) {
+      if (const auto peer = peers_.find(id); peer != peers_.end()) peer->second->OnPingTime();
+    }
   }
 
   enum class Log { kRefused, kStranger, kDamage, kCrowded, kCount };
@@ -340,7 +336,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
   std::vector<std::unique_ptr<Peer>> dead_peers_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
   std::array<env::LogLimit, static_cast<size_t>(Log::kCount)> log_limits_;
-  env::TimerId ping_timer_;
+  env::Timer ping_timer_{env_.executor};
   env::TurnTask flush_;
   env::TurnTask bury_;
 };

@@ -536,7 +536,7 @@ TEST_F(TransportTest, NewerConnectionReplacesTheOlderOfItsChannel) {
 // A transport that dials a peer whose answers are wrong.
 class BadAcceptorTest : public TransportTest {
  protected:
-  void DialInto(const std::string& answer, env::Duration patience = env::milliseconds(30)) {
+  void DialInto(const std::string& answer, env::Duration timeout = env::milliseconds(30)) {
     listener_ = *env_.env().network.Listen(env::Address{"127.0.0.1:0"},
                                            [this, answer](std::unique_ptr<env::Stream> stream) {
                                              accepted_.push_back(std::make_unique<Raw>());
@@ -546,7 +546,7 @@ class BadAcceptorTest : public TransportTest {
                                              raw.Send(answer);
                                            });
     Options options = OptionsOf(1);
-    options.handshake_timeout = patience;
+    options.handshake_timeout = timeout;
     Start(a_, options);
     a_.transport->AddPeer(NodeId(2), {listener_->BoundTo()});
   }

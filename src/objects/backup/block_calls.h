@@ -1,5 +1,5 @@
 // BlockCalls: serves the calls of proto/cairn/blocks.proto on one member. It need not lead or have
-// disks. It reads and changes the records on the main loop, and leaves the bytes to side loops. A
+// disks. It reads and changes the records on the store's loop, and leaves the bytes to side loops. A
 // caller may go on at another member, but then begins a half-filled stripe again.
 #pragma once
 
@@ -44,7 +44,7 @@ class BlockCalls {
   // `reclaimed` says whether all tenants have claimed their bytes since a restore. `answer` may run
   // inside this call.
   void Serve(Kind kind, std::string_view request, const Status& reclaimed, Answer answer);
-  // The same for a caller in this process. The main loop then does not even copy the bytes.
+  // The same for a caller in this process. The store's loop then does not even copy the bytes.
   void Refill(std::shared_ptr<const blockspb::RefillRequest> request, Answer answer);
 
  private:

@@ -16,7 +16,7 @@
 namespace cairn::objects {
 namespace {
 
-constexpr env::Duration kFillPatience = env::seconds(4), kFillRetry = env::milliseconds(50);
+constexpr env::Duration kFillTimeout = env::seconds(4), kFillRetry = env::milliseconds(50);
 constexpr env::Duration kStripeFillAbandonedAfter = env::seconds(60);
 // A disk that is slow writes the rows that wait for it at once.
 constexpr size_t kOpenFillRows = 4;
@@ -49,7 +49,7 @@ env::Routine<Result<std::vector<BlockRange>>> SendFillPatiently(Caller& caller,
                                                                 env::Executor& executor,
                                                                 const Place& file, FrameType type,
                                                                 const FillCall& call) {
-  for (const env::Time deadline = executor.Now() + kFillPatience;;) {
+  for (const env::Time deadline = executor.Now() + kFillTimeout;;) {
     const FillAnswer answer = SendFill(caller, file, type, call);
     const Result<Caller::Reply> reply = co_await answer;
     if (reply.status().code() != StatusCode::kUnavailable || executor.Now() >= deadline)
@@ -352,13 +352,14 @@ void BlockMover::DropAbandoned() {
 }
 
 // All but `loop` are the loop's, once it has started.
-struct BlockMovers::Seat {
-  explicit Seat(std::unique_ptr<env::SideLoop> its_loop) : loop(std::move(its_loop)) {}
-  ~Seat() { loop->Stop(); }
+struct BlockMovers::Runner {
+  explicit Runner(std::unique_ptr<env::SideLoop> its_loop) : loop(std::move(its_loop)) {}
+  ~Runner() { loop->Stop(); }
 
-  env::Routine<> Perform(Work work, env::Executor& main, absl::AnyInvocable<void(Status)> done) {
+  env::Routine<> Perform(Work work, env::Executor& store_loop,
+                         absl::AnyInvocable<void(Status)> done) {
     const Status outcome = co_await work(*mover);
-    main.Post([outcome, then = std::move(done)]() mutable { then(outcome); });
+    store_loop.Post([outcome, then = std::move(done)]() mutable { then(outcome); });
   }
 
   const std::unique_ptr<env::SideLoop> loop;
@@ -371,44 +372,45 @@ struct BlockMovers::Seat {
 };
 
 BlockMovers::BlockMovers(const Port& port, BackupLoops loops)
-    : port_(port), loops_(std::move(loops)), seats_(std::min(loops_.count, kMostMovers)) {}
+    : port_(port), loops_(std::move(loops)), runners_(std::min(loops_.count, kMostMovers)) {}
 
 BlockMovers::~BlockMovers() = default;
 
-Result<std::unique_ptr<BlockMovers::Seat>> BlockMovers::NewSeat() const {
-  auto seat = std::make_unique<Seat>(loops_.source.NewLoop("backup-bytes"));
-  const env::Env env = seat->loop->env();
+Result<std::unique_ptr<BlockMovers::Runner>> BlockMovers::NewRunner() const {
+  auto runner = std::make_unique<Runner>(loops_.source.NewLoop("backup-bytes"));
+  const env::Env env = runner->loop->env();
   if (loops_.wrap) {
     auto network = loops_.wrap(env);
     if (!network.ok()) return network.status();
-    seat->network = *std::move(network);
+    runner->network = *std::move(network);
   }
-  Port& port = seat->port.emplace(
-      Port{env.executor, seat->network ? *seat->network : env.network, port_.options, port_.key});
-  port.bridges->Follow([routes = &seat->routes] { return *routes; });
-  seat->mover.emplace(port);
-  seat->loop->Start();
-  return seat;
+  Port& port = runner->port.emplace(Port{
+      env.executor, runner->network ? *runner->network : env.network, port_.options, port_.key});
+  port.bridges->Follow([routes = &runner->routes] { return *routes; });
+  runner->mover.emplace(port);
+  runner->loop->Start();
+  return runner;
 }
 
 env::Future<Status> BlockMovers::Run(uint64_t key, Work work) {
   env::Future<Status> ended;
-  std::unique_ptr<Seat>& seat = seats_[key % seats_.size()];
-  if (seat == nullptr) {
-    Result<std::unique_ptr<Seat>> made = NewSeat();
+  std::unique_ptr<Runner>& runner = runners_[key % runners_.size()];
+  if (runner == nullptr) {
+    Result<std::unique_ptr<Runner>> made = NewRunner();
     if (!made.ok()) {
       ended.Setter()(made.status());
       return ended;
     }
-    seat = *std::move(made);
+    runner = *std::move(made);
   }
-  seat->loop->env().executor.Post([own = seat.get(), job = std::move(work), roster = port_.roster,
-                                   routes = loops_.routes(), main = &port_.executor,
-                                   done = ended.Setter()]() mutable {
-    own->port->roster = std::move(roster);
-    own->routes = std::move(routes);
-    own->running.Start(++own->last_work, own->Perform(std::move(job), *main, std::move(done)));
-  });
+  runner->loop->env().executor.Post(
+      [own = runner.get(), job = std::move(work), roster = port_.roster, routes = loops_.routes(),
+       store_loop = &port_.executor, done = ended.Setter()]() mutable {
+        own->port->roster = std::move(roster);
+        own->routes = std::move(routes);
+        own->running.Start(++own->last_work,
+                           own->Perform(std::move(job), *store_loop, std::move(done)));
+      });
   return ended;
 }
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "src/env/routine.h"
+#include "src/env/timer.h"
 #include "src/objects/backup/block_calls.h"
 #include "src/objects/chain/fetcher.h"
 #include "src/objects/chain/filler.h"
@@ -71,16 +72,16 @@ class BlockMover {
   Fetcher fetcher_;  // that of repairs: it reports no damage, and yields to clients
   Caller caller_;
   std::map<uint64_t, std::unique_ptr<StripeFill>> stripes_;  // by filling, between its calls
-  node::Timer abandoned_;
+  env::Timer abandoned_;
 };
 
-// The movers of a member. Each loop starts with its first work. Use this on the main loop.
+// The movers of a member. Each loop starts with its first work. Use this on the store's loop.
 class BlockMovers {
  public:
   // It runs on the mover's loop, and lives until its routine has ended.
   using Work = absl::AnyInvocable<env::Routine<Status>(BlockMover&)>;
 
-  // The movers' ports follow `port`, which is the main loop's.
+  // The movers' ports follow `port`, which is on the store's loop.
   BlockMovers(const Port& port, BackupLoops loops);
   ~BlockMovers();
 
@@ -88,12 +89,12 @@ class BlockMovers {
   env::Future<Status> Run(uint64_t key, Work work);
 
  private:
-  struct Seat;
-  Result<std::unique_ptr<Seat>> NewSeat() const;
+  struct Runner;
+  Result<std::unique_ptr<Runner>> NewRunner() const;
 
   const Port& port_;
   const BackupLoops loops_;
-  std::vector<std::unique_ptr<Seat>> seats_;
+  std::vector<std::unique_ptr<Runner>> runners_;
 };
 
 }  // namespace cairn::objects

@@ -38,7 +38,7 @@ Result<pb::ExtentRecord> RecordOf(const ManagerContext& context, ExtentId id) {
   return *found && extent.random() == id.random ? extent : pb::ExtentRecord();
 }
 
-// A mover has it while the main loop waits.
+// A mover has it while the store's loop waits.
 struct BlockRead {
   Chain sources;
   std::vector<BlockRange> missing;

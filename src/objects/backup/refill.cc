@@ -18,7 +18,7 @@
 namespace cairn::objects {
 namespace {
 
-constexpr env::Duration kRefillPatience = env::seconds(4);
+constexpr env::Duration kRefillTimeout = env::seconds(4);
 constexpr env::Duration kRefillRetry = env::milliseconds(50);
 constexpr size_t kMostKeptExtents = 4096;
 
@@ -297,7 +297,7 @@ env::Routine<Status> Refill::EndCopy(bool lacks_blocks) {
 // Makes a good copy of damaged ones. The manager may be pausing after its failed repairs.
 env::Routine<Status> Refill::Merge() {
   Status copied;
-  for (const env::Time deadline = context_.now() + kRefillPatience;;) {
+  for (const env::Time deadline = context_.now() + kRefillTimeout;;) {
     const std::optional<pb::ExtentRecord> extent = FindLacking();
     if (!extent) co_return OkStatus();
     const Result<uint64_t> disk = PlanRefill(*extent, context_.nodes());

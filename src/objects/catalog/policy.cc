@@ -8,6 +8,7 @@
 #include <string>
 
 #include "src/base/text.h"
+#include "src/cluster/membership/ip_address.h"
 #include "src/objects/catalog/limits.h"
 
 namespace cairn::objects {
@@ -241,7 +242,7 @@ class PolicyJudge {
       case PolicyCondition::LIKE:
         return MatchWithin(wanted, value, false, &steps_);
       case PolicyCondition::IN_NETWORK:
-        return IsInNetwork(value, wanted);
+        return membership::IsInNetwork(value, wanted);
       case PolicyCondition::EQUALS_IN_ANY_CASE:
         return absl::EqualsIgnoreCase({value.data(), value.size()}, wanted);
       case PolicyCondition::LESS:
@@ -327,15 +328,6 @@ bool KnowsVariablesIn(std::string_view text) {
 bool MatchesPattern(std::string_view pattern, std::string_view text) {
   int steps = kStepsOfQuestion;
   return MatchWithin(pattern, text, false, &steps);
-}
-
-bool IsInNetwork(std::string_view address, std::string_view network) {
-  if (address.empty() || network.size() != address.size() + 1) return false;
-  int bits = static_cast<uint8_t>(network.back());
-  for (size_t i = 0; i < address.size() && bits > 0; ++i, bits -= 8) {
-    if (static_cast<uint8_t>(address[i] ^ network[i]) >> std::max(8 - bits, 0) != 0) return false;
-  }
-  return true;
 }
 
 }  // namespace cairn::objects

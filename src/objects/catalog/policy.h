@@ -69,7 +69,5 @@ bool IsPublic(const catalogpb::Policy& policy);
 // False if `text` has a ${...} that is not known, or not closed.
 bool KnowsVariablesIn(std::string_view text);
 bool MatchesPattern(std::string_view pattern, std::string_view text);
-// As in Policy::Condition::IN_NETWORK.
-bool IsInNetwork(std::string_view address, std::string_view network);
 
 }  // namespace cairn::objects

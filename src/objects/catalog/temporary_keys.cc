@@ -1,11 +1,11 @@
 #include "src/objects/catalog/temporary_keys.h"
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/escaping.h>
 
 #include <algorithm>
 #include <string>
 
+#include "src/base/hex.h"
 #include "src/objects/catalog/preconditions.h"
 #include "src/store/auth/login/digest.h"
 #include "src/store/auth/signed_on.h"
@@ -17,7 +17,7 @@ void DeriveTemporaryKey(std::string_view parent_secret, std::string_view token,
   constexpr size_t kIdBytes = 12;  // the other 20 are the secret
   const auth::Digest hash =
       auth::HmacSha256(std::string("cairn temporary key ").append(parent_secret), token);
-  const std::string digits = absl::BytesToHexString({hash.data(), hash.size()});
+  const std::string digits = Hex({hash.data(), hash.size()});
   key->set_id(std::string(kTemporaryIdPrefix) +
               absl::AsciiStrToUpper(digits.substr(0, 2 * kIdBytes)));
   key->set_secret(digits.substr(2 * kIdBytes));

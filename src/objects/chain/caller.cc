@@ -107,11 +107,11 @@ Caller::Caller(Port& port) : port_(port), deliver_(port.executor, [this] { Deliv
 
 Caller::~Caller() = default;
 
-void Caller::Call(const env::Address& address, Lane lane, FrameType type, std::string_view fields,
-                  OnReply done, SharedBytes blocks) {
-  auto line = lines_.find(std::tie(lane.disk, lane.bulk, address.text));
+void Caller::Call(const env::Address& address, Traffic traffic, FrameType type,
+                  std::string_view fields, OnReply done, SharedBytes blocks) {
+  auto line = lines_.find(std::tie(traffic.disk, traffic.bulk, address.text));
   if (line == lines_.end()) {
-    line = lines_.emplace(std::tuple(lane.disk, lane.bulk, address.text), nullptr).first;
+    line = lines_.emplace(std::tuple(traffic.disk, traffic.bulk, address.text), nullptr).first;
   }
   if (line->second == nullptr || line->second->ended()) {
     line->second = std::make_unique<Line>(*this, address);

@@ -22,8 +22,8 @@ namespace cairn::objects {
 
 class Caller {
  public:
-  // Each lane has its own connection, so that calls wait only behind others of their kind.
-  struct Lane {
+  // Each kind of traffic has its own connection, so that calls wait only behind others of their kind.
+  struct Traffic {
     DiskId disk;
     bool bulk = false;
   };
@@ -40,7 +40,7 @@ class Caller {
   ~Caller();
 
   // A Propose that may have arrived fails with outcome_unknown().
-  void Call(const env::Address& address, Lane lane, FrameType type, std::string_view fields,
+  void Call(const env::Address& address, Traffic traffic, FrameType type, std::string_view fields,
             OnReply done, SharedBytes blocks = {});
 
  private:

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "src/base/mutation.h"
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/channel.h"
 #include "src/objects/chain/served_disk.h"
 #include "src/objects/chain/ticker.h"
@@ -174,7 +174,7 @@ class LocalLink final : public ChainLink, private ChainLink::Events, private Ser
   ServedDisk* disk_ = nullptr;  // null once it is closed
   std::unique_ptr<ChainLink> next_;
   std::vector<SharedBytes> gathered_;
-  node::Timer wait_;
+  env::Timer wait_;
   uint32_t appended_ = 0;  // to the disk
   uint32_t synced_ = 0;
   uint32_t durable_further_ = 0;

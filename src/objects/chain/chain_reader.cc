@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "src/base/lifetime.h"
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/ticker.h"
 #include "src/objects/cipher/key_stream.h"
 #include "src/objects/disk/blocks.h"
@@ -169,7 +169,7 @@ class ChainReader::Read {
   Status loss_;  // that those places have shown
   std::shared_ptr<void> fetch_;
   std::optional<Result<SharedBytes>> result_;
-  node::Timer timer_;
+  env::Timer timer_;
   std::optional<Lifetime> lifetime_;  // most reads need none
 };
 

@@ -10,6 +10,7 @@
 #include "src/base/audit.h"
 #include "src/base/log.h"
 #include "src/env/log_limit.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/access.h"
 #include "src/objects/chain/channel.h"
 #include "src/objects/chain/guest_disk.h"
@@ -250,7 +251,7 @@ class DataNode::Server::Visitor final : private Channel::Handler {
   env::RoutineSet<uint64_t> permitted_;  // the calls that need a permit
   uint64_t last_permitted_ = 0;
   Ticker ticker_;
-  node::Timer idle_;
+  env::Timer idle_;
   bool used_ = false;
   uint32_t stranger_ticks_ = 0;
   uint32_t starved_ticks_ = 0;  // the peer does not go on with a frame

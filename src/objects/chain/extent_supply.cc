@@ -29,13 +29,13 @@ ExtentSupply::ExtentSupply(Port& port, LedgerClient& ledger, ServedDisks* local,
       local_(local),
       on_created_(std::move(on_created)),
       session_(std::make_shared<LedgerClient*>(&ledger)),
-      patience_(LeastPatience()),
+      timeout_(LeastTimeout()),
       sweep_(port.executor, [this] { Sweep(); }) {}
 
 // The end of the session releases the extents.
 ExtentSupply::~ExtentSupply() { *session_ = nullptr; }
 
-uint32_t ExtentSupply::LeastPatience() const {
+uint32_t ExtentSupply::LeastTimeout() const {
   return static_cast<uint32_t>(std::max<int64_t>(1, port_.options.stall / kTick));
 }
 
@@ -164,7 +164,7 @@ void ExtentSupply::OnFailed(const OpenExtent& extent, DiskId disk, const Status&
     ++port_.counters.stalled_chains;
     // The chain that replaced a stalled one has stalled too, so all disks may be slow.
     if (now - last_stall_ < kSlownessLasts && extent.first_append() >= last_stall_) {
-      patience_ = std::min(2 * patience_, kHungTicks);
+      timeout_ = std::min(2 * timeout_, kHungTicks);
     }
     last_stall_ = now;
   }
@@ -182,10 +182,10 @@ void ExtentSupply::OnFailed(const OpenExtent& extent, DiskId disk, const Status&
 
 bool ExtentSupply::Tick() {
   const env::Time now = port_.executor.Now();
-  if (now - last_slowness_ >= kSlownessLasts) patience_ = LeastPatience();
+  if (now - last_slowness_ >= kSlownessLasts) timeout_ = LeastTimeout();
   bool busy = false;
   for (const auto& extent : extents_) {
-    if (2 * extent->Tick(patience_) > LeastPatience()) last_slowness_ = now;
+    if (2 * extent->Tick(timeout_) > LeastTimeout()) last_slowness_ = now;
     busy = busy || extent->busy();
   }
   return busy;

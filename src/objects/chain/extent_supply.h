@@ -67,7 +67,7 @@ class ExtentSupply final : private OpenExtent::Owner {
   void OnCreated(Pool& pool, const SessionLedger& session, env::Time asked, Result<Chain> chain);
   void Adopt(Pool& pool, Chain chain, env::Time asked);
   void Sweep();
-  uint32_t LeastPatience() const;
+  uint32_t LeastTimeout() const;
 
   Port& port_;
   LedgerClient& ledger_;
@@ -84,7 +84,7 @@ class ExtentSupply final : private OpenExtent::Owner {
   Status last_failure_;
   env::Time paused_until_;
   env::Time full_until_;
-  uint32_t patience_;  // in ticks
+  uint32_t timeout_;  // in ticks
   env::Time last_stall_{env::Duration::min() / 2};
   env::Time last_slowness_ = last_stall_;
 

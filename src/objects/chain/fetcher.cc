@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "src/base/log.h"
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/served_disk.h"
 #include "src/objects/disk/blocks.h"
 #include "src/objects/disk/fragment_blocks.h"
@@ -16,8 +16,8 @@
 namespace cairn::objects {
 namespace {
 
-constexpr env::Duration kLeastPatience = env::milliseconds(50);
-constexpr env::Duration kMostPatience = env::seconds(1);
+constexpr env::Duration kLeastTimeout = env::milliseconds(50);
+constexpr env::Duration kMostTimeout = env::seconds(1);
 constexpr env::Duration kShunFor = env::seconds(2);
 constexpr uint32_t kSmallReadBlocks = 8;
 // Each read earns this many second ones.
@@ -89,7 +89,7 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
   }
 
   void AwaitAnswer(env::Time asked) {
-    timer_.After(fetcher_.Patience(), [this, asked] {
+    timer_.After(fetcher_.Timeout(), [this, asked] {
       const bool may = fetcher_.MayAskAnother(sources_[asked_ - 1].place->disk, asked, 1);
       may ? AskNext() : AwaitAnswer(asked);
     });
@@ -208,7 +208,7 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
   const bool yields_;  // to clients
   const bool is_live_;
   OnBlocks done_;
-  node::Timer timer_;
+  env::Timer timer_;
   env::Time began_;
   absl::InlinedVector<Source, 4> sources_;  // in the order in which they are asked
   size_t asked_ = 0;
@@ -238,17 +238,17 @@ std::shared_ptr<Fetcher::Fetch> Fetcher::FromFiles(std::shared_ptr<const Chain> 
 }
 
 // It follows the load. Otherwise second reads would double the work of disks that are all busy.
-env::Duration Fetcher::Patience() const {
-  if (for_repair()) return kMostPatience;
-  return std::clamp(4 * usual_latency_, kLeastPatience, kMostPatience);
+env::Duration Fetcher::Timeout() const {
+  if (for_repair()) return kMostTimeout;
+  return std::clamp(4 * usual_latency_, kLeastTimeout, kMostTimeout);
 }
 
 // If all disks are busy, second reads only make them slower. So those are rationed, unless the disk
 // seems to hang.
 bool Fetcher::MayAskAnother(DiskId disk, env::Time asked, uint32_t reads) {
   const env::Duration waited = port_.executor.Now() - asked;
-  if (waited < Patience()) return false;
-  if (waited >= (for_repair() ? kRepairReadHangsAfter : kMostPatience)) return true;
+  if (waited < Timeout()) return false;
+  if (waited >= (for_repair() ? kRepairReadHangsAfter : kMostTimeout)) return true;
   if (spare_reads_ < reads) return IsShunned(disk);
   spare_reads_ -= reads;
   return true;
@@ -256,7 +256,7 @@ bool Fetcher::MayAskAnother(DiskId disk, env::Time asked, uint32_t reads) {
 
 // A disk that was only busy for a moment would otherwise leave its reads to others for seconds.
 void Fetcher::OnLateAnswer(DiskId disk, env::Time asked) {
-  if (port_.executor.Now() - asked < 2 * Patience()) shunned_.erase(disk);
+  if (port_.executor.Now() - asked < 2 * Timeout()) shunned_.erase(disk);
 }
 
 bool Fetcher::IsShunned(DiskId disk) {

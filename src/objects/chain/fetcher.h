@@ -65,7 +65,7 @@ class Fetcher {
                                    OnBlocks done, bool urgent, bool is_live = true);
   bool for_repair() const { return on_damage_ == nullptr; }
   // How long a copy may take before the next one is asked too.
-  env::Duration Patience() const;
+  env::Duration Timeout() const;
   // Whether that many further reads may begin now, because one from `disk` is slow. If so, they count.
   bool MayAskAnother(DiskId disk, env::Time asked, uint32_t reads);
   bool IsShunned(DiskId disk);

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/frames.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/chain/served_disk.h"
@@ -68,7 +68,7 @@ class Filler {
     std::vector<BlockRange> blocks;
     env::Time heard;
     std::deque<Waiting> waiting;
-    node::Timer abandoned;
+    env::Timer abandoned;
     std::unique_ptr<CopyWriter> writer;
   };
 

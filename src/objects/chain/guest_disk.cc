@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/ticker.h"
 
 namespace cairn::objects {
@@ -77,7 +77,7 @@ class LineHost final : public DiskHost {
   uint32_t unsynced_ = 0;  // blocks of all its chains
   uint64_t told_syncs_ = 0;
   bool news_due_ = false;
-  node::Timer news_;
+  env::Timer news_;
   Lifetime lifetime_;
 };
 

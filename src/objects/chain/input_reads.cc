@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/access.h"
 #include "src/objects/chain/roster.h"
 #include "src/objects/chain/served_disk.h"
@@ -12,7 +12,7 @@
 namespace cairn::objects {
 namespace {
 
-constexpr env::Duration kInputPatience = env::milliseconds(500);  // before the next is asked too
+constexpr env::Duration kInputTimeout = env::milliseconds(500);  // before the next is asked too
 constexpr env::Duration kInputShunFor = env::seconds(5);
 constexpr size_t kMaxWantedRanges = 1024;
 
@@ -73,7 +73,7 @@ class InputClient::Fetch : public std::enable_shared_from_this<Fetch> {
                          [weak = weak_from_this()](const Result<Caller::Reply>& reply) {
                            if (const auto self = weak.lock()) self->OnReply(reply);
                          });
-    timer_.After(kInputPatience, [this] { AskNext(); });
+    timer_.After(kInputTimeout, [this] { AskNext(); });
   }
 
  private:
@@ -100,7 +100,7 @@ class InputClient::Fetch : public std::enable_shared_from_this<Fetch> {
   const std::vector<Place> places_;
   const InputRead read_;
   Fetcher::OnBlocks done_;
-  node::Timer timer_;
+  env::Timer timer_;
   size_t asked_ = 0, open_ = 0;
   Status failure_{places_.empty() ? StatusCode::kDataLoss : StatusCode::kUnavailable,
                   "no copy of an extent answers"};

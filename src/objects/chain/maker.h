@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "src/env/routine.h"
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/fetcher.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/disk/disk.h"
@@ -103,7 +103,7 @@ class Maker {
   std::optional<MakeOutcome> failure_;  // of a write
   env::Task waiter_;
   env::TurnTask wake_;
-  node::Timer hung_;
+  env::Timer hung_;
   std::optional<env::Routine<MakeOutcome>> run_;
 };
 

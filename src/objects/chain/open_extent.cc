@@ -144,14 +144,14 @@ void OpenExtent::OnBroken(DiskId disk, const Status& why) {
   owner_.OnFailed(*this, disk, why);
 }
 
-uint32_t OpenExtent::Tick(uint32_t patience) {
+uint32_t OpenExtent::Tick(uint32_t timeout) {
   if (!busy()) return 0;
   const Holdup holdup = link_->Tick();
   ++waited_ticks_;
   // It must have seen half of the stall itself. If this loop was stopped, that was the cause.
   held_up_ticks_ = holdup.ticks == 0 ? 0 : held_up_ticks_ + 1;
   const uint32_t ticks = std::min(2 * held_up_ticks_, holdup.ticks);
-  if (!sealed() && (ticks >= patience || waited_ticks_ >= kHungTicks)) {
+  if (!sealed() && (ticks >= timeout || waited_ticks_ >= kHungTicks)) {
     OnBroken(holdup.disk, {StatusCode::kDeadlineExceeded, "a disk has stalled"});
   }
   return ticks;

@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/chain_link.h"
 #include "src/objects/chain/piece.h"
 #include "src/objects/chain/port.h"
@@ -51,8 +51,8 @@ class OpenExtent final : private ChainLink::Events {
   void Retire();
   // Seals it now.
   void Close();
-  // Fails the chain if a disk has held it up for `patience` ticks. Returns for how many one has.
-  uint32_t Tick(uint32_t patience);
+  // Fails the chain if a disk has held it up for `timeout` ticks. Returns for how many one has.
+  uint32_t Tick(uint32_t timeout);
 
  private:
   struct InFlight {
@@ -81,7 +81,7 @@ class OpenExtent final : private ChainLink::Events {
   uint32_t held_up_ticks_ = 0;
   bool retired_ = false;
   env::Time first_append_;
-  node::Timer age_;
+  env::Timer age_;
 };
 
 }  // namespace cairn::objects

@@ -8,7 +8,7 @@
 #include <set>
 #include <utility>
 
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/fetcher.h"
 #include "src/objects/disk/blocks.h"
 #include "src/objects/disk/fragment_blocks.h"
@@ -241,7 +241,7 @@ class Fetcher::StripeFetch final : public Fetch {
   // starts for each that fails or is slow.
   env::Routine<Given> Gather(Attempts all, size_t needed) {
     env::Task wake;
-    node::Timer patience(fetcher_.port_.executor);
+    env::Timer timeout(fetcher_.port_.executor);
     Attempts attempts = Ranked(std::move(all));  // they must end with the two above
     const auto notify = [&wake] {
       if (wake) std::exchange(wake, nullptr)();
@@ -268,7 +268,7 @@ class Fetcher::StripeFetch final : public Fetch {
         continue;
       }
       if (MarkSlow(attempts, asked)) continue;
-      if (asked < attempts.size()) patience.After(fetcher_.Patience(), notify);
+      if (asked < attempts.size()) timeout.After(fetcher_.Timeout(), notify);
       const env::Future<> woken;
       wake = woken.Setter();
       co_await woken;
@@ -292,7 +292,7 @@ class Fetcher::StripeFetch final : public Fetch {
   const env::Time made_ = now();
   OnBlocks done_;
   bool began_ = false;
-  node::Timer soon_;
+  env::Timer soon_;
   std::set<DiskId> silent_;  // they are not waited for twice
   Status silence_;
   std::optional<Reading> reading_;

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "src/env/executor.h"
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 
 namespace cairn::objects {
 
@@ -25,17 +25,15 @@ class Ticker {
       : timer_(executor), tick_(std::move(tick)) {}
 
   void Start() {
-    if (std::exchange(running_, true)) return;
+    if (timer_.waiting()) return;
     timer_.After(kTick, [this] {
-      running_ = false;
       if (tick_()) Start();
     });
   }
 
  private:
-  node::Timer timer_;
+  env::Timer timer_;
   absl::AnyInvocable<bool()> tick_;
-  bool running_ = false;
 };
 
 }  // namespace cairn::objects

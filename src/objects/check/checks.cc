@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/block_ranges.h"
 #include "src/objects/check/orphan_check.h"
 #include "src/objects/check/owner_check.h"
@@ -19,7 +19,7 @@ constexpr size_t kMaxChecks = 4;
 // With more extents that have lost blocks, a check goes through the objects several times.
 constexpr size_t kMostLossesAtOnce = 1 << 18;
 constexpr env::Duration kCheckAbandonedAfter = env::seconds(30);
-constexpr env::Duration kSurveyPatience = env::seconds(10);
+constexpr env::Duration kSurveyTimeout = env::seconds(10);
 
 // Returns the next extents with lost blocks. At the end, `extents` is empty.
 env::Routine<Result<AuditOutcomes>> CheckExtents(ManagerContext& context,
@@ -50,10 +50,10 @@ env::Routine<> AwaitSurveys(ManagerContext& context) {
   const auto is_surveyed = [](const pb::NodeRecord& node) {
     return absl::c_all_of(node.disks(), [](const auto& d) { return d.surveyed() == d.turn(); });
   };
-  for (const env::Time end = context.now() + kSurveyPatience; context.now() < end;) {
+  for (const env::Time end = context.now() + kSurveyTimeout; context.now() < end;) {
     context.Observe();
     if (absl::c_all_of(context.nodes(), is_surveyed)) break;
-    co_await env::Sleep(context.parts.executor, kSurveyPatience / 200);
+    co_await env::Sleep(context.parts.executor, kSurveyTimeout / 200);
   }
 }
 
@@ -95,7 +95,7 @@ struct Checks::Run {
     return taken;
   }
 
-  node::Timer abandoned;
+  env::Timer abandoned;
   ManagerContext context;
   diskspb::CheckReport report;
   env::Routine<Status> check;
@@ -110,7 +110,7 @@ struct Checks::Reading {
     audit.Start();
   }
 
-  node::Timer abandoned;
+  env::Timer abandoned;
   ManagerContext context;
   env::Routine<Result<AuditOutcome>> audit;
 };

@@ -1,4 +1,4 @@
-// Checks: the runs of `cairn objects check` on one member, on its main loop. It need not lead.
+// Checks: the runs of `cairn objects check` on one member, on the store's loop. It need not lead.
 //
 // A check has the disks read the named blocks of each extent. Then it compares each object's slices
 // with their references, and with the blocks that no copy gave. Last it looks for files without a

@@ -16,11 +16,11 @@ namespace {
 // The half on the data loop. It keeps all callbacks, so none is run or destroyed on the other.
 class TurnClient final : public BatchingClient {
  public:
-  TurnClient(env::Executor& data, env::Executor& main, const ClientOptions& options)
+  TurnClient(env::Executor& data, env::Executor& store_loop, const ClientOptions& options)
       : BatchingClient(data, options),
         data_(data),
-        main_(main),
-        link_(main, options, [this](StoreCalls ended, bool serves) {
+        store_loop_(store_loop),
+        link_(store_loop, options, [this](StoreCalls ended, bool serves) {
           data_.Post(
               posts_.Guard([this, ended = std::move(ended), serves] { OnEnded(ended, serves); }));
         }) {}
@@ -75,7 +75,7 @@ class TurnClient final : public BatchingClient {
 
   void Flush() override {
     if (outgoing_.empty()) return;
-    main_.Post(posts_.Guard(
+    store_loop_.Post(posts_.Guard(
         [this, calls = std::exchange(outgoing_, {})]() mutable { link_.Take(std::move(calls)); }));
   }
 
@@ -99,7 +99,7 @@ class TurnClient final : public BatchingClient {
   }
 
   env::Executor& data_;
-  env::Executor& main_;
+  env::Executor& store_loop_;
   bool serves_ = false;
   StoreCalls outgoing_;
   std::vector<Waiter> waiters_;
@@ -111,9 +111,9 @@ class TurnClient final : public BatchingClient {
 
 }  // namespace
 
-std::unique_ptr<Client> Client::Create(env::Executor& data, env::Executor& main,
+std::unique_ptr<Client> Client::Create(env::Executor& data, env::Executor& store_loop,
                                        ClientOptions options) {
-  return std::make_unique<TurnClient>(data, main, options);
+  return std::make_unique<TurnClient>(data, store_loop, options);
 }
 
 void Client::Inspect(std::string question, Done<std::string> done) {

@@ -1,4 +1,4 @@
-// Client: how a data loop uses the store `files`, which is on the main loop. A turn's requests go
+// Client: how a data loop uses the store `files`, which has another loop. A turn's requests go
 // there in one Post, and a turn's answers come back in one. The writes of a turn are one command,
 // and its reads share one ReadIndex. Requests that are open at the same time have no order.
 //
@@ -71,13 +71,13 @@ using SignOnByToken =
 
 class Client {
  public:
-  // Make and destroy it on the main loop, while the data loop does not run. Both executors outlive
+  // Make and destroy it on the store's loop, while the data loop does not run. Both executors outlive
   // it, and so does a group that is still attached. The executors may be the same.
-  static std::unique_ptr<Client> Create(env::Executor& data, env::Executor& main,
+  static std::unique_ptr<Client> Create(env::Executor& data, env::Executor& store_loop,
                                         ClientOptions options = {});
   virtual ~Client() = default;
 
-  // ---- On the main loop
+  // ---- On the store's loop
 
   // The group is open. Requests wait until it serves. With `files`, a worker reads ahead for lists.
   // `clock` sets the time of every batch of writes and of every search for expired objects.
@@ -88,7 +88,7 @@ class Client {
   virtual void Follow(const auth::Directory&, const version::Versions&, ClusterId) {}
   // For AssumeRole.web_token. Without it, all such tokens are refused.
   virtual void SetSignOn(const SignOnByToken&) {}
-  // Follows GroupMember::serves(). False after Attach.
+  // Follows StoreCopy::serves(). False after Attach.
   virtual void SetServes(bool serves) = 0;
   // The group closes. Requests that it has taken fail.
   virtual void Detach() = 0;
@@ -115,7 +115,7 @@ class Client {
     Propose(std::move(command), std::move(done));
   }
   virtual void AskLeader(std::string query, Done<std::string> done) = 0;
-  // Runs `look` on the main loop, after the turn's ReadIndex. It must be short, and own what it
+  // Runs `look` on the store's loop, after the turn's ReadIndex. It must be short, and own what it
   // uses. Either loop may destroy it.
   using Looker = absl::AnyInvocable<Result<std::string>(mvcc::Store&)>;
   virtual void Look(Looker look, Done<std::string> done) = 0;

@@ -94,10 +94,8 @@ StoreProxy::StoreProxy(env::Executor& executor, const ClientOptions& options, Re
         told_serves_ = Serves();
         give_back_(std::exchange(ended_, {}), told_serves_);
       }) {
-  timer_ = executor_.Schedule(executor_.Now() + kTickWhileDown, [this] { Tick(); });
+  timer_.After(kTickWhileDown, [this] { Tick(); });
 }
-
-StoreProxy::~StoreProxy() { executor_.Cancel(timer_); }
 
 // ---- The group
 
@@ -153,7 +151,7 @@ void StoreProxy::Tick() {
   if (Serves() != told_serves_) return_.Request();
   Sweep();
   const env::Duration pause = Serves() ? options_.sweep_interval : kTickWhileDown;
-  timer_ = executor_.Schedule(executor_.Now() + pause, [this] { Tick(); });
+  timer_.After(pause, [this] { Tick(); });
 }
 
 // Every member does this, since the leader need not have a Client. A Sweep too many does nothing.
@@ -217,7 +215,7 @@ void StoreProxy::Send(Call call) {
       if (unstamped->adds_data) return End(std::move(call), NoRoomOnDisks());
       EmptyWrites(unstamped->bytes, AddsData, catalogpb::NO_SPACE, &emptied);
     }
-    if (group_->versions != nullptr && !group_->versions->Allows(version::kFifth))
+    if (group_->versions != nullptr && !group_->versions->Allows(version::kNewCatalogWrites))
       EmptyWrites(unstamped->bytes, NeedsFifthFormat, catalogpb::NOT_UPGRADED, &emptied);
     if (group_->versions != nullptr && !group_->versions->Allows(kStrictRights)) {
       EmptyWrites(unstamped->bytes, NeedsStrictRights, catalogpb::NOT_UPGRADED, &emptied);
@@ -265,7 +263,7 @@ void StoreProxy::End(Call call, Result<std::string> answer) {
 
 // ---- Reads
 
-// A turn's share of the reads. The loop also runs Raft for all stores.
+// A turn's share of the reads. The loop also runs Raft, and other stores.
 void StoreProxy::Work() {
   if (group_ == nullptr || work_posted_) return;
   Group& group = *group_;

@@ -1,4 +1,4 @@
-// StoreProxy: the half of Client that lives on the main loop. It takes calls to the group of the
+// StoreProxy: the half of Client that lives on the store's loop. It takes calls to the group of the
 // store, and proposes the catalog's deferred work.
 #pragma once
 
@@ -15,13 +15,13 @@
 #include <vector>
 
 #include "src/base/lifetime.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/objects/catalog/listing.h"
 #include "src/objects/client/client.h"
 
 namespace cairn::objects {
 
-// It goes to the main loop, and comes back with its answer. One loop has it at a time.
+// It goes to the store's loop, and comes back with its answer. One loop has it at a time.
 struct StoreCall {
   struct Command {
     std::string bytes;
@@ -51,9 +51,6 @@ class StoreProxy {
   using Return = absl::AnyInvocable<void(StoreCalls ended, bool serves)>;
 
   StoreProxy(env::Executor& executor, const ClientOptions& options, Return give_back);
-  StoreProxy(const StoreProxy&) = delete;
-  StoreProxy& operator=(const StoreProxy&) = delete;
-  ~StoreProxy();
 
   void Attach(replica::Replica& replica, mvcc::Store& store, mvcc::SortedFiles* files,
               const membership::MajorityClock& clock);
@@ -121,7 +118,7 @@ class StoreProxy {
   uint64_t tickets_ = 0;
   bool told_serves_ = false;
   bool work_posted_ = false;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   env::TurnTask work_;
   env::TurnTask return_;
   Lifetime lifetime_;

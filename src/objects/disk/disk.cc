@@ -9,11 +9,13 @@
 
 #include "src/base/checksum.h"
 #include "src/base/log.h"
+#include "src/env/timer.h"
+#include "src/env/worker.h"
 #include "src/objects/disk/copy_file.h"
 #include "src/objects/disk/folder.h"
-#include "src/objects/disk/lanes.h"
 #include "src/objects/disk/listing.h"
 #include "src/objects/disk/reader.h"
+#include "src/objects/disk/worker_pool.h"
 
 namespace cairn::objects {
 namespace {
@@ -27,7 +29,7 @@ constexpr env::Duration kMeasureInterval = env::seconds(1);
 constexpr uint64_t kMeasureAfterBytes = uint64_t{32} << 20;
 // A disk that was pulled keeps its folders in the kernel's cache, but no read succeeds.
 constexpr int kUnreadableMeasures = 3;
-constexpr size_t kWriteLanes = 16;
+constexpr size_t kWriteWorkers = 16;
 // Beside the log, no large write begins while this much is being written.
 constexpr uint64_t kBytesBesideLog = uint64_t{8} << 20;
 constexpr uint64_t kLargeWriteBytes = uint64_t{128} << 10;
@@ -75,10 +77,9 @@ class FolderDisk final : public Disk {
         folder_(env.files, std::move(options)),
         advance_(executor_, [this] { AdvanceAll(); }),
         reader_(executor_, folder_, DiskThreads("disk-read", path())),
-        writes_(executor_, DiskThreads("disk-write", path()), kWriteLanes),
+        writes_(executor_, DiskThreads("disk-write", path()), kWriteWorkers),
         orders_(executor_, DiskThreads("disk-order", path()), 1),
         looks_(executor_, DiskThreads("disk-order", path()), 2) {}
-  ~FolderDisk() override { executor_.Cancel(measure_timer_); }
 
   void Open(OnStatus done) override;
   const std::string& path() const override { return folder_.options().path; }
@@ -126,15 +127,7 @@ class FolderDisk final : public Disk {
   void AfterWriter(CopyId copy, env::Task order);
   void NoteDamage(CopyId copy, const Status& why);
   void Measure();
-  void MeasureLater();
-
-  // Runs `work` on a lane, and gives its result to `done`.
-  template <class Work, class Done>
-  static void Offload(DiskLanes& lanes, Work work, Done done) {
-    auto result = std::make_shared<std::optional<decltype(work())>>();
-    lanes.Run([result, job = std::move(work)]() mutable { result->emplace(job()); },
-              [result, then = std::move(done)]() mutable { then(std::move(**result)); });
-  }
+  void KeepMeasuring();
 
   env::Executor& executor_;
   const DiskFolder folder_;
@@ -147,7 +140,7 @@ class FolderDisk final : public Disk {
   uint64_t measured_bytes_ = 0;
   bool measuring_ = false;
   int unreadable_measures_ = 0;  // in a row
-  env::TimerId measure_timer_;
+  env::Timer measure_timer_{executor_};
 
   std::map<CopyId, CopyInProgressPtr> writing_;
   std::vector<CopyInProgressPtr> due_;
@@ -159,9 +152,9 @@ class FolderDisk final : public Disk {
 
   // Last, so that their jobs end before the rest is destroyed.
   DiskReader reader_;
-  DiskLanes writes_;
-  DiskLanes orders_;
-  DiskLanes looks_;
+  WorkerPool writes_;
+  WorkerPool orders_;
+  WorkerPool looks_;
 };
 
 class FolderCopyWriter final : public CopyWriter {
@@ -207,13 +200,13 @@ void FolderDisk::Open(OnStatus done) {
   CHECK(claim_.lock == nullptr, "the disk is already open");
   uint64_t fresh = 0;
   executor_.FillSecret({reinterpret_cast<char*>(&fresh), sizeof fresh});
-  Offload(
+  env::OnWorker(
       orders_, [this, fresh] { return folder_.Open(DiskId(std::max<uint64_t>(fresh, 1))); },
       [this, then = std::move(done)](Result<DiskFolder::Claim> claim) mutable {
         health_ = claim.status();
         if (claim.ok()) {
           claim_ = std::move(*claim);
-          MeasureLater();
+          KeepMeasuring();
         }
         then(health_);
       });
@@ -235,17 +228,16 @@ DiskRoom FolderDisk::room() const {
           claim_.device};
 }
 
-void FolderDisk::MeasureLater() {
-  measure_timer_ = executor_.Schedule(executor_.Now() + kMeasureInterval, [this] {
+void FolderDisk::KeepMeasuring() {
+  measure_timer_.Every(kMeasureInterval, [this] {
     listing_.Expire(executor_.Now());
     Measure();
-    MeasureLater();
   });
 }
 
 void FolderDisk::Measure() {
   if (std::exchange(measuring_, true)) return;
-  Offload(
+  env::OnWorker(
       looks_, [this, disk = id()] { return folder_.Measure(disk); },
       [this, ended = ended_bytes_](const Result<env::DiskSpace>& space) {
         measuring_ = false;
@@ -266,8 +258,8 @@ void FolderDisk::List(CopyId after, size_t most,
                       absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) {
   std::set<CopyId> writing;
   for (const auto& each : writing_) writing.insert(each.first);
-  Offload(looks_, listing_.Plan(folder_, after, most, std::move(writing), executor_.Now()),
-          std::move(done));
+  env::OnWorker(looks_, listing_.Plan(folder_, after, most, std::move(writing), executor_.Now()),
+                std::move(done));
 }
 
 void FolderDisk::NoteDamage(CopyId copy, const Status& why) {
@@ -372,7 +364,7 @@ void FolderDisk::WriteWaiting(const CopyInProgressPtr& writing) {
     progress(end);
     if (!writing->abandoned) writing->progress = std::move(progress);
   };
-  Offload(writes_, std::move(work), std::move(done));
+  env::OnWorker(writes_, std::move(work), std::move(done));
 }
 
 void FolderDisk::Retire(const CopyInProgressPtr& writing) {
@@ -416,7 +408,7 @@ void FolderDisk::Punch(CopyId copy, std::vector<BlockRange> dead, OnStatus done)
     then(end.first);
   };
   AfterWriter(copy, [this, job = std::move(work), then = std::move(finish)]() mutable {
-    Offload(orders_, std::move(job), std::move(then));
+    env::OnWorker(orders_, std::move(job), std::move(then));
   });
 }
 
@@ -427,13 +419,14 @@ void FolderDisk::Delete(CopyId copy, OnStatus done) {
       open.reset();
       return CopyFile(folder_, copy).Delete();
     };
-    Offload(orders_, std::move(work), [this, copy, then = std::move(tell)](Status status) mutable {
-      reader_.Forget(copy);
-      CountError(status);
-      listing_.NoteChange(copy);
-      if (status.ok()) damaged_.erase(copy);
-      then(std::move(status));
-    });
+    env::OnWorker(orders_, std::move(work),
+                  [this, copy, then = std::move(tell)](Status status) mutable {
+                    reader_.Forget(copy);
+                    CountError(status);
+                    listing_.NoteChange(copy);
+                    if (status.ok()) damaged_.erase(copy);
+                    then(std::move(status));
+                  });
   });
 }
 

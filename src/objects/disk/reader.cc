@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "src/base/mutation.h"
+#include "src/env/worker.h"
 #include "src/objects/block_ranges.h"
 #include "src/objects/disk/blocks.h"
 #include "src/objects/disk/fragment_blocks.h"
@@ -11,7 +12,7 @@
 namespace cairn::objects {
 namespace {
 
-constexpr size_t kReadLanes = 16;
+constexpr size_t kReadWorkers = 16;
 // 4 MiB of data, at any offset, fit into this.
 constexpr uint32_t kMostBlocksInARow = kLargeStepBlocks + 8;
 
@@ -75,7 +76,7 @@ DiskReader::DiskReader(env::Executor& executor, const DiskFolder& folder, std::s
                 for (auto& [done, result] : std::exchange(answers_, {})) done(std::move(result));
               }),
       begin_(executor, [this] { BeginRequests(); }),
-      lanes_(executor, threads, kReadLanes) {}
+      workers_(executor, threads, kReadWorkers) {}
 
 void DiskReader::Read(CopyId copy, BlockRange blocks, OnBlocks done) {
   if (blocks.begin >= blocks.end || blocks.end > kExtentBlocks) {
@@ -118,11 +119,11 @@ void DiskReader::Begin(std::vector<Request> requests) {
                                        AllocateBlocks(requests.back().blocks.end - first),
                                        open->file,
                                        {}});
-  lanes_.Run([this, job] { job->status = ReadOnWorker(*job); },
-             [this, job, entry = std::weak_ptr(open), row = std::move(requests)]() mutable {
-               if (const auto kept = entry.lock(); kept && !kept->file) kept->file = job->file;
-               End(*job, std::move(row));
-             });
+  workers_.Run([this, job] { job->status = ReadOnWorker(*job); },
+               [this, job, entry = std::weak_ptr(open), row = std::move(requests)]() mutable {
+                 if (const auto kept = entry.lock(); kept && !kept->file) kept->file = job->file;
+                 End(*job, std::move(row));
+               });
 }
 
 void DiskReader::End(const Job& job, std::vector<Request> requests) {
@@ -155,9 +156,10 @@ Status DiskReader::ReadOnWorker(Job& job) const {
 
 void DiskReader::Verify(CopyId copy, std::vector<BlockRange> blocks,
                         absl::AnyInvocable<void(Result<std::vector<BlockRange>>)> done) {
-  auto found = std::make_shared<Result<std::vector<BlockRange>>>(std::move(blocks));
-  lanes_.Run([this, copy, found] { *found = FindBadBlocks(folder_, copy, **found); },
-             [found, then = std::move(done)]() mutable { then(std::move(*found)); });
+  env::OnWorker(
+      workers_,
+      [this, copy, ranges = std::move(blocks)] { return FindBadBlocks(folder_, copy, ranges); },
+      std::move(done));
 }
 
 void DiskReader::AnswerSoon(OnBlocks done, Result<SharedBytes> result) {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "src/objects/disk/folder.h"
-#include "src/objects/disk/lanes.h"
+#include "src/objects/disk/worker_pool.h"
 
 namespace cairn::objects {
 
@@ -26,7 +26,7 @@ class DiskReader {
   void Read(CopyId copy, BlockRange blocks, OnBlocks done);
   void Verify(CopyId copy, std::vector<BlockRange> blocks,
               absl::AnyInvocable<void(Result<std::vector<BlockRange>>)> done);
-  env::Time busy_since() const { return lanes_.busy_since(); }
+  env::Time busy_since() const { return workers_.busy_since(); }
   // Later reads open the file anew. Returns the open one, if any, so that a worker can close it.
   std::shared_ptr<env::BulkFile> Forget(CopyId copy);
 
@@ -58,7 +58,7 @@ class DiskReader {
   std::vector<Request> requests_;  // of this turn
   env::TurnTask answer_;
   env::TurnTask begin_;
-  DiskLanes lanes_;
+  WorkerPool workers_;
 };
 
 }  // namespace cairn::objects

@@ -2,8 +2,6 @@
 
 #include <absl/algorithm/container.h>
 
-#include <map>
-#include <string_view>
 #include <utility>
 
 #include "src/objects/ledger/stripes.h"
@@ -22,24 +20,13 @@ Scheme SchemeForUploads(const pb::Coding& coding, const NodeRecords& nodes) {
   return !coding.copies_first() && scheme.parity + 1 >= WantedCopies(nodes) ? scheme : Scheme();
 }
 
-// With machines away, a zone could get more fragments than may be lost.
-bool DependsOnAZone(const NewExtent& stripe, const NodeRecords& nodes) {
-  std::map<std::string_view, uint32_t> fragments;
-  for (const pb::NodeRecord& node : nodes) {
-    if (absl::c_any_of(node.disks(), Stays)) fragments[node.zone()] = 0;
-  }
-  return fragments.size() > 1 && absl::c_any_of(stripe.disks, [&](uint64_t disk) {
-           return ++fragments[FindDisk(nodes, disk).node->zone()] > stripe.scheme.parity;
-         });
-}
-
 // It never takes a narrower stripe, which would take more room for good. Copies are coded later.
 Result<NewExtent> PlaceNewStripe(const pb::LedgerCommand::CreateExtent& request,
                                  const pb::LedgerState& state, const NodeRecords& nodes) {
   NewExtent stripe{SchemeForUploads(state.coding(), nodes), {}};
   if (stripe.scheme.coded() && !state.awaits_machines())
     stripe.disks = ChooseStripeDisks(stripe.scheme.width(), request, nodes);
-  if (stripe.disks.empty() || DependsOnAZone(stripe, nodes))
+  if (stripe.disks.empty() || !OutlastsAZone(stripe.scheme, stripe.disks, nodes))
     return Status(StatusCode::kFailedPrecondition, Reason::kOther, "no stripe fits now");
   return stripe;
 }

@@ -166,6 +166,13 @@ Scheme ChooseScheme(const pb::Coding& coding, const NodeRecords& nodes, uint32_t
   return {};
 }
 
+bool OutlastsAZone(Scheme scheme, std::span<const uint64_t> disks, const NodeRecords& nodes) {
+  CountsByName fragments;
+  return MachinesByZone(nodes).size() <= 1 || absl::c_all_of(disks, [&](uint64_t disk) {
+           return ++fragments[FindDisk(nodes, disk).node->zone()] <= scheme.parity;
+         });
+}
+
 pb::Stripe MeasureStripe(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
   CountsByName machines, zones;
   for (const pb::Copy& copy : extent.copies()) {

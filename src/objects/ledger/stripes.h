@@ -68,6 +68,8 @@ uint32_t WidestStripe(const NodeRecords& nodes);
 // Of new stripes; whole copies if there are to be none. No zone gets more fragments than the parity.
 Scheme ChooseScheme(const pb::Coding& coding, const NodeRecords& nodes,
                     uint32_t widest = UINT32_MAX);
+// While a zone is away or full, the others could get more fragments than may be lost.
+bool OutlastsAZone(Scheme scheme, std::span<const uint64_t> disks, const NodeRecords& nodes);
 // What it takes to put the good fragments out of reach.
 pb::Stripe MeasureStripe(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 // The same for whole copies. All 0: each has a zone of its own, or the ledger does not record this.

@@ -4,7 +4,6 @@
 #include <absl/strings/str_cat.h>
 
 #include <algorithm>
-#include <map>
 #include <optional>
 #include <set>
 #include <string_view>
@@ -44,17 +43,6 @@ void DescribeStripe(const std::vector<BlockRange>& live, pb::LedgerCommand::Reco
   recode->mutable_packing()->set_cover(EncodeCover(live));
   recode->mutable_packing()->set_blocks(CountBlocks(live));
   recode->mutable_packing()->set_room(scheme.width() * recode->fragment_blocks());
-}
-
-// While a zone is away or full, the others could get more fragments than may be lost.
-bool OutlastsAZone(Scheme scheme, const std::vector<uint64_t>& disks, const NodeRecords& nodes) {
-  std::map<std::string_view, uint32_t> zones;
-  for (const pb::NodeRecord& node : nodes) {
-    if (absl::c_any_of(node.disks(), Stays)) zones[node.zone()] = 0;
-  }
-  return zones.size() == 1 || absl::c_all_of(disks, [&](uint64_t disk) {
-           return ++zones[FindDisk(nodes, disk).node->zone()] <= scheme.parity;
-         });
 }
 
 bool HasFullDisk(const std::vector<uint64_t>& disks, const NodeRecords& nodes) {
@@ -205,7 +193,7 @@ void Coder::NoteChanges() {
       state.coding().least_blocks(), " ", state.shares_machines(), short_of_room_ ? " short" : "");
   // A command of a former leader may have begun a conversion, which keeps the extent from moving.
   const bool unattended = running_.empty() && state.recoding_extents() > 0;
-  if (std::exchange(situation_, situation) != situation || unattended) job_.Hurry();
+  if (std::exchange(situation_, situation) != situation || unattended) job_.RunSoon();
 }
 
 bool Coder::MayCode(uint64_t number, const pb::ExtentRecord& extent) const {

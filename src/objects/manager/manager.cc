@@ -105,8 +105,6 @@ void Manager::SetTimes(env::Duration repair_after, env::Duration scrub_interval)
   jobs_->context.options.scrub_interval = scrub_interval;
 }
 
-void Manager::AddReports(background::JobReports* reports) const {
-  jobs_->runner.AddReports(reports);
-}
+void Manager::ReportTo(background::Board& board) { jobs_->runner.ReportTo(board); }
 
 }  // namespace cairn::objects

@@ -1,5 +1,5 @@
 // Manager: watches the nodes, frees garbage, and repairs, moves and scrubs copies. Every member with a copy of `files`
-// has one on its main loop, once the ledger has started. Only the leader's acts. Its steps follow
+// has one on that copy's loop, once the ledger has started. Only the leader's acts. Its steps follow
 // from the records and the nodes' reports, and each may run twice. So the next leader simply goes on.
 #pragma once
 
@@ -14,9 +14,11 @@
 
 #include "src/base/status.h"
 #include "src/base/types.h"
-#include "src/cluster/background/report.h"
 #include "src/env/executor.h"
 
+namespace cairn::background {
+class Board;
+}
 namespace cairn::membership {
 class MajorityClock;
 }
@@ -65,7 +67,8 @@ class Manager {
 
   // As in ManagerOptions. Waits that have begun go on, and end by the new times.
   void SetTimes(env::Duration repair_after, env::Duration scrub_interval);
-  void AddReports(background::JobReports* reports) const;
+  // `board` outlives the manager.
+  void ReportTo(background::Board& board);
 
  private:
   struct Jobs;

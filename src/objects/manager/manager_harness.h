@@ -8,6 +8,7 @@
 #include <set>
 
 #include "src/base/log.h"
+#include "src/cluster/background/runner.h"
 #include "src/cluster/membership/majority_clock.h"
 #include "src/objects/block_ranges.h"
 #include "src/objects/chain/node_client.h"
@@ -290,6 +291,7 @@ class ManagerTest : public testing::Test, public LedgerHarness {
   bool leads_ = true;
   std::string departed_;
   membership::MajorityClock clock_{executor()};
+  background::Board board_;
   std::unique_ptr<Manager> manager_;
 };
 

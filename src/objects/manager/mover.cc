@@ -74,7 +74,7 @@ void Mover::NoteChanges() {
   draining_ = std::move(draining);
   rest_ = {};
   settled_.reset();
-  job_.Hurry();
+  job_.RunSoon();
 }
 
 bool Mover::IsPressing(const MovePlan& plan) const {

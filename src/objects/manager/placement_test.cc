@@ -253,10 +253,10 @@ TEST_F(PlacementTest, CodingSaysWhyItWaitsOrTakesTheSchemeThatHasRoom) {
   Build(5, 1);
   const Made extent = StoreLarge();
   AddMachine(6, 1, /*free_bytes=*/0);
+  manager_->ReportTo(board_);
   Code(0, {4, 2});
   Run(45);
-  background::JobReports reports;
-  manager_->AddReports(&reports);
+  const background::JobReports reports = board_.Reports();
   ASSERT_EQ(reports.size(), 1u);
   EXPECT_NE(reports[0].error.find("room for a fragment of 4+2"), std::string::npos)
       << reports[0].error;

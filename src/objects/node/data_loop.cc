@@ -26,7 +26,7 @@ void AddCounters(const PortCounters& more, PortCounters* sum) {
 }  // namespace
 
 DataLoops::DataLoops(env::Loops& loops, const NodeOptions& options, Hooks hooks)
-    : main_(loops.env().executor),
+    : store_loop_(loops.env().executor.loop()),
       options_(options),
       hooks_(std::move(hooks)),
       news_(options.loops),
@@ -63,7 +63,7 @@ Status DataLoops::BuildLoop(size_t number) {
   DataNode* const node = options_.disks.empty() ? nullptr : &loop.data_node.emplace(port);
   ClientOptions client = PartOf(options_.client, size());
   client.sweeps = number == 0;
-  loop.client = Client::Create(env.executor, main_, client);
+  loop.client = Client::Create(env.executor, store_loop_, client);
   if (node != nullptr)
     loop.authority = ServeStore(port, *node, *loop.client, options_.session.never_alone);
   if (options_.writes || !options_.session.master_key_file.empty()) {
@@ -103,7 +103,8 @@ Status DataLoops::ServeDisks() {
                      .blocks_read_on_loop = BlocksReadOnHomeLoop(size())});
   }
   loops_.front().disks.emplace(first_->env(), node, std::move(disks), [this](DiskList changed) {
-    main_.Post(lifetime_.Guard([this, list = std::move(changed)] { hooks_.disks_changed(list); }));
+    store_loop_.Post(
+        lifetime_.Guard([this, list = std::move(changed)] { hooks_.disks_changed(list); }));
   });
   return OkStatus();
 }
@@ -140,7 +141,11 @@ Writer DataLoops::writer(size_t loop) {
 }
 
 void DataLoops::Start() {
-  for (size_t i = 0; i < size(); ++i) group_.env(i).executor.Post([this, i] { Tick(i); });
+  for (size_t i = 0; i < size(); ++i) {
+    env::Executor& executor = group_.env(i).executor;
+    loops_[i].ticks.emplace(executor).Every(env::seconds(1), [this, i] { Tick(i); });
+    executor.Post([this, i] { Tick(i); });
+  }
   group_.Start();
   first_->Start();
 }
@@ -176,12 +181,10 @@ void DataLoops::TellRoutes() {
 
 void DataLoops::Tick(size_t number) {
   Loop& loop = loops_[number];
-  env::Executor& executor = loop.port->executor;
-  executor.Schedule(executor.Now() + env::seconds(1), [this, number] { Tick(number); });
   if (loop.disks) loop.disks->Check();
   News news{loop.port->counters, {}};
   if (size() > 1) news.callers = loop.port->bridges->Callers();
-  main_.Post(lifetime_.Guard(
+  store_loop_.Post(lifetime_.Guard(
       [this, number, news = std::move(news)]() mutable { OnNews(number, std::move(news)); }));
 }
 

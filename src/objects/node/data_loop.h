@@ -1,4 +1,4 @@
-// DataLoops: a member's data loops, and what lives on them. Its functions are for the main loop, and
+// DataLoops: a member's data loops, and what lives on them. Its functions are for the store's loop, and
 // its hooks run there.
 #pragma once
 
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "src/base/lifetime.h"
+#include "src/env/timer.h"
 #include "src/objects/node/loop_group.h"
 #include "src/objects/node/node.h"
 #include "src/objects/node/own_disks.h"
@@ -55,6 +56,7 @@ class DataLoops {
     std::unique_ptr<Authority> authority;
     std::unique_ptr<Session> session;
     std::unique_ptr<Extents> extents;
+    std::optional<env::Timer> ticks;
   };
   // What a loop tells once a second.
   struct News {
@@ -69,7 +71,7 @@ class DataLoops {
   void OnNews(size_t number, News news);
   void TellRoutes();
 
-  env::Executor& main_;
+  env::Executor& store_loop_;
   const NodeOptions& options_;
   const Hooks hooks_;
   env::Address bound_;

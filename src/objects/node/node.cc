@@ -6,10 +6,12 @@
 #include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/cluster/apply/site.h"
+#include "src/cluster/background/report.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/member/service_store.h"
 #include "src/cluster/membership/addresses.h"
 #include "src/cluster/membership/url.h"
+#include "src/env/timer.h"
 #include "src/net/tls/network.h"
 #include "src/objects/backup/block_calls.h"
 #include "src/objects/chain/node_client.h"
@@ -25,24 +27,19 @@
 namespace cairn::objects {
 namespace {
 
-constexpr env::Duration kProposalPatience = env::seconds(5);
+constexpr env::Duration kProposalTimeout = env::seconds(5);
 constexpr env::Duration kProposalRetry = env::milliseconds(100);
 constexpr env::Duration kBetweenLooks = env::seconds(1);
 
 class HostedNode final : public Node {
  public:
   HostedNode(const env::Env& env, member::HostView& host, NodeOptions options)
-      : env_(env),
-        host_(host),
-        cluster_(host.group().cluster().id()),
-        options_(std::move(options)) {}
-  ~HostedNode() override {
-    Stop();
-    env_.executor.Cancel(timer_);
-  }
+      : env_(env), host_(host), cluster_(host.cluster().id), options_(std::move(options)) {}
+  ~HostedNode() override { Stop(); }
 
   Status Build(env::Loops& loops);
 
+  member::HostView& host() const override { return host_; }
   Writer writer() override { return data_->writer(0); }
   std::vector<Writer> writers() override {
     std::vector<Writer> all;
@@ -56,12 +53,13 @@ class HostedNode final : public Node {
   void Stop() override {
     if (data_) data_->Stop();
   }
-  member::GroupMember* store() override { return ready_ ? &serving_->group : nullptr; }
-  Checks* checks() override { return ready_ && serving_->checks ? &*serving_->checks : nullptr; }
+  member::StoreCopy* store() override { return IsReady() ? &serving_->group : nullptr; }
+  Checks* checks() override { return IsReady() && serving_->checks ? &*serving_->checks : nullptr; }
   BlockCalls* block_calls() override {
-    return ready_ && serving_->block_calls ? &*serving_->block_calls : nullptr;
+    return IsReady() && serving_->block_calls ? &*serving_->block_calls : nullptr;
   }
   std::vector<std::string> unusable_disks() const override {
+    env_.executor.AssertCurrent();
     std::vector<std::string> all = disks_.unusable;
     if (!twin_.empty()) all.push_back(twin_);
     if (serving_ && !unencrypted_.empty() && AwaitsEncryption())
@@ -77,16 +75,13 @@ class HostedNode final : public Node {
     if (serving_ && serving_->manager) serving_->manager->SetTimes(repair_after, scrub_interval);
   }
   const PortCounters& counters() const override { return counters_; }
-  void AddReports(background::JobReports* reports) const override {
-    if (serving_ && serving_->manager) serving_->manager->AddReports(reports);
-  }
 
  private:
   // It exists while this member's copy serves.
   struct Serving {
-    explicit Serving(member::GroupMember& serving) : group(serving) {}
+    explicit Serving(member::StoreCopy& serving) : group(serving) {}
 
-    member::GroupMember& group;
+    member::StoreCopy& group;
     bool proposing = false;
     std::optional<Port> port;  // these five once the ledger has started
     std::unique_ptr<NodeClient> nodes;
@@ -97,12 +92,18 @@ class HostedNode final : public Node {
   };
 
   std::vector<Client*> clients() const { return data_ ? data_->clients() : std::vector<Client*>(); }
+  bool IsReady() const {
+    env_.executor.AssertCurrent();
+    return ready_;
+  }
   void FollowStore();
   void SetReady(bool ready);
   void Look();
   void LookAfter(env::Duration pause);
   void Propose(std::string_view command, Manager::Applied done);
-  void Submit(const pb::LedgerCommand& command, std::function<void(const Status&)> done);
+  void Submit(const char* step, const pb::LedgerCommand& command,
+              std::function<void(const Status&)> done = nullptr);
+  void NoteOutcome(const char* step, const Result<std::string>& outcome);
   void EnableNewRules();
   void FollowRoutes();
   void FollowRoster();
@@ -130,8 +131,8 @@ class HostedNode final : public Node {
   std::string twin_;         // why the store refuses them
   std::string unencrypted_;  // why encryption cannot begin
   bool ready_ = false;
-  env::TimerId timer_;
-  env::LogLimit errors_;
+  env::Timer timer_{env_.executor};
+  env::LogLimit errors_, failed_steps_;
   std::optional<DataLoops> data_;
   std::unique_ptr<env::Network> network_;  // the manager's; null without TLS
   std::optional<Serving> serving_;
@@ -160,9 +161,9 @@ void HostedNode::FollowStore() {
   store.since = version::kObjects;
   store.quota_bytes = -1;
   if (data_) {
-    store.opened = [this](member::GroupMember& group) {
+    store.opened = [this](member::StoreCopy& group) {
       for (Client* client : clients()) {
-        client->Attach(group.replica(), group.store(), group.files(), group.UseClock());
+        client->Attach(group.replica(), group.store(), group.files(), host_.UseClock());
         client->Follow(group.directory(), group.versions(), cluster_);
       }
     };
@@ -170,7 +171,7 @@ void HostedNode::FollowStore() {
       for (Client* client : clients()) client->Detach();
     };
   }
-  store.attach = [this](member::GroupMember& group) {
+  store.attach = [this](member::StoreCopy& group) {
     serving_.emplace(group);
     Look();
   };
@@ -178,7 +179,7 @@ void HostedNode::FollowStore() {
     SetReady(false);
     serving_.reset();
   };
-  store_.emplace(env_.executor, host_, std::move(store));
+  store_.emplace(host_, std::move(store));
 }
 
 void HostedNode::SetReady(bool ready) {
@@ -206,7 +207,7 @@ void HostedNode::Look() {
   FollowRoutes();
   FollowRoster();
   if (AwaitsEncryption()) return StartEncryption();
-  const bool awaits_clocks = serving_->group.UseClock().awaits_answers();
+  const bool awaits_clocks = host_.UseClock().awaits_answers();
   if (awaits_clocks) LookAfter(kProposalRetry);
   SetReady(!awaits_clocks && (options_.disks.empty() || registered_ > 0));
   if (disks_.store_id == key_.store) Register();
@@ -215,13 +216,11 @@ void HostedNode::Look() {
 
 // Only members are trusted to carry the connections of others.
 void HostedNode::FollowRoutes() {
-  if (!serving_->group.versions().Allows(version::kFifth)) return;
-  member::GroupMember* first = host_.Find(kFirstGroup);
-  if (first == nullptr) return;
+  if (!serving_->group.versions().Allows(version::kBridges)) return;
   const NodeRecords nodes = ReadNodes(serving_->group.store());
   bridge::Routes routes;
   for (const pb::NodeRecord& node : nodes) routes.targets.push_back({node.address()});
-  for (const membership::Member& third : first->cluster().Members()) {
+  for (const membership::Member& third : host_.cluster().members) {
     if (third.id == options_.self || third.is_witness) continue;
     const auto node = std::ranges::find(nodes, third.name, &pb::NodeRecord::name);
     if (node != nodes.end() && !node->standalone()) {
@@ -245,40 +244,49 @@ void HostedNode::FollowRoster() {
 }
 
 void HostedNode::LookAfter(env::Duration pause) {
-  env_.executor.Cancel(timer_);
-  timer_ = env_.executor.Schedule(env_.executor.Now() + pause, [this] { Look(); });
+  timer_.After(pause, [this] { Look(); });
 }
 
 void HostedNode::Propose(std::string_view command, Manager::Applied done) {
-  serving_->group.replica().Propose(command, env_.executor.Now() + kProposalPatience,
+  serving_->group.replica().Propose(command, env_.executor.Now() + kProposalTimeout,
                                     serving_->lifetime.Guard(std::move(done)));
 }
 
 // Looks again afterwards, which repeats a command that has failed.
-void HostedNode::Submit(const pb::LedgerCommand& command, std::function<void(const Status&)> done) {
+void HostedNode::Submit(const char* step, const pb::LedgerCommand& command,
+                        std::function<void(const Status&)> done) {
   serving_->proposing = true;
   Propose(EncodeCommand(command),
-          [this, done = std::move(done)](const Result<std::string>& outcome) {
+          [this, step, done = std::move(done)](const Result<std::string>& outcome) {
             serving_->proposing = false;
             LookAfter(outcome.ok() ? env::Duration(0) : kProposalRetry);
-            done(outcome.status());
+            NoteOutcome(step, outcome);
+            if (done) done(outcome.status());
           });
+}
+
+// An alarm may refuse each repetition for as long as it lasts.
+void HostedNode::NoteOutcome(const char* step, const Result<std::string>& outcome) {
+  if (!outcome.ok() && failed_steps_.Allow(env_.executor.Now()))
+    background::LogFailure(step, std::string(kStoreName))(outcome);
 }
 
 // Replicas of older releases would apply the later commands by the old rules.
 void HostedNode::EnableNewRules() {
-  member::GroupMember& group = serving_->group;
-  if (group.replica().leader() != options_.self || !group.versions().Allows(version::kFifth))
+  member::StoreCopy& group = serving_->group;
+  if (group.replica().leader() != options_.self ||
+      !group.versions().Allows(version::kNewLedgerRules))
     return;
   const pb::LedgerState state = ReadLedgerState(group.store());
+  const auto note = std::bind_front(&HostedNode::NoteOutcome, this, "enable new rules for disks");
   pb::LedgerCommand command;
   if (!state.refuses_twins()) {
     command.set_refuse_twins(true);
-    Propose(EncodeCommand(command), [](const Result<std::string>&) {});
+    Propose(EncodeCommand(command), note);
   }
   if (!state.shares_machines() && group.versions().Allows(kSharedMachines)) {
     command.set_share_machines(true);
-    Propose(EncodeCommand(command), [](const Result<std::string>&) {});
+    Propose(EncodeCommand(command), note);
   }
 }
 
@@ -288,19 +296,17 @@ void HostedNode::StartLedger() {
   pb::LedgerCommand command;
   command.mutable_start()->set_store_id(env_.executor.random().Next() | 1);
   command.mutable_start()->set_secret(secret);
-  if (serving_->group.versions().Allows(version::kFifth)) {
+  if (serving_->group.versions().Allows(version::kNodeTokens)) {
     env_.executor.FillSecret(secret);
     command.mutable_start()->mutable_tokens()->set_members_secret(secret);
     command.mutable_start()->mutable_tokens()->set_retire_old(true);
   }
   command.mutable_start()->set_cluster(cluster_.value);
-  member::GroupMember* first = host_.Find(kFirstGroup);
-  const bool alone = first != nullptr && first->cluster().Members().size() == 1;
-  command.mutable_start()->set_awaits_machines(!alone);
+  command.mutable_start()->set_awaits_machines(host_.cluster().members.size() != 1);
   // A store from an earlier release codes nothing until its operator says so.
-  if (first != nullptr && first->versions().Allows(version::kFifth))
+  if (host_.cluster().agreed >= version::kErasureCoding)
     *command.mutable_start()->mutable_coding() = UsualCoding();
-  Submit(command, [](const Status&) {});
+  Submit("start the ledger", command);
 }
 
 // A member with a master key takes no client before this ends, so it never stores a plain byte.
@@ -311,14 +317,14 @@ bool HostedNode::AwaitsEncryption() const {
 }
 
 void HostedNode::StartEncryption() {
-  const Status allowed = serving_->group.versions().Check(version::kFifth);
+  const Status allowed = serving_->group.versions().Check(version::kEncryption);
   const Result<pb::WrappedKeys> keys =
       allowed.ok() ? AddDataKey({}, ReadMasterKeys(env_.files, options_.session.master_key_file),
                                 env_.executor)
                    : allowed;
   if (!keys.ok()) {
     // The members of a new cluster need a moment to agree on their version.
-    if (env_.executor.Now() >= began_ + kProposalPatience) unencrypted_ = keys.status().message();
+    if (env_.executor.Now() >= began_ + kProposalTimeout) unencrypted_ = keys.status().message();
     if (!unencrypted_.empty() && errors_.Allow(env_.executor.Now()))
       log::Warn("this member serves no objects until it can encrypt them",
                 {{"reason", keys.status()}});
@@ -326,7 +332,7 @@ void HostedNode::StartEncryption() {
   }
   pb::LedgerCommand command;
   *command.mutable_add_key() = *keys;
-  Submit(command, [](const Status&) {});
+  Submit("begin to encrypt", command);
 }
 
 Status HostedNode::StartManager() {
@@ -335,13 +341,13 @@ Status HostedNode::StartManager() {
     if (!network.ok()) return network.status();
     network_ = *std::move(network);
   }
-  member::GroupMember& group = serving_->group;
+  member::StoreCopy& group = serving_->group;
   Port& port = serving_->port.emplace(
       Port{env_.executor, network_ ? *network_ : env_.network, options_.port, key_});
   port.bridges->Follow([this] { return routes_; });
   serving_->nodes = NewNodeClient(port);
   const auto catch_up = [this, &group](absl::AnyInvocable<void(Status)> done) {
-    group.replica().ReadIndex(env_.executor.Now() + kProposalPatience,
+    group.replica().ReadIndex(env_.executor.Now() + kProposalTimeout,
                               serving_->lifetime.Guard(std::move(done)));
   };
   const Manager::Parts parts{
@@ -353,9 +359,10 @@ Status HostedNode::StartManager() {
       .propose = std::bind_front(&HostedNode::Propose, this),
       .catch_up = catch_up,
       .is_member = std::bind_front(&HostedNode::IsMember, this),
-      .clock = group.UseClock(),
+      .clock = host_.UseClock(),
       .store_name = kStoreName};
   serving_->manager.emplace(parts, options_.manager);
+  serving_->manager->ReportTo(host_.board());
   serving_->checks.emplace(parts);
   if (options_.backup_loops == nullptr) return OkStatus();
   serving_->block_calls.emplace(parts, port, options_.name,
@@ -366,9 +373,8 @@ Status HostedNode::StartManager() {
 
 // In doubt it is one. A member that has just been added has no name yet.
 bool HostedNode::IsMember(std::string_view name) {
-  member::GroupMember* first = host_.Find(kFirstGroup);
-  if (first == nullptr || !first->serves()) return true;
-  return std::ranges::any_of(first->cluster().Members(), [name](const membership::Member& member) {
+  if (!host_.cluster().serves) return true;
+  return std::ranges::any_of(host_.cluster().members, [name](const membership::Member& member) {
     return member.name.empty() || member.name == name;
   });
 }
@@ -383,7 +389,7 @@ void HostedNode::Register() {
   node.set_zone(options_.zone);
   node.set_address(OwnAddress());
   for (const pb::DiskRecord& disk : disks_.open) *node.add_disks() = disk;
-  if (serving_->group.versions().Allows(version::kFifth)) {
+  if (serving_->group.versions().Allows(version::kDiskCopies)) {
     node.set_disk_copies(PlanDiskCopies(node, ReadLedgerState(serving_->group.store()), nodes,
                                         options_.disk_copies, disks_.shares_room));
   }
@@ -395,7 +401,7 @@ void HostedNode::Register() {
   if (node.address().empty() || (registered_ == disk_lists_ && recorded)) return;
   if (node.disk_copies() > 1 && disks_.shares_room && errors_.Allow(env_.executor.Now()))
     log::Warn("some disks for objects share a file system, so their copies may be lost together");
-  Submit(command, [this, list = disk_lists_](const Status& outcome) {
+  Submit("register the disks", command, [this, list = disk_lists_](const Status& outcome) {
     if (outcome.code() == StatusCode::kFailedPrecondition) return OnRefused(outcome.message());
     if (!outcome.ok()) return;
     registered_ = list;
@@ -415,8 +421,7 @@ void HostedNode::OnRefused(const std::string& twin) {
 // Empty: it is not known at the moment.
 std::string HostedNode::OwnAddress() {
   if (options_.advertise) return options_.advertise->text;
-  member::GroupMember* first = host_.Find(kFirstGroup);
-  const auto self = first != nullptr ? first->cluster().Find(options_.self) : std::nullopt;
+  const auto self = host_.cluster().Find(options_.self);
   if (!self || self->peer_urls.empty()) return "";
   const std::string& bound = data_->bound().text;
   Result<membership::Url> url = membership::ParseUrl(self->peer_urls.front());

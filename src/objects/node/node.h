@@ -2,12 +2,12 @@
 // and must then run the manager. A member with disks or clients also has a data loop, and has the
 // store made.
 //
-//     main loop                              data loop
+//     loop of the store                      data loop
 //     store `files`  <------ Client ------>  Session, Extents, and the owner's gateway
 //     Manager ----------- data ports ----->  DataNode, disks
 //
-// Use it on the main loop. Make it, build on writer(), and Start. To end: Stop, destroy what was
-// built, and then the node.
+// Use it on the loop of the store; others ask that with env::Ask. Make it, build on writer(), and Start.
+// To end: Stop, destroy what was built, and then the node.
 #pragma once
 
 #include <cstddef>
@@ -24,8 +24,8 @@
 #include "src/objects/manager/manager.h"
 
 namespace cairn::member {
-class GroupMember;
 class HostView;
+class StoreCopy;
 }  // namespace cairn::member
 
 namespace cairn::objects {
@@ -65,18 +65,24 @@ struct NodeOptions {
 
 class Node {
  public:
-  // Opens the data port. `loops` is used only during the call. `host` must outlive the node, but no
-  // further turn.
+  // Opens the data port. `loops` and `host` are those of the store's loop. `loops` is used only during
+  // the call. `host` must outlive the node, but no further turn.
   static Result<std::unique_ptr<Node>> Make(env::Loops& loops, member::HostView& host,
                                             NodeOptions options);
   virtual ~Node() = default;
 
+  // ---- For any thread
+
+  virtual member::HostView& host() const = 0;
   // Only with NodeOptions::writes. It is the first data loop's: from Start to Stop, reach it by Post
   // alone.
   virtual Writer writer() = 0;
   // One for each data loop; the first is writer(). Their networks share ports: listen on the first,
   // and then on the others with the address that it has bound.
   virtual std::vector<Writer> writers() { return {writer()}; }
+
+  // ---- On the store's loop, or while that does not run
+
   // See Client. It also serves the gateways of data nodes.
   virtual void SetSignOn(const SignOnByToken& sign_on) = 0;
   virtual void Start() = 0;
@@ -85,7 +91,7 @@ class Node {
 
   // Null unless this member's copy serves, the ledger has started, and it knows this member's disks.
   // Valid in this turn.
-  virtual member::GroupMember* store() = 0;
+  virtual member::StoreCopy* store() = 0;
   // For `cairn objects check`. It may be null, and is valid in this turn.
   virtual Checks* checks() = 0;
   // For backups; likewise.
@@ -94,7 +100,6 @@ class Node {
   virtual std::vector<std::string> unusable_disks() const = 0;
   // Of all data loops; about a second old.
   virtual const PortCounters& counters() const = 0;
-  virtual void AddReports(background::JobReports* reports) const = 0;
   // See Manager.
   virtual void SetTimes(env::Duration repair_after, env::Duration scrub_interval) = 0;
 };

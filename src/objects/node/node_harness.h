@@ -49,7 +49,10 @@ class NodesBase : public member::TrioBase {
       return true;
     });
   }
-  member::GroupMember* StoreOf(size_t i) { return nodes_[i] ? nodes_[i]->store() : nullptr; }
+  member::GroupMember* StoreOf(size_t i) {
+    member::StoreCopy* const copy = nodes_[i] ? nodes_[i]->store() : nullptr;
+    return copy != nullptr ? &member::GroupMember::Of(*copy) : nullptr;
+  }
 
   // Runs `call(writer, done)` on the data loop of a member, and waits for what it gives to `done`.
   template <class T, class Call>

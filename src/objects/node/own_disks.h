@@ -10,7 +10,7 @@
 
 #include "proto/cairn/ledger.pb.h"
 #include "src/env/env.h"
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/data_node.h"
 #include "src/objects/disk/disk.h"
 
@@ -62,7 +62,7 @@ class OwnDisks {
   std::vector<Slot> slots_;
   uint64_t store_id_ = 0;
   bool changed_ = false;
-  node::Timer closing_{env_.executor};
+  env::Timer closing_{env_.executor};
 };
 
 }  // namespace cairn::objects

@@ -13,7 +13,8 @@ class HostView;
 namespace cairn::objects {
 
 // Refuses while a bucket has object lock. Without a leader by `deadline`, this member's copy
-// decides, because a broken store must stay removable. `done` may run at once.
+// decides, because a broken store must stay removable. Call it on the first loop. `done` may run
+// at once.
 void CheckRemovable(member::HostView& host, env::Time deadline,
                     const std::function<void(const Status&)>& done);
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/wire.h"
+#include "src/env/timer.h"
 #include "src/objects/client/inspections.h"
 #include "src/objects/node/loop_group.h"
 #include "src/objects/node/own_disks.h"
@@ -153,7 +154,7 @@ class LinkedStandaloneNode final : public StandaloneNode {
   std::vector<Loop> loops_;
   Remote* remote_ = nullptr;  // the main loop's
   std::optional<OwnDisks> disks_;
-  node::Timer timer_;
+  env::Timer timer_;
 };
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "src/cluster/member/member_options.h"
 #include "src/cluster/member/service_store.h"
 #include "src/objects/catalog/machine.h"
 #include "src/objects/ledger/ledger.h"
@@ -10,14 +11,15 @@ namespace cairn::objects {
 namespace {
 
 // The backups of one hour share a hold, so there are never many.
-void HoldForBackup(member::GroupMember& group, env::Time deadline, member::BeforeSaveDone done) {
+void HoldForBackup(member::HostView& host, member::StoreCopy& group, env::Time deadline,
+                   member::BeforeSaveDone done) {
   using std::chrono::milliseconds;
-  const milliseconds now(group.UseClock().NowMs());
+  const milliseconds now(host.UseClock().NowMs());
   pb::LedgerCommand command;
   command.mutable_hold()->set_id(1 + now / std::chrono::hours(1));
   command.mutable_hold()->set_until_ms(milliseconds(now + kBackupHoldTime).count());
   member::AfterSave after;
-  if (group.versions().Allows(version::kFifth)) {
+  if (group.versions().Allows(version::kSavedMarks)) {
     pb::LedgerCommand saved;
     saved.set_saved(group.env().executor.random().Next() | 1);
     command.mutable_hold()->set_backup(saved.saved());
@@ -40,6 +42,7 @@ void AddStoreKind(member::HostOptions& options) {
   };
   kind.adjust = member::KeepShortHistory;
   kind.before_save = HoldForBackup;
+  kind.single = true;
 }
 
 std::string ResumeCommand(ClusterId cluster) {

@@ -5,6 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/cluster/background/report.h"
 #include "src/net/tls/network.h"
 #include "src/objects/chain/roster.h"
 #include "src/objects/ledger/ledger.h"
@@ -78,7 +79,8 @@ MemberLink::MemberLink(Port& port, const Token& token, PeerKind use, env::Durati
 }
 
 void MemberLink::ReportDamage(CopyId copy, DiskId disk) {
-  Call(FrameType::kPropose, EncodeCommand(DamageCommand(copy, disk)), [](const auto&) {});
+  Call(FrameType::kPropose, EncodeCommand(DamageCommand(copy, disk)),
+       background::LogFailure("report a damaged replica"));
 }
 
 void MemberLink::RenewRoster(Confirm done) {

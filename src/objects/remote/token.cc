@@ -1,7 +1,6 @@
 #include "src/objects/remote/token.h"
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/escaping.h>
 
 #include <algorithm>
 #include <charconv>
@@ -50,7 +49,7 @@ std::string FormatToken(const Token& token) {
          "\ncluster: " + log::Hex(token.key.cluster.value) +
          "\nstore: " + log::Hex(token.key.store) +
          (token.key.token == 0 ? "" : "\nid: " + std::to_string(token.key.token)) +
-         "\nsecret: " + absl::BytesToHexString(token.key.secret) + "\n";
+         "\nsecret: " + Hex(token.key.secret) + "\n";
 }
 
 Result<Token> ParseToken(std::string_view text) {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/audit.h"
+#include "src/base/json.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
 #include "src/cluster/membership/addresses.h"
@@ -20,7 +21,7 @@ namespace {
 constexpr size_t kMostApplicants = 32;
 constexpr env::Duration kApplicantPause = env::milliseconds(500);
 constexpr env::Duration kForgetApplicant = env::seconds(10);
-constexpr int kApplicantPatience = 4;  // in election timeouts
+constexpr int kApplicantTimeout = 4;  // in election timeouts
 
 }  // namespace
 
@@ -54,7 +55,7 @@ membership::Offer Applicants::OnApplicant(const transport::Applicant& applicant)
 }
 
 env::Routine<> Applicants::Attempt(transport::Applicant applicant) {
-  co_await env::NextTurn(host_.executor());  // OnApplicant runs beside the lanes
+  co_await env::NextTurn(host_.executor());  // OnApplicant may run inside the transport
   const Result<NodeId> place = co_await Place(applicant);
   cases_[applicant.nonce] = {{place.ok() ? *place : kNobody, place.status().message()},
                              host_.executor().Now() + kApplicantPause};
@@ -62,7 +63,7 @@ env::Routine<> Applicants::Attempt(transport::Applicant applicant) {
 
 env::Routine<Result<NodeId>> Applicants::Place(const transport::Applicant& applicant) {
   const env::Time deadline =
-      host_.executor().Now() + kApplicantPatience * host_.options().replica.election_timeout;
+      host_.executor().Now() + kApplicantTimeout * host_.options().replica.election_timeout;
   const Result<const membership::Cluster*> cluster = co_await changes_.CatchUp(deadline);
   if (!cluster.ok()) co_return cluster.status();
   const std::vector<membership::Member> members = (*cluster)->Members();
@@ -86,17 +87,18 @@ env::Routine<Result<NodeId>> Applicants::Place(const transport::Applicant& appli
   }
   MemberChanges::Outcome change =
       replaces ? changes_.Replace(who, deadline) : changes_.Add(who, deadline);
-  const Result<etcd::members::Answer> done = co_await change;
+  const Result<members::Answer> done = co_await change;
   if (!done.ok()) co_return done.status();
   if (done->changed) {
     log::Info(
         replaces ? "replaced a member that has lost its data" : "added a member at its request",
         {{"name", who.name}, {"member-id", done->member.id}});
-    audit::Write(audit::Kind::kChange,
-                 {.service = "process",
-                  .call = replaces ? "Members/Replace" : "Members/Add",
-                  .request = "{\"name\":" + Quoted(who.name) +
-                             ",\"peerURLs\":" + Quoted(Join(who.peer_urls, ",")) + "}"});
+    audit::Write(
+        audit::Kind::kChange,
+        {.service = "process",
+         .call = replaces ? "Members/Replace" : "Members/Add",
+         .request =
+             JsonObject().Text("name", who.name).Text("peerURLs", Join(who.peer_urls, ",")).End()});
   }
   // Add also succeeds if the member is there, and may have run. So only the next attempt offers it.
   co_return kNobody;

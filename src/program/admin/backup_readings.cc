@@ -7,7 +7,9 @@
 #include "src/base/fields.h"
 #include "src/base/log.h"
 #include "src/cluster/archive/state.h"
-#include "src/env/lanes.h"
+#include "src/cluster/background/report.h"
+#include "src/cluster/member/chained_gathering.h"
+#include "src/cluster/member/store_handle.h"
 #include "src/services/sharding/state/conversion.h"
 
 namespace cairn::admin {
@@ -27,6 +29,19 @@ struct BackupReadings::Saving {
   std::optional<mvcc::Moment> since;  // no value: the whole store
   BackupPiece::Scope scope = BackupPiece::WHOLE;
   archive::SavedPoint point;  // set with the first piece
+  member::Gather gather;
+  uint64_t leases = 0;  // as in member::ChainedGathering; it travels behind the stamp
+
+  void GatherWith(const member::Gather& plain, bool chained) {
+    gather = plain;
+    if (!plain || !chained) return;
+    gather = [this, plain](const std::string& folder, int64_t revision,
+                           std::function<void(const Status&)> done) {
+      std::unique_ptr<member::Gathering> gathering = plain(folder, revision, std::move(done));
+      dynamic_cast<member::ChainedGathering&>(*gathering).Chain(&leases);
+      return gathering;
+    };
+  }
 };
 
 class BackupReadings::SavedState final : public etcd::backup::Content {
@@ -63,21 +78,18 @@ BackupPiece BackupPieceOf(BackupPiece::Outcome outcome, std::string data) {
   return piece;
 }
 
-BackupReadings::BackupReadings(env::Executor& executor, member::Host& host, Kinds kinds,
-                               env::Duration patience, SendMark send_mark)
-    : executor_(executor),
+BackupReadings::BackupReadings(member::HostView& host, Kinds kinds, env::Duration timeout,
+                               SendMark send_mark)
+    : executor_(host.executor()),
       host_(host),
       kinds_(std::move(kinds)),
-      patience_(patience),
+      timeout_(timeout),
       send_mark_(std::move(send_mark)),
-      life_(executor.random().Next()) {
+      life_(executor_.random().Next()) {
   host_.AddObserver(this);
 }
 
-BackupReadings::~BackupReadings() {
-  executor_.Cancel(tick_);
-  host_.RemoveObserver(this);
-}
+BackupReadings::~BackupReadings() { host_.RemoveObserver(this); }
 
 void BackupReadings::Read(const cairnpb::BackupReadRequest& request, Answer answer) {
   const uint64_t id = request.reading();
@@ -103,8 +115,8 @@ void BackupReadings::Read(const cairnpb::BackupReadRequest& request, Answer answ
 Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
   const uint64_t id = request.reading();
   const GroupId group_id(request.group());
-  member::GroupMember* const group = host_.Find(group_id);
-  if (group == nullptr || group->replica().leader() == kNobody) host_.Hurry(group_id);
+  member::StoreCopy* const group = host_.Find(group_id);
+  if (group == nullptr || group->replica().leader() == kNobody) host_.Prioritize(group_id);
   if (group == nullptr) return {StatusCode::kUnavailable, "its copy is not open"};
   if (!group->serves())
     return {StatusCode::kUnavailable, "its replica is damaged, is moving or has not caught up"};
@@ -112,15 +124,12 @@ Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
   const auto backups =
       backups_.try_emplace(group_id, group->env().executor, group->store(), etcd::backup::Source())
           .first;
-  auto backup = backups->second.Begin(SourceOf(*group, saving));
+  auto backup = backups->second.Begin(SourceOf(member::GroupMember::Of(*group), saving));
   if (!backup.ok()) {
     DropSilent(kLongestSilenceInTheWay, group_id);
     return backup.status();
   }
-  if (readings_.empty()) {
-    executor_.Cancel(tick_);
-    tick_ = executor_.Schedule(executor_.Now() + kReadingTick, [this] { Tick(); });
-  }
+  if (readings_.empty()) tick_.Every(kReadingTick, [this] { Tick(); });
   readings_[id].group = group_id;
   readings_[id].backup = *backup;
   readings_[id].saving = saving;
@@ -135,10 +144,10 @@ Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
     OnReady(id, BackupPieceOf(BackupPiece::FAILED,
                               "no leader confirms that its replica is recent: " + fresh.message()));
   };
-  const env::Time deadline = executor_.Now() + patience_;
+  const env::Time deadline = executor_.Now() + timeout_;
   if (const auto& before_save = kinds_.at(group->kind()).before_save;
       before_save && !request.held()) {
-    before_save(*group, deadline, env::OnMain(lifetime_.Guard(on_fresh)));
+    before_save(host_, *group, deadline, lifetime_.Guard(on_fresh));
   } else {
     group->replica().ReadIndex(deadline, lifetime_.Guard(on_fresh));
   }
@@ -148,11 +157,13 @@ Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
 void BackupReadings::OnFresh(const cairnpb::BackupReadRequest& request) {
   const uint64_t id = request.reading();
   Reading& reading = readings_.at(id);
-  member::GroupMember& group = *host_.Find(reading.group);
+  member::StoreCopy& group = *host_.Find(reading.group);
   mvcc::Store& store = group.store();
   const bool sharded = group.kind() == placement::kShardedKind;  // its data is in other groups
   archive::Stamp& stamp = reading.stamp;
-  if (!codec::Decode(request.unless(), stamp) || stamp.group != reading.group.value) stamp = {};
+  if (!codec::Decode(request.unless(), stamp, reading.saving->leases) ||
+      stamp.group != reading.group.value)
+    stamp = {};
   const bool same_cluster = stamp.identity != 0 && stamp.identity == host_.identity();
   const bool marked = same_cluster && store.HasMark(stamp.mark);
   if (!sharded && (marked || stamp.life == life_) &&
@@ -176,6 +187,7 @@ void BackupReadings::OnFresh(const cairnpb::BackupReadRequest& request) {
   if (stamp.line == 0) stamp.line = stamp.mark;
   ++stamp.number;
   reading.files_bytes = files_bytes;
+  reading.saving->GatherWith(member::GroupMember::Of(group).gather(), stamp.mark != 0);
   // The flush for this reading makes the mark durable, so the journal misses nothing after it.
   if (stamp.mark != 0 && !sharded) {
     store.AddMark({stamp.mark, stamp.line, stamp.number,
@@ -197,7 +209,7 @@ etcd::backup::Source BackupReadings::SourceOf(member::GroupMember& group,
           .folder = group.ScratchFolder("archive"),
           .open = group.files_kind().open_to_read,
           .content = content,
-          .gather = &group.gather(),
+          .gather = &saving->gather,
           .gathered = gathered};
 }
 
@@ -208,26 +220,26 @@ void BackupReadings::Prepare(uint64_t id) {
       const auto outcome = piece->bytes.empty() ? BackupPiece::END : BackupPiece::PIECE;
       return OnReady(id, BackupPieceOf(outcome, std::move(piece->bytes)));
     }
-    member::GroupMember& copy = *host_.Find(group);
+    member::GroupMember& copy = member::GroupMember::Of(*host_.Find(group));
     log::Error("a backup has failed", {{"store", copy.name()}, {"error", piece.status()}});
     if (piece.status().code() == StatusCode::kDataLoss) copy.CheckStore();
     OnReady(id, BackupPieceOf(BackupPiece::FAILED, piece.status().message()));
   };
-  reading.backup.lock()->Next(env::OnMain(on_piece));
+  reading.backup.lock()->Next(on_piece);
 }
 
 void BackupReadings::ProposeAfterSave(const member::AfterSave& after) {
-  member::GroupMember* const group = after.command.empty() ? nullptr : host_.Find(after.group);
-  if (group == nullptr) return;
-  group->replica().Propose(after.command, executor_.Now() + patience_,
-                           [](const Result<std::string>&) {});
+  if (after.command.empty()) return;
+  member::StoreHandle(host_, after.group)
+      .Propose(after.command, executor_.Now() + timeout_,
+               background::LogFailure("end a backup's hold"));
 }
 
 void BackupReadings::OnReady(uint64_t id, BackupPiece piece) {
   Reading& reading = readings_.at(id);
   ProposeAfterSave(std::exchange(reading.after, {}));
   // The state is fixed by now. That of a shard would not be the plain store that was asked for.
-  member::GroupMember* const group = host_.Find(reading.group);
+  member::StoreCopy* const group = host_.Find(reading.group);
   if (reading.given == 0 && group != nullptr && group->store().System(sharding::kShardRecord))
     piece = BackupPieceOf(BackupPiece::FAILED, "the store has just become sharded; try again");
   if (piece.outcome() == BackupPiece::PIECE) {
@@ -235,7 +247,8 @@ void BackupReadings::OnReady(uint64_t id, BackupPiece piece) {
     const bool whole = reading.saving->scope == BackupPiece::WHOLE;
     (whole ? reading.stamp.base_bytes : reading.stamp.link_bytes) += piece.data().size();
   }
-  if (piece.outcome() == BackupPiece::END) piece.set_stamp(codec::Encode(reading.stamp));
+  if (piece.outcome() == BackupPiece::END)
+    piece.set_stamp(codec::Encode(reading.stamp, reading.saving->leases));
   piece.set_scope(reading.saving->scope);
   reading.ready = std::move(piece);
   Give(id);
@@ -274,8 +287,7 @@ void BackupReadings::SendMarks(GroupId group, const mvcc::ChangeMark& mark) {
   if (const placement::StoreRecord* const store = host_.stores().Find(group)) {
     for (const NodeId holder : store->holders) send_mark_(holder, request);
   } else if (group == kFirstGroup) {
-    for (const membership::Member& member : host_.group().cluster().Members())
-      send_mark_(member.id, request);
+    for (const membership::Member& member : host_.cluster().members) send_mark_(member.id, request);
   }
 }
 
@@ -283,15 +295,15 @@ void BackupReadings::SendMarks(GroupId group, const mvcc::ChangeMark& mark) {
 void BackupReadings::OnMark(const cairnpb::BackupReadRequest& request) {
   const GroupId id(request.group());
   const auto mark = codec::Parse<mvcc::ChangeMark>(request.mark());
-  member::GroupMember* const group = host_.Find(id);
+  member::StoreCopy* const group = host_.Find(id);
   if (!mark || group == nullptr || !group->serves() || group->store().HasMark(mark->id)) return;
   const auto add = [this, id, added = *mark](const Status& fresh) {
-    member::GroupMember* const open = host_.Find(id);
+    member::StoreCopy* const open = host_.Find(id);
     if (!fresh.ok() || open == nullptr || !open->serves()) return;
     open->store().AddMark(added);
     open->store().Flush();
   };
-  group->replica().ReadIndex(executor_.Now() + patience_, lifetime_.Guard(add));
+  group->replica().ReadIndex(executor_.Now() + timeout_, lifetime_.Guard(add));
 }
 
 void BackupReadings::Give(uint64_t id) {
@@ -311,8 +323,7 @@ void BackupReadings::Tick() {
     std::exchange(reading.waiting, nullptr)(BackupPieceOf(BackupPiece::PENDING, progress));
   }
   DropSilent(kLongestSilence, std::nullopt);
-  if (!readings_.empty())
-    tick_ = executor_.Schedule(executor_.Now() + kReadingTick, [this] { Tick(); });
+  if (readings_.empty()) tick_.Cancel();
 }
 
 void BackupReadings::DropSilent(env::Duration silence, std::optional<GroupId> only) {
@@ -332,7 +343,7 @@ void BackupReadings::Drop(uint64_t id) {
 }
 
 // The group removes the folders of its readings when it opens again.
-void BackupReadings::OnClosing(member::GroupMember& group) {
+void BackupReadings::OnClosing(member::StoreCopy& group) {
   for (auto& [id, reading] : readings_) {
     if (reading.group == group.id() && reading.waiting)
       reading.waiting(BackupPieceOf(BackupPiece::FAILED, "its copy has closed"));

@@ -5,6 +5,8 @@
 //
 // A reading has only the changes if the client's stamp names a mark of this replica, and its journal
 // reaches back to that. Each such backup leaves a new mark at all replicas, so any can give the next.
+//
+// Each loop has one, for its own copies.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -20,6 +22,7 @@
 #include "src/base/lifetime.h"
 #include "src/cluster/archive/stamp.h"
 #include "src/cluster/member/host.h"
+#include "src/env/timer.h"
 #include "src/services/etcd/backup/backups.h"
 
 namespace cairn::admin {
@@ -34,9 +37,8 @@ class BackupReadings final : private member::GroupObserver {
   // Sends a request with a mark to that member, which may be this one. It may get lost.
   using SendMark = std::function<void(NodeId, const cairnpb::BackupReadRequest&)>;
 
-  // `patience`: how long a reading may wait for the leader. The references outlive this object.
-  BackupReadings(env::Executor& executor, member::Host& host, Kinds kinds, env::Duration patience,
-                 SendMark send_mark);
+  // `timeout`: how long a reading may wait for the leader. `host` outlives this object.
+  BackupReadings(member::HostView& host, Kinds kinds, env::Duration timeout, SendMark send_mark);
   BackupReadings(const BackupReadings&) = delete;
   BackupReadings& operator=(const BackupReadings&) = delete;
   ~BackupReadings();
@@ -63,8 +65,8 @@ class BackupReadings final : private member::GroupObserver {
     member::AfterSave after;  // until its state is fixed
   };
 
-  void OnOpened(member::GroupMember&) override {}
-  void OnClosing(member::GroupMember& group) override;
+  void OnOpened(member::StoreCopy&) override {}
+  void OnClosing(member::StoreCopy& group) override;
 
   Status Begin(const cairnpb::BackupReadRequest& request);
   void OnFresh(const cairnpb::BackupReadRequest& request);
@@ -81,14 +83,14 @@ class BackupReadings final : private member::GroupObserver {
   void Drop(uint64_t id);
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   const Kinds kinds_;
-  const env::Duration patience_;
+  const env::Duration timeout_;
   const SendMark send_mark_;
   uint64_t life_;  // random; it tells stamps of different processes and openings apart
   std::map<GroupId, etcd::backup::Backups> backups_;
   std::map<uint64_t, Reading> readings_;
-  env::TimerId tick_;
+  env::Timer tick_{executor_};
   Lifetime lifetime_;
 };
 

@@ -1,90 +1,80 @@
 #include "src/program/admin/backup_service.h"
 
 #include <algorithm>
+#include <deque>
 #include <utility>
 #include <vector>
 
+#include "src/base/audit.h"
 #include "src/base/log.h"
-#include "src/base/wire.h"
+#include "src/net/transport/endpoint.h"
 #include "src/objects/node/store_kind.h"
 #include "src/program/admin/backup_readings.h"
-#include "src/services/etcd/api/calls/message.h"
+#include "src/services/frontend/backup_calls.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::admin {
 namespace {
 
-// Notices (docs/reference/formats/wire.md#peers). Each is a number that pairs them, and then the
-// call's message.
-constexpr uint8_t kBackupReadFrame = 144, kBackupPieceFrame = 145;
+using cairnpb::BackupPiece;
+using cairnpb::BackupReadRequest;
+
+constexpr transport::Method<BackupReadRequest, BackupPiece> kReadPiece{144, 145,
+                                                                       transport::Channel::kBulk};
 
 class ClusterBackups final : public BackupService {
  public:
-  ClusterBackups(env::Executor& executor, member::Host& host, etcd::EtcdFrontEnd& etcd,
-                 const Options& options)
-      : executor_(executor),
+  ClusterBackups(member::Host& host, frontend::CallTable& calls, const Options& options)
+      : executor_(host.executor()),
         host_(host),
-        self_(options.self),
+        self_(host.self()),
         saved_(options.saved),
-        readings_(executor, host, options.kinds, options.request_timeout,
-                  std::bind_front(&ClusterBackups::SendMark, this)),
-        last_tag_(executor.random().Next()) {
-    etcd.ExtendFirst([this](etcd::StoreApi& api) {
-      for (const frontend::RootCall& call : Calls()) Handle(api, call);
-    });
-    host.SetFrameHandler(kBackupReadFrame, kBackupPieceFrame,
+        others_(executor_, host.sender(), kReadPiece,
+                std::bind_front(&ClusterBackups::Serve, this)) {
+    for (member::HostView* const view : host.views()) {
+      const auto send_mark = [this, view](NodeId to, const BackupReadRequest& mark) {
+        env::Dispatch(view->executor(), executor_, [this, to, mark] {
+          to == self_ ? Serve(mark, nullptr) : others_.Tell(to, mark);
+        });
+      };
+      readings_.emplace_back(*view, host.options().kinds, options.request_timeout, send_mark);
+    }
+    calls.Add(frontend::kPlanBackupCall, this, &ClusterBackups::Plan);
+    calls.Add(frontend::kReadBackupCall, this, &ClusterBackups::Read);
+    calls.Add(frontend::kBackupDoneCall, this, &ClusterBackups::Done);
+    host.SetFrameHandler(kReadPiece.request_kind, kReadPiece.answer_kind,
                          [this](NodeId from, uint8_t kind, const SharedBytes& payload) {
-                           OnFrame(from, kind, payload.view());
+                           others_.OnFrame(from, kind, payload.view());
                          });
   }
   ~ClusterBackups() override {
-    host_.SetFrameHandler(kBackupReadFrame, kBackupPieceFrame, nullptr);
-    for (const auto& [tag, passed] : passed_on_) executor_.Cancel(passed.timer);
-  }
-
-  std::vector<frontend::RootCall> Calls() override {
-    return {{"/cairnpb.Backup/Plan", std::bind_front(&ClusterBackups::Plan, this)},
-            {"/cairnpb.Backup/Read", std::bind_front(&ClusterBackups::Read, this)},
-            {"/cairnpb.Backup/Done", std::bind_front(&ClusterBackups::Done, this)}};
+    host_.SetFrameHandler(kReadPiece.request_kind, kReadPiece.answer_kind, nullptr);
   }
 
  private:
-  using Reply = frontend::RootCall::Answer;
-  struct PassedOn {
-    Reply reply;
-    env::TimerId timer;
-  };
+  using Others = transport::Endpoint<BackupReadRequest, BackupPiece>;
+  using Reply = Others::Reply;
 
-  // Learners serve these too. Each call is judged by the newest users, because a member with old
-  // ones could hand out the newest data of the others.
-  static void Handle(etcd::StoreApi& api, const frontend::RootCall& method) {
-    auto handle = [handler = method.handler](std::string_view request, env::Time deadline,
-                                             http::UnaryCall call) {
-      handler(request, deadline, [call](Result<std::string> answer) mutable {
-        answer.ok() ? call.Reply(*std::move(answer)) : call.Fail(answer.status());
-      });
-    };
-    api.services().HandleForRoot(method.path, /*reads=*/false, std::move(handle),
-                                 etcd::Methods::Needs::kWorking);
-  }
-
-  void Plan(std::string_view, env::Time deadline, const Reply& reply) {
-    host_.group().UseClock();
-    host_.admin().Refresh(deadline, lifetime_.Guard([this, reply](const Status& fresh) {
-      if (!fresh.ok()) return reply(etcd::ToEtcdError(fresh));
-      reply(MakePlan().SerializeAsString());
+  void Plan(const frontend::Incoming<frontend::kPlanBackupCall>& call) {
+    host_.UseClock();
+    host_.admin().Refresh(call.deadline, lifetime_.Guard([this, call](const Status& fresh) {
+      fresh.ok() ? call.Answer(MakePlan()) : call.Fail(etcd::ToEtcdError(fresh));
     }));
   }
 
-  void Done(std::string_view, env::Time, const Reply& reply) {
+  cairnpb::BackupDone Done(const frontend::OpenCall& call) {
+    if (call.internal)
+      audit::Write(audit::Kind::kChange, {.service = "process", .call = "Backup/Done"});
     saved_();
-    reply(std::string());
+    return {};
   }
 
   cairnpb::BackupPlan MakePlan() {
     cairnpb::BackupPlan plan;
     cairnpb::BackupHead& head = *plan.mutable_head();
     head.set_format_version(host_.group().versions().agreed().value);
-    head.set_unix_seconds(host_.group().UseClock().NowMs() / 1000);  // prunes go by it
+    head.set_unix_seconds(host_.UseClock().NowMs() / 1000);  // prunes go by it
     head.set_identity(host_.identity());
     head.set_upgraded(host_.identity() % 2 == 1);  // see kUpgradedBit in lineage_keeper.cc
     plan.set_cluster(host_.group().cluster().id().value);
@@ -130,76 +120,49 @@ class ClusterBackups final : public BackupService {
     return member && !member->name.empty() ? member->name : log::Hex(id.value);
   }
 
-  void Read(std::string_view message, env::Time deadline, const Reply& reply) {
-    cairnpb::BackupReadRequest request;
-    if (!etcd::Parse(message, &request)) return reply(etcd::MalformedRequest());
-    if (NodeId(request.holder()) == self_) {
-      return readings_.Read(request, [reply](const cairnpb::BackupPiece& piece) {
-        reply(piece.SerializeAsString());
-      });
-    }
-    const uint64_t tag = ++last_tag_;
-    const bool sent = Send(NodeId(request.holder()), kBackupReadFrame, tag, request);
+  void Read(const frontend::Incoming<frontend::kReadBackupCall>& call) {
+    const NodeId holder(call.request.holder());
+    if (holder == self_)
+      return ReadOwn(call.request, [call](const BackupPiece& piece) { call.Answer(piece); });
     // The client should hear from this member before its own time is up.
-    const env::Time now = executor_.Now();
-    const env::Time until = sent ? now + (deadline - now) * 3 / 4 : now;
-    passed_on_[tag] = {reply, executor_.Schedule(until, [this, tag] { GiveUp(tag); })};
-  }
-
-  void SendMark(NodeId to, const cairnpb::BackupReadRequest& request) {
-    if (to == self_) return readings_.OnMark(request);
-    Send(to, kBackupReadFrame, /*tag=*/0, request);
-  }
-
-  void GiveUp(uint64_t tag) {
-    Answer(tag, BackupPieceOf(cairnpb::BackupPiece::UNREACHABLE,
-                              "it does not answer; it may be down, or run an older release")
-                    .SerializeAsString());
-  }
-
-  void Answer(uint64_t tag, std::string_view piece) {
-    auto passed = passed_on_.extract(tag);
-    if (passed.empty()) return;
-    executor_.Cancel(passed.mapped().timer);
-    passed.mapped().reply(std::string(piece));
-  }
-
-  bool Send(NodeId to, uint8_t kind, uint64_t tag, const google::protobuf::Message& message) {
-    transport::Frame frame{kind, {}, {}};
-    WireWriter(&frame.head).U64(tag);
-    message.AppendToString(&frame.head);
-    return host_.sender().Send(to, transport::Channel::kBulk, std::move(frame));
-  }
-
-  void OnFrame(NodeId from, uint8_t kind, std::string_view payload) {
-    WireReader reader(payload);
-    const uint64_t tag = reader.U64();
-    if (!reader.ok()) return;
-    if (kind == kBackupPieceFrame) return Answer(tag, reader.rest());
-    cairnpb::BackupReadRequest request;
-    if (!etcd::Parse(reader.rest(), &request)) return;
-    if (!request.mark().empty()) return readings_.OnMark(request);
-    readings_.Read(request, [this, from, tag](const cairnpb::BackupPiece& piece) {
-      Send(from, kBackupPieceFrame, tag, piece);
+    const env::Time until = executor_.Now() + (call.deadline - executor_.Now()) * 3 / 4;
+    others_.Call(holder, call.request, until, [call](const Result<BackupPiece>& piece) {
+      if (piece.ok()) return call.Answer(*piece);
+      call.Answer(BackupPieceOf(BackupPiece::UNREACHABLE,
+                                "it does not answer; it may be down, or run an older release"));
     });
+  }
+
+  // A request from a member. A mark gets no reply.
+  void Serve(const BackupReadRequest& request, const Reply& reply) {
+    if (request.mark().empty()) return ReadOwn(request, reply);
+    const env::Lane lane = host_.LaneOf(GroupId(request.group()));
+    env::Dispatch(executor_, host_.On(lane).executor(),
+                  [&readings = readings_[lane], request] { readings.OnMark(request); });
+  }
+
+  void ReadOwn(const BackupReadRequest& request, const Reply& reply) {
+    const env::Lane lane = host_.LaneOf(GroupId(request.group()));
+    const auto read = [&readings = readings_[lane], request](env::Reply<BackupPiece> back) {
+      readings.Read(request, std::move(back));
+    };
+    env::Ask<BackupPiece>(executor_, host_.On(lane).executor(), read, reply);
   }
 
   env::Executor& executor_;
   member::Host& host_;
   const NodeId self_;
   const std::function<void()> saved_;
-  BackupReadings readings_;
-  uint64_t last_tag_;  // begins at random, because answers from before a restart may still arrive
-  std::map<uint64_t, PassedOn> passed_on_;
+  std::deque<BackupReadings> readings_;  // by env::Lane
+  Others others_;
   Lifetime lifetime_;
 };
 
 }  // namespace
 
-std::unique_ptr<BackupService> BackupService::Make(env::Executor& executor, member::Host& host,
-                                                   etcd::EtcdFrontEnd& etcd,
+std::unique_ptr<BackupService> BackupService::Make(member::Host& host, frontend::CallTable& calls,
                                                    const Options& options) {
-  return std::make_unique<ClusterBackups>(executor, host, etcd, options);
+  return std::make_unique<ClusterBackups>(host, calls, options);
 }
 
 }  // namespace cairn::admin

@@ -6,6 +6,7 @@
 #include "src/base/checksum.h"
 #include "src/base/log.h"
 #include "src/base/wire.h"
+#include "src/env/worker.h"
 
 namespace cairn::admin {
 namespace {
@@ -89,12 +90,11 @@ void BackupTimes::Save() {
   if (writing_ || !std::exchange(changed_, false)) return;
   writing_ = true;
   if (worker_ == nullptr) worker_ = env_.executor.NewWorker("backups", env::Priority::kOrdinary);
-  const auto written = std::make_shared<Status>();
-  worker_->Run(
-      [this, written, bytes = Encode()] { *written = env::ReplaceFile(env_.files, path_, bytes); },
-      [this, written] {
+  env::OnWorker(
+      *worker_, [this, bytes = Encode()] { return env::ReplaceFile(env_.files, path_, bytes); },
+      [this](const Status& written) {
         writing_ = false;
-        WarnUnlessWritten(*written);
+        WarnUnlessWritten(written);
         Save();
       });
 }

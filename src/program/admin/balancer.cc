@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <functional>
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/background/proposal.h"
+#include "src/cluster/member/store_handle.h"
 
 namespace cairn::admin {
 namespace {
@@ -15,47 +18,54 @@ constexpr env::Duration kLeastBetweenLooks = env::seconds(2);
 
 }  // namespace
 
-Balancer::Balancer(env::Executor& executor, member::Host& host, StatusService& status)
-    : executor_(executor),
-      host_(host),
+Balancer::Balancer(member::Host& host, StatusService& status)
+    : host_(host),
       status_(status),
-      election_timeout_(host.options().replica.election_timeout) {
-  LookLater();
+      election_timeout_(host.options().replica.election_timeout),
+      runner_(host.executor(), "", std::max(kLookEvery * election_timeout_, kLeastBetweenLooks)),
+      job_(runner_, "balance stores", "", std::bind_front(&Balancer::Look, this), [this] {
+        return std::ranges::any_of(host_.stores().all(),
+                                   [](const auto& each) { return each.second.balanced; });
+      }) {
+  runner_.ReportTo(host.board());
 }
 
-void Balancer::LookLater() {
-  executor_.Schedule(executor_.Now() + std::max(kLookEvery * election_timeout_, kLeastBetweenLooks),
-                     lifetime_.Guard([this] {
-                       Look();
-                       LookLater();
-                     }));
-}
-
-void Balancer::Look() {
-  const auto is_balanced = [](const auto& each) { return each.second.balanced; };
-  if (host_.Find(kFirstGroup) == nullptr || std::ranges::none_of(host_.stores().all(), is_balanced))
-    return;
+env::Routine<Status> Balancer::Look(background::Job&) {
   const cairnpb::Report report = status_.Look();
   const auto id_of = [&report](const std::string& name) {
     const auto member = std::ranges::find(report.members(), name, &cairnpb::Member::name);
     return NodeId(std::strtoull(member->id().c_str(), nullptr, 16));
   };
   const std::optional<BalanceStep> step = NextBalanceStep(report);
-  const bool due = step && id_of(step->from) == host_.options().self;
+  const bool due = step && id_of(step->from) == host_.self();
   // A short burst moves nothing.
-  if (std::exchange(was_due_, due) && due) Take(*step, id_of(step->to));
+  if (!std::exchange(was_due_, due) || !due) co_return OkStatus();
+  const placement::StoreRecord* const store = host_.stores().Find(step->group);
+  if (store == nullptr || !host_.StatusOf(step->group).serves) co_return OkStatus();
+  const env::Future<Status> taken = Take(*step, *store, id_of(step->to));
+  co_return co_await taken;
 }
 
-void Balancer::Take(const BalanceStep& step, NodeId to) {
-  member::GroupMember* const group = host_.Find(step.group);
-  if (group == nullptr) return;
+env::Future<Status> Balancer::Take(const BalanceStep& step, const placement::StoreRecord& store,
+                                   NodeId to) {
   log::Info(step.leader ? "the balancer hands a leadership over" : "the balancer moves a copy",
-            {{"store", group->name()}, {"to", to}});
-  if (step.leader) return group->replica().TransferLeadership(to, [](const Status&) {});
-  member::Where where{.members = group->record().wanted.members};
-  std::ranges::replace(where.members, host_.options().self, to);
-  host_.admin().Move(group->name(), where, executor_.Now() + 5 * election_timeout_,
-                     [](const auto&) {});
+            {{"store", store.name}, {"to", to}});
+  const env::Time deadline = host_.executor().Now() + 5 * election_timeout_;
+  env::Future<Status> taken;
+  if (step.leader) {
+    const auto transfer = [to](member::StoreCopy& copy,
+                               const member::StoreHandle::Done<bool>& back) {
+      copy.replica().TransferLeadership(
+          to, [back](const Status& moved) { back(moved.ok() ? Result<bool>(true) : moved); });
+    };
+    member::StoreHandle(host_, store.group)
+        .Post<bool>(deadline, transfer, background::StatusSetter(taken));
+  } else {
+    member::Where where{.members = store.wanted.members};
+    std::ranges::replace(where.members, host_.self(), to);
+    host_.admin().Move(store.name, where, deadline, background::StatusSetter(taken));
+  }
+  return taken;
 }
 
 }  // namespace cairn::admin

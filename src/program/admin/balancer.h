@@ -2,7 +2,7 @@
 // the next step, and takes it only if it is the one that gives something away.
 #pragma once
 
-#include "src/base/lifetime.h"
+#include "src/cluster/background/runner.h"
 #include "src/program/admin/balance.h"
 #include "src/program/admin/status_service.h"
 
@@ -10,20 +10,19 @@ namespace cairn::admin {
 
 class Balancer {
  public:
-  // All outlive it.
-  Balancer(env::Executor& executor, member::Host& host, StatusService& status);
+  // Both outlive it.
+  Balancer(member::Host& host, StatusService& status);
 
  private:
-  void LookLater();
-  void Look();
-  void Take(const BalanceStep& step, NodeId to);
+  env::Routine<Status> Look(background::Job& job);
+  env::Future<Status> Take(const BalanceStep& step, const placement::StoreRecord& store, NodeId to);
 
-  env::Executor& executor_;
   member::Host& host_;
   StatusService& status_;
   const env::Duration election_timeout_;
   bool was_due_ = false;  // at the last look
-  Lifetime lifetime_;
+  background::Runner runner_;
+  background::Job job_;
 };
 
 }  // namespace cairn::admin

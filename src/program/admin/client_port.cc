@@ -7,8 +7,8 @@
 
 #include "proto/cairn/monitor.pb.h"
 #include "src/base/log.h"
-#include "src/cluster/monitor/page_files.h"
-#include "src/services/etcd/api/calls/call_audit.h"
+#include "src/services/console/page_files.h"
+#include "src/services/frontend/call_table.h"
 
 namespace cairn::admin {
 namespace {
@@ -41,26 +41,12 @@ etcd::Limits WithMemory(etcd::Limits limits, const frontend::Budget& budget) {
   return limits;
 }
 
-void ServeRootCall(const frontend::RootCall& root_call, std::string_view request,
-                   env::Time deadline, http::UnaryCall call) {
-  const auto describe = audit::Wants(audit::Kind::kChange) ? root_call.describe : nullptr;
-  // Its client may leave before the answer.
-  if (describe != nullptr) etcd::AuditDetails(call.ref(), describe(request, {}));
-  auto reply = [call, describe, kept = std::string(describe != nullptr ? request : "")](
-                   Result<std::string> answer) mutable {
-    if (!answer.ok()) return call.Fail(answer.status());
-    if (describe != nullptr) etcd::AuditDetails(call.ref(), describe(kept, *answer));
-    call.ReplyToWrite(*std::move(answer));
-  };
-  root_call.handler(request, deadline, std::move(reply));
-}
-
 }  // namespace
 
 http::Options ToHttpOptions(const config::EtcdConfig& config, http::Options options) {
   options.max_request_bytes = config.limits.max_request_bytes + etcd::kRequestSlack;
   options.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
-  options.site_field = etcd::kStoreField;
+  options.site_field = router::kStoreField;
   options.site_domain = config.store_domain;
   return options;
 }
@@ -71,20 +57,21 @@ ClientPort::ClientPort(const env::Env& env, const config::Config& config,
 
 Status ClientPort::Open(member::HostView& host, const frontend::Budget& budget,
                         const Hooks& hooks) {
+  first_ = &host.first();
   const auto client_urls = [this, self = host.self(), of_others = hooks.client_urls](
                                NodeId member, const placement::StoreRecord& store) {
     return member == self ? ClientUrlsOf(store.name) : of_others(member, store.group);
   };
-  auto made = etcd::EtcdFrontEnd::Make(env_, host, *http_,
-                                       {.self = host.self(),
-                                        .speaks = config_.speaks,
-                                        .login = config_.etcd.login,
-                                        .api = {.limits = WithMemory(config_.etcd.limits, budget),
-                                                .front_page = monitor::PageFile("index.html")},
-                                        .json_gateway = config_.etcd.json_gateway,
-                                        .client_urls = client_urls,
-                                        .backup_sent = hooks.backup_sent,
-                                        .more_metrics = hooks.more_metrics});
+  auto made = router::EtcdFrontEnd::Make(env_, host, *http_,
+                                         {.self = host.self(),
+                                          .speaks = config_.speaks,
+                                          .login = config_.etcd.login,
+                                          .api = {.limits = WithMemory(config_.etcd.limits, budget),
+                                                  .front_page = console::PageFile("index.html")},
+                                          .json_gateway = config_.etcd.json_gateway,
+                                          .client_urls = client_urls,
+                                          .backup_sent = hooks.backup_sent,
+                                          .more_metrics = hooks.more_metrics});
   if (!made.ok()) return made.status();
   front_end_ = *std::move(made);
   return Listen();
@@ -116,33 +103,36 @@ Status ClientPort::ServeMetrics(const http::Options& options) {
   return OkStatus();
 }
 
-void ClientPort::Serve(std::vector<frontend::RootCall> calls) {
-  front_end_->ExtendFirst([calls = std::move(calls)](etcd::StoreApi& api) {
-    for (const frontend::RootCall& root_call : calls) {
-      api.services().HandleForRoot(root_call.path, /*reads=*/false,
-                                   std::bind_front(ServeRootCall, root_call));
-    }
+void ClientPort::Serve(const frontend::CallTable& calls) {
+  front_end_->ExtendFirst([all = calls.all()](etcd::StoreApi& api) {
+    for (const auto& [path, call] : all) api.services().Serve(call);
   });
 }
 
 void ClientPort::Stop(env::Duration grace, env::Task done) {
-  front_end_->Stop(env_.executor.Now() + grace, [this, grace, then = std::move(done)]() mutable {
+  const auto close = [this, grace](env::Reply<env::Nothing> closed) {
     if (metrics_http_) metrics_http_->Shutdown(env::Duration(0), [] {});
-    http_->Shutdown(grace, std::move(then));
+    http_->Shutdown(grace, [back = std::move(closed)] { back({}); });
+  };
+  auto finish = [then = std::move(done)](env::Nothing) mutable { then(); };
+  env::Executor& here = first_->executor();
+  front_end_->Stop(here.Now() + grace, [this, &here, close, last = std::move(finish)]() mutable {
+    env::Ask<env::Nothing>(here, env_.executor, close, std::move(last));
   });
 }
 
 // Its calls are the report's `load`, which older programs know too. So it has no row.
 void ClientPort::Describe(cairnpb::Vitals* vitals) const {
   cairnpb::Work& work = *vitals->mutable_work();
-  for (const http::MethodStats& method : http_->method_stats()) {
+  for (const http::MethodStats& method : front_end_->http().method_stats()) {
     if (std::ranges::count(kWriteMethods, method.path) > 0) AddCalls(method, work.mutable_writes());
     if (std::ranges::count(kReadMethods, method.path) > 0) AddCalls(method, work.mutable_reads());
     if (method.path.starts_with("/etcdserverpb.KV/"))
       AddRequests(method, &(*work.mutable_requests())["etcd"]);
   }
-  work.mutable_syncs()->set_count(front_end_->syncs().count());
-  work.mutable_syncs()->set_seconds(front_end_->syncs().sum_seconds());
+  const DurationHistogram syncs = first_->log_syncs();
+  work.mutable_syncs()->set_count(syncs.count());
+  work.mutable_syncs()->set_seconds(syncs.sum_seconds());
 }
 
 }  // namespace cairn::admin

@@ -13,12 +13,12 @@
 #include "src/cluster/membership/next_id.h"
 #include "src/cluster/membership/url.h"
 #include "src/cluster/monitor/words.h"
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::admin {
 namespace {
 
-using Changed = etcd::members::Answer;
+using Changed = members::Answer;
 
 constexpr env::Duration kBetweenAttempts = env::milliseconds(100);
 // The time that an attempt needs to be worth making.
@@ -96,11 +96,10 @@ std::string InitialClusterWith(const membership::Cluster& cluster,
 
 env::Routine<Result<const membership::Cluster*>> MemberChanges::CatchUp(env::Time deadline) {
   env::Future<Result<std::string>> read;
-  const auto nothing = [](member::GroupMember&) { return std::string(); };
+  const auto nothing = [](member::StoreCopy&) { return std::string(); };
   member::StoreHandle(host_, kFirstGroup).Read(deadline, nothing, read.Setter());
   const Result<std::string> fresh = co_await read;
-  member::GroupMember* const first = host_.Find(kFirstGroup);
-  if (fresh.ok() && first != nullptr) co_return &first->cluster();
+  if (fresh.ok()) co_return &host_.group().cluster();
   co_return Status(StatusCode::kUnavailable,
                    "the cluster has no leader, so its members cannot change. Start those that have "
                    "data, and mount the disks of the others. If a majority has lost its data for "
@@ -121,7 +120,7 @@ MemberChanges::Outcome MemberChanges::Carry(Plan plan, env::Time deadline) {
     const Result<std::string> command = plan(**cluster, &answer);
     if (!command.ok()) co_return command.status();
     if (command->empty()) co_return answer;
-    const auto propose = [bytes = *command, deadline](member::GroupMember& first,
+    const auto propose = [bytes = *command, deadline](member::StoreCopy& first,
                                                       member::StoreHandle::Done<std::string> back) {
       // New addresses do not change the Raft configuration.
       if (bytes.starts_with(static_cast<char>(command::Kind::kMemberUpdate)))

@@ -6,7 +6,7 @@
 // repeated after any crash, and several members may make it at once. A replacement is a removal and
 // then an addition. The member is not listed in between, and Add completes it.
 //
-// Messages of errors are meant for operators. Use it on the main loop.
+// Messages of errors are meant for operators. Use it on the first group's loop.
 #pragma once
 
 #include <functional>
@@ -14,14 +14,14 @@
 
 #include "src/cluster/member/host.h"
 #include "src/env/routine.h"
-#include "src/services/etcd/members/protocol.h"
+#include "src/services/members/protocol.h"
 
 namespace cairn::admin {
 
 class MemberChanges {
  public:
-  using Who = etcd::members::Who;
-  using Outcome = env::Routine<Result<etcd::members::Answer>>;
+  using Who = members::Who;
+  using Outcome = env::Routine<Result<members::Answer>>;
 
   explicit MemberChanges(member::Host& host) : host_(host) {}
 
@@ -30,7 +30,7 @@ class MemberChanges {
   env::Routine<Result<const membership::Cluster*>> CatchUp(env::Time deadline);
   bool Reaches(NodeId id) const;
 
-  // See etcd::members::Request for the fields that count.
+  // See members::Request for the fields that count.
   Outcome Find(std::string name_or_id, env::Time deadline);
   Outcome Add(Who who, env::Time deadline);
   Outcome Remove(NodeId id, env::Time deadline);
@@ -40,8 +40,7 @@ class MemberChanges {
 
  private:
   // The command that is still to be done. Empty: none is.
-  using Plan =
-      std::function<Result<std::string>(const membership::Cluster&, etcd::members::Answer*)>;
+  using Plan = std::function<Result<std::string>(const membership::Cluster&, members::Answer*)>;
   Outcome Carry(Plan plan, env::Time deadline);
   bool IsCalled(const membership::Member& member, const std::string& name) const;
   Status CheckIsFree(const membership::Cluster& cluster, const Who& who, NodeId except) const;

@@ -1,12 +1,10 @@
 #include "src/program/admin/members_service.h"
 
 #include <algorithm>
-#include <array>
 #include <optional>
 #include <utility>
 #include <vector>
 
-#include "src/base/audit.h"
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
@@ -14,13 +12,13 @@
 #include "src/cluster/member/store_handle.h"
 #include "src/env/log_limit.h"
 #include "src/program/admin/applicants.h"
+#include "src/program/admin/call_as_root.h"
 #include "src/program/admin/member_changes.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/router/etcd_front_end.h"
 
 namespace cairn::admin {
 namespace {
-
-namespace members = etcd::members;
 
 // A client that gets no answer by its deadline cannot learn the reason.
 constexpr env::Duration kForTheAnswer = env::milliseconds(500);
@@ -29,39 +27,12 @@ constexpr env::Duration kBetweenAddressAttempts = env::seconds(1);
 constexpr uint8_t kMostHops = 2;
 constexpr size_t kMostMemberCalls = 64;
 
-audit::Details DescribeMemberCall(std::string_view request, std::string_view answer) {
-  constexpr auto kVerbs = std::to_array<std::string_view>(
-      {"find", "add", "rm", "replace", "promote", "update", "lead", "disarm"});
-  const auto asked = codec::Parse<members::Request>(request).value_or(members::Request());
-  const auto index = static_cast<size_t>(asked.verb);
-  return {asked.verb != members::Verb::kFind,
-          "{\"verb\":" + Quoted(index < kVerbs.size() ? kVerbs[index] : "other") + ",\"ID\":" +
-              Quoted(log::Hex(asked.member.id.value)) + ",\"name\":" + Quoted(asked.member.name) +
-              ",\"peerURLs\":" + Quoted(Join(asked.member.peer_urls, ",")) +
-              ",\"store\":" + Quoted(asked.store) + "}",
-          codec::Parse<members::Answer>(answer).value_or(members::Answer()).refusal.message()};
-}
-
-struct PassedCall final : http::FollowingReceiver {
-  size_t OnMessage(std::string message) override { return OnPiece(std::move(message)); }
-  void OnBegin(uint64_t) override {}
-  size_t OnPiece(std::string piece) override {
-    answer += piece;
-    return 0;
-  }
-  size_t unsent_bytes() const override { return 0; }
-  void OnDone(const Status&) override { end(); }
-  void OnSuspended(http::Suspended) override { end(); }
-
-  std::string answer;
-  std::function<void()> end;
-};
-
 class MembersService final : public frontend::Running {
  public:
-  MembersService(env::Env peers, member::Host& host, relay::Relay& others,
-                 const config::Config& config)
-      : host_(host), others_(others), changes_(host) {
+  MembersService(env::Env peers, member::Host& host, router::StoreRouter& router,
+                 frontend::CallTable& calls, const config::Config& config)
+      : host_(host), router_(router), changes_(host) {
+    calls.Add(members::kChangeCall, this, &MembersService::Serve);
     if (config.initial_cluster_state_auto)
       applicants_.emplace(peers, host, changes_, config.initial_cluster_token);
     if (!config.address.empty())
@@ -69,31 +40,21 @@ class MembersService final : public frontend::Running {
   }
 
   void Describe(cairnpb::Vitals*) const override {}
-  std::vector<frontend::RootCall> RootCalls() override {
-    const auto handler = [this](std::string_view bytes, env::Time deadline,
-                                frontend::RootCall::Answer answer) {
-      const auto request = codec::Parse<members::Request>(bytes);
-      if (!request) return answer(Invalid("the request is malformed"));
-      if (routines_.size() > kMostMemberCalls)
-        return answer(Status(StatusCode::kUnavailable, "too many changes of the members wait"));
-      routines_.Start(++last_call_, Serve(*request, deadline - kForTheAnswer, std::move(answer)));
-    };
-    return {{members::kChangeCall, handler, DescribeMemberCall}};
-  }
 
  private:
   using Outcome = MemberChanges::Outcome;
 
-  // After these errors the client tries another member.
-  env::Routine<> Serve(members::Request request, env::Time deadline,
-                       frontend::RootCall::Answer answer) {
-    const Result<members::Answer> done = co_await Begin(request, deadline);
+  Outcome Serve(const frontend::Incoming<members::kChangeCall>& call) {
+    if (open_calls_ > kMostMemberCalls)
+      co_return Status(StatusCode::kUnavailable, "too many changes of the members wait");
+    ++open_calls_;
+    Result<members::Answer> done = co_await Begin(call.request, call.deadline - kForTheAnswer);
+    --open_calls_;
+    // After these errors the client tries another member.
     const StatusCode code = done.status().code();
-    if (code == StatusCode::kUnavailable || code == StatusCode::kDeadlineExceeded) {
-      answer(done.status());
-    } else {
-      answer(codec::Encode(done.ok() ? *done : members::Answer{done.status()}));
-    }
+    if (done.ok() || code == StatusCode::kUnavailable || code == StatusCode::kDeadlineExceeded)
+      co_return done;
+    co_return members::Answer{done.status()};
   }
 
   Outcome Begin(const members::Request& request, env::Time deadline) {
@@ -144,28 +105,21 @@ class MembersService final : public frontend::Running {
 
   // The group's leader, or else a member that may know it.
   NodeId NextFor(GroupId group, const placement::StoreRecord* record) {
-    if (member::GroupMember* const copy = host_.Find(group)) return copy->replica().leader();
+    const member::CopyStatus own = host_.StatusOf(group);
+    if (own.stage == member::CopyStatus::Stage::kOpen) return own.leader;
     if (record == nullptr) return kNobody;
     const auto holder = std::ranges::find_if(
         record->holders, [this](NodeId id) { return id != host_.self() && changes_.Reaches(id); });
     return holder != record->holders.end() ? *holder : kNobody;
   }
 
-  // Members trust each other's word on who calls.
   Outcome PassOn(NodeId to, members::Request request, env::Time deadline) {
     request.hops += 1;
-    env::Future<> ended;
-    PassedCall passed;
-    passed.end = ended.Setter();
-    const auto call = others_.Start(
-        to, kFirstGroup, {.path = members::kChangeCall, .peer = {}, .common_name = "root"},
-        /*streaming=*/false, &passed);
-    if (!call.ok()) co_return Status(StatusCode::kUnavailable, call.status().message());
-    (*call)->Send(codec::Encode(request));
-    host_.executor().Schedule(deadline, ended.Setter());
-    co_await ended;
-    co_await env::NextTurn(host_.executor());  // the call must not be destroyed within its event
-    const auto answer = codec::Parse<members::Answer>(passed.answer);
+    const auto passing = CallAsRoot(host_.executor(), router_, to, members::kChangeCall,
+                                    codec::Encode(request), deadline);
+    const Result<std::string> bytes = co_await passing;
+    if (!bytes.ok()) co_return bytes.status();
+    const auto answer = codec::Parse<members::Answer>(*bytes);
     if (answer) co_return *answer;
     co_return Status(StatusCode::kUnavailable,
                      "the store's leader has not done it; see `cairn store status`");
@@ -173,7 +127,7 @@ class MembersService final : public frontend::Running {
 
   Outcome HandOver(GroupId group, NodeId to, env::Time deadline) {
     if (to == host_.self()) co_return members::Answer();
-    const auto transfer = [to](member::GroupMember& copy,
+    const auto transfer = [to](member::StoreCopy& copy,
                                const member::StoreHandle::Done<members::Answer>& back) {
       const raft::ConfState conf = copy.replica().status().conf;
       if (std::ranges::count(conf.voters, to) == 0 || std::ranges::count(conf.witnesses, to) > 0) {
@@ -193,7 +147,7 @@ class MembersService final : public frontend::Running {
 
   Outcome Disarm(GroupId group, env::Time deadline) {
     const member::StoreHandle store(host_, group);
-    const auto next_command = [](member::GroupMember& copy) {
+    const auto next_command = [](member::StoreCopy& copy) {
       const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(copy.alarms());
       return alarms.empty() ? std::string() : alarm::DisarmCommand(alarms.front());
     };
@@ -229,19 +183,20 @@ class MembersService final : public frontend::Running {
   }
 
   member::Host& host_;
-  relay::Relay& others_;
+  router::StoreRouter& router_;
   MemberChanges changes_;
   std::optional<Applicants> applicants_;
-  uint64_t last_call_ = 0;
+  size_t open_calls_ = 0;
   env::RoutineSet<uint64_t> routines_;
 };
 
 }  // namespace
 
 std::unique_ptr<frontend::Running> ServeMembers(env::Env peers, member::Host& host,
-                                                etcd::EtcdFrontEnd& front_end,
+                                                router::EtcdFrontEnd& front_end,
+                                                frontend::CallTable& calls,
                                                 const config::Config& config) {
-  return std::make_unique<MembersService>(peers, host, front_end.router().to_members(), config);
+  return std::make_unique<MembersService>(peers, host, front_end.router(), calls, config);
 }
 
 }  // namespace cairn::admin

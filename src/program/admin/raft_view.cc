@@ -10,6 +10,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/net/transport/notice.h"
 #include "src/services/etcd/api/calls/message.h"
+#include "src/services/frontend/status_calls.h"
 
 namespace cairn::admin {
 namespace {
@@ -112,7 +113,7 @@ void RaftView::Gather(const cairnpb::LogsRequest& request, Done done) {
 
 env::Routine<> RaftView::Collect(uint64_t round, Done done) {
   cairnpb::Logs& logs = rounds_.at(round);
-  std::list<etcd::Client> clients;
+  std::list<client::Client> clients;
   const auto silent = [](const cairnpb::Log& each) { return each.error() == kSilentLog; };
   for (int look = 0; look < kLooksAtLogs; ++look) {
     if (std::none_of(logs.members().begin(), logs.members().end(), silent)) break;
@@ -125,9 +126,8 @@ env::Routine<> RaftView::Collect(uint64_t round, Done done) {
 }
 
 // A member that is cut off from its peers may still serve clients. This one has no login there.
-void RaftView::AskAsClient(cairnpb::Logs& logs, std::list<etcd::Client>& clients) {
-  member::GroupMember* const first = host_.Find(kFirstGroup);
-  if (first == nullptr || first->directory().enabled()) return;
+void RaftView::AskAsClient(cairnpb::Logs& logs, std::list<client::Client>& clients) {
+  if (host_.group().directory().enabled()) return;
   if (dialer_ == nullptr) {
     auto dialer = client::Dialer::Create(env_, {});
     if (!dialer.ok()) return;
@@ -136,13 +136,13 @@ void RaftView::AskAsClient(cairnpb::Logs& logs, std::list<etcd::Client>& clients
   cairnpb::LogsRequest request;
   request.set_store(logs.store());
   request.set_own(true);
-  for (const membership::Member& member : first->cluster().Members()) {
+  for (const membership::Member& member : host_.cluster().members) {
     if (member.id == host_.self() || AwaitedLog(logs, member.id) == nullptr) continue;
     for (const std::string& text : member.client_urls) {
       const Result<membership::Url> url = membership::ParseUrl(text);
       if (!url.ok() || url->scheme != membership::Scheme::kHttp) continue;
       clients.emplace_back(*dialer_, *url);
-      clients.back().Call(std::string(monitor::kLogsMethod), request.SerializeAsString(),
+      clients.back().Call(frontend::kLogsCall.path, request.SerializeAsString(),
                           [&logs](const Result<std::string>& answer) {
                             cairnpb::Logs own;
                             if (answer.ok() && own.ParseFromString(*answer))
@@ -157,12 +157,11 @@ env::Routine<> RaftView::Describe(NodeId asker, cairnpb::LogNotice notice) {
   member::StoreHandle(host_, GroupId(notice.group()))
       .Post<raft::NodeStatus>(
           host_.executor().Now() + kLooksAtLogs * kLogsLook,
-          [](member::GroupMember& copy, const auto& back) { back(copy.replica().status()); },
+          [](member::StoreCopy& copy, const auto& back) { back(copy.replica().status()); },
           status.Setter());
   const Result<raft::NodeStatus> node = co_await status;
-  member::GroupMember* const first = host_.Find(kFirstGroup);
-  if (node.ok() && first != nullptr) {
-    DescribeLog(*node, first->cluster(), notice.mutable_log());
+  if (node.ok()) {
+    DescribeLog(*node, host_.group().cluster(), notice.mutable_log());
   } else {
     notice.mutable_log()->set_error("its copy is not open");
   }

@@ -1,5 +1,5 @@
 // RaftView: gathers the outline of each member's log, for `cairn raft` and the console. It does
-// nothing while nobody looks. Use it on the main loop.
+// nothing while nobody looks. Use it on the first group's loop.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/monitor/logs.h"
 #include "src/env/routine.h"
-#include "src/services/etcd/client/client.h"
+#include "src/services/frontend/client/client.h"
 
 namespace cairn::admin {
 
@@ -29,7 +29,7 @@ class RaftView {
  private:
   env::Routine<> Collect(uint64_t round, Done done);
   env::Routine<> Describe(NodeId asker, cairnpb::LogNotice notice);
-  void AskAsClient(cairnpb::Logs& logs, std::list<etcd::Client>& clients);
+  void AskAsClient(cairnpb::Logs& logs, std::list<client::Client>& clients);
   void Send(NodeId to, const cairnpb::LogNotice& notice);
   void OnNotice(NodeId from, const cairnpb::LogNotice& notice);
 

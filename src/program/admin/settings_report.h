@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "src/cluster/monitor/risks.h"
-#include "src/services/common/settings_calls.h"
+#include "src/services/frontend/settings_calls.h"
 
 namespace cairn::config {
 class SettingRules;

@@ -1,10 +1,10 @@
 #include "src/program/admin/settings_service.h"
 
+#include <atomic>
 #include <optional>
 #include <string>
 #include <utility>
 
-#include "src/base/audit.h"
 #include "src/base/invalid.h"
 #include "src/base/lifetime.h"
 #include "src/base/log.h"
@@ -12,13 +12,15 @@
 #include "src/cluster/apply/settings_applier.h"
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/monitor/words.h"
+#include "src/env/timer.h"
 #include "src/program/admin/settings_report.h"
 #include "src/program/config/config.h"
 #include "src/program/config/setting_rules.h"
-#include "src/services/common/config/values.h"
-#include "src/services/common/quota.h"
-#include "src/services/common/settings_calls.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/frontend/config/values.h"
+#include "src/services/frontend/quota.h"
+#include "src/services/frontend/settings_calls.h"
+#include "src/services/router/etcd_front_end.h"
 
 namespace cairn::admin {
 namespace {
@@ -30,21 +32,6 @@ using frontend::SettingsChange;
 constexpr char kQuotaSetting[] = "quota-backend-bytes";
 constexpr env::Duration kSettingsTick = env::seconds(1);
 
-audit::Details DescribeSettingsChange(std::string_view request, std::string_view answer) {
-  const auto change = codec::Parse<SettingsChange>(request);
-  if (!change) return {};
-  std::vector<std::string> pairs;
-  for (const auto& [name, value] : change->values) {
-    // Such a URL is refused, but it has a password.
-    const bool secret = value.find("://") != value.npos && value.find('@') != value.npos;
-    pairs.push_back(Quoted(name) + ":" + (value.empty() ? "null" : Quoted(secret ? "?" : value)));
-  }
-  const auto outcome = codec::Parse<frontend::SettingsChanged>(answer);
-  return {.changes = !change->dry_run,
-          .request = "{" + Join(pairs, ",") + "}",
-          .error = outcome ? outcome->refusal : ""};
-}
-
 // `taken` has passed the checks.
 member::StoreDefaults StoreDefaultsOf(const config::FlagValues& taken) {
   const Result<config::Config> config = config::MakeConfig(taken);
@@ -55,6 +42,25 @@ member::StoreDefaults StoreDefaultsOf(const config::FlagValues& taken) {
   return defaults;
 }
 
+std::string ValueIn(const SettingsRecord& record, const std::string& name) {
+  const auto found = record.values.find(name);
+  return found != record.values.end() ? found->second : "";
+}
+
+// For the stores of one loop that have no quota of their own.
+Status CheckStoresFit(uint64_t quota, member::HostView& view) {
+  for (member::StoreCopy* const copy : view.OpenGroups()) {
+    const placement::StoreRecord* const store =
+        copy->record().is_shard() ? view.stores().Find(copy->record().owner) : &copy->record();
+    const uint64_t bytes = frontend::DataBytes(copy->store().stats());
+    if (store == nullptr || store->quota_bytes != 0 || bytes < quota) continue;
+    return Invalid("the store " + copy->name() + " has " + monitor::Size(bytes) +
+                   ", and would take no more writes with a quota of " + monitor::Size(quota) +
+                   "; give more bytes, or make room first");
+  }
+  return OkStatus();
+}
+
 class SettingsService final : public frontend::Running {
  public:
   explicit SettingsService(SettingsParts parts)
@@ -63,20 +69,18 @@ class SettingsService final : public frontend::Running {
         own_(parts_.rules.Own()),
         follow_(executor_, [this] { Follow(); }) {
     parts_.host.SetClusterObserver([this] {
-      unread_ = true;
+      *quota_may_be_old_ = true;  // until Follow has read the record
       follow_.Request();
     });
     parts_.front_end.replica_observers().Add(this, [this] { Doubt(); });
-    parts_.front_end.ExtendFirst([this](etcd::StoreApi& api) {
-      Doubt();
-      // A RootCall would need a leader.
-      api.services().HandleForRoot(frontend::kListSettingsCall, /*reads=*/true,
-                                   std::bind_front(&SettingsService::OnList, this));
-    });
-    Tick();
+    parts_.front_end.ExtendFirst([this](etcd::StoreApi&) { Doubt(); });
+    parts_.calls.Add(frontend::kListSettingsCall, this, &SettingsService::List);
+    parts_.calls.Add(frontend::kChangeSettingsCall, this, &SettingsService::Change);
+    Follow();
+    // Nothing announces the cluster's identity, and a confirmation may fail.
+    timer_.Every(kSettingsTick, [this] { Follow(); });
   }
   ~SettingsService() override {
-    executor_.Cancel(timer_);
     parts_.host.SetClusterObserver(nullptr);
     parts_.front_end.replica_observers().Remove(this);
   }
@@ -88,18 +92,8 @@ class SettingsService final : public frontend::Running {
   void Describe(cairnpb::Vitals* vitals) const override {
     vitals->mutable_machine()->MergeFrom(description_);
   }
-  std::vector<frontend::RootCall> RootCalls() override {
-    using Answer = frontend::RootCall::Answer;
-    const auto change = [this](std::string_view request, env::Time deadline, Answer answer) {
-      std::optional<SettingsChange> parsed = codec::Parse<SettingsChange>(request);
-      if (!parsed) return answer(command::Malformed());
-      calls_.Start(++last_call_, Serve(Change(*std::move(parsed), deadline), std::move(answer)));
-    };
-    return {{frontend::kChangeSettingsCall, change, DescribeSettingsChange}};
-  }
 
  private:
-  using Reply = env::Routine<Result<std::string>>;
   // Whether this member uses the settings that name a place.
   enum class Places : uint8_t { kUnknown, kOurs, kOfAnotherCluster };
 
@@ -107,14 +101,9 @@ class SettingsService final : public frontend::Running {
 
   // ---- Following
 
-  // Nothing announces the cluster's identity, and a confirmation may fail.
-  void Tick() {
-    Follow();
-    timer_ = executor_.Schedule(executor_.Now() + kSettingsTick, [this] { Tick(); });
-  }
-
   void Doubt() {
     current_ = false;
+    *quota_may_be_old_ = true;
     ++doubts_;
     follow_.Request();
   }
@@ -146,7 +135,6 @@ class SettingsService final : public frontend::Running {
   void Follow() {
     if (stopped_ || first() == nullptr) return;
     Confirm();
-    unread_ = false;
     // A damaged state is empty, and one that is rebuilt from the log goes back for a while.
     SettingsRecord stored = apply::ReadSettings(first()->store());
     if (stored.number > record_.number) {
@@ -156,6 +144,7 @@ class SettingsService final : public frontend::Running {
     }
     const std::pair wanted(record_.number, WhosePlaces());
     if (std::exchange(used_, wanted) != wanted) Use(wanted.second);
+    *quota_may_be_old_ = !current_;
   }
 
   void Use(Places places) {
@@ -172,8 +161,11 @@ class SettingsService final : public frontend::Running {
       log::Info("using the cluster's settings", {{"settings", Join(taken, " ")}});
     taken_ = std::move(taken);
     member::StoreDefaults defaults = StoreDefaultsOf(resolved.taken);
+    // Other loops keep the former quota for a moment, so that one stays in doubt for good.
+    *quota_may_be_old_ = true;
+    quota_may_be_old_ = std::make_shared<std::atomic<bool>>(!current_);
     if (!own_.contains(kQuotaSetting))
-      defaults.quota_may_be_old = [this] { return !current_ || unread_; };
+      defaults.quota_may_be_old = [flag = quota_may_be_old_] { return flag->load(); };
     parts_.host.SetStoreDefaults(std::move(defaults));
     parts_.tell_services(resolved.flags);
   }
@@ -198,18 +190,6 @@ class SettingsService final : public frontend::Running {
   }
 
   // ---- The calls
-
-  static env::Routine<> Serve(Reply call, frontend::RootCall::Answer answer) {
-    const Result<std::string> reply = co_await call;
-    answer(reply);
-  }
-
-  void OnList(std::string_view, env::Time deadline, http::UnaryCall call) {
-    const auto answer = [call](const Result<std::string>& list) mutable {
-      list.ok() ? call.Reply(*list) : call.Fail(list.status());
-    };
-    calls_.Start(++last_call_, Serve(List(deadline), answer));
-  }
 
   // Waits for a read or a proposal. Ok: `record_` is current, and first() is there.
   env::Routine<Status> FollowAfter(env::Future<Status> ended) {
@@ -248,36 +228,36 @@ class SettingsService final : public frontend::Running {
     return list;
   }
 
-  Reply List(env::Time deadline) {
+  env::Routine<Result<frontend::SettingList>> List(const frontend::OpenCall& call) {
     const bool led = first()->replica().leader() != NodeId();
     if (led) {
-      env::Routine<Status> catching_up = CatchUp(deadline);
+      env::Routine<Status> catching_up = CatchUp(call.deadline);
       const Status fresh = co_await catching_up;
       if (!fresh.ok()) co_return fresh;
     }
     frontend::SettingList list = Listing();
     list.outdated = !led;
-    co_return codec::Encode(list);
+    co_return list;
   }
 
   // A typing error must not stop the writes to every store.
-  Status CheckQuota(const std::string& value) const {
+  env::Routine<Status> CheckQuota(const SettingsRecord& next, env::Time deadline) const {
+    const std::string value = ValueIn(next, kQuotaSetting);
     const int64_t given = config::ParseInteger(value).value_or(0);
     const int64_t quota = given != 0 ? given : frontend::kDefaultQuotaBytes;
-    if (quota < 0 || (value.empty() && own_.contains(kQuotaSetting))) return OkStatus();
-    for (member::GroupMember* const group : parts_.host.OpenGroups()) {
-      const placement::StoreRecord* const store =
-          group->record().is_shard() ? parts_.host.stores().Find(group->record().owner)
-                                     : &group->record();
-      const uint64_t bytes = frontend::DataBytes(group->store().stats());
-      if (store == nullptr || store->quota_bytes != 0 || bytes < static_cast<uint64_t>(quota))
-        continue;
-      return Invalid("the store " + group->name() + " has " + monitor::Size(bytes) +
-                     ", and would take no more writes with a quota of " +
-                     monitor::Size(static_cast<uint64_t>(quota)) +
-                     "; give more bytes, or make room first");
+    if (value == ValueIn(record_, kQuotaSetting) || quota < 0 ||
+        (value.empty() && own_.contains(kQuotaSetting)))
+      co_return OkStatus();
+    const env::Future<std::vector<std::optional<Status>>> checked;
+    parts_.host.AskAll<Status>(
+        deadline, std::bind_front(CheckStoresFit, static_cast<uint64_t>(quota)), checked.Setter());
+    const std::vector<std::optional<Status>> loops = co_await checked;
+    for (const std::optional<Status>& fits : loops) {
+      if (!fits)
+        co_return Status(StatusCode::kUnavailable, "a store has not told its size in time");
+      if (!fits->ok()) co_return *fits;
     }
-    return OkStatus();
+    co_return OkStatus();
   }
 
   // Adds the names of the settings that change. Without any, the result is of no use.
@@ -287,15 +267,11 @@ class SettingsService final : public frontend::Running {
     if (!values.ok()) return values.status();
     SettingsRecord next{record_.number + 1, record_.owner, *std::move(values)};
     if (change.only_first && record_.number > 0) return next;
-    const auto value_in = [](const SettingsRecord& record, const std::string& name) {
-      const auto found = record.values.find(name);
-      return found != record.values.end() ? found->second : "";
-    };
     bool claims = false;
     for (const auto& [name, value] : change.values) {
       const bool place = parts_.rules.IsPlace(name) && !value.empty();
       claims = claims || place;
-      if (value_in(record_, name) != value_in(next, name) ||
+      if (ValueIn(record_, name) != ValueIn(next, name) ||
           (place && WhosePlaces() != Places::kOurs))
         changed->push_back(name);
     }
@@ -304,22 +280,26 @@ class SettingsService final : public frontend::Running {
     if (claims) next.owner = parts_.host.identity();
     if (claims && next.owner == 0)
       return Status(StatusCode::kUnavailable, "the cluster has no identity yet; try again");
-    // `cairn init` never lowers the quota, and must not fail on large data from a restore.
-    if (change.only_first || value_in(record_, kQuotaSetting) == value_in(next, kQuotaSetting))
-      return next;
-    if (Status s = CheckQuota(value_in(next, kQuotaSetting)); !s.ok()) return s;
     return next;
   }
 
   // Each round that fails has lost to another change. The deadline ends them.
-  Reply Change(SettingsChange change, env::Time deadline) {
+  env::Routine<Result<frontend::SettingsChanged>> Change(
+      const frontend::Incoming<frontend::kChangeSettingsCall>& call) {
+    const SettingsChange& change = call.request;
     frontend::SettingsChanged answer;
     for (;;) {
-      env::Routine<Status> catching_up = CatchUp(deadline);
+      env::Routine<Status> catching_up = CatchUp(call.deadline);
       const Status fresh = co_await catching_up;
       if (!fresh.ok()) co_return fresh;
       answer.changed.clear();
-      const Result<SettingsRecord> next = NextRecord(change, &answer.changed);
+      Result<SettingsRecord> next = NextRecord(change, &answer.changed);
+      // `cairn init` never lowers the quota, and must not fail on large data from a restore.
+      if (next.ok() && !change.only_first) {
+        const env::Routine<Status> checking = CheckQuota(*next, call.deadline);
+        const Status fits = co_await checking;
+        if (!fits.ok()) next = fits;
+      }
       if (next.status().code() == StatusCode::kInvalidArgument) {
         // As an error, it would send the client on to the other members.
         answer = {next.status().message(), {}, {}};
@@ -330,13 +310,13 @@ class SettingsService final : public frontend::Running {
       std::string entry;
       command::Encode(command::Kind::kSettings, codec::Encode(*next), &entry);
       env::Routine<Status> proposing =
-          FollowAfter(background::Propose(first()->replica(), entry, deadline));
+          FollowAfter(background::Propose(first()->replica(), entry, call.deadline));
       const Status applied = co_await proposing;
       if (applied.ok()) break;
       if (applied.code() != StatusCode::kAborted) co_return applied;
     }
     answer.now = Listing();
-    co_return codec::Encode(answer);
+    co_return answer;
   }
 
   const SettingsParts parts_;
@@ -348,13 +328,11 @@ class SettingsService final : public frontend::Running {
   cairnpb::Machine description_;
   bool current_ = false;      // the present leader has confirmed that this member lacks no entry
   bool was_current_ = false;  // some leader has, since the start
-  bool unread_ = false;       // an entry may have changed the record in this turn
   bool stopped_ = false;
   uint64_t doubts_ = 0, asked_about_ = 0;
   env::TurnTask follow_;
-  env::TimerId timer_;
-  uint64_t last_call_ = 0;
-  env::RoutineSet<uint64_t> calls_;
+  std::shared_ptr<std::atomic<bool>> quota_may_be_old_ = std::make_shared<std::atomic<bool>>(true);
+  env::Timer timer_{executor_};
   Lifetime lifetime_;
 };
 

@@ -12,7 +12,7 @@
 
 #include "proto/cairn/monitor.pb.h"
 #include "src/cluster/member/host.h"
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::config {
 class SettingRules;
@@ -23,13 +23,14 @@ namespace cairn::admin {
 // What it refers to must outlive the service.
 struct SettingsParts {
   member::Host& host;
-  etcd::EtcdFrontEnd& front_end;
+  router::EtcdFrontEnd& front_end;
+  frontend::CallTable& calls;
   const config::SettingRules& rules;
   std::function<void(const config::FlagValues&)> tell_services;
   std::function<cairnpb::Report()> report;  // it runs only in later turns
 };
 
-// Tells the services the stored settings before it returns.
+// It lives on the first group's loop, and tells the services the stored settings before it returns.
 std::unique_ptr<frontend::Running> ServeSettings(SettingsParts parts);
 
 }  // namespace cairn::admin

@@ -1,9 +1,8 @@
 #include "src/program/admin/status_access.h"
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 
+#include "src/base/hex.h"
 #include "src/store/auth/login/digest.h"
 
 namespace cairn::admin {
@@ -67,7 +66,7 @@ std::string StatusAccess::OpenSession(const auth::Caller& caller) {
   }
   std::string secret(auth::kSecretBytes, '\0');
   executor_.FillSecret(secret);
-  std::string session = std::string(kSessionPrefix) + absl::BytesToHexString(secret);
+  std::string session = std::string(kSessionPrefix) + Hex(secret);
   sessions_[HashOf(session)] = {caller, executor_.Now()};
   return session;
 }

@@ -5,29 +5,31 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string_view>
 #include <utility>
 
 #include "src/base/audit.h"
-#include "src/base/quoted.h"
+#include "src/base/json.h"
 #include "src/cluster/monitor/json.h"
 #include "src/cluster/monitor/monitor.h"
-#include "src/cluster/monitor/page_files.h"
 #include "src/cluster/monitor/shards.h"
 #include "src/cluster/monitor/stores.h"
-#include "src/env/lanes.h"
+#include "src/env/guarded.h"
 #include "src/net/transport/notice.h"
-#include "src/program/admin/console.h"
-#include "src/program/admin/console_audit.h"
-#include "src/program/admin/console_credentials.h"
 #include "src/program/admin/raft_view.h"
 #include "src/program/admin/settings_report.h"
 #include "src/program/admin/status_access.h"
 #include "src/program/admin/status_source.h"
+#include "src/program/console/audit.h"
+#include "src/program/console/console.h"
+#include "src/program/console/credentials.h"
+#include "src/services/console/page_files.h"
 #include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/wiring/console_calls.h"
-#include "src/services/etcd/wiring/console_users.h"
+#include "src/services/frontend/status_calls.h"
+#include "src/services/users/console_users.h"
 
 namespace cairn::admin {
 namespace {
@@ -49,12 +51,12 @@ void RefuseStatus(const Status& why, std::string_view user, std::string_view pee
                                          .peer = peer,
                                          .error = why.message()});
   }
-  ReplyError(refused ? 401 : 503, why.message(), call);
+  console::ReplyError(refused ? 401 : 503, why.message(), call);
 }
 
 void ServePage(const HttpRequest& request, HttpCall call) {
   if (etcd::IsGet(request, call))
-    call.Reply(200, kHtml, std::string(monitor::PageFile("index.html")));
+    call.Reply(200, kHtml, std::string(console::PageFile("index.html")));
 }
 
 void ServeFile(const HttpRequest& request, HttpCall call) {
@@ -64,8 +66,8 @@ void ServeFile(const HttpRequest& request, HttpCall call) {
   if (name.empty() || name == "index.html") {
     return call.Reply(200, kHtml, "<!doctype html><meta http-equiv=refresh content='0;../status'>");
   }
-  const std::string_view file = monitor::PageFile(name);
-  if (file.empty()) return ReplyError(404, "not found", call);
+  const std::string_view file = console::PageFile(name);
+  if (file.empty()) return console::ReplyError(404, "not found", call);
   const std::string_view type = name.ends_with(".js")    ? "text/javascript; charset=utf-8"
                                 : name.ends_with(".css") ? "text/css; charset=utf-8"
                                 : name.ends_with(".svg") ? "image/svg+xml"
@@ -75,7 +77,7 @@ void ServeFile(const HttpRequest& request, HttpCall call) {
 
 StatusAccess::Credentials CredentialsOf(const HttpRequest& request) {
   StatusAccess::Credentials credentials{
-      .token = etcd::Callers::TokenOf({.path = {}, .peer = {}, .metadata = request.metadata}),
+      .token = etcd::TokenOf({.path = {}, .peer = {}, .metadata = request.metadata}),
       .common_name = request.common_name,
       .peer = request.peer};
   constexpr std::string_view kBasic = "Basic ";
@@ -111,38 +113,38 @@ void AddClocksAndBackups(const cairnpb::Report& report, frontend::MetricsText* p
 
 class FrontEnd final : public StatusService {
  public:
-  FrontEnd(env::Env env, member::Host& host,
-           std::span<const std::unique_ptr<frontend::Running>> services, ClientPort& port,
-           const Lookout& lookout, const config::DataDir& dir, const config::Config& config)
-      : executor_(env.executor),
+  FrontEnd(member::Host& host, const RunningServices& services, ClientPort& port,
+           const std::string& folder, const config::Config& config)
+      : executor_(host.executor()),
         host_(host),
-        services_(services),
         etcd_(port.front_end()),
-        lookout_(lookout),
         json_gateway_(config.etcd.json_gateway),
         console_(host, std::ranges::all_of(config.listen_client_urls, &membership::Url::tls)),
-        backups_(env, env::ParentOf(dir.store_dir()) + "/last-backups"),
-        raft_(env, host),
-        monitor_(
-            StatusSource{executor_, host, services, port, config, lookout, backups_,
-                         dir.identity().name, executor_.Now()},
-            [&host](NodeId peer, const std::string& vitals) {
-              return host.SendNotice(peer, transport::kVitalsNotice, vitals);
-            },
-            [&config](const cairnpb::Report& report, monitor::Risks* risks) {
-              for (const auto& setup : config.services) {
-                if (setup->add_risks != nullptr) setup->add_risks(report, risks);
-              }
-              AddSettingRisks(*config.settings, report, risks);
-            }),
+        backups_(host.env(), folder + "/last-backups"),
+        raft_(host.env(), host),
+        source_(host, services, port, config, backups_),
+        monitor_([this] { return source_.Observe(); },
+                 [&host](NodeId peer, const std::string& vitals) {
+                   return host.SendNotice(peer, transport::kVitalsNotice, vitals);
+                 },
+                 [&config](const cairnpb::Report& report, monitor::Risks* risks) {
+                   for (const auto& setup : config.services) {
+                     if (setup->add_risks != nullptr) setup->add_risks(report, risks);
+                   }
+                   AddSettingRisks(*config.settings, report, risks);
+                 }),
         look_(executor_, [this] {
           if (etcd_.first() != nullptr) monitor_.Look();
         }) {
-    etcd::AddKeyCalls(etcd_.http(), console_.calls());
-    etcd::AddUserCalls(etcd_.http(), console_.calls());
-    AddCredentialCalls(etcd_.http(), console_.calls());
-    AddAuditCalls(env.files, config.log, console_.calls());
-    for (const auto& service : services) service->AddConsoleCalls(console_.calls());
+    console::ConsoleCalls& calls = console_.CallsOn(host);
+    etcd::AddKeyCalls(etcd_.http(), calls);
+    users::AddUserCalls(etcd_.http(), calls);
+    console::AddCredentialCalls(etcd_.http(), calls);
+    console::AddAuditCalls(host.env().files, config.log, calls);
+    for (member::HostView* const view : host.views()) {
+      for (frontend::Running* const service : services.On(*view))
+        service->AddConsoleCalls(console_.CallsOn(*view));
+    }
     host.SetNoticeObserver([this](NodeId from, uint8_t kind, std::string_view payload) {
       if (kind == transport::kVitalsNotice) OnVitals(from, payload);
     });
@@ -151,39 +153,51 @@ class FrontEnd final : public StatusService {
     etcd_.replica_observers().Add(this, [this] { look_.Request(); });
     etcd_.ExtendFirst([this](etcd::StoreApi& api) { Serve(api); });
     look_.Request();
-    TickLater();
+    timer_.Every(Monitor::kTick, [this] {
+      Refresh([this] {
+        if (etcd_.first() != nullptr) monitor_.Tick();
+      });
+    });
   }
   ~FrontEnd() override {
-    executor_.Cancel(timer_);
     host_.SetNoticeObserver(nullptr);
     host_.admin().SetZones(nullptr);
     etcd_.replica_observers().Remove(this);
   }
 
+  void Refresh(env::Task done) override {
+    routines_.Start(++last_routine_, RefreshAndRun(std::move(done)));
+  }
   cairnpb::Report Look() override { return monitor_.Look(); }
   std::vector<std::string> ClientUrls(NodeId member, GroupId group) const override {
-    const monitor::Contact* const contact = monitor_.contacts().Find(member);
-    if (contact == nullptr || !contact->vitals) return {};
-    const cairnpb::Vitals::Copy* const copy = monitor::FindCopy(*contact->vitals, group);
+    const auto told = copies_of_others_.Lock();
+    const cairnpb::Vitals::Copy* const copy = monitor::FindCopy((*told)[member], group);
     if (copy == nullptr) return {};
     return {copy->client_urls().begin(), copy->client_urls().end()};
   }
-  void AddMetrics(frontend::MetricsText* page) override {
-    lookout_.AddMetrics(page);
-    AddClocksAndBackups(monitor_.Look(), page);
-    for (const auto& service : services_) service->AddMetrics(page);
-    AddServiceCalls(page);
+  void GatherMetrics(std::function<void(const frontend::MetricsText&)> done) override {
+    routines_.Start(++last_routine_, MakeMetrics(std::move(done)));
   }
   void OnStoreBackupSent(GroupId store) override {
-    env::EnterMain();
-    backups_.NoteStore(store, host_.stores());
+    executor_.Post([this, store] { backups_.NoteStore(store, host_.stores()); });
   }
   void OnClusterBackupSent() override { backups_.NoteCluster(host_.stores()); }
 
  private:
+  env::Routine<> RefreshAndRun(env::Task then) {
+    co_await source_.Refresh();
+    then();
+  }
+
+  env::Routine<> MakeMetrics(std::function<void(const frontend::MetricsText&)> done) {
+    frontend::MetricsText page = co_await source_.GatherMetrics();
+    AddClocksAndBackups(monitor_.Look(), &page);
+    AddServiceCalls(&page);
+    done(page);
+  }
+
   void AddServiceCalls(frontend::MetricsText* page) const {
-    cairnpb::Vitals own;
-    for (const auto& service : services_) service->Describe(&own);
+    const cairnpb::Vitals own = source_.OfServicesAndCopies();
     const auto counter = [&](const char* name, const char* help, auto value) {
       for (const auto& [service, calls] : own.work().requests())
         page->Counter(name, help, static_cast<double>((calls.*value)()), {{"service", service}});
@@ -200,19 +214,17 @@ class FrontEnd final : public StatusService {
       const monitor::Contact* const contact = monitor_.contacts().Find(member);
       return contact != nullptr && contact->vitals ? contact->vitals->machine().zone() : "";
     }
-    if (!own_zone_) {
-      cairnpb::Vitals own;
-      for (const auto& service : services_) service->Describe(&own);
-      own_zone_ = own.machine().zone();
-    }
+    if (!own_zone_) own_zone_ = source_.OfServicesAndCopies().machine().zone();
     return *own_zone_;
   }
 
   void OnVitals(NodeId from, std::string_view bytes) {
     monitor_.OnVitals(from, bytes, executor_.Now(), executor_.UnixNanos() / 1'000'000);
     const monitor::Contact* const contact = monitor_.contacts().Find(from);
-    if (contact != nullptr && contact->vitals)
-      backups_.Merge(contact->vitals->backups(), host_.stores());
+    if (contact == nullptr || !contact->vitals) return;
+    backups_.Merge(contact->vitals->backups(), host_.stores());
+    auto copies = contact->vitals->copies();
+    (*copies_of_others_.Lock())[from].mutable_copies()->Swap(&copies);
   }
 
   // The page asks every second.
@@ -222,13 +234,6 @@ class FrontEnd final : public StatusService {
     while (!all_stores && report.stores_size() > kMostStores) report.mutable_stores()->RemoveLast();
     monitor::HideKeysOfShards(&report);
     return report;
-  }
-
-  void TickLater() {
-    timer_ = executor_.Schedule(executor_.Now() + Monitor::kTick, [this] {
-      if (etcd_.first() != nullptr) monitor_.Tick();
-      TickLater();
-    });
   }
 
   // A lost state has no users, and that of the last flush may be from before they were switched on.
@@ -255,40 +260,43 @@ class FrontEnd final : public StatusService {
     access_.emplace(executor_, api.group().directory(), api.login(), api.services().callers(),
                     [this] { return KnowsUsers(); });
     http::Routes& http = api.site();
-    http.HandleUnary(std::string(monitor::kReportMethod),
+    etcd::Methods& methods = api.services().methods();
+    http.HandleUnary(methods.Declare(frontend::kReportCall),
                      std::bind_front(&FrontEnd::GetReport, this));
-    http.HandleUnary(std::string(monitor::kLogsMethod), std::bind_front(&FrontEnd::GetLogs, this));
+    http.HandleUnary(methods.Declare(frontend::kLogsCall),
+                     std::bind_front(&FrontEnd::GetLogs, this));
     http.HandleHttp("/status/raft", std::bind_front(&FrontEnd::ServeLogs, this));
     http.HandleHttp("/status", ServePage);
     http.HandleHttp(std::string(kFolder), ServeFile);
     http.HandleHttp("/status/report", std::bind_front(&FrontEnd::ServeReport, this));
     http.HandleHttp("/status/history", std::bind_front(&FrontEnd::ServeHistory, this));
-    http.HandleHttp(std::string(Console::kFolder), std::bind_front(&FrontEnd::ServeCall, this));
+    http.HandleHttp(std::string(console::Console::kFolder),
+                    std::bind_front(&FrontEnd::ServeCall, this));
     http.HandleHttp("/status/session", std::bind_front(&FrontEnd::ServeSession, this));
   }
 
   void GetReport(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
     cairnpb::ReportRequest request;
     if (!etcd::Parse(message, &request)) return call.Fail(etcd::MalformedRequest());
-    access_->Admit({request.user(), request.password(), etcd::Callers::TokenOf(info),
-                    info.common_name, info.peer},
-                   [this, call](const Result<auth::Caller>& caller) mutable {
-                     if (!caller.ok()) return call.Fail(caller.status());
-                     call.Reply(Brief().SerializeAsString());
-                   });
+    access_->Admit(
+        {request.user(), request.password(), etcd::TokenOf(info), info.common_name, info.peer},
+        [this, call](const Result<auth::Caller>& caller) mutable {
+          if (!caller.ok()) return call.Fail(caller.status());
+          Refresh([this, call]() mutable { call.Reply(Brief().SerializeAsString()); });
+        });
   }
 
   void GetLogs(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
     cairnpb::LogsRequest request;
     if (!etcd::Parse(message, &request)) return call.Fail(etcd::MalformedRequest());
-    access_->Admit({request.user(), request.password(), etcd::Callers::TokenOf(info),
-                    info.common_name, info.peer},
-                   [this, call, request](const Result<auth::Caller>& caller) mutable {
-                     if (!caller.ok()) return call.Fail(caller.status());
-                     raft_.Gather(request, [call](const Result<cairnpb::Logs>& logs) mutable {
-                       logs.ok() ? call.Reply(logs->SerializeAsString()) : call.Fail(logs.status());
-                     });
-                   });
+    access_->Admit(
+        {request.user(), request.password(), etcd::TokenOf(info), info.common_name, info.peer},
+        [this, call, request](const Result<auth::Caller>& caller) mutable {
+          if (!caller.ok()) return call.Fail(caller.status());
+          raft_.Gather(request, [call](const Result<cairnpb::Logs>& logs) mutable {
+            logs.ok() ? call.Reply(logs->SerializeAsString()) : call.Fail(logs.status());
+          });
+        });
   }
 
   void ServeLogs(const HttpRequest& request, HttpCall call) {
@@ -298,12 +306,12 @@ class FrontEnd final : public StatusService {
     if (request.query.starts_with(kStore)) {
       asked.set_store(std::string(request.query.substr(kStore.size())));
     } else if (!request.query.empty()) {
-      return ReplyError(400, "the only parameter is store=NAME", call);
+      return console::ReplyError(400, "the only parameter is store=NAME", call);
     }
     const auto reply = [call](const Result<cairnpb::Logs>& logs) mutable {
       if (logs.ok()) return call.Reply(200, kJson, monitor::ToJson(*logs) + "\n");
       const bool unknown = logs.status().code() == StatusCode::kNotFound;
-      ReplyError(unknown ? 404 : 503, logs.status().message(), call);
+      console::ReplyError(unknown ? 404 : 503, logs.status().message(), call);
     };
     Admit(CredentialsOf(request), call,
           [this, asked, reply](const auth::Caller&) { raft_.Gather(asked, reply); });
@@ -311,10 +319,10 @@ class FrontEnd final : public StatusService {
 
   void ServeReport(const HttpRequest& request, HttpCall call) {
     if (!etcd::IsGet(request, call)) return;
-    Answer(CredentialsOf(request), call,
-           [this, all = request.query == "stores=all"](const auth::Caller&) {
-             return monitor::ToJson(Brief(all));
-           });
+    const auto reply = [this, call, all = request.query == "stores=all"]() mutable {
+      call.Reply(200, kJson, monitor::ToJson(Brief(all)) + "\n");
+    };
+    Admit(CredentialsOf(request), call, [this, reply](const auth::Caller&) { Refresh(reply); });
   }
 
   void ServeHistory(const HttpRequest& request, HttpCall call) {
@@ -325,7 +333,8 @@ class FrontEnd final : public StatusService {
         request.query.starts_with(kAfter) &&
         absl::SimpleAtoi(std::string(request.query.substr(kAfter.size())), &after_ms);
     if (!valid && !request.query.empty()) {
-      return ReplyError(400, "the only parameter is after=TIME, in milliseconds since 1970", call);
+      return console::ReplyError(
+          400, "the only parameter is after=TIME, in milliseconds since 1970", call);
     }
     Answer(CredentialsOf(request), call,
            [this, after_ms](const auth::Caller&) { return monitor_.history().Json(after_ms); });
@@ -339,10 +348,11 @@ class FrontEnd final : public StatusService {
     // login, because it may be a proxy's.
     const bool certified = !caller->name.empty() && credentials.token.empty();
     if ((certified || !json_gateway_) && !host_.group().directory().closed()) {
-      return ReplyError(403,
-                        certified ? "until `cairn user close`, a certificate shows only the status"
-                                  : "until `cairn user close`, this needs --enable-grpc-gateway",
-                        call);
+      return console::ReplyError(
+          403,
+          certified ? "until `cairn user close`, a certificate shows only the status"
+                    : "until `cairn user close`, this needs --enable-grpc-gateway",
+          call);
     }
     console_.Serve(request, *caller, call);
   }
@@ -354,11 +364,12 @@ class FrontEnd final : public StatusService {
       access_->CloseSession(credentials.token);
       return call.Reply(200, kJson, "{}\n");
     }
-    if (request.method != "POST") return ReplyError(405, "use POST or DELETE", call);
+    if (request.method != "POST") return console::ReplyError(405, "use POST or DELETE", call);
     // A session would outlive a token or a certificate.
-    if (credentials.user.empty()) return ReplyError(401, "give a user and a password", call);
+    if (credentials.user.empty())
+      return console::ReplyError(401, "give a user and a password", call);
     Answer(credentials, call, [this](const auth::Caller& caller) {
-      return "{\"session\":" + Quoted(access_->OpenSession(caller)) + "}";
+      return JsonObject().Text("session", access_->OpenSession(caller)).End();
     });
   }
 
@@ -382,27 +393,29 @@ class FrontEnd final : public StatusService {
 
   env::Executor& executor_;
   member::Host& host_;
-  const std::span<const std::unique_ptr<frontend::Running>> services_;
-  etcd::EtcdFrontEnd& etcd_;
-  const Lookout& lookout_;
+  router::EtcdFrontEnd& etcd_;
   const bool json_gateway_;
-  Console console_;
+  console::Console console_;
   BackupTimes backups_;
   RaftView raft_;
+  StatusSource source_;
   Monitor monitor_;
   std::optional<StatusAccess> access_;
   env::TurnTask look_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   std::optional<std::string> own_zone_;
+  mutable env::Guarded<std::map<NodeId, cairnpb::Vitals>> copies_of_others_;  // only Vitals::copies
+  uint64_t last_routine_ = 0;
+  env::RoutineSet<uint64_t> routines_;
 };
 
 }  // namespace
 
-std::unique_ptr<StatusService> StatusService::Make(
-    env::Env env, member::Host& host, std::span<const std::unique_ptr<frontend::Running>> services,
-    ClientPort& port, const Lookout& lookout, const config::DataDir& dir,
-    const config::Config& config) {
-  return std::make_unique<FrontEnd>(env, host, services, port, lookout, dir, config);
+std::unique_ptr<StatusService> StatusService::Make(member::Host& host,
+                                                   const RunningServices& services,
+                                                   ClientPort& port, const std::string& folder,
+                                                   const config::Config& config) {
+  return std::make_unique<FrontEnd>(host, services, port, folder, config);
 }
 
 }  // namespace cairn::admin

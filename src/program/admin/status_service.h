@@ -1,17 +1,16 @@
 // StatusService: runs a member's monitor, and serves its report and the status page on the client
-// port. docs/operating/status.md lists the routes. Lanes may call ClientUrls and OnStoreBackupSent.
+// port. docs/operating/status.md lists the routes. It lives on the first group's loop.
 #pragma once
 
+#include <functional>
 #include <memory>
-#include <span>
 #include <string>
 #include <vector>
 
 #include "src/cluster/member/host.h"
-#include "src/env/env.h"
 #include "src/program/admin/client_port.h"
+#include "src/program/admin/running_services.h"
 #include "src/program/config/config.h"
-#include "src/program/config/data_dir.h"
 
 namespace cairnpb {
 class Report;
@@ -19,26 +18,25 @@ class Report;
 
 namespace cairn::admin {
 
-class Lookout;
-
 class StatusService {
  public:
-  // Registers its routes with the default store. The references and `services` must outlive the
-  // result.
-  static std::unique_ptr<StatusService> Make(
-      env::Env env, member::Host& host,
-      std::span<const std::unique_ptr<frontend::Running>> services, ClientPort& port,
-      const Lookout& lookout, const config::DataDir& dir, const config::Config& config);
+  // Registers its routes with the default store. The references must outlive the result. `folder`
+  // is for a file of its own.
+  static std::unique_ptr<StatusService> Make(member::Host& host, const RunningServices& services,
+                                             ClientPort& port, const std::string& folder,
+                                             const config::Config& config);
   virtual ~StatusService() = default;
 
-  // The report, with all stores.
+  // Asks the other loops for their figures. `done` may run inside this call.
+  virtual void Refresh(env::Task done) = 0;
+  // The report, with all stores. Without a Refresh, the figures of other loops are a second old.
   virtual cairnpb::Report Look() = 0;
-  // What another member last told of its addresses for a named store.
+  // What another member last told of its addresses for a named store. For any loop.
   virtual std::vector<std::string> ClientUrls(NodeId member, GroupId group) const = 0;
   // Certificates, disks, clocks, backups, and what the services add.
-  virtual void AddMetrics(frontend::MetricsText* page) = 0;
+  virtual void GatherMetrics(std::function<void(const frontend::MetricsText&)> done) = 0;
 
-  // Call these when a backup has been sent whole: of one store, or of all stores at once.
+  // Call these when a backup has been sent whole: of one store, from any loop, or of all stores.
   virtual void OnStoreBackupSent(GroupId store) = 0;
   virtual void OnClusterBackupSent() = 0;
 };

@@ -1,32 +1,53 @@
-// StatusSource: reads the state and the counters of a member for its monitor.
+// StatusSource: reads the state and the counters of a member for its monitor. Each loop describes its
+// own services and copies. Use it on the first group's loop, and make it before the loops start.
 #pragma once
 
-#include <memory>
-#include <span>
-#include <string>
+#include <functional>
+#include <vector>
 
 #include "src/cluster/member/host.h"
 #include "src/cluster/monitor/observation.h"
-#include "src/env/executor.h"
+#include "src/env/routine.h"
 #include "src/program/admin/backup_times.h"
 #include "src/program/admin/client_port.h"
-#include "src/program/admin/lookout.h"
+#include "src/program/admin/running_services.h"
 #include "src/program/config/config.h"
+#include "src/services/frontend/metrics_text.h"
 
 namespace cairn::admin {
 
-struct StatusSource {
-  const env::Executor& executor;
-  member::Host& host;
-  std::span<const std::unique_ptr<frontend::Running>> services;
-  const ClientPort& port;
-  const config::Config& config;
-  const Lookout& lookout;
-  const BackupTimes& backups;
-  std::string name;
-  env::Time began;
+class StatusSource {
+ public:
+  // All outlive it.
+  StatusSource(member::Host& host, const RunningServices& services, const ClientPort& port,
+               const config::Config& config, const BackupTimes& backups);
 
-  monitor::Observation operator()() const;
+  // These ask the other loops. One that does not answer soon keeps its last figures, so it holds up
+  // no report, and no counter goes back.
+  env::Routine<> Refresh();
+  env::Routine<frontend::MetricsText> GatherMetrics();
+
+  // These have the present figures of this loop, and the others' from the last Refresh.
+  monitor::Observation Observe() const;
+  cairnpb::Vitals OfServicesAndCopies() const;
+
+ private:
+  // On the loop of `view`.
+  cairnpb::Vitals DescribeLoop(member::HostView& view) const;
+  void DescribeFirstGroup(const raft::NodeStatus& node, cairnpb::Vitals* vitals) const;
+  // Keeps the answers in `last`.
+  template <class T>
+  env::Future<> AskLoops(const std::function<T(member::HostView&)>& look, std::vector<T>* last);
+
+  member::Host& host_;
+  const RunningServices& services_;
+  const ClientPort& port_;
+  const config::Config& config_;
+  const BackupTimes& backups_;
+  const env::Time began_ = host_.executor().Now();
+  // By env::Lane.
+  std::vector<cairnpb::Vitals> vitals_;
+  std::vector<frontend::MetricsText> metrics_;
 };
 
 }  // namespace cairn::admin

@@ -14,8 +14,9 @@
 #include "src/objects/node/removal.h"
 #include "src/objects/node/store_kind.h"
 #include "src/program/admin/balancer.h"
-#include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/restore/seeder.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/frontend/store_calls.h"
 #include "src/services/sharding/order/sequencer.h"
 
 namespace cairn::admin {
@@ -23,57 +24,47 @@ namespace {
 
 using cairnpb::StoreRequest;
 using etcd::restore::Seeder;
-using http::UnaryCall;
 using placement::StoreRecord;
+using ListCall = frontend::Incoming<frontend::kListStoresCall>;
+using ChangeCall = frontend::TypedCall<StoreRequest, cairnpb::StoreChanged>;
 
 // A list matters most when there is no leader to ask.
-constexpr env::Duration kListPatience = env::seconds(2);
+constexpr env::Duration kListTimeout = env::seconds(2);
 
 class Service final : public StoresService {
  public:
-  Service(env::Env env, member::Host& host, etcd::EtcdFrontEnd& etcd, StatusService& status,
-          const Options& options)
-      : executor_(env.executor),
+  Service(member::Host& host, router::EtcdFrontEnd& etcd, frontend::CallTable& calls,
+          StatusService& status, const Options& options)
+      : executor_(host.executor()),
         host_(host),
         etcd_(etcd),
         status_(status),
         options_(options),
-        seeder_(env, options.groups_folder, options.files),
-        balancer_(env.executor, host, status) {
-    etcd.ExtendFirst([this](etcd::StoreApi& api) {
-      Handle(api, "List", &Service::List, /*reads=*/true);
-      Handle(api, "Create", &Service::Create);
-      Handle(api, "CreateClosed", &Service::CreateClosed);
-      Handle(api, "CreateVolume", &Service::CreateVolume);
-      Handle(api, "CreateSharded", &Service::CreateSharded);
-      Handle(api, "Remove", &Service::Remove);
-      Handle(api, "Move", &Service::Move);
-      Handle(api, "SetQuota", &Service::SetQuota);
-      Handle(api, "SetBalanced", &Service::SetBalanced);
-      Handle(api, "Shard", &Service::Shard);
-      Handle(api, "Upload", &Service::Upload);
-    });
+        seeder_(host.env(), options.groups_folder, options.files),
+        balancer_(host, status) {
+    calls.Add(frontend::kListStoresCall, this, &Service::List);
+    calls.Add(frontend::kCreateStoreCall, this, &Service::Create);
+    calls.Add(frontend::kCreateClosedCall, this, &Service::CreateClosed);
+    calls.Add(frontend::kCreateVolumeCall, this, &Service::CreateVolume);
+    calls.Add(frontend::kCreateShardedCall, this, &Service::CreateSharded);
+    calls.Add(frontend::kRemoveStoreCall, this, &Service::Remove);
+    calls.Add(frontend::kMoveStoreCall, this, &Service::Move);
+    calls.Add(frontend::kSetQuotaCall, this, &Service::SetQuota);
+    calls.Add(frontend::kSetBalancedCall, this, &Service::SetBalanced);
+    calls.Add(frontend::kShardStoreCall, this, &Service::Shard);
+    calls.Add(frontend::kUploadCall, this, &Service::Upload);
   }
 
  private:
-  template <class Request>
-  void Handle(etcd::StoreApi& api, const std::string& method,
-              void (Service::*handler)(const Request&, env::Time, UnaryCall), bool reads = false) {
-    api.services().HandleForRoot(
-        "/cairnpb.Stores/" + method, reads,
-        [this, handler](std::string_view message, env::Time deadline, UnaryCall call) {
-          Request request;
-          if (!etcd::Parse(message, &request)) return call.Fail(etcd::MalformedRequest());
-          (this->*handler)(request, deadline, call);
-        });
+  void List(const ListCall& call) {
+    host_.admin().Refresh(std::min(call.deadline, executor_.Now() + kListTimeout),
+                          [this, call](const Status& fresh) {
+                            status_.Refresh([this, call, fresh] { AnswerList(call, fresh); });
+                          });
   }
 
-  void List(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    host_.admin().Refresh(std::min(deadline, executor_.Now() + kListPatience),
-                          std::bind_front(&Service::AnswerList, this, request.name(), call));
-  }
-
-  void AnswerList(const std::string& name, UnaryCall call, const Status& fresh) {
+  void AnswerList(const ListCall& call, const Status& fresh) {
+    const std::string& name = call.request.name();
     cairnpb::Report report = status_.Look();
     cairnpb::StoreList list;
     list.set_outdated(!fresh.ok());
@@ -87,74 +78,67 @@ class Service final : public StoresService {
       return call.Fail(fresh.ok() ? etcd::NoSuchStore(name) : fresh);
     std::sort(list.mutable_stores()->pointer_begin(), list.mutable_stores()->pointer_end(),
               [](const auto* a, const auto* b) { return a->name() < b->name(); });
-    call.Reply(list.SerializeAsString());
+    call.Answer(list);
   }
 
   // Runs `again` in a moment, unless the deadline is near. Returns whether it will.
-  bool Postpone(env::Time deadline, const UnaryCall& call, env::Task again) {
+  bool Postpone(const ChangeCall& call, env::Task again) {
     constexpr env::Duration kLookAgain = env::milliseconds(50);
-    if (executor_.Now() + env::seconds(1) >= deadline) return false;
+    if (executor_.Now() + env::seconds(1) >= call.deadline) return false;
     executor_.Schedule(executor_.Now() + kLookAgain, [call, then = std::move(again)]() mutable {
       if (!call.cancelled()) then();
     });
     return true;
   }
 
-  void Create(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    CreateOfKind(placement::kEtcdKind, request, deadline, call);
-  }
+  void Create(const ChangeCall& call) { CreateOfKind(placement::kEtcdKind, call); }
 
-  void CreateVolume(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    CreateOfKind(placement::kVolumeKind, request, deadline, call);
-  }
+  void CreateVolume(const ChangeCall& call) { CreateOfKind(placement::kVolumeKind, call); }
 
-  void CreateSharded(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    CreateOfKind(placement::kShardedKind, request, deadline, call);
-  }
+  void CreateSharded(const ChangeCall& call) { CreateOfKind(placement::kShardedKind, call); }
 
-  void CreateOfKind(std::string_view kind, const StoreRequest& request, env::Time deadline,
-                    UnaryCall call) {
+  void CreateOfKind(std::string_view kind, const ChangeCall& call) {
     const bool volume = kind == placement::kVolumeKind;
     const bool sharded = kind == placement::kShardedKind;
     // The members of a new cluster need a moment to agree on their version.
     if (!host_.group().versions().Allows(volume || sharded ? version::kObjects
                                                            : version::kManyGroups) &&
-        Postpone(deadline, call, [=, this] { CreateOfKind(kind, request, deadline, call); })) {
+        Postpone(call, [=, this] { CreateOfKind(kind, call); })) {
       return;
     }
-    const Result<member::Where> where = WhereOf(request);
+    const Result<member::Where> where = WhereOf(call.request);
     if (!where.ok()) {
-      seeder_.Drop(request.upload());
+      seeder_.Drop(call.request.upload());
       return call.Fail(where.status());
     }
-    const member::NewStore store{.name = request.name(),
+    const member::NewStore store{.name = call.request.name(),
                                  .kind = std::string(kind),
                                  .where = *where,
-                                 .quota_bytes = request.quota_bytes()};
-    const uint64_t upload = request.upload();
+                                 .quota_bytes = call.request.quota_bytes()};
+    const uint64_t upload = call.request.upload();
     const Seeder::Options options{
-        !request.skip_hash_check(),
-        volume ? 0 : request.bump_revision(),
+        !call.request.skip_hash_check(),
+        volume ? 0 : call.request.bump_revision(),
         {},
         std::string(sharded ? placement::kEtcdKind : kind),
         sharded,
         ClusterRootHash(),
         host_.group().directory().enabled() && host_.group().directory().closed()};
-    if (request.root_password().empty()) {
-      if (upload != 0) return BuildSeed(store, upload, options, deadline, call);
-      if (sharded) return CreateWithShards(store, request, deadline, call);
-      return host_.admin().Create(store, deadline, AnswerToCreate(call, /*users=*/false));
+    if (call.request.root_password().empty()) {
+      if (upload != 0) return BuildSeed(store, upload, options, call);
+      if (sharded) return CreateWithShards(store, call);
+      return host_.admin().Create(store, call.deadline, AnswerToCreate(call, /*users=*/false));
     }
     // Root is part of the store's first state, so no crash and no race leaves the store open.
-    etcd_.first()->login().HashPassword(request.root_password(),
-                                        [=, this](const Result<std::string>& hash) mutable {
+    etcd_.first()->login().HashPassword(call.request.root_password(),
+                                        [=, this](const Result<std::string>& hash) {
                                           if (!hash.ok()) {
                                             seeder_.Drop(upload);
                                             return call.Fail(hash.status());
                                           }
                                           Seeder::Options closed = options;
                                           closed.root_hash = *hash;
-                                          BuildSeed(store, upload, closed, deadline, call);
+                                          BuildSeed(store, upload, closed, call);
                                         });
   }
 
@@ -166,35 +150,34 @@ class Service final : public StoresService {
     return root->password_hash;
   }
 
-  void CreateWithShards(member::NewStore store, const StoreRequest& request, env::Time deadline,
-                        UnaryCall call) {
-    const std::set<std::string> keys(request.keys().begin(), request.keys().end());
+  void CreateWithShards(member::NewStore store, const ChangeCall& call) {
+    const std::set<std::string> keys(call.request.keys().begin(), call.request.keys().end());
     if (!keys.empty() && *keys.begin() <= std::string(1, '\0'))
       return call.Fail(
           Invalid("the first shard always begins at the lowest key; give a higher one"));
     store.origin = sharding::OriginOf(std::vector(keys.begin(), keys.end()));
     store.shards = static_cast<uint32_t>(keys.size() + 1);
-    host_.admin().Create(std::move(store), deadline, AnswerToCreate(call, /*users=*/false));
+    host_.admin().Create(std::move(store), call.deadline, AnswerToCreate(call, /*users=*/false));
   }
 
-  void CreateClosed(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    if (!request.root_password().empty()) return Create(request, deadline, call);
-    seeder_.Drop(request.upload());
+  void CreateClosed(const ChangeCall& call) {
+    if (!call.request.root_password().empty()) return Create(call);
+    seeder_.Drop(call.request.upload());
     call.Fail(Invalid("a closed store needs a password for its root"));
   }
 
   void BuildSeed(const member::NewStore& store, uint64_t upload, const Seeder::Options& options,
-                 env::Time deadline, UnaryCall call) {
-    const auto again = [=, this] { BuildSeed(store, upload, options, deadline, call); };
-    if (upload == 0 && seeder_.busy() && Postpone(deadline, call, again)) return;
-    seeder_.Build(upload, options, [this, store, call](const Result<Seeder::Seed>& seed) mutable {
+                 const ChangeCall& call) {
+    const auto again = [=, this] { BuildSeed(store, upload, options, call); };
+    if (upload == 0 && seeder_.busy() && Postpone(call, again)) return;
+    seeder_.Build(upload, options, [this, store, call](const Result<Seeder::Seed>& seed) {
       if (!seed.ok()) return call.Fail(seed.status());
       CreateFromSeed(store, *seed, call);
     });
   }
 
   // A sharded store gets one shard, which has all the keys.
-  void CreateFromSeed(member::NewStore store, Seeder::Seed seed, UnaryCall call) {
+  void CreateFromSeed(member::NewStore store, Seeder::Seed seed, const ChangeCall& call) {
     store.seed = seed.root != 0 ? seed.root : seed.number;
     if (call.cancelled()) {
       seeder_.Remove(seed.root);
@@ -245,35 +228,36 @@ class Service final : public StoresService {
   }
 
   // No name of a store has a dot.
-  static bool RefusesShard(const StoreRequest& request, UnaryCall call) {
-    if (request.name().find('.') == std::string::npos) return false;
+  static bool RefusesShard(const ChangeCall& call) {
+    if (call.request.name().find('.') == std::string::npos) return false;
     call.Fail(Invalid("this is for a whole store, not for a shard"));
     return true;
   }
 
-  void Remove(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    if (RefusesShard(request, call)) return;
+  void Remove(const ChangeCall& call) {
+    if (RefusesShard(call)) return;
     const auto remove = [=, this](const Status& allowed) {
       if (!allowed.ok()) return Refuse(call, allowed);
-      host_.admin().Remove(request.name(), deadline, AnswerTo(call, "a store is removed"));
+      host_.admin().Remove(call.request.name(), call.deadline,
+                           AnswerTo(call, "a store is removed"));
     };
-    if (request.name() != objects::kStoreName) return remove(OkStatus());
-    objects::CheckRemovable(host_, std::min(deadline, executor_.Now() + kListPatience),
+    if (call.request.name() != objects::kStoreName) return remove(OkStatus());
+    objects::CheckRemovable(host_, std::min(call.deadline, executor_.Now() + kListTimeout),
                             lifetime_.Guard(remove));
   }
 
-  void Move(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    const Result<member::Where> where = WhereOf(request);
+  void Move(const ChangeCall& call) {
+    const Result<member::Where> where = WhereOf(call.request);
     if (!where.ok()) return call.Fail(where.status());
     host_.admin().Move(
-        request.name(), *where, deadline, [=, this](const Result<StoreRecord>& store) {
+        call.request.name(), *where, call.deadline, [=, this](const Result<StoreRecord>& store) {
           store.ok() ? MoveShards(*store, *where, GroupId(), call) : Refuse(call, store.status());
         });
   }
 
   // Those above the group `after`, one by one. A shard may be removed meanwhile.
   void MoveShards(const StoreRecord& store, const member::Where& where, GroupId after,
-                  UnaryCall call) {
+                  const ChangeCall& call) {
     for (const auto& [group, shard] : host_.stores().all()) {
       if (shard.owner != store.group || group <= after) continue;
       return host_.admin().Move(shard.name, where, Deadline(),
@@ -286,34 +270,35 @@ class Service final : public StoresService {
     AnswerTo(call, "a store begins to move")(store);
   }
 
-  void Shard(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    if (RefusesShard(request, call)) return;
-    if (!host_.group().versions().Allows(version::kFifth) &&
-        Postpone(deadline, call, [=, this] { Shard(request, deadline, call); })) {
+  void Shard(const ChangeCall& call) {
+    if (RefusesShard(call)) return;
+    if (!host_.group().versions().Allows(version::kResharding) &&
+        Postpone(call, [=, this] { Shard(call); })) {
       return;
     }
-    host_.admin().MakeSharded(request.name(), deadline, AnswerTo(call, "a store becomes sharded"));
+    host_.admin().MakeSharded(call.request.name(), call.deadline,
+                              AnswerTo(call, "a store becomes sharded"));
   }
 
-  void SetBalanced(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    if (RefusesShard(request, call)) return;
-    host_.admin().SetBalanced(request.name(), request.balanced(), deadline,
-                              AnswerTo(call, request.balanced() ? "a store is balanced from now on"
-                                                                : "a store is no longer balanced"));
+  void SetBalanced(const ChangeCall& call) {
+    if (RefusesShard(call)) return;
+    host_.admin().SetBalanced(
+        call.request.name(), call.request.balanced(), call.deadline,
+        AnswerTo(call, call.request.balanced() ? "a store is balanced from now on"
+                                               : "a store is no longer balanced"));
   }
 
-  void SetQuota(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    if (RefusesShard(request, call)) return;
-    host_.admin().SetQuota(request.name(), request.quota_bytes(), deadline,
+  void SetQuota(const ChangeCall& call) {
+    if (RefusesShard(call)) return;
+    host_.admin().SetQuota(call.request.name(), call.request.quota_bytes(), call.deadline,
                            AnswerTo(call, "a store has a new quota"));
   }
 
-  void Upload(const cairnpb::UploadRequest& request, env::Time, UnaryCall call) {
-    seeder_.Write(request.upload(), request.offset(), request.data(),
-                  [call](const Status& status) mutable {
-                    if (!status.ok()) return call.Fail(status);
-                    call.Reply({});
-                  });
+  void Upload(const frontend::Incoming<frontend::kUploadCall>& call) {
+    const cairnpb::UploadRequest& piece = call.request;
+    seeder_.Write(piece.upload(), piece.offset(), piece.data(), [call](const Status& status) {
+      status.ok() ? call.Answer(cairnpb::UploadResponse()) : call.Fail(status);
+    });
   }
 
   Result<member::Where> WhereOf(const StoreRequest& request) {
@@ -333,20 +318,20 @@ class Service final : public StoresService {
     return where;
   }
 
-  static void Refuse(UnaryCall call, const Status& why) {
+  static void Refuse(const ChangeCall& call, const Status& why) {
     if (!why.outcome_unknown()) return call.Fail(why);
     call.Fail({why.code(), why.message() + "; it may still be done, see `cairn store ls`"});
   }
 
-  member::StoreAdmin::Done AnswerToCreate(UnaryCall call, bool users) {
-    return AnswerTo(std::move(call), "a store is created",
+  member::StoreAdmin::Done AnswerToCreate(const ChangeCall& call, bool users) {
+    return AnswerTo(call, "a store is created",
                     /*open=*/!users && host_.group().directory().enabled() &&
                         !host_.group().directory().closed());
   }
 
   // `event` is for the log.
-  member::StoreAdmin::Done AnswerTo(UnaryCall call, const char* event, bool open = false) {
-    return [this, call, event, open](const Result<StoreRecord>& store) mutable {
+  member::StoreAdmin::Done AnswerTo(const ChangeCall& call, const char* event, bool open = false) {
+    return [this, call, event, open](const Result<StoreRecord>& store) {
       if (!store.ok()) return Refuse(call, store.status());
       log::Info(event, {{"store", store->name}, {"group", store->group.value}});
       cairnpb::StoreChanged answer;
@@ -360,7 +345,7 @@ class Service final : public StoresService {
         const auto member = host_.group().cluster().Find(id);
         answer.add_members(member && !member->name.empty() ? member->name : log::Hex(id.value));
       }
-      call.ReplyToWrite(answer.SerializeAsString());
+      call.Answer(answer);
     };
   }
 
@@ -368,7 +353,7 @@ class Service final : public StoresService {
 
   env::Executor& executor_;
   member::Host& host_;
-  etcd::EtcdFrontEnd& etcd_;
+  router::EtcdFrontEnd& etcd_;
   StatusService& status_;
   const Options options_;
   Seeder seeder_;
@@ -378,10 +363,10 @@ class Service final : public StoresService {
 
 }  // namespace
 
-std::unique_ptr<StoresService> StoresService::Make(env::Env env, member::Host& host,
-                                                   etcd::EtcdFrontEnd& etcd, StatusService& status,
-                                                   const Options& options) {
-  return std::make_unique<Service>(env, host, etcd, status, options);
+std::unique_ptr<StoresService> StoresService::Make(member::Host& host, router::EtcdFrontEnd& etcd,
+                                                   frontend::CallTable& calls,
+                                                   StatusService& status, const Options& options) {
+  return std::make_unique<Service>(host, etcd, calls, status, options);
 }
 
 }  // namespace cairn::admin

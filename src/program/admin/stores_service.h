@@ -5,9 +5,9 @@
 #include <string>
 
 #include "src/cluster/member/host.h"
-#include "src/env/env.h"
 #include "src/program/admin/status_service.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/frontend/service.h"
+#include "src/services/router/etcd_front_end.h"
 
 namespace cairn::admin {
 
@@ -18,10 +18,10 @@ class StoresService {
     member::FilesKind files;
     env::Duration request_timeout;
   };
-  // Registers its methods with the default store. The references must outlive the result, and the loop
+  // Adds its calls. The references must outlive the result, and the loop
   // must not run in between.
-  static std::unique_ptr<StoresService> Make(env::Env env, member::Host& host,
-                                             etcd::EtcdFrontEnd& etcd, StatusService& status,
+  static std::unique_ptr<StoresService> Make(member::Host& host, router::EtcdFrontEnd& etcd,
+                                             frontend::CallTable& calls, StatusService& status,
                                              const Options& options);
   virtual ~StoresService() = default;
 };

@@ -1,95 +1,65 @@
 #include "src/program/admin/strangers_service.h"
 
-#include <algorithm>
-#include <list>
 #include <utility>
+#include <vector>
 
 #include "src/base/log.h"
 #include "src/env/routine.h"
-#include "src/services/common/strangers.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/program/admin/call_as_root.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/frontend/strangers.h"
+#include "src/services/router/etcd_front_end.h"
 
 namespace cairn::admin {
 namespace {
 
-constexpr env::Duration kStrangersPatience = env::seconds(2), kStrangersLook = env::milliseconds(5);
+constexpr env::Duration kStrangersTimeout = env::seconds(2);
 // With this request, a member tells only its own.
-constexpr std::string_view kOwnStrangers = "own";
-
-struct AskedMember final : http::FollowingReceiver {
-  size_t OnMessage(std::string message) override { return OnPiece(std::move(message)); }
-  void OnBegin(uint64_t) override {}
-  size_t OnPiece(std::string piece) override {
-    answer += piece;
-    return 0;
-  }
-  size_t unsent_bytes() const override { return 0; }
-  void OnDone(const Status&) override { waits = false; }
-  void OnSuspended(http::Suspended) override { waits = false; }
-
-  std::string name, answer;
-  bool waits = false;
-  std::unique_ptr<http::LocalCall> call;
-};
+constexpr char kOwnStrangers[] = "own";
 
 class StrangersService final : public frontend::Running {
  public:
-  StrangersService(member::HostView& host, relay::Relay& members)
-      : host_(host), members_(members), own_(host.executor()) {}
+  StrangersService(member::HostView& host, router::StoreRouter& router, frontend::CallTable& calls)
+      : host_(host), router_(router), own_(host.executor()) {
+    calls.Add(frontend::kStrangersCall, this, &StrangersService::Gather);
+  }
 
   void Describe(cairnpb::Vitals*) const override {}
-  std::vector<frontend::RootCall> RootCalls() override {
-    return {{frontend::kStrangersCall,
-             [this](std::string_view request, env::Time, frontend::RootCall::Answer answer) {
-               if (request == kOwnStrangers) return answer(codec::Encode(own_.List()));
-               rounds_.Start(++last_round_, Gather(std::move(answer)));
-             }}};
-  }
 
  private:
-  // Members trust each other's word on who calls.
-  void Ask(const membership::Member& member, AskedMember& asked) {
-    asked.name = member.name.empty() ? log::Hex(member.id.value) : member.name;
-    auto call =
-        members_.Start(member.id, kFirstGroup,
-                       {.path = frontend::kStrangersCall, .peer = {}, .common_name = "root"},
-                       /*streaming=*/false, &asked);
-    if (!call.ok()) return;
-    asked.waits = true;
-    asked.call = *std::move(call);
-    asked.call->Send(kOwnStrangers);
-  }
-
-  env::Routine<> Gather(frontend::RootCall::Answer answer) {
-    std::list<AskedMember> others;
+  env::Routine<Result<frontend::StrangerList>> Gather(
+      const frontend::Incoming<frontend::kStrangersCall>& call) {
+    if (call.request == kOwnStrangers) co_return own_.List();
+    const env::Time until = host_.executor().Now() + kStrangersTimeout;
+    std::vector<std::pair<std::string, env::Routine<Result<std::string>>>> asked;  // with its name
     for (const membership::Member& member : host_.group().cluster().Members()) {
-      if (member.id != host_.self() && !member.is_witness) Ask(member, others.emplace_back());
-    }
-    const env::Time until = host_.executor().Now() + kStrangersPatience;
-    while (host_.executor().Now() < until && std::ranges::any_of(others, &AskedMember::waits)) {
-      co_await env::Sleep(host_.executor(), kStrangersLook);
+      if (member.id == host_.self() || member.is_witness) continue;
+      asked.emplace_back(member.name.empty() ? log::Hex(member.id.value) : member.name,
+                         CallAsRoot(host_.executor(), router_, member.id, frontend::kStrangersCall,
+                                    kOwnStrangers, until));
+      asked.back().second.Start();
     }
     frontend::StrangerList all{.seconds = UINT64_MAX};
     frontend::Merge(own_.List(), &all);
-    for (const AskedMember& other : others) {
-      const auto list = codec::Parse<frontend::StrangerList>(other.answer);
-      list ? frontend::Merge(*list, &all) : all.silent.push_back(other.name);
+    for (const auto& other : asked) {
+      const Result<std::string> bytes = co_await other.second;
+      const auto list = codec::Parse<frontend::StrangerList>(bytes.ok() ? *bytes : "");
+      list ? frontend::Merge(*list, &all) : all.silent.push_back(other.first);
     }
-    answer(codec::Encode(all));
+    co_return all;
   }
 
   member::HostView& host_;
-  relay::Relay& members_;
+  router::StoreRouter& router_;
   frontend::Strangers own_;
-  uint64_t last_round_ = 0;
-  env::RoutineSet<uint64_t> rounds_;
 };
 
 }  // namespace
 
 std::unique_ptr<frontend::Running> ServeStrangers(member::HostView& host,
-                                                  etcd::EtcdFrontEnd& front_end) {
-  return std::make_unique<StrangersService>(host, front_end.router().to_members());
+                                                  router::EtcdFrontEnd& front_end,
+                                                  frontend::CallTable& calls) {
+  return std::make_unique<StrangersService>(host, front_end.router(), calls);
 }
 
 }  // namespace cairn::admin

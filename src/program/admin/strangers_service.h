@@ -3,12 +3,13 @@
 
 #include <memory>
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::admin {
 
-// Both must outlive the result.
+// All must outlive the result.
 std::unique_ptr<frontend::Running> ServeStrangers(member::HostView& host,
-                                                  etcd::EtcdFrontEnd& front_end);
+                                                  router::EtcdFrontEnd& front_end,
+                                                  frontend::CallTable& calls);
 
 }  // namespace cairn::admin

@@ -1,4 +1,4 @@
-#include "src/services/common/config/address.h"
+#include "src/services/frontend/config/address.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -6,9 +6,9 @@
 #include "src/env/posix/pipe.h"
 #include "src/program/cli/root_client.h"
 #include "src/program/declare/plan.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/config/values.h"
 
 namespace cairn::cli {
 namespace {

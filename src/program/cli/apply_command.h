@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "src/program/declare/declaration.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

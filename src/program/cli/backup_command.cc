@@ -14,7 +14,7 @@
 #include "src/services/backup/repository/needed_key.h"
 #include "src/services/backup/transfer/save.h"
 #include "src/services/backup/transfer/store_fetcher.h"
-#include "src/services/common/client/output.h"
+#include "src/services/frontend/client/output.h"
 
 namespace cairn::cli {
 namespace {

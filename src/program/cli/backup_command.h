@@ -1,7 +1,7 @@
 // `cairn backup`: saves all stores of a running cluster in one file (docs/operating/backup.md).
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

@@ -19,6 +19,8 @@
 #include "src/services/backup/transfer/decrypted.h"
 #include "src/services/backup/transfer/saved.h"
 #include "src/services/backup/transfer/store_fetcher.h"
+#include "src/services/frontend/backup_calls.h"
+#include "src/services/objects/calls.h"
 
 namespace cairn::cli {
 namespace {
@@ -29,7 +31,7 @@ env::FileSystem& RealFiles() {
 }
 
 std::optional<Status> FinalErrorForBackups(const Status& why) {
-  return backup::Cluster::IsFinal(why) ? why : etcd::FinalErrorForRoot(why);
+  return backup::Cluster::IsFinal(why) ? why : client::FinalErrorForRoot(why);
 }
 
 class RemoteCluster final : public backup::Cluster {
@@ -51,7 +53,8 @@ class RemoteCluster final : public backup::Cluster {
   }
   Status Refill(size_t line,
                 const std::shared_ptr<const blockspb::RefillRequest>& request) override {
-    return CallOn(lines_[line], "/cairnpb.Blocks/Refill", request->SerializeAsString()).status();
+    return CallOn(lines_[line], frontend::kRefillBlocksCall.path, request->SerializeAsString())
+        .status();
   }
   env::Duration timeout() const override { return timeout_; }
   void Report(const std::string& line) override {
@@ -196,10 +199,8 @@ Result<std::shared_ptr<frontend::SavedCluster>> OpenAsSaved(const frontend::Invo
 
 Status CheckClusterEncrypts(const frontend::Invocation& call) {
   RemoteCluster cluster(call, /*patient=*/true);
-  const Result<std::string> reply = cluster.Call("/cairnpb.Objects/Figures", "");
-  if (!reply.ok()) return reply.status();
-  cairnpb::Objects figures;
-  if (figures.ParseFromString(*reply) && !figures.master_key().empty()) return OkStatus();
+  const Result<cairnpb::Objects> figures = cluster.Ask(objects::calls::kFigures);
+  if (!figures.ok() || !figures->master_key().empty()) return figures.status();
   return {StatusCode::kFailedPrecondition,
           "the saved bytes are encrypted, but this cluster would store them plain; start its "
           "members with --master-key-file, or give --allow-plain"};

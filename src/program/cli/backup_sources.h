@@ -6,8 +6,8 @@
 
 #include "src/services/backup/transfer/cluster.h"
 #include "src/services/backup/wiring/access.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/saved_cluster.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/saved_cluster.h"
 
 namespace cairn::cli {
 

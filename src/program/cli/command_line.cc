@@ -18,11 +18,11 @@
 #include "src/program/cli/standby_command.h"
 #include "src/program/cli/status_command.h"
 #include "src/program/config/data_dir.h"
-#include "src/services/common/config/address.h"
-#include "src/services/common/config/flags.h"
-#include "src/services/common/config/spelling.h"
-#include "src/services/common/help.h"
 #include "src/services/etcd/api/version.h"
+#include "src/services/frontend/config/address.h"
+#include "src/services/frontend/config/flags.h"
+#include "src/services/frontend/config/spelling.h"
+#include "src/services/frontend/help.h"
 
 namespace cairn::cli {
 namespace {

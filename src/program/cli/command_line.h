@@ -8,7 +8,7 @@
 #include "src/env/file.h"
 #include "src/program/cli/offline_flags.h"
 #include "src/program/config/config.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

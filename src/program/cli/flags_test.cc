@@ -1,4 +1,4 @@
-#include "src/services/common/config/flags.h"
+#include "src/services/frontend/config/flags.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@
 #include "src/env/posix/file.h"
 #include "src/program/cli/command_line.h"
 #include "src/program/cli/services.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/values.h"
 
 namespace cairn::config::flags_test {
 namespace {

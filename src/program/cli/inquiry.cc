@@ -11,7 +11,7 @@
 #include "src/cluster/monitor/monitor.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/terminal.h"
-#include "src/services/etcd/client/client.h"
+#include "src/services/frontend/client/client.h"
 
 namespace cairn::cli {
 namespace {
@@ -24,7 +24,7 @@ struct AskedEndpoint {
   bool answered() const { return message.ok(); }
   bool refused() const { return message.status().code() == StatusCode::kUnauthenticated; }
 
-  etcd::Client client;
+  client::Client client;
   bool busy = false;
   Result<std::string> message = std::string();
 };

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "src/services/common/client/options.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

@@ -31,8 +31,11 @@
 #include "src/env/posix/real_loops.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
+#include "src/env/timer.h"
+#include "src/legacy/start/old_members.h"
+#include "src/legacy/start/old_stores.h"
 #include "src/net/tls/network.h"
-#include "src/program/admin/lookout.h"
+#include "src/program/admin/host_monitor.h"
 #include "src/program/cli/backup_sources.h"
 #include "src/program/cli/command_line.h"
 #include "src/program/cli/member_flags.h"
@@ -45,16 +48,14 @@
 #include "src/program/logging/log_sink.h"
 #include "src/program/offline/lone_member.h"
 #include "src/program/offline/offline.h"
-#include "src/program/offline/old_stores.h"
 #include "src/program/server/first_start.h"
 #include "src/program/server/joining.h"
-#include "src/program/server/old_members.h"
 #include "src/program/server/server.h"
 #include "src/program/standby/switch.h"
 #include "src/program/witness/process.h"
-#include "src/services/common/command.h"
-#include "src/services/common/new_member.h"
 #include "src/services/etcd/restore/conversion.h"
+#include "src/services/frontend/command.h"
+#include "src/services/frontend/new_member.h"
 
 namespace cairn::cli {
 namespace {
@@ -87,7 +88,7 @@ Result<bool> ForceNewCluster(const config::Config& config) {
     return false;
   }
   // A refusal must come before any change. The plan itself looks for damage.
-  const Result<bool> old = offline::CheckOldStores(real.env().files, folder, /*alone=*/false);
+  const Result<bool> old = legacy::CheckOldStores(real.env().files, folder, /*alone=*/false);
   if (!old.ok()) return old.status();
   auto plan = offline::PlanLoneMember(real.env(), folder);
   if (!plan.ok()) return plan.status();
@@ -184,7 +185,7 @@ class Life {
     first_start_.reset();
     probes_.reset();
     server_.reset();
-    lookout_.reset();
+    host_monitor_.reset();
     if (audit_log.ok()) audit_log->reset();
     if (failure_.ok()) log::Info("stopped");
     // The sink uses the loop's clock, which ends with this object.
@@ -219,8 +220,10 @@ class Life {
 
   http::ConnectionLoops ConnectionLoops() {
     // More than 8 would only wait for the main loop.
-    const size_t count =
+    const size_t wanted =
         config_.connection_loops.value_or(std::min<size_t>(env::posix::CoreLimit() / 4, 8));
+    // Calls reach a group loop through a connection loop.
+    const size_t count = std::max<size_t>(wanted, config_.group_loops > 1u ? 1 : 0);
     return {&loops_, count, [this, count](const env::Env& env) {
               return tls::WrapLike(*client_network_, env, TlsLimits(count));
             }};
@@ -239,7 +242,7 @@ class Life {
                         {env::posix::AddressesOf, env::posix::NameOf});
     if (!network.ok()) return network.status();
     peer_network_ = *std::move(network);
-    lookout_ = std::make_unique<admin::Lookout>(peers(), *client_network_, config_);
+    host_monitor_ = std::make_unique<admin::HostMonitor>(peers(), *client_network_, config_);
     return OkStatus();
   }
 
@@ -279,7 +282,7 @@ class Life {
   }
 
   void BeginAs(const server::Beginning& found) {
-    loop().Cancel(data_timer_);
+    data_timer_.Cancel();
     config_.others_have_begun = found.late;
     config_.joined = found.joined;
     if (!found.late && !found.joined) return StartServer();
@@ -289,7 +292,7 @@ class Life {
 
   // The directory may be empty only because its disk is not mounted yet.
   void AwaitData() {
-    data_timer_ = loop().Schedule(loop().Now() + env::seconds(1), [this] {
+    data_timer_.After(env::seconds(1), [this] {
       const auto found = datadir::ReadIdentity(real_.env().files, config_.data_dir);
       if (!found.ok() || !found->identity.complete) return AwaitData();
       log::Info("the member's data has appeared; starting again");
@@ -303,7 +306,7 @@ class Life {
     env::FileSystem& files = real_.env().files;
     const auto found = datadir::ReadIdentity(files, config_.data_dir);
     if (!found.ok() || config_.witness || forced_) return GoOn();
-    const Result<bool> old = offline::CheckOldStores(
+    const Result<bool> old = legacy::CheckOldStores(
         files, offline::RealFolder(config_.data_dir, config_.wal_dir, config_.memory_limit),
         found->identity.alone());
     if (!old.ok()) return Fail(old.status());
@@ -314,7 +317,7 @@ class Life {
   void AfterOldMembers(ClusterId cluster, bool has_data) {
     const auto next = has_data ? &Life::GoOn : &Life::StartServer;
     if (config_.witness) return (this->*next)();
-    old_members_ = std::make_unique<server::OldMembers>(peers(), config_, cluster, has_data,
+    old_members_ = std::make_unique<legacy::OldMembers>(peers(), config_, cluster, has_data,
                                                         [this, next](const Status& found) {
                                                           if (!found.ok()) return Fail(found);
                                                           if (!stopping_) (this->*next)();
@@ -359,7 +362,7 @@ class Life {
       config_.group_loops = std::clamp<size_t>(env::posix::CoreLimit() / 4, 1, 8);
     const auto start = config_.witness ? witness::StartProcess : server::Server::Start;
     auto started = start(
-        peers(), *client_network_, ConnectionLoops(), config_, names_, *lookout_,
+        peers(), *client_network_, ConnectionLoops(), config_, names_, *host_monitor_,
         [this] {
           first_start_.reset();
           probes_.reset();
@@ -390,13 +393,13 @@ class Life {
   env::posix::RealLoops loops_{real_};
   std::unique_ptr<env::Network> client_network_;
   std::unique_ptr<env::Network> peer_network_;
-  std::unique_ptr<admin::Lookout> lookout_;
-  std::unique_ptr<server::OldMembers> old_members_;
+  std::unique_ptr<admin::HostMonitor> host_monitor_;
+  std::unique_ptr<legacy::OldMembers> old_members_;
   std::unique_ptr<server::Belonging> belonging_;
   std::unique_ptr<server::FirstStart> first_start_;
   std::unique_ptr<http::Server> probes_;  // answers health probes until the server starts
   std::unique_ptr<server::Server> server_;
-  env::TimerId data_timer_;
+  env::Timer data_timer_{loop()};
   Status failure_;
   int status_ = 0;
   bool forced_ = false;  // --force-new-cluster has counted in this run

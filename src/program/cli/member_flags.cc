@@ -1,6 +1,6 @@
 #include "src/program/cli/member_flags.h"
 
-#include "src/services/common/config/flags.h"
+#include "src/services/frontend/config/flags.h"
 
 namespace cairn::cli {
 

@@ -1,4 +1,4 @@
-// Reads the flags that say who a new member is (src/services/common/new_member.h).
+// Reads the flags that say who a new member is (src/services/frontend/new_member.h).
 #pragma once
 
 #include <span>

@@ -8,8 +8,8 @@
 #include "src/cluster/member/log_folder.h"
 #include "src/program/cli/backup_sources.h"
 #include "src/program/cli/member_flags.h"
-#include "src/services/common/config/values.h"
-#include "src/services/common/new_member.h"
+#include "src/services/frontend/config/values.h"
+#include "src/services/frontend/new_member.h"
 
 namespace cairn::cli {
 namespace {

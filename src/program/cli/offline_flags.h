@@ -9,7 +9,7 @@
 #include "src/base/status.h"
 #include "src/program/config/config.h"
 #include "src/services/backup/wiring/access.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

@@ -4,6 +4,7 @@
 #include "src/cluster/monitor/logs.h"
 #include "src/cluster/monitor/words.h"
 #include "src/program/cli/inquiry.h"
+#include "src/services/frontend/status_calls.h"
 
 namespace cairn::cli {
 namespace {
@@ -34,7 +35,7 @@ Inquiry::Shown ShowLogs(std::span<Inquiry::Answer> answers, const frontend::Invo
 Result<int> RunRaft(const frontend::Invocation& call) {
   cairnpb::LogsRequest request;
   if (!call.operands.empty()) request.set_store(call.operands[0]);
-  return Inquire(call, {monitor::kLogsMethod, request.SerializeAsString(), call.On("json"),
+  return Inquire(call, {frontend::kLogsCall.path, request.SerializeAsString(), call.On("json"),
                         [&](auto answers, bool, int64_t) { return ShowLogs(answers, call); }});
 }
 

@@ -1,7 +1,7 @@
 // `cairn raft`: shows the logs of a store's members side by side.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

@@ -14,7 +14,7 @@
 #include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/upkeep.h"
 #include "src/services/backup/transfer/refill.h"
-#include "src/services/common/client/output.h"
+#include "src/services/frontend/client/output.h"
 
 namespace cairn::cli {
 namespace {

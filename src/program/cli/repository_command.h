@@ -1,7 +1,7 @@
 // `cairn repository`: looks after the backups in a repository.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

@@ -19,10 +19,10 @@ Result<std::unique_ptr<ClusterClient>> ClusterClient::Make(const frontend::Invoc
 // Each member is tried twice, because a connection may have been lost.
 Result<std::string> ClusterClient::Ask(const std::string& path, const std::string& request,
                                        std::optional<Status> (*final_error)(const Status&),
-                                       env::Duration patience) {
+                                       env::Duration timeout) {
   real_.loop().RunTurn({});  // timeouts count from the loop's clock, which has stood still
   std::optional<Result<std::string>> answer;
-  members_->Ask(path, request, {final_error, /*rounds=*/2, patience},
+  members_->Ask(path, request, {final_error, /*rounds=*/2, timeout},
                 [&](Result<std::string> message) { answer = std::move(message); });
   while (!answer) real_.loop().RunTurn(env::seconds(1));
   return *std::move(answer);

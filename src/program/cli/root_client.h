@@ -6,8 +6,8 @@
 #include <string>
 
 #include "src/env/posix/real_env.h"
-#include "src/services/common/command.h"
-#include "src/services/etcd/client/endpoint_list.h"
+#include "src/services/frontend/client/endpoint_list.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 
@@ -20,17 +20,17 @@ class ClusterClient final : public frontend::RootClient {
 
   // It goes on for the command's timeout, because members may be starting.
   Result<std::string> Ask(const std::string& path, const std::string& request) override {
-    return Ask(path, request, etcd::FinalErrorForRoot, options().command_timeout);
+    return Ask(path, request, client::FinalErrorForRoot, options().command_timeout);
   }
   Result<std::string> Ask(const std::string& path, const std::string& request,
                           std::optional<Status> (*final_error)(const Status&),
-                          env::Duration patience);
+                          env::Duration timeout);
   Result<std::string> Tell(const std::string& path, const std::string& request) override;
 
  private:
   env::posix::RealEnv real_;
   std::unique_ptr<client::Dialer> dialer_;
-  std::optional<etcd::EndpointList> members_;
+  std::optional<client::EndpointList> members_;
 };
 
 }  // namespace cairn::cli

@@ -8,18 +8,27 @@
 #include "src/base/invalid.h"
 #include "src/env/posix/limits.h"
 #include "src/program/config/setting_rules.h"
+#include "src/program/data_node/data_node_command.h"
 #include "src/services/account/service.h"
 #include "src/services/backup/wiring/backup_flags.h"
 #include "src/services/backup/wiring/service.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/jobs/api/api.h"
 #include "src/services/jobs/wiring/service.h"
+#include "src/services/members/member_command.h"
 #include "src/services/mount/wiring/service.h"
+#include "src/services/objects/commands.h"
+#include "src/services/objects/service.h"
 #include "src/services/pki/service.h"
 #include "src/services/primary/wiring/service.h"
+#include "src/services/s3/link/append_command.h"
 #include "src/services/s3/wiring/service.h"
+#include "src/services/s3_import/import_command.h"
+#include "src/services/setup/join_command.h"
 #include "src/services/sharding/wiring/service.h"
 #include "src/services/signon/service.h"
+#include "src/services/stores/store_command.h"
+#include "src/services/users/user_command.h"
 #include "src/services/volumes/wiring/service.h"
 #include "src/services/zookeeper/wiring/service.h"
 
@@ -80,16 +89,24 @@ bool AddService(frontend::Service (*make)()) {
 
 std::span<const frontend::Service> AllServices() {
   static const std::vector<frontend::Service> kServices = [] {
+    const std::vector<s3::OwnPath> own_paths = {jobs::ApiPath({})};
     std::vector<frontend::Service> all = {
+        {.commands = {members::MemberCommand(), stores::StoreCommand(), users::UserCommand()}},
         etcd::AsService(),
         zookeeper::AsService(),
-        s3::AsService({jobs::ApiPath({})}, env::posix::CoreLimit()),
+        objects::AsService(env::posix::CoreLimit(), s3::HasGateway),
+        s3::AsService(own_paths, env::posix::CoreLimit()),
+        {.commands = {objects::DiskCommand(), objects::NodeCommand(),
+                      data_node::DataNodeCommand(own_paths),
+                      objects::ObjectsCommand(s3::AppendLines)}},
         mount::AsService(),
         volumes::AsService(),
         jobs::AsService(),
         primary::AsService(),
         sharding::AsService(),
         backup::AsService(),
+        {.commands = {s3_import::ImportS3Command()}},
+        {.commands = setup::JoinCommands()},
         pki::AsService(),
         signon::AsService(),
         account::AsService()};

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "src/program/config/config.h"
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::cli {
 

@@ -6,27 +6,17 @@
 #include <vector>
 
 #include "src/base/invalid.h"
+#include "src/base/json.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
 #include "src/program/cli/services.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/help.h"
-#include "src/services/common/settings_calls.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/help.h"
+#include "src/services/frontend/settings_calls.h"
 
 namespace cairn::cli {
 namespace {
-
-template <class Answer>
-Result<Answer> AskAboutSettings(const frontend::Invocation& call, const char* path,
-                                const std::string& request) {
-  const auto cluster = call.connect();
-  if (!cluster.ok()) return cluster.status();
-  const Result<std::string> bytes = (*cluster)->Ask(path, request);
-  if (!bytes.ok()) return bytes.status();
-  if (auto answer = codec::Parse<Answer>(*bytes)) return *std::move(answer);
-  return Status(StatusCode::kInternal, "the member's answer is malformed");
-}
 
 client::Listing::Cell SettingCell(const std::string& value) {
   return {value.empty() ? "-" : monitor::Printable(value), Quoted(value)};
@@ -36,8 +26,7 @@ client::Listing::Cell OtherValuesCell(const std::vector<frontend::OwnValue>& oth
   std::vector<std::string> texts, objects;
   for (const frontend::OwnValue& other : others) {
     texts.push_back(monitor::Printable(other.member) + ": " + SettingCell(other.value).text);
-    objects.push_back("{\"member\":" + Quoted(other.member) + ",\"value\":" + Quoted(other.value) +
-                      "}");
+    objects.push_back(JsonObject().Text("member", other.member).Text("value", other.value).End());
   }
   return {texts.empty() ? "-" : Join(texts, "; "), "[" + Join(objects, ",") + "]"};
 }
@@ -62,7 +51,8 @@ std::string ExplainSetting(const frontend::Invocation& call, const frontend::Set
 }
 
 Result<int> ListSettings(const frontend::Invocation& call) {
-  const auto list = AskAboutSettings<frontend::SettingList>(call, frontend::kListSettingsCall, "");
+  const auto cluster = call.connect();
+  const auto list = cluster.ok() ? (*cluster)->Ask(frontend::kListSettingsCall) : cluster.status();
   if (!list.ok()) return client::Finish(list.status());
   if (list->outdated) frontend::Complain("the member has no leader, so this may be old", 0);
   if (call.Is("ls")) return client::Finish(ShowSettings(call, list->rows));
@@ -85,8 +75,9 @@ Result<int> ChangeSettings(const frontend::Invocation& call) {
       return Invalid(Quoted(name) + " has no value; `cairn settings rm` brings its default back");
     if (!change.values.emplace(name, value).second) return Invalid(Quoted(name) + " comes twice");
   }
-  auto answer = AskAboutSettings<frontend::SettingsChanged>(call, frontend::kChangeSettingsCall,
-                                                            codec::Encode(change));
+  const auto cluster = call.connect();
+  auto answer =
+      cluster.ok() ? (*cluster)->Ask(frontend::kChangeSettingsCall, change) : cluster.status();
   if (!answer.ok()) return client::Finish(answer.status());
   if (!answer->refusal.empty()) return Invalid(monitor::Printable(answer->refusal));
   std::vector<frontend::SettingRow>& rows = answer->now.rows;

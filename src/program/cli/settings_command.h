@@ -1,7 +1,7 @@
 // `cairn settings`: shows and changes what the cluster keeps for all members.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

@@ -8,7 +8,7 @@
 
 #include "src/program/cli/services.h"
 #include "src/program/config/setting_rules.h"
-#include "src/services/common/settings_calls.h"
+#include "src/services/frontend/settings_calls.h"
 
 namespace cairn::config::settings_test {
 namespace {

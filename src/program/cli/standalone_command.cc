@@ -18,7 +18,7 @@
 #include "src/env/posix/file.h"
 #include "src/program/cli/apply_command.h"
 #include "src/program/declare/minio_variables.h"
-#include "src/services/common/client/output.h"
+#include "src/services/frontend/client/output.h"
 
 namespace cairn::cli {
 namespace {

@@ -4,7 +4,7 @@
 // becomes `cairn server`. So no client or health check ever meets a missing bucket or an old password.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

@@ -12,9 +12,9 @@
 #include "src/env/posix/real_env.h"
 #include "src/program/standby/calls.h"
 #include "src/services/backup/repository/repository.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/settings_calls.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/settings_calls.h"
 
 namespace cairn::cli {
 namespace {
@@ -25,7 +25,7 @@ using standby::SiteState;
 
 constexpr env::Duration kBetweenSiteLooks = env::milliseconds(200);
 // Members restart during a promotion, and a failure may pass. The work goes on without the command.
-constexpr env::Duration kSiteFailurePatience = env::seconds(15), kSiteSilence = env::seconds(60);
+constexpr env::Duration kSiteFailureTimeout = env::seconds(15), kSiteSilence = env::seconds(60);
 
 std::string BackupOfSite(const apply::SiteBackup& backup, int64_t now_seconds) {
   backup::Manifest manifest;
@@ -38,9 +38,9 @@ class SiteClient {
  public:
   explicit SiteClient(frontend::RootClient& cluster) : cluster_(cluster) {}
 
-  Result<SiteState> Get() { return Ask(standby::kGetSiteCall, ""); }
+  Result<SiteState> Get() { return UnlessRefused(cluster_.Ask(standby::kGetSiteCall)); }
   Result<SiteState> Order(const SiteOrder& order) {
-    return Ask(standby::kOrderSiteCall, codec::Encode(order));
+    return UnlessRefused(cluster_.Ask(standby::kOrderSiteCall, order));
   }
 
   // Gives the order, and waits until the members have done it.
@@ -64,7 +64,7 @@ class SiteClient {
       }
       if (locked_out || Now() - heard > kSiteSilence)
         return Status(state.status().code(), state.status().message() + "; see `cairn status`");
-      if (Now() - well > kSiteFailurePatience) {
+      if (Now() - well > kSiteFailureTimeout) {
         return Status(
             StatusCode::kUnavailable,
             monitor::Printable(state->failure) + ". The members go on trying; see `cairn status`");
@@ -77,19 +77,14 @@ class SiteClient {
   // InvalidArgument: the members refuse them.
   Status Set(const frontend::SettingsChange& change) {
     if (change.values.empty()) return OkStatus();
-    const auto bytes = cluster_.Ask(frontend::kChangeSettingsCall, codec::Encode(change));
-    const auto answer = codec::Parse<frontend::SettingsChanged>(bytes.ok() ? *bytes : "");
-    if (!answer || answer->refusal.empty()) return bytes.status();
+    const auto answer = cluster_.Ask(frontend::kChangeSettingsCall, change);
+    if (!answer.ok() || answer->refusal.empty()) return answer.status();
     return Invalid(monitor::Printable(answer->refusal));
   }
 
  private:
-  Result<SiteState> Ask(const char* path, const std::string& request) {
-    const Result<std::string> bytes = cluster_.Ask(path, request);
-    if (!bytes.ok()) return bytes.status();
-    std::optional<SiteState> state = codec::Parse<SiteState>(*bytes);
-    if (!state) return Status(StatusCode::kInternal, "the member's answer is malformed");
-    if (state->refusal.empty()) return *std::move(state);
+  static Result<SiteState> UnlessRefused(Result<SiteState> state) {
+    if (!state.ok() || state->refusal.empty()) return state;
     return Status(StatusCode::kFailedPrecondition, monitor::Printable(state->refusal));
   }
 

@@ -1,7 +1,7 @@
 // `cairn standby`: makes a cluster follow another site's backups, and switches between the sites.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

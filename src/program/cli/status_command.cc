@@ -10,6 +10,7 @@
 #include "src/cluster/monitor/monitor.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/program/cli/inquiry.h"
+#include "src/services/frontend/status_calls.h"
 
 namespace cairn::cli {
 namespace {
@@ -75,7 +76,7 @@ Result<int> RunStatus(const frontend::Invocation& call) {
     return {json ? monitor::ToJson(report) + "\n" : monitor::Screen(report, colour),
             ExitStatus(report)};
   };
-  return Inquire(call, {monitor::kReportMethod, "", json, show});
+  return Inquire(call, {frontend::kReportCall.path, "", json, show});
 }
 
 }  // namespace

@@ -1,7 +1,7 @@
 // `cairn status`: asks members for their report of the cluster, and shows it.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::cli {
 

@@ -11,8 +11,8 @@
 #include "src/cluster/member/log_folder.h"
 #include "src/env/file.h"
 #include "src/program/config/tls_flags.h"
-#include "src/services/common/config/flag_reader.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/flag_reader.h"
+#include "src/services/frontend/config/values.h"
 
 namespace cairn::config {
 namespace {

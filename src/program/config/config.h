@@ -15,9 +15,9 @@
 #include "src/env/time.h"
 #include "src/net/tls/settings.h"
 #include "src/program/config/log_flags.h"
-#include "src/services/common/config/common.h"
-#include "src/services/common/config/flags.h"
 #include "src/services/etcd/config/etcd_flags.h"
+#include "src/services/frontend/config/common.h"
+#include "src/services/frontend/config/flags.h"
 
 namespace cairn::frontend {
 struct Setup;

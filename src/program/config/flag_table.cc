@@ -49,7 +49,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"config-file", kPath, "", kMember,
      "YAML file with these flags as keys; every other flag and variable is then ignored"},
     {"connection-loops", kText, "auto", kClients,
-     "threads for the sockets, TLS and HTTP of clients; auto: one for every four cores, up to 8"},
+     "threads for the sockets, TLS and HTTP of clients; auto: one for every four cores, up to 8; "
+     "at least 1 with several --group-loops"},
     {"corrupt-check-time", kDuration, "0s", kData,
      "how often the members compare hashes of their data; 0: every hour"},
     {"cors", kList, "", kClients,
@@ -89,8 +90,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
      "turn this member, whose cluster has lost its majority for good, into a new cluster of one "
      "(docs/operating/recovery.md)"},
     {"group-loops", kText, "1", kMember,
-     "threads for shards, named stores, volumes and file systems; 1: the main one; auto: one for "
-     "every four cores, from 1 to 8"},
+     "threads that the stores spread over; 1: the main one; auto: one for every four cores, from 1 "
+     "to 8"},
     {"grpc-keepalive-interval", kDuration, "2h", kClients,
      "a client that sends nothing for this long is pinged; if this or grpc-keepalive-timeout is 0, "
      "gRPC's own values apply, 2h and 20s, as in etcd"},

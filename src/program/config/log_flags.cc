@@ -4,7 +4,7 @@
 #include <yaml-cpp/yaml.h>
 
 #include "src/base/text.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/values.h"
 
 namespace cairn::config {
 namespace {

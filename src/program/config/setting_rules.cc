@@ -7,8 +7,8 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/services/common/config/spelling.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/spelling.h"
+#include "src/services/frontend/config/values.h"
 
 namespace cairn::config {
 namespace {

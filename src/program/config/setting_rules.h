@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "src/base/status.h"
-#include "src/services/common/config/flags.h"
-#include "src/services/common/config/setting_group.h"
+#include "src/services/frontend/config/flags.h"
+#include "src/services/frontend/config/setting_group.h"
 
 namespace cairn::config {
 

@@ -9,8 +9,8 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/net/tls/ciphers.h"
-#include "src/services/common/config/flag_reader.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/flag_reader.h"
+#include "src/services/frontend/config/values.h"
 
 namespace cairn::config {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "src/base/status.h"
 #include "src/program/config/config.h"
-#include "src/services/common/config/flags.h"
+#include "src/services/frontend/config/flags.h"
 
 namespace cairn::config {
 

@@ -2,4 +2,4 @@
 cairn_library(declare
   SOURCES declaration.cc minio_variables.cc plan.cc plan_objects.cc plan_settings.cc plan_stores.cc plan_users.cc
     yaml_reader.cc
-  DEPS cairn_boost_json cairn_etcd_users cairn_placement cairn_s3_service cairn_settings)
+  DEPS cairn_boost_json cairn_users cairn_placement cairn_s3_service cairn_settings)

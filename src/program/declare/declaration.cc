@@ -10,14 +10,14 @@
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/policy.h"
 #include "src/program/declare/yaml_reader.h"
-#include "src/services/common/config/plain_text.h"
-#include "src/services/common/config/values.h"
-#include "src/services/etcd/users/right.h"
+#include "src/services/frontend/config/plain_text.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/gateway/policy_document.h"
 #include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/names.h"
 #include "src/services/s3/wiring/webhook_command.h"
+#include "src/services/users/right.h"
 #include "src/store/auth/login/bcrypt.h"
 
 namespace cairn::declare {
@@ -138,9 +138,9 @@ class FileReader : private YamlReader {
       const std::string_view what = Trim(std::string_view(text).substr(blank));
       if (what.substr(0, what.find('/')).find(' ') != what.npos)
         Refuse(each, "write a list of permissions, each like `read bucket:photos`");
-      const auto permission = etcd::users::ParseRight(text.substr(0, blank), what);
+      const auto permission = users::ParseRight(text.substr(0, blank), what);
       if (!permission.ok()) return Check(each, permission.status());
-      Check(each, etcd::users::CheckGrantable(what));
+      Check(each, users::CheckGrantable(what));
       for (const auth::Permission& other : role->permissions) {
         if (other.key == permission->key && other.range_end == permission->range_end)
           Refuse(each, Quoted(what) + " comes twice; for both kinds of access, write readwrite");

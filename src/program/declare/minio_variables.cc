@@ -10,7 +10,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/protocol/names.h"
 #include "src/services/s3/wiring/webhook_command.h"

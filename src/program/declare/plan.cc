@@ -1,6 +1,6 @@
 #include "src/program/declare/plan.h"
 
-#include "src/services/common/client/output.h"
+#include "src/services/frontend/client/output.h"
 
 namespace cairn::declare {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "src/base/invalid.h"
 #include "src/program/declare/declaration.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::declare {
 

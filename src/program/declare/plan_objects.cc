@@ -8,8 +8,8 @@
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/policy.h"
 #include "src/program/declare/plan.h"
+#include "src/services/objects/verbs.h"
 #include "src/services/s3/gateway/outcomes.h"
-#include "src/services/s3/wiring/verbs.h"
 #include "src/services/s3/wiring/webhook_command.h"
 
 namespace cairn::declare {
@@ -62,7 +62,7 @@ class ObjectsPlanner {
     catalogpb::Read read;
     read.set_bucket("any");
     read.set_get_bucket(true);
-    Status answer = cluster_.Tell(s3::calls::kRead, read.SerializeAsString()).status();
+    Status answer = cluster_.Tell(objects::calls::kRead, read).status();
     if (answer.code() != StatusCode::kInvalidArgument &&
         answer.code() != StatusCode::kFailedPrecondition)
       return answer;
@@ -161,8 +161,7 @@ class ObjectsPlanner {
 
  private:
   Result<catalogpb::ReadReply> Read(const catalogpb::Read& read) {
-    return s3::ParsedReply<catalogpb::ReadReply>(
-        cluster_.Ask(s3::calls::kRead, read.SerializeAsString()));
+    return cluster_.Ask(objects::calls::kRead, read);
   }
 
   Result<bool> HasObjects() {
@@ -176,16 +175,14 @@ class ObjectsPlanner {
   }
 
   void Add(const Named& thing, std::string text, const catalogpb::Write& write) {
-    plan_.push_back(
-        {thing.where, std::move(text), [&cluster = cluster_, request = write.SerializeAsString()] {
-           const auto reply =
-               s3::ParsedReply<catalogpb::WriteReply>(cluster.Tell(s3::calls::kWrite, request));
-           if (!reply.ok() || reply->outcome() == catalogpb::OK) return reply.status();
-           if (reply->outcome() == catalogpb::NO_SUCH_USER)
-             return Status(StatusCode::kUnavailable,
-                           "the store `files` does not know its user yet");
-           return Invalid(s3::ErrorOfOutcome(reply->outcome()).message);
-         }});
+    plan_.push_back({thing.where, std::move(text), [&cluster = cluster_, write] {
+                       const auto reply = cluster.Tell(objects::calls::kWrite, write);
+                       if (!reply.ok() || reply->outcome() == catalogpb::OK) return reply.status();
+                       if (reply->outcome() == catalogpb::NO_SUCH_USER)
+                         return Status(StatusCode::kUnavailable,
+                                       "the store `files` does not know its user yet");
+                       return Invalid(s3::ErrorOfOutcome(reply->outcome()).message);
+                     }});
   }
 
   void Change(const Bucket& bucket, const std::string& verb, catalogpb::Write write) {

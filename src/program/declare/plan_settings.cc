@@ -1,7 +1,7 @@
 // Plans the cluster's settings. The member knows their rules, so it is asked what would change.
 #include "src/base/text.h"
 #include "src/program/declare/plan.h"
-#include "src/services/common/settings_calls.h"
+#include "src/services/frontend/settings_calls.h"
 
 namespace cairn::declare {
 namespace {
@@ -10,11 +10,8 @@ namespace {
 Result<std::vector<std::string>> SendSettings(const ClusterSettings& settings,
                                               frontend::RootClient& cluster, bool dry_run) {
   const frontend::SettingsChange change{.values = settings.values, .dry_run = dry_run};
-  const Result<std::string> bytes =
-      cluster.Ask(frontend::kChangeSettingsCall, codec::Encode(change));
-  if (!bytes.ok()) return bytes.status();
-  const auto answer = codec::Parse<frontend::SettingsChanged>(*bytes);
-  if (!answer) return Status(StatusCode::kInternal, "the member's answer is malformed");
+  const auto answer = cluster.Ask(frontend::kChangeSettingsCall, change);
+  if (!answer.ok()) return answer.status();
   if (!answer->refusal.empty()) return Invalid(answer->refusal);
   return answer->changed;
 }

@@ -6,8 +6,9 @@
 #include "src/cluster/placement/limits.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/program/declare/plan.h"
+#include "src/services/frontend/store_calls.h"
 #include "src/services/mount/wiring/calls.h"
-#include "src/services/s3/wiring/verbs.h"
+#include "src/services/objects/verbs.h"
 
 namespace cairn::declare {
 namespace {
@@ -22,7 +23,7 @@ constexpr auto kStoreKinds = std::to_array<StoreKind>({{placement::kEtcdKind, "s
                                                        {"file_system", "file system"}});
 
 Result<cairnpb::StoreList> ListStores(frontend::RootClient& cluster) {
-  auto list = s3::ParsedReply<cairnpb::StoreList>(cluster.Ask("/cairnpb.Stores/List", {}));
+  auto list = cluster.Ask(frontend::kListStoresCall);
   if (list.ok() && list->outdated())
     return Status(StatusCode::kUnavailable, "the cluster has no leader");
   return list;
@@ -50,10 +51,8 @@ Status ChangeFileSystem(frontend::RootClient& cluster, const Store& store, bool 
   using enum mount::OperatorRequest::Verb;
   const mount::OperatorRequest request{creates ? kCreate : kQuota, store.name,
                                        store.quota.value_or(0)};
-  const Result<std::string> bytes = cluster.Tell(mount::kOperatorCall, codec::Encode(request));
-  if (!bytes.ok()) return bytes.status();
-  const auto answer = codec::Parse<mount::OperatorAnswer>(*bytes);
-  if (!answer) return {StatusCode::kInternal, "the member's answer is malformed"};
+  const Result<mount::OperatorAnswer> answer = cluster.Tell(mount::kOperatorCall, request);
+  if (!answer.ok()) return answer.status();
   return answer->refusal.empty() ? OkStatus() : Invalid(answer->refusal);
 }
 
@@ -63,12 +62,11 @@ Status ChangeStore(frontend::RootClient& cluster, const Store& store, bool creat
   cairnpb::StoreRequest request;
   request.set_name(store.name);
   if (store.quota || volume) request.set_quota_bytes(mount::QuotaInMap(store.quota.value_or(0)));
-  const std::string method = !creates                ? "SetQuota"
-                             : volume                ? "CreateVolume"
-                             : store.sharded == true ? "CreateSharded"
-                                                     : "Create";
-  const auto changed = s3::ParsedReply<cairnpb::StoreChanged>(
-      cluster.Tell("/cairnpb.Stores/" + method, request.SerializeAsString()));
+  const auto& change = !creates                ? frontend::kSetQuotaCall
+                       : volume                ? frontend::kCreateVolumeCall
+                       : store.sharded == true ? frontend::kCreateShardedCall
+                                               : frontend::kCreateStoreCall;
+  const Result<cairnpb::StoreChanged> changed = cluster.Tell(change, request);
   if (changed.ok() && changed->open())
     frontend::Complain(store.name + " is open to everybody until you run `cairn user close`", 0);
   return changed.status();

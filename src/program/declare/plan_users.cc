@@ -4,16 +4,17 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/program/declare/plan.h"
-#include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/users/right.h"
-#include "src/services/etcd/users/user_calls.h"
-#include "src/services/s3/wiring/verbs.h"
+#include "src/services/frontend/auth_calls.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/objects/verbs.h"
+#include "src/services/users/right.h"
+#include "src/services/users/user_calls.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::declare {
 namespace {
 
-using etcd::users::UserCalls;
+using users::UserCalls;
 
 bool Lists(const std::vector<std::string>& names, const std::string& name) {
   return std::ranges::count(names, name) > 0;
@@ -64,10 +65,10 @@ class UsersPlanner {
   }
 
   Status Look() {
-    const Result<std::string> closed = calls_.cluster().Ask("/cairnpb.Users/GetClosed", {});
+    const Result<std::string> closed = calls_.cluster().Ask(frontend::kGetClosedCall);
     if (!closed.ok()) return closed.status();
     closed_ = *closed == auth::kClosedMessage;
-    const auto status = s3::ParsedReply<etcdserverpb::AuthStatusResponse>(
+    const auto status = frontend::ParseAnswer<etcdserverpb::AuthStatusResponse>(
         calls_.cluster().Ask("/etcdserverpb.Auth/AuthStatus", {}));
     if (!status.ok()) return status.status();
     checks_passwords_ = status->enabled();
@@ -82,7 +83,7 @@ class UsersPlanner {
     Add(root, "close the cluster", [&root, has_root = checks_passwords_](UserCalls& calls) {
       if (Status s = has_root ? OkStatus() : RenewRoot(calls, root); !s.ok()) return s;
       return calls.cluster()
-          .Tell("/cairnpb.Users/SetClosed", std::string(auth::kClosedMessage))
+          .Tell(frontend::kSetClosedCall, std::string(auth::kClosedMessage))
           .status();
     });
     return OkStatus();
@@ -90,8 +91,7 @@ class UsersPlanner {
 
   // The cluster takes a password for a user that was added without one, and ignores it.
   Status CheckTakesPassword(const User& user) {
-    const auto listed = s3::ParsedReply<etcdserverpb::AuthUserListResponse>(
-        calls_.cluster().Tell("/cairnpb.Users/ListPasswordless", {}));
+    const auto listed = calls_.cluster().Tell(frontend::kListPasswordlessCall);
     if (listed.status().code() == StatusCode::kUnimplemented)
       return Conflict(user,
                       "this member cannot tell whether the user takes a password; upgrade it");
@@ -127,7 +127,7 @@ class UsersPlanner {
     if (!present.ok()) return present.status();
     for (const auth::Permission& each : wanted.permissions) {
       if (std::ranges::count(*present, each) > 0) continue;
-      Add(wanted, "grant " + etcd::users::DescribeRight(each) + " to " + wanted.name,
+      Add(wanted, "grant " + users::DescribeRight(each) + " to " + wanted.name,
           [role, &each](UserCalls& calls) { return calls.Grant(role, each); });
     }
     return OkStatus();
@@ -173,7 +173,7 @@ class UsersPlanner {
       });
     }
     if (user.permissions.empty()) return OkStatus();
-    const std::string own = etcd::users::OwnRole(user.name);
+    const std::string own = users::OwnRole(user.name);
     if (Status s = Lists(*roles, own) ? OkStatus() : PlanOwnRole(user, own); !s.ok()) return s;
     return PlanPermissions(user, own);
   }

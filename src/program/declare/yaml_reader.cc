@@ -10,9 +10,9 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/services/common/config/plain_text.h"
-#include "src/services/common/config/spelling.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/plain_text.h"
+#include "src/services/frontend/config/spelling.h"
+#include "src/services/frontend/config/values.h"
 
 namespace cairn::declare {
 namespace {

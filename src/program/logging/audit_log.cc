@@ -1,6 +1,5 @@
 #include "src/program/logging/audit_log.h"
 
-#include <absl/strings/escaping.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -17,6 +16,7 @@
 #include <thread>
 #include <utility>
 
+#include "src/base/hex.h"
 #include "src/base/text.h"
 #include "src/program/logging/log_file.h"
 #include "src/program/logging/log_line.h"
@@ -54,7 +54,7 @@ void AddAuditField(const std::string& name, std::string_view value, std::string*
   for (int i = 0; i < 3 && size < value.size() && (value[size] & 0xc0) == 0x80; ++i) --size;
   const std::string kept(value.substr(0, size));
   *line += ",\"" + name + "\":" + Quoted(kept);
-  if (!IsUtf8(kept)) *line += ",\"" + name + "-hex\":\"" + absl::BytesToHexString(kept) + '"';
+  if (!IsUtf8(kept)) *line += ",\"" + name + "-hex\":\"" + Hex(kept) + '"';
   if (size < value.size()) *line += ",\"" + name + "-bytes\":" + std::to_string(value.size());
 }
 

@@ -21,14 +21,6 @@ std::string_view TimeOfAuditLine(std::string_view line) {
   return line.starts_with(kBegin) ? line.substr(kBegin.size(), kTimeBytes) : "";
 }
 
-Result<std::string> ReadAuditBytes(env::File& file, uint64_t offset, size_t size) {
-  std::string bytes(size, '\0');
-  const Result<size_t> read = file.ReadAt(offset, bytes);
-  if (!read.ok()) return read.status();
-  bytes.resize(*read);
-  return bytes;
-}
-
 // The lines of one log and its rotated parts, from the newest on.
 class LinesBackwards {
  public:
@@ -81,7 +73,7 @@ class LinesBackwards {
       }
       const size_t size = std::min<uint64_t>(part.unread, kPieceBytes);
       part.unread -= size;
-      const Result<std::string> bytes = ReadAuditBytes(*part.file, part.unread, size);
+      const Result<std::string> bytes = env::ReadUpTo(*part.file, part.unread, size);
       if (!bytes.ok()) return bytes.status();
       buffer_.insert(0, *bytes);
     }
@@ -105,7 +97,7 @@ class LinesBackwards {
       return file.status().code() == StatusCode::kNotFound ? OkStatus() : file.status();
     const Result<uint64_t> size = (*file)->Size();
     if (!size.ok()) return size.status();
-    const Result<std::string> first = ReadAuditBytes(**file, 0, kIdBytes);
+    const Result<std::string> first = env::ReadUpTo(**file, 0, kIdBytes);
     if (!first.ok()) return first.status();
     const uint64_t id = std::hash<std::string>()(*first);
     if (std::ranges::count(parts_, id, &Part::id) == 0)

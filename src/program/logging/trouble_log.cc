@@ -15,7 +15,7 @@ namespace {
 constexpr env::Duration kBetweenLooks = env::milliseconds(250);
 constexpr env::Duration kMinute = env::seconds(60);
 // An election with a split vote is over by then.
-constexpr int kPatienceInElectionTimeouts = 5;
+constexpr int kTimeoutInElectionTimeouts = 5;
 // A rolling restart of five members changes the leader less often.
 constexpr uint64_t kRestlessChangesPerMinute = 6;
 // The gap between these two keeps flushes and merges from repeating the warning.
@@ -40,12 +40,12 @@ TroubleLog::TroubleLog(env::Executor& executor, member::Host& host, LogNames& na
     : executor_(executor), host_(host), names_(names), options_(std::move(options)) {
   LearnNames();
   // The time of this turn is that before the member's files were read.
-  timer_ = executor_.Schedule(executor_.Now(), [this] { Look(); });
+  timer_.Soon([this] { Look(); });
 }
 
 void TroubleLog::Look() {
   const env::Time now = executor_.Now();
-  timer_ = executor_.Schedule(now + kBetweenLooks, [this] { Look(); });
+  timer_.At(now + kBetweenLooks, [this] { Look(); });
   LookAtSelf();
   // A stopped or damaged member has an old picture of the cluster.
   if (not_serving_) return;
@@ -54,7 +54,7 @@ void TroubleLog::Look() {
   LookAtPeers(status);
   LookAtLeader(status);
   LookAtAlarms();
-  LookAtCopies();
+  AskForCopies();
   if (now < next_minute_) return;
   next_minute_ = now + kMinute;
   LookAtElections();
@@ -79,7 +79,7 @@ void TroubleLog::LookAtPeers(const raft::NodeStatus& status) {
   std::set<NodeId> away(status.conf.voters.begin(), status.conf.voters.end());
   away.insert(status.conf.voters_outgoing.begin(), status.conf.voters_outgoing.end());
   away.erase(status.id);
-  for (const transport::PeerStats& peer : host_.transport().stats()) {
+  for (const transport::PeerStats& peer : host_.peer_stats()) {
     if (peer.connected) away.erase(peer.peer);
   }
   std::erase_if(missing_, [&](const auto& voter) { return !away.contains(voter.first); });
@@ -99,11 +99,11 @@ void TroubleLog::LookAtLeader(const raft::NodeStatus& status) {
     }
     return no_leader_.reset();
   }
-  const env::Duration patience = kPatienceInElectionTimeouts * options_.election_timeout;
-  if (!no_leader_) no_leader_ = Begin(patience);
+  const env::Duration timeout = kTimeoutInElectionTimeouts * options_.election_timeout;
+  if (!no_leader_) no_leader_ = Begin(timeout);
   // The transport takes seconds to notice a silent peer, so the last warning may have missed it.
   if (just_lost) {
-    no_leader_->next_warning = std::min(no_leader_->next_warning, executor_.Now() + patience);
+    no_leader_->next_warning = std::min(no_leader_->next_warning, executor_.Now() + timeout);
   }
   if (TakeWarning(*no_leader_)) WarnOfNoLeader(status.conf);
 }
@@ -158,10 +158,26 @@ void TroubleLog::LookAtAlarms() {
   std::erase_if(alarms_, [&](const auto& known) { return !alarms.IsRaised(known.first); });
 }
 
+void TroubleLog::AskForCopies() {
+  // Without a witness there is no reason to wake the other loops.
+  if (std::ranges::none_of(host_.cluster().members, &membership::Member::is_witness))
+    return LookAtCopies(std::nullopt);
+  using Copies = std::optional<uint32_t>;
+  const auto take_fewest = [this](const std::vector<std::optional<Copies>>& loops) {
+    Copies fewest;
+    for (const std::optional<Copies>& told : loops) {
+      const Copies copies = told.value_or(std::nullopt);
+      if (copies) fewest = std::min(*copies, fewest.value_or(*copies));
+    }
+    LookAtCopies(fewest);
+  };
+  host_.AskAll<Copies>(executor_.Now() + kBetweenLooks, member::FewestCopies,
+                       lifetime_.Guard(take_fewest));
+}
+
 // A link that comes and goes is one trouble, so the end is told only after a while.
-void TroubleLog::LookAtCopies() {
-  const env::Duration patience = kPatienceInElectionTimeouts * options_.election_timeout;
-  const std::optional<uint32_t> copies = member::FewestCopies(host_);
+void TroubleLog::LookAtCopies(std::optional<uint32_t> copies) {
+  const env::Duration timeout = kTimeoutInElectionTimeouts * options_.election_timeout;
   if (copies == 1u) {
     one_copy_seen_ = executor_.Now();
     if (!one_copy_) one_copy_ = Begin({});
@@ -170,7 +186,7 @@ void TroubleLog::LookAtCopies() {
               {{"since", one_copy_->since},
                {"what-to-do",
                 "bring it back, and do not stop this member; read docs/operating/witness.md"}});
-  } else if (one_copy_ && executor_.Now() - one_copy_seen_ >= patience) {
+  } else if (one_copy_ && executor_.Now() - one_copy_seen_ >= timeout) {
     if (copies)
       log::Warn("writes have a second copy again",
                 {{"after-seconds", (one_copy_seen_ - one_copy_->began) / env::seconds(1)}});
@@ -203,9 +219,9 @@ void TroubleLog::LookAtSpace() {
   }
 }
 
-TroubleLog::Trouble TroubleLog::Begin(env::Duration patience) const {
+TroubleLog::Trouble TroubleLog::Begin(env::Duration timeout) const {
   const env::Time now = executor_.Now();
-  return {now, Timestamp(executor_.UnixNanos(), 0), now + patience};
+  return {now, Timestamp(executor_.UnixNanos(), 0), now + timeout};
 }
 
 bool TroubleLog::TakeWarning(Trouble& trouble) const {

@@ -3,7 +3,7 @@
 // refused, it repeats the warning every minute, so that the end of the log always tells the truth.
 //
 // It only looks at the member, a few times a second. On the way it tells LogNames who the members
-// are. Use it on the executor's thread.
+// are. Use it on the first group's loop.
 #pragma once
 
 #include <cstdint>
@@ -13,9 +13,10 @@
 #include <string>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/cluster/member/host.h"
 #include "src/cluster/membership/member.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/program/logging/log_names.h"
 #include "src/store/alarm/alarms.h"
 
@@ -33,9 +34,6 @@ class TroubleLog {
 
   // `host` and `names` outlive it.
   TroubleLog(env::Executor& executor, member::Host& host, LogNames& names, Options options);
-  TroubleLog(const TroubleLog&) = delete;
-  TroubleLog& operator=(const TroubleLog&) = delete;
-  ~TroubleLog() { executor_.Cancel(timer_); }
 
  private:
   struct Trouble {
@@ -51,13 +49,14 @@ class TroubleLog {
   void LookAtLeader(const raft::NodeStatus& status);
   void LookAtSelf();
   void LookAtAlarms();
-  void LookAtCopies();
+  void AskForCopies();
+  void LookAtCopies(std::optional<uint32_t> copies);
   void LookAtElections();
   void LookAtSpace();
   void WarnOfNoLeader(const raft::ConfState& conf) const;
 
-  // A trouble that begins now, and is worth a warning if it lasts for `patience`.
-  Trouble Begin(env::Duration patience) const;
+  // A trouble that begins now, and is worth a warning if it lasts for `timeout`.
+  Trouble Begin(env::Duration timeout) const;
   // Whether a warning is due. If so, the next one is due in a minute.
   bool TakeWarning(Trouble& trouble) const;
   int64_t SecondsOf(const Trouble& trouble) const;
@@ -68,7 +67,7 @@ class TroubleLog {
   member::Host& host_;
   LogNames& names_;
   const Options options_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   uint64_t named_version_ = 0;             // of the list of members
   std::map<NodeId, std::string> missing_;  // voters without a connection, and since when
   std::optional<Trouble> no_leader_;
@@ -81,6 +80,7 @@ class TroubleLog {
   uint64_t leader_changes_ = 0;  // when this minute began
   bool restless_ = false;
   bool nearly_full_ = false;
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::logging

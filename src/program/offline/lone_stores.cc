@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "src/cluster/background/report.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/monitor/words.h"
 #include "src/raft/conf_change/conf_change.h"
@@ -373,7 +374,7 @@ void AppendToStores(wal::Wal& log, const StoresPlan& plan, const Inspection& fou
                          replica::TagCommand(arena, {}, command->second)});
     }
     AppendFirst(log, group, found.copies.at(group), next, self, std::move(entries),
-                [](const Status&) {});
+                background::LogFailure("recover a store", plan.catalog.map.Find(group)->name));
   }
 }
 

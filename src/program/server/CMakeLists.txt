@@ -1,12 +1,12 @@
 # What a member learns from the others before it starts: who it is, whether it has run before, and what they run.
 cairn_library(first_start
-  SOURCES first_start.cc joining.cc old_members.cc vacancy.cc
+  SOURCES first_start.cc joining.cc vacancy.cc
   DEPS cairn_config cairn_membership cairn_transport)
 
 # The process: a member with its services.
 cairn_library(server
   SOURCES budgets.cc hand_over.cc probes.cc server.cc
-  DEPS cairn_first_start cairn_admin cairn_offline cairn_config cairn_http cairn_member_rocksdb
+  DEPS cairn_first_start cairn_admin cairn_offline cairn_config cairn_http cairn_member_files
     cairn_logging cairn_standby)
 
 cairn_test(server_test

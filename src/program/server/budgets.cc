@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "src/program/config/descriptors.h"
-#include "src/services/common/metrics_text.h"
+#include "src/services/frontend/metrics_text.h"
 
 namespace cairn::server {
 namespace {

@@ -7,7 +7,7 @@
 #include "src/net/http/server.h"
 #include "src/program/config/config.h"
 #include "src/program/config/memory.h"
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::server {
 

@@ -15,7 +15,7 @@ namespace {
 
 constexpr env::Duration kBetweenWarnings = env::seconds(60), kBetweenNews = env::seconds(3);
 // How long a member may take to apply the entry that added another one.
-constexpr env::Duration kLagPatience = env::seconds(5);
+constexpr env::Duration kLagTimeout = env::seconds(5);
 // Members dial a missing one at least once a second.
 constexpr env::Duration kListenForMembers = env::seconds(3);
 constexpr size_t kMostOthers = 64;
@@ -199,7 +199,7 @@ void FirstStart::WaitForPlace() {
   if (best->kind == Standing::Kind::kRefused && used_.empty()) {
     const env::Time now = env_.executor.Now();
     refused_since_ = refused_since_.value_or(now);
-    if (now - *refused_since_ >= kLagPatience)
+    if (now - *refused_since_ >= kLagTimeout)
       return Finish(Status(StatusCode::kFailedPrecondition, best->why));
   }
   if (!MayWarn(best->why)) return;

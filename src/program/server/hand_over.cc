@@ -7,16 +7,15 @@
 namespace cairn::server {
 namespace {
 
-constexpr env::Duration kTransferPatience = env::seconds(3);
+constexpr env::Duration kTransferTimeout = env::seconds(3);
 
 }  // namespace
 
-HandOver::HandOver(env::Executor& executor, member::Host& host, NodeId self, bool has_other_voters,
-                   env::Task done)
-    : scope_(executor), done_(std::move(done)) {
-  scope_.Schedule(scope_.Now() + kTransferPatience, [this] { Finish(); });
+HandOver::HandOver(member::Host& host, env::Task done)
+    : scope_(host.executor()), done_(std::move(done)) {
+  scope_.Schedule(scope_.Now() + kTransferTimeout, [this] { Finish(); });
   host.HandOverStores(scope_.Guard([this] { OnEnded(); }));
-  const bool expected = has_other_voters && host.group().replica().leader() == self;
+  const bool expected = !host.cluster().alone && host.group().replica().leader() == host.self();
   host.group().replica().TransferLeadership(
       kNobody, scope_.Guard([this, &host, expected](const Status& status) {
         if (status.ok()) {

@@ -2,6 +2,7 @@
 // change of leader that takes milliseconds, instead of an election timeout.
 #pragma once
 
+#include "src/cluster/member/group_scope.h"
 #include "src/cluster/member/host.h"
 #include "src/env/executor.h"
 
@@ -9,9 +10,8 @@ namespace cairn::server {
 
 class HandOver {
  public:
-  // `done` runs once, in a later turn: when all attempts have ended, or after a few seconds.
-  HandOver(env::Executor& executor, member::Host& host, NodeId self, bool has_other_voters,
-           env::Task done);
+  // On the first group's loop. `done` runs once, in a later turn: when all attempts have ended, or after a few seconds.
+  HandOver(member::Host& host, env::Task done);
 
  private:
   void OnEnded();

@@ -191,8 +191,6 @@ Belonging::Belonging(env::Env env, const config::Config& config, config::Identit
   Ask();
 }
 
-Belonging::~Belonging() { env_.executor.Cancel(timer_); }
-
 void Belonging::Ask() {
   heard_.assign(others_.size(), false);
   for (size_t i = 0; i < others_.size(); ++i) {
@@ -214,14 +212,13 @@ void Belonging::OnHeard(size_t other) {
   if (heard_[other]) return;
   heard_[other] = true;
   if (objection_.ok() && std::ranges::count(heard_, false) > 0) return;
-  env_.executor.Cancel(timer_);
-  timer_ = env_.executor.Schedule(env_.executor.Now(), [this] { EndRound(); });
+  timer_.Soon([this] { EndRound(); });
 }
 
 void Belonging::EndRound() {
   asking_.clear();
   if (!objection_.ok()) return verdict_(objection_);
-  timer_ = env_.executor.Schedule(env_.executor.Now() + kBetweenRounds, [this] { Ask(); });
+  timer_.After(kBetweenRounds, [this] { Ask(); });
   if (std::exchange(first_round_, false)) verdict_(OkStatus());
 }
 

@@ -17,6 +17,7 @@
 #include "src/base/status.h"
 #include "src/cluster/membership/introduction.h"
 #include "src/env/env.h"
+#include "src/env/timer.h"
 #include "src/net/transport/introduction_client.h"
 #include "src/program/config/config.h"
 #include "src/program/config/data_dir.h"
@@ -74,9 +75,6 @@ class Belonging {
   using Verdict = absl::AnyInvocable<void(const Status&)>;
 
   Belonging(env::Env env, const config::Config& config, config::Identity identity, Verdict verdict);
-  Belonging(const Belonging&) = delete;
-  Belonging& operator=(const Belonging&) = delete;
-  ~Belonging();
 
  private:
   void Ask();
@@ -93,7 +91,7 @@ class Belonging {
   std::vector<bool> heard_;  // for each: it answered or failed
   Status objection_;
   bool first_round_ = true;
-  env::TimerId timer_;
+  env::Timer timer_{env_.executor};
 };
 
 }  // namespace cairn::server

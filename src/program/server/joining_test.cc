@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "src/cluster/membership/next_id.h"
-#include "src/services/common/config/flags.h"
+#include "src/services/frontend/config/flags.h"
 
 namespace cairn::server::joining_test {
 namespace {

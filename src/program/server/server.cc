@@ -1,6 +1,7 @@
 #include "src/program/server/server.h"
 
 #include <algorithm>
+#include <deque>
 #include <functional>
 #include <optional>
 #include <string>
@@ -8,18 +9,21 @@
 #include <vector>
 
 #include "src/base/audit.h"
+#include "src/base/json.h"
 #include "src/base/log.h"
-#include "src/base/quoted.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/member/host.h"
 #include "src/cluster/member/reserve_file.h"
 #include "src/cluster/membership/commands.h"
+#include "src/env/timer.h"
 #include "src/net/http/server.h"
+#include "src/net/tls/network.h"
 #include "src/objects/node/node.h"
 #include "src/program/admin/backup_service.h"
 #include "src/program/admin/client_port.h"
-#include "src/program/admin/lookout.h"
+#include "src/program/admin/host_monitor.h"
 #include "src/program/admin/members_service.h"
+#include "src/program/admin/running_services.h"
 #include "src/program/admin/settings_service.h"
 #include "src/program/admin/status_service.h"
 #include "src/program/admin/stores_service.h"
@@ -31,15 +35,17 @@
 #include "src/program/server/budgets.h"
 #include "src/program/server/hand_over.h"
 #include "src/program/standby/service.h"
-#include "src/services/common/service.h"
 #include "src/services/etcd/api/version.h"
 #include "src/services/etcd/wiring/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::server {
 namespace {
 
 // How long running calls may continue when the process is asked to stop.
 constexpr env::Duration kShutdownGrace = env::seconds(2);
+// More than all steps of a stop together. It ends the wait for a loop that is stuck.
+constexpr env::Duration kLongestStop = env::seconds(20);
 constexpr env::Duration kPublishRetry = env::milliseconds(500);
 // What a command may add to a request.
 constexpr size_t kCommandSlack = 512 << 10;
@@ -108,24 +114,43 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   return options;
 }
 
+// What the main loop knows for the status and the metrics.
+class MachineFigures final : public frontend::Running {
+ public:
+  MachineFigures(const admin::HostMonitor& host_monitor, const MemoryPool& memory)
+      : host_monitor_(host_monitor), memory_(memory) {}
+
+  void Describe(cairnpb::Vitals* vitals) const override {
+    vitals->mutable_machine()->MergeFrom(host_monitor_.machine());
+  }
+  void AddMetrics(frontend::MetricsText* page) const override {
+    host_monitor_.AddMetrics(page);
+    AddMemoryMetrics(memory_, page);
+  }
+
+ private:
+  const admin::HostMonitor& host_monitor_;
+  const MemoryPool& memory_;
+};
+
+// It is built on the main loop, before the others start, and destroyed after they have stopped.
 class ServerImpl final : public Server {
  public:
   ServerImpl(env::Env env, env::Network& clients, http::ConnectionLoops loops,
-             config::Config config, logging::LogNames& names, admin::Lookout& lookout,
+             config::Config config, logging::LogNames& names, admin::HostMonitor& host_monitor,
              env::Task free_ports, env::Task restart, env::Task removed, env::Task ready)
       : env_(env),
         client_env_{env.executor, env.files, clients},
         loops_(std::move(loops)),
         config_(std::move(config)),
         names_(names),
-        lookout_(lookout),
+        host_monitor_(host_monitor),
         free_ports_(std::move(free_ports)),
         restart_(std::move(restart)),
         removed_(std::move(removed)),
         ready_(std::move(ready)) {}
   ~ServerImpl() override {
-    if (host_) host_->EndLanes();
-    env_.executor.Cancel(publish_timer_);
+    if (host_) host_->StopLoops();
     if (objects_.node) objects_.node->Stop();
   }
 
@@ -133,20 +158,36 @@ class ServerImpl final : public Server {
   void Stop(env::Task done) override;
 
  private:
+  // What the services of one loop run on.
+  struct Home {
+    env::Env clients;  // with their TLS
+    env::LoopsAt loops;
+  };
+
   Status OpenMember();
+  Status OpenHomes();
   Status OpenClientPort();
-  frontend::Process ProcessFor(const frontend::Budget& budget, const http::Options& http);
+  frontend::Process ProcessFor(member::HostView& view, const frontend::Budget& budget,
+                               const http::Options& http);
+  void Keep(const member::HostView& view, std::unique_ptr<frontend::Running> service);
   Status StartServices();
   Result<std::unique_ptr<http::Server>> NewHttpServer(const http::Options& options);
   void StartAdmin();
-  void CallAsRoot(const std::string& path, std::string_view request, env::Time deadline,
-                  frontend::RootCall::Answer answer);
+
+  // On the first group's loop.
   void LogTroubles();
   void HandOverAndStop();
-  void SyncLog();
   void Publish();
   void OnPublished(const Result<std::string>& outcome);
+  void TellMain(env::Task task) {
+    env::Dispatch(host_->executor(), env_.executor, std::move(task));
+  }
+
+  // On the main loop.
+  void OnRestartWanted();
   void OnRemoved();
+  void SyncLog();
+  void OnStopped();
 
   env::Env env_;
   env::Env client_env_;
@@ -155,7 +196,7 @@ class ServerImpl final : public Server {
   config::Config config_;
   MemoryPool memory_{MemoryOf(config_).clients};  // outlives the services and their loops
   logging::LogNames& names_;
-  admin::Lookout& lookout_;
+  admin::HostMonitor& host_monitor_;
   env::Task free_ports_;
   env::Task restart_;
   env::Task removed_;
@@ -163,27 +204,31 @@ class ServerImpl final : public Server {
   std::unique_ptr<config::DataDir> dir_;
   std::optional<member::ReserveFile> reserve_;
   std::unique_ptr<member::Host> host_;
+  std::vector<std::unique_ptr<env::Network>> networks_;  // with TLS, of the group loops
+  std::deque<Home> homes_;                               // by env::Lane
+  env::Network* peers_ = &env_.network;                  // of the first group's loop
   std::optional<admin::ClientPort> port_;
   frontend::ObjectStore objects_;
   std::vector<std::unique_ptr<frontend::Running>> services_;
+  env::Task stopped_;
+  env::Timer stop_timer_{env_.executor};
+
+  // These belong to the first group's loop.
   std::unique_ptr<admin::StatusService> status_;
   std::unique_ptr<admin::StoresService> stores_;
   std::unique_ptr<admin::BackupService> backups_;
-  std::vector<frontend::RootCall> root_calls_;
-  member::FilesKind files_;
-  decltype(member::HostOptions::kinds) kinds_;
+  std::optional<admin::RunningServices> running_;
   std::unique_ptr<logging::TroubleLog> troubles_;
-  env::TimerId publish_timer_;
+  std::optional<env::Timer> publish_timer_;
   bool publish_failed_ = false;
   bool stopping_ = false;
-  size_t services_stopping_ = 0;
-  env::Task stopped_;
   std::optional<HandOver> hand_over_;
 };
 
 Status ServerImpl::Start() {
   if (Status s = OpenMember(); !s.ok()) return s;
-  lookout_.WatchDisks(env::ParentOf(dir_->store_dir()), dir_->wal_dir());
+  host_monitor_.WatchDisks(env::ParentOf(dir_->store_dir()), dir_->wal_dir());
+  if (Status s = OpenHomes(); !s.ok()) return s;
   if (Status s = OpenClientPort(); !s.ok()) return s;
   if (Status s = StartServices(); !s.ok()) return s;
   StartAdmin();
@@ -196,20 +241,19 @@ Status ServerImpl::Start() {
                                {"cluster-id", dir_->identity().cluster},
                                {"identity", log::Hex(host_->identity())},
                                {"applied-index", host_->group().store().applied().index}});
-  audit::Write(
-      audit::Kind::kChange,
-      {.service = "process",
-       .call = "Start",
-       .request = "{\"cluster-id\":" + Quoted(log::Hex(dir_->identity().cluster.value)) +
-                  ",\"audit-log-data\":" + (config_.log.audit_access ? "true}" : "false}")});
+  JsonObject details;
+  details.Text("cluster-id", log::Hex(dir_->identity().cluster.value));
+  details.Bool("audit-log-data", config_.log.audit_access);
+  audit::Write(audit::Kind::kChange,
+               {.service = "process", .call = "Start", .request = details.End()});
+  publish_timer_.emplace(host_->executor());
   // Also after a snapshot or a repair, so that the log says when the member serves again.
   port_->front_end().ExtendFirst([this](etcd::StoreApi&) {
     if (stopping_) return;
     LogTroubles();
     // Scheduled in its own turn: this one began before the files were read, so a deadline counted
     // from its start may already have passed.
-    env_.executor.Cancel(publish_timer_);
-    publish_timer_ = env_.executor.Schedule(env_.executor.Now(), [this] { Publish(); });
+    publish_timer_->Soon([this] { Publish(); });
   });
   return OkStatus();
 }
@@ -224,12 +268,10 @@ Status ServerImpl::OpenMember() {
   member::MemberOptions options = ToMemberOptions(config_, *dir_);
   options.loops = {.source = loops_.source, .count = config_.group_loops.value_or(1)};
   options.free_ports = [this] { free_ports_(); };
-  options.restart = [this] { restart_(); };
+  options.restart = [this] { OnRestartWanted(); };
   options.read_until = [this] {
     return loop_server_ != nullptr ? loop_server_->ReadUntil() : env::Time::Never();
   };
-  files_ = options.files;
-  kinds_ = options.kinds;
   options.removed = [this] { OnRemoved(); };
   options.note_log = [this](uint64_t log_id) { return dir_->NoteLog(log_id); };
   options.note_alone = [this](bool alone) {
@@ -245,6 +287,20 @@ Status ServerImpl::OpenMember() {
   return OkStatus();
 }
 
+Status ServerImpl::OpenHomes() {
+  homes_.push_back({client_env_, {*loops_.source, loops_.source->env()}});
+  for (member::HostView* const view : host_->views().subspan(1)) {
+    const env::Env plain = view->env();
+    auto clients = loops_.wrap(plain);
+    if (!clients.ok()) return clients.status();
+    homes_.push_back({{plain.executor, plain.files, **clients}, {*loops_.source, plain}});
+    networks_.push_back(*std::move(clients));
+    if (view == host_.get())
+      peers_ = networks_.emplace_back(tls::WrapLike(env_.network, plain, {})).get();
+  }
+  return OkStatus();
+}
+
 Status ServerImpl::OpenClientPort() {
   const frontend::Budget budget = BudgetOf(config_, etcd::SetupOf(config_.etcd).weight, memory_);
   http::Options options = admin::ToHttpOptions(config_.etcd, HttpForClients(config_, budget));
@@ -256,48 +312,58 @@ Status ServerImpl::OpenClientPort() {
       *host_, budget,
       {[this](NodeId member, GroupId store) { return status_->ClientUrls(member, store); },
        [this](GroupId store) { status_->OnStoreBackupSent(store); },
-       [this](frontend::MetricsText* page) {
-         status_->AddMetrics(page);
-         AddMemoryMetrics(memory_, page);
+       [this](std::function<void(const frontend::MetricsText&)> done) {
+         status_->GatherMetrics(std::move(done));
        }});
 }
 
-frontend::Process ServerImpl::ProcessFor(const frontend::Budget& budget,
+frontend::Process ServerImpl::ProcessFor(member::HostView& view, const frontend::Budget& budget,
                                          const http::Options& http) {
-  return {.env = client_env_,
-          .loops = *loops_.source,
-          .host = *host_,
-          .clients = port_->front_end(),
+  router::EtcdFrontEnd& front_end = port_->front_end();
+  return {.env = homes_[view.lane()].clients,
+          .loops = homes_[view.lane()].loops,
+          .host = view,
+          .clients = front_end.On(view.lane()),
           .objects = objects_,
-          .self = dir_->identity().self,
-          .name = dir_->identity().name,
+          .self = host_->self(),
+          .name = host_->options().name,
           .config = config_,
           .budget = budget,
           .http = http,
+          .calls = running_->CallsOn(view),
           .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); },
-          .call_as_root = std::bind_front(&ServerImpl::CallAsRoot, this),
-          .login_for = std::bind_front(&etcd::EtcdFrontEnd::LoginFor, &port_->front_end()),
-          .removed = [this] { OnRemoved(); }};
+          .login_for = std::bind_front(&router::EtcdFrontEnd::LoginFor, &front_end),
+          .removed = [this] { env_.executor.Post([this] { OnRemoved(); }); },
+          .add_part = std::bind_front(&admin::RunningServices::Add, &*running_)};
+}
+
+void ServerImpl::Keep(const member::HostView& view, std::unique_ptr<frontend::Running> service) {
+  running_->Add(view, *services_.emplace_back(std::move(service)));
 }
 
 Status ServerImpl::StartServices() {
+  member::Host& host = *host_;
+  router::EtcdFrontEnd& front_end = port_->front_end();
+  running_.emplace(
+      host, [&host, &front_end] { return front_end.first() != nullptr && host.group().serves(); });
+  Keep(host.On(env::kMainLoop), std::make_unique<MachineFigures>(host_monitor_, memory_));
   for (const auto& setup : config_.services) {
     if (!setup->start) continue;
+    member::HostView& view = setup->home.empty() ? host.first() : host.OfKind(setup->home);
     const frontend::Budget budget = BudgetOf(config_, setup->weight, memory_);
-    auto running = setup->start(ProcessFor(budget, HttpForClients(config_, budget)));
+    auto running = setup->start(ProcessFor(view, budget, HttpForClients(config_, budget)));
     if (!running.ok()) return running.status();
-    services_.push_back(*std::move(running));
+    Keep(view, *std::move(running));
   }
-  services_.push_back(
-      standby::ServeSite({ProcessFor({}, {}), *host_, *config_.settings, [this] { restart_(); }}));
-  services_.push_back(admin::ServeStrangers(*host_, port_->front_end()));
-  const auto tell_services = [this](const config::FlagValues& values) {
-    for (const auto& service : services_) service->OnSettings(values);
-  };
-  auto settings = admin::ServeSettings({*host_, port_->front_end(), *config_.settings,
-                                        tell_services, [this] { return status_->Look(); }});
-  services_.push_back(std::move(settings));
-  services_.push_back(admin::ServeMembers(env_, *host_, port_->front_end(), config_));
+  const auto restart = [this] { TellMain([this] { restart_(); }); };
+  Keep(host, standby::ServeSite({ProcessFor(host, {}, {}), host, *config_.settings, restart}));
+  frontend::CallTable& calls = running_->CallsOn(host);
+  Keep(host, admin::ServeStrangers(host, front_end, calls));
+  Keep(host, admin::ServeSettings({host, front_end, calls, *config_.settings,
+                                   std::bind_front(&admin::RunningServices::OnSettings, &*running_),
+                                   [this] { return status_->Look(); }}));
+  Keep(host, admin::ServeMembers({host.executor(), host.env().files, *peers_}, host, front_end,
+                                 calls, config_));
   if (objects_.node) objects_.node->Start();
   return OkStatus();
 }
@@ -305,7 +371,8 @@ Status ServerImpl::StartServices() {
 Result<std::unique_ptr<http::Server>> ServerImpl::NewHttpServer(const http::Options& options) {
   if (loops_.count == 0) return http::Server::Create(client_env_, options);
   http::ConnectionLoops loops = loops_;
-  loops.lanes.assign(host_->lanes().begin(), host_->lanes().end());
+  for (member::HostView* const view : host_->views())
+    loops.lanes.push_back(&view->executor().loop());
   auto server = http::LoopServer::Create(loops, options);
   if (!server.ok()) return server.status();
   loop_server_ = server->get();
@@ -314,29 +381,17 @@ Result<std::unique_ptr<http::Server>> ServerImpl::NewHttpServer(const http::Opti
 }
 
 void ServerImpl::StartAdmin() {
-  etcd::EtcdFrontEnd& front_end = port_->front_end();
+  router::EtcdFrontEnd& front_end = port_->front_end();
   const env::Duration timeout = config_.etcd.limits.request_timeout;
-  status_ = admin::StatusService::Make(env_, *host_, services_, *port_, lookout_, *dir_, config_);
-  stores_ = admin::StoresService::Make(env_, *host_, front_end, *status_,
-                                       {member::GroupsFolder(dir_->store_dir()), files_, timeout});
-  backups_ = admin::BackupService::Make(
-      env_.executor, *host_, front_end,
-      {dir_->identity().self, kinds_, timeout, [this] { status_->OnClusterBackupSent(); }});
-  for (const auto& service : services_)
-    std::ranges::copy(service->RootCalls(), std::back_inserter(root_calls_));
-  port_->Serve(root_calls_);
-  std::ranges::copy(backups_->Calls(), std::back_inserter(root_calls_));
-}
-
-void ServerImpl::CallAsRoot(const std::string& path, std::string_view request, env::Time deadline,
-                            frontend::RootCall::Answer answer) {
-  const auto call = std::ranges::find(root_calls_, path, &frontend::RootCall::path);
-  if (call == root_calls_.end() || port_->front_end().first() == nullptr ||
-      !host_->group().serves())
-    return answer(Status(StatusCode::kUnavailable, "this member does not serve"));
-  if (path == "/cairnpb.Backup/Done")
-    audit::Write(audit::Kind::kChange, {.service = "process", .call = "Backup/Done"});
-  call->handler(request, deadline, std::move(answer));
+  frontend::CallTable& calls = running_->CallsOn(*host_);
+  status_ = admin::StatusService::Make(*host_, *running_, *port_, env::ParentOf(dir_->store_dir()),
+                                       config_);
+  stores_ = admin::StoresService::Make(
+      *host_, front_end, calls, *status_,
+      {member::GroupsFolder(dir_->store_dir()), host_->options().files, timeout});
+  backups_ = admin::BackupService::Make(*host_, calls,
+                                        {timeout, [this] { status_->OnClusterBackupSent(); }});
+  port_->Serve(running_->JoinCalls());
 }
 
 void ServerImpl::LogTroubles() {
@@ -348,16 +403,16 @@ void ServerImpl::LogTroubles() {
     return quota > 0 ? static_cast<double>(bytes) / static_cast<double>(quota) : 0.0;
   };
   troubles_ =
-      std::make_unique<logging::TroubleLog>(env_.executor, *host_, names_, std::move(options));
+      std::make_unique<logging::TroubleLog>(host_->executor(), *host_, names_, std::move(options));
 }
 
 // Tells the cluster this member's name and client URLs. Success is also the first proof of a leader
 // and a majority, so tools that wait for the member watch for the log lines below.
 void ServerImpl::Publish() {
   const std::vector<std::string> urls = TextsOf(config_.advertise_client_urls);
-  const env::Time deadline = env_.executor.Now() + config_.etcd.limits.request_timeout;
+  const env::Time deadline = host_->executor().Now() + config_.etcd.limits.request_timeout;
   host_->group().replica().Propose(
-      membership::PublishCommand(dir_->identity().self, dir_->identity().name, urls), deadline,
+      membership::PublishCommand(host_->self(), host_->options().name, urls), deadline,
       [this](const Result<std::string>& outcome) { OnPublished(outcome); });
 }
 
@@ -368,18 +423,21 @@ void ServerImpl::OnPublished(const Result<std::string>& outcome) {
       log::Warn("failed to publish this member to the cluster, trying again",
                 {{"error", outcome.status()}});
     }
-    publish_timer_ =
-        env_.executor.Schedule(env_.executor.Now() + kPublishRetry, [this] { Publish(); });
-    return;
+    return publish_timer_->After(kPublishRetry, [this] { Publish(); });
   }
-  log::Info("published local member to cluster", {{"name", dir_->identity().name},
-                                                  {"member-id", dir_->identity().self},
-                                                  {"cluster-id", dir_->identity().cluster}});
+  log::Info("published local member to cluster", {{"name", host_->options().name},
+                                                  {"member-id", host_->self()},
+                                                  {"cluster-id", host_->options().cluster}});
   const version::Version agreed = host_->group().versions().agreed();
   log::Info("enabled capabilities for version",
             {{"cluster-version", etcd::ClusterApiVersion(agreed)}});
   log::Write(config_.log.milestones(), "ready to serve client requests", {});
-  ready_();
+  TellMain([this] { ready_(); });
+}
+
+void ServerImpl::OnRestartWanted() {
+  restart_();
+  if (host_ != nullptr && host_->lost_first_group()) OnStopped();  // a stop may wait for its loop
 }
 
 // Recorded in the folder, so that a later start needs no other member to know it.
@@ -392,31 +450,30 @@ void ServerImpl::OnRemoved() {
 
 void ServerImpl::Stop(env::Task done) {
   stopped_ = std::move(done);
-  services_stopping_ = services_.size();
-  // Without the first group, nothing may run any more.
-  if (services_stopping_ == 0 || port_->front_end().first() == nullptr) return HandOverAndStop();
-  for (const auto& service : services_) {
-    service->Stop(kShutdownGrace, [this] {
-      if (--services_stopping_ == 0) host_->executor().Post([this] { HandOverAndStop(); });
-    });
-  }
+  if (host_->lost_first_group()) return OnStopped();
+  stop_timer_.After(kLongestStop, [this] { SyncLog(); });
+  env::Dispatch(env_.executor, host_->executor(),
+                [this] { running_->Stop(kShutdownGrace, [this] { HandOverAndStop(); }); });
 }
 
 // Leadership is handed over while the client port still works.
 void ServerImpl::HandOverAndStop() {
   stopping_ = true;
   troubles_.reset();
-  env_.executor.Cancel(publish_timer_);
-  // The first group could not be opened again, and nothing works without it.
-  if (port_->front_end().first() == nullptr) return stopped_();
-  hand_over_.emplace(env_.executor, *host_, dir_->identity().self, !dir_->identity().alone(),
-                     [this] { port_->Stop(kShutdownGrace, [this] { SyncLog(); }); });
+  publish_timer_->Cancel();
+  if (host_->lost_first_group()) return;  // OnRestartWanted ends the stop
+  hand_over_.emplace(
+      *host_, [this] { port_->Stop(kShutdownGrace, [this] { TellMain([this] { SyncLog(); }); }); });
 }
 
 // A cut of the log becomes durable with the next write. Without this one, damage that a cut has just
 // removed would be back after the stop.
 void ServerImpl::SyncLog() {
-  host_->wal().Append({kFirstGroup, std::nullopt, {}}, [this](const Status&) { stopped_(); });
+  host_->wal().Append({kFirstGroup, std::nullopt, {}}, [this](const Status&) { OnStopped(); });
+}
+
+void ServerImpl::OnStopped() {
+  if (stopped_) std::exchange(stopped_, nullptr)();
 }
 
 }  // namespace
@@ -424,12 +481,12 @@ void ServerImpl::SyncLog() {
 Result<std::unique_ptr<Server>> Server::Start(env::Env env, env::Network& clients,
                                               const http::ConnectionLoops& loops,
                                               config::Config config, logging::LogNames& names,
-                                              admin::Lookout& lookout, env::Task free_ports,
-                                              env::Task restart, env::Task removed,
-                                              env::Task ready) {
-  auto server = std::make_unique<ServerImpl>(env, clients, loops, std::move(config), names, lookout,
-                                             std::move(free_ports), std::move(restart),
-                                             std::move(removed), std::move(ready));
+                                              admin::HostMonitor& host_monitor,
+                                              env::Task free_ports, env::Task restart,
+                                              env::Task removed, env::Task ready) {
+  auto server = std::make_unique<ServerImpl>(
+      env, clients, loops, std::move(config), names, host_monitor, std::move(free_ports),
+      std::move(restart), std::move(removed), std::move(ready));
   if (Status s = server->Start(); !s.ok()) return s;
   return std::unique_ptr<Server>(std::move(server));
 }

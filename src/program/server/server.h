@@ -1,5 +1,5 @@
 // Server: one member as a process runs it: data directory, member and services. It only connects
-// them.
+// them. Use it on the main loop, where its callbacks run too.
 #pragma once
 
 #include <memory>
@@ -12,7 +12,7 @@
 #include "src/services/etcd/api/health/probes.h"
 
 namespace cairn::admin {
-class Lookout;
+class HostMonitor;
 }
 
 namespace cairn::server {
@@ -23,8 +23,9 @@ class Server {
   // listens, and the message says what to do. Serving begins at once; the log says when there is a
   // leader. Aborted: the member was found to be removed at an earlier start.
   //
-  // `env` has the network of the peers, `clients` is that of the clients. Their connections run on `loops`, if there are any.
-  // `names` outlives the server, which keeps it up to date. So does `lookout`, which it tells the
+  // `env` has the network of the peers, `clients` is that of the clients. Both are from tls::Wrap.
+  // Clients' connections run on `loops`, of which several group loops need at least one.
+  // `names` outlives the server, which keeps it up to date. So does `host_monitor`, which it tells the
   // directories.
   // `free_ports` runs once everything else is ready: what still listens at the member's addresses
   // must end then.
@@ -36,9 +37,9 @@ class Server {
   static Result<std::unique_ptr<Server>> Start(env::Env env, env::Network& clients,
                                                const http::ConnectionLoops& loops,
                                                config::Config config, logging::LogNames& names,
-                                               admin::Lookout& lookout, env::Task free_ports,
-                                               env::Task restart, env::Task removed,
-                                               env::Task ready);
+                                               admin::HostMonitor& host_monitor,
+                                               env::Task free_ports, env::Task restart,
+                                               env::Task removed, env::Task ready);
   virtual ~Server() = default;
 
   // Stops in order: accepts no new connections, lets calls finish for a moment, then runs `done`.

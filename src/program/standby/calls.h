@@ -1,16 +1,14 @@
-// The calls behind `cairn standby`. They need the role root, and answer with a SiteState.
+// The calls behind `cairn standby`.
 #pragma once
 
 #include <cstdint>
 #include <string>
 
+#include "src/base/json.h"
 #include "src/cluster/apply/site.h"
+#include "src/services/frontend/call.h"
 
 namespace cairn::standby {
-
-inline constexpr char kGetSiteCall[] = "/cairnpb.Site/Get";
-// It takes a SiteOrder, and may be repeated. The members then do the work, whatever the caller does.
-inline constexpr char kOrderSiteCall[] = "/cairnpb.Site/Order";
 
 struct SiteOrder {
   enum class Kind : uint8_t { kFollow, kPromote, kHandOver, kResume };
@@ -44,5 +42,17 @@ struct SiteState {
 void Fields(auto& io, Is<SiteState> auto& v) {
   io(v.refusal, v.repository, v.applied, v.now_seconds, v.failure, v.witness, v.site);
 }
+
+inline audit::Details DescribeSiteOrder(const SiteOrder& order, const SiteState* state) {
+  constexpr const char* kVerbs[] = {"follow", "promote", "hand-over", "resume"};
+  return {.request = JsonObject().Text("order", kVerbs[static_cast<size_t>(order.kind)]).End(),
+          .error = state != nullptr ? state->refusal : ""};
+}
+
+inline constexpr frontend::Call<frontend::Empty, SiteState> kGetSiteCall{
+    "/cairnpb.Site/Get", frontend::Permission::kRoot, frontend::OnlyReads};
+// It may be repeated. The members then do the work, whatever the caller does.
+inline constexpr frontend::Call<SiteOrder, SiteState> kOrderSiteCall{
+    "/cairnpb.Site/Order", frontend::Permission::kRoot, DescribeSiteOrder};
 
 }  // namespace cairn::standby

@@ -12,7 +12,7 @@
 namespace cairn::standby {
 namespace {
 
-constexpr env::Duration kFencePatience = env::seconds(2);
+constexpr env::Duration kFenceTimeout = env::seconds(2);
 // A command for an earlier record may arrive late, also when the cluster takes writes again.
 constexpr env::Duration kBetweenFenceRounds = env::seconds(5), kRoundsAfterFence = env::seconds(60);
 
@@ -22,20 +22,32 @@ FenceKeeper::FenceKeeper(member::Host& host, background::Runner& runner)
     : host_(host),
       job_(runner, "fence the stores", "", std::bind_front(&FenceKeeper::Pass, this),
            [this] { return host_.Find(kFirstGroup) != nullptr && host_.identity() != 0; }) {
-  host_.AddObserver(this);
+  for (member::HostView* const view : host.views()) watchers_.emplace_back(*this, *view);
 }
 
 apply::SiteRecord FenceKeeper::Site() {
   return apply::ReadSite(host_.group().store(), host_.identity());
 }
 
-// A restored store may bring a fence along.
-void FenceKeeper::OnOpened(member::GroupMember& group) {
-  if (record_ != 0 || group.alarms().IsRaised(alarm::Type::kFenced)) unchecked_.insert(group.id());
+void FenceKeeper::Watcher::OnOpened(member::StoreCopy& copy) {
+  // A restored store may bring a fence along.
+  const bool fenced = copy.alarms().IsRaised(alarm::Type::kFenced);
+  env::Dispatch(view_.executor(), keeper_.host_.executor(),
+                [&keeper = keeper_, id = copy.id(), fenced] {
+                  keeper.open_.insert(id);
+                  if (keeper.record_ != 0 || fenced) keeper.unchecked_.insert(id);
+                });
+}
+
+void FenceKeeper::Watcher::OnClosing(member::StoreCopy& copy) {
+  env::Dispatch(view_.executor(), keeper_.host_.executor(), [&keeper = keeper_, id = copy.id()] {
+    keeper.open_.erase(id);
+    keeper.unchecked_.erase(id);
+  });
 }
 
 env::Future<Result<FenceKeeper::Seen>> FenceKeeper::See(GroupId group, env::Time deadline) {
-  const auto look = [deadline, self = host_.self()](member::GroupMember& copy,
+  const auto look = [deadline, self = host_.self()](member::StoreCopy& copy,
                                                     const member::StoreHandle::Done<Seen>& back) {
     copy.replica().ReadIndex(deadline, [&copy, back, self](const Status& fresh) {
       if (!fresh.ok()) return back(fresh);
@@ -61,13 +73,13 @@ bool FenceKeeper::Mend(GroupId group, const Seen& seen, NodeId wanted) {
   // to drop one that a restore has brought along.
   const placement::StoreRecord* store = host_.stores().Find(group);
   if (lacks && store != nullptr && store->is_shard()) return false;
-  const env::Time deadline = host_.executor().Now() + kFencePatience;
-  const auto propose = [deadline, command](member::GroupMember& copy,
+  const env::Time deadline = host_.executor().Now() + kFenceTimeout;
+  const auto propose = [deadline, command](member::StoreCopy& copy,
                                            const member::StoreHandle::Done<std::string>& back) {
-    copy.ProposeDuty(command, deadline, back);
+    member::GroupMember::Of(copy).ProposeDuty(command, deadline, back);
   };
   member::StoreHandle(host_, group)
-      .Post<std::string>(deadline, propose, [](const Result<std::string>&) {});
+      .Post<std::string>(deadline, propose, background::LogFailure("change a fence"));
   return false;
 }
 
@@ -75,11 +87,11 @@ bool FenceKeeper::Mend(GroupId group, const Seen& seen, NodeId wanted) {
 // if this member is behind. Failures are not reported, because the status shows their causes.
 env::Routine<Status> FenceKeeper::Pass(background::Job&) {
   const apply::SiteRecord known = Site();
-  const env::Time now = host_.executor().Now(), deadline = now + kFencePatience;
+  const env::Time now = host_.executor().Now(), deadline = now + kFenceTimeout;
   if (known.role != apply::SiteRole::kActive) rounds_until_ = now + kRoundsAfterFence;
   const bool due = now < rounds_until_ && now >= next_round_;
   if (std::exchange(record_, known.number) != known.number || due) {
-    for (const member::GroupMember* group : host_.OpenGroups()) unchecked_.insert(group->id());
+    unchecked_ = open_;
     next_round_ = now + kBetweenFenceRounds;
   }
   if (unchecked_.empty()) co_return OkStatus();
@@ -90,7 +102,7 @@ env::Routine<Status> FenceKeeper::Pass(background::Job&) {
     const Result<Seen> seen = co_await question.second;
     if (seen.ok()) stores.emplace(question.first, *seen);
   }
-  const env::Future<Result<Seen>> first = See(kFirstGroup, host_.executor().Now() + kFencePatience);
+  const env::Future<Result<Seen>> first = See(kFirstGroup, host_.executor().Now() + kFenceTimeout);
   const Result<Seen> fresh = co_await first;
   if (!fresh.ok() || host_.Find(kFirstGroup) == nullptr) co_return OkStatus();
 
@@ -107,8 +119,8 @@ env::Routine<Status> FenceKeeper::Pass(background::Job&) {
   if (site.done.size() == recorded.size()) co_return OkStatus();
   ++site.number;
   member::StoreHandle(host_, kFirstGroup)
-      .Propose(apply::SiteCommand(site), host_.executor().Now() + kFencePatience,
-               [](const Result<std::string>&) {});
+      .Propose(apply::SiteCommand(site), host_.executor().Now() + kFenceTimeout,
+               background::LogFailure("record the fences"));
   co_return OkStatus();
 }
 

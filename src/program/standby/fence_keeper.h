@@ -1,8 +1,9 @@
 // FenceKeeper: gives each store the fence that the site's record names, and removes any other. In a
-// hand-over it also records which stores are fenced. It belongs to the main loop.
+// hand-over it also records which stores are fenced. It belongs to the first group's loop.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <set>
 #include <vector>
 
@@ -12,13 +13,12 @@
 
 namespace cairn::standby {
 
-class FenceKeeper final : private member::GroupObserver {
+class FenceKeeper {
  public:
-  // Both outlive it.
+  // Both outlive it. Make it before the loops start.
   FenceKeeper(member::Host& host, background::Runner& runner);
   FenceKeeper(const FenceKeeper&) = delete;
   FenceKeeper& operator=(const FenceKeeper&) = delete;
-  ~FenceKeeper() { host_.RemoveObserver(this); }
 
  private:
   struct Seen {
@@ -26,19 +26,35 @@ class FenceKeeper final : private member::GroupObserver {
     bool leads = false;
   };
 
-  void OnOpened(member::GroupMember& group) override;
-  void OnClosing(member::GroupMember& group) override { unchecked_.erase(group.id()); }
+  // Tells the keeper of the copies of one loop.
+  class Watcher final : private member::GroupObserver {
+   public:
+    Watcher(FenceKeeper& keeper, member::HostView& view) : keeper_(keeper), view_(view) {
+      view_.AddObserver(this);
+    }
+    ~Watcher() { view_.RemoveObserver(this); }
+
+   private:
+    void OnOpened(member::StoreCopy& copy) override;
+    void OnClosing(member::StoreCopy& copy) override;
+
+    FenceKeeper& keeper_;
+    member::HostView& view_;
+  };
+
   apply::SiteRecord Site();
   env::Routine<Status> Pass(background::Job& job);
   env::Future<Result<Seen>> See(GroupId group, env::Time deadline);
   bool Mend(GroupId group, const Seen& seen, NodeId wanted);
 
   member::Host& host_;
+  std::set<GroupId> open_;
   // An ordinary cluster has none, so this costs it nothing.
   std::set<GroupId> unchecked_;
   uint64_t record_ = 0;  // the number of the last one that it has seen
   env::Time next_round_, rounds_until_;
   background::Job job_;
+  std::deque<Watcher> watchers_;
 };
 
 }  // namespace cairn::standby

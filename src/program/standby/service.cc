@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "proto/cairn/monitor.pb.h"
-#include "src/base/audit.h"
 #include "src/base/log.h"
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/membership/lineage.h"
@@ -15,23 +14,13 @@
 #include "src/program/standby/calls.h"
 #include "src/program/standby/fence_keeper.h"
 #include "src/program/standby/site_job.h"
-#include "src/services/common/metrics_text.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/frontend/metrics_text.h"
 
 namespace cairn::standby {
 namespace {
 
 constexpr env::Duration kIdleSiteTick = env::seconds(1), kBusySiteTick = env::milliseconds(200);
-
-audit::Details DescribeSiteOrder(std::string_view request, std::string_view answer) {
-  constexpr const char* kVerbs[] = {"follow", "promote", "hand-over", "resume"};
-  const auto order = codec::Parse<SiteOrder>(request);
-  if (!order) return {};
-  const auto state = codec::Parse<SiteState>(answer);
-  return {
-      .changes = true,
-      .request = std::string(R"({"order":")") + kVerbs[static_cast<size_t>(order->kind)] + "\"}",
-      .error = state ? state->refusal : ""};
-}
 
 class SiteService final : public frontend::Running {
  public:
@@ -42,6 +31,10 @@ class SiteService final : public frontend::Running {
         member_(host_, parts.restart),
         runner_(host_.executor(), "", kIdleSiteTick, [this] { Tick(); }),
         fences_(host_, runner_) {
+    process_.calls.Add(kGetSiteCall,
+                       [this](const auto& call) { return Do(std::nullopt, call.deadline); });
+    process_.calls.Add(kOrderSiteCall,
+                       [this](const auto& call) { return Do(call.request, call.deadline); });
     Tick();
   }
 
@@ -77,19 +70,6 @@ class SiteService final : public frontend::Running {
                 static_cast<double>(began));
     page->Gauge("cairn_standby_lag_seconds", "The age of that backup; 0: none",
                 static_cast<double>(began == 0 ? 0 : std::max<int64_t>(NowSeconds() - began, 0)));
-  }
-
-  std::vector<frontend::RootCall> RootCalls() override {
-    using Answer = frontend::RootCall::Answer;
-    const auto get = [this](std::string_view, env::Time deadline, Answer answer) {
-      calls_.Start(++last_call_, Serve(std::nullopt, deadline, std::move(answer)));
-    };
-    const auto order = [this](std::string_view request, env::Time deadline, Answer answer) {
-      std::optional<SiteOrder> parsed = codec::Parse<SiteOrder>(request);
-      if (!parsed) return answer(command::Malformed());
-      calls_.Start(++last_call_, Serve(std::move(parsed), deadline, std::move(answer)));
-    };
-    return {{kGetSiteCall, get}, {kOrderSiteCall, order, DescribeSiteOrder}};
   }
 
  private:
@@ -154,7 +134,7 @@ class SiteService final : public frontend::Running {
   }
 
   // Each round that fails has lost to another change. The deadline ends them.
-  env::Routine<Result<std::string>> Do(std::optional<SiteOrder> order, env::Time deadline) {
+  env::Routine<Result<SiteState>> Do(std::optional<SiteOrder> order, env::Time deadline) {
     if (first() == nullptr) co_return Status(StatusCode::kUnavailable, "this member stops");
     for (;;) {
       env::Routine<Status> reading = TickAfter(background::ReadIndex(first()->replica(), deadline));
@@ -171,14 +151,7 @@ class SiteService final : public frontend::Running {
     }
   }
 
-  env::Routine<> Serve(std::optional<SiteOrder> order, env::Time deadline,
-                       frontend::RootCall::Answer answer) {
-    env::Routine<Result<std::string>> doing = Do(std::move(order), deadline);
-    const Result<std::string> reply = co_await doing;
-    answer(reply);
-  }
-
-  std::string State(const std::string& refusal) const {
+  SiteState State(const std::string& refusal) const {
     const SiteJob::Progress progress = Progress();
     SiteState state{
         refusal, site_, place_, progress.applied, NowSeconds(), progress.outcome.message(), {}};
@@ -186,7 +159,7 @@ class SiteService final : public frontend::Running {
     for (const membership::Member& member : first()->cluster().Members()) {
       if (member.is_witness) state.witness = member.name;
     }
-    return codec::Encode(state);
+    return state;
   }
 
   const frontend::Process process_;  // its `http` is gone
@@ -202,8 +175,6 @@ class SiteService final : public frontend::Running {
   std::optional<backup::MemberJob> thread_;
   background::Runner runner_;
   FenceKeeper fences_;
-  uint64_t last_call_ = 0;
-  env::RoutineSet<uint64_t> calls_;
 };
 
 }  // namespace

@@ -6,7 +6,7 @@
 
 #include "src/cluster/member/host.h"
 #include "src/program/config/setting_rules.h"
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::standby {
 

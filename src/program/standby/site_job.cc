@@ -13,7 +13,7 @@
 #include "src/program/standby/switch.h"
 #include "src/services/backup/transfer/refill.h"
 #include "src/services/backup/transfer/save.h"
-#include "src/services/s3/wiring/calls.h"
+#include "src/services/objects/calls.h"
 
 namespace cairn::standby {
 namespace {
@@ -197,7 +197,7 @@ Status SiteJob::Settle() {
   if (Status s = Open(); !s.ok()) return s;
   if (view_.has_files) {
     if (Status s = Refill(nullptr); !s.ok()) return s;
-    const Status resumed = cluster_->Call(s3::calls::kResume, "").status();
+    const Status resumed = cluster_->Call(objects::calls::kResume.path, "").status();
     if (!resumed.ok()) return resumed;
   }
   std::vector<NodeId> readers = view_.members;

@@ -15,9 +15,9 @@
 namespace cairn::standby {
 namespace {
 
-constexpr env::Duration kSitePatience = env::seconds(7);
+constexpr env::Duration kSiteTimeout = env::seconds(7);
 // It flushes first.
-constexpr env::Duration kCheckpointPatience = env::seconds(60);
+constexpr env::Duration kCheckpointTimeout = env::seconds(60);
 
 SiteView ViewOf(member::Host& host) {
   member::GroupMember& first = host.group();
@@ -67,18 +67,17 @@ Result<T> SiteMember::Await(const backup::Cluster& cluster, std::function<void(D
 }
 
 member::StoreHandle SiteMember::Files() {
-  const placement::StoreRecord* files = host_.stores().Find(objects::kStoreName);
-  return {host_, files != nullptr ? std::optional(files->group) : std::nullopt};
+  return member::StoreHandle::OfKind(host_, objects::kStoreName);
 }
 
-env::Time SiteMember::Deadline() const { return executor_.Now() + kSitePatience; }
+env::Time SiteMember::Deadline() const { return executor_.Now() + kSiteTimeout; }
 
 Result<SiteView> SiteMember::Look(const backup::Cluster& cluster) {
   return Await<SiteView>(cluster, [this](const Done<SiteView>& done) { done(ViewOf(host_)); });
 }
 
 Result<FilesView> SiteMember::LookAtFiles(const backup::Cluster& cluster) {
-  const auto look = [](member::GroupMember& files, const Done<FilesView>& back) {
+  const auto look = [](member::StoreCopy& files, const Done<FilesView>& back) {
     const mvcc::Store& store = files.store();
     back(FilesView{.fenced = files.alarms().IsRaised(alarm::Type::kFenced),
                    .following = objects::follow::Read(store),
@@ -107,13 +106,13 @@ Result<std::string> SiteMember::Propose(const backup::Cluster& cluster,
 }
 
 Status SiteMember::CopyFiles(const backup::Cluster& cluster, const std::string& folder) {
-  const auto copy = [folder](member::GroupMember& files, const Done<bool>& back) {
+  const auto copy = [folder](member::StoreCopy& files, const Done<bool>& back) {
     files.store().Checkpoint(folder, "", [back](const Result<mvcc::Store::CheckpointInfo>& made) {
       back(made.ok() ? Result<bool>(true) : made.status());
     });
   };
   const auto post = [this, copy](Done<bool> done) {
-    Files().Post<bool>(executor_.Now() + kCheckpointPatience, copy, std::move(done));
+    Files().Post<bool>(executor_.Now() + kCheckpointTimeout, copy, std::move(done));
   };
   return Await<bool>(cluster, post).status();
 }

@@ -1,5 +1,5 @@
-// SiteMember: what the thread of a SiteJob sees of its member. All calls block, while the main loop
-// does the work.
+// SiteMember: what the thread of a SiteJob sees of its member. All calls block, while the first
+// group's loop does the work.
 #pragma once
 
 #include <cstdint>
@@ -46,7 +46,7 @@ struct FilesView {
 
 class SiteMember {
  public:
-  // `host` outlives it. `restart` runs on the main loop.
+  // `host` outlives it. `restart` runs on that loop.
   SiteMember(member::Host& host, std::function<void()> restart)
       : host_(host), executor_(host.executor()), restart_(std::move(restart)) {}
 

@@ -7,13 +7,14 @@
 #include "src/base/log.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/witness/witness.h"
+#include "src/env/timer.h"
 #include "src/net/transport/notice.h"
-#include "src/program/admin/lookout.h"
+#include "src/program/admin/host_monitor.h"
 #include "src/program/witness/directory.h"
-#include "src/services/common/metrics_text.h"
 #include "src/services/etcd/api/health/endpoints.h"
 #include "src/services/etcd/api/health/metrics.h"
 #include "src/services/etcd/api/version.h"
+#include "src/services/frontend/metrics_text.h"
 
 namespace cairn::witness {
 namespace {
@@ -41,17 +42,17 @@ Options ToOptions(const config::Config& config, const Directory& directory) {
 
 class Process final : public server::Server {
  public:
-  Process(env::Env env, config::Config config, Directory directory, const admin::Lookout& lookout,
-          env::Task restart, env::Task removed, env::Task ready)
+  Process(env::Env env, config::Config config, Directory directory,
+          const admin::HostMonitor& host_monitor, env::Task restart, env::Task removed,
+          env::Task ready)
       : env_(env),
         config_(std::move(config)),
         directory_(std::move(directory)),
-        lookout_(lookout),
+        host_monitor_(host_monitor),
         restart_(std::move(restart)),
         removed_(std::move(removed)),
         ready_(std::move(ready)),
         began_(env.executor.Now()) {}
-  ~Process() override { env_.executor.Cancel(timer_); }
 
   Status Open(env::Network& clients) {
     Options options = ToOptions(config_, directory_);
@@ -104,12 +105,12 @@ class Process final : public server::Server {
           status.noted.index.value);
     page.Counter("cairn_witness_syncs_total", "Syncs of the log",
                  static_cast<double>(witness_->log_stats().syncs));
-    lookout_.AddMetrics(&page);
+    host_monitor_.AddMetrics(&page);
     return etcd::MetricsPage(config_.speaks, status.leader != kNobody) + page.Text();
   }
 
   void OnTimer() {
-    timer_ = env_.executor.Schedule(env_.executor.Now() + kBetweenVitals, [this] { OnTimer(); });
+    timer_.After(kBetweenVitals, [this] { OnTimer(); });
     SendVitals();
     if (!ready_ || !Trouble().empty()) return;
     log::Write(config_.log.milestones(), "the witness is ready to vote", {});
@@ -130,7 +131,7 @@ class Process final : public server::Server {
     vitals.set_stopped(monitor::Printable(witness_->stopped().message()));
     vitals.set_rejoining(status.rejoining > 0);
     vitals.set_time_ms(env_.executor.UnixNanos() / 1'000'000);
-    *vitals.mutable_machine() = lookout_.machine();
+    *vitals.mutable_machine() = host_monitor_.machine();
     for (const transport::PeerStats& peer : witness_->transport().stats()) {
       if (peer.connected) vitals.add_reaches(peer.peer.value);
     }
@@ -143,13 +144,13 @@ class Process final : public server::Server {
   const env::Env env_;
   const config::Config config_;
   Directory directory_;
-  const admin::Lookout& lookout_;
+  const admin::HostMonitor& host_monitor_;
   env::Task restart_, removed_;
   env::Task ready_;  // null once it has run
   const env::Time began_;
   std::unique_ptr<Witness> witness_;
   std::unique_ptr<http::Server> probes_;
-  env::TimerId timer_;
+  env::Timer timer_{env_.executor};
 };
 
 }  // namespace
@@ -168,15 +169,15 @@ Result<bool> MustJoin(env::FileSystem& files, const config::Config& config) {
 
 Result<std::unique_ptr<server::Server>> StartProcess(
     env::Env env, env::Network& clients, const http::ConnectionLoops&, config::Config config,
-    logging::LogNames& names, admin::Lookout& lookout, env::Task free_ports, env::Task restart,
-    env::Task removed, env::Task ready) {
+    logging::LogNames& names, admin::HostMonitor& host_monitor, env::Task free_ports,
+    env::Task restart, env::Task removed, env::Task ready) {
   auto directory = Directory::Open(env.files, config);
   if (!directory.ok()) return directory.status();
   for (const membership::Member& member : config.initial_cluster) names.Set(member.id, member.name);
   names.SetSelf(directory->identity().self, directory->identity().name);
-  lookout.WatchDisks(env::ParentOf(directory->log_folder()), "");
+  host_monitor.WatchDisks(env::ParentOf(directory->log_folder()), "");
   auto process =
-      std::make_unique<Process>(env, std::move(config), *std::move(directory), lookout,
+      std::make_unique<Process>(env, std::move(config), *std::move(directory), host_monitor,
                                 std::move(restart), std::move(removed), std::move(ready));
   free_ports();
   if (Status s = process->Open(clients); !s.ok()) return s;

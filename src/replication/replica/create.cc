@@ -97,8 +97,11 @@ Result<std::unique_ptr<Replica>> Replica::Create(env::Env env, const Options& op
   bool confs_missing = false;
   // A log that begins again holds nothing, whatever is still on the disk.
   if (!begin_anew && !MUTATION("conf-entries-forgotten")) {
-    auto confs = ReadConfEntries(wal, options.group, durable.index, state.log.last, &confs_missing);
+    auto confs = wal.ReadConfs(options.group, durable.index.Next(), state.log.last);
     if (!confs.ok()) return confs.status();
+    // Changes may be among the entries whose data is lost.
+    const std::vector<raft::EntryId> lost = wal.Lost(options.group);
+    confs_missing = !lost.empty() && lost.back().index > durable.index;
     restored.conf_entries = std::move(*confs);
   }
   // Applied entries were committed. The commit index on the disk is a hint that may lag behind.
@@ -179,8 +182,6 @@ ReplicaImpl::ReplicaImpl(env::Env env, const Options& options, wal::Wal& wal,
   ScheduleTick();
   turns_.Request();
 }
-
-ReplicaImpl::~ReplicaImpl() { executor_.Cancel(tick_timer_); }
 
 // This precedes all other writes and all promises. If the store is lost meanwhile, the log must
 // still hold everything that others rely on.

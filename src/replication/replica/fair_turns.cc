@@ -65,9 +65,7 @@ bool FairTurns::MaybeBegin() {
   Age();
   const LightUsers& others = neighbour_.light_users();
   beside_writer_ = Outweighs(others.writing) || Outweighs(neighbour_.writer_elsewhere());
-  const bool yields = neighbour_.DelaysAny([this](const LightUsers& users) {
-    return Outweighs(users.writing) || Outweighs(users.working);
-  });
+  const bool yields = Outweighs(others.writing) || Outweighs(others.working);
   // It has had its time in this turn of the loop.
   if (yields && turns_.requested_later()) return false;
   // The lighter group's frames and answers leave at the end of this turn, so that must come soon.

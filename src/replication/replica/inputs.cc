@@ -44,7 +44,7 @@ Status ReplicaImpl::MayTake(std::string_view command) const {
 }
 
 void ReplicaImpl::Propose(std::string_view command, env::Time deadline, ProposeDone done) {
-  env::TakeOn(lane_, done);
+  executor_.AssertCurrent();
   if (Status refusal = MayTake(command); !refusal.ok()) {
     commands_.CountFailure();
     return turns_.Answer(std::move(done), std::move(refusal));
@@ -55,7 +55,7 @@ void ReplicaImpl::Propose(std::string_view command, env::Time deadline, ProposeD
 
 void ReplicaImpl::ProposeConfChange(std::string_view command, env::Time deadline,
                                     ProposeDone done) {
-  env::TakeOn(lane_, done);
+  executor_.AssertCurrent();
   if (Status refusal = MayTake(command); !refusal.ok()) {
     return turns_.Answer(std::move(done), std::move(refusal));
   }
@@ -70,7 +70,7 @@ Status ReplicaImpl::UndoConfChange(std::string_view command) {
 }
 
 void ReplicaImpl::ReadIndex(env::Time deadline, ReadDone done) {
-  env::TakeOn(lane_, done);
+  executor_.AssertCurrent();
   if (Status refusal = Refusal(); !refusal.ok()) {
     return turns_.Answer(std::move(done), std::move(refusal));
   }
@@ -80,7 +80,7 @@ void ReplicaImpl::ReadIndex(env::Time deadline, ReadDone done) {
 }
 
 void ReplicaImpl::AskLeader(std::string_view query, env::Time deadline, QueryDone done) {
-  env::TakeOn(lane_, done);
+  executor_.AssertCurrent();
   Status refusal = Refusal();
   if (refusal.ok()) refusal = asker_.MayTake(query);
   if (!refusal.ok()) return turns_.Answer(std::move(done), std::move(refusal));

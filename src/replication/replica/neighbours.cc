@@ -17,11 +17,6 @@ constexpr env::Duration kBetweenLooksAtLoops = env::milliseconds(2);
 
 }  // namespace
 
-Neighbours::Loop& Neighbours::LoopOf(env::Lane lane) {
-  while (loops_.size() <= lane) loops_.emplace_back();
-  return loops_[lane];
-}
-
 void Neighbours::Loop::NoteRate(GroupId group, uint64_t rate, env::Time now) {
   const auto rate_of = [now](const Load& load) { return load.RateAt(now); };
   auto place = std::ranges::find(quietest, group, &Load::group);

@@ -2,7 +2,7 @@
 // in one write to each peer. Their limits for memory count for all of them together. And they know
 // who uses how much of the loop, so that they can take fair turns (fair_turns.h).
 //
-// With lanes (src/env/lanes.h), each loop keeps these facts for its own groups. It shows the others a
+// Each loop keeps these facts for its own groups. It shows the others a
 // summary of its writers, because all share the log and the connections.
 #pragma once
 
@@ -13,7 +13,6 @@
 #include <deque>
 #include <optional>
 
-#include "src/base/tally.h"
 #include "src/base/types.h"
 #include "src/env/guarded.h"
 #include "src/env/lane_tally.h"
@@ -35,7 +34,7 @@ struct LightUsers {
 
 class Neighbours {
  public:
-  explicit Neighbours(env::Time now) : first_tick_(now) {}
+  explicit Neighbours(env::Time now, size_t loops = 1) : first_tick_(now), loops_(loops) {}
 
  private:
   friend class Neighbour;
@@ -65,13 +64,10 @@ class Neighbours {
     env::Time look_at;  // for those again
     env::Guarded<Writers> shown;
   };
-  Loop& LoopOf(env::Lane lane);
 
   const env::Time first_tick_;
-  // These two change only on the main loop, where replicas begin and end.
-  size_t replicas_ = 0;
   std::deque<Loop> loops_;  // by lane
-  env::LaneSum pending_bytes_, cached_bytes_;
+  env::LaneSum replicas_, pending_bytes_, cached_bytes_;
 };
 
 // One replica among them.
@@ -79,10 +75,10 @@ class Neighbour {
  public:
   // `all` outlives it. Null: there are no others.
   Neighbour(Neighbours* all, GroupId group, env::Lane lane, env::Time now)
-      : all_(all != nullptr ? *all : own_.emplace(now)),
+      : all_(all != nullptr ? *all : own_.emplace(now, lane + size_t{1})),
         group_(group),
         lane_(lane),
-        loop_(all_.LoopOf(lane)),
+        loop_(all_.loops_.at(lane)),
         period_{now} {
     counted_.Set(1);
   }
@@ -95,14 +91,6 @@ class Neighbour {
   // With lanes, call it before each turn.
   void LookAtOtherLoops(env::Time now);
   const LightUsers::User& writer_elsewhere() const { return loop_.elsewhere.lightest; }
-  // Whether `test` holds for the LightUsers of a loop that waits for this replica's turns. The main
-  // loop and a lane wait for each other. Two lanes do not.
-  template <class Test>
-  bool DelaysAny(Test test) const {
-    if (lane_ == env::kMainLoop)
-      return std::ranges::any_of(all_.loops_, test, &Neighbours::Loop::light_users);
-    return test(loop_.light_users) || test(all_.loops_.front().light_users);
-  }
 
   // For the tally of its unanswered commands.
   env::LaneSum::View* pending_sum() const { return &all_.pending_bytes_[lane_]; }
@@ -141,7 +129,7 @@ class Neighbour {
     uint64_t writes = 0;
     uint64_t weight = 0;  // of writes and reads
   } period_;
-  Tally counted_{&all_.replicas_};
+  env::LaneTally counted_{&all_.replicas_[lane_], /*limit=*/0};
   env::LaneTally cached_{&all_.cached_bytes_[lane_], /*limit=*/0};  // exact, as it rarely changes
 };
 

@@ -169,10 +169,11 @@ TEST_F(NeighboursTest, AGroupThatHoldsAnOldSegmentFlushesOnceAndCuts) {
   EXPECT_EQ(wal->stats().segments, 1u);
 }
 
-TEST_F(NeighboursTest, LimitsHoldAcrossLanesButOnlyTheMainLoopGetsShortTurns) {
+TEST_F(NeighboursTest, LimitsHoldAcrossLoops) {
   env::Time now = loop.Now();
-  const Neighbour first(&neighbours, GroupId(1), env::kMainLoop, now);
-  Neighbour busy(&neighbours, GroupId(2), 1, now), quiet(&neighbours, GroupId(3), 2, now);
+  Neighbours all(now, /*loops=*/3);
+  Neighbour busy(&all, GroupId(2), 1, now), quiet(&all, GroupId(3), 2, now);
+  EXPECT_FALSE(busy.alone());
   quiet.light_users().writing = {GroupId(3), {}, now + seconds(1)};
   for (int i = 0; i < 10; ++i) quiet.NoteWrite(1, now = now + milliseconds(50));
   busy.LookAtOtherLoops(now);
@@ -181,12 +182,6 @@ TEST_F(NeighboursTest, LimitsHoldAcrossLanesButOnlyTheMainLoopGetsShortTurns) {
   EXPECT_EQ(busy.RateLimit(1000, now), 1000u);
   EXPECT_EQ(busy.writer_elsewhere().group, GroupId(3));
   EXPECT_FALSE(quiet.OthersWrite(now) || quiet.RateLimit(1000, now));
-
-  const auto writes = [now](const LightUsers& users) { return now < users.writing.until; };
-  EXPECT_TRUE(first.DelaysAny(writes));
-  EXPECT_FALSE(busy.DelaysAny(writes));
-  first.light_users().writing = {GroupId(1), {}, now + seconds(1)};
-  EXPECT_TRUE(busy.DelaysAny(writes));
 
   constexpr size_t kLimit = 1'000'000;
   std::deque<env::LaneTally> many;

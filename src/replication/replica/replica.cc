@@ -268,7 +268,7 @@ void ReplicaImpl::OnTick() {
 }
 
 void ReplicaImpl::ScheduleTick() {
-  tick_timer_ = executor_.Schedule(ticks_.next(), [this] { OnTick(); });
+  tick_timer_.At(ticks_.next(), [this] { OnTick(); });
 }
 
 bool ReplicaImpl::IsIdle() const {
@@ -283,7 +283,6 @@ void ReplicaImpl::Wake() {
   const uint64_t missed = ticks_.Wake(executor_.Now());
   if (!was_quiesced) return;
   for (uint64_t i = 0; i < missed; ++i) node_.Step(raft::Tick{});
-  executor_.Cancel(tick_timer_);
   ScheduleTick();
 }
 
@@ -296,7 +295,7 @@ void ReplicaImpl::ExpireRequests() {
 
 // Answers all clients, but not inside the call that stopped us.
 void ReplicaImpl::OnEnd() {
-  executor_.Cancel(tick_timer_);
+  tick_timer_.Cancel();
   responder_.Clear();
   forwarded_.Clear();
   turns_.AtEnd([commands = commands_.TakeAll(), reads = reads_.TakeAll(),

@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-#include "src/env/lanes.h"
+#include "src/env/timer.h"
 #include "src/replication/replica/apply_queue.h"
 #include "src/replication/replica/commands/client_commands.h"
 #include "src/replication/replica/commands/forwarded_commands.h"
@@ -55,7 +55,6 @@ class ReplicaImpl final : public Replica {
  public:
   ReplicaImpl(env::Env env, const Options& options, wal::Wal& wal, transport::Sender& sender,
               StateMachine& machine, const raft::Config& config, const raft::Restored& restored);
-  ~ReplicaImpl() override;
 
   // Call it right after the construction: see LostEntries::ConfsMissing.
   void ConfsMissing() { lost_.ConfsMissing(); }
@@ -80,7 +79,7 @@ class ReplicaImpl final : public Replica {
   }
   void Campaign() override;
   void TransferLeadership(NodeId to, TransferDone done) override {
-    env::TakeOn(lane_, done);
+    executor_.AssertCurrent();
     transfers_.Begin(to, std::move(done));
   }
   void SetSnapshotHooks(SnapshotHooks* hooks) override { snapshot_hooks_ = hooks; }
@@ -128,7 +127,6 @@ class ReplicaImpl final : public Replica {
   bool TakeMessage(NodeId from, const SharedBytes& payload);
 
   env::Executor& executor_;
-  const env::Lane lane_ = executor_.lane();
   const Options options_;
   wal::Wal& wal_;
   transport::Sender& sender_;
@@ -141,7 +139,7 @@ class ReplicaImpl final : public Replica {
   WriteWindow window_;
   Throttle write_throttle_, read_throttle_;
   Ticks ticks_;
-  env::TimerId tick_timer_;
+  env::Timer tick_timer_{executor_};
   ReadLeaseClock clock_;
   // Options::installed is being recorded in the log, and nothing may be promised before that is
   // durable.

@@ -86,8 +86,8 @@ class ReplicaTest : public ::testing::Test, public wal::testing::LogFixture {
     loop.Settle();
   }
   env::Time In(env::Duration time) { return loop.Now() + time; }
-  void Propose(const std::string& command, env::Duration patience = env::seconds(5)) {
-    replica->Propose(command, In(patience), [this](Result<std::string> reply) {
+  void Propose(const std::string& command, env::Duration timeout = env::seconds(5)) {
+    replica->Propose(command, In(timeout), [this](Result<std::string> reply) {
       answers.push_back(reply.ok() ? *reply : reply.status().ToString());
     });
   }

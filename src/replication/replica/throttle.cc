@@ -27,8 +27,7 @@ bool Throttle::HasSlice() {
   if (spent_until_ < slice_end_) return true;
   if (std::exchange(wakes_at_, spent_until_) != spent_until_) {
     held_ += wakes_at_ - now;
-    executor_.Cancel(timer_);
-    timer_ = executor_.Schedule(wakes_at_, [this] { turns_.Request(); });
+    timer_.At(wakes_at_, [this] { turns_.Request(); });
   }
   return false;
 }

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/replication/replica/turns.h"
 
 namespace cairn::replica {
@@ -14,9 +15,6 @@ namespace cairn::replica {
 class Throttle {
  public:
   Throttle(env::Executor& executor, Turns& turns) : executor_(executor), turns_(turns) {}
-  ~Throttle() { executor_.Cancel(timer_); }
-  Throttle(const Throttle&) = delete;
-  Throttle& operator=(const Throttle&) = delete;
 
   // Requests a second. nullopt: no limit.
   void Limit(std::optional<uint64_t> rate) { rate_ = rate; }
@@ -41,7 +39,7 @@ class Throttle {
   env::Time spent_until_;  // the requests so far have used up the time until then
   env::Time slice_end_;
   env::Time wakes_at_;  // of timer_
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   env::Duration held_{0};
 };
 

@@ -6,6 +6,7 @@
 
 #include "src/base/check.h"
 #include "src/base/log.h"
+#include "src/env/timer.h"
 #include "src/replication/snapshot/incoming_folder.h"
 #include "src/replication/snapshot/piece_window.h"
 
@@ -96,8 +97,8 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
 
   // Waits this long from now on.
   void BePatient(env::Duration patience) {
-    patience_ = std::clamp(patience, options_.patience, options_.longest_silence());
-    ask_again_at_ = env_.executor.Now() + patience_;
+    timeout_ = std::clamp(patience, options_.patience, options_.longest_silence());
+    ask_again_at_ = env_.executor.Now() + timeout_;
   }
 
   // Runs `done` unless the fetch has ended meanwhile.
@@ -153,10 +154,10 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
     const env::Time now = env_.executor.Now();
     if (!window_->AwaitsPieces()) {  // the wait for an answer begins now
       heard_ = now;
-      BePatient(patience_);
+      BePatient(timeout_);
     } else if (now >= ask_again_at_) {
       window_->AskAgain();
-      BePatient(2 * patience_);
+      BePatient(2 * timeout_);
     }
     while (!window_->AllAsked() && allowed_at_ <= now &&
            window_->PendingBytes() + options_.piece_bytes <= options_.window_bytes) {
@@ -191,11 +192,9 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   void SetTimer(env::Duration wait, void (*then)(Impl&)) {
-    env_.executor.Cancel(timer_);
-    timer_ = env_.executor.Schedule(env_.executor.Now() + wait, [weak = weak_from_this(), then] {
+    timer_.After(wait, [weak = weak_from_this(), then] {
       const auto self = weak.lock();
       if (self == nullptr || self->phase_ == Phase::kEnded) return;
-      self->timer_ = {};
       then(*self);
     });
   }
@@ -208,8 +207,7 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
 
   void Finish() {
     phase_ = Phase::kEnded;
-    env_.executor.Cancel(timer_);
-    timer_ = {};
+    timer_.Cancel();
   }
 
   env::Env env_;
@@ -228,11 +226,11 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
   std::optional<PieceWindow> window_;  // set when the folder is open, too
 
   env::Time heard_;  // when something last arrived, or the wait for it began
-  env::Duration patience_{0};
+  env::Duration timeout_{0};
   env::Duration slowest_copy_{0};  // the longest recent wait for a piece that was of no use
   env::Time ask_again_at_;
   env::Time allowed_at_;  // when the next request may be sent
-  env::TimerId timer_;
+  env::Timer timer_{env_.executor};
   std::unique_ptr<env::Worker> worker_;
 };
 

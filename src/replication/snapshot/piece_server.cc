@@ -5,6 +5,7 @@
 
 #include "src/base/check.h"
 #include "src/base/log.h"
+#include "src/env/worker.h"
 
 namespace cairn::snapshot {
 namespace {
@@ -41,6 +42,7 @@ struct PieceServer::Reader {
   uint32_t number = kManifestFile;
   std::unique_ptr<env::File> file;
 
+  void Close() { *this = Reader(); }
   Result<SharedBytes> Read(env::FileSystem& files, std::shared_ptr<const FileSet> offered,
                            const Request& request) {
     if (request.file == kManifestFile) return SharedBytes::Copy(offered->encoded);
@@ -93,7 +95,7 @@ void PieceServer::Offer(Manifest manifest, std::string directory) {
 void PieceServer::Withdraw(env::Task done) {
   offered_.clear();
   // The worker does this after all reads that have begun.
-  worker_->Run([reader = reader_] { *reader = Reader(); }, std::move(done));
+  worker_->Run([reader = reader_] { reader->Close(); }, std::move(done));
 }
 
 std::optional<raft::EntryId> PieceServer::offered() const {
@@ -128,25 +130,24 @@ void PieceServer::OnRequest(NodeId from, const Request& request) {
   if (request.file > asked->manifest.files.size() || reads_ >= kMaxReads) return;
   last_used_ = env_.executor.Now();
   ++reads_;
-  auto read = std::make_shared<Result<SharedBytes>>(SharedBytes());
-  worker_->Run([&files = env_.files, reader = reader_, asked = std::move(asked), request,
-                read] { *read = reader->Read(files, asked, request); },
-               lifetime_.Guard([this, from, request, read] {
-                 reads_ -= 1;
-                 if (read->status().code() == StatusCode::kResourceExhausted) {
-                   // The shortage is temporary and says nothing about the files. The other member
-                   // asks again.
-                   log::Warn("a snapshot could not be read", {{"error", read->status()}});
-                   return;
-                 }
-                 if (!read->ok()) {
-                   log::Error("a snapshot cannot be read", {{"error", read->status()}});
-                   offered_.clear();
-                   Answer(from, request, PieceState::kGone, {});
-                   return unreadable_();
-                 }
-                 Answer(from, request, PieceState::kHere, std::move(**read));
-               }));
+  const auto read = [&files = env_.files, reader = reader_, set = std::move(asked), request] {
+    return reader->Read(files, set, request);
+  };
+  env::OnWorker(*worker_, read, lifetime_.Guard([this, from, request](Result<SharedBytes> piece) {
+    reads_ -= 1;
+    if (piece.status().code() == StatusCode::kResourceExhausted) {
+      // The shortage is temporary and says nothing about the files. The other member asks again.
+      log::Warn("a snapshot could not be read", {{"error", piece.status()}});
+      return;
+    }
+    if (!piece.ok()) {
+      log::Error("a snapshot cannot be read", {{"error", piece.status()}});
+      offered_.clear();
+      Answer(from, request, PieceState::kGone, {});
+      return unreadable_();
+    }
+    Answer(from, request, PieceState::kHere, *std::move(piece));
+  }));
 }
 
 void PieceServer::Postpone(NodeId from, const Request& request) {

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "src/env/forwarding_file_system.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
 #include "src/replication/snapshot/fetch.h"
@@ -31,34 +32,15 @@ constexpr char kOffered[] = "/data/snapshot";
 constexpr char kIncoming[] = "/data/incoming";
 
 // Opens nothing while there is no free descriptor.
-class StarvedFiles final : public env::FileSystem {
+class StarvedFiles final : public env::ForwardingFileSystem {
  public:
-  explicit StarvedFiles(env::FileSystem& files) : files_(files) {}
+  using ForwardingFileSystem::ForwardingFileSystem;
   bool starved = false;
 
   Result<std::unique_ptr<env::File>> Open(const std::string& path, env::OpenMode mode) override {
     if (starved) return Status(StatusCode::kResourceExhausted, "too many open files");
-    return files_.Open(path, mode);
+    return inner().Open(path, mode);
   }
-  Status CreateDirectories(const std::string& path) override {
-    return files_.CreateDirectories(path);
-  }
-  Result<std::vector<std::string>> List(const std::string& path) override {
-    return files_.List(path);
-  }
-  bool Exists(const std::string& path) override { return files_.Exists(path); }
-  Status Rename(const std::string& from, const std::string& to) override {
-    return files_.Rename(from, to);
-  }
-  Status Remove(const std::string& path) override { return files_.Remove(path); }
-  Status SyncDirectory(const std::string& path) override { return files_.SyncDirectory(path); }
-  Result<std::unique_ptr<env::FileLock>> Lock(const std::string& path) override {
-    return files_.Lock(path);
-  }
-  Result<env::DiskSpace> Space(const std::string& path) override { return files_.Space(path); }
-
- private:
-  env::FileSystem& files_;
 };
 
 class Transfer : public Link {

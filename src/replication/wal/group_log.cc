@@ -39,6 +39,7 @@ void GroupLog::Truncate(LogIndex first) {
   while (!shape_.runs.empty() && shape_.runs.back().first >= first) shape_.runs.pop_back();
   shape_.last = first.Prev();
   lost_.erase(lost_.lower_bound(first), lost_.end());
+  confs_.erase(confs_.lower_bound(first), confs_.end());
 }
 
 void GroupLog::Lose(LogIndex index, const LostData& data) {
@@ -64,8 +65,9 @@ const LostData* GroupLog::FindLost(const raft::Entry& entry) const {
   return same ? &lost : nullptr;
 }
 
-void GroupLog::Extend(Term term) {
+void GroupLog::Extend(Term term, raft::EntryType type) {
   shape_.last = shape_.last.Next();
+  if (type == raft::EntryType::kConfChange) confs_.insert(shape_.last);
   if (shape_.runs.empty() || shape_.runs.back().term != term) {
     shape_.runs.push_back({term, shape_.last});
   }
@@ -88,6 +90,7 @@ void GroupLog::Cut(raft::EntryId upto) {
   CHECK(upto.index >= shape_.base.index && upto.index <= shape_.last);
   shape_.base = upto;
   lost_.erase(lost_.begin(), lost_.upper_bound(upto.index));
+  confs_.erase(confs_.begin(), confs_.upper_bound(upto.index));
   std::vector<raft::TermRun>& runs = shape_.runs;
   size_t gone = 0;
   while (gone < runs.size() && (gone + 1 < runs.size() ? runs[gone + 1].first <= upto.index.Next()
@@ -105,6 +108,7 @@ void GroupLog::Reset(raft::EntryId base) {
   refs_.clear();
   parts_.clear();
   lost_.clear();
+  confs_.clear();
 }
 
 void GroupLog::DropUnneeded() {

@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "src/raft/types.h"
@@ -42,6 +43,8 @@ class GroupLog {
 
   const raft::HardState& hard_state() const { return hard_state_; }
   const raft::LogShape& shape() const { return shape_; }
+  // The entries that change the configuration.
+  const std::set<LogIndex>& confs() const { return confs_; }
   raft::EntryId base() const { return shape_.base; }
   LogIndex last() const { return shape_.last; }
   Term last_term() const {
@@ -57,7 +60,7 @@ class GroupLog {
   bool MayAppend(LogIndex first, Term term) const;
   // Cuts the log to first - 1; entries follow by Extend.
   void Truncate(LogIndex first);
-  void Extend(Term term);
+  void Extend(Term term, raft::EntryType type);
   // The entries from `first` on are now in the record at this place, and take `bytes` of it.
   void Place(RecordRef ref, uint64_t bytes);
 
@@ -103,6 +106,7 @@ class GroupLog {
   };
   std::vector<Part> parts_;
   std::map<LogIndex, LostData> lost_;
+  std::set<LogIndex> confs_;
 };
 
 }  // namespace cairn::wal

@@ -55,7 +55,7 @@ void GroupLogs::Append(const Write& write) {
   for (const raft::Entry& entry : write.entries) {
     CHECK_EQ(entry.index, log.last().Next());
     CHECK_GE(entry.term, log.last_term());
-    log.Extend(entry.term);
+    log.Extend(entry.term, entry.type);
   }
 }
 

@@ -366,7 +366,7 @@ Status Recovery::ApplySection(const Examined& record, const Section& section) {
       2 * WriteSectionBytes(section.hard_state.has_value(), section.resets, section.entries.size());
   for (const EntryHead& entry : section.entries) {
     if (Term(entry.term) < group.last_term()) return wrong("a term that falls in the log");
-    group.Extend(Term(entry.term));
+    group.Extend(Term(entry.term), entry.type);
     bytes += entry.length;
   }
   group.Place({section.first_index, static_cast<uint32_t>(head.segment), head.offset},

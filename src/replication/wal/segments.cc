@@ -1,8 +1,10 @@
 #include "src/replication/wal/segments.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
+#include "src/env/worker.h"
 #include "src/replication/wal/format.h"
 #include "src/replication/wal/reusable_segment.h"
 
@@ -75,9 +77,9 @@ void Segments::PrepareNext(bool at_once) {
     plan.spare = std::move(spares_.back());
     spares_.pop_back();
   }
-  auto file = std::make_shared<Result<std::unique_ptr<env::File>>>(std::unique_ptr<env::File>());
-  worker_->Run([&files = env_.files, plan, file] { *file = PrepareSegment(files, plan); },
-               [this, plan, file] { OnPrepared(plan, std::move(*file)); });
+  env::OnWorker(
+      *worker_, [&files = env_.files, plan] { return PrepareSegment(files, plan); },
+      std::bind_front(&Segments::OnPrepared, this, plan));
 }
 
 void Segments::OnPrepared(const SegmentPlan& plan, Result<std::unique_ptr<env::File>> file) {
@@ -98,13 +100,15 @@ void Segments::Upgrade(Done done) {
   if (upgraded_)
     return worker_->Run([] {}, [done = std::move(done)]() mutable { done(OkStatus()); });
   upgrade_asked_ = true;
-  auto outcome = std::make_shared<Status>();
-  worker_->Run([&files = env_.files, directory = options_.directory,
-                outcome] { *outcome = UpgradeIdentity(files, directory); },
-               [this, outcome, done = std::move(done)]() mutable {
-                 upgraded_ = upgraded_ || outcome->ok();
-                 done(*outcome);
-               });
+  env::OnWorker(
+      *worker_,
+      [&files = env_.files, directory = options_.directory] {
+        return UpgradeIdentity(files, directory);
+      },
+      [this, then = std::move(done)](const Status& outcome) mutable {
+        upgraded_ = upgraded_ || outcome.ok();
+        then(outcome);
+      });
 }
 
 void Segments::Retire() {
@@ -118,18 +122,18 @@ void Segments::Retire() {
   const size_t coming = std::min(keep, numbers.size());
   coming_spares_ += coming;
   if (auto* missing = std::get_if<Missing>(&next_)) missing->again_at = {};  // there is room now
-  auto names = std::make_shared<Result<std::vector<std::string>>>(std::vector<std::string>());
-  worker_->Run([&files = env_.files, directory = options_.directory, numbers, keep,
-                names] { *names = RetireSegments(files, directory, numbers, keep); },
-               [this, names, coming] {
-                 coming_spares_ -= coming;
-                 if (!names->ok()) {
-                   return retire_failed_(Status(
-                       names->status().code(),
-                       "log: a segment could not be put aside: " + names->status().message()));
-                 }
-                 for (std::string& name : **names) spares_.push_back(std::move(name));
-               });
+  const auto retire = [&files = env_.files, directory = options_.directory, numbers, keep] {
+    return RetireSegments(files, directory, numbers, keep);
+  };
+  env::OnWorker(*worker_, retire, [this, coming](Result<std::vector<std::string>> names) {
+    coming_spares_ -= coming;
+    if (!names.ok()) {
+      return retire_failed_(
+          Status(names.status().code(),
+                 "log: a segment could not be put aside: " + names.status().message()));
+    }
+    for (std::string& name : *names) spares_.push_back(std::move(name));
+  });
 }
 
 bool Segments::MaybeLeave(uint64_t number) {
@@ -141,10 +145,9 @@ bool Segments::MaybeLeave(uint64_t number) {
 void Segments::Rewrite(uint64_t number, uint64_t offset, SharedBytes bytes, uint64_t limit,
                        Done done) {
   first_sound_ = std::max(first_sound_, number + 1);
-  auto outcome = std::make_shared<Status>();
-  worker_->Run([&files = env_.files, path = PathOf(number), offset, bytes = std::move(bytes), limit,
-                outcome] { *outcome = WriteAndSync(files, path, offset, bytes.view(), limit); },
-               [outcome, done = std::move(done)]() mutable { done(*outcome); });
+  auto write = [&files = env_.files, path = PathOf(number), offset, data = std::move(bytes),
+                limit] { return WriteAndSync(files, path, offset, data.view(), limit); };
+  env::OnWorker(*worker_, std::move(write), std::move(done));
 }
 
 }  // namespace cairn::wal

@@ -1,5 +1,6 @@
 #include "src/replication/wal/wal.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/base/check.h"
@@ -83,6 +84,24 @@ Result<std::unique_ptr<Wal>> Wal::Open(env::Env env, Options options) {
   }
   return std::unique_ptr<Wal>(std::make_unique<WalImpl>(env, std::move(options), std::move(*found),
                                                         std::move(file), std::move(next)));
+}
+
+Result<std::vector<raft::Entry>> Wal::ReadConfs(GroupId group, LogIndex first, LogIndex last) {
+  constexpr size_t kReadBytes = 1 << 20;
+  std::vector<raft::Entry> confs;
+  for (LogIndex next = first; next <= last;) {
+    auto entries = Read(group, next, last, kReadBytes);
+    if (!entries.ok()) {
+      if (std::ranges::count(Lost(group), next, &raft::EntryId::index) == 0) return entries;
+      next = next.Next();
+      continue;
+    }
+    next = entries->back().index.Next();
+    for (raft::Entry& entry : *entries) {
+      if (entry.type == raft::EntryType::kConfChange) confs.push_back(std::move(entry));
+    }
+  }
+  return confs;
 }
 
 }  // namespace cairn::wal

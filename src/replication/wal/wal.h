@@ -67,8 +67,6 @@ struct Write {
   // Its group is busy, and yields to a quiet one. A record of such writes alone is synced by the
   // worker, and no record waits for more of them.
   bool yields = false;
-  // Its completion only posts a task, so no lane needs to wait for it (src/env/lanes.h).
-  bool done_only_posts = false;
   // Beyond one in each entry. The log only judges by this how busy its groups are.
   size_t further_commands = 0;
 };
@@ -130,6 +128,20 @@ class Wal {
   // not match its checksum. Once the log has failed, the result is always that error.
   virtual Result<std::vector<raft::Entry>> Read(GroupId group, LogIndex first, LogIndex last,
                                                 size_t max_bytes) = 0;
+  // The same for a replica, whose log may be on another loop. `done` may run inside the call.
+  using ReadDone = absl::AnyInvocable<void(Result<std::vector<raft::Entry>>)>;
+  virtual void ReadAsync(GroupId group, LogIndex first, LogIndex last, size_t max_bytes,
+                         ReadDone done) {
+    done(Read(group, first, last, max_bytes));
+  }
+  // The group's changes of the configuration in [first, last], for the start of its replica. It skips
+  // entries that are Lost. Other errors as Read.
+  virtual Result<std::vector<raft::Entry>> ReadConfs(GroupId group, LogIndex first, LogIndex last);
+  // Where they are, without a read. Only a member with several loops needs it.
+  virtual std::vector<LogIndex> ConfIndexes(GroupId /*group*/) const {
+    CHECK(false, "this log has no list of the changes");
+    return {};
+  }
 
   // Entries that the log knows but whose data is damaged, in order of index. They were found when
   // the log was opened, by Read or by Check. docs/internals/snapshots.md#damage

@@ -31,6 +31,12 @@ GroupState WalImpl::Recovered(GroupId group) const {
   return log == nullptr ? GroupState{} : GroupState{log->hard_state(), log->shape()};
 }
 
+std::vector<LogIndex> WalImpl::ConfIndexes(GroupId group) const {
+  const GroupLog* log = groups_.Find(group);
+  if (log == nullptr) return {};
+  return {log->confs().begin(), log->confs().end()};
+}
+
 void WalImpl::Close(GroupId group, Done done) {
   CloseFor(WriteQueue::Purpose::kClose, group, std::move(done));
 }

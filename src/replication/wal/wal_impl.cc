@@ -6,7 +6,7 @@
 #include "src/base/check.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
-#include "src/env/lanes.h"
+#include "src/env/worker.h"
 #include "src/replication/wal/format.h"
 
 namespace cairn::wal {
@@ -36,12 +36,9 @@ bool IsCrowded(const std::vector<WriteQueue::Item>& batch) {
   return changes >= 2 && commands >= kCrowdCommands;
 }
 
-// Beside a busy group every sync is slow, and the loop has the quiet one's messages to pass on. And
-// lanes go on during a sync, so without their frames they would take their peers for dead.
+// Beside a busy group every sync is slow, and the loop has the quiet one's messages to pass on.
 bool NeedsFreeLoop(const std::vector<WriteQueue::Item>& batch) {
-  return std::ranges::any_of(batch, [](const WriteQueue::Item& item) {
-    return item.write.yields || item.write.done_only_posts;
-  });
+  return std::ranges::any_of(batch, [](const WriteQueue::Item& item) { return item.write.yields; });
 }
 
 }  // namespace
@@ -66,8 +63,6 @@ WalImpl::WalImpl(env::Env env, Options options, RecoveredLog found,
       writer_(env.executor.NewWorker("wal-write", env::Priority::kOrdinary)) {
   if (!found.last_is_mark) idle_.Arm();
 }
-
-WalImpl::~WalImpl() { env_.executor.Cancel(gathered_); }
 
 // ---- One record, in the order of the steps ----
 
@@ -99,7 +94,7 @@ void WalImpl::OnTurnEnd() {
 // With several busy groups, every turn has something to write. So the record waits for more.
 void WalImpl::Gather() {
   phase_ = Phase::kGathering;
-  gathered_ = env_.executor.Schedule(env_.executor.NowExact() + kGather, [this] {
+  gathered_.At(env_.executor.NowExact() + kGather, [this] {
     if (phase_ != Phase::kGathering) return;
     phase_ = Phase::kReady;
     turn_end_.Request();
@@ -187,14 +182,13 @@ void WalImpl::WriteRecord(bool may_inline) {
   // If the last sync was slow, the next may be slow too, and must not block the loop.
   const bool quick = stats_.last_sync <= kSlowSync;
   if (may_inline && quick && bytes <= options_.inline_sync_bytes) {
-    env::ResumeLanes();
     const Status s = write_and_sync();
     OnWritten(s, env_.executor.NowExact() - begin);
     return;
   }
-  auto outcome = std::make_shared<Status>();
-  writer_->Run([write_and_sync, outcome] { *outcome = write_and_sync(); },
-               [this, outcome, begin] { OnWritten(*outcome, env_.executor.NowExact() - begin); });
+  env::OnWorker(*writer_, write_and_sync, [this, begin](const Status& outcome) {
+    OnWritten(outcome, env_.executor.NowExact() - begin);
+  });
 }
 
 // The record is durable, or the log has failed. Only now may anybody be told.
@@ -330,10 +324,14 @@ bool WalImpl::Mend(GroupId group, const raft::Entry& entry, Done done) {
   const GroupLog* log = groups_.Find(group);
   if (log == nullptr || !failed_.ok()) return false;
   const LostData* lost = log->FindLost(entry);
+  // The entry may also have been cut or overwritten meanwhile.
+  if (lost == nullptr && std::ranges::count(Lost(group), entry.id()) > 0) {
+    log::Warn("a member's copy of an entry differs from the one that was lost here",
+              {{"index", entry.index}, {"term", entry.term}, {"group", group.value}});
+  }
   if (lost == nullptr) return false;
   const auto& token = mending_.try_emplace(group, std::make_shared<const bool>()).first->second;
   Done tell = [open = std::weak_ptr(token), done = std::move(done)](const Status& status) mutable {
-    env::StopLanes();
     if (!open.expired()) done(status);
   };
   segments_.Rewrite(lost->segment, lost->at, entry.data, DurableEnd(lost->segment),
@@ -356,12 +354,11 @@ void WalImpl::Check(CheckPlace from, uint64_t about_bytes, CheckDone done) {
   if (from.segment < segments_.first()) from = {.segment = segments_.first()};
   const uint64_t active = segments_.active().number;
   const DiskCheck check{options_.directory, log_id_, from, about_bytes, active, DurableEnd(active)};
-  auto found = std::make_shared<DiskCheckResult>();
-  checker_->Run([&files = env_.files, check, found] { *found = CheckDisk(files, check); },
-                [this, segment = from.segment, found, done = std::move(done)]() mutable {
-                  env::StopLanes();
-                  OnChecked(segment, *found, std::move(done));
-                });
+  env::OnWorker(
+      *checker_, [&files = env_.files, check] { return CheckDisk(files, check); },
+      [this, segment = from.segment, then = std::move(done)](const DiskCheckResult& found) mutable {
+        OnChecked(segment, found, std::move(then));
+      });
 }
 
 void WalImpl::OnChecked(uint64_t from_segment, const DiskCheckResult& found, CheckDone done) {

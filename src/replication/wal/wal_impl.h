@@ -30,7 +30,6 @@ class WalImpl final : public Wal {
   // `active` is open for writing, and so is `next` when a segment is prepared.
   WalImpl(env::Env env, Options options, RecoveredLog found, std::unique_ptr<env::File> active,
           std::unique_ptr<env::File> next);
-  ~WalImpl() override;
 
   std::vector<GroupId> Groups() const override { return groups_.Ids(); }
   size_t max_groups() const override;
@@ -41,6 +40,7 @@ class WalImpl final : public Wal {
   size_t max_entry_bytes() const override { return queue_.max_entry_bytes(); }
   Result<std::vector<raft::Entry>> Read(GroupId group, LogIndex first, LogIndex last,
                                         size_t max_bytes) override;
+  std::vector<LogIndex> ConfIndexes(GroupId group) const override;
   std::vector<raft::EntryId> Lost(GroupId group) const override;
   bool Mend(GroupId group, const raft::Entry& entry, Done done) override;
   void Check(CheckPlace from, uint64_t about_bytes, CheckDone done) override;
@@ -107,7 +107,7 @@ class WalImpl final : public Wal {
 
   Phase phase_ = Phase::kReady;
   bool crowded_ = false;          // the last record held many writes of several groups
-  bool needs_free_loop_ = false;  // the last record had a write that yields, or one of a lane
+  bool needs_free_loop_ = false;  // the last record had a write that yields
   bool lacks_room_ = false;       // the next segment could not be prepared
   Status failed_;                 // the first error; nothing is written after it
   RecordBuilder builder_;
@@ -115,7 +115,7 @@ class WalImpl final : public Wal {
   SyncObserver observer_;
   IdleTimer idle_;
   env::TurnTask turn_end_;
-  env::TimerId gathered_;
+  env::Timer gathered_{env_.executor};
   // Declared last, so it is destroyed first: its work uses the rest.
   std::unique_ptr<env::Worker> checker_;
   std::unique_ptr<env::Worker> writer_;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "src/base/check.h"
-#include "src/env/lanes.h"
 #include "src/replication/wal/format.h"
 
 namespace cairn::wal {
@@ -142,7 +141,6 @@ void WriteQueue::CompleteBatch(const Status& status) {
 
 void WriteQueue::Complete(const Status& status) {
   for (Item& item : completing_) {
-    if (item.done && !item.write.done_only_posts) env::StopLanes();
     // A completion may close its own group.
     if (Wal::Done done = std::exchange(item.done, nullptr)) done(status);
   }

@@ -8,6 +8,7 @@
 #include <array>
 #include <utility>
 
+#include "src/base/hex.h"
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
@@ -15,10 +16,10 @@
 #include "src/net/tls/keys.h"
 #include "src/net/tls/pem.h"
 #include "src/net/tls/self_signed.h"
-#include "src/services/common/client/from_file.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/client/own_calls.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/client/from_file.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/client/own_calls.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/pki/protocol.h"
 
 namespace cairn::account {
@@ -29,12 +30,9 @@ using frontend::Invocation;
 using frontend::RootClient;
 
 template <class Answer>
-Result<Answer> AnswerIn(const Result<std::string>& bytes) {
-  if (bytes.status().code() == StatusCode::kUnimplemented)
-    return Status(StatusCode::kFailedPrecondition, "this member is too old; upgrade all members");
-  if (!bytes.ok()) return bytes.status();
-  if (auto answer = codec::Parse<Answer>(*bytes)) return *std::move(answer);
-  return Status(StatusCode::kInternal, "the member's answer is malformed");
+Result<Answer> WithUpgradeAdvice(Result<Answer> answer) {
+  if (answer.status().code() != StatusCode::kUnimplemented) return answer;
+  return Status(StatusCode::kFailedPrecondition, "this member is too old; upgrade all members");
 }
 
 Result<int64_t> SecondsOfLifetime(const std::string& text) {
@@ -69,8 +67,7 @@ Printed CreateCertificate(RootClient& cluster, const Invocation& call, const cli
   const Result<pki::UserRequest> request = CertificateRequest(user, *key, *seconds);
   if (!request.ok())
     return Invalid(key_path + ": " + request.status().message() + "; give another --out");
-  const auto made =
-      AnswerIn<pki::UserFiles>(cluster.Tell(pki::kSignUserCall, codec::Encode(*request)));
+  const auto made = WithUpgradeAdvice(cluster.Tell(pki::kSignUserCall, *request));
   if (!made.ok()) {
     if (is_new) (void)files.Remove(key_path);
     return made.status();
@@ -83,8 +80,7 @@ Printed CreateCertificate(RootClient& cluster, const Invocation& call, const cli
 // The operand, if there is one, must equal that field.
 Result<client::Listing> Certificates(RootClient& cluster, const Invocation& call,
                                      std::string pki::UserCertificate::*field) {
-  const auto all =
-      AnswerIn<std::vector<pki::UserCertificate>>(cluster.Tell(pki::kCertificatesCall, {}));
+  const auto all = WithUpgradeAdvice(cluster.Tell(pki::kCertificatesCall));
   if (!all.ok()) return all.status();
   client::Listing listing({"ID", "USER", "UNTIL"});
   for (const pki::UserCertificate& each : *all) {
@@ -116,8 +112,8 @@ Printed RevokeCertificate(RootClient& cluster, const Invocation& call, const cli
   if (Status s = client::ConfirmAlways(call, "Revoke the certificate " + Quoted(id) + " for good?");
       !s.ok())
     return s;
-  const Result<std::string> revoked = cluster.Tell(pki::kRevokeCall, id);
-  return revoked.ok() ? "revoked the certificate " + id + "\n" : revoked;
+  if (const auto done = cluster.Tell(pki::kRevokeCall, id); !done.ok()) return done.status();
+  return "revoked the certificate " + id + "\n";
 }
 
 Result<int> ShowFingerprints(const Invocation& call) {
@@ -153,8 +149,7 @@ std::vector<Authority> AuthoritiesIn(const std::string& text) {
     if (X509_digest(certificate.get(), EVP_sha256(), digest.data(), nullptr) != 1 ||
         PEM_write_bio_X509(pem.get(), certificate.get()) != 1)
       continue;
-    all.push_back(
-        {absl::BytesToHexString(std::string(digest.begin(), digest.end())), tls::TextIn(pem)});
+    all.push_back({Hex(std::string(digest.begin(), digest.end())), tls::TextIn(pem)});
   }
   return all;
 }

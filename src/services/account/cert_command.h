@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "src/base/status.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 #include "src/services/pki/protocol.h"
 
 namespace cairn::account {

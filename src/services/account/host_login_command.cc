@@ -9,20 +9,21 @@
 
 #include "proto/cairn/monitor.pb.h"
 #include "proto/etcd/rpc.pb.h"
+#include "src/base/hex.h"
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/cluster/monitor/monitor.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/file.h"
 #include "src/env/posix/pipe.h"
 #include "src/env/posix/real_env.h"
 #include "src/net/tls/self_signed.h"
 #include "src/services/account/cert_command.h"
-#include "src/services/common/client/from_file.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/client/own_calls.h"
-#include "src/services/common/config/client_file.h"
-#include "src/services/etcd/client/client.h"
+#include "src/services/frontend/client/client.h"
+#include "src/services/frontend/client/from_file.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/client/own_calls.h"
+#include "src/services/frontend/config/client_file.h"
+#include "src/services/frontend/status_calls.h"
 #include "src/services/pki/protocol.h"
 #include "src/services/s3/wiring/key_calls.h"
 #include "src/services/s3/wiring/key_command.h"
@@ -57,7 +58,7 @@ class HostLogin {
     file_.path = std::move(path);
     std::string random(4, '\0');
     real_.loop().FillSecret(random);
-    for (const char c : random) tag_ += "0123456789abcdef"[c & 15];
+    for (const char c : random) tag_ += kHexAlphabet[c & 15];
   }
   HostLogin(const HostLogin&) = delete;
   HostLogin& operator=(const HostLogin&) = delete;
@@ -136,7 +137,7 @@ class HostLogin {
     if (!dialer.ok()) return dialer.status();
     real_.loop().RunTurn({});  // timeouts count from the loop's clock, which has stood still
     std::optional<Result<std::string>> answer;
-    etcd::Client member(**dialer, host());
+    client::Client member(**dialer, host());
     member.Call(path, request, [&](Result<std::string> message) { answer = std::move(message); });
     while (!answer) real_.loop().RunTurn(env::seconds(1));
     if (answer->ok()) return **answer;
@@ -148,6 +149,13 @@ class HostLogin {
             (distrusted && !call_.Has("fingerprint")
                  ? "; or give --fingerprint, which `cairn cert fingerprint` prints on a member"
                  : ""));
+  }
+  template <class Request, class Answer>
+  Result<Answer> Call(const client::Options& options,
+                      const frontend::Call<Request, Answer>& declared,
+                      const Request& request = {}) {
+    return frontend::ParseAnswer<Answer>(
+        Call(options, declared.path, frontend::Serialize(request)));
   }
   client::Options WithoutPassword() const {
     client::Options options = options_;
@@ -225,11 +233,10 @@ class HostLogin {
     }
     if (!is_member) return;
     file_.endpoints = std::move(all);
-    const Result<std::string> reported = Call(options_, std::string(monitor::kReportMethod));
-    cairnpb::Report report;
-    if (!reported.ok() || !report.ParseFromString(*reported)) return;
+    const Result<cairnpb::Report> report = Call(options_, frontend::kReportCall);
+    if (!report.ok()) return;
     std::vector<std::string> gateways;
-    for (const cairnpb::Member& member : report.members()) {
+    for (const cairnpb::Member& member : report->members()) {
       const Result<membership::Url> url = membership::ParseUrl(member.s3_url());
       // It is where the gateway listens, which may be every address.
       if (url.ok() && std::ranges::count(file_.endpoints, url->host, &membership::Url::host) > 0)
@@ -238,11 +245,11 @@ class HostLogin {
     file_.s3_endpoint = Join(gateways, ",");
   }
 
-  Result<std::string> Sign(const std::string& key) {
+  Result<pki::UserFiles> Sign(const std::string& key) {
     if (!host().tls()) return Status(StatusCode::kFailedPrecondition, "this endpoint has no TLS");
     const Result<pki::UserRequest> request = CertificateRequest("", key, 0);
     if (!request.ok()) return request.status();
-    return Call(options_, pki::kSignUserCall, codec::Encode(*request));
+    return Call(options_, pki::kSignUserCall, *request);
   }
 
   // Empty unless this login renews the earlier one.
@@ -257,7 +264,7 @@ class HostLogin {
   // With a certificate, no password lies on the disk, and the login ends by itself.
   Status GetCertificate() {
     std::string key = EarlierKey();
-    Result<std::string> answer = key.empty() ? Invalid("there is no key") : Sign(key);
+    Result<pki::UserFiles> answer = key.empty() ? Invalid("there is no key") : Sign(key);
     const bool renews = answer.ok();  // not if the key was revoked
     if (!renews) {
       key = tls::MakeKey();
@@ -270,11 +277,9 @@ class HostLogin {
       return OkStatus();
     }
     if (!answer.ok()) return answer.status();
-    const auto made = codec::Parse<pki::UserFiles>(*answer);
-    if (!made) return {StatusCode::kInternal, "the member's answer is malformed"};
     notes_ += "; you log in as " + monitor::Printable(options_.user) + " with the certificate " +
-              made->id;
-    if (Status s = Save(".pem", made->certificate, &file_.cert); !s.ok()) return s;
+              answer->id;
+    if (Status s = Save(".pem", answer->certificate, &file_.cert); !s.ok()) return s;
     if (!renews) return Save(".key", key, &file_.key);
     file_.key = NameOf(earlier_.key);
     return TakePlaceOf(earlier_.cert, &file_.cert);
@@ -297,9 +302,8 @@ class HostLogin {
   // Whether the earlier login has left a key that is still this user's.
   bool HasKeyAlready() {
     const Result<std::string> text = env::ReadWholeFile(files(), earlier_.access_key_file);
-    const Result<std::string> answer = text.ok() ? Call(options_, s3::kListKeysCall) : text;
-    const auto list = answer.ok() ? codec::Parse<s3::KeyList>(*answer) : std::nullopt;
-    return list && std::ranges::any_of(list->keys, [&](const s3::KeyRow& key) {
+    const auto list = text.ok() ? Call(options_, s3::kListKeysCall) : text.status();
+    return list.ok() && std::ranges::any_of(list->keys, [&](const s3::KeyRow& key) {
              return key.user == options_.user && text->find(key.id) != std::string::npos;
            });
   }
@@ -313,12 +317,10 @@ class HostLogin {
     if (!call_.On("access-key")) return OkStatus();
     catalogpb::AccessKey key;
     key.set_name("login-" + tag_);
-    const Result<std::string> made = Call(options_, s3::kAddOwnKeyCall, key.SerializeAsString());
+    const Result<catalogpb::AccessKey> made = Call(options_, s3::kAddOwnKeyCall, key);
     if (!made.ok()) return made.status();
-    if (!key.ParseFromString(*made))
-      return {StatusCode::kInternal, "the member's answer is malformed"};
-    notes_ += ", and have the access key " + monitor::Printable(key.name());
-    return Save(".access-key", s3::ExportsOfKey(key), &file_.access_key_file);
+    notes_ += ", and have the access key " + monitor::Printable(made->name());
+    return Save(".access-key", s3::ExportsOfKey(*made), &file_.access_key_file);
   }
 
   const frontend::Invocation& call_;

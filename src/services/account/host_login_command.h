@@ -2,7 +2,7 @@
 #pragma once
 
 #include "src/base/status.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::account {
 

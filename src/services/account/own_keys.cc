@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "src/base/invalid.h"
-#include "src/cluster/member/host_view.h"
+#include "src/base/json.h"
+#include "src/cluster/member/store_handle.h"
 #include "src/cluster/monitor/words.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/limits.h"
@@ -25,31 +27,31 @@ constexpr size_t kMostKeysForUsers = objects::kMaxAccessKeys - 1000;
 
 Status Impossible(std::string why) { return {StatusCode::kFailedPrecondition, std::move(why)}; }
 
-Status CheckMayHaveKeys(const OwnCall& call) {
-  if (call.user_id != 0) return OkStatus();
-  return Impossible(call.root ? "users have keys of their own only after `cairn user close`"
-                              : "this needs the role root of the default store, until the cluster "
-                                "is closed");
+Status CheckMayHaveKeys(const CallingUser& me) {
+  if (me.user_id != 0) return OkStatus();
+  return Impossible(me.root ? "users have keys of their own only after `cairn user close`"
+                            : "this needs the role root of the default store, until the cluster "
+                              "is closed");
 }
 
 // Operators' keys and those of all users share one set of names.
-std::string FullName(const OwnCall& call, const std::string& name) {
-  return call.user + "/" + name;
+std::string FullName(const CallingUser& me, const std::string& name) {
+  return me.user + "/" + name;
 }
 
 // Takes only what makes a key weaker than its user.
-Result<catalogpb::AccessKey> KeyOfRequest(const OwnCall& call) {
-  catalogpb::AccessKey asked, key;
-  if (!asked.ParseFromString(call.request)) return Invalid("the request is malformed");
-  key.set_name(FullName(call, asked.name()));
+Result<catalogpb::AccessKey> KeyOfRequest(const CallingUser& me,
+                                          const catalogpb::AccessKey& asked) {
+  catalogpb::AccessKey key;
+  key.set_name(FullName(me, asked.name()));
   if (asked.name().empty() || asked.name().find('/') != std::string::npos ||
       key.name().size() > objects::kMaxNameBytes ||
       monitor::Printable(asked.name()) != asked.name()) {
     return Invalid("the name of your key must be short and printable, and have no slash");
   }
   key.set_account("default");
-  key.set_user(call.user);
-  key.set_user_id(call.user_id);
+  key.set_user(me.user);
+  key.set_user_id(me.user_id);
   key.set_read_only(asked.read_only());
   key.set_keep_versions(asked.keep_versions());
   key.set_jobs(asked.jobs());
@@ -59,6 +61,17 @@ Result<catalogpb::AccessKey> KeyOfRequest(const OwnCall& call) {
     grant.set_prefix(wanted.prefix());
   }
   return key;
+}
+
+// A name that an operator has chosen must not hide the user's own.
+const catalogpb::AccessKey* FindOwnKey(const std::vector<catalogpb::AccessKey>& all,
+                                       const CallingUser& me, const std::string& name_or_id) {
+  for (const std::string& name : {FullName(me, name_or_id), name_or_id}) {
+    for (const catalogpb::AccessKey& key : all) {
+      if (key.user() == me.user && (key.name() == name || key.id() == name)) return &key;
+    }
+  }
+  return nullptr;
 }
 
 Status OutcomeOfKey(const Result<std::string>& applied, const std::string& name) {
@@ -82,117 +95,137 @@ Status OutcomeOfKey(const Result<std::string>& applied, const std::string& name)
 
 }  // namespace
 
-void OwnKeys::List(const OwnCall& call) {
-  if (Status s = call.root ? OkStatus() : CheckMayHaveKeys(call); !s.ok()) return call.answer(s);
-  WithKeys(call, &OwnKeys::ListAmong);
+struct OwnKeys::Keys {
+  Status failure;
+  std::vector<catalogpb::AccessKey> all = {};
+  std::vector<s3::KeyRow> rows = {};  // one for each
+  Status may_add = {};
+};
+
+OwnKeys::OwnKeys(const frontend::Process& process)
+    : executor_(process.env.executor), host_(process.host), objects_(process.objects) {
+  process.calls.Add(s3::kListKeysCall, this, &OwnKeys::List);
+  process.calls.Add(s3::kAddOwnKeyCall, this, &OwnKeys::Add);
+  process.calls.Add(s3::kRemoveOwnKeyCall, this, &OwnKeys::Remove);
 }
 
-void OwnKeys::Add(const OwnCall& call) {
-  // Such a key would outlast the sign-on that has made it.
-  if (call.signed_on) {
-    return call.answer(Impossible(
-        "you have signed on with a provider; use the temporary key that `cairn login` prints"));
-  }
-  Change(call, &OwnKeys::AddAmong);
-}
-
-void OwnKeys::Remove(const OwnCall& call) { Change(call, &OwnKeys::RemoveAmong); }
-
-member::GroupMember* OwnKeys::Files() const {
-  return objects_.node != nullptr ? objects_.node->store() : nullptr;
-}
-
-void OwnKeys::WithKeys(const OwnCall& call, Step step) {
-  const Status away(StatusCode::kUnavailable,
-                    host_.stores().Find(objects::kStoreName) == nullptr
-                        ? "the cluster has no store `files`; upgrade all members, and start one "
-                          "with --listen-s3-urls"
-                        : "its replica of the store `files` does not serve; see `cairn status`");
-  if (Files() == nullptr) return call.answer(away);
-  const auto on_fresh = [this, call, step, away](const Status& fresh) {
-    if (!fresh.ok() || Files() == nullptr) return call.answer(away);
-    catalogpb::Read read;
-    read.mutable_caller()->set_is_operator(true);
-    read.set_list_access_keys(true);
-    const Result<catalogpb::ReadReply> reply = objects::ReadAtOnce(Files()->store(), read);
-    if (!reply.ok()) return call.answer(reply.status());
-    (this->*step)(*Files(), Keys(reply->access_keys().begin(), reply->access_keys().end()), call);
-  };
-  Files()->replica().ReadIndex(call.deadline, lifetime_.Guard(on_fresh));
-}
-
-void OwnKeys::Change(OwnCall call, Step step) {
-  if (Status s = CheckMayHaveKeys(call); !s.ok()) return call.answer(s);
-  if (!changing_.insert(call.user).second)
-    return call.answer(Impossible("another change of your keys is under way; try again"));
-  // The turn ends with the last copy of the call, even if a closing store drops it unanswered.
-  const std::shared_ptr<void> turn(
-      nullptr, lifetime_.Guard([this, user = call.user](void*) { changing_.erase(user); }));
-  call.answer = [turn, answer = call.answer](Result<std::string> reply) {
-    answer(std::move(reply));
-  };
-  WithKeys(call, step);
-}
-
-void OwnKeys::ListAmong(member::GroupMember& files, const Keys& all, const OwnCall& call) {
+OwnKeys::Answer<s3::KeyList> OwnKeys::List(const frontend::OpenCall& call) {
+  const Result<CallingUser> me = UserOfCall(host_.group().directory(), call);
+  if (!me.ok()) co_return me.status();
+  if (Status s = me->root ? OkStatus() : CheckMayHaveKeys(*me); !s.ok()) co_return s;
+  const Result<Keys> keys = co_await ReadKeys(call.deadline);
+  if (!keys.ok()) co_return keys.status();
   s3::KeyList list;
-  for (const catalogpb::AccessKey& key : all) {
-    if (call.root || key.user() == call.user)
-      list.keys.push_back(s3::RowOfKey(key, files.directory().cluster()));
+  for (size_t i = 0; i < keys->all.size(); ++i) {
+    if (me->root || keys->all[i].user() == me->user) list.keys.push_back(keys->rows[i]);
   }
   std::ranges::sort(list.keys, {}, &s3::KeyRow::name);
-  call.answer(codec::Encode(list));
+  co_return list;
 }
 
-void OwnKeys::AddAmong(member::GroupMember& files, const Keys& all, const OwnCall& call) {
-  if (Status s = files.versions().Check(kOwnKeysVersion); !s.ok()) return call.answer(s);
-  Result<catalogpb::AccessKey> key = KeyOfRequest(call);
-  if (!key.ok()) return call.answer(key.status());
-  const auto is_own = [&](const catalogpb::AccessKey& other) {
-    return other.user() == call.user && other.name().starts_with(FullName(call, ""));
-  };
-  if (std::ranges::count_if(all, is_own) >= kMostKeysOfUser) {
-    return call.answer(Impossible("you have made " + std::to_string(kMostKeysOfUser) +
-                                  " keys; remove one with `cairn key rm`"));
+OwnKeys::Answer<catalogpb::AccessKey> OwnKeys::Add(
+    const frontend::Incoming<s3::kAddOwnKeyCall>& call) {
+  const Result<CallingUser> me = UserOfCall(host_.group().directory(), call);
+  if (!me.ok()) co_return me.status();
+  // Such a key would outlast the sign-on that has made it.
+  if (me->signed_on) {
+    co_return Impossible(
+        "you have signed on with a provider; use the temporary key that `cairn login` prints");
   }
-  if (all.size() >= kMostKeysForUsers)
-    return call.answer(Impossible("the cluster has too many keys; ask an operator"));
+  const auto turn = TakeTurn(*me);
+  if (!turn.ok()) co_return turn.status();
+  const Result<Keys> keys = co_await ReadKeys(call.deadline);
+  if (Status s = keys.ok() ? keys->may_add : keys.status(); !s.ok()) co_return s;
+  Result<catalogpb::AccessKey> key = KeyOfRequest(*me, call.request);
+  if (!key.ok()) co_return key;
+  const auto is_own = [&me](const catalogpb::AccessKey& other) {
+    return other.user() == me->user && other.name().starts_with(FullName(*me, ""));
+  };
+  if (std::ranges::count_if(keys->all, is_own) >= kMostKeysOfUser) {
+    co_return Impossible("you have made " + std::to_string(kMostKeysOfUser) +
+                         " keys; remove one with `cairn key rm`");
+  }
+  if (keys->all.size() >= kMostKeysForUsers)
+    co_return Impossible("the cluster has too many keys; ask an operator");
   s3::DrawIdAndSecret(executor_, &*key);
   catalogpb::Write write;
   *write.mutable_add_access_key() = *key;
-  Propose(files, write, *key, call);
+  const Status added = co_await Propose(write, *key, *me, call.deadline);
+  if (!added.ok()) co_return added;
+  co_return key;
 }
 
-void OwnKeys::RemoveAmong(member::GroupMember& files, const Keys& all, const OwnCall& call) {
-  // A name that an operator has chosen must not hide the user's own.
-  for (const std::string& name : {FullName(call, call.request), call.request}) {
-    for (const catalogpb::AccessKey& key : all) {
-      if (key.user() != call.user || (key.name() != name && key.id() != name)) continue;
-      catalogpb::Write write;
-      write.set_remove_access_key(key.id());
-      return Propose(files, write, key, call);
-    }
-  }
-  call.answer(Status(StatusCode::kNotFound,
+OwnKeys::Answer<frontend::Empty> OwnKeys::Remove(
+    const frontend::Incoming<s3::kRemoveOwnKeyCall>& call) {
+  const Result<CallingUser> me = UserOfCall(host_.group().directory(), call);
+  if (!me.ok()) co_return me.status();
+  const auto turn = TakeTurn(*me);
+  if (!turn.ok()) co_return turn.status();
+  const Result<Keys> keys = co_await ReadKeys(call.deadline);
+  if (!keys.ok()) co_return keys.status();
+  const catalogpb::AccessKey* const key = FindOwnKey(keys->all, *me, call.request);
+  if (key == nullptr) {
+    co_return Status(StatusCode::kNotFound,
                      "you have no key " + Quoted(call.request.substr(0, objects::kMaxNameBytes)) +
-                         "; see `cairn key ls`"));
+                         "; see `cairn key ls`");
+  }
+  catalogpb::Write write;
+  write.set_remove_access_key(key->id());
+  const Status removed = co_await Propose(write, *key, *me, call.deadline);
+  if (!removed.ok()) co_return removed;
+  co_return frontend::Empty();
 }
 
-void OwnKeys::Propose(member::GroupMember& files, const catalogpb::Write& write,
-                      const catalogpb::AccessKey& key, const OwnCall& call) {
+OwnKeys::Answer<OwnKeys::Keys> OwnKeys::ReadKeys(env::Time deadline) {
+  const auto list = [node = objects_.node.get()](member::StoreCopy& files) -> Result<Keys> {
+    if (node == nullptr || node->store() == nullptr)
+      return Status(StatusCode::kUnavailable, "its ledger has not started");
+    catalogpb::Read read;
+    read.mutable_caller()->set_is_operator(true);
+    read.set_list_access_keys(true);
+    const Result<catalogpb::ReadReply> reply = objects::ReadAtOnce(files.store(), read);
+    Keys keys{.failure = reply.status(), .may_add = files.versions().Check(kOwnKeysVersion)};
+    if (reply.ok()) keys.all.assign(reply->access_keys().begin(), reply->access_keys().end());
+    for (const catalogpb::AccessKey& key : keys.all)
+      keys.rows.push_back(s3::RowOfKey(key, files.directory().cluster()));
+    return keys;
+  };
+  const env::Future<Result<Keys>> listed;
+  member::StoreHandle::OfKind(host_, objects::kStoreName)
+      .Read<Keys>(deadline, list, listed.Setter());
+  Result<Keys> found = co_await listed;
+  if (found.ok() && !found->failure.ok()) co_return found->failure;
+  if (found.ok()) co_return found;
+  co_return Status(StatusCode::kUnavailable,
+                   host_.stores().Find(objects::kStoreName) == nullptr
+                       ? "the cluster has no store `files`; upgrade all members, and start one "
+                         "with --listen-s3-urls"
+                       : "its replica of the store `files` does not serve; see `cairn status`");
+}
+
+Result<std::shared_ptr<void>> OwnKeys::TakeTurn(const CallingUser& me) {
+  if (Status s = CheckMayHaveKeys(me); !s.ok()) return s;
+  if (!changing_.insert(me.user).second)
+    return Impossible("another change of your keys is under way; try again");
+  return std::shared_ptr<void>(nullptr, [this, user = me.user](void*) { changing_.erase(user); });
+}
+
+env::Routine<Status> OwnKeys::Propose(const catalogpb::Write& write,
+                                      const catalogpb::AccessKey& key, const CallingUser& me,
+                                      env::Time deadline) {
   const bool adds = write.has_add_access_key();
   catalogpb::Batch batch;
   batch.set_time(executor_.UnixNanos() / 1'000'000);
   batch.set_strict_rights(adds);
   (*batch.add_writes() = write).mutable_caller()->set_is_operator(true);
-  const auto applied = [call, key, adds](const Result<std::string>& reply) {
-    const Status outcome = OutcomeOfKey(reply, key.name());
-    call.Audit(adds ? "Keys/Add" : "Keys/Remove",
-               "{\"name\":" + Quoted(key.name()) + ",\"id\":" + Quoted(key.id()) + "}", outcome);
-    if (!outcome.ok()) return call.answer(outcome);
-    call.answer(adds ? key.SerializeAsString() : "");
-  };
-  files.replica().Propose(objects::EncodeBatch(batch), call.deadline, lifetime_.Guard(applied));
+  const env::Future<Result<std::string>> applied;
+  member::StoreHandle::OfKind(host_, objects::kStoreName)
+      .Propose(objects::EncodeBatch(batch), deadline, applied.Setter());
+  const Result<std::string> reply = co_await applied;
+  const Status outcome = OutcomeOfKey(reply, key.name());
+  me.Audit(adds ? "Keys/Add" : "Keys/Remove",
+           JsonObject().Text("name", key.name()).Text("id", key.id()).End(), outcome);
+  co_return outcome;
 }
 
 }  // namespace cairn::account

@@ -1,19 +1,19 @@
-// OwnKeys: serves the calls of src/services/s3/wiring/key_calls.h, on the main loop.
+// OwnKeys: serves the calls of src/services/s3/wiring/key_calls.h, on the first group's loop.
 //
 // A user's key never has more rights than the user, because the store `files` judges each of its
 // requests by both. No access key can make these calls, so a limited one cannot get a stronger one.
 #pragma once
 
+#include <memory>
 #include <set>
 #include <string>
-#include <vector>
 
-#include "src/base/lifetime.h"
-#include "src/services/account/own_call.h"
-#include "src/services/common/service.h"
+#include "src/services/account/calling_user.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/frontend/service.h"
+#include "src/services/s3/wiring/key_calls.h"
 
 namespace catalogpb {
-class AccessKey;
 class Write;
 }  // namespace catalogpb
 
@@ -21,33 +21,30 @@ namespace cairn::account {
 
 class OwnKeys {
  public:
-  explicit OwnKeys(const frontend::Process& process)
-      : executor_(process.env.executor), host_(process.host), objects_(process.objects) {}
-
-  void List(const OwnCall& call);
-  void Add(const OwnCall& call);
-  void Remove(const OwnCall& call);
+  // Adds its calls.
+  explicit OwnKeys(const frontend::Process& process);
 
  private:
-  using Keys = std::vector<catalogpb::AccessKey>;
-  using Step = void (OwnKeys::*)(member::GroupMember& files, const Keys& all, const OwnCall& call);
+  struct Keys;
+  template <class T>
+  using Answer = env::Routine<Result<T>>;
 
-  member::GroupMember* Files() const;
-  // Runs `step` with all keys, once this member's copy is recent.
-  void WithKeys(const OwnCall& call, Step step);
-  // The same, but for one call of a user at a time, so that many at once do not pass its limit.
-  void Change(OwnCall call, Step step);
-  void ListAmong(member::GroupMember& files, const Keys& all, const OwnCall& call);
-  void AddAmong(member::GroupMember& files, const Keys& all, const OwnCall& call);
-  void RemoveAmong(member::GroupMember& files, const Keys& all, const OwnCall& call);
-  void Propose(member::GroupMember& files, const catalogpb::Write& write,
-               const catalogpb::AccessKey& key, const OwnCall& call);
+  Answer<s3::KeyList> List(const frontend::OpenCall& call);
+  Answer<catalogpb::AccessKey> Add(const frontend::Incoming<s3::kAddOwnKeyCall>& call);
+  Answer<frontend::Empty> Remove(const frontend::Incoming<s3::kRemoveOwnKeyCall>& call);
+
+  // All keys, once this member's copy is recent.
+  Answer<Keys> ReadKeys(env::Time deadline);
+  // Lets one call of a user change keys at a time, so that many at once do not pass its limit. The
+  // turn ends with the result.
+  Result<std::shared_ptr<void>> TakeTurn(const CallingUser& me);
+  env::Routine<Status> Propose(const catalogpb::Write& write, const catalogpb::AccessKey& key,
+                               const CallingUser& me, env::Time deadline);
 
   env::Executor& executor_;
   member::HostView& host_;
   frontend::ObjectStore& objects_;
   std::set<std::string> changing_;  // users
-  Lifetime lifetime_;
 };
 
 }  // namespace cairn::account

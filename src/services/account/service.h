@@ -1,7 +1,7 @@
 // What users do for themselves, without the role root: docs/operating/users.md#what-users-do-themselves.
 #pragma once
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::account {
 

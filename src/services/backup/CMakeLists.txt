@@ -11,13 +11,10 @@ cairn_library(backup
   DEPS cairn_archive cairn_blocks_proto cairn_monitor cairn_retention cairn_s3_link absl::str_format absl::time ${ZSTD}
     cairn_objects_cipher)
 cairn_test(backup_chain_test SOURCES repository/chain_test.cc DEPS cairn_backup cairn_env_sim)
-cairn_library(s3_import
-  SOURCES import/import_command.cc import/minio_policy.cc import/pass.cc import/side.cc import/version_copy.cc
-  DEPS cairn_backup cairn_boost_json cairn_client cairn_service)
 cairn_library(backup_service
   SOURCES wiring/access.cc wiring/backup_flags.cc wiring/fenced_scheduling.cc wiring/helper.cc wiring/member_job.cc
     wiring/own_cluster.cc wiring/service.cc wiring/console_calls.cc wiring/scheduling.cc
-  DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_s3_import cairn_service
+  DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_service
     cairn_console cairn_objects_backup)
 
 cairn_test(backup_test SOURCES backup_test.cc block_saver_test.cc caretaker_test.cc DEPS cairn_backup_service)

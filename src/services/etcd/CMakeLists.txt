@@ -1,3 +1,3 @@
-foreach(folder bolt state backup restore api client config json members migration stores users wiring)
+foreach(folder bolt state backup restore api config json migration wiring)
   add_subdirectory(${folder})
 endforeach()

@@ -14,19 +14,13 @@
 #include "src/base/check.h"
 #include "src/env/time.h"
 #include "src/net/http/server.h"
-#include "src/services/common/catch_up.h"
-#include "src/services/common/freshness.h"
-#include "src/services/common/quota.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/api/api_stats.h"
 #include "src/services/etcd/api/auth_service.h"
 #include "src/services/etcd/api/calls/agreement.h"
 #include "src/services/etcd/api/calls/callers.h"
-#include "src/services/etcd/api/calls/metadata.h"
+#include "src/services/etcd/api/calls/declared_method.h"
 #include "src/services/etcd/api/calls/methods.h"
-#include "src/services/etcd/api/calls/root_method.h"
 #include "src/services/etcd/api/cluster_service.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/health/endpoints.h"
 #include "src/services/etcd/api/health/health_service.h"
 #include "src/services/etcd/api/health/metrics.h"
@@ -45,6 +39,12 @@
 #include "src/services/etcd/api/this_member.h"
 #include "src/services/etcd/api/watch/watch_service.h"
 #include "src/services/etcd/state/request_expiry.h"
+#include "src/services/frontend/catch_up.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/frontend/etcd/metadata.h"
+#include "src/services/frontend/freshness.h"
+#include "src/services/frontend/quota.h"
+#include "src/services/frontend/sliced_work.h"
 
 namespace cairn::etcd {
 
@@ -79,7 +79,7 @@ class EtcdApi {
         hashes_(parts_.store, member_, failures_, stats_, slices_),
         request_expiry_(parts_.executor, parts_.replica, parts_.machine.requests()),
         kv_(methods_, parts_.replica, parts_.machine, quota_, delete_limit_, freshness_,
-            {parts_.store, member_, failures_, callers_, limits_.reader_patience, slices_,
+            {parts_.store, member_, failures_, callers_, limits_.reader_timeout, slices_,
              budgets_->answers},
             limits_),
         lease_(methods_, callers_, parts_.replica, parts_.store, parts_.lessor, parts_.keeper,
@@ -91,7 +91,7 @@ class EtcdApi {
         maintenance_(methods_, callers_, parts_.replica, parts_.store, parts_.cluster,
                      parts_.alarms, parts_.versions, member_, quota_, hashes_),
         backups_(methods_, callers_, parts_.executor, parts_.store, catch_up_, slices_,
-                 limits_.reader_patience, parts_.backup),
+                 limits_.reader_timeout, parts_.backup),
         watch_(methods_, callers_, parts_.executor, parts_.store, parts_.watch_hub, member_,
                failures_, catch_up_, parts_.server.options().max_sent_message_bytes(), limits_,
                *budgets_),
@@ -101,7 +101,7 @@ class EtcdApi {
         election_(methods_, inner_calls(), claims_),
         health_(methods_, member_),
         endpoints_(parts_.executor, parts_.replica, parts_.store, parts_.alarms, parts_.versions,
-                   member_, monitored_, limits_, stats_, [this] { return Metrics(); }) {
+                   member_, monitored_, limits_, stats_, std::bind_front(&EtcdApi::Metrics, this)) {
     CHECK(std::ranges::equal(parts_.server.options().metadata, kMetadataNames),
           "the server does not give the metadata that the services read");
     parts_.directory.observers().Add(this, [this] { watch_.OnPermissionsChanged(); });
@@ -131,9 +131,9 @@ class EtcdApi {
   // Whether work for a lock goes on, perhaps after the end of its call.
   bool has_claims() const { return claims_.size() > 0; }
 
-  void HandleForRoot(std::string_view path, bool reads, RootMethod::Handler handler,
-                     Methods::Needs needs = Methods::Needs::kReady) {
-    added_.emplace_back(methods_, callers_, path, reads, std::move(handler), needs);
+  // Adds a call for operators. This store's users decide who may make it.
+  void Serve(frontend::ServedCall call) {
+    added_.emplace_back(methods_, callers_, std::move(call));
   }
   // Call this from the replica's observer.
   void OnReplicaChanged() {
@@ -163,8 +163,6 @@ class EtcdApi {
     stats_.flush_wait.Observe(store.last_flush_wait);
     maintenance_.OnFilesChanged();
   }
-  // Call this from the log's sync observer.
-  void OnWalSync(env::Duration duration) { stats_.wal_fsync.Observe(duration); }
 
  private:
   frontend::Source source() const {
@@ -185,9 +183,9 @@ class EtcdApi {
     http::Routes* const other = parts_.elsewhere.server;
     return {parts_.executor, other != nullptr ? *other : parts_.server, callers_};
   }
-  std::string Metrics() {
+  std::string Metrics(const frontend::MetricsText& more) {
     stats_.reads = kv_.reads();
-    return MetricsPage(parts_, monitored_, member_, quota_, stats_);
+    return MetricsPage(parts_, monitored_, member_, quota_, stats_, more);
   }
 
   const Parts parts_;
@@ -221,7 +219,7 @@ class EtcdApi {
   ElectionService election_;
   HealthService health_;
   Endpoints endpoints_;
-  std::list<RootMethod> added_;
+  std::list<DeclaredMethod> added_;
 };
 
 }  // namespace cairn::etcd

@@ -4,7 +4,7 @@
 #include "src/base/quoted.h"
 #include "src/cluster/monitor/words.h"
 #include "src/objects/node/store_kind.h"
-#include "src/services/s3/wiring/calls.h"
+#include "src/services/objects/calls.h"
 
 namespace cairn::pki {
 namespace {
@@ -22,12 +22,10 @@ env::Routine<Result<Machines>> ListMachines(Parts& parts, const trust::Record& r
   }
   for (const trust::Node& node : record.nodes) machines.recorded.insert(node.name);
   if (parts.host.stores().Find(objects::kStoreName) == nullptr) co_return machines;
-  const std::string nothing;
-  const Result<std::string> listed = co_await parts.CallAsRoot(s3::calls::kTokens, nothing);
-  if (!listed.ok()) co_return listed.status();
-  objects::pb::Tokens all;
-  if (!all.ParseFromString(*listed)) co_return MalformedCall();
-  for (const objects::pb::TokenRecord& token : all.tokens()) {
+  const auto asked = parts.Ask(objects::calls::kTokens);
+  const Result<objects::pb::Tokens> all = co_await asked;
+  if (!all.ok()) co_return all.status();
+  for (const objects::pb::TokenRecord& token : all->tokens()) {
     if (token.cluster() != 0 &&
         std::ranges::count(record.nodes, token.name(), &trust::Node::name) == 0)
       machines.unrecorded.insert(token.name());
@@ -69,14 +67,15 @@ env::Routine<Result<trust::Record>> BeginReplacement(Parts& parts, const trust::
 
 }  // namespace
 
-Reply ShowAuthority(Parts& parts, const Call& /*call*/) {
+Reply<std::string> ShowAuthority(Parts& parts, const frontend::OpenCall& /*call*/) {
   co_return co_await parts.ReadFile("ca.pem");
 }
 
-Reply TellTrustStatus(Parts& parts, const Call& call) {
+Reply<TrustStatus> TellTrustStatus(Parts& parts, const frontend::OpenCall& call) {
   const Result<std::string> authorities = co_await parts.ReadFile("ca.pem");
   const Result<trust::Record> record = co_await parts.ReadAsRoot(call.caller);
-  if (!record.ok() || !authorities.ok()) co_return record.ok() ? authorities : record.status();
+  if (!record.ok() || !authorities.ok())
+    co_return record.ok() ? authorities.status() : record.status();
   TrustStatus status{record->generation, record->phase(), *authorities};
   status.awaited = trust::Awaited(*record, parts.cluster());
   status.exposed = trust::Exposed(*record, KeysIn(*authorities));
@@ -87,22 +86,21 @@ Reply TellTrustStatus(Parts& parts, const Call& call) {
   for (const auto& [key, each] : record->certificates) {
     if (!each.revoked && each.until > parts.Now()) status.certified.insert(each.user);
   }
-  co_return codec::Encode(status);
+  co_return status;
 }
 
-Reply ReplaceAuthorities(Parts& parts, const Call& call) {
-  const auto request = codec::Parse<ReplaceRequest>(call.request);
-  if (!request) co_return MalformedCall();
+Reply<TrustStatus> ReplaceAuthorities(Parts& parts, const Incoming<kReplaceCall>& call) {
+  const ReplaceRequest& request = call.request;
   Result<trust::Record> record = co_await parts.ReadAsRoot(call.caller);
   if (!record.ok()) co_return record.status();
   const bool begins =
-      record->phase() == trust::Phase::kSettled && record->generation == request->generation;
-  if (begins || !request->without.empty()) {
+      record->phase() == trust::Phase::kSettled && record->generation == request.generation;
+  if (begins || !request.without.empty()) {
     const Result<Machines> machines = co_await ListMachines(parts, *record);
     if (!machines.ok()) co_return machines.status();
-    if (Status s = CheckExempted(*machines, request->without, begins); !s.ok()) co_return s;
-    const trust::Exempt exempt{record->generation, request->without};
-    const auto change = begins ? BeginReplacement(parts, *record, request->without, call.caller)
+    if (Status s = CheckExempted(*machines, request.without, begins); !s.ok()) co_return s;
+    const trust::Exempt exempt{record->generation, request.without};
+    const auto change = begins ? BeginReplacement(parts, *record, request.without, call.caller)
                                : parts.Submit(exempt, call.caller);
     const Result<trust::Record> changed = co_await change;
     if (!changed.ok()) co_return changed.status();
@@ -110,17 +108,16 @@ Reply ReplaceAuthorities(Parts& parts, const Call& call) {
   co_return co_await TellTrustStatus(parts, call);
 }
 
-Reply TellStanding(Parts& parts, const Call& call) {
-  const auto asker = codec::Parse<NodeId>(call.request);
-  if (!asker) co_return MalformedCall();
+Reply<Standing> TellStanding(Parts& parts, const Incoming<kStandingCall>& call) {
+  const NodeId asker = call.request;
   if (!parts.HasState()) co_return Status(StatusCode::kUnavailable, "this member does not serve");
-  Standing standing{parts.host.self(), parts.cluster().Removed(*asker)};
-  if (parts.cluster().Find(*asker)) standing.bulletin = trust::BulletinOf(parts.Stored());
+  Standing standing{parts.host.self(), parts.cluster().Removed(asker)};
+  if (parts.cluster().Find(asker)) standing.bulletin = trust::BulletinOf(parts.Stored());
   if (standing.bulletin && standing.bulletin->replacement) {
     std::erase_if(standing.bulletin->replacement->sealed,
-                  [&](const auto& entry) { return entry.first != *asker; });
+                  [&](const auto& entry) { return entry.first != asker; });
   }
-  co_return codec::Encode(standing);
+  co_return standing;
 }
 
 }  // namespace cairn::pki

@@ -5,10 +5,10 @@
 
 namespace cairn::pki {
 
-Reply ShowAuthority(Parts& parts, const Call& call);
-Reply TellTrustStatus(Parts& parts, const Call& call);
-Reply ReplaceAuthorities(Parts& parts, const Call& call);
+Reply<std::string> ShowAuthority(Parts& parts, const frontend::OpenCall& call);
+Reply<TrustStatus> TellTrustStatus(Parts& parts, const frontend::OpenCall& call);
+Reply<TrustStatus> ReplaceAuthorities(Parts& parts, const Incoming<kReplaceCall>& call);
 // It needs no leader, because the majority may lack just the member that asks.
-Reply TellStanding(Parts& parts, const Call& call);
+Reply<Standing> TellStanding(Parts& parts, const Incoming<kStandingCall>& call);
 
 }  // namespace cairn::pki

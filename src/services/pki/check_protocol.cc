@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "src/services/common/config/address.h"
+#include "src/services/frontend/config/address.h"
 
 namespace cairn::pki {
 namespace {

@@ -8,12 +8,9 @@
 #include "src/base/fields.h"
 #include "src/env/env.h"
 #include "src/env/routine.h"
+#include "src/services/frontend/call.h"
 
 namespace cairn::pki {
-
-// Takes a CheckRequest, and needs a join token that is still unused. It changes nothing. The answer is a
-// CheckAnswer. AlreadyExists: the name or the address is taken. Members of 0.4.0 lack the call.
-inline constexpr char kCheckCall[] = "/cairnpb.Join/Check";
 
 struct CheckRequest {
   std::string secret, name, address;
@@ -52,6 +49,12 @@ void Fields(auto& io, Is<CheckAnswer> auto& v) {
   io(v.unix_ms, v.source, v.dialled, v.members, v.store, v.master_key);
   io.SkipRest();
 }
+
+// It needs a join token that is still unused. AlreadyExists: the name or the address is taken.
+// Members of 0.4.0 lack the call.
+inline constexpr frontend::Call<CheckRequest, CheckAnswer> kCheckCall{
+    "/cairnpb.Join/Check", frontend::Permission::kAnybody, frontend::OnlyReads,
+    frontend::kByAllMembers};
 
 // "10.0.0.1:2379", or with brackets for IPv6.
 std::string HostAndPort(const std::string& host, std::string_view port);

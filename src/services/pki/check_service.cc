@@ -3,17 +3,16 @@
 #include <algorithm>
 
 #include "proto/cairn/monitor.pb.h"
-#include "src/cluster/member/group_member.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/membership/ip_address.h"
 #include "src/net/tls/network.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/node/node.h"
 #include "src/objects/remote/token.h"
-#include "src/services/common/config/address.h"
+#include "src/services/frontend/config/address.h"
+#include "src/services/objects/calls.h"
 #include "src/services/pki/check_protocol.h"
 #include "src/services/pki/invitations.h"
-#include "src/services/s3/wiring/calls.h"
 
 namespace cairn::pki {
 namespace {
@@ -80,31 +79,34 @@ std::string HostToDial(const CheckRequest& request, const Terms& terms, const st
 
 }  // namespace
 
-uint64_t CheckService::StoreId() const {
-  member::GroupMember* const files = objects_.node != nullptr ? objects_.node->store() : nullptr;
-  return files != nullptr ? objects::ReadLedgerState(files->store()).store_id() : 0;
+env::Future<uint64_t> CheckService::StoreId(env::Executor& executor) const {
+  objects::Node& node = *objects_.node;
+  return env::Ask<uint64_t>(executor, node.host().executor(), [&node]() -> uint64_t {
+    member::StoreCopy* const files = node.store();
+    return files != nullptr ? objects::ReadLedgerState(files->store()).store_id() : 0;
+  });
 }
 
-Reply CheckService::Serve(Parts& parts, const Call& call) {
-  const auto parsed = codec::Parse<CheckRequest>(call.request);
+Reply<CheckAnswer> CheckService::Serve(Parts& parts, const Incoming<kCheckCall>& call) {
+  const CheckRequest& request = call.request;
   const auto caller = membership::ParseUrl("https://" + call.peer);
-  if (!parsed || !caller.ok() || !config::IsHost(parsed->address) ||
-      !objects::CheckNodeName(parsed->name).ok())
+  if (!caller.ok() || !config::IsHost(request.address) ||
+      !objects::CheckNodeName(request.name).ok())
     co_return MalformedCall();
-  const CheckRequest& request = *parsed;
   const env::Routine<Result<Terms>> lookup = UnusedToken(parts, request.secret);
   const Result<Terms> unused = co_await lookup;
   if (!unused.ok()) co_return unused.status();
   const Terms& terms = *unused;
-  const env::Future<Result<std::string>> asked = parts.CallAsRoot(s3::calls::kFigures, "");
-  const Result<std::string> bytes = co_await asked;
+  const auto asked = parts.Ask(objects::calls::kFigures);
+  const Result<cairnpb::Objects> told = co_await asked;
   // A new member may be the cure for a store that does not serve.
-  if (!bytes.ok() && terms.role != Role::kMember)
-    co_return Status(StatusCode::kUnavailable, bytes.status().message());
+  if (!told.ok() && terms.role != Role::kMember)
+    co_return Status(StatusCode::kUnavailable, told.status().message());
   CheckAnswer answer;
-  cairnpb::Objects figures;
-  if (bytes.ok() && figures.ParseFromString(*bytes)) {
-    answer.store = StoreId();
+  const cairnpb::Objects figures = told.ok() ? *told : cairnpb::Objects();
+  if (told.ok()) {
+    const env::Future<uint64_t> store = StoreId(parts.env.executor);
+    answer.store = co_await store;
     answer.master_key = figures.master_key();
   }
   if (!parts.HasState()) co_return Status(StatusCode::kUnavailable, "this member does not serve");
@@ -130,7 +132,7 @@ Reply CheckService::Serve(Parts& parts, const Call& call) {
   for (size_t i = 0; i < errors.size(); ++i) answer.dialled[i].error = errors[i];
   answer.source = caller->host;
   answer.unix_ms = parts.env.executor.UnixNanos() / 1'000'000;
-  co_return codec::Encode(answer);
+  co_return answer;
 }
 
 }  // namespace cairn::pki

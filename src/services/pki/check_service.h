@@ -1,6 +1,7 @@
 // The member's side of kCheckCall.
 #pragma once
 
+#include "src/services/pki/check_protocol.h"
 #include "src/services/pki/parts.h"
 
 namespace cairn::pki {
@@ -9,11 +10,11 @@ class CheckService {
  public:
   explicit CheckService(const frontend::Process& process) : objects_(process.objects) {}
 
-  Reply Serve(Parts& parts, const Call& call);
+  Reply<CheckAnswer> Serve(Parts& parts, const Incoming<kCheckCall>& call);
 
  private:
-  // 0 unless this member's replica of the store `files` serves.
-  uint64_t StoreId() const;
+  // 0 unless this member's replica of the store `files` serves. The member must have a node.
+  env::Future<uint64_t> StoreId(env::Executor& executor) const;
 
   frontend::ObjectStore& objects_;
 };

@@ -3,15 +3,15 @@
 #include "proto/cairn/ledger.pb.h"
 #include "src/base/audit.h"
 #include "src/base/invalid.h"
+#include "src/base/json.h"
 #include "src/base/log.h"
 #include "src/cluster/membership/commands.h"
 #include "src/net/tls/keys.h"
 #include "src/net/tls/openssl.h"
 #include "src/objects/remote/token.h"
-#include "src/services/etcd/api/errors.h"
-#include "src/services/pki/installation.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/objects/calls.h"
 #include "src/services/pki/node_certificates.h"
-#include "src/services/s3/wiring/calls.h"
 
 namespace cairn::pki {
 namespace {
@@ -36,7 +36,7 @@ Terms TermsOf(const trust::Invitation& invitation) {
 
 // Every member has a certificate of root, and a call tells only its name. So the address must say whose
 // it is. If it does not, it may be that of any member.
-std::vector<NodeId> OriginsOf(const Call& call, const membership::Cluster& cluster) {
+std::vector<NodeId> OriginsOf(const frontend::OpenCall& call, const membership::Cluster& cluster) {
   if (call.caller.name != auth::kRoot || call.caller.since != 0) return {};
   const std::string source = HostIn("https://" + call.peer);
   const auto is_source = [&](const std::string& url) { return IsSameIp(HostIn(url), source); };
@@ -64,7 +64,7 @@ class Admitter {
   Admitter(Parts& parts, Application applicant, std::string peer)
       : parts_(parts), applicant_(std::move(applicant)), peer_(std::move(peer)) {}
 
-  Reply Run() {
+  Reply<Admission> Run() {
     const Result<trust::Record> before = co_await parts_.Read();
     if (!before.ok()) co_return before.status();
     const std::string claimant = Fingerprint(Fingerprint(applicant_.claim) + applicant_.public_key);
@@ -77,8 +77,8 @@ class Admitter {
     const Result<trust::Invitation> invitation = Own(*claimed);
     if (!invitation.ok()) co_return invitation.status();
     const Role role = TermsOf(*invitation).role;
-    const Reply admit = role == Role::kMember ? AdmitMember() : AdmitNode(*invitation);
-    const Result<std::string> answer = co_await admit;
+    const Reply<Admission> admit = role == Role::kMember ? AdmitMember() : AdmitNode(*invitation);
+    Result<Admission> answer = co_await admit;
     if (answer.ok()) Announce(NameOf(role));
     co_return answer;
   }
@@ -147,7 +147,7 @@ class Admitter {
             "command");
   }
 
-  Reply AdmitMember() {
+  Reply<Admission> AdmitMember() {
     Result<Admission> admission = co_await parts_.InFolder(&Folder::Authorities);
     const FolderState state = co_await parts_.InFolder(&Folder::State);
     if (!admission.ok()) co_return admission.status();
@@ -167,7 +167,7 @@ class Admitter {
     admission->lifetime_seconds = parts_.own.lifetime;
     // Release 0.4.0 sends no such key, and would not understand the answer.
     if (!applicant_.root_key.empty()) admission->bulletin = trust::BulletinOf(*admitted);
-    co_return codec::Encode(*admission);
+    co_return admission;
   }
 
   env::Routine<Result<trust::Invitation>> MakeNodeToken(Role role) {
@@ -176,8 +176,7 @@ class Admitter {
     change.mutable_add()->set_name(applicant_.name);
     change.mutable_add()->set_use(role == Role::kWorker ? TokenRecord::WORKER
                                                         : TokenRecord::DATA_NODE);
-    const std::string request = change.SerializeAsString();
-    const Result<std::string> made = co_await parts_.CallAsRoot(s3::calls::kChangeTokens, request);
+    const Result<std::string> made = co_await parts_.Ask(objects::calls::kChangeTokens, change);
     // A new cluster needs a moment for its stores.
     if (!made.ok()) co_return Status(StatusCode::kUnavailable, made.status().message());
     const Result<objects::Token> token = objects::ParseToken(*made);
@@ -192,7 +191,7 @@ class Admitter {
     co_return Own(*admitted);
   }
 
-  Reply AdmitNode(Result<trust::Invitation> invitation) {
+  Reply<Admission> AdmitNode(Result<trust::Invitation> invitation) {
     const Role role = TermsOf(*invitation).role;
     if (invitation->node_token.empty()) invitation = co_await MakeNodeToken(role);
     if (!invitation.ok()) co_return invitation.status();
@@ -205,17 +204,17 @@ class Admitter {
                            parts_.own.lifetime};
     const Result<NodeFiles> files = co_await parts_.InFolder(&Folder::SignNode, node);
     if (!files.ok()) co_return files.status();
-    const Admission admission{*files, *text};
-    co_return codec::Encode(admission);
+    Admission admission{*files, *text};
+    co_return admission;
   }
 
   void Announce(const std::string& role) const {
     log::Info("a machine joins", {{"name", applicant_.name}, {"as", role}, {"remote-addr", peer_}});
-    const std::string request = "{\"role\":" + Quoted(role) +
-                                ",\"name\":" + Quoted(applicant_.name) +
-                                ",\"id\":" + Quoted(InvitationId(hash_)) + "}";
-    audit::Write(audit::Kind::kChange,
-                 {.service = "process", .call = "Join/Redeem", .peer = peer_, .request = request});
+    JsonObject request;
+    request.Text("role", role).Text("name", applicant_.name).Text("id", InvitationId(hash_));
+    audit::Write(
+        audit::Kind::kChange,
+        {.service = "process", .call = "Join/Redeem", .peer = peer_, .request = request.End()});
   }
 
   Parts& parts_;
@@ -226,17 +225,17 @@ class Admitter {
 
 }  // namespace
 
-Reply Invite(Parts& parts, const Call& call) {
-  const auto terms = codec::Parse<Terms>(call.request);
-  if (!terms || (!terms->address.empty() && !IsHost(terms->address))) co_return MalformedCall();
+Reply<std::string> Invite(Parts& parts, const Incoming<kInviteCall>& call) {
+  const Terms& terms = call.request;
+  if (!terms.address.empty() && !IsHost(terms.address)) co_return MalformedCall();
   const Result<trust::Record> record = co_await parts.ReadAsRoot(call.caller);
   if (!record.ok()) co_return record.status();
-  JoinToken token{*terms, record->cluster.value, parts.own.hosts.front(), "", std::string(16, 0)};
+  JoinToken token{terms, record->cluster.value, parts.own.hosts.front(), "", std::string(16, 0)};
   token.others = OtherHosts(parts);
   parts.env.executor.FillSecret(token.secret);
   const trust::Invite invite{
       Fingerprint(token.secret),
-      {"", OriginsOf(call, parts.cluster()), call.request, parts.Now(), terms->seconds}};
+      {"", OriginsOf(call, parts.cluster()), codec::Encode(terms), parts.Now(), terms.seconds}};
   const Result<std::string> authorities = co_await parts.ReadFile("ca.pem");
   if (!authorities.ok()) co_return authorities;
   token.fingerprint = Fingerprint(*authorities);
@@ -245,7 +244,7 @@ Reply Invite(Parts& parts, const Call& call) {
   co_return FormatJoinToken(token);
 }
 
-Reply ListInvitations(Parts& parts, const Call& call) {
+Reply<std::vector<OpenInvitation>> ListInvitations(Parts& parts, const frontend::OpenCall& call) {
   const Result<trust::Record> record = co_await parts.ReadAsRoot(call.caller);
   if (!record.ok()) co_return record.status();
   std::vector<OpenInvitation> open;
@@ -255,10 +254,10 @@ Reply ListInvitations(Parts& parts, const Call& call) {
   }
   std::erase_if(open, [now = parts.Now()](const OpenInvitation& one) { return one.until <= now; });
   std::ranges::stable_sort(open, {}, &OpenInvitation::until);
-  co_return codec::Encode(open);
+  co_return open;
 }
 
-Reply EndInvitation(Parts& parts, const Call& call) {
+Reply<frontend::Empty> EndInvitation(Parts& parts, const Incoming<kEndInvitationCall>& call) {
   const Result<trust::Record> record = co_await parts.ReadAsRoot(call.caller);
   if (!record.ok()) co_return record.status();
   const auto found = std::ranges::find_if(record->invitations, [&](const auto& entry) {
@@ -271,7 +270,7 @@ Reply EndInvitation(Parts& parts, const Call& call) {
   const trust::EndInvitation end{found->first};
   const Result<trust::Record> ended = co_await parts.Submit(end, call.caller);
   if (!ended.ok()) co_return ended.status();
-  co_return std::string();
+  co_return frontend::Empty();
 }
 
 env::Routine<Result<Terms>> UnusedToken(Parts& parts, std::string secret) {
@@ -282,13 +281,13 @@ env::Routine<Result<Terms>> UnusedToken(Parts& parts, std::string secret) {
   co_return TermsOf(record->invitations.at(hash));
 }
 
-Reply Redeem(Parts& parts, const Call& call) {
-  const auto applicant = codec::Parse<Application>(call.request);
-  if (!applicant || !IsHost(applicant->address) || !objects::CheckNodeName(applicant->name).ok())
+Reply<Admission> Redeem(Parts& parts, const Incoming<kRedeemCall>& call) {
+  const Application& applicant = call.request;
+  if (!IsHost(applicant.address) || !objects::CheckNodeName(applicant.name).ok())
     co_return MalformedCall();
   // The keys of later CAs will be encrypted for this one.
-  if (!tls::EncryptFor(applicant->public_key, "").ok()) co_return MalformedCall();
-  Admitter admitter(parts, *applicant, call.peer);
+  if (!tls::EncryptFor(applicant.public_key, "").ok()) co_return MalformedCall();
+  Admitter admitter(parts, applicant, call.peer);
   co_return co_await admitter.Run();
 }
 

@@ -7,11 +7,11 @@
 
 namespace cairn::pki {
 
-Reply Invite(Parts& parts, const Call& call);
-Reply ListInvitations(Parts& parts, const Call& call);
-Reply EndInvitation(Parts& parts, const Call& call);
+Reply<std::string> Invite(Parts& parts, const Incoming<kInviteCall>& call);
+Reply<std::vector<OpenInvitation>> ListInvitations(Parts& parts, const frontend::OpenCall& call);
+Reply<frontend::Empty> EndInvitation(Parts& parts, const Incoming<kEndInvitationCall>& call);
 // The machine gets its keys or its certificate only after the log has recorded it.
-Reply Redeem(Parts& parts, const Call& call);
+Reply<Admission> Redeem(Parts& parts, const Incoming<kRedeemCall>& call);
 // For a token that no machine has claimed. It changes nothing, and has the errors of Redeem.
 env::Routine<Result<Terms>> UnusedToken(Parts& parts, std::string secret);
 

@@ -58,29 +58,34 @@ class Answer final : public http::UnaryReceiver {
 }  // namespace
 
 Keeper::Keeper(Parts& parts, std::function<void()> removed)
-    : parts_(parts), removed_(std::move(removed)) {
-  routines_.Start(0, KeepFiles());
+    : parts_(parts),
+      removed_(std::move(removed)),
+      runner_(parts.env.executor, "", kBetweenRounds),
+      files_(runner_, "renew the files in --pki-dir", "",
+             std::bind_front(&Keeper::KeepFiles, this)) {
+  runner_.ReportTo(parts.host.board());
+  files_.Poll();  // the attempt before the start may have failed
   routines_.Start(1, KeepRecord());
   routines_.Start(2, AskSilentPeers());
 }
 
 // ---- The files
 
-// It renews at once, because the attempt before the start may have failed.
-env::Routine<> Keeper::KeepFiles() {
-  co_await env::NextTurn(parts_.env.executor);  // the cluster's settings come first
-  state_ = co_await parts_.InFolder(&Folder::State);
-  written_ = parts_.env.executor.Now();
-  while (true) {
-    const Status renewed = co_await RenewIfDue();
-    const Status listed = co_await WriteEndpoints();
-    const Status followed = co_await FollowRecord();
-    for (const Status& outcome : {renewed, listed, followed}) {
-      if (!outcome.ok() && warnings_.Allow(parts_.env.executor.Now()))
-        log::Warn("cannot renew the files in --pki-dir", {{"error", outcome}});
-    }
-    co_await env::Sleep(parts_.env.executor, kBetweenRounds);
+env::Routine<Status> Keeper::KeepFiles(background::Job& job) {
+  job.PauseFor({});  // also after a failure, because a replacement of the CAs waits for each member
+  if (!state_) {     // the cluster's settings arrive meanwhile
+    state_ = co_await parts_.InFolder(&Folder::State);
+    written_ = parts_.env.executor.Now();
   }
+  const Status renewed = co_await RenewIfDue();
+  const Status listed = co_await WriteEndpoints();
+  const Status followed = co_await FollowRecord();
+  for (const Status& outcome : {renewed, listed, followed}) {
+    job.Note(outcome);
+    if (!outcome.ok() && warnings_.Allow(parts_.env.executor.Now()))
+      log::Warn("cannot renew the files in --pki-dir", {{"error", outcome}});
+  }
+  co_return OkStatus();
 }
 
 env::Routine<Status> Keeper::RenewIfDue() {
@@ -291,7 +296,7 @@ env::Routine<std::optional<Standing>> Keeper::Ask(const std::string& url) {
   options.authority = address.text.substr(tls::kPrefix.size());
   Answer answer(parts_.env.executor);
   http::GrpcClient client(parts_.env, (*network)->Connect(address), options, nullptr);
-  client.Unary(client.AddMethod(kStandingCall), codec::Encode(parts_.host.self()), &answer, 0,
+  client.Unary(client.AddMethod(kStandingCall.path), codec::Encode(parts_.host.self()), &answer, 0,
                kQuestionTimeout);
   co_return co_await answer.standing;
 }

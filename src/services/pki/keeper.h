@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "src/cluster/background/runner.h"
 #include "src/cluster/monitor/risks.h"
 #include "src/env/log_limit.h"
 #include "src/services/pki/parts.h"
@@ -30,7 +31,7 @@ class Keeper {
   void Describe(cairnpb::Machine* machine) const;
 
  private:
-  env::Routine<> KeepFiles();
+  env::Routine<Status> KeepFiles(background::Job& job);
   env::Routine<Status> RenewIfDue();
   env::Routine<Status> WriteEndpoints();
   env::Routine<Status> FollowRecord();
@@ -56,6 +57,8 @@ class Keeper {
   env::Time next_inspection_;
   std::vector<cairnpb::Problem> problems_;
   env::LogLimit warnings_;
+  background::Runner runner_;
+  background::Job files_;
   env::RoutineSet<int> routines_;
 };
 

@@ -5,12 +5,11 @@
 #include "proto/cairn/ledger.pb.h"
 #include "src/base/audit.h"
 #include "src/base/invalid.h"
+#include "src/base/json.h"
 #include "src/base/log.h"
-#include "src/base/quoted.h"
 #include "src/cluster/membership/url.h"
 #include "src/net/tls/keys.h"
 #include "src/net/tls/revoked_keys.h"
-#include "src/services/s3/wiring/calls.h"
 
 namespace cairn::pki {
 namespace {
@@ -37,11 +36,12 @@ Status MayMove(const std::string& address, const std::string& peer) {
 
 void AnnounceMove(const NodeCertificates::Node& node, const std::string& peer) {
   log::Info("a node has a new address", {{"name", node.name}, {"address", node.address}});
-  audit::Write(audit::Kind::kChange, {.service = "process",
-                                      .call = "Join/CheckIn",
-                                      .peer = peer,
-                                      .request = "{\"name\":" + Quoted(node.name) +
-                                                 ",\"address\":" + Quoted(node.address) + "}"});
+  audit::Write(
+      audit::Kind::kChange,
+      {.service = "process",
+       .call = "Join/CheckIn",
+       .peer = peer,
+       .request = JsonObject().Text("name", node.name).Text("address", node.address).End()});
 }
 
 }  // namespace
@@ -50,28 +50,24 @@ std::string NodeIdentity(uint64_t cluster, uint64_t token) {
   return "cairn:node:" + log::Hex(cluster) + ":" + std::to_string(token);
 }
 
-Result<std::string> NodeCertificates::TellEdition() const {
+Result<CurrentEdition> NodeCertificates::TellEdition() const {
   const std::optional<uint64_t> edition = member_.Edition();
   if (!edition) return Status(StatusCode::kUnavailable, "this member has no leader");
-  return codec::Encode(CurrentEdition{*edition});
+  return CurrentEdition{*edition};
 }
 
-NodeCertificates::Reply NodeCertificates::Renew(const std::string& certificate) {
+env::Routine<Result<NodeFiles>> NodeCertificates::Renew(const std::string& certificate) {
   const Result<Node> node = co_await Recognize(certificate);
   if (!node.ok()) co_return node.status();
-  const Result<NodeFiles> files = co_await NoteAndSign(*node, certificate);
-  if (!files.ok()) co_return files.status();
-  co_return codec::Encode(*files);
+  co_return co_await NoteAndSign(*node, certificate);
 }
 
-NodeCertificates::Reply NodeCertificates::CheckIn(const std::string& request,
-                                                  const std::string& peer) {
-  const auto signed_report = codec::Parse<SignedReport>(request);
-  const auto report =
-      signed_report ? codec::Parse<NodeReport>(signed_report->report) : std::nullopt;
-  if (!report) co_return Invalid("the request is malformed");
-  if (!tls::IsSignedBy(report->certificate, kCheckInCall + signed_report->report,
-                       signed_report->signature)) {
+env::Routine<Result<NodeUpdate>> NodeCertificates::CheckIn(const SignedReport& request,
+                                                           const std::string& peer) {
+  const auto report = codec::Parse<NodeReport>(request.report);
+  if (!report) co_return frontend::MalformedCall();
+  if (!tls::IsSignedBy(report->certificate, kCheckInCall.path + request.report,
+                       request.signature)) {
     co_return Status(StatusCode::kPermissionDenied, "the caller lacks the certificate's key");
   }
   Result<Node> node = co_await Recognize(report->certificate);
@@ -81,11 +77,11 @@ NodeCertificates::Reply NodeCertificates::CheckIn(const std::string& request,
   if (!edition || *edition < report->uses)
     co_return Status(StatusCode::kUnavailable, "this member is behind the cluster");
   if (report->uses != 0) {
-    if (report->uses <= node->edition) co_return std::string();
+    if (report->uses <= node->edition) co_return NodeUpdate();
     node->edition = report->uses;
     const Status noted = co_await member_.Note(*node);
     if (!noted.ok()) co_return noted;
-    co_return std::string();
+    co_return NodeUpdate();
   }
   const bool moves = !report->address.empty() && !IsSameHost(report->address, node->address);
   if (moves) {
@@ -97,9 +93,10 @@ NodeCertificates::Reply NodeCertificates::CheckIn(const std::string& request,
   if (moves) AnnounceMove(*node, peer);
   const Result<std::string> revoked = co_await ReadRevoked("ca.pem");
   const Result<std::string> peer_revoked = co_await ReadRevoked("peer-ca.pem");
-  if (!revoked.ok() || !peer_revoked.ok()) co_return revoked.ok() ? peer_revoked : revoked;
-  const NodeUpdate update{*edition, *files, *revoked, *peer_revoked};
-  co_return codec::Encode(update);
+  if (!revoked.ok() || !peer_revoked.ok())
+    co_return (revoked.ok() ? peer_revoked : revoked).status();
+  NodeUpdate update{*edition, *files, *revoked, *peer_revoked};
+  co_return update;
 }
 
 env::Routine<Status> NodeCertificates::EndRemovedNodes() {
@@ -117,13 +114,10 @@ env::Routine<Status> NodeCertificates::EndRemovedNodes() {
 }
 
 env::Routine<Result<NodeCertificates::Names>> NodeCertificates::ListTokens() {
-  const std::string nothing;
-  const Result<std::string> listed = co_await member_.CallAsRoot(s3::calls::kTokens, nothing);
-  if (!listed.ok()) co_return listed.status();
-  objects::pb::Tokens all;
-  if (!all.ParseFromString(*listed)) co_return Invalid("the list of node tokens is malformed");
+  const Result<objects::pb::Tokens> all = co_await member_.Tokens();
+  if (!all.ok()) co_return all.status();
   Names names;
-  for (const objects::pb::TokenRecord& token : all.tokens())
+  for (const objects::pb::TokenRecord& token : all->tokens())
     names[NodeIdentity(token.cluster(), token.id())] = token.name();
   co_return names;
 }
@@ -174,7 +168,7 @@ env::Routine<Result<NodeFiles>> NodeCertificates::NoteAndSign(const Node& node,
   co_return co_await member_.Sign(wanted);
 }
 
-NodeCertificates::Reply NodeCertificates::ReadRevoked(const char* authorities) {
+env::Routine<Result<std::string>> NodeCertificates::ReadRevoked(const char* authorities) {
   const std::string name = tls::RevokedKeysPath(authorities);
   const Result<std::string> list = co_await member_.Read(name);
   if (list.status().code() == StatusCode::kNotFound) co_return std::string();

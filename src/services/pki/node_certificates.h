@@ -1,5 +1,5 @@
 // NodeCertificates: a member's side of the calls by which data nodes and workers keep their
-// certificates and CAs current. src/services/common/pki.h has the protocol.
+// certificates and CAs current. src/services/frontend/pki.h has the protocol.
 //
 // The cluster records each node's key and address, and signs only those. A certificate proves too
 // little: whoever has the key of an old CA could forge one, and have it renewed under the new CA. The
@@ -14,7 +14,11 @@
 
 #include "src/env/routine.h"
 #include "src/net/tls/self_signed.h"
-#include "src/services/common/pki.h"
+#include "src/services/frontend/pki.h"
+
+namespace cairn::objects::pb {
+class Tokens;
+}
 
 namespace cairn::pki {
 
@@ -30,7 +34,6 @@ class NodeCertificates {
     uint64_t edition = 0;  // of the files that it is known to use
     friend bool operator==(const Node&, const Node&) = default;
   };
-  using Reply = env::Routine<Result<std::string>>;
 
   // References that these get outlive their routines.
   class Member {
@@ -48,16 +51,15 @@ class NodeCertificates {
     virtual env::Routine<Result<NodeFiles>> Sign(const tls::Signed& node) = 0;
     // A file of the folder.
     virtual env::Future<Result<std::string>> Read(const std::string& name) = 0;
-    virtual env::Future<Result<std::string>> CallAsRoot(const char* path,
-                                                        const std::string& request) = 0;
+    virtual env::Future<Result<objects::pb::Tokens>> Tokens() = 0;
   };
 
   explicit NodeCertificates(Member& member) : member_(member) {}
 
   // kEditionCall, kRenewCall and kCheckInCall. `peer` is the caller's address, with its port.
-  Result<std::string> TellEdition() const;
-  Reply Renew(const std::string& certificate);
-  Reply CheckIn(const std::string& request, const std::string& peer);
+  Result<CurrentEdition> TellEdition() const;
+  env::Routine<Result<NodeFiles>> Renew(const std::string& certificate);
+  env::Routine<Result<NodeUpdate>> CheckIn(const SignedReport& request, const std::string& peer);
 
   // Ends the nodes whose node tokens have ended. Call it every few seconds.
   env::Routine<Status> EndRemovedNodes();
@@ -70,7 +72,7 @@ class NodeCertificates {
   env::Routine<Result<Node>> Recognize(const std::string& certificate);
   env::Routine<Result<NodeFiles>> NoteAndSign(const Node& node, const std::string& certificate);
   // Empty if there is no such list.
-  Reply ReadRevoked(const char* authorities);
+  env::Routine<Result<std::string>> ReadRevoked(const char* authorities);
 
   Member& member_;
 };

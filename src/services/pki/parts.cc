@@ -1,7 +1,7 @@
 #include "src/services/pki/parts.h"
 
-#include "src/base/invalid.h"
 #include "src/cluster/background/proposal.h"
+#include "src/cluster/background/report.h"
 
 namespace cairn::pki {
 namespace {
@@ -12,16 +12,20 @@ Status NotServing() { return {StatusCode::kUnavailable, "this member does not se
 
 }  // namespace
 
-Status MalformedCall() { return Invalid("the request is malformed"); }
-
 Parts::Parts(const frontend::Process& process, std::string folder, Issuing issuing)
     : env(process.env),
       host(process.host),
       name(process.name),
       own(std::move(issuing)),
-      call_as_root_(process.call_as_root),
+      calls_(process.calls),
       folder_(process.env.files, std::move(folder)),
       worker_(process.env.executor.NewWorker("pki", env::Priority::kOrdinary)) {}
+
+void Parts::UpdateFileLater(const std::string& file, const std::string& text) {
+  env::OnWorker(
+      *worker_, [this, file, text] { return folder_.Update(file, text); },
+      background::LogFailure("update a file in --pki-dir"));
+}
 
 env::Time Parts::Deadline() const { return env.executor.Now() + kLogTimeout; }
 
@@ -32,17 +36,9 @@ env::Future<Status> Parts::Limited() {
   return future;
 }
 
-env::Future<Result<std::string>> Parts::CallAsRoot(const char* path, const std::string& request) {
-  env::Future<Result<std::string>> answer;
-  env.executor.Schedule(Deadline() + env::seconds(1),
-                        [set = answer.Setter()] { set(NotServing()); });
-  call_as_root_(path, request, Deadline(), answer.Setter());
-  return answer;
-}
-
 bool Parts::HasState() { return host.Find(kFirstGroup) != nullptr && host.group().damage().ok(); }
 
-int64_t Parts::Now() { return host.group().UseClock().NowMs() / 1000; }
+int64_t Parts::Now() { return host.UseClock().NowMs() / 1000; }
 
 const trust::Record& Parts::Stored() {
   std::optional<std::string> bytes = host.group().store().System(trust::kRecordName);
@@ -54,7 +50,7 @@ const trust::Record& Parts::Stored() {
 }
 
 trust::Command Parts::CommandOf(trust::Change change, auth::Caller caller) {
-  const int64_t reached_ms = host.group().UseClock().ReachedMs().value_or(0);
+  const int64_t reached_ms = host.UseClock().ReachedMs().value_or(0);
   return {cluster().id(), reached_ms / 1000, std::move(caller), std::move(change)};
 }
 

@@ -1,4 +1,5 @@
-// Parts: what the calls and the background work of this service share. Use it on the main loop.
+// Parts: what the calls and the background work of this service share. Use it on the first
+// group's loop.
 #pragma once
 
 #include <memory>
@@ -9,19 +10,18 @@
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/trust/change.h"
 #include "src/env/routine.h"
-#include "src/services/common/service.h"
+#include "src/env/worker.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/frontend/service.h"
 #include "src/services/pki/folder.h"
+#include "src/services/pki/protocol.h"
 
 namespace cairn::pki {
 
-struct Call {
-  std::string request;
-  std::string peer;          // its address, with the port
-  auth::Caller caller = {};  // what it may do is not checked yet
-};
-using Reply = env::Routine<Result<std::string>>;
-
-Status MalformedCall();
+using frontend::Incoming;
+using frontend::MalformedCall;
+template <class T>
+using Reply = env::Routine<Result<T>>;
 
 // The first group may open anew while a routine waits, so keep no reference into it.
 class Parts {
@@ -36,19 +36,22 @@ class Parts {
   // Runs a method of the Folder on another thread, after those that were asked for earlier.
   template <class Method, class... Arguments>
   auto InFolder(Method method, const Arguments&... arguments) {
-    using T = std::invoke_result_t<Method, const Folder&, const Arguments&...>;
-    env::Future<T> future;
-    const auto made = std::make_shared<std::optional<T>>();
-    worker_->Run([this, made, method, arguments...] { *made = (folder_.*method)(arguments...); },
-                 [made, set = future.Setter()] { set(std::move(**made)); });
-    return future;
+    return env::OnWorker(*worker_,
+                         [this, method, arguments...] { return (folder_.*method)(arguments...); });
   }
   env::Future<Result<std::string>> ReadFile(const std::string& file) {
     return InFolder(&Folder::Read, file);
   }
+  // Logs a failure.
+  void UpdateFileLater(const std::string& file, const std::string& text);
   std::string PathOf(const std::string& file) const { return folder_.PathOf(file); }
 
-  env::Future<Result<std::string>> CallAsRoot(const char* path, const std::string& request);
+  // Makes a call of another service.
+  template <class Declared>
+  auto Ask(const Declared& call,
+           const typename Declared::Request& request = typename Declared::Request()) {
+    return calls_.Ask(call, request, Deadline());
+  }
   // Seconds since 1970, by the clocks of a majority.
   int64_t Now();
   // The first group is open and undamaged. Only then may the functions below be called. All routines
@@ -83,7 +86,7 @@ class Parts {
   env::Future<Status> Limited();
   env::Time Deadline() const;
 
-  const decltype(frontend::Process::call_as_root) call_as_root_;
+  const frontend::CallTable& calls_;
   const Folder folder_;
   std::optional<std::string> stored_bytes_;
   trust::Record stored_;

@@ -10,34 +10,15 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/quoted.h"
+#include "src/base/text.h"
 #include "src/cluster/trust/record.h"
-#include "src/services/common/config/address.h"
-#include "src/services/common/pki.h"
+#include "src/services/frontend/config/address.h"
+#include "src/services/frontend/pki.h"
 
 namespace cairn::pki {
 
-// Takes a Terms, and needs the role root. The answer is the text of a JoinToken.
-inline constexpr char kInviteCall[] = "/cairnpb.Join/Invite";
-// The answer is ca.pem.
-inline constexpr char kAuthorityCall[] = "/cairnpb.Join/Authority";
-// Takes an Application. The answer is an Admission.
-inline constexpr char kRedeemCall[] = "/cairnpb.Join/Redeem";
-// These need the role root. The first answers with a list of OpenInvitation, the second takes an id.
-inline constexpr char kInvitationsCall[] = "/cairnpb.Trust/Invitations";
-inline constexpr char kEndInvitationCall[] = "/cairnpb.Trust/EndInvitation";
-// These too, and both answer with a TrustStatus. The second takes a ReplaceRequest.
-inline constexpr char kTrustStatusCall[] = "/cairnpb.Trust/Status";
-inline constexpr char kReplaceCall[] = "/cairnpb.Trust/Replace";
-// For a member whose peers refuse it, so it needs no login. Takes a NodeId. The answer is a Standing.
-inline constexpr char kStandingCall[] = "/cairnpb.Trust/Standing";
-
-// Users make these for themselves, and those with the role root for anybody.
-// Takes a UserRequest. The answer is a UserFiles.
-inline constexpr char kSignUserCall[] = "/cairnpb.Trust/SignUser";
-// The answer is a list of UserCertificate.
-inline constexpr char kCertificatesCall[] = "/cairnpb.Trust/Certificates";
-// Takes the id of a UserCertificate.
-inline constexpr char kRevokeCall[] = "/cairnpb.Trust/Revoke";
+inline constexpr char kPeerPort[] = "2380";
 
 enum class Role : uint8_t { kMember, kDataNode, kWorker };
 inline constexpr std::array<std::string_view, 3> kRoleNames = {"member", "data-node", "worker"};
@@ -176,7 +157,72 @@ std::string InvitationId(std::string_view hash);
 std::string FormatJoinToken(const JoinToken& token);
 Result<JoinToken> ParseJoinToken(std::string_view text);
 
+// For the audit log.
+inline std::string AuditField(const char* name, std::string_view value) {
+  return Quoted(name) + ":" + Quoted(value.substr(0, 256));
+}
+inline audit::Details DescribeId(const std::string& id, const frontend::Empty*) {
+  return {.request = "{" + AuditField("id", id.substr(0, 16)) + "}"};
+}
+inline audit::Details DescribeInvite(const Terms& terms, const std::string* answer) {
+  const Result<JoinToken> token = ParseJoinToken(answer != nullptr ? *answer : "");
+  const std::string id =
+      token.ok() ? "," + AuditField("id", InvitationId(Fingerprint(token->secret))) : "";
+  return {.request = "{" + AuditField("role", NameOf(terms.role)) + id + "}"};
+}
+inline audit::Details DescribeReplace(const ReplaceRequest& wish, const TrustStatus*) {
+  const std::string names = Join({wish.without.begin(), wish.without.end()}, ",");
+  return {.request = "{" + AuditField("without", names) + "}"};
+}
+inline audit::Details DescribeSignUser(const UserRequest& wish, const UserFiles* made) {
+  return {.request = "{" + AuditField("user", wish.user) + "," +
+                     AuditField("id", made != nullptr ? made->id : "") + "}"};
+}
+
+// The answer is the text of a JoinToken.
+inline constexpr frontend::Call<Terms, std::string> kInviteCall{
+    "/cairnpb.Join/Invite", frontend::Permission::kRoot, DescribeInvite, frontend::kByAllMembers};
+// The answer is ca.pem.
+inline constexpr frontend::Call<frontend::Empty, std::string> kAuthorityCall{
+    "/cairnpb.Join/Authority", frontend::Permission::kAnybody, frontend::OnlyReads,
+    frontend::kByAllMembers};
+inline constexpr frontend::Call<Application, Admission> kRedeemCall{
+    "/cairnpb.Join/Redeem", frontend::Permission::kAnybody, frontend::WritesOwnLine,
+    frontend::kByAllMembers};
+inline constexpr frontend::Call<frontend::Empty, std::vector<OpenInvitation>> kInvitationsCall{
+    "/cairnpb.Trust/Invitations", frontend::Permission::kRoot, frontend::OnlyReads,
+    frontend::kByAllMembers};
+// Takes the id of an OpenInvitation.
+inline constexpr frontend::Call<std::string, frontend::Empty> kEndInvitationCall{
+    "/cairnpb.Trust/EndInvitation", frontend::Permission::kRoot, DescribeId,
+    frontend::kByAllMembers};
+inline constexpr frontend::Call<frontend::Empty, TrustStatus> kTrustStatusCall{
+    "/cairnpb.Trust/Status", frontend::Permission::kRoot, frontend::OnlyReads,
+    frontend::kByAllMembers};
+inline constexpr frontend::Call<ReplaceRequest, TrustStatus> kReplaceCall{
+    "/cairnpb.Trust/Replace", frontend::Permission::kRoot, DescribeReplace,
+    frontend::kByAllMembers};
+// For a member whose peers refuse it, so it needs no login.
+inline constexpr frontend::Call<NodeId, Standing> kStandingCall{
+    "/cairnpb.Trust/Standing", frontend::Permission::kAnybody, frontend::OnlyReads,
+    frontend::kByAllMembers};
+
+// Users make these for themselves, and those with the role root for anybody.
+inline constexpr frontend::Call<UserRequest, UserFiles> kSignUserCall{
+    "/cairnpb.Trust/SignUser", frontend::Permission::kUser, DescribeSignUser,
+    frontend::kByAllMembers};
+inline constexpr frontend::Call<frontend::Empty, std::vector<UserCertificate>> kCertificatesCall{
+    "/cairnpb.Trust/Certificates", frontend::Permission::kUser, frontend::OnlyReads,
+    frontend::kByAllMembers};
+// Takes the id of a UserCertificate.
+inline constexpr frontend::Call<std::string, frontend::Empty> kRevokeCall{
+    "/cairnpb.Trust/Revoke", frontend::Permission::kUser, DescribeId, frontend::kByAllMembers};
+
 using config::IsHost;
 using config::UrlOf;
+
+inline constexpr std::string_view kDefaultLifetime = "2160h";
+// --certificate-lifetime, in seconds.
+Result<int64_t> ReadLifetime(std::string_view text);
 
 }  // namespace cairn::pki

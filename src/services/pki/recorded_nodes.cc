@@ -1,5 +1,8 @@
 #include "src/services/pki/recorded_nodes.h"
 
+#include "proto/cairn/ledger.pb.h"
+#include "src/services/objects/calls.h"
+
 namespace cairn::pki {
 
 RecordedNodes::RecordedNodes(Parts& parts, const Keeper& keeper) : parts_(parts), keeper_(keeper) {
@@ -12,6 +15,10 @@ std::vector<NodeCertificates::Node> RecordedNodes::Nodes() const {
   for (const trust::Node& node : parts_.Stored().nodes)
     nodes.push_back({node.identity, node.name, node.key, node.address, node.edition});
   return nodes;
+}
+
+env::Future<Result<objects::pb::Tokens>> RecordedNodes::Tokens() {
+  return parts_.Ask(objects::calls::kTokens);
 }
 
 env::Routine<Status> RecordedNodes::Note(const Node& node) {

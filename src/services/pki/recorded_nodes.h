@@ -23,10 +23,7 @@ class RecordedNodes final : private NodeCertificates::Member {
   env::Future<Result<std::string>> Read(const std::string& name) override {
     return parts_.ReadFile(name);
   }
-  env::Future<Result<std::string>> CallAsRoot(const char* path,
-                                              const std::string& request) override {
-    return parts_.CallAsRoot(path, request);
-  }
+  env::Future<Result<objects::pb::Tokens>> Tokens() override;
 
   env::Routine<> EndRemovedNodes();
 

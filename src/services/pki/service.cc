@@ -2,14 +2,14 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/cluster/background/report.h"
 #include "src/cluster/datadir/identity.h"
-#include "src/services/common/config/flag_reader.h"
-#include "src/services/etcd/api/calls/call_audit.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/frontend/config/flag_reader.h"
+#include "src/services/frontend/etcd/errors.h"
 #include "src/services/pki/authority_calls.h"
+#include "src/services/pki/check_protocol.h"
 #include "src/services/pki/check_service.h"
 #include "src/services/pki/invitations.h"
-#include "src/services/pki/join_command.h"
 #include "src/services/pki/keeper.h"
 #include "src/services/pki/recorded_nodes.h"
 #include "src/services/pki/trust_command.h"
@@ -59,32 +59,10 @@ Result<Issuing> ReadIssuing(const config::FlagValues& values) {
   return issuing;
 }
 
-// The request of a change, for the audit log. After an error, `answer` is empty.
-std::string DescribeChange(std::string_view path, std::string_view request,
-                           std::string_view answer) {
-  const auto field = [](const char* name, std::string_view value) {
-    return Quoted(name) + ":" + Quoted(value.substr(0, 256));
-  };
-  if (path == kEndInvitationCall || path == kRevokeCall)
-    return "{" + field("id", request.substr(0, 16)) + "}";
-  if (const auto terms = codec::Parse<Terms>(request); terms && path == kInviteCall) {
-    const Result<JoinToken> token = ParseJoinToken(answer);
-    return "{" + field("role", NameOf(terms->role)) +
-           (token.ok() ? "," + field("id", InvitationId(Fingerprint(token->secret))) : "") + "}";
-  }
-  if (const auto wish = codec::Parse<UserRequest>(request); wish && path == kSignUserCall) {
-    return "{" + field("user", wish->user) + "," +
-           field("id", codec::Parse<UserFiles>(answer).value_or(UserFiles()).id) + "}";
-  }
-  if (const auto wish = codec::Parse<ReplaceRequest>(request); wish && path == kReplaceCall)
-    return "{" + field("without", Join({wish->without.begin(), wish->without.end()}, ",")) + "}";
-  return "";
-}
-
 class Authority final : public frontend::Running {
  public:
   Authority(const frontend::Process& process, PkiConfig config) : config_(std::move(config)) {
-    process.clients.ExtendFirst([this](etcd::StoreApi& api) { ServeAll(api); });
+    ServeAll(process.calls);
     if (config_.folder.empty()) return;
     parts_.emplace(process, config_.folder, config_.With(config_.settings));
     checks_.emplace(process);
@@ -101,61 +79,48 @@ class Authority final : public frontend::Running {
     if (!parts_ || !settings.ok()) return;
     parts_->own = config_.With(*settings);
     // If this fails, the next start lacks the names for a moment.
-    (void)parts_->InFolder(&Folder::Update, std::string(kHostsFile), Join(settings->hosts, ","));
+    parts_->UpdateFileLater(kHostsFile, Join(settings->hosts, ","));
   }
 
  private:
-  enum class Open : uint8_t { kToAll, kToUsers, kToRoot };
-  using Handler = std::function<Reply(Parts&, const Call&)>;
-
-  void ServeAll(etcd::StoreApi& api) {
-    Serve(api, kAuthorityCall, Open::kToAll, ShowAuthority);
-    Serve(api, kCheckCall, Open::kToAll,
-          [this](Parts& parts, const Call& call) { return checks_->Serve(parts, call); });
-    Serve(api, kRedeemCall, Open::kToAll, Redeem);
-    Serve(api, kStandingCall, Open::kToAll, TellStanding);
-    Serve(api, kEditionCall, Open::kToAll, [this](Parts&, const Call&) { return TellEdition(); });
-    Serve(api, kRenewCall, Open::kToAll,
-          [this](Parts&, const Call& call) { return nodes_->calls().Renew(call.request); });
-    Serve(api, kCheckInCall, Open::kToAll, [this](Parts&, const Call& call) {
+  void ServeAll(frontend::CallTable& table) {
+    // The handlers judge the caller again, on the state that they read or change.
+    const auto serve = [this, &table](const auto& declared, auto handler) {
+      Limit(table.Add(declared,
+                      [this, handler](const auto& call) { return handler(*parts_, call); }));
+    };
+    serve(kAuthorityCall, ShowAuthority);
+    serve(kCheckCall,
+          [this](Parts& parts, const auto& call) { return checks_->Serve(parts, call); });
+    serve(kRedeemCall, Redeem);
+    serve(kStandingCall, TellStanding);
+    serve(kEditionCall, [this](Parts&, const auto&) { return nodes_->calls().TellEdition(); });
+    serve(kRenewCall,
+          [this](Parts&, const auto& call) { return nodes_->calls().Renew(call.request); });
+    serve(kCheckInCall, [this](Parts&, const auto& call) {
       return nodes_->calls().CheckIn(call.request, call.peer);
     });
-    Serve(api, kInviteCall, Open::kToRoot, Invite);
-    Serve(api, kInvitationsCall, Open::kToRoot, ListInvitations);
-    Serve(api, kEndInvitationCall, Open::kToRoot, EndInvitation);
-    Serve(api, kTrustStatusCall, Open::kToRoot, TellTrustStatus);
-    Serve(api, kReplaceCall, Open::kToRoot, ReplaceAuthorities);
-    Serve(api, kSignUserCall, Open::kToUsers, SignUser);
-    Serve(api, kCertificatesCall, Open::kToUsers, ListCertificates);
-    Serve(api, kRevokeCall, Open::kToUsers, RevokeCertificate);
+    serve(kInviteCall, Invite);
+    serve(kInvitationsCall, ListInvitations);
+    serve(kEndInvitationCall, EndInvitation);
+    serve(kTrustStatusCall, TellTrustStatus);
+    serve(kReplaceCall, ReplaceAuthorities);
+    serve(kSignUserCall, SignUser);
+    serve(kCertificatesCall, ListCertificates);
+    serve(kRevokeCall, RevokeCertificate);
   }
 
-  Reply TellEdition() { co_return nodes_->calls().TellEdition(); }
-
-  // The handlers judge the caller again, on the state that they read or change.
-  void Serve(etcd::StoreApi& api, const char* path, Open open, const Handler& handler) {
-    etcd::EtcdApi* const services = &api.services();
-    api.site().HandleUnary(path, [=, this](const http::CallInfo& info, std::string_view request,
-                                           http::UnaryCall answer) {
-      if (open == Open::kToAll)
-        return Begin(path, handler, {std::string(request), std::string(info.peer)}, answer);
-      const Result<etcd::CallerPtr> caller = services->callers().Of(info);
-      if (!caller.ok()) return answer.Fail(caller.status());
-      const auto judge = [=, this, who = *caller, peer = std::string(info.peer)](
-                             std::string_view bytes, http::UnaryCall& held) {
-        const Status may = open == Open::kToRoot ? services->callers().MayAdminister(who)
-                                                 : services->callers().IsSomebody(who);
-        if (!may.ok()) return held.Fail(may);
-        Begin(path, handler, {std::string(bytes), peer, who != nullptr ? *who : auth::Caller()},
-              held);
+  // Lets the handler run only if there is room. Its errors from the log get etcd's words.
+  void Limit(frontend::ServedCall& served) {
+    served.run = [this, run = served.run](std::string_view request, frontend::OpenCall call) {
+      if (Status s = CheckRoom(request); !s.ok()) return call.Fail(s);
+      ++open_calls_;
+      call.send = [this, send = call.send](const Result<std::string>& answer) {
+        --open_calls_;
+        send(answer.ok() ? answer : etcd::ToEtcdError(answer.status()));
       };
-      services->methods().AfterCatchUp(info, request, answer, judge);
-    });
-  }
-
-  void Begin(const char* path, const Handler& handler, Call call, http::UnaryCall answer) {
-    if (Status s = CheckRoom(call.request); !s.ok()) return answer.Fail(s);
-    routines_.Start(++last_call_, Run(path, handler, std::move(call), answer));
+      run(request, std::move(call));
+    };
   }
 
   Status CheckRoom(std::string_view request) const {
@@ -165,21 +130,8 @@ class Authority final : public frontend::Running {
               "docs/operating/changing-members.md"};
     }
     if (request.size() > 8192) return Invalid("the request is too long");
-    if (routines_.size() < kMostCalls) return OkStatus();
+    if (open_calls_ < kMostCalls) return OkStatus();
     return {StatusCode::kUnavailable, "too many machines or users ask for certificates at once"};
-  }
-
-  env::Routine<> Run(const char* path, Handler handler, Call call, http::UnaryCall answer) {
-    const auto describe = [&](std::string_view reply) {
-      std::string request = DescribeChange(path, call.request, reply);
-      if (!request.empty()) etcd::AuditDetails(answer.ref(), {.request = std::move(request)});
-    };
-    describe("");  // its client may leave before the answer
-    const Reply routine = handler(*parts_, call);
-    const Result<std::string> reply = co_await routine;
-    if (!reply.ok()) co_return answer.Fail(etcd::ToEtcdError(reply.status()));
-    describe(*reply);
-    answer.Reply(*reply);
   }
 
   const PkiConfig config_;
@@ -187,22 +139,22 @@ class Authority final : public frontend::Running {
   std::optional<CheckService> checks_;
   std::optional<Keeper> keeper_;
   std::optional<RecordedNodes> nodes_;
-  uint64_t last_call_ = 0;
-  env::RoutineSet<uint64_t> routines_;
+  size_t open_calls_ = 0;
 };
 
 // If this fails, the earlier files may still do. The running service tries again, and warns.
 void PrepareFolder(const PkiConfig& pki, const std::string& data_dir, const env::Env& env) {
   const Folder folder(env.files, pki.folder);
+  const auto log_failure = background::LogFailure("prepare --pki-dir");
   if (datadir::ReadIdentity(env.files, data_dir).status().code() == StatusCode::kNotFound)
-    (void)folder.ReplaceUsedKeys();
+    log_failure(folder.ReplaceUsedKeys());
   Issuing settings = pki.settings;
   if (const auto saved = folder.Read(kHostsFile); saved.ok() && settings.hosts.empty()) {
     for (const std::string_view host : SplitList(*saved)) settings.hosts.emplace_back(host);
     std::erase_if(settings.hosts, std::not_fn(IsCertificateHost));
   }
   const Issuing own = pki.With(settings);
-  (void)folder.Renew(own.hosts, own.lifetime);
+  log_failure(folder.Renew(own.hosts, own.lifetime));
 }
 
 Result<frontend::Setup> ConfigurePki(const config::FlagValues& values, config::TextOfFile,
@@ -226,17 +178,11 @@ Result<frontend::Setup> ConfigurePki(const config::FlagValues& values, config::T
   return setup;
 }
 
-std::vector<frontend::Command> AllCommands() {
-  std::vector<frontend::Command> commands = JoinCommands();
-  std::ranges::move(TrustCommands(), std::back_inserter(commands));
-  return commands;
-}
-
 }  // namespace
 
 frontend::Service AsService() {
   return {.flags = {kPkiFlags, "The cluster's own certificates:"},
-          .commands = AllCommands(),
+          .commands = TrustCommands(),
           .configure = ConfigurePki};
 }
 

@@ -1,7 +1,7 @@
 // The cluster's own certificates: who may join, and whom it trusts (docs/operating/certificates.md).
 #pragma once
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::pki {
 

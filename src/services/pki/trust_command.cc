@@ -3,12 +3,13 @@
 #include <absl/time/time.h>
 
 #include "src/base/invalid.h"
+#include "src/base/json.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/pki/protocol.h"
 
 namespace cairn::pki::trust_command {
@@ -38,14 +39,6 @@ std::vector<std::string> Shown(const trust::Names& names) {
 }
 std::string Listed(const trust::Names& names) { return monitor::Listed(Shown(names)); }
 
-template <class T>
-Result<T> AskFor(RootClient& cluster, const char* path, const std::string& request = "") {
-  const Result<std::string> answer = cluster.Ask(path, request);
-  if (!answer.ok()) return answer.status();
-  if (std::optional<T> parsed = codec::Parse<T>(*answer)) return *std::move(parsed);
-  return Status(StatusCode::kInternal, "the member's answer is malformed");
-}
-
 template <Printed (*kVerb)(RootClient&, const Invocation&)>
 Result<int> Connected(const Invocation& call) {
   const auto cluster = call.connect();
@@ -63,7 +56,7 @@ Printed Create(RootClient& cluster, const Invocation& call) {
     return Invalid("--ttl must be from 1s to 24h");
   if (call.Has("address") && !IsHost(terms.address))
     return Invalid(Quoted(terms.address) + " is not the host name or IP address of a machine");
-  const Result<std::string> token = cluster.Ask(kInviteCall, codec::Encode(terms));
+  const Result<std::string> token = cluster.Ask(kInviteCall, terms);
   return token.ok() ? "cairn join " + *token + "\n" : token;
 }
 
@@ -73,7 +66,7 @@ std::string IdIn(const std::string& id_or_token) {
 }
 
 Printed List(RootClient& cluster, const Invocation& call) {
-  const auto open = AskFor<std::vector<OpenInvitation>>(cluster, kInvitationsCall);
+  const auto open = cluster.Ask(kInvitationsCall);
   if (!open.ok()) return open.status();
   const auto cell = [](const std::string& text) {
     return text.empty() ? client::Listing::Cell("-", "null")
@@ -97,22 +90,17 @@ Printed List(RootClient& cluster, const Invocation& call) {
 
 Printed End(RootClient& cluster, const Invocation& call) {
   const std::string id = IdIn(call.operands[0]);
-  const Result<std::string> ended = cluster.Ask(kEndInvitationCall, id);
-  return ended.ok() ? "ended the join token " + id + "\n" : ended;
+  if (const auto ended = cluster.Ask(kEndInvitationCall, id); !ended.ok()) return ended.status();
+  return "ended the join token " + id + "\n";
 }
 
 // ---- cairn ca
 
 std::string JsonOf(const TrustStatus& status) {
-  const auto list = [](const trust::Names& names) {
-    std::vector<std::string> quoted;
-    for (const std::string& name : names) quoted.push_back(Quoted(name));
-    return "[" + Join(quoted, ",") + "]";
-  };
-  return "{\"phase\":" + Quoted(WordsOf(status.phase).name) +
-         ",\"replacements\":" + std::to_string(status.generation) +
-         ",\"members\":" + list(status.members) + ",\"awaited\":" + list(status.awaited) +
-         ",\"exposed\":" + list(status.exposed) + "}\n";
+  JsonObject json;
+  json.Text("phase", WordsOf(status.phase).name).Number("replacements", status.generation);
+  json.Texts("members", status.members).Texts("awaited", status.awaited);
+  return json.Texts("exposed", status.exposed).End() + "\n";
 }
 
 std::string AdviceOnAwaited(const TrustStatus& status) {
@@ -123,7 +111,7 @@ std::string AdviceOnAwaited(const TrustStatus& status) {
 }
 
 Printed Show(RootClient& cluster, const Invocation& call) {
-  const auto status = AskFor<TrustStatus>(cluster, kTrustStatusCall);
+  const auto status = cluster.Ask(kTrustStatusCall);
   if (!status.ok()) return status.status();
   if (call.On("json")) return JsonOf(*status);
   std::string text = WordsOf(status->phase).doing + AdviceOnAwaited(*status) +
@@ -134,7 +122,7 @@ Printed Show(RootClient& cluster, const Invocation& call) {
 }
 
 Printed PrintCertificate(RootClient& cluster, const Invocation& /*call*/) {
-  const auto status = AskFor<TrustStatus>(cluster, kTrustStatusCall);
+  const auto status = cluster.Ask(kTrustStatusCall);
   return status.ok() ? Printed(status->authorities) : status.status();
 }
 
@@ -162,10 +150,10 @@ std::string AdviceAfter(const TrustStatus& status, const trust::Names& certified
 }
 
 // Its own connection may break when the certificates change, so errors do not end the wait.
-Result<TrustStatus> AwaitSettled(RootClient& cluster, TrustStatus status, env::Duration patience) {
+Result<TrustStatus> AwaitSettled(RootClient& cluster, TrustStatus status, env::Duration timeout) {
   env::posix::RealEnv real;
   env::Executor& clock = real.env().executor;
-  const env::Time end = clock.Now() + patience;
+  const env::Time end = clock.Now() + timeout;
   Status failure;
   for (Phase told = Phase::kSettled; status.phase != Phase::kSettled;) {
     if (std::exchange(told, status.phase) != status.phase) frontend::Say(WordsOf(told).doing);
@@ -177,7 +165,7 @@ Result<TrustStatus> AwaitSettled(RootClient& cluster, TrustStatus status, env::D
     }
     for (const env::Time next = clock.Now() + env::milliseconds(500); clock.Now() < next;)
       real.loop().RunTurn(next - clock.Now());
-    const auto now = AskFor<TrustStatus>(cluster, kTrustStatusCall);
+    const auto now = cluster.Ask(kTrustStatusCall);
     failure = now.status();
     if (now.ok()) status = *now;
   }
@@ -185,9 +173,9 @@ Result<TrustStatus> AwaitSettled(RootClient& cluster, TrustStatus status, env::D
 }
 
 Printed Replace(RootClient& cluster, const Invocation& call) {
-  const std::optional<env::Duration> patience = config::ParseDuration(call.Get("wait"));
-  if (!patience) return Invalid("--wait takes a time, such as 2m");
-  const auto before = AskFor<TrustStatus>(cluster, kTrustStatusCall);
+  const std::optional<env::Duration> timeout = config::ParseDuration(call.Get("wait"));
+  if (!timeout) return Invalid("--wait takes a time, such as 2m");
+  const auto before = cluster.Ask(kTrustStatusCall);
   if (!before.ok()) return before.status();
   // One that is under way may end before the next call, which must not begin another.
   const bool begins = before->phase == Phase::kSettled;
@@ -195,8 +183,8 @@ Printed Replace(RootClient& cluster, const Invocation& call) {
   const std::string without = Join(call.All("without"), ",");
   for (const std::string_view name : SplitList(without)) request.without.emplace(name);
   if (Status s = begins ? ConfirmReplacement(call, *before) : OkStatus(); !s.ok()) return s;
-  Result<TrustStatus> status = AskFor<TrustStatus>(cluster, kReplaceCall, codec::Encode(request));
-  if (status.ok()) status = AwaitSettled(cluster, *status, *patience);
+  Result<TrustStatus> status = cluster.Ask(kReplaceCall, request);
+  if (status.ok()) status = AwaitSettled(cluster, *status, *timeout);
   if (!status.ok()) return status.status();
   return AdviceAfter(*status, before->certified);
 }

@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::pki {
 

@@ -53,38 +53,38 @@ env::Routine<Result<trust::Record>> ReadAsUser(Parts& parts, const auth::Caller&
 
 }  // namespace
 
-Reply SignUser(Parts& parts, const Call& call) {
-  auto wish = codec::Parse<UserRequest>(call.request);
-  if (!wish || tls::KeyId(wish->public_key).empty()) co_return MalformedCall();
-  if (wish->user.empty()) wish->user = call.caller.name;
+Reply<UserFiles> SignUser(Parts& parts, const Incoming<kSignUserCall>& call) {
+  UserRequest wish = call.request;
+  if (tls::KeyId(wish.public_key).empty()) co_return MalformedCall();
+  if (wish.user.empty()) wish.user = call.caller.name;
   const Result<trust::Record> record = co_await parts.Read();
   if (!record.ok()) co_return record.status();
-  if (Status s = CheckWish(parts, *wish, call.caller); !s.ok()) co_return s;
-  const int64_t seconds = wish->seconds != 0 ? wish->seconds : parts.own.lifetime;
-  const tls::Signed wanted{wish->user, {}, wish->public_key, seconds};
+  if (Status s = CheckWish(parts, wish, call.caller); !s.ok()) co_return s;
+  const int64_t seconds = wish.seconds != 0 ? wish.seconds : parts.own.lifetime;
+  const tls::Signed wanted{wish.user, {}, wish.public_key, seconds};
   // The folder does these in order, so no replacement comes between them.
   const auto signing = parts.InFolder(&Folder::SignUser, wanted);
   const Result<std::string> signer = co_await parts.ReadFile("ca.key");
   Result<UserFiles> files = co_await signing;
   if (!files.ok() || !signer.ok()) co_return files.ok() ? signer.status() : files.status();
   const std::optional<tls::Signed> made = tls::ReadUnchecked(files->certificate);
-  if (!made || made->common_name != wish->user) {
+  if (!made || made->common_name != wish.user) {
     co_return Status(StatusCode::kFailedPrecondition,
                      "a certificate cannot hold this name, which may have 64 characters of UTF-8");
   }
   // A text with two keys could prove one, and have the other signed.
-  if (tls::KeyId(files->certificate) != tls::KeyId(wish->public_key)) co_return MalformedCall();
+  if (tls::KeyId(files->certificate) != tls::KeyId(wish.public_key)) co_return MalformedCall();
   // By this machine's clock, like the certificate.
   const int64_t until = parts.env.executor.UnixNanos() / 1'000'000'000 + seconds;
   const trust::Certify certify{tls::KeyId(files->certificate),
-                               {wish->user, tls::KeyId(*signer), until}};
+                               {wish.user, tls::KeyId(*signer), until}};
   const Result<trust::Record> recorded = co_await parts.Submit(certify, call.caller);
   if (!recorded.ok()) co_return recorded.status();
   files->id = CertificateId(certify.key);
-  co_return codec::Encode(*files);
+  co_return files;
 }
 
-Reply ListCertificates(Parts& parts, const Call& call) {
+Reply<std::vector<UserCertificate>> ListCertificates(Parts& parts, const frontend::OpenCall& call) {
   const Result<trust::Record> record = co_await ReadAsUser(parts, call.caller);
   if (!record.ok()) co_return record.status();
   std::vector<UserCertificate> listed;
@@ -95,10 +95,10 @@ Reply ListCertificates(Parts& parts, const Call& call) {
   }
   std::ranges::sort(
       listed, {}, [](const UserCertificate& one) { return std::tie(one.user, one.until, one.id); });
-  co_return codec::Encode(listed);
+  co_return listed;
 }
 
-Reply RevokeCertificate(Parts& parts, const Call& call) {
+Reply<frontend::Empty> RevokeCertificate(Parts& parts, const Incoming<kRevokeCall>& call) {
   const Result<trust::Record> record = co_await ReadAsUser(parts, call.caller);
   if (!record.ok()) co_return record.status();
   const auto found = std::ranges::find_if(record->certificates, [&](const auto& entry) {
@@ -109,7 +109,7 @@ Reply RevokeCertificate(Parts& parts, const Call& call) {
   const trust::Revoke revoke{found->first};
   const Result<trust::Record> revoked = co_await parts.Submit(revoke, call.caller);
   if (!revoked.ok()) co_return revoked.status();
-  co_return std::string();
+  co_return frontend::Empty();
 }
 
 }  // namespace cairn::pki

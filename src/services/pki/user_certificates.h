@@ -6,8 +6,8 @@
 namespace cairn::pki {
 
 // The user gets the certificate only after the log has recorded it, so each can be revoked.
-Reply SignUser(Parts& parts, const Call& call);
-Reply ListCertificates(Parts& parts, const Call& call);
-Reply RevokeCertificate(Parts& parts, const Call& call);
+Reply<UserFiles> SignUser(Parts& parts, const Incoming<kSignUserCall>& call);
+Reply<std::vector<UserCertificate>> ListCertificates(Parts& parts, const frontend::OpenCall& call);
+Reply<frontend::Empty> RevokeCertificate(Parts& parts, const Incoming<kRevokeCall>& call);
 
 }  // namespace cairn::pki

@@ -47,7 +47,7 @@ void Lease::OnGranted(const Result<std::string>& answer) {
 void Lease::KeepAliveLater() {
   env::Executor& executor = store_.executor();
   const env::Duration wait = last_sent_ + time_ / kKeepAlivesPerLease - executor.BootTime();
-  timer_ = executor.Schedule(executor.NowExact() + wait, [this] {
+  timer_.At(executor.NowExact() + wait, [this] {
     last_sent_ = store_.executor().BootTime();
     pb::LeaseKeepAliveRequest request;
     request.set_id(id_);
@@ -75,7 +75,7 @@ void Lease::OnKeptAlive(env::Time sent, const Result<std::string>& answer) {
 }
 
 void Lease::Stop() {
-  store_.executor().Cancel(timer_);
+  timer_.Cancel();
   calls_.clear();
 }
 

@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 
+#include "src/env/timer.h"
 #include "src/services/primary/store.h"
 
 namespace cairn::primary {
@@ -19,12 +20,8 @@ class Lease {
     std::function<void(const Status&)> refused;  // likewise the last one
   };
 
-  // `time` is in whole seconds.
+  // `time` is in whole seconds. Its destruction only stops keeping the lease alive.
   Lease(Store& store, env::Duration time, Events events);
-  Lease(const Lease&) = delete;
-  Lease& operator=(const Lease&) = delete;
-  // Only stops keeping it alive.
-  ~Lease() { store_.executor().Cancel(timer_); }
 
   int64_t id() const { return id_; }  // 0 until it is granted
   // The id of the cluster that has confirmed it last. A restore keeps leases, and may change this.
@@ -47,7 +44,7 @@ class Lease {
   env::Time confirmed_;
   env::Time last_sent_;
   std::deque<Pending> calls_;  // the newest ones
-  env::TimerId timer_;
+  env::Timer timer_{store_.executor()};
 };
 
 // Ends a lease, and so deletes its keys. `done` also runs if the store refuses.

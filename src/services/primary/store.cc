@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/base/rotation.h"
 #include "src/base/text.h"
+#include "src/env/timer.h"
 #include "src/services/primary/operations.h"
 
 namespace cairn::primary {
 namespace {
 
-constexpr env::Duration kLongestPatience = env::milliseconds(500);
+constexpr env::Duration kLongestTimeout = env::milliseconds(500);
 // A call that takes longer than this is worth a line, but an election is not.
 constexpr env::Duration kLateAfter = env::seconds(2);
 constexpr env::Duration kBetweenComplaints = env::seconds(30);
@@ -32,17 +34,14 @@ class Store::Attempts : public std::enable_shared_from_this<Attempts> {
         request_(std::move(request)),
         done_(std::move(done)),
         busy_(store.clients_.size()),
-        next_(store.current_) {}
-  Attempts(const Attempts&) = delete;
-  Attempts& operator=(const Attempts&) = delete;
-  ~Attempts() { store_.executor().Cancel(timer_); }
+        rotation_(store.clients_, store.current_) {}
 
   void TryAndWait() {
     TryNext();
-    timer_ = store_.executor().Schedule(store_.executor().Now() + store_.patience_, [this] {
-      waited_ += store_.patience_;
+    timer_.After(store_.timeout_, [this] {
+      waited_ += store_.timeout_;
       if (waited_ >= kLateAfter) store_.OnLate(last_error_);
-      failures_ = 0;
+      rotation_.ResetFailures();
       TryAndWait();
     });
   }
@@ -50,7 +49,8 @@ class Store::Attempts : public std::enable_shared_from_this<Attempts> {
  private:
   void TryNext() {
     for (size_t left = busy_.size(); left > 0; --left) {
-      const size_t endpoint = next_++ % busy_.size();
+      const size_t endpoint = rotation_.index();
+      rotation_.Advance();
       if (busy_[endpoint]) continue;
       busy_[endpoint] = true;
       return store_.clients_[endpoint]->Call(
@@ -65,10 +65,11 @@ class Store::Attempts : public std::enable_shared_from_this<Attempts> {
     if (done_ == nullptr) return;
     if (!answer.ok() && !IsFinal(answer.status())) {
       last_error_ = answer.status();
-      if (++failures_ < busy_.size()) TryNext();
+      rotation_.CountFailure();
+      if (rotation_.failed_rounds() == 0) TryNext();
       return;
     }
-    store_.executor().Cancel(timer_);
+    timer_.Cancel();
     if (answer.ok()) store_.OnAnswered(endpoint, waited_ >= kLateAfter);
     std::exchange(done_, nullptr)(std::move(answer));
   }
@@ -76,13 +77,12 @@ class Store::Attempts : public std::enable_shared_from_this<Attempts> {
   Store& store_;
   const std::string path_;
   const std::string request_;
-  Done<std::string> done_;  // null once it has run
-  std::vector<bool> busy_;  // by endpoint
-  size_t next_;
-  size_t failures_ = 0;  // since the timer last fired
+  Done<std::string> done_;                              // null once it has run
+  std::vector<bool> busy_;                              // by endpoint
+  Rotation<std::unique_ptr<client::Client>> rotation_;  // failures since the timer last fired
   env::Duration waited_{0};
   Status last_error_;
-  env::TimerId timer_;
+  env::Timer timer_{store_.executor()};
 };
 
 // It has a connection of its own, because closing that is the only way to end a stream.
@@ -90,8 +90,8 @@ class Store::Watcher {
  public:
   Watcher(Store& store, absl::AnyInvocable<void(pb::WatchResponse&)> on_events, env::Task on_end)
       : store_(store),
-        client_(std::make_unique<etcd::Client>(store.dialer_,
-                                               store.clients_[store.current_]->endpoint())),
+        client_(std::make_unique<client::Client>(store.dialer_,
+                                                 store.clients_[store.current_]->endpoint())),
         on_events_(std::move(on_events)),
         on_end_(std::move(on_end)) {
     store_.watchers_.push_back(this);
@@ -100,14 +100,13 @@ class Store::Watcher {
   Watcher& operator=(const Watcher&) = delete;
   ~Watcher() {
     std::erase(store_.watchers_, this);
-    store_.executor().Cancel(end_);
     store_.retired_.push_back(std::move(client_));
     store_.bury_.Request();
   }
 
   void Start(const std::weak_ptr<Watcher>& weak, std::string request) {
     client_->Stream(
-        "/etcdserverpb.Watch/Watch", std::move(request), etcd::Client::Requests::kOpen,
+        "/etcdserverpb.Watch/Watch", std::move(request), client::Client::Requests::kOpen,
         [weak](std::string_view message) {
           if (const auto self = weak.lock()) self->OnMessage(message);
         },
@@ -118,7 +117,7 @@ class Store::Watcher {
 
   void End() {
     if (std::exchange(ended_, true)) return;
-    end_ = store_.executor().Schedule(store_.executor().Now() + kAfterWatch, std::move(on_end_));
+    end_.After(kAfterWatch, std::move(on_end_));
   }
 
  private:
@@ -130,20 +129,20 @@ class Store::Watcher {
   }
 
   Store& store_;
-  std::unique_ptr<etcd::Client> client_;
+  std::unique_ptr<client::Client> client_;
   absl::AnyInvocable<void(pb::WatchResponse&)> on_events_;
   env::Task on_end_;
   bool ended_ = false;
-  env::TimerId end_;
+  env::Timer end_{store_.executor()};
 };
 
 Store::Store(client::Dialer& dialer, env::Duration lease_time, Tell tell)
     : dialer_(dialer),
-      patience_(std::min(lease_time / 10, kLongestPatience)),
+      timeout_(std::min(lease_time / 10, kLongestTimeout)),
       tell_(std::move(tell)),
       bury_(executor(), [this] { retired_.clear(); }) {
   for (const membership::Url& endpoint : dialer.options().endpoints)
-    clients_.push_back(std::make_unique<etcd::Client>(dialer, endpoint));
+    clients_.push_back(std::make_unique<client::Client>(dialer, endpoint));
 }
 
 Store::~Store() = default;

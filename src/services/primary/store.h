@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "src/base/status.h"
-#include "src/services/etcd/client/client.h"
+#include "src/services/frontend/client/client.h"
 
 namespace etcdserverpb {
 class TxnRequest;
@@ -65,13 +65,13 @@ class Store {
   void OnLate(const Status& last_error);
 
   client::Dialer& dialer_;
-  const env::Duration patience_;
+  const env::Duration timeout_;
   const Tell tell_;
-  std::vector<std::unique_ptr<etcd::Client>> clients_;  // one for each endpoint
+  std::vector<std::unique_ptr<client::Client>> clients_;  // one for each endpoint
   size_t current_ = 0;
   std::vector<Watcher*> watchers_;
   // Those of watches that have ended. A client must not be destroyed within its own callback.
-  std::vector<std::unique_ptr<etcd::Client>> retired_;
+  std::vector<std::unique_ptr<client::Client>> retired_;
   env::TurnTask bury_;
   bool troubled_ = false;  // as last told
   env::Time quiet_until_{};

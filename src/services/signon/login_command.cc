@@ -9,15 +9,16 @@
 #include <utility>
 
 #include "src/base/invalid.h"
+#include "src/base/rotation.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/pipe.h"
 #include "src/env/posix/real_env.h"
 #include "src/net/http/server.h"
 #include "src/services/account/host_login_command.h"
-#include "src/services/common/client/dialer.h"
-#include "src/services/common/client/from_file.h"
-#include "src/services/common/client/http_fetch.h"
-#include "src/services/common/client/output.h"
+#include "src/services/frontend/client/dialer.h"
+#include "src/services/frontend/client/from_file.h"
+#include "src/services/frontend/client/http_fetch.h"
+#include "src/services/frontend/client/output.h"
 #include "src/services/signon/messages.h"
 
 namespace cairn::signon {
@@ -82,7 +83,7 @@ class LoginClient {
     call.Reply(200, "text/plain", "You can close this page, and go back to the terminal.\n");
   }
 
-  Result<client::HttpAnswer> Post(const membership::Url& endpoint, const char* route,
+  Result<http::ClientAnswer> Post(const membership::Url& endpoint, const char* route,
                                   const Form& form) {
     const Result<client::WebUrl> url = client::ParseWebUrl(endpoint.text);
     const client::HttpFetch::Request request{
@@ -92,21 +93,20 @@ class LoginClient {
         .timeout = dialer_.options().command_timeout + kWaitForProvider,
         .content_type = kFormType,
         .body = EncodeForm(form)};
-    std::optional<Result<client::HttpAnswer>> answer;
+    std::optional<Result<http::ClientAnswer>> answer;
     const auto fetch = std::make_unique<client::HttpFetch>(
         real_.env().executor, dialer_.DialHttp(endpoint), request,
-        [&](Result<client::HttpAnswer> got) { answer = std::move(got); });
+        [&](Result<http::ClientAnswer> got) { answer = std::move(got); });
     while (!answer) real_.loop().RunTurn(kLongestTurn);
     return *std::move(answer);
   }
 
   // Goes on to the next member unless one has judged the request.
   Result<Json> Ask(const char* route, const Form& form) {
-    const auto& endpoints = dialer_.options().endpoints;
     std::string why;
-    for (size_t tries = 0; tries < endpoints.size(); ++tries, ++endpoint_) {
-      const membership::Url& endpoint = endpoints[endpoint_ % endpoints.size()];
-      const Result<client::HttpAnswer> answer = Post(endpoint, route, form);
+    for (rotation_.ResetFailures(); rotation_.failed_rounds() == 0; rotation_.FailOver()) {
+      const membership::Url& endpoint = rotation_.current();
+      const Result<http::ClientAnswer> answer = Post(endpoint, route, form);
       if (!answer.ok()) {
         why = endpoint.text + ": " + frontend::WithClientFlags(answer.status()).message();
         continue;
@@ -125,7 +125,7 @@ class LoginClient {
 
   env::posix::RealEnv& real_;
   client::Dialer& dialer_;
-  size_t endpoint_ = 0;
+  Rotation<membership::Url> rotation_{dialer_.options().endpoints};
   std::string state_;
   Form returned_;
 };

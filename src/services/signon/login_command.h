@@ -1,7 +1,7 @@
 // `cairn login`.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::signon {
 

@@ -95,10 +95,10 @@ env::Routine<Result<Json>> Provider::Fetch(const std::string& url, const std::st
                                            .content_type = form.empty() ? "" : kFormType,
                                            .body = form,
                                            .most_bytes = kMostDocumentBytes};
-  const env::Future<Result<client::HttpAnswer>> answered;
+  const env::Future<Result<http::ClientAnswer>> answered;
   const auto fetch = std::make_unique<client::HttpFetch>(
       env_.executor, network_->Connect(place->server.ToAddress()), request, answered.Setter());
-  const Result<client::HttpAnswer> answer = co_await answered;
+  const Result<http::ClientAnswer> answer = co_await answered;
   if (!answer.ok()) {
     co_return Away(
         url + ": " +

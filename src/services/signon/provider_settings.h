@@ -8,7 +8,7 @@
 
 #include "src/base/status.h"
 #include "src/env/time.h"
-#include "src/services/common/client/http_fetch.h"
+#include "src/services/frontend/client/http_fetch.h"
 
 namespace cairn::signon {
 

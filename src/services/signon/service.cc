@@ -10,16 +10,15 @@
 #include "src/base/invalid.h"
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/background/runner.h"
-#include "src/cluster/monitor/background.h"
 #include "src/env/side_loop.h"
 #include "src/objects/catalog/temporary_keys.h"
 #include "src/objects/node/node.h"
-#include "src/services/common/console.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
-#include "src/services/etcd/wiring/user_copies.h"
+#include "src/services/console/calls.h"
+#include "src/services/router/etcd_front_end.h"
 #include "src/services/s3/protocol/times.h"
 #include "src/services/signon/login_command.h"
 #include "src/services/signon/provider.h"
+#include "src/services/users/user_copies.h"
 #include "src/store/auth/login/base64.h"
 #include "src/store/auth/login/temporary_password.h"
 
@@ -34,7 +33,7 @@ constexpr auto kSignOnFlags = std::to_array<config::FlagSpec>({
      "YAML file with the OpenID Connect providers whose users may sign on"},
 });
 
-// Anybody can make these calls, and the check of a signature runs on the main loop.
+// Anybody can make these calls, and the check of a signature runs on the first group's loop.
 constexpr size_t kMostOpenCalls = 256;
 constexpr size_t kMostFormBytes = 32 << 10;
 constexpr env::Duration kBetweenChecks = env::milliseconds(5);
@@ -43,7 +42,6 @@ constexpr env::Duration kStoreTimeout = env::seconds(7);
 constexpr env::Duration kWaitForCopies = env::seconds(4);
 
 using Providers = std::vector<std::unique_ptr<Provider>>;
-using frontend::JsonObject;
 
 struct SignedOn {
   std::string user, secret;
@@ -95,19 +93,16 @@ class SignOnService final : public frontend::Running {
         expiry_(runner_, "end sign-ons", "entries",
                 std::bind_front(&SignOnService::RemoveEnded, this)) {
     // The first sign-on should find the other members' clocks known.
-    if (!providers_.empty()) host_.group().UseClock();
+    if (!providers_.empty()) host_.UseClock();
     clients_.ExtendFirst([this](etcd::StoreApi& api) {
       api.site().HandleHttp(std::string(kRoutes), std::bind_front(&SignOnService::OnRequest, this));
     });
-    if (process.objects.node)
-      process.objects.node->SetSignOn(std::bind_front(&SignOnService::OnWebToken, this));
+    runner_.ReportTo(host_.board());
+    if (objects::Node* const node = process.objects.node.get())
+      node->SetSignOn(std::bind_front(&SignOnService::OnWebToken, this, &node->host()));
   }
 
-  void Describe(cairnpb::Vitals* vitals) const override {
-    background::JobReports jobs;
-    runner_.AddReports(&jobs);
-    monitor::AddBackground(jobs, vitals);
-  }
+  void Describe(cairnpb::Vitals*) const override {}
 
  private:
   struct Request {
@@ -119,8 +114,8 @@ class SignOnService final : public frontend::Running {
   using Outcome = env::Routine<Result<SignedOn>>;
 
   // Valid in this turn. Null while this member's copy of the default store cannot be used.
-  member::GroupMember* FirstGroup() const {
-    member::GroupMember* const group = host_.Find(kFirstGroup);
+  member::StoreCopy* FirstGroup() const {
+    member::StoreCopy* const group = host_.Find(kFirstGroup);
     return group != nullptr && group->serves() && group->damage().ok() ? group : nullptr;
   }
 
@@ -135,7 +130,7 @@ class SignOnService final : public frontend::Running {
     env::Future<Status> fresh;
     member::StoreHandle(host_, kFirstGroup)
         .Read(
-            executor_.Now() + kStoreTimeout, [](member::GroupMember&) { return std::string(); },
+            executor_.Now() + kStoreTimeout, [](member::StoreCopy&) { return std::string(); },
             background::StatusSetter(fresh));
     return fresh;
   }
@@ -155,11 +150,11 @@ class SignOnService final : public frontend::Running {
   // It also runs without providers, because the operator may have removed them.
   env::Routine<Status> RemoveEnded(background::Job& job) {
     for (;; job.Advance()) {
-      member::GroupMember* const group = FirstGroup();
+      member::StoreCopy* const group = FirstGroup();
       if (group == nullptr || group->replica().leader() != host_.self()) co_return OkStatus();
       const std::optional<uint64_t> due = auth::FirstEndOfSignOn(group->store());
       if (!due || !group->versions().Allows(kSignOnVersion)) co_return OkStatus();
-      const int64_t reached = group->UseClock().ReachedMs().value_or(0);
+      const int64_t reached = host_.UseClock().ReachedMs().value_or(0);
       if (std::cmp_less(reached, *due)) co_return OkStatus();
       const Result<std::string> ended =
           co_await Propose(auth::EndSignOnsCommand(static_cast<uint64_t>(reached)));
@@ -171,18 +166,18 @@ class SignOnService final : public frontend::Running {
 
   Result<auth::SignOn> Prepare(const ProviderSettings& provider, const WebToken& token,
                                env::Duration longest) {
-    member::GroupMember* const group = FirstGroup();
+    member::StoreCopy* const group = FirstGroup();
     if (group == nullptr)
       return Status(StatusCode::kUnavailable, "this member does not serve; ask another");
     if (!group->versions().Allows(kSignOnVersion))
       return Status(StatusCode::kUnavailable,
                     "sign-on needs format version 6; upgrade every member first");
-    const std::optional<int64_t> reached = group->UseClock().ReachedMs();
+    const std::optional<int64_t> reached = host_.UseClock().ReachedMs();
     if (!reached) {
       return Status(StatusCode::kUnavailable,
                     "no majority of the members agrees on the time; synchronise their clocks");
     }
-    Result<auth::SignOn> sign_on = ReadClaims(token, provider, group->UseClock().NowMs());
+    Result<auth::SignOn> sign_on = ReadClaims(token, provider, host_.UseClock().NowMs());
     if (!sign_on.ok()) return sign_on;
     // A public provider gives tokens to everybody, and these must not reach the log.
     if (sign_on->roles.empty() && group->directory().FindUser(sign_on->user) == nullptr)
@@ -241,15 +236,22 @@ class SignOnService final : public frontend::Running {
 
   // ---- For STS
 
-  void OnWebToken(std::string token, uint32_t seconds, objects::Done<objects::WebIdentity> done) {
-    if (calls_.size() >= kMostOpenCalls) return done(TooManySignOns());
+  using IdentityReply = env::Reply<Result<objects::WebIdentity>>;
+
+  // It runs on the loop of `files`.
+  void OnWebToken(member::HostView* files, std::string token, uint32_t seconds,
+                  objects::Done<objects::WebIdentity> done) {
     Request request;
     request.form.emplace_back("token", std::move(token));
     request.longest = env::seconds(seconds);
-    calls_.Start(++last_call_, ServeWebToken(std::move(request), std::move(done)));
+    const auto serve = [this, request](const IdentityReply& back) {
+      if (calls_.size() >= kMostOpenCalls) return back(TooManySignOns());
+      calls_.Start(++last_call_, ServeWebToken(request, back));
+    };
+    env::Ask<Result<objects::WebIdentity>>(files->executor(), executor_, serve, std::move(done));
   }
 
-  env::Routine<> ServeWebToken(Request request, objects::Done<objects::WebIdentity> done) {
+  env::Routine<> ServeWebToken(Request request, IdentityReply done) {
     const Result<SignedOn> who = co_await ByToken(request);
     if (!who.ok()) co_return done(who.status());
     done(objects::WebIdentity{who->user, who->until});
@@ -333,7 +335,7 @@ class SignOnService final : public frontend::Running {
 
   env::Executor& executor_;
   member::HostView& host_;
-  etcd::EtcdFrontEnd& clients_;
+  router::EtcdFrontEnd& clients_;
   const Providers providers_;
   background::Runner runner_;
   background::Job expiry_;

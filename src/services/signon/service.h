@@ -2,7 +2,7 @@
 // makes a user of its subject (src/store/auth/signed_on.h).
 #pragma once
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::signon {
 

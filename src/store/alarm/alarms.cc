@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "src/base/check.h"
+#include "src/base/hex.h"
 #include "src/base/proto.h"
 #include "src/store/command/command.h"
 
@@ -15,21 +16,12 @@ constexpr size_t kMemberDigits = 16;
 constexpr std::string_view kVersion = "\x01";
 
 // Always all digits, so that the records sort by number.
-void AppendHex(uint64_t value, size_t digits, std::string* to) {
-  constexpr char kDigits[] = "0123456789abcdef";
-  for (size_t i = digits; i-- > 0;) to->push_back(kDigits[value >> (4 * i) & 0xf]);
-}
-
 std::string TypePrefix(Type type) {
-  std::string key(kRecordPrefix);
-  AppendHex(static_cast<uint32_t>(type), kTypeDigits, &key);
-  return key + '/';
+  return std::string(kRecordPrefix) + PaddedHex(static_cast<uint32_t>(type), kTypeDigits) + '/';
 }
 
 std::string RecordKey(const Alarm& alarm) {
-  std::string key = TypePrefix(alarm.type);
-  AppendHex(alarm.member.value, kMemberDigits, &key);
-  return key;
+  return TypePrefix(alarm.type) + PaddedHex(alarm.member.value, kMemberDigits);
 }
 
 uint64_t ReadHex(std::string_view digits) {

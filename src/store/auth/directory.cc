@@ -119,6 +119,11 @@ bool Directory::Replace(mvcc::WriteTxn* txn, std::string_view exported) {
   return true;
 }
 
+void Directory::Mirror(std::string_view exported, bool closed) {
+  closed_ = closed;
+  CHECK(Replace(nullptr, exported), "this process has exported it");
+}
+
 const User* Directory::FindUser(std::string_view name) const {
   const Directory& home = HomeOf(&name);
   return FindIn(home.users_, name);

@@ -191,6 +191,8 @@ class Directory {
   // Makes this one equal to the exported one, and runs the observers. `txn` is null if it has no
   // store. False: the bytes are malformed, and nothing has changed.
   bool Replace(mvcc::WriteTxn* txn, std::string_view exported);
+  // For a directory without a store, which shows that of the default store to another loop.
+  void Mirror(std::string_view exported, bool closed);
 
   // What a group needs of the cluster's users.
   struct Scope {

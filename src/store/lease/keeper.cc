@@ -39,10 +39,7 @@ Keeper::Keeper(env::Executor& executor, Lessor& lessor, KeeperLog& log,
   lessor_.SetObserver(this);
 }
 
-Keeper::~Keeper() {
-  executor_.Cancel(tick_timer_);
-  lessor_.SetObserver(nullptr);
-}
+Keeper::~Keeper() { lessor_.SetObserver(nullptr); }
 
 // ---- Beginning and end ----
 
@@ -63,7 +60,7 @@ void Keeper::Begin(Term term) {
 
 void Keeper::End() {
   term_.reset();
-  executor_.Cancel(tick_timer_);
+  tick_timer_.Cancel();
   for (Shard& shard : shards_) shard = Shard();
   ready_.clear();
   failed_.clear();
@@ -73,14 +70,13 @@ void Keeper::End() {
 }
 
 void Keeper::ScheduleTick() {
-  tick_timer_ = executor_.Schedule(executor_.Now() + options_.tick, [this] { OnTick(); });
+  tick_timer_.After(options_.tick, [this] { OnTick(); });
 }
 
 void Keeper::OnTick() {
   const Time now = executor_.Now();
   keys_since_tick_ = 0;
   held_up_ = HeldUp();
-  tick_timer_ = {};
   // A store without leases has no timer, because a process may have a thousand such stores.
   if (lessor_.count() > 0 || held_up_ || !failed_.empty()) ScheduleTick();
   if (held_up_) return;
@@ -187,7 +183,7 @@ void Keeper::ArmShard(size_t number) {
 
 void Keeper::OnGranted(int64_t id, int64_t ttl) {
   if (!term_.has_value()) return;
-  if (tick_timer_ == env::TimerId()) {
+  if (!tick_timer_.waiting()) {
     last_tick_ = executor_.Now();
     ScheduleTick();
   }

@@ -57,7 +57,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/base/status.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/store/lease/entries.h"
 #include "src/store/lease/lessor.h"
 #include "src/store/lease/query.h"
@@ -234,7 +234,7 @@ class Keeper final : private LessorObserver {
   size_t keys_since_tick_ = 0;
   // Keep-alives that wait for an entry of either kind.
   absl::flat_hash_map<int64_t, std::vector<Answer>> waiting_;
-  env::TimerId tick_timer_;
+  env::Timer tick_timer_{executor_};
   env::Time last_tick_;
   std::optional<env::Time> read_until_;  // as asked in this tick
   bool held_up_ = false;                 // no leases may end now

@@ -565,7 +565,7 @@ TEST_F(KeeperTest, NoLeaseEndsWhileAnotherLoopHasNotReadItsSockets) {
   Lead(1);
   Grant(1, 5);
   Pass(env::milliseconds(4900));
-  EXPECT_EQ(questions, 0) << "each question would stop all lanes";
+  EXPECT_EQ(questions, 0) << "each question is a message to the main loop";
   stalled_since = harness.host().process()->Now();
   Pass(seconds(60));
   EXPECT_TRUE(Alive(1));

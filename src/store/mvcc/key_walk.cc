@@ -15,11 +15,15 @@ Status DamagedFamily(std::string_view what) {
                                      " family cannot be decoded; the files are damaged"};
 }
 
+SortedFiles::Reach Stepwise(Wait wait) {
+  return wait == Wait::kYes ? SortedFiles::Reach::kStepwise : SortedFiles::Reach::kStepwiseNow;
+}
+
 class VersionKeys final : public FileKeys {
  public:
   VersionKeys(SortedFiles& files, int64_t revision, std::string_view from, std::string_view to,
-              Moves* moves)
-      : cursor_(files.NewCursor(Family::kVersions, SortedFiles::Reach::kStepwise)),
+              Moves* moves, Wait wait)
+      : cursor_(files.NewCursor(Family::kVersions, Stepwise(wait))),
         revision_(revision),
         to_(to),
         moves_(moves) {
@@ -124,8 +128,8 @@ class VersionKeys final : public FileKeys {
 // A deleted key appears as a tombstone, so it takes a move and can end the walk.
 class LatestKeys final : public FileKeys {
  public:
-  LatestKeys(SortedFiles& files, std::string_view from)
-      : cursor_(files.NewCursor(Family::kLatest, SortedFiles::Reach::kStepwise)) {
+  LatestKeys(SortedFiles& files, std::string_view from, Wait wait)
+      : cursor_(files.NewCursor(Family::kLatest, Stepwise(wait))) {
     SkipTo(from);
   }
 
@@ -168,23 +172,26 @@ class LatestKeys final : public FileKeys {
 }  // namespace
 
 std::unique_ptr<FileKeys> OpenFileKeys(SortedFiles& files, WalkOver over, int64_t revision,
-                                       std::string_view from, std::string_view to, Moves* moves) {
-  if (over == WalkOver::kLatest) return std::make_unique<LatestKeys>(files, from);
-  return std::make_unique<VersionKeys>(files, revision, from, to, moves);
+                                       std::string_view from, std::string_view to, Moves* moves,
+                                       Wait wait) {
+  if (over == WalkOver::kLatest) return std::make_unique<LatestKeys>(files, from, wait);
+  return std::make_unique<VersionKeys>(files, revision, from, to, moves, wait);
 }
 
 KeyWalk::KeyWalk(const ReadView& view, WalkOver over, int64_t revision, std::string_view from,
-                 std::string_view to, size_t moves, std::unique_ptr<FileKeys> files)
+                 std::string_view to, size_t moves, std::unique_ptr<FileKeys> files, Wait wait)
     : view_(view),
       over_(over),
       revision_(revision),
+      wait_(wait),
+      reads_files_(files == nullptr),
       to_(to),
       moves_{std::max(moves, Moves::kLeast)},
       file_moves_(moves_),
       files_(files != nullptr
                  ? std::move(files)
                  : OpenFileKeys(*view.files, view.latest_is_right() ? over : WalkOver::kVersions,
-                                revision, from, to_, &file_moves_)),
+                                revision, from, to_, &file_moves_, wait)),
       creations_(view.empty_ranges->creations()) {
   CHECK(over == WalkOver::kVersions || revision >= view.files_may_reach);
   for (Window* window : view.windows) {
@@ -279,10 +286,10 @@ void KeyWalk::PassDead(std::string_view key) {
 // Tombstones stay in `versions` until a compaction, but `latest` loses them much sooner.
 void KeyWalk::SkipByLatest() {
   if (over_ == WalkOver::kLatest || !view_.latest_is_right() || revision_ < view_.files_may_reach ||
-      !files_->Valid()) {
+      !reads_files_ || !files_->Valid()) {
     return;
   }
-  auto latest = std::make_unique<LatestKeys>(*view_.files, files_->key());
+  auto latest = std::make_unique<LatestKeys>(*view_.files, files_->key(), wait_);
   if (!latest->Valid()) {
     files_ = std::move(latest);  // at its end, or with its error
   } else if (latest->key() > files_->key()) {
@@ -328,7 +335,9 @@ bool KeyWalk::Passes(const RangeSpec& spec) {
 // Most versions that are read are still the newest of their keys, so `latest` has their metadata.
 bool KeyWalk::FindMeta() {
   if (!view_.latest_is_right()) return ReadValue();
-  const Result<LatestMeta> latest = Reader(&view_).FindLatestInFiles(key_);
+  Reader reader(&view_);
+  reader.SetWaits(wait_ == Wait::kYes);
+  const Result<LatestMeta> latest = reader.FindLatestInFiles(key_);
   if (!latest.ok()) return Fail(latest.status());
   if (latest->mod != mod_) return ReadValue();
   meta_ = latest->meta;

@@ -53,14 +53,17 @@ enum class WalkOver : uint8_t { kVersions, kLatest };
 // Starts at the first key at or after `from`. From `to` on, unless that is empty, it may end early.
 // `to` and `moves` outlive it.
 std::unique_ptr<FileKeys> OpenFileKeys(SortedFiles& files, WalkOver over, int64_t revision,
-                                       std::string_view from, std::string_view to, Moves* moves);
+                                       std::string_view from, std::string_view to, Moves* moves,
+                                       Wait wait = Wait::kYes);
 
 class KeyWalk {
  public:
   // Visits the keys in [from, to). An empty `to` means no end. kLatest needs a `revision` at or
-  // above ReadView::files_may_reach. `files`: what has been read of them already, or null.
+  // above ReadView::files_may_reach. `files`: what has been read of them already, or null. The walk
+  // then reads no more of them than their entries lack.
   KeyWalk(const ReadView& view, WalkOver over, int64_t revision, std::string_view from,
-          std::string_view to, size_t moves = SIZE_MAX, std::unique_ptr<FileKeys> files = nullptr);
+          std::string_view to, size_t moves = SIZE_MAX, std::unique_ptr<FileKeys> files = nullptr,
+          Wait wait = Wait::kYes);
 
   bool Valid() const { return valid_; }
   void Next();
@@ -72,6 +75,7 @@ class KeyWalk {
   [[nodiscard]] bool LoadValue() { return has_value_ || ReadValue(); }  // with the metadata
   // True if the key is within the spec's bounds on revisions.
   bool Passes(const RangeSpec& spec);
+  bool has_meta() const { return has_meta_; }
   const VersionMeta& meta() const {
     CHECK(has_meta_);
     return meta_;
@@ -109,6 +113,8 @@ class KeyWalk {
   const ReadView& view_;
   const WalkOver over_;
   const int64_t revision_;
+  const Wait wait_;
+  const bool reads_files_;
   const std::string to_;
   Moves moves_, file_moves_;
   std::vector<Source> memory_;

@@ -16,39 +16,6 @@ constexpr int kBlocks = 6;
 
 }  // namespace
 
-class LatestAhead::Keys final : public FileKeys {
- public:
-  Keys(std::shared_ptr<const Block> block, std::string_view from) : block_(std::move(block)) {
-    SkipTo(from);
-  }
-
-  void SkipTo(std::string_view key) override {
-    size_t end = block_->entries.size();
-    while (at_ < end) {
-      const size_t middle = at_ + (end - at_) / 2;
-      if (block_->key(middle) < key) {
-        at_ = middle + 1;
-      } else {
-        end = middle;
-      }
-    }
-  }
-
-  bool Valid() const override { return at_ < block_->entries.size(); }
-  void Next() override { ++at_; }
-  std::string_view key() const override { return Valid() ? block_->key(at_) : block_->to; }
-  Revision mod() const override { return block_->entries[at_].latest.mod; }
-  const VersionMeta& meta() const override { return block_->entries[at_].latest.meta; }
-  std::string_view value() const override { return {}; }
-  Status status() const override { return OkStatus(); }
-  // Also at the end of what is read ahead, because the caller's range may be longer.
-  bool paused() const override { return !Valid() && !block_->to.empty(); }
-
- private:
-  const std::shared_ptr<const Block> block_;
-  size_t at_ = 0;
-};
-
 void LatestAhead::Start(std::string_view from, std::string_view to, int64_t files_revision) {
   if (reading_ != nullptr && files_revision_ == files_revision && reading_->to == to) return;
   Stop();
@@ -79,7 +46,7 @@ std::unique_ptr<FileKeys> LatestAhead::Take(std::string_view from, int64_t files
     ReadNext();
   }
   if (blocks_.empty() || blocks_.front()->from > from) return nullptr;
-  return std::make_unique<Keys>(blocks_.front(), from);
+  return std::make_unique<BlockKeys>(blocks_.front(), from);
 }
 
 void LatestAhead::Stop() {
@@ -100,7 +67,7 @@ void LatestAhead::ReadBlock(SortedFiles& files, Reading& reading, Block& block) 
   for (size_t passed = 0; cursor->Load(); cursor->Next(), ++passed) {
     const std::string_view key = cursor->key();
     if (!reading.to.empty() && key >= reading.to) break;
-    if (passed == kBlockKeys || block.keys.size() >= kBlockBytes) {
+    if (passed == kBlockKeys || block.bytes.size() >= kBlockBytes) {
       block.to = reading.next = key;
       block.complete = true;
       reading.ended = false;
@@ -109,8 +76,7 @@ void LatestAhead::ReadBlock(SortedFiles& files, Reading& reading, Block& block) 
     if (cursor->deleted()) continue;
     const std::optional<LatestMeta> latest = DecodeLatest(cursor->value());
     if (!latest.has_value()) return;
-    block.keys += key;
-    block.entries.push_back({block.keys.size(), *latest});
+    block.Add(key, *latest);
   }
   block.to = reading.to;
   block.complete = cursor->status().ok();

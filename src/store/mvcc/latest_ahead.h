@@ -15,12 +15,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "src/env/executor.h"
-#include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/files/sorted_files.h"
-#include "src/store/mvcc/key_walk.h"
+#include "src/store/mvcc/key_block.h"
 
 namespace cairn::mvcc {
 
@@ -41,23 +39,9 @@ class LatestAhead {
   void Stop();
 
  private:
-  // The entries of the keys in [from, to). An empty `to` means no end.
-  struct Block {
-    struct Entry {
-      size_t key_end;  // in `keys`, where the next one begins
-      LatestMeta latest;
-    };
-    std::string_view key(size_t i) const {
-      const size_t begin = i == 0 ? 0 : entries[i - 1].key_end;
-      return std::string_view(keys).substr(begin, entries[i].key_end - begin);
-    }
-    bool EndsBy(std::string_view key) const { return !to.empty() && to <= key; }
-    std::string from, to;
+  struct Block : KeyBlock {
     bool complete = false;  // false: there is nothing more to read, or it could not be read
-    std::string keys;
-    std::vector<Entry> entries;
   };
-  class Keys;
   // How far the thread is. A finished job may outlive the files, so it keeps no cursor.
   struct Reading {
     std::string next, to;

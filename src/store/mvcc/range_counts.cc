@@ -30,28 +30,34 @@ KnownCounts RangeCounts::KnownFor(const RangeSpec& spec, int64_t revision) const
 }
 
 void RangeCounts::Learn(std::string_view from, std::string_view to) {
-  hurries_ = learning_.has_value();
-  if (hurries_) return;  // the next scan that counts there asks again
-  learning_ = {std::string(from), std::string(to)};
+  urgent_ = learning_.has_value();
+  if (urgent_) return;  // the next scan that counts there asks again
+  learning_ = {std::string(from), std::string(to),
+               std::make_unique<ScanAhead>(workers_, view_, /*revision=*/INT64_MAX)};
   LearnSoon();
 }
 
 void RangeCounts::LearnSoon() {
-  const env::Duration pause = hurries_ && !applied_.open() ? env::microseconds(1) : kPause;
-  timer_ = executor_.Schedule(executor_.Now() + pause, [this] { LearnPiece(); });
+  const env::Duration pause = urgent_ && !applied_.open() ? env::microseconds(1) : kPause;
+  timer_.After(pause, [this] { LearnPiece(); });
 }
 
 // A piece is counted in one task of the loop, so its count is that of the newest revision.
 void RangeCounts::LearnPiece() {
-  timer_ = {};
   const int64_t revision = applied_.revision();
   const size_t most = std::max(counts_.piece_keys(), Moves::kLeast);
   if (applied_.open() || !OrderSome(view_, revision, most)) return LearnSoon();
   const auto from = counts_.NextToLearn(learning_->from, learning_->to, applied_.keys());
   if (!from.has_value()) return learning_.reset();
-  KeyWalk walk(view_, WalkOver::kLatest, revision, *from, learning_->to, most);
+  ScanAhead& ahead = *learning_->ahead;
+  KeyWalk walk(view_, WalkOver::kLatest, revision, *from, learning_->to, most, ahead.Take(*from),
+               Wait::kNo);
   int64_t keys = 0;
   for (; walk.Valid() && keys < static_cast<int64_t>(counts_.piece_keys()); walk.Next()) ++keys;
+  if (walk.status().code() == StatusCode::kUnavailable && ahead.status().ok()) {
+    ahead.Read({.keys = {}, .count_only = true}, WalkOver::kLatest, *from, learning_->to);
+    return ahead.Await([this] { LearnSoon(); });
+  }
   if (!walk.status().ok()) return learning_.reset();  // a read of these keys reports the damage
   const bool more = walk.Valid() || walk.paused();
   const std::string to(walk.Valid()    ? walk.key()

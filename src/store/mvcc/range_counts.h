@@ -9,11 +9,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/store/mvcc/applied_point.h"
 #include "src/store/mvcc/key_counts.h"
 #include "src/store/mvcc/page_counts.h"
@@ -25,12 +26,13 @@ namespace cairn::mvcc {
 class RangeCounts {
  public:
   // All references outlive it. `piece_keys`: see KeyCounts.
-  RangeCounts(env::Executor& executor, const ReadView& view, const AppliedPoint& applied,
-              size_t piece_keys)
-      : executor_(executor), view_(view), applied_(applied), counts_(piece_keys) {}
-  RangeCounts(const RangeCounts&) = delete;
-  RangeCounts& operator=(const RangeCounts&) = delete;
-  ~RangeCounts() { executor_.Cancel(timer_); }
+  RangeCounts(env::Executor& executor, const ReadView& view, ScanWorkers& workers,
+              const AppliedPoint& applied, size_t piece_keys)
+      : executor_(executor),
+        view_(view),
+        workers_(workers),
+        applied_(applied),
+        counts_(piece_keys) {}
 
   // The open transaction has made the key (1) or deleted it (-1).
   void Add(std::string_view key, int64_t n) { counts_.Add(key, n); }
@@ -41,6 +43,7 @@ class RangeCounts {
  private:
   struct Range {
     std::string from, to;  // `to` empty: no end
+    std::unique_ptr<ScanAhead> ahead;
   };
 
   void Learn(std::string_view from, std::string_view to);
@@ -49,12 +52,13 @@ class RangeCounts {
 
   env::Executor& executor_;
   const ReadView& view_;
+  ScanWorkers& workers_;
   const AppliedPoint& applied_;
   KeyCounts counts_;  // with the changes of the open transaction
   PageCounts pages_;
   std::optional<Range> learning_;  // what is being counted for counts_
-  env::TimerId timer_;             // the next piece of it
-  bool hurries_ = false;  // scans count again meanwhile, which costs more than the pauses save
+  env::Timer timer_{executor_};    // the next piece of it
+  bool urgent_ = false;  // scans count again meanwhile, which costs more than the pauses save
   const KnownCounts::OnLongCount on_long_count_ = [this](std::string_view from,
                                                          std::string_view to) { Learn(from, to); };
   const KnownCounts::OnPage on_page_ = [this](int64_t revision, std::string_view from,

@@ -17,6 +17,7 @@
 #include "src/store/mvcc/key_counts.h"
 #include "src/store/mvcc/key_walk.h"
 #include "src/store/mvcc/reader.h"
+#include "src/store/mvcc/scan_ahead.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::mvcc {
@@ -74,7 +75,7 @@ struct KnownCounts {
 };
 
 // `spec` has been checked, and its revision resolved to `revision`.
-std::unique_ptr<RangeScan> NewRangeScan(const ReadView& view, Pins& pins, const RangeSpec& spec,
-                                        int64_t revision, KnownCounts known);
+std::unique_ptr<RangeScan> NewRangeScan(const ReadView& view, Pins& pins, ScanWorkers& workers,
+                                        const RangeSpec& spec, int64_t revision, KnownCounts known);
 
 }  // namespace cairn::mvcc

@@ -9,7 +9,6 @@
 #include "src/base/check.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
-#include "src/env/lanes.h"
 #include "src/store/mvcc/applied_point.h"
 #include "src/store/mvcc/changes.h"
 #include "src/store/mvcc/files/flusher.h"
@@ -57,9 +56,9 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
         files_(std::move(files)),
         memory_(*files_, options,
                 budget != nullptr ? *budget : own_budget_.emplace(executor, options),
-                executor.lane(), executor.random().Next()),
+                executor.random().Next()),
         flushed_values_(executor, memory_.view(), options.cached_first_windows),
-        counts_(executor, memory_.view(), applied_, options.count_piece_keys),
+        counts_(executor, memory_.view(), scan_workers_, applied_, options.count_piece_keys),
         reader_(&memory_.view()),
         upcoming_reads_(memory_.view()),
         upcoming_writes_(memory_.view()),
@@ -120,7 +119,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
   int64_t compacted_revision() const override { return applied_.compacted_revision(); }
   void RemoveHidden() override {
     removal_.RemoveAll();
-    flusher_.Hurry(applied_.entry().index);
+    flusher_.Prioritize(applied_.entry().index);
     sealer_.FlushCompaction();
   }
   int64_t removed_revision() const override { return removal_.removed_revision(); }
@@ -178,7 +177,6 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
     return hold == nullptr ? compacted : std::min(compacted, hold->revision());
   }
   // MemoryBudget::User
-  env::Executor& executor() const override { return executor_; }
   size_t Holds(MemoryBudget::Use use) const override;
   bool GiveWay(MemoryBudget::Use use) override;
   // Flusher::Owner
@@ -202,6 +200,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
   std::optional<MemoryBudget> own_budget_;
   Memory memory_;
   FlushedValues flushed_values_;
+  ScanWorkers scan_workers_{executor_};
   RangeCounts counts_;
   Reader reader_;
   UpcomingKeys upcoming_reads_, upcoming_writes_;
@@ -252,7 +251,7 @@ Result<std::optional<RangeSummary>> StoreImpl::RangeNow(const RangeSpec& spec, V
 Result<std::unique_ptr<RangeScan>> StoreImpl::Scan(const RangeSpec& spec) {
   const Result<int64_t> revision = applied_.Resolve(spec.revision, applied_.revision());
   if (!revision.ok()) return revision.status();
-  return NewRangeScan(memory_.view(), removal_.pins(), spec, *revision,
+  return NewRangeScan(memory_.view(), removal_.pins(), scan_workers_, spec, *revision,
                       counts_.KnownFor(spec, *revision));
 }
 
@@ -313,7 +312,7 @@ StoreStats StoreImpl::stats() const {
 size_t StoreImpl::Holds(MemoryBudget::Use use) const {
   if (use == MemoryBudget::Use::kKeys) return memory_.keys().bytes();
   if (use == MemoryBudget::Use::kValues) return memory_.view().values->bytes();
-  return env::RunsAlone() ? sealer_.sealable_bytes() : sealer_.open_bytes();
+  return sealer_.sealable_bytes();
 }
 
 bool StoreImpl::GiveWay(MemoryBudget::Use use) {
@@ -328,7 +327,7 @@ bool StoreImpl::GiveWay(MemoryBudget::Use use) {
 
 void StoreImpl::Checkpoint(std::string folder, std::string system_key, CheckpointDone done) {
   const LogIndex least = applied_.entry().index;
-  flusher_.Hurry(least);
+  flusher_.Prioritize(least);
   Flush();
   flusher_.Checkpoint(std::move(folder), std::move(system_key), least, std::move(done));
 }

@@ -137,6 +137,14 @@ class RangeScan {
   // Starts again with another spec at the same revision, for instance to read after counting. The
   // spec's own revision is ignored.
   virtual void Restart(const RangeSpec& spec) = 0;
+
+  // From now on, a step ends early where it would have to wait for the disk, and the scan is cold().
+  // Its owner then calls ReadAhead. If it takes the next step instead, that one waits.
+  virtual void AvoidWaiting() = 0;
+  virtual bool cold() const = 0;
+  // False: the scan is not cold. Otherwise a worker reads its next keys, and steps do nothing
+  // meanwhile. `done` runs in a later turn, unless the scan is destroyed, restarted or asked again.
+  virtual bool ReadAhead(env::Task done) = 0;
 };
 
 // Lets its owner read all changes after a revision, and what they replaced, even if they are
@@ -303,7 +311,7 @@ struct StoreStats {
 class Store {
  public:
   // Loads the durable point from `files`. Returns DataLoss if the files are damaged. With a `budget`,
-  // which outlives it, the store divides the memory of `options` with that budget's other stores.
+  // which is that of its loop and outlives it, the store shares the memory of `options` with others.
   static Result<std::unique_ptr<Store>> Open(env::Executor& executor,
                                              std::unique_ptr<SortedFiles> files,
                                              StoreOptions options, MemoryBudget* budget = nullptr);

@@ -304,6 +304,8 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
     }
     ASSERT_TRUE(scan.ok()) << scan.status();
     open.scan = std::move(*scan);
+    if (random_.Chance(0.5))
+      open.scan->AvoidWaiting();  // the simulated page cache lacks half of all
     open.spec.revision = open.scan->revision();
     scans_.push_back(std::move(open));
   }
@@ -319,6 +321,7 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
                           [&](const KeyValue& kv) { open.got.kvs.push_back(Own(kv)); });
       ASSERT_TRUE(more.ok()) << more.status();
       if (*more) {
+        if (random_.Chance(0.9)) reads_ahead_ += open.scan->ReadAhead([] {}) ? 1 : 0;
         ++i;
         continue;
       }
@@ -508,6 +511,7 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
     CompareAll();
     CompareFiles();
     EXPECT_GT(scans_done_, 5);
+    all_reads_ahead += reads_ahead_;
     EXPECT_GT(hashes_made_, static_cast<int>(hashes_.size()) + 5);
     EXPECT_GT(in_between_, 50);
     all_scans_across_compaction += scans_across_compaction_;
@@ -522,9 +526,11 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
       EXPECT_GT(all_scans_across_compaction, 5);
       EXPECT_GT(all_deaths_inside, 3);
       EXPECT_GT(all_restarts, 10);
+      EXPECT_GT(all_reads_ahead, 100);
     }
   }
   static inline int all_scans_across_compaction = 0, all_deaths_inside = 0, all_restarts = 0;
+  static inline int all_reads_ahead = 0;
 
   Random random_{GetParam()};
   StoreHarness h_{GetParam(),
@@ -540,7 +546,7 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
   std::map<std::pair<int64_t, int64_t>, uint64_t> hashes_;
   std::set<uint64_t> different_;
   int hashes_made_ = 0;
-  int scans_done_ = 0, scans_across_compaction_ = 0;
+  int scans_done_ = 0, scans_across_compaction_ = 0, reads_ahead_ = 0;
   int in_between_ = 0, deaths_inside_ = 0;
   std::vector<Steps> entries_;
   uint64_t durable_seen_ = 0;

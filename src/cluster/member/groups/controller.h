@@ -3,26 +3,29 @@
 // so a successor has nothing to take over. Each group then moves itself (mover.h).
 #pragma once
 
-#include <functional>
 #include <map>
+#include <vector>
 
-#include "src/cluster/member/host_parts.h"
+#include "src/cluster/background/runner.h"
+#include "src/cluster/member/groups/map_follower.h"
+#include "src/cluster/member/host_loop.h"
 
 namespace cairn::member {
 
 class Controller {
  public:
-  // `host` outlives it.
-  Controller(const HostParts& host, env::Duration election_timeout)
-      : host_(host), election_timeout_(election_timeout) {}
+  // Both outlive it.
+  Controller(HostLoop& host, MapFollower& map) : host_(host), map_(map) {}
 
-  // Call it about once in an election timeout.
-  void Look();
+  // Run a pass about once in an election timeout, while Leads.
+  bool Leads() const;
+  env::Routine<Status> Pass(background::Job& job);
 
  private:
-  const HostParts& host_;
-  const env::Duration election_timeout_;
-  size_t proposing_ = 0;
+  std::vector<env::Future<Status>> ProposeMoves();
+
+  HostLoop& host_;
+  MapFollower& map_;
   std::map<GroupId, env::Time> begun_;  // its own moves that have not ended
 };
 

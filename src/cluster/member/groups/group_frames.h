@@ -17,9 +17,9 @@
 namespace cairn::member {
 
 // Their payloads are varints.
-inline constexpr uint8_t kLeadsFrame = 32;    // how many stores the sender leads: LeaderSpread
-inline constexpr uint8_t kHurryFrame = 33;    // group: UrgentGroups
-inline constexpr uint8_t kDrainedFrame = 34;  // group, generation: Mover
+inline constexpr uint8_t kLeadsFrame = 32;       // how many stores the sender leads: LeaderSpread
+inline constexpr uint8_t kPrioritizeFrame = 33;  // group: UrgentGroups
+inline constexpr uint8_t kDrainedFrame = 34;     // group, generation: Mover
 
 inline void SendNumbers(transport::Sender& sender, NodeId to, uint8_t kind,
                         std::initializer_list<uint64_t> numbers) {

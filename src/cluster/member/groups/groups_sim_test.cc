@@ -86,9 +86,9 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
     Run(i, speaks);
     world_.RunFor(seconds(5));
   }
-  void OnOpened(GroupMember&) override {}
-  void OnClosing(GroupMember&) override { ++closed_; }
-  bool HasOpenCalls(GroupMember&) override { return open_calls_; }
+  void OnOpened(StoreCopy&) override {}
+  void OnClosing(StoreCopy&) override { ++closed_; }
+  bool HasOpenCalls(StoreCopy&) override { return open_calls_; }
 
   // Runs `call(deadline, done)` on a member's loop, and waits for `done`.
   template <class Call>
@@ -465,7 +465,7 @@ TEST_F(Groups, AStoreThatIsAskedForOpensFirstOnAllMembers) {
     hosts_[i]->disk().faults().sync_slowdown = 200;
     Run(i);
   }
-  hosts_[0]->process()->Post([&] { processes_[0]->Hurry(Record("s39").group); });
+  hosts_[0]->process()->Post([&] { processes_[0]->Prioritize(Record("s39").group); });
   ASSERT_TRUE(Until([&] { return Serves(0, "s39") && Serves(1, "s39"); }));
   EXPECT_LT(processes_[1]->OpenGroups().size(), 30u);
 }

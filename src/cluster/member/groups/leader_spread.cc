@@ -1,12 +1,11 @@
 #include "src/cluster/member/groups/leader_spread.h"
 
 #include <algorithm>
-#include <memory>
-#include <set>
 #include <utility>
 
+#include "src/cluster/background/report.h"
 #include "src/cluster/member/groups/group_frames.h"
-#include "src/store/alarm/alarms.h"
+#include "src/cluster/member/store_handle.h"
 
 namespace cairn::member {
 namespace {
@@ -19,65 +18,94 @@ constexpr size_t kHandOversAtOnce = 64;
 
 }  // namespace
 
-std::vector<GroupMember*> LeaderSpread::Led() const {
-  std::vector<GroupMember*> led = groups_.OpenGroups();
-  std::erase_if(led, [this](GroupMember* group) {
-    return group->id() == kFirstGroup || group->replica().leader() != host_.options.self;
-  });
-  return led;
+LeaderSpread::Survey LeaderSpread::SurveyOf(HostView& loop) {
+  Survey survey;
+  for (StoreCopy* group : loop.OpenGroups()) {
+    const placement::StoreRecord& record = group->record();
+    survey.whole = survey.whole && group->damage().ok();
+    survey.peers.insert(record.holders.begin(), record.holders.end());
+    if (record.group == kFirstGroup || group->replica().leader() != loop.self()) continue;
+    Led& led = survey.led.emplace_back(Led{record.group, group->replica().term(), {}});
+    // With the alarm, the operator chooses the leader, because new replicas get their data from it.
+    if (record.moving() || group->alarms().IsRaised(alarm::Type::kCorrupt)) continue;
+    for (const raft::PeerStatus& peer : group->replica().status().peers) {
+      if (record.wanted.Has(peer.id) && peer.recent_active && peer.caught_up)
+        led.able.push_back(peer.id);
+    }
+  }
+  return survey;
 }
 
-void LeaderSpread::Look() {
-  if (stopping_) return;
-  const std::vector<GroupMember*> led = Led();
-  Report(led.size());
-  const env::Time now = host_.env.executor.Now();
+env::Future<LeaderSpread::Survey> LeaderSpread::SurveyAll() {
+  env::Future<Survey> whole;
+  const auto join = [set = whole.Setter()](std::vector<std::optional<Survey>> parts) {
+    Survey all;
+    for (std::optional<Survey>& part : parts) {
+      all.whole = all.whole && part && part->whole;
+      if (!part) continue;
+      all.led.insert(all.led.end(), part->led.begin(), part->led.end());
+      all.peers.merge(part->peers);
+    }
+    set(std::move(all));
+  };
+  host_.AskAll<Survey>(host_.executor().Now() + settings_.election_timeout / 2, SurveyOf, join);
+  return whole;
+}
+
+void LeaderSpread::Transfer(GroupId group, NodeId to, env::Reply<Status> done) {
+  StoreHandle(host_, group)
+      .Post<env::Nothing>(
+          host_.executor().Now() + kRestAfterFailure * settings_.election_timeout,
+          [to](StoreCopy& copy, const StoreHandle::Done<env::Nothing>& back) {
+            copy.replica().TransferLeadership(
+                to, [back](const Status& s) { back(s.ok() ? Result(env::Nothing()) : s); });
+          },
+          [then = std::move(done)](const Result<env::Nothing>& outcome) {
+            then(outcome.status());
+          });
+}
+
+env::Routine<Status> LeaderSpread::Pass() {
+  const env::Future<Survey> surveying = SurveyAll();
+  Survey own = co_await surveying;
+  if (stopping_) co_return OkStatus();
+  // A report asks for more. A member keeps silent if its operator prefers other leaders, or if it has
+  // a copy that follows well but could not lead.
+  own.peers.erase(host_.self());
+  if (!own.whole || settings_.election_delay > env::Duration(0)) own.peers.clear();
+  for (const NodeId peer : own.peers)
+    SendNumbers(host_.sender(), peer, kLeadsFrame, {own.led.size()});
+  const env::Time now = host_.executor().Now();
   std::erase_if(reports_, [&](const auto& report) {
-    const auto since = host_.connected_since(report.first);
-    return report.second + 2 > led.size() || !since ||
+    const auto since = host_.ConnectedSince(report.first);
+    return report.second + 2 > own.led.size() || !since ||
            now - *since < kSteadyAfter * settings_.election_timeout;
   });
-  if (!reports_.empty() && now >= rest_until_) Give(led);
+  if (!reports_.empty() && now >= rest_until_) Give(std::move(own.led));
   reports_.clear();
+  co_return OkStatus();
 }
 
-// A report asks for more. A member keeps silent if its operator prefers other leaders, or if it has
-// a copy that follows well but could not lead.
-void LeaderSpread::Report(size_t leads) {
-  if (settings_.election_delay > env::Duration(0)) return;
-  std::set<NodeId> peers;
-  for (const GroupMember* group : groups_.OpenGroups()) {
-    if (!group->damage().ok()) return;
-    peers.insert(group->record().holders.begin(), group->record().holders.end());
-  }
-  peers.erase(host_.options.self);
-  for (const NodeId peer : peers) SendNumbers(sender_, peer, kLeadsFrame, {leads});
-}
-
-void LeaderSpread::Give(std::vector<GroupMember*> led) {
+void LeaderSpread::Give(std::vector<Led> led) {
   // Clients notice a hand-over, so the stores that have had the fewest leaders go first.
-  std::ranges::sort(led, {}, [](GroupMember* group) {
-    return std::pair(group->replica().term().value, group->id().value);
-  });
+  std::ranges::sort(led, {},
+                    [](const Led& one) { return std::pair(one.term.value, one.group.value); });
   const auto rest = [this](int timeouts) {
-    rest_until_ = host_.env.executor.Now() + timeouts * settings_.election_timeout;
+    rest_until_ = host_.executor().Now() + timeouts * settings_.election_timeout;
   };
   size_t given = 0;
-  for (GroupMember* group : led) {
-    if (group->record().moving()) continue;
-    // The operator chooses the leader then, because new replicas get their data from it.
-    if (group->alarms().IsRaised(alarm::Type::kCorrupt)) continue;
+  for (const Led& store : led) {
     auto best = reports_.end();
-    for (const raft::PeerStatus& peer : group->replica().status().peers) {
-      const auto report = reports_.find(peer.id);
-      if (report == reports_.end() || !group->record().wanted.Has(peer.id)) continue;
-      if (!peer.recent_active || !peer.caught_up) continue;
+    for (const NodeId peer : store.able) {
+      const auto report = reports_.find(peer);
+      if (report == reports_.end()) continue;
       if (best == reports_.end() || report->second < best->second) best = report;
     }
     if (best == reports_.end() || best->second + 2 > led.size() - given) continue;
     best->second += 2;  // another member may give it one at the same time
     rest(kRestAfterGiving);
-    group->replica().TransferLeadership(best->first, [rest](const Status& outcome) {
+    Transfer(store.group, best->first, [rest](const Status& outcome) {
+      background::LogFailure("spread leaders")(outcome);
       if (!outcome.ok()) rest(kRestAfterFailure);
     });
     if (++given == kHandOversAtOnce) return;
@@ -85,14 +113,20 @@ void LeaderSpread::Give(std::vector<GroupMember*> led) {
 }
 
 void LeaderSpread::HandOverAll(env::Task done) {
-  stopping_ = true;
-  const std::vector<GroupMember*> led = Led();
-  const auto waiting = std::make_shared<std::pair<size_t, env::Task>>(led.size(), std::move(done));
-  if (led.empty()) return host_.env.executor.Post(std::move(waiting->second));
-  for (GroupMember* group : led) {
-    group->replica().TransferLeadership(kNobody, [this, waiting](const Status&) {
-      if (--waiting->first == 0) host_.env.executor.Post(std::move(waiting->second));
-    });
+  stopping_.emplace(TransferAll()).Start([this, then = std::move(done)]() mutable {
+    host_.executor().Post(std::move(then));
+  });
+}
+
+env::Routine<> LeaderSpread::TransferAll() {
+  const env::Future<Survey> surveying = SurveyAll();
+  const Survey own = co_await surveying;
+  std::vector<env::Future<Status>> transfers;
+  for (const Led& store : own.led)
+    Transfer(store.group, kNobody, transfers.emplace_back().Setter());
+  for (const env::Future<Status>& transfer : transfers) {
+    const Status outcome = co_await transfer;
+    background::LogFailure("hand a store over")(outcome);
   }
 }
 

@@ -6,40 +6,48 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <set>
 #include <vector>
 
-#include "src/cluster/member/group_member.h"
-#include "src/cluster/member/groups/local_groups.h"
-#include "src/cluster/member/host_parts.h"
-#include "src/net/transport/transport.h"
+#include "src/cluster/member/host_loop.h"
 
 namespace cairn::member {
 
 class LeaderSpread {
  public:
-  // All outlive it.
-  LeaderSpread(const HostParts& host, LocalGroups& groups, transport::Sender& sender,
-               const replica::Settings& settings)
-      : host_(host), groups_(groups), sender_(sender), settings_(settings) {}
+  // `host` is the first group's, and outlives it.
+  explicit LeaderSpread(HostLoop& host) : host_(host) {}
 
-  // Call it about once in an election timeout.
-  void Look();
+  // Run it about once in an election timeout.
+  env::Routine<Status> Pass();
   void OnReport(NodeId from, uint64_t leads) { reports_[from] = leads; }
   // As Host::HandOverStores.
   void HandOverAll(env::Task done);
 
  private:
-  std::vector<GroupMember*> Led() const;
-  void Report(size_t leads);
-  void Give(std::vector<GroupMember*> led);
+  struct Led {
+    GroupId group;
+    Term term;
+    std::vector<NodeId> able;  // to take it over now
+  };
+  struct Survey {
+    std::vector<Led> led;
+    std::set<NodeId> peers;  // that have copies of the same stores
+    bool whole = true;       // no copy is damaged, and all loops have answered
+  };
 
-  const HostParts& host_;
-  LocalGroups& groups_;
-  transport::Sender& sender_;
-  const replica::Settings& settings_;
+  static Survey SurveyOf(HostView& loop);
+  env::Future<Survey> SurveyAll();
+  void Transfer(GroupId group, NodeId to, env::Reply<Status> done);
+  void Give(std::vector<Led> led);
+  env::Routine<> TransferAll();
+
+  HostLoop& host_;
+  const replica::Settings& settings_ = host_.options().replica;
   std::map<NodeId, uint64_t> reports_;  // since the last look
   env::Time rest_until_;
-  bool stopping_ = false;
+  std::optional<env::Routine<>> stopping_;
 };
 
 }  // namespace cairn::member

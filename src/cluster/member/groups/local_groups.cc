@@ -6,8 +6,9 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/cluster/member/groups/group_folders.h"
-#include "src/cluster/member/lanes/group_lanes.h"
+#include "src/cluster/member/host_context.h"
 #include "src/env/disk_reads.h"
+#include "src/env/worker.h"
 
 namespace cairn::member {
 namespace {
@@ -35,36 +36,33 @@ Status CheckDiskTakes(env::FileSystem& files, const std::string& folder, uint64_
 
 }  // namespace
 
-LocalGroups::LocalGroups(const HostParts& host, const GroupOptions& options,
-                         transport::Sender& sender, GroupObserver& observer,
-                         std::function<void()> restart)
+LocalGroups::LocalGroups(HostLoop& host)
     : host_(host),
-      options_(options),
-      sender_(sender),
-      observer_(observer),
-      restart_(std::move(restart)),
-      folder_(GroupsFolder(options.store_folder)),
-      queue_(host.env.executor) {}
+      options_(host.options()),
+      folder_(GroupsFolder(options_.store_folder)),
+      queue_(host.executor()) {}
 
-Status LocalGroups::Start(std::unique_ptr<GroupMember> first) {
-  auto found = FindGroupFolders(host_.env.files, folder_);
-  if (!found.ok()) return found.status();
-  found_ = std::move(found->groups);
-  for (const GroupId id : host_.log.wal().Groups()) found_.insert(id);
+void LocalGroups::Start(const std::set<GroupId>& found) {
+  started_ = true;
+  for (const GroupId id : found) found_[id] = host_.LaneOf(id);
   if (MUTATION("deletion-not-resumed")) found_.clear();
-  Adopt(std::move(first));
   OnMapChanged();
-  if (!found->seeds.empty()) DeleteUnusedSeeds(found->seeds);
-  return OkStatus();
+}
+
+template <class T, class Work, class Done>
+void LocalGroups::AskLog(Work work, Done done) {
+  env::Ask<T>(host_.executor(), host_.On(env::kMainLoop).executor(),
+              std::bind_front(std::move(work), std::ref(host_.context().io->log().wal())),
+              std::move(done));
 }
 
 const placement::StoreRecord* LocalGroups::Wanted(GroupId id) const {
-  const placement::StoreRecord* store = host_.map.map().Find(id);
-  return store != nullptr && store->HasCopyOn(host_.options.self) ? store : nullptr;
+  const placement::StoreRecord* store = host_.stores().Find(id);
+  return store != nullptr && store->HasCopyOn(host_.self()) ? store : nullptr;
 }
 
 void LocalGroups::OnMapChanged() {
-  if (halted_) return;
+  if (!started_ || halted_) return;
   for (auto& [id, copy] : copies_) {
     if (id == kFirstGroup) continue;
     const placement::StoreRecord* store = Wanted(id);
@@ -75,13 +73,16 @@ void LocalGroups::OnMapChanged() {
       copy.member->SetRecord(*store);
     }
   }
-  for (const auto& [id, store] : host_.map.map().all()) {
-    if (store.HasCopyOn(host_.options.self) && !copies_.contains(id)) Open(id);
+  for (const auto& [id, store] : host_.stores().all()) {
+    const env::Lane lane = host_.LaneOf(id);
+    if (found_.contains(id)) found_[id] = lane;
+    if (lane == host_.lane() && store.HasCopyOn(host_.self()) && !copies_.contains(id)) Open(id);
   }
-  if (host_.map.doubtful()) return;
+  if (host_.catalog().doubtful) return;
   // What a crash has left of deleted copies.
-  for (const GroupId id : std::exchange(found_, {})) {
-    if (!copies_.contains(id) && id <= host_.map.map().last_group()) Delete(id);
+  for (const auto& [id, lane] : std::exchange(found_, {})) {
+    if (lane == host_.lane() && !copies_.contains(id) && id <= host_.stores().last_group())
+      Delete(id);
   }
 }
 
@@ -107,13 +108,21 @@ std::vector<GroupMember*> LocalGroups::OpenGroups() const {
 
 CopyStatus LocalGroups::StatusOf(GroupId id) const {
   const auto found = copies_.find(id);
-  if (Find(id) != nullptr) {
+  if (GroupMember* const open = Find(id)) {
     return {.stage = CopyStatus::Stage::kOpen,
-            .closing = found->second.stage == Stage::kClosing && !halted_};
+            .closing = found->second.stage == Stage::kClosing && !halted_,
+            .serves = open->serves(),
+            .leader = open->replica().leader()};
   }
   if (found == copies_.end() || Wanted(id) == nullptr) return {};
   const Status& failure = found->second.failure;
   return {failure.ok() ? CopyStatus::Stage::kOpening : CopyStatus::Stage::kFailed, failure};
+}
+
+std::map<GroupId, CopyStatus> LocalGroups::Statuses() const {
+  std::map<GroupId, CopyStatus> all;
+  for (const auto& [id, copy] : copies_) all.emplace_hint(all.end(), id, StatusOf(id));
+  return all;
 }
 
 void LocalGroups::Deliver(GroupId id, NodeId from, uint8_t kind, SharedBytes payload) {
@@ -123,7 +132,7 @@ void LocalGroups::Deliver(GroupId id, NodeId from, uint8_t kind, SharedBytes pay
   Copy& copy = found->second;
   if (copy.member != nullptr) return copy.member->OnFrame(from, kind, std::move(payload));
   if (copy.stage != Stage::kOpening || payload.size() > kEarlyFrameBytes) return;
-  if (copy.early.empty()) queue_.Hurry(id, OpenQueue::Asker::kPeer);
+  if (copy.early.empty()) queue_.Prioritize(id, OpenQueue::Asker::kPeer);
   if (copy.early.size() == kEarlyFrames) copy.early.erase(copy.early.begin());
   copy.early.push_back({from, kind, std::string(payload.view())});
 }
@@ -137,44 +146,63 @@ void LocalGroups::Continue(GroupId id) {
 
 void LocalGroups::Open(GroupId id) {
   copies_[id].stage = Stage::kOpening;
+  const bool far = host_.lane() != env::kMainLoop;
+  AskLog<LogOfGroup>([id, far](wal::Wal& log) { return LogOfGroup::Read(log, id, far); },
+                     std::bind_front(&LocalGroups::OpenFiles, this, id));
+}
+
+void LocalGroups::OpenFiles(GroupId id, LogOfGroup log) {
+  if (halted_ || copies_.at(id).unwanted) return Continue(id);
   const placement::StoreRecord& store = *Wanted(id);
   const auto options = std::make_shared<GroupOptions>(options_);
   options->store_folder = GroupFolder(folder_, id);
-  const auto kind = host_.options.kinds.find(store.kind);
-  if (kind != host_.options.kinds.end() && kind->second.adjust) kind->second.adjust(*options);
-  if (host_.options.adjust) host_.options.adjust(store, *options);
+  const auto kind = options_.kinds.find(store.kind);
+  if (kind != options_.kinds.end() && kind->second.adjust) kind->second.adjust(*options);
+  if (options_.adjust) options_.adjust(store, *options);
   // A copy that asks to rejoin, or whose log has begun, can only get a missing state from another
   // member.
-  const bool takes_seed = store.seed != 0 && !host_.map.Rejoins(id) &&
-                          host_.log.wal().Recovered(id).log.last == LogIndex();
+  const bool takes_seed = store.seed != 0 && !host_.catalog().rejoining.contains(id) &&
+                          log.state.log.last == LogIndex();
   const auto files = std::make_shared<GroupFiles>();
   queue_.Add(
       id,
       [this, id, options, files, seed = takes_seed ? store.seed : 0] {
-        files->status = PrepareGroupFolder(host_.env.files, folder_, id, seed);
-        if (files->status.ok()) *files = GroupFiles::Open(host_.env.files, *options);
+        files->status = PrepareGroupFolder(host_.env().files, folder_, id, seed);
+        if (files->status.ok()) *files = GroupFiles::Open(host_.env().files, *options);
       },
-      [this, id, options, files] { OnFilesOpen(id, std::move(*options), std::move(*files)); });
+      [this, id, options, files, held = std::move(log)]() mutable {
+        OnFilesOpen(id, std::move(*options), std::move(*files), std::move(held));
+      });
 }
 
-void LocalGroups::OnFilesOpen(GroupId id, GroupOptions options, GroupFiles files) {
+void LocalGroups::OnFilesOpen(GroupId id, GroupOptions options, GroupFiles files, LogOfGroup log) {
   if (halted_ || copies_.at(id).unwanted) {
     files = {};
     return Continue(id);
   }
-  const wal::Wal& wal = host_.log.wal();
-  if (copies_.size() > wal.max_groups() && std::ranges::count(wal.Groups(), id) == 0) {
+  if (!LogHasRoom(log)) {
     return Fail(id,
                 {StatusCode::kResourceExhausted, "this member's log has no room for more stores"});
   }
-  if (Status s = Begin(*Wanted(id), std::move(options), std::move(files)); !s.ok()) Fail(id, s);
+  if (Status s = Begin(*Wanted(id), std::move(options), std::move(files), std::move(log)); !s.ok())
+    Fail(id, s);
+}
+
+bool LocalGroups::LogHasRoom(const LogOfGroup& log) const {
+  if (!log.empty()) return true;
+  size_t copies = copies_.size() + (copies_.contains(kFirstGroup) ? 0 : 1);
+  for (const auto& [id, store] : host_.stores().all()) {
+    if (!copies_.contains(id) && store.HasCopyOn(host_.self())) ++copies;  // on another loop
+  }
+  return copies <= log.max_groups;
 }
 
 Status LocalGroups::Begin(const placement::StoreRecord& record, GroupOptions options,
-                          GroupFiles files) {
-  auto member = GroupMember::Load(host_, record, std::move(options), std::move(files));
+                          GroupFiles files, LogOfGroup log) {
+  auto member =
+      GroupMember::Load(host_, record, std::move(options), std::move(files), std::move(log));
   if (!member.ok()) return member.status();
-  if (Status s = (*member)->Start(sender_); !s.ok()) return s;
+  if (Status s = (*member)->Start(); !s.ok()) return s;
   Adopt(*std::move(member));
   return OkStatus();
 }
@@ -187,7 +215,8 @@ void LocalGroups::Adopt(std::unique_ptr<GroupMember> member) {
   copy.member->replica_observers().Add(this, [this, &replica = copy.member->replica()] {
     if (IsDiskFailure(replica.stopped())) AwaitDisks();
   });
-  observer_.OnOpened(*copy.member);
+  host_.OnOpened(*copy.member);
+  host_.OnCopyChanged(/*tell=*/false);
   for (const EarlyFrame& frame : std::exchange(copy.early, {})) {
     copy.member->OnFrame(frame.from, frame.kind, SharedBytes::Copy(frame.payload));
   }
@@ -204,13 +233,17 @@ void LocalGroups::Fail(GroupId id, const Status& why) {
       log::Error("a store cannot be opened; will retry",
                  {{"store", Wanted(id)->name}, {"error", why}});
     }
-    host_.serving_changed();
+    host_.OnCopyChanged(/*tell=*/true);
   }
   // No try succeeds once the log has failed, and on an idle member nobody else notices that.
-  if (Status s = host_.log.wal().failure(); !s.ok()) return OnLogFailed(s);
-  env::Executor& executor = host_.env.executor;
-  executor.Schedule(executor.Now() + kRetryAfter * options_.replica.election_timeout,
-                    [this, id] { Continue(id); });
+  AskLog<Status>([](wal::Wal& log) { return log.failure(); },
+                 [this, id](const Status& failure) {
+                   if (!failure.ok()) return OnLogFailed(failure);
+                   env::Executor& executor = host_.executor();
+                   executor.Schedule(
+                       executor.Now() + kRetryAfter * options_.replica.election_timeout,
+                       [this, id] { Continue(id); });
+                 });
 }
 
 // ---- Closing ----
@@ -226,45 +259,48 @@ void LocalGroups::Close(GroupId id, const std::string& why) {
   if (halted_ || copy.stage != Stage::kOpen) return;
   copy.stage = Stage::kClosing;
   copy.member->replica().End({StatusCode::kUnavailable, why});
-  const auto close_log = [this, id] {
-    host_.lanes.queue().Drain();
-    if (MUTATION("reopened-before-log-is-durable")) return OnLogClosed(id);
-    host_.log.wal().Close(id, [this, id](const Status& closed) {
-      if (!closed.ok()) return OnLogFailed(closed);
-      host_.env.executor.AtTurnEnd([this, id] { OnLogClosed(id); });
-    });
+  host_.OnCopyChanged(/*tell=*/false);
+  const bool with_confs = id == kFirstGroup && host_.lane() != env::kMainLoop;
+  const auto close = [id, with_confs](wal::Wal& log, const env::Reply<Result<LogOfGroup>>& back) {
+    const auto on_closed = [&log, id, with_confs, back](const Status& closed) {
+      back(closed.ok() ? Result(LogOfGroup::Read(log, id, with_confs)) : closed);
+    };
+    MUTATION("reopened-before-log-is-durable") ? on_closed(OkStatus()) : log.Close(id, on_closed);
   };
-  if (copy.member->lane() == env::kMainLoop) return host_.env.executor.Post(close_log);
-  env::Executor& lane = copy.member->env().executor;
-  lane.AtTurnEnd([this, &lane, close_log] {
-    lane.Post([this, close_log] { host_.env.executor.Post(close_log); });
+  host_.executor().Post([this, id, close] {
+    AskLog<Result<LogOfGroup>>(close, [this, id](Result<LogOfGroup> closed) {
+      if (!closed.ok()) return OnLogFailed(closed.status());
+      host_.executor().AtTurnEnd(
+          [this, id, log = *std::move(closed)]() mutable { OnLogClosed(id, std::move(log)); });
+    });
   });
 }
 
-void LocalGroups::OnLogClosed(GroupId id) {
+void LocalGroups::OnLogClosed(GroupId id, LogOfGroup log) {
   if (halted_) return;
   Copy& copy = copies_.at(id);
   copy.member->CutOff();
-  observer_.OnClosing(*copy.member);
+  host_.OnClosing(*copy.member);
   copy.member.reset();
+  host_.OnCopyChanged(/*tell=*/false);
   if (id != kFirstGroup) return Continue(id);
-  const Status opened = Begin(FirstRecord(), options_, GroupFiles::Open(host_.env.files, options_));
+  const Status opened =
+      Begin(FirstRecord(), options_, GroupFiles::Open(host_.env().files, options_), std::move(log));
   if (opened.ok()) return;
   log::Error("the default store cannot be opened again; the member restarts", {{"error", opened}});
-  Halt(opened);
-  // The main loop ends with this turn. Lanes end theirs later, and their groups count on the first.
-  for (GroupMember* group : OpenGroups()) {
-    if (group->lane() != env::kMainLoop) group->CutOff();
-  }
-  restart_();
+  // Much on this loop counts on the first group. The main loop ends by the restart.
+  host_.context().lost_first_group = true;
+  host_.context().loops.Quit(host_.lane());
+  host_.Halt(opened);
+  host_.Restart();
 }
 
 void LocalGroups::OnLogFailed(const Status& why) {
   if (halted_) return;
   log::Error("the log has failed: this member serves nobody until its disk works again",
              {{"error", why}});
-  Halt(why);
-  if (why.code() == StatusCode::kDataLoss) host_.restart();
+  host_.Halt(why);
+  if (why.code() == StatusCode::kDataLoss) host_.RestartSoon();
   if (!IsDiskFailure(why)) return;
   log_failure_ = why;
   AwaitDisks();
@@ -283,9 +319,8 @@ Status LocalGroups::DiskFailure() const {
 }
 
 void LocalGroups::AwaitDisks() {
-  env::EnterMain();
   if (std::exchange(awaits_disks_, true)) return;
-  env::Executor& executor = host_.env.executor;
+  env::Executor& executor = host_.executor();
   executor.Schedule(executor.Now() + kProbeDisksAfter, [this] { ProbeDisks(); });
 }
 
@@ -298,31 +333,29 @@ void LocalGroups::ProbeDisks() {
   uint64_t for_stores = 0, for_log = 0;
   if (why.code() == StatusCode::kResourceExhausted) {
     for (GroupMember* group : OpenGroups()) for_stores += group->store().stats().sealed_bytes;
-    for_log = host_.options.wal.segment_bytes / 16 * 17;
+    for_log = options_.wal.segment_bytes / 16 * 17;
   }
-  const auto probed = std::make_shared<Status>();
-  worker().Run(
-      [this, probed, for_stores, for_log] {
-        *probed = CheckDiskTakes(host_.env.files, options_.store_folder, for_stores);
-        if (probed->ok())
-          *probed = CheckDiskTakes(host_.env.files, host_.options.wal.directory, for_log);
-      },
-      [this, probed] {
-        awaits_disks_ = false;
-        const Status failure = DiskFailure();
-        if (failure.ok()) return;
-        if (!probed->ok()) return AwaitDisks();
-        log::Warn("the disk works again, so the member restarts", {{"stopped-for", failure}});
-        Halt(failure);
-        restart_();
-      });
+  const auto probe = [this, for_stores, for_log] {
+    const Status stores = CheckDiskTakes(host_.env().files, options_.store_folder, for_stores);
+    return stores.ok() ? CheckDiskTakes(host_.env().files, options_.wal.directory, for_log)
+                       : stores;
+  };
+  env::OnWorker(worker(), probe, [this](const Status& probed) {
+    awaits_disks_ = false;
+    const Status failure = DiskFailure();
+    if (failure.ok()) return;
+    if (!probed.ok()) return AwaitDisks();
+    log::Warn("the disk works again, so the member restarts", {{"stopped-for", failure}});
+    host_.Halt(failure);
+    host_.Restart();
+  });
 }
 
 // ---- Deleting ----
 
 env::Worker& LocalGroups::worker() {
   if (worker_ == nullptr) {
-    worker_ = host_.env.executor.NewWorker("groups", env::Priority::kBackground);
+    worker_ = host_.executor().NewWorker("groups", env::Priority::kBackground);
   }
   return *worker_;
 }
@@ -333,35 +366,33 @@ env::Worker& LocalGroups::worker() {
 void LocalGroups::Delete(GroupId id) {
   copies_[id].stage = Stage::kDeleting;
   copies_[id].unwanted = true;
-  host_.log.wal().End(id, [this, id](const Status& ended) {
+  const auto end = [id](wal::Wal& log, const env::Reply<Status>& back) { log.End(id, back); };
+  AskLog<Status>(end, [this, id](const Status& ended) {
     if (!ended.ok()) return OnLogFailed(ended);
-    const auto removed = std::make_shared<Status>();
-    worker().Run(
-        [this, id, removed] { *removed = RemoveGroupFolder(host_.env.files, folder_, id); },
-        [this, id, removed] {
-          if (!removed->ok()) return Fail(id, *removed);
-          log::Info("this member deletes its replica of a store", {{"group", id.value}});
-          copies_.erase(id);
-          if (!halted_ && Wanted(id) != nullptr) Open(id);
-        });
+    const auto remove = [this, id] { return RemoveGroupFolder(host_.env().files, folder_, id); };
+    env::OnWorker(worker(), remove, [this, id](const Status& removed) {
+      if (!removed.ok()) return Fail(id, removed);
+      log::Info("this member deletes its replica of a store", {{"group", id.value}});
+      copies_.erase(id);
+      if (!halted_ && Wanted(id) != nullptr) Open(id);
+    });
   });
 }
 
-// An earlier process prepared them. Only a fresh map says whether their stores were made.
+// Only a fresh map says whether their stores were made.
 void LocalGroups::DeleteUnusedSeeds(const std::set<uint64_t>& seeds) {
-  const env::Time later =
-      host_.env.executor.Now() + kRetryAfter * options_.replica.election_timeout;
-  host_.map.Refresh(later, [this, seeds, later](const Status& fresh) {
+  const env::Time later = host_.executor().Now() + kRetryAfter * options_.replica.election_timeout;
+  host_.admin().Refresh(later, [this, seeds, later](const Status& fresh) {
     if (!fresh.ok()) {
-      host_.env.executor.Schedule(later, [this, seeds] { DeleteUnusedSeeds(seeds); });
+      host_.executor().Schedule(later, [this, seeds] { DeleteUnusedSeeds(seeds); });
       return;
     }
     std::set<uint64_t> unused = seeds;
-    for (const auto& [id, store] : host_.map.map().all()) unused.erase(store.seed);
+    for (const auto& [id, store] : host_.stores().all()) unused.erase(store.seed);
     for (const uint64_t seed : unused) {
       worker().Run(
           [this, seed] {
-            const Status s = env::RemoveTree(host_.env.files, SeedFolder(folder_, seed));
+            const Status s = env::RemoveTree(host_.env().files, SeedFolder(folder_, seed));
             if (!s.ok()) log::Warn("an unused state cannot be deleted", {{"error", s}});
           },
           [] {});

@@ -1,4 +1,4 @@
-// LocalGroups: the groups of this process. It opens, closes and deletes them, so that the process
+// LocalGroups: the groups of one loop. It opens, closes and deletes them, so that the process
 // has the copies that its catalog names.
 //
 //   stage      what happens                                          next
@@ -24,29 +24,32 @@
 #include "src/cluster/member/group_member.h"
 #include "src/cluster/member/group_observer.h"
 #include "src/cluster/member/groups/open_queue.h"
-#include "src/cluster/member/host_parts.h"
+#include "src/cluster/member/host_loop.h"
+#include "src/cluster/member/loops/loop_log.h"
 
 namespace cairn::member {
 
 class LocalGroups {
  public:
-  // All outlive it. `options` are the first group's. `restart` restarts the member, for
-  // example if that group has closed and cannot be opened again.
-  LocalGroups(const HostParts& host, const GroupOptions& options, transport::Sender& sender,
-              GroupObserver& observer, std::function<void()> restart);
+  explicit LocalGroups(HostLoop& host);
 
-  // `first` has been started, and the catalog is loaded.
-  Status Start(std::unique_ptr<GroupMember> first);
+  // `member` has been started.
+  void Adopt(std::unique_ptr<GroupMember> member);
+  // The catalog is loaded. `found`: the groups of all loops that have a folder, or are in the log.
+  void Start(const std::set<GroupId>& found);
+  // An earlier process prepared them. Call it on the first group's loop.
+  void DeleteUnusedSeeds(const std::set<uint64_t>& seeds);
   void OnMapChanged();
   void Reopen(GroupId id);
   // Ends all replicas. No group opens or closes any more.
   void Halt(const Status& why);
 
-  // As in Host. A group that is closing is still found.
+  // As in HostView. A group that is closing is still found.
   GroupMember* Find(GroupId id) const;
   std::vector<GroupMember*> OpenGroups() const;
   CopyStatus StatusOf(GroupId id) const;
-  void Hurry(GroupId id) { queue_.Hurry(id, OpenQueue::Asker::kClient); }
+  std::map<GroupId, CopyStatus> Statuses() const;
+  void Prioritize(GroupId id) { queue_.Prioritize(id, OpenQueue::Asker::kClient); }
   // A frame for a group that is not here is dropped.
   void Deliver(GroupId id, NodeId from, uint8_t kind, SharedBytes payload);
 
@@ -68,30 +71,32 @@ class LocalGroups {
   const placement::StoreRecord* Wanted(GroupId id) const;
   void Continue(GroupId id);
   void Open(GroupId id);
-  void OnFilesOpen(GroupId id, GroupOptions options, GroupFiles files);
-  Status Begin(const placement::StoreRecord& record, GroupOptions options, GroupFiles files);
-  void Adopt(std::unique_ptr<GroupMember> member);
+  void OpenFiles(GroupId id, LogOfGroup log);
+  void OnFilesOpen(GroupId id, GroupOptions options, GroupFiles files, LogOfGroup log);
+  bool LogHasRoom(const LogOfGroup& log) const;
+  Status Begin(const placement::StoreRecord& record, GroupOptions options, GroupFiles files,
+               LogOfGroup log);
   void Fail(GroupId id, const Status& why);
   void Close(GroupId id, const std::string& why);
-  void OnLogClosed(GroupId id);
+  void OnLogClosed(GroupId id, LogOfGroup log);
   void OnLogFailed(const Status& why);
   Status DiskFailure() const;
   void AwaitDisks();
   void ProbeDisks();
   void Delete(GroupId id);
-  void DeleteUnusedSeeds(const std::set<uint64_t>& seeds);
   env::Worker& worker();
+  // Runs `work` on the main loop, as env::Ask does. It gets the log first.
+  template <class T, class Work, class Done>
+  void AskLog(Work work, Done done);
 
-  const HostParts& host_;
-  const GroupOptions& options_;
-  transport::Sender& sender_;
-  GroupObserver& observer_;
-  const std::function<void()> restart_;
+  HostLoop& host_;
+  const MemberOptions& options_;
   const std::string folder_;
-  bool halted_ = false;
+  bool started_ = false, halted_ = false;
   Status log_failure_;  // if that has halted the groups
   bool awaits_disks_ = false;
-  std::set<GroupId> found_;  // on the disk at the start, until the catalog can judge them
+  // On the disk at the start, until the catalog can judge them. One loop deletes each.
+  std::map<GroupId, env::Lane> found_;
   std::map<GroupId, Copy> copies_;
   OpenQueue queue_;
   std::unique_ptr<env::Worker> worker_;  // deletes and probes; made when it is first needed

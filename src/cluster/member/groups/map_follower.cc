@@ -8,6 +8,7 @@
 #include "src/cluster/member/group_member.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/placement/map_records.h"
+#include "src/env/worker.h"
 #include "src/replication/replica/errors.h"
 
 namespace cairn::member {
@@ -93,12 +94,11 @@ void MapFollower::MaybeWrite() {
   if (advance) Advance(next.get());
   writing_ = true;
   if (worker_ == nullptr) worker_ = executor_.NewWorker("catalog", env::Priority::kOrdinary);
-  const auto written = std::make_shared<Status>();
-  worker_->Run(
-      [this, next, written] { *written = WriteCatalog(files_, folder_, *next); },
-      [this, next, written, ended = ended_rejoins_.size()] {
-        if (written->ok()) return OnWritten(std::move(*next), ended);
-        log::Error("the catalog of stores cannot be written; will retry", {{"error", *written}});
+  env::OnWorker(
+      *worker_, [this, next] { return WriteCatalog(files_, folder_, *next); },
+      [this, next, ended = ended_rejoins_.size()](const Status& written) {
+        if (written.ok()) return OnWritten(std::move(*next), ended);
+        log::Error("the catalog of stores cannot be written; will retry", {{"error", written}});
         executor_.Schedule(executor_.Now() + options_.replica.election_timeout, [this] {
           writing_ = false;
           MaybeWrite();
@@ -120,10 +120,11 @@ void MapFollower::OnWritten(Catalog catalog, size_t ended_rejoins) {
   writing_ = false;
   write_.Request();
   catalog_.rejoining = std::move(catalog.rejoining);
+  if (ended_rejoins > 0) on_change_();
   for (size_t i = 0; i < ended_rejoins; ++i) ended_rejoins_[i].second();
   ended_rejoins_.erase(ended_rejoins_.begin(),
                        ended_rejoins_.begin() + static_cast<std::ptrdiff_t>(ended_rejoins));
-  if (catalog.map.version() == map().version() && catalog.doubtful == doubtful()) return;
+  if (catalog.map.version() == map().version() && catalog.doubtful == catalog_.doubtful) return;
   catalog_.map = std::move(catalog.map);
   catalog_.doubtful = catalog.doubtful;
   on_change_();
@@ -132,7 +133,6 @@ void MapFollower::OnWritten(Catalog catalog, size_t ended_rejoins) {
       ++waiter;
       continue;
     }
-    executor_.Cancel(waiter->timer);
     waiter->done(OkStatus());
     waiter = waiters_.erase(waiter);
   }
@@ -146,8 +146,9 @@ void MapFollower::AwaitApplied(env::Time deadline, Done done) {
     // The replica is still on the stack.
     return executor_.AtTurnEnd([done = std::move(done)]() mutable { done(OkStatus()); });
   }
-  const auto waiter = waiters_.insert(waiters_.end(), {AppliedVersion(), std::move(done)});
-  waiter->timer = executor_.Schedule(deadline, [this, waiter] {
+  const auto waiter =
+      waiters_.emplace(waiters_.end(), executor_, AppliedVersion(), std::move(done));
+  waiter->timer.At(deadline, [this, waiter] {
     waiter->done(replica::TimedOut());
     waiters_.erase(waiter);
   });

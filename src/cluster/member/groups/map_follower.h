@@ -1,6 +1,6 @@
 // MapFollower: this member's link to the map of stores. It follows the first group's state, and
 // makes each newer map durable in the catalog before anybody here acts on it. It outlives the first
-// group's closings.
+// group's closings, and lives on that group's loop.
 //
 // Each `done` runs once, and never inside the call.
 #pragma once
@@ -15,12 +15,12 @@
 #include <utility>
 #include <vector>
 
-#include "src/cluster/member/group_scope.h"
 #include "src/cluster/member/groups/catalog.h"
 #include "src/cluster/member/member_log.h"
 #include "src/cluster/member/member_options.h"
 #include "src/cluster/placement/map_commands.h"
 #include "src/env/env.h"
+#include "src/env/timer.h"
 
 namespace cairn::member {
 
@@ -31,7 +31,7 @@ class MapFollower {
   using Done = absl::AnyInvocable<void(const Status&)>;
   using Changed = absl::AnyInvocable<void(Result<placement::StoreRecord>)>;
 
-  // `options` outlives it. `on_change` runs when the map has changed or is no longer doubtful.
+  // `options` outlives it, and the tasks of `env` end with it. `on_change` runs when catalog() has changed.
   MapFollower(env::Env env, const MemberOptions& options, std::function<void()> on_change);
   // Reads the catalog. Call it before the first group can end the rejoin request of `log`.
   Status Load(const MemberLog& log);
@@ -44,8 +44,7 @@ class MapFollower {
   const placement::StoreMap& map() const { return catalog_.map; }
   // As placement::ZoneOf, for all who choose members. It may be empty.
   std::function<std::string(NodeId)>& zone_of() { return zone_of_; }
-  bool doubtful() const { return catalog_.doubtful; }
-  bool Rejoins(GroupId group) const { return catalog_.rejoining.contains(group); }
+  const Catalog& catalog() const { return catalog_; }
   // A leader has readmitted the copy. `done` runs when that is durable.
   void EndRejoin(GroupId group, env::Task done);
 
@@ -56,9 +55,12 @@ class MapFollower {
 
  private:
   struct Waiter {
-    uint64_t version = 0;
+    Waiter(env::Executor& executor, uint64_t awaited, Done then)
+        : version(awaited), done(std::move(then)), timer(executor) {}
+
+    const uint64_t version;
     Done done;
-    env::TimerId timer = {};
+    env::Timer timer;
   };
 
   uint64_t AppliedVersion() const;
@@ -68,7 +70,7 @@ class MapFollower {
   void OnWritten(Catalog catalog, size_t ended_rejoins);
   void AwaitApplied(env::Time deadline, Done done);
 
-  GroupScope executor_;  // ends all tasks with this object
+  env::Executor& executor_;
   env::FileSystem& files_;
   const MemberOptions& options_;
   const std::string folder_;

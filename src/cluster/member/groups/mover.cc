@@ -1,11 +1,14 @@
 #include "src/cluster/member/groups/mover.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/cluster/background/report.h"
 #include "src/cluster/member/groups/group_frames.h"
+#include "src/cluster/member/host_loop.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/membership/witness_changes.h"
 
@@ -16,7 +19,7 @@ using raft::ConfChange;
 using raft::ConfChangeKind;
 
 // In election timeouts: how long a leaving copy may take for its open calls.
-constexpr int kDrainPatience = 30;
+constexpr int kDrainTimeout = 30;
 
 bool Among(const std::vector<NodeId>& sorted, NodeId id) {
   return std::ranges::binary_search(sorted, id);
@@ -28,14 +31,16 @@ bool AllWantedVote(const placement::StoreRecord& record, const raft::ConfState& 
   return std::ranges::includes(conf.voters, record.wanted.members);
 }
 
-Mover::Mover(const HostParts& host, GroupScope& scope, replica::Replica& replica,
-             const placement::StoreRecord& record, const replica::Settings& settings)
+Mover::Mover(HostLoop& host, GroupScope& scope, replica::Replica& replica,
+             const placement::StoreRecord& record, const replica::Settings& settings,
+             std::function<bool()> has_open_calls)
     : host_(host),
       scope_(scope),
       replica_(replica),
       record_(record),
       settings_(settings),
-      self_(host.options.self) {
+      has_open_calls_(std::move(has_open_calls)),
+      self_(host.self()) {
   // A request may come from an earlier leader, so it says nothing, and the step is chosen here.
   replica_.SetConfHandler([this](std::string_view command) -> Result<std::vector<ConfChange>> {
     const auto change = command.empty() ? NextChange(replica_.status()) : std::nullopt;
@@ -57,6 +62,15 @@ void Mover::OnDrained(NodeId member, uint64_t generation) {
 
 env::Time Mover::Deadline() const { return scope_.Now() + 3 * settings_.election_timeout; }
 
+// The completion of a request. The next tick repeats one that has failed.
+auto Mover::Ended(const char* step) {
+  return scope_.Guard(
+      [this, note = background::LogFailure(step, record_.name)](const auto& outcome) {
+        busy_ = false;
+        note(outcome);
+      });
+}
+
 void Mover::OnTimer() {
   ticking_ = record_.moving() && replica_.stopped().ok();
   if (!ticking_) return;
@@ -69,18 +83,13 @@ void Mover::OnTimer() {
   if (status.role == raft::Role::kLeader) return Lead(status);
   if (record_.wanted.Has(self_) || !AllWantedVote(record_, status.conf) || status.leader == kNobody)
     return;
-  const auto drain = [this, leader = status.leader, generation = record_.generation] {
-    if (generation == record_.generation && !host_.has_open_calls(record_.group))
-      SendNumbers(scope_, leader, kDrainedFrame, {record_.group.value, generation});
-  };
-  // Only the main loop hands calls over.
-  scope_.lane() == env::kMainLoop ? drain() : host_.loop.Post(scope_.Guard(drain));
+  if (!has_open_calls_())
+    SendNumbers(scope_, status.leader, kDrainedFrame, {record_.group.value, record_.generation});
 }
 
 void Mover::Tell(const placement::MapCommand& command) {
   busy_ = true;
-  env::EnterMain();
-  host_.map.Propose(command, Deadline(), scope_.Guard([this](const auto&) { busy_ = false; }));
+  host_.admin().Propose(command, Deadline(), Ended("record a step of a move"));
 }
 
 // ---- The leader ----
@@ -89,11 +98,11 @@ void Mover::Lead(const raft::NodeStatus& status) {
   // An earlier leader may have ended a move that this member has not heard of.
   if (fresh_in_ != status.term) {
     busy_ = true;
-    env::EnterMain();
-    return host_.map.Refresh(Deadline(), scope_.Guard([this, term = status.term](const Status& s) {
-      busy_ = false;
-      if (s.ok()) fresh_in_ = term;
-    }));
+    return host_.admin().Refresh(Deadline(),
+                                 scope_.Guard([this, term = status.term](const Status& s) {
+                                   Ended("read the map for a move")(s);
+                                   if (s.ok()) fresh_in_ = term;
+                                 }));
   }
   if (!status.conf_committed || raft::conf_change::IsJoint(status.conf)) return;
   if (Arrived(status)) return EndMove();
@@ -103,7 +112,7 @@ void Mover::Lead(const raft::NodeStatus& status) {
   }
   if (!NextChange(status)) return;
   busy_ = true;
-  replica_.ProposeConfChange({}, Deadline(), [this](const auto&) { busy_ = false; });
+  replica_.ProposeConfChange({}, Deadline(), Ended("change the members of a store"));
 }
 
 bool Mover::IsUpToDate(const raft::NodeStatus& status, NodeId id) const {
@@ -147,8 +156,8 @@ bool Mover::CanSpare(const raft::NodeStatus& status, NodeId id) const {
 
 std::optional<ConfChange> Mover::NextRemoval(const raft::NodeStatus& status) const {
   const std::vector<NodeId>& voters = status.conf.voters;
-  const bool waited = leaving_.since &&
-                      scope_.Now() - *leaving_.since > kDrainPatience * settings_.election_timeout;
+  const bool waited =
+      leaving_.since && scope_.Now() - *leaving_.since > kDrainTimeout * settings_.election_timeout;
   for (const raft::PeerStatus& peer : status.peers) {
     const NodeId id = peer.id;
     if (!Among(voters, id) || Among(status.conf.witnesses, id)) continue;
@@ -165,6 +174,7 @@ void Mover::HandOver(const raft::NodeStatus& status) {
   if (able.empty()) return;
   busy_ = true;
   replica_.TransferLeadership(able[scope_.random().Below(able.size())], [this](const Status& s) {
+    background::LogFailure("hand a store over for a move", record_.name)(s);
     // Writes wait during an attempt, so a failed one is not repeated at once.
     scope_.Schedule(s.ok() ? scope_.Now() : Deadline(), [this] { busy_ = false; });
   });
@@ -181,7 +191,7 @@ void Mover::EndMove() {
   busy_ = true;
   const placement::Settle settle{record_.group, record_.generation};
   replica_.ReadIndex(Deadline(), [this, settle](const Status& read) {
-    busy_ = false;
+    Ended("confirm the end of a move")(read);
     const raft::NodeStatus status = replica_.status();
     const bool leads = read.ok() && status.role == raft::Role::kLeader && status.term == fresh_in_;
     if (!leads || settle.generation != record_.generation || !Arrived(status)) return;

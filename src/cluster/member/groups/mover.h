@@ -13,24 +13,28 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 
 #include "src/cluster/member/group_scope.h"
-#include "src/cluster/member/host_parts.h"
+#include "src/cluster/placement/map_commands.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/replication/replica/replica.h"
 
 namespace cairn::member {
+
+class HostLoop;
 
 // Whether all wanted members with data vote, so that the others are no longer needed.
 bool AllWantedVote(const placement::StoreRecord& record, const raft::ConfState& conf);
 
 class Mover {
  public:
-  // All outlive it. It becomes the replica's conf handler.
-  Mover(const HostParts& host, GroupScope& scope, replica::Replica& replica,
-        const placement::StoreRecord& record, const replica::Settings& settings);
+  // All outlive it. It becomes the replica's conf handler. For `has_open_calls`, see GroupObserver.
+  Mover(HostLoop& host, GroupScope& scope, replica::Replica& replica,
+        const placement::StoreRecord& record, const replica::Settings& settings,
+        std::function<bool()> has_open_calls);
   Mover(const Mover&) = delete;
   Mover& operator=(const Mover&) = delete;
 
@@ -48,13 +52,15 @@ class Mover {
   void HandOver(const raft::NodeStatus& status);
   void EndMove();
   void Tell(const placement::MapCommand& command);
+  auto Ended(const char* step);
   env::Time Deadline() const;
 
-  const HostParts& host_;
+  HostLoop& host_;
   GroupScope& scope_;
   replica::Replica& replica_;
   const placement::StoreRecord& record_;
   const replica::Settings& settings_;
+  const std::function<bool()> has_open_calls_;
   const NodeId self_;
   bool ticking_ = false;
   bool busy_ = false;  // a request is under way

@@ -13,7 +13,7 @@ void OpenQueue::Add(GroupId group, env::Task work, env::Task done) {
 
 // A peer asks for each group that it opens. If it is ahead of us, the group that its client wants
 // would wait behind all those. So the newest request of a peer goes first.
-void OpenQueue::Hurry(GroupId group, Asker asker) {
+void OpenQueue::Prioritize(GroupId group, Asker asker) {
   const auto found = ranks_.find(group);
   if (found == ranks_.end() || found->second.first <= asker) return;
   auto job = waiting_.extract(found->second);

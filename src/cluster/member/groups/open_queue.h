@@ -22,7 +22,7 @@ class OpenQueue {
   // Runs `work` on a worker, and then `done` on the loop. A group has one job at a time.
   void Add(GroupId group, env::Task work, env::Task done);
   // Does nothing unless the group's job still waits.
-  void Hurry(GroupId group, Asker asker);
+  void Prioritize(GroupId group, Asker asker);
 
  private:
   // Opening mostly waits for the disk's syncs, which the file system joins.

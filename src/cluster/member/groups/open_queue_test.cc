@@ -17,8 +17,9 @@ TEST(OpenQueueTest, GroupsThatSomebodyWaitsForGoFirst) {
     queue.Add(
         GroupId(id), [] {}, [&opened, id] { opened.push_back(id); });
   }
-  queue.Hurry(GroupId(10), OpenQueue::Asker::kClient);
-  for (const uint64_t id : {8u, 9u, 10u, 8u}) queue.Hurry(GroupId(id), OpenQueue::Asker::kPeer);
+  queue.Prioritize(GroupId(10), OpenQueue::Asker::kClient);
+  for (const uint64_t id : {8u, 9u, 10u, 8u})
+    queue.Prioritize(GroupId(id), OpenQueue::Asker::kPeer);
   // The first lane works while it has a job, so 2 to 4 wait in theirs.
   while (loop.Work("open")) loop.Turn();
   EXPECT_EQ(opened, (std::vector<uint64_t>{1, 10, 9, 8, 5, 6, 7, 2, 3, 4}));

@@ -9,6 +9,8 @@
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/member/group_member.h"
+#include "src/cluster/member/groups/map_follower.h"
+#include "src/cluster/member/host_view.h"
 #include "src/cluster/placement/limits.h"
 #include "src/cluster/placement/planner.h"
 #include "src/replication/replica/errors.h"
@@ -56,9 +58,33 @@ void RequireName(const std::string& name, placement::MapCommand& command) {
 using placement::MapCommand;
 using placement::StoreRecord;
 
-StoreAdmin::StoreAdmin(env::Executor& executor, const HostOptions& options, MapFollower& map,
+StoreAdmin::StoreAdmin(HostView& host, const HostOptions& options, MapFollower& map,
                        std::function<bool(NodeId)> reachable)
-    : executor_(executor), options_(options), map_(map), reachable_(std::move(reachable)) {}
+    : home_(host.executor()),
+      first_(host.first().executor()),
+      options_(options),
+      map_(map),
+      reachable_(std::move(reachable)) {}
+
+void StoreAdmin::SetZones(std::function<std::string(NodeId)> zone_of) {
+  first_.AssertCurrent();
+  map_.zone_of() = std::move(zone_of);
+}
+
+void StoreAdmin::Refresh(env::Time deadline, absl::AnyInvocable<void(const Status&)> done) {
+  const auto refresh = [this, deadline](const env::Reply<Status>& back) {
+    map_.Refresh(deadline, back);
+  };
+  env::Ask<Status>(home_, first_, refresh, std::move(done));
+}
+
+void StoreAdmin::Propose(MapCommand command, env::Time deadline, Done done) {
+  auto propose = [this, deadline,
+                  change = std::move(command)](const env::Reply<Result<StoreRecord>>& back) {
+    map_.Propose(change, deadline, back);
+  };
+  env::Ask<Result<StoreRecord>>(home_, first_, std::move(propose), std::move(done));
+}
 
 void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
   Submit(deadline, std::move(done), [this, store = std::move(store)] { return CommandFor(store); });
@@ -90,7 +116,7 @@ Result<MapCommand> StoreAdmin::CommandFor(const NewStore& store) const {
     }
   }
   placement::Planner planner(map_.map(), group.cluster(), group.versions(), reachable_,
-                             executor_.random(), map_.zone_of());
+                             first_.random(), map_.zone_of());
   std::vector<placement::Placement> shards(store.shards);
   for (placement::Placement& shard : shards) shard = PlaceWith(planner, store.where, {});
   const placement::Placement wanted = PlaceWith(planner, store.where, {});
@@ -142,22 +168,26 @@ void StoreAdmin::SetBalanced(std::string name, bool on, env::Time deadline, Done
 void StoreAdmin::MakeSharded(std::string name, env::Time deadline, Done done) {
   Change(std::move(name), deadline, std::move(done),
          [this](const StoreRecord& store) -> Result<MapCommand> {
-           if (Status s = map_.first()->versions().Check(version::kFifth); !s.ok()) return s;
+           if (Status s = map_.first()->versions().Check(version::kResharding); !s.ok()) return s;
            if (map_.map().all().size() >= kMaxStores) return TooManyStores();
            return MapCommand(placement::MakeSharded{store.group});
          });
 }
 
-// The command is made from a fresh map, and fresh members.
+// The command is made on the first group's loop, from a fresh map and fresh members.
 void StoreAdmin::Submit(env::Time deadline, Done done, MakeCommand make) {
-  map_.Refresh(deadline, [this, deadline, done = std::move(done),
-                          make = std::move(make)](const Status& fresh) mutable {
-    if (!fresh.ok()) return done(fresh);
-    if (map_.first() == nullptr) return done(replica::ServerStopped());
-    const Result<MapCommand> command = make();
-    if (!command.ok()) return done(command.status());
-    map_.Propose(*command, deadline, std::move(done));
-  });
+  auto submit = [this, deadline,
+                 kept = std::move(make)](const env::Reply<Result<StoreRecord>>& back) mutable {
+    map_.Refresh(deadline,
+                 [this, deadline, back, maker = std::move(kept)](const Status& fresh) mutable {
+                   if (!fresh.ok()) return back(fresh);
+                   if (map_.first() == nullptr) return back(replica::ServerStopped());
+                   const Result<MapCommand> command = maker();
+                   if (!command.ok()) return back(command.status());
+                   map_.Propose(*command, deadline, back);
+                 });
+  };
+  env::Ask<Result<StoreRecord>>(home_, first_, std::move(submit), std::move(done));
 }
 
 // The store may become a shard before the command is applied. The reply then has the shard's name,
@@ -189,7 +219,7 @@ placement::Placement StoreAdmin::Place(const Where& where,
                                        const std::vector<NodeId>& present) const {
   GroupMember& first = *map_.first();
   placement::Planner planner(map_.map(), first.cluster(), first.versions(), reachable_,
-                             executor_.random(), map_.zone_of());
+                             first_.random(), map_.zone_of());
   return PlaceWith(planner, where, present);
 }
 

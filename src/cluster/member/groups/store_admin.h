@@ -1,8 +1,8 @@
 // StoreAdmin: changes the map of stores. Any member can do that. The caller checks permissions.
 //
-// Each `done` runs once, by the deadline, and never inside the call. After Ok, Host::stores() of
-// this member shows the change. The messages of errors are meant for users. Besides those of
-// Replica::Propose there are:
+// Each loop has its own, which asks the first group's loop. Each `done` runs once, by about the
+// deadline, and never inside the call. After Ok, HostView::stores() shows the change. The messages of
+// errors are meant for users. Besides those of Replica::Propose there are:
 //
 //   FailedPrecondition  the cluster has not agreed on version::kManyGroups yet
 //   InvalidArgument     a bad name, kind or member
@@ -16,11 +16,15 @@
 #include <string>
 #include <vector>
 
-#include "src/cluster/member/groups/map_follower.h"
-#include "src/cluster/member/member_options.h"
+#include "src/cluster/placement/map_commands.h"
 #include "src/cluster/placement/store_map.h"
+#include "src/env/executor.h"
 
 namespace cairn::member {
+
+class HostView;
+class MapFollower;
+struct HostOptions;
 
 // Where the copies of a store should be.
 struct Where {
@@ -48,8 +52,8 @@ class StoreAdmin {
   // Gets the store's record as the command left it.
   using Done = absl::AnyInvocable<void(Result<placement::StoreRecord>)>;
 
-  // All outlive it.
-  StoreAdmin(env::Executor& executor, const HostOptions& options, MapFollower& map,
+  // All outlive it. `map` and `reachable` are used on the first group's loop.
+  StoreAdmin(HostView& host, const HostOptions& options, MapFollower& map,
              std::function<bool(NodeId)> reachable);
 
   // The copies open and elect a leader shortly after `done`.
@@ -65,13 +69,13 @@ class StoreAdmin {
   void SetBalanced(std::string name, bool on, env::Time deadline, Done done);
   // A plain store gets a root, which then adopts it as its only shard.
   void MakeSharded(std::string name, env::Time deadline, Done done);
-  // New copies then go to different zones. Null ends that.
-  void SetZones(std::function<std::string(NodeId)> zone_of) { map_.zone_of() = std::move(zone_of); }
-  // Ok: Host::stores() shows all changes that any member acknowledged before this call. Use it
-  // before a list of stores, and before telling a client that a store is unknown.
-  void Refresh(env::Time deadline, MapFollower::Done done) {
-    map_.Refresh(deadline, std::move(done));
-  }
+  // For the steps of a move, which need no fresh map.
+  void Propose(placement::MapCommand command, env::Time deadline, Done done);
+  // New copies then go to different zones. Null ends that. Only on the first group's loop.
+  void SetZones(std::function<std::string(NodeId)> zone_of);
+  // Ok: the view's stores(), cluster() and users() show all changes that any member acknowledged before
+  // this call. Use it before a list of stores, and before telling a client that a store is unknown.
+  void Refresh(env::Time deadline, absl::AnyInvocable<void(const Status&)> done);
 
  private:
   using MakeCommand = absl::AnyInvocable<Result<placement::MapCommand>()>;
@@ -82,7 +86,7 @@ class StoreAdmin {
   Result<placement::MapCommand> CommandFor(const NewStore& store) const;
   placement::Placement Place(const Where& where, const std::vector<NodeId>& present) const;
 
-  env::Executor& executor_;
+  env::Executor &home_, &first_;
   const HostOptions& options_;
   MapFollower& map_;
   const std::function<bool(NodeId)> reachable_;

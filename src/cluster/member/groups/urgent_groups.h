@@ -5,28 +5,22 @@
 
 #include <map>
 
-#include "src/cluster/member/groups/local_groups.h"
-#include "src/cluster/member/host_parts.h"
-#include "src/net/transport/transport.h"
+#include "src/cluster/member/host_loop.h"
 
 namespace cairn::member {
 
+// For the groups of one loop.
 class UrgentGroups {
  public:
-  // All outlive it.
-  UrgentGroups(const HostParts& host, LocalGroups& groups, transport::Sender& sender,
-               const replica::Settings& settings)
-      : host_(host), groups_(groups), sender_(sender), settings_(settings) {}
+  explicit UrgentGroups(HostLoop& host) : host_(host) {}
 
   void Add(GroupId id);
 
  private:
   void Ask(GroupId id);
 
-  const HostParts& host_;
-  LocalGroups& groups_;
-  transport::Sender& sender_;
-  const replica::Settings& settings_;
+  HostLoop& host_;
+  const replica::Settings& settings_ = host_.options().replica;
   std::map<GroupId, env::Time> until_;
 };
 

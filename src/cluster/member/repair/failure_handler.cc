@@ -1,9 +1,9 @@
 #include "src/cluster/member/repair/failure_handler.h"
 
 #include "src/base/log.h"
+#include "src/cluster/member/host_context.h"
 #include "src/cluster/member/repair/recheck.h"
 #include "src/env/disk_reads.h"
-#include "src/env/lanes.h"
 
 namespace cairn::member {
 namespace {
@@ -17,7 +17,7 @@ constexpr uint64_t kEnoughFreeBytes = 1 << 30;
 
 void FailureHandler::OnFailure(const Status& why) {
   if (!replica_.stopped().ok()) return;
-  if (why.code() == StatusCode::kAborted) return host_.reopen(state_.group);
+  if (why.code() == StatusCode::kAborted) return host_.Reopen(state_.group);
   if (why.code() == StatusCode::kDataLoss && state_.damage.ok()) {
     if (Status s = state_.home.MarkDamaged(why.message()); !s.ok()) {
       log::Error("could not record that the state is damaged", {{"error", s}});
@@ -33,7 +33,7 @@ void FailureHandler::OnUnreadable(const Status& why) {
   const bool worked = replica_.stopped().ok();
   OnFailure(why);
   if (!worked || why.code() != StatusCode::kResourceExhausted) return;
-  env_.executor.Schedule(env_.executor.Now() + kPause, [this] { host_.reopen(state_.group); });
+  env_.executor.Schedule(env_.executor.Now() + kPause, [this] { host_.Reopen(state_.group); });
 }
 
 // Resources are exhausted: if the disk has room, descriptors or memory are lacking.
@@ -51,36 +51,15 @@ void FailureHandler::OnReadFailed(const Status& why) {
   env_.executor.Post([this, why] { OnFailure(why); });
 }
 
-// The log stays, because its contents are correct. It may have lost promises of any group, so all
-// stop at once. A restarted member that does not find the rejoin request would vote. So if the
-// rejoin request cannot be written (the disk may be full), the member stays stopped and tries
-// again.
+// The first group's loop has the record of the rejoin request, and stops all other groups.
 void FailureHandler::OnPromisesLost(const std::string& why) {
-  env::EnterMain();
-  const Status s = host_.log.RejoinAtNextStart(why);
-  const Status stop =
-      s.ok()
-          ? Status(StatusCode::kDataLoss, why)
-          : Status(s.code(), why + "; the member restarts once it can record this: " + s.message());
-  replica_.Stop(stop);
-  host_.halt(stop);
-  if (s.ok()) return host_.restart();
-  env_.executor.Schedule(env_.executor.Now() + kPause, [this, why] { OnPromisesLost(why); });
-}
-
-// The running member still knows everything that the log said. The log no longer writes to the
-// damaged segment, and the replica cuts it away once the state's files hold its entries
-// (Wal::DamagedUpTo). A member whose state is damaged too cannot do that.
-void FailureHandler::OnLogDamaged(const Status& why) {
-  if (why.code() == StatusCode::kDataLoss && state_.damage.ok()) {
-    log::Error(
-        "the log is damaged; the state's files take over the damaged part, and the log continues "
-        "without it",
-        {{"error", why}});
-    return;
-  }
-  log::Error("the log is damaged; the member is opened anew", {{"error", why}});
-  host_.restart();
+  Host& first = host_.context().first();
+  const auto record = [&first, why](const env::Reply<Status>& stop) {
+    first.OnPromisesLost(why, stop);
+  };
+  env::Ask<Status>(env_.executor, first.executor(), record,
+                   [this](const Status& stop) { replica_.Stop(stop); });
+  replica_.Stop({StatusCode::kDataLoss, why});  // without waiting for another loop
 }
 
 // The next opening finds out what is damaged, and what the member may still promise. It ends the
@@ -88,12 +67,13 @@ void FailureHandler::OnLogDamaged(const Status& why) {
 // failure then gets time to pass, and LocalGroups restarts the member.
 void FailureHandler::OnReplicaStopped() {
   if (replica_.stopped().code() != StatusCode::kDataLoss) return;
-  const std::string& folder = state_failed_ ? options_.store_folder : host_.options.wal.directory;
+  const std::string& folder = state_failed_ ? options_.store_folder : host_.options().wal.directory;
   if (env::ProbeDisk(env_.files, folder).code() == StatusCode::kInternal) return;
-  if (!state_failed_) return host_.restart();
-  const bool waits = host_.alone && state_.group == kFirstGroup && DamageMayPass(state_.home) &&
+  if (!state_failed_) return host_.RestartSoon();
+  const bool waits = host_.cluster().alone && state_.group == kFirstGroup &&
+                     DamageMayPass(state_.home) &&
                      !Recheck(env_.files, options_.files, state_.home).ok();
-  if (!waits) host_.reopen(state_.group);
+  if (!waits) host_.Reopen(state_.group);
 }
 
 }  // namespace cairn::member

@@ -10,18 +10,19 @@
 #include <string>
 
 #include "src/cluster/member/group_state.h"
-#include "src/cluster/member/host_parts.h"
 #include "src/cluster/member/member_options.h"
 #include "src/env/env.h"
 #include "src/replication/replica/replica.h"
 
 namespace cairn::member {
 
+class HostLoop;
+
 class FailureHandler {
  public:
   // All outlive it. `env` is the group's.
-  FailureHandler(env::Env env, const HostParts& host, const GroupOptions& options,
-                 GroupState& state, replica::Replica& replica)
+  FailureHandler(env::Env env, HostLoop& host, const GroupOptions& options, GroupState& state,
+                 replica::Replica& replica)
       : env_(env), host_(host), options_(options), state_(state), replica_(replica) {}
   FailureHandler(const FailureHandler&) = delete;
   FailureHandler& operator=(const FailureHandler&) = delete;
@@ -37,13 +38,11 @@ class FailureHandler {
 
   // The disk has lost what this member had acknowledged.
   void OnPromisesLost(const std::string& why);
-  // A background check has found damage in the log that cannot be repaired in place.
-  void OnLogDamaged(const Status& why);
   void OnReplicaStopped();
 
  private:
   env::Env env_;
-  const HostParts& host_;
+  HostLoop& host_;
   const GroupOptions& options_;
   GroupState& state_;
   replica::Replica& replica_;

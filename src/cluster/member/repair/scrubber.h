@@ -2,20 +2,21 @@
 // the checksums. It also compares data that the store holds twice. So damage is found and repaired
 // from the other members before a second fault adds to it (docs/internals/snapshots.md#damage).
 //
-// On the executor's thread. Workers read the disk in bounded pieces, with a pause after each, to
+// Each loop has one for its stores, and the main loop's gives them their turns. Workers read the disk in bounded pieces, with a pause after each, to
 // stay within the configured rate.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
-#include <string>
+#include <optional>
 #include <vector>
 
-#include "src/cluster/member/background_work.h"
-#include "src/cluster/member/group_scope.h"
-#include "src/env/env.h"
+#include "src/base/lifetime.h"
+#include "src/env/routine.h"
+#include "src/env/timer.h"
 #include "src/replication/wal/wal.h"
 #include "src/store/mvcc/files/sorted_files.h"
 #include "src/store/mvcc/store.h"
@@ -30,10 +31,10 @@ struct ScrubOptions {
   env::Duration pause = std::chrono::minutes(60);
 };
 
-struct ScrubStats {
-  uint64_t rounds = 0;  // completed
-  uint64_t bytes = 0;   // read, approximately
-  uint64_t damages = 0;
+// As ScrubStats, for the scrubbers of all loops.
+struct ScrubCounters {
+  std::atomic<uint64_t> rounds = 0, bytes = 0, damages = 0;
+  std::atomic<bool> skipped = false;  // this round could not check something
 };
 
 class Scrubber {
@@ -42,17 +43,18 @@ class Scrubber {
   // damaged entry data.) The rest of it is skipped in this round.
   using OnDamage = std::function<void(const Status&)>;
 
-  // `log` outlives the scrubber.
-  Scrubber(env::Env env, ScrubOptions options, wal::Wal& log, OnDamage on_log_damage);
+  // Both references outlive it.
+  Scrubber(env::Executor& executor, ScrubOptions options, ScrubCounters& counters)
+      : executor_(executor), options_(options), counters_(counters) {}
+  // On the loop of `log`. A round reads the log, and then the stores of `all`, one after the other.
+  void Lead(wal::Wal& log, OnDamage on_log_damage, std::vector<Scrubber*> all);
 
-  // A round reads the log, and then one store after the other. `files` are the store's.
+  // `files` are the store's.
   void Add(GroupId group, mvcc::Store& store, mvcc::SortedFiles& files, OnDamage on_damage);
   // Waits for the piece of that store that is being read, if any.
   void Remove(GroupId group);
   // Checks a store outside the rounds and without pauses, because there is a sign of damage.
   void CheckStoreNow(GroupId group);
-
-  const ScrubStats& stats() const { return stats_; }
 
  private:
   struct Checked {
@@ -67,29 +69,27 @@ class Scrubber {
     mvcc::SortedFiles& files;
     OnDamage on_damage;
     std::unique_ptr<env::Worker> worker;
-    BackgroundWork work{*worker};
+    Lifetime lifetime;  // ends before the worker waits for its job
+    std::optional<env::Routine<Status>> round;
     bool checks_now = false;
   };
-  using Parts = std::vector<mvcc::SortedFiles::Part>;
 
-  // Runs `step` after a pause that fits the bytes read.
-  void Then(uint64_t bytes_read, env::Task step, env::Duration least_pause = env::Duration(0));
-  void CheckLog(wal::CheckPlace from);
+  // Counts the bytes, and returns the pause that fits them.
+  env::Duration PauseFor(uint64_t bytes_read);
+  env::Routine<> Rounds(wal::Wal& log, OnDamage on_log_damage, std::vector<Scrubber*> all);
+  env::Routine<Status> CheckLog(wal::Wal& log);
   void CheckNextStore();
-  void CheckParts(Checked& checked, Parts left);
-  void CheckLatest(Checked& checked, std::string from);
-  void GiveUp(const OnDamage& tell, const Status& why);
-  void Report(const OnDamage& tell, const Status& damage);
+  env::Routine<Status> CheckStore(Checked& checked);
+  void Note(const OnDamage& tell, const Status& found);
 
-  GroupScope executor_;  // ends all tasks with this object
+  env::Executor& executor_;
   const ScrubOptions options_;
-  wal::Wal& log_;
-  const OnDamage on_log_damage_;
+  ScrubCounters& counters_;
   std::map<GroupId, std::unique_ptr<Checked>> stores_;
-  GroupId current_;       // whose store the round has reached; 0: none yet
-  bool skipped_ = false;  // this round could not check something
-  ScrubStats stats_;
-  env::TimerId timer_;
+  GroupId current_;        // whose store the round has reached; 0: none yet
+  env::Task stores_done_;  // while it is this loop's turn
+  env::Timer next_store_{executor_};
+  std::optional<env::Routine<>> rounds_;
 };
 
 }  // namespace cairn::member

@@ -2,6 +2,9 @@
 
 #include <utility>
 
+#include "src/cluster/background/report.h"
+#include "src/env/worker.h"
+
 namespace cairn::member {
 namespace {
 
@@ -15,8 +18,7 @@ Status RemoveManifest(env::FileSystem& files, const std::string& data_folder) {
 IncomingSet::IncomingSet(const SnapshotMember& member)
     : member_(member),
       folder_(member.home.incoming()),
-      increment_folder_(member.home.incoming() + ".increment"),
-      work_(member.worker) {}
+      increment_folder_(member.home.incoming() + ".increment") {}
 
 snapshot::FetchTarget IncomingSet::Target(uint64_t have) const {
   return {.directory = mvcc::DataFolder(folder_),
@@ -25,51 +27,50 @@ snapshot::FetchTarget IncomingSet::Target(uint64_t have) const {
 }
 
 void IncomingSet::Complete(const snapshot::Manifest& fetched, Done done) {
-  if (fetched.since == 0) return CompleteWhole(fetched.id, std::move(done));
-  CompleteIncrement(fetched.id, std::move(done));
+  if (fetched.since != 0) {
+    return adding_.emplace(AddIncrement(fetched.id))
+        .Start([this, then = std::move(done)]() mutable { then(Status(adding_->result())); });
+  }
+  const auto verify = [&files = member_.env.files, kind = member_.kind, folder = folder_,
+                       last = fetched.id, stop = lifetime_.ended()] {
+    const Status removed = RemoveManifest(files, mvcc::DataFolder(folder));
+    return removed.ok() ? VerifySet(files, kind, folder, last, *stop) : removed;
+  };
+  env::OnWorker(member_.worker, verify, lifetime_.Guard(std::move(done)));
 }
 
-void IncomingSet::CompleteWhole(raft::EntryId last, Done done) {
-  work_.Run(
-      [&files = member_.env.files, kind = member_.kind, folder = folder_,
-       last](const std::atomic<bool>& stop) {
-        const Status removed = RemoveManifest(files, mvcc::DataFolder(folder));
-        return removed.ok() ? VerifySet(files, kind, folder, last, stop) : removed;
-      },
-      std::move(done));
-}
-
-void IncomingSet::CompleteIncrement(raft::EntryId last, Done done) {
-  work_.Run(
-      [&files = member_.env.files, data = mvcc::DataFolder(increment_folder_),
-       folder = folder_](const std::atomic<bool>&) {
-        const Status removed = RemoveManifest(files, data);
+env::Routine<Status> IncomingSet::AddIncrement(raft::EntryId last) {
+  env::FileSystem* const files = &member_.env.files;
+  const auto clearing = env::OnWorker(
+      member_.worker, [files, data = mvcc::DataFolder(increment_folder_), folder = folder_] {
+        const Status removed = RemoveManifest(*files, data);
         // An earlier fetch of a whole snapshot may have left something there.
-        return removed.ok() ? env::RemoveTree(files, folder) : removed;
-      },
-      [this, last, done = std::move(done)](const Status& cleared) mutable {
-        if (!cleared.ok()) return done(cleared);
-        member_.store.Checkpoint(
-            folder_, std::string(replica::kConfRecord),
-            work_.Guard([this, last, done = std::move(done)](const auto& copied) mutable {
-              copied.ok() ? AddIncrement(last, std::move(done)) : done(copied.status());
-            }));
+        return removed.ok() ? env::RemoveTree(*files, folder) : removed;
       });
-}
-
-void IncomingSet::AddIncrement(raft::EntryId last, Done done) {
-  work_.Run(
-      [&files = member_.env.files, kind = member_.kind, increment = increment_folder_,
-       folder = folder_, last](const std::atomic<bool>& stop) {
-        return AddIncrementSet(files, kind, increment, folder, last, stop);
-      },
-      std::move(done));
+  const Status cleared = co_await clearing;
+  if (!cleared.ok()) co_return cleared;
+  const env::Future<Result<mvcc::Store::CheckpointInfo>> copying;
+  member_.store.Checkpoint(folder_, std::string(replica::kConfRecord), copying.Setter());
+  const Result<mvcc::Store::CheckpointInfo> copied = co_await copying;
+  if (!copied.ok()) co_return copied.status();
+  const auto adding =
+      env::OnWorker(member_.worker, [files, kind = member_.kind, increment = increment_folder_,
+                                     folder = folder_, last, stop = lifetime_.ended()] {
+        return AddIncrementSet(*files, kind, increment, folder, last, *stop);
+      });
+  co_return co_await adding;
 }
 
 void IncomingSet::Remove(env::Task done) {
-  work_.Run([&files = member_.env.files, folders = std::vector{increment_folder_, folder_}](
-                const std::atomic<bool>&) { return RemoveSets(files, folders); },
-            [done = std::move(done)](const Status&) mutable { done(); });
+  const auto remove = [&files = member_.env.files,
+                       folders = std::vector{increment_folder_, folder_}] {
+    return RemoveSets(files, folders);
+  };
+  env::OnWorker(member_.worker, remove,
+                lifetime_.Guard([then = std::move(done)](const Status& removed) mutable {
+                  background::LogFailure("remove a fetched snapshot")(removed);
+                  then();
+                }));
 }
 
 }  // namespace cairn::member

@@ -4,10 +4,12 @@
 
 #include <absl/functional/any_invocable.h>
 
+#include <optional>
 #include <string>
 
-#include "src/cluster/member/background_work.h"
+#include "src/base/lifetime.h"
 #include "src/cluster/member/snapshots/snapshot_member.h"
+#include "src/env/routine.h"
 
 namespace cairn::member {
 
@@ -31,14 +33,13 @@ class IncomingSet {
   void Remove(env::Task done);
 
  private:
-  void CompleteWhole(raft::EntryId last, Done done);
-  void CompleteIncrement(raft::EntryId last, Done done);
-  void AddIncrement(raft::EntryId last, Done done);
+  env::Routine<Status> AddIncrement(raft::EntryId last);
 
   const SnapshotMember& member_;
   const std::string folder_;
   const std::string increment_folder_;
-  BackgroundWork work_;
+  Lifetime lifetime_;
+  std::optional<env::Routine<Status>> adding_;
 };
 
 }  // namespace cairn::member

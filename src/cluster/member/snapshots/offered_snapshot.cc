@@ -1,19 +1,17 @@
 #include "src/cluster/member/snapshots/offered_snapshot.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/env/worker.h"
 
 namespace cairn::member {
 
 OfferedSnapshot::OfferedSnapshot(const SnapshotMember& member, snapshot::PieceServer& server,
                                  std::string folder, raft::ConfState conf)
-    : member_(member),
-      server_(server),
-      folder_(std::move(folder)),
-      conf_(std::move(conf)),
-      work_(member.worker) {}
+    : member_(member), server_(server), folder_(std::move(folder)), conf_(std::move(conf)) {}
 
 // ---- Increments ----
 
@@ -34,20 +32,19 @@ std::string OfferedSnapshot::IncrementFolder(int64_t since) const {
 void OfferedSnapshot::MakeIncrement(int64_t since) {
   making_increment_ = true;
   increments_.push_back(IncrementFolder(since));
-  work_.Run(
+  env::OnWorker(
+      member_.worker,
       [&files = member_.env.files, kind = member_.kind, whole = folder_,
-       folder = increments_.back(), since, id = *server_.offered()](
-          const std::atomic<bool>& stop) -> Result<std::optional<snapshot::Manifest>> {
-        const Result<bool> worth = MakeIncrementSet(files, kind, whole, folder, since, stop);
+       folder = increments_.back(), since, id = *server_.offered(),
+       stop = lifetime_.ended()]() -> Result<std::optional<snapshot::Manifest>> {
+        const Result<bool> worth = MakeIncrementSet(files, kind, whole, folder, since, *stop);
         if (!worth.ok()) return worth.status();
         if (!*worth) return std::optional<snapshot::Manifest>();
         auto manifest = snapshot::ManifestOf(files, mvcc::DataFolder(folder), id);
         if (!manifest.ok()) return manifest.status();
         return std::optional(*std::move(manifest));
       },
-      [this, since](Result<std::optional<snapshot::Manifest>> made) {
-        OnIncrementMade(since, std::move(made));
-      });
+      lifetime_.Guard(std::bind_front(&OfferedSnapshot::OnIncrementMade, this, since)));
 }
 
 void OfferedSnapshot::OnIncrementMade(int64_t since,
@@ -78,13 +75,14 @@ void OfferedSnapshot::Check(NodeId told_by, env::Task damaged) {
   if (std::exchange(checked_, true)) return;
   log::Warn("a member reports that this one's snapshot is damaged; it is checked",
             {{"member", told_by}, {"index", server_.offered()->index}});
-  work_.Run(
-      [&files = member_.env.files, kind = member_.kind,
-       folder = folder_](const std::atomic<bool>& stop) -> Status {
+  env::OnWorker(
+      member_.worker,
+      [&files = member_.env.files, kind = member_.kind, folder = folder_,
+       stop = lifetime_.ended()]() -> Status {
         const auto set = kind.open_to_read(files, folder);
-        return set.ok() ? VerifyParts(**set, {}, stop) : set.status();
+        return set.ok() ? VerifyParts(**set, {}, *stop) : set.status();
       },
-      [this, told_by, damaged = std::move(damaged)](const Status& found) mutable {
+      lifetime_.Guard([this, told_by, damaged = std::move(damaged)](const Status& found) mutable {
         if (found.ok()) {
           log::Warn(
               "the snapshot is whole here: check the disk of the member that reported the damage",
@@ -96,7 +94,7 @@ void OfferedSnapshot::Check(NodeId told_by, env::Task damaged) {
           log::Warn("the snapshot could not be checked", {{"error", found}});
           checked_ = false;  // the next report counts
         }
-      });
+      }));
 }
 
 }  // namespace cairn::member

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "src/cluster/member/background_work.h"
+#include "src/base/lifetime.h"
 #include "src/cluster/member/snapshots/snapshot_member.h"
 #include "src/replication/snapshot/piece_server.h"
 
@@ -44,7 +44,7 @@ class OfferedSnapshot {
   bool making_increment_ = false;  // one at a time
   int64_t no_increment_upto_ = 0;  // members with this revision, or a lower one, get the whole
   bool checked_ = false;           // or a check is in progress
-  BackgroundWork work_;
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::member

@@ -21,11 +21,8 @@ Status NotNeeded() { return {StatusCode::kFailedPrecondition, "it is not needed 
 SnapshotFetcher::SnapshotFetcher(const SnapshotMember& member, const SnapshotSearch& search)
     : member_(member), search_(search), incoming_(member), retry_pause_(kFirstRetry) {}
 
-SnapshotFetcher::~SnapshotFetcher() { member_.env.executor.Cancel(timer_); }
-
 void SnapshotFetcher::SetTimer(env::Duration wait, env::Task then) {
-  member_.env.executor.Cancel(timer_);
-  timer_ = member_.env.executor.Schedule(member_.Now() + wait, std::move(then));
+  timer_.At(member_.Now() + wait, std::move(then));
 }
 
 // ---- Offers ----
@@ -101,7 +98,7 @@ bool SnapshotFetcher::Overtaken() const {
 }
 
 void SnapshotFetcher::OnFetched(const Result<snapshot::Manifest>& fetched) {
-  member_.env.executor.Cancel(timer_);
+  timer_.Cancel();
   if (!fetched.ok()) return OnFetchError(fetched.status());
   log::Info("a snapshot is fetched; it is being checked",
             {{"bytes", fetched->TotalBytes()}, {"new-since-revision", fetched->since}});
@@ -181,7 +178,7 @@ void SnapshotFetcher::GiveUp(const Status& why) {
   const LogIndex index = attempt_->last.index;
   const std::optional<LogIndex> missed = attempt_->missed;
   attempt_.reset();
-  member_.env.executor.Cancel(timer_);
+  timer_.Cancel();
   const NodeId self = member_.replica.status().id;
   member_.replica.SnapshotFailed(self, index);
   if (missed) member_.replica.SnapshotFailed(self, *missed);

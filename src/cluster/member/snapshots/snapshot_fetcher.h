@@ -30,6 +30,7 @@
 #include "src/cluster/member/snapshots/incoming_set.h"
 #include "src/cluster/member/snapshots/snapshot_member.h"
 #include "src/cluster/member/snapshots/snapshot_search.h"
+#include "src/env/timer.h"
 #include "src/replication/snapshot/fetch.h"
 
 namespace cairn::member {
@@ -37,9 +38,6 @@ namespace cairn::member {
 class SnapshotFetcher {
  public:
   SnapshotFetcher(const SnapshotMember& member, const SnapshotSearch& search);
-  SnapshotFetcher(const SnapshotFetcher&) = delete;
-  SnapshotFetcher& operator=(const SnapshotFetcher&) = delete;
-  ~SnapshotFetcher();
 
   bool idle() const { return !attempt_.has_value(); }
 
@@ -81,9 +79,9 @@ class SnapshotFetcher {
   const SnapshotSearch& search_;
   IncomingSet incoming_;
   std::optional<Attempt> attempt_;
-  env::TimerId timer_;         // the attempt's
-  env::Duration retry_pause_;  // after the next unusable set
-  bool whole_only_ = false;    // no increment next time: the last one was damaged
+  env::Timer timer_{member_.env.executor};  // the attempt's
+  env::Duration retry_pause_;               // after the next unusable set
+  bool whole_only_ = false;                 // no increment next time: the last one was damaged
 };
 
 }  // namespace cairn::member

@@ -17,17 +17,16 @@ void SnapshotSearch::Begin(LogIndex least) {
     return;
   }
   need_ = Need{least};
-  timer_ = member_.env.executor.Schedule(member_.Now(), [this] { AskNext(); });
+  timer_.At(member_.Now(), [this] { AskNext(); });
 }
 
 void SnapshotSearch::End() {
   need_.reset();
-  member_.env.executor.Cancel(timer_);
+  timer_.Cancel();
 }
 
 void SnapshotSearch::AskNext() {
-  timer_ = member_.env.executor.Schedule(member_.Now() + member_.options.ask_again,
-                                         [this] { AskNext(); });
+  timer_.At(member_.Now() + member_.options.ask_again, [this] { AskNext(); });
   if (fetching_()) return;
   const raft::NodeStatus status = member_.replica.status();
   std::set<NodeId> peers(member_.first_conf.voters.begin(), member_.first_conf.voters.end());

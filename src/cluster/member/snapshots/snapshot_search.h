@@ -11,6 +11,7 @@
 #include <set>
 
 #include "src/cluster/member/snapshots/snapshot_member.h"
+#include "src/env/timer.h"
 
 namespace cairn::member {
 
@@ -44,7 +45,7 @@ class SnapshotSearch {
   const std::function<bool()> fetching_;
   std::set<NodeId> strangers_;
   std::optional<Need> need_;
-  env::TimerId timer_;  // while there is a need
+  env::Timer timer_{member_.env.executor};  // while there is a need
 };
 
 }  // namespace cairn::member

@@ -4,6 +4,8 @@
 #include <vector>
 
 #include "src/base/log.h"
+#include "src/cluster/background/report.h"
+#include "src/env/worker.h"
 #include "src/replication/replica/conf_record.h"
 
 namespace cairn::member {
@@ -20,14 +22,11 @@ constexpr int kSilencesWhenUnused = 2;
 SnapshotSource::SnapshotSource(const SnapshotMember& member)
     : member_(member),
       folder_(member.home.incoming() + ".offer"),
-      work_(member.worker),
       server_(member.env, member.group, member.link, [this] {
         // Reads in progress may report the same damage.
         if (std::holds_alternative<OfferedSnapshot>(state_)) End(env::Duration(0));
         member_.check_store();
       }) {}
-
-SnapshotSource::~SnapshotSource() { member_.env.executor.Cancel(timer_); }
 
 void SnapshotSource::OnNeeded(NodeId peer) {
   needed_by_.insert(peer);
@@ -65,34 +64,36 @@ void SnapshotSource::OnDamageReported(NodeId from, raft::EntryId last) {
 
 void SnapshotSource::Make() {
   state_.emplace<Making>();
-  member_.env.executor.Cancel(timer_);
+  timer_.Cancel();
   // The log keeps everything that the checkpoint will not hold.
   member_.replica.HoldLog(member_.store.applied().index);
-  work_.Run([&files = member_.env.files,
-             folder = folder_](const std::atomic<bool>&) { return env::RemoveTree(files, folder); },
-            [this](const Status& cleared) {
-              if (!cleared.ok()) return OnMakingFailed(cleared);
-              member_.store.Checkpoint(
-                  folder_, std::string(replica::kConfRecord),
-                  work_.Guard([this](const auto& made) { OnCheckpoint(made); }));
-            });
+  making_.emplace(MakeAndOffer()).Start([this] {
+    if (making_->result().ok()) return;
+    log::Error("a snapshot could not be made", {{"error", making_->result()}});
+    End(kOfferPause);
+  });
 }
 
-void SnapshotSource::OnCheckpoint(const Result<mvcc::Store::CheckpointInfo>& made) {
-  if (!made.ok()) return OnMakingFailed(made.status());
-  auto conf = replica::ReadConfRecord(made->system, member_.first_conf);
-  if (!conf.ok()) return OnMakingFailed(conf.status());
-  work_.Run([&files = member_.env.files, folder = mvcc::DataFolder(folder_), last = made->applied](
-                const std::atomic<bool>&) { return snapshot::ManifestOf(files, folder, last); },
-            [this, conf = *std::move(conf)](Result<snapshot::Manifest> manifest) mutable {
-              if (!manifest.ok()) return OnMakingFailed(manifest.status());
-              Offer(*std::move(manifest), std::move(conf));
-            });
-}
-
-void SnapshotSource::OnMakingFailed(const Status& why) {
-  log::Error("a snapshot could not be made", {{"error", why}});
-  End(kOfferPause);
+env::Routine<Status> SnapshotSource::MakeAndOffer() {
+  env::FileSystem* const files = &member_.env.files;
+  const auto clearing = env::OnWorker(
+      member_.worker, [files, folder = folder_] { return env::RemoveTree(*files, folder); });
+  const Status cleared = co_await clearing;
+  if (!cleared.ok()) co_return cleared;
+  const env::Future<Result<mvcc::Store::CheckpointInfo>> copying;
+  member_.store.Checkpoint(folder_, std::string(replica::kConfRecord), copying.Setter());
+  const Result<mvcc::Store::CheckpointInfo> made = co_await copying;
+  if (!made.ok()) co_return made.status();
+  Result<raft::ConfState> conf = replica::ReadConfRecord(made->system, member_.first_conf);
+  if (!conf.ok()) co_return conf.status();
+  const auto listing = env::OnWorker(
+      member_.worker, [files, folder = mvcc::DataFolder(folder_), last = made->applied] {
+        return snapshot::ManifestOf(*files, folder, last);
+      });
+  Result<snapshot::Manifest> manifest = co_await listing;
+  if (!manifest.ok()) co_return manifest.status();
+  Offer(*std::move(manifest), *std::move(conf));
+  co_return OkStatus();
 }
 
 // ---- Offering ----
@@ -135,8 +136,7 @@ env::Time SnapshotSource::UnusedAt() const {
 }
 
 void SnapshotSource::SetTimer(env::Time at) {
-  member_.env.executor.Cancel(timer_);
-  timer_ = member_.env.executor.Schedule(at, [this] { OnTimer(); });
+  timer_.At(at, [this] { OnTimer(); });
 }
 
 void SnapshotSource::OnTimer() {
@@ -156,15 +156,17 @@ void SnapshotSource::End(env::Duration pause) {
   }
   // The next snapshot uses the same folders: it waits until they are gone.
   state_.emplace<Ending>();
-  member_.env.executor.Cancel(timer_);
+  timer_.Cancel();
   member_.replica.HoldLog(std::nullopt);
   server_.Withdraw([this, pause, folders = std::move(folders)] {
-    work_.Run([&files = member_.env.files,
-               folders](const std::atomic<bool>&) { return RemoveSets(files, folders); },
-              [this, pause](const Status&) {  // remains do no harm: the next snapshot removes them
-                state_.emplace<Nothing>();
-                if (!needed_by_.empty() || !asked_by_.empty()) SetTimer(member_.Now() + pause);
-              });
+    const auto remove = [&files = member_.env.files, folders] {
+      return RemoveSets(files, folders);
+    };
+    env::OnWorker(member_.worker, remove, lifetime_.Guard([this, pause](const Status& removed) {
+      background::LogFailure("remove a snapshot")(removed);  // the next one removes the remains
+      state_.emplace<Nothing>();
+      if (!needed_by_.empty() || !asked_by_.empty()) SetTimer(member_.Now() + pause);
+    }));
   });
 }
 

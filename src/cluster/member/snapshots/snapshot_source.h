@@ -20,13 +20,16 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <variant>
 
-#include "src/cluster/member/background_work.h"
+#include "src/base/lifetime.h"
 #include "src/cluster/member/snapshots/offered_snapshot.h"
 #include "src/cluster/member/snapshots/snapshot_member.h"
+#include "src/env/routine.h"
+#include "src/env/timer.h"
 #include "src/replication/snapshot/piece_server.h"
 
 namespace cairn::member {
@@ -34,9 +37,6 @@ namespace cairn::member {
 class SnapshotSource {
  public:
   explicit SnapshotSource(const SnapshotMember& member);
-  SnapshotSource(const SnapshotSource&) = delete;
-  SnapshotSource& operator=(const SnapshotSource&) = delete;
-  ~SnapshotSource();
 
   // This member leads, and its log does not hold what `peer` needs.
   void OnNeeded(NodeId peer);
@@ -52,9 +52,8 @@ class SnapshotSource {
   struct Ending {};
 
   void Make();
-  void OnCheckpoint(const Result<mvcc::Store::CheckpointInfo>& made);
+  env::Routine<Status> MakeAndOffer();
   void Offer(snapshot::Manifest manifest, raft::ConfState conf);
-  void OnMakingFailed(const Status& why);
   void OfferToPeers();
   void AnswerPeers();
   // If nobody asks for a piece by then, nobody is fetching it.
@@ -70,8 +69,10 @@ class SnapshotSource {
   std::set<NodeId> needed_by_;           // peers that the core has no offer for yet
   std::map<NodeId, LogIndex> asked_by_;  // peers that have no answer yet, and what they need
   std::variant<Nothing, Making, OfferedSnapshot, Ending> state_;
-  env::TimerId timer_;  // runs while Offered, and while Nothing if a peer needs another one
-  BackgroundWork work_;
+  env::Timer timer_{
+      member_.env.executor};  // runs while Offered, and while Nothing if a peer needs another one
+  Lifetime lifetime_;
+  std::optional<env::Routine<Status>> making_;
   snapshot::PieceServer server_;  // offers something exactly while the state is Offered
 };
 

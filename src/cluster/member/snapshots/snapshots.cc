@@ -6,6 +6,7 @@
 
 #include "src/base/log.h"
 #include "src/cluster/member/repair/recheck.h"
+#include "src/env/worker.h"
 
 namespace cairn::member {
 
@@ -20,15 +21,15 @@ constexpr env::Duration kFirstRecheck = env::seconds(1), kLongestRecheckPause = 
 void RecheckAfter(const SnapshotMember& member, const SnapshotFetcher& fetcher,
                   env::Duration pause) {
   member.env.executor.Schedule(member.Now() + pause, [&member, &fetcher, pause] {
-    const auto found = std::make_shared<Status>();
-    member.worker.Run([&files = member.env.files, kind = member.kind, home = member.home,
-                       found] { *found = Recheck(files, kind, home); },
-                      [&member, &fetcher, pause, found] {
-                        if (!member.replica.stopped().ok()) return;
-                        // A fetch repairs for certain, so it is not interrupted.
-                        if (found->ok() && fetcher.idle()) return member.reopen();
-                        RecheckAfter(member, fetcher, std::min(2 * pause, kLongestRecheckPause));
-                      });
+    const auto recheck = [&files = member.env.files, kind = member.kind, home = member.home] {
+      return Recheck(files, kind, home);
+    };
+    env::OnWorker(member.worker, recheck, [&member, &fetcher, pause](const Status& found) {
+      if (!member.replica.stopped().ok()) return;
+      // A fetch repairs for certain, so it is not interrupted.
+      if (found.ok() && fetcher.idle()) return member.reopen();
+      RecheckAfter(member, fetcher, std::min(2 * pause, kLongestRecheckPause));
+    });
   });
 }
 

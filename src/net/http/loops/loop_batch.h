@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <cstring>
@@ -12,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "src/env/time.h"
+#include "src/env/executor.h"
 #include "src/net/http/router.h"
 #include "src/net/http/server.h"
 
@@ -224,21 +225,18 @@ struct MainBatch {
 struct Slack {
   Slack(const Options& options, size_t loops, size_t sides)
       : window(std::clamp<size_t>(options.server_budget_bytes / 8 / loops, 64 << 10, 4 << 20)),
+        lane_window(window / sides),
         step(std::min(window / 4, options.connection_budget_bytes / 8)),
         untold(window / 4 / sides) {}
 
-  // A loop reads nothing while the main loop and the lanes have not taken this much weight.
+  // A loop reads nothing while the main loop has not taken this much weight.
   const size_t window;
+  // The same for a lane, and for the connections that have called it.
+  const size_t lane_window;
   // A larger change is told in the same turn. A smaller one may wait for the next batch.
   const size_t step;
   // Each side may take this much weight before it must say so.
   const size_t untold;
-};
-
-// Where the calls for one site go: see LoopServer::Steer.
-struct Steering {
-  std::vector<env::Lane> lanes;
-  std::vector<bool> methods;  // by Method::number
 };
 
 // All that the threads of a server share. It is rarely written, and never without lanes.
@@ -247,6 +245,8 @@ struct alignas(64) SharedCounts {
   // About what all sides have taken from the budget, and no connection loop has reported yet.
   std::atomic<size_t> unreported{0};
   std::atomic<size_t> reserved{0};  // see Room::ShareReservations
+  // By lane: the batches without events that it has not handled yet. They have no weight.
+  std::array<std::atomic<uint32_t>, env::kMostLanes + 1> queued_reports{};
 };
 
 inline size_t Distance(size_t a, size_t b) { return a > b ? a - b : b - a; }

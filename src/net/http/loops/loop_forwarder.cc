@@ -1,5 +1,6 @@
 #include "src/net/http/loops/loop_forwarder.h"
 
+#include <algorithm>
 #include <bit>
 #include <utility>
 
@@ -14,6 +15,8 @@ namespace {
 // Totals go with the next calls, or after this time. So a short answer does not wake the main loop
 // once more.
 constexpr env::Duration kReportAfter = env::milliseconds(10);
+// Without a limit, reports would pile up for a lane that is stuck.
+constexpr uint32_t kMostQueuedReports = 64;
 
 uint64_t BitOfLink(size_t lane) { return uint64_t{1} << lane; }
 size_t FirstLink(uint64_t bits) { return static_cast<size_t>(std::countr_zero(bits)); }
@@ -74,7 +77,6 @@ Forwarder::Forwarder(env::SideLoop& loop, const Slack& slack, SharedCounts& shar
 
 Forwarder::~Forwarder() {
   server_.reset();  // its connections still report here
-  executor_.Cancel(report_timer_);
 }
 
 Status Forwarder::Open(Options options, const WrapNetwork& wrap) {
@@ -106,24 +108,30 @@ void Forwarder::Accept(uint32_t port, std::unique_ptr<env::Stream> stream, bool 
 
 // ---- Where calls go.
 
-void Forwarder::Steer(const std::string& site, const Steering& steering) {
-  if (steering.lanes.empty()) {
-    steerings_.erase(site);
-  } else {
-    steerings_[site] = steering;
-  }
+void Forwarder::AllowOnLanes(size_t method) {
+  if (on_lanes_.size() <= method) on_lanes_.resize(method + 1);
+  on_lanes_[method] = true;
+}
+
+void Forwarder::Steer(env::Lane lane, const std::string& site, bool on) {
+  std::vector<env::Lane>& lanes = steerings_[site];
+  std::erase(lanes, lane);
+  if (on) lanes.insert(std::ranges::lower_bound(lanes, lane), lane);
+  if (lanes.empty()) steerings_.erase(site);
 }
 
 env::Lane Forwarder::Choose(const CallId& call, std::string_view site, const Method& method) {
   if (steerings_.empty() || PinOf(call)) return env::kMainLoop;
   const auto found = steerings_.find(absl::string_view(site.data(), site.size()));
-  if (found == steerings_.end()) return env::kMainLoop;
-  const auto& [lanes, methods] = found->second;
-  if (method.number >= methods.size() || !methods[method.number]) return env::kMainLoop;
+  if (found == steerings_.end() || method.number >= on_lanes_.size() || !on_lanes_[method.number])
+    return env::kMainLoop;
+  const std::vector<env::Lane>& lanes = found->second;
   Entry& entry = entries_[call.connection.number];
   if (lanes.size() > 1 && !entry.ticket) entry.ticket = shared_.tickets++;
   const env::Lane lane = lanes[entry.ticket.value_or(0) % lanes.size()];
   if ((entry.known & BitOfLink(lane)) == 0) {
+    // Newcomers are not paused, so they could fill the link without end. The main loop can refuse them.
+    if (links_[lane].weight() > slack_.window) return env::kMainLoop;
     Introduce(call.connection.number, lane);
     NoteChanged(call.connection.number);
   }
@@ -221,11 +229,13 @@ uint32_t Forwarder::OnOpened(Connection& connection) {
   entry.connection = &connection;
   ++entry.serial;
   Introduce(number, env::kMainLoop);
+  UpdatePause(entry);
   return number;
 }
 
 void Forwarder::OnClosed(Connection& connection) {
   Entry& entry = entries_[connection.number()];
+  if (entry.owed_pass != 0) pass_wanted_ = true;
   for (uint64_t bits = entry.known; bits != 0; bits &= bits - 1)
     Add(links_[FirstLink(bits)], Kind::kClosed, IdOf(connection));
   entry = {.serial = entry.serial, .changed = entry.changed};
@@ -240,9 +250,11 @@ void Forwarder::OnChanged(Connection& connection) {
 
 void Forwarder::OnRead(Connection& connection) {
   OnChanged(connection);
-  if (!in_round_) return;
-  any_held_ = true;
-  connection.Hold(true);
+  if (in_round_ == 0) return;
+  Entry& entry = entries_[connection.number()];
+  entry.held |= in_round_ & entry.known;
+  entry.owed_pass = 0;
+  UpdatePause(entry);
 }
 
 void Forwarder::NoteChanged(uint32_t number) {
@@ -295,15 +307,14 @@ void Forwarder::Report() {
     if (Distance(OwnBytes(), link.told.stats.budget_used) + received > slack_.step)
       RequestSend(link);
   }
-  if (context_->paused && Growth() > 0) RequestSend(main());
+  if ((full_ & BitOfLink(env::kMainLoop)) != 0 && Growth() > 0) RequestSend(main());
   ReportLater();
 }
 
 // An idle lane does not hear of small growth. It does hear of free memory, for which it may wait.
 void Forwarder::ReportLater() {
-  if (report_timer_ != env::TimerId()) return;
-  report_timer_ = executor_.Schedule(executor_.Now() + kReportAfter, [this] {
-    report_timer_ = {};
+  if (report_timer_.waiting()) return;
+  report_timer_.After(kReportAfter, [this] {
     if (arrived_ != main().told.arrived) RequestSend(main());
     for (Link& link : links_) {
       if (!link.changed.empty() || link.received != link.told.received ||
@@ -333,6 +344,9 @@ void Forwarder::Send(size_t lane) {
   if (lane == env::kMainLoop) {
     link.told.weight += Growth();
     newly_received_ = 0;
+  } else if (link.out.events.empty()) {
+    if (shared_.queued_reports[lane] >= kMostQueuedReports) return ReportLater();
+    ++shared_.queued_reports[lane];
   }
   link.told = {context_->stats, link.received, arrived_, link.told.weight + link.out.bytes()};
   link.told.stats.budget_used = OwnBytes();
@@ -351,35 +365,57 @@ void Forwarder::Send(size_t lane) {
   link.deliver(std::move(batch));
 }
 
-// All connections pause, because each further read could bring another buffer of requests.
+// A link's connections all pause, because each further read could bring another buffer of requests.
 void Forwarder::UpdateReading() {
-  size_t weight = Growth();
-  for (const Link& link : links_) weight += link.told.weight - link.taken + link.out.bytes();
-  const bool ahead = weight > slack_.window;
-  if (std::exchange(context_->paused, ahead) != ahead) {
-    if (ahead) in_round_ = interrupted_ = true;
-    for (const Entry& entry : entries_) {
-      if (entry.connection != nullptr) entry.connection->UpdateReading();
-    }
+  uint64_t full = main().weight() + Growth() > slack_.window ? BitOfLink(env::kMainLoop) : 0;
+  for (size_t lane = 1; lane < links_.size(); ++lane) {
+    if (links_[lane].weight() > slack_.lane_window) full |= BitOfLink(lane);
   }
-  if (ahead || passing_ || !(in_round_ || read_wanted_)) return;
-  if (!any_held_ && std::exchange(read_wanted_, false)) read_covered_ = true;
+  if (std::exchange(full_, full) != full) {
+    in_round_ |= full;
+    interrupted_ |= full;
+    for (Entry& entry : entries_) UpdatePause(entry);
+  }
+  if (passing_ || !(pass_wanted_ || (in_round_ & ~full) != 0)) return;
   passing_ = true;
-  interrupted_ = false;
+  pass_wanted_ = false;
+  interrupted_ = full;
+  ++passes_;
   loop_.AfterReading([this] {
-    passing_ = false;
-    if (!interrupted_) EndRound();
+    EndPass();
     UpdateReading();
   });
 }
 
-void Forwarder::EndRound() {
-  in_round_ = false;
-  if (std::exchange(read_covered_, false)) Add(main(), Kind::kRead, {});
-  if (!std::exchange(any_held_, false)) return;
-  for (const Entry& entry : entries_) {
-    if (entry.connection != nullptr) entry.connection->Hold(false);
+void Forwarder::UpdatePause(Entry& entry) {
+  const bool paused = ((entry.known & full_) | entry.held) != 0;
+  if (entry.connection == nullptr || std::exchange(entry.paused, paused) == paused) return;
+  entry.connection->Hold(paused);
+  if (paused || entry.owed_pass == 0) return;
+  entry.owed_pass = passes_ + 1;
+  pass_wanted_ = true;
+}
+
+void Forwarder::AskToRead() {
+  read_wanted_ = pass_wanted_ = true;
+  for (Entry& entry : entries_) {
+    if (entry.connection != nullptr) entry.owed_pass = passes_ + 1;
   }
+}
+
+void Forwarder::EndPass() {
+  passing_ = false;
+  const uint64_t ended = in_round_ & ~interrupted_;
+  if (ended == 0 && !read_wanted_) return;
+  in_round_ &= ~ended;
+  bool all_read = true;
+  for (Entry& entry : entries_) {
+    if (!entry.paused && entry.owed_pass <= passes_) entry.owed_pass = 0;
+    all_read = all_read && entry.owed_pass == 0;
+    entry.held &= ~ended;
+    UpdatePause(entry);
+  }
+  if (all_read && std::exchange(read_wanted_, false)) Add(main(), Kind::kRead, {});
 }
 
 // ---- From the main loop and the lanes.
@@ -398,10 +434,7 @@ void Forwarder::Receive(env::Lane lane, MainBatch& answers) {
 }
 
 void Forwarder::Apply(Link& link, const MainEvent& event, Texts::Reader texts) {
-  if (event.kind == MainEvent::Kind::kRead) {
-    read_wanted_ = true;
-    return;
-  }
+  if (event.kind == MainEvent::Kind::kRead) return AskToRead();
   if (event.kind == MainEvent::Kind::kShutdown) {
     return server_->Shutdown(env::Duration(event.number),
                              [this] { Add(main(), Kind::kShutDown, {}); });

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "src/env/side_loop.h"
+#include "src/env/timer.h"
 #include "src/net/http/connection.h"
 #include "src/net/http/loops/loop_batch.h"
 #include "src/net/http/loops/loop_networks.h"
@@ -38,7 +39,9 @@ class Forwarder final : private Forwarding {
   // The main loop listens at `address` already. `bound` is that of its socket.
   void Listen(uint32_t port, std::string site, const env::Address& address, env::Address bound);
   void Accept(uint32_t port, std::unique_ptr<env::Stream> stream, bool crowded);
-  void Steer(const std::string& site, const Steering& steering);
+  // Like LoopServer's.
+  void AllowOnLanes(size_t method);
+  void Steer(env::Lane lane, const std::string& site, bool on);
   void Receive(env::Lane lane, MainBatch& answers);
 
  private:
@@ -49,13 +52,19 @@ class Forwarder final : private Forwarding {
   struct Entry {
     Connection* connection = nullptr;  // null: the number is free
     uint32_t serial = 0;
-    uint64_t known = 0;                   // a bit for each link that has heard of it
-    uint64_t changed = 0;                 // likewise: it is in Link::changed
-    std::optional<uint32_t> ticket = {};  // chooses among several lanes
+    uint64_t known = 0;      // a bit for each link that has heard of it
+    uint64_t changed = 0;    // likewise: it is in Link::changed
+    uint64_t held = 0;       // likewise: it has read in that link's round
+    uint64_t owed_pass = 0;  // Kind::kRead waits until it is read in this pass or later
+    bool paused = false;
+    std::optional<uint32_t> ticket = {};                    // chooses among several lanes
     std::vector<std::pair<int32_t, env::Lane>> calls = {};  // by index, with the stream
   };
   // To the main loop or one lane.
   struct Link {
+    // What its loop has not taken yet.
+    size_t weight() const { return told.weight - taken + out.bytes(); }
+
     Deliver deliver;
     Batch<LoopEvent> out;
     std::vector<uint32_t> changed;      // connections
@@ -102,15 +111,19 @@ class Forwarder final : private Forwarding {
   void RequestSend(Link& link);
   void SendDue();
   void Send(size_t lane);
+  // Pauses and resumes connections, and begins a pass if a round or Kind::kRead needs one.
   void UpdateReading();
-  void EndRound();
+  void UpdatePause(Entry& entry);
+  void AskToRead();
+  void EndPass();
 
   env::SideLoop& loop_;
   env::Executor& executor_;
   const Slack slack_;
   SharedCounts& shared_;
-  std::vector<Link> links_;                               // by lane
-  absl::flat_hash_map<std::string, Steering> steerings_;  // by site
+  std::vector<Link> links_;                                             // by lane
+  absl::flat_hash_map<std::string, std::vector<env::Lane>> steerings_;  // by site; sorted
+  std::vector<bool> on_lanes_;                                          // by Method::number
   Inlet inlet_;
   std::unique_ptr<env::Network> wrapped_;
   std::unique_ptr<Server> server_;
@@ -123,15 +136,16 @@ class Forwarder final : private Forwarding {
   size_t newly_received_ = 0;  // over all links, since the last batch to the main loop
   size_t elsewhere_ = 0;       // included in the context's budget_used
   bool ending_ = false;        // applies an event with which the main loop has ended a call
-  // A pause begins a round, in which each connection reads only once. Otherwise those that come
-  // first could fill every window. The round ends when all sockets have had a turn without a pause.
-  bool in_round_ = false;
-  bool any_held_ = false;
-  bool passing_ = false;       // waits for SideLoop::AfterReading
-  bool interrupted_ = false;   // a pause has begun meanwhile
-  bool read_wanted_ = false;   // the main loop has asked
-  bool read_covered_ = false;  // it asked before any connection was held, so this round answers it
-  env::TimerId report_timer_;
+  // These have a bit for each link. One that is full pauses the connections that it knows. That begins
+  // its round, in which each of them reads only once. Otherwise those that come first could fill every
+  // window. The round ends with a pass during which the link was never full.
+  uint64_t full_ = 0, in_round_ = 0, interrupted_ = 0;
+  // A pass gives each socket that is not paused a turn: SideLoop::AfterReading.
+  uint64_t passes_ = 0;  // that have begun
+  bool passing_ = false;
+  bool pass_wanted_ = false;
+  bool read_wanted_ = false;  // the main loop waits for Kind::kRead
+  env::Timer report_timer_{executor_};
   env::TurnTask send_;
 };
 

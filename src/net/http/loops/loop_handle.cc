@@ -7,23 +7,20 @@
 
 namespace cairn::http {
 
-LoopHandle::LoopHandle(ServerContext& server, RemoteCalls& calls, env::TurnTask& send,
+LoopHandle::LoopHandle(ServerContext& server, RemoteCalls& calls, SharedCounts& shared,
                        const Slack& slack, env::SideLoop& loop, Forwarder& forwarder)
     : server_(server),
       calls_(calls),
-      send_(send),
+      shared_(shared),
       slack_(slack),
       loop_(loop),
       executor_(loop.env().executor),
       forwarder_(forwarder),
       read_until_(server.env.executor.Now()) {}
 
-// A batch without events runs no handler, so the lanes need not stop for it.
 Forwarder::Deliver LoopHandle::Inbox() const {
-  return [&here = server_.env.executor, &io = server_.env.executor.io(),
-          self = self_](LoopBatch batch) {
-    env::Executor& executor = batch.batch.events.empty() ? io : here;
-    executor.Post([self, batch = std::move(batch)]() mutable {
+  return [&here = server_.env.executor, self = self_](LoopBatch batch) {
+    here.Post([self, batch = std::move(batch)]() mutable {
       if (*self != nullptr) (*self)->Receive(batch);
     });
   };
@@ -100,8 +97,7 @@ void LoopHandle::Receive(LoopBatch& from_loop) {
     OnEvent(event, {from_loop.batch.texts, event.texts});
   }
   if (server_.stats.connections_total != opened) OnReports(from_loop);
-  const bool anyone_waits = server_.admission.anyone_waits() || server_.room.anyone_waits();
-  if (from_loop.batch.events.empty() && !anyone_waits) return send_.Request();
+  if (lane_ != env::kMainLoop && from_loop.batch.events.empty()) --shared_.queued_reports[lane_];
   server_.request_flush();
 }
 

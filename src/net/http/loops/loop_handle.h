@@ -14,9 +14,8 @@ namespace cairn::http {
 
 class LoopHandle {
  public:
-  // The references must outlive it. `send` calls Flush of all this side's handles, as a task of
-  // Executor::io.
-  LoopHandle(ServerContext& server, RemoteCalls& calls, env::TurnTask& send, const Slack& slack,
+  // The references must outlive it.
+  LoopHandle(ServerContext& server, RemoteCalls& calls, SharedCounts& shared, const Slack& slack,
              env::SideLoop& loop, Forwarder& forwarder);
   LoopHandle(const LoopHandle&) = delete;
   LoopHandle& operator=(const LoopHandle&) = delete;
@@ -62,7 +61,7 @@ class LoopHandle {
 
   ServerContext& server_;
   RemoteCalls& calls_;
-  env::TurnTask& send_;
+  SharedCounts& shared_;
   const env::Lane lane_ = server_.env.executor.lane();
   const Slack slack_;
   env::SideLoop& loop_;

@@ -15,10 +15,7 @@ namespace {
 // The server's state for one loop: the main loop or a lane.
 struct ServerSide {
   ServerSide(const env::Env& env, const Options& options, SharedCounts* shared)
-      : context(env, options),
-        calls(context, shared),
-        flush(env.executor, [this] { Flush(); }),
-        send(env.executor.io(), [this] { Send(); }) {
+      : context(env, options), calls(context, shared), flush(env.executor, [this] { Flush(); }) {
     context.request_flush = [this] { flush.Request(); };
     context.end_stalled = [this](env::Duration time) {
       for (LoopHandle& handle : handles) handle.EndStalled(time);
@@ -52,7 +49,7 @@ struct ServerSide {
   RemoteCalls calls;
   std::deque<LoopHandle> handles;  // one for each connection loop
   env::Task shutdown_done;
-  env::TurnTask flush, send;
+  env::TurnTask flush;
 };
 
 class LoopServerImpl final : public LoopServer {
@@ -84,7 +81,7 @@ class LoopServerImpl final : public LoopServer {
       env::SideLoop& loop = *loops_.emplace_back(loops.source->NewLoop("connections"));
       Forwarder& forwarder = forwarders_.emplace_back(loop, slack, shared_);
       for (ServerSide& side : sides_) {
-        side.handles.emplace_back(side.context, side.calls, side.send, slack, loop, forwarder);
+        side.handles.emplace_back(side.context, side.calls, shared_, slack, loop, forwarder);
         forwarder.AddLink(side.handles.back().Inbox());
       }
       if (Status s = forwarder.Open(context_.options, loops.wrap); !s.ok()) return s;
@@ -140,9 +137,7 @@ class LoopServerImpl final : public LoopServer {
     for (LoopHandle& handle : handles_) handle.Shutdown(grace);
   }
 
-  void DestroyRetired() override {
-    for (ServerSide& side : sides_) side.calls.DestroyHandlers();
-  }
+  void DestroyRetired() override { DestroyRetiredOn(env::kMainLoop); }
 
   env::Time ReadUntil() override {
     env::Time until = env::Time::Never();
@@ -150,24 +145,30 @@ class LoopServerImpl final : public LoopServer {
     return until;
   }
 
-  void Steer(const std::string& site, std::span<const env::Lane> lanes,
-             std::span<const std::string_view> paths) override {
-    if (sides_.size() == 1) return;
-    Steering steering{{lanes.begin(), lanes.end()}, {}};
-    for (const std::string_view path : paths) {
-      const size_t number = context_.router.FindMethod(path)->number;
-      if (steering.methods.size() <= number) steering.methods.resize(number + 1);
-      steering.methods[number] = true;
-    }
-    PostToAll([site, steering](Forwarder& forwarder) { forwarder.Steer(site, steering); });
+  void AllowOnLanes(const std::string& path) override {
+    PostToAll([number = context_.router.FindMethod(path)->number](Forwarder& forwarder) {
+      forwarder.AllowOnLanes(number);
+    });
+  }
+  void Steer(env::Lane lane, const std::string& site, bool on) override {
+    if (lane >= sides_.size()) return;
+    for (LoopHandle& handle : sides_[lane].handles)
+      handle.Post([lane, site, on](Forwarder& forwarder) { forwarder.Steer(lane, site, on); });
+  }
+  void DestroyRetiredOn(env::Lane lane) override {
+    if (lane < sides_.size()) sides_[lane].calls.DestroyHandlers();
+  }
+  uint64_t RequestsOn(env::Lane lane) const override {
+    return lane < sides_.size() ? sides_[lane].context.stats.requests : 0;
+  }
+  std::vector<MethodStats> MethodStatsOn(env::Lane lane) const override {
+    return lane < sides_.size() ? sides_[lane].calls.method_stats() : std::vector<MethodStats>();
   }
 
   const Options& options() const override { return context_.options; }
   ServerStats stats() const override {
-    env::EnterMain();
+    context_.env.executor.AssertCurrent();
     ServerStats all = context_.stats;
-    for (size_t lane = 1; lane < sides_.size(); ++lane)
-      all.requests += sides_[lane].context.stats.requests;
     for (const LoopHandle& handle : handles_) {
       all.streams += handle.stats().streams;
       all.bytes_received += handle.stats().bytes_received;
@@ -176,12 +177,9 @@ class LoopServerImpl final : public LoopServer {
     return all;
   }
   std::vector<MethodStats> method_stats() const override {
-    env::EnterMain();
+    context_.env.executor.AssertCurrent();
     std::vector<MethodStats> all = context_.router.method_stats();
-    for (MethodStats& sum : all) {
-      const Method& method = *context_.router.FindMethod(sum.path);
-      for (const ServerSide& side : sides_) side.calls.AddStats(method, &sum);
-    }
+    AddMethodStats(main_.calls.method_stats(), &all);
     return all;
   }
 
@@ -242,6 +240,8 @@ class LoopServerImpl final : public LoopServer {
 Result<std::unique_ptr<LoopServer>> LoopServer::Create(const ConnectionLoops& loops,
                                                        const Options& options) {
   CHECK(loops.count > 0);
+  for (size_t lane = 1; lane < loops.lanes.size(); ++lane)
+    CHECK(loops.lanes[lane]->lane() == lane, "ConnectionLoops::lanes begins with the main loop");
   auto server = std::make_unique<LoopServerImpl>(loops.source->env(), loops.lanes, options);
   if (Status s = server->Start(loops); !s.ok()) return s;
   return std::unique_ptr<LoopServer>(std::move(server));

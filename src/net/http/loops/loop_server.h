@@ -14,14 +14,13 @@
 //
 // Each lane has a right side of its own, without listeners and admission. A call stays on the side where
 // it began. The main loop knows every connection, and a lane those that have called it. Calls that go to
-// different sides may begin in any order.
+// different sides may begin in any order. A lane that falls behind pauses only the connections that it
+// knows.
 #pragma once
 
 #include <functional>
 #include <memory>
-#include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "src/env/side_loop.h"
@@ -50,10 +49,19 @@ class LoopServer : public Server {
   // anew, so the result is about as old as the call before. Calls for lanes may still be queued.
   virtual env::Time ReadUntil() = 0;
 
-  // For Sites. Soon, the streams and small calls of these methods of `site` go to one of `lanes`, the
-  // same one for each connection. No lanes: to the main loop.
-  virtual void Steer(const std::string& site, std::span<const env::Lane> lanes,
-                     std::span<const std::string_view> paths) = 0;
+  // ---- For Sites. The statistics and DestroyRetired of Server leave the lanes out.
+
+  // The handler of this method may also run on the lanes, several at once.
+  virtual void AllowOnLanes(const std::string& path) = 0;
+
+  // Call these on `lane`. It may be one that the server does not have, and that gets no calls.
+  //
+  // Soon, `site`'s streams and small calls of such methods go to this lane, or no longer do. If it has
+  // several, each connection keeps to one of them.
+  virtual void Steer(env::Lane lane, const std::string& site, bool on) = 0;
+  virtual void DestroyRetiredOn(env::Lane lane) = 0;
+  virtual uint64_t RequestsOn(env::Lane lane) const = 0;
+  virtual std::vector<MethodStats> MethodStatsOn(env::Lane lane) const = 0;
 };
 
 }  // namespace cairn::http

@@ -6,6 +6,7 @@
 #include <deque>
 
 #include "src/env/sim/loops.h"
+#include "src/net/http/session.h"
 #include "src/net/http/sites.h"
 #include "src/net/http/test_server.h"
 
@@ -59,10 +60,10 @@ struct Rig {
       ConnectionLoops all{&source, loops, nullptr, {&process}};
       for (env::Lane lane = 1; lane <= lane_count; ++lane) {
         lanes.push_back(source.NewLane(lane));
-        lanes.back()->Start();
         all.lanes.push_back(&lanes.back()->env().executor);
       }
       server = *LoopServer::Create(all, options);
+      for (const auto& each : lanes) each->Start();
       server->HandleUnary("/t.T/Later", [this](const CallInfo&, std::string_view, UnaryCall call) {
         held.push_back(call);
       });
@@ -244,7 +245,7 @@ TEST(Loops, ReadUntilWaitsForEveryLoop) {
 // RESOURCE_EXHAUSTED promises that nothing has happened.
 TEST(Loops, ARequestThatIsServedIsNotAlsoRefused) {
   Options options;
-  options.large_request_patience = {};
+  options.large_request_timeout = {};
   Rig rig(1, options);
   rig.server->SetGatekeeper([&](std::string_view, size_t) {
     rig.main->Spend(seconds(1));
@@ -272,50 +273,59 @@ TEST(Loops, ARequestThatIsServedIsNotAlsoRefused) {
 
 using Lines = std::vector<std::string>;
 
-std::string Where(env::Lane site) {
-  return std::to_string(site) + " on " + std::to_string(env::CurrentLane()) +
-         (env::RunsAlone() ? " alone" : "");
+std::string Where(const std::string& who, CallRef call) {
+  return who + " on " + std::to_string(call.session()->lane());
 }
 
-// Answers each message with where it runs, and notes where it is destroyed.
+// Answers each message with where it runs, and notes when it is destroyed.
 struct Locator final : StreamHandler {
-  Locator(StreamCall c, env::Lane s, Lines* e) : call(c), site(s), ends(e) {}
-  ~Locator() override { ends->push_back(Where(site)); }
-  void OnMessage(std::string_view) override { call.Send(Where(site)); }
+  Locator(StreamCall c, std::string w, Lines* e) : call(c), who(std::move(w)), ends(e) {}
+  ~Locator() override { ends->push_back(who); }
+  void OnMessage(std::string_view) override { call.Send(Where(who, call.ref())); }
   void OnHalfClose() override {}
   void OnCancelled() override {}
   std::optional<Suspended> Suspend() override { return Suspended{}; }
   StreamCall call;
-  env::Lane site;
+  std::string who;
   Lines* ends;
 };
 
 // Two connection loops and two lanes. `on` has a site without a name for the main loop and each lane.
 struct LaneRig : Rig {
   explicit LaneRig(const Options& options = {}) : Rig(2, options, 1, 2) {
+    const auto where = [](const char* who) {
+      return [who](auto&, auto, UnaryCall call) { call.Reply(Where(who, call.ref())); };
+    };
+    const auto locate = [this](const char* who) {
+      return [this, who](auto&, StreamCall call) {
+        return std::make_unique<Locator>(call, who, &ends);
+      };
+    };
     for (env::Lane n = 0; n <= 2; ++n) {
-      Site& site = on.emplace_back(sites, "", &lane(n));
-      site.HandleUnary("/t.S/Where", [n](auto&, auto, UnaryCall call) { call.Reply(Where(n)); });
+      sites.emplace_back(lane(n), *server,
+                         Sites::Fallback{where("fallback"), locate("fallback"), nullptr},
+                         n == 0 ? nullptr : &sites.front());
+      Site& site = on.emplace_back(sites.back(), "");
+      site.HandleUnary("/t.S/Where", where("site"));
       site.HandleUnary("/t.S/Later", [this](auto&, auto, UnaryCall call) { held.push_back(call); });
       site.HandleStream("/t.S/Pump",
                         [](auto&, StreamCall call) { return std::make_unique<Pump>(call); });
-      site.HandleStream("/t.S/Locate", [this, n](auto&, StreamCall call) {
-        return std::make_unique<Locator>(call, n, &ends);
-      });
+      site.HandleStream("/t.S/Locate", locate("site"));
     }
+    server->HandleUnary("/t.S/Own", where("server"));
     for (int i = 0; i < 4; ++i) Connect();
   }
   ~LaneRig() {
+    clients.clear();
+    Run();
     for (Site& site : on) site.Close({StatusCode::kUnavailable, "closed"});
   }
   void Serve(size_t n) {
     on[n].SetServing(true);
     Run();
   }
-  void ServeTwins() {
-    on[0].AddTwin(on[1]);
-    on[0].AddTwin(on[2]);
-    Serve(0);
+  void ServeEverywhere() {
+    for (size_t n = 0; n <= 2; ++n) Serve(n);
   }
   std::string Ask(size_t client, const std::string& path = "/t.S/Where", size_t bytes = 0) {
     const UnaryResult& reply = Call(*clients[client], path, std::string(bytes, 'x'));
@@ -324,7 +334,7 @@ struct LaneRig : Rig {
   }
 
   Lines ends;
-  Sites sites{*main, *server, {}};
+  std::deque<Sites> sites;
   std::deque<Site> on;
 };
 
@@ -332,28 +342,35 @@ TEST(Loops, ALaneServesWhileTheMainLoopStalls) {
   LaneRig rig;
   rig.Serve(2);
   rig.main->StallFor(seconds(2));
-  EXPECT_EQ(rig.Ask(0), "2 on 2");
+  EXPECT_EQ(rig.Ask(0), "site on 2");
   rig.clients[1]->Send(rig.Open(*rig.clients[1], "/t.S/Pump"), "go");
   rig.Run(seconds(1));
   EXPECT_EQ(rig.streams[0].messages.size(), 200u);
   rig.Run(seconds(1));
-  EXPECT_EQ(rig.Ask(0, "/t.S/Where", 100'000), "2 on 0 alone");
-  EXPECT_EQ(rig.server->stats().requests, 3u);
-  EXPECT_EQ(rig.server->stats().budget_used, 0u);
-  const std::vector<MethodStats> stats = rig.server->method_stats();
+  EXPECT_EQ(rig.Ask(0, "/t.S/Where", 100'000), "fallback on 0");
+
+  // The figures of all loops add up, and one that is stuck does not hold them back.
+  rig.lane(1).StallFor(seconds(1));
+  bool refreshed = false;
+  rig.sites[0].RefreshStats(rig.main->Now() + milliseconds(50), [&] { refreshed = true; });
+  rig.Run();
+  EXPECT_TRUE(refreshed);
+  EXPECT_EQ(rig.sites[0].stats().requests, 3u);
+  EXPECT_EQ(rig.sites[2].stats().budget_used, 0u);
+  const std::vector<MethodStats> stats = rig.sites[0].method_stats();
   EXPECT_EQ(std::ranges::find(stats, "/t.S/Where", &MethodStats::path)->handling.count(), 2u);
 }
 
-TEST(Loops, TwinsShareTheConnections) {
+TEST(Loops, TheLanesOfOneNameShareTheConnections) {
   LaneRig rig;
-  rig.on[0].HandleUnary("/t.S/Own", [](auto&, auto, UnaryCall call) { call.Reply(Where(0)); });
-  rig.ServeTwins();
+  rig.ServeEverywhere();
   EXPECT_EQ((Lines{rig.Ask(0), rig.Ask(2), rig.Ask(2), rig.Ask(1), rig.Ask(3)}),
-            (Lines{"1 on 1", "2 on 2", "2 on 2", "1 on 1", "2 on 2"}));
-  EXPECT_EQ(rig.Ask(0, "/t.S/Own"), "0 on 0 alone");
+            (Lines{"site on 1", "site on 2", "site on 2", "site on 1", "site on 2"}));
+  EXPECT_EQ(rig.Ask(0, "/t.S/Where", 100'000), "site on 0");
+  EXPECT_EQ(rig.Ask(0, "/t.S/Own"), "server on 0");
 }
 
-TEST(Loops, ACallWhoseSiteHasLeftItsLaneRunsAlone) {
+TEST(Loops, ACallWhoseSiteHasLeftGoesToTheFallbackOfItsLane) {
   LaneRig rig;
   rig.Serve(1);
   GrpcClient& client = *rig.clients[0];
@@ -362,17 +379,15 @@ TEST(Loops, ACallWhoseSiteHasLeftItsLaneRunsAlone) {
   rig.Run();
   rig.lane(1).StallFor(seconds(1));
   EXPECT_EQ(rig.Ask(0), "");
+  rig.on[1].SetServing(false);
   rig.Serve(2);
   EXPECT_EQ(rig.on[1].HandOver(), 0u);
   rig.Run(seconds(1));
-  EXPECT_EQ(rig.replies[0].message, "2 on 1 alone");
-  EXPECT_EQ(rig.Ask(0), "2 on 2");
+  EXPECT_EQ(rig.replies[0].message, "fallback on 1");
+  EXPECT_EQ(rig.Ask(0), "site on 2");
   client.Send(stream, "");
   rig.Run();
-  EXPECT_EQ(rig.streams[0].messages, (Lines{"1 on 1", "2 on 1 alone"}));
-  rig.clients.clear();
-  rig.Run();
-  EXPECT_EQ(rig.ends, (Lines{"1 on 0 alone", "2 on 1 alone"}));
+  EXPECT_EQ(rig.streams[0].messages, (Lines{"site on 1", "fallback on 1"}));
 }
 
 TEST(Loops, CloseDestroysTheHandlersOnALaneAtOnce) {
@@ -386,42 +401,58 @@ TEST(Loops, CloseDestroysTheHandlersOnALaneAtOnce) {
   EXPECT_EQ(rig.streams[0].status.message(), "removed");
 }
 
-TEST(Loops, ALocalCallToAnotherLaneGoesThroughTheMainLoop) {
-  struct Receiver final : LocalReceiver {
-    size_t OnMessage(std::string message) override {
-      messages.push_back(std::move(message));
-      return 0;
-    }
-    void OnBegin(uint64_t) override {}
-    size_t OnPiece(std::string) override { return 0; }
-    size_t unsent_bytes() const override { return 0; }
-    void OnDone(const Status&) override {}
-    Lines messages;
-  } receiver;
+TEST(Loops, ALaneCanRegisterAMethodWhileAllRun) {
   LaneRig rig;
-  rig.Serve(2);
-  const CallInfo info{.path = "/t.S/Locate", .peer = "", .deadline = rig.main->Now() + seconds(9)};
-  std::unique_ptr<LocalCall> call;
+  rig.Serve(1);
   rig.lane(1).Post([&] {
-    call = *rig.server->StartLocal(info, &receiver);
-    call->Send("");
-    rig.on[1].StartLocal(info, &receiver).value()->Send("");
+    rig.on[1].HandleUnary(
+        "/t.S/New", [](auto&, auto, UnaryCall call) { call.Reply(Where("new", call.ref())); });
   });
   rig.Run();
-  rig.lane(1).Post([&] {
-    call->Send("its answer comes too late");
-    call.reset();
-  });
+  EXPECT_EQ(rig.Ask(0, "/t.S/New"), "new on 1");
+}
+
+// Clients 0 and 2 share a connection loop.
+TEST(Loops, ALaneThatIsBehindPausesOnlyItsOwnConnections) {
+  Options options;
+  options.server_budget_bytes = 2 << 20;
+  LaneRig rig(options);
+  rig.ServeEverywhere();
+  GrpcClient& flooder = *rig.clients[0];
+  const ClientCallId flood = rig.Open(flooder, "/t.S/Locate");
   rig.Run();
-  EXPECT_EQ(receiver.messages, (Lines{"1 on 1", "2 on 0 alone"}));
-  EXPECT_EQ(rig.ends, receiver.messages);
+  rig.lane(1).StallFor(seconds(5));
+  for (int i = 0; i < 400; ++i) flooder.Send(flood, std::string(10'000, 'm'));
+  rig.Run(seconds(1));
+  EXPECT_GT(flooder.Send(flood, ""), 2'000'000u) << "this much is still with the client";
+  EXPECT_EQ(rig.Ask(2), "site on 2");
+
+  // A keep-alive may be in the paused socket.
+  const env::Time paused = rig.main->Now();
+  const auto has_read = [&] { return rig.server->ReadUntil() >= paused; };
+  EXPECT_FALSE(rig.world.RunUntil(rig.world.now() + seconds(1), has_read));
+  EXPECT_TRUE(rig.world.RunUntil(rig.world.now() + seconds(5), has_read));
+  rig.Run(seconds(2));
+  EXPECT_EQ(rig.streams[0].messages.size(), 401u) << rig.streams[0].status;
+}
+
+TEST(Loops, ALargeRequestThatGetsNoAnswerGivesUpItsRoom) {
+  Options options;
+  options.server_budget_bytes = 2 << 20;
+  LaneRig rig(options);
+  rig.Serve(0);
+  rig.Ask(0, "/t.S/Later", 400'000);
+  rig.Ask(1, "/t.S/Later", 400'000);
+  EXPECT_EQ(rig.held.size(), 1u);
+  rig.Run(seconds(2));
+  EXPECT_EQ(rig.held.size(), 2u);
 }
 
 TEST(Loops, LanesShareOneBudgetAndHearWhenItIsFree) {
   Options options;
   options.server_budget_bytes = 2 << 20;
   LaneRig rig(options);
-  rig.ServeTwins();
+  rig.ServeEverywhere();
   static constexpr size_t kBytes = 1'400'000;
   for (const size_t client : {0u, 1u}) rig.Ask(client, "/t.S/Later");
   const auto answer = [&](size_t lane, size_t call) {

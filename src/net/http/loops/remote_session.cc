@@ -1,5 +1,7 @@
 #include "src/net/http/loops/remote_session.h"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "src/base/check.h"
@@ -19,12 +21,10 @@ void RemoteCalls::DestroyHandlers() {
   // NOLINTNEXTLINE(modernize-loop-convert): a handler may end further calls.
   for (size_t i = 0; i < ended_.size(); ++i) {
     RemoteCall& call = *ended_[i];
-    if (call.is.foreign) env::StopLanes();
     if (const std::unique_ptr<StreamHandler> handler = std::move(call.handler)) {
       if (call.is.cancel_due) handler->OnCancelled();
     }
     call.maker.reset();
-    call.note.reset();
   }
 }
 
@@ -47,18 +47,19 @@ void RemoteCalls::Recycle() {
 
 MethodStats& RemoteCalls::StatsOf(const Method& method) {
   if (method.number >= stats_.size()) stats_.resize(method.number + 1);
-  return stats_[method.number];
+  MethodStats& stats = stats_[method.number];
+  if (stats.path.empty()) {
+    stats.path = method.stats.path;
+    stats.stream = method.stats.stream;
+  }
+  return stats;
 }
 
-void RemoteCalls::AddStats(const Method& method, MethodStats* to) const {
-  if (method.number >= stats_.size()) return;
-  const MethodStats& own = stats_[method.number];
-  to->started += own.started;
-  to->messages_received += own.messages_received;
-  to->messages_sent += own.messages_sent;
-  for (size_t code = 0; code < std::size(own.handled); ++code)
-    to->handled[code] += own.handled[code];
-  to->handling.Add(own.handling);
+std::vector<MethodStats> RemoteCalls::method_stats() const {
+  std::vector<MethodStats> called;
+  std::ranges::copy_if(stats_, std::back_inserter(called),
+                       [](const MethodStats& stats) { return !stats.path.empty(); });
+  return called;
 }
 
 void RemoteCalls::ShareBudget() {
@@ -71,7 +72,7 @@ void RemoteCalls::ShareBudget() {
 
 RemoteSession::RemoteSession(ServerContext& server, RemoteCalls& pool, Outbox& outbox,
                              ConnectionId id, Texts::Reader opened)
-    : Session(server.env.executor, &server.room, server.env.executor.lane()),
+    : Session(server.env.executor, &server.room),
       server_(server),
       pool_(pool),
       outbox_(outbox),
@@ -88,7 +89,7 @@ void RemoteSession::OnEvent(const LoopEvent& event, Texts::Reader texts) {
   if (event.kind == kLarge) return OnLarge(ref, event, texts);
   if (event.kind == kStream) return OnStream(ref, event, texts);
   if (event.kind == kHttp) return OnHttp(ref, event, texts);
-  RemoteCall* const call = Reach(ref);
+  RemoteCall* const call = Find(ref);
   if (call == nullptr) return;
   if (event.kind == kSent) {
     call->window = event.window;
@@ -105,16 +106,8 @@ void RemoteSession::OnEvent(const LoopEvent& event, Texts::Reader texts) {
   call->handler->OnHalfClose();
 }
 
-RemoteCall* RemoteSession::Reach(CallRef ref) const {
-  RemoteCall* const call = Find(ref);
-  if (call == nullptr || !call->is.foreign) return call;
-  env::StopLanes();
-  return Find(ref);
-}
-
 void RemoteSession::Cancel(uint32_t index) {
-  if (calls_[index] != nullptr && Reach(Ref(index, calls_[index]->stream)) != nullptr)
-    OnEnded(index, StatusCode::kCancelled);
+  if (calls_[index] != nullptr) OnEnded(index, StatusCode::kCancelled);
 }
 
 RemoteCall& RemoteSession::Open(CallRef ref, const LoopEvent& event, std::string_view site) {
@@ -181,6 +174,7 @@ void RemoteSession::OnUnary(CallRef ref, const LoopEvent& event, Texts::Reader t
     call->deadline = event.deadline;
     call->awaited_room = 0;
     call->place.HandOver();
+    if (pool_.has_lanes()) call->place.LimitTime();
   }
   ReadMetadata(texts, &server_.spare_metadata);
   CountMessage(*call);
@@ -238,7 +232,7 @@ void RemoteSession::OnSent(RemoteCall& call, size_t bytes) {
 }
 
 void RemoteSession::TellDrained(CallRef ref) {
-  RemoteCall* const call = Reach(ref);
+  RemoteCall* const call = Find(ref);
   if (call == nullptr) return;
   call->is.tell_drained = true;
   OnSent(*call, 0);
@@ -304,8 +298,6 @@ void RemoteSession::Close(uint32_t index, StatusCode code) {
   if (call.method != nullptr) {
     call.stats->CountHandled(code, server_.env.executor.Now() - call.started);
   }
-  if (const CallRef ref = Ref(index, call.stream); call.is.foreign && NoteOf(ref) != nullptr)
-    call.note = TakeNote(ref);
   call.place.Leave();
   Forget(NumberOf(Ref(index, call.stream)));
   pool_.Retire(std::move(calls_[index]));
@@ -433,10 +425,6 @@ void RemoteSession::HttpConsume(CallRef ref, size_t bytes) {
 }
 
 // ---- For sites.
-
-void RemoteSession::MarkForeign(CallRef ref) {
-  if (RemoteCall* const call = Find(ref)) call->is.foreign = true;
-}
 
 bool RemoteSession::HandOver(CallRef ref) {
   RemoteCall* const call = Find(ref);

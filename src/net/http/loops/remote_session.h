@@ -36,12 +36,10 @@ struct RemoteCall {
     bool begun = false;
     bool tell_drained = false;
     bool cancel_due = false;  // the handler must still be told that the call has ended
-    bool foreign = false;     // the handler is of another loop, so it needs env::StopLanes
   } is;
 
   std::unique_ptr<StreamHandler> handler;
   std::unique_ptr<AnswerMaker> maker;
-  std::unique_ptr<CallNote> note;  // of a foreign call that has ended
 };
 
 // The calls of one server on one loop. One that has ended lives until the end of the turn, because its
@@ -61,7 +59,9 @@ class RemoteCalls {
   void Recycle();
 
   MethodStats& StatsOf(const Method& method);
-  void AddStats(const Method& method, MethodStats* to) const;
+  // Of the methods that have been called here.
+  std::vector<MethodStats> method_stats() const;
+  bool has_lanes() const { return shared_ != nullptr; }
 
   // A connection loop's part of the budget has changed.
   void OnReported(size_t before, size_t now) { reported_ += now - before; }
@@ -116,7 +116,6 @@ class RemoteSession final : public Session {
   void HttpEnd(CallRef ref) override;
   void HttpBreak(CallRef ref) override;
   void HttpConsume(CallRef ref, size_t bytes) override;
-  void MarkForeign(CallRef ref) override;
   bool HandOver(CallRef ref) override;
   void Evict(CallRef ref, const Status& why) override;
 
@@ -133,8 +132,6 @@ class RemoteSession final : public Session {
     RemoteCall* const call = ref.index() < calls_.size() ? calls_[ref.index()].get() : nullptr;
     return call != nullptr && call->stream == ref.stream() ? call : nullptr;
   }
-  // The same between two events. The call's handler may run afterwards.
-  RemoteCall* Reach(CallRef ref) const;
   void Cancel(uint32_t index);
   RemoteCall& Open(CallRef ref, const LoopEvent& event, std::string_view site);
   void OnLarge(CallRef ref, const LoopEvent& event, Texts::Reader texts);

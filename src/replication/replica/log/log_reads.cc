@@ -1,6 +1,7 @@
 #include "src/replication/replica/log/log_reads.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 namespace cairn::replica {
@@ -16,7 +17,17 @@ void LogReads::Answer(const raft::LogRead& read) {
     late_.push_back(read);
     return turns_.RequestLater();
   }
-  auto entries = wal_.Read(group_, read.first, read.last, std::min(read.max_bytes, kReadInTurn));
+  answering_ = true;
+  wal_.ReadAsync(group_, read.first, read.last, std::min(read.max_bytes, kReadInTurn),
+                 turns_.Guard(std::bind_front(&LogReads::OnRead, this, read)));
+  answering_ = false;
+}
+
+void LogReads::OnRead(const raft::LogRead& read, Result<std::vector<raft::Entry>> entries) {
+  if (!answering_) {  // the log is on another loop
+    if (!turns_.running() || (!entries.ok() && !IsNeeded(read))) return;
+    turns_.Request();
+  }
   if (!entries.ok()) {
     if (entries.status().code() == StatusCode::kDataLoss && HoldDamaged(read)) return;
     if (entries.status().code() == StatusCode::kResourceExhausted) {
@@ -46,13 +57,16 @@ void LogReads::BeginTurn() {
   Retry(late_);
 }
 
+// The entries may have been cut or replaced. Then the core no longer asks for them.
+bool LogReads::IsNeeded(const raft::LogRead& read) const {
+  const raft::NodeStatus status = node_.status();
+  return read.first >= status.first_index && read.last <= status.stable_index;
+}
+
 void LogReads::Retry(std::vector<raft::LogRead>& reads) {
   for (const raft::LogRead& read : std::exchange(reads, {})) {
     if (!turns_.running()) return;
-    // The entries may have been cut or replaced. Then the core no longer asks for them.
-    const raft::NodeStatus status = node_.status();
-    if (read.first < status.first_index || read.last > status.stable_index) continue;
-    Answer(read);
+    if (IsNeeded(read)) Answer(read);
   }
 }
 

@@ -27,6 +27,8 @@ class LogReads {
   void RetryStarved() { Retry(starved_); }
 
  private:
+  void OnRead(const raft::LogRead& read, Result<std::vector<raft::Entry>> entries);
+  bool IsNeeded(const raft::LogRead& read) const;
   void Retry(std::vector<raft::LogRead>& reads);
   bool HoldDamaged(const raft::LogRead& read);
 
@@ -38,6 +40,7 @@ class LogReads {
   Turns& turns_;
 
   size_t bytes_read_ = 0;  // in this turn
+  bool answering_ = false;
   std::vector<raft::LogRead> late_;
   std::vector<raft::LogRead> lost_reads_;  // of entries whose data is lost
   std::vector<raft::LogRead> starved_;

@@ -134,7 +134,7 @@ std::vector<raft::EntryId> LostEntries::NextWanted() const {
 void LostEntries::Ask() {
   if (lost_.empty()) return;
   const std::vector<NodeId> peers = Peers();
-  if (times_asked_ >= 2 * peers.size()) ReadAgain();
+  if (times_asked_ >= 2 * peers.size()) reads_.Start(options_.self, ReadAgain());
   if (peers.empty()) return;
   const size_t time = times_asked_++;
   const NodeId leader = node_.leader();
@@ -148,16 +148,25 @@ void LostEntries::Ask() {
                EncodeEntriesWanted(wanted));
 }
 
+env::Future<Result<std::vector<raft::Entry>>> LostEntries::Read(LogIndex index) const {
+  env::Future<Result<std::vector<raft::Entry>>> read;
+  wal_.ReadAsync(options_.group, index, index, 1, read.Setter());
+  return read;
+}
+
 // The read that lost them may have failed on all members at once, and only for a moment. A bad
 // sector holds up the loop, so the others are asked first.
-void LostEntries::ReadAgain() {
+env::Routine<> LostEntries::ReadAgain() {
   size_t bytes = 0, count = 0;
-  for (const raft::EntryId id : wal_.Lost(options_.group)) {
-    auto read = wal_.Read(options_.group, id.index, id.index, 1);
-    if (!read.ok()) return;
+  const std::vector<raft::EntryId> lost = wal_.Lost(options_.group);
+  for (const raft::EntryId id : lost) {
+    if (std::ranges::count(wal_.Lost(options_.group), id) == 0) continue;  // cut meanwhile
+    const auto reading = Read(id.index);
+    auto read = co_await reading;
+    if (!read.ok() || !turns_.running()) co_return;
     bytes += read->front().data.size();
     OnFound({options_.group, /*gone=*/false, std::move(read->front())});
-    if (bytes > kMaxAnswerBytes || ++count == kMaxEntriesWanted) return;
+    if (bytes > kMaxAnswerBytes || ++count == kMaxEntriesWanted) co_return;
   }
 }
 
@@ -165,16 +174,10 @@ void LostEntries::OnFound(const EntryFound& found) {
   const raft::EntryId id = found.entry.id();
   if (std::ranges::find(lost_, id) == lost_.end()) return;
   if (found.gone) return OnGone(id.index);
-  const bool taken =
-      wal_.Mend(options_.group, found.entry, turns_.Guard([this](const Status& status) {
-        if (!status.ok()) return turns_.Stop(status);
-        Look();
-      }));
-  // The answer may have come just after the entry was cut or overwritten.
-  if (!taken && std::ranges::count(wal_.Lost(options_.group), id) > 0) {
-    log::Warn("a member's copy of an entry differs from the one that was lost here",
-              {{"index", id.index}, {"term", id.term}, {"group", options_.group.value}});
-  }
+  wal_.Mend(options_.group, found.entry, turns_.Guard([this](const Status& status) {
+    if (!status.ok()) return turns_.Stop(status);
+    Look();
+  }));
 }
 
 // Others have cut it. So it was committed, and only snapshots hold it.
@@ -190,22 +193,24 @@ void LostEntries::OnGone(LogIndex index) {
   }
 }
 
-void LostEntries::OnWanted(NodeId from, const EntriesWanted& wanted) const {
-  const raft::NodeStatus status = node_.status();
+env::Routine<> LostEntries::Send(NodeId to, EntriesWanted wanted) const {
   size_t bytes = 0;
   for (const raft::EntryId id : wanted.ids) {
+    const raft::NodeStatus status = node_.status();
     EntryFound found{options_.group, id.index < status.first_index, {}};
     found.entry.term = id.term;
     found.entry.index = id.index;
     if (!found.gone) {
       if (id.index > status.stable_index || node_.TermAt(id.index) != id.term) continue;
-      auto read = wal_.Read(options_.group, id.index, id.index, 1);
+      const auto reading = Read(id.index);
+      auto read = co_await reading;
+      if (!turns_.running()) co_return;
       if (!read.ok()) continue;  // lost here too
       found.entry = std::move(read->front());
     }
     bytes += found.entry.data.size();
-    sender_.Send(from, transport::Channel::kBulk, EncodeEntryFound(found));
-    if (bytes > kMaxAnswerBytes) return;
+    sender_.Send(to, transport::Channel::kBulk, EncodeEntryFound(found));
+    if (bytes > kMaxAnswerBytes) co_return;
   }
 }
 

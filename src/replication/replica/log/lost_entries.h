@@ -11,6 +11,7 @@
 #include <optional>
 #include <vector>
 
+#include "src/env/routine.h"
 #include "src/net/transport/transport.h"
 #include "src/raft/raw_node.h"
 #include "src/replication/replica/log/log_cutter.h"
@@ -49,7 +50,9 @@ class LostEntries {
   void Ask();
   void OnFound(const EntryFound& found);
   // Sends another member the data that it has lost.
-  void OnWanted(NodeId from, const EntriesWanted& wanted) const;
+  void OnWanted(NodeId from, const EntriesWanted& wanted) {
+    reads_.Start(from, Send(from, wanted));
+  }
 
   // Cuts entries that are permanently lost, or in a damaged part of the log, once the state machine
   // holds them durably.
@@ -59,7 +62,9 @@ class LostEntries {
  private:
   void Report(bool first) const;
   void ReviewStateNeed();
-  void ReadAgain();
+  env::Future<Result<std::vector<raft::Entry>>> Read(LogIndex index) const;
+  env::Routine<> ReadAgain();
+  env::Routine<> Send(NodeId to, EntriesWanted wanted) const;
   void OnGone(LogIndex index);
   std::vector<NodeId> Peers() const;
   std::vector<raft::EntryId> NextWanted() const;
@@ -80,6 +85,7 @@ class LostEntries {
   LogIndex ask_after_;             // where the next question begins
   // The highest entry that is lost here, not applied, and cut by others. Only a snapshot has it.
   std::optional<LogIndex> state_needed_;
+  env::RoutineSet<NodeId> reads_;  // for each member that wants entries, this one too
 };
 
 }  // namespace cairn::replica

@@ -11,7 +11,7 @@ namespace {
 constexpr size_t kMaxTransfers = 1000;
 // In election timeouts. A transfer takes at most one. An earlier transfer may have to end first,
 // and the successor's election follows.
-constexpr int kPatienceInElections = 4;
+constexpr int kTimeoutInElections = 4;
 
 Status NotLeader() { return {StatusCode::kFailedPrecondition, Reason::kNotLeader, "not leader"}; }
 Status BadTransferee() {
@@ -33,7 +33,7 @@ void LeadershipTransfers::Begin(NodeId to, Done done) {
   if (!refusal.ok() || to == options_.self) {
     return turns_.Answer(std::move(done), std::move(refusal));
   }
-  const env::Time deadline = turns_.Now() + kPatienceInElections * options_.election_timeout;
+  const env::Time deadline = turns_.Now() + kTimeoutInElections * options_.election_timeout;
   transfers_.push_back({to, node_.term(), /*begun=*/false, deadline, std::move(done)});
   Review();
   turns_.Request();

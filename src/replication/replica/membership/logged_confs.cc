@@ -7,11 +7,6 @@
 #include "src/replication/replica/command_tag.h"
 
 namespace cairn::replica {
-namespace {
-
-constexpr size_t kReadBytes = 1 << 20;
-
-}  // namespace
 
 void LoggedConfs::Add(const raft::Entry& entry) {
   const auto conf = raft::conf_change::Decode(entry.data);
@@ -38,28 +33,6 @@ void LoggedConfs::Follow(const raft::Persist& write) {
 
 void LoggedConfs::Applied(LogIndex index) {
   std::erase_if(confs_, [&](const UnappliedConf& conf) { return conf.index <= index; });
-}
-
-Result<std::vector<raft::Entry>> ReadConfEntries(wal::Wal& wal, GroupId group, LogIndex applied,
-                                                 LogIndex last, bool* missing) {
-  std::vector<raft::Entry> confs;
-  for (LogIndex next = applied.Next(); next <= last;) {
-    auto entries = wal.Read(group, next, last, kReadBytes);
-    if (!entries.ok()) {
-      const std::vector<raft::EntryId> lost = wal.Lost(group);
-      if (std::ranges::find(lost, next, &raft::EntryId::index) == lost.end()) {
-        return entries.status();
-      }
-      *missing = true;
-      next = next.Next();
-      continue;
-    }
-    next = entries->back().index.Next();
-    for (raft::Entry& entry : *entries) {
-      if (entry.type == raft::EntryType::kConfChange) confs.push_back(std::move(entry));
-    }
-  }
-  return confs;
 }
 
 }  // namespace cairn::replica

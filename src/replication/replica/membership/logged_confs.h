@@ -7,7 +7,6 @@
 
 #include "src/raft/raw_node.h"
 #include "src/replication/replica/replica.h"
-#include "src/replication/wal/wal.h"
 
 namespace cairn::replica {
 
@@ -26,11 +25,5 @@ class LoggedConfs {
  private:
   std::vector<UnappliedConf> confs_;
 };
-
-// The configuration changes that a group's log holds above `applied`, in order. Errors as
-// Wal::Read. `missing` is set if the data of some entries is lost, because changes may be among
-// them.
-Result<std::vector<raft::Entry>> ReadConfEntries(wal::Wal& wal, GroupId group, LogIndex applied,
-                                                 LogIndex last, bool* missing);
 
 }  // namespace cairn::replica

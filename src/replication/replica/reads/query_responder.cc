@@ -10,7 +10,7 @@ namespace {
 
 // A confirmed query waits at most this many election timeouts for earlier committed entries to be
 // applied.
-constexpr int kPatienceForApply = 10;
+constexpr int kTimeoutForApply = 10;
 
 }  // namespace
 
@@ -69,7 +69,7 @@ void QueryResponder::WhenConfirmed(InTerm then, InTerm early) {
       },
       [this, led, term, early = std::move(early)](LogIndex index) mutable {
         if (index > machine_.applied().index && led()) early(term);
-        return turns_.Now() + kPatienceForApply * options_.election_timeout;
+        return turns_.Now() + kTimeoutForApply * options_.election_timeout;
       });
 }
 

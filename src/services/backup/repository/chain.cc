@@ -310,6 +310,22 @@ Status StoreReader::Visit(absl::FunctionRef<Status(const Entry&)> visit) {
   }
 }
 
+StoreSeeker::StoreSeeker(BlobReader& blobs, const SavedStore& store) {
+  for (size_t layer = 0; layer < LayersOf(store); ++layer)
+    layers_.emplace_back(blobs, LayerOf(store, layer));
+}
+
+Result<StoreSeeker::Found> StoreSeeker::Seek(std::string_view key) {
+  Found first;
+  for (size_t layer = 0; layer < layers_.size(); ++layer) {
+    const auto rest = layers_[layer].Seek(key);
+    if (!rest.ok()) return rest.status();
+    if (!rest->empty() && (first.key.empty() || rest->front().key <= first.key))
+      first = {rest->front().key, ValueIn(layer, rest->front())};
+  }
+  return first;
+}
+
 bool IsSameState(const SavedStore& a, const SavedStore& b) {
   const auto root_of = [](const Link& link) { return link.tree.root.blob; };
   return a.tree.root.blob == b.tree.root.blob &&

@@ -37,6 +37,25 @@ class StoreReader {
   const std::unique_ptr<Walk> walk_;
 };
 
+// Finds entries of a saved store by their keys, also those that compactions hide. It keeps one path of
+// each tree, so rising keys read no node twice.
+class StoreSeeker {
+ public:
+  struct Found {
+    std::string_view key;                   // empty: there is none
+    std::optional<std::string_view> value;  // no value: a link has removed this record
+  };
+
+  // `blobs` outlives it.
+  StoreSeeker(BlobReader& blobs, const SavedStore& store);
+
+  // The first entry from `key` on. It is valid until the next call.
+  Result<Found> Seek(std::string_view key);
+
+ private:
+  std::vector<TreeReader> layers_;
+};
+
 Result<archive::SavedPoint> ReadPoint(BlobReader& blobs, const SavedStore& store);
 // Whether they have the same trees. It reads nothing.
 bool IsSameState(const SavedStore& a, const SavedStore& b);

@@ -7,6 +7,7 @@
 #include <array>
 #include <map>
 
+#include "src/base/ordered_key.h"
 #include "src/base/random.h"
 #include "src/cluster/archive/archive_harness.h"
 #include "src/cluster/archive/parts.h"
@@ -16,6 +17,8 @@
 #include "src/services/backup/repository/upkeep.h"
 #include "src/services/backup/transfer/save.h"
 #include "src/services/backup/transfer/saved.h"
+#include "src/store/lease/lessor.h"
+#include "src/store/lease/record_filter.h"
 #include "src/store/mvcc/tables/tables_harness.h"
 
 namespace cairn::backup::chain_test {
@@ -69,6 +72,7 @@ class Replicas final : public Cluster {
   uint32_t format_version = 6;
   bool wants_base = false;
   BackupPiece::Scope scope = BackupPiece::WHOLE;  // of the last reading
+  Entries gathered;  // if not empty, a reading gives these, and keeps the scope
 
  private:
   std::string Plan() const {
@@ -87,6 +91,9 @@ class Replicas final : public Cluster {
 
   // The other replica flushes later, so its pages span the backup.
   void Begin(const cairnpb::BackupReadRequest& request) {
+    pieces_.clear();
+    for (const auto& [key, value] : gathered) archive::AppendEntry(key, value, &pieces_);
+    if (!gathered.empty()) return;
     const auto before = codec::Parse<mvcc::ChangeMark>(request.unless());
     mark_ = {mark_.id + 1, 1, before ? before->number + 1 : 1,
              mvcc::Moment{store().applied().index.value, store().revision()}};
@@ -103,7 +110,6 @@ class Replicas final : public Cluster {
                          *mvcc::JournalCovers(**files, *before->since);
     scope = covered ? BackupPiece::CHANGES : BackupPiece::WHOLE;
     if (covered) saver.SaveOnlyChanges(*before->since);
-    pieces_.clear();
     for (std::string piece = *saver.Next(); !piece.empty(); piece = *saver.Next())
       pieces_.push_back(piece);
   }
@@ -326,6 +332,104 @@ TEST_F(ChainTest, EarlierProgramsFindAllPacksAndNoStampAtABase) {
   EXPECT_TRUE(old.stores[1].tree.root.blob == backup.stores[0].links.at(0).tree.root.blob);
   EXPECT_EQ(old.Find("default")->stamp, "");
 }
+
+// Gives what the member of a sharded store does. The parameter is how many keys never change: with many,
+// a backup looks up the old leases of the others.
+class ShardedChainTest : public ChainTest, public testing::WithParamInterface<int> {
+ protected:
+  static std::string Owned(std::string_view name) {
+    return OrderedKey(archive::kRecordsPart, mvcc::kOwnedRecordPrefix, name);
+  }
+  static std::string LeaseEntry(int64_t id) {
+    return Owned(OrderedKey(lease::kLeasePrefix, static_cast<uint64_t>(id)));
+  }
+  static std::string HeldEntry(int64_t id, const std::string& key) {
+    return Owned(lease::HeldKeyRecord(id, key));
+  }
+
+  void Grant(int64_t id, int64_t ttl) {
+    changes_[LeaseEntry(id)] = records_[LeaseEntry(id)] = lease::RecordWithoutKeys({ttl, 0, {}});
+  }
+  // No lease: it deletes the key.
+  void Write(const std::string& key, std::optional<int64_t> id) {
+    records_.erase(HeldEntry(lease_of_[key], key));
+    changes_.erase(HeldEntry(lease_of_[key], key));
+    lease_of_[key] = id.value_or(0);
+    if (id.value_or(0) != 0) changes_[HeldEntry(*id, key)] = records_[HeldEntry(*id, key)] = "";
+    std::string name, stored;
+    mvcc::EncodeVersionKey(key, {++revision_, 0}, &name);
+    mvcc::EncodeVersion(id ? mvcc::VersionMeta{2, 1, *id} : mvcc::VersionMeta(), {}, &stored);
+    changes_[OrderedKey(archive::kVersionsPart, name)] = stored;
+  }
+  void Revoke(int64_t id) {
+    for (const auto& [key, holder] : lease_of_) {
+      if (holder == id) Write(key, std::nullopt);
+    }
+    records_.erase(LeaseEntry(id));
+    changes_[LeaseEntry(id)] = "";
+  }
+
+  archive::SavedPoint BackUpAndCompare(bool all_leases) {
+    Entries& given = cluster_.gathered = std::exchange(changes_, {});
+    const std::string leases = Owned(lease::kLeasePrefix);
+    if (all_leases)
+      std::erase_if(given, [&](const auto& each) { return each.first.starts_with(leases); });
+    if (!all_leases) given[leases] = "";
+    for (const auto& [key, value] : records_) {
+      if (key.starts_with(leases) ? all_leases : !value.empty()) given[key] = value;
+    }
+    given[OrderedKey(archive::kPointPart)] = codec::Encode(archive::SavedPoint{2, revision_});
+    const SavedStore saved = BackUp().stores[0];
+    cluster_.scope = BackupPiece::CHANGES_AND_RECORDS;
+
+    Entries found;
+    const auto note = [&found](const Entry& entry) {
+      found[entry.key] = entry.value;
+      return OkStatus();
+    };
+    EXPECT_EQ(StoreReader(blobs_, saved, OrderedKey(archive::kRecordsPart)).Visit(note),
+              OkStatus());
+    EXPECT_TRUE(found == records_);
+    return *ReadPoint(blobs_, saved);
+  }
+
+  Entries records_, changes_;
+  std::map<std::string, int64_t> lease_of_;
+  int64_t revision_ = 1;
+};
+
+TEST_P(ShardedChainTest, EachBackupHasExactlyTheLeasesAndTheirKeys) {
+  Grant(1, 10);
+  for (int i = 0; i < GetParam(); ++i) Write("steady" + std::to_string(i), 1);
+  BackUpAndCompare(/*all_leases=*/true);
+  Random random(1);
+  const bool large = GetParam() > 0;  // then each backup is slow
+  for (int round = 0; round < (large ? 3 : 30) && !HasFailure(); ++round) {
+    SCOPED_TRACE(round);
+    for (uint64_t left = large ? 60 : random.Below(20); left > 0; --left) {
+      const int64_t id = std::array<int64_t, 4>{2, 3, 4, -1}[random.Below(4)];
+      const std::string key = std::string("k\0", 2) + std::to_string(random.Below(12));
+      const std::string request = Owned("request/" + key);
+      const uint64_t what = random.Below(10);
+      if (what < 2) Grant(id, 10 + round);
+      if (what == 2) Revoke(id);
+      if (what == 3) Write(key, std::nullopt);
+      if (what == 4 && records_.erase(request) == 0) records_[request] = "answer";
+      if (what > 4) Write(key, records_.contains(LeaseEntry(id)) ? id : 0);
+    }
+    EXPECT_FALSE(BackUpAndCompare(random.Below(4) == 0).rebuilt);
+  }
+
+  if (large) return;
+  Grant(5, 10);
+  Write("stray", 5);
+  BackUpAndCompare(false);
+  lease_of_.erase("stray");
+  records_.erase(HeldEntry(5, "stray"));
+  Revoke(5);
+  EXPECT_TRUE(BackUpAndCompare(false).rebuilt);
+}
+INSTANTIATE_TEST_SUITE_P(SteadyKeys, ShardedChainTest, testing::Values(0, 19'000));
 
 TEST(StampTest, ItWantsANewBaseForASmallStoreALongChainOrAStoreThatHasShrunk) {
   constexpr uint64_t kSize = 100 << 20;

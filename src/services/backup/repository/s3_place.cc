@@ -186,8 +186,8 @@ Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::st
   s3::GatewayLink::Options options{.run_turn = nullptr,
                                    .gives_up = std::move(gives_up),
                                    .note = note,
-                                   .patience = env::seconds(300),
-                                   .patience_text = "five minutes",
+                                   .timeout = env::seconds(300),
+                                   .timeout_text = "five minutes",
                                    .judge = JudgeS3Answer,
                                    .foreign = true};
   if (!parsed->endpoint.empty()) options.endpoints = parsed->endpoint;

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "src/services/backup/repository/repository.h"
-#include "src/services/common/retention.h"
+#include "src/services/frontend/retention.h"
 
 namespace cairn::backup {
 

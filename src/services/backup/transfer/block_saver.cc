@@ -155,7 +155,7 @@ Status BlockSaver::UpdateChanged(const std::vector<uint64_t>& changed) {
     const auto end = next + std::min<ptrdiff_t>(changed.end() - next, kExtentsInARequest);
     blockspb::ListRequest request;
     request.mutable_only()->Add(next, end);
-    const auto page = cluster_.Ask<blockspb::ListReply>("/cairnpb.Blocks/List", request);
+    const auto page = cluster_.Ask(frontend::kListBlocksCall, request);
     if (!page.ok()) return page.status();
     if (!page->filtered()) return {StatusCode::kUnimplemented, "the member lists all extents"};
     if (page->next() != 0 && page->next() <= *next)
@@ -173,7 +173,7 @@ Status BlockSaver::UpdateFrom(uint64_t first) {
   for (uint64_t from = first; from != UINT64_MAX;) {
     blockspb::ListRequest request;
     request.set_from(from);
-    const auto page = cluster_.Ask<blockspb::ListReply>("/cairnpb.Blocks/List", request);
+    const auto page = cluster_.Ask(frontend::kListBlocksCall, request);
     if (!page.ok()) return page.status();
     if (from == first) last_extent = page->last_extent();
     const uint64_t end =

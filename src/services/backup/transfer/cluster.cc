@@ -15,7 +15,7 @@ std::vector<std::string> Team::Near(const blockspb::Blocks& extent) const {
 }
 
 Status Cluster::Refill(size_t, const std::shared_ptr<const blockspb::RefillRequest>& request) {
-  return Call("/cairnpb.Blocks/Refill", request->SerializeAsString()).status();
+  return Ask(frontend::kRefillBlocksCall, *request).status();
 }
 
 Result<blockspb::SaveReply> Cluster::SaveAt(const std::string&, const blockspb::SaveRequest&) {
@@ -34,7 +34,7 @@ void Cluster::Pause(env::Duration time) {
 }
 
 Result<blockspb::ReadReply> Cluster::ReadBlocks(const blockspb::Blocks& blocks) {
-  auto reply = Ask<blockspb::ReadReply>("/cairnpb.Blocks/Read", blocks);
+  auto reply = Ask(frontend::kReadBlocksCall, blocks);
   if (!reply.ok()) return reply;
   const std::vector<uint32_t> found = NumbersOf(reply->found());
   if (found.size() * objects::kBlockDataBytes == reply->data().size() &&

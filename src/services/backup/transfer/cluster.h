@@ -6,12 +6,14 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include "proto/cairn/blocks.pb.h"
 #include "src/base/status.h"
 #include "src/env/time.h"
 #include "src/objects/extent.h"
+#include "src/services/frontend/backup_calls.h"
 
 namespace cairn::backup {
 
@@ -53,13 +55,10 @@ class Cluster {
   virtual env::Time Now() const;
   virtual void Pause(env::Duration time);
 
-  template <class Answer>
-  Result<Answer> Ask(const std::string& path, const google::protobuf::MessageLite& request) {
-    const Result<std::string> bytes = Call(path, request.SerializeAsString());
-    if (!bytes.ok()) return bytes.status();
-    Answer answer;
-    if (answer.ParseFromString(*bytes)) return answer;
-    return Status(StatusCode::kInternal, "the member's answer is malformed");
+  template <class Request, class Answer>
+  Result<Answer> Ask(const frontend::Call<Request, Answer>& call,
+                     const std::type_identity_t<Request>& request = {}) {
+    return frontend::ParseAnswer<Answer>(Call(call.path, frontend::Serialize(request)));
   }
   // Its data fits its blocks.
   Result<blockspb::ReadReply> ReadBlocks(const blockspb::Blocks& blocks);

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "src/services/common/saved_cluster.h"
+#include "src/services/frontend/saved_cluster.h"
 
 namespace cairn::backup {
 

@@ -1,11 +1,12 @@
 // RecordChanges: finds the changed records of a sharded store. Its member cannot, because it makes the
-// records anew for each backup. It sends all of them, but its leases hold only the changed keys.
+// records anew for each backup. It sends all of them, except those of unchanged keys, and perhaps
+// those of unchanged leases (docs/reference/formats/backup.md#calls).
 //
-// It keeps the ids of the leases and their keys in memory. All calls block.
+// What it reads and keeps of leases is bounded by their changes, and those of the keys. All calls
+// block.
 #pragma once
 
 #include <absl/container/btree_map.h>
-#include <absl/container/btree_set.h>
 
 #include <cstdint>
 #include <functional>
@@ -18,16 +19,15 @@
 
 namespace cairn::backup {
 
-// Call Begin, then the next two for each entry in order, then End. Keys are those of entries.
+// Call OnVersion or OnRecord for each entry in order, then End. Keys are those of entries.
 class RecordChanges {
  public:
   // Gets the changes in order. No value: the record is removed.
   using Sink = std::function<Status(std::string_view key, std::optional<std::string_view> value)>;
 
-  // `blobs` and `before` outlive it.
+  // `blobs` outlives it. In `before`, each key of a lease has a record of its own.
   RecordChanges(BlobReader& blobs, const SavedStore& before, Sink sink);
 
-  Status Begin();
   Status OnVersion(std::string_view key);
   Status OnRecord(std::string_view key, std::string_view value);
   Status End();
@@ -35,19 +35,29 @@ class RecordChanges {
   bool has_stray_key() const { return has_stray_key_; }
 
  private:
-  bool NoteHeldKeys(std::string_view key, std::string_view value);
-  Status AddHeldKeys();
-  // Without a key, it removes all old records that are left.
-  Status Compare(std::optional<std::string_view> key, std::string_view value);
+  Status ReadMoreHolders();
+  // 0: it had none. `versions` begins the entries of the key's versions.
+  Result<int64_t> OldLeaseOf(std::string_view key, std::string_view versions);
+  Status EndLeases();
+  Status Compare(std::string_view key, std::string_view value);
+  // Removes the old records from `from_` to before `end`.
+  Status RemoveUpTo(std::string_view end);
+  Status Remove(std::string_view key);
 
-  BlobReader& blobs_;
-  const SavedStore& before_;
   const Sink sink_;
-  StoreReader old_;
-  std::vector<Entry> old_entries_;
-  size_t next_old_ = 0;
-  absl::btree_set<int64_t> leases_;
-  absl::btree_map<std::string, int64_t, std::less<>> held_;  // until their records are added
+  const std::string lease_prefix_, held_prefix_;
+  StoreSeeker old_records_, old_versions_;
+  std::string from_;           // the old records before this are dealt with
+  std::string last_versions_;  // as in OldLeaseOf
+
+  // The old lease of each key, as far as it has been read.
+  absl::btree_map<std::string, int64_t, std::less<>> holders_;
+  std::string more_holders_;  // where these go on; empty: they are complete
+  size_t holders_to_read_;
+
+  bool only_changed_leases_ = false;
+  std::vector<int64_t> ended_;
+  absl::btree_map<std::string, bool> held_;  // changed records of keys; false: it is removed
   bool has_stray_key_ = false;
 };
 

@@ -18,16 +18,16 @@ namespace {
 // The first call finds out whether another refill has the extent, so it is small.
 constexpr uint32_t kFirstCallBlocks = 64;
 // A new cluster needs some seconds to see which disks are gone. Another refill may be in the way.
-constexpr env::Duration kRefillPatience = env::seconds(60);
+constexpr env::Duration kRefillTimeout = env::seconds(60);
 constexpr env::Duration kBetweenRefillAttempts = env::milliseconds(250);
 
 Result<blockspb::ListReply> ListLacking(Cluster& cluster, uint64_t from) {
   blockspb::ListRequest request;
   request.set_from(from);
   request.set_lacking(true);
-  const env::Time until = cluster.Now() + kRefillPatience;
+  const env::Time until = cluster.Now() + kRefillTimeout;
   for (bool told = false;; cluster.Pause(kBetweenRefillAttempts)) {
-    auto page = cluster.Ask<blockspb::ListReply>("/cairnpb.Blocks/List", request);
+    auto page = cluster.Ask(frontend::kListBlocksCall, request);
     if (page.status().code() != StatusCode::kUnavailable || cluster.Now() > until) return page;
     if (!std::exchange(told, true)) cluster.Report("waiting: " + page.status().message());
   }
@@ -165,13 +165,13 @@ class Refilling {
     if (divides && options_.share == RefillOptions::kOwnFirst) {
       if (Status s = Pass(/*only_own=*/true); !s.ok()) return s;
     }
-    for (env::Time until = cluster_.Now() + kRefillPatience;;) {
+    for (env::Time until = cluster_.Now() + kRefillTimeout;;) {
       pass_ = {};
       if (Status s = Pass(divides && options_.share == RefillOptions::kOwn); !s.ok()) return s;
       // Only a pass that fills nothing proves that all is back.
       if (pass_.interrupted.ok() && pass_.filled == 0) break;
       if (pass_.filled > 0 || pass_.first_interrupted != stuck_at_)
-        until = cluster_.Now() + kRefillPatience;
+        until = cluster_.Now() + kRefillTimeout;
       stuck_at_ = pass_.first_interrupted;
       if (cluster_.Now() > until) return pass_.interrupted;
       if (!pass_.interrupted.ok()) cluster_.Pause(kBetweenRefillAttempts);

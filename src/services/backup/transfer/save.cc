@@ -260,7 +260,7 @@ class Saving {
       request.set_bucket(object->bucket);
       request.set_key(object->key);
     }
-    return cluster_.Ask<blockspb::HoldReply>("/cairnpb.Blocks/Hold", request);
+    return cluster_.Ask(frontend::kHoldBlocksCall, request);
   }
 
   Status Renew() {

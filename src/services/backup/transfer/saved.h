@@ -6,7 +6,7 @@
 
 #include "src/services/backup/repository/repository.h"
 #include "src/services/backup/transfer/cluster.h"
-#include "src/services/common/saved_cluster.h"
+#include "src/services/frontend/saved_cluster.h"
 
 namespace cairn::backup {
 

@@ -16,7 +16,7 @@
 #include "proto/cairn/backup.pb.h"
 #include "src/services/backup/repository/marks.h"
 #include "src/services/backup/transfer/cluster.h"
-#include "src/services/common/retention.h"
+#include "src/services/frontend/retention.h"
 
 namespace cairn::backup {
 

@@ -17,7 +17,7 @@ using cairnpb::BackupPiece;
 using cairnpb::BackupPlan;
 
 // In timeouts: how long a store's copies are tried, and how long one may take for a piece.
-constexpr int kStorePatience = 2, kPiecePatience = 12;
+constexpr int kStoreTimeout = 2, kPieceTimeout = 12;
 constexpr env::Duration kBetweenAttempts = env::milliseconds(250);
 
 // A plain store that becomes sharded gets another group.
@@ -50,13 +50,11 @@ bool HasBytes(const BackupPlan& plan) {
   });
 }
 
-Result<BackupPlan> StoreFetcher::Plan() {
-  return cluster_.Ask<BackupPlan>("/cairnpb.Backup/Plan", cairnpb::BackupPlanRequest());
-}
+Result<BackupPlan> StoreFetcher::Plan() { return cluster_.Ask(frontend::kPlanBackupCall); }
 
 // The backup is good, whatever the answer is.
 void StoreFetcher::NoteDone() {
-  const Status noted = cluster_.Call("/cairnpb.Backup/Done", "").status();
+  const Status noted = cluster_.Ask(frontend::kBackupDoneCall).status();
   if (!noted.ok())
     cluster_.Report("cairn: the cluster has not noted the time of this backup: " + noted.message());
 }
@@ -72,7 +70,7 @@ Result<FetchedStore> StoreFetcher::Fetch(const BackupPlan& plan, int place, Piec
   label_ = "[" + std::to_string(place + 1) + "/" + std::to_string(plan.sources_size()) + "] " +
            source.store().name() + ": ";
   const std::string failure = "the store " + Quoted(source.store().name()) + " cannot be saved: ";
-  const env::Time until = cluster_.Now() + kStorePatience * cluster_.timeout();
+  const env::Time until = cluster_.Now() + kStoreTimeout * cluster_.timeout();
   while (true) {
     std::vector<BackupPlan::Holder> holders(source.holders().begin(), source.holders().end());
     std::stable_partition(holders.begin(), holders.end(),
@@ -157,12 +155,12 @@ Result<BackupPiece> StoreFetcher::AwaitPiece(const cairnpb::BackupReadRequest& r
   std::string progress;  // of a store that is being gathered
   while (true) {
     if (Status s = sink.Tick(); !s.ok()) return s;
-    Result<BackupPiece> piece = cluster_.Ask<BackupPiece>("/cairnpb.Backup/Read", request);
+    Result<BackupPiece> piece = cluster_.Ask(frontend::kReadBackupCall, request);
     if (!piece.ok()) return piece;
     if (piece->outcome() == BackupPiece::PENDING) {
       if (!piece->data().empty() && std::exchange(progress, piece->data()) != piece->data())
         began = cluster_.Now();
-      if (cluster_.Now() - began < kPiecePatience * timeout) continue;
+      if (cluster_.Now() - began < kPieceTimeout * timeout) continue;
       piece->set_data("it makes no progress; its disk may be stuck");
     }
     if (piece->outcome() != BackupPiece::UNREACHABLE || request.number() == 0 ||

@@ -62,7 +62,7 @@ Status StoreSaver::BeginChanges(cairnpb::BackupPiece::Scope scope) {
                      return Write(key, (value ? archive::kPresentRecord : archive::kRemovedRecord) +
                                            std::string(value.value_or("")));
                    });
-  return records_->Begin();
+  return OkStatus();
 }
 
 Status StoreSaver::Add(std::string_view piece) {

@@ -8,7 +8,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/values.h"
 
 namespace cairn::backup {
 namespace {

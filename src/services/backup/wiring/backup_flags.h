@@ -5,8 +5,8 @@
 
 #include "src/services/backup/transfer/schedule.h"
 #include "src/services/backup/wiring/access.h"
-#include "src/services/common/config/flags.h"
-#include "src/services/common/config/setting_group.h"
+#include "src/services/frontend/config/flags.h"
+#include "src/services/frontend/config/setting_group.h"
 
 namespace cairn::config {
 

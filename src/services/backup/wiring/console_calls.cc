@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/env/worker.h"
 #include "src/services/backup/repository/upkeep.h"
 
 namespace cairn::backup {
@@ -17,9 +18,9 @@ class BackupLister {
       : executor_(executor), files_(files), config_(config) {}
   ~BackupLister() { stops_ = true; }
 
-  frontend::ConsoleAnswer Call(const frontend::ConsoleRequest& request) {
-    if (!request.root) co_return frontend::NoRight("list the backups: only root has");
-    if (config_.access.place.empty()) co_return frontend::JsonObject().End();
+  console::ConsoleAnswer Call(const console::ConsoleRequest& request) {
+    if (!request.root) co_return console::NoRight("list the backups: only root has");
+    if (config_.access.place.empty()) co_return JsonObject().End();
     const env::Future<Result<std::string>> listed;
     waiting_.emplace_back(listed.Setter());
     if (waiting_.size() == 1) Begin();
@@ -29,10 +30,11 @@ class BackupLister {
  private:
   void Begin() {
     if (worker_ == nullptr) worker_ = executor_.NewWorker("backup-list", env::Priority::kOrdinary);
-    worker_->Run([this, config = config_] { listed_ = List(config); },
-                 [this] {
-                   for (const auto& done : std::exchange(waiting_, {})) done(listed_);
-                 });
+    env::OnWorker(
+        *worker_, [this, config = config_] { return List(config); },
+        [this](const Result<std::string>& listed) {
+          for (const auto& done : std::exchange(waiting_, {})) done(listed);
+        });
   }
 
   Result<std::string> List(const config::BackupConfig& config) const {
@@ -50,7 +52,7 @@ class BackupLister {
     for (const auto& [id, stages] : *contents) {
       if (rows.size() == kNewest) break;
       const Result<Manifest> backup = (*repository)->Read(id, stages);
-      frontend::JsonObject row;
+      JsonObject row;
       row.Text("name", NameIn(*contents, id));
       row.Text("state", !stages.finished()                      ? "unfinished"
                         : !backup.ok() || damaged->contains(id) ? "damaged"
@@ -62,16 +64,15 @@ class BackupLister {
       }
       rows.push_back(row.End());
     }
-    frontend::JsonObject json;
+    JsonObject json;
     json.Text("place", config.access.place).Number("every_seconds", config.schedule.every_seconds);
     return json.List("backups", rows).Number("more", contents->size() - rows.size()).End();
   }
 
   env::Executor& executor_;
   env::FileSystem& files_;
-  const config::BackupConfig& config_;  // only for the main loop
+  const config::BackupConfig& config_;  // not for the worker
   std::vector<std::function<void(const Result<std::string>&)>> waiting_;
-  Result<std::string> listed_ = std::string();
   std::atomic<bool> stops_ = false;
   std::unique_ptr<env::Worker> worker_;
 };
@@ -79,7 +80,7 @@ class BackupLister {
 }  // namespace
 
 void AddBackupCalls(env::FileSystem& files, const config::BackupConfig& config,
-                    frontend::ConsoleCalls& calls) {
+                    console::ConsoleCalls& calls) {
   const auto lister = std::make_shared<BackupLister>(calls.host.executor(), files, config);
   calls.AddRead("backups", std::bind_front(&BackupLister::Call, lister));
 }

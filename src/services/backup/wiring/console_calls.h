@@ -2,12 +2,12 @@
 #pragma once
 
 #include "src/services/backup/wiring/backup_flags.h"
-#include "src/services/common/console.h"
+#include "src/services/console/calls.h"
 
 namespace cairn::backup {
 
 // `config` may change between calls, and must be there for each.
 void AddBackupCalls(env::FileSystem& files, const config::BackupConfig& config,
-                    frontend::ConsoleCalls& calls);
+                    console::ConsoleCalls& calls);
 
 }  // namespace cairn::backup

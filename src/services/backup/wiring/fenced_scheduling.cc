@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/cluster/member/host_view.h"
+#include "src/env/timer.h"
 
 namespace cairn::backup {
 namespace {
@@ -13,39 +14,37 @@ class FencedScheduling final : public Scheduling {
  public:
   explicit FencedScheduling(const frontend::Process& process)
       : host_(process.host), schedule_(Scheduling::Make(process)) {}
-  ~FencedScheduling() override { host_.executor().Cancel(timer_); }
 
   void Use(config::BackupConfig config) override {
     config_ = std::move(config);
     Look(/*changed=*/true);
   }
   void Stop() override {
-    host_.executor().Cancel(timer_);
+    timer_.Cancel();
     schedule_->Stop();
   }
   void Describe(cairnpb::Vitals* vitals) const override { schedule_->Describe(vitals); }
-  void AddConsoleCalls(frontend::ConsoleCalls& calls) const override {
+  void AddConsoleCalls(console::ConsoleCalls& calls) const override {
     schedule_->AddConsoleCalls(calls);
   }
   void AddMetrics(frontend::MetricsText* page) const override { schedule_->AddMetrics(page); }
 
  private:
   void Look(bool changed) {
-    member::GroupMember* const first = host_.Find(kFirstGroup);
+    member::StoreCopy* const first = host_.Find(kFirstGroup);
     const bool fenced = first != nullptr && first->alarms().IsRaised(alarm::Type::kFenced);
     if (std::exchange(fenced_, fenced) != fenced || changed)
       schedule_->Use(fenced ? config::BackupConfig() : config_);
-    env::Executor& executor = host_.executor();
-    executor.Cancel(timer_);
+    timer_.Cancel();
     if (config_.access.place.empty()) return;
-    timer_ = executor.Schedule(executor.Now() + kBetweenFenceLooks, [this] { Look(false); });
+    timer_.After(kBetweenFenceLooks, [this] { Look(false); });
   }
 
   member::HostView& host_;
   const std::unique_ptr<Scheduling> schedule_;
   config::BackupConfig config_;
   bool fenced_ = false;
-  env::TimerId timer_;
+  env::Timer timer_{host_.executor()};
 };
 
 }  // namespace

@@ -2,9 +2,8 @@
 
 #include <utility>
 
-#include "src/base/wire.h"
-#include "src/cluster/background/worker.h"
 #include "src/cluster/member/host_view.h"
+#include "src/env/worker.h"
 #include "src/services/backup/transfer/block_saver.h"
 
 namespace cairn::backup {
@@ -21,15 +20,16 @@ Helper::Helper(const frontend::Process& process)
     : executor_(process.env.executor),
       files_(process.env.files),
       host_(process.host),
-      cluster_(process) {
-  host_.SetFrameHandler(kSaveRequestNotice, kSaveRequestNotice,
-                        [this](NodeId from, uint8_t, const SharedBytes& payload) {
-                          OnRequest(from, payload.view());
+      cluster_(process),
+      requests_(executor_, host_.sender(), kSaveWindow, std::bind_front(&Helper::OnRequest, this)) {
+  host_.SetFrameHandler(kSaveWindow.request_kind, kSaveWindow.request_kind,
+                        [this](NodeId from, uint8_t kind, const SharedBytes& payload) {
+                          requests_.OnFrame(from, kind, payload.view());
                         });
 }
 
 Helper::~Helper() {
-  host_.SetFrameHandler(kSaveRequestNotice, kSaveRequestNotice, nullptr);
+  host_.SetFrameHandler(kSaveWindow.request_kind, kSaveWindow.request_kind, nullptr);
   Stop();
 }
 
@@ -43,33 +43,31 @@ void Helper::AddMetrics(frontend::MetricsText* page) const {
                 static_cast<double>(saved_bytes_));
 }
 
-void Helper::OnRequest(NodeId from, std::string_view payload) {
-  WireReader in(payload);
-  const uint64_t tag = in.U64();
+void Helper::OnRequest(blockspb::SaveRequest request, SaveEndpoint::Reply reply) {
   auto errand = std::make_shared<Errand>();
   errand->config = config_;
-  if (!in.ok() || !errand->request.ParseFromString(std::string(in.rest()))) return;
+  errand->request = std::move(request);
   if (config_->access.place.empty() || running_.size() >= 2 * kTransferThreads) {
     errand->reply.set_error(config_->access.place.empty() ? "it has no schedule" : "it is busy");
-    return Reply(from, tag, errand->reply);
+    return reply(errand->reply);
   }
   while (workers_.size() <= kTransferThreads)
     workers_.push_back(executor_.NewWorker("backup-help", env::Priority::kOrdinary));
-  running_.Start(++errands_, Serve(from, tag, std::move(errand)));
+  running_.Start(++errands_, Serve(std::move(errand), std::move(reply)));
 }
 
 // NOLINTNEXTLINE(performance-unnecessary-value-param): it outlasts its caller
-env::Routine<> Helper::Serve(NodeId from, uint64_t tag, std::shared_ptr<Errand> errand) {
+env::Routine<> Helper::Serve(std::shared_ptr<Errand> errand, SaveEndpoint::Reply reply) {
   env::Worker& saver = *workers_[1 + errands_ % kTransferThreads];
-  const auto opening = background::OnWorker(*workers_[0], [this, errand] { return Open(*errand); });
+  const auto opening = env::OnWorker(*workers_[0], [this, errand] { return Open(*errand); });
   Status status = co_await opening;
   if (status.ok()) {
-    const auto saving = background::OnWorker(saver, [this, errand] { return Save(*errand); });
+    const auto saving = env::OnWorker(saver, [this, errand] { return Save(*errand); });
     status = co_await saving;
   }
   if (!status.ok()) errand->reply.set_error(status.message());
   saved_bytes_ += errand->reply.bytes();
-  Reply(from, tag, errand->reply);
+  reply(errand->reply);
 }
 
 // Once for each backup, because credentials and keys change. A failure is tried again.
@@ -94,13 +92,6 @@ Status Helper::Save(Errand& errand) {
   if (!reply.ok()) return reply.status();
   errand.reply = *std::move(reply);
   return OkStatus();
-}
-
-void Helper::Reply(NodeId to, uint64_t tag, const blockspb::SaveReply& reply) {
-  transport::Frame frame{kSaveReplyNotice, {}, {}};
-  WireWriter(&frame.head).U64(tag);
-  reply.AppendToString(&frame.head);
-  host_.sender().Send(to, transport::Channel::kControl, std::move(frame));
 }
 
 }  // namespace cairn::backup

@@ -1,5 +1,5 @@
 // Helper: saves windows for the member that makes a scheduled backup. So their bytes go from the disks
-// next to this member into the repository. Use it on the main loop.
+// next to this member into the repository. Use it on the first group's loop.
 //
 // It helps only if it finds that backup's announcement in the repository of its own schedule. So no
 // credentials travel, and members with folders of their own just refuse.
@@ -13,7 +13,7 @@
 #include "src/env/routine.h"
 #include "src/services/backup/wiring/backup_flags.h"
 #include "src/services/backup/wiring/own_cluster.h"
-#include "src/services/common/metrics_text.h"
+#include "src/services/frontend/metrics_text.h"
 
 namespace cairn::backup {
 
@@ -30,16 +30,16 @@ class Helper {
  private:
   struct Errand;
 
-  void OnRequest(NodeId from, std::string_view payload);
-  env::Routine<> Serve(NodeId from, uint64_t tag, std::shared_ptr<Errand> errand);
+  void OnRequest(blockspb::SaveRequest request, SaveEndpoint::Reply reply);
+  env::Routine<> Serve(std::shared_ptr<Errand> errand, SaveEndpoint::Reply reply);
   Status Open(Errand& errand);
   Status Save(Errand& errand);
-  void Reply(NodeId to, uint64_t tag, const blockspb::SaveReply& reply);
 
   env::Executor& executor_;
   env::FileSystem& files_;
   member::HostView& host_;
   OwnCluster cluster_;
+  SaveEndpoint requests_;
   std::shared_ptr<const config::BackupConfig> config_;
   uint64_t errands_ = 0, saved_bytes_ = 0;
   // These are the opener's.

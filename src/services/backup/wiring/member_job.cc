@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "src/cluster/background/worker.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/monitor/background.h"
+#include "src/env/worker.h"
 
 namespace cairn::backup {
 
@@ -27,7 +27,7 @@ void MemberJob::Stop() {
 
 void MemberJob::Restart() {
   cluster_.Stop();
-  job_.Hurry();
+  job_.RunSoon();
 }
 
 void MemberJob::Describe(cairnpb::Vitals* vitals) const {
@@ -43,7 +43,7 @@ env::Routine<Status> MemberJob::Run(background::Job& job) {
   turn_ = {.has_leader = leader != NodeId(), .leads = leader == host_.self()};
   for (const membership::Member& member : host_.group().cluster().Members())
     turn_.rank += member.id < host_.self() ? 1 : 0;
-  const auto passing = background::OnWorker(*worker_, [this] { return pass_(cluster_, turn_); });
+  const auto passing = env::OnWorker(*worker_, [this] { return pass_(cluster_, turn_); });
   const Status status = co_await passing;
   if (cluster_.stops()) co_return OkStatus();
   if (turn_.pause) job.PauseFor(*turn_.pause);

@@ -22,7 +22,7 @@ class MemberJob {
   };
   using Pass = std::function<Status(Cluster&, Turn&)>;
 
-  // `before_pass` runs on the main loop, and may be null.
+  // `before_pass` runs on the first group's loop, and may be null.
   MemberJob(const frontend::Process& process, std::string name, Pass pass,
             std::function<void()> before_pass = nullptr);
   // Ends the pass, and waits for it.

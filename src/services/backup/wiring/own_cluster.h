@@ -1,4 +1,4 @@
-// OwnCluster: a Cluster for threads inside a member. Its calls go to the main loop, and need no login.
+// OwnCluster: a Cluster for threads inside a member. Its calls go to the first group's loop, and need no login.
 // That loop only passes their bytes on, without reading or copying them.
 #pragma once
 
@@ -6,16 +6,20 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "src/base/lifetime.h"
+#include "src/net/transport/endpoint.h"
 #include "src/services/backup/transfer/cluster.h"
-#include "src/services/common/service.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::backup {
 
-// Both have a tag, and then a blockspb::SaveRequest or its reply.
-inline constexpr uint8_t kSaveRequestNotice = 150, kSaveReplyNotice = 151;
+inline constexpr transport::Method<blockspb::SaveRequest, blockspb::SaveReply> kSaveWindow{
+    150, 151, transport::Channel::kControl};
+using SaveEndpoint = transport::Endpoint<blockspb::SaveRequest, blockspb::SaveReply>;
 
 class OwnCluster final : public Cluster {
  public:
@@ -23,12 +27,12 @@ class OwnCluster final : public Cluster {
       : executor_(process.env.executor),
         host_(process.host),
         objects_(process.objects),
-        call_(process.call_as_root) {}
+        calls_(process.calls) {}
   ~OwnCluster() override;
 
-  // Open calls end soon, also if the main loop no longer runs.
+  // Open calls end soon, also if that loop no longer runs.
   void Stop() { stops_ = true; }
-  // Call it on the main loop, and only while no other thread uses this. It looks up the team.
+  // Call it on that loop, and only while no other thread uses this. It looks up the team.
   void Resume();
   // Since the last time.
   uint64_t TakeBytes() { return bytes_.exchange(0); }
@@ -45,26 +49,27 @@ class OwnCluster final : public Cluster {
   bool stops() const override { return stops_; }
 
  private:
-  using Answer = frontend::RootCall::Answer;
-  // Makes a call on the main loop.
-  using Begin = std::function<void(Answer)>;
+  template <class T>
+  using Answer = std::function<void(Result<T>)>;
+  // Makes a call on the loop.
+  template <class T>
+  using Begin = std::function<void(Answer<T>)>;
 
-  Result<std::string> Retry(const Begin& begin);
-  Result<std::string> Await(const Begin& begin, env::Duration patience);
-  void SendSave(NodeId to, const std::string& request, Answer answer);
-  void AnswerSave(uint64_t tag, Result<std::string> reply);
+  Result<std::string> Retry(const Begin<std::string>& begin);
+  template <class T>
+  Result<T> Await(const Begin<T>& begin, env::Duration wait);
+  void SendSave(NodeId to, const blockspb::SaveRequest& request,
+                Answer<blockspb::SaveReply> answer);
 
   env::Executor& executor_;
   member::HostView& host_;
   const frontend::ObjectStore& objects_;
-  const decltype(frontend::Process::call_as_root) call_;
+  const frontend::CallTable& calls_;
   Team team_;
   std::map<std::string, NodeId> ids_;  // of the team
   std::atomic<bool> stops_ = false;
   std::atomic<uint64_t> bytes_ = 0;
-  // These are the main loop's.
-  std::map<uint64_t, Answer> saves_;  // by tag
-  bool takes_replies_ = false;
+  std::optional<SaveEndpoint> saves_;  // the loop's; from its first use on
   Lifetime lifetime_;
 };
 

@@ -10,7 +10,7 @@
 #include "src/services/backup/transfer/caretaker.h"
 #include "src/services/backup/wiring/console_calls.h"
 #include "src/services/backup/wiring/member_job.h"
-#include "src/services/common/metrics_text.h"
+#include "src/services/frontend/metrics_text.h"
 
 namespace cairn::backup {
 namespace {
@@ -154,7 +154,7 @@ class ScheduledJob {
     return status;
   }
 
-  std::optional<std::unique_ptr<ScheduledWork>> wanted_;  // the main loop's
+  std::optional<std::unique_ptr<ScheduledWork>> wanted_;  // the loop's
   std::optional<std::unique_ptr<ScheduledWork>> handed_;  // the job's while a pass runs
   std::unique_ptr<ScheduledWork> present_;                // likewise
   std::atomic<uint64_t> failures_ = 0;
@@ -209,7 +209,7 @@ class MemberSchedule final : public Scheduling {
     monitor::AddBackground({late}, vitals);
   }
 
-  void AddConsoleCalls(frontend::ConsoleCalls& calls) const override {
+  void AddConsoleCalls(console::ConsoleCalls& calls) const override {
     AddBackupCalls(process_.env.files, config_, calls);
   }
 

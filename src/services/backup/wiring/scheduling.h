@@ -1,11 +1,11 @@
-// Scheduling: runs a member's schedule of backups, under the settings in force. For the main loop.
+// Scheduling: runs a member's schedule of backups, under the settings in force.
 #pragma once
 
 #include <memory>
 
 #include "src/cluster/monitor/risks.h"
 #include "src/services/backup/wiring/backup_flags.h"
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::backup {
 
@@ -19,7 +19,7 @@ class Scheduling {
   virtual void Use(config::BackupConfig config) = 0;
   virtual void Stop() = 0;
   virtual void Describe(cairnpb::Vitals* vitals) const = 0;
-  virtual void AddConsoleCalls(frontend::ConsoleCalls& calls) const = 0;
+  virtual void AddConsoleCalls(console::ConsoleCalls& calls) const = 0;
   virtual void AddMetrics(frontend::MetricsText* page) const = 0;
 };
 

@@ -5,7 +5,6 @@
 
 #include "src/base/log.h"
 #include "src/cluster/monitor/risks.h"
-#include "src/services/backup/import/import_command.h"
 #include "src/services/backup/repository/marks.h"
 #include "src/services/backup/transfer/refill.h"
 #include "src/services/backup/wiring/backup_flags.h"
@@ -138,7 +137,7 @@ class MemberBackups final : public frontend::Running {
     if (refill_) refill_->Describe(vitals);
     scheduling_->Describe(vitals);
   }
-  void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
+  void AddConsoleCalls(console::ConsoleCalls& calls) override {
     scheduling_->AddConsoleCalls(calls);
   }
   void AddMetrics(frontend::MetricsText* page) const override {
@@ -169,9 +168,7 @@ Result<frontend::Setup> ConfigureBackups(const config::FlagValues& values, confi
 }  // namespace
 
 frontend::Service AsService() {
-  return {.flags = config::BackupFlags(),
-          .commands = {ImportS3Command()},
-          .configure = ConfigureBackups};
+  return {.flags = config::BackupFlags(), .configure = ConfigureBackups};
 }
 
 }  // namespace cairn::backup

@@ -2,7 +2,7 @@
 // after a restore. The commands are the program's.
 #pragma once
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::backup {
 

@@ -1,6 +1,3 @@
-# etcd's codes and texts. The client needs them too.
-cairn_library(etcd_errors SOURCES errors.cc DEPS cairn_http cairn_base)
-
 # The services that clients call.
 cairn_library(etcd_api
   SOURCES auth_service.cc cluster_service.cc leader_loss.cc lease_service.cc this_member.cc calls/agreement.cc
@@ -10,13 +7,13 @@ cairn_library(etcd_api
     locks/inner_call.cc locks/lock_claims.cc locks/lock_service.cc maintenance/backup_service.cc
     maintenance/defragmentation.cc maintenance/hash_queue.cc maintenance/maintenance_service.cc
     watch/fragment_reader.cc watch/waiting_watches.cc watch/watch_output.cc watch/watch_responses.cc
-    watch/watch_service.cc calls/call_audit.cc
+    watch/watch_service.cc
   DEPS cairn_auth_login cairn_etcd_backup cairn_etcd_errors cairn_etcd_state cairn_frontend
-    cairn_transport cairn_wal cairn_http cairn_proto)
+    cairn_call_audit cairn_transport cairn_wal cairn_http cairn_proto)
 target_compile_definitions(cairn_etcd_api PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")
 
 cairn_test(etcd_api_test
-  SOURCES auth_service_test.cc errors_test.cc lease_service_test.cc services_test.cc calls/fence_test.cc
+  SOURCES auth_service_test.cc lease_service_test.cc services_test.cc calls/fence_test.cc
     calls/request_id_test.cc health/probes_test.cc kv/freshness_test.cc kv/range_job_test.cc kv/validate_test.cc
     locks/election_service_test.cc locks/lock_service_test.cc maintenance/backup_service_test.cc
     maintenance/maintenance_test.cc watch/watch_service_test.cc

@@ -48,13 +48,13 @@ class FakeReplica final : public replica::Replica {
   std::function<void()> after_read;  // runs once, right after the next read is answered
   // Read by the test.
   int proposals = 0, reads = 0;
-  env::Duration last_patience{0};  // from the call to its deadline
+  env::Duration last_timeout{0};  // from the call to its deadline
   std::string last_command;
   NodeId transferred_to;
 
   void Propose(std::string_view command, env::Time deadline, ProposeDone done) override {
     ++proposals;
-    last_patience = deadline - executor_.Now();
+    last_timeout = deadline - executor_.Now();
     last_command = command;
     if (hold) return;
     if (!propose_error.ok()) {
@@ -71,7 +71,7 @@ class FakeReplica final : public replica::Replica {
   }
   void ReadIndex(env::Time deadline, ReadDone done) override {
     ++reads;
-    last_patience = deadline - executor_.Now();
+    last_timeout = deadline - executor_.Now();
     if (hold) return;
     auto answer = [this, done = std::move(done), s = read_error]() mutable {
       done(s);
@@ -81,7 +81,7 @@ class FakeReplica final : public replica::Replica {
     executor_.Schedule(executor_.Now() + read_delay, std::move(answer));
   }
   void AskLeader(std::string_view query, env::Time deadline, QueryDone done) override {
-    last_patience = deadline - executor_.Now();
+    last_timeout = deadline - executor_.Now();
     if (hold) return;
     executor_.Post([this, text = std::string(query), done = std::move(done)]() mutable {
       if (!ask_error.ok()) return done(ask_error);
@@ -163,6 +163,7 @@ struct ServerLife {
   std::vector<Status> failed_reads;  // reported by the services
   int store_checks = 0;              // wanted by the services
   Damage damage;
+  DurationHistogram syncs{ApiStats::kDiskBounds};
   std::unique_ptr<mvcc::Store> store;
   std::unique_ptr<mvcc::WatchHub> watch_hub;
   std::unique_ptr<membership::Cluster> cluster;
@@ -255,8 +256,17 @@ struct ServerLife {
         Monitored{
             .speaks = {version::kFirst, version::kGuardedCommands},
             .wal = [] { return wal::Stats{.bytes_written = 12345}; },
+            .syncs = [this] { return syncs; },
             .peers = [] { return std::vector<transport::PeerStats>{StatsOfOther()}; },
             .damage = [this] { return damage; },
+            .more =
+                [&process](const std::function<void(const frontend::MetricsText&)>& done) {
+                  process.Post([done] {
+                    frontend::MetricsText more;
+                    more.Gauge("from_another_loop", "It comes a turn later", 1);
+                    done(more);
+                  });
+                },
         });
     gateway = std::make_unique<JsonGateway>(*http, api->slices());
     store->observers().removal.Add(api.get(), [this] { api->OnRemoval(); });
@@ -308,6 +318,7 @@ class ApiHarness : public http::UnaryReceiver {
   apply::Applier& applier() { return *server_->applier; }
   // Makes reads of the store's files fail. failed_reads() shows what the services reported.
   Status& files_error() { return server_->files_error; }
+  DurationHistogram& syncs() { return server_->syncs; }
   Damage& damage() { return server_->damage; }
   env::Duration& read_time() { return server_->read_time; }
   const std::vector<Status>& failed_reads() const { return server_->failed_reads; }
@@ -318,6 +329,7 @@ class ApiHarness : public http::UnaryReceiver {
     world_.RunFor(env::milliseconds(1));
   }
 
+  env::sim::Disk& disk() { return server_host_.disk(); }
   void KillServer() { server_host_.Kill(env::sim::CrashKind::kProcess); }
   // Suspends the server's machine for `time`.
   void SuspendServer(env::Duration time) {

@@ -13,7 +13,6 @@ struct ApiStats {
   // The same bounds as etcd's: 1 ms to 8.192 s for the disk, 10 ms to 164 s for hashes.
   static constexpr auto kDiskBounds = DoublingBounds<14>(env::milliseconds(1));
   static constexpr auto kHashBounds = DoublingBounds<15>(env::milliseconds(10));
-  DurationHistogram wal_fsync{kDiskBounds};
   DurationHistogram flush{kDiskBounds};
   DurationHistogram flush_wait{kDiskBounds};  // StoreStats::last_flush_wait
   DurationHistogram hash{kHashBounds};

@@ -8,18 +8,13 @@
 #include "src/base/mutation.h"
 #include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/api/calls/propose.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/state/appliers/auth_applier.h"
 #include "src/services/etcd/state/appliers/membership_applier.h"
+#include "src/services/frontend/auth_calls.h"
+#include "src/services/frontend/etcd/errors.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::etcd {
-namespace {
-
-// UserList for those who can never have a password. etcd's API does not tell that.
-constexpr std::string_view kListPasswordless = "/cairnpb.Users/ListPasswordless";
-
-}  // namespace
 
 AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
                          const mvcc::Store& store, const auth::Directory& directory,
@@ -35,9 +30,10 @@ AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor
       member_(member),
       await_copies_(std::move(await_copies)) {
   if (await_copies_) {
-    methods.HandleUnary("/cairnpb.Users/GetClosed", this, &AuthService::GetClosed);
-    methods.HandleUnary("/cairnpb.Users/SetClosed", this, &AuthService::SetClosed);
-    methods.HandleUnary(kListPasswordless, this, &AuthService::UserList);
+    methods.HandleUnary(methods.Declare(frontend::kGetClosedCall), this, &AuthService::GetClosed);
+    methods.HandleUnary(methods.Declare(frontend::kSetClosedCall), this, &AuthService::SetClosed);
+    methods.HandleUnary(methods.Declare(frontend::kListPasswordlessCall), this,
+                        &AuthService::UserList);
   }
   methods.HandleUnary("/etcdserverpb.Auth/Authenticate", this, &AuthService::Authenticate,
                       Methods::Needs::kLogin);
@@ -139,7 +135,7 @@ void AuthService::GetClosed(const http::CallInfo& info, std::string_view message
                             http::UnaryCall call) {
   const auto answer = [this](const CallerPtr& caller, const auto&, http::UnaryCall& held) {
     if (Status s = callers_.MayAdminister(caller); !s.ok()) return held.Fail(s);
-    if (Status s = agreement_.Check(version::kFifth); !s.ok()) return held.Fail(s);
+    if (Status s = agreement_.Check(version::kClosedClusters); !s.ok()) return held.Fail(s);
     held.Reply(std::string(directory_.closed() ? auth::kClosedMessage : ""));
   };
   Read<etcdserverpb::AuthStatusRequest>(info, message, std::move(call), answer);
@@ -147,7 +143,7 @@ void AuthService::GetClosed(const http::CallInfo& info, std::string_view message
 
 void AuthService::SetClosed(const http::CallInfo& info, std::string_view message,
                             http::UnaryCall call) {
-  if (Status s = agreement_.Check(version::kFifth); !s.ok()) return call.Fail(s);
+  if (Status s = agreement_.Check(version::kClosedClusters); !s.ok()) return call.Fail(s);
   ChangeAsAsked<command::Kind::kSetClosed>(info, message, std::move(call));
 }
 
@@ -317,7 +313,7 @@ void AuthService::RoleGet(const http::CallInfo& info, std::string_view message,
 
 void AuthService::UserList(const http::CallInfo& info, std::string_view message,
                            http::UnaryCall call) {
-  const bool all = info.path != kListPasswordless;
+  const bool all = info.path != frontend::kListPasswordlessCall.path;
   const auto answer = [this, all](const CallerPtr& caller, const etcdserverpb::AuthUserListRequest&,
                                   http::UnaryCall& held) {
     if (Status s = callers_.MayAdminister(caller); !s.ok()) return held.Fail(s);

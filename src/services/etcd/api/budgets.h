@@ -1,4 +1,4 @@
-// Budgets: the memory that clients' calls may hold. The stores of a process share it, on all lanes.
+// Budgets: the memory that clients' calls may hold. The stores of a process share it, on all loops.
 #pragma once
 
 #include <atomic>
@@ -17,7 +17,7 @@ struct Budgets {
   const std::shared_ptr<IndexBudget> answers;
   const std::shared_ptr<IndexBudget> claims;  // calls that wait for a lock, and their queues
   const std::shared_ptr<IndexBudget> held = Of(64 << 20);  // calls that wait for a catch-up
-  // In use. WatchService has their limits, which each lane may exceed by one request.
+  // In use. WatchService has their limits, which each loop may exceed by one request.
   std::atomic<size_t> watch_bytes = 0;
   std::atomic<size_t> held_watch_bytes = 0;
 

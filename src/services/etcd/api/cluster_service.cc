@@ -8,10 +8,10 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/cluster/membership/url.h"
 #include "src/services/etcd/api/calls/message.h"
-#include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/api/calls/propose.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/state/appliers/membership_applier.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/frontend/etcd/metadata.h"
 
 namespace cairn::etcd {
 namespace {
@@ -82,37 +82,36 @@ void ClusterService::Change(const http::CallInfo& info, command::Kind kind,
     return call.Fail(
         {StatusCode::kInvalidArgument, "cairn: a change of the members cannot have a cairn-fence"});
   }
-  methods_.AfterCatchUp(info, message, std::move(call),
-                        [this, kind, caller = *caller, deadline = methods_.Deadline(info)](
-                            std::string_view bytes, http::UnaryCall& held) {
-                          if (Status s = callers_.MayAdminister(caller); !s.ok())
-                            return held.Fail(s);
-                          // New addresses do not change the Raft configuration.
-                          if (kind == command::Kind::kMemberUpdate) {
-                            return Propose(methods_.proposer(), kind, {.caller = caller}, deadline,
-                                           bytes, held);
-                          }
-                          std::string command;
-                          command::Encode(kind, bytes, &command);
-                          ProposePatiently(command, deadline, held);
-                        });
+  methods_.AfterCatchUp(
+      info, message, std::move(call),
+      [this, kind, caller = *caller, deadline = methods_.Deadline(info)](std::string_view bytes,
+                                                                         http::UnaryCall& held) {
+        if (Status s = callers_.MayAdminister(caller); !s.ok()) return held.Fail(s);
+        // New addresses do not change the Raft configuration.
+        if (kind == command::Kind::kMemberUpdate) {
+          return Propose(methods_.proposer(), kind, {.caller = caller}, deadline, bytes, held);
+        }
+        std::string command;
+        command::Encode(kind, bytes, &command);
+        changes_.Start(++last_change_, ProposePatiently(std::move(command), deadline, held));
+      });
 }
 
-void ClusterService::ProposePatiently(const std::string& command, env::Time deadline,
-                                      http::UnaryCall call) {
-  auto on_outcome = [this, command, deadline, call](Result<std::string> reply) mutable {
-    if (reply.ok()) return call.ReplyToWrite(*std::move(reply));
+env::Routine<> ClusterService::ProposePatiently(std::string command, env::Time deadline,
+                                                http::UnaryCall call) {
+  do {
+    const env::Future<Result<std::string>> proposed;
+    replica_.ProposeConfChange(command, deadline, proposed.Setter());
+    Result<std::string> reply = co_await proposed;
+    if (reply.ok()) co_return call.ReplyToWrite(*std::move(reply));
     // If another member leads, only the text of its refusal arrives.
     const Status error = ToEtcdError(reply.status());
     const bool may_pass =
         IsEtcdError(error, Reason::kUnhealthy) || IsEtcdError(error, Reason::kLearnerNotReady);
-    const env::Time next = executor_.Now() + kBetweenProposals;
-    if (!may_pass || next + kLastProposalBefore > deadline) return call.Fail(error);
-    executor_.Schedule(next, lifetime_.Guard([this, command, deadline, call]() mutable {
-      if (!call.cancelled()) ProposePatiently(command, deadline, call);
-    }));
-  };
-  replica_.ProposeConfChange(command, deadline, lifetime_.Guard(std::move(on_outcome)));
+    if (!may_pass || executor_.Now() + kBetweenProposals + kLastProposalBefore > deadline)
+      co_return call.Fail(error);
+    co_await env::Sleep(executor_, kBetweenProposals);
+  } while (!call.cancelled());
 }
 
 void ClusterService::MemberRemove(const http::CallInfo& info, std::string_view message,

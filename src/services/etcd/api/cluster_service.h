@@ -7,9 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "src/base/lifetime.h"
 #include "src/cluster/membership/cluster.h"
-#include "src/env/executor.h"
+#include "src/env/routine.h"
 #include "src/net/http/server.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/etcd/api/calls/callers.h"
@@ -42,7 +41,7 @@ class ClusterService {
               http::UnaryCall call);
   // A member that the change needs may just be starting. So a refusal for that reason counts only
   // when the deadline is near.
-  void ProposePatiently(const std::string& command, env::Time deadline, http::UnaryCall call);
+  env::Routine<> ProposePatiently(std::string command, env::Time deadline, http::UnaryCall call);
   void MemberList(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void AnswerMemberList(const CallerPtr& caller, http::UnaryCall& call);
 
@@ -53,7 +52,8 @@ class ClusterService {
   const membership::Cluster& cluster_;
   const ThisMember& member_;
   const Copies copies_;
-  Lifetime lifetime_;
+  uint64_t last_change_ = 0;
+  env::RoutineSet<uint64_t> changes_;
 };
 
 }  // namespace cairn::etcd

@@ -13,18 +13,16 @@ LeaderLoss::LeaderLoss(env::Executor& executor, const ThisMember& member,
                        env::Duration election_timeout, env::Task lost)
     : executor_(executor),
       member_(member),
-      patience_(kElections * election_timeout),
+      timeout_(kElections * election_timeout),
       lost_(std::move(lost)) {}
 
 void LeaderLoss::OnReplicaChanged() {
   if (member_.has_leader()) {
-    executor_.Cancel(timer_);
-    timer_ = {};
+    timer_.Cancel();
     return;
   }
-  if (timer_ != env::TimerId()) return;
-  timer_ = executor_.Schedule(executor_.Now() + patience_, [this] {
-    timer_ = {};
+  if (timer_.waiting()) return;
+  timer_.After(timeout_, [this] {
     if (!member_.has_leader()) lost_();
   });
 }

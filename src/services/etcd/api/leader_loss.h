@@ -4,7 +4,7 @@
 // because all their clients would reconnect at every election.
 #pragma once
 
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/services/etcd/api/this_member.h"
 
 namespace cairn::etcd {
@@ -15,9 +15,6 @@ class LeaderLoss {
   // must outlive this object.
   LeaderLoss(env::Executor& executor, const ThisMember& member, env::Duration election_timeout,
              env::Task lost);
-  LeaderLoss(const LeaderLoss&) = delete;
-  LeaderLoss& operator=(const LeaderLoss&) = delete;
-  ~LeaderLoss() { executor_.Cancel(timer_); }
 
   // Call this when the replica's leader changes.
   void OnReplicaChanged();
@@ -25,9 +22,9 @@ class LeaderLoss {
  private:
   env::Executor& executor_;
   const ThisMember& member_;
-  const env::Duration patience_;
+  const env::Duration timeout_;
   env::Task lost_;
-  env::TimerId timer_;  // while there is no leader
+  env::Timer timer_{executor_};  // while there is no leader
 };
 
 }  // namespace cairn::etcd

@@ -10,13 +10,13 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/proto.h"
 #include "src/services/etcd/api/calls/message.h"
-#include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/api/calls/propose.h"
 #include "src/services/etcd/api/calls/sliced_answer.h"
 #include "src/services/etcd/api/calls/stream_caller.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/services/etcd/state/space_cost.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/frontend/etcd/metadata.h"
 #include "src/store/command/command.h"
 #include "src/store/lease/expiry_order.h"
 #include "src/store/lease/query.h"
@@ -157,7 +157,7 @@ class LeaseService::KeepAliveStream final : public http::StreamHandler {
 class LeaseService::ListJob final : public SlicedAnswer {
  public:
   ListJob(const LeaseService& service, CallerPtr caller, http::UnaryCall call)
-      : SlicedAnswer(service.slices_, service.limits_.reader_patience, call),
+      : SlicedAnswer(service.slices_, service.limits_.reader_timeout, call),
         callers_(service.callers_),
         caller_(std::move(caller)),
         listing_(std::make_unique<lease::LeaseListing>(service.lessor_)),
@@ -206,7 +206,7 @@ class LeaseService::KeysJob final : public SlicedAnswer {
   // `head`: the part of the answer before the keys.
   KeysJob(const LeaseService& service, CallerPtr caller, http::UnaryCall call, int64_t id,
           std::string head)
-      : SlicedAnswer(service.slices_, service.limits_.reader_patience, call),
+      : SlicedAnswer(service.slices_, service.limits_.reader_timeout, call),
         callers_(service.callers_),
         caller_(std::move(caller)),
         lessor_(service.lessor_),

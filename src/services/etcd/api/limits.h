@@ -6,7 +6,7 @@
 #include <cstdint>
 
 #include "src/env/time.h"
-#include "src/services/common/quota.h"
+#include "src/services/frontend/quota.h"
 
 namespace cairn::etcd {
 
@@ -26,7 +26,7 @@ struct Limits {
   env::Duration election_timeout = env::seconds(1);
   env::Duration watch_progress_interval = std::chrono::minutes(10);
   // A client that reads nothing of a large answer for this long (up to twice that) loses the rest.
-  env::Duration reader_patience = env::seconds(60);
+  env::Duration reader_timeout = env::seconds(60);
   // If its data may be older than this, a serializable read asks the leader first. 0: never.
   env::Duration serializable_max_staleness{0};
   int64_t min_lease_ttl = 2;  // seconds; shorter grants are raised to this

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "src/base/status.h"
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 

@@ -6,7 +6,7 @@
 #include "src/base/random.h"
 #include "src/cluster/membership/errors.h"
 #include "src/services/etcd/api/api_harness.h"
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd::services_test {
 namespace {
@@ -252,10 +252,10 @@ TEST(KvService, DamageThatAReadMeetsIsTold) {
 TEST(KvService, DeadlineIsTheEarlierOfTwo) {
   ApiHarness h;
   ASSERT_TRUE(h.CallBytes(kPut, MakePut("k", "v").SerializeAsString(), {}, env::seconds(100)).ok());
-  EXPECT_EQ(h.replica().last_patience, env::seconds(7));
+  EXPECT_EQ(h.replica().last_timeout, env::seconds(7));
   ASSERT_TRUE(h.CallBytes(kRange, MakeRange("k").SerializeAsString(), {}, env::seconds(2)).ok());
-  EXPECT_LE(h.replica().last_patience, env::seconds(2));
-  EXPECT_GT(h.replica().last_patience, env::seconds(1));
+  EXPECT_LE(h.replica().last_timeout, env::seconds(2));
+  EXPECT_GT(h.replica().last_timeout, env::seconds(1));
 }
 
 TEST(KvService, HasLeaderAndStoppedMembers) {
@@ -638,8 +638,8 @@ TEST(Endpoints, Metrics) {
   EXPECT_FALSE(h.Call<etcdserverpb::PutResponse>(kPut, MakePut("", "v")).ok());
   ASSERT_TRUE(h.Call<etcdserverpb::RangeResponse>(kRange, MakeRange("k")).ok());
   h.OnServer([&] {
-    h.api().OnWalSync(env::microseconds(1500));
-    h.api().OnWalSync(env::seconds(20));
+    h.syncs().Observe(env::microseconds(1500));
+    h.syncs().Observe(env::seconds(20));
     h.api().OnFlush();
   });
   const std::string page = h.Http("/metrics");
@@ -648,6 +648,7 @@ TEST(Endpoints, Metrics) {
               HasSubstr("cairn_build_info{formats=\"1 to 2\",version=\"" CAIRN_VERSION "\"} 1\n"));
   for (const char* line : {
            "etcd_server_has_leader 1\n",
+           "from_another_loop 1\n",
            "etcd_server_is_leader 1\n",
            "etcd_server_id{server_id=\"11\"} 1\n",
            "etcd_server_version{server_version=\"3.6.9\"} 1\n",

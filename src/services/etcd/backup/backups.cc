@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "src/base/log.h"
+#include "src/env/worker.h"
 #include "src/services/etcd/backup/database.h"
 #include "src/services/etcd/backup/sha256.h"
 
@@ -92,10 +93,7 @@ Backup::Backup(env::Executor& executor, mvcc::Store& store, const Source& source
       stream_(std::make_unique<Stream>(source_, folder_, stop_)),
       worker_(executor.NewWorker("backup", env::Priority::kOrdinary)) {}
 
-Backup::~Backup() {
-  stop_ = true;
-  executor_.Cancel(rest_);
-}
+Backup::~Backup() { stop_ = true; }
 
 void Backup::Next(Done done) {
   done_ = std::move(done);
@@ -116,33 +114,32 @@ void Backup::Next(Done done) {
 void Backup::OnLinked(const Status& made) {
   if (state_ == State::kUnwanted) return Remove();
   state_ = State::kReading;
-  if (made.ok()) return Plan();
-  std::exchange(done_, nullptr)(made);
+  if (!made.ok()) return std::exchange(done_, nullptr)(made);
+  plan_.emplace(Plan()).Start([this] {
+    const Status planned = plan_->result();
+    planned.ok() ? Read() : std::exchange(done_, nullptr)(planned);
+  });
 }
 
-void Backup::Plan() {
-  auto more = std::make_shared<Result<bool>>(false);
-  worker_->Run([this, more] { *more = stream_->Plan(); },
-               [this, more, began = executor_.NowExact()] {
-                 if (state_ != State::kReading) return;
-                 if (!more->ok()) return std::exchange(done_, nullptr)(more->status());
-                 if (**more) return Rest(executor_.NowExact() - began);
-                 Read();
-               });
-}
-
-void Backup::Rest(env::Duration worked) {
-  if (std::exchange(revision_, store_.revision()) == store_.revision()) return Plan();
-  rest_ = executor_.Schedule(executor_.Now() + std::min(kRestFactor * worked, kLongestRest),
-                             [this] { Plan(); });
+env::Routine<Status> Backup::Plan() {
+  for (int64_t revision = 0;;) {
+    const env::Time began = executor_.NowExact();
+    const auto step = env::OnWorker(*worker_, [this] { return stream_->Plan(); });
+    const Result<bool> more = co_await step;
+    if (!more.ok() || !*more) co_return more.status();
+    if (std::exchange(revision, store_.revision()) == store_.revision()) continue;
+    const env::Duration worked = executor_.NowExact() - began;
+    const env::Duration rest = std::min(kRestFactor * worked, kLongestRest);
+    co_await env::Sleep(executor_, rest);
+  }
 }
 
 void Backup::Read() {
-  auto piece = std::make_shared<Result<Piece>>(Piece());
-  worker_->Run([this, piece] { *piece = stream_->Next(); },
-               [this, piece] {
-                 if (state_ == State::kReading) std::exchange(done_, nullptr)(std::move(*piece));
-               });
+  env::OnWorker(
+      *worker_, [this] { return stream_->Next(); },
+      [this](Result<Piece> piece) {
+        if (state_ == State::kReading) std::exchange(done_, nullptr)(std::move(piece));
+      });
 }
 
 void Backup::End() {
@@ -158,7 +155,7 @@ void Backup::End() {
 void Backup::Remove() {
   state_ = State::kRemoving;
   stop_ = true;
-  executor_.Cancel(rest_);
+  plan_.reset();
   worker_->Run(
       [this] {
         if (Status s = stream_->Remove(); !s.ok()) {

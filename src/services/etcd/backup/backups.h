@@ -19,13 +19,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "src/base/status.h"
 #include "src/cluster/member/gather.h"
-#include "src/env/executor.h"
 #include "src/env/file.h"
+#include "src/env/routine.h"
 #include "src/store/mvcc/files/sorted_files.h"
 #include "src/store/mvcc/store.h"
 
@@ -79,8 +80,8 @@ class Backup : public std::enable_shared_from_this<Backup> {
   ~Backup();
 
   // Gets the next piece of the database. After the last one come its SHA-256, as etcd's clients
-  // expect it, and an empty piece. A Content gets no hash. Call it again only after `done` got a piece. `done` does not run
-  // after End.
+  // expect it, and an empty piece. A Content gets no hash. Call it again only after `done` got a piece.
+  // `done` does not run after End.
   //
   // DataLoss: the store's files are damaged.
   using Done = absl::AnyInvocable<void(Result<Piece>)>;
@@ -100,8 +101,7 @@ class Backup : public std::enable_shared_from_this<Backup> {
   enum class State : uint8_t { kNew, kLinking, kReading, kUnwanted, kRemoving };
 
   void OnLinked(const Status& made);
-  void Plan();
-  void Rest(env::Duration worked);
+  env::Routine<Status> Plan();
   void Read();
   void Remove();
 
@@ -113,8 +113,7 @@ class Backup : public std::enable_shared_from_this<Backup> {
   std::unique_ptr<member::Gathering> gathering_;
   State state_ = State::kNew;
   Done done_;
-  int64_t revision_ = 0;  // the store's, after the last step of the plan
-  env::TimerId rest_;
+  std::optional<env::Routine<Status>> plan_;
   std::atomic<bool> stop_ = false;
   const std::unique_ptr<Stream> stream_;
   const std::unique_ptr<env::Worker> worker_;

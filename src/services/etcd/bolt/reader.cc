@@ -28,17 +28,9 @@ T Load(std::string_view bytes, size_t at) {
   return value;
 }
 
-Result<std::string> ReadAt(env::File& file, uint64_t offset, uint64_t size) {
-  std::string bytes(size, '\0');
-  const Result<size_t> read = file.ReadAt(offset, bytes);
-  if (!read.ok()) return read.status();
-  bytes.resize(*read);
-  return bytes;
-}
-
 // The meta page at `offset`. No value: it is damaged, or there is none.
 Result<std::optional<Meta>> ReadMeta(env::File& file, uint64_t offset) {
-  const Result<std::string> bytes = ReadAt(file, offset, sizeof(PageHeader) + sizeof(Meta));
+  const Result<std::string> bytes = env::ReadUpTo(file, offset, sizeof(PageHeader) + sizeof(Meta));
   if (!bytes.ok()) return bytes.status();
   if (bytes->size() < sizeof(PageHeader) + sizeof(Meta)) return std::optional<Meta>();
   const Meta meta = Load<Meta>(*bytes, sizeof(PageHeader));
@@ -164,7 +156,7 @@ Result<Reader> Reader::Open(env::File& file, uint64_t bytes) {
 Result<std::string> Reader::ReadPage(PageId id) const {
   if (id < 2 || id >= meta_.end) return Damaged(id, "is named, but does not exist");
   const uint64_t offset = id * meta_.page_size;
-  Result<std::string> bytes = ReadAt(*file_, offset, meta_.page_size);
+  Result<std::string> bytes = env::ReadUpTo(*file_, offset, meta_.page_size);
   if (!bytes.ok()) return bytes;
   if (bytes->size() < meta_.page_size) return Damaged(id, "is cut");
   const auto header = Load<PageHeader>(*bytes, 0);
@@ -174,7 +166,7 @@ Result<std::string> Reader::ReadPage(PageId id) const {
   if (header.overflow >= meta_.end - id || size > kMostContentBytes) {
     return Damaged(id, "is longer than possible");
   }
-  bytes = ReadAt(*file_, offset, size);
+  bytes = env::ReadUpTo(*file_, offset, size);
   if (bytes.ok() && bytes->size() < size) return Damaged(id, "is cut");
   return bytes;
 }

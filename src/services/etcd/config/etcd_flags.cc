@@ -5,8 +5,8 @@
 #include <span>
 
 #include "src/cluster/placement/store_map.h"
-#include "src/services/common/config/flag_reader.h"
 #include "src/services/etcd/config/login_flags.h"
+#include "src/services/frontend/config/flag_reader.h"
 
 namespace cairn::config {
 namespace {

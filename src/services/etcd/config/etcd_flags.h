@@ -6,9 +6,9 @@
 
 #include "src/base/status.h"
 #include "src/cluster/membership/url.h"
-#include "src/services/common/config/common.h"
-#include "src/services/common/config/flags.h"
 #include "src/services/etcd/api/limits.h"
+#include "src/services/frontend/config/common.h"
+#include "src/services/frontend/config/flags.h"
 #include "src/store/auth/login/login_options.h"
 
 namespace cairn::config {

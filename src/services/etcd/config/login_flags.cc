@@ -9,7 +9,7 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/base/text.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/values.h"
 #include "src/store/auth/login/signing_key.h"
 
 namespace cairn::config {

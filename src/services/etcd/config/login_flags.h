@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "src/base/status.h"
-#include "src/services/common/config/flags.h"
+#include "src/services/frontend/config/flags.h"
 #include "src/store/auth/login/login_options.h"
 
 namespace cairn::config {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/base/hex.h"
 #include "src/base/proto.h"
 
 namespace cairn::etcd {
@@ -284,7 +285,6 @@ bool AppendJson(const JsonMessage& type, std::string_view bytes, std::string* to
 }
 
 void AppendJsonString(std::string_view text, std::string* to) {
-  static constexpr char kHex[] = "0123456789abcdef";
   to->push_back('"');
   for (const char c : text) {
     const auto byte = static_cast<uint8_t>(c);
@@ -295,8 +295,7 @@ void AppendJsonString(std::string_view text, std::string* to) {
       to->append("\\n");
     } else if (byte < 0x20) {
       to->append("\\u00");
-      to->push_back(kHex[byte >> 4]);
-      to->push_back(kHex[byte & 15]);
+      AppendHex({&c, 1}, to);
     } else {
       to->push_back(c);
     }
@@ -352,11 +351,6 @@ bool Base64Reader::End(std::string* to) const {
   if (rest >= 2) to->push_back(static_cast<char>(bits_ >> (rest == 2 ? 4 : 10)));
   if (rest == 3) to->push_back(static_cast<char>(bits_ >> 2));
   return true;
-}
-
-bool AppendFromBase64(std::string_view text, std::string* to) {
-  Base64Reader reader;
-  return reader.Add(text, to) && reader.End(to);
 }
 
 }  // namespace cairn::etcd

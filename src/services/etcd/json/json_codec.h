@@ -92,8 +92,6 @@ class Base64Reader {
   uint32_t bits_ = 0;
   size_t digits_ = 0, padding_ = 0;
 };
-// Decodes a whole text at once.
-bool AppendFromBase64(std::string_view text, std::string* to);
 
 inline bool IsText(JsonField::Type type) {
   return type == JsonField::Type::kString || type == JsonField::Type::kBytes;

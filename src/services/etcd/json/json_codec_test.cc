@@ -166,6 +166,11 @@ TEST(JsonCodec, AnswersAsGrpcGatewayWritesThem) {
                   R"("kvs":[{"key":"Zm9v","version":"1","value":"YmFy"}],"count":"1"})");
 }
 
+bool AppendFromBase64(std::string_view text, std::string* to) {
+  Base64Reader reader;
+  return reader.Add(text, to) && reader.End(to);
+}
+
 TEST(Base64, BothAlphabetsPaddedOrNot) {
   const std::string bytes("\xfb\xff\xfe\x00z", 5);
   std::string text;

@@ -1,6 +1,7 @@
 #include "src/services/etcd/json/json_gateway.h"
 
 #include <array>
+#include <boost/beast/http/status.hpp>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -12,9 +13,9 @@
 #include "src/base/check.h"
 #include "src/base/proto.h"
 #include "src/base/quoted.h"
-#include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/json/json_decoder.h"
 #include "src/services/etcd/state/range/range_answer.h"
+#include "src/services/frontend/etcd/metadata.h"
 
 namespace cairn::etcd {
 namespace {
@@ -96,33 +97,6 @@ const google::protobuf::MethodDescriptor* FindMethod(std::string_view name) {
   return kFiles[0]->pool()->FindMethodByName(std::string(name));
 }
 
-std::string_view HttpStatusText(int status) {
-  switch (status) {
-    case 400:
-      return "Bad Request";
-    case 401:
-      return "Unauthorized";
-    case 403:
-      return "Forbidden";
-    case 404:
-      return "Not Found";
-    case 408:
-      return "Request Timeout";
-    case 409:
-      return "Conflict";
-    case 429:
-      return "Too Many Requests";
-    case 501:
-      return "Not Implemented";
-    case 503:
-      return "Service Unavailable";
-    case 504:
-      return "Gateway Timeout";
-    default:
-      return "Internal Server Error";
-  }
-}
-
 std::string ErrorJson(const Status& status) {
   std::string text = "{\"error\":";
   AppendJsonString(status.message(), &text);
@@ -138,7 +112,8 @@ std::string StreamErrorJson(const Status& status) {
       ",\"http_code\":" + std::to_string(http_status) + ",\"message\":";
   AppendJsonString(status.message(), &text);
   text += ",\"http_status\":";
-  AppendJsonString(HttpStatusText(http_status), &text);
+  const auto reason = obsolete_reason(static_cast<boost::beast::http::status>(http_status));
+  AppendJsonString({reason.data(), reason.size()}, &text);
   return text + "}}\n";
 }
 

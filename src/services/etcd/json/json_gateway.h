@@ -21,8 +21,8 @@
 #include <string_view>
 
 #include "src/net/http/server.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/json/json_codec.h"
+#include "src/services/frontend/sliced_work.h"
 
 namespace cairn::etcd {
 

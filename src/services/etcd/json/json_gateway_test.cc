@@ -9,7 +9,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/random.h"
 #include "src/net/http/test_server.h"
-#include "src/services/etcd/api/calls/metadata.h"
+#include "src/services/frontend/etcd/metadata.h"
 
 namespace cairn::etcd::json_gateway_test {
 namespace {
@@ -383,7 +383,7 @@ TEST_F(GatewayTest, ALargeBodyOverHttp2IsReadInSlicesToo) {
 
 class ImpatientGatewayTest : public GatewayTest {
  protected:
-  ImpatientGatewayTest() { options_.half_closed_patience = env::milliseconds(50); }
+  ImpatientGatewayTest() { options_.half_closed_timeout = env::milliseconds(50); }
 };
 
 TEST_F(ImpatientGatewayTest, AClientThatGoesAwayEndsTheReadingOfItsBodyToo) {

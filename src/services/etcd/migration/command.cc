@@ -8,10 +8,10 @@
 #include "src/env/file.h"
 #include "src/env/posix/limits.h"
 #include "src/env/posix/real_env.h"
-#include "src/services/common/config/values.h"
-#include "src/services/common/new_member.h"
 #include "src/services/etcd/migration/migration.h"
 #include "src/services/etcd/migration/source.h"
+#include "src/services/frontend/config/values.h"
+#include "src/services/frontend/new_member.h"
 
 namespace cairn::etcd::migration {
 namespace {

@@ -1,7 +1,7 @@
 // `cairn migrate`: its flags, and what it says.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::etcd::migration {
 

@@ -41,7 +41,7 @@ void Follower::Watch() {
   watched_ = {};
   client_.emplace(dialer_, source_.endpoint());
   client_->Stream(
-      "/etcdserverpb.Watch/Watch", request.SerializeAsString(), Client::Requests::kOpen,
+      "/etcdserverpb.Watch/Watch", request.SerializeAsString(), client::Client::Requests::kOpen,
       [this](std::string_view message) { OnEvents(message); },
       [this](const Status& end) {
         Lose(end.ok() ? Status(StatusCode::kUnavailable, "it has ended the watch") : end);

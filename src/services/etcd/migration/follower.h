@@ -9,9 +9,9 @@
 #include <string_view>
 
 #include "src/base/status.h"
-#include "src/services/etcd/client/client.h"
 #include "src/services/etcd/migration/replay.h"
 #include "src/services/etcd/migration/source.h"
+#include "src/services/frontend/client/client.h"
 
 namespace cairn::etcd::migration {
 
@@ -47,7 +47,7 @@ class Follower {
   env::Time next_question_;  // Never: one is under way
   mvcc::Revision watched_;   // the last event of this watch
   bool lost_ = false;        // the client must go, and its events no longer count
-  std::optional<Client> client_;
+  std::optional<client::Client> client_;
 };
 
 }  // namespace cairn::etcd::migration

@@ -22,7 +22,7 @@ constexpr env::Duration kBetweenLooks = env::milliseconds(20);
 constexpr env::Duration kBetweenReports = env::seconds(1);
 constexpr env::Duration kBetweenAttempts = env::seconds(1);
 // etcd writes its database every 100 ms. If the freeze takes this long, that member is down.
-constexpr env::Duration kLocalPatience = env::seconds(3);
+constexpr env::Duration kLocalTimeout = env::seconds(3);
 
 Status Again(std::string why) { return {StatusCode::kAborted, std::move(why)}; }
 
@@ -123,7 +123,7 @@ class Attempt {
     restore::History& history = member_.history();
     Replay replay(history.revision(), [&](const mvcc::Change& next) { return history.Add(next); });
     std::optional<Follower> follower(std::in_place, dialer_, source_, replay);
-    const env::Duration patience = has_local() ? kLocalPatience : env::Duration(0);
+    const env::Duration patience = has_local() ? kLocalTimeout : env::Duration(0);
     env::Time reached = loop_.NowExact();
     for (env::Time next_look;;) {
       loop_.RunTurn(kBetweenLooks);

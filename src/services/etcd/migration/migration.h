@@ -16,8 +16,8 @@
 #include "src/base/status.h"
 #include "src/cluster/datadir/identity.h"
 #include "src/env/posix/loop.h"
-#include "src/services/common/client/dialer.h"
 #include "src/services/etcd/restore/filled_member.h"
+#include "src/services/frontend/client/dialer.h"
 
 namespace cairn::etcd::migration {
 

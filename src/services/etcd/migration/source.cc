@@ -5,9 +5,9 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/log.h"
 #include "src/base/proto.h"
-#include "src/services/etcd/client/client.h"
 #include "src/services/etcd/migration/await.h"
 #include "src/services/etcd/migration/freeze.h"
+#include "src/services/frontend/client/client.h"
 
 namespace cairn::etcd::migration {
 namespace {
@@ -73,9 +73,9 @@ Result<std::vector<membership::Url>> Source::ChooseMember() {
 
 Status Source::CheckFit() const {
   // Cairn takes over the addresses. A command that is repeated afterwards must not freeze it.
-  Client client(*dialer_, endpoint_);
+  client::Client client(*dialer_, endpoint_);
   const auto metrics =
-      Await<Result<client::HttpAnswer>>(*loop_, [&](auto done) { client.Get("/metrics", done); });
+      Await<Result<http::ClientAnswer>>(*loop_, [&](auto done) { client.Get("/metrics", done); });
   // Other errors are no sign of Cairn: an etcd may serve no HTTP on this port.
   if (metrics.status().code() == StatusCode::kDeadlineExceeded) return metrics.status();
   if (metrics.ok() && metrics->body.find("\ncairn_build_info") != std::string::npos) {
@@ -103,7 +103,7 @@ Result<std::vector<alarm::Alarm>> ParseAlarms(const Result<std::string>& answer)
 }
 
 Status Source::Freeze() const {
-  Client client(*dialer_, endpoint_);  // no login may come between the alarms
+  client::Client client(*dialer_, endpoint_);  // no login may come between the alarms
   for (const alarm::Alarm& part : kFreeze) {
     etcdserverpb::AlarmRequest request;
     request.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
@@ -126,9 +126,9 @@ Status Source::Download(env::File& to) const {
   env::Time heard = loop_->Now();
   uint64_t size = 0;
   std::optional<Status> end;
-  Client client(*dialer_, endpoint_);
+  client::Client client(*dialer_, endpoint_);
   client.Stream(
-      "/etcdserverpb.Maintenance/Snapshot", "", Client::Requests::kClosed,
+      "/etcdserverpb.Maintenance/Snapshot", "", client::Client::Requests::kClosed,
       [&](std::string_view message) {
         const std::string_view blob =
             Field(message, etcdserverpb::SnapshotResponse::kBlobFieldNumber);
@@ -155,7 +155,7 @@ Status Source::Explain(const Status& why) const {
 }
 
 Result<std::string> Source::Call(const char* path) const {
-  Client client(*dialer_, endpoint_);
+  client::Client client(*dialer_, endpoint_);
   return Await<Result<std::string>>(*loop_, [&](auto done) { client.Call(path, "", done); });
 }
 

@@ -14,7 +14,7 @@
 #include "src/base/status.h"
 #include "src/env/file.h"
 #include "src/env/posix/loop.h"
-#include "src/services/common/client/dialer.h"
+#include "src/services/frontend/client/dialer.h"
 #include "src/store/alarm/alarms.h"
 
 namespace cairn::etcd::migration {

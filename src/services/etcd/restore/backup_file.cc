@@ -42,11 +42,8 @@ Result<BackupFile> BackupFile::Open(env::FileSystem& files, const std::string& p
   const uint64_t bytes = has_hash ? *size - kHashBytes : *size;
   const auto database = bolt::Reader::Open(**file, bytes);
   if (database.status().code() == StatusCode::kInvalidArgument) {
-    std::string begin(kFileKindBytes, '\0');
-    const Result<size_t> read = (*file)->ReadAt(0, begin);
-    if (!read.ok()) return read.status();
-    begin.resize(*read);
-    return archive::NoBackup(path, begin);
+    const Result<std::string> begin = env::ReadUpTo(**file, 0, kFileKindBytes);
+    return begin.ok() ? archive::NoBackup(path, *begin) : begin.status();
   }
   if (!database.ok()) return Explain(path, database.status());
   BackupFile backup(path, *std::move(file), bytes, *database);

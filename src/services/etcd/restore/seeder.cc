@@ -10,8 +10,8 @@
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/archive/state.h"
-#include "src/cluster/background/worker.h"
 #include "src/cluster/member/groups/group_folders.h"
+#include "src/env/worker.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/backup_history.h"
 #include "src/services/etcd/restore/close_store.h"
@@ -22,7 +22,7 @@
 namespace cairn::etcd::restore {
 namespace {
 
-constexpr env::Duration kUploadPatience = env::seconds(30);
+constexpr env::Duration kUploadTimeout = env::seconds(30);
 // History takes a sixteenth of this. The rest of the memory is the member's.
 constexpr uint64_t kSeedMemory = 512 << 20;
 
@@ -167,7 +167,7 @@ struct Seeder::Job {
 Seeder::Seeder(env::Env env, std::string groups_folder, member::FilesKind kind)
     : env_(env), groups_folder_(std::move(groups_folder)), kind_(std::move(kind)) {}
 
-Seeder::~Seeder() { env_.executor.Cancel(timer_); }
+Seeder::~Seeder() = default;
 
 Status Seeder::Begin(uint64_t upload) {
   if (busy()) {
@@ -194,13 +194,12 @@ void Seeder::Write(uint64_t upload, uint64_t offset, std::string bytes, Written 
   if (Status s = offset == 0 ? Begin(upload) : OkStatus(); !s.ok()) return done(s);
   if (!Awaits(upload) || offset != job_->size) return done(UnknownUpload());
   job_->busy = true;
-  env_.executor.Cancel(timer_);
-  background::OnWorker(
+  timer_.Cancel();
+  env::OnWorker(
       worker(), [this, piece = std::move(bytes)] { return job_->Append(env_.files, piece); },
       [this, upload, tell = std::move(done)](const Status& status) mutable {
         job_->busy = false;
-        timer_ = env_.executor.Schedule(env_.executor.Now() + kUploadPatience,
-                                        [this, upload] { Drop(upload); });
+        timer_.After(kUploadTimeout, [this, upload] { Drop(upload); });
         if (!status.ok()) Drop(upload);
         tell(status);
       });
@@ -211,7 +210,7 @@ void Seeder::Build(uint64_t upload, const Options& options, Built done) {
   if (!Awaits(upload)) return done(UnknownUpload());
   job_->busy = true;
   if (options.sharded) job_->root_seed = env_.executor.random().Next() | 1;
-  env_.executor.Cancel(timer_);
+  timer_.Cancel();
   job_->making.emplace(MakeSeed(options)).Start([this, tell = std::move(done)]() mutable {
     Finish(std::move(tell));
   });
@@ -219,7 +218,7 @@ void Seeder::Build(uint64_t upload, const Options& options, Built done) {
 
 env::Routine<Status> Seeder::MakeSeed(Options options) {
   const auto write_keys = [this, options] { return job_->WriteKeys(env_.files, kind_, options); };
-  const Status written = co_await background::OnWorker(worker(), write_keys);
+  const Status written = co_await env::OnWorker(worker(), write_keys);
   if (!written.ok()) co_return written;
 
   // Leases, alarms and users.
@@ -239,7 +238,7 @@ env::Routine<Status> Seeder::MakeSeed(Options options) {
   const auto put_in_place = [this, last = (*store)->applied()] { return PutInPlace(last); };
   const Status flushed = co_await FlushAndClose(env_.executor, *std::move(store));
   if (!flushed.ok()) co_return flushed;
-  co_return co_await background::OnWorker(worker(), put_in_place);
+  co_return co_await env::OnWorker(worker(), put_in_place);
 }
 
 Status Seeder::PutInPlace(raft::EntryId last) {
@@ -264,13 +263,13 @@ void Seeder::Finish(Built done) {
 
 void Seeder::Drop(uint64_t upload) {
   if (!Awaits(upload)) return;
-  env_.executor.Cancel(timer_);
+  timer_.Cancel();
   Remove(std::exchange(job_, nullptr)->seed);
 }
 
 void Seeder::Remove(uint64_t seed) {
   if (seed == 0) return;
-  background::OnWorker(
+  env::OnWorker(
       worker(),
       [this, seed] {
         return env::RemoveTree(env_.files, member::SeedFolder(groups_folder_, seed));

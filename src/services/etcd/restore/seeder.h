@@ -16,6 +16,7 @@
 #include "src/cluster/placement/store_map.h"
 #include "src/env/env.h"
 #include "src/env/routine.h"
+#include "src/env/timer.h"
 
 namespace cairn::etcd::restore {
 
@@ -74,7 +75,7 @@ class Seeder {
   const std::string groups_folder_;
   const member::FilesKind kind_;
   std::unique_ptr<Job> job_;
-  env::TimerId timer_;
+  env::Timer timer_{env_.executor};
   std::unique_ptr<env::Worker> worker_;  // made for the first upload; destroyed first
 };
 

@@ -69,7 +69,7 @@ void Machine::Expect(command::Kind kind, std::string_view body) {
 }
 
 bool Machine::MayBatch(command::Kind kind, std::string_view body) const {
-  return versions_.Allows(version::kFifth) && HasOnlySingleKeys(kind, body);
+  return versions_.Allows(version::kBatchedWrites) && HasOnlySingleKeys(kind, body);
 }
 
 }  // namespace cairn::etcd

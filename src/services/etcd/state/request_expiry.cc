@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "src/cluster/background/report.h"
+
 namespace cairn::etcd {
 namespace {
 
@@ -17,15 +19,11 @@ RequestExpiry::RequestExpiry(env::Executor& executor, replica::Replica& replica,
   Wake();
 }
 
-RequestExpiry::~RequestExpiry() {
-  records_.observers().Remove(this);
-  executor_.Cancel(timer_);
-}
+RequestExpiry::~RequestExpiry() { records_.observers().Remove(this); }
 
 void RequestExpiry::Wake() {
-  if (records_.size() == 0 || std::exchange(waking_, true)) return;
-  timer_ = executor_.Schedule(executor_.Now() + keep_ / kLooksInALife, [this] {
-    waking_ = false;
+  if (records_.size() == 0 || timer_.waiting()) return;
+  timer_.After(keep_ / kLooksInALife, [this] {
     Look();
     Wake();
   });
@@ -45,7 +43,7 @@ void RequestExpiry::Look() {
     return;
   // If this fails, the next look tries again.
   replica_.Propose(ForgetRequestsCommand(marks_.front().last), now + keep_ / kLooksInALife,
-                   [](const Result<std::string>&) {});
+                   background::LogFailure("forget old request ids"));
 }
 
 }  // namespace cairn::etcd

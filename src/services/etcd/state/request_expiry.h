@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <deque>
 
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/etcd/state/request_records.h"
 
@@ -36,8 +36,7 @@ class RequestExpiry {
   RequestRecords& records_;
   const env::Duration keep_;
   std::deque<Mark> marks_;
-  env::TimerId timer_;
-  bool waking_ = false;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace cairn::etcd

@@ -7,10 +7,10 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/log.h"
-#include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/api/calls/resumed.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/wiring/store_api.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/frontend/etcd/metadata.h"
 
 namespace cairn::etcd {
 namespace {
@@ -43,8 +43,8 @@ class BoundedAnswer final : public http::LocalReceiver {
   env::Executor& executor_;
 };
 
-env::Routine<Result<std::string>> CallLocally(http::Server& server, env::Executor& executor,
-                                              const frontend::ConsoleRequest& request,
+env::Routine<Result<std::string>> CallLocally(http::Routes& server, env::Executor& executor,
+                                              const console::ConsoleRequest& request,
                                               http::CallInfo& info, std::string message) {
   const std::array<std::string, kMetadataNames.size()> metadata;
   info.metadata = metadata;
@@ -61,10 +61,10 @@ env::Routine<Result<std::string>> CallLocally(http::Server& server, env::Executo
 
 class KeyCalls {
  public:
-  KeyCalls(member::HostView& host, http::Server& server) : host_(host), server_(server) {}
+  KeyCalls(member::HostView& host, http::Routes& server) : host_(host), server_(server) {}
 
   // The first keys from `key` to `end`. Without `end`, that key with its value.
-  frontend::ConsoleAnswer Read(const frontend::ConsoleRequest& request) const {
+  console::ConsoleAnswer Read(const console::ConsoleRequest& request) const {
     constexpr int64_t kPage = 200;
     etcdserverpb::RangeRequest range;
     range.set_key(request.Get("key"));
@@ -76,17 +76,17 @@ class KeyCalls {
     if (!status.ok()) co_return status;
     std::vector<std::string> rows;
     for (const auto& kv : found.kvs()) {
-      frontend::JsonObject row;
+      JsonObject row;
       row.Bytes("key", kv.key()).Bytes("value", kv.value()).Number("version", kv.version());
       row.Number("created", kv.create_revision()).Number("revision", kv.mod_revision());
       if (kv.lease() != 0) row.Text("lease", log::Hex(static_cast<uint64_t>(kv.lease())));
       rows.push_back(row.End());
     }
-    co_return frontend::JsonObject().List("keys", rows).Bool("more", found.more()).End();
+    co_return JsonObject().List("keys", rows).Bool("more", found.more()).End();
   }
 
   // Only if the key still has the `revision` that the user has seen.
-  frontend::ConsoleAnswer Change(bool deletes, const frontend::ConsoleRequest& request) const {
+  console::ConsoleAnswer Change(bool deletes, const console::ConsoleRequest& request) const {
     etcdserverpb::TxnRequest txn;
     etcdserverpb::Compare& seen = *txn.add_compare();
     seen.set_key(request.Get("key"));
@@ -103,7 +103,7 @@ class KeyCalls {
     etcdserverpb::TxnResponse outcome;
     const Status status = co_await Call(request, "/etcdserverpb.KV/Txn", txn, outcome);
     if (!status.ok()) co_return status;
-    if (outcome.succeeded()) co_return frontend::JsonObject().End();
+    if (outcome.succeeded()) co_return JsonObject().End();
     co_return Status(StatusCode::kAborted,
                      seen.mod_revision() == 0
                          ? "this key exists already"
@@ -111,7 +111,7 @@ class KeyCalls {
   }
 
  private:
-  env::Routine<Status> Call(const frontend::ConsoleRequest& request, const char* path,
+  env::Routine<Status> Call(const console::ConsoleRequest& request, const char* path,
                             const google::protobuf::Message& message,
                             google::protobuf::Message& reply) const {
     const std::string store = request.Get("target");
@@ -129,23 +129,23 @@ class KeyCalls {
         co_await CallLocally(server_, host_.executor(), request, info, message.SerializeAsString());
     const Status status = answer.status();
     if (IsEtcdError(status, Reason::kUserEmpty))
-      co_return frontend::NoRight("use this store, which has users of its own");
+      co_return console::NoRight("use this store, which has users of its own");
     if (status.code() == StatusCode::kPermissionDenied ||
         status.code() == StatusCode::kUnauthenticated) {
-      co_return frontend::NoRight("do this here");
+      co_return console::NoRight("do this here");
     }
     CHECK(!status.ok() || reply.ParseFromString(*answer), "our own answers are well-formed");
     co_return status;
   }
 
   member::HostView& host_;
-  http::Server& server_;
+  http::Routes& server_;
 };
 
 }  // namespace
 
-env::Routine<Result<std::string>> CallAsUser(http::Server& server, env::Executor& executor,
-                                             const frontend::ConsoleRequest& request,
+env::Routine<Result<std::string>> CallAsUser(http::Routes& server, env::Executor& executor,
+                                             const console::ConsoleRequest& request,
                                              std::string path, std::string message) {
   // With `known`, it would count as a part of another call, and get no line.
   const std::string state = BeginState(&request.user);
@@ -155,7 +155,7 @@ env::Routine<Result<std::string>> CallAsUser(http::Server& server, env::Executor
   co_return co_await CallLocally(server, executor, request, info, std::move(message));
 }
 
-void AddKeyCalls(http::Server& server, frontend::ConsoleCalls& calls) {
+void AddKeyCalls(http::Routes& server, console::ConsoleCalls& calls) {
   const KeyCalls keys(calls.host, server);
   calls.AddRead("keys", std::bind_front(&KeyCalls::Read, keys));
   calls.AddChange("keys/put", std::bind_front(&KeyCalls::Change, keys, false));

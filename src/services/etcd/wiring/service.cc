@@ -1,19 +1,14 @@
 #include "src/services/etcd/wiring/service.h"
 
 #include "src/cluster/member/member_options.h"
-#include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/members/member_command.h"
 #include "src/services/etcd/migration/command.h"
-#include "src/services/etcd/stores/store_command.h"
-#include "src/services/etcd/users/user_command.h"
 #include "src/services/etcd/wiring/store_kind.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 
 frontend::Service AsService() {
-  return {.flags = config::EtcdFlags(),
-          .commands = {members::MemberCommand(), stores::StoreCommand(), users::UserCommand(),
-                       migration::MigrateCommand()}};
+  return {.flags = config::EtcdFlags(), .commands = {migration::MigrateCommand()}};
 }
 
 frontend::Setup SetupOf(const config::EtcdConfig& settings) {

@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "src/base/text.h"
-#include "src/env/lanes.h"
 #include "src/services/etcd/wiring/store_kind.h"
 
 namespace cairn::etcd {
@@ -22,7 +21,7 @@ std::string OtherStores(const member::HostView& host, GroupId own) {
   return Join(names, ", ");
 }
 
-backup::Source BackupSourceOf(const member::HostView& host, member::GroupMember& group,
+backup::Source BackupSourceOf(const member::HostView& host, member::KeyStoreCopy& group,
                               std::function<void()> sent) {
   backup::Source source{.files = &group.env().files,
                         .folder = group.ScratchFolder("backup"),
@@ -48,7 +47,7 @@ Status NoSuchStore(std::string_view name) {
           "cairn: there is no store " + Quoted(name) + "; see `cairn store ls`"};
 }
 
-StoreApi::StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> login,
+StoreApi::StoreApi(member::KeyStoreCopy& group, std::unique_ptr<auth::Login> login,
                    Surroundings around)
     : host_(around.host),
       group_(group),
@@ -58,9 +57,9 @@ StoreApi::StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> logi
       may_begin_(std::move(around.may_begin)),
       election_timeout_(around.options.limits.election_timeout),
       fronted_(around.elsewhere.server != nullptr),
-      site_(around.sites, named() ? group.name() : "", &group.env().executor),
+      site_(around.sites, named() ? group.name() : ""),
       api_(PartsOf(around), around.options, around.monitored),
-      settle_(*host_.lanes()[env::kMainLoop], [this] { Settle(); }) {
+      settle_(group.env().executor, [this] { Settle(); }) {
   group.replica_observers().Add(this, [this] { OnReplicaChanged(); });
   mvcc::StoreObservers& store = group.store().observers();
   store.flush.Add(this, [this](const Status& flushed) {
@@ -96,7 +95,7 @@ Parts StoreApi::PartsOf(const Surroundings& around) {
       .server = site_,
       .self = around.self,
       .backup = BackupSourceOf(host_, group_, around.backup_sent),
-      .read_failed = [this](const Status& why) { group_.failures().OnReadFailed(why); },
+      .read_failed = [this](const Status& why) { group_.OnReadFailed(why); },
       .budgets = around.budgets,
       .store_name = named() ? group_.name() : "",
       .copies = around.copies,
@@ -114,7 +113,6 @@ void StoreApi::OnReplicaChanged() {
 }
 
 void StoreApi::Review() {
-  env::EnterMain();  // first, so that nothing changes between the decision and its effects
   const replica::Replica& replica = group_.replica();
   const bool served = serves_;
   const bool able =
@@ -126,7 +124,7 @@ void StoreApi::Review() {
   } else if (leader_due_ == env::Time::Never()) {
     leader_due_ = group_.env().executor.Now() + election_timeout_;
   }
-  // Until the first leader is known, calls take the detour, which makes the other members hurry.
+  // Until the first leader is known, calls go to the forwarder, so that the others open the group first.
   site_.SetServing(serves_ && !awaits_leader() && !fronted_);
   if (served && !serves_) leaving_();
   if (!serves_) settle_.Request();

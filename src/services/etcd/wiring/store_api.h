@@ -1,5 +1,5 @@
 // StoreApi: the etcd API of one open group. It lives from the group's opening to its closing.
-// Its services run on the group's lane. Whether it serves is decided while the other lanes wait.
+// It belongs to the group's loop.
 #pragma once
 
 #include <functional>
@@ -19,7 +19,7 @@ Status NoSuchStore(std::string_view name);
 
 class StoreApi {
  public:
-  // What the process gives it.
+  // What the process gives it. `host` and `sites` are those of the group's loop.
   struct Surroundings {
     const member::HostView& host;
     http::Sites& sites;
@@ -39,13 +39,13 @@ class StoreApi {
     AwaitUserCopies await_user_copies = {};  // as in Parts
   };
 
-  StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> login, Surroundings around);
+  StoreApi(member::KeyStoreCopy& group, std::unique_ptr<auth::Login> login, Surroundings around);
   StoreApi(const StoreApi&) = delete;
   StoreApi& operator=(const StoreApi&) = delete;
   // Ends the calls that are still open. No completion of the group may run afterwards.
   ~StoreApi();
 
-  member::GroupMember& group() const { return group_; }
+  member::KeyStoreCopy& group() const { return group_; }
   EtcdApi& services() { return api_; }
   auth::Login& login() { return *login_; }
   http::Site& site() { return site_; }
@@ -59,15 +59,15 @@ class StoreApi {
   // It serves, but calls wait until it knows its first leader.
   bool awaits_leader() const { return serves_ && named() && !had_leader_; }
   bool fronted() const { return fronted_; }
-  // Call this when GroupMember::serves() or the map may have changed.
+  // Call this when StoreCopy::serves() or the map may have changed.
   void Review();
   // The process stops: a named store serves no more.
   void Retire();
   // While this is on, the group's state is not the store's, so no call may see it. Open calls go on
-  // elsewhere, or end at once. Do not call this from a handler, or on a lane.
+  // elsewhere, or end at once. Do not call this from a handler.
   void SetBarred(bool on);
   // Unless it serves, gives up the calls that can go on elsewhere. Returns whether work remains. Do
-  // not call this from a handler, or on a lane.
+  // not call this from a handler.
   bool HandOver();
 
  private:
@@ -80,7 +80,7 @@ class StoreApi {
   void Settle();
 
   const member::HostView& host_;
-  member::GroupMember& group_;
+  member::KeyStoreCopy& group_;
   const std::string name_ = group_.name();
   const std::unique_ptr<auth::Login> login_;
   const std::function<void()> replica_changed_, leaving_;

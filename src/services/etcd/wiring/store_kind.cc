@@ -19,7 +19,6 @@ void AddStoreKind(member::HostOptions& options) {
     return std::unique_ptr<apply::KindApplier>(std::move(machine));
   };
   kind.events = kWatchEvents;
-  kind.on_lanes = true;
   // With the secret, a reader of the backup could make tokens. The first login draws a new one.
   kind.save = [](std::string_view name, std::string_view value) {
     if (name != auth::kStateKey) return std::string(value);
@@ -29,7 +28,7 @@ void AddStoreKind(member::HostOptions& options) {
   };
 }
 
-Machine& MachineOf(member::GroupMember& group) {
+Machine& MachineOf(member::StoreCopy& group) {
   auto* const machine = dynamic_cast<Machine*>(&group.kind_applier());
   CHECK(machine != nullptr);
   return *machine;

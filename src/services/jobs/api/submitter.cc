@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/invalid.h"
+#include "src/base/json.h"
 #include "src/base/text.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/client/session.h"
@@ -74,18 +75,18 @@ Result<Spec> SpecOfSubmission(const jobspb::Submission& submission) {
 // For the audit log. The variables are left out, because they often have secrets.
 std::string JsonOfJob(const Spec& spec, const std::string& id) {
   constexpr size_t kMostShownBytes = 2048;
-  std::string json = "{\"job\":" + Quoted(id);
+  JsonObject json;
+  json.Text("job", id);
   const auto add = [&json](const std::string& name, const std::string& text) {
-    if (!text.empty()) json += ",\"" + name + "\":" + Quoted(text.substr(0, kMostShownBytes));
-    if (text.size() > kMostShownBytes)
-      json += ",\"" + name + "-bytes\":" + std::to_string(text.size());
+    if (!text.empty()) json.Text(name, text.substr(0, kMostShownBytes));
+    if (text.size() > kMostShownBytes) json.Number(name + "-bytes", text.size());
   };
   add("mapper", spec.mapper.command);
   add("combiner", spec.combiner.command);
   add("reducer", spec.reducer.command);
   add("input", Join(spec.inputs, ","));
   add("output", spec.output);
-  return json + '}';
+  return json.End();
 }
 
 // One try. All of it begins again if an input changes meanwhile.

@@ -1,9 +1,8 @@
 #include "src/services/jobs/core/sampling.h"
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 
+#include "src/base/hex.h"
 #include "src/services/jobs/core/keys.h"
 #include "src/services/jobs/core/lines.h"
 #include "src/services/jobs/core/map_output.h"
@@ -21,7 +20,7 @@ struct BoundPicker final : RecordSink {
       // The shortest text that lies between the two keys.
       const auto common = std::ranges::mismatch(record.key, last).in1 - record.key.begin();
       if (begun++ > 1) line.Append(',');
-      line.Append(absl::BytesToHexString(std::string(record.key.substr(0, common + 1))));
+      line.Append(Hex(record.key.substr(0, common + 1)));
     }
     seen += record.count;
     last = record.key;

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "src/base/mutation.h"
-#include "src/services/jobs/planner/seats.h"
+#include "src/services/jobs/planner/capacity.h"
 #include "src/services/jobs/records/records.h"
 
 namespace cairn::jobs {
@@ -44,7 +44,8 @@ class Dispatcher {
       // A slot for each worker in turn, so that a job spreads over the machines.
       for (bool gave = true; gave;) {
         gave = false;
-        for (Seat& seat : seats_) gave |= seat.free > 0 && Give(seat, far_too);
+        for (WorkerCapacity& capacity : capacities_)
+          gave |= capacity.free > 0 && Give(capacity, far_too);
       }
     }
     SortContenders();
@@ -60,10 +61,10 @@ class Dispatcher {
     PlannedJob* job = nullptr;
     uint32_t running = 0;
     uint32_t working = 0;                    // those that do not wait for maps
-    std::array<uint64_t, 2> most_disk = {};  // of Seat::DiskFor, by stage
+    std::array<uint64_t, 2> most_disk = {};  // of WorkerCapacity::DiskFor, by stage
     double share = 0;
     // Not empty: nothing of it can work until one of these has more disk, or a slot.
-    std::vector<const Seat*> full = {};
+    std::vector<const WorkerCapacity*> full = {};
   };
   struct Choice {
     enum Place { kAny, kNear, kFar };
@@ -75,9 +76,9 @@ class Dispatcher {
   void Survey() {
     std::map<uint64_t, Contender> of_job;
     for (auto& [session, worker] : worker_table_.workers()) {
-      shares_.AddWorker(seats_.emplace_back(worker, task_table_));
+      shares_.AddWorker(capacities_.emplace_back(worker, task_table_));
       slots_ += worker.beat.slots();
-      waiting_ += seats_.back().waiting;
+      waiting_ += capacities_.back().waiting;
       for (auto& [id, attempt] : worker.attempts) {
         if (!attempt.wanted()) continue;
         const uint64_t job = attempt.task().job();
@@ -87,7 +88,7 @@ class Dispatcher {
           shares_.Add(*task_table_.Find(job), attempt.told.memory_bytes(), 1);
       }
     }
-    std::ranges::stable_sort(seats_, std::ranges::greater(), &Seat::free);
+    std::ranges::stable_sort(capacities_, std::ranges::greater(), &WorkerCapacity::free);
     for (auto& [id, job] : task_table_.live()) {
       job.waits_for.clear();
       if (!job.loaded || (job.inherited && worker_table_.counting()) || Yields(job) || !Admit(job))
@@ -98,25 +99,26 @@ class Dispatcher {
       }
       contenders_.push_back(of_job[id]);
       contenders_.back().job = &job;
-      for (Seat& seat : seats_) Measure(contenders_.back(), seat);
+      for (WorkerCapacity& capacity : capacities_) Measure(contenders_.back(), capacity);
     }
   }
 
-  static void Measure(Contender& contender, Seat& seat) {
+  static void Measure(Contender& contender, WorkerCapacity& capacity) {
     const PlannedJob& job = *contender.job;
     for (const bool reduce : {false, true}) {
       uint64_t& most = contender.most_disk[reduce ? 1 : 0];
-      if (seat.CanRun(job, reduce)) most = std::max(most, seat.DiskFor(job));
+      if (capacity.CanRun(job, reduce)) most = std::max(most, capacity.DiskFor(job));
     }
-    if (job.stage(false).has_waiting() && seat.CanRun(job, false))
-      seat.map_memory = std::max(seat.map_memory, job.stage(false).memory_bytes);
+    if (job.stage(false).has_waiting() && capacity.CanRun(job, false))
+      capacity.map_memory = std::max(capacity.map_memory, job.stage(false).memory_bytes);
   }
 
   // A task that wants more memory than any worker has gets all of the largest, which lowers its
   // limit. Its part never shrinks, because a larger worker may only be away.
   bool Admit(PlannedJob& job) const {
     uint64_t most = 0;
-    for (const Seat& seat : seats_) most = std::max(most, seat.worker->beat.memory_bytes());
+    for (const WorkerCapacity& capacity : capacities_)
+      most = std::max(most, capacity.worker->beat.memory_bytes());
     for (PlannedStage& stage : job.stages) {
       if (most > 0 && most < stage.wanted_memory && worker_table_.counting()) return false;
       stage.memory_bytes = std::max(stage.memory_bytes, std::min(stage.wanted_memory, most));
@@ -135,21 +137,23 @@ class Dispatcher {
     });
   }
 
-  bool Give(Seat& seat, bool far_too) {
+  bool Give(WorkerCapacity& capacity, bool far_too) {
     SortContenders();
     for (Contender& contender : contenders_) {
       PlannedJob& job = *contender.job;
-      const std::optional<Choice> choice = Choose(contender, seat, MayReduceEarly(job, seat));
-      if (!choice || !(seat.HasDisk(job.stage(choice->reduce)) || seat.IsLeftTo(job))) continue;
-      if (!seat.HasMemory(job.stage(choice->reduce))) {
-        if (job.claim != seat.session()) continue;
-        seat.free = 0;
+      const std::optional<Choice> choice =
+          Choose(contender, capacity, MayReduceEarly(job, capacity));
+      if (!choice || !(capacity.HasDisk(job.stage(choice->reduce)) || capacity.IsLeftTo(job)))
+        continue;
+      if (!capacity.HasMemory(job.stage(choice->reduce))) {
+        if (job.claim != capacity.session()) continue;
+        capacity.free = 0;
         return false;
       }
       // Its turn does not pass to another job only because its input is far from here.
       if (choice->place == Choice::kFar && !far_too) return false;
       if (choice->place == Choice::kNear) ++counts_.near_maps;
-      Start(seat, job, choice->reduce, choice->index);
+      Start(capacity, job, choice->reduce, choice->index);
       job.claim = 0;
       ++contender.running;
       ++contender.working;
@@ -159,26 +163,27 @@ class Dispatcher {
   }
 
   // The estimate of the disk may be too high. So the workers with the most room are always tried.
-  static bool Suits(const Contender& contender, bool reduce, const Seat& seat) {
+  static bool Suits(const Contender& contender, bool reduce, const WorkerCapacity& capacity) {
     const PlannedJob& job = *contender.job;
-    return seat.CanRun(job, reduce) &&
-           seat.DiskFor(job) >=
+    return capacity.CanRun(job, reduce) &&
+           capacity.DiskFor(job) >=
                std::min(job.stage(reduce).disk_bytes, contender.most_disk[reduce ? 1 : 0] / 4 * 3);
   }
 
   // The task that the job would start there, given the room.
-  std::optional<Choice> Choose(const Contender& contender, const Seat& seat, bool early) const {
+  std::optional<Choice> Choose(const Contender& contender, const WorkerCapacity& capacity,
+                               bool early) const {
     PlannedJob& job = *contender.job;
     const auto& [maps, reduces] = job.stages;
-    const bool may_map = Suits(contender, false, seat);
-    if (const auto map = may_map ? Retry(contender, false, seat) : std::nullopt)
+    const bool may_map = Suits(contender, false, capacity);
+    if (const auto map = may_map ? Retry(contender, false, capacity) : std::nullopt)
       return Choice{false, *map};
-    if ((early || maps.open == 0) && Suits(contender, true, seat)) {
-      if (const auto reduce = Retry(contender, true, seat)) return Choice{true, *reduce};
+    if ((early || maps.open == 0) && Suits(contender, true, capacity)) {
+      if (const auto reduce = Retry(contender, true, capacity)) return Choice{true, *reduce};
       if (!reduces.fresh.empty()) return Choice{true, *reduces.fresh.begin()};
     }
     if (!may_map || maps.fresh.empty()) return std::nullopt;
-    if (const auto near = job.near.find(seat.worker->beat.node()); near != job.near.end()) {
+    if (const auto near = job.near.find(capacity.worker->beat.node()); near != job.near.end()) {
       std::deque<uint32_t>& queue = near->second;
       while (!queue.empty() && !maps.fresh.contains(queue.front())) queue.pop_front();
       if (!queue.empty()) return Choice{false, queue.front(), Choice::kNear};
@@ -187,35 +192,37 @@ class Dispatcher {
   }
 
   // A task shuns the workers on which it has failed, as long as another will have a slot for it.
-  std::optional<uint32_t> Retry(const Contender& contender, bool reduce, const Seat& seat) const {
+  std::optional<uint32_t> Retry(const Contender& contender, bool reduce,
+                                const WorkerCapacity& capacity) const {
     const PlannedStage& stage = contender.job->stage(reduce);
     size_t considered = 0;
     for (const uint32_t index : stage.again) {
       const PlannedTask& task = stage.tasks[index];
-      const auto is_better = [&](const Seat& other) {
+      const auto is_better = [&](const WorkerCapacity& other) {
         return other.worker->beat.slots() > other.waiting && !HasFailedOn(task, *other.worker) &&
                Suits(contender, reduce, other);
       };
-      if (!HasFailedOn(task, *seat.worker) || std::ranges::none_of(seats_, is_better)) return index;
+      if (!HasFailedOn(task, *capacity.worker) || std::ranges::none_of(capacities_, is_better))
+        return index;
       if (++considered == kRetriesConsidered) break;
     }
     return std::nullopt;
   }
 
-  bool MayReduceEarly(const PlannedJob& job, const Seat& seat) const {
+  bool MayReduceEarly(const PlannedJob& job, const WorkerCapacity& capacity) const {
     const auto& [maps, reduces] = job.stages;
     const size_t done = maps.tasks.size() - maps.open;
     const uint32_t part = maps.has_waiting() ? 4 : 2;
     return !job.cramped && done * kMapsBeforeShuffle >= maps.tasks.size() &&
-           waiting_ < slots_ / part && seat.HasMemory(reduces) && seat.HasDisk(reduces) &&
-           seat.waiting_memory + reduces.memory_bytes <=
-               std::min(seat.memory / 2, seat.memory - seat.map_memory);
+           waiting_ < slots_ / part && capacity.HasMemory(reduces) && capacity.HasDisk(reduces) &&
+           capacity.waiting_memory + reduces.memory_bytes <=
+               std::min(capacity.memory / 2, capacity.memory - capacity.map_memory);
   }
 
-  void Start(Seat& seat, PlannedJob& job, bool reduce, uint32_t index) {
-    LiveAttempt& attempt = worker_table_.Assign(*seat.worker, job, reduce, index);
-    attempt.last_resort = !seat.HasDisk(job.stage(reduce));
-    seat.Add(attempt, task_table_);
+  void Start(WorkerCapacity& capacity, PlannedJob& job, bool reduce, uint32_t index) {
+    LiveAttempt& attempt = worker_table_.Assign(*capacity.worker, job, reduce, index);
+    attempt.last_resort = !capacity.HasDisk(job.stage(reduce));
+    capacity.Add(attempt, task_table_);
     shares_.Add(job, attempt.told.memory_bytes(), 1);
     ++counts_.attempts;
     if (WaitsForMaps(attempt, task_table_)) ++waiting_;
@@ -229,10 +236,10 @@ class Dispatcher {
     const PlannedStage& stage = job.stage(job.stage(false).open == 0);
     if (slots_ == 0 && !worker_table_.counting()) job.waits_for = "a worker";
     if (!stage.has_waiting() || slots_ == 0) return job.waits_since.reset();
-    std::vector<const Seat*> busy, full;
-    for (const Seat& seat : seats_) {
-      if (Choose(contender, seat, /*early=*/false))
-        (seat.HasDisk(stage) || seat.IsLeftTo(job) ? busy : full).push_back(&seat);
+    std::vector<const WorkerCapacity*> busy, full;
+    for (const WorkerCapacity& capacity : capacities_) {
+      if (Choose(contender, capacity, /*early=*/false))
+        (capacity.HasDisk(stage) || capacity.IsLeftTo(job) ? busy : full).push_back(&capacity);
     }
     Claim(contender, stage, busy);
     if (!job.waits_since) job.waits_since = now_;
@@ -240,16 +247,16 @@ class Dispatcher {
     if (waited >= options_.preempt_after) Preempt(job, stage, busy);
     if (contender.working > 0) return;
     // Waiting reduces free no slot by themselves, and MakeWayForMaps leaves them half of all.
-    const auto is_blocked = [&](const Seat* seat) {
-      return seat->waiting >= seat->worker->beat.slots() && waiting_ <= slots_ / 2;
+    const auto is_blocked = [&](const WorkerCapacity* capacity) {
+      return capacity->waiting >= capacity->worker->beat.slots() && waiting_ <= slots_ / 2;
     };
     if (std::ranges::all_of(busy, is_blocked)) {
       contender.full = busy;  // first, because a waiting reduce loses the least
       contender.full.insert(contender.full.end(), full.begin(), full.end());
     }
     if (std::min(waited, now_ - job.changed) < options_.grace) return;
-    const auto lacks_only_memory = [](const Seat* seat) {
-      return seat->worker->BusySlots() < seat->worker->beat.slots();
+    const auto lacks_only_memory = [](const WorkerCapacity* capacity) {
+      return capacity->worker->BusySlots() < capacity->worker->beat.slots();
     };
     if (std::ranges::any_of(busy, lacks_only_memory)) {
       job.waits_for = MebibytesText(stage.memory_bytes) + " of a worker's memory";
@@ -266,26 +273,28 @@ class Dispatcher {
 
   // Without a claim, small tasks would take all memory as it becomes free, and a large one never run.
   static void Claim(const Contender& contender, const PlannedStage& stage,
-                    const std::vector<const Seat*>& busy) {
-    const Seat* best = nullptr;
-    for (const Seat* seat : busy) {
-      if (seat->waiting_memory + stage.memory_bytes > seat->memory) continue;
-      if (seat->session() == contender.job->claim) return;
-      if (best == nullptr || seat->memory + best->used_memory > best->memory + seat->used_memory)
-        best = seat;
+                    const std::vector<const WorkerCapacity*>& busy) {
+    const WorkerCapacity* best = nullptr;
+    for (const WorkerCapacity* capacity : busy) {
+      if (capacity->waiting_memory + stage.memory_bytes > capacity->memory) continue;
+      if (capacity->session() == contender.job->claim) return;
+      if (best == nullptr ||
+          capacity->memory + best->used_memory > best->memory + capacity->used_memory)
+        best = capacity;
     }
     contender.job->claim = best != nullptr && contender.working == 0 ? best->session() : 0;
   }
 
-  // For one task at a time. While its room is becoming free, that seat needs no further victim.
-  void Preempt(PlannedJob& job, const PlannedStage& stage, const std::vector<const Seat*>& busy) {
+  // For one task at a time. While its room is becoming free, that worker needs no further victim.
+  void Preempt(PlannedJob& job, const PlannedStage& stage,
+               const std::vector<const WorkerCapacity*>& busy) {
     if (has_preempted_ || !shares_.AnyExceeds(job, stage.memory_bytes)) return;
     std::optional<std::vector<LiveAttempt*>> fewest;
-    for (const Seat* seat : busy) {
-      auto victims = shares_.Victims(job, stage.memory_bytes, *seat, task_table_);
+    for (const WorkerCapacity* capacity : busy) {
+      auto victims = shares_.Victims(job, stage.memory_bytes, *capacity, task_table_);
       if (!victims || (fewest && victims->size() >= fewest->size())) continue;
       fewest = std::move(victims);
-      job.claim = seat->session();
+      job.claim = capacity->session();
     }
     if (!fewest) return;
     for (LiveAttempt* attempt : *fewest) worker_table_.Cancel(*attempt);
@@ -305,36 +314,38 @@ class Dispatcher {
         const PlannedJob* job = task_table_.Find(other);
         return other >= oldest && job != nullptr && (stuck.contains(other) || job->yields_to != 0);
       };
-      for (const Seat* seat : contender->full) {
-        if (std::ranges::all_of(seat->running, may_go) &&
-            std::ranges::all_of(seat->kept, [&](const auto& kept) { return may_go(kept.first); }))
-          return Evict(*seat, id);
+      for (const WorkerCapacity* capacity : contender->full) {
+        if (std::ranges::all_of(capacity->running, may_go) &&
+            std::ranges::all_of(capacity->kept,
+                                [&](const auto& kept) { return may_go(kept.first); }))
+          return Evict(*capacity, id);
       }
     }
   }
 
   // First the reduces that wait there, and then files.
-  void Evict(const Seat& seat, uint64_t for_job) {
-    const bool files = seat.running.empty();
+  void Evict(const WorkerCapacity& capacity, uint64_t for_job) {
+    const bool files = capacity.running.empty();
     PlannedJob& victim =
-        *task_table_.Find(files ? seat.kept.rbegin()->first : *seat.running.rbegin());
+        *task_table_.Find(files ? capacity.kept.rbegin()->first : *capacity.running.rbegin());
     victim.cramped = true;
-    for (const Seat& each : seats_) {
+    for (const WorkerCapacity& each : capacities_) {
       for (auto& [id, attempt] : each.worker->attempts) {
         if (attempt.task().job() == victim.record.id()) worker_table_.Cancel(attempt);
       }
     }
     if (!files) return;
     victim.yields_to = for_job;
-    victim.evicted_from = seat.session();
+    victim.evicted_from = capacity.session();
     ++counts_.evictions;
   }
 
   // An eviction ends when the worker has dropped the files, and the records say that they are lost.
   bool Yields(PlannedJob& job) {
     if (job.yields_to == 0) return false;
-    const auto seat = std::ranges::find(seats_, job.evicted_from, &Seat::session);
-    const bool dropped = seat == seats_.end() || !seat->kept.contains(job.record.id());
+    const auto capacity =
+        std::ranges::find(capacities_, job.evicted_from, &WorkerCapacity::session);
+    const bool dropped = capacity == capacities_.end() || !capacity->kept.contains(job.record.id());
     if (dropped && !job.files_of.contains(job.evicted_from)) job.evicted_from = 0;
     evicting_ |= job.evicted_from != 0;
     if (job.evicted_from == 0 && !task_table_.live().contains(job.yields_to)) job.yields_to = 0;
@@ -350,19 +361,20 @@ class Dispatcher {
       return contender.job->stage(false).has_waiting();
     };
     if (waiting_ == 0 || std::ranges::none_of(contenders_, has_waiting_maps)) return;
-    std::vector<std::pair<Seat*, LiveAttempt*>> waiting;
-    for (Seat& seat : seats_) {
-      for (auto& [id, attempt] : seat.worker->attempts) {
-        if (WaitsForMaps(attempt, task_table_)) waiting.emplace_back(&seat, &attempt);
+    std::vector<std::pair<WorkerCapacity*, LiveAttempt*>> waiting;
+    for (WorkerCapacity& capacity : capacities_) {
+      for (auto& [id, attempt] : capacity.worker->attempts) {
+        if (WaitsForMaps(attempt, task_table_)) waiting.emplace_back(&capacity, &attempt);
       }
     }
     std::ranges::stable_sort(waiting, std::ranges::greater(),
                              [](const auto& each) { return each.second->began; });
     size_t left = waiting.size();
-    for (const auto& [seat, attempt] : waiting) {
-      if (left <= slots_ / 2 && seat->waiting_memory + seat->map_memory <= seat->memory) continue;
+    for (const auto& [capacity, attempt] : waiting) {
+      if (left <= slots_ / 2 && capacity->waiting_memory + capacity->map_memory <= capacity->memory)
+        continue;
       worker_table_.Cancel(*attempt);
-      seat->waiting_memory -= attempt->told.memory_bytes();
+      capacity->waiting_memory -= attempt->told.memory_bytes();
       --left;
     }
   }
@@ -389,18 +401,20 @@ class Dispatcher {
   // A tenth of the slots at most, because the first attempt often wins after all.
   void SecondSlowTasks() {
     if (worker_table_.counting()) return;  // Admit may not have set a job's memory yet
-    if (std::ranges::all_of(seats_, [](const Seat& seat) { return seat.free == 0; })) return;
+    if (std::ranges::all_of(capacities_,
+                            [](const WorkerCapacity& capacity) { return capacity.free == 0; }))
+      return;
     uint32_t doubled = 0;
     std::vector<std::pair<const LiveWorker*, const LiveAttempt*>> slow;
-    for (const Seat& seat : seats_) {
-      for (const auto& [id, attempt] : seat.worker->attempts) {
+    for (const WorkerCapacity& capacity : capacities_) {
+      for (const auto& [id, attempt] : capacity.worker->attempts) {
         if (!attempt.wanted()) continue;
         PlannedJob& job = *task_table_.Find(attempt.task().job());
         const PlannedTask& task = job.task(attempt.task());
         if (task.running > 1) {
           ++doubled;
         } else if (!task.seconded && IsSlow(job, attempt)) {
-          slow.emplace_back(seat.worker, &attempt);
+          slow.emplace_back(capacity.worker, &attempt);
         }
       }
     }
@@ -409,17 +423,17 @@ class Dispatcher {
       if (seconds >= std::max(slots_ / 10, 1U)) return;
       const jobspb::TaskId& id = attempt->task();
       PlannedJob& job = *task_table_.Find(id.job());
-      for (Seat& seat : seats_) {
+      for (WorkerCapacity& capacity : capacities_) {
         const PlannedStage& stage = job.stage(id.reduce());
-        if (seat.free == 0 || seat.worker == worker || HasFailedOn(job.task(id), *seat.worker) ||
-            !seat.CanRun(job, id.reduce()) || !seat.HasMemory(stage) || !seat.HasDisk(stage) ||
-            job.yields_to != 0) {
+        if (capacity.free == 0 || capacity.worker == worker ||
+            HasFailedOn(job.task(id), *capacity.worker) || !capacity.CanRun(job, id.reduce()) ||
+            !capacity.HasMemory(stage) || !capacity.HasDisk(stage) || job.yields_to != 0) {
           continue;
         }
         job.task(id).seconded = true;
         ++seconds;
         ++counts_.second_attempts;
-        Start(seat, job, id.reduce(), id.index());
+        Start(capacity, job, id.reduce(), id.index());
         break;
       }
     }
@@ -430,7 +444,7 @@ class Dispatcher {
   TaskTable& task_table_;
   WorkerTable& worker_table_;
   PlannerCounts& counts_;
-  std::vector<Seat> seats_;  // one for each worker
+  std::vector<WorkerCapacity> capacities_;  // one for each worker
   std::vector<Contender> contenders_;
   uint32_t slots_ = 0;
   uint32_t waiting_ = 0;

@@ -46,8 +46,6 @@ Planner::Planner(Parts parts, const PlannerOptions& options)
   plan_.Request();
 }
 
-Planner::~Planner() { parts_.executor.Cancel(timer_); }
-
 void Planner::OnChange(const RecordChange& change) {
   task_table_.Note(change);
   plan_.Request();
@@ -98,8 +96,7 @@ void Planner::Plan() {
 void Planner::WakeAt(env::Time time) {
   if (time >= wake_) return;
   wake_ = time;
-  parts_.executor.Cancel(timer_);
-  timer_ = parts_.executor.Schedule(time, [this] {
+  timer_.At(time, [this] {
     wake_ = env::Time::Never();
     plan_.Request();
   });
@@ -239,7 +236,7 @@ void Planner::AnswerInquiries() {
         AnswerInquiry(asked.inquiry, task_table_, worker_table_, parts_.store, parts_.directory);
     if (answer.ok()) {
       answer->set_fifth_format(parts_.versions != nullptr &&
-                               parts_.versions->Allows(version::kFifth));
+                               parts_.versions->Allows(version::kNewCatalogWrites));
       asked.answer(answer->SerializeAsString());
     } else {
       asked.answer(answer.status());

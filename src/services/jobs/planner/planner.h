@@ -1,4 +1,4 @@
-// Planner: gives tasks to workers, and moves jobs on. It exists on the main loop while its member leads
+// Planner: gives tasks to workers, and moves jobs on. It exists on the store's loop while its member leads
 // the store `files`. It keeps nothing that the next leader would miss, and each of its commands is
 // safe whenever it arrives. Without jobs and workers it does nothing at all.
 #pragma once
@@ -14,6 +14,7 @@
 #include "src/cluster/membership/majority_clock.h"
 #include "src/cluster/version/versions.h"
 #include "src/env/log_limit.h"
+#include "src/env/timer.h"
 #include "src/objects/catalog/records.h"
 #include "src/services/jobs/planner/dispatch.h"
 #include "src/services/jobs/planner/options.h"
@@ -36,11 +37,8 @@ class Planner {
     std::function<bool()> may_delete_by_age = [] { return true; };
   };
 
+  // Queries that it holds at its end get no answer, so they are asked of the next leader.
   Planner(Parts parts, const PlannerOptions& options);
-  Planner(const Planner&) = delete;
-  Planner& operator=(const Planner&) = delete;
-  // Queries that it holds get no answer, so they are asked of the next leader.
-  ~Planner();
 
   // From the Machine's observer.
   void OnChange(const RecordChange& change);
@@ -79,7 +77,7 @@ class Planner {
   // for all that have ended.
   std::map<uint64_t, env::Time> barred_;
   env::Time next_judgement_{};
-  env::TimerId timer_;
+  env::Timer timer_{parts_.executor};
   env::Time wake_ = env::Time::Never();
   env::LogLimit errors_, failed_commands_;
   env::TurnTask plan_;

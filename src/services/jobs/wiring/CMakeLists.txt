@@ -4,7 +4,7 @@ cairn_library(jobs_hosted SOURCES hosted_planner.cc DEPS cairn_jobs_planner cair
 # The process of `cairn worker`.
 cairn_library(jobs_worker_command
   SOURCES sandboxed_programs.cc worker_command.cc worker_flags.cc
-  DEPS cairn_jobs_sandbox cairn_jobs_worker cairn_s3_external_client cairn_service)
+  DEPS cairn_jobs_sandbox cairn_jobs_worker cairn_external_client cairn_service)
 
 # The half of `cairn job` that talks to a cluster, and what a member tells of jobs.
 cairn_library(jobs_cluster

@@ -12,7 +12,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/signals.h"
-#include "src/services/common/client/from_file.h"
+#include "src/services/frontend/client/from_file.h"
 #include "src/services/jobs/api/object_tree.h"
 #include "src/services/jobs/local/display.h"
 #include "src/services/jobs/local/staged_job.h"
@@ -76,7 +76,7 @@ class ClusterRun {
                      .note = [this](const std::string& text) { display_.Note(text); }});
     if (!gateway.ok()) return Stop(gateway.status().message(), kNotSubmitted);
     gateway_ = *std::move(gateway);
-    const std::string staging = StagingFolderOf(spec_) + "/_cairn-staging-" + s3::Hex(NewToken());
+    const std::string staging = StagingFolderOf(spec_) + "/_cairn-staging-" + Hex(NewToken());
     Runner runner{display_, tree_.emplace(*gateway_), staging,
                   std::bind_front(&ClusterRun::Submit, this)};
     Counters counters;

@@ -1,7 +1,7 @@
 // The half of `cairn job` that talks to a cluster.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 #include "src/services/jobs/local/display.h"
 #include "src/services/jobs/spec/options.h"
 #include "src/services/jobs/spec/spec.h"

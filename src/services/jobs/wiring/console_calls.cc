@@ -13,7 +13,7 @@ namespace cairn::jobs {
 namespace {
 
 Status StatusForConsole(const jobspb::Trouble& trouble) {
-  if (trouble.kind() == jobspb::Trouble::DENIED) return frontend::NoRight("see more of these jobs");
+  if (trouble.kind() == jobspb::Trouble::DENIED) return console::NoRight("see more of these jobs");
   const bool passes = trouble.kind() == jobspb::Trouble::UNAVAILABLE;
   return {passes ? StatusCode::kUnavailable : StatusCode::kNotFound, trouble.message()};
 }
@@ -34,17 +34,17 @@ env::Routine<Result<jobspb::Answer>> InquireFor(s3::ConsoleVisit& visit, jobspb:
 }
 
 // All jobs, or the target with its details.
-frontend::ConsoleAnswer JobsAsJson(s3::ConsoleVisit& visit) {
+console::ConsoleAnswer JobsAsJson(s3::ConsoleVisit& visit) {
   jobspb::Inquiry inquiry;
   visit.request.Get("target").empty() ? inquiry.set_list(true) : inquiry.set_wait(false);
   const Result<jobspb::Answer> answer = co_await InquireFor(visit, inquiry);
   if (!answer.ok()) co_return answer.status();
   std::vector<std::string> rows;
   for (const jobspb::JobInfo& job : answer->jobs()) rows.push_back(monitor::ToJson(job));
-  co_return frontend::JsonObject().List("jobs", rows).End();
+  co_return JsonObject().List("jobs", rows).End();
 }
 
-frontend::ConsoleAnswer TasksAsJson(s3::ConsoleVisit& visit) {
+console::ConsoleAnswer TasksAsJson(s3::ConsoleVisit& visit) {
   constexpr uint32_t kPage = 200;
   jobspb::Inquiry inquiry;
   inquiry.mutable_tasks()->set_first(static_cast<uint32_t>(visit.request.Number("first")));
@@ -55,13 +55,12 @@ frontend::ConsoleAnswer TasksAsJson(s3::ConsoleVisit& visit) {
   for (const jobspb::TaskInfo& task : answer->tasks()) {
     std::vector<std::string> ids;
     for (const auto& attempt : task.attempts()) ids.push_back(Quoted(std::to_string(attempt.id())));
-    rows.push_back(
-        frontend::JsonObject().Raw("task", monitor::ToJson(task)).List("ids", ids).End());
+    rows.push_back(JsonObject().Raw("task", monitor::ToJson(task)).List("ids", ids).End());
   }
-  co_return frontend::JsonObject().List("tasks", rows).End();
+  co_return JsonObject().List("tasks", rows).End();
 }
 
-frontend::ConsoleAnswer LogAsJson(s3::ConsoleVisit& visit) {
+console::ConsoleAnswer LogAsJson(s3::ConsoleVisit& visit) {
   jobspb::Inquiry inquiry;
   inquiry.mutable_log()->set_task(static_cast<uint32_t>(visit.request.Number("task")));
   inquiry.mutable_log()->set_attempt(visit.request.Number("attempt"));
@@ -83,7 +82,7 @@ frontend::ConsoleAnswer LogAsJson(s3::ConsoleVisit& visit) {
 
 }  // namespace
 
-void AddJobCalls(frontend::ConsoleCalls& calls) {
+void AddJobCalls(console::ConsoleCalls& calls) {
   if (calls.objects == nullptr) return;
   calls.AddRead("jobs", s3::OnDataLoop(calls, JobsAsJson));
   calls.AddRead("jobs/tasks", s3::OnDataLoop(calls, TasksAsJson));

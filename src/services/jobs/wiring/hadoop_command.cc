@@ -8,7 +8,7 @@
 
 #include "src/base/invalid.h"
 #include "src/env/posix/real_env.h"
-#include "src/services/common/client/output.h"
+#include "src/services/frontend/client/output.h"
 #include "src/services/jobs/local/local_files.h"
 #include "src/services/jobs/local/local_tree.h"
 #include "src/services/jobs/wiring/hadoop_fs.h"

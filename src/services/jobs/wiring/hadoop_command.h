@@ -1,7 +1,7 @@
 // `cairn hadoop`: stands in for Hadoop's commands, so that scripts and mrjob run as they are.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::jobs {
 

@@ -12,7 +12,7 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 #include "src/services/jobs/local/local_files.h"
 #include "src/services/jobs/local/local_tree.h"
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/cluster/member/host_view.h"
+#include "src/cluster/member/member_options.h"
 #include "src/objects/ledger/expiry.h"
 #include "src/objects/ledger/tokens.h"
 #include "src/objects/node/store_kind.h"
@@ -16,7 +17,7 @@
 namespace cairn::jobs {
 namespace {
 
-constexpr env::Duration kPlannerPatience = env::seconds(5);  // for a command
+constexpr env::Duration kPlannerTimeout = env::seconds(5);  // for a command
 
 }  // namespace
 
@@ -35,8 +36,8 @@ void AddToStoreKind(member::HostOptions& options) {
 // It has a planner for each term in which this member leads.
 class HostedPlanner::Copy {
  public:
-  Copy(member::GroupMember& group, ClusterId cluster, NodeId self, const PlannerOptions& options)
-      : group_(group), cluster_(cluster), self_(self), options_(options) {
+  Copy(member::HostView& host, member::StoreCopy& group, const PlannerOptions& options)
+      : host_(host), group_(group), options_(options) {
     machine().SetObserver([this](const RecordChange& change) {
       if (planner_) planner_->OnChange(change);
     });
@@ -72,40 +73,39 @@ class HostedPlanner::Copy {
 
   void Follow() {
     replica::Replica& replica = group_.replica();
-    const bool leads = replica.leader() == self_ && replica.stopped().ok() &&
+    const bool leads = replica.leader() == host_.self() && replica.stopped().ok() &&
                        !group_.alarms().IsRaised(alarm::Type::kFenced);
     if (!leads || replica.term() != term_) planner_.reset();
     if (!leads || planner_) return;
     term_ = replica.term();
     env::Executor& executor = group_.env().executor;
     const auto propose = [&replica, &executor](const std::string& command, QueryAnswer done) {
-      replica.Propose(command, executor.Now() + kPlannerPatience, std::move(done));
+      replica.Propose(command, executor.Now() + kPlannerTimeout, std::move(done));
     };
-    const auto may_delete = [this] { return objects::MayDeleteByAge(group_.store(), cluster_); };
-    planner_.emplace(Planner::Parts{executor, group_.store(), propose, group_.UseClock(),
+    const auto may_delete = [this] {
+      return objects::MayDeleteByAge(group_.store(), host_.cluster().id);
+    };
+    planner_.emplace(Planner::Parts{executor, group_.store(), propose, host_.UseClock(),
                                     &group_.directory(), &group_.versions(), may_delete},
                      options_);
   }
 
-  member::GroupMember& group_;
-  const ClusterId cluster_;
-  const NodeId self_;
+  member::HostView& host_;
+  member::StoreCopy& group_;
   const PlannerOptions options_;
   Term term_;
   WorkerRights rights_;
   std::optional<Planner> planner_;
 };
 
-HostedPlanner::HostedPlanner(env::Executor& executor, member::HostView& host, NodeId self,
-                             const PlannerOptions& options) {
+HostedPlanner::HostedPlanner(member::HostView& host, const PlannerOptions& options) {
   member::ServiceStore::Options store;
   store.name = objects::kStoreName;
-  store.opened = [this, cluster = host.group().cluster().id(), self,
-                  options](member::GroupMember& group) {
-    copy_ = std::make_unique<Copy>(group, cluster, self, options);
+  store.opened = [this, &host, options](member::StoreCopy& group) {
+    copy_ = std::make_unique<Copy>(host, group, options);
   };
   store.closing = [this] { copy_.reset(); };
-  store_.emplace(executor, host, std::move(store));
+  store_.emplace(host, std::move(store));
 }
 
 HostedPlanner::~HostedPlanner() = default;

@@ -1,9 +1,9 @@
-// HostedPlanner: puts the planner on a member. Use it on the main loop. A member takes part in jobs
-// with these three, also in the simulator:
+// HostedPlanner: puts the planner on a member. Use it on the loop of the store `files`. A member
+// takes part in jobs with these three, also in the simulator:
 //
 //     jobs::AddToStoreKind(host_options);               // after objects::AddStoreKind
 //     gateway_options.own_paths = {jobs::ApiPath({})};  // api/api.h
-//     jobs::HostedPlanner planner(executor, host, self, {});
+//     jobs::HostedPlanner planner(host, {});
 #pragma once
 
 #include <memory>
@@ -27,8 +27,7 @@ void AddToStoreKind(member::HostOptions& options);
 class HostedPlanner {
  public:
   // `host` must outlive this object, but no further turn.
-  HostedPlanner(env::Executor& executor, member::HostView& host, NodeId self,
-                const PlannerOptions& options);
+  HostedPlanner(member::HostView& host, const PlannerOptions& options);
   ~HostedPlanner();
 
   // Null unless this member leads the store `files`. Valid in this turn.

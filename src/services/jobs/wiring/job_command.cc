@@ -4,9 +4,9 @@
 #include <string>
 
 #include "src/env/posix/file.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/help.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/help.h"
 #include "src/services/jobs/local/run_job.h"
 #include "src/services/jobs/wiring/cluster_command.h"
 

@@ -1,7 +1,7 @@
 // `cairn job`: runs MapReduce jobs, here or on a cluster, and manages those of a cluster.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 #include "src/services/jobs/spec/options.h"
 
 namespace cairn::jobs {

@@ -7,10 +7,11 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/json.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
-#include "src/services/common/client/output.h"
+#include "src/services/frontend/client/output.h"
 #include "src/services/jobs/local/display.h"
 #include "src/services/jobs/local/notes.h"
 #include "src/services/jobs/records/calls.h"
@@ -58,8 +59,7 @@ AskAboutJobs Through(frontend::RootClient& cluster, bool kills) {
       inquiry.mutable_tasks()->set_first(*first_task);
       inquiry.mutable_tasks()->set_limit(UINT32_MAX);
     }
-    Result<jobspb::Answer> answer =
-        DecodeAnswer(cluster.Ask(kills ? kKillCall : kInquireCall, inquiry.SerializeAsString()));
+    Result<jobspb::Answer> answer = cluster.Ask(kills ? kKillCall : kInquireCall, inquiry);
     if (!answer.ok() || id.empty() || !answer->jobs().empty()) return answer;
     return Status(StatusCode::kNotFound, "there is no such job; see `cairn job ls --operator`");
   };
@@ -79,9 +79,9 @@ client::Listing JobsListing(const google::protobuf::RepeatedPtrField<jobspb::Job
                             bool wide) {
   using Cell = client::Listing::Cell;
   const auto done = [](const jobspb::JobInfo::Progress& progress) {
-    const std::string part = std::to_string(progress.done()),
-                      all = std::to_string(progress.tasks());
-    return Cell(part + "/" + all, R"({"done":)" + part + R"(,"tasks":)" + all + "}");
+    return Cell(
+        std::to_string(progress.done()) + "/" + std::to_string(progress.tasks()),
+        JsonObject().Number("done", progress.done()).Number("tasks", progress.tasks()).End());
   };
   std::vector<std::string> columns = {"JOB",       "STATE", "MAPS",   "REDUCES",
                                       "SUBMITTED", "TOOK",  "OUTPUT", "NAME"};

@@ -8,7 +8,7 @@
 
 #include "proto/cairn/jobs.pb.h"
 #include "src/base/status.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 #include "src/services/jobs/core/counters.h"
 #include "src/services/jobs/wiring/api_link.h"
 

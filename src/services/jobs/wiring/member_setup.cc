@@ -10,7 +10,8 @@
 #include "proto/cairn/monitor.pb.h"
 #include "src/cluster/monitor/risks.h"
 #include "src/cluster/monitor/words.h"
-#include "src/services/common/metrics_text.h"
+#include "src/objects/node/store_kind.h"
+#include "src/services/frontend/metrics_text.h"
 #include "src/services/jobs/planner/inquiries.h"
 #include "src/services/jobs/planner/planner.h"
 #include "src/services/jobs/records/records.h"
@@ -119,8 +120,9 @@ void ShowWorkers(const WorkerTable& worker_table, Shown* to) {
 
 class RunningJobs final : public frontend::Running {
  public:
-  explicit RunningJobs(const frontend::Process& process)
-      : host_(process.host), hosted_(process.env.executor, process.host, process.self, {}) {}
+  explicit RunningJobs(const frontend::Process& process) : hosted_(process.host, {}) {
+    AddOperatorCalls(process.host, process.calls);
+  }
 
   void Describe(cairnpb::Vitals* vitals) const override {
     if (hosted_.planner() == nullptr) return;
@@ -132,8 +134,7 @@ class RunningJobs final : public frontend::Running {
       *vitals->mutable_jobs() = std::move(shown);
   }
 
-  void AddConsoleCalls(frontend::ConsoleCalls& calls) override { AddJobCalls(calls); }
-  std::vector<frontend::RootCall> RootCalls() override { return OperatorCalls(host_); }
+  void AddConsoleCalls(console::ConsoleCalls& calls) override { AddJobCalls(calls); }
 
   void AddMetrics(frontend::MetricsText* page) const override {
     const Planner* planner = hosted_.planner();
@@ -169,7 +170,6 @@ class RunningJobs final : public frontend::Running {
   }
 
  private:
-  member::HostView& host_;
   HostedPlanner hosted_;
 };
 
@@ -190,7 +190,8 @@ void AddRisksOfJobs(const cairnpb::Report& report, monitor::Risks* risks) {
 frontend::Setup MemberSetup() {
   return {.add_store_kinds = AddToStoreKind,
           .add_risks = AddRisksOfJobs,
-          .start = frontend::Start<RunningJobs>};
+          .start = frontend::Start<RunningJobs>,
+          .home = objects::kStoreName};
 }
 
 }  // namespace cairn::jobs

@@ -1,7 +1,7 @@
 // Jobs on a member: the planner, and what it tells `cairn status`, the page and /metrics.
 #pragma once
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::jobs {
 

@@ -5,67 +5,60 @@
 #include <utility>
 
 #include "src/cluster/member/store_handle.h"
-#include "src/objects/catalog/records.h"
 #include "src/objects/node/store_kind.h"
+#include "src/services/frontend/call_table.h"
 #include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/records.h"
 
 namespace cairn::jobs {
 namespace {
 
-// It is copied from step to step.
-struct OperatorsRequest {
-  using Answer = frontend::RootCall::Answer;
+env::Routine<Result<jobspb::Answer>> AskPlanner(const member::StoreHandle& files,
+                                                const jobspb::Inquiry& inquiry,
+                                                env::Time deadline) {
+  const auto ask = [query = EncodeInquiry(inquiry), deadline](
+                       member::StoreCopy& copy,
+                       const member::StoreHandle::Done<std::string>& back) {
+    // Members of 0.3 know no operator of jobs, and would not apply such a kill.
+    if (Status s = copy.versions().Check(version::kJobOperators); !s.ok()) return back(s);
+    copy.replica().AskLeader(query, deadline, back);
+  };
+  const env::Future<Result<std::string>> answered;
+  files.Post<std::string>(deadline, ask, answered.Setter());
+  const Result<std::string> bytes = co_await answered;
+  co_return DecodeAnswer(bytes);
+}
 
-  void Ask(Answer done) const {
-    const auto ask = [query = EncodeInquiry(inquiry), until = deadline](member::GroupMember& group,
-                                                                        Answer back) {
-      // Members of 0.3 know no operator of jobs, and would not apply such a kill.
-      if (Status s = group.versions().Check(version::kFifth); !s.ok()) return back(s);
-      group.replica().AskLeader(query, until, std::move(back));
-    };
-    files.Post<std::string>(deadline, ask, std::move(done));
+env::Routine<Result<jobspb::Answer>> ServeOperator(member::HostView* host, bool kills,
+                                                   const frontend::Incoming<kInquireCall>& call) {
+  const placement::StoreRecord* record = host->stores().Find(objects::kStoreName);
+  if (record == nullptr) {
+    co_return Status(StatusCode::kFailedPrecondition,
+                     "the cluster has no jobs, because no member has --listen-s3-urls");
   }
-
-  // The planner has said whether the whole id is right.
-  void Kill(int64_t now, const Result<std::string>& found) const {
-    const Result<jobspb::Answer> jobs = DecodeAnswer(found);
-    if (!jobs.ok() || jobs->jobs().empty()) return answer(found);
-    jobspb::Command command;
-    *command.mutable_kill()->mutable_caller() = inquiry.caller();
-    command.mutable_kill()->set_job(JobOfText(inquiry.job()).value_or(0));
-    files.Propose(
-        EncodeJobsCommand(std::move(command), now), deadline,
-        [*this](const Result<std::string>& reply) { reply.ok() ? Ask(answer) : answer(reply); });
-  }
-
-  member::StoreHandle files;
-  env::Time deadline;
-  Answer answer;
-  jobspb::Inquiry inquiry = {};
-};
-
-void ServeOperator(member::HostView* host, bool kills, std::string_view bytes, env::Time deadline,
-                   const frontend::RootCall::Answer& answer) {
-  const placement::StoreRecord* files = host->stores().Find(objects::kStoreName);
-  if (files == nullptr) {
-    return answer(Status(StatusCode::kFailedPrecondition,
-                         "the cluster has no jobs, because no member has --listen-s3-urls"));
-  }
-  OperatorsRequest request{{*host, files->group}, deadline, answer};
-  if (!objects::ParseRecord(bytes, &request.inquiry)) return answer(command::Malformed());
-  request.inquiry.mutable_caller()->set_is_operator(true);
-  if (!kills) return request.Ask(answer);
-  request.inquiry.set_wait(false);
-  request.Ask(
-      std::bind_front(&OperatorsRequest::Kill, request, host->executor().UnixNanos() / 1'000'000));
+  const member::StoreHandle files(*host, record->group);
+  jobspb::Inquiry inquiry = call.request;
+  inquiry.mutable_caller()->set_is_operator(true);
+  if (kills) inquiry.set_wait(false);
+  // For a kill, the planner first says whether the whole id is right.
+  Result<jobspb::Answer> found = co_await AskPlanner(files, inquiry, call.deadline);
+  if (!kills || !found.ok() || found->jobs().empty()) co_return found;
+  jobspb::Command command;
+  *command.mutable_kill()->mutable_caller() = inquiry.caller();
+  command.mutable_kill()->set_job(JobOfText(inquiry.job()).value_or(0));
+  const int64_t now = host->executor().UnixNanos() / 1'000'000;
+  const env::Future<Result<std::string>> applied;
+  files.Propose(EncodeJobsCommand(std::move(command), now), call.deadline, applied.Setter());
+  const Result<std::string> killed = co_await applied;
+  if (!killed.ok()) co_return killed.status();
+  co_return co_await AskPlanner(files, inquiry, call.deadline);
 }
 
 }  // namespace
 
-std::vector<frontend::RootCall> OperatorCalls(member::HostView& host) {
-  return {{kInquireCall, std::bind_front(ServeOperator, &host, false)},
-          {kKillCall, std::bind_front(ServeOperator, &host, true)}};
+void AddOperatorCalls(member::HostView& host, frontend::CallTable& table) {
+  table.Add(kInquireCall, std::bind_front(ServeOperator, &host, false));
+  table.Add(kKillCall, std::bind_front(ServeOperator, &host, true));
 }
 
 }  // namespace cairn::jobs

@@ -1,16 +1,23 @@
-// The operator's calls, which reach the jobs of all accounts. Each takes a jobspb::Inquiry without a
-// caller, gives a jobspb::Answer, and may be repeated.
+// The operator's calls, which reach the jobs of all accounts. Their requests name no caller. They may
+// be repeated.
 #pragma once
 
-#include <vector>
+#include "src/services/frontend/call.h"
+#include "src/services/frontend/service.h"
 
-#include "src/services/common/service.h"
+namespace jobspb {
+class Answer;
+class Inquiry;
+}  // namespace jobspb
 
 namespace cairn::jobs {
 
-inline constexpr char kInquireCall[] = "/cairnpb.Jobs/Inquire";
-inline constexpr char kKillCall[] = "/cairnpb.Jobs/Kill";  // it answers with the job after that
+inline constexpr frontend::Call<jobspb::Inquiry, jobspb::Answer> kInquireCall{
+    "/cairnpb.Jobs/Inquire", frontend::Permission::kRoot, frontend::OnlyReads};
+// It answers with the job after that.
+inline constexpr frontend::Call<jobspb::Inquiry, jobspb::Answer> kKillCall{
+    "/cairnpb.Jobs/Kill", frontend::Permission::kRoot, frontend::AlwaysChanges};
 
-std::vector<frontend::RootCall> OperatorCalls(member::HostView& host);
+void AddOperatorCalls(member::HostView& host, frontend::CallTable& table);
 
 }  // namespace cairn::jobs

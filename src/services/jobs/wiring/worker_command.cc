@@ -13,7 +13,7 @@
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
 #include "src/env/posix/usage.h"
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/remote/remote.h"
 #include "src/services/jobs/programs/shipping.h"
 #include "src/services/jobs/wiring/sandboxed_programs.h"
@@ -24,7 +24,7 @@ namespace {
 
 constexpr char kLockName[] = "worker.lock";  // in the scratch folder
 // The cluster may be gone already.
-constexpr env::Duration kPatienceToLeave = env::seconds(2);
+constexpr env::Duration kTimeoutToLeave = env::seconds(2);
 
 // The worker deletes files there, so it takes no folder that is in other use.
 Result<std::unique_ptr<env::FileLock>> TakeScratch(env::FileSystem& files,
@@ -96,7 +96,7 @@ class WorkerProcess {
   }
 
   void Watch() {
-    watch_.After(s3::ExternalClient::kWatchInterval, [this] {
+    watch_.After(objects::ExternalClient::kWatchInterval, [this] {
       Watch();
       if (failure_.ok()) failure_ = external_client_.Judge(remote_->status(), worker_ != nullptr);
       if (!failure_.ok()) real_.loop().Stop();
@@ -150,7 +150,7 @@ class WorkerProcess {
     log::Info("received signal; shutting down", {{"signal", signal}});
     if (std::exchange(stopping_, true) || worker_ == nullptr) return real_.loop().Stop();
     worker_->Leave([this] { real_.loop().Stop(); });
-    watch_.After(kPatienceToLeave, [this] { real_.loop().Stop(); });
+    watch_.After(kTimeoutToLeave, [this] { real_.loop().Stop(); });
   }
 
   const WorkerFlags flags_;
@@ -161,10 +161,10 @@ class WorkerProcess {
   bool stopping_ = false;
   // Each uses only those above it.
   env::posix::RealEnv real_;
-  s3::ExternalClient external_client_{real_.env(), flags_.port, token_, flags_.scratch};
+  objects::ExternalClient external_client_{real_.env(), flags_.port, token_, flags_.scratch};
   std::unique_ptr<objects::Remote> remote_;
   std::unique_ptr<Worker> worker_;
-  node::Timer watch_{real_.loop()};
+  env::Timer watch_{real_.loop()};
 };
 
 // Even a small machine takes one task of a job that sets no limit.
@@ -177,7 +177,7 @@ uint64_t UsualMemoryBudget() {
 
 Status RunWorker(WorkerFlags flags) {
   env::posix::PosixFileSystem files;
-  Result<objects::Token> token = s3::ReadToken(files, flags.token);
+  Result<objects::Token> token = objects::ReadToken(files, flags.token);
   if (!token.ok()) return token.status();
   flags.scratch =
       env::posix::RealPath(flags.scratch.empty() ? token->name + ".worker" : flags.scratch);

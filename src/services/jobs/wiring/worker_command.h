@@ -1,7 +1,7 @@
 // `cairn worker`: the process that runs the tasks of jobs.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::jobs {
 

@@ -1,6 +1,6 @@
 #include "src/services/jobs/wiring/worker_flags.h"
 
-#include "src/services/common/config/flag_reader.h"
+#include "src/services/frontend/config/flag_reader.h"
 
 namespace cairn::jobs {
 namespace {
@@ -27,7 +27,7 @@ WorkerFlags ReadWorkerValues(config::Reader& reader, const config::FlagValues& v
   flags.lost_after = std::chrono::ceil<env::seconds>(reader.NotNegative("lost-after"));
   if (flags.lost_after < env::seconds(2) || flags.lost_after > env::seconds(3600))
     reader.RefuseValue("lost-after", " is out of range; give a time from 2s to 1h");
-  flags.port = s3::ReadExternalClientFlags(reader, "listen-url", "advertise-url");
+  flags.port = objects::ReadExternalClientFlags(reader, "listen-url", "advertise-url");
 
   const std::string isolation = reader.Word("isolation");
   if (isolation != "bubblewrap" && isolation != "none")
@@ -70,16 +70,16 @@ std::vector<frontend::FlagGroup> WorkerFlagGroups() {
         {"max-task-processes", "N", "limit of processes and threads for each task", "1024"}},
        "The sandbox",
        /*lenient=*/true},
-      s3::NodeFlags(),
-      s3::PeerTlsFlags()};
+      objects::NodeFlags(),
+      objects::PeerTlsFlags()};
 }
 
 Result<WorkerFlags> ReadWorkerFlags(env::FileSystem& files, const frontend::Invocation& call) {
   WorkerFlags flags;
-  const Status read = s3::ReadAsSettings(files, call, config::Runs::kWorker,
-                                         [&](config::Reader& reader, const auto& values) {
-                                           flags = ReadWorkerValues(reader, values);
-                                         });
+  const Status read = objects::ReadAsSettings(files, call, config::Runs::kWorker,
+                                              [&](config::Reader& reader, const auto& values) {
+                                                flags = ReadWorkerValues(reader, values);
+                                              });
   if (!read.ok()) return read;
   return flags;
 }

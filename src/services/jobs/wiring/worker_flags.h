@@ -8,7 +8,7 @@
 #include "src/base/status.h"
 #include "src/env/time.h"
 #include "src/services/jobs/sandbox/sandbox.h"
-#include "src/services/s3/wiring/external_client.h"
+#include "src/services/objects/external_client.h"
 
 namespace cairn::jobs {
 
@@ -21,7 +21,7 @@ struct WorkerFlags {
   uint64_t max_memory = 0;
   uint64_t max_disk = 0;
   env::seconds lost_after{0};
-  s3::ExternalClientFlags port;
+  objects::ExternalClientFlags port;
   SandboxOptions sandbox;
 };
 

@@ -8,6 +8,7 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/base/text.h"
+#include "src/env/worker.h"
 #include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/limits.h"
 #include "src/services/jobs/records/records.h"
@@ -405,7 +406,7 @@ void WorkerAttempt::Clean() {
     static_cast<void>(env::RemoveTree(files_, folder_));
     return files_.held();
   };
-  RunOnThread(tools_.thread, std::move(clean), [this](uint64_t held) {
+  env::OnWorker(tools_.thread, std::move(clean), [this](uint64_t held) {
     job_->Inherit(held);
     cleaned_ = true;
     on_change_(step_ == Stage::kCancelled);

@@ -13,6 +13,7 @@
 #include "src/base/log.h"
 #include "src/env/log_limit.h"
 #include "src/env/routine.h"
+#include "src/env/worker.h"
 #include "src/objects/chain/caller.h"
 #include "src/objects/client/writer.h"
 #include "src/services/jobs/worker/encrypted_files.h"
@@ -48,22 +49,12 @@ struct WorkerContext {
   }
 };
 
-// Runs `work` on the thread, and gives its result to `then` on the loop.
-template <class Work, class Then>
-void RunOnThread(env::Worker& thread, Work work, Then then) {
-  auto result = std::make_shared<std::optional<std::invoke_result_t<Work&>>>();
-  thread.Run([result, work = std::move(work)]() mutable { result->emplace(work()); },
-             [result, then = std::move(then)]() mutable { then(std::move(**result)); });
-}
-
 // Shared by the steps of one attempt. Only `thread` uses `files`, which outlive all its work.
 struct AttemptTools {
   // `work` may outlive the routine that waits for it, so it must not refer to that one's variables.
   template <class Work>
   auto Run(Work&& work) const {
-    env::Future<std::invoke_result_t<Work&>> result;
-    RunOnThread(thread, std::forward<Work>(work), result.Setter());
-    return result;
+    return env::OnWorker(thread, std::forward<Work>(work));
   }
 
   WorkerContext& context;

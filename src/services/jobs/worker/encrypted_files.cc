@@ -54,7 +54,7 @@ void EncryptedFiles::Begin(env::Executor& random) {
 
 Result<std::unique_ptr<env::File>> EncryptedFiles::Open(const std::string& path,
                                                         env::OpenMode mode) {
-  Result<std::unique_ptr<env::File>> file = files_.Open(path, mode);
+  Result<std::unique_ptr<env::File>> file = inner().Open(path, mode);
   if (!file.ok() || !begun_ || path.find("/shipped-", root_.size()) != std::string::npos)
     return file;
   std::string number(kFileNumberBytes, '\0');

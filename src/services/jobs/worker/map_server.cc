@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/env/worker.h"
 #include "src/objects/chain/access.h"
 #include "src/objects/chain/authority.h"
 #include "src/objects/disk/blocks.h"
@@ -79,7 +80,7 @@ void MapServer::AwaitMemory() {
 }
 
 void MapServer::Read(Fetch fetch, objects::Budget::Loan loan) {
-  RunOnThread(
+  env::OnWorker(
       thread_,
       [&files = files_, file = std::move(fetch.file), reducer = fetch.reducer, skip = fetch.skip] {
         return ReadForFetch(files, file, reducer, skip);

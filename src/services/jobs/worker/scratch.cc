@@ -98,7 +98,7 @@ Status ScratchFiles::SetCharge(const std::string& path, uint64_t bytes) {
 }
 
 Result<std::unique_ptr<env::File>> ScratchFiles::Open(const std::string& path, env::OpenMode mode) {
-  Result<std::unique_ptr<env::File>> file = files_.Open(path, mode);
+  Result<std::unique_ptr<env::File>> file = inner().Open(path, mode);
   if (!file.ok()) return Note(file.status());
   std::shared_ptr<Charge> charge;
   if (mode != env::OpenMode::kRead) {
@@ -109,14 +109,14 @@ Result<std::unique_ptr<env::File>> ScratchFiles::Open(const std::string& path, e
 }
 
 Status ScratchFiles::Rename(const std::string& from, const std::string& to) {
-  if (Status s = files_.Rename(from, to); !s.ok()) return Note(s);
+  if (Status s = inner().Rename(from, to); !s.ok()) return Note(s);
   Discharge(to);
   if (auto moved = charges_.extract(from)) charges_[to] = std::move(moved.mapped());
   return OkStatus();
 }
 
 Status ScratchFiles::Remove(const std::string& path) {
-  const Status removed = files_.Remove(path);
+  const Status removed = inner().Remove(path);
   if (removed.ok()) Discharge(path);
   return removed;
 }

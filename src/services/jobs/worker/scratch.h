@@ -11,6 +11,7 @@
 
 #include "src/base/bytes.h"
 #include "src/env/file.h"
+#include "src/env/forwarding_file_system.h"
 
 namespace cairn::jobs {
 
@@ -38,9 +39,10 @@ class DiskBudget {
 
 // Charges the files that are written through it, until they are removed through it. One thread uses
 // it at a time, and it outlives its files.
-class ScratchFiles final : public env::FileSystem {
+class ScratchFiles final : public env::ForwardingFileSystem {
  public:
-  ScratchFiles(env::FileSystem& files, DiskBudget& budget) : files_(files), budget_(budget) {}
+  ScratchFiles(env::FileSystem& files, DiskBudget& budget)
+      : ForwardingFileSystem(files), budget_(budget) {}
 
   // Its files' part of the budget. Whoever removes them later must return it.
   // Any thread may ask these three.
@@ -55,19 +57,10 @@ class ScratchFiles final : public env::FileSystem {
 
   Result<std::unique_ptr<env::File>> Open(const std::string& path, env::OpenMode mode) override;
   Status CreateDirectories(const std::string& path) override {
-    return Note(files_.CreateDirectories(path));
+    return Note(inner().CreateDirectories(path));
   }
-  Result<std::vector<std::string>> List(const std::string& path) override {
-    return files_.List(path);
-  }
-  bool Exists(const std::string& path) override { return files_.Exists(path); }
   Status Rename(const std::string& from, const std::string& to) override;
   Status Remove(const std::string& path) override;
-  Status SyncDirectory(const std::string& path) override { return files_.SyncDirectory(path); }
-  Result<std::unique_ptr<env::FileLock>> Lock(const std::string& path) override {
-    return files_.Lock(path);
-  }
-  Result<env::DiskSpace> Space(const std::string& path) override { return files_.Space(path); }
 
  private:
   class ChargedFile;
@@ -81,7 +74,6 @@ class ScratchFiles final : public env::FileSystem {
   Status Resize(Charge& charge, uint64_t bytes);
   void Discharge(const std::string& path);
 
-  env::FileSystem& files_;
   DiskBudget& budget_;
   std::map<std::string, std::shared_ptr<Charge>> charges_;
   bool troubled_ = false;

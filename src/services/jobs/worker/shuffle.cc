@@ -196,7 +196,7 @@ void Shuffle::OnFailure(const MapPlaces::Place& place, env::Time began, const St
 // A dead worker may have thousands of files, so all of them wait when one has failed.
 void Shuffle::Postpone(const MapPlaces::Place& place, const Unreachable& source) {
   const WorkerContext& context = tools_.context;
-  if (context.executor.Now() - source.since >= context.options.patience) {
+  if (context.executor.Now() - source.since >= context.options.timeout) {
     Complain(place.map(), {place.attempt(), source.message});
   }
   if (postponed_.empty()) {

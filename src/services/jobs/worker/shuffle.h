@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/services/jobs/worker/job.h"
 
 namespace cairn::jobs {
@@ -82,7 +82,7 @@ class Shuffle {
   std::map<uint32_t, env::Routine<Status>> fetching_;
   std::map<uint32_t, Complaint> complaints_;
   std::map<std::string, Unreachable> unreachable_;  // by address
-  node::Timer rest_;
+  env::Timer rest_;
 };
 
 }  // namespace cairn::jobs

@@ -21,7 +21,7 @@ constexpr uint64_t kUploadStepBytes = uint64_t{objects::kMaxFrameBlocks} * objec
 // The first failure of an outage sets `give_up_at`.
 bool MayTransferAgain(const WorkerContext& context, const Status& why, env::Time& give_up_at) {
   const env::Time now = context.executor.Now();
-  give_up_at = std::min(give_up_at, now + context.options.patience);
+  give_up_at = std::min(give_up_at, now + context.options.timeout);
   return why.code() == StatusCode::kUnavailable && now < give_up_at;
 }
 
@@ -94,7 +94,7 @@ env::Routine<Status> UploadFile(const AttemptTools& tools, const std::string& pa
     const auto step = std::make_shared<UploadStep>();
     const Status read = co_await ReadStep(tools, path, 0, bytes, step);
     file.body.set_data(step->buffer);
-    file.etag = s3::Hex(step->md5.Finish().view());
+    file.etag = Hex(step->md5.Finish().view());
     co_return read;
   }
   for (env::Time give_up_at = env::Time::Never();;) {
@@ -116,7 +116,7 @@ env::Routine<Status> UploadFile(const AttemptTools& tools, const std::string& pa
     const Result<std::vector<objects::Slice>> slices = co_await synced;
     if (slices.ok()) {
       for (const objects::Slice& slice : *slices) objects::SetSlice(slice, file.body.add_slices());
-      file.etag = s3::Hex(step->md5.Finish().view());
+      file.etag = Hex(step->md5.Finish().view());
       co_return OkStatus();
     }
     if (!MayTransferAgain(context, slices.status(), give_up_at)) co_return slices.status();

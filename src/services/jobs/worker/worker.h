@@ -65,7 +65,7 @@ struct WorkerOptions {
 
   Buffers buffers{};  // all workers of a cluster must have the same
   // How long a transfer is tried again. Then the attempt fails, or the map file counts as lost.
-  env::Duration patience = env::seconds(10);
+  env::Duration timeout = env::seconds(10);
   env::Duration retry = env::milliseconds(100);
 };
 

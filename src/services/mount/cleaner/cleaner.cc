@@ -9,7 +9,9 @@ Cleaner::Cleaner(CleanerParts parts, std::string urls)
       urls_(std::move(urls)),
       announce_(
           runner_, "announce the mount port", "", [this](background::Job&) { return Announce(); },
-          [this] { return parts_.serves() && parts_.replica.leader() != kNobody; }) {}
+          [this] { return parts_.own.serves() && parts_.replica.leader() != kNobody; }) {
+  runner_.ReportTo(parts_.host.board());
+}
 
 env::Routine<Status> Cleaner::Announce() {
   const auto known = parts_.machine.gateways().find(parts_.self.value);

@@ -13,14 +13,12 @@ class Cleaner {
   // `urls` are those of this member's gateway, with commas.
   Cleaner(CleanerParts parts, std::string urls);
 
-  void AddReports(background::JobReports* reports) const { runner_.AddReports(reports); }
-
  private:
   env::Routine<Status> Announce();
 
   const CleanerParts parts_;
   const std::string urls_;
-  background::Runner runner_{parts_.executor, parts_.name, parts_.options.tick};
+  background::Runner runner_{parts_.executor, parts_.own.name(), parts_.options.tick};
   background::Job announce_;
   Collector collector_{parts_, runner_};
   Compactor compactor_{parts_, runner_};

@@ -1,23 +1,21 @@
 #include "src/services/mount/cleaner/collector.h"
 
 #include <algorithm>
+#include <charconv>
 #include <functional>
 #include <utility>
 #include <vector>
 
+#include "src/cluster/member/store_handle.h"
 #include "src/objects/ledger/expiry.h"
 #include "src/services/mount/cleaner/snapshotter.h"
-#include "src/services/mount/cleaner/tenancy.h"
 
 namespace cairn::mount {
 namespace {
 
 constexpr size_t kInodesAtOnce = 128;
 constexpr env::Duration kFillStall = env::seconds(120);
-
-Status NoFilesHere() {
-  return {StatusCode::kUnavailable, "the store `files` does not serve on this member"};
-}
+constexpr env::Duration kBetweenLooksAtClones = env::seconds(1);
 
 }  // namespace
 
@@ -25,7 +23,7 @@ background::Job Collector::Make(const char* name, const char* unit, Pass (Collec
                                 bool open) {
   return {runner_, name, unit, std::bind_front(pass, this), [this, open] {
             return parts_.replica.leader() == parts_.self && parts_.IsOpen() == open &&
-                   !parts_.machine.head().incomplete() && parts_.serves();
+                   !parts_.machine.head().incomplete() && parts_.own.serves();
           }};
 }
 
@@ -34,8 +32,8 @@ Collector::Pass Collector::Open(Job& job) {
   const Status fresh = co_await background::ReadIndex(parts_.replica, parts_.Deadline());
   if (!fresh.ok()) co_return fresh;
   // Only a cmd::Fill may open it. This one marks it as incomplete.
-  if (parts_.has_origin && parts_.machine.head().life == 0) {
-    if (!parts_.allows(version::kFifth)) co_return OkStatus();
+  if (!parts_.own.record().origin.empty() && parts_.machine.head().life == 0) {
+    if (!parts_.Allows(version::kFilledFileSystems)) co_return OkStatus();
     const Command mark = cmd::Fill();
     co_return co_await parts_.Propose(mark);
   }
@@ -50,15 +48,13 @@ Collector::Pass Collector::Open(Job& job) {
       if (!DecodeRecord(record.value, &segment)) co_return DamagedRecord();
       segments.push_back({NumberIn(record.key, 0), segment.slice});
     }
-    const std::optional<FilesCopy> files = parts_.files();
-    if (!files) co_return NoFilesHere();
     const Status reclaimed =
-        co_await Reclaim(*files, parts_.cluster, parts_.group, segments, parts_.Deadline());
+        co_await parts_.files.Reclaim(parts_.cluster, parts_.group, segments, parts_.Deadline());
     if (!reclaimed.ok()) co_return reclaimed;
     job.Advance(segments.size());
   }
   const cmd::Open open{parts_.cluster.value, parts_.executor.random().Next() | 1,
-                       parts_.executor.UnixNanos(), parts_.allows(version::kFifth)};
+                       parts_.executor.UnixNanos(), parts_.Allows(version::kUpgradedFileSystems)};
   co_return co_await parts_.Propose(open);
 }
 
@@ -72,8 +68,8 @@ Collector::Pass Collector::AwaitFill(Job&) {
 }
 
 Collector::Pass Collector::Upgrade(Job& job) {
-  if (!parts_.allows(version::kFifth)) co_return OkStatus();
-  const cmd::Upgrade upgrade{.merges = parts_.allows(kMergeVersion)};
+  if (!parts_.Allows(version::kUpgradedFileSystems)) co_return OkStatus();
+  const cmd::Upgrade upgrade{.merges = parts_.Allows(kMergeVersion)};
   const Head& head = parts_.machine.head();
   for (; head.counted != UINT64_MAX || (upgrade.merges && !head.merges); job.Advance()) {
     const Status counted = co_await parts_.Propose(upgrade);
@@ -134,9 +130,8 @@ Collector::Pass Collector::FreeDead(Job& job) {
     if (dead.empty()) co_return dead.status();
     cmd::Forget forget;
     for (const auto& record : dead) forget.segments.push_back(NumberIn(record.key, 0));
-    const std::optional<FilesCopy> files = parts_.files();
-    if (!files) co_return NoFilesHere();
-    Status status = co_await Disclaim(*files, parts_.group, forget.segments, parts_.Deadline());
+    Status status =
+        co_await parts_.files.Disclaim(parts_.group, forget.segments, parts_.Deadline());
     if (status.ok()) status = co_await parts_.Propose(forget);
     if (!status.ok()) co_return status;
     job.Advance(forget.segments.size());
@@ -145,30 +140,32 @@ Collector::Pass Collector::FreeDead(Job& job) {
 
 // The clock only decides when. A segment that comes later is refused, and written again.
 Collector::Pass Collector::RaiseFloor(Job& job) {
-  const std::optional<FilesCopy> files = parts_.files();
-  if (!files) co_return NoFilesHere();
+  const cmd::Sweep raise{.floor = next_floor_};
+  const Result<Claims> claims =
+      co_await parts_.files.List(parts_.group, parts_.machine.head().floor, raise.floor);
+  if (!claims.ok()) co_return claims.status();
   job.PauseFor(parts_.options.sweep_delay);
-  const cmd::Sweep raise{.floor = std::exchange(next_floor_, LastSegmentNumber(*files))};
-  const auto claimed = ListSegments(*files, parts_.group, parts_.machine.head().floor, raise.floor);
-  if (!claimed.ok() || claimed->empty()) co_return claimed.status();
+  next_floor_ = claims->last;
+  if (claims->numbers.empty()) co_return OkStatus();
   const Status raised = co_await parts_.Propose(raise);
-  if (raised.ok()) sweep_.Hurry();
+  if (raised.ok()) sweep_.RunSoon();
   co_return raised;
 }
 
-// Below the floor, a segment that has no record now will never get one.
+// Below the floor, a segment that has no record now will never get one. So the records are read after
+// the floor, however long `files` takes to answer in between.
 Collector::Pass Collector::Sweep(Job& job) {
   while (parts_.machine.head().swept < parts_.machine.head().floor) {
-    const std::optional<FilesCopy> files = parts_.files();
-    if (!files) co_return NoFilesHere();
+    const uint64_t swept = parts_.machine.head().swept, floor = parts_.machine.head().floor;
+    const Result<Claims> claims = co_await parts_.files.List(parts_.group, swept, floor);
+    if (!claims.ok()) co_return claims.status();
     job.PauseFor(parts_.options.sweep_delay);
-    const uint64_t swept = parts_.machine.head().swept;
-    const uint64_t last = std::min(parts_.machine.head().floor, LastSegmentNumber(*files));
-    const Result<std::vector<uint64_t>> numbers = ListSegments(*files, parts_.group, swept, last);
-    if (!numbers.ok() || last <= swept) co_return numbers.status();
-    const cmd::Sweep sweep{.swept = numbers->size() == kSegmentsAtOnce ? numbers->back() : last};
+    const uint64_t last = std::min(floor, claims->last);
+    if (last <= swept) break;
+    const std::vector<uint64_t>& numbers = claims->numbers;
+    const cmd::Sweep sweep{.swept = numbers.size() == kSegmentsAtOnce ? numbers.back() : last};
     std::vector<uint64_t> unnamed;
-    for (const uint64_t number : *numbers) {
+    for (const uint64_t number : numbers) {
       Segment segment;
       const Result<bool> named =
           ReadRecord(parts_.store, KeyOf(Table::kSegments, number), &segment);
@@ -177,7 +174,7 @@ Collector::Pass Collector::Sweep(Job& job) {
     }
     Status status;
     if (!unnamed.empty())
-      status = co_await Disclaim(*files, parts_.group, unnamed, parts_.Deadline());
+      status = co_await parts_.files.Disclaim(parts_.group, unnamed, parts_.Deadline());
     if (status.ok()) status = co_await parts_.Propose(sweep);
     if (!status.ok()) co_return status;
     job.Advance(unnamed.size());
@@ -205,13 +202,14 @@ Collector::Pass Collector::EndLapsed(Job& job) {
 Collector::Pass Collector::FollowSchedule(Job&) {
   const Snapshots& snapshots = parts_.machine.snapshots();
   if (snapshots.state().schedule.keep.empty()) co_return OkStatus();
-  const std::optional<int64_t> now_ms = parts_.reached_ms();
+  const std::optional<int64_t> now_ms = parts_.host.UseClock().ReachedMs();
   std::optional<Command> next = now_ms ? NextBySchedule(snapshots, *now_ms / 1000) : std::nullopt;
-  // A look at `files` enters the main loop, so it is taken only when it matters.
   if (next && std::holds_alternative<cmd::RemoveSnapshot>(*next)) {
-    const std::optional<FilesCopy> files = parts_.files();
-    next = NextBySchedule(snapshots, *now_ms / 1000,
-                          files && objects::MayDeleteByAge(files->store, parts_.cluster));
+    const auto asked = parts_.files.Look<bool>([cluster = parts_.cluster](mvcc::Store& files) {
+      return objects::MayDeleteByAge(files, cluster);
+    });
+    const Result<bool> may_remove = co_await asked;
+    next = NextBySchedule(snapshots, *now_ms / 1000, may_remove.ok() && *may_remove);
   }
   if (!next) co_return OkStatus();
   if (const auto* take = std::get_if<cmd::TakeSnapshot>(&*next)) {
@@ -220,6 +218,38 @@ Collector::Pass Collector::FollowSchedule(Job&) {
     co_return taken.status();
   }
   co_return co_await parts_.Propose(*next);
+}
+
+Collector::Pass Collector::RemoveSnapshotsOfClones(Job& job) {
+  job.PauseFor(kBetweenLooksAtClones);
+  std::map<uint64_t, GroupId> clones;
+  for (const auto& [number, snapshot] : parts_.machine.snapshots().all()) {
+    const std::string_view name = snapshot.name;
+    if (!name.starts_with(kClonePrefix)) continue;
+    std::from_chars(name.data() + kClonePrefix.size(), name.data() + name.size(),
+                    clones[number].value);
+  }
+  for (const auto& [number, clone] : clones) {
+    const bool left_over = co_await IsFilledOrRemoved(clone);
+    if (!left_over) continue;
+    const Command remove = cmd::RemoveSnapshot{number};
+    const Status removed = co_await parts_.Propose(remove);
+    if (!removed.ok()) co_return removed;
+  }
+  co_return OkStatus();
+}
+
+// Both states are final, so an old view of the map or the clone only delays the removal.
+env::Routine<bool> Collector::IsFilledOrRemoved(GroupId clone) {
+  if (IsRemovedFileSystem(parts_.host.stores(), clone)) co_return true;
+  if (parts_.host.stores().Find(clone) == nullptr) co_return false;
+  const env::Future<Result<bool>> asked;
+  const auto look = [](member::StoreCopy& copy, const auto& back) {
+    back(Machine::Of(copy.kind_applier()).head().life != 0);
+  };
+  member::StoreHandle(parts_.host, clone).Post<bool>(parts_.Deadline(), look, asked.Setter());
+  const Result<bool> filled = co_await asked;
+  co_return filled.ok() && *filled;
 }
 
 Collector::Pass Collector::Prune(Job& job) {

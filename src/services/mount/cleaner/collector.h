@@ -33,6 +33,8 @@ class Collector {
   Pass Sweep(Job& job);
   Pass EndLapsed(Job& job);
   Pass FollowSchedule(Job& job);
+  Pass RemoveSnapshotsOfClones(Job& job);
+  env::Routine<bool> IsFilledOrRemoved(GroupId clone);
   Pass Prune(Job& job);
 
   const CleanerParts& parts_;
@@ -56,6 +58,7 @@ class Collector {
   Job sweep_ = Make("free unnamed segments", "segments", &Collector::Sweep);
   Job lapsed_ = Make("end lapsed sessions", "", &Collector::EndLapsed);
   Job schedule_ = Make("take scheduled snapshots", "", &Collector::FollowSchedule);
+  Job clones_ = Make("remove the snapshots of clones", "", &Collector::RemoveSnapshotsOfClones);
   Job prune_ = Make("delete removed snapshots", "batches", &Collector::Prune);
 };
 

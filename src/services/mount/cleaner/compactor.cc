@@ -77,9 +77,9 @@ Compactor::Compactor(const CleanerParts& parts, background::Runner& runner)
       next_round_(parts.executor.Now() + parts.options.quiet),
       round_revision_(parts.store.revision()),
       urgent_(runner, "move small writes", "bytes", std::bind_front(&Compactor::MoveUrgent, this),
-              parts.serves),
+              [this] { return parts_.own.serves(); }),
       compact_(runner, "compact segments", "bytes", std::bind_front(&Compactor::Compact, this),
-               parts.serves) {}
+               [this] { return parts_.own.serves(); }) {}
 
 // A pass goes on after the turn, or a long one would never end.
 bool Compactor::TakesTurn() {
@@ -95,23 +95,23 @@ bool Compactor::TakesTurn() {
 env::Routine<Status> Compactor::MoveUrgent(background::Job& job) {
   if (!TakesTurn()) co_return OkStatus();
   const Counts& counts = parts_.machine.head().counts;
-  PiecesToMove pieces{.table = Table::kShredded};
+  PiecesToMove pieces{.table = Table::kBadlyFragmented};
   if (counts.inline_bytes >= (std::exchange(inline_due_, false) ? 1 : parts_.options.drain_bytes)) {
     pieces.table = Table::kInlineData;
     pieces.wanted = [](const Piece& piece) { return piece.inlined; };
-  } else if (counts.shredded == 0) {
+  } else if (counts.badly_fragmented == 0) {
     co_return OkStatus();
   }
   co_return co_await MovePieces(parts_, pieces, job);
 }
 
-// Untidy chunks come first, because their rewrite also frees their dead bytes.
+// Fragmented chunks come first, because their rewrite also frees their dead bytes.
 env::Routine<Status> Compactor::Compact(background::Job& job) {
   if (!TakesTurn() || !std::exchange(compaction_due_, false)) co_return OkStatus();
-  if (parts_.machine.head().counts.untidy > 0) {
-    const PiecesToMove untidy{.table = Table::kUntidy, .unchanged_since = quiet_revision_};
-    const Status tidied = co_await MovePieces(parts_, untidy, job);
-    job.Note(tidied);
+  if (parts_.machine.head().counts.fragmented > 0) {
+    const PiecesToMove fragmented{.table = Table::kFragmented, .unchanged_since = quiet_revision_};
+    const Status rewritten = co_await MovePieces(parts_, fragmented, job);
+    job.Note(rewritten);
   }
   const Counts& counts = parts_.machine.head().counts;
   if (counts.dead_bytes() + counts.held_bytes <

@@ -27,12 +27,18 @@ uint64_t Fsck::PartsFor(const mvcc::Store& store, uint64_t memory_bytes) {
   return 1 + records * kRememberedBytes / std::max(memory_bytes, kLeastMemoryOfACheck);
 }
 
-Result<FsckReport> Fsck::Run(mvcc::Store& store, IsKept is_kept, LostBlocks lost, uint64_t parts) {
-  Fsck fsck(store, std::move(is_kept), std::move(lost), parts);
+Result<FsckReport> Fsck::Run(mvcc::Store& store, const IsKept& is_kept, LostBlocks lost,
+                             uint64_t parts) {
+  Fsck fsck(store, std::move(lost), parts);
   while (true) {
     const Result<bool> more = fsck.Step();
     if (!more.ok()) return more.status();
     if (!*more) return fsck.report();
+    for (const NewSegment& segment : fsck.TakeSegments()) {
+      const Result<bool> kept = is_kept ? is_kept(segment) : true;
+      const Status noted = kept.ok() && !*kept ? fsck.NoteNotKept(segment.number) : kept.status();
+      if (!noted.ok()) return noted;
+    }
   }
 }
 
@@ -99,7 +105,6 @@ Status Fsck::ReadSome() {
     segments ? part_->VisitSegment(kv) : part_->Visit(kv);
   });
   if (!more.ok()) return more.status();
-  if (Status s = part_->AskForSegments(is_kept_, *store_); !s.ok()) return s;
   part_->LookUpFiles();
   if (!*more) {
     const std::string all(1, '\0');

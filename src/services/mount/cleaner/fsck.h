@@ -9,6 +9,7 @@
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -16,6 +17,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "src/services/mount/cleaner/fsck_part.h"
 
@@ -23,14 +25,15 @@ namespace cairn::mount {
 
 class Fsck {
  public:
-  using IsKept = FsckPart::IsKept;
+  // Whether the object store has the bytes of a segment.
+  using IsKept = std::function<Result<bool>(const NewSegment&)>;
 
   // How many parts keep a check within about that much memory.
   static uint64_t PartsFor(const mvcc::Store& store, uint64_t memory_bytes);
 
   // Destroy it before the store.
-  Fsck(mvcc::Store& store, IsKept is_kept, LostBlocks lost, uint64_t parts)
-      : store_(&store), is_kept_(std::move(is_kept)), lost_(std::move(lost)), parts_(parts) {}
+  Fsck(mvcc::Store& store, LostBlocks lost, uint64_t parts)
+      : store_(&store), lost_(std::move(lost)), parts_(parts) {}
 
   // Works for a millisecond or two. Returns whether there is more to do. Errors are those of the
   // stores' files.
@@ -38,11 +41,18 @@ class Fsck {
   // The last Step has only chosen a revision. Before the next one, the object store should know all
   // segments that exist by now.
   bool chose_revision() const { return chose_revision_; }
+  // The segments that the last Step has found. Before the next one, ask the object store for each, and
+  // then note those whose bytes it lacks.
+  std::vector<NewSegment> TakeSegments() {
+    return part_ ? part_->TakeSegments() : std::vector<NewSegment>();
+  }
+  Status NoteNotKept(uint64_t segment) { return part_->NoteNotKept(segment, *store_); }
+  const LostBlocks& lost() const { return lost_; }
   // Complete once Step has returned false.
   const FsckReport& report() const { return findings_.report; }
 
-  // All steps at once.
-  static Result<FsckReport> Run(mvcc::Store& store, IsKept is_kept, LostBlocks lost = {},
+  // All steps at once. `is_kept` may be null.
+  static Result<FsckReport> Run(mvcc::Store& store, const IsKept& is_kept, LostBlocks lost = {},
                                 uint64_t parts = 1);
   // The same for records outside a store. `read` visits those with a prefix, in order.
   static FsckReport OfRecords(absl::FunctionRef<void(std::string_view prefix, mvcc::Visitor)> read);
@@ -68,7 +78,6 @@ class Fsck {
   void WriteReport();
 
   mvcc::Store* const store_;  // null in OfRecords
-  const IsKept is_kept_;
   const LostBlocks lost_;
   const uint64_t parts_;
   uint64_t begun_parts_ = 0;

@@ -64,23 +64,16 @@ void FsckPart::VisitSegment(const mvcc::KeyValue& kv) {
   if (!DecodeRecord(kv.value, &segment)) return ComplainOf(kv);
   counts_.segment_bytes += segment.slice.length;
   counts_.held_bytes += segment.held_bytes();
-  if (Owns(number)) unasked_.push_back(number);
+  if (Owns(number)) unasked_.push_back({number, segment.slice});
   if (!segment.named() || segment.live > segment.slice.length) ComplainOf(kv);
 }
 
 // A segment that has died since the part's revision may be given back already.
-Status FsckPart::AskForSegments(const IsKept& is_kept, mvcc::Store& store) {
-  for (const uint64_t number : std::exchange(unasked_, {})) {
-    Tally& tally = segments_.at(number);
-    const Result<bool> kept = is_kept ? is_kept({number, tally.segment.slice}) : true;
-    if (!kept.ok()) return kept.status();
-    if (*kept) continue;
-    Segment now;
-    const Result<bool> named = ReadRecord(store, KeyOf(Table::kSegments, number), &now);
-    if (!named.ok()) return named.status();
-    tally.lost = *named;
-  }
-  return OkStatus();
+Status FsckPart::NoteNotKept(uint64_t segment, mvcc::Store& store) {
+  Segment now;
+  const Result<bool> named = ReadRecord(store, KeyOf(Table::kSegments, segment), &now);
+  if (named.ok()) segments_.at(segment).lost = *named;
+  return named.status();
 }
 
 void FsckPart::Visit(const mvcc::KeyValue& kv) {
@@ -92,8 +85,8 @@ void FsckPart::Count(const mvcc::KeyValue& kv) {
   const auto table = static_cast<Table>(kv.key.front());
   counts_.orphans += table == Table::kOrphans ? 1 : 0;
   counts_.remains += table == Table::kRemains ? 1 : 0;
-  counts_.untidy += table == Table::kUntidy ? 1 : 0;
-  counts_.shredded += table == Table::kShredded ? 1 : 0;
+  counts_.fragmented += table == Table::kFragmented ? 1 : 0;
+  counts_.badly_fragmented += table == Table::kBadlyFragmented ? 1 : 0;
   counts_.queues += table == Table::kQueues ? 1 : 0;
   counts_.dead += table == Table::kDead ? 1 : 0;
   Node node;
@@ -244,8 +237,9 @@ bool FsckPart::VisitChunk(Ino ino, uint64_t index, std::string_view value) {
   seen.bytes += bytes;
   seen.end = index * kChunkBytes + end;
   const size_t seams = CountSeams(chunk);
-  if (seams > kUntidySeams) marks_.insert(KeyOf(Table::kUntidy, ino.value, index));
-  if (seams > kShreddedSeams) marks_.insert(KeyOf(Table::kShredded, ino.value, index));
+  if (seams > kFragmentedSeams) marks_.insert(KeyOf(Table::kFragmented, ino.value, index));
+  if (seams > kBadlyFragmentedSeams)
+    marks_.insert(KeyOf(Table::kBadlyFragmented, ino.value, index));
   return end <= kChunkBytes;
 }
 

@@ -47,8 +47,6 @@ class FsckPart {
   struct Share {
     uint64_t number = 0, of = 1;
   };
-  // Whether the object store has the bytes of a segment. It is not asked if null.
-  using IsKept = std::function<Result<bool>(const NewSegment&)>;
   // Visits the few records with a prefix, at the part's revision.
   using LookUp = std::function<Status(std::string_view prefix, mvcc::Visitor visit)>;
 
@@ -59,8 +57,10 @@ class FsckPart {
   // in order: all that counts towards an inode comes before it, and its indexes come after it.
   void VisitSegment(const mvcc::KeyValue& kv);
   void Visit(const mvcc::KeyValue& kv);
+  // As in Fsck.
+  std::vector<NewSegment> TakeSegments() { return std::exchange(unasked_, {}); }
   // Call these two between the visits, which must not use a store themselves.
-  Status AskForSegments(const IsKept& is_kept, mvcc::Store& store);
+  Status NoteNotKept(uint64_t segment, mvcc::Store& store);
   void LookUpFiles();
   // After the last visit. It frees the memory as it goes. Returns whether there is more to do.
   bool ConcludeSome();
@@ -135,7 +135,7 @@ class FsckPart {
   size_t lookups_ = 0;
   // The rest is only of its own inodes and segments.
   std::map<uint64_t, Tally> segments_;
-  std::vector<uint64_t> unasked_;
+  std::vector<NewSegment> unasked_;
   std::map<std::string, size_t> inline_data_;                // their sizes, until their chunks come
   std::set<std::string> marks_;                              // index keys that must come
   std::vector<std::pair<Ino, std::vector<Holder>>> shared_;  // conflicts, if their sessions live

@@ -53,8 +53,7 @@ env::Routine<Status> MoveChunks(const CleanerParts& parts, const PiecesToMove& w
     relocate.moves.push_back({id.first, id.second, *std::move(pieces)});
   }
   if (sources.empty()) co_return OkStatus();
-  const env::Future<Result<std::vector<NewSegment>>> copied;
-  parts.copy(std::move(sources), parts.machine.head().floor, copied.Setter());
+  const auto copied = parts.copy(std::move(sources), parts.machine.head().floor);
   Result<std::vector<NewSegment>> segments = co_await copied;
   if (!segments.ok()) co_return segments.status();
   for (const NewSegment& segment : *segments) {

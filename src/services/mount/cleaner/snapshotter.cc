@@ -6,7 +6,7 @@
 #include <string>
 
 #include "src/base/log.h"
-#include "src/services/common/retention.h"
+#include "src/services/frontend/retention.h"
 
 namespace cairn::mount {
 namespace {

@@ -3,11 +3,15 @@
 
 #include <cstdint>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "src/services/mount/cleaner/parts.h"
 
 namespace cairn::mount {
+
+// With a clone's group, it names the snapshot that is taken for that clone.
+inline constexpr std::string_view kClonePrefix = ".clone-";
 
 // It first waits for the journals of the mounts, for up to half of its time. Returns the sessions that
 // have not answered. It does not wait for lapsed ones. The references outlive the routine.

@@ -1,12 +1,16 @@
 #include "src/services/mount/cleaner/tenancy.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
+#include "src/cluster/apply/site.h"
+#include "src/cluster/background/proposal.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/records.h"
 #include "src/objects/ledger/slices.h"
+#include "src/services/mount/machine/machine.h"
 
 namespace cairn::mount {
 namespace {
@@ -17,23 +21,19 @@ static_assert(kSegmentsAtOnce <= objects::kSlicesAtOnce);
 
 }  // namespace
 
-uint64_t LastSegmentNumber(const FilesCopy& files) {
-  return objects::ReadLedgerState(files.store).last_id();
-}
-
-Result<std::vector<uint64_t>> ListSegments(const FilesCopy& files, GroupId tenant, uint64_t after,
-                                           uint64_t last) {
-  std::vector<uint64_t> numbers;
-  const auto read =
-      ReadPage(files.store, LedgerKey::Segment(tenant.value, after + 1).view(),
-               LedgerKey::Segment(tenant.value, last + 1).view(), kSegmentsAtOnce,
-               [&](const mvcc::KeyValue& kv) { numbers.push_back(LedgerKey::LastNumber(kv.key)); });
+Result<Claims> ListClaims(mvcc::Store& files, GroupId tenant, uint64_t after, uint64_t last) {
+  Claims claims{objects::ReadLedgerState(files).last_id(), {}};
+  last = std::min(last, claims.last);
+  if (last <= after) return claims;
+  const auto read = ReadPage(
+      files, LedgerKey::Segment(tenant.value, after + 1).view(),
+      LedgerKey::Segment(tenant.value, last + 1).view(), kSegmentsAtOnce,
+      [&](const mvcc::KeyValue& kv) { claims.numbers.push_back(LedgerKey::LastNumber(kv.key)); });
   if (!read.ok()) return read.status();
-  return numbers;
+  return claims;
 }
 
-Result<bool> IsKept(mvcc::Store& files, GroupId tenant, const NewSegment& segment,
-                    const LostBlocks& read) {
+Result<bool> IsKept(mvcc::Store& files, GroupId tenant, const NewSegment& segment, bool was_read) {
   objects::pb::SliceList list;
   objects::pb::ExtentRecord extent;
   Result<bool> found =
@@ -42,19 +42,48 @@ Result<bool> IsKept(mvcc::Store& files, GroupId tenant, const NewSegment& segmen
   if (list.slices_size() != 1 || objects::SliceOf(list.slices(0)) != segment.slice) return false;
   found = objects::ReadRecord(files, LedgerKey::Extent(segment.slice.extent.number), &extent);
   if (!found.ok() || !*found) return found;
-  return read.contains(segment.slice.extent.number) || objects::GoodCopies(extent) > 0;
+  return was_read || objects::GoodCopies(extent) > 0;
 }
 
-env::Future<Status> Disclaim(const FilesCopy& files, GroupId tenant,
-                             std::span<const uint64_t> segments, env::Time deadline) {
+Status FilesDoNotServe() {
+  return {StatusCode::kUnavailable, "the store `files` does not serve on this member"};
+}
+
+env::Future<Status> FilesHandle::CatchUp(env::Time deadline) const {
+  const auto work = [&node = node_, deadline](const env::Reply<Status>& reply) {
+    if (node.store() == nullptr) return reply(FilesDoNotServe());
+    node.store()->replica().ReadIndex(deadline, reply);
+  };
+  return env::Ask<Status>(from_, node_.host().executor(), work);
+}
+
+env::Future<Result<Claims>> FilesHandle::List(GroupId tenant, uint64_t after, uint64_t last) const {
+  return Look<Claims>([=](mvcc::Store& files) { return ListClaims(files, tenant, after, last); });
+}
+
+void FilesHandle::Propose(std::string command, env::Time deadline,
+                          env::Reply<Result<std::string>> done) const {
+  auto work = [&node = node_, bytes = std::move(command),
+               deadline](const env::Reply<Result<std::string>>& reply) {
+    if (node.store() == nullptr) return reply(FilesDoNotServe());
+    node.store()->replica().Propose(bytes, deadline, reply);
+  };
+  env::Ask<Result<std::string>>(from_, node_.host().executor(), std::move(work), std::move(done));
+}
+
+env::Future<Status> FilesHandle::Disclaim(GroupId tenant, std::span<const uint64_t> segments,
+                                          env::Time deadline) const {
   objects::pb::LedgerCommand command;
   command.mutable_disclaim()->set_tenant(tenant.value);
   for (const uint64_t number : segments) command.mutable_disclaim()->add_segments(number);
-  return background::Propose(files.replica, objects::EncodeCommand(command), deadline);
+  env::Future<Status> applied;
+  Propose(objects::EncodeCommand(command), deadline, background::StatusSetter(applied));
+  return applied;
 }
 
-env::Future<Status> Reclaim(const FilesCopy& files, ClusterId cluster, GroupId tenant,
-                            std::span<const NewSegment> segments, env::Time deadline) {
+env::Future<Status> FilesHandle::Reclaim(ClusterId cluster, GroupId tenant,
+                                         std::span<const NewSegment> segments,
+                                         env::Time deadline) const {
   objects::pb::LedgerCommand command;
   objects::pb::LedgerCommand::Reclaim& reclaim = *command.mutable_reclaim();
   reclaim.set_cluster(cluster.value);
@@ -63,11 +92,13 @@ env::Future<Status> Reclaim(const FilesCopy& files, ClusterId cluster, GroupId t
     reclaim.add_segments(segment.number);
     objects::SetSlice(segment.slice, reclaim.add_slices());
   }
-  return background::Propose(files.replica, objects::EncodeCommand(command), deadline);
+  env::Future<Status> applied;
+  Propose(objects::EncodeCommand(command), deadline, background::StatusSetter(applied));
+  return applied;
 }
 
-env::Routine<Status> Share(replica::Replica& files, GroupId owner, GroupId tenant,
-                           std::span<NewSegment> parts, env::Time deadline) {
+env::Routine<Status> FilesHandle::Share(GroupId owner, GroupId tenant, std::span<NewSegment> parts,
+                                        env::Time deadline) const {
   objects::pb::LedgerCommand command;
   objects::pb::LedgerCommand::Claim& claim = *command.mutable_claim();
   claim.set_owner(owner.value);
@@ -77,7 +108,7 @@ env::Routine<Status> Share(replica::Replica& files, GroupId owner, GroupId tenan
     objects::SetSlice(part.slice, claim.add_slices());
   }
   const env::Future<Result<std::string>> applied;
-  files.Propose(objects::EncodeCommand(command), deadline, applied.Setter());
+  Propose(objects::EncodeCommand(command), deadline, applied.Setter());
   const Result<std::string> reply = co_await applied;
   const Result<objects::pb::LedgerReply> claimed = objects::DecodeLedgerReply(reply);
   if (!claimed.ok()) co_return claimed.status();
@@ -85,32 +116,49 @@ env::Routine<Status> Share(replica::Replica& files, GroupId owner, GroupId tenan
   co_return OkStatus();
 }
 
-env::Routine<Status> FreeFormerTenants(const FormerTenants& parts, background::Job& job) {
+// A standby's `files` has the file systems of another map.
+bool MayFreeFormerTenants(objects::Node& node) {
+  member::StoreCopy* files = node.store();
+  return files != nullptr && files->replica().leader() == node.host().self() &&
+         !apply::IsFenced(files->store());
+}
+
+env::Routine<Status> FreeFormerTenants(objects::Node& node, env::Duration request_timeout,
+                                       background::Job& job) {
+  env::Executor& executor = node.host().executor();
+  const FilesHandle handle(executor, node);
   // The next segment to look at is the first behind `after` of `from`, or of a later tenant.
-  for (uint64_t from = 0, after = 0;;) {
-    const std::optional<FilesCopy> files = parts.files();
-    if (!files) co_return OkStatus();
+  for (uint64_t from = 0, after = 0; MayFreeFormerTenants(node);) {
+    mvcc::Store& files = node.store()->store();
     GroupId tenant;
     const auto read = ReadPage(
-        files->store, LedgerKey::Segment(from, after + 1).view(),
-        LedgerKey::Segment(UINT64_MAX, 0).view(), 1,
-        [&](const mvcc::KeyValue& kv) { tenant = GroupId(LedgerKey::FirstNumber(kv.key)); });
+        files, LedgerKey::Segment(from, after + 1).view(), LedgerKey::Segment(UINT64_MAX, 0).view(),
+        1, [&](const mvcc::KeyValue& kv) { tenant = GroupId(LedgerKey::FirstNumber(kv.key)); });
     if (!read.ok() || tenant == GroupId()) co_return read.status();
     if (std::exchange(from, tenant.value) != tenant.value) after = 0;
-    Result<std::vector<uint64_t>> numbers = std::vector<uint64_t>();
-    if (parts.is_removed(tenant)) numbers = ListSegments(*files, tenant, after, UINT64_MAX - 1);
-    if (!numbers.ok()) co_return numbers.status();
-    if (numbers->empty()) {
+    Result<Claims> claims = Claims();
+    if (IsRemovedFileSystem(node.host().stores(), tenant))
+      claims = ListClaims(files, tenant, after, UINT64_MAX);
+    if (!claims.ok()) co_return claims.status();
+    if (claims->numbers.empty()) {
       ++from;
       after = 0;
       continue;
     }
-    const env::Time deadline = parts.executor.Now() + parts.request_timeout;
-    const Status freed = co_await Disclaim(*files, tenant, *numbers, deadline);
+    const Status freed =
+        co_await handle.Disclaim(tenant, claims->numbers, executor.Now() + request_timeout);
     if (!freed.ok()) co_return freed;
-    job.Advance(numbers->size());
-    after = numbers->back();
+    job.Advance(claims->numbers.size());
+    after = claims->numbers.back();
   }
+  co_return OkStatus();
+}
+
+// A restored `files` may know a file system that was made during the backup. Another store then gets
+// its group.
+bool IsRemovedFileSystem(const placement::StoreMap& stores, GroupId group) {
+  const placement::StoreRecord* record = stores.Find(group);
+  return record != nullptr ? record->kind != kStoreKind : group <= stores.last_group();
 }
 
 }  // namespace cairn::mount

@@ -82,8 +82,8 @@ class Cache::Editor final : public Records {
   Call& call_;
 };
 
-Cache::Cache(Context& context, GatewayLink& link, Calls& calls, Journal& journal, LockCache& locks,
-             Reader& reader)
+Cache::Cache(Context& context, GatewaySession& link, Calls& calls, Journal& journal,
+             LockCache& locks, Reader& reader)
     : context_(context),
       link_(link),
       calls_(calls),

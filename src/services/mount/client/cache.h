@@ -31,7 +31,7 @@ class Cache {
   // The state of a call that asks for holes, from one run to the next.
   using Seeking = std::shared_ptr<SeekState>;
 
-  Cache(Context& context, GatewayLink& link, Calls& calls, Journal& journal, LockCache& locks,
+  Cache(Context& context, GatewaySession& link, Calls& calls, Journal& journal, LockCache& locks,
         Reader& reader);
 
   const Inode* Get(Call& call, Ino ino, LockMode mode = LockMode::kShared);
@@ -110,7 +110,7 @@ class Cache {
   void Scout(Ino directory, const std::shared_ptr<size_t>& budget);
 
   Context& context_;
-  GatewayLink& link_;
+  GatewaySession& link_;
   Calls& calls_;
   Journal& journal_;
   LockCache& locks_;

@@ -49,8 +49,8 @@ void Client::Start(Done started, Done failed) {
   parts_->Start(std::move(started), std::move(failed));
 }
 
-void Client::Stop(env::Duration patience, Done stopped) {
-  parts_->Stop(patience, std::move(stopped));
+void Client::Stop(env::Duration timeout, Done stopped) {
+  parts_->Stop(timeout, std::move(stopped));
 }
 
 void Client::StopWaiting() { parts_->FinishStop(); }
@@ -74,7 +74,7 @@ void Client::Forget(Ino ino, uint64_t lookups) {
 }
 
 void Client::GetAttributes(Request request, Ino ino, bool by_handle) {
-  parts_->calls.Start(request, [&p = *parts_, ino, by_handle, passage = Gate::Passage(),
+  parts_->calls.Start(request, [&p = *parts_, ino, by_handle, passage = CacheGate::Passage(),
                                 seeking = Cache::Seeking()](Call& call) mutable {
     const Inode* inode = p.cache.Get(call, ino);
     if (inode == nullptr) return kLacking;
@@ -85,7 +85,8 @@ void Client::GetAttributes(Request request, Ino ino, bool by_handle) {
     if (error != 0) return error;
     if (p.gate.PassSize(call, ino, inode->size) != 0) return kLacking;
     p.context.kernel.ReplyAttributes(
-        call.request, p.gate.GiveAttributes(ino, by_handle ? Gate::Use::kRead : Gate::Use::kStat));
+        call.request,
+        p.gate.GiveAttributes(ino, by_handle ? CacheGate::Use::kRead : CacheGate::Use::kStat));
     return kReplied;
   });
 }
@@ -98,7 +99,7 @@ void Client::SetAttributes(Request request, const item::SetAttributes& change, S
     if (file != nullptr) file->last_item = p.journal.last();
     if (change.size) p.gate.OnTruncated(change.ino, *change.size);
     p.context.kernel.ReplyAttributes(call.request,
-                                     p.gate.GiveAttributes(change.ino, Gate::Use::kSet));
+                                     p.gate.GiveAttributes(change.ino, CacheGate::Use::kSet));
     return kReplied;
   });
 }

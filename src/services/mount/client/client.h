@@ -66,8 +66,8 @@ class Client {
   void Start(Done started, Done failed);
   // Collects the dirty pages of mappings. From then on, waiting and new requests get ENOTCONN. It waits
   // until the journal is durable, and ends the session.
-  // DataLoss: changes were lost since Start, or `patience` ran out first. The message counts them.
-  void Stop(env::Duration patience, Done stopped);
+  // DataLoss: changes were lost since Start, or `timeout` ran out first. The message counts them.
+  void Stop(env::Duration timeout, Done stopped);
   // After Stop: its patience ends now.
   void StopWaiting();
 

@@ -171,14 +171,14 @@ class Mount : public testing::Test {
   }
 
   // These return the errno, or kWaits.
-  int Await(env::Duration patience) {
-    world_.RunUntil(world_.now() + patience, [this] { return kernel_.error.has_value(); });
+  int Await(env::Duration timeout) {
+    world_.RunUntil(world_.now() + timeout, [this] { return kernel_.error.has_value(); });
     return kernel_.error.value_or(kWaits);
   }
-  int Do(env::Task request, env::Duration patience = seconds(1)) {
+  int Do(env::Task request, env::Duration timeout = seconds(1)) {
     kernel_.error.reset();
     process_->Post(std::move(request));
-    return Await(patience);
+    return Await(timeout);
   }
   int Create(const std::string& name, int flags = kOpenReadWrite, uint32_t uid = 0) {
     kernel_.caller = {uid, uid};
@@ -317,7 +317,7 @@ TEST_F(Mount, ARefusedUserGetsEaccesUntilThePasswordIsRight) {
   gateway_->password = "new";
   EndSession(wire::Farewell::Cause::kElsewhere);
   ASSERT_EQ(Create("new"), kWaits);
-  EXPECT_EQ(Await(2 * options_.denial_patience), EACCES);
+  EXPECT_EQ(Await(2 * options_.denial_timeout), EACCES);
   EXPECT_EQ(Create("new"), EACCES);
   options_.password = "new";
   world_.RunFor(seconds(3));

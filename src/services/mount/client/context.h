@@ -14,8 +14,8 @@ namespace cairn::mount {
 struct Context {
   // The task does not run if the client is gone by then.
   template <class Task>
-  env::TimerId After(env::Duration delay, Task task) {
-    return executor.Schedule(executor.Now() + delay, lifetime.Guard(std::move(task)));
+  void After(env::Duration delay, Task task) {
+    executor.Schedule(executor.Now() + delay, lifetime.Guard(std::move(task)));
   }
 
   env::Executor& executor;

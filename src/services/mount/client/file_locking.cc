@@ -8,8 +8,8 @@
 
 namespace cairn::mount {
 
-FileLocking::FileLocking(Context& context, GatewayLink& link, Calls& calls, Journal& journal,
-                         LockCache& locks, Cache& cache, Gate& gate, Handles& handles)
+FileLocking::FileLocking(Context& context, GatewaySession& link, Calls& calls, Journal& journal,
+                         LockCache& locks, Cache& cache, CacheGate& gate, Handles& handles)
     : context_(context),
       link_(link),
       calls_(calls),
@@ -73,7 +73,7 @@ void FileLocking::Set(Request request, HandleId handle, const FileLock& lock, Cl
   const Handle* opened = handles_.Find(handle);
   const uint64_t birth = opened != nullptr ? BirthItem(opened->ino) : 0;
   calls_.Start(request, [this, handle, birth, how, wanted = lock, mode = LockMode::kExclusive,
-                         passage = std::optional<Gate::Passage>()](Call& call) mutable {
+                         passage = std::optional<CacheGate::Passage>()](Call& call) mutable {
     const Handle* file = handles_.FindSound(handle);
     if (file == nullptr) return EIO;
     const Ino ino = file->ino;
@@ -110,7 +110,7 @@ void FileLocking::Set(Request request, HandleId handle, const FileLock& lock, Cl
 
 // The kernel derives the position after an append from its own size, and does not ask first. The
 // caller has its file lock by now, so it must not get EINTR.
-int FileLocking::RefreshSize(Call& call, Ino ino, Gate::Passage& passage) {
+int FileLocking::RefreshSize(Call& call, Ino ino, CacheGate::Passage& passage) {
   call.signal = Call::Signal::kOnlyFatal;
   return cache_.Get(call, ino) == nullptr ? kLacking : gate_.PassFile(call, ino, passage);
 }

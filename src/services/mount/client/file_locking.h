@@ -10,16 +10,16 @@
 #include <vector>
 
 #include "src/services/mount/client/cache.h"
+#include "src/services/mount/client/cache_gate.h"
 #include "src/services/mount/client/client.h"
-#include "src/services/mount/client/gate.h"
 #include "src/services/mount/client/handles.h"
 
 namespace cairn::mount {
 
 class FileLocking {
  public:
-  FileLocking(Context& context, GatewayLink& link, Calls& calls, Journal& journal, LockCache& locks,
-              Cache& cache, Gate& gate, Handles& handles);
+  FileLocking(Context& context, GatewaySession& link, Calls& calls, Journal& journal,
+              LockCache& locks, Cache& cache, CacheGate& gate, Handles& handles);
 
   void Get(Request request, HandleId handle, const FileLock& lock);
   void Set(Request request, HandleId handle, const FileLock& lock, Client::Locking how);
@@ -58,17 +58,17 @@ class FileLocking {
   bool FindLiveConflict(Call& call, const FileLocks& locks, const FileLock& lock,
                         const FileLock** conflict);
   int Change(Call& call, Ino ino, const FileLock& lock, bool unlock, HandleId handle);
-  int RefreshSize(Call& call, Ino ino, Gate::Passage& passage);
+  int RefreshSize(Call& call, Ino ino, CacheGate::Passage& passage);
   void Drop(Owner owner, CallId waiter);
   void WakeBlocked(Ino ino);
 
   Context& context_;
-  GatewayLink& link_;
+  GatewaySession& link_;
   Calls& calls_;
   Journal& journal_;
   LockCache& locks_;
   Cache& cache_;
-  Gate& gate_;
+  CacheGate& gate_;
   Handles& handles_;
 
   absl::btree_map<Owner, Setter> owners_;  // those with locks

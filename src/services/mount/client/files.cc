@@ -168,7 +168,8 @@ void Client::Create(Request request, Ino directory, std::string_view name, const
 void Client::Open(Request request, Ino ino, int flags) {
   // The handle exists while the call waits, so that the gate counts the file as open.
   const HandleId handle = parts_->OpenHandle(ino);
-  auto body = [&p = *parts_, ino, handle, flags, passage = Gate::Passage()](Call& call) mutable {
+  auto body = [&p = *parts_, ino, handle, flags,
+               passage = CacheGate::Passage()](Call& call) mutable {
     if (MayWrite(flags) && (p.link.read_only() || IsInSnapshot(ino))) return EROFS;
     if (const int error = p.permissions.Check(call, ino, RightsFor(flags))) return error;
     if ((flags & kOpenTruncate) != 0) {
@@ -267,7 +268,7 @@ void Client::Allocate(Request request, HandleId handle, int mode, uint64_t offse
 }
 
 void Client::Seek(Request request, HandleId handle, uint64_t offset, bool hole) {
-  parts_->calls.Start(request, [&p = *parts_, handle, offset, hole, passage = Gate::Passage(),
+  parts_->calls.Start(request, [&p = *parts_, handle, offset, hole, passage = CacheGate::Passage(),
                                 seeking = Cache::Seeking()](Call& call) mutable {
     const Handle* file = p.handles.FindSound(handle);
     if (file == nullptr) return EIO;
@@ -308,11 +309,11 @@ void Client::Flush(Request request, HandleId handle, uint64_t lock_owner) {
     const Handle* file = p.handles.Find(handle);
     if (file == nullptr) return EBADF;
     if (!deadline && p.file_locking.HasLocks(file->ino, lock_owner)) {
-      const env::Duration patience = 2 * p.context.options.silence;
-      deadline = p.context.executor.Now() + patience;
+      const env::Duration timeout = 2 * p.context.options.silence;
+      deadline = p.context.executor.Now() + timeout;
       p.file_locking.DropOwner(file->ino, lock_owner, call.id);
       if (p.file_locking.HasLocks(file->ino, lock_owner))
-        p.context.After(patience, [&p, id = call.id] { p.calls.Wake(id); });
+        p.context.After(timeout, [&p, id = call.id] { p.calls.Wake(id); });
     }
     if (deadline && p.context.executor.Now() < *deadline &&
         p.file_locking.HasLocks(file->ino, lock_owner)) {

@@ -12,7 +12,7 @@ constexpr size_t kLargestItemBytes = kMaxXattrBytes + 1024;
 
 }  // namespace
 
-Journal::Journal(Context& context, GatewayLink& link, Calls& calls)
+Journal::Journal(Context& context, GatewaySession& link, Calls& calls)
     : context_(context), link_(link), calls_(calls) {}
 
 bool Journal::WasLost(uint64_t number) const {
@@ -36,14 +36,14 @@ bool Journal::HasRoom(Call& call, size_t data_bytes) {
   const size_t limit =
       std::min(context_.options.journal_bytes, wire::kMaxUnconfirmedBytes - kLargestItemBytes);
   if (entries_.empty() || bytes_ + data_bytes <= limit) return true;
-  Hurry();
+  SendSoon();
   call.Await(awaiting_room_);
   return false;
 }
 
 bool Journal::IsSettled(Call& call, uint64_t number) {
   if (number <= settled_) return true;
-  Hurry();
+  SendSoon();
   call.Await(awaiting_item_[number]);
   return false;
 }
@@ -82,17 +82,17 @@ uint64_t Journal::Add(Item item, SharedBytes data, Inodes changed) {
   unsent_bytes_ += entry.cost;
 
   if (unsent_bytes_ >= kMaxWriteBytes) {
-    Hurry();
+    SendSoon();
   } else if (!std::exchange(timer_set_, true)) {
     context_.After(context_.options.journal_delay, [this] {
       timer_set_ = false;
-      Hurry();
+      SendSoon();
     });
   }
   return last();
 }
 
-void Journal::Hurry() {
+void Journal::SendSoon() {
   if (!link_.linked()) return;
   for (; sent_ < last(); ++sent_) {
     const Pending& entry = entries_[sent_ - settled_];
@@ -106,7 +106,7 @@ bool Journal::OnLinked(uint64_t applied) {
   if (applied < settled_ - before_session_ || !OnConfirmed(applied)) return false;
   sent_ = settled_;
   calls_.Wake(awaiting_link_);
-  Hurry();
+  SendSoon();
   return true;
 }
 

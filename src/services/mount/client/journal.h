@@ -25,7 +25,7 @@ class Journal {
  public:
   using Inodes = absl::InlinedVector<Ino, 2>;
 
-  Journal(Context& context, GatewayLink& link, Calls& calls);
+  Journal(Context& context, GatewaySession& link, Calls& calls);
 
   uint64_t last() const { return settled_ + entries_.size(); }
   // The items up to this one are durable, or lost.
@@ -42,7 +42,7 @@ class Journal {
   // Returns the item's number. A write may become part of the previous item.
   uint64_t Add(Item item, SharedBytes data, Inodes changed);
   // Sends all items now.
-  void Hurry();
+  void SendSoon();
 
   // Both take the session's numbers, and return false for one that cannot be.
   bool OnLinked(uint64_t applied);
@@ -62,7 +62,7 @@ class Journal {
   void Settle(uint64_t number);
 
   Context& context_;
-  GatewayLink& link_;
+  GatewaySession& link_;
   Calls& calls_;
 
   std::deque<Pending> entries_;

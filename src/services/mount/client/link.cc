@@ -10,69 +10,69 @@ namespace cairn::mount {
 namespace {
 
 constexpr int kTicksPerSilence = 4;
-constexpr int kMaxPatience = 4;
+constexpr int kMostSilences = 4;
 // Disks may be slow, so the data connection gets much longer.
 constexpr int kStalledTicks = 30 * kTicksPerSilence;
 
 }  // namespace
 
-GatewayLink::GatewayLink(Context& context, env::Network& network, Events& events)
+GatewaySession::GatewaySession(Context& context, env::Network& network, Events& events)
     : context_(context),
       network_(network),
       events_(events),
       gateways_(context.options.gateways),
       password_(context.options.password) {}
 
-void GatewayLink::Start() {
+void GatewaySession::Start() {
   CHECK(!gateways_.empty());
   start_deadline_ = context_.executor.Now() + context_.options.start_timeout;
   Connect();
   Tick();
 }
 
-void GatewayLink::Leave() {
+void GatewaySession::Leave() {
   leaving_ = true;
   lease_until_ = {};
   Send(wire::Goodbye{});
 }
 
-void GatewayLink::Close() {
+void GatewaySession::Close() {
   closed_ = true;
   lease_until_ = {};
   Disconnect();
 }
 
-void GatewayLink::SetGateways(std::vector<env::Address> gateways) {
+void GatewaySession::SetGateways(std::vector<env::Address> gateways) {
   CHECK(!gateways.empty());
   gateways_ = std::move(gateways);
 }
 
-void GatewayLink::Fail(const Status& why) {
+void GatewaySession::Fail(const Status& why) {
   Close();
   events_.OnFailed(why);
 }
 
-bool GatewayLink::HasLease() const {
+bool GatewaySession::HasLease() const {
   if (MUTATION("mount-lease-ignored")) return lease_until_ != env::Time{};
   return context_.executor.BootTime() < lease_until_;
 }
 
-env::Duration GatewayLink::cache_timeout() const {
+env::Duration GatewaySession::cache_timeout() const {
   return std::min<env::Duration>(lease_ / 10, env::seconds(1));
 }
 
 // ---- Connections ----
 
 // A gateway keeps room for the extra connections of each mount that could open them.
-uint32_t GatewayLink::WantedVersion() const {
+uint32_t GatewaySession::WantedVersion() const {
   return context_.options.side_loops.empty() ? wire::kSubtreesVersion : wire::kProtocolVersion;
 }
 
-void GatewayLink::Connect() {
+void GatewaySession::Connect() {
   if (closed_ || control_ != nullptr) return;
   const ClientOptions& options = context_.options;
   silent_ticks_ = 0;
-  address_ = gateways_[next_gateway_ % gateways_.size()];
+  address_ = rotation_.current();
   control_ = std::make_unique<wire::Channel>(context_.executor, network_, address_, receiver_);
   control_->Send(wire::Hello{.version = version_,
                              .name = options.name,
@@ -86,7 +86,7 @@ void GatewayLink::Connect() {
                              .root = root_});
 }
 
-void GatewayLink::Join(const wire::Welcome& welcome) {
+void GatewaySession::Join(const wire::Welcome& welcome) {
   data_ = std::make_unique<wire::Channel>(context_.executor, network_, address_, receiver_);
   data_->Send(wire::Join{welcome.ticket});
   for (const SideLoop* loop : context_.options.side_loops) {
@@ -99,12 +99,12 @@ void GatewayLink::Join(const wire::Welcome& welcome) {
   }
 }
 
-wire::FrameStream& GatewayLink::ChooseConnection(size_t bytes) {
+wire::FrameStream& GatewaySession::ChooseConnection(size_t bytes) {
   if (extra_.empty() || bytes < context_.options.side_bytes) return *data_;
   return *extra_[next_extra_++ % extra_.size()];
 }
 
-void GatewayLink::Disconnect() {
+void GatewaySession::Disconnect() {
   control_.reset();
   data_.reset();
   extra_.clear();
@@ -114,19 +114,18 @@ void GatewayLink::Disconnect() {
   unsent_reads_.clear();
 }
 
-void GatewayLink::TryNext(const std::string& why, env::Duration pause) {
-  const size_t gateways = gateways_.size();
+void GatewaySession::TryNext(const std::string& why, env::Duration pause) {
   problem_ = address_.text + ": " + why;
-  if (started_ && !leaving_ && (failures_ < gateways || failures_ % 256 == 0))
+  if (started_ && !leaving_ && (rotation_.failed_rounds() == 0 || rotation_.failures() % 256 == 0))
     log::Warn("the mount tries another gateway", {{"problem", problem_}});
   Disconnect();
-  ++next_gateway_;
+  rotation_.FailOver();
   version_ = WantedVersion();
-  if (++failures_ % gateways == 0) pause = std::max(pause, context_.options.silence / 10);
+  if (rotation_.round_ended()) pause = std::max(pause, context_.options.silence / 10);
   context_.After(pause, [this] { Connect(); });
 }
 
-void GatewayLink::Tick() {
+void GatewaySession::Tick() {
   if (closed_) return;
   const env::Duration tick = context_.options.silence / kTicksPerSilence;
   context_.After(tick, [this] { Tick(); });
@@ -142,9 +141,10 @@ void GatewayLink::Tick() {
   stalled_ticks_ = awaits_data ? stalled_ticks_ + 1 : 0;
   if (stalled_ticks_ > kStalledTicks) return TryNext("reads or writes make no progress");
   if (!linked() || keep_alive_ != 0) {
-    if (++silent_ticks_ < patience_ * kTicksPerSilence) return;
+    if (++silent_ticks_ < silences_allowed_ * kTicksPerSilence) return;
     // If all gateways are silent, the cluster may just be slow.
-    if ((failures_ + 1) % gateways_.size() == 0) patience_ = std::min(2 * patience_, kMaxPatience);
+    if ((rotation_.failures() + 1) % gateways_.size() == 0)
+      silences_allowed_ = std::min(2 * silences_allowed_, kMostSilences);
     return TryNext("no answer");
   }
   if (awaits_data || !questions_.empty() || events_.IsWaiting() || !HasLease() ||
@@ -153,14 +153,14 @@ void GatewayLink::Tick() {
   }
 }
 
-void GatewayLink::SendKeepAlive() {
+void GatewaySession::SendKeepAlive() {
   keep_alive_ = ++last_call_;
   keep_alive_sent_ = context_.executor.BootTime();
   silent_ticks_ = 0;
   Send(wire::KeepAlive{keep_alive_});
 }
 
-void GatewayLink::EndSession(const std::string& why) {
+void GatewaySession::EndSession(const std::string& why) {
   Disconnect();
   session_ = {};
   lease_until_ = {};
@@ -172,23 +172,23 @@ void GatewayLink::EndSession(const std::string& why) {
 
 // ---- Frames to the gateway ----
 
-void GatewayLink::Send(const wire::Frame& frame) {
+void GatewaySession::Send(const wire::Frame& frame) {
   if (linked()) control_->Send(frame);
 }
 
-void GatewayLink::SendChange(uint64_t number, std::string_view frame,
-                             std::span<const SharedBytes> data) {
+void GatewaySession::SendChange(uint64_t number, std::string_view frame,
+                                std::span<const SharedBytes> data) {
   if (!linked()) return;
   last_change_ = number;
   ChooseConnection(wire::SizeOf(data)).SendEncoded(frame, data);
 }
 
-void GatewayLink::AddQuestion(wire::Frame frame, OnAnswer on_answer) {
+void GatewaySession::AddQuestion(wire::Frame frame, OnAnswer on_answer) {
   if (linked()) SendQuestion(last_call_, frame);
   questions_.emplace(last_call_, OpenQuestion{std::move(frame), std::move(on_answer)});
 }
 
-void GatewayLink::SendQuestion(uint64_t call, const wire::Frame& frame) {
+void GatewaySession::SendQuestion(uint64_t call, const wire::Frame& frame) {
   const auto* read = std::get_if<wire::Read>(&frame);
   if (read == nullptr) return control_->Send(frame);
   if (open_reads_ == wire::kMaxOpenReads) return unsent_reads_.push_back(call);
@@ -198,11 +198,11 @@ void GatewayLink::SendQuestion(uint64_t call, const wire::Frame& frame) {
 
 // ---- Frames from the gateway ----
 
-void GatewayLink::Receiver::OnFrame(wire::Frame&& frame, SharedBytes data) {
+void GatewaySession::Receiver::OnFrame(wire::Frame&& frame, SharedBytes data) {
   if (!link.OnFrame(frame, data)) link.TryNext("it does not follow the mount protocol");
 }
 
-bool GatewayLink::OnFrame(wire::Frame& frame, SharedBytes& data) {
+bool GatewaySession::OnFrame(wire::Frame& frame, SharedBytes& data) {
   if (const auto* farewell = std::get_if<wire::Farewell>(&frame)) {
     OnFarewell(*farewell);
   } else if (!linked()) {
@@ -233,7 +233,7 @@ bool GatewayLink::OnFrame(wire::Frame& frame, SharedBytes& data) {
   return true;
 }
 
-bool GatewayLink::OnAnswerTo(uint64_t call, wire::Frame& frame, SharedBytes& data) {
+bool GatewaySession::OnAnswerTo(uint64_t call, wire::Frame& frame, SharedBytes& data) {
   auto question = questions_.extract(call);
   if (question.empty()) return false;
   if (!question.mapped().on_answer(frame, data)) {
@@ -252,7 +252,7 @@ bool GatewayLink::OnAnswerTo(uint64_t call, wire::Frame& frame, SharedBytes& dat
   return true;
 }
 
-bool GatewayLink::OnWelcome(const wire::Welcome& welcome) {
+bool GatewaySession::OnWelcome(const wire::Welcome& welcome) {
   const bool resumed = session_ != SessionId();
   if (welcome.session == SessionId() || welcome.lease_ms == 0) return false;
   if (resumed && (welcome.session != session_ || welcome.identity != identity_)) return false;
@@ -276,7 +276,7 @@ bool GatewayLink::OnWelcome(const wire::Welcome& welcome) {
   return events_.OnLinked(welcome.applied);
 }
 
-void GatewayLink::OnFarewell(const wire::Farewell& farewell) {
+void GatewaySession::OnFarewell(const wire::Farewell& farewell) {
   using Cause = wire::Farewell::Cause;
   const uint32_t oldest =
       context_.options.path.empty() ? wire::kOldestProtocolVersion : wire::kSubtreesVersion;
@@ -303,24 +303,25 @@ void GatewayLink::OnFarewell(const wire::Farewell& farewell) {
   }
 }
 
-void GatewayLink::OnDenial(const std::string& why) {
+void GatewaySession::OnDenial(const std::string& why) {
   const ClientOptions& options = context_.options;
   lease_until_ = std::min(lease_until_, context_.executor.BootTime());  // no call passes meanwhile
   if (options.new_password) password_ = options.new_password();
   if (!denied_since_) denied_since_ = context_.executor.Now();
-  if (context_.executor.Now() - *denied_since_ >= options.denial_patience) events_.OnDenied(why);
+  if (context_.executor.Now() - *denied_since_ >= options.denial_timeout) events_.OnDenied(why);
 }
 
-void GatewayLink::OnAlive(const wire::Alive& alive) {
+void GatewaySession::OnAlive(const wire::Alive& alive) {
   space_ = alive.space;
   // The gateway is there, but the session may have taken locks to release. The next tick asks again.
   if (alive.call == 0 && !HasLease()) keep_alive_ = 0;
   if (alive.call == 0 || alive.call != keep_alive_) return;
   keep_alive_ = 0;
   if (leaving_) return;
-  if (started_ && failures_ > 0) log::Info("the mount is served", {{"gateway", address_.text}});
-  failures_ = 0;
-  patience_ = 1;
+  if (started_ && rotation_.failures() > 0)
+    log::Info("the mount is served", {{"gateway", address_.text}});
+  rotation_.ResetFailures();
+  silences_allowed_ = 1;
   // The margin covers the kernel's timeouts, the drift of clocks, and a short pause before a reply.
   lease_until_ = keep_alive_sent_ + (lease_ - lease_ / 5);
   if (!HasLease()) return SendKeepAlive();

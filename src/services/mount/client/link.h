@@ -14,12 +14,13 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/rotation.h"
 #include "src/services/mount/client/context.h"
 #include "src/services/mount/wire/channel.h"
 
 namespace cairn::mount {
 
-class GatewayLink {
+class GatewaySession {
  public:
   class Events {
    public:
@@ -45,7 +46,7 @@ class GatewayLink {
     ~Events() = default;
   };
 
-  GatewayLink(Context& context, env::Network& network, Events& events);
+  GatewaySession(Context& context, env::Network& network, Events& events);
 
   void Start();
   // Asks to end the session. OnSessionEnded follows if that works.
@@ -90,10 +91,10 @@ class GatewayLink {
     OnAnswer on_answer;
   };
   struct Receiver final : wire::Channel::Handler {
-    explicit Receiver(GatewayLink& owner) : link(owner) {}
+    explicit Receiver(GatewaySession& owner) : link(owner) {}
     void OnFrame(wire::Frame&& frame, SharedBytes data) override;
     void OnEnd(const Status& why) override { link.TryNext(why.message()); }
-    GatewayLink& link;
+    GatewaySession& link;
   };
 
   uint32_t WantedVersion() const;
@@ -133,12 +134,11 @@ class GatewayLink {
   env::Time start_deadline_;
 
   std::vector<env::Address> gateways_;
-  size_t next_gateway_ = 0;
-  env::Address address_;                // of the current one
-  uint32_t version_ = WantedVersion();  // likewise
-  size_t failures_ = 0;                 // since the last renewal
-  int patience_ = 1;                    // in units of ClientOptions::silence
-  std::string problem_;                 // the last one
+  Rotation<env::Address> rotation_{gateways_};  // failures since the last renewal
+  env::Address address_;                        // of the current one
+  uint32_t version_ = WantedVersion();          // likewise
+  int silences_allowed_ = 1;                    // in units of ClientOptions::silence
+  std::string problem_;                         // the last one
   std::string password_;
   std::optional<env::Time> denied_since_;
 

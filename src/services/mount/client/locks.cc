@@ -18,7 +18,7 @@ int HoldFactor(const CachedLock& lock) {
 
 }  // namespace
 
-LockCache::LockCache(Context& context, GatewayLink& link, Calls& calls, Journal& journal,
+LockCache::LockCache(Context& context, GatewaySession& link, Calls& calls, Journal& journal,
                      Events& events)
     : context_(context),
       link_(link),
@@ -234,7 +234,7 @@ void LockCache::OnRevoke(const wire::Revoke& revoke) {
   lock.revoked = lock.contended = true;
   if (lock.step == CachedLock::Step::kDropping) return;
   if (lock.step == CachedLock::Step::kOpen && lock.mode <= revoke.keep) return Release(lock);
-  if (lock.last_item > journal_.settled()) journal_.Hurry();
+  if (lock.last_item > journal_.settled()) journal_.SendSoon();
   if (lock.step != CachedLock::Step::kOpen) {
     lock.keep = std::min(lock.keep, revoke.keep);
     return;
@@ -284,7 +284,7 @@ void LockCache::Close(CachedLock& lock, LockMode keep) {
 void LockCache::Advance(CachedLock& lock) {
   if ((lock.keep == LockMode::kShared ? lock.exclusive_holders : lock.holders) > 0) return;
   if (lock.last_item > journal_.settled() && !MUTATION("mount-early-release")) {
-    if (lock.revoked) journal_.Hurry();
+    if (lock.revoked) journal_.SendSoon();
     awaiting_item_.emplace(lock.last_item, lock.id);
     return;
   }

@@ -69,7 +69,7 @@ class LockCache {
     ~Events() = default;
   };
 
-  LockCache(Context& context, GatewayLink& link, Calls& calls, Journal& journal, Events& events);
+  LockCache(Context& context, GatewaySession& link, Calls& calls, Journal& journal, Events& events);
 
   // Makes the call a holder, under a valid lease. False: it has to wait, or has a failure.
   bool Hold(Call& call, LockId id, LockMode mode);
@@ -131,7 +131,7 @@ class LockCache {
   void SendBatches();
 
   Context& context_;
-  GatewayLink& link_;
+  GatewaySession& link_;
   Calls& calls_;
   Journal& journal_;
   Events& events_;

@@ -99,7 +99,7 @@ int ApplyRename(ClientParts& p, Call& call, item::Rename rename, bool whiteout, 
   if (const int error = p.Change(call, rename, ClientParts::Adds::kNothing)) return error;
   // Another mount is likely to read this file next.
   if (from->type == FileType::kRegular && p.locks.SetCompanion(rename.to_parent, from->ino))
-    p.journal.Hurry();
+    p.journal.SendSoon();
   const Ino replaced = to ? to->ino : Ino();
   p.gate.OnRenamed(rename, from->ino, replaced);
   return after.Begin(p, call,
@@ -112,7 +112,7 @@ Named GiveNamed(ClientParts& p, Ino directory, std::string_view name, Ino ino) {
   Named named;
   if (ino != Ino()) {
     p.gate.Remember(ino, p.cache.InodeOf(ino));
-    named.attributes = p.gate.GiveAttributes(ino, Gate::Use::kKernel);
+    named.attributes = p.gate.GiveAttributes(ino, CacheGate::Use::kKernel);
   }
   // The gate could not tell when these names go stale.
   if (ino == wire::kSnapshotsIno || directory == wire::kSnapshotsIno) return named;

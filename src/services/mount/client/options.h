@@ -40,7 +40,7 @@ struct ClientOptions {
   env::Duration start_timeout = env::seconds(10);
   env::Duration silence = env::milliseconds(1000);  // after this, a gateway is left for the next
   // While the user is refused for longer than this, calls get EACCES instead of waiting.
-  env::Duration denial_patience = env::seconds(10);
+  env::Duration denial_timeout = env::seconds(10);
   // Most signals have handlers, and programs do not expect EINTR from a file. So a signal ends a
   // call only once it has waited this long. A wait for a file lock ends at once.
   env::Duration interrupt_after = env::seconds(3);

@@ -66,9 +66,9 @@ void ClientParts::OnFailed(const Status& why) {
   if (!leaving_ && failed_) std::exchange(failed_, nullptr)(why);
 }
 
-void ClientParts::Stop(env::Duration patience, Client::Done stopped) {
+void ClientParts::Stop(env::Duration timeout, Client::Done stopped) {
   stopped_ = std::move(stopped);
-  context.After(patience, [this] { FinishStop(); });
+  context.After(timeout, [this] { FinishStop(); });
   // Only the kernel has the dirty pages of a mapping. A drop makes it write them.
   for (const Ino ino : handles.OpenInodes()) {
     if (!gate.MayBeMapped(ino)) continue;
@@ -84,7 +84,7 @@ void ClientParts::Stop(env::Duration patience, Client::Done stopped) {
 void ClientParts::Drain() {
   if (!writing_back_.empty()) return;
   calls.Refuse(ENOTCONN);
-  journal.Hurry();
+  journal.SendSoon();
   LeaveIfDrained();
 }
 
@@ -281,7 +281,7 @@ int ClientParts::Make(Call& call, item::Make make, uint32_t umask, Ino* ino) {
 Named ClientParts::NewName(Ino directory, std::string_view name, Ino ino) {
   gate.Remember(ino, cache.InodeOf(ino));
   gate.SetNameless(ino, name.empty());
-  Named named{gate.GiveAttributes(ino, Gate::Use::kNewName)};
+  Named named{gate.GiveAttributes(ino, CacheGate::Use::kNewName)};
   if (!name.empty()) named.name_timeout = gate.GiveNewName(directory, name, ino);
   if (!permissions.MayCacheNames(directory)) named.name_timeout = {};
   return named;

@@ -8,23 +8,23 @@
 
 #include "src/base/bytes.h"
 #include "src/services/mount/client/cache.h"
+#include "src/services/mount/client/cache_gate.h"
 #include "src/services/mount/client/client.h"
 #include "src/services/mount/client/file_locking.h"
-#include "src/services/mount/client/gate.h"
 #include "src/services/mount/client/handles.h"
 #include "src/services/mount/client/permissions.h"
 #include "src/services/mount/client/quota.h"
 
 namespace cairn::mount {
 
-struct ClientParts final : private GatewayLink::Events, private LockCache::Events {
+struct ClientParts final : private GatewaySession::Events, private LockCache::Events {
   enum class Adds : bool { kNothing, kSomething };
 
   ClientParts(env::Executor& executor, env::Network& network, Kernel& kernel,
               ClientOptions options);
 
   void Start(Client::Done started, Client::Done failed);
-  void Stop(env::Duration patience, Client::Done stopped);
+  void Stop(env::Duration timeout, Client::Done stopped);
   void FinishStop();
 
   // The errno with which a change is refused now, or 0.
@@ -46,13 +46,13 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
   void OnMappedPagesLost(Ino ino);
 
   Context context;
-  GatewayLink link;
+  GatewaySession link;
   Calls calls;
   Journal journal;
   LockCache locks;
   Reader reader;
   Cache cache;
-  Gate gate;
+  CacheGate gate;
   Permissions permissions;
   Quota quota;
   Handles handles;

@@ -13,7 +13,7 @@ namespace cairn::mount {
 
 class Permissions {
  public:
-  Permissions(Kernel& kernel, const GatewayLink& link, Cache& cache)
+  Permissions(Kernel& kernel, const GatewaySession& link, Cache& cache)
       : kernel_(kernel), link_(link), cache_(cache) {}
 
   // The user or group as which this one acts.
@@ -44,7 +44,7 @@ class Permissions {
   int CheckRemoval(Call& call, Ino directory, std::string_view name);
 
   Kernel& kernel_;
-  const GatewayLink& link_;
+  const GatewaySession& link_;
   Cache& cache_;
 };
 

@@ -18,7 +18,7 @@ class Quota {
   // About what an inode and its name count.
   static constexpr uint64_t kRecordBytes = 384;
 
-  Quota(const Context& context, const GatewayLink& link) : context_(context), link_(link) {}
+  Quota(const Context& context, const GatewaySession& link) : context_(context), link_(link) {}
 
   bool DisksAreFull() const;
   // Returns 0, ENOSPC or EDQUOT. `mapped`: the bytes are dirty pages. A refusal would lose them, so
@@ -41,7 +41,7 @@ class Quota {
   bool IsFull(Ino account) const;
 
   const Context& context_;
-  const GatewayLink& link_;
+  const GatewaySession& link_;
   std::map<Ino, Account> accounts_;  // by subtree, or wire::kWholeFileSystem
   env::Time next_expiry_;
 };

@@ -12,7 +12,7 @@ constexpr size_t kFullStreams = 6;
 
 }  // namespace
 
-Reader::Reader(Context& context, GatewayLink& link, Calls& calls)
+Reader::Reader(Context& context, GatewaySession& link, Calls& calls)
     : context_(context), link_(link), calls_(calls) {}
 
 // ---- Unconfirmed changes ----

@@ -41,7 +41,7 @@ class Reader {
   };
   using Pieces = absl::InlinedVector<std::string_view, 2>;
 
-  Reader(Context& context, GatewayLink& link, Calls& calls);
+  Reader(Context& context, GatewaySession& link, Calls& calls);
 
   // Returns 0, kLacking or EIO. The pieces end with the file, and live as long as `reading`. With
   // handle 0 it does not read ahead.
@@ -87,7 +87,7 @@ class Reader {
   void ReadAhead(const File& file, Stream& stream);
 
   Context& context_;
-  GatewayLink& link_;
+  GatewaySession& link_;
   Calls& calls_;
   absl::flat_hash_map<Ino, std::vector<Patch>> patches_;
   std::deque<std::pair<uint64_t, Ino>> patched_;  // by the number of the item

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "src/base/status.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::mount {
 

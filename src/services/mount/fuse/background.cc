@@ -15,7 +15,7 @@
 #include "src/base/quoted.h"
 #include "src/env/posix/child.h"
 #include "src/env/posix/error.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::mount {
 namespace {

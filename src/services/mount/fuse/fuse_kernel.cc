@@ -168,7 +168,7 @@ void FuseKernel::Unmount() {
   // A drop may wait for a request that has not been read yet.
   while (drops_ > 0) loop_.RunTurn(env::Duration::max());
   while (!unanswered_.empty()) Reply(unanswered_.begin()->first, ENOTCONN);
-  loop_.Cancel(signal_timer_);
+  signal_timer_.Cancel();
   watch_.reset();
   // After `umount --lazy`, the folder may have another mount by now.
   if (device_ && CairnMountAt(path_) == device_) libfuse_.session_unmount(session_);
@@ -256,8 +256,7 @@ void FuseKernel::OnInterrupt(Request request) {
   if (found == unanswered_.end()) return;
   if (found->second.opcode == FUSE_SETLKW) client_->Interrupt(request);
   interrupted_.push_back(request);
-  if (interrupted_.size() == 1)
-    signal_timer_ = loop_.Schedule(loop_.Now() + kSignalPeriod, [this] { CheckSignals(); });
+  if (interrupted_.size() == 1) signal_timer_.After(kSignalPeriod, [this] { CheckSignals(); });
 }
 
 void FuseKernel::CheckSignals() {
@@ -269,8 +268,7 @@ void FuseKernel::CheckSignals() {
       client_->Interrupt(request, signal == PendingSignal::kFatal);
     return false;
   });
-  if (!interrupted_.empty())
-    signal_timer_ = loop_.Schedule(loop_.Now() + kSignalPeriod, [this] { CheckSignals(); });
+  if (!interrupted_.empty()) signal_timer_.After(kSignalPeriod, [this] { CheckSignals(); });
 }
 
 Request FuseKernel::Accept(fuse_req_t request, size_t reply_bytes) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "src/env/posix/fd_watch.h"
+#include "src/env/timer.h"
 #include "src/services/mount/client/client.h"
 #include "src/services/mount/fuse/libfuse.h"
 #include "src/services/mount/fuse/mount_point.h"
@@ -115,7 +116,7 @@ class FuseKernel final : public Kernel {
   fuse_in_header* const header_;
   absl::flat_hash_map<Request, Unanswered> unanswered_;
   std::vector<Request> interrupted_;
-  env::TimerId signal_timer_;
+  env::Timer signal_timer_{loop_};
 
   bool closing_ = false;
   size_t drops_ = 0;  // whose `done` has not run

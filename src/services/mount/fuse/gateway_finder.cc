@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "src/base/text.h"
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 #include "src/services/mount/wire/discovery.h"
 
 namespace cairn::mount {
@@ -49,7 +49,7 @@ void GatewayFinder::Find(Done done) {
     done(Status(why.code(),
                 why.message() + ". Name the client ports of running members with --endpoints"));
   };
-  members_.emplace(dialer_).Ask(wire::kGatewaysCall, name_,
+  members_.emplace(dialer_).Ask(wire::kGatewaysCall.path, name_,
                                 {FinalError, /*rounds=*/1, dialer_.options().command_timeout},
                                 std::move(found));
 }

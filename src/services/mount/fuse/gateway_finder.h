@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "src/services/etcd/client/endpoint_list.h"
+#include "src/services/frontend/client/endpoint_list.h"
 
 namespace cairn::mount {
 
@@ -26,7 +26,7 @@ class GatewayFinder {
  private:
   client::Dialer& dialer_;
   const std::string name_;
-  std::optional<etcd::EndpointList> members_;  // during a search
+  std::optional<client::EndpointList> members_;  // during a search
 };
 
 }  // namespace cairn::mount

@@ -26,7 +26,7 @@ namespace cairn::mount {
 namespace {
 
 // As long as the cluster keeps a lapsed session. A second signal ends the wait.
-constexpr env::Duration kDrainPatience = std::chrono::hours(24);
+constexpr env::Duration kDrainTimeout = std::chrono::hours(24);
 constexpr env::Duration kSearchPeriod = env::seconds(5);
 
 // A mount's own thread needs about a core, and so do the programs that use it.
@@ -172,7 +172,7 @@ class MountProcess {
 
   void Stop() {
     if (std::exchange(stopping_, true)) return;
-    client_->Stop(kDrainPatience, [this](const Status& status) {
+    client_->Stop(kDrainTimeout, [this](const Status& status) {
       if (status.ok()) {
         // After a failure nothing is left to save, and yet changes may be lost.
         log::Info(status_ == frontend::kFailed ? "stopped" : "stopped; all changes are durable");

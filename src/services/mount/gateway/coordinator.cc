@@ -9,10 +9,9 @@
 #include "src/base/quoted.h"
 #include "src/cluster/apply/file_rights.h"
 #include "src/cluster/member/host_view.h"
-#include "src/env/lanes.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
-#include "src/services/common/strangers.h"
+#include "src/services/frontend/strangers.h"
 #include "src/services/mount/gateway/port.h"
 #include "src/store/auth/rights.h"
 
@@ -34,16 +33,9 @@ wire::Farewell::Cause CauseOf(const Status& refusal) {
 }  // namespace
 
 Coordinator::Coordinator(Parts parts, const GatewayOptions& options)
-    : parts_(std::move(parts)), options_(options), tick_(parts_.executor) {
-  for (env::Executor* lane : parts_.host.lanes()) {
-    // With a post to the main loop, the lane would go on serving a mount that has lost its right.
-    lanes_.emplace_back(*lane, [this] {
-      env::StopLanes();
-      Tick();
-    });
-  }
+    : parts_(std::move(parts)), options_(options), executor_(parts_.host.executor()) {
   parts_.host.AddObserver(this);
-  Tick();
+  tick_.Every(kCoordinatorTick, [this] { Tick(); });
 }
 
 Coordinator::~Coordinator() {
@@ -54,24 +46,22 @@ Coordinator::~Coordinator() {
   }
 }
 
-void Coordinator::OnOpened(member::GroupMember& group) {
+void Coordinator::OnOpened(member::StoreCopy& group) {
   if (group.kind() != kStoreKind) return;
-  const env::Lane lane = group.lane();
-  const Served opened{group, Machine::Of(group.kind_applier()), parts_.port[lane]};
+  const Served opened{group, Machine::Of(group.kind_applier())};
   Served& served = served_.emplace(group.id(), opened).first->second;
   served.machine.SetObserver(
       [this, &served](std::span<const Event> events) { OnEvents(served, events); });
-  group.directory().observers().Add(this, [this, lane] { lanes_[lane].check_rights.Request(); });
+  group.directory().observers().Add(this, [this] { check_rights_.Request(); });
 }
 
-void Coordinator::OnClosing(member::GroupMember& group) {
+void Coordinator::OnClosing(member::StoreCopy& group) {
   const auto served = served_.find(group.id());
   if (served == served_.end()) return;
   std::erase_if(visitors_, [&](const auto& each) {
     if (each.second.group != group.id()) return false;
-    served->second.port.Call(
-        &PortSide::End, each.first,
-        wire::Farewell{.message = "the member's replica of the file system closes"});
+    parts_.port.Call(&PortSide::End, each.first,
+                     wire::Farewell{.message = "the member's replica of the file system closes"});
     return true;
   });
   served->second.machine.SetObserver(nullptr);
@@ -100,7 +90,7 @@ void Coordinator::Open(LinkId link, wire::Hello hello, std::string common_name, 
                       "; use the same program for both");
   }
   // The users and the map must be the newest.
-  parts_.host.admin().Refresh(parts_.executor.Now() + options_.request_timeout,
+  parts_.host.admin().Refresh(executor_.Now() + options_.request_timeout,
                               lifetime_.Guard([this, link](const Status& fresh) {
                                 if (fresh.ok()) return Identify(link);
                                 CountFailure();
@@ -112,28 +102,30 @@ void Coordinator::Identify(LinkId id) {
   const auto found = visitors_.find(id);
   if (found == visitors_.end()) return;
   Visitor& visitor = found->second;
-  const auth::Directory& directory = parts_.host.group().directory();
+  const auth::Directory& directory = parts_.host.users();
   const std::string password = std::exchange(visitor.hello.password, {});
   if (!directory.enabled()) visitor.caller = {};
-  if (!directory.enabled() || visitor.hello.user.empty()) return Attach(id);
+  if (!directory.enabled() || visitor.hello.user.empty()) return PassOn(id);
 
   const auth::User* user = directory.FindUser(visitor.hello.user);
   visitor.caller = {visitor.hello.user, user != nullptr ? user->since : 0};
   const auto checked = lifetime_.Guard([this, id](const Status& status) {
-    if (status.ok()) return Attach(id);
+    if (status.ok()) return PassOn(id);
     if (status.code() == StatusCode::kUnavailable) {
       return Refuse(id, wire::Farewell::Cause::kElsewhere, status.message());
     }
     Refuse(id, wire::Farewell::Cause::kDenied, "the user or the password is wrong");
   });
-  if (!check_password_) return Refuse(id, wire::Farewell::Cause::kElsewhere, "the member starts");
-  check_password_(std::string(visitor.hello.user), password, checked);
+  if (!parts_.check_password)
+    return Refuse(id, wire::Farewell::Cause::kElsewhere, "the member starts");
+  parts_.check_password(std::string(visitor.hello.user), password, checked);
 }
 
 Status Coordinator::Allows(const Visitor& visitor, const std::string& right, bool write) const {
-  const auth::Directory& directory = parts_.host.group().directory();
+  const auth::Directory& directory = parts_.host.users();
   // The file system's copy of the users may be the newer one.
-  if (const auto served = served_.find(visitor.group); served != served_.end()) {
+  const auto served = served_.find(visitor.group);
+  if (served != served_.end()) {
     const auth::Directory* const copy = served->second.group.directory().cluster();
     const mvcc::KeyRange own{right.empty() ? auth::kOwnFileSystem : std::string_view(right), {}};
     if (copy != nullptr && copy->revision() > directory.revision())
@@ -141,7 +133,10 @@ Status Coordinator::Allows(const Visitor& visitor, const std::string& right, boo
   }
   if (!directory.enabled()) return OkStatus();
   const std::string key = right.empty() ? auth::FileSystemRight(visitor.hello.name) : right;
-  return apply::MayUseFiles(directory, parts_.host.group().versions(), visitor.caller, key, write);
+  // A visitor without a copy is still on the first loop.
+  const member::StoreCopy& near =
+      served != served_.end() ? served->second.group : parts_.host.group();
+  return apply::MayUseFiles(directory, near.versions(), visitor.caller, key, write);
 }
 
 std::optional<Coordinator::Right> Coordinator::ChooseRight(const Visitor& visitor) const {
@@ -149,8 +144,7 @@ std::optional<Coordinator::Right> Coordinator::ChooseRight(const Visitor& visito
   const std::string path = hello.path + '/';
   const auto is_subtree = [&](const std::string& folder) {
     if (!visitor.right.subtree.empty()) return folder == visitor.right.subtree;
-    const placement::StoreRecord* record = parts_.host.stores().Find(hello.name);
-    const auto served = record != nullptr ? served_.find(record->group) : served_.end();
+    const auto served = served_.find(visitor.group);
     return served != served_.end() &&
            std::ranges::any_of(served->second.machine.subtrees(),
                                [&](const auto& each) { return each.second.path == folder; });
@@ -175,16 +169,16 @@ std::optional<Coordinator::Right> Coordinator::ChooseRight(const Visitor& visito
   return doubtful;
 }
 
-void Coordinator::Attach(LinkId id) {
+// A stranger is refused before it can learn which file systems exist.
+void Coordinator::PassOn(LinkId id) {
   using enum wire::Farewell::Cause;
   const auto found = visitors_.find(id);
   if (found == visitors_.end()) return;
-  Visitor& visitor = found->second;
+  const Visitor& visitor = found->second;
   const wire::Hello& hello = visitor.hello;
   // The users are gone for a moment if the default store has opened anew since the Refresh.
-  if (!parts_.host.group().serves()) return Refuse(id, kElsewhere, "the member is being repaired");
-  const std::optional<Right> right = ChooseRight(visitor);
-  if (!right) {
+  if (!parts_.host.cluster().serves) return Refuse(id, kElsewhere, "the member is being repaired");
+  if (!ChooseRight(visitor)) {
     return Refuse(id, kDenied,
                   visitor.caller.name.empty()
                       ? "the cluster has users; give --user, or a certificate with --cert"
@@ -202,18 +196,35 @@ void Coordinator::Attach(LinkId id) {
   if (hello.identity.group != 0 && hello.identity.group != record->group.value) {
     return Refuse(id, kNotFound, "the file system was removed and made anew; mount it again");
   }
-  const auto served = served_.find(record->group);
+  Coordinator& next = parts_.all[parts_.host.LaneOf(record->group)];
+  env::Dispatch(executor_, next.executor_,
+                [&next, id, group = record->group, passed = visitors_.extract(found)]() mutable {
+                  next.visitors_.insert(std::move(passed));
+                  next.Attach(id, group);
+                });
+}
+
+void Coordinator::Attach(LinkId id, GroupId group) {
+  using enum wire::Farewell::Cause;
+  Visitor& visitor = visitors_.at(id);
+  const wire::Hello& hello = visitor.hello;
+  if (!parts_.host.cluster().serves) return Refuse(id, kElsewhere, "the member is being repaired");
+  const auto served = served_.find(group);
   if (served == served_.end() || !served->second.group.serves()) {
-    parts_.host.Hurry(record->group);
+    parts_.host.Prioritize(group);
     return Refuse(id, kElsewhere, "the member has no replica of the file system that serves");
   }
   // It might not know the subtree either, and take the session's right to write away.
   if (!hello.path.empty() && hello.identity.cluster == served->second.machine.head().life &&
       hello.session.value > served->second.machine.head().last_session)
     return Refuse(id, kElsewhere, "the member's replica of the file system lags");
-  visitor.group = record->group;
+  visitor.group = group;
+  // Only here are the subtrees known.
+  const std::optional<Right> right = ChooseRight(visitor);
+  if (!right) return Refuse(id, kElsewhere, "the user's permissions have changed");
   visitor.right = *right;
-  const cmd::Attach attach{.cluster = parts_.host.group().cluster().id().value,
+  MeasureDisks();
+  const cmd::Attach attach{.cluster = parts_.host.cluster().id.value,
                            .life = hello.identity.cluster,
                            .session = hello.session,
                            .user = visitor.caller.name,
@@ -229,11 +240,11 @@ void Coordinator::Attach(LinkId id) {
     return Refuse(id, kElsewhere,
                   "a mount of a folder, or with root_squash, needs format version 5");
   served->second.group.replica().Propose(
-      EncodeCommand(attach), parts_.executor.Now() + options_.request_timeout,
+      EncodeCommand(attach), executor_.Now() + options_.request_timeout,
       lifetime_.Guard([this, id](const Result<std::string>& reply) { Admit(id, reply); }));
 }
 
-// It runs alone, and before the next entry is applied, so the link misses no event.
+// It runs before the next entry is applied, so the link misses no event.
 void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
   const auto found = visitors_.find(id);
   if (found == visitors_.end()) return;
@@ -243,29 +254,28 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
   const SessionId session(WireReader(*reply).Varint());
   const Session& record = served.machine.sessions().at(session);
   const Head& head = served.machine.head();
-  MeasureDisks();
   UpdateSpace(served);
-  served.port.Call(&PortSide::Admit, id,
+  parts_.port.Call(&PortSide::Admit, id,
                    wire::Welcome{.identity = {head.life, visitor.group.value},
                                  .session = session,
                                  .applied = record.applied,
                                  .lease_ms = record.lease_seconds * 1000,
                                  .read_only = record.read_only,
-                                 .ticket = MakeTicket(id, parts_.executor),
+                                 .ticket = MakeTicket(id, executor_),
                                  .root = record.root,
                                  .squashed = record.squashed},
-                   Tenant{visitor.group, head.floor}, served.group.lane());
-  served.port.Call(&PortSide::SetInlining, id, served.inlining);
+                   Tenant{visitor.group, head.floor}, executor_.lane());
+  parts_.port.Call(&PortSide::SetInlining, id, served.inlining);
   served.links[session] = id;
   Audit(id, "Mount");
   if (visitor.caller.name.empty())
     frontend::Strangers::Note(visitor.hello.name, visitor.peer, visitor.certificate);
   Presence& presence = served.presences[session];
-  if (visitor.hello.session != session) presence.OnBegun(parts_.executor.Now());
+  if (visitor.hello.session != session) presence.OnBegun(executor_.Now());
   visitor.link = std::make_unique<SessionLink>(
       SessionLink::Parts{served.group.env().executor, served.group.replica(), served.group.store(),
-                         served.machine, options_, lanes_[served.group.lane()].stats, served.port,
-                         served.space, presence, visitor.hello.version},
+                         served.machine, options_, stats_, parts_.port, served.space, presence,
+                         visitor.hello.version},
       id, session);
   if (visitor.hello.session == session) return;
   log::Info("a mount has begun a session", {{"file_system", served.group.name()},
@@ -277,7 +287,7 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
 void Coordinator::Refuse(LinkId id, wire::Farewell::Cause cause, std::string message) {
   if (cause == wire::Farewell::Cause::kDenied) Audit(id, "Mount", {}, message);
   visitors_.erase(id);
-  parts_.port[env::kMainLoop].Call(&PortSide::End, id, wire::Farewell{cause, std::move(message)});
+  parts_.port.Call(&PortSide::End, id, wire::Farewell{cause, std::move(message)});
 }
 
 SessionLink* Coordinator::FindLink(LinkId id) {
@@ -302,10 +312,7 @@ void Coordinator::Locate(LinkId link, wire::Read read, bool fresh) {
   if (SessionLink* found = FindLink(link)) found->Locate(read, fresh);
 }
 
-void Coordinator::CountFailure() { ++lanes_[env::CurrentLane()].stats.failures; }
-
 void Coordinator::Close(LinkId link) {
-  env::EnterMain();
   const auto left = visitors_.extract(link);
   if (left.empty() || left.mapped().link == nullptr) return;
   auto& links = served_.at(left.mapped().group).links;
@@ -321,23 +328,37 @@ void Coordinator::OnEvents(Served& served, std::span<const Event> events) {
     if (link != served.links.end()) FindLink(link->second)->OnEvent(event);
     // A mount that keeps changing its gateway is in touch too.
     if (event.kind == Event::Kind::kSuperseded)
-      served.presences[event.session].OnHeard(parts_.executor.Now(), options_.lease);
+      served.presences[event.session].OnHeard(executor_.Now(), options_.lease);
     if (event.kind == Event::Kind::kEnded) served.presences.erase(event.session);
   }
 }
 
-void Coordinator::MeasureDisks() {
-  member::GroupMember* files = parts_.files();
-  if (files == nullptr) return;
-  const objects::NodeRecords nodes = objects::ReadNodes(files->store());
+Coordinator::Disks Coordinator::ReadDisks(mvcc::Store& files) {
+  const objects::NodeRecords nodes = objects::ReadNodes(files);
   uint64_t free_bytes = 0;
   for (const objects::pb::NodeRecord& node : nodes) {
     for (const objects::pb::DiskRecord& disk : node.disks()) {
       if (disk.state() != objects::pb::DiskRecord::REMOVED) free_bytes += disk.free_bytes();
     }
   }
-  disks_.full = objects::ChooseChain({}, nodes).status().code() == StatusCode::kResourceExhausted;
-  disks_.free_bytes = disks_.full ? 0 : free_bytes / objects::WantedCopies(nodes);
+  if (objects::ChooseChain({}, nodes).status().code() == StatusCode::kResourceExhausted)
+    return {.full = true};
+  return {.free_bytes = free_bytes / objects::WantedCopies(nodes)};
+}
+
+// No mount waits for the answer, so a slow loop of `files` holds none up.
+void Coordinator::MeasureDisks() {
+  if (std::exchange(measuring_, true)) return;
+  const auto read = [&files = parts_.files]() -> std::optional<Disks> {
+    if (files() == nullptr) return std::nullopt;
+    return ReadDisks(files()->store());
+  };
+  env::Ask<std::optional<Disks>>(executor_, parts_.files_loop, read,
+                                 [this](const std::optional<Disks>& disks) {
+                                   measuring_ = false;
+                                   disks_ = disks.value_or(disks_);
+                                   for (auto& [group, served] : served_) UpdateSpace(served);
+                                 });
 }
 
 void Coordinator::UpdateSpace(Served& served) {
@@ -357,21 +378,32 @@ void Coordinator::UpdateSpace(Served& served) {
   Inlining inlining = disks_.full ? Inlining::kAll : Inlining::kSmall;
   if (!disks_.full && counts.inline_bytes > options_.max_inline_bytes)
     inlining = Inlining::kNothing;
-  const bool tell_space =
-      served.space.full != space.full || served.space.full_subtrees != space.full_subtrees;
+  // A mount may have been admitted before the disks were measured.
+  const bool tell_space = served.space.full != space.full ||
+                          (served.space.free_bytes == 0 && space.free_bytes > 0) ||
+                          served.space.full_subtrees != space.full_subtrees;
   served.space = std::move(space);
   const bool tell_inlining = std::exchange(served.inlining, inlining) != inlining;
   if (!tell_space && !tell_inlining) return;
   for (const auto& [session, id] : served.links) {
     if (tell_space) FindLink(id)->SendAlive();
-    if (tell_inlining) served.port.Call(&PortSide::SetInlining, id, inlining);
+    if (tell_inlining) parts_.port.Call(&PortSide::SetInlining, id, inlining);
   }
 }
 
 // A mount whose permissions have shrunk must come again, and is judged by the newest users then.
+void Coordinator::CheckRights() {
+  for (auto& [id, visitor] : visitors_) {
+    if (visitor.link == nullptr) continue;
+    const std::optional<Right> right = ChooseRight(visitor);
+    if (right && right->key == visitor.right.key && (right->write || !visitor.right.write))
+      continue;
+    visitor.link->End(wire::Farewell::Cause::kElsewhere, "the user's permissions have changed");
+  }
+}
+
 void Coordinator::Tick() {
-  tick_.After(kCoordinatorTick, [this] { Tick(); });
-  if (visitors_.empty() || parts_.host.Find(kFirstGroup) == nullptr) return;
+  if (visitors_.empty()) return;
   MeasureDisks();
   for (auto& [group, served] : served_) UpdateSpace(served);
   for (auto& [id, visitor] : visitors_) {
@@ -379,11 +411,8 @@ void Coordinator::Tick() {
     if (visitor.caller.name.empty())
       frontend::Strangers::Note(visitor.hello.name, visitor.peer, visitor.certificate);
     visitor.link->Tick();
-    const std::optional<Right> right = ChooseRight(visitor);
-    if (right && right->key == visitor.right.key && (right->write || !visitor.right.write))
-      continue;
-    visitor.link->End(wire::Farewell::Cause::kElsewhere, "the user's permissions have changed");
   }
+  CheckRights();
 }
 
 }  // namespace cairn::mount

@@ -1,8 +1,5 @@
-// Coordinator: the gateway's side at the stores. It admits mounts, and follows this member's copies of
-// their file systems.
-//
-// Its tables belong to the main loop, and lanes only read them. A Served and its SessionLinks belong to
-// the lane of their group.
+// Coordinator: the gateway's side at the stores of one loop. It admits mounts, and follows that loop's
+// copies of file systems. That of the first loop also finds out who a new mount is, and passes it on.
 #pragma once
 
 #include <cstddef>
@@ -16,6 +13,7 @@
 #include <string_view>
 
 #include "src/cluster/member/group_observer.h"
+#include "src/env/timer.h"
 #include "src/services/mount/gateway/session_link.h"
 #include "src/store/auth/directory.h"
 
@@ -34,10 +32,13 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
  public:
   // All outlive the coordinator.
   struct Parts {
-    env::Executor& executor;
     member::HostView& host;
-    Bridges<PortSide>& port;
-    std::function<member::GroupMember*()> files;  // as objects::Node::store
+    Bridge<PortSide>& port;
+    std::deque<Coordinator>& all;  // by env::Lane
+    // Without one, only certificates name users. It runs on the first loop.
+    const PasswordCheck& check_password;
+    env::Executor& files_loop;
+    std::function<member::StoreCopy*()> files;  // as objects::Node::store, for that loop
   };
 
   Coordinator(Parts parts, const GatewayOptions& options);
@@ -45,15 +46,7 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
   Coordinator& operator=(const Coordinator&) = delete;
   ~Coordinator();
 
-  // Without one, only certificates name users.
-  void SetPasswordCheck(PasswordCheck check) { check_password_ = std::move(check); }
-  // The sum of one counter over all lanes.
-  template <class T>
-  T Total(T GatewayStats::*counter) const {
-    T sum{};
-    for (const OfLane& lane : lanes_) sum += lane.stats.*counter;
-    return sum;
-  }
+  const GatewayStats& stats() const { return stats_; }
   size_t links() const { return visitors_.size(); }
 
   void Open(LinkId link, wire::Hello hello, std::string common_name, std::string peer) override;
@@ -61,19 +54,13 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
   void Submit(LinkId link, op::Batch batch, size_t weight) override;
   void Locate(LinkId link, wire::Read read, bool fresh) override;
   void Close(LinkId link) override;
-  void CountFailure() override;
+  void CountFailure() override { ++stats_.failures; }
 
  private:
-  struct OfLane {
-    OfLane(env::Executor& executor, env::Task check) : check_rights(executor, std::move(check)) {}
-    env::TurnTask check_rights;
-    GatewayStats stats;
-  };
   // An open copy of a file system.
   struct Served {
-    member::GroupMember& group;
+    member::StoreCopy& group;
     Machine& machine;
-    Bridge<PortSide>& port;
     std::map<SessionId, LinkId> links = {};
     std::map<SessionId, Presence> presences = {};
     wire::Space space = {};
@@ -92,7 +79,7 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
     auth::Caller caller;
     std::string certificate, peer;
     Right right = {};
-    GroupId group = {};
+    GroupId group = {};                      // once it has come to the loop of that copy
     std::unique_ptr<SessionLink> link = {};  // null until it is admitted
   };
   // The room in the object store, for one copy.
@@ -105,13 +92,16 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
              std::string_view refusal = {}) const;
   void AuditItems(LinkId id, const op::Batch& batch) const;
 
-  void OnOpened(member::GroupMember& group) override;
-  void OnClosing(member::GroupMember& group) override;
+  void OnOpened(member::StoreCopy& group) override;
+  void OnClosing(member::StoreCopy& group) override;
   void OnStoresChanged() override;
+  void OnClusterChanged() override { check_rights_.Request(); }
 
-  // The steps of an admission. Each does nothing if the visitor has left.
+  // The steps of an admission. Each does nothing if the visitor has left. The first two run on the
+  // first loop, and the others on that of the file system.
   void Identify(LinkId id);
-  void Attach(LinkId id);
+  void PassOn(LinkId id);
+  void Attach(LinkId id, GroupId group);
   void Admit(LinkId id, const Result<std::string>& reply);
   void Refuse(LinkId id, wire::Farewell::Cause cause, std::string message);
   // Ok also while there are no users.
@@ -121,18 +111,22 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
 
   SessionLink* FindLink(LinkId id);
   void OnEvents(Served& served, std::span<const Event> events);
+  static Disks ReadDisks(mvcc::Store& files);
   void MeasureDisks();
   void UpdateSpace(Served& served);
+  void CheckRights();
   void Tick();
 
   const Parts parts_;
   const GatewayOptions options_;
-  PasswordCheck check_password_;
-  std::deque<OfLane> lanes_;
+  env::Executor& executor_;
+  GatewayStats stats_;
   Disks disks_;
+  bool measuring_ = false;
   std::map<GroupId, Served> served_;
   std::map<LinkId, Visitor> visitors_;
-  node::Timer tick_;
+  env::TurnTask check_rights_{executor_, [this] { CheckRights(); }};
+  env::Timer tick_{executor_};
   Lifetime lifetime_;
 };
 

@@ -22,7 +22,7 @@ constexpr env::Duration kRefusalCountsFor = env::seconds(10);
 
 }  // namespace
 
-Intake::Intake(PortCommons& port, Bridge<CoordinatorSide>& coordinator, LinkId link, Tenant tenant,
+Intake::Intake(PortContext& port, Bridge<CoordinatorSide>& coordinator, LinkId link, Tenant tenant,
                uint64_t applied, Hooks hooks)
     : port_(port),
       coordinator_(coordinator),

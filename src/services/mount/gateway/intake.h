@@ -19,7 +19,7 @@
 namespace cairn::mount {
 
 // The links of a port share this.
-struct PortCommons {
+struct PortContext {
   size_t limit() const { return options.memory_bytes + options.memory.credit(); }
   size_t read_limit() const { return limit() / 2; }
   // Mounts that do not read must not slow down those that write.
@@ -42,7 +42,7 @@ class Intake {
     std::function<void(const Status&)> failed;
   };
 
-  Intake(PortCommons& port, Bridge<CoordinatorSide>& coordinator, LinkId link, Tenant tenant,
+  Intake(PortContext& port, Bridge<CoordinatorSide>& coordinator, LinkId link, Tenant tenant,
          uint64_t applied, Hooks hooks);
   Intake(const Intake&) = delete;
   Intake& operator=(const Intake&) = delete;
@@ -77,7 +77,7 @@ class Intake {
   void Encrypt(const objects::Keyring& keyring, std::string& inline_data);
   void OnWritten(Draft& draft, Result<std::vector<NewSegment>> segments);
 
-  PortCommons& port_;
+  PortContext& port_;
   Bridge<CoordinatorSide>& coordinator_;
   const LinkId link_;
   const Tenant tenant_;

@@ -52,12 +52,12 @@ class MountPort::Connection final : public wire::FrameStream::Handler {
       : id(own),
         address(accepted.address),
         common_name(accepted.common_name),
-        heard(port.commons_.writer.env.executor.Now()),
+        heard(port.context_.writer.env.executor.Now()),
         channel(accepted.open(*this)),
         port_(port) {}
 
   void OnFrame(wire::Frame&& frame, SharedBytes data) override {
-    heard = port_.commons_.writer.env.executor.Now();
+    heard = port_.context_.writer.env.executor.Now();
     Link* link = port_.Find(id);
     if (link == nullptr) return port_.OnGreeting(id, std::move(frame));
     const bool fits = link->control.get() == this
@@ -82,7 +82,7 @@ class MountPort::Connection final : public wire::FrameStream::Handler {
   void SetReading(bool on) {
     if (std::exchange(reading, on) == on) return;
     channel->SetReading(on);
-    const PortCommons& all = port_.commons_;
+    const PortContext& all = port_.context_;
     if (!on && all.held_bytes >= all.intake_limit()) all.options.memory.CountWait();
   }
 
@@ -91,10 +91,11 @@ class MountPort::Connection final : public wire::FrameStream::Handler {
 };
 
 MountPort::MountPort(const std::vector<DataLoops::Loop>& loops, const GatewayOptions& options,
-                     Bridges<CoordinatorSide>& coordinator)
+                     Bridges<CoordinatorSide>& coordinator, env::Lane first)
     : loops_(loops, options.side_bytes, [this](const auto& accepted) { Accept(accepted); }),
-      commons_{loops_, loops_.first(), options},
+      context_{loops_, loops_.first(), options},
       coordinator_(coordinator),
+      first_(first),
       tick_(loops_.first().env.executor) {}
 
 MountPort::~MountPort() = default;
@@ -111,8 +112,8 @@ void MountPort::Shut() {
 void MountPort::Accept(const DataLoops::Accepted& accepted) {
   const LinkId id(++last_id_);
   auto connection = std::make_unique<Connection>(*this, id, accepted);
-  if (greeting_.size() + linked_connections() >= commons_.options.max_connections) {
-    if (greeting_.empty() && linked_connections() > commons_.options.max_connections) return;
+  if (greeting_.size() + linked_connections() >= context_.options.max_connections) {
+    if (greeting_.empty() && linked_connections() > context_.options.max_connections) return;
     if (!greeting_.empty()) greeting_.erase(greeting_.begin());
   }
   greeting_.emplace(id, std::move(connection));
@@ -128,16 +129,17 @@ void MountPort::OnGreeting(LinkId id, wire::Frame frame) {
   if (hello == nullptr) return;
   // Extra connections only add speed, so they leave most of the room to further mounts.
   if (hello->version == wire::kExtraConnectionsVersion &&
-      linked_connections() + wire::kMaxExtraConnections < commons_.options.max_connections / 4) {
+      linked_connections() + wire::kMaxExtraConnections < context_.options.max_connections / 4) {
     links_[id].extra_connections = wire::kMaxExtraConnections;
     extra_connections_ += wire::kMaxExtraConnections;
   }
-  coordinator_[env::kMainLoop].Call(&CoordinatorSide::Open, id, std::move(*hello),
-                                    connection->common_name, connection->address);
+  coordinator_[first_].Call(&CoordinatorSide::Open, id, std::move(*hello), connection->common_name,
+                            connection->address);
   links_[id].control = std::move(connection);
-  if (const Status keys = commons_.writer.session.CheckKeys(); !keys.ok())
+  links_[id].lane = first_;
+  if (const Status keys = context_.writer.session.CheckKeys(); !keys.ok())
     return End(id, {wire::Farewell::Cause::kElsewhere, keys.message()});
-  if (linked_connections() > commons_.options.max_connections) {
+  if (linked_connections() > context_.options.max_connections) {
     End(id, {wire::Farewell::Cause::kElsewhere, "the member has too many mounts"});
   }
 }
@@ -148,7 +150,7 @@ void MountPort::Join(std::unique_ptr<Connection> connection, const std::string& 
   if (link == nullptr || !link->intake || !IsSameTicket(link->ticket, ticket)) return;
   if (link->data.size() > link->extra_connections) return;
   connection->id = id;
-  connection->reads.emplace(commons_, coordinator_[link->lane], id, *connection->channel,
+  connection->reads.emplace(context_, coordinator_[link->lane], id, *connection->channel,
                             link->data.size());
   link->data.push_back(std::move(connection));
 }
@@ -208,7 +210,8 @@ void MountPort::Drop(LinkId id) {
 
 void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::Lane lane) {
   Link* found = Find(link);
-  if (found == nullptr) return;
+  // Its Close has gone to the first loop, which may have passed the link on by then.
+  if (found == nullptr) return coordinator_[lane].Call(&CoordinatorSide::Close, link);
   const auto progress = [found] { FollowRoom(*found); };
   const auto failed = [this, link](const Status& why) {
     log::Warn("the bytes of a mount cannot be stored; it will send them again", {{"error", why}});
@@ -217,7 +220,7 @@ void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::La
   found->lane = lane;
   found->ticket = welcome.ticket;
   found->may_write = !welcome.read_only;
-  found->intake = std::make_unique<Intake>(commons_, coordinator_[lane], link, tenant,
+  found->intake = std::make_unique<Intake>(context_, coordinator_[lane], link, tenant,
                                            welcome.applied, Intake::Hooks{progress, failed});
   welcome.extra_connections = found->extra_connections;
   found->control->channel->Send(std::move(welcome));
@@ -228,7 +231,7 @@ void MountPort::Send(LinkId link, wire::Frame frame) {
   if (found == nullptr) return;
   found->control->channel->Send(frame);
   if (found->control->channel->unsent_bytes() <= kMaxUnsentControlBytes) return;
-  commons_.options.memory.CountRefusal();
+  context_.options.memory.CountRefusal();
   Drop(link);
 }
 
@@ -237,7 +240,7 @@ void MountPort::SetInlining(LinkId link, Inlining inlining) {
 }
 
 void MountPort::Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) {
-  if (const Status keys = commons_.writer.session.CheckKeys(); !keys.ok())
+  if (const Status keys = context_.writer.session.CheckKeys(); !keys.ok())
     return End(link, {wire::Farewell::Cause::kElsewhere, keys.message()});
   if (Link* found = Find(link))
     found->data.at(Reads::PlaceOf(call))->reads->Fetch(call, std::move(sources));
@@ -266,15 +269,15 @@ void MountPort::Copy(std::vector<Source> sources, Tenant tenant, SegmentWrite::D
 }
 
 void MountPort::Tick() {
-  const env::Time now = commons_.writer.env.executor.Now();
+  const env::Time now = context_.writer.env.executor.Now();
   std::erase_if(greeting_,
                 [now](const auto& each) { return now - each.second->heard >= kGreetingTimeout; });
   std::vector<LinkId> silent;
   for (const auto& [id, link] : links_) {
-    if (now - link.control->heard >= kSilentLeases * commons_.options.lease) silent.push_back(id);
+    if (now - link.control->heard >= kSilentLeases * context_.options.lease) silent.push_back(id);
   }
   for (const LinkId id : silent) Drop(id);
-  commons_.ReportMemory();
+  context_.ReportMemory();
   ticking_ = !greeting_.empty() || !links_.empty();
   if (ticking_) tick_.After(env::seconds(1), [this] { Tick(); });
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "src/env/network.h"
+#include "src/env/timer.h"
 #include "src/services/mount/gateway/intake.h"
 #include "src/services/mount/gateway/reads.h"
 #include "src/services/mount/gateway/sides.h"
@@ -16,9 +17,9 @@ namespace cairn::mount {
 
 class MountPort final : public PortSide {
  public:
-  // `coordinator`, and what `loops` refer to, outlive it.
+  // `coordinator`, and what `loops` refer to, outlive it. Links begin on the loop `first`.
   MountPort(const std::vector<DataLoops::Loop>& loops, const GatewayOptions& options,
-            Bridges<CoordinatorSide>& coordinator);
+            Bridges<CoordinatorSide>& coordinator, env::Lane first);
   ~MountPort();
 
   Result<env::Address> Listen(const env::Address& address) { return loops_.Listen(address); }
@@ -43,7 +44,7 @@ class MountPort final : public PortSide {
     std::string ticket;                             // these two from the Welcome on
     std::unique_ptr<Intake> intake;
     bool may_write = false;
-    env::Lane lane = env::kMainLoop;
+    env::Lane lane = env::kMainLoop;  // of its coordinator
   };
   struct Copying {
     SegmentWrite::Done done;
@@ -65,15 +66,16 @@ class MountPort final : public PortSide {
   void Tick();
 
   DataLoops loops_;
-  PortCommons commons_;
+  PortContext context_;
   Bridges<CoordinatorSide>& coordinator_;
+  const env::Lane first_;
   std::map<LinkId, std::unique_ptr<Connection>> greeting_;  // their first frame has not come
   std::map<LinkId, Link> links_;
   std::map<uint64_t, Copying> copies_;
   size_t extra_connections_ = 0;  // of all links
   uint64_t last_id_ = 0;
   bool ticking_ = false;
-  node::Timer tick_;
+  env::Timer tick_;
 };
 
 // The ticket of a link, with a secret that nobody can guess.

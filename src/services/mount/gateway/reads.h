@@ -18,7 +18,7 @@ class Reads {
   static constexpr uint64_t kMaxOfLink = 1 + wire::kMaxExtraConnections;
 
   // The references outlive it. `place` tells it from the others of its link, and is below kMaxOfLink.
-  Reads(PortCommons& port, Bridge<CoordinatorSide>& coordinator, LinkId link,
+  Reads(PortContext& port, Bridge<CoordinatorSide>& coordinator, LinkId link,
         wire::FrameStream& channel, uint64_t place)
       : port_(port),
         coordinator_(coordinator),
@@ -49,7 +49,7 @@ class Reads {
   void Locate(uint64_t number);
   void OnRead(uint64_t number, const Result<std::vector<SharedBytes>>& pieces);
 
-  PortCommons& port_;
+  PortContext& port_;
   Bridge<CoordinatorSide>& coordinator_;
   const LinkId link_;
   wire::FrameStream& channel_;

@@ -5,6 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/cluster/background/report.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/mount/machine/view.h"
 #include "src/store/lease/query.h"
@@ -423,7 +424,7 @@ void SessionLink::Tick() {
   if (!parts_.presence.IsSteady(parts_.executor.Now(), parts_.options.lease)) return;
   log::Warn("a mount does not give a lock back, and is evicted", {{"session", session_.value}});
   parts_.replica.Propose(EncodeCommand(cmd::Evict{session_}), Deadline(),
-                         [](const Result<std::string>&) {});
+                         background::LogFailure("evict a mount"));
 }
 
 }  // namespace cairn::mount

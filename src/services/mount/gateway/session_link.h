@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "src/base/lifetime.h"
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/services/mount/gateway/options.h"
 #include "src/services/mount/gateway/sides.h"
 #include "src/services/mount/machine/machine.h"
@@ -158,7 +158,7 @@ class SessionLink {
   bool repeating_ = false;
   bool ended_ = false;
   env::TurnTask propose_;
-  node::Timer repeat_;
+  env::Timer repeat_;
   Lifetime lifetime_;
 };
 

@@ -1,8 +1,8 @@
 // A gateway has two sides. The *port* is on the data loop, and has the connections and the bytes of
 // files. The *coordinator* has the stores. They share nothing but these calls.
 //
-// A link begins on the main loop. From Admit on, all its calls go to and from the lane of its file
-// system, so they stay in order.
+// Each loop with stores has a coordinator. A link begins at that of the first loop. From Admit on, all
+// its calls go to and from the loop of its file system, so they stay in order.
 //
 // Either side may end a link, and ignores what still comes for it.
 #pragma once

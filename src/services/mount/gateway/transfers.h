@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "src/base/lifetime.h"
-#include "src/library/node/timer.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/extents.h"
 #include "src/objects/client/writer.h"
 #include "src/services/mount/gateway/sides.h"
@@ -33,7 +33,7 @@ class SegmentWrite {
   Done done_;
   std::unique_ptr<objects::Upload> upload_;  // keeps the extents until the claim
   std::vector<objects::Slice> slices_;
-  node::Timer retry_;
+  env::Timer retry_;
   Lifetime lifetime_;
 };
 
@@ -55,7 +55,7 @@ class SourceRead {
   Done done_;
   std::unique_ptr<objects::Download> download_;
   std::vector<SharedBytes> downloaded_;
-  node::Timer soon_;
+  env::Timer soon_;
 };
 
 }  // namespace cairn::mount

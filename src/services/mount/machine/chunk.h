@@ -12,9 +12,9 @@ namespace cairn::mount {
 inline constexpr uint32_t kChunkBytes = 1 << 20;
 // Smaller holes may be filled with zeros, and SEEK_HOLE does not report them.
 inline constexpr uint32_t kLeastHoleBytes = 4096;
-// The cleaner rewrites an untidy chunk when it is quiet, and a shredded one at once.
-inline constexpr size_t kUntidySeams = 64;
-inline constexpr size_t kShreddedSeams = 512;
+// The cleaner rewrites a fragmented chunk when it is quiet, and a badly fragmented one at once.
+inline constexpr size_t kFragmentedSeams = 64;
+inline constexpr size_t kBadlyFragmentedSeams = 512;
 
 // A range of a chunk. Its bytes are in a *segment*, which is a slice in the object store, or in a
 // *inline data*, which is a record beside the chunk. Neither ever changes a byte, nor reuses its

@@ -261,8 +261,8 @@ void Contents::Reindex(const Draft& draft) {
     if ((seams > limit) == (draft.stored_seams > limit)) return;
     metadata_.Mark(KeyOf(table, draft.ino.value, draft.index), seams > limit, size);
   };
-  mark(Table::kUntidy, kUntidySeams, metadata_.counts().untidy);
-  mark(Table::kShredded, kShreddedSeams, metadata_.counts().shredded);
+  mark(Table::kFragmented, kFragmentedSeams, metadata_.counts().fragmented);
+  mark(Table::kBadlyFragmented, kBadlyFragmentedSeams, metadata_.counts().badly_fragmented);
 }
 
 void Contents::Cut(Draft& draft, uint32_t from, uint32_t to) {

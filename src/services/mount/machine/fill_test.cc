@@ -121,7 +121,7 @@ TEST(Fill, AnOriginIsCopiedWholeOrFromOneFolder) {
                   .segments = {{90, {{1, 1}, 5, 2 * kChunkBytes + 600}}},
                   .cluster = 7,
                   .life = 1};
-  // Deep, wide and shredded, so that commands end in the middle of each.
+  // Deep, wide and fragmented, so that commands end in the middle of each.
   for (uint64_t i = 0; i < 300; ++i) {
     names.names.push_back({ino(i == 0 ? 1 : 9 + i), "150 deeper", ino(10 + i), kFolder});
     names.names.push_back({ino(1), std::to_string(i), ino(3), kFile});

@@ -30,11 +30,11 @@ enum class Table : char {
   kRemains = 'r',    // inode: it is deleted, but not all of its chunks are
   kSessions = 's',   // session
   kTaken = 't',      // session, inode, part: the lock was taken, and its mount still believes in it
-  kUntidy = 'u',     // inode, chunk: it has more than kUntidySeams
-  kShredded = 'v',   // inode, chunk: it has more than kShreddedSeams
-  kQueues = 'w',     // inode, part: somebody waits for the lock
-  kSegments = 'x',   // segment
-  kDead = 'z',       // segment: no chunk names it any more
+  kFragmented = 'u',       // inode, chunk: it has more than kFragmentedSeams
+  kBadlyFragmented = 'v',  // inode, chunk: it has more than kBadlyFragmentedSeams
+  kQueues = 'w',           // inode, part: somebody waits for the lock
+  kSegments = 'x',         // segment
+  kDead = 'z',             // segment: no chunk names it any more
 };
 
 template <class... Numbers>

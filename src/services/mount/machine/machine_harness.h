@@ -70,9 +70,9 @@ class MachineTest : public testing::Test {
   mvcc::Store& store() { return files_.store(); }
   Machine& machine() { return Machine::Of(*applier_); }
   const Counts& counts() { return machine().head().counts; }
-  std::vector<std::string> Check(Fsck::IsKept is_kept = nullptr) {
+  std::vector<std::string> Check(const Fsck::IsKept& is_kept = nullptr) {
     const FsckReport whole = *Fsck::Run(store(), is_kept);
-    const FsckReport divided = *Fsck::Run(store(), std::move(is_kept), {}, /*parts=*/3);
+    const FsckReport divided = *Fsck::Run(store(), is_kept, {}, /*parts=*/3);
     EXPECT_TRUE(std::ranges::is_permutation(divided.lines, whole.lines))
         << testing::PrintToString(divided.lines) << testing::PrintToString(whole.lines);
     EXPECT_EQ(divided.counts, whole.counts);

@@ -123,7 +123,7 @@ TEST_F(MachineTest, ScatteredWritesLeaveAChunkThatTheCleanerCanJoin) {
     expected[offset] = 'x';
   }
   Journal(a, writes, std::string(writes.size(), 'x'), /*inline_data=*/true);
-  EXPECT_EQ(counts().shredded, 1u);
+  EXPECT_EQ(counts().badly_fragmented, 1u);
   EXPECT_EQ(Run(CopyOf(file, 0)), OkStatus());
   EXPECT_LT(ChunkOf(file, 0).size(), 260u);
   EXPECT_TRUE(Read(file, 0, kChunkBytes) == expected);
@@ -406,7 +406,7 @@ TEST_F(MachineTest, RandomChangesAndCopiesAgreeWithAPlainString) {
   Random random(1);
   std::string model(kSpan, '\0');
   std::vector<cmd::Relocate> copies;
-  uint64_t most_untidy = 0;
+  uint64_t most_fragmented = 0;
   for (int round = 0; round < 1200; ++round) {
     const auto at = static_cast<uint32_t>(random.Below(kSpan - 30));
     const auto length = static_cast<uint32_t>(1 + random.Below(30));
@@ -427,7 +427,7 @@ TEST_F(MachineTest, RandomChangesAndCopiesAgreeWithAPlainString) {
       Journal(a, {item::Write{file, kBase + at, length}}, bytes, choice % 2 == 0);
       model.replace(at, length, bytes);
     }
-    most_untidy = std::max(most_untidy, counts().untidy);
+    most_fragmented = std::max(most_fragmented, counts().fragmented);
     if (round % 100 != 99) continue;
     ASSERT_EQ(Read(file, kBase, kSpan), model);
     ASSERT_THAT(Check(), IsEmpty());
@@ -435,7 +435,7 @@ TEST_F(MachineTest, RandomChangesAndCopiesAgreeWithAPlainString) {
     files_.Restart();
     Load();
   }
-  EXPECT_GT(most_untidy, 0u);
+  EXPECT_GT(most_fragmented, 0u);
   Journal(a, {item::SetAttributes{.ino = file, .size = 0}});
   EXPECT_EQ(counts(), (Counts{.inodes = 2, .dead = counts().dead}));
 }

@@ -27,8 +27,8 @@ struct Counts {
   // The sizes of tables, so that nobody scans an empty one.
   uint64_t orphans = 0;
   uint64_t remains = 0;
-  uint64_t untidy = 0;
-  uint64_t shredded = 0;
+  uint64_t fragmented = 0;
+  uint64_t badly_fragmented = 0;
   uint64_t queues = 0;
   uint64_t dead = 0;
   uint64_t held_bytes = 0;  // see Segment::held_bytes; it is among the Head's last fields
@@ -38,8 +38,8 @@ struct Counts {
   friend bool operator==(const Counts&, const Counts&) = default;
 };
 void Fields(auto& io, Is<Counts> auto& v) {
-  io(v.inodes, v.live_bytes, v.segment_bytes, v.inline_bytes, v.orphans, v.remains, v.untidy,
-     v.shredded, v.queues, v.dead);
+  io(v.inodes, v.live_bytes, v.segment_bytes, v.inline_bytes, v.orphans, v.remains, v.fragmented,
+     v.badly_fragmented, v.queues, v.dead);
 }
 
 struct Head {

@@ -1,17 +1,18 @@
-// The call behind `cairn fs`. It needs the role root. The member writes the text that is printed.
+// The call behind `cairn fs`. The member writes the text that is printed.
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "src/base/fields.h"
+#include "src/base/quoted.h"
+#include "src/services/frontend/call.h"
 
 namespace cairn::mount {
-
-inline constexpr char kOperatorCall[] = "/cairnpb.Mount/Operate";
 
 // In the map of stores, 0 would mean the members' default.
 inline int64_t QuotaInMap(uint64_t bytes) {
@@ -58,6 +59,26 @@ struct OperatorAnswer {
   std::string refusal{};  // not empty: the command fails with this
   uint64_t pending = 0;   // not 0: ask this member again, with this number
 };
-void Fields(auto& io, Is<OperatorAnswer> auto& v) { io(v.output, v.refusal, v.pending); }
+void Fields(auto& io, Is<OperatorAnswer> auto& v) {
+  io(v.output, v.refusal, v.pending);
+  io.SkipRest();
+}
+
+inline audit::Details DescribeOperation(const OperatorRequest& asked,
+                                        const OperatorAnswer* answer) {
+  // By OperatorRequest::Verb. Those without a name change nothing.
+  constexpr auto kVerbs = std::to_array<std::string_view>(
+      {"", "create", "", "", "quota", "evict", "", "disarm", "rm", "snapshot", "", "snapshot rm",
+       "schedule", "subtree", "", "quota"});
+  const auto index = static_cast<size_t>(asked.verb);
+  const std::string_view verb = index < kVerbs.size() ? kVerbs[index] : "other";
+  return {!verb.empty(),
+          "{\"verb\":" + Quoted(verb) + ",\"name\":" + Quoted(asked.name) + ",\"number\":" +
+              std::to_string(asked.number) + ",\"text\":" + Quoted(asked.text) + '}',
+          answer != nullptr ? answer->refusal : ""};
+}
+
+inline constexpr frontend::Call<OperatorRequest, OperatorAnswer> kOperatorCall{
+    "/cairnpb.Mount/Operate", frontend::Permission::kRoot, DescribeOperation};
 
 }  // namespace cairn::mount

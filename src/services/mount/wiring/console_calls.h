@@ -1,12 +1,12 @@
 // The console's calls for a file system and its snapshots.
 #pragma once
 
-#include "src/services/common/console.h"
-#include "src/services/common/service.h"
+#include "src/services/console/calls.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::mount {
 
-// `operate` is the call behind `cairn fs`.
-void AddFileSystemCalls(const frontend::RootCall& operate, frontend::ConsoleCalls& calls);
+// `table` has the call behind `cairn fs`.
+void AddFileSystemCalls(const frontend::CallTable& table, console::ConsoleCalls& calls);
 
 }  // namespace cairn::mount

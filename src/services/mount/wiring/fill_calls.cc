@@ -1,13 +1,12 @@
 #include "src/services/mount/wiring/fill_calls.h"
 
+#include <functional>
+#include <memory>
 #include <utility>
 #include <vector>
 
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
-#include "src/cluster/member/host_view.h"
-#include "src/objects/node/node.h"
-#include "src/services/common/config/values.h"
 #include "src/services/mount/cleaner/snapshotter.h"
 #include "src/services/mount/cleaner/tenancy.h"
 
@@ -16,10 +15,8 @@ namespace {
 
 constexpr size_t kMaxFillRequests = 8;
 constexpr size_t kMaxFillRequestBytes = 8 << 20;
-constexpr env::Duration kFillPoll = env::milliseconds(20);
-constexpr env::Duration kBetweenTidies = env::seconds(1);
-// With the clone's group, it names the snapshot that is taken for it.
-constexpr std::string_view kClonePrefix = ".clone-";
+constexpr char kOriginRemoved[] = "the origin was removed meanwhile";
+constexpr char kTargetRemoved[] = "the new file system was removed meanwhile";
 
 Status TryAgain(const std::string& why) { return {StatusCode::kUnavailable, why}; }
 
@@ -35,7 +32,7 @@ bool IsRefusal(const Status& status) {
          code == kDataLoss || code == kResourceExhausted;
 }
 
-Result<FillAnswer> FillStateOf(member::GroupMember& group) {
+Result<FillAnswer> FillStateOf(member::StoreCopy& group) {
   Result<FillNeed> need = ReadFillNeed(group.store());
   if (!need.ok()) return need.status();
   const Head& head = Machine::Of(group.kind_applier()).head();
@@ -44,6 +41,10 @@ Result<FillAnswer> FillStateOf(member::GroupMember& group) {
                     .need = *std::move(need),
                     .inodes = head.counts.inodes,
                     .data_bytes = head.counts.data_bytes()};
+}
+
+FillCalls::Work ReadFillState(member::HostView&, member::StoreCopy& group) {
+  co_return FillStateOf(group);
 }
 
 }  // namespace
@@ -62,118 +63,85 @@ struct FillCalls::Plan {
   }
 };
 
-FillCalls::FillCalls(env::Executor& executor, member::HostView& host, objects::Node& node,
-                     HostedMounts& mounts, NodeId self)
-    : executor_(executor), host_(host), node_(node), mounts_(mounts), self_(self), tidy_(executor) {
-  host_.AddObserver(this);
-  tidy_.After(kBetweenTidies, [this] { Tidy(); });
-}
-
-FillCalls::~FillCalls() { host_.RemoveObserver(this); }
-
-void FillCalls::OnClosing(member::GroupMember&) {
-  while (!requests_.empty())
-    Finish(requests_.begin()->first, TryAgain("a store closes on this member"));
-}
-
-void FillCalls::Serve(std::string_view bytes, env::Time deadline,
-                      frontend::RootCall::Answer answer) {
-  FillFragment fragment;
-  if (!codec::Decode(bytes, fragment) || fragment.offset > kMaxFillRequestBytes)
-    return answer(Invalid("the request is malformed"));
-  auto upload = uploads_.extract(fragment.request);
-  std::string whole = upload.empty() ? std::string() : std::move(upload.mapped().bytes);
-  if (whole.size() != fragment.offset) return answer(codec::Encode(FillAnswer{.resend = true}));
-  if (uploads_.size() + requests_.size() >= kMaxFillRequests)
-    return answer(TryAgain("too many file systems are being copied"));
+FillCalls::Work FillCalls::Serve(const frontend::Incoming<kFillCall>& call) {
+  const FillFragment& fragment = call.request;
+  if (fragment.offset > kMaxFillRequestBytes) co_return frontend::MalformedCall();
+  std::string whole;
+  if (const auto earlier = uploads_.extract(fragment.request))
+    whole = std::move(earlier.mapped().bytes);
+  FillAnswer answer;
+  answer.resend = whole.size() != fragment.offset;
+  if (answer.resend) co_return answer;
+  if (uploads_.size() + requests_ >= kMaxFillRequests)
+    co_return TryAgain("too many file systems are being copied");
   whole += fragment.bytes;
   if (!fragment.last) {
-    uploads_[fragment.request] = {std::move(whole), deadline};
-    return answer(codec::Encode(FillAnswer()));
+    Upload& upload = uploads_.try_emplace(fragment.request, host_.executor()).first->second;
+    upload.bytes = std::move(whole);
+    upload.expiry.At(call.deadline, [this, id = fragment.request] { uploads_.erase(id); });
+    co_return answer;
   }
   FillRequest request;
-  if (!codec::Decode(whole, request)) return answer(Invalid("the request is malformed"));
-  const uint64_t id = ++last_request_;
-  executor_.Schedule(deadline, lifetime_.Guard([this, id] {
-    Finish(id, TryAgain("a store or the disks do not answer; see `cairn status`"));
-  }));
-  Work& work = requests_.emplace(id, Request{Run(std::move(request), deadline), std::move(answer)})
-                   .first->second.work;
-  work.Start([this, id, &work] { Finish(id, work.result()); });
+  if (!codec::Decode(std::exchange(whole, std::string()), request))
+    co_return frontend::MalformedCall();
+  ++requests_;
+  Result<FillAnswer> result = co_await Run(request, call.deadline);
+  --requests_;
+  if (result.ok()) co_return result;
+  if (!IsRefusal(result.status())) co_return TryAgain(result.status().message());
+  answer.refusal = result.status().message();
+  co_return answer;
 }
 
-void FillCalls::Finish(uint64_t id, const Result<FillAnswer>& result) {
-  const auto request = requests_.extract(id);
-  if (request.empty()) return;
-  const frontend::RootCall::Answer& answer = request.mapped().answer;
-  if (result.ok()) return answer(codec::Encode(*result));
-  if (!IsRefusal(result.status())) return answer(TryAgain(result.status().message()));
-  answer(codec::Encode(FillAnswer{.refusal = result.status().message()}));
+FillCalls::Work FillCalls::Run(FillRequest& request, env::Time deadline) {
+  const Status fresh = co_await RefreshMap(host_, deadline);
+  if (!fresh.ok()) co_return fresh;
+  const Status allowed = co_await AwaitVersion(host_, version::kFilledFileSystems, deadline);
+  if (!allowed.ok()) co_return Invalid(allowed.message());
+  if (auto* begin = std::get_if<FillBegin>(&request)) co_return co_await Begin(*begin, deadline);
+  // Its megabytes are not copied with the function.
+  const auto step = std::make_shared<FillStep>(std::get<FillStep>(std::move(request)));
+  const auto work = [this, step, deadline](member::HostView& host, member::StoreCopy& group) {
+    return Step(*step, deadline, host, group);
+  };
+  const CopyRoutines::Target target{step->group, deadline, kTargetRemoved};
+  const Work stepping = copies_.Run<FillAnswer>(host_, target, work);
+  co_return co_await stepping;
 }
 
-FillCalls::Work FillCalls::Run(FillRequest request, env::Time deadline) {
-  const env::Future<Status> refreshed;
-  host_.admin().Refresh(deadline, refreshed.Setter());
-  const Status fresh = co_await refreshed;
-  if (!fresh.ok()) co_return TryAgain(fresh.message());
-  // The members of a new cluster need a moment to agree on their version.
-  while (!host_.group().versions().Allows(version::kFifth)) {
-    if (executor_.Now() + env::seconds(1) >= deadline)
-      co_return Invalid(host_.group().versions().Check(version::kFifth).message());
-    co_await env::Sleep(executor_, kFillPoll);
-  }
-  auto* begin = std::get_if<FillBegin>(&request);
-  const Work work =
-      begin != nullptr ? Begin(*begin, deadline) : Step(std::get<FillStep>(request), deadline);
-  co_return co_await work;
-}
-
-env::Routine<Result<member::GroupMember*>> FillCalls::FreshCopy(GroupId id, const char* role,
-                                                                env::Time deadline) {
-  for (;;) {
-    const placement::StoreRecord* record = host_.stores().Find(id);
-    if (record == nullptr || record->kind != kStoreKind)
-      co_return Status(StatusCode::kNotFound, std::string(role) + " was removed meanwhile");
-    member::GroupMember* group = host_.Find(id);
-    if (group != nullptr && group->serves() && group->replica().leader() != kNobody) {
-      const Status fresh = co_await background::ReadIndex(group->replica(), deadline);
-      if (fresh.ok()) co_return group;
-    }
-    host_.Hurry(id);
-    co_await env::Sleep(executor_, kFillPoll);
-  }
-}
-
-env::Routine<Status> FillCalls::PlanClone(FillBegin& begin, Plan& plan, env::Time deadline) {
-  const placement::StoreRecord* record = host_.stores().Find(begin.from);
-  if (record == nullptr || record->kind != kStoreKind)
-    co_return Invalid("there is no file system " + Quoted(begin.from) + "; see `cairn fs ls`");
-  plan.from = record->group;
-  if (!begin.quota) begin.quota = record->quota_bytes;
-  const auto from = co_await FreshCopy(plan.from, "the origin", deadline);
-  if (!from.ok()) co_return from.status();
-  const Machine& machine = Machine::Of((*from)->kind_applier());
+env::Routine<Result<FillCalls::Plan>> FillCalls::PlanClone(Plan plan, const FillBegin& begin,
+                                                           member::HostView&,
+                                                           member::StoreCopy& from) {
+  plan.from = from.id();
+  const Machine& machine = Machine::Of(from.kind_applier());
   if (!machine.IsOpenIn(plan.cluster))
     co_return Invalid("the file system " + Quoted(begin.from) + " is not open; see `cairn fs ls`");
   plan.snapshot = machine.snapshots().NumberOf(begin.snapshot);
   if (plan.snapshot == 0 && !begin.snapshot.empty())
     co_return Invalid("there is no snapshot " + Quoted(begin.snapshot) +
                       "; see `cairn fs snapshots " + begin.from + "`");
-  mvcc::Store& store = (*from)->store();
-  co_return Origin::At(View(store, plan.snapshot), View(store, 0), plan.path).status();
+  const Status found =
+      Origin::At(View(from.store(), plan.snapshot), View(from.store(), 0), plan.path).status();
+  if (!found.ok()) co_return found;
+  co_return plan;
 }
 
 FillCalls::Work FillCalls::Begin(FillBegin& begin, env::Time deadline) {
-  Plan plan{.cluster = host_.group().cluster().id(),
-            .path = begin.path,
-            .fingerprint = begin.fingerprint};
+  Result<Plan> plan =
+      Plan{.cluster = host_.cluster().id, .path = begin.path, .fingerprint = begin.fingerprint};
   if (!begin.from.empty()) {
-    const Status planned = co_await PlanClone(begin, plan, deadline);
-    if (!planned.ok()) co_return planned;
-  } else if (mounts_.coordinator() == nullptr) {
+    const placement::StoreRecord* from = FindFileSystem(host_, begin.from);
+    if (from == nullptr) co_return Invalid(NoSuchFileSystem(begin.from));
+    if (!begin.quota) begin.quota = from->quota_bytes;
+    const CopyRoutines::Target target{from->group, deadline, kOriginRemoved};
+    const auto planning =
+        copies_.Run<Plan>(host_, target, std::bind_front(PlanClone, *plan, begin));
+    plan = co_await planning;
+    if (!plan.ok()) co_return plan.status();
+  } else if (!mounts_.has_gateway()) {
     co_return NoMountPort();
   }
-  const std::string origin = codec::Encode(plan);
+  const std::string origin = codec::Encode(*plan);
   const env::Future<Status> created;
   host_.admin().Create({.name = begin.name,
                         .kind = std::string(kStoreKind),
@@ -185,13 +153,14 @@ FillCalls::Work FillCalls::Begin(FillBegin& begin, env::Time deadline) {
   if (!made.ok() && made.code() != StatusCode::kAlreadyExists) co_return made;
   const Status taken = Invalid("the name " + Quoted(begin.name) +
                                " is in use; choose another one, or see `cairn fs ls`");
-  const placement::StoreRecord* record = host_.stores().Find(begin.name);
-  if (record == nullptr || record->kind != kStoreKind || record->origin.empty()) co_return taken;
-  const auto group = co_await FreshCopy(record->group, "the new file system", deadline);
-  if (!group.ok()) co_return group.status();
-  Result<FillAnswer> state = FillStateOf(**group);
+  const placement::StoreRecord* record = FindFileSystem(host_, begin.name);
+  if (record == nullptr || record->origin.empty()) co_return taken;
+  const bool has_same_origin = record->origin == origin;
+  const CopyRoutines::Target target{record->group, deadline, kTargetRemoved};
+  const Work reading = copies_.Run<FillAnswer>(host_, target, ReadFillState);
+  Result<FillAnswer> state = co_await reading;
   if (state.ok() && state->complete) co_return taken;
-  if ((*group)->record().origin != origin) {
+  if (state.ok() && !has_same_origin) {
     co_return Invalid(Quoted(begin.name) +
                       " is an incomplete copy of something else; name the same backup or snapshot "
                       "as before, or delete it with `cairn fs rm`");
@@ -200,12 +169,10 @@ FillCalls::Work FillCalls::Begin(FillBegin& begin, env::Time deadline) {
 }
 
 // Segments of a part that is never applied stay claimed until the file system opens or is removed.
-FillCalls::Work FillCalls::Step(FillStep& step, env::Time deadline) {
-  const auto found = co_await FreshCopy(step.group, "the new file system", deadline);
-  if (!found.ok()) co_return found.status();
-  member::GroupMember& group = **found;
+FillCalls::Work FillCalls::Step(FillStep& step, env::Time deadline, member::HostView& host,
+                                member::StoreCopy& group) {
   Plan plan;
-  if (!codec::Decode(group.record().origin, plan) || plan.cluster != host_.group().cluster().id())
+  if (!codec::Decode(group.record().origin, plan) || plan.cluster != host.cluster().id)
     co_return Invalid("the cluster was restored or recovered meanwhile");
   Result<FillAnswer> before = FillStateOf(group);
   if (!before.ok() || before->complete) co_return before;
@@ -215,16 +182,18 @@ FillCalls::Work FillCalls::Step(FillStep& step, env::Time deadline) {
     if (quota > 0 &&
         std::cmp_greater_equal(Machine::Of(group.kind_applier()).head().used_bytes(), quota))
       before->warning = "its quota is used up already; raise that with `cairn fs quota`";
-    step.part = {
-        .number = number, .cluster = plan.cluster.value, .life = executor_.random().Next() | 1};
+    step.part = {.number = number,
+                 .cluster = plan.cluster.value,
+                 .life = host.executor().random().Next() | 1};
   } else if (plan.from != GroupId()) {
-    Result<cmd::Fill> part = co_await NextOfClone(plan, *before, deadline);
-    if (!part.ok()) co_return part.status();
-    step.part = *std::move(part);
+    Result<ClonePart> next = co_await NextOfClone(plan, *before, deadline, host);
+    if (!next.ok()) co_return next.status();
+    step.part = std::move(next->part);
+    before->warning = next->warning;
   } else if (step.part.number != number) {
     co_return before;
   } else {
-    const Status stored = co_await StoreBytes(step);
+    const Status stored = co_await StoreBytes(step, deadline, host.executor());
     if (!stored.ok()) co_return stored;
   }
   const std::string command = EncodeCommand(std::move(step.part));
@@ -235,34 +204,59 @@ FillCalls::Work FillCalls::Step(FillStep& step, env::Time deadline) {
   co_return after;
 }
 
-env::Routine<Status> FillCalls::StoreBytes(FillStep& step) {
+env::Routine<Status> FillCalls::StoreBytes(FillStep& step, env::Time deadline,
+                                           env::Executor& executor) {
   step.part.segments.clear();
   if (step.bytes.empty()) co_return OkStatus();
-  if (mounts_.coordinator() == nullptr) co_return NoMountPort();
+  if (!mounts_.has_gateway()) co_return NoMountPort();
   std::vector<Source> sources;
   sources.emplace_back(SharedBytes::Copy(std::exchange(step.bytes, {})));
-  const env::Future<Result<std::vector<NewSegment>>> stored;
-  mounts_.Copy(step.group, std::move(sources), /*floor=*/0, stored.Setter());
+  const auto stored = mounts_.Copy(executor, step.group, std::move(sources), /*floor=*/0);
+  env::Timer timeout(executor);
+  timeout.At(deadline, [set = stored.Setter()] {
+    set(TryAgain("a store or the disks do not answer; see `cairn status`"));
+  });
   Result<std::vector<NewSegment>> segments = co_await stored;
   if (!segments.ok()) co_return segments.status();
   step.part.segments = *std::move(segments);
   co_return OkStatus();
 }
 
-env::Routine<Result<cmd::Fill>> FillCalls::NextOfClone(const Plan& plan, FillAnswer& state,
-                                                       env::Time deadline) {
-  const auto found = co_await FreshCopy(plan.from, "the origin", deadline);
-  if (!found.ok()) co_return found.status();
-  member::GroupMember& from = **found;
+// The origin may lose its snapshot, and free these bytes, before the claim arrives. The store `files`
+// then refuses the claim, so a part never names freed bytes.
+env::Routine<Result<FillCalls::ClonePart>> FillCalls::NextOfClone(const Plan& plan,
+                                                                  const FillAnswer& state,
+                                                                  env::Time deadline,
+                                                                  member::HostView& host) {
+  const CopyRoutines::Target origin{plan.from, deadline, kOriginRemoved};
+  const auto reading =
+      copies_.Run<ClonePart>(host, origin, std::bind_front(ReadOrigin, plan, state, deadline));
+  Result<ClonePart> next = co_await reading;
+  if (!next.ok() || next->part.segments.empty()) co_return next;
+  const FilesHandle files(host.executor(), node_);
+  const Status shared = co_await files.Share(plan.from, state.group, next->part.segments, deadline);
+  // Most likely the origin's cleaner has just moved these bytes.
+  if (shared.code() == StatusCode::kNotFound)
+    co_return TryAgain("bytes of the origin are gone; check it with `cairn fs fsck`");
+  if (!shared.ok()) co_return shared;
+  co_return next;
+}
+
+env::Routine<Result<FillCalls::ClonePart>> FillCalls::ReadOrigin(const Plan& plan,
+                                                                 const FillAnswer& state,
+                                                                 env::Time deadline,
+                                                                 member::HostView& host,
+                                                                 member::StoreCopy& from) {
   const Machine& machine = Machine::Of(from.kind_applier());
   const std::string own = std::string(kClonePrefix) + std::to_string(state.group.value);
+  ClonePart next;
   if (plan.snapshot == 0 && state.need.progress.number == 0) {
-    const cmd::TakeSnapshot take{own, from.UseClock().NowMs() / 1000};
-    const auto late = co_await FlushAndSnapshot(executor_, from.replica(), machine, take, deadline);
+    const cmd::TakeSnapshot take{own, host.UseClock().NowMs() / 1000};
+    const auto late =
+        co_await FlushAndSnapshot(host.executor(), from.replica(), machine, take, deadline);
     if (!late.ok() && late.status().code() != StatusCode::kAlreadyExists) co_return late.status();
     if (late.ok() && !late->empty())
-      state.warning =
-          "the clone may lack the last changes of a mount that has not answered in time";
+      next.warning = "the clone may lack the last changes of a mount that has not answered in time";
   }
   const uint64_t snapshot = plan.snapshot != 0 ? plan.snapshot : machine.snapshots().NumberOf(own);
   if (!machine.snapshots().all().contains(snapshot))
@@ -271,42 +265,9 @@ env::Routine<Result<cmd::Fill>> FillCalls::NextOfClone(const Plan& plan, FillAns
       Origin::At(View(from.store(), snapshot), View(from.store(), 0), plan.path);
   if (!origin.ok()) co_return origin.status();
   Result<cmd::Fill> part = origin->Next(state.need, UINT64_MAX);
-  if (!part.ok() || part->segments.empty()) co_return part;
-  member::GroupMember* files = node_.store();
-  if (files == nullptr) co_return TryAgain("the store `files` does not serve on this member");
-  const Status shared =
-      co_await Share(files->replica(), plan.from, state.group, part->segments, deadline);
-  // Most likely the origin's cleaner has just moved these bytes.
-  if (shared.code() == StatusCode::kNotFound)
-    co_return TryAgain("bytes of the origin are gone; check it with `cairn fs fsck`");
-  if (!shared.ok()) co_return shared;
-  co_return part;
-}
-
-// Each of these states is final, so an old view of the map or the clone only delays the removal.
-bool FillCalls::IsLeftOver(std::string_view snapshot) const {
-  if (!snapshot.starts_with(kClonePrefix)) return false;
-  const GroupId id(
-      static_cast<uint64_t>(config::ParsePadded(snapshot.substr(kClonePrefix.size())).value_or(0)));
-  const placement::StoreRecord* record = host_.stores().Find(id);
-  if (record == nullptr) return id <= host_.stores().last_group();
-  if (record->kind != kStoreKind) return true;
-  member::GroupMember* clone = host_.Find(id);
-  return clone != nullptr && Machine::Of(clone->kind_applier()).head().life != 0;
-}
-
-void FillCalls::Tidy() {
-  tidy_.After(kBetweenTidies, [this] { Tidy(); });
-  const env::Time now = executor_.Now();
-  std::erase_if(uploads_, [now](const auto& each) { return each.second.until < now; });
-  for (member::GroupMember* group : host_.OpenGroups()) {
-    if (group->kind() != kStoreKind || group->replica().leader() != self_) continue;
-    for (const auto& [number, snapshot] : Machine::Of(group->kind_applier()).snapshots().all()) {
-      if (!IsLeftOver(snapshot.name)) continue;
-      group->replica().Propose(EncodeCommand(cmd::RemoveSnapshot{number}), now + kBetweenTidies,
-                               [](const Result<std::string>&) {});
-    }
-  }
+  if (!part.ok()) co_return part.status();
+  next.part = *std::move(part);
+  co_return next;
 }
 
 }  // namespace cairn::mount

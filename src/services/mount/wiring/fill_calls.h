@@ -10,17 +10,14 @@
 #include <string_view>
 #include <variant>
 
-#include "src/base/lifetime.h"
-#include "src/cluster/member/group_observer.h"
-#include "src/library/node/timer.h"
-#include "src/services/common/service.h"
+#include "src/base/quoted.h"
+#include "src/env/timer.h"
+#include "src/services/frontend/call_table.h"
 #include "src/services/mount/machine/origin.h"
+#include "src/services/mount/wiring/copy_routines.h"
 #include "src/services/mount/wiring/hosted_mounts.h"
 
 namespace cairn::mount {
-
-// It needs the role root, takes a FillFragment, and answers with a FillAnswer.
-inline constexpr char kFillCall[] = "/cairnpb.Mount/Fill";
 
 // Makes an incomplete file system, or finds the one that has this origin.
 struct FillBegin {
@@ -50,7 +47,7 @@ struct FillFragment {
   uint64_t request = 0;  // random
   uint64_t offset = 0;
   bool last = false;
-  std::string_view bytes{};
+  std::string bytes{};
 };
 void Fields(auto& io, Is<FillFragment> auto& v) { io(v.request, v.offset, v.last, v.bytes); }
 
@@ -66,58 +63,66 @@ struct FillAnswer {
 };
 void Fields(auto& io, Is<FillAnswer> auto& v) {
   io(v.refusal, v.resend, v.warning, v.group, v.complete, v.need, v.inodes, v.data_bytes);
+  io.SkipRest();
 }
 
-class FillCalls final : private member::GroupObserver {
- public:
-  // All outlive it.
-  FillCalls(env::Executor& executor, member::HostView& host, objects::Node& node,
-            HostedMounts& mounts, NodeId self);
-  FillCalls(const FillCalls&) = delete;
-  FillCalls& operator=(const FillCalls&) = delete;
-  ~FillCalls();
+// Only the first of its many calls counts as the change.
+inline audit::Details DescribeFill(const FillFragment& fragment, const FillAnswer* answer) {
+  uint8_t index = 0;
+  FillBegin begin;
+  if (fragment.offset != 0 || !codec::Decode(fragment.bytes, index, begin) || index != 0)
+    return {.changes = false};
+  return {true, "{\"name\":" + Quoted(begin.name) + ",\"from\":" + Quoted(begin.from) + '}',
+          answer != nullptr ? answer->refusal : ""};
+}
 
-  void Serve(std::string_view bytes, env::Time deadline, frontend::RootCall::Answer answer);
+inline constexpr frontend::Call<FillFragment, FillAnswer> kFillCall{
+    "/cairnpb.Mount/Fill", frontend::Permission::kRoot, DescribeFill};
+
+// It lives on the first loop.
+class FillCalls {
+ public:
+  using Work = env::Routine<Result<FillAnswer>>;
+
+  // All outlive it.
+  FillCalls(member::HostView& host, CopyRoutines& copies, objects::Node& node, HostedMounts& mounts)
+      : host_(host), copies_(copies), node_(node), mounts_(mounts) {}
+
+  Work Serve(const frontend::Incoming<kFillCall>& call);
 
  private:
-  using Work = env::Routine<Result<FillAnswer>>;
   struct Plan;
   struct Upload {
+    explicit Upload(env::Executor& executor) : expiry(executor) {}
+
     std::string bytes;
-    env::Time until;
+    env::Timer expiry;
   };
-  struct Request {
-    Work work;
-    frontend::RootCall::Answer answer;
+  struct ClonePart {
+    cmd::Fill part;
+    std::string warning;
   };
 
-  void OnOpened(member::GroupMember&) override {}
-  // It cancels all requests. So they can keep references to groups while they wait.
-  void OnClosing(member::GroupMember& group) override;
-
-  void Finish(uint64_t id, const Result<FillAnswer>& result);
-  Work Run(FillRequest request, env::Time deadline);
-  env::Routine<Result<member::GroupMember*>> FreshCopy(GroupId id, const char* role,
-                                                       env::Time deadline);
-  env::Routine<Status> PlanClone(FillBegin& begin, Plan& plan, env::Time deadline);
+  Work Run(FillRequest& request, env::Time deadline);
   Work Begin(FillBegin& begin, env::Time deadline);
-  Work Step(FillStep& step, env::Time deadline);
-  env::Routine<Status> StoreBytes(FillStep& step);
-  env::Routine<Result<cmd::Fill>> NextOfClone(const Plan& plan, FillAnswer& state,
-                                              env::Time deadline);
-  bool IsLeftOver(std::string_view snapshot) const;
-  void Tidy();
+  // On the loop of the new file system.
+  Work Step(FillStep& step, env::Time deadline, member::HostView& host, member::StoreCopy& group);
+  env::Routine<Status> StoreBytes(FillStep& step, env::Time deadline, env::Executor& executor);
+  env::Routine<Result<ClonePart>> NextOfClone(const Plan& plan, const FillAnswer& state,
+                                              env::Time deadline, member::HostView& host);
+  // On the loop of the origin.
+  static env::Routine<Result<Plan>> PlanClone(Plan plan, const FillBegin& begin,
+                                              member::HostView& host, member::StoreCopy& from);
+  static env::Routine<Result<ClonePart>> ReadOrigin(const Plan& plan, const FillAnswer& state,
+                                                    env::Time deadline, member::HostView& host,
+                                                    member::StoreCopy& from);
 
-  env::Executor& executor_;
   member::HostView& host_;
+  CopyRoutines& copies_;
   objects::Node& node_;
   HostedMounts& mounts_;
-  const NodeId self_;
   std::map<uint64_t, Upload> uploads_;
-  std::map<uint64_t, Request> requests_;
-  uint64_t last_request_ = 0;
-  node::Timer tidy_;
-  Lifetime lifetime_;
+  size_t requests_ = 0;
 };
 
 }  // namespace cairn::mount

@@ -15,8 +15,8 @@
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/env/posix/real_env.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/saved_cluster.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/saved_cluster.h"
 #include "src/services/mount/machine/encrypted.h"
 #include "src/services/mount/wiring/fill_calls.h"
 
@@ -25,7 +25,7 @@ namespace {
 
 constexpr uint64_t kRestoredAtOnce = 4 << 20;
 constexpr size_t kFragmentBytes = 500 << 10;  // this passes any --max-request-bytes
-constexpr env::Duration kFillPatience = env::seconds(60);
+constexpr env::Duration kFillTimeout = env::seconds(60);
 constexpr env::Duration kBetweenFillTries = env::milliseconds(250);
 constexpr env::Duration kBetweenFillLines = env::seconds(2);
 
@@ -60,7 +60,7 @@ class Filler {
       FillStep step{state->group};
       const Status supplied =
           supply && !state->need.finished ? supply(state->need, step) : OkStatus();
-      state = supplied.ok() ? Ask(std::move(step), kFillPatience) : supplied;
+      state = supplied.ok() ? Ask(std::move(step), kFillTimeout) : supplied;
       if (!state.ok()) {
         const bool resumes = state.status().code() == StatusCode::kUnavailable &&
                              (begin.from.empty() || !begin.snapshot.empty());
@@ -89,10 +89,9 @@ class Filler {
          fragment.offset += kFragmentBytes) {
       fragment.bytes = request.substr(fragment.offset, kFragmentBytes);
       fragment.last = request.size() - fragment.offset <= kFragmentBytes;
-      const Result<std::string> reply = cluster_.Ask(kFillCall, codec::Encode(fragment));
+      const Result<FillAnswer> reply = cluster_.Ask(kFillCall, fragment);
       if (!reply.ok()) return reply.status();
-      WireReader from(*reply);
-      if (!codec::Read(from, answer)) return FillFailure("the member's answer is malformed");
+      answer = *reply;
       if (!answer.refusal.empty()) return FillFailure(answer.refusal);
       if (answer.resend)
         return Status(StatusCode::kUnavailable,
@@ -101,9 +100,9 @@ class Filler {
     return answer;
   }
 
-  Result<FillAnswer> Ask(const FillRequest& request, env::Duration patience) {
+  Result<FillAnswer> Ask(const FillRequest& request, env::Duration timeout) {
     const std::string bytes = codec::Encode(request);
-    for (const env::Time until = loop_.NowExact() + patience;;) {
+    for (const env::Time until = loop_.NowExact() + timeout;;) {
       Result<FillAnswer> answer = Send(bytes);
       const env::Time now = loop_.NowExact();
       if (answer.status().code() != StatusCode::kUnavailable || now >= until) return answer;

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::mount {
 

@@ -8,11 +8,11 @@
 #include "src/base/quoted.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/store_map.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/config/values.h"
-#include "src/services/common/retention.h"
-#include "src/services/common/saved_cluster.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/config/values.h"
+#include "src/services/frontend/retention.h"
+#include "src/services/frontend/saved_cluster.h"
 #include "src/services/mount/tree/records.h"
 #include "src/services/mount/wiring/calls.h"
 #include "src/services/mount/wiring/fill_command.h"
@@ -115,14 +115,9 @@ Result<OperatorRequest> ReadFsRequest(FsVerb verb, const frontend::Invocation& c
 // With `once`, it goes only to the member that has answered last.
 Result<OperatorAnswer> SendToMember(frontend::RootClient& cluster, const OperatorRequest& request,
                                     bool once) {
-  const std::string bytes = codec::Encode(request);
-  const Result<std::string> reply =
-      once ? cluster.Tell(kOperatorCall, bytes) : cluster.Ask(kOperatorCall, bytes);
-  if (!reply.ok()) return Status(StatusCode::kUnavailable, reply.status().message());
-  OperatorAnswer answer;
-  WireReader from(*reply);
-  if (codec::Read(from, answer)) return answer;
-  return Status(StatusCode::kInternal, "the member's answer is malformed");
+  Result<OperatorAnswer> reply =
+      once ? cluster.Tell(kOperatorCall, request) : cluster.Ask(kOperatorCall, request);
+  return reply.ok() ? reply : Status(StatusCode::kUnavailable, reply.status().message());
 }
 
 Result<OperatorAnswer> Perform(frontend::RootClient& cluster, OperatorRequest request) {

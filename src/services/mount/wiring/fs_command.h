@@ -1,7 +1,7 @@
 // `cairn fs` (docs/operating/file-systems.md).
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::mount {
 

@@ -1,14 +1,14 @@
 #include "src/services/mount/wiring/hosted_mounts.h"
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
 #include <utility>
 
 #include "src/base/log.h"
-#include "src/cluster/apply/site.h"
+#include "src/cluster/member/member_options.h"
 #include "src/cluster/member/service_store.h"
-#include "src/env/lanes.h"
 #include "src/objects/node/loop_group.h"
 #include "src/objects/node/node.h"
 #include "src/objects/node/store_kind.h"
@@ -19,42 +19,84 @@
 namespace cairn::mount {
 namespace {
 
-class MountsOnHost final : public HostedMounts, private member::GroupObserver {
+// The cleaners of one loop's copies.
+class Cleaners final : private member::GroupObserver {
  public:
-  MountsOnHost(env::Executor& main, member::HostView& host, objects::Node& node,
-               HostedMountsOptions options)
-      : main_(main),
-        host_(host),
+  Cleaners(member::HostView& host, objects::Node& node, HostedMounts& mounts,
+           const HostedMountsOptions& options)
+      : host_(host), node_(node), mounts_(mounts), options_(options) {
+    host_.AddObserver(this);
+  }
+  ~Cleaners() { host_.RemoveObserver(this); }
+
+  uint64_t copied_bytes() const { return copied_bytes_; }
+
+ private:
+  void OnOpened(member::StoreCopy& group) override {
+    if (group.kind() != kStoreKind) return;
+    env::Executor& executor = host_.executor();
+    CleanerParts parts{host_, group, {executor, node_}, options_.cleaner, nullptr, copied_bytes_};
+    if (mounts_.has_gateway())
+      parts.copy = std::bind_front(&HostedMounts::Copy, &mounts_, std::ref(executor), group.id());
+    cleaners_.try_emplace(group.id(), std::move(parts), options_.urls);
+  }
+  void OnClosing(member::StoreCopy& group) override { cleaners_.erase(group.id()); }
+
+  member::HostView& host_;
+  objects::Node& node_;
+  HostedMounts& mounts_;
+  const HostedMountsOptions& options_;
+  uint64_t copied_bytes_ = 0;
+  std::map<GroupId, Cleaner> cleaners_;
+};
+
+class MountsOnHost final : public HostedMounts {
+ public:
+  MountsOnHost(member::HostView& host, objects::Node& node, HostedMountsOptions options)
+      : host_(host),
         node_(node),
         options_(std::move(options)),
-        runner_(main, std::string(objects::kStoreName), options_.cleaner.sweep_delay),
+        runner_(node.host().executor(), std::string(objects::kStoreName),
+                options_.cleaner.sweep_delay),
         free_removed_(
             runner_, "free removed file systems", "segments",
-            std::bind_front(
-                FreeFormerTenants,
-                FormerTenants{main, options_.cleaner.request_timeout, [this] { return LedFiles(); },
-                              [this](GroupId group) { return IsRemoved(group); }}),
-            [this] { return LedFiles().has_value(); }) {}
-  ~MountsOnHost() override { host_.RemoveObserver(this); }
+            std::bind_front(FreeFormerTenants, std::ref(node), options_.cleaner.request_timeout),
+            std::bind_front(MayFreeFormerTenants, std::ref(node))) {
+    runner_.ReportTo(host.board());
+  }
 
   Status Start() {
-    if (Status s = options_.listen.empty() ? OkStatus() : OpenGateway(); !s.ok()) return s;
-    host_.AddObserver(this);
+    if (Status s = has_gateway() ? OpenGateway() : OkStatus(); !s.ok()) return s;
+    for (member::HostView* view : host_.views())
+      cleaners_.emplace_back(*view, node_, *this, options_);
     return OkStatus();
   }
 
-  Coordinator* coordinator() override { return coordinator_ ? &*coordinator_ : nullptr; }
-  uint64_t copied_bytes() const override { return copied_bytes_; }
-  void AddReports(background::JobReports* reports) const override {
-    runner_.AddReports(reports);
-    for (const auto& [group, cleaner] : cleaners_) cleaner.AddReports(reports);
+  bool has_gateway() const override { return !options_.listen.empty(); }
+
+  env::Future<Result<std::vector<NewSegment>>> Copy(env::Executor& from, GroupId group,
+                                                    std::vector<Source> sources,
+                                                    uint64_t floor) override {
+    using Copied = Result<std::vector<NewSegment>>;
+    auto work = [this, tenant = Tenant{group, floor},
+                 bytes = std::move(sources)](env::Reply<Copied> reply) mutable {
+      port_->Copy(std::move(bytes), tenant, std::move(reply));
+    };
+    return env::Ask<Copied>(from, *data_, std::move(work));
+  }
+
+  Figures FiguresOf(env::Lane loop) const override {
+    host_.On(loop).executor().AssertCurrent();
+    const uint64_t copied_bytes = cleaners_[loop].copied_bytes();
+    if (!has_gateway()) return {.copied_bytes = copied_bytes};
+    return {coordinators_[loop].stats(), coordinators_[loop].links(), copied_bytes};
   }
 
   void Shutdown(env::Task done) override {
-    if (!port_) return main_.Post(std::move(done));
-    data_->Post([this, then = lifetime_.Guard(std::move(done))]() mutable {
+    if (!has_gateway()) return host_.executor().Post(std::move(done));
+    data_->Post([this, then = std::move(done)]() mutable {
       port_->Shut();
-      main_.Post(std::move(then));
+      host_.executor().Post(std::move(then));
     });
   }
 
@@ -74,16 +116,16 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
       loops.push_back({writer, options_.wrap ? *networks_.back() : writer.env.network});
     }
     data_ = &loops.front().writer.env.executor;
-    for (env::Executor* lane : host_.lanes()) {
-      to_coordinator_.emplace_back(*data_, *lane);
-      to_port_.emplace_back(*lane, *data_);
+    port_.emplace(loops, options_.gateway, to_coordinator_, host_.lane());
+    for (member::HostView* view : host_.views()) {
+      Bridge<PortSide>& to_port = to_port_.emplace_back(view->executor(), *data_);
+      to_port.Connect(*port_);
+      Coordinator& coordinator = coordinators_.emplace_back(
+          Coordinator::Parts{*view, to_port, coordinators_, options_.check_password,
+                             node_.host().executor(), [this] { return node_.store(); }},
+          options_.gateway);
+      to_coordinator_.emplace_back(*data_, view->executor()).Connect(coordinator);
     }
-    coordinator_.emplace(
-        Coordinator::Parts{main_, host_, to_port_, [this] { return node_.store(); }},
-        options_.gateway);
-    port_.emplace(loops, options_.gateway, to_coordinator_);
-    for (auto& bridge : to_coordinator_) bridge.Connect(*coordinator_);
-    for (auto& bridge : to_port_) bridge.Connect(*port_);
     for (const env::Address& address : options_.listen) {
       const Result<env::Address> bound = port_->Listen(address);
       if (!bound.ok()) return bound.status();
@@ -92,84 +134,20 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
     return OkStatus();
   }
 
-  void OnOpened(member::GroupMember& group) override {
-    if (group.kind() != kStoreKind) return;
-    CleanerParts parts{.executor = group.env().executor,
-                       .store = group.store(),
-                       .replica = group.replica(),
-                       .machine = Machine::Of(group.kind_applier()),
-                       .cluster = host_.group().cluster().id(),
-                       .group = group.id(),
-                       .name = group.name(),
-                       .self = options_.self,
-                       .options = options_.cleaner,
-                       .serves = [&group] { return group.serves(); },
-                       .files = [this] { return Files(); },
-                       .copy = nullptr,
-                       .copied_bytes = copied_bytes_,
-                       .allows = [this](version::Version format) { return Allows(format); },
-                       .reached_ms = [&group] { return group.UseClock().ReachedMs(); }};
-    parts.has_origin = !group.record().origin.empty();
-    if (port_) parts.copy = std::bind_front(&MountsOnHost::Copy, this, group.id());
-    cleaners_.try_emplace(group.id(), std::move(parts), options_.urls);
-  }
-  void OnClosing(member::GroupMember& group) override { cleaners_.erase(group.id()); }
-
-  // Between the two posts, `done` only travels.
-  void Copy(GroupId group, std::vector<Source> sources, uint64_t floor,
-            CleanerParts::Copied done) override {
-    auto back = [this, done = std::move(done)](Result<std::vector<NewSegment>> segments) mutable {
-      main_.Post([then = std::move(done), result = std::move(segments)]() mutable {
-        then(std::move(result));
-      });
-    };
-    data_->Post([this, tenant = Tenant{group, floor}, from = std::move(sources),
-                 then = std::move(back)]() mutable {
-      port_->Copy(std::move(from), tenant, std::move(then));
-    });
-  }
-
-  // Lanes go on for a moment if the first group cannot be opened again.
-  bool Allows(version::Version format) {
-    const member::GroupMember* first = host_.Find(kFirstGroup);
-    return first != nullptr && first->versions().Allows(format);
-  }
-  std::optional<FilesCopy> Files() {
-    member::GroupMember* files = node_.store();
-    if (files == nullptr) return std::nullopt;
-    env::EnterMain();  // even a read changes its caches
-    return FilesCopy{files->store(), files->replica()};
-  }
-  std::optional<FilesCopy> LedFiles() {
-    std::optional<FilesCopy> files = Files();
-    // A standby's `files` has the file systems of another map.
-    if (files && files->replica.leader() == options_.self && !apply::IsFenced(files->store))
-      return files;
-    return std::nullopt;
-  }
-  // A restored `files` may know a file system that was made during the backup. Another store then
-  // gets its group.
-  bool IsRemoved(GroupId group) const {
-    const placement::StoreRecord* record = host_.stores().Find(group);
-    return record != nullptr ? record->kind != kStoreKind : group <= host_.stores().last_group();
-  }
-
-  env::Executor& main_;
   member::HostView& host_;
   objects::Node& node_;
   const HostedMountsOptions options_;
-  uint64_t copied_bytes_ = 0;
   // The gateway. `to_coordinator_` and `port_` are the first data loop's.
   env::Executor* data_ = nullptr;
   std::vector<std::unique_ptr<env::Network>> networks_;  // of each data loop; none without TLS
   Bridges<CoordinatorSide> to_coordinator_;
   Bridges<PortSide> to_port_;
-  std::optional<Coordinator> coordinator_;
+  std::deque<Coordinator> coordinators_;  // by env::Lane
   std::optional<MountPort> port_;
-  std::map<GroupId, Cleaner> cleaners_;
+  std::deque<Cleaners> cleaners_;  // likewise
+  // These two are on the loop of `files`.
   background::Runner runner_;
   background::Job free_removed_;
-  Lifetime lifetime_;
 };
 
 }  // namespace
@@ -180,14 +158,12 @@ void AddStoreKind(member::HostOptions& options) {
     return Machine::Open(parts.store, parts.lessor, parts.alarms, &parts.directory);
   };
   kind.adjust = member::KeepShortHistory;
-  kind.on_lanes = true;
 }
 
-Result<std::unique_ptr<HostedMounts>> HostedMounts::Make(env::Executor& main,
-                                                         member::HostView& host,
+Result<std::unique_ptr<HostedMounts>> HostedMounts::Make(member::HostView& host,
                                                          objects::Node& node,
                                                          HostedMountsOptions options) {
-  auto mounts = std::make_unique<MountsOnHost>(main, host, node, std::move(options));
+  auto mounts = std::make_unique<MountsOnHost>(host, node, std::move(options));
   if (Status s = mounts->Start(); !s.ok()) return s;
   return std::unique_ptr<HostedMounts>(std::move(mounts));
 }

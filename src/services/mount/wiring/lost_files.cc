@@ -2,24 +2,17 @@
 
 #include <algorithm>
 #include <functional>
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "proto/cairn/disks.pb.h"
-#include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/cluster/background/pages.h"
 #include "src/cluster/background/proposal.h"
-#include "src/cluster/member/group_observer.h"
-#include "src/cluster/member/host_view.h"
 #include "src/objects/ledger/losses.h"
-#include "src/objects/node/node.h"
 #include "src/services/mount/machine/machine.h"
-#include "src/services/mount/wiring/disk_reading.h"
 
 namespace cairn::mount {
 namespace {
@@ -29,15 +22,21 @@ constexpr size_t kMaxKnownDirectories = 1 << 18, kLongestLostPath = 4096;
 constexpr env::Duration kLostPageTime = env::seconds(1);  // and as long again for its locks
 constexpr uint32_t kDroppingLeaseSeconds = 10;
 
-// The keys of their entries. Inodes do not know their names.
-using KnownDirectories = std::map<Ino, std::string>;
+Result<objects::Loss> AddLosses(objects::Loss sum, const std::vector<objects::Slice>& slices,
+                                mvcc::Store& files) {
+  objects::Losses losses(files);
+  for (const objects::Slice& slice : slices) {
+    if (Status s = losses.Add(slice, &sum); !s.ok()) return s;
+  }
+  return sum;
+}
 
-// Some entries of one file system. It also reads `files`, so it needs the executor of the main loop.
+// Some entries of one file system, on its loop.
 class LostPage {
  public:
-  LostPage(env::Executor& executor, member::GroupMember& group, objects::Node& node,
+  LostPage(env::Executor& executor, member::StoreCopy& group, objects::Node& node,
            KnownDirectories& directories)
-      : group_(group), executor_(executor), node_(node), directories_(directories) {}
+      : group_(group), executor_(executor), files_(executor, node), directories_(directories) {}
 
   // Moves `from` to the next page, or empties it.
   env::Routine<Status> Find(std::string* from);
@@ -55,25 +54,25 @@ class LostPage {
   };
 
   env::Time Deadline() const { return executor_.Now() + env::seconds(5); }
+  // The stored bytes of some chunks from `from` on. It moves that on, and empties it at the file's end.
+  Result<std::vector<objects::Slice>> SlicesOf(Ino ino, std::string* from) const;
   env::Routine<Result<objects::Loss>> LossOf(Ino ino);
   env::Routine<std::string> PathOf(std::string key);
   bool Holds(Ino ino) const;
   env::Future<Status> SendStep();
   env::Routine<Status> Lock(std::set<Ino> wanted);
 
-  member::GroupMember& group_;
+  member::StoreCopy& group_;
   env::Executor& executor_;
   mvcc::Store& store_ = group_.store();
   const Machine& machine_ = Machine::Of(group_.kind_applier());
-  objects::Node& node_;
+  const FilesHandle files_;
   KnownDirectories& directories_;
   std::vector<Name> names_;
   cmd::Step step_{.link = 1};
 };
 
 env::Routine<Status> LostPage::Find(std::string* from) {
-  const Status fresh = co_await background::ReadIndex(group_.replica(), Deadline());
-  if (!fresh.ok()) co_return fresh;
   const env::Time end = executor_.Now() + kLostPageTime;
   background::Pages entries(executor_, store_,
                             {std::max(*from, KeyOf(Table::kEntries)), EndOf(Table::kEntries),
@@ -96,29 +95,52 @@ env::Routine<Status> LostPage::Find(std::string* from) {
   co_return entries.status();
 }
 
+Result<std::vector<objects::Slice>> LostPage::SlicesOf(Ino ino, std::string* from) const {
+  std::vector<Chunk> chunks;
+  bool whole = true;
+  const auto rest = ReadPage(
+      store_, *from, KeyOf(Table::kChunks, ino.value + 1), kChunksJudgedAtOnce,
+      [&](const mvcc::KeyValue& kv) { whole &= DecodeRecord(kv.value, &chunks.emplace_back()); });
+  if (!rest.ok() || !whole) return whole ? rest.status() : DamagedRecord();
+  *from = rest->value_or("");
+  std::vector<objects::Slice> slices;
+  for (const Chunk& chunk : chunks) {
+    for (const Piece& piece : chunk) {
+      if (piece.inlined) continue;
+      Segment segment;
+      const Result<bool> found =
+          ReadRecord(store_, KeyOf(Table::kSegments, piece.source), &segment);
+      if (!found.ok()) return found.status();
+      slices.push_back({segment.slice.extent, segment.slice.offset + piece.offset, piece.length});
+    }
+  }
+  return slices;
+}
+
 env::Routine<Result<objects::Loss>> LostPage::LossOf(Ino ino) {
   objects::Loss loss;
-  for (std::optional<std::string> from = KeyOf(Table::kChunks, ino.value); from;) {
+  for (std::string from = KeyOf(Table::kChunks, ino.value); !from.empty();) {
     co_await env::NextTurn(executor_);
-    std::vector<Chunk> chunks;
-    bool whole = true;
-    const auto rest = ReadPage(
-        store_, *from, KeyOf(Table::kChunks, ino.value + 1), kChunksJudgedAtOnce,
-        [&](const mvcc::KeyValue& kv) { whole &= DecodeRecord(kv.value, &chunks.emplace_back()); });
-    if (!rest.ok() || !whole) co_return whole ? rest.status() : DamagedRecord();
-    from = *rest;
-    if (node_.store() == nullptr) co_return FilesDoNotServe();
-    objects::Losses losses(node_.store()->store());
-    for (const Chunk& chunk : chunks) {
-      for (const Piece& piece : chunk) {
-        if (piece.inlined) continue;
-        Segment segment;
-        Status s = ReadRecord(store_, KeyOf(Table::kSegments, piece.source), &segment).status();
-        const objects::Slice& all = segment.slice;
-        if (s.ok()) s = losses.Add({all.extent, all.offset + piece.offset, piece.length}, &loss);
-        if (!s.ok()) co_return s;
-      }
+    std::string next = from;
+    const auto slices = SlicesOf(ino, &next);
+    if (!slices.ok()) co_return slices.status();
+    const auto asked = files_.Look<objects::Loss>(std::bind_front(AddLosses, loss, *slices));
+    const Result<objects::Loss> sum = co_await asked;
+    if (!sum.ok()) co_return sum;
+    // The first such bytes condemn the file. This copy may lag behind the cleaner that has freed them.
+    if (loss.gone_bytes == 0 && sum->gone_bytes > 0) {
+      const Status fresh = co_await background::ReadIndex(group_.replica(), Deadline());
+      if (!fresh.ok()) co_return fresh;
     }
+    // The cleaner takes no lock. It may have moved these bytes meanwhile, and freed their old place.
+    if (sum->away_bytes + sum->lost_bytes > loss.away_bytes + loss.lost_bytes) {
+      std::string again = from;
+      const auto now = SlicesOf(ino, &again);
+      if (!now.ok()) co_return now.status();
+      if (*now != *slices) continue;
+    }
+    loss = *sum;
+    from = std::move(next);
   }
   co_return loss;
 }
@@ -232,84 +254,59 @@ void LostPage::Report(diskspb::LostFiles* reply) const {
   }
 }
 
+env::Routine<Result<diskspb::LostFiles>> ServeLostPage(
+    objects::Node& node, const std::shared_ptr<KnownDirectories>& directories, std::string from,
+    bool drops, member::HostView& host, member::StoreCopy& group) {
+  LostPage page(host.executor(), group, node, *directories);
+  Status status = co_await page.Find(&from);
+  if (status.ok() && drops) status = co_await page.Drop(host.cluster().id);
+  if (!status.ok()) co_return status;
+  diskspb::LostFiles reply;
+  page.Report(&reply);
+  if (from.empty()) directories->clear();
+  reply.set_next(codec::Encode(GroupId(group.id().value + (from.empty() ? 1 : 0)), from));
+  co_return reply;
+}
+
 }  // namespace
 
-// It serves one call at a time.
-class LostFiles::Server final : private member::GroupObserver {
- public:
-  Server(member::HostView& host, objects::Node& node) : host_(host), node_(node) {
-    host_.AddObserver(this);
+env::Routine<Result<diskspb::LostFiles>> LostFiles::Serve(
+    const frontend::Incoming<objects::calls::kLostFiles>& call) {
+  if (std::exchange(busy_, true))
+    co_return Status(StatusCode::kUnavailable, "another drop-lost is running");
+  Result<diskspb::LostFiles> reply = co_await NextPage(call.request, call.deadline);
+  busy_ = false;
+  co_return reply;
+}
+
+env::Routine<Result<diskspb::LostFiles>> LostFiles::NextPage(
+    const diskspb::LostFilesRequest& request, env::Time deadline) {
+  GroupId first;
+  std::string from;
+  if (!request.from().empty() && !codec::Decode(request.from(), first, from))
+    co_return frontend::MalformedCall();
+  const FilesHandle files(host_.executor(), node_);
+  const Status fresh = co_await files.CatchUp(deadline);
+  if (!fresh.ok()) co_return FilesDoNotServe();
+  const auto asked = files.Look<bool>(&objects::MayHaveLosses);
+  const Result<bool> has_losses = co_await asked;
+  if (!has_losses.ok()) co_return has_losses.status();
+  const auto& all = host_.stores().all();
+  const auto record = std::find_if(all.lower_bound(first), all.end(),
+                                   [](const auto& each) { return each.second.kind == kStoreKind; });
+  if (record == all.end() || !*has_losses) co_return diskspb::LostFiles();
+  const CopyRoutines::Target target{record->first, deadline, NoSuchFileSystem(record->second.name)};
+  if (!host_.StatusOf(target.group).serves) {
+    co_return Status(StatusCode::kUnavailable,
+                     "its copy of " + Quoted(record->second.name) + " does not serve");
   }
-  ~Server() { host_.RemoveObserver(this); }
-
-  void Serve(std::string_view bytes, env::Time deadline, frontend::RootCall::Answer answer) {
-    diskspb::LostFilesRequest request;
-    if (!request.ParseFromString(std::string(bytes)))
-      return answer(Invalid("the request is malformed"));
-    if (call_) return answer(Status(StatusCode::kUnavailable, "another drop-lost is running"));
-    answer_ = std::move(answer);
-    call_.emplace(NextPage(std::move(request), deadline)).Start([this] { End(call_->result()); });
-  }
-
- private:
-  void OnOpened(member::GroupMember&) override {}
-  void OnClosing(member::GroupMember&) override {
-    if (call_) End(Status(StatusCode::kUnavailable, "a store has closed on this member"));
-  }
-  void End(Result<std::string> reply) {
-    call_.reset();
-    std::exchange(answer_, nullptr)(std::move(reply));
-  }
-
-  env::Routine<Result<std::string>> NextPage(diskspb::LostFilesRequest request,
-                                             env::Time deadline) {
-    GroupId first;
-    std::string from;
-    if (!request.from().empty() && !codec::Decode(request.from(), first, from))
-      co_return Invalid("the request is malformed");
-    if (node_.store() == nullptr) co_return FilesDoNotServe();
-    Status status = co_await background::ReadIndex(node_.store()->replica(), deadline);
-    if (!status.ok() || node_.store() == nullptr) co_return FilesDoNotServe();
-    const auto& all = host_.stores().all();
-    const auto record = std::find_if(all.lower_bound(first), all.end(), [](const auto& each) {
-      return each.second.kind == kStoreKind;
-    });
-    if (record == all.end() || !objects::MayHaveLosses(node_.store()->store()))
-      co_return std::string();
-    const GroupId id = record->first;
-    member::GroupMember* group = host_.Find(id);
-    if (group == nullptr || !group->serves()) {
-      co_return Status(StatusCode::kUnavailable,
-                       "its copy of " + Quoted(record->second.name) + " does not serve");
-    }
-    if (id != first) from.clear();
-    if (std::exchange(known_, id) != id || from.empty()) directories_.clear();
-    LostPage page(host_.executor(), *group, node_, directories_);
-    status = co_await page.Find(&from);
-    if (status.ok() && request.drops()) status = co_await page.Drop(cluster_);
-    if (!status.ok()) co_return status;
-    diskspb::LostFiles reply;
-    page.Report(&reply);
-    if (from.empty()) directories_.clear();
-    reply.set_next(codec::Encode(from.empty() ? GroupId(id.value + 1) : id, from));
-    co_return reply.SerializeAsString();
-  }
-
-  member::HostView& host_;
-  objects::Node& node_;
-  const ClusterId cluster_ = host_.group().cluster().id();
-  GroupId known_;  // whose `directories_` these are
-  KnownDirectories directories_;
-  frontend::RootCall::Answer answer_;
-  std::optional<env::Routine<Result<std::string>>> call_;
-};
-
-LostFiles::LostFiles(member::HostView& host, objects::Node& node)
-    : server_(std::make_unique<Server>(host, node)) {}
-LostFiles::~LostFiles() = default;
-
-frontend::RootCall LostFiles::AsCall() {
-  return {"/cairnpb.Mount/LostFiles", std::bind_front(&Server::Serve, server_.get())};
+  if (target.group != first) from.clear();
+  if (std::exchange(known_, target.group) != target.group || from.empty())
+    directories_ = std::make_shared<KnownDirectories>();
+  const auto serving = copies_.Run<diskspb::LostFiles>(
+      host_, target,
+      std::bind_front(ServeLostPage, std::ref(node_), directories_, from, request.drops()));
+  co_return co_await serving;
 }
 
 }  // namespace cairn::mount

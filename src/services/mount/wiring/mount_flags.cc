@@ -4,7 +4,7 @@
 #include <array>
 
 #include "src/base/text.h"
-#include "src/services/common/config/flag_reader.h"
+#include "src/services/frontend/config/flag_reader.h"
 
 namespace cairn::config {
 namespace {

@@ -6,8 +6,8 @@
 
 #include "src/base/status.h"
 #include "src/env/network.h"
-#include "src/services/common/config/common.h"
-#include "src/services/common/config/flags.h"
+#include "src/services/frontend/config/common.h"
+#include "src/services/frontend/config/flags.h"
 
 namespace cairn::config {
 

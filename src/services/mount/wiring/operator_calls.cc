@@ -1,20 +1,18 @@
 #include "src/services/mount/wiring/operator_calls.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
 
-#include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/base/text.h"
 #include "src/cluster/apply/site.h"
-#include "src/cluster/member/host_view.h"
+#include "src/cluster/background/proposal.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
-#include "src/objects/node/node.h"
-#include "src/services/common/client/output.h"
-#include "src/services/mount/cleaner/tenancy.h"
+#include "src/services/frontend/client/output.h"
 #include "src/services/mount/machine/machine.h"
 
 namespace cairn::mount {
@@ -23,23 +21,20 @@ namespace {
 using Verb = OperatorRequest::Verb;
 using Rows = std::vector<std::vector<std::string>>;
 
-constexpr env::Duration kLookAgain = env::milliseconds(20);
 // For the URLs of members that have not announced theirs. They may be down.
-constexpr env::Duration kAnnouncePatience = env::seconds(1);
-constexpr env::Duration kPollPatience = env::milliseconds(500);
+constexpr env::Duration kAnnounceTimeout = env::seconds(1);
+constexpr env::Duration kPollTimeout = env::milliseconds(500);
 constexpr env::Duration kAbandonedAfter = env::seconds(30);
+constexpr env::Duration kDiscoveryTimeout = env::seconds(3);
+constexpr env::Duration kListTimeout = env::seconds(2);  // for a loop that is stuck
 constexpr size_t kMaxChecks = 4;
 
-const Machine& MachineIn(member::GroupMember& group) { return Machine::Of(group.kind_applier()); }
+const Machine& MachineIn(member::StoreCopy& group) { return Machine::Of(group.kind_applier()); }
 
-std::string StateText(member::GroupMember& group, ClusterId cluster) {
+std::string StateText(member::StoreCopy& group, ClusterId cluster) {
   const Head& head = MachineIn(group).head();
   if (head.incomplete() || (head.life == 0 && !group.record().origin.empty())) return "incomplete";
   return MachineIn(group).IsOpenIn(cluster) ? "open" : "opening";
-}
-
-std::string NoSuchFileSystem(const std::string& name) {
-  return "there is no file system " + Quoted(name) + "; see `cairn fs ls`";
 }
 
 std::string QuotaText(const placement::StoreRecord& record) {
@@ -76,216 +71,103 @@ OperatorAnswer VerdictOf(const FsckReport& report) {
   return answer;
 }
 
-}  // namespace
+// A row of `cairn fs ls`.
+struct FileSystemSummary {
+  std::string state;
+  Counts counts;
+  size_t mounts = 0;
+};
+using FileSystemSummaries = std::map<GroupId, FileSystemSummary>;
 
-void OperatorCalls::Call::Reply(const OperatorAnswer& reply) const { answer(codec::Encode(reply)); }
-
-OperatorCalls::OperatorCalls(env::Executor& executor, member::HostView& host, objects::Node& node,
-                             NodeId self, uint64_t check_bytes)
-    : executor_(executor), host_(host), node_(node), self_(self), check_bytes_(check_bytes) {
-  host_.AddObserver(this);
-}
-
-OperatorCalls::~OperatorCalls() { host_.RemoveObserver(this); }
-
-void OperatorCalls::OnClosing(member::GroupMember& group) {
-  takings_.erase(group.id());
-  std::erase_if(checks_, [&](const auto& each) { return each.second.group == group.id(); });
-}
-
-void OperatorCalls::Operate(std::string_view request, env::Time deadline, Answer answer) {
-  Call call{{}, executor_.Now(), deadline, std::move(answer)};
-  if (!DecodeRecord(request, &call.request))
-    return call.answer(Invalid("the request is malformed"));
-  Refresh(call, [this, call] { Dispatch(call); });
-}
-
-void OperatorCalls::FindGateways(std::string name, env::Time deadline, Answer answer) {
-  const Call call{{.name = std::move(name)}, executor_.Now(), deadline, std::move(answer)};
-  Refresh(call, [this, call] { WithCopy(call, &OperatorCalls::TellGateways); });
-}
-
-void OperatorCalls::Refresh(const Call& call, std::function<void()> then) {
-  host_.admin().Refresh(call.deadline,
-                        lifetime_.Guard([call, then = std::move(then)](const Status& fresh) {
-                          if (fresh.ok()) return then();
-                          call.answer(Status(StatusCode::kUnavailable, fresh.message()));
-                        }));
-}
-
-void OperatorCalls::Dispatch(const Call& call) {
-  const OperatorRequest& request = call.request;
-  if (request.verb == Verb::kList) return List(call);
-  if (request.verb == Verb::kCreate) return Create(call);
-  const placement::StoreRecord* record = host_.stores().Find(request.name);
-  if (record == nullptr || record->kind != kStoreKind) {
-    return call.Refuse(NoSuchFileSystem(request.name));
+FileSystemSummaries Summarize(member::HostView& host) {
+  FileSystemSummaries all;
+  for (member::StoreCopy* group : host.OpenGroups()) {
+    if (group->kind() != kStoreKind || !group->serves()) continue;
+    const Machine& machine = MachineIn(*group);
+    all[group->id()] = {
+        group->replica().leader() == kNobody ? "no leader" : StateText(*group, host.cluster().id),
+        machine.head().counts, CountMounts(machine)};
   }
-  switch (request.verb) {
-    case Verb::kAwait:
-      return WithCopy(call, &OperatorCalls::Await);
-    case Verb::kStatus:
-      return WithCopy(call, &OperatorCalls::Show);
-    case Verb::kEvict:
-      return WithCopy(call, &OperatorCalls::Evict);
-    case Verb::kDisarm:
-      return WithCopy(call, &OperatorCalls::Disarm);
-    case Verb::kSnapshots:
-      return WithCopy(call, &OperatorCalls::ListSnapshots);
-    case Verb::kSnapshot:
-    case Verb::kRemoveSnapshot:
-    case Verb::kSchedule:
-      return WithCopy(call, &OperatorCalls::ChangeSnapshots);
-    case Verb::kSubtrees:
-      return WithCopy(call, &OperatorCalls::ListSubtrees);
-    case Verb::kSubtree:
-    case Verb::kSubtreeQuota:
-      return WithCopy(call, &OperatorCalls::ChangeSubtree);
-    case Verb::kFsck:
-      if (request.number != 0) return PollCheck(call, request.number);
-      std::erase_if(checks_, [&](const auto& each) {
-        return call.began - each.second.asked > kAbandonedAfter;
-      });
-      return WithCopy(call, &OperatorCalls::BeginCheck);
-    case Verb::kRemove:
-      return request.number != 0 ? Remove(call) : WithCopy(call, &OperatorCalls::RemoveIfUnused);
-    case Verb::kQuota:
-      return host_.admin().SetQuota(
-          request.name, QuotaInMap(request.number), call.deadline,
-          [done = Report(call, "set the quota of " + request.name + "\n")](const auto& changed) {
-            done(changed.status());
-          });
-    default:
-      return call.Refuse("the member is too old for this command");
-  }
+  return all;
 }
 
-void OperatorCalls::WithCopy(const Call& call, Handler handler) {
-  const placement::StoreRecord* record = host_.stores().Find(call.request.name);
-  if (record == nullptr || record->kind != kStoreKind) {
-    return call.answer(Status(StatusCode::kNotFound, NoSuchFileSystem(call.request.name)));
-  }
-  const GroupId id = record->group;
-  const auto again = [this, call, handler, id] {
-    host_.Hurry(id);
-    Postpone(call, "its replica of the file system does not serve; see `cairn status`",
-             [this, call, handler] { WithCopy(call, handler); });
-  };
-  member::GroupMember* group = host_.Find(id);
-  if (group == nullptr || !group->serves() || group->replica().leader() == kNobody) return again();
-  group->replica().ReadIndex(call.deadline,
-                             lifetime_.Guard([this, call, handler, id, again](const Status& fresh) {
-                               if (!fresh.ok() || host_.Find(id) == nullptr) return again();
-                               (this->*handler)(call, *host_.Find(id));
-                             }));
-}
-
-void OperatorCalls::Postpone(const Call& call, const char* why, env::Task again) {
-  if (executor_.Now() + 10 * kLookAgain >= call.deadline) {
-    return call.answer(Status(StatusCode::kUnavailable, why));
-  }
-  executor_.Schedule(executor_.Now() + kLookAgain, lifetime_.Guard(std::move(again)));
-}
-
-std::function<void(const Status&)> OperatorCalls::Report(const Call& call, std::string output) {
-  return lifetime_.Guard([call, output = std::move(output)](const Status& status) {
-    if (status.ok()) return call.Reply({output});
-    call.Refuse(status.message() +
-                (status.outcome_unknown() ? "; the change may still be made" : ""));
-  });
-}
-
-// With a name, it gives only that one, in JSON.
-void OperatorCalls::List(const Call& call) {
-  std::map<std::string, GroupId> sorted;
-  for (const auto& [id, record] : host_.stores().all()) {
-    if (record.kind == kStoreKind &&
-        (call.request.name.empty() || call.request.name == record.name))
-      sorted.emplace(record.name, id);
-  }
+client::Listing ListingOf(const placement::StoreMap& stores,
+                          const std::map<std::string, GroupId>& sorted,
+                          const FileSystemSummaries& here) {
   client::Listing list({"NAME", "STATE", "INODES", "DATA", "QUOTA", "MOUNTS"});
   for (const auto& [name, id] : sorted) {
-    const auto quota =
-        client::QuotaCell(std::max<int64_t>(host_.stores().Find(name)->quota_bytes, 0));
-    member::GroupMember* group = host_.Find(id);
-    if (group == nullptr || !group->serves()) {
+    const auto quota = client::QuotaCell(std::max<int64_t>(stores.Find(id)->quota_bytes, 0));
+    if (!here.contains(id)) {
       const client::Listing::Cell unknown("-", "null");
       list.Add({name, std::string("not here"), unknown, unknown, quota, unknown});
       continue;
     }
-    const Machine& machine = MachineIn(*group);
-    const std::string state = StateText(*group, host_.group().cluster().id());
-    const std::string mounts = std::to_string(CountMounts(machine));
+    const FileSystemSummary& row = here.at(id);
+    const std::string mounts = std::to_string(row.mounts);
     list.Add({name,
-              group->replica().leader() == kNobody ? "no leader" : state,
-              client::CountCell(machine.head().counts.inodes),
-              client::SizeCell(machine.head().counts.data_bytes()),
+              row.state,
+              client::CountCell(row.counts.inodes),
+              client::SizeCell(row.counts.data_bytes()),
               quota,
               {mounts, mounts}});
   }
-  const bool json = call.request.number != 0;
-  if (call.request.name.empty())
-    return call.Reply({json ? client::JsonList("file_systems", list.objects()) : list.Table()});
-  if (sorted.empty()) return call.Refuse(NoSuchFileSystem(call.request.name));
-  call.Reply({list.objects().front() + "\n"});
+  return list;
 }
 
-void OperatorCalls::Create(const Call& call) {
-  const Status allowed = host_.group().versions().Check(version::kObjects);
-  if (!allowed.ok()) {
-    // The members of a new cluster need a moment to agree on their version.
-    if (executor_.Now() + env::seconds(1) >= call.deadline) return call.Refuse(allowed.message());
-    return Postpone(call, "", [this, call] { Create(call); });
-  }
-  host_.admin().Create({.name = call.request.name,
-                        .kind = std::string(kStoreKind),
-                        .where = {.copies = placement::kEverywhere},
-                        .quota_bytes = QuotaInMap(call.request.number)},
-                       call.deadline,
-                       [done = Report(call, "")](const auto& made) { done(made.status()); });
+version::Version VersionNeededBy(Verb verb) {
+  if (verb == Verb::kSnapshot || verb == Verb::kRemoveSnapshot || verb == Verb::kSchedule)
+    return version::kFileSystemSnapshots;
+  return verb == Verb::kCreate ? version::kObjects : version::kFirst;
 }
+
+Operating RefuseAtOnce(std::string why) { co_return Refused(std::move(why)); }
+
+// ---- On the loop of the file system
 
 // A mount asks for the gateways only once, so it should hear of all.
-bool OperatorCalls::IsReady(const Call& call, member::GroupMember& group) const {
+env::Routine<bool> AwaitOpening(const Operation& call, member::HostView& host,
+                                member::StoreCopy& group) {
   const Machine& machine = MachineIn(group);
   const auto has_announced = [&](NodeId id) { return machine.gateways().contains(id.value); };
-  return machine.IsOpenIn(host_.group().cluster().id()) && has_announced(self_) &&
-         (std::ranges::all_of(group.record().wanted.members, has_announced) ||
-          executor_.Now() - call.began >= kAnnouncePatience);
+  const auto is_ready = [&] {
+    return machine.IsOpenIn(host.cluster().id) && has_announced(host.self()) &&
+           (std::ranges::all_of(group.record().wanted.members, has_announced) ||
+            host.executor().Now() - call.began >= kAnnounceTimeout);
+  };
+  co_return co_await PollUntil(host.executor(), call.deadline, is_ready);
 }
 
-void OperatorCalls::Await(const Call& call, member::GroupMember& group) {
-  if (!IsReady(call, group)) {
-    return Postpone(call, "the file system is made, but not open yet; see `cairn fs ls`",
-                    [this, call] { WithCopy(call, &OperatorCalls::Await); });
-  }
-  call.Reply({"made the file system " + group.name() + "\n"});
+Operating AwaitCreation(const Operation& call, member::HostView& host, member::StoreCopy& group) {
+  const bool open = co_await AwaitOpening(call, host, group);
+  if (open) co_return Printed("made the file system " + group.name() + "\n");
+  co_return Status(StatusCode::kUnavailable,
+                   "the file system is made, but not open yet; see `cairn fs ls`");
 }
 
-void OperatorCalls::TellGateways(const Call& call, member::GroupMember& group) {
-  if (!IsReady(call, group)) {
-    return Postpone(call, "the file system is not open yet; see `cairn fs ls`",
-                    [this, call] { WithCopy(call, &OperatorCalls::TellGateways); });
-  }
+Operating TellGateways(const Operation& call, member::HostView& host, member::StoreCopy& group) {
+  const bool open = co_await AwaitOpening(call, host, group);
+  if (!open)
+    co_return Status(StatusCode::kUnavailable,
+                     "the file system is not open yet; see `cairn fs ls`");
   std::vector<std::string> all;
   for (const auto& [member, urls] : MachineIn(group).gateways()) {
-    if (urls.empty() || !host_.group().cluster().Find(NodeId(member))) continue;
-    all.insert(NodeId(member) == self_ ? all.begin() : all.end(), urls);
+    if (urls.empty() || !host.cluster().Find(NodeId(member))) continue;
+    all.insert(NodeId(member) == host.self() ? all.begin() : all.end(), urls);
   }
-  if (!all.empty()) return call.answer(Join(all, ","));
-  call.answer(Status(StatusCode::kFailedPrecondition,
-                     "no member serves mounts; start them with --listen-mount-urls"));
+  if (!all.empty()) co_return Printed(Join(all, ","));
+  co_return Status(StatusCode::kFailedPrecondition,
+                   "no member serves mounts; start them with --listen-mount-urls");
 }
 
-void OperatorCalls::Show(const Call& call, member::GroupMember& group) {
+std::string StatusText(member::HostView& host, member::StoreCopy& group) {
   const Machine& machine = MachineIn(group);
   const Counts& counts = machine.head().counts;
-  const auto name_of = [this](NodeId id) {
-    const auto member = host_.group().cluster().Find(id);
+  const auto name_of = [&host](NodeId id) {
+    const auto member = host.cluster().Find(id);
     return member ? monitor::Printable(member->name) : std::string();
   };
   Rows rows = {{"file system", group.name()},
-               {"state", StateText(group, host_.group().cluster().id())},
+               {"state", StateText(group, host.cluster().id)},
                {"leader", name_of(group.replica().leader())},
                {"inodes", monitor::Grouped(counts.inodes)},
                {"deleted but open", monitor::Grouped(counts.orphans)},
@@ -303,120 +185,215 @@ void OperatorCalls::Show(const Call& call, member::GroupMember& group) {
     if (!urls.empty() && !name.empty())
       rows.push_back({"gateway " + name, monitor::Printable(urls)});
   }
-  call.Reply(
-      {monitor::Table(rows) + (machine.sessions().empty() ? "" : "\n" + SessionTable(machine))});
+  return monitor::Table(rows) + (machine.sessions().empty() ? "" : "\n" + SessionTable(machine));
 }
 
-void OperatorCalls::Evict(const Call& call, member::GroupMember& group) {
-  const auto done =
-      Report(call, "evicted the session " + std::to_string(call.request.number) + "\n");
-  group.replica().Propose(EncodeCommand(cmd::Evict{SessionId(call.request.number)}), call.deadline,
-                          [done](const Result<std::string>& reply) { done(reply.status()); });
+Operating ShowStatus(const Operation&, member::HostView& host, member::StoreCopy& group) {
+  co_return Printed(StatusText(host, group));
 }
 
-void OperatorCalls::Disarm(const Call& call, member::GroupMember& group) {
-  const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(group.alarms());
-  if (alarms.empty()) return call.Reply({group.name() + " has no alarm now\n"});
-  group.replica().Propose(alarm::DisarmCommand(alarms.front()), call.deadline,
-                          lifetime_.Guard([this, call](const Result<std::string>& reply) {
-                            if (!reply.ok()) return call.Refuse(reply.status().message());
-                            WithCopy(call, &OperatorCalls::Disarm);
-                          }));
+Operating EvictSession(const Operation& call, member::HostView&, member::StoreCopy& group) {
+  const std::string command = EncodeCommand(cmd::Evict{SessionId(call.request.number)});
+  const Status evicted = co_await background::Propose(group.replica(), command, call.deadline);
+  co_return AnswerTo(evicted, "evicted the session " + std::to_string(call.request.number) + "\n");
 }
 
-void OperatorCalls::RemoveIfUnused(const Call& call, member::GroupMember& group) {
+Operating DisarmAll(const Operation& call, member::HostView&, member::StoreCopy& group) {
+  for (;;) {
+    const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(group.alarms());
+    if (alarms.empty()) co_return Printed(group.name() + " has no alarm now\n");
+    const std::string command = alarm::DisarmCommand(alarms.front());
+    const Status disarmed = co_await background::Propose(group.replica(), command, call.deadline);
+    if (!disarmed.ok()) co_return Refused(disarmed.message());
+  }
+}
+
+Operating RefuseIfMounted(const Operation&, member::HostView&, member::StoreCopy& group) {
   const size_t mounts = CountMounts(MachineIn(group));
-  if (mounts == 0) return Remove(call);
-  call.Refuse(Quoted(group.name()) + " has " + monitor::Counted(mounts, "mount", "mounts") +
-              "; see `cairn fs status`, or add --force");
+  if (mounts == 0) co_return OperatorAnswer();
+  co_return Refused(Quoted(group.name()) + " has " + monitor::Counted(mounts, "mount", "mounts") +
+                    "; see `cairn fs status`, or add --force");
 }
 
-void OperatorCalls::Remove(const Call& call) {
-  host_.admin().Remove(call.request.name, call.deadline,
-                       [done = Report(call, "removed the file system " + call.request.name + "\n")](
-                           const auto& removed) { done(removed.status()); });
+Operating OnlyCatchUp(const Operation&, member::HostView&, member::StoreCopy&) {
+  co_return OperatorAnswer();
 }
 
-void OperatorCalls::BeginCheck(const Call& call, member::GroupMember& group) {
-  const env::Time now = executor_.Now();
-  // After a restart, `files` may serve a little later. A check that finds no segments does without it.
-  if (node_.store() == nullptr && now - call.began < (call.deadline - call.began) / 2) {
-    return Postpone(call, "its replica of the store `files` does not serve; see `cairn status`",
-                    [this, call] { WithCopy(call, &OperatorCalls::BeginCheck); });
+}  // namespace
+
+OperatorAnswer AnswerTo(const Status& change, std::string output) {
+  if (change.ok()) return Printed(std::move(output));
+  return Refused(change.message() +
+                 (change.outcome_unknown() ? "; the change may still be made" : ""));
+}
+
+Operating OperatorCalls::Operate(const frontend::Incoming<kOperatorCall>& incoming) {
+  const Operation call{incoming.request, executor_.Now(), incoming.deadline};
+  const Status fresh = co_await RefreshMap(host_, call.deadline);
+  if (!fresh.ok()) co_return fresh;
+  const Status allowed =
+      co_await AwaitVersion(host_, VersionNeededBy(call.request.verb), call.deadline);
+  if (!allowed.ok()) co_return Refused(allowed.message());
+  co_return co_await Dispatch(call);
+}
+
+env::Routine<Result<std::string>> OperatorCalls::FindGateways(
+    const frontend::Incoming<wire::kGatewaysCall>& incoming) {
+  Operation call{{}, executor_.Now(), executor_.Now() + kDiscoveryTimeout};
+  call.request.name = incoming.request;
+  const Status fresh = co_await RefreshMap(host_, call.deadline);
+  if (!fresh.ok()) co_return fresh;
+  const Result<OperatorAnswer> urls = co_await OnCopy(call, TellGateways);
+  if (!urls.ok()) co_return urls.status();
+  co_return urls->output;
+}
+
+Operating OperatorCalls::Dispatch(const Operation& call) {
+  const OperatorRequest& request = call.request;
+  if (request.verb == Verb::kList) return List(call);
+  if (request.verb == Verb::kCreate) return Create(call);
+  if (FindFileSystem(host_, request.name) == nullptr)
+    return RefuseAtOnce(NoSuchFileSystem(request.name));
+  switch (request.verb) {
+    case Verb::kAwait:
+      return OnCopy(call, AwaitCreation);
+    case Verb::kStatus:
+      return OnCopy(call, ShowStatus);
+    case Verb::kEvict:
+      return OnCopy(call, EvictSession);
+    case Verb::kDisarm:
+      return OnCopy(call, DisarmAll);
+    case Verb::kSnapshots:
+      return OnCopy(call, ListSnapshots);
+    case Verb::kSnapshot:
+    case Verb::kRemoveSnapshot:
+    case Verb::kSchedule:
+      return OnCopy(call, ChangeSnapshots);
+    case Verb::kSubtrees:
+      return OnCopy(call, ListSubtrees);
+    case Verb::kSubtree:
+    case Verb::kSubtreeQuota:
+      return OnCopy(call, ChangeSubtree);
+    case Verb::kFsck:
+      return request.number != 0 ? PollCheck(call, request.number) : BeginCheck(call);
+    case Verb::kRemove:
+      return Remove(call);
+    case Verb::kQuota:
+      return SetQuota(call);
+    default:
+      return RefuseAtOnce("the member is too old for this command");
   }
-  if (checks_.size() >= kMaxChecks) return call.Refuse("too many checks run; try again later");
+}
+
+CopyRoutines::Target OperatorCalls::TargetOf(const Operation& call) const {
+  const placement::StoreRecord* record = FindFileSystem(host_, call.request.name);
+  return {record != nullptr ? record->group : GroupId(), call.deadline,
+          NoSuchFileSystem(call.request.name)};
+}
+
+Operating OperatorCalls::OnCopy(const Operation& call, Handler handler) {
+  return copies_.Run<OperatorAnswer>(host_, TargetOf(call), std::bind_front(handler, call));
+}
+
+// With a name, it gives only that one, in JSON.
+Operating OperatorCalls::List(const Operation& call) {
+  using Answers = std::vector<std::optional<FileSystemSummaries>>;
+  const env::Future<Answers> asked;
+  host_.AskAll<FileSystemSummaries>(executor_.Now() + kListTimeout, Summarize, asked.Setter());
+  Answers answers = co_await asked;
+  FileSystemSummaries here;
+  for (std::optional<FileSystemSummaries>& of_loop : answers) {
+    if (of_loop) here.merge(*of_loop);
+  }
+  std::map<std::string, GroupId> sorted;
+  for (const auto& [id, record] : host_.stores().all()) {
+    if (record.kind == kStoreKind &&
+        (call.request.name.empty() || call.request.name == record.name))
+      sorted.emplace(record.name, id);
+  }
+  const bool json = call.request.number != 0;
+  const client::Listing list = ListingOf(host_.stores(), sorted, here);
+  if (call.request.name.empty())
+    co_return Printed(json ? client::JsonList("file_systems", list.objects()) : list.Table());
+  if (sorted.empty()) co_return Refused(NoSuchFileSystem(call.request.name));
+  co_return Printed(list.objects().front() + "\n");
+}
+
+Operating OperatorCalls::Create(const Operation& call) {
+  const env::Future<Status> created;
+  member::NewStore store;
+  store.name = call.request.name;
+  store.kind = kStoreKind;
+  store.where.copies = placement::kEverywhere;
+  store.quota_bytes = QuotaInMap(call.request.number);
+  host_.admin().Create(std::move(store), call.deadline, background::StatusSetter(created));
+  const Status made = co_await created;
+  co_return AnswerTo(made, "");
+}
+
+Operating OperatorCalls::SetQuota(const Operation& call) {
+  const env::Future<Status> asked;
+  host_.admin().SetQuota(call.request.name, QuotaInMap(call.request.number), call.deadline,
+                         background::StatusSetter(asked));
+  const Status changed = co_await asked;
+  co_return AnswerTo(changed, "set the quota of " + call.request.name + "\n");
+}
+
+Operating OperatorCalls::Remove(const Operation& call) {
+  if (call.request.number == 0) {
+    Result<OperatorAnswer> unused = co_await OnCopy(call, RefuseIfMounted);
+    if (!unused.ok() || !unused->refusal.empty()) co_return unused;
+  }
+  const env::Future<Status> asked;
+  host_.admin().Remove(call.request.name, call.deadline, background::StatusSetter(asked));
+  const Status removed = co_await asked;
+  co_return AnswerTo(removed, "removed the file system " + call.request.name + "\n");
+}
+
+Operating OperatorCalls::BeginCheck(const Operation& call) {
+  // An error here sends the command to another member.
+  Result<OperatorAnswer> serves = co_await OnCopy(call, OnlyCatchUp);
+  if (!serves.ok()) co_return serves;
+  // After a restart, `files` may serve a little later.
+  const FilesHandle files(executor_, node_);
+  while (executor_.Now() - call.began < (call.deadline - call.began) / 2) {
+    const auto asked = files.Look<bool>([](mvcc::Store&) { return true; });
+    const Result<bool> found = co_await asked;
+    if (found.ok()) break;
+    co_await env::Sleep(executor_, kLookAgain);
+  }
+  if (checks_.size() >= kMaxChecks) co_return Refused("too many checks run; try again later");
   const uint64_t id = executor_.random().Next() | 1;
-  checks_.emplace(id, Check{group.id(), DiskReading(id), now});
-  CatchUp(id);
-  PollCheck(call, id);
+  Check& check = checks_.try_emplace(id, executor_).first->second;
+  const CheckOrder order{node_, id, check_bytes_, check.lifetime.ended()};
+  check.run
+      .emplace(
+          copies_.Run<FsckReport>(host_, TargetOf(call), std::bind_front(CheckFileSystem, order)))
+      .Start();
+  co_return co_await PollCheck(call, id);
 }
 
-// `files` must have all claims that came before the segments that the check sees.
-void OperatorCalls::CatchUp(uint64_t id) {
-  member::GroupMember* files = node_.store();
-  if (files == nullptr) return StepCheck(id);
-  files->replica().ReadIndex(executor_.Now() + kAbandonedAfter,
-                             lifetime_.Guard([this, id](const Status& fresh) {
-                               if (!fresh.ok() && checks_.contains(id))
-                                 checks_.at(id).failure = fresh;
-                               StepCheck(id);
-                             }));
-}
-
-void OperatorCalls::CheckRecords(uint64_t id, Check& check) {
-  const auto is_kept = [this, &check](const NewSegment& segment) -> Result<bool> {
-    member::GroupMember* files = node_.store();
-    if (files == nullptr) return FilesDoNotServe();
-    return IsKept(files->store(), check.group, segment, check.disks.lost());
-  };
-  mvcc::Store& store = host_.Find(check.group)->store();
-  check.fsck = std::make_unique<Fsck>(store, is_kept, check.disks.lost(),
-                                      Fsck::PartsFor(store, check_bytes_));
-  StepCheck(id);
-}
-
-// It takes half of the loop's time at most.
-void OperatorCalls::StepCheck(uint64_t id) {
-  const auto found = checks_.find(id);
-  if (found == checks_.end()) return;
-  Check& check = found->second;
-  const env::Time began = executor_.NowExact();
-  if (began - check.asked > kAbandonedAfter) return void(checks_.erase(found));
-  Result<bool> more = false;
-  if (!check.failure.ok()) {
-    more = check.failure;
-  } else if (check.fsck != nullptr) {
-    more = check.fsck->Step();
-    if (more.ok() && check.fsck->chose_revision()) return CatchUp(id);
-  } else {
-    more = check.disks.Step(host_.Find(check.group)->store(), node_.checks());
-    if (more.ok() && !*more) return CheckRecords(id, check);
+// A check that is done goes when its command has fetched it, or has given up.
+Operating OperatorCalls::PollCheck(const Operation& call, uint64_t id) {
+  const char* const interrupted = "the check was interrupted; run it again";
+  for (;;) {
+    const auto found = checks_.find(id);
+    if (found == checks_.end()) co_return Refused(interrupted);
+    Check& check = found->second;
+    check.abandoned.After(kAbandonedAfter, [this, id] { checks_.erase(id); });
+    if (check.run->done()) {
+      const Result<FsckReport> report = check.run->result();
+      checks_.erase(found);
+      if (report.ok()) co_return VerdictOf(*report);
+      co_return Refused(report.status().outcome_unknown() ? interrupted
+                                                          : report.status().message());
+    }
+    if (executor_.Now() - call.began >= kPollTimeout) break;
+    co_await env::Sleep(executor_, kLookAgain);
   }
-  check.failure = more.status();
-  check.done = !more.ok() || !*more;
-  const env::Time now = executor_.NowExact();
-  const env::Time next = now + (check.disks.waits() ? kLookAgain : now - began);
-  // One that is done goes when its command has fetched it, or has given up.
-  executor_.Schedule(check.done ? check.asked + kAbandonedAfter + kLookAgain : next,
-                     lifetime_.Guard([this, id] { StepCheck(id); }));
-}
-
-void OperatorCalls::PollCheck(const Call& call, uint64_t id) {
-  const auto found = checks_.find(id);
-  if (found == checks_.end()) return call.Refuse("the check was interrupted; run it again");
-  Check& check = found->second;
-  check.asked = executor_.Now();
-  if (!check.done) {
-    if (check.asked - call.began >= kPollPatience) return call.Reply({.pending = id});
-    executor_.Schedule(check.asked + kLookAgain,
-                       lifetime_.Guard([this, call, id] { PollCheck(call, id); }));
-    return;
-  }
-  const OperatorAnswer answer = check.failure.ok()
-                                    ? VerdictOf(check.fsck->report())
-                                    : OperatorAnswer{.refusal = check.failure.message()};
-  checks_.erase(found);
-  call.Reply(answer);
+  OperatorAnswer pending;
+  pending.pending = id;
+  co_return pending;
 }
 
 }  // namespace cairn::mount

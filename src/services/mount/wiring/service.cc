@@ -1,20 +1,22 @@
 #include "src/services/mount/wiring/service.h"
 
 #include <algorithm>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "src/base/audit.h"
 #include "src/base/quoted.h"
 #include "src/base/text.h"
+#include "src/cluster/member/member_options.h"
 #include "src/cluster/member/store_handle.h"
-#include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/service_rows.h"
 #include "src/net/tls/network.h"
 #include "src/objects/node/store_kind.h"
-#include "src/services/common/metrics_text.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/frontend/metrics_text.h"
 #include "src/services/mount/fuse/mount_command.h"
 #include "src/services/mount/wire/discovery.h"
 #include "src/services/mount/wiring/console_calls.h"
@@ -24,130 +26,45 @@
 #include "src/services/mount/wiring/lost_files.h"
 #include "src/services/mount/wiring/mount_flags.h"
 #include "src/services/mount/wiring/operator_calls.h"
+#include "src/services/router/etcd_front_end.h"
 
 namespace cairn::mount {
 namespace {
 
-constexpr env::Duration kDiscoveryTimeout = env::seconds(3);
-
-audit::Details DescribeOperation(std::string_view request, std::string_view answer) {
-  // By OperatorRequest::Verb. Those without a name change nothing.
-  constexpr auto kVerbs = std::to_array<std::string_view>(
-      {"", "create", "", "", "quota", "evict", "", "disarm", "rm", "snapshot", "", "snapshot rm",
-       "schedule", "subtree", "", "quota"});
-  const auto asked = codec::Parse<OperatorRequest>(request).value_or(OperatorRequest());
-  const auto index = static_cast<size_t>(asked.verb);
-  const std::string_view verb = index < kVerbs.size() ? kVerbs[index] : "other";
-  return {!verb.empty(),
-          "{\"verb\":" + Quoted(verb) + ",\"name\":" + Quoted(asked.name) + ",\"number\":" +
-              std::to_string(asked.number) + ",\"text\":" + Quoted(asked.text) + '}',
-          codec::Parse<OperatorAnswer>(answer).value_or(OperatorAnswer()).refusal};
-}
-
-// Only the first of its many calls counts as the change.
-audit::Details DescribeFill(std::string_view request, std::string_view answer) {
-  const auto fragment = codec::Parse<FillFragment>(request).value_or(FillFragment());
-  uint8_t index = 0;
-  FillBegin begin;
-  if (fragment.offset != 0 || !codec::Decode(fragment.bytes, index, begin) || index != 0)
-    return {.changes = false};
-  return {true, "{\"name\":" + Quoted(begin.name) + ",\"from\":" + Quoted(begin.from) + '}',
-          codec::Parse<FillAnswer>(answer).value_or(FillAnswer()).refusal};
-}
-
-class RunningMounts final : public frontend::Running {
+// The figures of one loop.
+class MountFigures final : public frontend::Running {
  public:
-  RunningMounts(const frontend::Process& process, std::unique_ptr<HostedMounts> hosted)
-      : executor_(process.env.executor),
-        host_(process.host),
-        lost_files_(host_, *process.objects.node),
-        hosted_(std::move(hosted)),
-        calls_(executor_, host_, *process.objects.node, process.self,
-               process.objects.budget.memory_limit / 16),
-        fills_(executor_, host_, *process.objects.node, *hosted_, process.self) {
-    ServeOn(process.clients);
-    process.objects.resume_checks.emplace_back([this] { return MayResume(); });
-  }
+  MountFigures(member::HostView& host, const HostedMounts& hosted) : host_(host), hosted_(hosted) {}
 
-  void Stop(env::Duration, env::Task done) override { hosted_->Shutdown(std::move(done)); }
   void Describe(cairnpb::Vitals* vitals) const override;
-  void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
-    AddFileSystemCalls({kOperatorCall, std::bind_front(&OperatorCalls::Operate, &calls_)}, calls);
-  }
   void AddMetrics(frontend::MetricsText* page) const override;
-  std::vector<frontend::RootCall> RootCalls() override {
-    return {{kOperatorCall, std::bind_front(&OperatorCalls::Operate, &calls_), DescribeOperation},
-            {kFillCall, std::bind_front(&FillCalls::Serve, &fills_), DescribeFill},
-            lost_files_.AsCall()};
-  }
 
  private:
-  void ServeOn(etcd::EtcdFrontEnd& front_end);
-  Status MayResume() const;
-  void FindGateways(const etcd::Callers& callers, const http::CallInfo& info, std::string_view name,
-                    http::UnaryCall call);
   uint64_t count() const {
     const auto is_ours = [](const auto& each) { return each.second.kind == kStoreKind; };
     return static_cast<uint64_t>(std::ranges::count_if(host_.stores().all(), is_ours));
   }
 
-  env::Executor& executor_;
   member::HostView& host_;
-  LostFiles lost_files_;
-  const std::unique_ptr<HostedMounts> hosted_;
-  OperatorCalls calls_;
-  FillCalls fills_;
+  const HostedMounts& hosted_;
 };
 
-void RunningMounts::ServeOn(etcd::EtcdFrontEnd& front_end) {
-  front_end.ExtendFirst([this](etcd::StoreApi& api) {
-    api.site().HandleUnary(
-        wire::kGatewaysCall,
-        std::bind_front(&RunningMounts::FindGateways, this, std::cref(api.services().callers())));
-  });
-  if (hosted_->coordinator() == nullptr) return;
-  hosted_->coordinator()->SetPasswordCheck(
-      [&front_end](const std::string& user, const std::string& password,
-                   const std::function<void(const Status&)>& done) {
-        if (front_end.first() == nullptr)
-          return done({StatusCode::kUnavailable, "the member restarts"});
-        front_end.first()->login().LogIn(
-            user, password, [done](const Result<std::string>& token) { done(token.status()); });
-      });
-}
-
-void RunningMounts::FindGateways(const etcd::Callers& callers, const http::CallInfo& info,
-                                 std::string_view name, http::UnaryCall call) {
-  const Result<etcd::CallerPtr> caller = callers.Of(info);
-  const Status known = caller.ok() ? callers.IsSomebody(*caller) : caller.status();
-  if (!known.ok()) return call.Fail(known);
-  calls_.FindGateways(std::string(name), executor_.Now() + kDiscoveryTimeout,
-                      [call](Result<std::string> urls) mutable {
-                        if (!urls.ok()) return call.Fail(urls.status());
-                        call.Reply(*std::move(urls));
-                      });
-}
-
-void RunningMounts::Describe(cairnpb::Vitals* vitals) const {
-  background::JobReports jobs;
-  hosted_->AddReports(&jobs);
-  monitor::AddBackground(jobs, vitals);
-  const Coordinator* coordinator = hosted_->coordinator();
-  if (coordinator == nullptr || count() == 0) return;
+void MountFigures::Describe(cairnpb::Vitals* vitals) const {
+  if (!hosted_.has_gateway() || count() == 0) return;
+  const HostedMounts::Figures figures = hosted_.FiguresOf(host_.lane());
   monitor::AddRow({.service = "Mounts",
-                   .requests = coordinator->Total(&GatewayStats::steps) +
-                               coordinator->Total(&GatewayStats::failures),
-                   .failed = coordinator->Total(&GatewayStats::failures),
-                   .time = coordinator->Total(&GatewayStats::step_time),
-                   .own = {{"mounts", coordinator->links()}},
+                   .requests = figures.gateway.steps + figures.gateway.failures,
+                   .failed = figures.gateway.failures,
+                   .time = figures.gateway.step_time,
+                   .own = {{"mounts", figures.links}},
                    .shared = {{"file systems", count()}}},
                   vitals);
 }
 
-void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
+void MountFigures::AddMetrics(frontend::MetricsText* page) const {
   if (count() == 0) return;
   const auto gauge = [&](const std::string& name, const char* help, auto value) {
-    for (member::GroupMember* group : host_.OpenGroups()) {
+    for (member::StoreCopy* group : host_.OpenGroups()) {
       if (group->kind() != kStoreKind) continue;
       page->Gauge("cairn_fs_" + name, help,
                   static_cast<double>(value(Machine::Of(group->kind_applier()))),
@@ -174,55 +91,112 @@ void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
   const auto counter = [page](const std::string& name, const char* help, uint64_t value) {
     page->Counter("cairn_fs_" + name + "_total", help, static_cast<double>(value));
   };
-  counter("copied_bytes", "Bytes that this member's cleaners have moved", hosted_->copied_bytes());
-  const Coordinator* coordinator = hosted_->coordinator();
-  if (coordinator == nullptr) return;
+  const HostedMounts::Figures figures = hosted_.FiguresOf(host_.lane());
+  counter("copied_bytes", "Bytes that this member's cleaners have moved", figures.copied_bytes);
+  if (!hosted_.has_gateway()) return;
   page->Gauge("cairn_fs_links", "Mounts that this member serves",
-              static_cast<double>(coordinator->links()));
-  counter("steps", "Commits for this member's mounts", coordinator->Total(&GatewayStats::steps));
-  counter("items", "Changes that mounts have sent", coordinator->Total(&GatewayStats::items));
-  counter("grants", "Locks granted to mounts", coordinator->Total(&GatewayStats::grants));
-  counter("revocations", "Locks that mounts were asked to give back",
-          coordinator->Total(&GatewayStats::revocations));
-  counter("read_bytes", "Bytes that mounts have asked to read",
-          coordinator->Total(&GatewayStats::read_bytes));
-  counter("written_bytes", "Bytes that mounts have written",
-          coordinator->Total(&GatewayStats::written_bytes));
+              static_cast<double>(figures.links));
+  counter("steps", "Commits for this member's mounts", figures.gateway.steps);
+  counter("items", "Changes that mounts have sent", figures.gateway.items);
+  counter("grants", "Locks granted to mounts", figures.gateway.grants);
+  counter("revocations", "Locks that mounts were asked to give back", figures.gateway.revocations);
+  counter("read_bytes", "Bytes that mounts have asked to read", figures.gateway.read_bytes);
+  counter("written_bytes", "Bytes that mounts have written", figures.gateway.written_bytes);
 }
 
-Status RunningMounts::MayResume() const {
-  for (const auto& [id, record] : host_.stores().all()) {
-    if (record.kind != kStoreKind) continue;
-    member::GroupMember* group = host_.Find(id);
+// This loop's file systems that have claimed their bytes in this cluster. That state is final.
+std::set<GroupId> FindClaimants(member::HostView& host) {
+  std::set<GroupId> claimants;
+  for (member::StoreCopy* group : host.OpenGroups()) {
     // After `cairn recover`, only an entry of the new term shows that the log has been applied.
-    if (group != nullptr && group->store().applied().term == group->replica().term()) {
-      const Machine& machine = Machine::Of(group->kind_applier());
-      if (machine.IsOpenIn(host_.group().cluster().id()) || machine.head().incomplete()) continue;
-    }
-    return {StatusCode::kFailedPrecondition,
-            "the file system " + Quoted(record.name) +
-                " has not claimed its bytes yet; wait until `cairn fs ls` shows it as open"};
+    if (group->kind() != kStoreKind || group->store().applied().term != group->replica().term())
+      continue;
+    const Machine& machine = Machine::Of(group->kind_applier());
+    if (machine.IsOpenIn(host.cluster().id) || machine.head().incomplete())
+      claimants.insert(group->id());
   }
-  return OkStatus();
+  return claimants;
 }
 
-// Bytes that the saved records name may be dropped before `files` is saved. Its `hold` keeps them.
-void HoldAndCatchUp(member::HostView& host, const decltype(member::StoreKind::before_save)& hold,
-                    GroupId saved, env::Time deadline, const member::BeforeSaveDone& done) {
+// A loop that does not answer in time has no claimants, so its file systems are refused.
+void CheckClaims(member::HostView& host, env::Time deadline, std::function<void(Status)> done) {
+  using Answer = std::optional<std::set<GroupId>>;
+  const auto judge = [&host, then = std::move(done)](const std::vector<Answer>& answers) {
+    for (const auto& [id, record] : host.stores().all()) {
+      if (record.kind != kStoreKind) continue;
+      const Answer& of_its_loop = answers[host.LaneOf(id)];
+      if (of_its_loop && of_its_loop->contains(id)) continue;
+      return then(
+          {StatusCode::kFailedPrecondition,
+           "the file system " + Quoted(record.name) +
+               " has not claimed its bytes yet; wait until `cairn fs ls` shows it as open"});
+    }
+    then(OkStatus());
+  };
+  host.AskAll<std::set<GroupId>>(deadline, FindClaimants, judge);
+}
+
+class RunningMounts final : public frontend::Running {
+ public:
+  RunningMounts(const frontend::Process& process, std::unique_ptr<HostedMounts> hosted)
+      : table_(process.calls),
+        hosted_(std::move(hosted)),
+        copies_(process.host),
+        lost_files_(process.host, copies_, *process.objects.node),
+        calls_(process.host, copies_, *process.objects.node,
+               process.objects.budget.memory_limit / 16),
+        fills_(process.host, copies_, *process.objects.node, *hosted_) {
+    table_.Add(objects::calls::kLostFiles, &lost_files_, &LostFiles::Serve);
+    table_.Add(kOperatorCall, &calls_, &OperatorCalls::Operate);
+    table_.Add(wire::kGatewaysCall, &calls_, &OperatorCalls::FindGateways);
+    table_.Add(kFillCall, &fills_, &FillCalls::Serve);
+    process.objects.resume_checks.emplace_back(
+        std::bind_front(CheckClaims, std::ref(process.objects.node->host())));
+    for (member::HostView* view : process.host.views())
+      process.add_part(*view, figures_.emplace_back(*view, *hosted_));
+  }
+
+  void Stop(env::Duration, env::Task done) override { hosted_->Shutdown(std::move(done)); }
+  void Describe(cairnpb::Vitals*) const override {}
+  void AddConsoleCalls(console::ConsoleCalls& calls) override { AddFileSystemCalls(table_, calls); }
+
+ private:
+  frontend::CallTable& table_;
+  const std::unique_ptr<HostedMounts> hosted_;
+  CopyRoutines copies_;
+  LostFiles lost_files_;
+  OperatorCalls calls_;
+  FillCalls fills_;
+  std::deque<MountFigures> figures_;
+};
+
+void CheckPasswordAt(router::EtcdFrontEnd& front_end, const std::string& user,
+                     const std::string& password, const std::function<void(const Status&)>& done) {
+  if (front_end.first() == nullptr) return done({StatusCode::kUnavailable, "the member restarts"});
+  front_end.first()->login().LogIn(
+      user, password, [done](const Result<std::string>& token) { done(token.status()); });
+}
+
+// Bytes that the saved records name may be dropped before `files` is saved. Its `hold` keeps them. The
+// copy catches up only after that, so it names no bytes that were dropped before the hold.
+void HoldAndCatchUp(const decltype(member::StoreKind::before_save)& hold, member::HostView& host,
+                    member::StoreCopy& group, env::Time deadline,
+                    const member::BeforeSaveDone& done) {
   using Held = std::pair<Status, member::AfterSave>;
-  const auto catch_up = [&host, saved, deadline, done](const Result<Held>& held) {
+  const auto catch_up = [&host, saved = group.id(), deadline, done](const Result<Held>& held) {
     if (!held.ok())
       return done({StatusCode::kUnavailable, "the store `files`: " + held.status().message()}, {});
     if (!held->first.ok()) return done(held->first, held->second);
-    member::GroupMember* copy = host.Find(saved);
+    member::StoreCopy* copy = host.Find(saved);
     if (copy == nullptr) return;
     copy->replica().ReadIndex(deadline,
                               [done, after = held->second](const Status& s) { done(s, after); });
   };
   const placement::StoreRecord* record = host.stores().Find(objects::kStoreName);
   if (record == nullptr) return catch_up(Held());
-  const auto work = [hold, deadline](member::GroupMember& files, const auto& back) {
-    hold(files, deadline,
+  const auto work = [hold, &there = host.OfKind(objects::kStoreName), deadline](
+                        member::StoreCopy& files, const auto& back) {
+    hold(there, files, deadline,
          [back](const Status& s, const member::AfterSave& after) { back(Held(s, after)); });
   };
   member::StoreHandle(host, record->group).Post<Held>(deadline, work, catch_up);
@@ -233,7 +207,9 @@ Result<std::unique_ptr<frontend::Running>> StartMounts(const config::MountConfig
   const frontend::Budget& budget = process.objects.budget;
   const env::Duration trash_time = process.objects.trash_time;
   HostedMountsOptions options{
-      .self = process.self, .listen = mounts.listen, .urls = mounts.advertised};
+      .listen = mounts.listen,
+      .urls = mounts.advertised,
+      .check_password = std::bind_front(CheckPasswordAt, std::ref(process.clients))};
   tls::Settings settings = process.config.client_tls;
   settings.protocols = {"cairn-mount"};
   options.gateway.max_connections = std::max<size_t>(budget.connections / 4, 8);
@@ -251,8 +227,7 @@ Result<std::unique_ptr<frontend::Running>> StartMounts(const config::MountConfig
   cleaner.quiet = std::clamp<env::Duration>(trash_time / 2, env::seconds(1), cleaner.quiet);
   cleaner.sweep_delay =
       std::clamp<env::Duration>(trash_time / 4, env::seconds(2), cleaner.sweep_delay);
-  auto hosted = HostedMounts::Make(process.env.executor, process.host, *process.objects.node,
-                                   std::move(options));
+  auto hosted = HostedMounts::Make(process.host, *process.objects.node, std::move(options));
   if (!hosted.ok()) return hosted.status();
   return std::unique_ptr<frontend::Running>(
       std::make_unique<RunningMounts>(process, *std::move(hosted)));
@@ -262,20 +237,13 @@ Result<frontend::Setup> ConfigureMounts(const config::FlagValues& values, config
                                         config::Common* member) {
   const auto checked = config::ReadMount(values, member);
   if (!checked.ok()) return checked.status();
-  const auto host = std::make_shared<member::HostView*>();  // the kinds are made before it
-  const auto add_kind = [host](member::HostOptions& options) {
+  const auto add_kind = [](member::HostOptions& options) {
     AddStoreKind(options);
-    options.kinds.at(std::string(kStoreKind)).before_save =
-        [host, hold = options.kinds.at(std::string(objects::kStoreName)).before_save](
-            member::GroupMember& group, env::Time deadline, const member::BeforeSaveDone& done) {
-          HoldAndCatchUp(**host, hold, group.id(), deadline, done);
-        };
+    options.kinds.at(std::string(kStoreKind)).before_save = std::bind_front(
+        HoldAndCatchUp, options.kinds.at(std::string(objects::kStoreName)).before_save);
   };
-  const auto start = [host, mounts = *checked](const frontend::Process& process) {
-    *host = &process.host;
-    return StartMounts(mounts, process);
-  };
-  return frontend::Setup{.add_store_kinds = add_kind, .start = start};
+  return frontend::Setup{.add_store_kinds = add_kind,
+                         .start = std::bind_front(StartMounts, *checked)};
 }
 
 bool ListensForMounts(const config::FlagValues& values) {

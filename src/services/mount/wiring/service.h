@@ -1,11 +1,11 @@
 // The service of file systems, as the process sees it.
 #pragma once
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::mount {
 
-// It must come after S3's, which makes the object store.
+// It must come after the object store's.
 frontend::Service AsService();
 
 }  // namespace cairn::mount

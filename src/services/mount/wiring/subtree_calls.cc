@@ -1,21 +1,24 @@
-// The part of OperatorCalls that is about subtrees.
+// The operators' calls that are about subtrees.
 #include <map>
 #include <string>
 
-#include "src/cluster/member/host_view.h"
+#include "src/cluster/background/proposal.h"
 #include "src/cluster/monitor/words.h"
-#include "src/services/common/client/output.h"
+#include "src/services/frontend/client/output.h"
 #include "src/services/mount/machine/machine.h"
 #include "src/services/mount/wiring/operator_calls.h"
 
 namespace cairn::mount {
 
-void OperatorCalls::ChangeSubtree(const Call& call, member::GroupMember& group) {
-  const auto again = [this, call] { WithCopy(call, &OperatorCalls::ChangeSubtree); };
-  if (!Machine::Of(group.kind_applier()).head().upgraded()) {
-    if (Status s = host_.group().versions().Check(version::kFifth); !s.ok())
-      return call.Refuse(s.message());
-    return Postpone(call, "the file system is being upgraded; try again", again);
+Operating ChangeSubtree(const Operation& call, member::HostView& host, member::StoreCopy& group) {
+  env::Executor& executor = host.executor();
+  const auto is_upgraded = [&group] { return Machine::Of(group.kind_applier()).head().upgraded(); };
+  if (!is_upgraded()) {
+    if (Status s = group.versions().Check(version::kUpgradedFileSystems); !s.ok())
+      co_return Refused(s.message());
+    const bool upgraded = co_await PollUntil(executor, call.deadline, is_upgraded);
+    if (!upgraded)
+      co_return Status(StatusCode::kUnavailable, "the file system is being upgraded; try again");
   }
   const OperatorRequest& request = call.request;
   const bool makes = request.verb == OperatorRequest::Verb::kSubtree;
@@ -23,23 +26,23 @@ void OperatorCalls::ChangeSubtree(const Call& call, member::GroupMember& group) 
   if (makes) {
     const auto [uid, gid] = request.owner.value_or(std::pair(0U, 0U));
     command =
-        cmd::MakeSubtree{request.text, request.number,       request.owner ? 0700U : 01777U, uid,
-                         gid,          executor_.UnixNanos()};
+        cmd::MakeSubtree{request.text, request.number,      request.owner ? 0700U : 01777U, uid,
+                         gid,          executor.UnixNanos()};
   }
-  const auto done = Report(call, (makes ? "made the subtree " : "set the quota of ") +
-                                     request.name + ":" + request.text + "\n");
-  group.replica().Propose(
-      EncodeCommand(command), call.deadline,
-      lifetime_.Guard([this, call, again, done](const Result<std::string>& reply) {
-        if (reply.status().code() != StatusCode::kOutOfRange) return done(reply.status());
-        Postpone(
-            call,
-            "a mount that does not answer holds the lock of the parent folder; try again in 10 s",
-            again);
-      }));
+  const std::string bytes = EncodeCommand(command);
+  do {
+    const Status applied = co_await background::Propose(group.replica(), bytes, call.deadline);
+    if (applied.code() != StatusCode::kOutOfRange)
+      co_return AnswerTo(applied, (makes ? "made the subtree " : "set the quota of ") +
+                                      request.name + ":" + request.text + "\n");
+    co_await env::Sleep(executor, kLookAgain);
+  } while (executor.Now() + kAnswerMargin < call.deadline);
+  co_return Status(
+      StatusCode::kUnavailable,
+      "a mount that does not answer holds the lock of the parent folder; try again in 10 s");
 }
 
-void OperatorCalls::ListSubtrees(const Call& call, member::GroupMember& group) {
+Operating ListSubtrees(const Operation& call, member::HostView&, member::StoreCopy& group) {
   std::map<std::string_view, const Subtree*> sorted;
   for (const auto& [top, subtree] : Machine::Of(group.kind_applier()).subtrees()) {
     if (!subtree.path.empty()) sorted.emplace(subtree.path, &subtree);
@@ -50,8 +53,8 @@ void OperatorCalls::ListSubtrees(const Call& call, member::GroupMember& group) {
               client::SizeCell(subtree->used_bytes),
               client::QuotaCell(static_cast<int64_t>(subtree->quota))});
   }
-  call.Reply(
-      {call.request.number != 0 ? client::JsonList("subtrees", list.objects()) : list.Table()});
+  co_return Printed(call.request.number != 0 ? client::JsonList("subtrees", list.objects())
+                                             : list.Table());
 }
 
 }  // namespace cairn::mount

@@ -7,7 +7,7 @@ namespace {
 
 constexpr int kTicksPerTimeout = 10;
 // Starting, saving a state, or being a backup, each allows this many times as long.
-constexpr int kMorePatience = 4;
+constexpr int kTimeoutFactor = 4;
 
 }  // namespace
 
@@ -23,21 +23,21 @@ void Machine::Restart(const Checkpoint& checkpoint, Done done) {
   program_ = *std::move(started);
   checked_ = false;
   if (options_.save_line.empty()) return done(std::string());
-  Send(checkpoint.state, kMaxAnswerBytes, kTicksPerTimeout * kMorePatience, std::move(done));
+  Send(checkpoint.state, kMaxAnswerBytes, kTicksPerTimeout * kTimeoutFactor, std::move(done));
 }
 
 void Machine::Ask(std::string_view line, Done done) {
   // Until its first answer, the program may still be starting.
-  const int ticks = checked_ ? kTicksPerTimeout : kTicksPerTimeout * kMorePatience;
+  const int ticks = checked_ ? kTicksPerTimeout : kTicksPerTimeout * kTimeoutFactor;
   Send(line, kMaxAnswerBytes, ticks, std::move(done));
 }
 
 void Machine::AskForState(Done done) {
-  Send(options_.save_line, kMaxStateBytes, kTicksPerTimeout * kMorePatience, std::move(done));
+  Send(options_.save_line, kMaxStateBytes, kTicksPerTimeout * kTimeoutFactor, std::move(done));
 }
 
 void Machine::Stop() {
-  executor_.Cancel(std::exchange(timer_, {}));
+  timer_.Cancel();
   program_.reset();
   done_ = nullptr;
   busy_ = false;
@@ -48,17 +48,15 @@ void Machine::Send(std::string_view line, size_t max_answer_bytes, int ticks, Do
   busy_ = true;
   done_ = std::move(done);
   ticks_ = -1;  // the next tick may come at once
-  most_ticks_ = patient_ ? ticks * kMorePatience : ticks;
-  if (timer_ == env::TimerId()) Tick();
+  most_ticks_ = patient_ ? ticks * kTimeoutFactor : ticks;
+  if (!timer_.waiting()) Tick();
   program_->Send(line, memory_.time(), max_answer_bytes);
 }
 
 void Machine::Tick() {
-  timer_ = {};
   if (!busy_) return;
   if (ticks_++ < most_ticks_) {
-    timer_ = executor_.Schedule(executor_.Now() + options_.answer_timeout / kTicksPerTimeout,
-                                [this] { Tick(); });
+    timer_.After(options_.answer_timeout / kTicksPerTimeout, [this] { Tick(); });
     return;
   }
   const env::Duration limit = options_.answer_timeout * (most_ticks_ / kTicksPerTimeout);

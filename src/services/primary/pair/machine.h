@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/services/primary/pair/program.h"
 
 namespace cairn::primary {
@@ -62,7 +62,7 @@ class Machine {
   // Time is counted in ticks, so that a pause of this process does not count against the program.
   int ticks_ = 0;
   int most_ticks_ = 0;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace cairn::primary

@@ -80,7 +80,7 @@ void Passer::OnReply(uint64_t tag, const Status& status, std::string_view messag
 void Passer::ProbeLater(const std::string& why) {
   requests_.SetObstacle("cannot reach the primary at " + Quoted(holder_.url) + ": " + why);
   probing_ = true;
-  timer_ = env_.executor.Schedule(env_.executor.Now() + kBetweenProbes, [this] {
+  timer_.After(kBetweenProbes, [this] {
     probing_ = false;
     if (requests_.open() > sent_.size()) Probe();
   });

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "src/env/timer.h"
 #include "src/net/http/client/client.h"
 #include "src/services/primary/pair/log_reader.h"
 #include "src/services/primary/pair/requests.h"
@@ -24,9 +25,6 @@ class Passer final : private http::UnaryReceiver {
  public:
   // The references outlive it.
   Passer(const env::Env& env, const PairOptions& options, Requests& requests, Holder holder);
-  Passer(const Passer&) = delete;
-  Passer& operator=(const Passer&) = delete;
-  ~Passer() override { env_.executor.Cancel(timer_); }
 
   const std::string& url() const { return holder_.url; }
   // Takes the requests that wait.
@@ -46,7 +44,7 @@ class Passer final : private http::UnaryReceiver {
   bool confirmed_ = false;
   bool probing_ = false;  // a probe is on its way, or timer_ runs
   bool silent_ = false;   // a call has timed out, so the connection may be dead
-  env::TimerId timer_;
+  env::Timer timer_{env_.executor};
   uint64_t last_tag_ = 0;  // that of probes is 0
   std::map<uint64_t, RequestPtr> sent_;
   http::ClientMethod probe_;

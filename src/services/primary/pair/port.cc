@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "src/base/json.h"
 #include "src/base/quoted.h"
 #include "src/net/http/client_end.h"
 
@@ -14,9 +15,11 @@ constexpr std::string_view kPlainText = "text/plain; charset=utf-8";
 
 void ServeStatus(Pair& pair, http::HttpCall call) {
   const Pair::Report report = pair.report();
-  call.Reply(200, "application/json",
-             "{\"role\":" + Quoted(report.role) + ",\"primary\":" + Quoted(report.primary) +
-                 ",\"requests\":" + std::to_string(report.requests) + "}\n");
+  JsonObject json;
+  json.Text("role", report.role)
+      .Text("primary", report.primary)
+      .Number("requests", report.requests);
+  call.Reply(200, "application/json", json.End() + "\n");
 }
 
 void ServeClient(Pair& pair, const http::HttpRequest& request, http::HttpCall call) {

@@ -7,7 +7,7 @@ namespace cairn::primary {
 namespace {
 
 // Until then, a client that has closed its half is taken to wait for the answer.
-constexpr env::Duration kHalfClosePatience = env::seconds(1);
+constexpr env::Duration kHalfCloseTimeout = env::seconds(1);
 
 Reply UnknownOutcome(const Request& request) {
   return {Outcome::kUnknown,
@@ -52,7 +52,7 @@ RequestPtr Requests::Take() {
     waiting_.pop_front();
     if (request->done == nullptr) continue;
     // It may have gone on at another copy, and this request would undo a newer one.
-    if (executor_.Now() - request->came >= kHalfClosePatience && request->client_may_have_left &&
+    if (executor_.Now() - request->came >= kHalfCloseTimeout && request->client_may_have_left &&
         request->client_may_have_left()) {
       Finish(*request,
              {Outcome::kUnavailable, "the connection was closed while the request waited"});

@@ -10,10 +10,11 @@
 
 #include "src/base/checksum.h"
 #include "src/base/invalid.h"
+#include "src/base/json.h"
 #include "src/base/quoted.h"
 #include "src/env/posix/real_env.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/primary/operations.h"
 #include "src/services/primary/pair/memory.h"
 #include "src/services/primary/store.h"
@@ -29,8 +30,12 @@ bool IsFailedCheckpoint(const Record& record) {
 }
 
 std::string JsonOf(uint64_t number, const Record& record) {
-  return R"({"number":)" + std::to_string(number) + R"(,"input":)" + Quoted(record.input) +
-         R"(,"failure":)" + (record.failure.empty() ? "null" : Quoted(record.failure)) + "}";
+  const std::string failure = record.failure.empty() ? "null" : Quoted(record.failure);
+  return JsonObject()
+      .Number("number", number)
+      .Text("input", record.input)
+      .Raw("failure", failure)
+      .End();
 }
 
 Status CannotEdit(std::string why) { return {StatusCode::kFailedPrecondition, std::move(why)}; }

@@ -1,7 +1,7 @@
 // `cairn pair log` and `cairn pair skip` (docs/using/survive.md#cairn-pair).
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::primary {
 

@@ -1,7 +1,7 @@
 // `cairn run` and `cairn pair`. Both are clients of a cluster, so a member has nothing of them.
 #pragma once
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::primary {
 

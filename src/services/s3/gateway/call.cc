@@ -1,6 +1,8 @@
 #include "src/services/s3/gateway/call.h"
 
 #include "src/base/audit.h"
+#include "src/base/hex.h"
+#include "src/base/json.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/base/quoted.h"
@@ -36,7 +38,7 @@ http::AnswerFields& BeginFields(GatewayContext& context, std::string_view reques
 }
 
 std::string NewRequestId(GatewayContext& context) {
-  return IdText(context.executor.random().Next());
+  return PaddedHex(context.executor.random().Next());
 }
 
 Call::Call(GatewayContext& context, http::Exchange exchange)
@@ -222,9 +224,9 @@ bool Call::Choose() {
   operation_ = static_cast<size_t>(chosen);
   if (audit::Wants(audit::Kind::kRefusal)) {
     if (const auto source = request_.Header("x-amz-copy-source"))
-      audited_.request = "{\"source\":" + Quoted(*source) + '}';
+      audited_.request = JsonObject().Text("source", *source).End();
     if (const auto id = request_.Query("versionId"))
-      audited_.request = "{\"version\":" + Quoted(*id) + '}';
+      audited_.request = JsonObject().Text("version", *id).End();
   }
   action_ = ActionOf(chosen);
   caller_.set_continues_upload(action_ == catalogpb::Action::PutObject &&
@@ -428,7 +430,7 @@ void Call::Audit(std::string_view key, int status, std::string_view error) const
 void Call::AuditIssued(const catalogpb::AccessKey& key) {
   audited_.changes = true;
   audited_.user = key.user();
-  audited_.request = "{\"temporary-key\":" + Quoted(key.id()) + '}';
+  audited_.request = JsonObject().Text("temporary-key", key.id()).End();
 }
 
 void Call::Break(const Error& why) {

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 
+#include "src/base/hex.h"
 #include "src/base/quoted.h"
 #include "src/cluster/membership/ip_address.h"
 #include "src/services/s3/gateway/records.h"
@@ -77,7 +78,7 @@ void AppendEventObject(const catalogpb::Event& event, std::string_view key, std:
     if (!event.screened()) AppendEventMetadata(event, out);
   }
   if (object.has_version()) absl::StrAppend(out, R"(,"versionId":)", Quoted(VersionText(object)));
-  absl::StrAppend(out, R"(,"sequencer":")", absl::AsciiStrToUpper(IdText(event.sequencer())),
+  absl::StrAppend(out, R"(,"sequencer":")", absl::AsciiStrToUpper(PaddedHex(event.sequencer())),
                   "\"}");
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/background/report.h"
 #include "src/services/s3/gateway/event_json.h"
 #include "src/services/s3/gateway/events.h"
 #include "src/services/s3/protocol/encoding.h"
@@ -105,7 +106,7 @@ class EventStream final : public Progress {
   void MaybeRenew() {
     if (Now() - renewed_ < kStreamRenewal) return;
     renewed_ = Now();
-    context_.client.Write(Renewal(), [](const Result<catalogpb::WriteReply>&) {});
+    context_.client.Write(Renewal(), background::LogFailure("renew a stream of events"));
   }
 
   env::Future<> Send(std::string_view text) {

@@ -141,7 +141,7 @@ class GatewaysBase : public objects::NodesBase, public testing::Test {
 
   Wire& Open(std::string_view bytes, size_t member = 0) {
     Wire& wire = wires_.emplace_back(*client_, member);
-    wire.reader = AnswerReader(bytes.starts_with("HEAD"));
+    wire.reader = AnswerReader({.head_request = bytes.starts_with("HEAD")});
     wire.Send(bytes);
     return wire;
   }

@@ -6,12 +6,12 @@
 namespace cairn::s3 {
 
 HashWorkers::HashWorkers(env::Executor& executor, size_t count)
-    : executor_(executor), lanes_(std::max<size_t>(count, 1)) {}
+    : executor_(executor), slots_(std::max<size_t>(count, 1)) {}
 
-HashWorkers::Lane& HashWorkers::LeastBusy() {
-  Lane& lane = *std::ranges::min_element(lanes_, {}, &Lane::queued_bytes);
-  if (!lane.worker) lane.worker = executor_.NewWorker("s3-hash", env::Priority::kOrdinary);
-  return lane;
+HashWorkers::Slot& HashWorkers::LeastBusy() {
+  Slot& slot = *std::ranges::min_element(slots_, {}, &Slot::queued_bytes);
+  if (!slot.worker) slot.worker = executor_.NewWorker("s3-hash", env::Priority::kOrdinary);
+  return slot;
 }
 
 HashQueue::HashQueue(HashWorkers& workers, env::Task on_progress)
@@ -19,18 +19,18 @@ HashQueue::HashQueue(HashWorkers& workers, env::Task on_progress)
 
 void HashQueue::Run(size_t bytes, env::Task work) {
   // One worker keeps the order, so the body can only change to another while it has no job.
-  if (idle()) lane_ = &workers_.LeastBusy();
+  if (idle()) slot_ = &workers_.LeastBusy();
   ++jobs_;
   queued_bytes_ += bytes;
-  lane_->queued_bytes += bytes;
+  slot_->queued_bytes += bytes;
   auto report = lifetime_.Guard([this, bytes] {
     --jobs_;
     queued_bytes_ -= bytes;
     if (on_progress_) on_progress_();
     if (waiter_) std::exchange(waiter_, nullptr)();
   });
-  lane_->worker->Run(std::move(work), [lane = lane_, bytes, report = std::move(report)]() mutable {
-    lane->queued_bytes -= bytes;
+  slot_->worker->Run(std::move(work), [slot = slot_, bytes, report = std::move(report)]() mutable {
+    slot->queued_bytes -= bytes;
     report();
   });
 }

@@ -16,14 +16,14 @@ class HashWorkers {
 
  private:
   friend class HashQueue;
-  struct Lane {
+  struct Slot {
     std::unique_ptr<env::Worker> worker;  // made when it is first needed
     size_t queued_bytes = 0;
   };
-  Lane& LeastBusy();
+  Slot& LeastBusy();
 
   env::Executor& executor_;
-  std::vector<Lane> lanes_;
+  std::vector<Slot> slots_;
 };
 
 // The jobs of one body. They run in order, and never two at once.
@@ -43,7 +43,7 @@ class HashQueue {
   HashWorkers& workers_;
   env::Task on_progress_;
   env::Task waiter_;  // may destroy the queue
-  HashWorkers::Lane* lane_ = nullptr;
+  HashWorkers::Slot* slot_ = nullptr;
   size_t jobs_ = 0;
   size_t queued_bytes_ = 0;
   Lifetime lifetime_;

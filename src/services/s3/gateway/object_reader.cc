@@ -13,15 +13,8 @@ ObjectReader::ObjectReader(GatewayContext& context, const catalogpb::ReadReply& 
   if (found.length() > kSmallBodyBytes) PinLater(context.options.pin_after);
 }
 
-ObjectReader::~ObjectReader() {
-  if (pin_timer_ != env::TimerId{}) context_.executor.Cancel(pin_timer_);
-}
-
 void ObjectReader::PinLater(env::Duration delay) {
-  pin_timer_ = context_.executor.Schedule(context_.executor.Now() + delay, [this] {
-    pin_timer_ = {};
-    Pin();
-  });
+  pin_timer_.After(delay, [this] { Pin(); });
 }
 
 // A pin ends with its session, so it is looked at again and again.

@@ -7,6 +7,7 @@
 #include "proto/cairn/objects.pb.h"
 #include "src/base/lifetime.h"
 #include "src/env/routine.h"
+#include "src/env/timer.h"
 #include "src/objects/client/range_reader.h"
 #include "src/objects/client/session.h"
 #include "src/services/s3/gateway/context.h"
@@ -17,7 +18,6 @@ class ObjectReader : public objects::RangeReader {
  public:
   // `found` is the reply to a Get, and must outlive the reader.
   ObjectReader(GatewayContext& context, const catalogpb::ReadReply& found);
-  ~ObjectReader();
 
   using RangeReader::Next;
   env::Future<Result<Pieces>> Next() {
@@ -32,7 +32,7 @@ class ObjectReader : public objects::RangeReader {
 
   GatewayContext& context_;
   const objects::pb::SliceList& list_;
-  env::TimerId pin_timer_;
+  env::Timer pin_timer_{context_.executor};
   std::unique_ptr<objects::Held> pin_;
   Lifetime pin_lifetime_;
 };

@@ -29,7 +29,7 @@ MaybeError Pace::OnReceived(size_t bytes, size_t kept) {
 
 // The next interval is likely to bring as much as the last.
 void Pace::LookLater() {
-  timer_ = executor_.Schedule(executor_.Now() + kPaceInterval, [this] {
+  timer_.After(kPaceInterval, [this] {
     const size_t received = std::exchange(received_, 0);
     if (const std::optional<size_t> held = held_()) {
       ticket_.Resize(std::min(admitted_bytes_, *held + received));

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <optional>
 
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/services/s3/gateway/transfers.h"
 #include "src/services/s3/protocol/errors.h"
 
@@ -20,9 +20,6 @@ class Pace {
 
   // `ticket` has just been admitted, and must outlive this object.
   Pace(env::Executor& executor, Transfers::Ticket& ticket, Held held);
-  Pace(const Pace&) = delete;
-  Pace& operator=(const Pace&) = delete;
-  ~Pace() { executor_.Cancel(timer_); }
 
   // `kept` is the part of the body that stays in memory until its end. Waiting would not free that,
   // so a large one is refused if too many bodies have taken their shares back.
@@ -36,7 +33,7 @@ class Pace {
   const size_t admitted_bytes_;
   Held held_;
   size_t received_ = 0;  // since the last look
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace cairn::s3

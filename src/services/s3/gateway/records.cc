@@ -3,6 +3,7 @@
 #include <charconv>
 #include <utility>
 
+#include "src/base/hex.h"
 #include "src/objects/catalog/versions.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/import.h"
@@ -15,13 +16,7 @@ static_assert(Algorithm::kCrc32 == Algorithm{0} && Algorithm::kCrc32c == Algorit
               Algorithm::kCrc64nvme == Algorithm{2} && Algorithm::kSha1 == Algorithm{3} &&
               Algorithm::kSha256 == Algorithm{4});
 
-std::string IdText(uint64_t id) {
-  std::string text(16, '0');
-  for (size_t i = text.size(); i > 0; id >>= 4) text[--i] = "0123456789abcdef"[id & 15];
-  return text;
-}
-
-std::string UploadIdText(uint64_t id) { return "u" + IdText(id); }
+std::string UploadIdText(uint64_t id) { return "u" + PaddedHex(id); }
 
 uint64_t UploadIdOfText(std::string_view text) {
   uint64_t id = 0;
@@ -29,7 +24,9 @@ uint64_t UploadIdOfText(std::string_view text) {
   return id != 0 && UploadIdText(id) == text ? id : UINT64_MAX;
 }
 
-std::string VersionText(uint64_t version) { return version == 0 ? "null" : "v" + IdText(version); }
+std::string VersionText(uint64_t version) {
+  return version == 0 ? "null" : "v" + PaddedHex(version);
+}
 
 std::string VersionText(const catalogpb::Object& object) {
   if (!object.imported_version().empty()) return object.imported_version();

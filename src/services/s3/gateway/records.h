@@ -14,7 +14,6 @@
 
 namespace cairn::s3 {
 
-std::string IdText(uint64_t id);  // 16 hex digits
 // It begins with a letter, because npm's minio takes digits in XML for a number, and drops zeros.
 std::string UploadIdText(uint64_t id);
 // For any other text it is an id that no upload has.

@@ -76,7 +76,7 @@ std::array<Action::Name, kOperations + 1> FindAllActions() {
 void LookBehindProxies(const Request& request, const std::vector<std::string>& proxies,
                        catalogpb::Caller* caller) {
   const auto has_caller = [caller](const std::string& network) {
-    return objects::IsInNetwork(caller->address(), network);
+    return membership::IsInNetwork(caller->address(), network);
   };
   if (std::ranges::none_of(proxies, has_caller)) return;
   std::vector<std::string_view> hops;
@@ -211,7 +211,7 @@ env::Routine<> GetBucketPolicyStatus(Call& call) {
 }
 
 RightsWatch::RightsWatch(Call& call, OnLost on_lost)
-    : call_(call), executor_(call.context().executor), on_lost_(std::move(on_lost)) {
+    : call_(call), on_lost_(std::move(on_lost)), timer_(call.context().executor) {
   AskLater();
 }
 
@@ -224,7 +224,7 @@ void RightsWatch::AskLater() {
         outcome == catalogpb::ACCESS_DENIED || outcome == catalogpb::NO_SUCH_ACCESS_KEY;
     lost ? on_lost_(outcome) : AskLater();
   };
-  timer_ = executor_.Schedule(executor_.Now() + env::seconds(2), [this, on_reply] {
+  timer_.After(env::seconds(2), [this, on_reply] {
     if (!call_.ended()) call_.context().client.Read(QuestionOf(call_), lifetime_.Guard(on_reply));
   });
 }

@@ -1,6 +1,7 @@
 // The gateway's part in rights. It only describes a request; the store judges it.
 #pragma once
 
+#include "src/env/timer.h"
 #include "src/services/s3/gateway/call.h"
 
 namespace cairn::s3 {
@@ -29,17 +30,13 @@ class RightsWatch {
   using OnLost = absl::AnyInvocable<void(catalogpb::Outcome)>;
 
   RightsWatch(Call& call, OnLost on_lost);
-  RightsWatch(const RightsWatch&) = delete;
-  RightsWatch& operator=(const RightsWatch&) = delete;
-  ~RightsWatch() { executor_.Cancel(timer_); }
 
  private:
   void AskLater();
 
   Call& call_;
-  env::Executor& executor_;
   OnLost on_lost_;
-  env::TimerId timer_;
+  env::Timer timer_;
   Lifetime lifetime_;
 };
 

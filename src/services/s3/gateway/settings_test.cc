@@ -382,7 +382,8 @@ TEST_F(WrongClock, OneThatIsAheadDeletesAndForgetsNothing) {
   hosts_[leader]->SetWallClockOffset(-kYear);
   hosts_[leader]->process()->Post([&] {
     const member::StoreKind& kind = processes_[leader]->options().kinds.at("files");
-    kind.before_save(*StoreOf(leader), env::Time::Never(), [](const Status&, const auto&) {});
+    kind.before_save(*processes_[leader], *StoreOf(leader), env::Time::Never(),
+                     [](const Status&, const auto&) {});
   });
   world_.RunFor(env::seconds(1));
   hosts_[leader]->SetWallClockOffset(kYear);

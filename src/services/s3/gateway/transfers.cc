@@ -11,7 +11,6 @@ Transfers::Ticket::~Ticket() {
     --transfers_.running_;
   } else if (done_) {
     transfers_.waiting_.erase(place_);
-    transfers_.executor_.Cancel(timer_);
   }
   if (!transfers_.waiting_.empty()) transfers_.admit_.Request();
 }
@@ -25,9 +24,7 @@ void Transfers::Ticket::Await(size_t bytes, absl::AnyInvocable<void(bool)> done)
   place_ = transfers_.waiting_.insert(transfers_.waiting_.end(), this);
   if (first && transfers_.used_bytes_ + bytes_ <= transfers_.limit()) return EndWait(true);
   transfers_.share_.CountWait();
-  env::Executor& executor = transfers_.executor_;
-  timer_ = executor.Schedule(executor.Now() + transfers_.patience_, [this] {
-    timer_ = {};
+  timer_.After(transfers_.timeout_, [this] {
     transfers_.share_.CountRefusal();
     EndWait(false);
   });
@@ -48,7 +45,7 @@ bool Transfers::Ticket::MaybeRefuse() const {
 
 void Transfers::Ticket::EndWait(bool admit) {
   transfers_.waiting_.erase(place_);
-  if (timer_ != env::TimerId{}) transfers_.executor_.Cancel(timer_);
+  timer_.Cancel();
   if (admit) {
     admitted_ = true;
     transfers_.used_bytes_ += bytes_;
@@ -59,7 +56,7 @@ void Transfers::Ticket::EndWait(bool admit) {
 
 Transfers::Transfers(env::Executor& executor, size_t memory_bytes, MemoryPool::Share share,
                      env::Duration patience)
-    : executor_(executor), memory_bytes_(memory_bytes), share_(share), patience_(patience) {}
+    : executor_(executor), memory_bytes_(memory_bytes), share_(share), timeout_(patience) {}
 
 size_t Transfers::window() const {
   constexpr size_t kMostBytes = 1 << 20;

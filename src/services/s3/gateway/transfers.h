@@ -8,7 +8,7 @@
 #include <list>
 
 #include "src/base/memory_pool.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 
 namespace cairn::s3 {
 
@@ -44,7 +44,7 @@ class Transfers {
     bool admitted_ = false;
     absl::AnyInvocable<void(bool)> done_;  // set while it is in the queue
     std::list<Ticket*>::iterator place_;
-    env::TimerId timer_;
+    env::Timer timer_{transfers_.executor_};
   };
 
   Transfers(env::Executor& executor, size_t memory_bytes, MemoryPool::Share share,
@@ -61,7 +61,7 @@ class Transfers {
   env::Executor& executor_;
   const size_t memory_bytes_;
   const MemoryPool::Share share_;
-  const env::Duration patience_;
+  const env::Duration timeout_;
   size_t used_bytes_ = 0;
   size_t running_ = 0;
   std::list<Ticket*> waiting_;

@@ -143,8 +143,8 @@ Result<int> AppendLines(const frontend::Invocation& call) {
                          .gives_up = [] { return false; },
                          .note = [](const std::string& text) { frontend::Complain(text, 0); },
                          .endpoints = Join(call.All("endpoint-url"), ","),
-                         .patience = kProducerLife,
-                         .patience_text = "a day"});
+                         .timeout = kProducerLife,
+                         .timeout_text = "a day"});
   if (!link.ok()) return frontend::Complain(link.status().message(), frontend::kFailed);
   LineProducer producer(real.loop(), **link, path);
   const Status done = AppendStdin(**link, producer);

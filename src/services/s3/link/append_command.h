@@ -1,7 +1,7 @@
 // `cairn objects append`: appends the lines of stdin to an object, each exactly once.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::s3 {
 

@@ -7,8 +7,9 @@
 #include <utility>
 
 #include "src/base/invalid.h"
+#include "src/base/rotation.h"
 #include "src/base/text.h"
-#include "src/services/common/client/from_file.h"
+#include "src/services/frontend/client/from_file.h"
 #include "src/services/s3/link/amazon_host.h"
 #include "src/services/s3/link/http_link.h"
 #include "src/services/s3/link/key_source.h"
@@ -21,7 +22,7 @@ namespace cairn::s3 {
 namespace {
 
 // A gateway that has never answered is more likely a wrong address.
-constexpr env::Duration kFirstPatience = env::seconds(2);
+constexpr env::Duration kFirstTimeout = env::seconds(2);
 // Our own gateways are back after an election. A foreign store may be asking for less load.
 constexpr env::Duration kRetryPause = env::milliseconds(250);
 constexpr env::Duration kFirstBackoff = env::milliseconds(100), kLongestBackoff = env::seconds(20);
@@ -92,7 +93,7 @@ class LinkToS3 final : public GatewayLink {
   const Options options_;
   HttpLink http_;
   std::vector<client::WebUrl> endpoints_;
-  size_t endpoint_ = 0;
+  Rotation<client::WebUrl> rotation_{endpoints_};
   std::optional<KeySource> keys_;
   std::string region_;
   bool bucket_in_host_ = false;
@@ -144,25 +145,24 @@ Status LinkToS3::ReadSettings() {
 Result<ClientAnswer> LinkToS3::Repeat(const ClientRequest& request, const RequestBody& body) {
   in_doubt_ = false;
   std::optional<env::Time> since;  // the first failure
-  size_t failures = 0;
+  rotation_.ResetFailures();
   for (bool told = false;;) {
     Result<ClientAnswer> answer = Attempt(request, body);
     const Status outage = answer.status();
     if (outage.code() != StatusCode::kUnavailable) return answer;
     if (!since) since = Now();
     if (endpoints_.size() > 1) http_.Close();
-    endpoint_ = (endpoint_ + 1) % endpoints_.size();
-    if (++failures % endpoints_.size() != 0) continue;
-    const env::Time end =
-        *since + (*options_.seen == Seen::kUp ? options_.patience : kFirstPatience);
+    rotation_.FailOver();
+    if (!rotation_.round_ended()) continue;
+    const env::Time end = *since + (*options_.seen == Seen::kUp ? options_.timeout : kFirstTimeout);
     if (Now() >= end) {
       // Or else each call that cleans up would wait as long again.
       if (options_.foreign) *options_.seen = Seen::kDown;
       return outage;
     }
-    if (Now() - *since >= kFirstPatience && !std::exchange(told, true))
-      options_.note(outage.message() + "; trying for " + options_.patience_text);
-    const env::Time until = std::min(Now() + PauseAfter(failures / endpoints_.size()), end);
+    if (Now() - *since >= kFirstTimeout && !std::exchange(told, true))
+      options_.note(outage.message() + "; trying for " + options_.timeout_text);
+    const env::Time until = std::min(Now() + PauseAfter(rotation_.failed_rounds()), end);
     while (Now() < until && !options_.gives_up()) options_.run_turn(until - Now());
   }
 }
@@ -209,7 +209,7 @@ Result<ClientAnswer> LinkToS3::Attempt(const ClientRequest& request, const Reque
 }
 
 Result<LinkToS3::Route> LinkToS3::RouteOf(const std::string& path) const {
-  const client::WebUrl& endpoint = endpoints_[endpoint_];
+  const client::WebUrl& endpoint = rotation_.current();
   if (!bucket_in_host_ || path == "/") return Route{endpoint, path};
   std::string_view key = std::string_view(path).substr(1);
   const std::string bucket(TakeUntil('/', key));

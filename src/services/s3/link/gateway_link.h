@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "src/base/status.h"
-#include "src/services/common/client/dialer.h"
+#include "src/services/frontend/client/dialer.h"
 #include "src/services/s3/protocol/client.h"
 
 namespace cairn::s3 {
@@ -36,8 +36,8 @@ class GatewayLink {
     std::function<bool()> gives_up;                // ends a call with Cancelled
     std::function<void(const std::string&)> note;  // tells the user of an outage
     std::string endpoints = {};                    // with commas; empty: those of the variables
-    env::Duration patience = env::seconds(60);     // with an outage
-    std::string patience_text = "a minute";
+    env::Duration timeout = env::seconds(60);      // with an outage
+    std::string timeout_text = "a minute";
     std::string key_command = "cairn key add NAME";
     // For answers that are not S3's. Unavailable: the request should be repeated.
     std::function<std::optional<Status>(const ClientAnswer&)> judge = {};

@@ -80,7 +80,7 @@ class LinkTest : public ::testing::Test {
     };
     options_.gives_up = [] { return false; };
     options_.note = [](const std::string&) {};
-    options_.patience = env::seconds(300);
+    options_.timeout = env::seconds(300);
     options_.foreign = true;
   }
 

@@ -1,6 +1,5 @@
 #include "src/services/s3/link/http_link.h"
 
-#include <absl/strings/match.h>
 #include <absl/strings/str_replace.h>
 
 #include <utility>
@@ -34,7 +33,7 @@ std::unique_ptr<env::Stream> HttpLink::Connect(const env::Address& address) {
 
 Result<ClientAnswer> HttpLink::Send(const client::WebUrl& to, const std::optional<Proxy>& proxy,
                                     std::string head, const RequestBody& body) {
-  sent_ = false;
+  begun_ = false;
   options_.run_turn({});  // the clock, and the end of an idle connection
   if (options_.gives_up()) return Status(StatusCode::kCancelled, "interrupted");
   // Most proxies refuse a tunnel to any port but 443.
@@ -43,89 +42,58 @@ Result<ClientAnswer> HttpLink::Send(const client::WebUrl& to, const std::optiona
     head.insert(head.size() - 2, proxy->login);
   }
   const bool may_take_long = head.starts_with("POST ") && !options_.foreign;
-  reader_ = AnswerReader(head.starts_with("HEAD "), /*keep_body=*/true, /*takes_unsized=*/true);
-  unsent_ = std::move(head);
-  body_ = &body;
-  read_ = 0;
-  answered_ = false;
-  failure_ = OkStatus();
-  moved_ = Now();
-  if (stream_ != nullptr && server_ == to.server) {
-    OnWritable();
-  } else {
-    stream_.reset();
-    connected_ = false;
+  const http::AnswerOptions reading{.head_request = head.starts_with("HEAD "),
+                                    .takes_unsized = true,
+                                    .max_body_bytes = kMaxAnswerBytes};
+  const auto read_body = [this, &body](uint64_t offset) {
+    Result<std::string> piece = body.read(offset);
+    if (piece.ok()) return *std::move(piece);
+    outcome_ = piece.status();
+    return std::string();
+  };
+  std::unique_ptr<env::Stream> stream;
+  if (!client_.is_open() || server_ != to.server) {
+    client_.Close();
     server_ = to.server;
     proxy_ = proxy;
-    stream_ = dialer_->DialHttp(server_);
-    stream_->Start(this);
+    stream = dialer_->DialHttp(server_);
   }
-  AwaitAnswer(may_take_long ? kPostTimeout : kAnswerTimeout);
-  body_ = nullptr;
-  const std::string connection(reader_.answer().Header("connection").value_or(""));
-  if (!reader_.done() || !sent_ || absl::EqualsIgnoreCase(connection, "close")) stream_.reset();
-  if (answered_) return std::move(reader_.answer());
-  if (!proxy_ || failure_.code() != StatusCode::kUnavailable) return failure_;
-  return Status(failure_.code(), failure_.message() + " (through " + proxy_->url.text + ")");
+  begun_ = true;
+  outcome_.reset();
+  client_.Send(std::move(stream), {std::move(head), reading, body.size, read_body},
+               [this](const Status& end) {
+                 if (!outcome_) outcome_ = Explain(end);
+               });
+  Status outcome = AwaitAnswer(may_take_long ? kPostTimeout : kAnswerTimeout);
+  if (outcome.ok()) return std::move(client_.reader().answer());
+  client_.Close();
+  if (outcome.code() != StatusCode::kUnavailable) return outcome;
+  if (IsUnsizedError()) return std::move(client_.reader().answer());
+  if (!proxy_) return outcome;
+  return Status(outcome.code(), outcome.message() + " (through " + proxy_->url.text + ")");
 }
 
-void HttpLink::AwaitAnswer(env::Duration timeout) {
-  while (failure_.ok() && !answered_) {
+Status HttpLink::AwaitAnswer(env::Duration timeout) {
+  while (!outcome_) {
     if (IsUnsizedError()) timeout = kUnsizedErrorTimeout;
-    const env::Time until = moved_ + (connected_ ? timeout : kConnectTimeout);
-    if (options_.gives_up()) {
-      failure_ = {StatusCode::kCancelled, "interrupted"};
-    } else if (Now() >= until) {
-      answered_ = IsUnsizedError();
-      failure_ = {StatusCode::kUnavailable, "it does not answer"};
-    } else {
-      options_.run_turn(until - Now());
-    }
+    const env::Time until = client_.moved() + (client_.connected() ? timeout : kConnectTimeout);
+    if (options_.gives_up()) return {StatusCode::kCancelled, "interrupted"};
+    if (Now() >= until) return {StatusCode::kUnavailable, "it does not answer"};
+    options_.run_turn(until - Now());
   }
+  return *outcome_;
 }
 
-void HttpLink::OnConnected() {
-  connected_ = true;
-  OnWritable();
-}
-
-void HttpLink::OnWritable() {
-  while (body_ != nullptr && failure_.ok() && !answered_) {
-    if (read_ < body_->size && (unsent_.empty() || read_ == 0)) {
-      const Result<std::string> piece = body_->read(read_);
-      failure_ = piece.status();
-      if (!piece.ok()) return;
-      unsent_ += *piece;
-      read_ += piece->size();
-    }
-    if (unsent_.empty()) return;
-    const std::string_view bytes = unsent_;
-    unsent_.erase(0, stream_->Write({&bytes, 1}));
-    moved_ = Now();
-    if (!unsent_.empty()) return;
-    sent_ = read_ == body_->size;
-  }
-}
-
-void HttpLink::OnData(std::string_view bytes) {
-  moved_ = Now();
-  if (answered_) return;
-  reader_.Feed(bytes);
-  answered_ = reader_.done();
-  if (reader_.failed() || reader_.body_bytes() > kMaxAnswerBytes)
-    failure_ = {StatusCode::kUnknown, "its answer is not HTTP, or too large"};
-}
-
-void HttpLink::OnClosed(const Status& why) {
-  stream_.reset();
-  if (answered_ || !failure_.ok()) return;
-  answered_ = IsUnsizedError() || (reader_.unsized() && why.ok());
-  std::string reason = why.ok() ? "it has closed the connection" : why.message();
+Status HttpLink::Explain(const Status& outcome) const {
+  if (outcome.ok()) return outcome;
+  if (outcome.code() != StatusCode::kUnavailable)
+    return {StatusCode::kUnknown, "its answer is not HTTP, or too large"};
+  std::string reason = outcome.message();
   const bool distrusted =
       absl::StrReplaceAll({{"--trusted-ca-file", "AWS_CA_BUNDLE"}}, &reason) > 0;
   if (distrusted && options_.foreign && !dialer_->options().ca_file.empty())
     reason += "; if client.sh has set that to the cluster's own CA, unset it";
-  failure_ = {StatusCode::kUnavailable, reason};
+  return {StatusCode::kUnavailable, reason};
 }
 
 }  // namespace cairn::s3

@@ -9,17 +9,18 @@
 #include <string>
 #include <string_view>
 
-#include "src/services/common/client/http_fetch.h"
+#include "src/net/http/client/http1_client.h"
+#include "src/services/frontend/client/http_fetch.h"
 #include "src/services/s3/link/gateway_link.h"
 #include "src/services/s3/link/proxy.h"
 
 namespace cairn::s3 {
 
-class HttpLink final : private env::StreamHandler, private env::Network {
+class HttpLink final : private env::Network {
  public:
   // It uses `run_turn` and `gives_up` of `options`, which outlive it.
   HttpLink(const env::Env& env, const GatewayLink::Options& options)
-      : env_(env), options_(options) {}
+      : env_(env), options_(options), client_(env.executor) {}
   // Call it once, before Send. Without a file, it trusts the system's CAs.
   Status Trust(const std::string& ca_file);
 
@@ -27,18 +28,17 @@ class HttpLink final : private env::StreamHandler, private env::Network {
   Result<ClientAnswer> Send(const client::WebUrl& to, const std::optional<Proxy>& proxy,
                             std::string head, const RequestBody& body = {});
   // Whether all of the present or last request has gone out.
-  bool sent() const { return sent_; }
-  void Close() { stream_.reset(); }
+  bool sent() const { return begun_ && client_.sent(); }
+  void Close() { client_.Close(); }
   const env::Env& env() const { return env_; }
 
  private:
-  void AwaitAnswer(env::Duration timeout);
-  void OnConnected() override;
-  void OnWritable() override;
-  void OnData(std::string_view bytes) override;
-  void OnClosed(const Status& why) override;
+  Status AwaitAnswer(env::Duration timeout);
+  Status Explain(const Status& outcome) const;
   env::Time Now() const { return env_.executor.NowExact(); }
-  bool IsUnsizedError() { return reader_.unsized() && reader_.answer().status >= 300; }
+  bool IsUnsizedError() {
+    return client_.reader().unsized() && client_.reader().answer().status >= 300;
+  }
 
   // The network below TLS.
   std::unique_ptr<env::Stream> Connect(const env::Address& address) override;
@@ -50,19 +50,13 @@ class HttpLink final : private env::StreamHandler, private env::Network {
   const env::Env env_;
   const GatewayLink::Options& options_;
   std::unique_ptr<client::Dialer> dialer_;
-  std::unique_ptr<env::Stream> stream_;
-  membership::Url server_;  // of that stream
+  http::Http1Client client_;
+  membership::Url server_;  // of its connection
   std::optional<Proxy> proxy_;
-  bool connected_ = false;
 
   // Of the present request.
-  const RequestBody* body_ = nullptr;
-  uint64_t read_ = 0;  // of the body
-  std::string unsent_;
-  AnswerReader reader_;
-  bool sent_ = false, answered_ = false;
-  Status failure_;
-  env::Time moved_;  // when bytes last did
+  bool begun_ = false;
+  std::optional<Status> outcome_;
 };
 
 }  // namespace cairn::s3

@@ -8,22 +8,13 @@
 
 #include "src/base/invalid.h"
 #include "src/cluster/membership/ip_address.h"
-#include "src/services/common/client/http_fetch.h"
+#include "src/services/frontend/client/http_fetch.h"
 #include "src/services/s3/link/variables.h"
 #include "src/services/s3/protocol/client.h"
 #include "src/services/s3/protocol/encoding.h"
 
 namespace cairn::s3 {
 namespace {
-
-// Both as in ip_address.h.
-bool NetworkHas(const std::string& network, const std::string& address) {
-  if (network.size() != address.size() + 1) return false;
-  for (size_t bit = 0; bit < static_cast<uint8_t>(network.back()); ++bit) {
-    if (((network[bit / 8] ^ address[bit / 8]) & (0x80 >> bit % 8)) != 0) return false;
-  }
-  return true;
-}
 
 // An item of NO_PROXY is "*", a network, an address or a domain. The last two may have a port.
 bool Exempts(std::string_view item, const membership::Url& server) {
@@ -35,7 +26,7 @@ bool Exempts(std::string_view item, const membership::Url& server) {
   }
   if (item.starts_with('[')) item = item.substr(1, item.size() - 2);
   if (const std::string address = membership::IpAddressBytes(server.host); !address.empty())
-    return NetworkHas(membership::IpNetworkBytes(item), address);
+    return membership::IsInNetwork(address, membership::IpNetworkBytes(item));
   item.remove_prefix(std::min(item.find_first_not_of("*."), item.size()));
   return absl::AsciiStrToLower("." + server.host)
       .ends_with(absl::AsciiStrToLower("." + std::string(item)));
@@ -85,7 +76,7 @@ class Tunnel final : public env::Stream, private env::StreamHandler {
 
   const std::unique_ptr<env::Stream> inner_;
   std::string unsent_;
-  AnswerReader reader_{/*head_request=*/true};
+  AnswerReader reader_{http::AnswerOptions{.head_request = true}};
   env::StreamHandler* handler_ = nullptr;  // null again after its last event
   bool open_ = false;
 };

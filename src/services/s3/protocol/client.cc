@@ -1,17 +1,13 @@
 #include "src/services/s3/protocol/client.h"
 
-#include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 
 #include <algorithm>
-#include <charconv>
 #include <vector>
 
-#include "src/base/text.h"
 #include "src/services/s3/protocol/canonical.h"
 #include "src/services/s3/protocol/checksums.h"
 #include "src/services/s3/protocol/encoding.h"
-#include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/signature.h"
 #include "src/services/s3/protocol/times.h"
 
@@ -144,74 +140,6 @@ std::string Signer::Presign(ClientRequest request, int64_t now, int64_t expires_
   request.query.emplace_back("X-Amz-SignedHeaders", names);
   const Digest signature = SignRequest(request, names, kUnsignedPayload, now, scope, KeyFor(scope));
   return TargetOf(request) + "&X-Amz-Signature=" + Hex(signature.view());
-}
-
-std::optional<std::string_view> ClientAnswer::Header(std::string_view name) const {
-  return FindValue(headers, name);
-}
-
-size_t AnswerReader::Feed(std::string_view bytes) {
-  const size_t all = bytes.size();
-  while (!bytes.empty() && !done() && !failed()) {
-    if (state_ == State::kBody) {
-      const std::string_view part = bytes.substr(0, left_);
-      if (keep_body_) answer_.body += part;
-      body_bytes_ += part.size();
-      left_ -= part.size();
-      bytes.remove_prefix(part.size());
-      if (left_ == 0) state_ = chunked_ ? State::kChunkHead : State::kDone;
-      continue;
-    }
-    const bool whole = bytes.find('\n') != std::string_view::npos;
-    line_ += TakeUntil('\n', bytes);
-    if (line_.size() > kMaxHeadBytes) {
-      state_ = State::kFailed;
-    } else if (whole) {
-      if (line_.ends_with('\r')) line_.pop_back();
-      state_ = OnLine(line_);
-      line_.clear();
-    }
-  }
-  return all - bytes.size();
-}
-
-AnswerReader::State AnswerReader::OnLine(std::string_view line) {
-  switch (state_) {
-    case State::kStatus: {
-      const bool http = TakeUntil(' ', line).starts_with("HTTP/1.");
-      const uint64_t status = ParseNumber(TakeUntil(' ', line)).value_or(0);
-      if (!http || status < 100 || status > 599) return State::kFailed;
-      answer_ = {.status = static_cast<int>(status)};
-      return State::kHeaders;
-    }
-    case State::kHeaders: {
-      if (line.empty()) return OnHeadEnd();
-      std::string name = absl::AsciiStrToLower(std::string(TakeUntil(':', line)));
-      answer_.headers.emplace_back(std::move(name), Trim(line));
-      return State::kHeaders;
-    }
-    case State::kChunkHead:
-      if (line.empty()) return State::kChunkHead;  // the end of the chunk before
-      if (std::from_chars(line.data(), line.data() + line.size(), left_, 16).ec != std::errc()) {
-        return State::kFailed;
-      }
-      return left_ == 0 ? State::kTrailer : State::kBody;
-    default:
-      return line.empty() ? State::kDone : State::kTrailer;
-  }
-}
-
-AnswerReader::State AnswerReader::OnHeadEnd() {
-  if (answer_.status < 200) return State::kStatus;
-  if (head_request_ || answer_.status == 204 || answer_.status == 304) return State::kDone;
-  chunked_ = answer_.Header("transfer-encoding") == "chunked";
-  if (chunked_) return State::kChunkHead;
-  const std::optional<std::string_view> header = answer_.Header("content-length");
-  unsized_ = takes_unsized_ && !header;
-  const std::optional<uint64_t> length = unsized_ ? UINT64_MAX : ParseNumber(header.value_or(""));
-  if (!length) return State::kFailed;
-  left_ = *length;
-  return left_ == 0 ? State::kDone : State::kBody;
 }
 
 }  // namespace cairn::s3

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "src/net/http/client/answer_reader.h"
 #include "src/services/s3/protocol/hashes.h"
 #include "src/services/s3/protocol/request.h"
 
@@ -65,47 +66,7 @@ class Signer {
   std::optional<Hmac> key_;
 };
 
-struct ClientAnswer {
-  int status = 0;
-  NamedValues headers = {};  // with names in lower case
-  std::string body = {};
-
-  std::optional<std::string_view> Header(std::string_view name) const;
-};
-
-// Reads one answer with a length or in chunks. It skips 100 Continue.
-class AnswerReader {
- public:
-  // `head_request`: the answer has no body. Without `keep_body`, the body is only counted. Without
-  // `takes_unsized`, an answer fails if only the end of its connection would end it.
-  explicit AnswerReader(bool head_request = false, bool keep_body = true,
-                        bool takes_unsized = false)
-      : head_request_(head_request), keep_body_(keep_body), takes_unsized_(takes_unsized) {}
-
-  // Returns how many bytes it has used: all, unless it is done or has failed.
-  size_t Feed(std::string_view bytes);
-  bool done() const { return state_ == State::kDone; }
-  bool failed() const { return state_ == State::kFailed; }  // this is not HTTP
-  // The head is over, and all that follows is the body. The reader is never done.
-  bool unsized() const { return unsized_; }
-  ClientAnswer& answer() { return answer_; }
-  uint64_t body_bytes() const { return body_bytes_; }
-
- private:
-  enum class State : uint8_t { kStatus, kHeaders, kBody, kChunkHead, kTrailer, kDone, kFailed };
-
-  State OnLine(std::string_view line);
-  State OnHeadEnd();
-
-  bool head_request_;
-  bool keep_body_;
-  bool takes_unsized_;
-  bool chunked_ = false, unsized_ = false;
-  State state_ = State::kStatus;
-  std::string line_;
-  uint64_t left_ = 0;  // of the body or the chunk
-  uint64_t body_bytes_ = 0;
-  ClientAnswer answer_;
-};
+using http::AnswerReader;
+using http::ClientAnswer;
 
 }  // namespace cairn::s3

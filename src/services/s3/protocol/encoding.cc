@@ -5,19 +5,15 @@
 
 #include <charconv>
 
-#include "src/base/hex.h"
-
 namespace cairn::s3 {
 
 void AppendPercentEncoded(std::string_view bytes, UrlPart part, std::string* out) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
   for (const char c : bytes) {
     if (absl::ascii_isalnum(c) || c == '-' || c == '.' || c == '_' || c == '~' ||
         (c == '/' && part == UrlPart::kPath)) {
       *out += c;
     } else {
-      const auto byte = static_cast<uint8_t>(c);
-      out->append({'%', kDigits[byte >> 4], kDigits[byte & 15]});
+      AppendPercentEscape(c, out);
     }
   }
 }
@@ -29,37 +25,7 @@ std::string PercentEncoded(std::string_view bytes, UrlPart part) {
 }
 
 std::optional<std::string> PercentDecoded(std::string_view text, UrlPart part) {
-  std::string bytes(text);
-  size_t size = 0;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      bytes[size++] = text[i] == '+' && part == UrlPart::kQuery ? ' ' : text[i];
-      continue;
-    }
-    const std::optional<char> byte = HexByte(text.substr(i + 1, 2));
-    if (!byte) return std::nullopt;
-    bytes[size++] = *byte;
-    i += 2;
-  }
-  bytes.resize(size);
-  return bytes;
-}
-
-void AppendHex(std::string_view bytes, std::string* out) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  const size_t begin = out->size();
-  out->resize(begin + 2 * bytes.size());
-  char* to = out->data() + begin;
-  for (const char c : bytes) {
-    *to++ = kDigits[static_cast<uint8_t>(c) >> 4];
-    *to++ = kDigits[static_cast<uint8_t>(c) & 15];
-  }
-}
-
-std::string Hex(std::string_view bytes) {
-  std::string text;
-  AppendHex(bytes, &text);
-  return text;
+  return PercentUnescaped(text, /*plus_is_blank=*/part == UrlPart::kQuery);
 }
 
 std::string Base64(std::string_view bytes) {

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "src/base/hex.h"
+
 namespace cairn::s3 {
 
 enum class UrlPart : uint8_t {
@@ -19,9 +21,6 @@ void AppendPercentEncoded(std::string_view bytes, UrlPart part, std::string* out
 std::string PercentEncoded(std::string_view bytes, UrlPart part);
 // nullopt: a '%' lacks its two digits.
 std::optional<std::string> PercentDecoded(std::string_view text, UrlPart part);
-
-void AppendHex(std::string_view bytes, std::string* out);  // in lower case
-std::string Hex(std::string_view bytes);
 
 std::string Base64(std::string_view bytes);
 std::optional<std::string> FromBase64(std::string_view text);  // needs its padding

@@ -95,11 +95,31 @@ TEST(Answers, AreReadInAnyPiecesAndNoFurther) {
       EXPECT_EQ(reader->answer().body, "hello");
     }
   }
-  AnswerReader of_head(/*head_request=*/true), other;
+  AnswerReader of_head({.head_request = true}), other;
   of_head.Feed("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n");
   EXPECT_TRUE(of_head.done());
   other.Feed("hello\n");
   EXPECT_TRUE(other.failed());
+}
+
+TEST(Answers, MayLackCarriageReturnsAndAReason) {
+  AnswerReader reader;
+  reader.Feed("HTTP/1.1 200\nTransfer-Encoding: chunked\n\n2\nhi\n0\nTrailer: x\n\n");
+  EXPECT_TRUE(reader.keeps_alive());
+  EXPECT_EQ(reader.answer().body, "hi");
+  EXPECT_EQ(reader.answer().Header("trailer"), std::nullopt);
+}
+
+TEST(Answers, KeepTheirStatusWhenTheBodyIsRefused) {
+  AnswerReader large({.max_body_bytes = 4}), unsized, taken({.takes_unsized = true});
+  large.Feed("HTTP/1.1 201 X\r\nContent-Length: 5\r\n\r\n");
+  EXPECT_TRUE(large.too_large());
+  EXPECT_EQ(large.answer().status, 201);
+  for (AnswerReader* reader : {&unsized, &taken}) reader->Feed("HTTP/1.0 202 X\r\n\r\nall");
+  EXPECT_TRUE(unsized.failed());
+  EXPECT_EQ(unsized.answer().status, 202);
+  EXPECT_TRUE(taken.unsized());
+  EXPECT_EQ(taken.answer().body, "all");
 }
 
 }  // namespace

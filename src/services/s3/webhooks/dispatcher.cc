@@ -25,11 +25,13 @@ EventDispatcher::EventDispatcher(EventStore store)
               [this] { FollowWebhooks(); }),
       clear_streams_(runner_, "clear the events of streams", "",
                      std::bind_front(&EventDispatcher::ClearStreams, this),
-                     [this] { return store_.Led() != nullptr; }) {}
+                     [this] { return store_.Led() != nullptr; }) {
+  runner_.ReportTo(store_.node.host().board());
+}
 
 void EventDispatcher::FollowWebhooks() {
   std::vector<catalogpb::EventQueue> queues;
-  if (member::GroupMember* files = store_.Led()) {
+  if (member::StoreCopy* files = store_.Led()) {
     queues = objects::ReadWebhooks(files->store());
   } else {
     streams_.clear();

@@ -1,5 +1,5 @@
 // EventDispatcher: while this member leads the store `files`, it runs a sender for each webhook, and
-// clears the queues of streams. Every member has one, also without a gateway. Use it on the main loop.
+// clears the queues of streams. Every member has one, also without a gateway. Use it on that store's loop.
 #pragma once
 
 #include <map>
@@ -13,8 +13,6 @@ namespace cairn::s3 {
 class EventDispatcher {
  public:
   explicit EventDispatcher(EventStore store);
-
-  void AddReports(background::JobReports* reports) const { runner_.AddReports(reports); }
 
  private:
   using Queues = std::map<std::string, catalogpb::EventQueue>;  // by the key of their records

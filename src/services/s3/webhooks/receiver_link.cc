@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "src/base/invalid.h"
-#include "src/services/common/client/http_fetch.h"
+#include "src/services/frontend/client/http_fetch.h"
 
 namespace cairn::s3 {
 namespace {
@@ -47,60 +47,29 @@ env::Future<Status> ReceiverLink::Post(std::string_view body) {
 }
 
 void ReceiverLink::Send() {
-  CloseAfter(timeout_);
-  reader_ = AnswerReader(/*head_request=*/false, /*keep_body=*/false);
-  written_ = received_ = 0;
-  reused_ = stream_ != nullptr;
-  if (reused_) return OnWritable();
-  stream_ = network_.Connect(receiver_.server.ToAddress());
-  stream_->Start(this);
-}
-
-void ReceiverLink::OnWritable() {
-  const std::string_view rest = std::string_view(request_).substr(written_);
-  if (!rest.empty()) written_ += stream_->Write({&rest, 1});
-}
-
-// Bytes beyond an answer end the connection, so that they cannot confirm the next event.
-void ReceiverLink::OnData(std::string_view bytes) {
-  if (!done_) return stream_.reset();
-  if (received_ == 0) closes_ = bytes.starts_with("HTTP/1.0");
-  received_ += bytes.size();
-  const bool exact = reader_.Feed(bytes) == bytes.size();
-  if (!reader_.done() && !reader_.failed() && received_ <= kMostReceiverAnswerBytes) return;
-  if (closes_ || !reader_.done() || !exact || written_ < request_.size() ||
-      reader_.answer().Header("connection") == "close")
-    stream_.reset();
-  Finish("its answer is not HTTP");
-}
-
-void ReceiverLink::OnClosed(const Status& why) {
-  stream_.reset();
-  if (!done_) return;
-  // The receiver may have closed an idle connection just as the request went out.
-  if (reused_ && received_ == 0) return Send();
-  Finish(why.ok() ? "it has closed the connection" : why.message());
+  client_.CloseAfter(timeout_);
+  const bool reused = client_.is_open();
+  client_.Send(reused ? nullptr : network_.Connect(receiver_.server.ToAddress()),
+               {request_, {.keep_body = false, .max_body_bytes = kMostReceiverAnswerBytes}},
+               [this, reused](const Status& end) {
+                 // The receiver may have closed an idle connection just as the request went out.
+                 if (reused && end.code() == StatusCode::kUnavailable && !client_.heard())
+                   return Send();
+                 Finish(end);
+               });
 }
 
 // Only the status counts, whatever becomes of the answer's body.
-void ReceiverLink::Finish(std::string_view why_unanswered) {
-  CloseAfter(kReceiverIdleTime);
-  const int status = reader_.answer().status;
+void ReceiverLink::Finish(const Status& why_unanswered) {
+  client_.CloseAfter(kReceiverIdleTime);
+  const int status = client_.reader().answer().status;
   Status outcome;
   if (status / 100 != 2) {
     outcome = {StatusCode::kUnavailable, status < 200
-                                             ? std::string(why_unanswered)
+                                             ? why_unanswered.message()
                                              : absl::StrCat("it answers with status ", status)};
   }
   std::exchange(done_, nullptr)(std::move(outcome));
-}
-
-void ReceiverLink::CloseAfter(env::Duration time) {
-  executor_.Cancel(timer_);
-  timer_ = executor_.Schedule(executor_.Now() + time, [this] {
-    stream_.reset();
-    if (done_) Finish("it does not answer in time");
-  });
 }
 
 }  // namespace cairn::s3

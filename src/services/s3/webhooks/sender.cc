@@ -24,7 +24,7 @@ namespace {
 
 constexpr size_t kWindowEvents = 128;
 // A receiver that keeps up gets one connection. With a backlog, keys are spread over more.
-constexpr size_t kMostLanes = 8, kEventsForALane = 4;
+constexpr size_t kMostConnections = 8, kEventsForAConnection = 4;
 // One entry confirms the events of this long. A new leader posts them again.
 constexpr env::Duration kBetweenTrims = env::seconds(1);
 constexpr env::Duration kTrimTimeout = env::seconds(5);
@@ -35,15 +35,15 @@ Status NotLeadingFiles() { return {StatusCode::kUnavailable, "this member no lon
 
 }  // namespace
 
-member::GroupMember* EventStore::Led() const {
-  member::GroupMember* files = node.store();
-  const bool leads = files != nullptr && files->replica().leader() == self &&
+member::StoreCopy* EventStore::Led() const {
+  member::StoreCopy* files = node.store();
+  const bool leads = files != nullptr && files->replica().leader() == node.host().self() &&
                      files->versions().Allows(objects::kBucketEvents);
   return leads ? files : nullptr;
 }
 
 env::Future<Status> EventStore::Trim(const catalogpb::EventChange::Trim& trim) const {
-  member::GroupMember* files = Led();
+  member::StoreCopy* files = Led();
   if (files == nullptr) {
     env::Future<Status> refused;
     refused.Setter()(NotLeadingFiles());
@@ -98,7 +98,7 @@ env::Routine<Status> WebhookSender::Pass(background::Job& job) {
 
 // Reads the queue again, whose front the operator, its limit or another sender may have moved.
 Status WebhookSender::Refill() {
-  member::GroupMember* files = store_.Led();
+  member::StoreCopy* files = store_.Led();
   if (files == nullptr) return NotLeadingFiles();
   objects::CatalogRecords records(files->store(), /*waits=*/true);
   const catalogpb::EventQueue& present = records.EventQueueAt(record_);
@@ -109,7 +109,8 @@ Status WebhookSender::Refill() {
   next_ = std::max(next_, queue_.begin());
   if (next_ == queue_.end()) return OkStatus();
   // A backup that is restored for a test must not call the receivers of the real cluster.
-  if (objects::IsFrozen(objects::ReadLedgerState(files->store()), store_.cluster)) {
+  if (objects::IsFrozen(objects::ReadLedgerState(files->store()),
+                        store_.node.host().cluster().id)) {
     return {StatusCode::kFailedPrecondition,
             "after a restore or a recovery, none is posted until `cairn objects resume`; in a "
             "trial cluster, run `cairn webhook rm` first"};
@@ -153,29 +154,32 @@ Status WebhookSender::OpenLinks() {
     if (!network.ok()) return network.status();
     tls_ = *std::move(network);
   }
-  while (links_.size() < kMostLanes) {
+  while (links_.size() < kMostConnections) {
     links_.emplace_back(store_.env.executor, tls_ ? *tls_ : store_.env.network, receiver_,
                         store_.timeout);
   }
   return OkStatus();
 }
 
-// All lanes end before the next window, in which a key may have another lane.
+// All connections finish before the next window, in which a key may have another connection.
 env::Routine<Status> WebhookSender::PostWindow() {
   Status failure = OpenLinks();
   if (!failure.ok()) co_return failure;
-  const size_t lanes = std::clamp<size_t>(window_.size() / kEventsForALane, 1, kMostLanes);
+  const size_t connections =
+      std::clamp<size_t>(window_.size() / kEventsForAConnection, 1, kMostConnections);
   env::RoutineSet<size_t> running;
-  for (size_t lane = 0; lane < lanes; ++lane) running.Start(lane, PostLane(lane, lanes, &failure));
+  for (size_t connection = 0; connection < connections; ++connection)
+    running.Start(connection, PostOnConnection(connection, connections, &failure));
   co_await running.AllEnded();
   co_return failure;
 }
 
-env::Routine<> WebhookSender::PostLane(size_t lane, size_t lanes, Status* failure) {
+env::Routine<> WebhookSender::PostOnConnection(size_t connection, size_t connections,
+                                               Status* failure) {
   for (Waiting& waiting : window_) {
-    if (waiting.confirmed || Checksum(waiting.event.key()) % lanes != lane) continue;
+    if (waiting.confirmed || Checksum(waiting.event.key()) % connections != connection) continue;
     const std::string body = WebhookBodyOf(waiting.event, store_.region);
-    const Status posted = co_await links_[lane].Post(body);
+    const Status posted = co_await links_[connection].Post(body);
     waiting.confirmed = posted.ok();
     if (posted.ok()) {
       job_.Advance();

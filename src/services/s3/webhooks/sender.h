@@ -9,7 +9,6 @@
 #include <string>
 
 #include "proto/cairn/objects.pb.h"
-#include "src/base/types.h"
 #include "src/cluster/background/runner.h"
 #include "src/env/env.h"
 #include "src/objects/node/node.h"
@@ -24,13 +23,11 @@ inline constexpr char kWebhookJob[] = "post events to ";
 struct EventStore {
   env::Env env;
   objects::Node& node;
-  NodeId self;
-  ClusterId cluster;
   std::string region;
   env::Duration timeout;  // for each POST
 
   // The store `files`, if this member leads it. Valid in this turn.
-  member::GroupMember* Led() const;
+  member::StoreCopy* Led() const;
   env::Future<Status> Trim(const catalogpb::EventChange::Trim& trim) const;
 };
 
@@ -50,7 +47,7 @@ class WebhookSender {
 
   env::Routine<Status> Pass(background::Job& job);
   env::Routine<Status> PostWindow();
-  env::Routine<> PostLane(size_t lane, size_t lanes, Status* failure);
+  env::Routine<> PostOnConnection(size_t connection, size_t connections, Status* failure);
   bool IsTrimDue() const;
   env::Future<Status> TrimConfirmed();
   Status Refill();

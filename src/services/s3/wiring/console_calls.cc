@@ -1,13 +1,13 @@
 #include "src/services/s3/wiring/console_calls.h"
 
-#include <absl/strings/escaping.h>
-
 #include <memory>
 #include <utility>
 #include <vector>
 
+#include "src/base/hex.h"
 #include "src/base/invalid.h"
 #include "src/cluster/membership/ip_address.h"
+#include "src/env/loops.h"
 #include "src/objects/catalog/temporary_keys.h"
 #include "src/objects/node/node.h"
 #include "src/services/s3/gateway/outcomes.h"
@@ -23,8 +23,7 @@
 namespace cairn::s3 {
 namespace {
 
-using frontend::ConsoleAnswer;
-using frontend::JsonObject;
+using console::ConsoleAnswer;
 
 constexpr uint32_t kConsoleRows = 200;
 constexpr char kConsoleAccount[] = "default";
@@ -34,7 +33,7 @@ Status StatusOfOutcome(catalogpb::Outcome outcome) {
     case catalogpb::OK:
       return OkStatus();
     case catalogpb::ACCESS_DENIED:
-      return frontend::NoRight("do this here");
+      return console::NoRight("do this here");
     case catalogpb::NO_SUCH_ACCESS_KEY:
       return {StatusCode::kNotFound, "the console's access key has ended; try again"};
     case catalogpb::PRECONDITION_FAILED:
@@ -72,7 +71,7 @@ env::Routine<Status> TakeTemporaryKey(ConsoleVisit& visit) {
 
 // Goes on with the key of the user, or else with that of `account`.
 env::Routine<Status> TakeConsoleKey(ConsoleVisit& visit, std::string account) {
-  const frontend::ConsoleRequest& request = visit.request;
+  const console::ConsoleRequest& request = visit.request;
   if (request.user_id != 0 &&
       request.user.name.find(auth::kProviderSeparator) != std::string::npos) {
     const Status taken = co_await TakeTemporaryKey(visit);
@@ -85,7 +84,7 @@ env::Routine<Status> TakeConsoleKey(ConsoleVisit& visit, std::string account) {
   if (request.user_id != 0) key.set_user(request.user.name);
   const auth::Digest owner =
       auth::HmacSha256(std::to_string(request.user_id), account + key.user());
-  key.set_id("console~" + absl::BytesToHexString({owner.data(), 6}));
+  key.set_id("console~" + Hex({owner.data(), 6}));
   key.set_name(key.id());
   visit.caller.clear_is_operator();
   visit.caller.set_access_key(key.id());
@@ -95,7 +94,7 @@ env::Routine<Status> TakeConsoleKey(ConsoleVisit& visit, std::string account) {
   if (found.status().code() == StatusCode::kNotFound) {
     std::string secret(auth::kSecretBytes, '\0');
     visit.writer.env.executor.FillSecret(secret);
-    key.set_secret(absl::BytesToHexString(secret));
+    key.set_secret(Hex(secret));
     const env::Future<Result<catalogpb::WriteReply>> applied;
     visit.writer.client.Write(write, applied.Setter());
     const Result<catalogpb::WriteReply> added = co_await applied;
@@ -115,29 +114,28 @@ env::Routine<Status> TakeConsoleKey(ConsoleVisit& visit, std::string account) {
 
 class DataLoopHandler {
  public:
-  DataLoopHandler(frontend::ConsoleCalls& calls, std::function<ConsoleAnswer(ConsoleVisit&)> serve)
-      : main_(calls.host.executor()), writer_(calls.objects->writer()), serve_(std::move(serve)) {}
+  DataLoopHandler(console::ConsoleCalls& calls, std::function<ConsoleAnswer(ConsoleVisit&)> serve)
+      : store_loop_(calls.objects->host().executor()),
+        writer_(calls.objects->writer()),
+        serve_(std::move(serve)) {}
 
-  ConsoleAnswer Call(const frontend::ConsoleRequest& request) {
+  ConsoleAnswer Call(const console::ConsoleRequest& request) {
     if (!request.root && request.user_id == 0)
-      co_return frontend::NoRight("see this: until `cairn user close`, only root has");
-    const env::Future<Result<std::string>> answered;
-    Post(request, answered.Setter());
+      co_return console::NoRight("see this: until `cairn user close`, only root has");
+    // The data loop stops before this object ends.
+    const auto begin = [this, copy = request](const Back& back) {
+      running_.Start(++last_number_, Run({copy, writer_}, back));
+    };
+    const auto answered = env::Ask<Result<std::string>>(store_loop_, writer_.env.executor, begin);
     co_return co_await answered;
   }
 
  private:
-  using Back = std::function<void(Result<std::string>)>;
+  using Back = env::Reply<Result<std::string>>;
 
-  // The data loop stops before this object ends.
-  void Post(const frontend::ConsoleRequest& request, const Back& back) {
-    writer_.env.executor.Post([this, copy = request, back]() mutable {
-      running_.Start(++last_number_, Run({std::move(copy), writer_}, back));
-    });
-  }
   env::Routine<> Run(ConsoleVisit visit, Back back) {
     Result<std::string> answer = co_await Serve(visit);
-    main_.Post([back, made = std::move(answer)] { back(made); });
+    back(std::move(answer));
   }
   ConsoleAnswer Serve(ConsoleVisit& visit) {
     visit.caller.set_is_operator(visit.request.root);
@@ -151,7 +149,7 @@ class DataLoopHandler {
     co_return co_await serve_(visit);
   }
 
-  env::Executor& main_;
+  env::Executor& store_loop_;
   const objects::Writer writer_;
   const std::function<ConsoleAnswer(ConsoleVisit&)> serve_;
   uint64_t last_number_ = 0;
@@ -183,7 +181,7 @@ ConsoleAnswer ShowBuckets(ConsoleVisit& visit) {
 
 // One page of the prefix `key`: of its objects, or of all their versions.
 ConsoleAnswer ShowObjects(ConsoleVisit& visit) {
-  const frontend::ConsoleRequest& request = visit.request;
+  const console::ConsoleRequest& request = visit.request;
   catalogpb::Read read;
   catalogpb::List& list = request.Number("versions") != 0 ? *read.mutable_list_versions()
                                                           : *read.mutable_list_objects();
@@ -213,7 +211,7 @@ ConsoleAnswer ShowObjects(ConsoleVisit& visit) {
   co_return page.List("folders", folders).List("objects", rows).End();
 }
 
-Status ChooseVersion(const frontend::ConsoleRequest& request, auto* message) {
+Status ChooseVersion(const console::ConsoleRequest& request, auto* message) {
   if (request.Get("version").empty()) return OkStatus();
   const std::optional<uint64_t> version = VersionOfText(request.Get("version"));
   if (!version) return Invalid("the version id does not come from here");
@@ -224,7 +222,7 @@ Status ChooseVersion(const frontend::ConsoleRequest& request, auto* message) {
 // The path and query of a download from the gateway at `host`.
 ConsoleAnswer SignLink(const std::string& region, ConsoleVisit& visit) {
   constexpr uint64_t kMostSeconds = uint64_t{7} * 24 * 3600;
-  const frontend::ConsoleRequest& request = visit.request;
+  const console::ConsoleRequest& request = visit.request;
   const uint64_t seconds = request.Number("seconds");
   if (seconds == 0 || seconds > kMostSeconds) co_return Invalid("a link lasts for up to 7 days");
   catalogpb::Read read;
@@ -250,7 +248,7 @@ ConsoleAnswer SignLink(const std::string& region, ConsoleVisit& visit) {
 
 // With `etag`, it deletes only what the user has seen.
 ConsoleAnswer DeleteShownObject(ConsoleVisit& visit) {
-  const frontend::ConsoleRequest& request = visit.request;
+  const console::ConsoleRequest& request = visit.request;
   catalogpb::Write write;
   write.set_bucket(request.Get("target"));
   catalogpb::Delete::Target& target = *write.mutable_delete_objects()->add_targets();
@@ -286,14 +284,14 @@ env::Routine<Status> ActAsDefaultAccount(ConsoleVisit& visit) {
   co_return co_await TakeConsoleKey(visit, kConsoleAccount);
 }
 
-frontend::ConsoleCalls::Handler OnDataLoop(frontend::ConsoleCalls& calls,
-                                           std::function<ConsoleAnswer(ConsoleVisit&)> serve) {
+console::ConsoleCalls::Handler OnDataLoop(console::ConsoleCalls& calls,
+                                          std::function<ConsoleAnswer(ConsoleVisit&)> serve) {
   return std::bind_front(&DataLoopHandler::Call,
                          std::make_shared<DataLoopHandler>(calls, std::move(serve)));
 }
 
 void AddObjectCalls(HostedGateway& hosted, const std::string& region,
-                    frontend::ConsoleCalls& calls) {
+                    console::ConsoleCalls& calls) {
   calls.objects = &hosted.node();
   const std::string signed_region = region.empty() ? "us-east-1" : region;
   const auto sign = std::bind_front(SignLink, signed_region);

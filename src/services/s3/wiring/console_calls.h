@@ -6,7 +6,7 @@
 #include <string>
 
 #include "src/objects/client/writer.h"
-#include "src/services/common/console.h"
+#include "src/services/console/calls.h"
 
 namespace cairn::s3 {
 
@@ -14,7 +14,7 @@ class HostedGateway;
 
 // One call, on the data loop.
 struct ConsoleVisit {
-  frontend::ConsoleRequest request;
+  console::ConsoleRequest request;
   objects::Writer writer;
   catalogpb::Caller caller = {};  // root is the operator, unless the cluster is closed
   std::string secret = {};
@@ -26,11 +26,10 @@ env::Routine<Status> ActAsOwner(ConsoleVisit& visit);
 env::Routine<Status> ActAsDefaultAccount(ConsoleVisit& visit);
 
 // `calls.objects` must be set.
-frontend::ConsoleCalls::Handler OnDataLoop(
-    frontend::ConsoleCalls& calls, std::function<frontend::ConsoleAnswer(ConsoleVisit&)> serve);
+console::ConsoleCalls::Handler OnDataLoop(
+    console::ConsoleCalls& calls, std::function<console::ConsoleAnswer(ConsoleVisit&)> serve);
 
 // `hosted` has a gateway.
-void AddObjectCalls(HostedGateway& hosted, const std::string& region,
-                    frontend::ConsoleCalls& calls);
+void AddObjectCalls(HostedGateway& hosted, const std::string& region, console::ConsoleCalls& calls);
 
 }  // namespace cairn::s3

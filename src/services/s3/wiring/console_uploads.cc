@@ -23,19 +23,19 @@ Status StatusOfAnswer(const Result<ClientAnswer>& answer) {
   const std::string why(error.TextOf("Message").value_or("the gateway has refused this"));
   if (answer->status == 412) return {StatusCode::kAlreadyExists, "this object exists already"};
   // The gateway's text is about an access key, of which the user knows nothing.
-  if (error.TextOf("Code") == "AccessDenied") return frontend::NoRight("do this here");
+  if (error.TextOf("Code") == "AccessDenied") return console::NoRight("do this here");
   const bool may_pass = answer->status == 408 || answer->status == 500 || answer->status == 503;
   return {may_pass ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition, why};
 }
 
 // The names are checked here, because other paths would mean other operations.
-Result<ClientRequest> BucketRequest(const char* method, const frontend::ConsoleRequest& request) {
+Result<ClientRequest> BucketRequest(const char* method, const console::ConsoleRequest& request) {
   if (const MaybeError error = CheckBucketName(request.Get("target")))
     return Invalid(error->message);
   return ClientRequest{method, '/' + request.Get("target")};
 }
 
-Result<ClientRequest> ObjectRequest(const char* method, const frontend::ConsoleRequest& request) {
+Result<ClientRequest> ObjectRequest(const char* method, const console::ConsoleRequest& request) {
   Result<ClientRequest> made = BucketRequest(method, request);
   if (!made.ok()) return made;
   if (const MaybeError error = CheckKey(request.Get("key"))) return Invalid(error->message);
@@ -53,7 +53,7 @@ class GatewayCalls {
   GatewayCalls(const InnerPort& port, std::string region)
       : port_(port), region_(std::move(region)) {}
 
-  frontend::ConsoleAnswer ChangeBucket(bool makes, ConsoleVisit& visit) const {
+  console::ConsoleAnswer ChangeBucket(bool makes, ConsoleVisit& visit) const {
     const Result<ClientRequest> asked = BucketRequest(makes ? "PUT" : "DELETE", visit.request);
     if (!asked.ok()) co_return asked.status();
     if (makes) {
@@ -62,10 +62,10 @@ class GatewayCalls {
     }
     const Result<std::string> answer = co_await Ask(visit, *asked, "");
     if (!answer.ok()) co_return answer;
-    co_return frontend::JsonObject().End();
+    co_return JsonObject().End();
   }
 
-  frontend::ConsoleAnswer BeginParts(ConsoleVisit& visit) const {
+  console::ConsoleAnswer BeginParts(ConsoleVisit& visit) const {
     Result<ClientRequest> asked = ObjectRequest("POST", visit.request);
     if (!asked.ok()) co_return asked.status();
     asked->query.emplace_back("uploads", "");
@@ -73,11 +73,11 @@ class GatewayCalls {
     if (!answer.ok()) co_return answer;
     XmlElement begun;
     std::ignore = ParseXml(*answer, "InitiateMultipartUploadResult", &begun);
-    co_return frontend::JsonObject().Text("upload", begun.TextOf("UploadId").value_or("")).End();
+    co_return JsonObject().Text("upload", begun.TextOf("UploadId").value_or("")).End();
   }
 
   // `etags` are those of all parts, with blanks between.
-  frontend::ConsoleAnswer EndParts(bool completes, ConsoleVisit& visit) const {
+  console::ConsoleAnswer EndParts(bool completes, ConsoleVisit& visit) const {
     Result<ClientRequest> asked = ObjectRequest(completes ? "POST" : "DELETE", visit.request);
     if (!asked.ok()) co_return asked.status();
     if (visit.request.Get("upload").empty()) co_return Invalid("the upload's id is missing");
@@ -85,14 +85,14 @@ class GatewayCalls {
     const std::string parts = completes ? ListOfParts(visit.request.Get("etags")) : "";
     const Result<std::string> answer = co_await Ask(visit, *asked, parts);
     if (!answer.ok()) co_return answer;
-    co_return frontend::JsonObject().End();
+    co_return JsonObject().End();
   }
 
   // An object or a part is larger than a call may be, so its PUT stays open between calls. Each
   // brings the bytes from `offset` on, and gets the `transfer` for the next; the last gets the ETag.
   // `stores`: this piece ends a whole object, so the audit log counts the call as a change.
-  frontend::ConsoleAnswer SendPiece(bool stores, ConsoleVisit& visit) {
-    const frontend::ConsoleRequest& request = visit.request;
+  console::ConsoleAnswer SendPiece(bool stores, ConsoleVisit& visit) {
+    const console::ConsoleRequest& request = visit.request;
     std::string bytes = std::move(visit.request.parameters["bytes"]);
     std::unique_ptr<Transfer> transfer;
     std::string head;
@@ -117,16 +117,16 @@ class GatewayCalls {
     co_await transfer->put.Send(std::move(bytes), last);
     if (const auto& answer = transfer->put.outcome()) {
       if (Status s = StatusOfAnswer(*answer); !s.ok()) co_return s;
-      co_return frontend::JsonObject().Text("etag", (*answer)->Header("etag").value_or("")).End();
+      co_return JsonObject().Text("etag", (*answer)->Header("etag").value_or("")).End();
     }
     const uint64_t id = port_.executor().random().Next();
     waiting_[id] = std::move(transfer);
-    co_return frontend::JsonObject().Text("transfer", std::to_string(id)).End();
+    co_return JsonObject().Text("transfer", std::to_string(id)).End();
   }
 
  private:
   struct Transfer {
-    Transfer(const InnerPort& port, const frontend::ConsoleRequest& request)
+    Transfer(const InnerPort& port, const console::ConsoleRequest& request)
         : user(request.user),
           bucket(request.Get("target")),
           key(request.Get("key")),
@@ -152,7 +152,7 @@ class GatewayCalls {
     return xml.Finish();
   }
 
-  static Result<ClientRequest> PutOf(const frontend::ConsoleRequest& request) {
+  static Result<ClientRequest> PutOf(const console::ConsoleRequest& request) {
     Result<ClientRequest> asked = ObjectRequest("PUT", request);
     if (asked.ok() && !request.Get("upload").empty())
       asked->query = {{"partNumber", request.Get("part")}, {"uploadId", request.Get("upload")}};
@@ -168,8 +168,8 @@ class GatewayCalls {
   }
 
   // Gives the answer's body.
-  frontend::ConsoleAnswer Ask(ConsoleVisit& visit, const ClientRequest& asked,
-                              std::string body) const {
+  console::ConsoleAnswer Ask(ConsoleVisit& visit, const ClientRequest& asked,
+                             std::string body) const {
     const Status acts = co_await ActAsOwner(visit);
     if (!acts.ok()) co_return acts;
     InnerRequest inner(port_, visit.request.peer, visit.request.tls);
@@ -191,7 +191,7 @@ class GatewayCalls {
   }
 
   // Null unless the piece is the next one of this user's transfer.
-  std::unique_ptr<Transfer> Resume(const frontend::ConsoleRequest& request) {
+  std::unique_ptr<Transfer> Resume(const console::ConsoleRequest& request) {
     const auto found = waiting_.find(request.Number("transfer"));
     if (found == waiting_.end()) return nullptr;
     const Transfer& known = *found->second;
@@ -209,7 +209,7 @@ class GatewayCalls {
 }  // namespace
 
 void AddGatewayCalls(const InnerPort& port, const std::string& region,
-                     frontend::ConsoleCalls& calls) {
+                     console::ConsoleCalls& calls) {
   const auto gateway = std::make_shared<GatewayCalls>(port, region);
   const auto handler = [&](auto method, auto... flag) {
     return OnDataLoop(calls, std::bind_front(method, gateway, flag...));

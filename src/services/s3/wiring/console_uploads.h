@@ -4,13 +4,13 @@
 
 #include <string>
 
-#include "src/services/common/console.h"
+#include "src/services/console/calls.h"
 #include "src/services/s3/wiring/inner_port.h"
 
 namespace cairn::s3 {
 
 // `calls.objects` must be set. `port` must outlive the calls.
 void AddGatewayCalls(const InnerPort& port, const std::string& region,
-                     frontend::ConsoleCalls& calls);
+                     console::ConsoleCalls& calls);
 
 }  // namespace cairn::s3

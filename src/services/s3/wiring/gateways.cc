@@ -1,9 +1,11 @@
 #include "src/services/s3/wiring/gateways.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/env/timer.h"
 #include "src/objects/chain/loop_mail.h"
 #include "src/objects/node/loop_group.h"
 #include "src/services/s3/wiring/inner_port.h"
@@ -39,10 +41,14 @@ struct Gateways::Loop {
   std::unique_ptr<env::Network> tls;  // may be null
   std::unique_ptr<InnerPort> inner_port;
   std::unique_ptr<Gateway> gateway;
+  std::optional<env::Timer> stats_timer;
 };
 
-Gateways::Gateways(env::Executor& main, std::vector<objects::Writer> writers)
-    : main_(main), writers_(std::move(writers)), stats_(writers_.size()), loops_(writers_.size()) {}
+Gateways::Gateways(env::Executor& owner, std::vector<objects::Writer> writers)
+    : owner_(owner),
+      writers_(std::move(writers)),
+      stats_(writers_.size()),
+      loops_(writers_.size()) {}
 
 Gateways::~Gateways() = default;
 
@@ -92,14 +98,14 @@ void Gateways::Begin(size_t loop, std::unique_ptr<env::Network> tls,
       std::make_unique<InnerPort>(writer.env.executor, own.tls ? *own.tls : writer.env.network);
   own.gateway = Gateway::Create({writer.env.executor, writer.env.files, *own.inner_port},
                                 writer.client, writer.session, writer.extents, options);
-  writer.env.executor.Post([this, loop] { PostStats(loop); });
+  own.stats_timer.emplace(writer.env.executor).Every(env::milliseconds(500), [this, loop] {
+    PostStats(loop);
+  });
 }
 
 // On that loop.
 void Gateways::PostStats(size_t loop) {
-  env::Executor& data = writers_[loop].env.executor;
-  data.Schedule(data.Now() + env::milliseconds(500), [this, loop] { PostStats(loop); });
-  main_.Post(lifetime_.Guard([this, loop, now = loops_[loop].gateway->stats()]() mutable {
+  owner_.Post(lifetime_.Guard([this, loop, now = loops_[loop].gateway->stats()]() mutable {
     stats_[loop] = std::move(now);
   }));
 }
@@ -118,7 +124,7 @@ void Gateways::Shutdown(env::Duration grace, env::Task done) {
   });
   for (size_t i = 0; i < loops_.size(); ++i) {
     writers_[i].env.executor.Post([this, i, grace, count] {
-      loops_[i].gateway->Shutdown(grace, [this, count] { main_.Post(count); });
+      loops_[i].gateway->Shutdown(grace, [this, count] { owner_.Post(count); });
     });
   }
 }

@@ -1,5 +1,5 @@
-// Gateways: one S3 gateway on each data loop of a process, all behind the same ports. Use it on the
-// main loop, and destroy it after the data loops have stopped.
+// Gateways: one S3 gateway on each data loop of a process, all behind the same ports. Use it on its
+// owner's loop, and destroy it after the data loops have stopped.
 #pragma once
 
 #include <cstddef>
@@ -20,8 +20,8 @@ class Gateways {
   // Puts the gateway's TLS around the network of the first loop, with tls::Wrap.
   using Wrap = std::function<Result<std::unique_ptr<env::Network>>(const env::Env&)>;
 
-  // The first writer's loop is the main one, or has not started.
-  Gateways(env::Executor& main, std::vector<objects::Writer> writers);
+  // The first writer's loop is the owner's, or has not started.
+  Gateways(env::Executor& owner, std::vector<objects::Writer> writers);
   Gateways(const Gateways&) = delete;
   Gateways& operator=(const Gateways&) = delete;
   ~Gateways();
@@ -44,7 +44,7 @@ class Gateways {
   void Begin(size_t loop, std::unique_ptr<env::Network> tls, const GatewayOptions& options);
   void PostStats(size_t loop);
 
-  env::Executor& main_;
+  env::Executor& owner_;
   const std::vector<objects::Writer> writers_;
   std::vector<GatewayStats> stats_;
   size_t stopping_ = 0;  // loops

@@ -1,13 +1,11 @@
-// HostedGateway: the object store on a member, with S3's gateway on its data loops. Use it on the main
-// loop.
+// HostedGateway: what S3 builds on a member's part of the object store: its gateway on the data loops,
+// and the webhooks. Use it on the loop of the store `files`.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <vector>
 
 #include "src/objects/node/node.h"
-#include "src/objects/node/store_kind.h"
 #include "src/services/s3/wiring/gateways.h"
 
 namespace cairn::s3 {
@@ -15,7 +13,6 @@ namespace cairn::s3 {
 class EventDispatcher;
 
 struct HostedGatewayOptions {
-  objects::NodeOptions node{};         // `listen` also sets `writes`
   std::vector<env::Address> listen{};  // empty: the member has no gateway
   // These three are as in Gateways::Open.
   Gateways::Wrap wrap{};
@@ -26,30 +23,24 @@ struct HostedGatewayOptions {
 
 class HostedGateway {
  public:
-  // Makes the node, opens the gateway and starts both. Every member needs objects::AddStoreKind.
-  // `loops` is used only during the call. `host` must outlive the result, but no further turn.
-  static Result<std::unique_ptr<HostedGateway>> Make(env::Loops& loops, member::HostView& host,
-                                                     HostedGatewayOptions options);
-  // The same without the start, so that others can build on the node first.
-  static Result<std::unique_ptr<HostedGateway>> Build(env::Loops& loops, member::HostView& host,
-                                                      HostedGatewayOptions options);
-  HostedGateway(env::Executor& main, std::unique_ptr<objects::Node> node);  // for Build
+  // `env` is that of the store's loop, without TLS. `node` has not started. A gateway needs its Writer.
+  static Result<std::unique_ptr<HostedGateway>> Make(const env::Env& env,
+                                                     std::shared_ptr<objects::Node> node,
+                                                     const HostedGatewayOptions& options);
+  explicit HostedGateway(std::shared_ptr<objects::Node> node);  // for Make
+  // Stops the node.
   ~HostedGateway();
 
-  const std::shared_ptr<objects::Node>& shared_node() { return node_; }
   objects::Node& node() { return *node_; }
   bool has_gateway() const { return gateways_ != nullptr; }
   // Only with a gateway. Use it on the first data loop.
   const InnerPort& inner_port() const { return gateways_->inner_port(); }
-  // About half a second old.
-  GatewayStats stats() const { return gateways_ ? gateways_->stats() : GatewayStats(); }
-  // Of the jobs on the main loop.
-  void AddReports(background::JobReports* reports) const;
+  // Only with a gateway. About half a second old.
+  GatewayStats stats() const { return gateways_->stats(); }
   // See Gateway. The disks serve on.
   void Shutdown(env::Duration grace, env::Task done);
 
  private:
-  env::Executor& main_;
   const std::shared_ptr<objects::Node> node_;
   std::unique_ptr<EventDispatcher> events_;
   std::unique_ptr<Gateways> gateways_;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "src/env/timer.h"
+
 namespace cairn::s3 {
 
 Result<std::unique_ptr<env::Listener>> InnerPort::Listen(const env::Address& address,
@@ -101,10 +103,10 @@ env::Routine<> InnerRequest::Send(std::string bytes, bool last) {
   wire.last = last;
   const env::Future<> woken;
   wire.wake = woken.Setter();
-  const env::TimerId timer = wire.executor.Schedule(wire.executor.Now() + kTimeout, woken.Setter());
+  env::Timer timeout(wire.executor);
+  timeout.After(kTimeout, woken.Setter());
   wire.StepLater();
   co_await woken;
-  wire.executor.Cancel(timer);
   if (!wire.sender_may_go_on())
     wire.End(Status(StatusCode::kUnavailable, "this member's gateway has not answered in time"));
 }

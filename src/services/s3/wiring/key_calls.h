@@ -7,16 +7,13 @@
 #include <vector>
 
 #include "src/base/fields.h"
+#include "src/services/frontend/call.h"
+
+namespace catalogpb {
+class AccessKey;
+}
 
 namespace cairn::s3 {
-
-// The answer is a KeyList: of all keys for the role root, and otherwise of the caller's.
-inline constexpr char kListKeysCall[] = "/cairnpb.Keys/List";
-// Takes a catalogpb::AccessKey with a name and limits. The answer is the caller's new key, with its id
-// and secret, and the name USER/NAME.
-inline constexpr char kAddOwnKeyCall[] = "/cairnpb.Keys/Add";
-// Takes the name or id of one of the caller's keys. The answer is empty.
-inline constexpr char kRemoveOwnKeyCall[] = "/cairnpb.Keys/Remove";
 
 struct KeyRow {
   std::string name, id, account, user;
@@ -36,5 +33,16 @@ void Fields(auto& io, Is<KeyList> auto& v) {
   io(v.keys);
   io.SkipRest();
 }
+
+// It lists all keys for the role root, and otherwise the caller's.
+inline constexpr frontend::Call<frontend::Empty, KeyList> kListKeysCall{
+    "/cairnpb.Keys/List", frontend::Permission::kUser, frontend::OnlyReads};
+// Takes a name and limits. The answer is the caller's new key, with its id and secret, and the name
+// USER/NAME.
+inline constexpr frontend::Call<catalogpb::AccessKey, catalogpb::AccessKey> kAddOwnKeyCall{
+    "/cairnpb.Keys/Add", frontend::Permission::kUser, frontend::WritesOwnLine};
+// Takes the name or id of one of the caller's keys.
+inline constexpr frontend::Call<std::string, frontend::Empty> kRemoveOwnKeyCall{
+    "/cairnpb.Keys/Remove", frontend::Permission::kUser, frontend::WritesOwnLine};
 
 }  // namespace cairn::s3

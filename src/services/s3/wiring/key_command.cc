@@ -8,14 +8,18 @@
 
 #include "src/env/posix/real_env.h"
 #include "src/objects/catalog/commands.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/client/own_calls.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/client/own_calls.h"
+#include "src/services/objects/verbs.h"
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/wiring/key_rows.h"
-#include "src/services/s3/wiring/verbs.h"
 
 namespace cairn::s3 {
 namespace {
+
+using client::Printed;
+using frontend::Invocation;
+using frontend::RootClient;
 
 using client::Identity;
 
@@ -67,16 +71,6 @@ std::string SecretForShell(const std::string& secret) {
   return "'" + absl::StrReplaceAll(secret, {{"'", "'\\''"}}) + "'";
 }
 
-// A list comes first, to find a member whose store `files` serves.
-Result<std::string> ChangeOwnKeys(RootClient& cluster, const char* path,
-                                  const std::string& request) {
-  if (auto found = cluster.Ask(kListKeysCall, ""); !found.ok()) return found;
-  Result<std::string> reply = cluster.Tell(path, request);
-  const StatusCode code = reply.status().code();
-  if (code != StatusCode::kUnavailable && code != StatusCode::kDeadlineExceeded) return reply;
-  return Status(code, reply.status().message() + "; the change may still be made");
-}
-
 Printed AddOwnKey(RootClient& cluster, const Invocation& call, const Identity& me,
                   catalogpb::AccessKey wanted) {
   wanted.clear_secret();  // the member draws it
@@ -84,8 +78,7 @@ Printed AddOwnKey(RootClient& cluster, const Invocation& call, const Identity& m
     if (call.Has(flag) && (flag != "for" || call.Get(flag) != me.user))
       return Status(StatusCode::kPermissionDenied, "--" + flag + " needs the role root");
   }
-  const auto key = ParsedReply<catalogpb::AccessKey>(
-      ChangeOwnKeys(cluster, kAddOwnKeyCall, wanted.SerializeAsString()));
+  const auto key = objects::Change(cluster, kAddOwnKeyCall, wanted, kListKeysCall);
   return key.ok() ? Printed(ExportsOfKey(*key)) : key.status();
 }
 
@@ -97,9 +90,9 @@ Result<catalogpb::AccessKey> ReadNewKey(const Invocation& call) {
   key.set_jobs(call.On("jobs"));
   key.set_keep_versions(call.On("keep-versions"));
   key.set_user(call.Get("for"));
-  for (const Status& s :
-       {CheckOwnName("the name", key.name()), CheckOwnName("--account", key.account()),
-        ReadGrants(call, &key), ChooseIdAndSecret(call, &key)}) {
+  for (const Status& s : {objects::CheckOwnName("the name", key.name()),
+                          objects::CheckOwnName("--account", key.account()), ReadGrants(call, &key),
+                          ChooseIdAndSecret(call, &key)}) {
     if (!s.ok()) return s;
   }
   return key;
@@ -110,7 +103,7 @@ Printed AddAsOperator(RootClient& cluster, const catalogpb::AccessKey& key) {
   *write.mutable_add_access_key() = key;
   if (objects::NeedsFifthFormat(write))
     write.set_allocated_fifth_key(write.release_add_access_key());
-  const Status added = WriteAsOperator(
+  const Status added = objects::WriteAsOperator(
       cluster, write,
       {{catalogpb::ALREADY_EXISTS,
         "the key " + Quoted(key.name()) +
@@ -134,8 +127,7 @@ Printed AddKey(RootClient& cluster, const Invocation& call) {
 Result<KeyList> KeysByLimits(RootClient& cluster) {
   catalogpb::Read read;
   read.set_list_access_keys(true);
-  const auto reply =
-      ParsedReply<catalogpb::ReadReply>(cluster.Ask(calls::kRead, read.SerializeAsString()));
+  const auto reply = cluster.Ask(objects::calls::kRead, read);
   if (!reply.ok()) return reply.status();
   KeyList list;
   for (const catalogpb::AccessKey& key : reply->access_keys()) list.keys.push_back(RowOfKey(key));
@@ -145,11 +137,7 @@ Result<KeyList> KeysByLimits(RootClient& cluster) {
 
 Result<KeyList> KeysOf(RootClient& cluster, const Identity& me) {
   // Without a name, it is such a member, or there are no users whose permissions would matter.
-  if (me.user.empty()) return KeysByLimits(cluster);
-  const Result<std::string> answer = cluster.Ask(kListKeysCall, "");
-  if (!answer.ok()) return answer.status();
-  if (auto list = codec::Parse<KeyList>(*answer)) return *std::move(list);
-  return Status(StatusCode::kInternal, "the member's answer is malformed");
+  return me.user.empty() ? KeysByLimits(cluster) : cluster.Ask(kListKeysCall);
 }
 
 Printed ListKeys(RootClient& cluster, const Invocation& call, const Identity& me) {
@@ -163,17 +151,19 @@ Printed ListKeys(RootClient& cluster, const Invocation& call, const Identity& me
   client::Listing keys(std::move(columns));
   const std::string own = me.user + "/";
   for (const KeyRow& key : list->keys) {
-    const bool by_own_name =
-        !me.root && key.name.starts_with(own) && IsChosen(call, 0, key.name.substr(own.size()));
-    if (!IsChosen(call, 0, key.name) && !IsChosen(call, 0, key.id) && !by_own_name) continue;
+    const bool by_own_name = !me.root && key.name.starts_with(own) &&
+                             objects::IsChosen(call, 0, key.name.substr(own.size()));
+    if (!objects::IsChosen(call, 0, key.name) && !objects::IsChosen(call, 0, key.id) &&
+        !by_own_name)
+      continue;
     // Any user may have chosen these prefixes, and an operator's terminal shows them.
     const client::Listing::Cell where(monitor::Printable(key.where), Quoted(key.where));
-    std::vector<client::Listing::Cell> cells{key.name, key.id, key.account, DayOf(key.created_ms),
-                                             key.may,  where};
+    std::vector<client::Listing::Cell> cells{
+        key.name, key.id, key.account, objects::DayOf(key.created_ms), key.may, where};
     if (with_user) cells.emplace_back(key.user);
     keys.Add(cells);
   }
-  return ShowChosen(call, keys.objects(), keys.Table());
+  return objects::ShowChosen(call, keys.objects(), keys.Table());
 }
 
 Printed RemoveKey(RootClient& cluster, const Invocation& call, const Identity& me) {
@@ -183,10 +173,11 @@ Printed RemoveKey(RootClient& cluster, const Invocation& call, const Identity& m
   catalogpb::Write write;
   write.set_remove_access_key(name);
   const std::string unknown = "there is no key " + Quoted(name) + "; see `cairn key ls`";
-  const Status removed = me.root ? WriteAsOperator(cluster, write,
-                                                   {{catalogpb::NO_SUCH_ACCESS_KEY, unknown},
-                                                    {catalogpb::MALFORMED, unknown}})
-                                 : ChangeOwnKeys(cluster, kRemoveOwnKeyCall, name).status();
+  const Status removed =
+      me.root ? objects::WriteAsOperator(
+                    cluster, write,
+                    {{catalogpb::NO_SUCH_ACCESS_KEY, unknown}, {catalogpb::MALFORMED, unknown}})
+              : objects::Change(cluster, kRemoveOwnKeyCall, name, kListKeysCall).status();
   return removed.ok() ? Printed("removed the key " + name + "\n") : removed;
 }
 
@@ -219,7 +210,7 @@ frontend::Command KeyCommand() {
       R"(The role root manages all keys. In a closed cluster, every other user manages its own, which
 are named USER/NAME and never have more permissions than the user. See docs/operating/objects.md.)",
       {{"create|add", "NAME", "make an access key, and print it as AWS's variables",
-        AsRoot<AddKey>},
+        objects::AsRoot<AddKey>},
        {"ls", "", "list keys with what they can do, without their secrets", WithIdentity<ListKeys>},
        {"status", "NAME", "show one key", WithIdentity<ListKeys>},
        {"rm", "NAME", "remove a key; its buckets stay", WithIdentity<RemoveKey>}},

@@ -5,7 +5,7 @@
 
 #include "proto/cairn/objects.pb.h"
 #include "src/env/executor.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::s3 {
 

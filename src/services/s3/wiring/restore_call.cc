@@ -5,11 +5,10 @@
 #include <utility>
 #include <vector>
 
-#include "src/base/invalid.h"
 #include "src/base/wire.h"
 #include "src/cluster/member/group_member.h"
 #include "src/objects/ledger/slices.h"
-#include "src/services/s3/wiring/calls.h"
+#include "src/services/objects/calls.h"
 
 namespace cairn::s3 {
 namespace {
@@ -32,44 +31,36 @@ void MoveDataToBody(const catalogpb::RestoreState& state, catalogpb::Restore& st
 
 }  // namespace
 
-frontend::RootCall RestoreCall::AsRootCall() {
-  return {calls::kRestore,
-          [this](std::string_view request, env::Time, const frontend::RootCall::Answer& answer) {
-            if (const Status begun = Begin(request, answer); !begun.ok()) answer(begun);
-          }};
-}
-
-Status RestoreCall::Begin(std::string_view request, const frontend::RootCall::Answer& answer) {
+env::Routine<RestoreCall::Reply> RestoreCall::Serve(
+    const frontend::Incoming<objects::calls::kRestore>& call) {
   constexpr size_t kMostOpenSteps = 16;
   if (!writes_)
-    return {StatusCode::kUnavailable, "it writes no objects; ask a member with --listen-s3-urls"};
-  if (node_.store() == nullptr || answers_.size() >= kMostOpenSteps)
-    return {StatusCode::kUnavailable,
-            "its replica of the store `files` is busy, or does not serve"};
-  if (Status s = node_.store()->versions().Check(version::kFifth); !s.ok()) return s;
-  catalogpb::Write write;
-  if (!write.ParseFromArray(request.data(), static_cast<int>(request.size())) ||
-      !write.has_restore()) {
-    return Invalid("the request is malformed");
-  }
-  write.mutable_caller()->set_is_operator(true);
-  answers_[++last_number_] = answer;
-  node_.writer().env.executor.Post(
-      [this, number = last_number_, step = std::move(write)]() mutable {
-        steps_.Start(number, Run(number, std::move(step)));
-      });
-  return OkStatus();
+    co_return Status(StatusCode::kUnavailable,
+                     "it writes no objects; ask a member with --listen-s3-urls");
+  if (node_.store() == nullptr || open_steps_ >= kMostOpenSteps)
+    co_return Status(StatusCode::kUnavailable,
+                     "its replica of the store `files` is busy, or does not serve");
+  if (Status s = node_.store()->versions().Check(version::kFifth); !s.ok()) co_return s;
+  if (!call.request.has_restore()) co_return frontend::MalformedCall();
+  auto begin = [this, number = ++last_number_,
+                step = call.request](const env::Reply<Reply>& back) mutable {
+    step.mutable_caller()->set_is_operator(true);
+    steps_.Start(number, Run(std::move(step), back));
+  };
+  const env::Future<Reply> answered =
+      env::Ask<Reply>(node_.host().executor(), node_.writer().env.executor, std::move(begin));
+  ++open_steps_;
+  Reply reply = co_await answered;
+  --open_steps_;
+  co_return reply;
 }
 
-env::Routine<> RestoreCall::Run(uint64_t number, catalogpb::Write write) {
-  const Result<catalogpb::WriteReply> reply = co_await Write(write);
-  main_.Post(lifetime_.Guard([this, number, reply] {
-    answers_.extract(number).mapped()(reply.ok() ? Result<std::string>(reply->SerializeAsString())
-                                                 : reply.status());
-  }));
+env::Routine<> RestoreCall::Run(catalogpb::Write write, env::Reply<Reply> back) {
+  const Reply reply = co_await Write(write);
+  back(reply);
 }
 
-env::Routine<Result<catalogpb::WriteReply>> RestoreCall::Write(catalogpb::Write& write) {
+env::Routine<RestoreCall::Reply> RestoreCall::Write(catalogpb::Write& write) {
   const objects::Writer writer = node_.writer();
   if (!writer.session.is_plain() && !write.restore().pieces().empty()) {
     catalogpb::Read read;

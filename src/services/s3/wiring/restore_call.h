@@ -2,39 +2,37 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
-#include <string_view>
 
-#include "src/base/lifetime.h"
-#include "src/env/routine.h"
+#include "src/env/loops.h"
 #include "src/objects/node/node.h"
-#include "src/services/common/service.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/objects/calls.h"
 
 namespace cairn::s3 {
 
-// Use it on the main loop. `writes`: the node has a Writer.
+// Use it on the loop of the store `files`. `writes`: the node has a Writer.
 class RestoreCall {
  public:
-  RestoreCall(env::Executor& main, objects::Node& node, bool writes)
-      : main_(main), node_(node), writes_(writes) {}
+  RestoreCall(objects::Node& node, bool writes, frontend::CallTable& table)
+      : node_(node), writes_(writes) {
+    table.Add(objects::calls::kRestore, this, &RestoreCall::Serve);
+  }
   // Its steps belong to the data loop.
   ~RestoreCall() { node_.Stop(); }
 
-  frontend::RootCall AsRootCall();
-
  private:
-  Status Begin(std::string_view request, const frontend::RootCall::Answer& answer);
-  // These two run on the data loop.
-  env::Routine<> Run(uint64_t number, catalogpb::Write write);
-  env::Routine<Result<catalogpb::WriteReply>> Write(catalogpb::Write& write);
+  using Reply = Result<catalogpb::WriteReply>;
 
-  env::Executor& main_;
+  env::Routine<Reply> Serve(const frontend::Incoming<objects::calls::kRestore>& call);
+  // These two run on the data loop.
+  env::Routine<> Run(catalogpb::Write write, env::Reply<Reply> back);
+  env::Routine<Reply> Write(catalogpb::Write& write);
+
   objects::Node& node_;
   const bool writes_;
   uint64_t last_number_ = 0;
-  std::map<uint64_t, frontend::RootCall::Answer> answers_;
+  size_t open_steps_ = 0;
   env::RoutineSet<uint64_t> steps_;
-  Lifetime lifetime_;
 };
 
 }  // namespace cairn::s3

@@ -14,8 +14,12 @@
 namespace cairn::s3 {
 namespace {
 
+using client::Printed;
+using frontend::Invocation;
+using frontend::RootClient;
+
 constexpr size_t kStepBytes = 1 << 20;
-constexpr env::Duration kStepPatience = env::seconds(30);
+constexpr env::Duration kStepTimeout = env::seconds(30);
 constexpr env::Duration kBetweenStepAttempts = env::milliseconds(250);
 constexpr env::Duration kBetweenProgressLines = env::seconds(5);
 
@@ -29,8 +33,7 @@ class RestoreSteps {
   Result<catalogpb::Bucket> Find() {
     catalogpb::Read read;
     read.set_list_buckets(true);
-    const auto reply =
-        ParsedReply<catalogpb::ReadReply>(cluster_.Ask(calls::kRead, read.SerializeAsString()));
+    const auto reply = cluster_.Ask(objects::calls::kRead, read);
     if (!reply.ok()) return reply.status();
     const auto found = std::ranges::find(reply->buckets(), name_, &catalogpb::Bucket::name);
     if (found == reply->buckets().end()) return catalogpb::Bucket();
@@ -44,7 +47,7 @@ class RestoreSteps {
     step.set_after(std::exchange(last_, step.id()));
     catalogpb::Write write;
     *write.mutable_restore() = std::move(step);
-    return Submit(calls::kRestore, std::move(write));
+    return Submit(objects::calls::kRestore, std::move(write));
   }
 
   // An Allow stays behind, because it may have been revoked since the backup.
@@ -53,18 +56,18 @@ class RestoreSteps {
     if (!denials.ok() || denials->statements().empty()) return denials.status();
     catalogpb::Write write;
     *write.mutable_set_policy() = *denials;
-    return Submit(calls::kWrite, std::move(write));
+    return Submit(objects::calls::kWrite, std::move(write));
   }
 
  private:
-  Status Submit(const std::string& path, catalogpb::Write write) {
+  Status Submit(const frontend::Call<catalogpb::Write, catalogpb::WriteReply>& call,
+                catalogpb::Write write) {
     write.set_bucket(name_);
-    const std::string request = write.SerializeAsString();
-    const env::Time until = loop_.NowExact() + patience_;
+    const env::Time until = loop_.NowExact() + timeout_;
     while (true) {
-      const auto reply = ParsedReply<catalogpb::WriteReply>(cluster_.Ask(path, request));
+      const auto reply = cluster_.Ask(call, write);
       const Status status = reply.ok() ? StatusOf(reply->outcome()) : reply.status();
-      if (status.ok()) patience_ = kStepPatience;
+      if (status.ok()) timeout_ = kStepTimeout;
       if (status.code() != StatusCode::kUnavailable || loop_.NowExact() >= until) return status;
       loop_.RunTurn(kBetweenStepAttempts);
     }
@@ -93,7 +96,7 @@ class RestoreSteps {
   const std::string name_;
   uint64_t last_ = 0;
   // Short at first, when an error most likely means a wrong endpoint.
-  env::Duration patience_ = env::seconds(3);
+  env::Duration timeout_ = env::seconds(3);
 };
 
 // Small objects lie side by side, so one read serves many.

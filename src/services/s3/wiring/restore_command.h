@@ -1,11 +1,11 @@
 // `cairn bucket create` from a backup, and `cairn bucket unlock`.
 #pragma once
 
-#include "src/services/s3/wiring/verbs.h"
+#include "src/services/objects/verbs.h"
 
 namespace cairn::s3 {
 
-Printed RestoreBucket(RootClient& cluster, const Invocation& call);
-Printed UnlockBucket(RootClient& cluster, const Invocation& call);
+client::Printed RestoreBucket(frontend::RootClient& cluster, const frontend::Invocation& call);
+client::Printed UnlockBucket(frontend::RootClient& cluster, const frontend::Invocation& call);
 
 }  // namespace cairn::s3

@@ -11,7 +11,7 @@
 #include "proto/cairn/objects.pb.h"
 #include "src/cluster/archive/saved_records.h"
 #include "src/objects/extent.h"
-#include "src/services/common/saved_cluster.h"
+#include "src/services/frontend/saved_cluster.h"
 
 namespace cairn::s3 {
 

@@ -9,13 +9,17 @@
 #include "src/base/invalid.h"
 #include "src/objects/catalog/events.h"
 #include "src/objects/catalog/limits.h"
-#include "src/services/common/client/options.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/objects/verbs.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/webhooks/receiver_link.h"
-#include "src/services/s3/wiring/verbs.h"
 
 namespace cairn::s3 {
 namespace {
+
+using client::Printed;
+using frontend::Invocation;
+using frontend::RootClient;
 
 std::string ArnOfWebhook(const std::string& name) { return "arn:minio:sqs::" + name + ":webhook"; }
 
@@ -37,8 +41,7 @@ Status WithUpgradeAdvice(const Status& error) {
 Result<catalogpb::EventAnswer> AskForWebhooks(RootClient& cluster) {
   catalogpb::Read read;
   read.mutable_events()->set_webhooks(true);
-  const auto reply =
-      ParsedReply<catalogpb::ReadReply>(cluster.Ask(calls::kRead, read.SerializeAsString()));
+  const auto reply = cluster.Ask(objects::calls::kRead, read);
   if (!reply.ok()) return WithUpgradeAdvice(reply.status());
   return reply->event_answer();
 }
@@ -54,8 +57,7 @@ Result<catalogpb::EventQueue> AskForWebhook(RootClient& cluster, const std::stri
 }
 
 Status ChangeWebhook(RootClient& cluster, const std::string& name, const catalogpb::Write& write) {
-  const auto reply =
-      Change<catalogpb::WriteReply>(cluster, calls::kWrite, write.SerializeAsString());
+  const auto reply = objects::Change(cluster, objects::calls::kWrite, write);
   if (!reply.ok() || reply->outcome() == catalogpb::OK) return WithUpgradeAdvice(reply.status());
   if (reply->outcome() != catalogpb::TOO_MANY_QUEUES) return NoSuchWebhook(name);
   return {StatusCode::kFailedPrecondition, "a cluster has at most " +
@@ -89,7 +91,7 @@ Printed ListWebhooks(RootClient& cluster, const Invocation& call) {
   client::Listing listing({"NAME", "ARN", "URL", "WAITING", "LIMIT", "WHEN-FULL", "DROPPED"});
   for (const catalogpb::EventQueue& queue : all->webhooks()) {
     const catalogpb::Webhook& webhook = queue.webhook();
-    if (!IsChosen(call, 0, webhook.name())) continue;
+    if (!objects::IsChosen(call, 0, webhook.name())) continue;
     // Some receivers take their secret as a parameter.
     std::string url = webhook.url().substr(0, webhook.url().find('?'));
     if (url != webhook.url()) url += "?...";
@@ -98,7 +100,7 @@ Printed ListWebhooks(RootClient& cluster, const Invocation& call) {
          client::CountCell(objects::LengthOf(queue)), client::CountCell(objects::LimitOf(webhook)),
          std::string(webhook.drops() ? "drop" : "refuse"), client::CountCell(queue.dropped())});
   }
-  return ShowChosen(call, listing.objects(), listing.Table());
+  return objects::ShowChosen(call, listing.objects(), listing.Table());
 }
 
 // The position is read before the question, so a later event is never taken in its place.
@@ -175,12 +177,13 @@ frontend::Command WebhookCommand() {
       R"(A bucket's owner chooses its events with an S3 client, and names the webhook by its ARN.
 With authentication on, this needs the role root of the default store. See docs/using/s3-events.md.)",
       {{"create", "NAME URL", "make a webhook or replace its settings, and print its ARN",
-        AsRoot<CreateWebhook>},
-       {"ls", "", "list all webhooks, without their tokens", AsRoot<ListWebhooks>},
-       {"status", "NAME", "show one webhook", AsRoot<ListWebhooks>},
+        objects::AsRoot<CreateWebhook>},
+       {"ls", "", "list all webhooks, without their tokens", objects::AsRoot<ListWebhooks>},
+       {"status", "NAME", "show one webhook", objects::AsRoot<ListWebhooks>},
        {"skip", "NAME", "drop the oldest event, which the receiver keeps refusing",
-        AsRoot<SkipEvent>},
-       {"rm", "NAME", "remove a webhook, and drop its waiting events", AsRoot<RemoveWebhook>}},
+        objects::AsRoot<SkipEvent>},
+       {"rm", "NAME", "remove a webhook, and drop its waiting events",
+        objects::AsRoot<RemoveWebhook>}},
       {{"create",
         {{"token-file", "FILE", "send its first line as the bearer token; it may be a pipe"},
          {"receiver-ca", "PATH", "a file on each member, with the CA of an https:// receiver"},

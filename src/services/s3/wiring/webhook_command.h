@@ -5,7 +5,7 @@
 
 #include "proto/cairn/events.pb.h"
 #include "src/base/status.h"
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::s3 {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "src/cluster/monitor/risks.h"
-#include "src/services/common/metrics_text.h"
+#include "src/services/frontend/metrics_text.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::s3 {

@@ -10,10 +10,10 @@
 
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/api/budgets.h"
 #include "src/services/etcd/api/limits.h"
 #include "src/services/etcd/state/answer.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/services/sharding/gateway/identities.h"
 #include "src/services/sharding/gateway/own_writes.h"
 #include "src/services/sharding/order/calls.h"
@@ -32,7 +32,7 @@ struct Context {
   // Clients compare the terms of a store's answers, and each group has its own. So this is constant.
   const etcd::HeaderBase header;
   http::Routes& clients;  // the gateway's own methods
-  http::Routes& root;     // the same methods at a copy of the root; only for the main loop
+  http::Routes& root;     // the same methods at a copy of the root
   Identities& identities;
   const std::shared_ptr<frontend::SliceQueue> slices;
   std::vector<std::shared_ptr<Job>> jobs = {};
@@ -47,6 +47,8 @@ struct Context {
     etcd::AppendHeader(header, revision, &answer);
     return std::move(answer.append(rest));
   }
+  // The pause before the next try. It grows with each one, and stays short enough for a split.
+  env::Duration PauseAfter(uint32_t tries) const;
 };
 
 // Work that waits for other members. Its owner keeps it in a shared_ptr, and may drop that at any
@@ -77,8 +79,6 @@ class Work : public std::enable_shared_from_this<Work> {
         (static_cast<T*>(self.get())->*method)(std::forward<decltype(arguments)>(arguments)...);
     };
   }
-  // The pause before the next try. It grows with each one, and stays short enough for a split.
-  env::Duration PauseAfter(uint32_t tries) const;
 
  private:
   Context& context_;

@@ -4,11 +4,10 @@
 #include <set>
 #include <utility>
 
-#include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/cluster/background/proposal.h"
-#include "src/env/lanes.h"
+#include "src/cluster/member/store_handle.h"
 #include "src/services/etcd/state/request_records.h"
 #include "src/services/sharding/gateway/protocol.h"
 #include "src/services/sharding/state/conversion.h"
@@ -20,7 +19,7 @@ namespace {
 
 constexpr env::Duration kBetweenConversionLooks = env::milliseconds(5);
 // In election timeouts. New calls wait meanwhile, and must not time out.
-constexpr int kDrainPatience = 2;
+constexpr int kDrainTimeout = 2;
 // Of one piece, about.
 constexpr size_t kAdoptedLeases = 8192, kAdoptedRequestBytes = 1 << 20;
 
@@ -31,59 +30,31 @@ struct AdoptionPlace {
 };
 
 // A read that waits may be answered in the turn of the freeze, after other shards have taken the keys
-// over. Only the main loop can end such calls, so on a lane the freeze waits for that.
+// over. So the entry itself ends such calls.
 class FreezeBar {
  public:
-  FreezeBar(etcd::StoreApi& api, env::Executor& main)
-      : api_(api),
-        group_(api.group()),
-        machine_(static_cast<ShardMachine&>(group_.kind_applier())),
-        main_(main) {
-    machine_.observers().Add(this, [this] { OnChange(); });
-    machine_.SetReadyToFreeze([this] {
-      if (group_.lane() == env::kMainLoop) return true;
-      if (!std::exchange(freezes_, true)) Follow();
-      return barred_;
-    });
-    OnChange();
-  }
-  ~FreezeBar() {
-    machine_.SetReadyToFreeze(nullptr);
-    machine_.observers().Remove(this);
-  }
-
- private:
-  void OnChange() {
-    freezes_ = false;
-    group_.TimeLeases(machine_.plain() && !group_.record().is_shard());
+  explicit FreezeBar(etcd::StoreApi& api)
+      : api_(api), machine_(static_cast<ShardMachine&>(api.group().kind_applier())) {
+    machine_.observers().Add(this, [this] { Follow(); });
     Follow();
   }
+  ~FreezeBar() { machine_.observers().Remove(this); }
+
+ private:
   void Follow() {
-    if (barred_ == (freezes_ || !machine_.plain())) return;
-    if (env::CurrentLane() != env::kMainLoop)
-      return main_.Post(lifetime_.Guard([this] { Follow(); }));
-    barred_ = !barred_;
-    api_.SetBarred(barred_);
+    api_.group().TimeLeases(machine_.plain() && !api_.group().record().is_shard());
+    api_.SetBarred(!machine_.plain());
   }
 
   etcd::StoreApi& api_;
-  member::GroupMember& group_;
   ShardMachine& machine_;
-  env::Executor& main_;
-  bool freezes_ = false, barred_ = false;
-  Lifetime lifetime_;
 };
 
-// The routines of this class and the next run on the main loop, because they use StoreApi.
 class FormerStore final : private leader::DutyLog {
  public:
   // `api` is null if the group was opened as a shard.
-  FormerStore(ShardCopy& shard, env::Executor& main, etcd::StoreApi* api)
-      : shard_(shard),
-        group_(shard.group()),
-        calls_(shard.calls()),
-        api_(api),
-        drain_(Drain(main)) {
+  FormerStore(ShardCopy& shard, etcd::StoreApi* api)
+      : shard_(shard), group_(shard.group()), calls_(shard.calls()), api_(api) {
     group_.TimeLeases(false);  // keep-alives wait for the root from now on
     group_.SetDutyLog(this);
     calls_.Handle(group_.id(), kAdoptCall, std::bind_front(&FormerStore::OnAdopt, this));
@@ -99,8 +70,9 @@ class FormerStore final : private leader::DutyLog {
   int64_t newest_revision() const override { return 0; }
 
   // It tells the root again and again, because that may get a new leader.
-  env::Routine<> Drain(env::Executor& executor) {
-    const env::Duration timeout = group_.options().replica.election_timeout;
+  env::Routine<> Drain() {
+    env::Executor& executor = group_.env().executor;
+    const env::Duration timeout = group_.election_timeout();
     while (shard_.machine().phase() == ShardMachine::Phase::kImporting) {
       co_await env::Sleep(executor, kBetweenConversionLooks);
       if (api_ != nullptr && api_->HandOver()) continue;
@@ -145,23 +117,23 @@ class FormerStore final : private leader::DutyLog {
   }
 
   ShardCopy& shard_;
-  member::GroupMember& group_;
+  member::KeyStoreCopy& group_;
   Calls& calls_;
   etcd::StoreApi* const api_;
-  env::Routine<> drain_;
+  env::Routine<> drain_ = Drain();
 };
 
 class NewRoot {
  public:
-  NewRoot(RootCopy& root, member::HostView& host, etcd::EtcdFrontEnd& front_end)
+  NewRoot(RootCopy& root, member::HostView& host, router::EtcdFrontEnd& front_end)
       : root_(root),
         group_(root.group()),
-        executor_(host.executor()),
+        executor_(group_.env().executor),
         host_(host),
         calls_(root.calls()),
         front_end_(front_end),
         plain_(group_.record().began_in()),
-        timeout_(group_.options().replica.election_timeout) {
+        timeout_(group_.election_timeout()) {
     calls_.Handle(group_.id(), kDrainedCall, [this](const Request& request, Reply reply) {
       drained_.insert(request.from);
       reply.Send({});
@@ -178,7 +150,7 @@ class NewRoot {
     etcd::StoreApi& api = *front_end_.Find(group_.id());
     api.SetBarred(true);
     group_.TimeLeases(false);
-    const env::Time until = executor_.Now() + kDrainPatience * timeout_;
+    const env::Time until = executor_.Now() + kDrainTimeout * timeout_;
     for (bool goes_on = false; !adopted();) {
       if (!goes_on) {
         const env::Duration pause =
@@ -190,11 +162,24 @@ class NewRoot {
         goes_on = co_await AdoptPiece();
       }
     }
-    co_await env::NextTurn(executor_);
-    if (etcd::StoreApi* const former = front_end_.Find(plain_))
-      api.login().ImportTokens(former->login().ExportTokens());
+    const env::Future<Result<std::string>> asked = TokensOfPlainStore();
+    const Result<std::string> tokens = co_await asked;
+    if (tokens.ok()) api.login().ImportTokens(*tokens);
     group_.TimeLeases(true);
     api.SetBarred(false);
+  }
+
+  // It fails if this member has no copy of that store, and so has none of its tokens.
+  env::Future<Result<std::string>> TokensOfPlainStore() {
+    using member::StoreHandle;
+    const auto look = [there = &front_end_.On(host_.LaneOf(plain_))](
+                          member::StoreCopy& copy, const StoreHandle::Done<std::string>& back) {
+      etcd::StoreApi* const former = there->Find(copy.id());
+      back(former != nullptr ? former->login().ExportTokens() : std::string());
+    };
+    env::Future<Result<std::string>> tokens;
+    StoreHandle(host_, plain_).Post<std::string>(executor_.Now() + timeout_, look, tokens.Setter());
+    return tokens;
   }
 
   bool AllHaveDrained() const {
@@ -228,11 +213,11 @@ class NewRoot {
   }
 
   RootCopy& root_;
-  member::GroupMember& group_;
+  member::KeyStoreCopy& group_;
   env::Executor& executor_;
   member::HostView& host_;
   Calls& calls_;
-  etcd::EtcdFrontEnd& front_end_;
+  router::EtcdFrontEnd& front_end_;
   const GroupId plain_;
   const env::Duration timeout_;  // of an election
   std::set<NodeId> drained_;
@@ -242,21 +227,19 @@ class NewRoot {
 
 }  // namespace
 
-void BarWhenFrozen(member::GroupMember& group, member::HostView& host,
-                   etcd::EtcdFrontEnd& front_end) {
+void BarWhenFrozen(member::StoreCopy& group, router::EtcdFrontEnd& front_end) {
   if (group.id() == kFirstGroup || group.kind() != placement::kEtcdKind) return;
   etcd::StoreApi& api = *front_end.Find(group.id());
-  api.Keep(std::make_shared<FreezeBar>(api, host.executor()));
+  api.Keep(std::make_shared<FreezeBar>(api));
 }
 
-void YieldToRoot(ShardCopy& shard, member::HostView& host, etcd::EtcdFrontEnd& front_end) {
+void YieldToRoot(ShardCopy& shard, member::HostView& host, router::EtcdFrontEnd& front_end) {
   const placement::StoreRecord* const root = host.stores().Find(shard.store().root());
   if (root == nullptr || root->began_in() != shard.group().id()) return;
-  shard.Keep(
-      std::make_shared<FormerStore>(shard, host.executor(), front_end.Find(shard.group().id())));
+  shard.Keep(std::make_shared<FormerStore>(shard, front_end.Find(shard.group().id())));
 }
 
-void AdoptPlainStore(RootCopy& root, member::HostView& host, etcd::EtcdFrontEnd& front_end) {
+void AdoptPlainStore(RootCopy& root, member::HostView& host, router::EtcdFrontEnd& front_end) {
   if (root.group().record().began_in() != root.group().id())
     root.Keep(std::make_shared<NewRoot>(root, host, front_end));
 }

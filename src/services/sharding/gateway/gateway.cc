@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "src/services/etcd/api/calls/call_audit.h"
+#include "src/services/frontend/call_audit.h"
 #include "src/services/sharding/gateway/job.h"
 #include "src/services/sharding/gateway/kv_calls.h"
 #include "src/services/sharding/gateway/root_calls.h"
@@ -13,92 +13,77 @@
 
 namespace cairn::sharding {
 
-Gateway::Gateway(env::Executor& executor, std::span<env::Executor* const> lanes,
-                 etcd::EtcdFrontEnd& front_end, Order& order, const ShardedStore& store,
-                 const etcd::HeaderBase& header)
+Gateway::Gateway(env::Executor& executor, router::EtcdFrontEnd& front_end, ShardedStore& store,
+                 Calls& calls, const etcd::HeaderBase& header, OwnWrites own_writes)
     : router_(front_end.router()),
       name_(store.name()),
       clients_(router_.sites(), name_),
       root_(router_.sites(), name_),
-      identities_(executor, root_) {
-  const OwnWrites own_writes;
-  const auto serve = [&](env::Executor& loop, http::Site& site) {
-    contexts_.push_back({.executor = loop,
-                         .store = *order.FindStore(store.root(), loop.lane()),
-                         .calls = order.calls(loop.lane()),
-                         .limits = front_end.limits(),
-                         .budgets = *front_end.budgets(),
-                         .header = header,
-                         .clients = site,
-                         .root = root_,
-                         .identities = identities_,
-                         .slices = std::make_shared<frontend::SliceQueue>(loop),
-                         .own_writes = own_writes});
-    ServeKeys(site, contexts_.back());
-  };
-  serve(executor, clients_);
-  for (env::Executor* const lane : lanes) {
-    serve(*lane, twins_.emplace_back(router_.sites(), name_, lane));
-    clients_.AddTwin(twins_.back());
-  }
+      identities_(executor, root_),
+      context_{.executor = executor,
+               .store = store,
+               .calls = calls,
+               .limits = front_end.limits(),
+               .budgets = *front_end.budgets(),
+               .header = header,
+               .clients = clients_,
+               .root = root_,
+               .identities = identities_,
+               .slices = std::make_shared<frontend::SliceQueue>(executor),
+               .own_writes = std::move(own_writes)} {
+  ServeKeys();
   ServeRoot();
-  clients_.HandleHttp("/", std::bind_front(&etcd::StoreRouter::ServeHttp, &router_));
+  clients_.HandleHttp("/", std::bind_front(&router::StoreRouter::ServeHttp, &router_));
   clients_.SetServing(true);
 }
 
 Gateway::~Gateway() {
-  const auto close = [this](http::Site& site) {
-    site.SetObserver(nullptr);
-    site.Close(etcd::NoSuchStore(name_));
-  };
-  close(clients_);
-  for (http::Site& twin : twins_) close(twin);
-  for (Context& context : contexts_) {
-    while (!context.jobs.empty()) std::shared_ptr(context.jobs.back())->Over();
-    context.slices->Close();
-  }
+  clients_.SetObserver(nullptr);
+  clients_.Close(etcd::NoSuchStore(name_));
+  while (!context_.jobs.empty()) std::shared_ptr(context_.jobs.back())->Over();
+  context_.slices->Close();
 }
 
 void Gateway::EndStreams() {
-  for (const Context& context : contexts_) {
-    for (const std::shared_ptr<Job>& job : std::vector(context.jobs)) job->Stop();
-  }
+  for (const std::shared_ptr<Job>& job : std::vector(context_.jobs)) job->Stop();
 }
 
-void Gateway::ServeKeys(http::Site& site, Context& context) {
-  const auto own = std::ref(context);
-  site.HandleUnary("/etcdserverpb.KV/Range", std::bind_front(TakeRange, own));
-  site.HandleStream("/etcdserverpb.KV/RangeStream", std::bind_front(TakeRangeStream, own));
-  site.HandleUnary("/etcdserverpb.KV/Put", std::bind_front(TakeWrite, own, command::Kind::kPut));
-  site.HandleUnary("/etcdserverpb.KV/DeleteRange",
-                   std::bind_front(TakeWrite, own, command::Kind::kDeleteRange));
-  site.HandleUnary("/etcdserverpb.KV/Txn", std::bind_front(TakeWrite, own, command::Kind::kTxn));
-  site.HandleStream("/etcdserverpb.Watch/Watch", std::bind_front(TakeWatch, own));
+void Gateway::ServeKeys() {
+  const auto own = std::ref(context_);
+  clients_.HandleUnary("/etcdserverpb.KV/Range", std::bind_front(TakeRange, own));
+  clients_.HandleStream("/etcdserverpb.KV/RangeStream", std::bind_front(TakeRangeStream, own));
+  clients_.HandleUnary("/etcdserverpb.KV/Put",
+                       std::bind_front(TakeWrite, own, command::Kind::kPut));
+  clients_.HandleUnary("/etcdserverpb.KV/DeleteRange",
+                       std::bind_front(TakeWrite, own, command::Kind::kDeleteRange));
+  clients_.HandleUnary("/etcdserverpb.KV/Txn",
+                       std::bind_front(TakeWrite, own, command::Kind::kTxn));
+  clients_.HandleStream("/etcdserverpb.Watch/Watch", std::bind_front(TakeWatch, own));
   // Large requests wait outside while many are on their way to the shards.
-  site.SetGatekeeper([&context](std::string_view, size_t bytes) {
-    const etcd::IndexBudget& held = *context.budgets.held;
+  clients_.SetGatekeeper([budgets = &context_.budgets](std::string_view, size_t bytes) {
+    const etcd::IndexBudget& held = *budgets->held;
     return held.used == 0 || held.used + bytes <= held.limit / 4
                ? OkStatus()
                : etcd::EtcdError(Reason::kTooManyRequests);
   });
   const auto is_open = [suffix = "@" + name_](const http::CallInfo& info) {
-    return etcd::Callers::TokenOf(info).empty() && !info.common_name.ends_with(suffix);
+    return etcd::TokenOf(info).empty() && !info.common_name.ends_with(suffix);
   };
   const auto identify = [this](const http::CallInfo& info) {
     const etcd::CallerPtr caller = identities_.Last(info);
-    return etcd::AuditedStore::Who{caller != nullptr ? caller->name : ""};
+    return frontend::AuditedStore::Who{caller != nullptr ? caller->name : ""};
   };
-  etcd::AuditCalls(site, {name_, etcd::AuditedStore::Part::kGateway, is_open, identify});
+  frontend::AuditCalls(clients_,
+                       {name_, frontend::AuditedStore::Part::kGateway, is_open, identify});
 }
 
 void Gateway::ServeRoot() {
   for (const std::string_view path : RootMethods()) {
-    clients_.HandleUnary(std::string(path),
-                         std::bind_front(TakeForRoot, std::ref(contexts_.front())));
+    clients_.HandleUnary(std::string(path), std::bind_front(TakeForRoot, std::ref(context_)));
     PassUnary(root_, path);
   }
   clients_.HandleStream(std::string(kKeepAlivePath),
-                        std::bind_front(TakeKeepAlive, std::ref(contexts_.front())));
+                        std::bind_front(TakeKeepAlive, std::ref(context_)));
   PassStream(root_, kKeepAlivePath);
   PassUnary(root_, Identities::kPath);
   for (const char* path :

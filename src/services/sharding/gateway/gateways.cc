@@ -1,11 +1,12 @@
 #include "src/services/sharding/gateway/gateways.h"
 
+#include <deque>
 #include <map>
 #include <string>
 #include <utility>
 
 #include "src/base/lifetime.h"
-#include "src/env/lanes.h"
+#include "src/env/guarded.h"
 #include "src/services/sharding/gateway/converter.h"
 #include "src/services/sharding/gateway/gateway.h"
 #include "src/services/sharding/gateway/shard_reads.h"
@@ -18,7 +19,7 @@ namespace {
 
 // All that one copy of a shard does for gateways.
 struct ShardServices {
-  ShardServices(ShardCopy& shard, etcd::EtcdFrontEnd& front_end, NodeId self,
+  ShardServices(ShardCopy& shard, router::EtcdFrontEnd& front_end, NodeId self,
                 frontend::Proposer::OtherWay to_root)
       : root(shard.store().root()),
         parts(shard, front_end.limits(), *front_end.budgets()),
@@ -33,39 +34,41 @@ struct ShardServices {
   ShardWatches watches;
 };
 
+// By root. Each gateway of a store gets a copy, and all copies share the revisions.
+using AllOwnWrites = env::Guarded<std::map<GroupId, OwnWrites>>;
+
 // Order owns the objects of stores and copies, and may outlive this one by a moment. So it only gets
 // handles, which remove them from these maps.
-class AllGateways final : public Gateways, private member::GroupObserver {
+class LoopGateways final : private member::GroupObserver {
  public:
-  AllGateways(env::Executor& executor, member::HostView& host, Order& order,
-              etcd::EtcdFrontEnd& front_end)
-      : executor_(executor),
-        host_(host),
+  LoopGateways(member::HostView& host, Order& order, router::EtcdFrontEnd& front_end,
+               AllOwnWrites& own_writes)
+      : host_(host),
         order_(order),
         front_end_(front_end),
+        own_writes_(own_writes),
         self_(host.self()),
-        cluster_(host.group().cluster().id()) {
+        cluster_(host.first().group().cluster().id()) {
     order.ExtendStores(lifetime_.Guard([this](ShardedStore& store) { Add(store); }));
     order.ExtendShards(lifetime_.Guard([this](ShardCopy& shard) { Add(shard); }));
-    front_end.AddFrontedKind(std::string(placement::kShardedKind),
-                             {.elsewhere =
-                                  [this](member::GroupMember& root) {
-                                    env::Executor& lane = root.env().executor;
-                                    return etcd::KeysElsewhere{
-                                        .propose = WayToRoot(root.id(), lane),
-                                        .await_turn = AwaitTurnThrough(lane, front_end_.http())};
-                                  },
-                              .extend = Identities::Serve,
-                              .end_streams =
-                                  [this] {
-                                    for (const auto& [root, gateway] : gateways_)
-                                      gateway->EndStreams();
-                                  }});
+    const auto elsewhere = [this](member::StoreCopy& root) {
+      env::Executor& executor = root.env().executor;
+      return etcd::KeysElsewhere{.propose = WayToRoot(root.id(), executor),
+                                 .await_turn = AwaitTurnThrough(executor, front_end_.http())};
+    };
+    const auto end_streams = [this] {
+      for (const auto& [root, gateway] : gateways_) gateway->EndStreams();
+    };
+    front_end.AddFrontedKind(
+        std::string(placement::kShardedKind),
+        {.elsewhere = elsewhere, .extend = Identities::Serve, .end_streams = end_streams});
     order.ExtendRoots(
         lifetime_.Guard([this](RootCopy& root) { AdoptPlainStore(root, host_, front_end_); }));
     host.AddObserver(this);
   }
-  ~AllGateways() override {
+  LoopGateways(const LoopGateways&) = delete;
+  LoopGateways& operator=(const LoopGateways&) = delete;
+  ~LoopGateways() {
     host_.RemoveObserver(this);
     front_end_.RemoveFrontedKind(std::string(placement::kShardedKind));
   }
@@ -80,9 +83,18 @@ class AllGateways final : public Gateways, private member::GroupObserver {
     // The same id as in the answers of the root's own services.
     const etcd::HeaderBase header{ClusterId(cluster_.value + root.value - kFirstGroup.value), self_,
                                   Term(1)};
-    gateways_[root] = std::make_unique<Gateway>(executor_, host_.lanes().subspan(1), front_end_,
-                                                order_, store, header);
+    gateways_[root] = std::make_unique<Gateway>(host_.executor(), front_end_, store, order_.calls(),
+                                                header, OwnWritesOf(root));
     store.Keep(HandleOf(gateways_, root));
+  }
+  OwnWrites OwnWritesOf(GroupId root) {
+    const placement::StoreMap& map = host_.stores();
+    const auto all = own_writes_.Lock();
+    // Another loop may know a store that this one does not know yet.
+    std::erase_if(*all, [&map](const auto& each) {
+      return each.first <= map.last_group() && map.Find(each.first) == nullptr;
+    });
+    return (*all)[root];
   }
   void Add(ShardCopy& shard) {
     const GroupId group = shard.group().id(), root = shard.store().root();
@@ -94,8 +106,7 @@ class AllGateways final : public Gateways, private member::GroupObserver {
     YieldToRoot(shard, host_, front_end_);
   }
 
-  // For the group of `executor`, with the rules of Replica::Propose for other loops.
-  // No `done` runs once all copies of the result are gone.
+  // For the group of `executor`. No `done` runs once all copies of the result are gone.
   frontend::Proposer::OtherWay WayToRoot(GroupId root, env::Executor& executor) {
     return [this, root, &executor, lifetime = std::make_shared<Lifetime>()](
                std::string_view command, env::Time deadline, frontend::Proposer::Done done) {
@@ -105,20 +116,19 @@ class AllGateways final : public Gateways, private member::GroupObserver {
           });
       const std::optional<etcd::GuardedCommand> parsed = etcd::DecodeCommand(command);
       const bool fenced = parsed && !parsed->guard.fence_key.empty();
-      ShardedStore* const store = order_.FindStore(root, executor.lane());
+      ShardedStore* const store = order_.FindStore(root);
       if (store != nullptr && !fenced) return store->Commit(command, deadline, std::move(answer));
       const Status why =
           fenced ? Status(StatusCode::kInvalidArgument,
                           "cairn: in a sharded store, only Put, DeleteRange and Txn can have "
                           "a cairn-fence, because the root does not have the lock's key")
                  : GroupGone();
-      env::TakeOn(executor.lane(), answer);
       executor.AtTurnEnd([answer = std::move(answer), why]() mutable { answer(why); });
     };
   }
 
-  void OnOpened(member::GroupMember& group) override { BarWhenFrozen(group, host_, front_end_); }
-  void OnClosing(member::GroupMember&) override {}
+  void OnOpened(member::StoreCopy& group) override { BarWhenFrozen(group, front_end_); }
+  void OnClosing(member::StoreCopy&) override {}
   void OnStoresChanged() override {
     for (const auto& [group, services] : shards_) {
       services->writes.SetQuota(front_end_.LimitOf(services->root));
@@ -126,10 +136,10 @@ class AllGateways final : public Gateways, private member::GroupObserver {
     }
   }
 
-  env::Executor& executor_;
   member::HostView& host_;
   Order& order_;
-  etcd::EtcdFrontEnd& front_end_;
+  router::EtcdFrontEnd& front_end_;
+  AllOwnWrites& own_writes_;
   const NodeId self_;
   const ClusterId cluster_;
   std::map<GroupId, std::unique_ptr<Gateway>> gateways_;  // by root
@@ -137,11 +147,21 @@ class AllGateways final : public Gateways, private member::GroupObserver {
   Lifetime lifetime_;
 };
 
+struct AllGateways final : Gateways {
+  AllOwnWrites own_writes;
+  std::deque<LoopGateways> parts;
+};
+
 }  // namespace
 
-std::unique_ptr<Gateways> Gateways::Make(env::Executor& executor, member::HostView& host,
-                                         Order& order, etcd::EtcdFrontEnd& front_end) {
-  return std::make_unique<AllGateways>(executor, host, order, front_end);
+std::unique_ptr<Gateways> Gateways::Make(member::HostView& host, const Orders& orders,
+                                         router::EtcdFrontEnd& front_end) {
+  auto all = std::make_unique<AllGateways>();
+  for (member::HostView* const view : host.views()) {
+    const env::Lane lane = view->lane();
+    all->parts.emplace_back(*view, *orders[lane], front_end.On(lane), all->own_writes);
+  }
+  return all;
 }
 
 }  // namespace cairn::sharding

@@ -2,26 +2,25 @@
 // answers those that the gateways of all members send to the shards here.
 // docs/internals/sharding.md#the-gateway explains it.
 //
-// It belongs to the main loop.
+// Each loop has its own part, with a gateway for every store and the services of that loop's shards.
 #pragma once
 
 #include <memory>
 
-#include "src/env/executor.h"
 #include "src/services/sharding/order/order.h"
 
-namespace cairn::etcd {
+namespace cairn::router {
 class EtcdFrontEnd;
-}  // namespace cairn::etcd
+}
 
 namespace cairn::sharding {
 
 class Gateways {
  public:
-  // The references must outlive the result. Destroy it, `order` and `front_end` in this order, and in
-  // one turn.
-  static std::unique_ptr<Gateways> Make(env::Executor& executor, member::HostView& host,
-                                        Order& order, etcd::EtcdFrontEnd& front_end);
+  // Call it before the loops start. The references must outlive the result. Destroy it, `orders` and
+  // `front_end` in this order, and in one turn.
+  static std::unique_ptr<Gateways> Make(member::HostView& host, const Orders& orders,
+                                        router::EtcdFrontEnd& front_end);
   virtual ~Gateways() = default;
 };
 

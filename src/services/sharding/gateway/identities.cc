@@ -39,7 +39,7 @@ void Identities::Serve(etcd::StoreApi& root) { root.Keep(std::make_shared<Identi
 std::optional<Identity> Identities::Find(const http::CallInfo& info) const {
   if (info.known != nullptr) [[unlikely]]
     return Identity{std::static_pointer_cast<const auth::Caller>(info.known), /*limited=*/true};
-  const std::string_view token = etcd::Callers::TokenOf(info);
+  const std::string_view token = etcd::TokenOf(info);
   if (token.empty() && info.common_name.empty()) return Identity();
   const auto& known = known_[!token.empty()];
   const auto found = known.find(token.empty() ? info.common_name : token);
@@ -48,27 +48,14 @@ std::optional<Identity> Identities::Find(const http::CallInfo& info) const {
 }
 
 etcd::CallerPtr Identities::Last(const http::CallInfo& info) const {
-  const std::string_view token = etcd::Callers::TokenOf(info);
+  const std::string_view token = etcd::TokenOf(info);
   const auto& known = known_[!token.empty()];
   const auto found = known.find(token.empty() ? info.common_name : token);
   return found != known.end() ? found->second.identity.caller : nullptr;
 }
 
-void Identities::Ask(env::Executor& asker, const http::CallInfo& info, Done done) {
-  if (asker.lane() == env::kMainLoop) return AskRoot(info, std::move(done));
-  Done back = [&asker, kept = std::move(done)](const Result<Identity>& identity) mutable {
-    asker.Post([then = std::move(kept), identity]() mutable { then(identity); });
-  };
-  executor_.Post(
-      lifetime_.Guard([this, origin = etcd::CallOrigin(info), then = std::move(back)]() mutable {
-        const http::CallInfo same = origin.InfoFor({});
-        const std::optional<Identity> known = Find(same);
-        known ? then(*known) : AskRoot(same, std::move(then));
-      }));
-}
-
-void Identities::AskRoot(const http::CallInfo& info, Done done) {
-  const std::string_view token = etcd::Callers::TokenOf(info);
+void Identities::Ask(const http::CallInfo& info, Done done) {
+  const std::string_view token = etcd::TokenOf(info);
   const std::string proof(token.empty() ? info.common_name : token);
   Question& question = questions_[!token.empty()][proof];
   question.waiting.push_back(std::move(done));

@@ -1,8 +1,6 @@
 // Identities: finds out who makes a call. A gateway may have no copy of the root, so it asks one, and
 // remembers the answer for a second. That also keeps a token alive there. The shards judge what the
 // caller may do, and notice at once if the user or its password is gone.
-//
-// It belongs to the main loop, and all lanes use it.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -16,7 +14,6 @@
 #include <string_view>
 #include <vector>
 
-#include "src/base/lifetime.h"
 #include "src/services/etcd/api/calls/callers.h"
 #include "src/services/etcd/api/locks/inner_call.h"
 
@@ -49,8 +46,8 @@ class Identities {
   std::optional<Identity> Find(const http::CallInfo& info) const;
   // Who it was at the last answer, however old; or null. This is only good for the audit log.
   etcd::CallerPtr Last(const http::CallInfo& info) const;
-  // `done` runs in a later step on `asker`, with etcd's error if the token is not valid.
-  void Ask(env::Executor& asker, const http::CallInfo& info, Done done);
+  // `done` runs in a later step, with etcd's error if the token is not valid.
+  void Ask(const http::CallInfo& info, Done done);
 
  private:
   struct Known {
@@ -62,7 +59,6 @@ class Identities {
     std::vector<Done> waiting;
   };
 
-  void AskRoot(const http::CallInfo& info, Done done);
   void OnAnswer(const std::string& proof, bool token, const Result<std::string>& answer);
 
   env::Executor& executor_;
@@ -71,7 +67,6 @@ class Identities {
   std::map<std::string, Known, std::less<>> known_[2];
   std::map<std::string, Question> questions_[2];
   size_t known_bytes_ = 0;  // added since the maps were last empty
-  Lifetime lifetime_;
 };
 
 }  // namespace cairn::sharding

@@ -4,7 +4,7 @@
 
 #include "src/services/etcd/api/calls/held_request.h"
 #include "src/services/etcd/api/calls/sliced_answer.h"
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 #include "src/services/sharding/gateway/protocol.h"
 #include "src/services/sharding/state/commands.h"
 
@@ -18,7 +18,7 @@ class ReadyAnswer final : public etcd::SlicedAnswer {
  public:
   ReadyAnswer(const Context& context, http::UnaryCall call, bool wrote,
               std::unique_ptr<Gathered> gathered)
-      : SlicedAnswer(context.slices, context.limits.reader_patience, call, wrote),
+      : SlicedAnswer(context.slices, context.limits.reader_timeout, call, wrote),
         gathered_(std::move(gathered)) {}
 
  private:
@@ -59,10 +59,10 @@ class JobHandler final : public http::StreamHandler {
 
 }  // namespace
 
-env::Duration Work::PauseAfter(uint32_t tries) const {
+env::Duration Context::PauseAfter(uint32_t tries) const {
   constexpr uint32_t kStepMicros = 250, kMostSteps = 80;
   const uint32_t micros = kStepMicros * std::min(tries, kMostSteps);
-  return env::microseconds(static_cast<int64_t>(context_.executor.random().Below(micros + 1)));
+  return env::microseconds(static_cast<int64_t>(executor.random().Below(micros + 1)));
 }
 
 Status GivenUp(const Status& why) {
@@ -123,7 +123,7 @@ void CallJob::Start(const http::CallInfo& info, bool identify) {
     identity_ = *std::move(known);
     return Begin();
   }
-  context().identities.Ask(context().executor, info, Then<&CallJob::OnIdentity>(this));
+  context().identities.Ask(info, Then<&CallJob::OnIdentity>(this));
 }
 
 void CallJob::OnIdentity(const Result<Identity>& identity) {
@@ -134,7 +134,7 @@ void CallJob::OnIdentity(const Result<Identity>& identity) {
 
 void CallJob::TryAgain(const Status& why) {
   if (!MayPass(why)) return Fail(why);
-  const env::Time next = Time() + PauseAfter(tries_++);
+  const env::Time next = Time() + context().PauseAfter(tries_++);
   if (next >= deadline_) return Fail(GivenUp(why));
   context().executor.Schedule(next, Guard([this] {
                                 if (Wanted()) Try();
@@ -215,7 +215,7 @@ void StreamJob::End(const Status& why) {
 void StreamJob::Identify(Identities::Done done) {
   const http::CallInfo info = origin_.InfoFor({});
   if (const std::optional<Identity> known = context().identities.Find(info)) return done(*known);
-  context().identities.Ask(context().executor, info, Guard(std::move(done)));
+  context().identities.Ask(info, Guard(std::move(done)));
 }
 
 }  // namespace cairn::sharding

@@ -164,7 +164,7 @@ void MergedWatch::OnFailure(const Status& why) {
   // A sealed shard has lost no leader, however long its replacement takes.
   stuck_since_ = IsMoved(why) ? env::Time::Never() : std::min(stuck_since_, Time());
   if (!std::exchange(asking_, true)) {
-    context().executor.Schedule(Time() + PauseAfter(tries_++), Guard([this] {
+    context().executor.Schedule(Time() + context().PauseAfter(tries_++), Guard([this] {
                                   asking_ = false;
                                   if (!parked_) AskNow();
                                 }));

@@ -31,19 +31,20 @@ TEST_F(MergedWatchTest, IsStuckWithoutALeaderButNotUnderASeal) {
   const GroupId root = CreateStore("s", {});
   Status refusal = Refuse(Refusal::kMoved);
   int tries = 0;
-  for (const std::unique_ptr<Order>& order : orders_) {
-    order->ExtendShards([&, calls = &order->calls()](ShardCopy& shard) {
-      calls->HandleStream(shard.group().id(), kWatchStream, [&](const Request&, Stream& stream) {
-        ++tries;
-        stream.Finish(refusal);
-        return nullptr;
-      });
+  for (size_t i = 0; i < kMembers; ++i) {
+    OrderOf(i).ExtendShards([&](ShardCopy& shard) {
+      shard.calls().HandleStream(shard.group().id(), kWatchStream,
+                                 [&](const Request&, Stream& stream) {
+                                   ++tries;
+                                   stream.Finish(refusal);
+                                   return nullptr;
+                                 });
     });
   }
   std::unique_ptr<Watching> watching;
   On(0, [&] {
-    watching = std::make_unique<Watching>(*hosts_[0]->process(), *orders_[0]->FindStore(root),
-                                          orders_[0]->calls());
+    watching = std::make_unique<Watching>(*hosts_[0]->process(), *OrderOf(0).FindStore(root),
+                                          OrderOf(0).calls());
     watching->watch->Open(nullptr);
   });
   const auto stuck = [&] { return watching->watch->stuck_since() != env::Time::Never(); };

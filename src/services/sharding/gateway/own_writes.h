@@ -1,7 +1,7 @@
 // OwnWrites: the revisions of the writes that this gateway has acknowledged. A copy that is behind
 // them must not answer a serializable read, or a client would miss its own write.
 //
-// Each lane has a copy of this object, and all copies share the revisions.
+// Each loop has a copy of this object, and all copies share the revisions.
 #pragma once
 
 #include <algorithm>
@@ -36,7 +36,7 @@ class OwnWrites {
     shared_->in_all.revision.compare_exchange_strong(in_all, 0);
   }
 
-  // Nothing: another lane has a newer list, and may have written to the shard's successors.
+  // Nothing: another loop has a newer list, and may have written to the shard's successors.
   std::optional<int64_t> NewestIn(const ShardList& list, GroupId shard) {
     const Newest* const newest = Find(list, shard);
     const int64_t in_all = shared_->in_all.revision;  // first, because Narrow clears it last

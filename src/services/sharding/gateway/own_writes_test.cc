@@ -4,7 +4,7 @@
 
 namespace cairn::sharding::own_writes_test {
 
-TEST(OwnWritesTest, AllLanesShareThemAlsoWithDifferentLists) {
+TEST(OwnWritesTest, AllLoopsShareThemAlsoWithDifferentLists) {
   const GroupId stays(3), replaced(4), successor(5);
   const ShardList before{1, {{stays, {"", "m"}}, {replaced, {"m", ""}}}};
   const ShardList after{2, {{stays, {"", "m"}}, {successor, {"m", ""}}}};

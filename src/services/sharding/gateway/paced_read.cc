@@ -44,20 +44,19 @@ bool PacedRead::HasRoom() {
 
 // The shards keep old versions for as long as the read lasts.
 void PacedRead::AwaitReader(size_t unsent) {
-  context().executor.Cancel(timer_);
+  timer_.Cancel();
   if (unsent == 0) return;  // it waits for memory, which is not the reader's fault
-  timer_ = context().executor.Schedule(
-      Time() + context().limits.reader_patience, Guard([this, unsent] {
-        const std::shared_ptr<Client> client = client_.lock();
-        const size_t left = client->Output().unsent_bytes();
-        if (left < unsent) return AwaitReader(left);
-        client->OnStalled(
-            {StatusCode::kCancelled, "etcdserver: the client does not read the answer"});
-      }));
+  timer_.At(Time() + context().limits.reader_timeout, Guard([this, unsent] {
+              const std::shared_ptr<Client> client = client_.lock();
+              const size_t left = client->Output().unsent_bytes();
+              if (left < unsent) return AwaitReader(left);
+              client->OnStalled(
+                  {StatusCode::kCancelled, "etcdserver: the client does not read the answer"});
+            }));
 }
 
 void PacedRead::OnDrained() {
-  context().executor.Cancel(timer_);
+  timer_.Cancel();
   if (const std::shared_ptr<RangeRead> read = read_; read != nullptr && HasRoom()) read->Resume();
 }
 
@@ -66,7 +65,7 @@ void PacedRead::OnRead(const Result<RangeRead::Totals>& totals) {
   const std::shared_ptr<Client> client = client_.lock();
   if (totals.ok() || !MayPass(totals.status())) return client->OnSent(totals);
   deadline_ = std::min(deadline_, Time() + context().limits.request_timeout);
-  const env::Time next = Time() + PauseAfter(tries_++);
+  const env::Time next = Time() + context().PauseAfter(tries_++);
   if (next >= deadline_) return client->OnSent(GivenUp(totals.status()));
   context().executor.Schedule(
       next, Guard([this] { context().store.AskNow(deadline_, Then<&PacedRead::OnNow>(this)); }));

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "src/env/timer.h"
 #include "src/services/sharding/gateway/range_read.h"
 
 namespace cairn::sharding {
@@ -30,7 +31,6 @@ class PacedRead final : public Work {
   PacedRead(Context& context, const etcd::RangeRequest& request, etcd::CallerPtr caller,
             std::weak_ptr<Client> client)
       : Work(context), request_(request), caller_(std::move(caller)), client_(std::move(client)) {}
-  ~PacedRead() override { context().executor.Cancel(timer_); }
 
   // `deadline` is for the first keys.
   void Start(const Now& now, env::Time deadline);
@@ -50,7 +50,7 @@ class PacedRead final : public Work {
   env::Time deadline_;  // for tries without progress
   uint64_t sent_ = 0, skip_ = 0;
   uint32_t tries_ = 0;
-  env::TimerId timer_;
+  env::Timer timer_{context().executor};
   std::shared_ptr<RangeRead> read_;
 };
 

@@ -5,8 +5,8 @@
 #include "src/base/mutation.h"
 #include "src/base/proto.h"
 #include "src/services/etcd/api/calls/sliced_answer.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/kv/validate.h"
+#include "src/services/frontend/etcd/errors.h"
 #include "src/services/sharding/gateway/kv_calls.h"
 #include "src/services/sharding/gateway/paced_read.h"
 #include "src/services/sharding/gateway/replay.h"
@@ -261,7 +261,7 @@ class RangeStreamCall final : public StreamJob, public PacedRead::Client {
     const Status why = totals.status();
     const bool begun = read_ != nullptr && read_->sent() > 0;
     if (begun || (!MayPass(why) && !WasOvertaken(request_, why))) return End(why);
-    const env::Time next = Time() + PauseAfter(tries_++);
+    const env::Time next = Time() + context().PauseAfter(tries_++);
     if (next >= deadline_) return End(GivenUp(why));
     context().executor.Schedule(next, Then<&RangeStreamCall::Try>(this));
   }
@@ -292,15 +292,16 @@ class ReadingTxnCall final : public CallJob {
   }
   void Try() override {
     replay_.reset();
-    Round::Question question{
-        .kind = kVoteCall, .caller = identity().caller, .deadline = deadline()};
+    ShardQuestion question{.kind = kVoteCall, .caller = identity().caller, .deadline = deadline()};
     question.shards = [this](const ShardList& list) { return ShardsOf(list, txn_, {}); };
     question.body_for = [this](const Now& now, const Shard& shard) {
       return codec::Encode(now.revision) + ClipTxn(txn_, shard.bounds);
     };
-    work_ = Round::Start(context(), std::move(question), Then<&ReadingTxnCall::OnVotes>(this));
+    round_.emplace(AskShards(context(), std::move(question)))
+        .Start(Then<&ReadingTxnCall::OnVotes>(this));
   }
-  void OnVotes(Result<Round::Answers> answers) {
+  void OnVotes() {
+    const Result<ShardAnswers>& answers = round_->result();
     if (!answers.ok()) {
       const bool overtaken = etcd::IsEtcdError(answers.status(), Reason::kCompacted);
       return overtaken ? TryAgain(Refuse(Refusal::kStale)) : Fail(answers.status());
@@ -318,7 +319,7 @@ class ReadingTxnCall final : public CallJob {
                              .judged = true,
                              .deadline = deadline(),
                              .reserve = [this](size_t bytes) { return Reserve(bytes); },
-                             .now = std::move(answers->now)},
+                             .now = answers->now},
                             Then<&ReadingTxnCall::OnAnswer>(this));
   }
   void OnAnswer(Result<std::unique_ptr<Gathered>> answer) {
@@ -328,7 +329,7 @@ class ReadingTxnCall final : public CallJob {
   }
 
   etcd::TxnRequest txn_;
-  std::shared_ptr<Work> work_;
+  std::optional<Round> round_;
   std::shared_ptr<Replay> replay_;
 };
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "src/base/proto.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/state/txn/txn_answer.h"
+#include "src/services/frontend/etcd/errors.h"
 #include "src/services/sharding/gateway/protocol.h"
 
 namespace cairn::sharding {
@@ -222,7 +222,7 @@ void Replay::TryAgain(const Status& why) {
   for (Step& step : steps_) step.read.reset();
   awaited_ = 0;
   spec_.now.reset();
-  const env::Time next = Time() + PauseAfter(tries_++);
+  const env::Time next = Time() + context().PauseAfter(tries_++);
   // A shard's kCompacted may be about the state before the transaction.
   if (etcd::IsEtcdError(why, Reason::kCompacted))
     return done_(Status(StatusCode::kOutOfRange, Reason::kCompacted, why.message()));

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <list>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "src/base/proto.h"
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 #include "src/services/sharding/gateway/job.h"
+#include "src/services/sharding/gateway/paced_read.h"
 #include "src/services/sharding/gateway/round.h"
 
 namespace cairn::sharding {
@@ -53,21 +55,37 @@ constexpr std::string_view kRootMethods[] = {
 };
 
 // Removing old versions merges all files of a shard.
-constexpr env::Duration kRemovalPatience = env::seconds(3600);
+constexpr env::Duration kRemovalTimeout = env::seconds(3600);
 
-// Copies a message whose fields are numbers and strings, without those for which `drop` is true.
-template <class Drop>
-std::string Without(std::string_view message, Drop drop) {
+constexpr uint32_t kPhysicalField[] = {2};  // of a CompactionRequest
+constexpr uint32_t kSizeFields[] = {3, 9};  // of a StatusResponse
+
+// Copies a message whose fields are numbers and strings, without some of them.
+std::string Without(std::string_view message, std::span<const uint32_t> dropped) {
   std::string rest;
   ProtoWriter writer(&rest);
   for (ProtoReader reader(message); reader.Next();) {
     const uint32_t field = reader.key() >> 3;
-    if (drop(field)) continue;
+    if (std::ranges::count(dropped, field) > 0) continue;
     if (reader.key() == ProtoKey(field, ProtoType::kBytes))
       writer.BytesAlways(field, reader.bytes());
     if (reader.key() == ProtoKey(field, ProtoType::kVarint)) writer.Varint(field, reader.varint());
   }
   return rest;
+}
+
+// Fields for the answer to Status.
+std::string SizesOf(const Result<ShardAnswers>& sizes) {
+  std::string fields;
+  if (!sizes.ok()) {
+    ProtoWriter(&fields).Bytes(
+        8, "cairn: the root or a shard does not answer; see `cairn store status`");
+    return fields;
+  }
+  uint64_t bytes = 0;
+  for (const std::string& reply : sizes->replies) bytes += WireReader(reply).Varint();
+  for (const uint32_t field : kSizeFields) ProtoWriter(&fields).Varint(field, bytes);
+  return fields;
 }
 
 // Whether the root gives the call a revision of its own. A repetition must get the first one again.
@@ -94,123 +112,98 @@ class RootCall final : public CallJob {
 
  private:
   int64_t lease() const { return NumberField(message(), 1); }
-  void Ask(Round::Question question, void (RootCall::*next)(const Result<Round::Answers>&)) {
-    round_ = Round::Start(context(), std::move(question), Guard(std::bind_front(next, this)));
-  }
-
-  // ---- Before the root
+  // The second field of Compact and of LeaseTimeToLive.
+  bool flag() const { return NumberField(message(), 2) != 0; }
 
   void Try() override {
-    if (path_ == kMemberListPath) return Forward();
-    if (path_ == kStatusPath) {
-      const env::Time soon = std::min(deadline(), Time() + context().limits.election_timeout);
-      return Ask({.kind = kSizeCall, .caller = {}, .deadline = soon}, &RootCall::OnSizes);
-    }
-    if (identity().limited && path_ == kRevokePath)
-      return Ask(Round::MayWriteKeysOf({lease()}, identity().caller, deadline()),
-                 &RootCall::OnJudged);
-    if (identity().limited && path_ == kLeasesPath) {
-      return Ask({kLeaseRightCall,
-                  identity().caller,
-                  deadline(),
-                  {static_cast<char>(LeaseRight::kReadKeysOfAll)}},
-                 &RootCall::OnJudged);
-    }
-    context().store.AskNow(deadline(), Guard([this](const Result<Now>& now) {
-                             if (!now.ok()) return TryAgain(now.status());
-                             revision_ = now->revision;
-                             Forward();
-                           }));
-  }
-  void OnJudged(const Result<Round::Answers>& answers) {
-    if (!answers.ok()) return Fail(answers.status());
-    revision_ = answers->now.revision;
-    Forward();
-  }
-  // Status must answer also if the store does not work.
-  void OnSizes(const Result<Round::Answers>& answers) {
-    if (answers.ok()) {
-      revision_ = answers->now.revision;
-      uint64_t bytes = 0;
-      for (const std::string& reply : answers->replies) bytes += WireReader(reply).Varint();
-      for (const uint32_t field : {3u, 9u}) ProtoWriter(&sizes_).Varint(field, bytes);
-    } else {
-      ProtoWriter(&sizes_).Bytes(
-          8, "cairn: the root or a shard does not answer; see `cairn store status`");
-    }
-    Forward();
+    run_.emplace(Run()).Start(Guard([this] {
+      run_->result().ok() ? Reply(std::move(answer_), wrote_) : Fail(run_->result());
+    }));
   }
 
-  void Forward() {
-    if (!Wanted()) return;
+  env::Routine<Status> Run() {
+    int64_t revision = 0;
+    std::string sizes;
+    if (path_ != kMemberListPath) {
+      const Round round = AskShards(context(), FirstQuestion());
+      const Result<ShardAnswers> before = co_await round;
+      if (before.ok()) revision = before->now.revision;
+      // Status must answer also if the store does not work.
+      if (path_ == kStatusPath) sizes = SizesOf(before);
+      if (path_ != kStatusPath && !before.ok()) co_return before.status();
+    }
+    if (call().cancelled()) co_return CallHasEnded();
+
     // Only the shards have versions to remove.
-    const bool compacts = path_ == kCompactPath && NumberField(message(), 2) != 0;
-    removes_ = compacts || path_ == kDefragmentPath;
-    inner_.Start(
-        origin_, path_,
-        compacts ? Without(message(), [](uint32_t field) { return field == 2; }) : message(),
-        Then<&RootCall::OnAnswer>(this));
-  }
-
-  // ---- After the root
-
-  void OnAnswer(const Result<std::string>& reply) {
-    if (!reply.ok()) return Fail(reply.status());
+    const bool physical = path_ == kCompactPath && flag();
+    const env::Future<Result<std::string>> asked;
+    inner_.Start(origin_, path_, physical ? Without(message(), kPhysicalField) : message(),
+                 asked.Setter());
+    const Result<std::string> reply = co_await asked;
+    if (!reply.ok()) co_return reply.status();
     const Headed headed = SplitHeader(*reply);
-    answer_ = std::make_unique<Gathered>(context());
-    revision_ = GetsRevision(path_) ? headed.revision : std::max(revision_, headed.revision);
-    if (path_ == kRevokePath) context().own_writes.NoteInAll(revision_);
-    if (!reply->empty()) answer_->AppendSmall(context().Answer(revision_, {}));
-    const Status room =
-        path_ == kStatusPath
-            ? answer_->Append(
-                  Without(headed.rest, [](uint32_t field) { return field == 3 || field == 9; }) +
-                  sizes_)
-            : answer_->Append(headed.rest);
-    if (!room.ok()) return Fail(room);
-    if (path_ == kTimeToLivePath && NumberField(message(), 2) != 0 && NumberField(*reply, 4) != 0)
-      return AskForKeys({});
-    if (!removes_) return Reply(std::move(answer_), /*wrote=*/true);
-    Ask({.kind = kRemoveHiddenCall,
-         .caller = {},
-         .deadline = std::min(clients_deadline_, Time() + kRemovalPatience)},
-        &RootCall::OnRemoved);
-  }
-  void OnRemoved(const Result<Round::Answers>& answers) {
-    answers.ok() ? Reply(std::move(answer_), /*wrote=*/true) : Fail(answers.status());
+    revision = GetsRevision(path_) ? headed.revision : std::max(revision, headed.revision);
+    if (path_ == kRevokePath) context().own_writes.NoteInAll(revision);
+    if (!reply->empty()) answer_->AppendSmall(context().Answer(revision, {}));
+    const Status room = path_ == kStatusPath
+                            ? answer_->Append(Without(headed.rest, kSizeFields) + sizes)
+                            : answer_->Append(headed.rest);
+    if (!room.ok()) co_return room;
+
+    if (path_ == kTimeToLivePath && flag() && NumberField(*reply, 4) != 0)
+      co_return co_await AppendLeaseKeys();
+    if (!physical && path_ != kDefragmentPath) co_return OkStatus();
+    const env::Time until = std::min(clients_deadline_, Time() + kRemovalTimeout);
+    const Round removal = AskShards(context(), {kRemoveHiddenCall, nullptr, until});
+    const Result<ShardAnswers> removed = co_await removal;
+    co_return removed.status();
   }
 
-  void AskForKeys(std::string_view after) {
-    Round::Question question{kLeaseKeysCall, identity().caller,
-                             Time() + context().limits.request_timeout};
-    question.body = codec::Encode(lease(), codec::Rest(after));
-    question.leases = {lease()};
-    Ask(std::move(question), &RootCall::OnKeys);
-  }
-  void OnKeys(const Result<Round::Answers>& answers) {
-    if (!answers.ok()) return Fail(answers.status());
-    if (!Wanted()) return;
-    for (const std::string& page : answers->replies) {
-      WireReader reader(page);
-      const bool more = reader.U8() != 0;
-      std::string fields;
-      std::string_view key;
-      while (!reader.rest().empty()) ProtoWriter(&fields).BytesAlways(5, key = reader.String());
-      if (Status room = answer_->Append(fields); !room.ok()) return Fail(room);
-      if (more) return AskForKeys(key);
+  // For the shards, before the root is asked.
+  ShardQuestion FirstQuestion() const {
+    if (path_ == kStatusPath)
+      return {kSizeCall, nullptr, std::min(deadline(), Time() + context().limits.election_timeout)};
+    if (identity().limited && path_ == kRevokePath)
+      return MayWriteKeysOf({lease()}, identity().caller, deadline());
+    if (identity().limited && path_ == kLeasesPath) {
+      return {kLeaseRightCall, identity().caller, deadline(),
+              codec::Encode(codec::Fixed(LeaseRight::kReadKeysOfAll))};
     }
-    Reply(std::move(answer_), /*wrote=*/false);
+    return {.caller = nullptr, .deadline = deadline()};
+  }
+
+  // Each shard sends one page. If one has more, the next round begins behind its last key.
+  env::Routine<Status> AppendLeaseKeys() {
+    wrote_ = false;
+    std::string after;
+    for (bool more = true; more;) {
+      if (call().cancelled()) co_return CallHasEnded();
+      ShardQuestion question{kLeaseKeysCall, identity().caller,
+                             Time() + context().limits.request_timeout};
+      question.body = codec::Encode(lease(), codec::Rest(after));
+      question.leases.push_back(lease());
+      const Round round = AskShards(context(), std::move(question));
+      const Result<ShardAnswers> pages = co_await round;
+      if (!pages.ok()) co_return pages.status();
+      more = false;
+      for (size_t i = 0; i < pages->replies.size() && !more; ++i) {
+        WireReader page(pages->replies[i]);
+        more = page.U8() != 0;
+        std::string fields;
+        while (!page.rest().empty()) ProtoWriter(&fields).BytesAlways(5, after = page.String());
+        if (Status room = answer_->Append(fields); !room.ok()) co_return room;
+      }
+    }
+    co_return OkStatus();
   }
 
   const std::string_view path_;
   const etcd::CallOrigin origin_;
   const env::Time clients_deadline_;
-  int64_t revision_ = 0;
-  std::string sizes_;  // fields for the answer to Status
-  bool removes_ = false;
-  std::unique_ptr<Gathered> answer_;
-  std::shared_ptr<Round> round_;
+  std::unique_ptr<Gathered> answer_ = std::make_unique<Gathered>(context());
+  bool wrote_ = true;
   etcd::InnerCall inner_;
+  std::optional<env::Routine<Status>> run_;
 };
 
 // Passes keep-alives on. A user who may not write a lease's keys may not keep them either.
@@ -223,7 +216,7 @@ class KeepAliveCall final : public StreamJob, private http::LocalReceiver {
     constexpr size_t kMostWaiting = 65536;
     if (waiting_.size() + revisions_.size() >= kMostWaiting)
       return End(etcd::EtcdError(Reason::kTooManyRequests));
-    const auto request = waiting_.insert(waiting_.end(), {std::string(message), nullptr});
+    const auto request = waiting_.insert(waiting_.end(), {std::string(message), std::nullopt});
     Identify([this, request](const Result<Identity>& identity) {
       // An election, or a shard that is down, must not end the leases of all keys.
       const env::Time soon = Time() + context().limits.election_timeout / 2;
@@ -233,13 +226,13 @@ class KeepAliveCall final : public StreamJob, private http::LocalReceiver {
                                         Forward(request, now.ok() ? now->revision : 0);
                                       }));
       }
-      request->round = Round::Start(
-          context(),
-          Round::MayWriteKeysOf({NumberField(request->message, 1)}, identity->caller, soon),
-          Guard([this, request](const Result<Round::Answers>& judged) {
-            if (!judged.ok() && !MayPass(judged.status())) return End(judged.status());
-            Forward(request, judged.ok() ? judged->now.revision : 0);
-          }));
+      const int64_t lease = NumberField(request->message, 1);
+      request->round.emplace(AskShards(context(), MayWriteKeysOf({lease}, identity->caller, soon)));
+      request->round->Start(Guard([this, request] {
+        const Result<ShardAnswers>& judged = request->round->result();
+        if (!judged.ok() && !MayPass(judged.status())) return End(judged.status());
+        Forward(request, judged.ok() ? judged->now.revision : 0);
+      }));
     });
   }
   void OnHalfClose() override {
@@ -254,7 +247,7 @@ class KeepAliveCall final : public StreamJob, private http::LocalReceiver {
  private:
   struct Waiting {
     std::string message;
-    std::shared_ptr<Round> round;
+    std::optional<Round> round;
   };
 
   void Forward(std::list<Waiting>::iterator request, int64_t revision) {

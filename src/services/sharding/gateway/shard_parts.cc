@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/key_store_copy.h"
 #include "src/services/sharding/state/shard_machine.h"
 
 namespace cairn::sharding {
@@ -15,7 +15,7 @@ ShardParts::ShardParts(ShardCopy& shard, const etcd::Limits& all_limits, etcd::B
       directory(group.directory()),
       limits(all_limits),
       budgets(all_budgets),
-      failures([this](const Status& why) { group.failures().OnReadFailed(why); }),
+      failures([this](const Status& why) { group.OnReadFailed(why); }),
       slices(std::make_shared<frontend::SliceQueue>(executor)),
       source_{executor, group.replica(), group.applier(), limits.election_timeout},
       catch_up_(source_),

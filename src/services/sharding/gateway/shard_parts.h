@@ -6,12 +6,12 @@
 #include <memory>
 #include <string_view>
 
-#include "src/services/common/catch_up.h"
-#include "src/services/common/freshness.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/api/budgets.h"
 #include "src/services/etcd/api/limits.h"
 #include "src/services/etcd/api/read_failures.h"
+#include "src/services/frontend/catch_up.h"
+#include "src/services/frontend/freshness.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/services/sharding/gateway/protocol.h"
 #include "src/services/sharding/order/order.h"
 
@@ -35,7 +35,7 @@ class ShardParts {
   Result<int64_t> Resolve(const ReadHead& head, int64_t revision) const;
 
   ShardCopy& copy;
-  member::GroupMember& group;
+  member::KeyStoreCopy& group;
   env::Executor& executor;
   mvcc::Store& store;
   const auth::Directory& directory;

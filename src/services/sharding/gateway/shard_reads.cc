@@ -5,11 +5,11 @@
 #include <optional>
 #include <utility>
 
-#include "src/cluster/member/group_member.h"
-#include "src/services/common/quota.h"
+#include "src/cluster/member/key_store_copy.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/services/etcd/state/appliers/guard_applier.h"
 #include "src/services/etcd/state/txn/txn_decision.h"
+#include "src/services/frontend/quota.h"
 #include "src/services/sharding/state/parts.h"
 
 namespace cairn::sharding {
@@ -65,7 +65,12 @@ class ScanServer final : public StreamServer, private frontend::SlicedWork {
     parts_.copy.reads().Note(key_, message.size());
     if (!message.empty()) stream_.Send(message);
     sent_bytes_ += message.size();
-    if (last.ok() && !*last) return MayRunAhead();
+    if (last.ok() && !*last) {
+      const auto fetched = [this] {
+        if (MayRunAhead()) Continue();
+      };
+      return !answer_->scan().ReadAhead(fetched) && MayRunAhead();
+    }
     End(last.ok() ? OkStatus() : parts_.failures.Report(last.status()));
     return false;
   }

@@ -6,7 +6,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/base/mutation.h"
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/key_store_copy.h"
 #include "src/services/sharding/state/shard_machine.h"
 
 namespace cairn::sharding {

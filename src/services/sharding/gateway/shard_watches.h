@@ -19,7 +19,7 @@ class ShardWatches {
   ShardWatches& operator=(const ShardWatches&) = delete;
   ~ShardWatches();
 
-  // Call this when GroupMember::serves() may have changed.
+  // Call this when StoreCopy::serves() may have changed.
   void Review();
 
  private:

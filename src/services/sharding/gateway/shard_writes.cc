@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/key_store_copy.h"
 #include "src/services/etcd/state/appliers/guard_applier.h"
 #include "src/services/sharding/state/parts.h"
 #include "src/services/sharding/state/shard_machine.h"

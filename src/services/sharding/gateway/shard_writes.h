@@ -6,9 +6,9 @@
 #include <memory>
 #include <string_view>
 
-#include "src/services/common/proposer.h"
-#include "src/services/common/quota.h"
 #include "src/services/etcd/api/kv/delete_limit.h"
+#include "src/services/frontend/proposer.h"
+#include "src/services/frontend/quota.h"
 #include "src/services/sharding/gateway/shard_parts.h"
 
 namespace cairn::sharding {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/env/timer.h"
 #include "src/services/etcd/api/locks/inner_call.h"
 
 namespace cairn::sharding {
@@ -26,14 +27,12 @@ class TurnWait final : private http::LocalReceiver {
         inner_(executor, server) {
     Look();
   }
-  ~TurnWait() override { executor_.Cancel(timer_); }
 
  private:
   using Turn = etcd::ClaimQueues::Turn;
 
   void Look() {
     watch_.reset();
-    timer_ = {};
     etcdserverpb::TxnRequest txn;
     auto& own = *txn.add_compare();
     own.set_target(etcdserverpb::Compare::CREATE);
@@ -73,8 +72,7 @@ class TurnWait final : private http::LocalReceiver {
     }
   }
   void LookAfter(env::Duration pause) {
-    if (timer_ == env::TimerId())
-      timer_ = executor_.Schedule(executor_.Now() + pause, [this] { Look(); });
+    if (!timer_.waiting()) timer_.After(pause, [this] { Look(); });
   }
   // Destroys this object.
   void Tell(const Result<Turn>& turn, int64_t at) { std::exchange(done_, nullptr)(turn, at); }
@@ -96,7 +94,7 @@ class TurnWait final : private http::LocalReceiver {
   const std::string prefix_, key_;
   const int64_t revision_;  // at which key_ was created
   etcd::ClaimQueues::Done done_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   etcd::InnerCall inner_;
   std::unique_ptr<http::LocalCall> watch_;
 };

@@ -10,7 +10,7 @@ namespace cairn::sharding {
 namespace {
 
 // By then the horizon has dropped the part anyway.
-constexpr env::Duration kReleasePatience = env::seconds(1);
+constexpr env::Duration kReleaseTimeout = env::seconds(1);
 
 }  // namespace
 
@@ -86,8 +86,7 @@ void TwoPhase::Release() {
     if (!stored_[i]) continue;
     stored_[i] = false;
     ++awaited_;
-    context().store.Write(spec_.shards[i].group, ReleaseCommand(spec_.id),
-                          Time() + kReleasePatience,
+    context().store.Write(spec_.shards[i].group, ReleaseCommand(spec_.id), Time() + kReleaseTimeout,
                           Guard([this](const Result<std::string_view>&) { OnAnswered(); }));
   }
 }

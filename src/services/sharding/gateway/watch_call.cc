@@ -8,10 +8,11 @@
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/services/etcd/api/calls/call_audit.h"
+#include "src/env/timer.h"
 #include "src/services/etcd/api/calls/message.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/watch/watch_responses.h"
+#include "src/services/frontend/call_audit.h"
+#include "src/services/frontend/etcd/errors.h"
 #include "src/services/sharding/gateway/job.h"
 #include "src/services/sharding/gateway/merged_watch.h"
 #include "src/services/sharding/gateway/protocol.h"
@@ -35,7 +36,6 @@ class WatchCall final : public StreamJob {
         responses_([header = context.header] { return header; }),
         share_(context.budgets.answers),
         turn_(context.executor, [this] { Proceed(); }) {}
-  ~WatchCall() override { context().executor.Cancel(notify_timer_); }
 
   // Goes on with the watches of a plain store that has become this one. The client hears nothing.
   void Resume(WireReader state) {
@@ -126,7 +126,7 @@ class WatchCall final : public StreamJob {
     Identify([this, own = watch.get()](const Result<Identity>& identity) {
       if (identity.ok()) return own->merged->Open(identity->caller);
       if (MayPass(identity.status())) return End(identity.status());
-      etcd::AuditStep(call().ref(), {}, own->merged->key(), identity.status());
+      frontend::AuditStep(call().ref(), {}, own->merged->key(), identity.status());
       own->refusal = etcd::CancelReasonOf(identity.status());
       turn_.Request();
     });
@@ -153,7 +153,7 @@ class WatchCall final : public StreamJob {
     }
     Watch& watch = *request.create;
     if (watch.refusal.empty() && (watch.merged->begun() != 0 || !watch.merged->failure().ok()))
-      etcd::AuditStep(call().ref(), {}, watch.merged->key(), watch.merged->failure());
+      frontend::AuditStep(call().ref(), {}, watch.merged->key(), watch.merged->failure());
     if (watch.refusal.empty() && !watch.merged->failure().ok())
       watch.refusal = etcd::CancelReasonOf(etcd::ToEtcdError(watch.merged->failure()));
     if (watch.refusal.empty() && watch.merged->begun() == 0) return false;
@@ -172,7 +172,7 @@ class WatchCall final : public StreamJob {
     }
     watch.announced = true;
     if (!request.resumed) Say(watch.merged->begun(), {.watch_id = watch.id, .created = true});
-    if (watch.notifies && notify_timer_ == env::TimerId()) NotifyLater();
+    if (watch.notifies && !std::exchange(notifying_, true)) NotifyLater();
     due_.insert(watch.id);
     watches_.emplace(watch.id, std::move(request.create));
     return true;
@@ -201,7 +201,7 @@ class WatchCall final : public StreamJob {
   void Deliver(Watch& watch) {
     MergedWatch& merged = *watch.merged;
     if (!merged.failure().ok()) {
-      etcd::AuditStep(call().ref(), {}, merged.key(), merged.failure());
+      frontend::AuditStep(call().ref(), {}, merged.key(), merged.failure());
       return EndWatch(watch.id, etcd::CancelReasonOf(etcd::ToEtcdError(merged.failure())));
     }
     if (merged.compacted() != 0) return EndWatch(watch.id, {}, merged.compacted());
@@ -301,11 +301,10 @@ class WatchCall final : public StreamJob {
     const env::Duration interval = context().limits.watch_progress_interval;
     const uint64_t more =
         context().executor.random().Below(static_cast<uint64_t>(interval.count() / 10 + 1));
-    notify_timer_ = context().executor.Schedule(
-        Time() + interval + env::Duration(static_cast<int64_t>(more)), Guard([this] {
-          context().store.AskNow(Time() + context().limits.request_timeout,
-                                 Then<&WatchCall::Notify>(this));
-        }));
+    notify_timer_.At(Time() + interval + env::Duration(static_cast<int64_t>(more)), Guard([this] {
+                       context().store.AskNow(Time() + context().limits.request_timeout,
+                                              Then<&WatchCall::Notify>(this));
+                     }));
   }
   void Notify(const Result<Now>& now) {
     NotifyLater();
@@ -359,8 +358,8 @@ class WatchCall final : public StreamJob {
   int64_t most_ = INT64_MAX;  // no later event is sent; 0 until the Now is known
   std::set<int64_t> behind_;
   uint64_t report_ = 0;
-  bool overdue_ = false, put_off_ = false;
-  env::TimerId notify_timer_;
+  bool overdue_ = false, put_off_ = false, notifying_ = false;
+  env::Timer notify_timer_{context().executor};
   env::TurnTask turn_;
 };
 

@@ -5,12 +5,12 @@
 #include <utility>
 
 #include "src/services/etcd/api/calls/fence.h"
-#include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/api/calls/request_id.h"
 #include "src/services/etcd/api/kv/validate.h"
 #include "src/services/etcd/state/request_records.h"
 #include "src/services/etcd/state/space_cost.h"
 #include "src/services/etcd/state/txn/txn.h"
+#include "src/services/frontend/etcd/metadata.h"
 #include "src/services/sharding/gateway/kv_calls.h"
 #include "src/services/sharding/gateway/replay.h"
 #include "src/services/sharding/gateway/round.h"
@@ -96,10 +96,9 @@ class WriteCall final : public CallJob {
     etcd::EncodeCommand({}, kind_, message(), &context().buffer);
     LeasesOf(context().buffer, &leases);
     if (leases.empty()) return Try();
-    work_ = Round::Start(context(), Round::MayWriteKeysOf(leases, identity().caller, deadline()),
-                         Guard([this](const Result<Round::Answers>& judged) {
-                           judged.ok() ? Try() : Fail(judged.status());
-                         }));
+    round_.emplace(AskShards(context(), MayWriteKeysOf(leases, identity().caller, deadline())));
+    round_->Start(
+        Guard([this] { round_->result().ok() ? Try() : Fail(round_->result().status()); }));
   }
   void Try() override {
     const std::shared_ptr<const ShardList>& list = context().store.list();
@@ -124,8 +123,8 @@ class WriteCall final : public CallJob {
     }
     shards_.clear();
     for (const Shard& shard : shards) shards_.push_back(shard.group);
-    work_ = TwoPhase::Start(context(), {txn_, id_, std::move(shards), deadline()}, guard, head_,
-                            Then<&WriteCall::OnDecided>(this));
+    two_phase_ = TwoPhase::Start(context(), {txn_, id_, std::move(shards), deadline()}, guard,
+                                 head_, Then<&WriteCall::OnDecided>(this));
   }
   void SendTo(GroupId shard, const etcd::Guard& guard) {
     shards_ = {shard};
@@ -155,7 +154,7 @@ class WriteCall final : public CallJob {
     NoteWritten(late->past.after);
     if (!Wanted()) return;
     repeated_ = late->repeated;
-    work_.reset();
+    two_phase_.reset();
     replay_ = Replay::Start(context(),
                             {.txn = Txn(),
                              .past = std::move(late->past),
@@ -197,7 +196,8 @@ class WriteCall final : public CallJob {
   absl::InlinedVector<GroupId, 2> shards_;      // of this try
   TryId id_;
   bool repeated_ = false;
-  std::shared_ptr<Work> work_;
+  std::optional<Round> round_;
+  std::shared_ptr<TwoPhase> two_phase_;
   std::shared_ptr<Replay> replay_;
 };
 

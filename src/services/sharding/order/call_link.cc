@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "src/env/lanes.h"
-
 namespace cairn::sharding {
 namespace {
 
@@ -65,7 +63,6 @@ void CallLink::ConfirmMessages() {
 }
 
 StreamEnd::~StreamEnd() {
-  env::Enter(lane_);
   on_ended_ = nullptr;
   Finish({StatusCode::kCancelled, "the other end has left the stream"});
 }
@@ -79,7 +76,6 @@ void StreamEnd::Attach(CallLink& link, uint64_t id) {
 }
 
 void StreamEnd::Send(std::string_view message) {
-  env::Enter(lane_);
   if (ended()) return;
   unread_ += message.size() + kMessageOverhead;
   if (link_ != nullptr) return link_->Write(record::kMessage, id_, message);
@@ -87,7 +83,6 @@ void StreamEnd::Send(std::string_view message) {
 }
 
 void StreamEnd::Hold(bool held) {
-  env::Enter(lane_);
   held_ = held;
   Confirm();
 }
@@ -98,7 +93,6 @@ void StreamEnd::Confirm() {
 }
 
 void StreamEnd::Finish(const Status& status) {
-  env::Enter(lane_);
   if (link_ != nullptr) link_->WriteStatus(record::kFinish, id_, status);
   Detach();
 }

@@ -64,8 +64,8 @@ class CallLink : public relay::Link {
 class StreamEnd final : public Stream {
  public:
   // `ended` runs when the stream ends in any way but by this object's destruction.
-  StreamEnd(env::Lane lane, Receiver* receiver, env::Task ended = nullptr)
-      : lane_(lane), receiver_(receiver), on_ended_(std::move(ended)) {}
+  explicit StreamEnd(Receiver* receiver, env::Task ended = nullptr)
+      : receiver_(receiver), on_ended_(std::move(ended)) {}
   StreamEnd(const StreamEnd&) = delete;
   StreamEnd& operator=(const StreamEnd&) = delete;
   ~StreamEnd() override;
@@ -89,7 +89,6 @@ class StreamEnd final : public Stream {
   void Confirm();
   void Detach();
 
-  const env::Lane lane_;  // of its link
   Receiver* receiver_;
   env::Task on_ended_;
   const std::shared_ptr<StreamEnd*> handle_ = std::make_shared<StreamEnd*>(this);

@@ -1,9 +1,10 @@
 #include "src/services/sharding/order/callee.h"
 
+#include <set>
 #include <utility>
 
 #include "src/cluster/member/host_view.h"
-#include "src/env/lanes.h"
+#include "src/services/sharding/order/link_labels.h"
 
 namespace cairn::sharding {
 namespace {
@@ -16,7 +17,6 @@ constexpr size_t kShortAnswer = 4 << 10;
 CallLink* Leave(ReplyPath*& path) {
   ReplyPath* const left = std::exchange(path, nullptr);
   if (left == nullptr) return nullptr;
-  env::Enter(left->lane);
   CallLink* const link = left->link;
   if (--left->replies == 0 && link == nullptr) delete left;
   return link;
@@ -61,51 +61,103 @@ void Reply::Decline() {
 
 void Reply::Drop() { Fail(AnswerLost()); }
 
-bool Leads(member::GroupMember& group, NodeId self) {
+bool Leads(member::StoreCopy& group, NodeId self) {
   return group.replica().leader() == self && (group.serves() || group.replica().health().ok());
 }
+
+// A call's fate is unknown once either link has broken, so they break together.
+class Callee::Branch final : public relay::Link {
+ public:
+  Branch(env::Executor& executor, uint64_t id, SendFrame send, ReplyPath& trunk)
+      : Link(executor, id, std::move(send)), trunk_(trunk) {}
+
+  void Pass(relay::Record kind, uint64_t call, std::string_view body) {
+    if (kind == record::kOpen) streams_.insert(call);
+    if (kind == record::kFinish) streams_.erase(call);
+    Write(kind, call, body);
+  }
+  bool HasStream(uint64_t call) const { return streams_.contains(call); }
+
+ private:
+  void OnRecord(relay::Record kind, uint64_t call, WireReader& body) override {
+    if (kind == record::kAnswer) return Reply(&trunk_, call).Send(body.rest());
+    if (kind == record::kFinish || kind == record::kFailed || kind == record::kDeclined)
+      streams_.erase(call);
+    trunk_.link->Write(kind, call, body.rest());
+  }
+  void OnBroken() override { trunk_.link->Break(); }
+  bool HasCalls() const override { return true; }
+
+  ReplyPath& trunk_;
+  std::set<uint64_t> streams_;
+};
 
 class Callee::Incoming final : public CallLink {
  public:
   Incoming(Callee& callee, NodeId from, uint64_t id, SendFrame send)
-      : CallLink(callee.executor_, from, id, std::move(send)), callee_(callee) {}
+      : CallLink(callee.executor_, from, id, std::move(send)), callee_(callee), id_(id) {}
   Incoming(const Incoming&) = delete;
   Incoming& operator=(const Incoming&) = delete;
   ~Incoming() override {
+    if (!branches_.empty()) callee_.branched_.erase({peer(), id_});
     path_->link = nullptr;
     if (path_->replies == 0) delete path_;
   }
 
   ReplyPath* path() const { return path_; }
-  // It declines all further calls, and ends once the open ones have had time for their answers.
-  void Retire() { retired_ = true; }
-  bool retired() const { return retired_; }
+  // False: the group belongs to this loop.
+  bool PassOn(GroupId group, relay::Record kind, uint64_t call, std::string_view body) {
+    const env::Lane lane = callee_.labels_.LaneOf(group);
+    if (lane == callee_.lane_) [[likely]]
+      return false;
+    const auto send = [this, lane](std::string frame) {
+      callee_.pass_(lane, peer(), std::move(frame));
+      return true;
+    };
+    if (branches_.empty()) callee_.branched_[{peer(), id_}] = this;
+    Branch& branch =
+        branches_.try_emplace(lane, callee_.executor_, id_, send, *path_).first->second;
+    branch.Pass(kind, call, body);
+    return true;
+  }
+  void OnBranchFrame(env::Lane lane, std::string_view frame) {
+    if (const auto found = branches_.find(lane); found != branches_.end())
+      found->second.OnFrame(frame);
+  }
 
  private:
   void OnRecord(relay::Record kind, uint64_t call, WireReader& body) override {
     if (kind == record::kCall || kind == record::kOpen)
       return callee_.Take(*this, kind, call, body);
     if (kind == record::kWhere) return callee_.SayWhere(*this, GroupId(call));
+    for (auto& [lane, branch] : branches_) {
+      if (branch.HasStream(call)) return branch.Pass(kind, call, body.rest());
+    }
     OnStreamRecord(kind, call, body);
   }
-  void OnBroken() override { EndStreams(); }
+  void OnBroken() override {
+    EndStreams();
+    for (auto& [lane, branch] : branches_) branch.Break();
+  }
   void OnTick() override {
-    if (std::exchange(ends_, retired_)) Break();
+    for (auto& [lane, branch] : branches_) branch.Tick();
   }
   bool HasCalls() const override { return path_->replies > 0 || has_streams(); }
 
   Callee& callee_;
-  ReplyPath* const path_ = new ReplyPath{callee_.lane_, this};
-  bool retired_ = false, ends_ = false;
+  const uint64_t id_;
+  ReplyPath* const path_ = new ReplyPath{this};
+  std::map<env::Lane, Branch> branches_;
 };
 
-Callee::Callee(env::Executor& executor, member::HostView& host, Groups& groups)
-    : executor_(executor),
-      host_(host),
+Callee::Callee(member::HostView& host, const LinkLabels& labels, PassFrame pass)
+    : host_(host),
+      executor_(host.executor()),
       self_(host.self()),
-      lane_(executor.lane()),
-      groups_(groups),
-      sweep_(executor, [this] { Sweep(); }) {}
+      lane_(host.lane()),
+      labels_(labels),
+      pass_(std::move(pass)),
+      sweep_(executor_, [this] { Sweep(); }) {}
 
 Callee::~Callee() = default;
 
@@ -114,22 +166,34 @@ std::unique_ptr<relay::Link> Callee::MakeLink(NodeId from, uint64_t id,
   return std::make_unique<Incoming>(*this, from, id, std::move(send));
 }
 
+void Callee::OnBranchFrame(env::Lane lane, NodeId caller, std::string_view frame) {
+  WireReader reader(frame);
+  const auto trunk = branched_.find({caller, reader.U64()});
+  if (trunk != branched_.end()) trunk->second->OnBranchFrame(lane, reader.rest());
+}
+
+void Callee::OnOpened(member::StoreCopy& group) {
+  CHECK(labels_.LaneOf(group.id()) == lane_, "calls would not find this group");
+  groups_[group.id()].member = &group;
+}
+
 void Callee::OnClosing(GroupId group) {
   for (const Served& served : served_[group])
     served.stream->Finish({StatusCode::kUnavailable, Reason::kStopped, "the copy has closed"});
   served_.erase(group);
+  groups_.erase(group);
 }
 
-// The random id of an older member's link may look like a label. Then it needs another link.
-Callee::Group* Callee::Find(Incoming& link, GroupId group) {
+Callee::Group* Callee::Find(GroupId group) {
   const auto found = groups_.find(group);
-  if (found == groups_.end()) return nullptr;
-  if (lane_ != env::kMainLoop && found->second.member->lane() != lane_) link.Retire();
-  return link.retired() ? nullptr : &found->second;
+  return found == groups_.end() ? nullptr : &found->second;
 }
 
 void Callee::Take(Incoming& link, relay::Record kind, uint64_t call, WireReader& body) {
-  Group* const group = Find(link, GroupId(body.Varint()));
+  const std::string_view whole = body.rest();
+  const GroupId id(body.Varint());
+  if (link.PassOn(id, kind, call, whole)) return;
+  Group* const group = Find(id);
   const uint64_t what = body.Varint();
   const bool to_leader = body.Varint() != 0;
   const auto timeout_ms = static_cast<uint32_t>(body.Varint());
@@ -153,7 +217,7 @@ void Callee::Accept(Group& group, StreamHandler& handler, CallLink& link, uint64
                     const Request& request) {
   link.Write(record::kAccepted, call);
   Served& served = served_[group.member->id()].emplace_back();
-  served.stream = std::make_unique<StreamEnd>(lane_, nullptr, [this] { sweep_.Request(); });
+  served.stream = std::make_unique<StreamEnd>(nullptr, [this] { sweep_.Request(); });
   served.stream->Attach(link, call);
   served.server = handler(request, *served.stream);
   CHECK(served.server != nullptr || served.stream->ended());
@@ -165,20 +229,12 @@ void Callee::Sweep() {
     all.remove_if([](const Served& served) { return served.stream->ended(); });
 }
 
-// It stops all lanes, and each caller asks many times a second.
-void Callee::Hurry(GroupId id) {
-  if (executor_.Now() >= hurry_again_) {
-    hurry_again_ = executor_.Now() + relay::Link::kTick;
-    hurried_.clear();
-  }
-  if (lane_ == env::kMainLoop || hurried_.insert(id).second) host_.Hurry(id);
-}
-
 void Callee::SayWhere(Incoming& link, GroupId id) {
-  const Group* const group = Find(link, id);
-  if (group == nullptr || group->member->replica().leader() == kNobody) Hurry(id);
+  if (link.PassOn(id, record::kWhere, id.value, {})) return;
+  const Group* const group = Find(id);
+  if (group == nullptr || group->member->replica().leader() == kNobody) host_.Prioritize(id);
   if (group == nullptr) return;
-  member::GroupMember& copy = *group->member;
+  member::StoreCopy& copy = *group->member;
   const uint64_t term = Leads(copy, self_) ? copy.replica().term().value : 0;
   if (term == 0 && !copy.serves()) return;
   link.Write(record::kHere, id.value,

@@ -87,11 +87,6 @@ Caller::Caller(env::Executor& executor, member::HostView& host, relay::Links& li
       open_calls_(&sums.calls[lane_], kMostCalls),
       bytes_(&sums.bytes[lane_], kMostCallBytes) {}
 
-Caller::~Caller() {
-  executor_.Cancel(sweep_timer_);
-  for (const auto& [group, route] : routes_) executor_.Cancel(route.timer);
-}
-
 std::unique_ptr<relay::Link> Caller::MakeLink(NodeId to, uint64_t id, relay::Link::SendFrame send) {
   return std::make_unique<Outgoing>(*this, to, id, std::move(send));
 }
@@ -128,9 +123,9 @@ Caller::Pending* Caller::Find(uint64_t id) {
 }
 
 void Caller::Dispatch(Pending& call) {
-  const auto [entry, is_new] = routes_.try_emplace(call.target.group);
+  const auto [entry, is_new] = routes_.try_emplace(call.target.group, executor_);
   Route& route = entry->second;
-  // In a search, another member might answer before the own copy's lane. Without a copy, it declines.
+  // In a search, another member might answer before the own copy's loop. Without a copy, it declines.
   if (is_new) route.at[IndexOf(Place::kCopy)] = host_.self();
   NodeId& member = route.at[IndexOf(call.target.place)];
   if (member != kNobody) {
@@ -148,8 +143,11 @@ void Caller::Withdraw(Pending& call) {
 }
 
 void Caller::Redirect(Pending& call) {
-  NodeId& member = routes_[call.target.group].at[IndexOf(call.target.place)];
-  if (member == call.link->peer()) member = kNobody;
+  // The route is gone if the map has removed the group while the call was on its way.
+  if (const auto route = routes_.find(call.target.group); route != routes_.end()) {
+    NodeId& member = route->second.at[IndexOf(call.target.place)];
+    if (member == call.link->peer()) member = kNobody;
+  }
   Withdraw(call);
   Dispatch(call);
 }
@@ -206,8 +204,7 @@ Caller::Outgoing& Caller::LinkTo(NodeId member, GroupId group) {
 // and that is preferred.
 void Caller::OnStoresChanged() {
   for (auto& [group, route] : routes_) {
-    const member::GroupMember* const own = host_.Find(group);
-    if (own != nullptr && own->serves()) {
+    if (host_.StatusOf(group).serves) {
       route.at[IndexOf(Place::kCopy)] = host_.self();
       Unpark(route);
     }
@@ -216,15 +213,14 @@ void Caller::OnStoresChanged() {
 }
 
 void Caller::SearchSoon(GroupId group, Route& route) {
-  if (route.timer != env::TimerId()) return;
+  if (route.timer.waiting()) return;
   if (executor_.Now() - route.asked > kSearchRemembered) route.rounds = 0;
   const env::Duration pause = env::milliseconds(1 << route.rounds);
-  route.timer = executor_.Schedule(executor_.Now() + pause, [this, group] { Search(group); });
+  route.timer.After(pause, [this, group] { Search(group); });
 }
 
 void Caller::Search(GroupId group) {
   Route& route = routes_.at(group);
-  route.timer = {};
   std::erase_if(route.parked, [this](uint64_t id) { return Find(id) == nullptr; });
   const placement::StoreRecord* const record = host_.stores().Find(group);
   if (record == nullptr && group <= host_.stores().last_group()) {
@@ -269,9 +265,8 @@ void Caller::Unpark(Route& route) {
 // ---- Deadlines and silent members
 
 void Caller::SweepAt(env::Time time) {
-  executor_.Cancel(sweep_timer_);
   sweep_at_ = time;
-  sweep_timer_ = executor_.Schedule(time, [this] { Sweep(); });
+  sweep_timer_.At(time, [this] { Sweep(); });
 }
 
 void Caller::Sweep() {

@@ -12,6 +12,7 @@
 
 #include "src/base/bytes.h"
 #include "src/base/lifetime.h"
+#include "src/env/timer.h"
 #include "src/net/relay/links.h"
 #include "src/services/sharding/order/call_link.h"
 
@@ -25,16 +26,13 @@ class LinkLabels;
 
 class Caller {
  public:
-  // The open calls of all lanes.
+  // The open calls of all loops.
   struct Sums {
     env::LaneSum calls, bytes;
   };
 
   Caller(env::Executor& executor, member::HostView& host, relay::Links& links,
          const LinkLabels& labels, Sums& sums);
-  Caller(const Caller&) = delete;
-  Caller& operator=(const Caller&) = delete;
-  ~Caller();
 
   std::unique_ptr<relay::Link> MakeLink(NodeId to, uint64_t id, relay::Link::SendFrame send);
 
@@ -58,12 +56,14 @@ class Caller {
     uint64_t position = 0;     // of its record
   };
   struct Route {
-    std::array<NodeId, 3> at;  // by Place; kNobody: unknown
-    Term term;                 // of the leader
+    explicit Route(env::Executor& executor) : timer(executor) {}
+
+    std::array<NodeId, 3> at = {};  // by Place; kNobody: unknown
+    Term term = {};                 // of the leader
     std::vector<uint64_t> parked;
     int rounds = 0;  // of questions in this search
-    env::Time asked;
-    env::TimerId timer;
+    env::Time asked = {};
+    env::Timer timer;
   };
 
   Outgoing& LinkTo(NodeId member, GroupId group);
@@ -95,7 +95,7 @@ class Caller {
   env::LaneTally open_calls_, bytes_;
   std::map<GroupId, Route> routes_;
   env::Time sweep_at_ = env::Time::Never();
-  env::TimerId sweep_timer_;
+  env::Timer sweep_timer_{executor_};
   Lifetime lifetime_;
 };
 

@@ -5,9 +5,8 @@
 // A call looks for its place until its deadline: it waits for a group that opens or elects, and
 // follows leaders and moves. Calls to this member take the same way. Calls may overtake each other.
 //
-// Each lane has its own Calls, whose callbacks run there, and never inside the call that takes them.
-// Handlers run on the lane of their group, or on the main loop if the caller has no lanes. Calls, Reply
-// and Stream enter their lane by themselves (src/env/lanes.h).
+// Each loop has its own Calls, whose callbacks run there, and never inside the call that takes them.
+// A handler, with its Reply and its Stream, belongs to the loop of its group.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -137,7 +136,7 @@ class Calls {
   virtual std::unique_ptr<Stream> Open(const Target& target, std::string_view request,
                                        env::Time deadline, Stream::Receiver* receiver) = 0;
 
-  // On the main loop, for a group that is open here. The handlers go when it closes.
+  // For a group that is open on this loop. The handlers go when it closes.
   // Other kinds get Unimplemented.
   virtual void Handle(GroupId group, CallKind kind, CallHandler handler) = 0;
   virtual void HandleStream(GroupId group, CallKind kind, StreamHandler handler) = 0;

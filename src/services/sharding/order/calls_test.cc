@@ -9,7 +9,7 @@ namespace cairn::sharding::calls_test {
 
 using env::seconds;
 
-constexpr CallKind kWho = 100, kHold = 101, kFlood = 102, kLane = 103;
+constexpr CallKind kWho = 100, kHold = 101, kFlood = 102, kOrigin = 103;
 constexpr size_t kAskingMember = 3;
 
 // Sends 100 long messages as fast as they are read.
@@ -39,7 +39,7 @@ struct Reader final : Stream::Receiver {
   std::unique_ptr<Stream> stream;
 };
 
-// The parameter is the number of lanes of the asking member, and of each other one.
+// The parameter is the number of group loops of the asking member, and of each other one.
 class CallsTest : public ::testing::TestWithParam<std::pair<size_t, size_t>>,
                   public ClusterHarness {
  protected:
@@ -49,39 +49,42 @@ class CallsTest : public ::testing::TestWithParam<std::pair<size_t, size_t>>,
       options.loops = {&loops_.emplace_back(process), asks ? GetParam().first : GetParam().second};
     };
     make_above_ = [this](size_t i, env::sim::Process&) {
-      Calls& calls = orders_[i]->calls();
-      orders_[i]->ExtendShards([this, i, &calls](ShardCopy& shard) {
+      const auto extend = [this, i](ShardCopy& shard) {
+        Calls& calls = shard.calls();
         const GroupId id = shard.group().id();
         calls.Handle(id, kWho, [i](const Request&, Reply reply) { reply.Send(std::to_string(i)); });
         calls.Handle(id, kHold,
                      [this](const Request&, Reply reply) { held_.push_back(std::move(reply)); });
-        calls.Handle(id, kLane, [](const Request&, Reply reply) {
-          reply.Send(std::to_string(env::CurrentLane()));
+        calls.Handle(id, kOrigin, [&shard](const Request& request, Reply reply) {
+          EXPECT_TRUE(shard.group().env().executor.IsCurrent());
+          reply.Send(std::to_string(request.from.value));
         });
         calls.HandleStream(id, kFlood, [this](const Request&, Stream& stream) {
           return std::make_unique<Flood>(stream, floods_);
         });
-      });
+      };
+      for (const std::unique_ptr<Order>& order : orders_[i]) order->ExtendShards(extend);
       return nullptr;
     };
     StartAll();
-    shard_ = GroupId(CreateStore("s", {}, Among({0, 1, 2})).value + 1);
+    shard_ = GroupId(CreateStore("s", {"m"}, Among({0, 1, 2})).value + 1);
   }
   ~CallsTest() override { End(); }
 
   Later<std::string> Ask(const Target& target, size_t i = kAskingMember,
-                         env::Duration patience = seconds(10)) {
+                         env::Duration timeout = seconds(10)) {
     return Begin<std::string>(
-        i, [&](env::Time by, const auto& done) { orders_[i]->calls().Call(target, "", by, done); },
-        patience);
+        i, [&](env::Time by, const auto& done) { OrderOf(i).calls().Call(target, "", by, done); },
+        timeout);
   }
   size_t Who(Place place, size_t i = kAskingMember) {
     return std::stoul(*Wait(Ask({shard_, kWho, place}, i)));
   }
   void Open(Reader& reader) {
     On(kAskingMember, [&] {
-      reader.stream = orders_[kAskingMember]->calls().Open({shard_, kFlood, Place::kLeader}, "",
-                                                           env::Time::Never(), &reader);
+      reader.stream = OrderOf(kAskingMember)
+                          .calls()
+                          .Open({shard_, kFlood, Place::kLeader}, "", env::Time::Never(), &reader);
       reader.stream->Hold(true);
       reader.stream->Send("go");
     });
@@ -99,9 +102,8 @@ TEST_P(CallsTest, FindTheirPlaceAndFollowTheLeader) {
   EXPECT_EQ(leader, LeaderOf(shard_));
   EXPECT_EQ(Who(Place::kCopy, next), next);
   EXPECT_NE(Who(Place::kFollower, leader), leader);
-  On(leader, [&] {
-    processes_[leader]->Find(shard_)->replica().TransferLeadership(first_[next].id,
-                                                                   [](const Status&) {});
+  On(leader, shard_, [&] {
+    CopyAt(leader, shard_)->replica().TransferLeadership(first_[next].id, [](const Status&) {});
   });
   ASSERT_TRUE(Until([&] { return LeaderOf(shard_) == next; }));
   EXPECT_EQ(Who(Place::kLeader), next);
@@ -110,16 +112,20 @@ TEST_P(CallsTest, FindTheirPlaceAndFollowTheLeader) {
   const auto failing = Ask({shard_, kHold});
   ASSERT_TRUE(Until([&] { return held_.size() == 1; }));
   const Status why(StatusCode::kNotFound, Reason::kLeaseNotFound, "no such lease");
-  On(next, [&] { held_[0].Fail(why); });
+  On(next, shard_, [&] { held_[0].Fail(why); });
   EXPECT_EQ(Wait(failing).status(), why);
   EXPECT_TRUE(Wait(Ask({shard_, kHold}, kAskingMember, seconds(1))).status().outcome_unknown());
 
+  const auto overtaken = Ask({shard_, kHold});
+  ASSERT_TRUE(Until([&] { return held_.size() == 3; }));
   ASSERT_TRUE(Await<placement::StoreRecord>(0, [&](env::Time by, const auto& done) {
                 processes_[0]->admin().Remove("s", by, done);
               }).ok());
   EXPECT_TRUE(processes_[0]->stores().all().empty());
-  ASSERT_TRUE(Until([&] { return orders_[next]->FindShard(shard_) == nullptr; }));
+  ASSERT_TRUE(Until([&] { return OrderOf(next, shard_).FindShard(shard_) == nullptr; }));
   EXPECT_TRUE(IsGroupGone(Wait(Ask({shard_, kWho})).status()));
+  On(next, shard_, [&] { held_[2].Decline(); });
+  EXPECT_TRUE(IsGroupGone(Wait(overtaken).status()));
 }
 
 TEST_P(CallsTest, OnlyARepeatableCallIsRepeatedAfterItsLeaderFallsSilent) {
@@ -129,7 +135,7 @@ TEST_P(CallsTest, OnlyARepeatableCallIsRepeatedAfterItsLeaderFallsSilent) {
   ASSERT_TRUE(Until([&] { return held_.size() == 2; }));
   Cut(leader);
   ASSERT_TRUE(Until([&] { return held_.size() == 3; }));
-  On(LeaderOf(shard_), [&] { held_[2].Send("again"); });
+  On(LeaderOf(shard_), shard_, [&] { held_[2].Send("again"); });
   EXPECT_EQ(*Wait(repeatable), "again");
   EXPECT_NE(Who(Place::kLeader), leader);
   EXPECT_TRUE(Wait(once).status().outcome_unknown());
@@ -157,36 +163,55 @@ TEST_P(CallsTest, AStreamPausesWhileItIsHeldAndEndsWithEitherSide) {
   EXPECT_EQ(orphan.end->code(), StatusCode::kUnavailable);
 }
 
-TEST_P(CallsTest, GoFromLaneToLaneWithoutStoppingOthers) {
+// With two group loops or more, the two shards are on different ones.
+TEST_P(CallsTest, GoFromEachLoopToThatOfTheirGroup) {
   for (const size_t i : {kAskingMember, Who(Place::kLeader)}) {
-    for (env::Executor* const lane : processes_[i]->lanes().subspan(1)) {
-      std::string served_on;
+    for (member::HostView* const view : processes_[i]->views()) {
+      std::vector<std::string> origins;
       const auto done = [&](const Result<std::string_view>& answer) {
-        EXPECT_EQ(env::CurrentLane(), lane->lane());
-        EXPECT_FALSE(env::RunsAlone());
-        served_on = *answer;
+        EXPECT_TRUE(view->executor().IsCurrent());
+        origins.emplace_back(*answer);
       };
-      lane->Post([&] {
-        orders_[i]->calls(lane->lane()).Call({shard_, kLane}, "", env::Time::Never(), done);
+      view->executor().Post([&] {
+        for (const GroupId group : {shard_, GroupId(shard_.value + 1)})
+          orders_[i][view->lane()]->calls().Call({group, kOrigin}, "", env::Time::Never(), done);
       });
-      ASSERT_TRUE(Until([&] { return !served_on.empty(); }));
-      EXPECT_EQ(served_on, std::to_string(processes_[0]->LaneOf(shard_)));
+      ASSERT_TRUE(Until([&] { return origins.size() == 2; }));
+      EXPECT_EQ(origins, std::vector(2, std::to_string(first_[i].id.value)));
     }
   }
 }
 
-TEST_P(CallsTest, AMisleadingIdReachesNoHandlerOnAnotherLane) {
+TEST_P(CallsTest, ACallMayWaitForLongerThanALinkMayBeSilent) {
   const size_t leader = Who(Place::kLeader);
-  // This id names lane 32 as the caller, and the wrong class of groups.
+  const auto slow = Ask({shard_, kHold}, kAskingMember, seconds(20));
+  world_.RunFor(seconds(7));
+  ASSERT_EQ(held_.size(), 1u);
+  const std::string answer(3 << 20, 'x');  // more than a link's window
+  On(leader, shard_, [&] { held_[0].Send(answer); });
+  const Result<std::string> got = Wait(slow);
+  EXPECT_TRUE(got.ok() && *got == answer) << got.status().ToString();
+}
+
+TEST_P(CallsTest, ADeadCallersStreamsEnd) {
+  Reader reader;
+  Open(reader);
+  Kill(kAskingMember);
+  EXPECT_TRUE(Until([&] { return floods_ == 0; }));
+}
+
+TEST_P(CallsTest, AMisleadingIdStillReachesTheLoopOfTheGroup) {
+  const size_t leader = Who(Place::kLeader);
+  // This id names loop 32 as the caller, and the wrong class of groups.
   const uint64_t id = (0x1a9e << 11 | 32 << 5 | (shard_.value + 1)) << 40;
   ASSERT_TRUE(LinkLabels::HasLabel(id));
   std::string frame;
   WireWriter(&frame).U64(id);
-  frame += {0, 0, 1, 7, 4, static_cast<char>(shard_.value), kHold, 1, 0};
-  member::Host& asker = *processes_[kAskingMember];
+  frame += {0, 0, 1, 7, 4, static_cast<char>(shard_.value), kWho, 1, 0};
+  member::HostView& asker = processes_[kAskingMember]->On(env::kMainLoop);
   EXPECT_EQ(LinkLabels(asker).LaneOfFrame(kCallsFrame + 1, frame), env::kMainLoop);
   std::vector<std::string> answers;
-  On(kAskingMember, [&] {
+  asker.executor().Post([&] {
     asker.SetFrameHandler(kCallsFrame + 1, kCallsFrame + 1,
                           [&](NodeId, uint8_t, const SharedBytes& payload) {
                             WireReader reader(payload.view());
@@ -195,14 +220,13 @@ TEST_P(CallsTest, AMisleadingIdReachesNoHandlerOnAnotherLane) {
     asker.sender().Send(first_[leader].id, transport::Channel::kBulk, {kCallsFrame, frame, {}});
   });
   world_.RunFor(seconds(1));
-  const bool misled = GetParam().second > 1;
-  EXPECT_EQ(held_.empty(), misled);
-  EXPECT_EQ(answers.at(0) == std::string({0, 7, 18, 7, 0}), misled) << "declined";
-  EXPECT_EQ(answers.back().empty(), misled) << "the link has ended";
+  const std::string answer = {16, 7, 1, static_cast<char>('0' + leader)};
+  EXPECT_TRUE(
+      std::ranges::any_of(answers, [&](const auto& each) { return each.ends_with(answer); }));
   End();
 }
 
-INSTANTIATE_TEST_SUITE_P(Lanes, CallsTest,
+INSTANTIATE_TEST_SUITE_P(Loops, CallsTest,
                          ::testing::ValuesIn(std::vector<CallsTest::ParamType>{
                              {1, 1}, {2, 3}, {1, 2}, {2, 1}}));
 

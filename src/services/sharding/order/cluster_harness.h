@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/cluster/member/group_member.h"
 #include "src/cluster/member/trio_harness.h"
 #include "src/services/sharding/order/order.h"
 #include "src/services/sharding/state/root_machine.h"
@@ -26,12 +27,12 @@ class ClusterHarness : public member::TrioBase {
       : TrioBase(seed, options, members), orders_(members), below_(members), above_(members) {
     on_started_ = [this](size_t i, env::sim::Process& process) {
       below_[i] = make_below_(i, process);
-      orders_[i] = Order::Make(process, *processes_[i]);
+      orders_[i] = MakeOrders(*processes_[i]);
       above_[i] = make_above_(i, process);
     };
     on_dying_ = [this](size_t i) {
       above_[i] = nullptr;
-      orders_[i] = nullptr;
+      orders_[i].clear();
       below_[i] = nullptr;
     };
   }
@@ -56,26 +57,40 @@ class ClusterHarness : public member::TrioBase {
       AddStoreKinds(options);
       adjust_(options, process);
     });
-    ASSERT_TRUE(Until([&] { return orders_[i] != nullptr; })) << opened_[i].ToString();
+    ASSERT_TRUE(Until([&] { return !orders_[i].empty(); })) << opened_[i].ToString();
   }
 
-  // Runs `task` on a member's loop, and returns after that.
-  void On(size_t i, const std::function<void()>& task) {
+  // The loop of a running member that has this group, or would have it.
+  member::HostView& LoopOf(size_t i, GroupId group = kFirstGroup) {
+    return processes_[i]->On(member::LaneById(group, processes_[i]->views().size()));
+  }
+  Order& OrderOf(size_t i, GroupId group = kFirstGroup) {
+    return *orders_[i][LoopOf(i, group).lane()];
+  }
+  // Null: the member is down, or has no open copy.
+  member::GroupMember* CopyAt(size_t i, GroupId group) {
+    member::StoreCopy* const copy = processes_[i] ? LoopOf(i, group).Find(group) : nullptr;
+    return copy != nullptr ? &member::GroupMember::Of(*copy) : nullptr;
+  }
+
+  // Runs `task` on a member's first loop, or on that of `group`, and returns after that.
+  void On(size_t i, const std::function<void()>& task) { On(i, kFirstGroup, task); }
+  void On(size_t i, GroupId group, const std::function<void()>& task) {
     bool ran = false;
-    hosts_[i]->process()->Post([&] {
+    LoopOf(i, group).executor().Post([&] {
       task();
       ran = true;
     });
     CHECK(Until([&] { return ran; }));
   }
-  // Runs `call(deadline, done)` there. The outcome is empty until `done` has got a Result.
+  // Runs `call(deadline, done)` on the first loop. The outcome is empty until `done` has got a Result.
   template <class T>
   using Later = std::shared_ptr<std::optional<Result<T>>>;
   template <class T, class Call>
-  Later<T> Begin(size_t i, Call call, env::Duration patience = env::seconds(10)) {
+  Later<T> Begin(size_t i, Call call, env::Duration timeout = env::seconds(10)) {
     const auto outcome = std::make_shared<std::optional<Result<T>>>();
     On(i, [&] {
-      call(hosts_[i]->process()->Now() + patience, [outcome](const auto& result) {
+      call(LoopOf(i).executor().Now() + timeout, [outcome](const auto& result) {
         *outcome = result.ok() ? Result<T>(T(*result)) : Result<T>(result.status());
       });
     });
@@ -87,8 +102,8 @@ class ClusterHarness : public member::TrioBase {
     return outcome->value_or(Status(StatusCode::kUnknown, "no answer"));
   }
   template <class T, class Call>
-  Result<T> Await(size_t i, Call call, env::Duration patience = env::seconds(10)) {
-    return Wait(Begin<T>(i, call, patience));
+  Result<T> Await(size_t i, Call call, env::Duration timeout = env::seconds(10)) {
+    return Wait(Begin<T>(i, call, timeout));
   }
 
   member::Where Among(const std::vector<size_t>& members) const {
@@ -109,13 +124,16 @@ class ClusterHarness : public member::TrioBase {
                            processes_[0]->admin().Create(store, by, done);
                          })->group;
     EXPECT_TRUE(Until([&] {
-      return std::ranges::all_of(orders_, [&](const auto& o) { return !o || o->FindStore(root); });
+      return std::ranges::all_of(orders_, [&](const Orders& of_member) {
+        return std::ranges::all_of(of_member,
+                                   [&](const auto& o) { return o->FindStore(root) != nullptr; });
+      });
     }));
     return root;
   }
   Result<Now> NowAt(size_t i, GroupId root) {
     return Await<Now>(
-        i, [&](env::Time by, const auto& done) { orders_[i]->FindStore(root)->AskNow(by, done); });
+        i, [&](env::Time by, const auto& done) { OrderOf(i).FindStore(root)->AskNow(by, done); });
   }
   // Waits for a running member that leads the group, and returns the one with the highest term.
   size_t LeaderOf(GroupId group) {
@@ -123,7 +141,7 @@ class ClusterHarness : public member::TrioBase {
     EXPECT_TRUE(Until([&] {
       Term highest;
       for (size_t i = 0; i < hosts_.size(); ++i) {
-        member::GroupMember* const copy = processes_[i] ? processes_[i]->Find(group) : nullptr;
+        member::GroupMember* const copy = CopyAt(i, group);
         if (copy == nullptr || copy->replica().leader() != first_[i].id) continue;
         if (copy->replica().term() > highest) leader = i;
         highest = std::max(highest, copy->replica().term());
@@ -138,7 +156,7 @@ class ClusterHarness : public member::TrioBase {
   using Make = std::function<std::shared_ptr<void>(size_t i, env::sim::Process&)>;
   Make make_below_ = [](size_t, env::sim::Process&) { return nullptr; };
   Make make_above_ = make_below_;
-  std::vector<std::unique_ptr<Order>> orders_;  // null while the member is down
+  std::vector<Orders> orders_;  // empty while the member is down
 
  private:
   std::vector<std::shared_ptr<void>> below_, above_;

@@ -4,119 +4,102 @@
 #include <utility>
 
 #include "src/cluster/member/host_view.h"
-#include "src/env/lanes.h"
 
 namespace cairn::sharding {
 
-class MemberCalls::LaneCalls final : public Calls,
-                                     private relay::Links::Maker,
-                                     private transport::Sender {
- public:
-  LaneCalls(MemberCalls& all, env::Executor& executor)
-      : all_(all),
-        lane_(executor.lane()),
-        deliver_(executor, [this] { Deliver(); }),
-        links_(executor, *this, kCallsFrame, *this),
-        caller_(executor, all.host_, links_, all.labels_, all.call_sums_),
-        callee_(executor, all.host_, all.groups_) {}
+MemberCalls::Shared::Shared(member::HostView& host) : labels(host), all(host.views().size()) {
+  host.SetFrameRouter(kCallsFrame, kCallsFrame + 1,
+                      std::bind_front(&LinkLabels::LaneOfFrame, labels));
+}
 
-  void Call(const Target& target, std::string_view request, env::Time deadline,
-            Done done) override {
-    env::TakeOn(lane_, done);
-    caller_.Call(target, request, deadline, std::move(done));
-  }
-  std::unique_ptr<Stream> Open(const Target& target, std::string_view request, env::Time deadline,
-                               Stream::Receiver* receiver) override {
-    env::Enter(lane_);
-    auto stream = std::make_unique<StreamEnd>(lane_, receiver);
-    const auto failed = [handle = stream->handle()](const Result<std::string_view>& opened) {
-      if (!opened.ok() && *handle != nullptr) (*handle)->End(opened.status());
-    };
-    caller_.Call(target, request, deadline, failed, stream.get());
-    return stream;
-  }
-  void Handle(GroupId group, CallKind kind, CallHandler handler) override {
-    all_.groups_.at(group).calls.at(kind) = std::move(handler);
-  }
-  void HandleStream(GroupId group, CallKind kind, StreamHandler handler) override {
-    all_.groups_.at(group).streams[kind] = std::move(handler);
-  }
-
-  relay::Links& links() { return links_; }
-  Caller& caller() { return caller_; }
-  Callee& callee() { return callee_; }
-
- private:
-  using LinkPtr = std::unique_ptr<relay::Link>;
-
-  LinkPtr MakeOutgoing(NodeId to, uint64_t id, relay::Link::SendFrame send) override {
-    return ShareLimits(caller_.MakeLink(to, id, std::move(send)), id, to, kCallsFrame);
-  }
-  LinkPtr MakeIncoming(NodeId from, uint64_t id, relay::Link::SendFrame send) override {
-    return ShareLimits(callee_.MakeLink(from, id, std::move(send)), id, from, kCallsFrame + 1);
-  }
-  LinkPtr ShareLimits(LinkPtr link, uint64_t id, NodeId peer, int kind) {
-    if (LinkLabels::HasLabel(id)) link->Share((*all_.link_sums_.Lock())[{peer, kind}], lane_);
-    return link;
-  }
-
-  bool Send(NodeId to, transport::Channel channel, transport::Frame frame) override {
-    if (to != all_.self_) return all_.host_.sender().Send(to, channel, std::move(frame));
-    LaneCalls& other = *all_.lanes_[all_.labels_.LaneOfFrame(frame.kind, frame.head)];
-    if (&other == this) {
-      own_frames_.push_back(std::move(frame));
-      deliver_.Request();
-    } else {
-      all_.host_.lanes()[other.lane_]->Post(
-          [&other, moved = std::move(frame)] { other.Take(moved); });
-    }
-    return true;
-  }
-  void Flush() override {}
-
-  void Take(const transport::Frame& frame) { links_.OnFrame(all_.self_, frame.kind, frame.head); }
-  void Deliver() {
-    for (const transport::Frame& frame : std::exchange(own_frames_, {})) Take(frame);
-  }
-
-  MemberCalls& all_;
-  const env::Lane lane_;
-  std::vector<transport::Frame> own_frames_;
-  env::TurnTask deliver_;
-  relay::Links links_;
-  Caller caller_;
-  Callee callee_;
-};
-
-MemberCalls::MemberCalls(env::Executor& executor, member::HostView& host)
-    : host_(host), self_(host.self()), labels_(host) {
-  lanes_.push_back(std::make_unique<LaneCalls>(*this, executor));
-  for (env::Executor* const lane : host.lanes().subspan(1))
-    lanes_.push_back(std::make_unique<LaneCalls>(*this, *lane));
+MemberCalls::MemberCalls(member::HostView& host, Shared& shared)
+    : host_(host),
+      shared_(shared),
+      deliver_(host.executor(), [this] { Deliver(); }),
+      callee_(host, shared.labels,
+              [this](env::Lane to, NodeId from, std::string frame) {
+                PassFrame(to, from, kCallsFrame, std::move(frame));
+              }),
+      links_(host.executor(), *this, kCallsFrame, *this),
+      caller_(host.executor(), host, links_, shared.labels, shared.call_sums) {
+  shared.all[lane_] = this;
   host.SetFrameHandler(kCallsFrame, kCallsFrame + 1,
                        [this](NodeId from, uint8_t kind, const SharedBytes& payload) {
-                         lanes_[env::CurrentLane()]->links().OnFrame(from, kind, payload.view());
+                         links_.OnFrame(from, kind, payload.view());
                        });
-  host.SetFrameRouter(kCallsFrame, kCallsFrame + 1,
-                      std::bind_front(&LinkLabels::LaneOfFrame, labels_));
 }
 
 MemberCalls::~MemberCalls() { host_.SetFrameHandler(kCallsFrame, kCallsFrame + 1, nullptr); }
 
-Calls& MemberCalls::On(env::Lane lane) { return *lanes_[lane]; }
-
-void MemberCalls::OnOpened(member::GroupMember& group) {
-  CHECK(group.lane() == host_.LaneOf(group.id()), "calls would not find this group");
-  groups_[group.id()].member = &group;
+void MemberCalls::Call(const Target& target, std::string_view request, env::Time deadline,
+                       Done done) {
+  caller_.Call(target, request, deadline, std::move(done));
 }
 
-void MemberCalls::OnClosing(GroupId group) {
-  for (const auto& lane : lanes_) lane->callee().OnClosing(group);
-  groups_.erase(group);
+std::unique_ptr<Stream> MemberCalls::Open(const Target& target, std::string_view request,
+                                          env::Time deadline, Stream::Receiver* receiver) {
+  auto stream = std::make_unique<StreamEnd>(receiver);
+  const auto failed = [handle = stream->handle()](const Result<std::string_view>& opened) {
+    if (!opened.ok() && *handle != nullptr) (*handle)->End(opened.status());
+  };
+  caller_.Call(target, request, deadline, failed, stream.get());
+  return stream;
 }
 
-void MemberCalls::OnStoresChanged() {
-  for (const auto& lane : lanes_) lane->caller().OnStoresChanged();
+void MemberCalls::Handle(GroupId group, CallKind kind, CallHandler handler) {
+  callee_.At(group).calls.at(kind) = std::move(handler);
+}
+
+void MemberCalls::HandleStream(GroupId group, CallKind kind, StreamHandler handler) {
+  callee_.At(group).streams[kind] = std::move(handler);
+}
+
+MemberCalls::LinkPtr MemberCalls::MakeOutgoing(NodeId to, uint64_t id,
+                                               relay::Link::SendFrame send) {
+  return ShareLimits(caller_.MakeLink(to, id, std::move(send)), id, to, kCallsFrame);
+}
+
+MemberCalls::LinkPtr MemberCalls::MakeIncoming(NodeId from, uint64_t id,
+                                               relay::Link::SendFrame send) {
+  const env::Lane trunk = shared_.labels.LaneOfLink(kCallsFrame, id);
+  if (trunk == lane_)
+    return ShareLimits(callee_.MakeLink(from, id, std::move(send)), id, from, kCallsFrame + 1);
+  // It is a branch, so its frames go back to the loop that has made it.
+  return callee_.MakeLink(from, id, [this, trunk, from](std::string frame) {
+    host_.On(trunk).executor().Post(
+        [other = shared_.all[trunk], lane = lane_, from, bytes = std::move(frame)] {
+          other->callee_.OnBranchFrame(lane, from, bytes);
+        });
+    return true;
+  });
+}
+
+MemberCalls::LinkPtr MemberCalls::ShareLimits(LinkPtr link, uint64_t id, NodeId peer, int kind) {
+  if (LinkLabels::HasLabel(id)) link->Share((*shared_.link_sums.Lock())[{peer, kind}], lane_);
+  return link;
+}
+
+bool MemberCalls::Send(NodeId to, transport::Channel channel, transport::Frame frame) {
+  if (to != self_) return host_.sender().Send(to, channel, std::move(frame));
+  const env::Lane lane = shared_.labels.LaneOfFrame(frame.kind, frame.head);
+  if (lane == lane_) {
+    own_frames_.push_back(std::move(frame));
+    deliver_.Request();
+  } else {
+    PassFrame(lane, self_, frame.kind, std::move(frame.head));
+  }
+  return true;
+}
+
+void MemberCalls::PassFrame(env::Lane to, NodeId from, uint8_t kind, std::string frame) {
+  host_.On(to).executor().Post([other = shared_.all[to], from, kind, bytes = std::move(frame)] {
+    other->links_.OnFrame(from, kind, bytes);
+  });
+}
+
+void MemberCalls::Deliver() {
+  for (const transport::Frame& frame : std::exchange(own_frames_, {}))
+    links_.OnFrame(self_, frame.kind, frame.head);
 }
 
 }  // namespace cairn::sharding

@@ -7,7 +7,8 @@
 #include <vector>
 
 #include "src/cluster/member/host_view.h"
-#include "src/env/lanes.h"
+#include "src/cluster/member/member_options.h"
+#include "src/env/timer.h"
 #include "src/replication/replica/errors.h"
 #include "src/services/etcd/state/request_expiry.h"
 #include "src/services/sharding/order/member_calls.h"
@@ -20,14 +21,14 @@ namespace {
 
 class OpenRoot final : public RootCopy {
  public:
-  OpenRoot(member::GroupMember& group, ShardedStore& store, Calls& calls, NodeId self)
+  OpenRoot(member::KeyStoreCopy& group, ShardedStore& store, Calls& calls, NodeId self)
       : group_(group),
         calls_(calls),
         store_(store),
         machine_(static_cast<RootMachine&>(group.kind_applier())),
         leader_(group, machine_, calls, self) {}
 
-  member::GroupMember& group() override { return group_; }
+  member::KeyStoreCopy& group() override { return group_; }
   Calls& calls() override { return calls_; }
   ShardedStore& store() override { return store_; }
   void Keep(std::shared_ptr<void> object) override { kept_.Add(std::move(object)); }
@@ -35,7 +36,7 @@ class OpenRoot final : public RootCopy {
   Sequencer& sequencer() override { return leader_; }
 
  private:
-  member::GroupMember& group_;
+  member::KeyStoreCopy& group_;
   Calls& calls_;
   ShardedStore& store_;
   RootMachine& machine_;
@@ -45,7 +46,7 @@ class OpenRoot final : public RootCopy {
 
 class OpenShard final : public ShardCopy {
  public:
-  OpenShard(member::GroupMember& group, ShardedStore& store, Calls& calls, NodeId self)
+  OpenShard(member::KeyStoreCopy& group, ShardedStore& store, Calls& calls, NodeId self)
       : group_(group),
         calls_(calls),
         store_(store),
@@ -58,17 +59,14 @@ class OpenShard final : public ShardCopy {
       if (!behind_.empty()) look_.Request();
     });
   }
-  ~OpenShard() override {
-    executor_.Cancel(timer_);
-    group_.store().observers().commit.Remove(this);
-  }
+  ~OpenShard() override { group_.store().observers().commit.Remove(this); }
 
-  member::GroupMember& group() override { return group_; }
+  member::KeyStoreCopy& group() override { return group_; }
   Calls& calls() override { return calls_; }
   ShardedStore& store() override { return store_; }
   void Keep(std::shared_ptr<void> object) override { kept_.Add(std::move(object)); }
   ShardMachine& machine() override { return machine_; }
-  Gate& gate() override { return leader_; }
+  ShardGate& gate() override { return leader_; }
   ReadTally& reads() override { return reads_; }
 
   void Close(int64_t item, env::Time deadline,
@@ -91,7 +89,7 @@ class OpenShard final : public ShardCopy {
   };
 
   void Look() {
-    executor_.Cancel(timer_);
+    timer_.Cancel();
     for (Behind& each : std::exchange(behind_, {})) {
       if (group_.store().applied().index >= each.index) {
         group_.applier().BetweenEntries(
@@ -102,11 +100,10 @@ class OpenShard final : public ShardCopy {
         behind_.push_back(std::move(each));
       }
     }
-    if (!behind_.empty())
-      timer_ = executor_.Schedule(executor_.Now() + kLookAgain, [this] { Look(); });
+    if (!behind_.empty()) timer_.After(kLookAgain, [this] { Look(); });
   }
 
-  member::GroupMember& group_;
+  member::KeyStoreCopy& group_;
   Calls& calls_;
   ShardedStore& store_;
   env::Executor& executor_;
@@ -116,7 +113,7 @@ class OpenShard final : public ShardCopy {
   std::vector<Behind> behind_;
   ReadTally reads_;
   env::TurnTask look_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   Lifetime lifetime_;
   Kept kept_;
 };
@@ -151,26 +148,34 @@ class Extended {
   std::vector<std::function<void(Face&)>> extensions_;
 };
 
-class MemberOrder final : public Order, private member::GroupObserver {
+class LoopOrder final : public Order, private member::GroupObserver {
  public:
-  MemberOrder(env::Executor& executor, member::HostView& host)
-      : executor_(executor), host_(host), calls_(executor, host), stores_(host.lanes().size()) {
+  struct Shared {
+    explicit Shared(member::HostView& host) : calls(host) {}
+
+    MemberCalls::Shared calls;
+    std::vector<LoopOrder*> all;  // by env::Lane; complete before the loops start
+  };
+
+  LoopOrder(member::HostView& host, std::shared_ptr<Shared> shared)
+      : host_(host), shared_(std::move(shared)), calls_(host, shared_->calls) {
+    shared_->all.push_back(this);
     FollowMap();
     host.AddObserver(this);
   }
-  ~MemberOrder() override {
+  ~LoopOrder() override {
     host_.RemoveObserver(this);
     while (!shards_.all.empty()) Close(shards_.all.begin()->first);
     while (!roots_.all.empty()) Close(roots_.all.begin()->first);
-    for (auto& of_lane : stores_) of_lane.Clear();
+    stores_.Clear();
   }
 
-  Calls& calls(env::Lane lane) override { return calls_.On(lane); }
-  StoreClient* FindStore(GroupId root, env::Lane lane) override { return stores_[lane].Find(root); }
+  Calls& calls() override { return calls_; }
+  StoreClient* FindStore(GroupId root) override { return stores_.Find(root); }
   RootCopy* FindRoot(GroupId root) override { return roots_.Find(root); }
   ShardCopy* FindShard(GroupId shard) override { return shards_.Find(shard); }
   void ExtendStores(std::function<void(ShardedStore&)> extend) override {
-    stores_.front().Extend(std::move(extend));
+    stores_.Extend(std::move(extend));
   }
   void ExtendRoots(std::function<void(RootCopy&)> extend) override {
     roots_.Extend(std::move(extend));
@@ -180,23 +185,23 @@ class MemberOrder final : public Order, private member::GroupObserver {
   }
 
  private:
-  void OnOpened(member::GroupMember& group) override {
+  void OnOpened(member::StoreCopy& group) override {
     if (group.kind() != placement::kShardedKind && group.kind() != placement::kShardKind) return;
     FollowMap();
-    Open(group);
+    Open(member::KeyStoreCopy::Of(group));
   }
-  void Open(member::GroupMember& group) {
+  void Open(member::KeyStoreCopy& group) {
     const bool is_root = group.kind() == placement::kShardedKind;
-    StoreClient* const store = FindStore(is_root ? group.id() : group.record().owner, group.lane());
+    StoreClient* const store = FindStore(is_root ? group.id() : group.record().owner);
     if (store == nullptr) return;  // it has just been removed
     calls_.OnOpened(group);
     if (is_root) {
-      roots_.Add(group.id(), group, *store, calls(group.lane()), host_.self());
+      roots_.Add(group.id(), group, *store, calls_, host_.self());
     } else {
-      shards_.Add(group.id(), group, *store, calls(group.lane()), host_.self());
+      shards_.Add(group.id(), group, *store, calls_, host_.self());
     }
   }
-  void OnClosing(member::GroupMember& group) override {
+  void OnClosing(member::StoreCopy& group) override {
     Close(group.id());
     FollowMap();
   }
@@ -204,11 +209,13 @@ class MemberOrder final : public Order, private member::GroupObserver {
     calls_.OnStoresChanged();
     FollowMap();
     // A plain store stays open when it becomes a shard.
-    for (const auto& [root, store] : stores_.front().all) {
+    for (const auto& [root, store] : stores_.all) {
       const placement::StoreRecord* const record = host_.stores().Find(root);
-      member::GroupMember* const first = record ? host_.Find(record->began_in()) : nullptr;
+      if (record == nullptr || shared_->calls.labels.LaneOf(record->began_in()) != host_.lane())
+        continue;
+      member::StoreCopy* const first = host_.Find(record->began_in());
       if (first != nullptr && first->record().is_shard() && shards_.Find(first->id()) == nullptr)
-        Open(*first);
+        Open(member::KeyStoreCopy::Of(*first));
     }
   }
 
@@ -221,7 +228,7 @@ class MemberOrder final : public Order, private member::GroupObserver {
   void FollowMap() {
     const placement::StoreMap& map = host_.stores();
     std::vector<GroupId> gone;
-    for (const auto& [root, store] : stores_.front().all) {
+    for (const auto& [root, store] : stores_.all) {
       const auto is_its = [of = root](const auto& shard) {
         return shard.second->store().root() == of;
       };
@@ -230,38 +237,29 @@ class MemberOrder final : public Order, private member::GroupObserver {
         gone.push_back(root);
       }
     }
-    for (const GroupId root : gone) {
-      for (auto& of_lane : stores_) of_lane.Remove(root);
-    }
+    for (const GroupId root : gone) stores_.Remove(root);
     if (std::exchange(followed_, map.version()) == map.version()) return;
     for (const auto& [id, record] : map.all()) {
-      if (record.kind == placement::kShardedKind && stores_.front().Find(id) == nullptr)
-        AddStore(id, record.name);
+      if (record.kind != placement::kShardedKind || stores_.Find(id) != nullptr) continue;
+      stores_.Add(id, host_.executor(), calls_, id, record.name,
+                  std::bind_front(&LoopOrder::SpreadList, this, id));
     }
   }
-  // The main loop's comes last and goes first, because its extensions use the others.
-  void AddStore(GroupId root, const std::string& name) {
-    for (auto lane = static_cast<env::Lane>(stores_.size()); lane-- > 0;) {
-      stores_[lane].Add(root, lane == env::kMainLoop ? executor_ : *host_.lanes()[lane],
-                        calls(lane), root, name,
-                        std::bind_front(&MemberOrder::SpreadList, this, root, lane));
-    }
-  }
-  // So that every lane can answer serializable reads while the root is down.
-  void SpreadList(GroupId root, env::Lane from, const std::shared_ptr<const ShardList>& list) {
-    for (env::Executor* const to : host_.lanes()) {
-      if (to->lane() == from) continue;
-      to->Post([this, root, list] {
-        if (StoreClient* const store = FindStore(root, env::CurrentLane())) store->Learn(*list);
+  // So that every loop can answer serializable reads while the root is down.
+  void SpreadList(GroupId root, const std::shared_ptr<const ShardList>& list) {
+    for (member::HostView* const to : host_.views()) {
+      if (to == &host_) continue;
+      to->executor().Post([other = shared_->all[to->lane()], root, list] {
+        if (StoreClient* const store = other->FindStore(root)) store->Learn(*list);
       });
     }
   }
 
-  env::Executor& executor_;
   member::HostView& host_;
+  const std::shared_ptr<Shared> shared_;
   uint64_t followed_ = 0;  // the map's version
   MemberCalls calls_;
-  std::vector<Extended<ShardedStore, StoreClient>> stores_;  // by lane
+  Extended<ShardedStore, StoreClient> stores_;
   Extended<RootCopy, OpenRoot> roots_;
   Extended<ShardCopy, OpenShard> shards_;
 };
@@ -275,8 +273,12 @@ Result<std::unique_ptr<apply::KindApplier>> MakeMachine(const member::MachinePar
 
 }  // namespace
 
-std::unique_ptr<Order> Order::Make(env::Executor& executor, member::HostView& host) {
-  return std::make_unique<MemberOrder>(executor, host);
+Orders MakeOrders(member::HostView& host) {
+  const auto shared = std::make_shared<LoopOrder::Shared>(host);
+  Orders orders;
+  for (member::HostView* const view : host.views())
+    orders.push_back(std::make_unique<LoopOrder>(*view, shared));
+  return orders;
 }
 
 void AddStoreKinds(member::HostOptions& options) {

@@ -1,5 +1,5 @@
-// Order: all that gives the sharded stores one order of revisions, on one member. It follows the map
-// and the open groups, and lets the layers above build their own objects beside its own:
+// Order: all that gives the sharded stores one order of revisions, on one loop. It follows the map
+// and that loop's groups, and lets the layers above build their own objects beside its own:
 //
 //     order.ExtendShards([&](ShardCopy& shard) {
 //       auto reads = std::make_shared<Reads>(shard);
@@ -7,9 +7,7 @@
 //       shard.Keep(std::move(reads));
 //     });
 //
-// docs/internals/sharding.md#one-order-of-revisions explains it. Order and the extensions run on
-// the main loop. A copy, its handlers and all its callbacks run on the lane of its group
-// (src/env/lanes.h).
+// docs/internals/sharding.md#one-order-of-revisions explains it.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -17,19 +15,20 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "src/base/status.h"
 #include "src/base/types.h"
 #include "src/env/executor.h"
 #include "src/services/sharding/order/calls.h"
-#include "src/services/sharding/order/gate.h"
 #include "src/services/sharding/order/read_tally.h"
 #include "src/services/sharding/order/sequencer.h"
+#include "src/services/sharding/order/shard_gate.h"
 #include "src/services/sharding/order/sharded_store.h"
 
 namespace cairn::member {
-class GroupMember;
 class HostView;
+class KeyStoreCopy;
 struct HostOptions;
 }  // namespace cairn::member
 
@@ -39,12 +38,11 @@ class RootMachine;
 class ShardMachine;
 
 // This member's copy of a group, from its opening to its closing. Its state may be damaged: see
-// GroupMember::serves. Calls reach only a copy that serves or leads.
+// StoreCopy::serves. Calls reach only a copy that serves or leads.
 class Copy {
  public:
   virtual ~Copy() = default;
-  virtual member::GroupMember& group() = 0;
-  // Both are those of the group's lane.
+  virtual member::KeyStoreCopy& group() = 0;
   virtual Calls& calls() = 0;
   virtual ShardedStore& store() = 0;
   // Keeps an object until the group closes. Later ones are destroyed first.
@@ -60,7 +58,7 @@ class RootCopy : public Copy {
 class ShardCopy : public Copy {
  public:
   virtual ShardMachine& machine() = 0;
-  virtual Gate& gate() = 0;
+  virtual ShardGate& gate() = 0;
   virtual ReadTally& reads() = 0;
   // ShardedStore::Close, and then a wait until this copy has applied the index. `done` runs between
   // entries. It is dropped if the group closes.
@@ -70,14 +68,12 @@ class ShardCopy : public Copy {
 
 class Order {
  public:
-  // `host` must have the kinds of AddStoreKinds, and outlive the result. Destroy both in one turn.
-  static std::unique_ptr<Order> Make(env::Executor& executor, member::HostView& host);
   virtual ~Order() = default;
 
-  // Each loop has its own, whose callbacks run there. Lanes may ask for theirs.
-  virtual Calls& calls(env::Lane lane = env::kMainLoop) = 0;
-  // Null: there is no such store, or the group is not open here.
-  virtual ShardedStore* FindStore(GroupId root, env::Lane lane = env::kMainLoop) = 0;
+  virtual Calls& calls() = 0;
+  // Null: there is no such store.
+  virtual ShardedStore* FindStore(GroupId root) = 0;
+  // Null: the group is not open on this loop.
   virtual RootCopy* FindRoot(GroupId root) = 0;
   virtual ShardCopy* FindShard(GroupId shard) = 0;
 
@@ -87,6 +83,12 @@ class Order {
   virtual void ExtendRoots(std::function<void(RootCopy&)> extend) = 0;
   virtual void ExtendShards(std::function<void(ShardCopy&)> extend) = 0;
 };
+
+using Orders = std::vector<std::unique_ptr<Order>>;  // by env::Lane
+
+// Call it before the loops start. `host` must have the kinds of AddStoreKinds, and outlive the result.
+// Destroy both in one turn.
+Orders MakeOrders(member::HostView& host);
 
 // Adds placement::kShardedKind and kShardKind. `options` must have etcd's kind already, whose named
 // stores can then become shards.

@@ -28,11 +28,11 @@ class OrderTest : public ::testing::Test, public ClusterHarness {
     list_ = *NowAt(kGateway, root_)->list;
   }
 
-  ShardedStore& store(size_t i = kGateway) { return *orders_[i]->FindStore(root_); }
-  RootMachine& root() { return orders_[LeaderOf(root_)]->FindRoot(root_)->machine(); }
+  ShardedStore& store(size_t i = kGateway) { return *OrderOf(i).FindStore(root_); }
+  RootMachine& root() { return OrderOf(LeaderOf(root_)).FindRoot(root_)->machine(); }
   GroupId GroupOf(const std::string& key) { return list_.Owner(key).group; }
   ShardCopy& Leading(const std::string& key) {
-    return *orders_[LeaderOf(GroupOf(key))]->FindShard(GroupOf(key));
+    return *OrderOf(LeaderOf(GroupOf(key))).FindShard(GroupOf(key));
   }
 
   Later<std::string> Write(const std::string& key, const std::string& command,

@@ -5,8 +5,9 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
-#include "src/services/sharding/order/gate.h"
+#include "src/cluster/background/report.h"
 #include "src/services/sharding/order/member_calls.h"
+#include "src/services/sharding/order/shard_gate.h"
 #include "src/services/sharding/state/parts.h"
 
 namespace cairn::sharding {
@@ -16,8 +17,6 @@ constexpr int64_t kBlockRevisions = 1 << 24;
 constexpr size_t kMostItemBytes = 1 << 20;  // in one answer
 constexpr int kTicksInElectionTimeout = 4;
 constexpr uint8_t kSplitOrigin = 1;
-
-void IgnoreReply(const Result<std::string>&) {}
 
 // The map has given the first shards the groups after the root's.
 std::vector<Shard> FirstShards(const placement::StoreRecord& root) {
@@ -38,13 +37,13 @@ std::string OriginOf(std::span<const std::string> split_at) {
   return codec::Encode(codec::Fixed(kSplitOrigin), codec::Rest(split_at));
 }
 
-RootLeader::RootLeader(member::GroupMember& group, RootMachine& machine, Calls& calls, NodeId self)
+RootLeader::RootLeader(member::KeyStoreCopy& group, RootMachine& machine, Calls& calls, NodeId self)
     : group_(group),
       machine_(machine),
       replica_(group.replica()),
       executor_(group.env().executor),
       self_(self),
-      election_timeout_(group.options().replica.election_timeout),
+      election_timeout_(group.election_timeout()),
       look_(executor_, [this] { Look(); }) {
   calls.Handle(group.id(), kTicketCall, std::bind_front(&RootLeader::TakeTicket, this));
   calls.Handle(group.id(), kNowCall, std::bind_front(&RootLeader::TakeNow, this));
@@ -64,7 +63,6 @@ RootLeader::RootLeader(member::GroupMember& group, RootMachine& machine, Calls& 
 }
 
 RootLeader::~RootLeader() {
-  executor_.Cancel(tick_);
   machine_.observers().Remove(this);
   group_.replica_observers().Remove(this);
   group_.SetDutyLog(nullptr);
@@ -81,7 +79,7 @@ void RootLeader::OnRole() {
     for (Question& question : lead_->questions) question.reply.Decline();
     for (auto& [shard, listener] : lead_->listeners) listener.reply.Decline();
     lead_.reset();
-    executor_.Cancel(tick_);
+    tick_.Cancel();
   }
   if (lead_ || !Leads(group_, self_)) return;
   lead_ = Lead{replica_.term()};
@@ -136,7 +134,8 @@ void RootLeader::Propose(std::string_view command, env::Time deadline, Done done
   }
   std::vector<int64_t> leases = LeasesToEnd(command);
   std::string narrowed;
-  if (const auto shards = ShardsWith(leases); shards && group_.versions().Allows(version::kFifth))
+  if (const auto shards = ShardsWith(leases);
+      shards && group_.versions().Allows(version::kNarrowLeaseEnds))
     command = narrowed = EndLeasesCommand(*shards, command);
   const Term term = lead_->term;
   const int64_t revision = Draw(1);
@@ -340,8 +339,7 @@ int64_t RootLeader::newest_revision() const {
 }
 
 void RootLeader::Tick() {
-  tick_ = executor_.Schedule(executor_.Now() + election_timeout_ / kTicksInElectionTimeout,
-                             [this] { Tick(); });
+  tick_.After(election_timeout_ / kTicksInElectionTimeout, [this] { Tick(); });
   Reserve();
   // Their next questions bring new reports.
   for (auto at = lead_->listeners.begin(); at != lead_->listeners.end();) {
@@ -363,7 +361,8 @@ void RootLeader::CreateShards() {
   if (shards.empty()) return;
   lead_->creating = true;
   Propose(CreateCommand(shards), env::Time::Never(),
-          [this, term = lead_->term](const Result<std::string>&) {
+          [this, term = lead_->term](const Result<std::string>& created) {
+            background::LogFailure("create the first shards", group_.name())(created);
             if (InTerm(term)) lead_->creating = false;
           });
 }
@@ -373,8 +372,9 @@ void RootLeader::Trim() {
   for (const auto& [shard, report] : lead_->reports) {
     if (report.item > machine_.feeds().Trimmed(shard)) positions.push_back({shard, report.item});
   }
-  if (!positions.empty())
-    Propose(TrimCommand(positions), executor_.Now() + election_timeout_, IgnoreReply);
+  if (positions.empty()) return;
+  Propose(TrimCommand(positions), executor_.Now() + election_timeout_,
+          background::LogFailure("trim the feeds", group_.name()));
 }
 
 // It moves only for a part that is overdue, so healthy transactions cost no entry.
@@ -384,8 +384,9 @@ void RootLeader::MoveHorizon() {
     const int64_t part = each.second.oldest_part;
     return part != 0 && part < horizon && part >= machine_.horizon();
   };
-  if (std::ranges::any_of(lead_->reports, overdue) && !MUTATION("shard-no-horizon"))
-    Propose(HorizonCommand(horizon), env::Time::Never(), IgnoreReply);
+  if (std::ranges::none_of(lead_->reports, overdue) || MUTATION("shard-no-horizon")) return;
+  Propose(HorizonCommand(horizon), env::Time::Never(),
+          background::LogFailure("drop overdue parts", group_.name()));
 }
 
 void RootLeader::CheckQuota() {
@@ -396,7 +397,8 @@ void RootLeader::CheckQuota() {
   if (bytes <= static_cast<uint64_t>(quota)) return;
   log::Warn("the shards together exceed the space quota; raising the NOSPACE alarm",
             {{"store", group_.name()}, {"bytes", bytes}, {"quota", quota}});
-  Propose(alarm::RaiseCommand({alarm::Type::kNoSpace, self_}), env::Time::Never(), IgnoreReply);
+  Propose(alarm::RaiseCommand({alarm::Type::kNoSpace, self_}), env::Time::Never(),
+          background::LogFailure("raise the alarm", group_.name()));
 }
 
 }  // namespace cairn::sharding

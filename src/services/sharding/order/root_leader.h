@@ -12,7 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/key_store_copy.h"
+#include "src/env/timer.h"
 #include "src/services/sharding/order/calls.h"
 #include "src/services/sharding/order/horizon.h"
 #include "src/services/sharding/order/questions.h"
@@ -23,7 +24,7 @@ namespace cairn::sharding {
 
 class RootLeader final : public Sequencer, private leader::DutyLog {
  public:
-  RootLeader(member::GroupMember& group, RootMachine& machine, Calls& calls, NodeId self);
+  RootLeader(member::KeyStoreCopy& group, RootMachine& machine, Calls& calls, NodeId self);
   RootLeader(const RootLeader&) = delete;
   RootLeader& operator=(const RootLeader&) = delete;
   ~RootLeader() override;
@@ -95,7 +96,7 @@ class RootLeader final : public Sequencer, private leader::DutyLog {
   void MoveHorizon();
   void CheckQuota();
 
-  member::GroupMember& group_;
+  member::KeyStoreCopy& group_;
   RootMachine& machine_;
   replica::Replica& replica_;
   env::Executor& executor_;
@@ -107,7 +108,7 @@ class RootLeader final : public Sequencer, private leader::DutyLog {
   bool feeds_changed_ = false;
   std::string stamped_;
   env::TurnTask look_;
-  env::TimerId tick_;
+  env::Timer tick_{executor_};
 };
 
 }  // namespace cairn::sharding

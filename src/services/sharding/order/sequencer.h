@@ -2,7 +2,7 @@
 // answers the gates, and says what *now* is. It also makes the first shards, trims the feeds, moves
 // the horizon, and raises NOSPACE when all shards together exceed the store's quota.
 //
-// Every copy of the root has one. One that does not lead, or has no revisions yet, answers Refusal::kStale, as a Gate does.
+// Every copy of the root has one. One that does not lead, or has no revisions yet, answers Refusal::kStale, as a ShardGate does.
 #pragma once
 
 #include <absl/functional/any_invocable.h>

@@ -6,7 +6,7 @@
 #include "src/base/mutation.h"
 #include "src/base/slots.h"
 #include "src/replication/replica/errors.h"
-#include "src/services/common/quota.h"
+#include "src/services/frontend/quota.h"
 #include "src/services/sharding/order/member_calls.h"
 
 namespace cairn::sharding {
@@ -34,7 +34,7 @@ void Answer(Reply& reply, const Result<std::string>& answer) {
   RefusalOf(why) == Refusal::kStale ? reply.Decline() : reply.Fail(why);
 }
 
-ShardLeader::ShardLeader(member::GroupMember& group, ShardMachine& machine, Calls& calls,
+ShardLeader::ShardLeader(member::KeyStoreCopy& group, ShardMachine& machine, Calls& calls,
                          NodeId self)
     : group_(group),
       machine_(machine),
@@ -42,7 +42,7 @@ ShardLeader::ShardLeader(member::GroupMember& group, ShardMachine& machine, Call
       executor_(group.env().executor),
       calls_(calls),
       self_(self),
-      election_timeout_(group.options().replica.election_timeout),
+      election_timeout_(group.election_timeout()),
       look_(executor_, [this] { Look(); }) {
   calls.Handle(group.id(), kSubmitCall, [this](const Request& request, Reply reply) {
     Submit(request.body, request.deadline,
@@ -73,7 +73,6 @@ ShardLeader::ShardLeader(member::GroupMember& group, ShardMachine& machine, Call
 }
 
 ShardLeader::~ShardLeader() {
-  executor_.Cancel(timer_);
   machine_.observers().Remove(this);
   group_.replica_observers().Remove(this);
 }
@@ -178,8 +177,7 @@ void ShardLeader::Look() {
 }
 
 void ShardLeader::Later(env::Time time) {
-  executor_.Cancel(timer_);
-  timer_ = executor_.Schedule(time, [this] { look_.Request(); });
+  timer_.At(time, [this] { look_.Request(); });
 }
 
 // ---- Tickets and items

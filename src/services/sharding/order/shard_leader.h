@@ -1,4 +1,4 @@
-// ShardLeader: the Gate of one copy of a shard. A command goes through these lists:
+// ShardLeader: the ShardGate of one copy of a shard. A command goes through these lists:
 //
 //     waiting --> asked --> in the log --> answered
 //                   ^           |
@@ -17,16 +17,17 @@
 
 #include "src/base/bytes.h"
 #include "src/base/lifetime.h"
-#include "src/cluster/member/group_member.h"
-#include "src/services/sharding/order/gate.h"
+#include "src/cluster/member/key_store_copy.h"
+#include "src/env/timer.h"
 #include "src/services/sharding/order/questions.h"
+#include "src/services/sharding/order/shard_gate.h"
 #include "src/services/sharding/state/shard_machine.h"
 
 namespace cairn::sharding {
 
-class ShardLeader final : public Gate {
+class ShardLeader final : public ShardGate {
  public:
-  ShardLeader(member::GroupMember& group, ShardMachine& machine, Calls& calls, NodeId self);
+  ShardLeader(member::KeyStoreCopy& group, ShardMachine& machine, Calls& calls, NodeId self);
   ShardLeader(const ShardLeader&) = delete;
   ShardLeader& operator=(const ShardLeader&) = delete;
   ~ShardLeader() override;
@@ -80,7 +81,7 @@ class ShardLeader final : public Gate {
 
   void AnswerCloses();
 
-  member::GroupMember& group_;
+  member::KeyStoreCopy& group_;
   ShardMachine& machine_;
   replica::Replica& replica_;
   env::Executor& executor_;
@@ -110,7 +111,7 @@ class ShardLeader final : public Gate {
   env::Time measure_at_;
   std::string stamped_;
   env::TurnTask look_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   Lifetime lifetime_;
 };
 

@@ -52,7 +52,7 @@ class ShardedStore {
 
   virtual GroupId root() const = 0;
   virtual const std::string& name() const = 0;
-  // The newest list that any Now has brought; those of other lanes come a turn later.
+  // The newest list that any Now has brought; those of other loops come a turn later.
   // Null before the first.
   virtual const std::shared_ptr<const ShardList>& list() const = 0;
 
@@ -61,9 +61,9 @@ class ShardedStore {
   // The same in a call of its own, which also sets Now::lease_shards.
   virtual void AskAboutLeases(std::span<const int64_t> leases, env::Time deadline,
                               NowDone done) = 0;
-  // Gate::Close at the shard's leader. All of a turn for one shard share one call.
+  // ShardGate::Close at the shard's leader. All of a turn for one shard share one call.
   virtual void Close(GroupId shard, int64_t item, env::Time deadline, Closed done) = 0;
-  // Gate::Submit at the shard's leader.
+  // ShardGate::Submit at the shard's leader.
   virtual void Write(GroupId shard, std::string_view command, env::Time deadline,
                      Calls::Done done) = 0;
   // Sequencer::Propose at the root's leader, for any command of the root.

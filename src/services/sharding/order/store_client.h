@@ -1,4 +1,4 @@
-// StoreClient: the ShardedStore of one lane.
+// StoreClient: the ShardedStore of one loop.
 #pragma once
 
 #include <functional>
@@ -35,7 +35,7 @@ class StoreClient final : public ShardedStore {
   StoreClient(env::Executor& executor, Calls& calls, GroupId root, std::string name,
               ListObserver observer);
 
-  // For a list that another lane has got.
+  // For a list that another loop has got.
   void Learn(const ShardList& list);
 
   GroupId root() const override { return root_; }

@@ -7,7 +7,7 @@
 
 #include "src/base/mutation.h"
 #include "src/cluster/background/proposal.h"
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/key_store_copy.h"
 #include "src/services/etcd/state/exported_requests.h"
 #include "src/services/sharding/state/root_machine.h"
 
@@ -30,7 +30,7 @@ Copier::Copier(RootCopy& root, const ReshardOptions& options, const Replacement&
     : root_(root),
       options_(options),
       executor_(root.group().env().executor),
-      election_timeout_(root.group().options().replica.election_timeout),
+      election_timeout_(root.group().election_timeout()),
       plan_(plan),
       gave_up_(std::move(gave_up)),
       imported_(plan.to.size()),
@@ -43,6 +43,7 @@ Copier::Copier(RootCopy& root, const ReshardOptions& options, const Replacement&
       abandon_(
           runner_, "give up copying shards", "", [this](auto&) { return Abandon(); },
           [this] { return given_up_; }) {
+  runner_.ReportTo(root.group().board());
   copy_.Poll();
 }
 
@@ -113,17 +114,17 @@ env::Routine<Status> Copier::Aim() {
     goal = now->revision;
     base = now->compacted;
   }
-  if (!tap_) {
+  if (!history_reader_) {
     int64_t after = INT64_MAX;
     for (const Imported& has : imported_) {
       after = std::min(after, has.through);
       if (has.through > 1 || has.kept > 0) base = has.base;
     }
-    tap_.emplace(executor_, root_.calls(),
-                 Tap::Options{base, after, options_.piece_bytes, 5 * election_timeout_,
-                              options_.reader_silence});
+    history_reader_.emplace(executor_, root_.calls(),
+                            HistoryReader::Options{base, after, options_.piece_bytes,
+                                                   5 * election_timeout_, options_.reader_silence});
   }
-  tap_->Aim(goal, shards, /*near=*/rounds_ > 0 || sealed_ != 0);
+  history_reader_->Aim(goal, shards, /*near=*/rounds_ > 0 || sealed_ != 0);
   if (round_bytes_ == 0) round_began_ = executor_.Now();
   co_return OkStatus();
 }
@@ -133,10 +134,10 @@ env::Routine<Status> Copier::CopyVersions() {
     sealed_ = SealedAt();
     if (sealed_ != 0 && MUTATION("shard-switch-before-import")) co_return OkStatus();
     Status trouble = co_await Aim();
-    while (trouble.ok() && !tap_->reached()) {
-      const env::Future<Result<Tap::Piece>> next;
-      tap_->Next(next.Setter());
-      const Result<Tap::Piece> piece = co_await next;
+    while (trouble.ok() && !history_reader_->reached()) {
+      const env::Future<Result<HistoryReader::Piece>> next;
+      history_reader_->Next(next.Setter());
+      const Result<HistoryReader::Piece> piece = co_await next;
       trouble = piece.status();
       if (!piece.ok()) break;
       round_bytes_ += piece->versions.size();
@@ -154,17 +155,17 @@ env::Routine<Status> Copier::CopyVersions() {
       const auto has_some = [](const Imported& has) { return has.through > 1; };
       if (std::ranges::any_of(imported_, has_some))
         co_return Hopeless("a compaction has overtaken the copy");
-      tap_.reset();
+      history_reader_.reset();
     }
     co_await AfterTrouble(trouble);
   }
 }
 
-env::Routine<Status> Copier::Import(size_t to, const Tap::Piece& piece) {
+env::Routine<Status> Copier::Import(size_t to, const HistoryReader::Piece& piece) {
   const Imported& has = imported_[to];
   const auto is_next = [&](const Chunk& c) { return c.after == has.through && c.kept == has.kept; };
   for (std::deque<Chunk> chunks;;) {
-    if ((has.through > 1 || has.kept > 0) && has.base != tap_->base())
+    if ((has.through > 1 || has.kept > 0) && has.base != history_reader_->base())
       co_return Hopeless("two leaders have begun the copy at different compactions");
     if (has.through >= piece.through) co_return OkStatus();
     // Another leader may have brought the shard further, or have made it begin a revision again.
@@ -175,8 +176,8 @@ env::Routine<Status> Copier::Import(size_t to, const Tap::Piece& piece) {
       if (next != chunks.end()) chunks.erase(chunks.begin(), next);
     }
     const Chunk& chunk = chunks.front();
-    std::string command =
-        ImportCommand({tap_->base(), chunk.after, chunk.through, chunk.kept, chunk.versions});
+    std::string command = ImportCommand(
+        {history_reader_->base(), chunk.after, chunk.through, chunk.kept, chunk.versions});
     chunks.pop_front();
     const std::string reply = co_await Propose(to, std::move(command));
     const std::optional<Imported> imported = codec::Parse<Imported>(reply);
@@ -207,7 +208,7 @@ env::Routine<Status> Copier::CopyRequests(size_t from) {
     for (const env::Routine<std::string>& one : imports) co_await one;
     // The ids of later writes belong to the next round. Fast writers would never let this one end.
     const auto passes_goal = [this](const std::string& records) {
-      return sealed_ == 0 && etcd::RequestsUpTo(records, tap_->through()) != records;
+      return sealed_ == 0 && etcd::RequestsUpTo(records, history_reader_->through()) != records;
     };
     if (!answer->more || std::ranges::any_of(answer->records, passes_goal)) co_return OkStatus();
   }
@@ -259,21 +260,28 @@ env::Future<> Copier::AfterTrouble(const Status& why) {
 
 void Copier::Tick() {
   if (given_up_) return;
-  if (tap_ && std::exchange(tap_work_, tap_->work()) != tap_->work()) progressed_ = executor_.Now();
+  if (history_reader_ &&
+      std::exchange(reader_work_, history_reader_->work()) != history_reader_->work())
+    progressed_ = executor_.Now();
   const bool sealed = SealedAt() != 0;
   const int patience = sealed ? options_.patience_when_sealed : options_.patience;
   if (executor_.Now() - progressed_ > patience * election_timeout_) {
     return GiveUp("the copy makes no progress" +
                   (trouble_.ok() ? std::string() : ": " + trouble_.message()));
   }
-  if (sealed || !tap_) return;
-  throttle_.OnTick(tap_->through(), root_.sequencer().revision());
+  if (sealed || !history_reader_) return;
+  throttle_.OnTick(history_reader_->through(), root_.sequencer().revision());
   const uint64_t rest_ms = kCopierTick / env::milliseconds(1) * throttle_.rest_percent() / 100;
   if (rest_ms == 0) return;
-  for (const Shard& shard : plan_.from) {
-    Call(root_.calls(), shard.group, Place::kLeader, AskRest{rest_ms},
-         executor_.Now() + kCopierTick, [](const auto&) {});
-  }
+  const env::Time now = executor_.Now();
+  const auto told =
+      [now, limit = rest_failures_,
+       note = background::LogFailure("slow the writers of a shard", root_.group().name())](
+          const Result<AskRest::Answer>& answer) {
+        if (!answer.ok() && limit->Allow(now)) note(answer);
+      };
+  for (const Shard& shard : plan_.from)
+    Call(root_.calls(), shard.group, Place::kLeader, AskRest{rest_ms}, now + kCopierTick, told);
 }
 
 void Copier::GiveUp(const std::string& why) {

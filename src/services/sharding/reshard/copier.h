@@ -10,15 +10,17 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "src/cluster/background/runner.h"
+#include "src/env/log_limit.h"
 #include "src/services/sharding/order/order.h"
 #include "src/services/sharding/reshard/chunks.h"
+#include "src/services/sharding/reshard/history_reader.h"
 #include "src/services/sharding/reshard/options.h"
-#include "src/services/sharding/reshard/tap.h"
 #include "src/services/sharding/reshard/write_throttle.h"
 #include "src/services/sharding/state/import.h"
 
@@ -34,7 +36,6 @@ class Copier {
   GroupId id() const { return plan_.id(); }
   // As AskToStop.
   void Stop(GroupId shard, const std::string& why);
-  void AddReports(background::JobReports* reports) const { runner_.AddReports(reports); }
 
  private:
   env::Routine<Status> Copy();
@@ -43,14 +44,14 @@ class Copier {
   // These repeat what has failed. An error says why the replacement is given up.
   env::Routine<Status> CopyRounds();
   env::Routine<Status> CopyVersions();
-  env::Routine<Status> Import(size_t to, const Tap::Piece& piece);
+  env::Routine<Status> Import(size_t to, const HistoryReader::Piece& piece);
   env::Routine<Status> CopyRequests(size_t from);
   // Returns the reply of the new shard.
   env::Routine<std::string> Propose(size_t to, std::string command);
   env::Future<> AfterTrouble(const Status& why);
   void NoteProgress();
 
-  // Points the tap at the goal of a round.
+  // Points the reader at the goal of a round.
   env::Routine<Status> Aim();
   // Returns whether the round was short enough to seal the old shards.
   bool EndRound();
@@ -71,16 +72,18 @@ class Copier {
 
   std::vector<Imported> imported_;        // by each new shard
   std::vector<uint64_t> requests_after_;  // for each old shard
-  std::optional<Tap> tap_;
+  std::optional<HistoryReader> history_reader_;
 
   int64_t sealed_ = 0;  // not 0 in the last round
   int rounds_ = 0;
   env::Time round_began_;
   size_t round_bytes_ = 0;
   WriteThrottle throttle_;
+  // Answers may come after this object is gone.
+  const std::shared_ptr<env::LogLimit> rest_failures_ = std::make_shared<env::LogLimit>();
 
   env::Time progressed_;
-  uint64_t tap_work_ = 0;
+  uint64_t reader_work_ = 0;
   int retries_ = 0;  // since then
   Status trouble_;
 

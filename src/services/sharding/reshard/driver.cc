@@ -7,14 +7,13 @@
 #include "src/base/log.h"
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/member/host_view.h"
-#include "src/env/lanes.h"
 #include "src/services/sharding/state/root_machine.h"
 
 namespace cairn::sharding::reshard {
 namespace {
 
 // The search for a middle key reads half of the keys.
-constexpr env::Duration kMiddlePatience = env::seconds(120);
+constexpr env::Duration kMiddleTimeout = env::seconds(120);
 constexpr int64_t kMostCalmLooks = 64;
 
 bool IsInUse(const RootMachine& root, GroupId group) {
@@ -33,9 +32,10 @@ Driver::Driver(member::HostView& host, RootCopy& root, const ReshardOptions& opt
       options_(options),
       stats_(stats),
       executor_(root.group().env().executor),
-      election_timeout_(root.group().options().replica.election_timeout),
+      election_timeout_(root.group().election_timeout()),
       follow_(executor_, [this] { Follow(); }),
       runner_(executor_, root.group().name(), election_timeout_, [this] { Tick(); }) {
+  runner_.ReportTo(host.board());
   Handle(root.calls(), root.group().id(), this, &Driver::OnRequest);
   Handle(root.calls(), root.group().id(), this, &Driver::OnStop);
   root.group().replica_observers().Add(this, [this] { follow_.Request(); });
@@ -60,7 +60,7 @@ Driver::~Driver() {
 
 // Before an entry of its own term, a leader's state may be old.
 bool Driver::Leads() const {
-  member::GroupMember& group = root_.group();
+  member::KeyStoreCopy& group = root_.group();
   return group.replica().leader() == host_.self() &&
          group.store().applied().term == group.replica().term();
 }
@@ -69,11 +69,6 @@ std::string Driver::NoteOn(GroupId shard) const {
   if (!leading_) return {};
   const auto note = leading_->shape.notes().find(shard);
   return note == leading_->shape.notes().end() ? std::string() : note->second;
-}
-
-void Driver::AddReports(background::JobReports* reports) const {
-  runner_.AddReports(reports);
-  if (leading_ && leading_->copier) leading_->copier->AddReports(reports);
 }
 
 void Driver::Follow() {
@@ -135,7 +130,6 @@ env::Routine<Status> Driver::RemoveUnused(background::Job& job) {
     }
     const auto done = background::StatusSetter(removals.emplace_back());
     if (ruled_out) {
-      env::EnterMain();
       host_.admin().Remove(group, Deadline(), done);
     } else {
       root_.sequencer().Propose(RetireCommand(group), Deadline(), done);
@@ -215,7 +209,7 @@ env::Routine<Status> Driver::Begin(Plan plan) {
   if (plan.from.size() == 1 && plan.keys.empty()) {
     const env::Future<Result<AskMiddle::Answer>> asked;
     Call(root_.calls(), plan.from.front().group, Place::kFollower, AskMiddle(),
-         executor_.Now() + kMiddlePatience, asked.Setter());
+         executor_.Now() + kMiddleTimeout, asked.Setter());
     const Result<AskMiddle::Answer> middle = co_await asked;
     if (!middle.ok()) co_return middle.status();
     plan.keys.push_back(middle->key);
@@ -230,7 +224,6 @@ env::Routine<Status> Driver::Begin(Plan plan) {
   ++stats_.begun;
   for (size_t next = 0; next < to.size();) {
     const env::Future<Result<placement::StoreRecord>> created;
-    env::EnterMain();
     host_.admin().Create(NewShardFor(plan.from.front()), Deadline(), created.Setter());
     const Result<placement::StoreRecord> made = co_await created;
     // This member's map was old, and is newer now.
@@ -289,7 +282,7 @@ env::Routine<Status> Driver::Sample() {
   }
   Shape::Cluster cluster{.copies = root_.group().record().wanted.members.size(),
                          .obstacle = Obstacle()};
-  for (const membership::Member& member : host_.group().cluster().Members())
+  for (const membership::Member& member : host_.cluster().members)
     cluster.members += member.is_witness || member.is_learner ? 0 : 1;
   const std::optional<ReshardRequest> ask = leading_->shape.Look(samples, cluster);
   co_return ask ? Pursue(*ask).status() : OkStatus();
@@ -301,8 +294,7 @@ std::string Driver::Obstacle() const {
   if (leading_->ticks < leading_->calm_until)
     return "the last attempt was aborted: " + leading_->why;
   for (const transport::PeerStats& peer : host_.peer_stats()) {
-    if (!peer.connected && host_.group().cluster().Find(peer.peer))
-      return "a member is unreachable";
+    if (!peer.connected && host_.cluster().Find(peer.peer)) return "a member is unreachable";
   }
   for (const auto& [group, record] : host_.stores().all()) {
     if (record.moving()) return "a store or a shard is moving";

@@ -3,7 +3,6 @@
 // over. A store has one replacement at a time.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -19,9 +18,9 @@
 
 namespace cairn::sharding::reshard {
 
-// Of all lanes, since the process has started.
+// Of one loop, since the process has started.
 struct DriverStats {
-  std::atomic<uint64_t> begun = 0, given_up = 0;
+  uint64_t begun = 0, given_up = 0;
 };
 
 class Driver {
@@ -36,7 +35,6 @@ class Driver {
   bool Leads() const;
   // Why this shard is not split. Empty: it needs no split, or this member does not lead.
   std::string NoteOn(GroupId shard) const;
-  void AddReports(background::JobReports* reports) const;
 
  private:
   // Shards that are adjacent, and the keys at which their successors begin, except for the first.

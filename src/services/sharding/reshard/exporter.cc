@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "src/base/mutation.h"
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/key_store_copy.h"
 #include "src/services/etcd/state/request_records.h"
 #include "src/services/sharding/reshard/old_versions.h"
 #include "src/services/sharding/state/import.h"
@@ -76,7 +76,7 @@ Status Exporter::Begin(const AskVersions& ask, Reader& reader) {
 }
 
 void Exporter::BeginBulk(const AskVersions& ask, Reader& reader) {
-  member::GroupMember& group = copy_.group();
+  member::KeyStoreCopy& group = copy_.group();
   const uint64_t id = reader.bulk = ++last_bulk_;
   reader.next = {ask.main, ask.sub};
   const std::string folder = group.ScratchFolder("export-" + std::to_string(id));
@@ -159,9 +159,7 @@ Exporter::Reader& Exporter::ReaderOf(uint64_t id) {
     const auto asked = [](const auto& each) { return each.second.asked; };
     Forget(std::ranges::min_element(readers_, {}, asked)->first);
   }
-  if (timer_ == env::TimerId())
-    timer_ =
-        executor_.Schedule(executor_.Now() + options_.reader_silence, [this] { ForgetSilent(); });
+  if (!timer_.waiting()) timer_.After(options_.reader_silence, [this] { ForgetSilent(); });
   Reader& reader = readers_[id];
   reader.asked = executor_.Now();
   return reader;
@@ -183,9 +181,7 @@ void Exporter::ForgetSilent() {
     if (executor_.Now() - reader.asked >= options_.reader_silence) silent.push_back(id);
   }
   for (const uint64_t id : silent) Forget(id);
-  timer_ = readers_.empty() ? env::TimerId()
-                            : executor_.Schedule(executor_.Now() + options_.reader_silence,
-                                                 [this] { ForgetSilent(); });
+  if (!readers_.empty()) timer_.After(options_.reader_silence, [this] { ForgetSilent(); });
 }
 
 }  // namespace cairn::sharding::reshard

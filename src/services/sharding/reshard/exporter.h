@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "src/env/timer.h"
 #include "src/services/etcd/backup/backups.h"
 #include "src/services/sharding/order/order.h"
 #include "src/services/sharding/reshard/messages.h"
@@ -60,7 +61,7 @@ class Exporter {
   std::map<uint64_t, Bulk> bulks_;  // until their folders are removed
   uint64_t last_bulk_ = 0;
   std::map<uint64_t, Reader> readers_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace cairn::sharding::reshard

@@ -5,13 +5,14 @@
 #include <vector>
 
 #include "src/cluster/background/proposal.h"
-#include "src/cluster/background/worker.h"
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/key_store_copy.h"
+#include "src/env/worker.h"
 #include "src/services/etcd/restore/close_store.h"
 #include "src/services/etcd/state/exported_requests.h"
 #include "src/services/etcd/state/request_records.h"
 #include "src/services/sharding/reshard/room.h"
 #include "src/services/sharding/state/import.h"
+#include "src/services/sharding/state/root_machine.h"
 #include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/files/latest_family.h"
 
@@ -28,14 +29,16 @@ Status NoAnswer(const Status& why) {
 
 }  // namespace
 
-Gatherer::Gatherer(RootCopy& root, const ReshardOptions& options, std::string folder, int64_t since,
+Gatherer::Gatherer(RootCopy& root, const ReshardOptions& options,
+                   std::shared_ptr<SavedLeases> saved, std::string folder, int64_t since,
                    std::string self, std::function<void(const Status&)> done)
     : root_(root),
       options_(options),
       executor_(root.group().env().executor),
       system_(root.group().env().files),
-      election_timeout_(root.group().options().replica.election_timeout),
+      election_timeout_(root.group().election_timeout()),
       open_(root.group().files_kind().open),
+      saved_leases_(std::move(saved)),
       folder_(std::move(folder)),
       self_(std::move(self)),
       seed_(executor_.random().Next()),
@@ -51,8 +54,10 @@ env::Routine<Status> Gatherer::Run() {
   if (!read.ok()) co_return read;
   const int64_t compacted = records_.backup.compacted_revision;
   const auto end_history = [this] { return EndHistory(); };
-  const Status ended = co_await background::OnWorker(*worker_, end_history);
+  const Status ended = co_await env::OnWorker(*worker_, end_history);
   if (!ended.ok()) co_return ended;
+  const Status leases = co_await WriteChainedLeases();
+  if (!leases.ok()) co_return leases;
   const Status requests = co_await ReadRequests();
   if (!requests.ok()) co_return requests;
 
@@ -62,7 +67,7 @@ env::Routine<Status> Gatherer::Run() {
   const Status closed = co_await etcd::restore::FlushAndClose(executor_, *std::move(store));
   if (!closed.ok() || !partial()) co_return closed;
   const auto compact = [this, compacted] { return WriteCompaction(compacted); };
-  co_return co_await background::OnWorker(*worker_, compact);
+  co_return co_await env::OnWorker(*worker_, compact);
 }
 
 env::Routine<Status> Gatherer::ReadShards() {
@@ -71,10 +76,10 @@ env::Routine<Status> Gatherer::ReadShards() {
   for (;;) {
     Status why = co_await Aim();
     while (why.ok()) {
-      if (tap_->reached()) co_return OkStatus();
-      const env::Future<Result<Tap::Piece>> next;
-      tap_->Next(next.Setter());
-      Result<Tap::Piece> piece = co_await next;
+      if (history_reader_->reached()) co_return OkStatus();
+      const env::Future<Result<HistoryReader::Piece>> next;
+      history_reader_->Next(next.Setter());
+      Result<HistoryReader::Piece> piece = co_await next;
       why = piece.status();
       if (why.reason() == Reason::kCompacted && history_)
         co_return Status(StatusCode::kAborted, "a compaction has overtaken the backup; try again");
@@ -84,16 +89,16 @@ env::Routine<Status> Gatherer::ReadShards() {
         co_return Status(room.code(), "a backup first gathers all shards, but " + room.message());
       bytes_ += piece->versions.size();
       auto add = [this, versions = std::move(piece->versions)] { return Add(versions); };
-      const Status added = co_await background::OnWorker(*worker_, std::move(add));
+      const Status added = co_await env::OnWorker(*worker_, std::move(add));
       if (!added.ok()) co_return added;
     }
     if (std::exchange(seen_bytes, bytes()) != bytes()) progressed = executor_.Now();
-    if (why.reason() == Reason::kCompacted) tap_.reset();
+    if (why.reason() == Reason::kCompacted) history_reader_.reset();
     if (partial() && why == ChangesAreGone()) {
       since_ = 0;
-      tap_.reset();
+      history_reader_.reset();
       const auto discard = [this] { return Discard(); };
-      const Status discarded = co_await background::OnWorker(*worker_, discard);
+      const Status discarded = co_await env::OnWorker(*worker_, discard);
       if (!discarded.ok()) co_return discarded;
       progressed = executor_.Now();
     }
@@ -101,6 +106,26 @@ env::Routine<Status> Gatherer::ReadShards() {
       co_return NoAnswer(why);
     co_await env::Sleep(executor_, kGatherRetry);
   }
+}
+
+// It takes the leases out of the records.
+env::Routine<Status> Gatherer::WriteChainedLeases() {
+  if (chained_leases_ == nullptr) co_return OkStatus();
+  const uint64_t last = partial() ? *chained_leases_ : 0;
+  const auto write = [this, last, saved = saved_leases_->Find(last)]() -> Result<uint64_t> {
+    const LeaseList& now = records_.backup.leases;
+    const uint64_t hash = HashOfLeases(now);
+    const Status written = WriteLeaseChanges(hash == last ? &now : saved.get(), records_.backup,
+                                             history_->leased_keys(), *files_);
+    if (!written.ok()) return written;
+    return hash;
+  };
+  const auto step = env::OnWorker(*worker_, write);
+  const Result<uint64_t> newest = co_await step;
+  if (!newest.ok()) co_return newest.status();
+  *chained_leases_ = *newest;
+  saved_leases_->Keep(*newest, std::exchange(records_.backup.leases, {}));
+  co_return OkStatus();
 }
 
 // They go straight into the files, because there may be millions.
@@ -111,7 +136,7 @@ env::Routine<Status> Gatherer::ReadRequests() {
     const size_t before = records_.requests.size();
     const Status why = co_await ReadRequestsOfShard(&from);
     if (why.ok()) {
-      const Status written = co_await background::OnWorker(*worker_, write);
+      const Status written = co_await env::OnWorker(*worker_, write);
       if (!written.ok() || from.empty()) co_return written;
       progressed = executor_.Now();
       continue;
@@ -146,7 +171,7 @@ env::Routine<Status> Gatherer::ReadRequestsOfShard(std::string* from) {
 }
 
 env::Routine<Status> Gatherer::Aim() {
-  if (!tap_) {
+  if (!history_reader_) {
     const Result<Now> first = co_await AskNow();
     if (!first.ok()) co_return first.status();
     const Status fresh = co_await background::ReadIndex(root_.group().replica(), Deadline());
@@ -161,7 +186,7 @@ env::Routine<Status> Gatherer::Aim() {
   std::vector<Position> shards;
   for (const Shard& shard : now->list->shards)
     shards.push_back({shard.group, now->ItemOf(shard.group)});
-  tap_->Aim(revision_, shards, /*near=*/false);
+  history_reader_->Aim(revision_, shards, /*near=*/false);
   co_return OkStatus();
 }
 
@@ -173,15 +198,16 @@ env::Future<Result<Now>> Gatherer::AskNow() {
 
 // This copy has all items up to `now`. If it has later ones too, the backup ends with the last.
 void Gatherer::ReadRoot(int64_t now) {
-  member::GroupMember& group = root_.group();
+  member::KeyStoreCopy& group = root_.group();
   revision_ = std::max(now, group.store().revision());
   records_ = RecordsOfRoot(group.store(), group.lessor());
   root_.machine().requests().Export(0, mvcc::AnyKey, SIZE_MAX, &records_.requests);
   if (since_ > revision_) since_ = 0;
-  tap_.emplace(executor_, root_.calls(),
-               Tap::Options{records_.backup.compacted_revision, std::max<int64_t>(since_, 1),
-                            options_.piece_bytes, 5 * election_timeout_, options_.reader_silence,
-                            partial()});
+  history_reader_.emplace(
+      executor_, root_.calls(),
+      HistoryReader::Options{records_.backup.compacted_revision, std::max<int64_t>(since_, 1),
+                             options_.piece_bytes, 5 * election_timeout_, options_.reader_silence,
+                             partial()});
 }
 
 Status Gatherer::Discard() {

@@ -15,10 +15,14 @@ constexpr double kMostSecondsForACommand = 250e-6;
 
 }  // namespace
 
-LoadMeter::LoadMeter(env::Executor& executor, member::HostView& host, Order& order,
-                     std::function<double()> busy_seconds)
-    : executor_(executor), host_(host), order_(order), busy_seconds_(std::move(busy_seconds)) {
-  Tick();
+LoadMeter::LoadMeter(member::HostView& host, Order& order, std::function<double()> busy_seconds,
+                     std::shared_ptr<AllRates> rates)
+    : host_(host),
+      order_(order),
+      busy_seconds_(std::move(busy_seconds)),
+      rates_(std::move(rates)),
+      timer_(host.executor()) {
+  timer_.Every(kMeasureEvery, [this] { Measure(); });
 }
 
 double LoadMeter::LoadOf(GroupId group) const {
@@ -26,28 +30,13 @@ double LoadMeter::LoadOf(GroupId group) const {
   return found == groups_.end() ? 0 : found->second.load;
 }
 
-void LoadMeter::Tick() {
-  executor_.Schedule(executor_.Now() + kMeasureEvery, lifetime_.Guard([this] {
-    const auto counts = [](const auto& s) { return s.second.balanced || s.second.is_shard(); };
-    if (std::ranges::any_of(host_.stores().all(), counts)) return AddBusy(env::kMainLoop, 0);
-    groups_.clear();
-    Tick();
-  }));
-}
-
-void LoadMeter::AddBusy(size_t lane, double sum) {
-  if (busy_seconds_) sum += busy_seconds_();
-  const size_t next = (lane + 1) % host_.lanes().size();
-  if (next == lane) return Measure(sum);
-  host_.lanes()[next]->Post(lifetime_.Guard(
-      [this, next, sum] { next == env::kMainLoop ? Measure(sum) : AddBusy(next, sum); }));
-}
-
-void LoadMeter::Measure(double busy) {
+void LoadMeter::Measure() {
+  const auto counts = [](const auto& s) { return s.second.balanced || s.second.is_shard(); };
+  if (std::ranges::none_of(host_.stores().all(), counts)) return groups_.clear();
   std::map<GroupId, Use> now;
   std::map<GroupId, double> commands;
   double all = 0;
-  for (member::GroupMember* group : host_.OpenGroups()) {
+  for (member::StoreCopy* group : host_.OpenGroups()) {
     const uint64_t applied = group->applier().stats().commands;
     const auto before = groups_.find(group->id());
     ShardCopy* const shard = order_.FindShard(group->id());
@@ -60,17 +49,30 @@ void LoadMeter::Measure(double busy) {
         static_cast<double>(applied - before->second.applied) * (leads ? 2 : 1) +
         static_cast<double>(reads - before->second.reads);
   }
+  const env::Time time = host_.executor().Now();
+  const double span = std::chrono::duration<double>(time - std::exchange(measured_, time)).count();
   double each = kMostSecondsForACommand;
-  if (busy_seconds_)
-    each = std::min(each, (busy - std::exchange(busy_, busy)) / std::max(all, 1.0));
-  const std::chrono::duration<double> span =
-      executor_.Now() - std::exchange(measured_, executor_.Now());
+  if (busy_seconds_) {
+    const double busy = busy_seconds_();
+    each = std::min(each,
+                    SecondsForACommand({(busy - std::exchange(busy_, busy)) / span, all / span}));
+  }
   for (const auto& [group, count] : commands) {
     double& load = now[group].load;
-    load += kNewestCounts * (std::clamp(count * each / span.count(), 0.0, 1.0) - load);
+    load += kNewestCounts * (std::clamp(count * each / span, 0.0, 1.0) - load);
   }
   groups_ = std::move(now);
-  Tick();
+}
+
+double LoadMeter::SecondsForACommand(const Rates& own) {
+  const auto rates = rates_->Lock();
+  (*rates)[host_.lane()] = own;
+  Rates sum;
+  for (const auto& [lane, each] : *rates) {
+    sum.busy_seconds += each.busy_seconds;
+    sum.commands += each.commands;
+  }
+  return sum.busy_seconds / std::max(sum.commands, 1.0);
 }
 
 }  // namespace cairn::sharding::reshard

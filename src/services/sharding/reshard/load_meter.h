@@ -1,4 +1,4 @@
-// LoadMeter: the share of one loop that each of this member's groups takes.
+// LoadMeter: the share of one loop that each group of this loop takes.
 //
 // Timing each group would slow every request down. So the loops' busy time is divided by the groups'
 // commands, of which a leader's count twice, and by the reads of shards. It is one sum, because the
@@ -8,19 +8,26 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 
-#include "src/base/lifetime.h"
 #include "src/base/types.h"
-#include "src/env/executor.h"
+#include "src/env/guarded.h"
+#include "src/env/timer.h"
 #include "src/services/sharding/order/order.h"
 
 namespace cairn::sharding::reshard {
 
 class LoadMeter {
  public:
-  // The references outlive it. `busy_seconds` is as in ReshardOptions.
-  LoadMeter(env::Executor& executor, member::HostView& host, Order& order,
-            std::function<double()> busy_seconds);
+  // In a second, as each loop has last measured it. A thread reads only its own time.
+  struct Rates {
+    double busy_seconds = 0, commands = 0;
+  };
+  using AllRates = env::Guarded<std::map<env::Lane, Rates>>;
+
+  // The references outlive it. `busy_seconds` is as in ReshardOptions. All loops share `rates`.
+  LoadMeter(member::HostView& host, Order& order, std::function<double()> busy_seconds,
+            std::shared_ptr<AllRates> rates);
 
   struct Use {
     uint64_t applied = 0, reads = 0;
@@ -28,23 +35,20 @@ class LoadMeter {
   };
   // Empty while the cluster has neither a sharded store nor a balanced one.
   const std::map<GroupId, Use>& groups() const { return groups_; }
-  // On any lane.
   double LoadOf(GroupId group) const;
 
  private:
-  void Tick();
-  // A thread reads only its own time. So the sum goes from lane to lane, and back to the main loop.
-  void AddBusy(size_t lane, double sum);
-  void Measure(double busy);
+  void Measure();
+  double SecondsForACommand(const Rates& own);
 
-  env::Executor& executor_;
   member::HostView& host_;
   Order& order_;
   const std::function<double()> busy_seconds_;
+  const std::shared_ptr<AllRates> rates_;
   std::map<GroupId, Use> groups_;
   env::Time measured_;
   double busy_ = 0;
-  Lifetime lifetime_;
+  env::Timer timer_;
 };
 
 }  // namespace cairn::sharding::reshard

@@ -60,7 +60,7 @@ void Fields(auto& io, Is<AskRequests> auto& v) {
 }
 void Fields(auto& io, Is<AskRequests::Answer> auto& v) { io(v.after, v.more, v.records); }
 
-// To a shard's leader: Gate::Rest.
+// To a shard's leader: ShardGate::Rest.
 struct AskRest {
   static constexpr CallKind kKind = 66;
   uint64_t milliseconds = 0;

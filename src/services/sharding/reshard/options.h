@@ -35,7 +35,7 @@ struct ReshardOptions {
   // Without progress for this long, the work is given up. Clients wait while shards are sealed.
   int patience = 30, patience_when_sealed = 3;
 
-  // As frontend::ReadBusySeconds, on each lane. Empty: loads follow from the numbers of entries alone.
+  // As frontend::ReadBusySeconds, on each loop. Empty: loads follow from the numbers of entries alone.
   std::function<double()> busy_seconds = {};
 
   // A shard must be split well before it is full. `quota` is --quota-backend-bytes.

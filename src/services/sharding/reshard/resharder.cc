@@ -6,12 +6,15 @@
 #include <map>
 #include <utility>
 
+#include "proto/cairn/monitor.pb.h"
 #include "proto/cairn/stores.pb.h"
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/cluster/member/host_view.h"
-#include "src/cluster/monitor/background.h"
-#include "src/services/common/metrics_text.h"
+#include "src/services/frontend/call_table.h"
+#include "src/services/frontend/config/values.h"
+#include "src/services/frontend/metrics_text.h"
+#include "src/services/frontend/store_calls.h"
 #include "src/services/sharding/reshard/driver.h"
 #include "src/services/sharding/reshard/exporter.h"
 #include "src/services/sharding/reshard/gatherer.h"
@@ -58,19 +61,21 @@ void DescribeShards(const Driver& driver, cairnpb::Vitals::Shards* to) {
   }
 }
 
-class MemberResharder final : public Resharder {
+class LoopResharder final : public Resharder {
  public:
-  MemberResharder(env::Executor& executor, member::HostView& host, Order& order,
-                  ReshardOptions options)
+  LoopResharder(member::HostView& host, Order& order, ReshardOptions options,
+                std::shared_ptr<LoadMeter::AllRates> rates)
       : host_(host),
         calls_(order.calls()),
         given_(std::move(options)),
         options_(given_),
-        meter_(executor, host, order, options_.busy_seconds) {
+        meter_(host, order, options_.busy_seconds, std::move(rates)) {
     order.ExtendShards([this](ShardCopy& shard) {
       shard.Keep(std::make_shared<Exporter>(shard, options_));
       shard.Keep(std::make_shared<Sampler>(shard, host_.self(), meter_, options_));
-      GuardRoom(shard, OwnName(), options_);
+      auto guard = std::make_shared<env::Routine<>>(GuardRoom(shard, OwnName(), options_));
+      guard->Start();
+      shard.Keep(std::move(guard));
     });
     order.ExtendRoots([this](RootCopy& root) { Extend(root); });
   }
@@ -80,7 +85,8 @@ class MemberResharder final : public Resharder {
     Call(calls_, root, Place::kLeader, ask, deadline, std::move(done));
   }
 
-  void FitInto(int64_t quota) override {
+  void OnSettings(const config::FlagValues& values) override {
+    const int64_t quota = config::ParseInteger(values.Get("quota-backend-bytes")).value_or(0);
     const ReshardOptions fitted = ReshardOptions(given_).FitInto(quota);
     options_.split_bytes = fitted.split_bytes;
     options_.merge_bytes = fitted.merge_bytes;
@@ -89,14 +95,9 @@ class MemberResharder final : public Resharder {
   void Describe(cairnpb::Vitals* vitals) const override {
     for (const auto& [group, use] : meter_.groups())
       (*vitals->mutable_loads())[group.value] = static_cast<float>(use.load);
-    background::JobReports jobs;
     for (const auto& [root, each] : drivers_) {
-      const auto driver = each.lock();
-      if (driver == nullptr) continue;
-      DescribeShards(*driver, vitals->add_shards());
-      driver->AddReports(&jobs);
+      if (const auto driver = each.lock()) DescribeShards(*driver, vitals->add_shards());
     }
-    monitor::AddBackground(jobs, vitals);
   }
 
   void AddMetrics(frontend::MetricsText* page) const override {
@@ -120,15 +121,14 @@ class MemberResharder final : public Resharder {
                   static_cast<double>(stats_.given_up));
   }
 
-  std::vector<frontend::RootCall> RootCalls() override {
-    return {{"/cairnpb.Stores/Split", std::bind_front(&MemberResharder::OnCall, this, false)},
-            {"/cairnpb.Stores/Merge", std::bind_front(&MemberResharder::OnCall, this, true)}};
+  void AddCalls(frontend::CallTable& table) override {
+    table.Add(frontend::kSplitCall, std::bind_front(&LoopResharder::OnCall, this, false));
+    table.Add(frontend::kMergeCall, std::bind_front(&LoopResharder::OnCall, this, true));
   }
 
  private:
   std::string OwnName() const {
-    member::GroupMember* const first = host_.Find(kFirstGroup);
-    const auto self = first != nullptr ? first->cluster().Find(host_.self()) : std::nullopt;
+    const std::optional<membership::Member> self = host_.cluster().Find(host_.self());
     return self && !self->name.empty() ? self->name : "a member";
   }
 
@@ -137,36 +137,38 @@ class MemberResharder final : public Resharder {
     std::erase_if(drivers_, [](const auto& each) { return each.second.expired(); });
     drivers_[root.group().id()] = driver;
     root.Keep(std::move(driver));
-    root.group().gather() = [this, &root](const std::string& folder, int64_t since,
-                                          std::function<void(const Status&)> done) {
-      return std::make_unique<Gatherer>(root, options_, folder, since, OwnName(), std::move(done));
+    root.group().gather() = [this, &root, saved = std::make_shared<SavedLeases>()](
+                                const std::string& folder, int64_t since,
+                                std::function<void(const Status&)> done) {
+      return std::make_unique<Gatherer>(root, options_, saved, folder, since, OwnName(),
+                                        std::move(done));
     };
   }
 
-  void OnCall(bool merge, std::string_view message, env::Time deadline,
-              const frontend::RootCall::Answer& answer) {
-    cairnpb::StoreRequest request;
-    if (!request.ParseFromArray(message.data(), static_cast<int>(message.size())))
-      return answer(Invalid("the request is malformed"));
+  env::Routine<Result<cairnpb::Resharding>> OnCall(
+      bool merge, const frontend::Incoming<frontend::kSplitCall>& call) {
+    const cairnpb::StoreRequest& request = call.request;
     const placement::StoreRecord* const store = host_.stores().Find(request.name());
     if (store == nullptr)
-      return answer(Status(StatusCode::kNotFound, "there is no store " + Quoted(request.name())));
+      co_return Status(StatusCode::kNotFound, "there is no store " + Quoted(request.name()));
     if (!store->is_shard() && store->kind != placement::kShardedKind)
-      return answer(
-          Invalid(Quoted(store->name) + " is not sharded; `cairn store shard` changes that"));
+      co_return Invalid(Quoted(store->name) + " is not sharded; `cairn store shard` changes that");
     if (store->is_shard() != request.keys().empty())
-      return answer(Invalid("give a store and keys, or a shard without keys"));
-    ReshardRequest ask{merge, {request.keys().begin(), request.keys().end()}};
+      co_return Invalid("give a store and keys, or a shard without keys");
+    ReshardRequest ask;
+    ask.merge = merge;
+    ask.keys.assign(request.keys().begin(), request.keys().end());
     if (store->is_shard()) ask.shard = store->group.value;
-    Ask(store->is_shard() ? store->owner : store->group, std::move(ask), deadline,
-        [answer](const Result<ReshardRequest::Answer>& progress) {
-          if (!progress.ok()) return answer(progress.status());
-          cairnpb::Resharding reply;
-          reply.set_done(progress->done);
-          reply.set_failures(progress->failures);
-          reply.set_why(progress->why);
-          answer(reply.SerializeAsString());
-        });
+    const env::Future<Result<ReshardRequest::Answer>> asked;
+    Ask(store->is_shard() ? store->owner : store->group, std::move(ask), call.deadline,
+        asked.Setter());
+    const Result<ReshardRequest::Answer> progress = co_await asked;
+    if (!progress.ok()) co_return progress.status();
+    cairnpb::Resharding reply;
+    reply.set_done(progress->done);
+    reply.set_failures(progress->failures);
+    reply.set_why(progress->why);
+    co_return reply;
   }
 
   member::HostView& host_;
@@ -183,9 +185,14 @@ class MemberResharder final : public Resharder {
 
 namespace cairn::sharding {
 
-std::unique_ptr<Resharder> Resharder::Make(env::Executor& executor, member::HostView& host,
-                                           Order& order, ReshardOptions options) {
-  return std::make_unique<reshard::MemberResharder>(executor, host, order, std::move(options));
+Resharders MakeResharders(member::HostView& host, const Orders& orders,
+                          const ReshardOptions& options) {
+  const auto rates = std::make_shared<reshard::LoadMeter::AllRates>();
+  Resharders all;
+  for (member::HostView* const view : host.views())
+    all.push_back(
+        std::make_unique<reshard::LoopResharder>(*view, *orders[view->lane()], options, rates));
+  return all;
 }
 
 }  // namespace cairn::sharding

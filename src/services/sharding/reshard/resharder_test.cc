@@ -5,12 +5,14 @@
 
 #include <map>
 
-#include "src/env/lanes.h"
+#include "src/base/ordered_key.h"
+#include "src/cluster/member/chained_gathering.h"
 #include "src/env/sim/loops.h"
 #include "src/services/etcd/state/guard.h"
 #include "src/services/sharding/order/cluster_harness.h"
-#include "src/services/sharding/reshard/tap.h"
+#include "src/services/sharding/reshard/history_reader.h"
 #include "src/store/command/compaction.h"
+#include "src/store/lease/record_filter.h"
 
 namespace cairn::sharding::resharder_test {
 
@@ -28,10 +30,10 @@ class ReshardTest : public ::testing::TestWithParam<size_t>, public ClusterHarne
     adjust_ = [this](member::MemberOptions& options, env::sim::Process& process) {
       options.loops = {&loops_.emplace_back(process), GetParam()};
     };
-    make_above_ = [this](size_t i, env::sim::Process& process) {
-      std::shared_ptr<Resharder> made =
-          Resharder::Make(process, *processes_[i], *orders_[i], options_);
-      resharders_[i] = made.get();
+    make_above_ = [this](size_t i, env::sim::Process&) {
+      auto made =
+          std::make_shared<Resharders>(MakeResharders(*processes_[i], orders_[i], options_));
+      resharders_[i] = made->at(LoopOf(i).lane()).get();
       return made;
     };
   }
@@ -42,9 +44,9 @@ class ReshardTest : public ::testing::TestWithParam<size_t>, public ClusterHarne
     root_ = CreateStore("s", split_at, Among({0, 1, 2}));
     ASSERT_TRUE(NowAt(kGateway, root_).ok());
   }
-  ShardedStore& store() { return *orders_[kGateway]->FindStore(root_); }
-  RootMachine& root() { return orders_[LeaderOf(root_)]->FindRoot(root_)->machine(); }
-  member::GroupMember& CopyOf(GroupId group) { return *processes_[LeaderOf(group)]->Find(group); }
+  ShardedStore& store() { return *OrderOf(kGateway).FindStore(root_); }
+  RootMachine& root() { return OrderOf(LeaderOf(root_), root_).FindRoot(root_)->machine(); }
+  member::GroupMember& CopyOf(GroupId group) { return *CopyAt(LeaderOf(group), group); }
   std::vector<std::string> Bounds() {
     std::vector<std::string> keys;
     for (const Shard& shard : root().list().shards) keys.push_back(shard.bounds.begin);
@@ -161,7 +163,7 @@ class ReshardTest : public ::testing::TestWithParam<size_t>, public ClusterHarne
 
   std::deque<env::sim::SimLoops> loops_;
   ReshardOptions options_{.piece_bytes = 60};
-  std::vector<Resharder*> resharders_;
+  std::vector<Resharder*> resharders_;  // of the first loops
   GroupId root_;
   std::map<int64_t, Contents> history_;  // an empty value is a deletion
   int64_t compacted_ = 0;
@@ -239,12 +241,12 @@ TEST_P(ReshardTest, ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost) 
     ExpectHistory();
     // Without a flush, a copy that opens again has the history until it repeats the compaction.
     for (size_t i = 0; i < 4 && lost; ++i) {
-      member::GroupMember* const source = processes_[i]->Find(plan.from[0].group);
+      member::GroupMember* const source = CopyAt(i, plan.from[0].group);
       if (source == nullptr) continue;
       mvcc::Store& old = source->store();
       ASSERT_TRUE(Until([&] { return old.compacted_revision() == compacted_; }));
       const LogIndex index = old.applied().index;
-      On(i, [&] { old.Flush(); });
+      On(i, source->id(), [&] { old.Flush(); });
       ASSERT_TRUE(Until([&] { return old.durable().index >= index; }));
     }
     for (size_t i = 0; i < 4 && lost; ++i)
@@ -281,14 +283,15 @@ TEST_P(ReshardTest, ABackupHasOneRevisionOfAllShardsWhileTheyAreReplaced) {
   PutSome(20);
   const ReshardRequest ask{.merge = true, .keys = {"m"}};
   while (root().replacements().empty()) ASSERT_FALSE(Ask(ask).done);
-  member::GroupMember& group = *processes_[0]->Find(root_);
+  member::GroupMember& group = *CopyAt(0, root_);
   const int64_t acknowledged = Put("a");
   std::unique_ptr<member::Gathering> gathering;
   std::optional<Status> made;
-  On(0, [&] { gathering = group.gather()("/data/backup", 0, [&](const Status& s) { made = s; }); });
+  On(0, root_,
+     [&] { gathering = group.gather()("/data/backup", 0, [&](const Status& s) { made = s; }); });
   Fulfil(ask);
   ASSERT_TRUE(Until([&] { return made.has_value(); }));
-  On(0, [&] {
+  On(0, root_, [&] {
     gathering.reset();
     ASSERT_TRUE(made->ok()) << made->ToString();
     const auto whole = mvcc::Store::Open(
@@ -298,28 +301,90 @@ TEST_P(ReshardTest, ABackupHasOneRevisionOfAllShardsWhileTheyAreReplaced) {
   });
 }
 
+TEST_P(ReshardTest, ALinkHasOnlyTheChangedLeasesIfItsMemberKnowsTheLastOnes) {
+  Create({"m"});
+  const auto grant = [this](int64_t id) {
+    etcdserverpb::LeaseGrantRequest request;
+    request.set_id(id);
+    request.set_ttl(600);
+    EXPECT_TRUE(Commit(Command(Kind::kLeaseGrant, request)).ok());
+  };
+  const auto name = [](uint64_t id) { return OrderedKey(lease::kLeasePrefix, id); };
+  int backups = 0;
+  // The records about leases, and whether each has a value.
+  using Records = std::map<std::string, bool>;
+  const auto gather = [&](size_t at, int64_t since, uint64_t* hash) {
+    member::GroupMember& group = *CopyAt(at, root_);
+    const std::string folder = "/data/backup" + std::to_string(++backups);
+    std::unique_ptr<member::Gathering> gathering;
+    std::optional<Status> made;
+    On(at, root_, [&] {
+      gathering = group.gather()(folder, since, [&](const Status& s) { made = s; });
+      dynamic_cast<member::ChainedGathering&>(*gathering).Chain(hash);
+    });
+    EXPECT_TRUE(Until([&] { return made.has_value(); }));
+    Records records;
+    On(at, root_, [&] {
+      gathering.reset();
+      ASSERT_TRUE(made && made->ok());
+      const auto files = group.files_kind().open(group.env().files, folder);
+      const auto cursor = (*files)->NewCursor(mvcc::Family::kSystem);
+      for (cursor->Seek("rlease"); cursor->Valid() && cursor->key().starts_with("rlease");
+           cursor->Next())
+        records[std::string(cursor->key().substr(1))] = !cursor->value().empty();
+    });
+    return records;
+  };
+  const std::string only_changes(lease::kLeasePrefix), held = lease::HeldKeyRecord(1, "a");
+
+  for (const int64_t id : {1, 2, 3}) grant(id);
+  const int64_t since = Put("a", 1);
+  uint64_t base = 0;
+  EXPECT_EQ(gather(0, 0, &base),
+            (Records{{name(1), true}, {name(2), true}, {name(3), true}, {held, false}}));
+  uint64_t next = base;
+  EXPECT_EQ(gather(1, since, &next), (Records{{only_changes, false}}));
+  EXPECT_EQ(next, base);
+
+  grant(4);
+  etcdserverpb::LeaseRevokeRequest revoke;
+  revoke.set_id(2);
+  ASSERT_TRUE(Commit(Command(Kind::kLeaseRevoke, revoke)).ok());
+  for (int attempt = 0; attempt < 2; ++attempt) {  // the first backup fails later
+    next = base;
+    EXPECT_EQ(gather(0, since, &next),
+              (Records{{only_changes, false}, {name(2), false}, {name(4), true}}));
+  }
+  Records all{{name(1), true}, {name(3), true}, {name(4), true}};
+  EXPECT_EQ(gather(2, since, &base), all);
+  EXPECT_EQ(base, next);
+  all[held] = false;
+  EXPECT_EQ(gather(0, 0, &next), all) << "a new base";
+}
+
 TEST_P(ReshardTest, AShardKeepsItsHistoryWhileItsReaderWaitsForOthers) {
-  using reshard::Tap;
+  using reshard::HistoryReader;
   options_.reader_silence = milliseconds(200);
   Create();
   PutSome(30);
   const Now now = *NowAt(kGateway, root_);
   const Position shard{now.list->shards.front().group, now.items.front()};
-  std::optional<Tap> tap;
+  std::optional<HistoryReader> history_reader;
   On(kGateway, [&] {
-    tap.emplace(*hosts_[kGateway]->process(), orders_[kGateway]->calls(),
-                Tap::Options{now.compacted, 1, options_.piece_bytes, env::seconds(5),
-                             options_.reader_silence});
-    tap->Aim(now.revision, {&shard, 1}, /*near=*/false);
+    history_reader.emplace(LoopOf(kGateway).executor(), OrderOf(kGateway).calls(),
+                           HistoryReader::Options{now.compacted, 1, options_.piece_bytes,
+                                                  env::seconds(5), options_.reader_silence});
+    history_reader->Aim(now.revision, {&shard, 1}, /*near=*/false);
   });
   const auto next = [&] {
-    return Await<Tap::Piece>(kGateway, [&](env::Time, const auto& done) { tap->Next(done); })
+    return Await<HistoryReader::Piece>(
+               kGateway, [&](env::Time, const auto& done) { history_reader->Next(done); })
         .status();
   };
   ASSERT_TRUE(next().ok());
   Compact(Put("a"));
   world_.RunFor(3 * options_.reader_silence);
-  while (!tap->reached()) ASSERT_EQ(next().message(), "");
+  while (!history_reader->reached()) ASSERT_EQ(next().message(), "");
 }
 
 TEST_P(ReshardTest, CopiesAndBackupsStopBeforeADiskIsFull) {
@@ -335,12 +400,11 @@ TEST_P(ReshardTest, CopiesAndBackupsStopBeforeADiskIsFull) {
 
   std::unique_ptr<member::Gathering> gathering;
   std::optional<Status> made;
-  On(0, [&] {
-    gathering =
-        processes_[0]->Find(root_)->gather()("/data/backup", 0, [&](const Status& s) { made = s; });
+  On(0, root_, [&] {
+    gathering = CopyAt(0, root_)->gather()("/data/backup", 0, [&](const Status& s) { made = s; });
   });
   EXPECT_TRUE(Until([&] { return made.has_value(); }));
-  On(0, [&] { gathering.reset(); });
+  On(0, root_, [&] { gathering.reset(); });
   EXPECT_EQ(made.value_or(OkStatus()).code(), StatusCode::kResourceExhausted);
 }
 
@@ -352,7 +416,7 @@ TEST_P(ReshardTest, ReadsAtAFollowerSplitAShard) {
     ASSERT_LT(round, 200);
     const size_t leader = LeaderOf(group);
     for (size_t i = 0; i < orders_.size(); ++i) {
-      ShardCopy* const copy = i == leader ? nullptr : orders_[i]->FindShard(group);
+      ShardCopy* const copy = i == leader ? nullptr : OrderOf(i, group).FindShard(group);
       for (int n = 0; copy != nullptr && n < 20; ++n) copy->reads().Note(n % 2 == 0 ? "a" : "z", 0);
     }
     world_.RunFor(env::milliseconds(50));
@@ -363,8 +427,7 @@ TEST_P(ReshardTest, ReadsAtAFollowerSplitAShard) {
 TEST_P(ReshardTest, AHotShardIsSplitAndQuietOnesAreMerged) {
   options_ = {.split_load = 0.01, .merge_load = 0.002, .look_every = 1, .merge_after = 3};
   options_.busy_seconds = [this] {
-    const bool idle = GetParam() > 1 && env::CurrentLane() == env::kMainLoop;
-    return idle ? 0 : std::chrono::duration<double>(world_.now().since_start).count();
+    return std::chrono::duration<double>(world_.now().since_start).count();
   };
   Create();
   while (root().list().shards.size() < 2) {

@@ -1,6 +1,7 @@
 #include "src/services/sharding/reshard/room.h"
 
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/background/report.h"
+#include "src/cluster/member/key_store_copy.h"
 #include "src/services/sharding/reshard/messages.h"
 #include "src/services/sharding/state/shard_machine.h"
 
@@ -23,18 +24,19 @@ Status CheckRoom(env::FileSystem& files, const std::string& folder, const std::s
                                               " MiB free; make room there"};
 }
 
-void GuardRoom(ShardCopy& copy, const std::string& self, const ReshardOptions& options) {
-  if (copy.machine().phase() != ShardMachine::Phase::kImporting) return;
-  member::GroupMember& group = copy.group();
+env::Routine<> GuardRoom(ShardCopy& copy, std::string self, const ReshardOptions& options) {
+  member::KeyStoreCopy& group = copy.group();
   env::Executor& executor = group.env().executor;
-  const env::Time next = executor.Now() + kBetweenRoomChecks;
-  const Status room =
-      CheckRoom(group.env().files, env::ParentOf(group.ScratchFolder({})), self, options);
-  if (!room.ok()) {
-    Call(copy.calls(), copy.store().root(), Place::kLeader,
-         AskToStop{group.id().value, room.message()}, next, [](const auto&) {});
+  const std::string folder(env::ParentOf(group.ScratchFolder({})));
+  while (copy.machine().phase() == ShardMachine::Phase::kImporting) {
+    const Status room = CheckRoom(group.env().files, folder, self, options);
+    if (!room.ok()) {
+      Call(copy.calls(), copy.store().root(), Place::kLeader,
+           AskToStop{group.id().value, room.message()}, executor.Now() + kBetweenRoomChecks,
+           background::LogFailure("stop a copy that lacks room", group.name()));
+    }
+    co_await env::Sleep(executor, kBetweenRoomChecks);
   }
-  executor.Schedule(next, [&copy, self, &options] { GuardRoom(copy, self, options); });
 }
 
 }  // namespace cairn::sharding::reshard

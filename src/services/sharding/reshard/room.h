@@ -5,6 +5,7 @@
 
 #include "src/base/status.h"
 #include "src/env/file.h"
+#include "src/env/routine.h"
 #include "src/services/sharding/order/order.h"
 #include "src/services/sharding/reshard/options.h"
 
@@ -15,7 +16,6 @@ Status CheckRoom(env::FileSystem& files, const std::string& folder, const std::s
                  const ReshardOptions& options);
 
 // Watches the disk for as long as this copy imports, and asks the root's leader to stop if it is low.
-// The references outlive the copy.
-void GuardRoom(ShardCopy& copy, const std::string& self, const ReshardOptions& options);
+env::Routine<> GuardRoom(ShardCopy& copy, std::string self, const ReshardOptions& options);
 
 }  // namespace cairn::sharding::reshard

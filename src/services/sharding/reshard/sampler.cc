@@ -3,8 +3,9 @@
 #include <cmath>
 #include <utility>
 
-#include "src/cluster/member/group_member.h"
-#include "src/services/common/quota.h"
+#include "src/cluster/background/report.h"
+#include "src/cluster/member/key_store_copy.h"
+#include "src/services/frontend/quota.h"
 #include "src/services/sharding/reshard/shape.h"
 
 namespace cairn::sharding::reshard {
@@ -28,11 +29,11 @@ Sampler::Sampler(ShardCopy& copy, NodeId self, const LoadMeter& meter,
       executor_(copy.group().env().executor),
       meter_(meter),
       options_(options),
-      between_looks_(options.look_every * copy.group().options().replica.election_timeout) {
+      between_looks_(options.look_every * copy.group().election_timeout()) {
   Handle(copy.calls(), copy.group().id(), this, &Sampler::OnSample);
   Handle(copy.calls(), copy.group().id(), this, &Sampler::OnMiddle);
   Handle(copy.calls(), copy.group().id(), this, &Sampler::OnTold);
-  TellLater();
+  tell_.Every(between_looks_, [this] { TellLeader(); });
 }
 
 void Sampler::OnSample(const AskSample&, env::Time, Reply reply) {
@@ -55,14 +56,14 @@ void Sampler::OnTold(const TellSample& told, env::Time, Reply reply) {
   reply.Send({});
 }
 
-void Sampler::TellLater() {
-  executor_.Schedule(executor_.Now() + between_looks_, [this, before = copy_.reads().work()] {
-    TellLater();
-    if (copy_.reads().work() == before || copy_.group().replica().leader() == self_) return;
-    Sample([this](const AskSample::Answer& sample) {
-      Call(copy_.calls(), copy_.group().id(), Place::kLeader, TellSample{sample},
-           executor_.Now() + between_looks_, [](const auto&) {});
-    });
+void Sampler::TellLeader() {
+  const uint64_t reads = copy_.reads().work();
+  if (std::exchange(reads_told_, reads) == reads || copy_.group().replica().leader() == self_)
+    return;
+  Sample([this](const AskSample::Answer& sample) {
+    Call(copy_.calls(), copy_.group().id(), Place::kLeader, TellSample{sample},
+         executor_.Now() + between_looks_,
+         background::LogFailure("report a replica's load", copy_.group().name()));
   });
 }
 
@@ -104,28 +105,29 @@ std::vector<std::string> Sampler::KeysWrittenAfter(int64_t revision) {
 
 void Sampler::OnMiddle(const AskMiddle&, env::Time, Reply reply) {
   waiting_.push_back(std::move(reply));
-  if (scan_ != nullptr) return;
-  to_pass_ = store_.stats().keys / 2;
-  if (to_pass_ == 0) return EndWalk(TooFewKeys());
-  auto scan = store_.Scan({.keys = Bounds().range(), .keys_only = true});
-  if (!scan.ok()) return EndWalk(scan.status());
-  scan_ = *std::move(scan);
-  Walk();
-}
-
-void Sampler::Walk() {
-  AskMiddle::Answer middle;
-  const Result<bool> more = scan_->Step(kKeysInATurn, SIZE_MAX, [&](const mvcc::KeyValue& kv) {
-    if (to_pass_-- == 0) middle.key = kv.key;
+  if (waiting_.size() > 1) return;
+  search_.emplace(FindMiddle()).Start([this] {
+    for (Reply& each : std::exchange(waiting_, {})) each.Finish(search_->result());
   });
-  if (!middle.key.empty()) return EndWalk(Pack(middle));
-  if (!more.ok() || !*more) return EndWalk(more.ok() ? TooFewKeys() : more.status());
-  executor_.Post([this] { Walk(); });
 }
 
-void Sampler::EndWalk(const Result<std::string>& answer) {
-  scan_.reset();
-  for (Reply& reply : std::exchange(waiting_, {})) reply.Finish(answer);
+env::Routine<Result<std::string>> Sampler::FindMiddle() {
+  int64_t to_pass = store_.stats().keys / 2;
+  if (to_pass == 0) co_return TooFewKeys();
+  const Bounds all;
+  const auto scan = store_.Scan({.keys = all.range(), .keys_only = true});
+  if (!scan.ok()) co_return scan.status();
+  AskMiddle::Answer middle;
+  const auto pass = [&](const mvcc::KeyValue& kv) {
+    if (to_pass-- == 0) middle.key = kv.key;
+  };
+  for (;;) {
+    const Result<bool> more = (*scan)->Step(kKeysInATurn, SIZE_MAX, pass);
+    if (!middle.key.empty()) co_return Pack(middle);
+    if (!more.ok()) co_return more.status();
+    if (!*more) co_return TooFewKeys();
+    co_await env::NextTurn(executor_);
+  }
 }
 
 }  // namespace cairn::sharding::reshard

@@ -2,9 +2,11 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
+#include <optional>
 #include <vector>
 
+#include "src/env/routine.h"
+#include "src/env/timer.h"
 #include "src/services/sharding/order/order.h"
 #include "src/services/sharding/reshard/load_meter.h"
 #include "src/services/sharding/reshard/messages.h"
@@ -20,12 +22,11 @@ class Sampler {
  private:
   void OnSample(const AskSample& ask, env::Time deadline, Reply reply);
   void OnTold(const TellSample& told, env::Time deadline, Reply reply);
-  void TellLater();
+  void TellLeader();
   void Sample(absl::AnyInvocable<void(const AskSample::Answer&)> done);
   std::vector<std::string> KeysWrittenAfter(int64_t revision);
   void OnMiddle(const AskMiddle& ask, env::Time deadline, Reply reply);
-  void Walk();
-  void EndWalk(const Result<std::string>& answer);
+  env::Routine<Result<std::string>> FindMiddle();
 
   ShardCopy& copy_;
   const NodeId self_;
@@ -36,10 +37,10 @@ class Sampler {
   const env::Duration between_looks_;
   AskSample::Answer hottest_;  // of those that copies have told lately
   env::Time hottest_until_;
-  // The search for the middle key.
-  std::unique_ptr<mvcc::RangeScan> scan_;
-  int64_t to_pass_ = 0;
-  std::vector<Reply> waiting_;
+  uint64_t reads_told_ = 0;
+  env::Timer tell_{executor_};
+  std::vector<Reply> waiting_;  // for the middle key
+  std::optional<env::Routine<Result<std::string>>> search_;
 };
 
 }  // namespace cairn::sharding::reshard

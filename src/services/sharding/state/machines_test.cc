@@ -112,17 +112,13 @@ class Machines : public ::testing::Test {
   std::vector<Vote> votes_;
 };
 
-TEST(ConversionTest, AFreezeIsNotAppliedUntilItsMemberIsReady) {
+TEST(ConversionTest, ObserversHearOfAFreezeWithinItsEntry) {
   GroupHarness<ShardMachine> plain(kLow);
-  const LogIndex before = plain.store().applied().index;
-  int asked = 0;
-  plain.machine().SetReadyToFreeze([&] {
-    EXPECT_EQ(plain.store().applied().index, before);
-    return ++asked == 3;
-  });
+  bool frozen = false;
+  plain.machine().observers().Add(&frozen, [&] { frozen = !plain.machine().plain(); });
   ASSERT_TRUE(plain.Apply(FreezeCommand()).ok());
-  EXPECT_EQ(asked, 3);
-  EXPECT_FALSE(plain.machine().plain());
+  EXPECT_TRUE(frozen);
+  plain.machine().observers().Remove(&frozen);
 }
 
 TEST(ConversionTest, EachStepOutlastsARestartAndMayBeRepeated) {

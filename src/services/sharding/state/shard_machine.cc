@@ -125,13 +125,8 @@ class ShardMachineImpl final : public ShardMachine {
   int64_t oldest_part() const override { return parts_.oldest(); }
   Refusal Obstacle(const Footprint& command) const override { return parts_.Obstacle(command); }
   mvcc::ObserverList<>& observers() override { return observers_; }
-  void SetReadyToFreeze(std::function<bool()> ready) override {
-    ready_to_freeze_ = std::move(ready);
-  }
 
  private:
-  class Freezing;
-
   Result<std::string> ApplyStamped(apply::Context& context, std::string_view body);
   bool IsValid(const apply::Context& context, const Stamp& stamp) const;
   bool Owns(const Footprint& footprint) const;
@@ -160,7 +155,6 @@ class ShardMachineImpl final : public ShardMachine {
   int64_t item_ = 0;
   StoredParts parts_;
   mvcc::ObserverList<> observers_;
-  std::function<bool()> ready_to_freeze_;
   bool news_ = false;  // for the observers
   // Members only to avoid allocations:
   Footprint footprint_;
@@ -215,25 +209,15 @@ bool ShardMachineImpl::MayBatch(command::Kind kind, std::string_view body) const
   return stamped && Machine::MayBatch(coding::KindOf(stamped->command), stamped->command.substr(1));
 }
 
-class ShardMachineImpl::Freezing final : public apply::LongWork {
- public:
-  explicit Freezing(ShardMachineImpl& machine) : machine_(machine) {}
-  replica::StateMachine::Reply Go(apply::Context& context) override {
-    if (machine_.ready_to_freeze_ && !machine_.ready_to_freeze_()) return std::nullopt;
-    machine_.Save(context.txn());
-    return std::string();
-  }
-
- private:
-  ShardMachineImpl& machine_;
-};
-
 Status ShardMachineImpl::Convert(apply::Context& context, std::string_view body) {
   Conversion conversion;
   if (!codec::Decode(body, conversion)) return command::Malformed();
   if (conversion.freeze != plain_) return OkStatus();
   mvcc::WriteTxn& txn = context.txn();
-  if (conversion.freeze) return context.Do(std::make_unique<Freezing>(*this)).status();
+  if (conversion.freeze) {
+    Save(txn);
+    return OkStatus();
+  }
   for (const int64_t id : item_ != 0 ? lessor_.Ids() : std::vector<int64_t>()) {
     if (lessor_.Find(id)->ttl != lease::kMaxTtl) continue;
     conversion.sets_ttls ? lessor_.SetTtl(txn, id, kThawedLeaseTtl)

@@ -13,7 +13,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 
 #include "src/cluster/member/store_kind.h"
@@ -54,8 +53,6 @@ class ShardMachine : public etcd::Machine {
   virtual Refusal Obstacle(const Footprint& command) const = 0;
   // They run after each entry that was an item, an import, a freeze or a thaw, or ended a part, before its reply.
   virtual mvcc::ObserverList<>& observers() = 0;
-  // A freeze remains a long entry until `ready` returns true. Null: it does not wait.
-  virtual void SetReadyToFreeze(std::function<bool()> ready) = 0;
 
  protected:
   using Machine::Machine;

@@ -1,10 +1,9 @@
 #include "src/services/sharding/wiring/service.h"
 
 #include <memory>
-#include <vector>
 
-#include "src/services/common/config/values.h"
-#include "src/services/common/process_stats.h"
+#include "src/cluster/member/host_view.h"
+#include "src/services/frontend/process_stats.h"
 #include "src/services/sharding/gateway/gateways.h"
 #include "src/services/sharding/order/order.h"
 #include "src/services/sharding/reshard/resharder.h"
@@ -16,21 +15,21 @@ namespace {
 class RunningShards final : public frontend::Running {
  public:
   explicit RunningShards(const frontend::Process& process)
-      : order_(Order::Make(process.env.executor, process.host)),
-        resharder_(Resharder::Make(process.env.executor, process.host, *order_,
-                                   {.busy_seconds = frontend::ReadBusySeconds})),
-        gateways_(Gateways::Make(process.env.executor, process.host, *order_, process.clients)) {}
-
-  void OnSettings(const config::FlagValues& values) override {
-    resharder_->FitInto(config::ParseInteger(values.Get("quota-backend-bytes")).value_or(0));
+      : orders_(MakeOrders(process.host)),
+        resharders_(
+            MakeResharders(process.host, orders_, {.busy_seconds = frontend::ReadBusySeconds})),
+        gateways_(Gateways::Make(process.host, orders_, process.clients)) {
+    resharders_[process.host.lane()]->AddCalls(process.calls);
+    for (member::HostView* const view : process.host.views())
+      process.add_part(*view, *resharders_[view->lane()]);
   }
-  void Describe(cairnpb::Vitals* vitals) const override { resharder_->Describe(vitals); }
-  void AddMetrics(frontend::MetricsText* page) const override { resharder_->AddMetrics(page); }
-  std::vector<frontend::RootCall> RootCalls() override { return resharder_->RootCalls(); }
+
+  // Its parts have the figures.
+  void Describe(cairnpb::Vitals*) const override {}
 
  private:
-  const std::unique_ptr<Order> order_;
-  const std::unique_ptr<Resharder> resharder_;
+  const Orders orders_;
+  const Resharders resharders_;
   const std::unique_ptr<Gateways> gateways_;
 };
 

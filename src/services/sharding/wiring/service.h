@@ -1,7 +1,7 @@
 // The service of sharded stores, as the process sees it.
 #pragma once
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::sharding {
 

@@ -53,19 +53,14 @@ Duties::Duties(const VolumeParts& parts)
       undo_(runner_, "undo an unfinished commit", "parts", std::bind_front(&Duties::Undo, this),
             [this] { return leads(); }),
       pin_(runner_, "pin a reader's snapshot", "", [this](auto&) { return WritePin(); }) {
-  parts_.stats->runners.push_back(&runner_);
+  runner_.ReportTo(parts_.board);
   OnReplicaChanged();
   NoteAges();
 }
 
-Duties::~Duties() {
-  parts_.executor.Cancel(tick_timer_);
-  std::erase(parts_.stats->runners, &runner_);
-}
-
 void Duties::TellLeader(LockAsk ask, Ticket ticket) {
   parts_.replica.AskLeader(EncodeLockQuery(ask, ticket), parts_.Deadline(),
-                           [](const Result<std::string>&) {});
+                           background::LogFailure("tell the leader of a writer", parts_.name));
 }
 
 // Members repeat their open queries to a new leader, also if it is the old one again.
@@ -75,7 +70,8 @@ void Duties::EnterTerm(Term term) {
   // The holder may have no stream that could report it. And without one, nobody need wait for it.
   const bool knows = term_ != Term() &&
                      (elected_ ? now - *elected_ >= parts_.times.lock_grace : !queue_.InDoubt(now));
-  if (knows && parts_.versions.Allows(version::kFifth) && !MUTATION("volumes-lock-not-handed-over"))
+  if (knows && parts_.versions.Allows(version::kLockHandOver) &&
+      !MUTATION("volumes-lock-not-handed-over"))
     TellLeader(LockAsk::kHandOver, queue_.Holder(now).value_or(Ticket()));
   term_ = term;
   queue_.Clear();
@@ -233,16 +229,14 @@ void Duties::Review() {
   ListWriters();
   if (!uploading && !queue_.waiting() && !writers_.has_work()) return;
   if (uploading) {
-    undo_.Hurry();
+    undo_.RunSoon();
     undo_.Poll();
   }
-  if (tick_timer_ != env::TimerId()) return;
-  tick_timer_ =
-      parts_.executor.Schedule(parts_.executor.Now() + parts_.times.tick, [this] { Tick(); });
+  if (tick_timer_.waiting()) return;
+  tick_timer_.After(parts_.times.tick, [this] { Tick(); });
 }
 
 void Duties::Tick() {
-  tick_timer_ = {};
   const env::Time now = parts_.executor.Now();
   if (leads() && parts_.machine.upload() && now - upload_heard_ >= parts_.times.lock_silence)
     Abandon("its writer is silent");
@@ -290,7 +284,7 @@ void Duties::Protect(const Snapshot& snapshot) {
   if (covers(own_pins_) && covers(parts_.machine.pins())) return;
   if (MUTATION("volumes-pin-not-written")) return;
   pinning_ = revision;
-  pin_.Hurry();
+  pin_.RunSoon();
   pin_.Poll();
 }
 
@@ -329,7 +323,7 @@ void Duties::NoteAges() {
 
 env::Routine<Status> Duties::SaveAges() {
   const env::Time now = parts_.executor.Now();
-  if (ages_.empty() || now < next_save_ || !parts_.versions.Allows(version::kFifth))
+  if (ages_.empty() || now < next_save_ || !parts_.versions.Allows(version::kVolumeAges))
     co_return OkStatus();
   const uint64_t pause_ms = parts_.machine.keep_ms() / kSavesInAHistory;
   next_save_ =

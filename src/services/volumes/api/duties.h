@@ -14,6 +14,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/cluster/background/runner.h"
+#include "src/env/timer.h"
 #include "src/services/volumes/api/history_ages.h"
 #include "src/services/volumes/api/parts.h"
 #include "src/services/volumes/api/recent_writers.h"
@@ -45,9 +46,6 @@ class Duties {
  public:
   // `parts` must outlive this object.
   explicit Duties(const VolumeParts& parts);
-  Duties(const Duties&) = delete;
-  Duties& operator=(const Duties&) = delete;
-  ~Duties();
 
   void OnQuery(Term term, std::string_view query, replica::Replica::QueryDone answer);
   void OnApplied(const std::optional<Machine::Progress>& progress);
@@ -106,7 +104,7 @@ class Duties {
   std::map<int64_t, SeenPin> seen_pins_;
   std::map<int64_t, env::Time> own_pins_;  // when this member proposed them
   env::Time next_trim_, next_save_;
-  env::TimerId tick_timer_;
+  env::Timer tick_timer_{parts_.executor};
   background::Runner runner_;
   background::Job save_ages_, trim_, disarm_, undo_, pin_;
   Lifetime lifetime_;

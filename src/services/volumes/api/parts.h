@@ -8,15 +8,14 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "src/base/memory_pool.h"
 #include "src/cluster/background/runner.h"
 #include "src/cluster/version/versions.h"
 #include "src/env/executor.h"
 #include "src/replication/replica/replica.h"
-#include "src/services/common/catch_up.h"
-#include "src/services/common/quota.h"
+#include "src/services/frontend/catch_up.h"
+#include "src/services/frontend/quota.h"
 #include "src/services/volumes/api/keep.h"
 #include "src/services/volumes/state/machine.h"
 
@@ -36,7 +35,7 @@ struct VolumeTimes {
   env::Duration pin_lease = std::chrono::minutes(10);
 };
 
-// Of all volumes of a process, since its start. Lanes change only the counts.
+// Of all volumes of a process, since its start. All loops share them.
 struct VolumeStats {
   using Count = std::atomic<uint64_t>;
   Count sessions = 0;                        // open now
@@ -47,8 +46,8 @@ struct VolumeStats {
   Count commits = 0, conflicts = 0, lock_waits = 0;
   Count blocks_read = 0, bytes_written = 0;
   Count uploads_abandoned = 0;
-  bool stopping = false;  // the process; a stream that closes then says nothing of its program
-  std::vector<const background::Runner*> runners;  // one for each open volume
+  // The process stops. A stream that closes then says nothing of its program.
+  std::atomic<bool> stopping = false;
 };
 
 // The references outlive the API.
@@ -62,6 +61,7 @@ struct VolumeParts {
   const version::Versions& versions;
   const frontend::CatchUp& catch_up;
   frontend::Quota& quota;
+  background::Board& board;
   NodeId self;
   std::string name;
   std::function<bool(NodeId)> has_copy;

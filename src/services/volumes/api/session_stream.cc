@@ -8,8 +8,8 @@
 #include "src/base/invalid.h"
 #include "src/base/mutation.h"
 #include "src/cluster/apply/stats.h"
-#include "src/services/etcd/api/calls/call_audit.h"
 #include "src/services/etcd/api/calls/resumed.h"
+#include "src/services/frontend/call_audit.h"
 #include "src/services/volumes/state/history.h"
 
 namespace cairn::volumes {
@@ -293,7 +293,7 @@ void SessionStream::AnswerBegin(uint64_t age_ms) {
   if (!told.ok()) return FailBegin(told.status());
   reply.drop_all = !*told;
   if (reply.drop_all) Encode(reply, &bytes);
-  etcd::AuditStep(call_.ref(), "Begin", {}, OkStatus());
+  frontend::AuditStep(call_.ref(), "Begin", {}, OkStatus());
   Send(std::exchange(beginning_, std::nullopt)->job, std::move(bytes));
 }
 
@@ -335,7 +335,7 @@ bool SessionStream::TakeRead(Waiting& waiting, const Read& read) {
   if (Status s = ReadBlocks(store, revision, read.first, count, append); !s.ok())
     return Fail(job, s);
   parts().stats->blocks_read += count;
-  etcd::AuditStep(call_.ref(), "Read", {}, OkStatus());
+  frontend::AuditStep(call_.ref(), "Read", {}, OkStatus());
   // The next one gets a turn of its own.
   if (bytes.size() > kLargeBytes) AwaitTime(env::Duration(0));
   Send(job, std::move(bytes));
@@ -408,8 +408,8 @@ void SessionStream::Propose(const Waiting& waiting, Attempt attempt, bool commit
   proposed_.push_back(job);
   std::string command;
   const auto* write = std::get_if<Write>(&waiting.request.what);
-  const bool in_place =
-      write != nullptr && write->size <= head().size && parts().versions.Allows(version::kFifth);
+  const bool in_place = write != nullptr && write->size <= head().size &&
+                        parts().versions.Allows(version::kInPlaceWrites);
   EncodeRequestCommand(in_place ? kInPlaceCommand : kRequestCommand, parts().UnixMs(),
                        caller_.last().get(), waiting.message, &command);
   if (holds_ && MUTATION("volumes-lock-trusted")) {
@@ -428,7 +428,7 @@ void SessionStream::Propose(const Waiting& waiting, Attempt attempt, bool commit
       if (lock_ && lock_->tag <= job.ticket.tag) lock_.reset();
       ReportIfIdle();
       ++parts().stats->commits;
-      etcd::AuditStep(call_.ref(), "Commit", {}, OkStatus());
+      frontend::AuditStep(call_.ref(), "Commit", {}, OkStatus());
       Answer(job, head());
     } else if (reply.ok() && !ends) {
       Answer(job);
@@ -526,7 +526,7 @@ void SessionStream::Answer(const Job& job, const Snapshot& snapshot) {
 
 bool SessionStream::Fail(const Job& job, const Status& why) {
   const Outcome outcome = OutcomeOf(why);
-  etcd::AuditStep(call_.ref(), {}, {}, why);
+  frontend::AuditStep(call_.ref(), {}, {}, why);
   if (outcome == Outcome::kConflict) ++parts().stats->conflicts;
   if (outcome == Outcome::kUnavailable) ++parts().stats->failed;
   if (why.reason() == Reason::kNone) parts().read_failed(why);

@@ -24,14 +24,17 @@ void VolumeApi::ForEachStream(Visit visit) {
 VolumeApi::VolumeApi(VolumeParts parts) : parts_(std::move(parts)), duties_(parts_) {
   parts_.machine.SetObserver(
       [this](const std::optional<Machine::Progress>& progress) { OnApplied(progress); });
-  RefreshNowAndThen();
+  // So a copy that loses its leader still knows its age, also if nobody has read from it.
+  const auto refresh = [this] {
+    Refresh(background::LogFailure("learn a replica's age", parts_.name));
+  };
+  refresh();
+  refresh_timer_.Every(std::chrono::minutes(1), refresh);
 }
 
 VolumeApi::~VolumeApi() {
   ForEachStream([](SessionStream& stream) { stream.Leave(); });
   parts_.machine.SetObserver(nullptr);
-  parts_.executor.Cancel(tick_timer_);
-  parts_.executor.Cancel(refresh_timer_);
 }
 
 std::unique_ptr<http::StreamHandler> VolumeApi::Open(const etcd::Callers& callers,
@@ -48,14 +51,12 @@ void VolumeApi::Forget(uint64_t stream) {
   --parts_.stats->sessions;
 }
 
-void VolumeApi::Keep(std::string_view request, env::Time deadline, http::UnaryCall call) {
-  WireReader r(request);
-  const uint64_t keep_ms = r.Varint();
-  if (!r.done()) return call.Fail(command::Malformed());
-  auto answer = lifetime_.Guard([this, call](const Result<std::string>& set) mutable {
+void VolumeApi::Keep(const frontend::Incoming<kKeepCall>& call) {
+  const uint64_t keep_ms = call.request;
+  auto answer = lifetime_.Guard([this, call](const Result<std::string>& set) {
     const Result<Snapshot> oldest = set.ok() ? OldestCommit(parts_.store) : set.status();
     if (!oldest.ok()) return call.Fail(oldest.status());
-    call.ReplyToWrite(codec::Encode(parts_.machine.keep_ms(), oldest->time_ms));
+    call.Answer(Kept{parts_.machine.keep_ms(), oldest->time_ms});
   });
   if (keep_ms == 0) {
     return Refresh([answer = std::move(answer)](const Status& fresh) mutable {
@@ -64,7 +65,7 @@ void VolumeApi::Keep(std::string_view request, env::Time deadline, http::UnaryCa
   }
   if (keep_ms < InMs(parts_.times.least_keep))
     return call.Fail(Invalid("the history must be at least 5 minutes long"));
-  parts_.replica.Propose(CommandOf(kKeepCommand, {keep_ms}), deadline, std::move(answer));
+  parts_.replica.Propose(CommandOf(kKeepCommand, {keep_ms}), call.deadline, std::move(answer));
 }
 
 void VolumeApi::OnReplicaChanged() {
@@ -99,19 +100,10 @@ uint64_t VolumeApi::AgeMs(uint64_t wanted_ms) {
   return age;
 }
 
-// So a copy that loses its leader still knows its age, also if nobody has read from it.
-void VolumeApi::RefreshNowAndThen() {
-  Refresh([](const Status&) {});
-  refresh_timer_ = parts_.executor.Schedule(parts_.executor.Now() + std::chrono::minutes(1),
-                                            [this] { RefreshNowAndThen(); });
-}
-
 void VolumeApi::KeepTicking() {
-  if (tick_timer_ != env::TimerId()) return;
-  tick_timer_ = parts_.executor.Schedule(parts_.executor.Now() + parts_.times.tick, [this] {
-    tick_timer_ = {};
-    ForEachStream([](SessionStream& stream) { stream.Tick(); });
-  });
+  if (tick_timer_.waiting()) return;
+  tick_timer_.After(parts_.times.tick,
+                    [this] { ForEachStream([](SessionStream& stream) { stream.Tick(); }); });
 }
 
 }  // namespace cairn::volumes

@@ -10,8 +10,11 @@
 #include <vector>
 
 #include "src/base/lifetime.h"
+#include "src/env/timer.h"
 #include "src/net/http/server.h"
+#include "src/services/frontend/call_table.h"
 #include "src/services/volumes/api/duties.h"
+#include "src/services/volumes/api/keep.h"
 #include "src/services/volumes/api/parts.h"
 
 namespace cairn::etcd {
@@ -30,10 +33,10 @@ class VolumeApi {
   VolumeApi& operator=(const VolumeApi&) = delete;
   ~VolumeApi();
 
-  // The handlers of kSessionPath and kKeepPath. The caller of Keep has checked the user's role.
+  // The handlers of kSessionPath and kKeepCall.
   std::unique_ptr<http::StreamHandler> Open(const etcd::Callers& callers,
                                             const http::CallInfo& info, http::StreamCall call);
-  void Keep(std::string_view request, env::Time deadline, http::UnaryCall call);
+  void Keep(const frontend::Incoming<kKeepCall>& call);
   void OnReplicaChanged();
 
   const VolumeParts& parts() const { return parts_; }
@@ -54,7 +57,6 @@ class VolumeApi {
 
  private:
   void OnApplied(const std::optional<Machine::Progress>& progress);
-  void RefreshNowAndThen();
   // `visit` may end any stream.
   template <class Visit>
   void ForEachStream(Visit visit);
@@ -66,7 +68,7 @@ class VolumeApi {
   std::vector<uint64_t> awaiting_;
   std::optional<env::Time> fresh_at_;  // a BootTime, which also runs while the machine sleeps
   bool refreshing_ = false;
-  env::TimerId tick_timer_, refresh_timer_;
+  env::Timer tick_timer_{parts_.executor}, refresh_timer_{parts_.executor};
   Lifetime lifetime_;
 };
 

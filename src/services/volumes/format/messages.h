@@ -2,7 +2,7 @@
 // the protocol is safe, and docs/reference/formats/records.md#volumes has the bytes.
 //
 // Each call names the volume in the metadata kVolumeField. With a password, the program first calls
-// etcd's Authenticate (src/services/etcd/api/login_messages.h), and puts the token into kTokenField.
+// etcd's Authenticate (src/services/frontend/etcd/login_messages.h), and puts the token into kTokenField.
 // A certificate with the common name USER@VOLUME needs no login.
 //
 // The member answers each request but End and Alive, in any order. It never ends a healthy stream, also

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "src/net/http/client/client.h"
-#include "src/services/etcd/api/login_messages.h"
+#include "src/services/frontend/etcd/login_messages.h"
 
 namespace cairn::volumes {
 namespace {
@@ -31,8 +31,7 @@ class Channel::Connection final : private http::StreamReceiver, private http::Un
  public:
   explicit Connection(Channel& channel)
       : channel_(&channel),
-        grpc_(channel.env_,
-              channel.env_.network.Connect(channel.options_.endpoints[channel.endpoint_]),
+        grpc_(channel.env_, channel.env_.network.Connect(channel.rotation_.current()),
               GrpcOptions(channel), nullptr) {
     if (channel.token_) {
       stream_ = grpc_.OpenStream(grpc_.AddMethod(std::string(kSessionPath)), this);
@@ -95,23 +94,21 @@ Channel::Channel(const env::Env& env, const SessionOptions& options, SessionStat
   if (options.user.empty()) token_ = "";
 }
 
-Channel::~Channel() {
-  env_.executor.Cancel(pause_);
-  env_.executor.Cancel(tick_);
-}
+Channel::~Channel() = default;
 
 // ---- For the owner ----
 
 void Channel::Ask(What what, std::string blocks) {
   if (!waits()) {
     progress_ = true;
-    failures_ = refusals_ = silences_ = 0;
+    rotation_.ResetFailures();
+    refusals_ = silences_ = 0;
     last_failure_ = OkStatus();
   }
   queued_ = false;
   questions_.push_back({std::move(what), std::move(blocks)});
   TickLater();
-  if (connection_ == nullptr && pause_.value == 0) Connect();
+  if (connection_ == nullptr && !pause_.waiting()) Connect();
   SendUnsent();
 }
 
@@ -138,7 +135,7 @@ bool Channel::ShowLife() {
   last_sign_ = env_.executor.Now();
   if (streams()) {
     Send(Alive{});
-  } else if (connection_ == nullptr && pause_.value == 0) {
+  } else if (connection_ == nullptr && !pause_.waiting()) {
     Connect();
   }
   return true;
@@ -219,7 +216,8 @@ void Channel::OnMessage(std::string_view message) {
   }
   progress_ = connection_->has_served = true;
   token_is_new_ = false;
-  failures_ = refusals_ = silences_ = 0;
+  rotation_.ResetFailures();
+  refusals_ = silences_ = 0;
   if (reply_.outcome == Outcome::kQueued) {
     if (question->wanted) owner_.OnQueued();
     return;
@@ -291,7 +289,7 @@ void Channel::OnEnd(const Status& status) {
 // ---- Failures ----
 
 void Channel::Leave(const Status& why, Break kind) {
-  const std::string& address = options_.endpoints[endpoint_].text;
+  const std::string& address = rotation_.current().text;
   const std::string_view host =
       std::string_view(address).substr(address.starts_with("tls:") ? 4 : 0);
   const bool named = why.message().find(host) != std::string::npos;
@@ -301,29 +299,26 @@ void Channel::Leave(const Status& why, Break kind) {
     last_failure_ = {why.code(), named ? why.message() : std::string(host) + ": " + why.message()};
   }
   Disconnect();
-  const size_t members = options_.endpoints.size();
-  if (kind != Break::kFinal) endpoint_ = (endpoint_ + 1) % members;
+  if (kind != Break::kFinal) rotation_.Advance();
   token_is_new_ = false;
   if (!needs_stream()) return;
   silences_ = kind == Break::kSilence ? silences_ + 1 : 0;
   refusals_ = kind == Break::kRefusal ? refusals_ + 1 : 0;
-  if (kind == Break::kFinal || refusals_ >= members) return GiveUp(last_failure_);
-  const size_t rounds = ++failures_ / members;
+  if (kind == Break::kFinal || refusals_ >= options_.endpoints.size()) return GiveUp(last_failure_);
+  rotation_.CountFailure();
+  const size_t rounds = rotation_.failed_rounds();
   if (rounds == 0) return Connect();
   const env::Duration pause = kFirstPause * (1 << std::min<size_t>(rounds - 1, 4));
-  pause_ = env_.executor.Schedule(env_.executor.Now() + pause, [this] {
-    pause_ = {};
+  pause_.After(pause, [this] {
     if (needs_stream()) Connect();
   });
 }
 
 void Channel::TickLater() {
-  if (tick_.value != 0) return;
-  tick_ = env_.executor.Schedule(env_.executor.Now() + TickLength(options_), [this] { Tick(); });
+  if (!tick_.waiting()) tick_.After(TickLength(options_), [this] { Tick(); });
 }
 
 void Channel::Tick() {
-  tick_ = {};
   if (!waits()) return;
   TickLater();
   const bool progress = std::exchange(progress_, false);

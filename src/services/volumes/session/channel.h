@@ -8,8 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "src/base/rotation.h"
 #include "src/base/status.h"
 #include "src/env/env.h"
+#include "src/env/timer.h"
 #include "src/services/volumes/format/messages.h"
 #include "src/services/volumes/session/options.h"
 
@@ -108,19 +110,18 @@ class Channel {
   std::string message_;
   Reply reply_;
 
-  size_t endpoint_ = 0;
+  Rotation<env::Address> rotation_{options_.endpoints};  // failures since the last progress
   std::unique_ptr<Connection> connection_;
   std::vector<std::unique_ptr<Connection>> left_;  // we may be inside their callbacks
   env::TurnTask close_left_;
-  env::TimerId pause_;  // before the next connection
+  env::Timer pause_{env_.executor};  // before the next connection
   bool ever_answered_ = false;
-  size_t failures_ = 0;  // since the last progress
   size_t refusals_ = 0;  // in a row
   size_t silences_ = 0;  // likewise
   Status last_failure_;
 
   // Time is counted in ticks. So it does not run while the program is stopped or busy elsewhere.
-  env::TimerId tick_;
+  env::Timer tick_{env_.executor};
   bool progress_ = false;  // since the last tick
   uint64_t signs_ = 0;     // of the connection, at the last tick
   env::Duration waited_{0};

@@ -17,7 +17,7 @@
 #include "src/base/status.h"
 #include "src/cluster/membership/url.h"
 #include "src/env/time.h"
-#include "src/services/common/config/client_file.h"
+#include "src/services/frontend/config/client_file.h"
 
 namespace cairn::volumes {
 

@@ -7,7 +7,7 @@
 #include <functional>
 #include <optional>
 
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/values.h"
 
 namespace cairn::volumes {
 namespace {

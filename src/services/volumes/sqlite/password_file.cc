@@ -9,7 +9,7 @@
 
 #include "src/base/invalid.h"
 #include "src/env/posix/file.h"
-#include "src/services/common/config/plain_text.h"
+#include "src/services/frontend/config/plain_text.h"
 
 namespace cairn::volumes {
 namespace {

@@ -1,9 +1,9 @@
 # Puts volumes on a member. The simulator runs this too.
-cairn_library(volumes_wiring SOURCES store_kind.cc DEPS cairn_volumes_api cairn_etcd_wiring)
+cairn_library(volumes_wiring SOURCES store_kind.cc DEPS cairn_volumes_api cairn_router)
 
 # The service, as the process sees it.
 cairn_library(volumes_service
   SOURCES local_database.cc service.cc volume_command.cc
     console_calls.cc
-  DEPS cairn_volumes_link cairn_volumes_wiring cairn_etcd_service ${CMAKE_DL_LIBS}
+  DEPS cairn_volumes_link cairn_volumes_wiring cairn_etcd_service cairn_stores ${CMAKE_DL_LIBS}
     cairn_console)

@@ -5,22 +5,21 @@
 namespace cairn::volumes {
 namespace {
 
-Result<std::string> VolumeAsJson(const frontend::ConsoleRequest& request,
-                                 member::GroupMember& group) {
+Result<std::string> VolumeAsJson(const console::ConsoleRequest& request, member::StoreCopy& group) {
   if (!request.root && !group.directory().CheckCaller(request.InStores()).ok())
-    return frontend::NoRight("use this volume");
+    return console::NoRight("use this volume");
   const Machine& volume = MachineOf(group);
-  frontend::JsonObject json;
+  JsonObject json;
   json.Number("bytes", volume.head().size).Number("commit_ms", volume.head().time_ms);
   return json.Number("keep_ms", volume.keep_ms()).End();
 }
 
 }  // namespace
 
-void AddVolumeCalls(frontend::ConsoleCalls& calls) {
-  calls.AddRead("volume", [&host = calls.host](const frontend::ConsoleRequest& request) {
-    return frontend::ReadStore(host, request.Get("target"), placement::kVolumeKind,
-                               request.deadline, std::bind_front(VolumeAsJson, request));
+void AddVolumeCalls(console::ConsoleCalls& calls) {
+  calls.AddRead("volume", [&host = calls.host](const console::ConsoleRequest& request) {
+    return console::ReadStore(host, request.Get("target"), placement::kVolumeKind, request.deadline,
+                              std::bind_front(VolumeAsJson, request));
   });
 }
 

@@ -1,10 +1,10 @@
 // The console's call for a volume.
 #pragma once
 
-#include "src/services/common/console.h"
+#include "src/services/console/calls.h"
 
 namespace cairn::volumes {
 
-void AddVolumeCalls(frontend::ConsoleCalls& calls);
+void AddVolumeCalls(console::ConsoleCalls& calls);
 
 }  // namespace cairn::volumes

@@ -1,13 +1,12 @@
 #include "src/services/volumes/wiring/service.h"
 
 #include <algorithm>
+#include <deque>
 #include <memory>
-#include <vector>
 
-#include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/service_rows.h"
-#include "src/services/common/metrics_text.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/frontend/metrics_text.h"
+#include "src/services/router/etcd_front_end.h"
 #include "src/services/volumes/wiring/console_calls.h"
 #include "src/services/volumes/wiring/store_kind.h"
 #include "src/services/volumes/wiring/volume_command.h"
@@ -15,11 +14,34 @@
 namespace cairn::volumes {
 namespace {
 
+// The gauges of one loop's volumes.
+class VolumeGauges final : public frontend::Running {
+ public:
+  explicit VolumeGauges(member::HostView& host) : host_(host) {}
+
+  void Describe(cairnpb::Vitals*) const override {}
+  void AddMetrics(frontend::MetricsText* page) const override {
+    for (member::StoreCopy* group : host_.OpenGroups()) {
+      if (group->kind() != placement::kVolumeKind) continue;
+      const Machine& volume = MachineOf(*group);
+      page->Gauge("cairn_volume_size_bytes", "Size of the database",
+                  static_cast<double>(volume.head().size), {{"store", group->name()}});
+      page->Gauge("cairn_volume_uploading", "1: a large commit is unfinished",
+                  volume.upload() ? 1 : 0, {{"store", group->name()}});
+    }
+  }
+
+ private:
+  member::HostView& host_;
+};
+
 class RunningVolumes final : public frontend::Running {
  public:
   explicit RunningVolumes(const frontend::Process& process) : host_(process.host) {
     ServeVolumes(process.clients, process.self,
                  {.request_timeout = process.clients.limits().request_timeout}, stats_);
+    for (member::HostView* view : host_.views())
+      process.add_part(*view, gauges_.emplace_back(*view));
   }
 
   // The client port gives up the sessions.
@@ -30,9 +52,6 @@ class RunningVolumes final : public frontend::Running {
 
   void Describe(cairnpb::Vitals* vitals) const override {
     if (count() == 0) return;
-    background::JobReports jobs;
-    for (const background::Runner* runner : stats_->runners) runner->AddReports(&jobs);
-    monitor::AddBackground(jobs, vitals);
     monitor::AddRow({.service = "SQLite",
                      .requests = stats_->requests,
                      .failed = stats_->failed,
@@ -42,7 +61,7 @@ class RunningVolumes final : public frontend::Running {
                     vitals);
   }
 
-  void AddConsoleCalls(frontend::ConsoleCalls& calls) override { AddVolumeCalls(calls); }
+  void AddConsoleCalls(console::ConsoleCalls& calls) override { AddVolumeCalls(calls); }
   void AddMetrics(frontend::MetricsText* page) const override {
     if (count() == 0) return;
     const auto counter = [page](const char* name, const char* help, uint64_t value) {
@@ -61,17 +80,6 @@ class RunningVolumes final : public frontend::Running {
             stats.bytes_written);
     counter("cairn_volume_abandoned_uploads_total", "Large commits that this leader began to undo",
             stats.uploads_abandoned);
-    const auto gauge = [&](const char* name, const char* help, auto value) {
-      for (member::GroupMember* group : host_.OpenGroups()) {
-        if (group->kind() != placement::kVolumeKind) continue;
-        page->Gauge(name, help, static_cast<double>(value(MachineOf(*group))),
-                    {{"store", group->name()}});
-      }
-    };
-    gauge("cairn_volume_size_bytes", "Size of the database",
-          [](const Machine& volume) { return volume.head().size; });
-    gauge("cairn_volume_uploading", "1: a large commit is unfinished",
-          [](const Machine& volume) { return volume.upload().has_value(); });
   }
 
  private:
@@ -84,6 +92,7 @@ class RunningVolumes final : public frontend::Running {
 
   member::HostView& host_;
   const std::shared_ptr<VolumeStats> stats_ = std::make_shared<VolumeStats>();
+  std::deque<VolumeGauges> gauges_;
 };
 
 }  // namespace

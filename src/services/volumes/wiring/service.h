@@ -1,7 +1,7 @@
 // Volumes, as the process sees them. They have no flags and no port of their own.
 #pragma once
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::volumes {
 

@@ -6,7 +6,7 @@
 
 #include "src/base/check.h"
 #include "src/base/quoted.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/router/etcd_front_end.h"
 #include "src/services/volumes/api/volume_api.h"
 
 namespace cairn::volumes {
@@ -24,7 +24,7 @@ class ServedVolume {
                               [this, &services](const http::CallInfo& info, http::StreamCall call) {
                                 return api_.Open(services.callers(), info, call);
                               });
-    services.HandleForRoot(kKeepPath, /*reads=*/false, std::bind_front(&VolumeApi::Keep, &api_));
+    services.Serve(frontend::Bind(kKeepCall, std::bind_front(&VolumeApi::Keep, &api_)));
   }
   ServedVolume(const ServedVolume&) = delete;
   ServedVolume& operator=(const ServedVolume&) = delete;
@@ -34,7 +34,7 @@ class ServedVolume {
   }
 
  private:
-  member::GroupMember& group_;
+  member::StoreCopy& group_;
   VolumeApi api_;
 };
 
@@ -49,7 +49,7 @@ void RefuseCalls(etcd::StoreApi& store) {
                               call.Finish(refusal());
                               return std::unique_ptr<http::StreamHandler>();
                             });
-  store.site().HandleUnary(std::string(kKeepPath),
+  store.site().HandleUnary(store.services().methods().Declare(kKeepCall),
                            [refusal](const http::CallInfo&, std::string_view,
                                      http::UnaryCall call) { call.Fail(refusal()); });
 }
@@ -65,15 +65,15 @@ void AddStoreKind(member::HostOptions& options, size_t most_patch_bytes) {
   options.kinds[std::string(placement::kVolumeKind)] = std::move(kind);
 }
 
-Machine& MachineOf(member::GroupMember& group) {
+Machine& MachineOf(member::StoreCopy& group) {
   CHECK(group.kind() == placement::kVolumeKind);
   return static_cast<Machine&>(group.kind_applier());
 }
 
-void ServeVolumes(etcd::EtcdFrontEnd& front_end, NodeId self, const VolumeTimes& times,
+void ServeVolumes(router::EtcdFrontEnd& front_end, NodeId self, const VolumeTimes& times,
                   const std::shared_ptr<VolumeStats>& stats) {
   front_end.ExtendAll([self, times, stats](etcd::StoreApi& store) {
-    member::GroupMember& group = store.group();
+    member::StoreCopy& group = store.group();
     if (group.kind() != placement::kVolumeKind) return RefuseCalls(store);
     store.Keep(std::make_shared<ServedVolume>(
         store, VolumeParts{.executor = group.env().executor,
@@ -85,11 +85,11 @@ void ServeVolumes(etcd::EtcdFrontEnd& front_end, NodeId self, const VolumeTimes&
                            .versions = group.versions(),
                            .catch_up = store.services().catch_up(),
                            .quota = store.services().quota(),
+                           .board = group.board(),
                            .self = self,
                            .name = group.name(),
                            .has_copy = [&group](NodeId id) { return group.record().IsHolder(id); },
-                           .read_failed =
-                               [&group](const Status& why) { group.failures().OnReadFailed(why); },
+                           .read_failed = [&group](const Status& why) { group.OnReadFailed(why); },
                            .times = times,
                            .stats = stats,
                            .memory = store.site().options().memory}));

@@ -15,12 +15,12 @@
 #include "src/env/posix/file.h"
 #include "src/env/posix/pipe.h"
 #include "src/env/posix/real_env.h"
-#include "src/services/common/client/output.h"
-#include "src/services/common/config/values.h"
-#include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/client/client.h"
-#include "src/services/etcd/stores/store_command.h"
-#include "src/services/etcd/stores/store_flags.h"
+#include "src/services/frontend/client/client.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/config/values.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/stores/store_command.h"
+#include "src/services/stores/store_flags.h"
 #include "src/services/volumes/api/keep.h"
 #include "src/services/volumes/format/messages.h"
 #include "src/services/volumes/session/link.h"
@@ -127,13 +127,13 @@ class VolumeClient {
 
   // Returns a line for people.
   Result<std::string> Keep(env::Duration keep) {
-    std::string request;
-    WireWriter(&request).Varint(static_cast<uint64_t>(keep / env::milliseconds(1)));
-    const Result<std::string> answer = Ask(options_, kKeepPath, request);
-    if (!answer.ok()) return answer;
-    WireReader r(*answer);
-    const std::string line = options_.store + " keeps its history for " + LengthInWords(r.Varint());
-    const auto oldest = static_cast<int64_t>(r.Varint() % (INT64_MAX / kNanosInMs));
+    const auto keep_ms = static_cast<uint64_t>(keep / env::milliseconds(1));
+    const auto kept =
+        frontend::ParseAnswer<Kept>(Ask(options_, kKeepCall.path, frontend::Serialize(keep_ms)));
+    if (!kept.ok()) return kept.status();
+    const std::string line =
+        options_.store + " keeps its history for " + LengthInWords(kept->keep_ms);
+    const auto oldest = static_cast<int64_t>(kept->oldest_ms % (INT64_MAX / kNanosInMs));
     if (oldest == 0) return line + "; it still has all commits";
     return line + "; its oldest commit is of " + FormatMoment(oldest * kNanosInMs);
   }
@@ -317,7 +317,7 @@ class VolumeClient {
 
   Result<std::string> AskAt(client::Dialer& dialer, const membership::Url& endpoint,
                             std::string_view path, const std::string& request) {
-    etcd::Client client(dialer, endpoint);
+    client::Client client(dialer, endpoint);
     std::optional<Result<std::string>> answer;
     const auto on_reply = [&answer](std::string_view message) {
       Reply reply;
@@ -334,7 +334,7 @@ class VolumeClient {
     };
     real_.loop().RunTurn(env::Duration(0));  // its clock may have stood still
     if (path == kSessionPath) {
-      client.Stream(std::string(path), request, etcd::Client::Requests::kOpen, on_reply, on_end);
+      client.Stream(std::string(path), request, client::Client::Requests::kOpen, on_reply, on_end);
     } else {
       client.Call(std::string(path), request,
                   [&answer](Result<std::string> message) { answer = std::move(message); });
@@ -386,7 +386,7 @@ Result<int> InVolume(const frontend::Invocation& call, const VolumeFlags& flags,
 
 Result<int> AsStore(const frontend::Invocation& call, const VolumeFlags& flags,
                     const client::Options& options) {
-  Result<etcd::stores::StoreFlags> store = etcd::stores::ReadStoreFlags(call);
+  Result<stores::StoreFlags> store = stores::ReadStoreFlags(call);
   if (!store.ok()) return store.status();
   if (call.Is("create") && !store->from_backup && !call.Has("quota"))
     store->request.set_quota_bytes(-1);
@@ -395,7 +395,7 @@ Result<int> AsStore(const frontend::Invocation& call, const VolumeFlags& flags,
     if (store->names.size() > 1) return Invalid("--link is for one volume");
     if (Status s = CheckPlaceOfLink(real.env().files, flags.link); !s.ok()) return s;
   }
-  return etcd::stores::RunStoreVerb(call, options, *store, [&](const cairnpb::StoreRequest& made) {
+  return stores::RunStoreVerb(call, options, *store, [&](const cairnpb::StoreRequest& made) {
     client::Options of_volume = options;
     of_volume.password = made.root_password();
     of_volume.password_file.clear();
@@ -472,7 +472,7 @@ Result<int> WithVolumeFlags(const frontend::Invocation& call) {
 
 frontend::Command VolumeCommand() {
   const auto as_store = WithVolumeFlags<AsStore>, own = WithVolumeFlags<InVolume>;
-  std::vector<frontend::FlagGroup> flags = etcd::stores::FlagsWith(
+  std::vector<frontend::FlagGroup> flags = stores::FlagsWith(
       {{"link", "FILE", "also write a link file"},
        {"keep", "TIME", "how far back --at can go, such as 12h or 7d; default: 1h"},
        {"quota", "SIZE",

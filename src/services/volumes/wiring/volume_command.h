@@ -1,7 +1,7 @@
 // `cairn volume`. It adds links and the history to the verbs of `cairn store`.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::volumes {
 

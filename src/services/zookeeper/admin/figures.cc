@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "src/base/text.h"
-#include "src/services/common/process_stats.h"
+#include "src/services/frontend/process_stats.h"
 
 namespace cairn::zookeeper::figures {
 namespace {

@@ -4,6 +4,7 @@
 
 #include "src/base/quoted.h"
 #include "src/cluster/background/proposal.h"
+#include "src/cluster/background/report.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/zookeeper/api/session.h"
 #include "src/services/zookeeper/import/side.h"
@@ -13,7 +14,7 @@ namespace {
 
 // It holds no ephemeral nodes, so a long timeout does no harm and saves the renewals.
 constexpr int32_t kOwnTimeoutMs = 24 * 3600 * 1000;
-constexpr env::Duration kOwnWritePatience = env::seconds(60);
+constexpr env::Duration kOwnWriteTimeout = env::seconds(60);
 
 }  // namespace
 
@@ -22,7 +23,7 @@ OwnSession::OwnSession(Service& service)
       session_{NewSessionId(service.executor.random()), service.executor.random().Next() | 1,
                kOwnTimeoutMs} {}
 
-env::Time OwnSession::Deadline() const { return service_.executor.Now() + kOwnWritePatience; }
+env::Time OwnSession::Deadline() const { return service_.executor.Now() + kOwnWriteTimeout; }
 
 env::Future<Status> OwnSession::Open() {
   return background::Propose(service_.copy.replica, Encode(CommandKind::kOpen, session_),
@@ -72,8 +73,9 @@ env::Routine<Status> OwnSession::Write(std::vector<Call> writes) {
 }
 
 void OwnSession::Close() {
-  service_.copy.replica.Propose(CommandFor({{Op::kCloseSession}}), Deadline(),
-                                [](const Result<std::string>&) {});
+  service_.copy.replica.Propose(
+      CommandFor({{Op::kCloseSession}}), Deadline(),
+      background::LogFailure("close a restore's session", std::string(kStoreName)));
 }
 
 }  // namespace cairn::zookeeper

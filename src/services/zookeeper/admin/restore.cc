@@ -4,7 +4,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
-#include "src/cluster/background/worker.h"
+#include "src/env/worker.h"
 #include "src/services/zookeeper/admin/json.h"
 #include "src/services/zookeeper/admin/tree_pages.h"
 #include "src/services/zookeeper/import/target.h"
@@ -72,7 +72,7 @@ Restore::Restore(env::FileSystem& files, std::string folder, Service& service, h
       service_(service),
       call_(call),
       worker_(service.executor.NewWorker("restore", env::Priority::kOrdinary)) {
-  background::OnWorker(
+  env::OnWorker(
       *worker_, [this] { return OpenFile(); },
       [this](const Status& opened) {
         if (!opened.ok()) Finish(opened);
@@ -111,7 +111,7 @@ Status Restore::ReadBatch(size_t bytes) {
 
 void Restore::Receive(std::string_view piece, bool last) {
   if (finished()) return;
-  background::OnWorker(
+  env::OnWorker(
       *worker_, [this, bytes = std::string(piece)] { return Append(bytes); },
       [this, size = piece.size(), last](const Status& appended) {
         if (!appended.ok()) Finish(appended);
@@ -154,7 +154,7 @@ env::Routine<Status> Restore::Pass(Stage stage) {
   const size_t bytes = stage == Stage::kComparing ? kCompareBatchBytes : kLoadBatchBytes;
   const auto read_batch = [this, bytes] { return ReadBatch(bytes); };
   for (;;) {
-    Status status = co_await background::OnWorker(*worker_, read_batch);
+    Status status = co_await env::OnWorker(*worker_, read_batch);
     if (!status.ok() || batch_.empty()) co_return status;
     if (!root_) root_ = batch_.front();
     if (stage == Stage::kLoading) {

@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "src/net/http/server.h"
-#include "src/services/common/sliced_work.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/services/zookeeper/admin/admin.h"
 #include "src/services/zookeeper/backup/snapshot_writer.h"
 

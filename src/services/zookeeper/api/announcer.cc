@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "src/cluster/background/report.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/zookeeper/api/wall_clock.h"
 #include "src/services/zookeeper/machine/machine.h"
@@ -10,7 +11,7 @@ namespace cairn::zookeeper {
 namespace {
 
 constexpr env::Duration kAnnounceEvery = env::seconds(1);
-constexpr env::Duration kAnnouncePatience = env::seconds(5);
+constexpr env::Duration kAnnounceTimeout = env::seconds(5);
 constexpr size_t kTreeSecretBytes = 32;
 
 bool NamesAddressesForClients(const Ensemble& ensemble) {
@@ -27,15 +28,17 @@ Announcer::Announcer(env::Executor& executor, const Copy& copy, const Options& o
 }
 
 void Announcer::LookAfter(env::Duration pause) {
-  timer_ = executor_.Schedule(executor_.Now() + pause, [this] { Look(); });
+  timer_.After(pause, [this] { Look(); });
 }
 
 // This member may lag. Then it proposes what has been done already, which changes nothing.
 void Announcer::Look() {
   const std::string command = NextCommand();
   if (command.empty()) return LookAfter(kAnnounceEvery);
-  copy_.replica.Propose(command, executor_.Now() + kAnnouncePatience,
+  copy_.replica.Propose(command, executor_.Now() + kAnnounceTimeout,
                         lifetime_.Guard([this](const Result<std::string>& reply) {
+                          background::LogFailure("announce this server",
+                                                 std::string(kStoreName))(reply);
                           LookAfter(reply.ok() ? env::Duration(0) : kAnnounceEvery);
                         }));
 }

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "src/base/lifetime.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/services/zookeeper/api/front_end.h"
 
 namespace cairn::zookeeper {
@@ -16,7 +16,6 @@ class Announcer {
  public:
   // `copy` and `options` must outlive the announcer.
   Announcer(env::Executor& executor, const Copy& copy, const Options& options);
-  ~Announcer() { executor_.Cancel(timer_); }
 
  private:
   void Look();
@@ -27,7 +26,7 @@ class Announcer {
   env::Executor& executor_;
   const Copy& copy_;
   const Options& options_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   Lifetime lifetime_;
 };
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/base/hex.h"
 #include "src/base/text.h"
 #include "src/net/tls/subject.h"
 #include "src/services/zookeeper/wire/protocol.h"
@@ -28,7 +29,7 @@ std::string Hash(const EVP_MD* kind, std::string_view text) {
   return hash;
 }
 
-std::string HexMd5(std::string_view text) { return absl::BytesToHexString(Hash(EVP_md5(), text)); }
+std::string HexMd5(std::string_view text) { return Hex(Hash(EVP_md5(), text)); }
 
 // Returns UTF-8 as it is if it has a character that does not fit.
 std::string Latin1IfItFits(std::string_view utf8) {
@@ -179,7 +180,7 @@ bool Authentication::StepSasl(std::string_view token, env::Executor& executor, J
   if (nonce_.empty()) {
     nonce_.resize(kNonceBytes);
     executor.FillSecret(nonce_);
-    nonce_ = absl::BytesToHexString(nonce_);
+    nonce_ = Hex(nonce_);
     reply.String(SaslChallenge(nonce_));
     return true;
   }

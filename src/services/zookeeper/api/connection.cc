@@ -11,11 +11,11 @@ namespace {
 // Reading stops while this many bytes of requests wait; the second limit is for short memory.
 constexpr size_t kWaitingRequestBytes = 1 << 20, kLeastWaitingBytes = 4 << 10;
 // A connection that has no session by then is closed.
-constexpr env::Duration kHandshakePatience = env::seconds(10);
+constexpr env::Duration kHandshakeTimeout = env::seconds(10);
 
 }  // namespace
 
-Connection::Connection(Owner& owner, ConnectionCommons& all, uint64_t id,
+Connection::Connection(Owner& owner, ConnectionContext& all, uint64_t id,
                        std::unique_ptr<env::Stream> stream)
     : owner_(owner),
       all_(all),
@@ -71,7 +71,7 @@ void Connection::OnTick() {
   CountStall();
   const env::Time now = all_.executor.Now();
   if (facts_.session == 0) {
-    if (now - accepted_ > (lingers() ? kTick : kHandshakePatience)) Close();
+    if (now - accepted_ > (lingers() ? kTick : kHandshakeTimeout)) Close();
     return;
   }
   if (blocked_since_ && now - *blocked_since_ > env::milliseconds(facts_.timeout_ms)) {

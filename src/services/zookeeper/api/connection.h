@@ -45,7 +45,7 @@ struct MemoryQueue {
 };
 
 // All connections use these together.
-struct ConnectionCommons {
+struct ConnectionContext {
   size_t limit() const { return options.memory_bytes + options.memory.credit(); }
   size_t LimitOf(const MemoryQueue& queue) const { return limit() / queue.divisor; }
   bool IsFull(const MemoryQueue& queue) const { return queue.bytes > LimitOf(queue); }
@@ -81,7 +81,7 @@ class Connection final : private env::StreamHandler {
     ~Owner() = default;
   };
 
-  Connection(Owner& owner, ConnectionCommons& all, uint64_t id,
+  Connection(Owner& owner, ConnectionContext& all, uint64_t id,
              std::unique_ptr<env::Stream> stream);
 
   uint64_t id() const { return id_; }
@@ -170,7 +170,7 @@ class Connection final : private env::StreamHandler {
   void Wake();
 
   Owner& owner_;
-  ConnectionCommons& all_;
+  ConnectionContext& all_;
   const uint64_t id_;
   const std::unique_ptr<env::Stream> stream_;
   const std::string peer_;

@@ -19,11 +19,6 @@ Connections::Connections(env::Executor& executor, const Options& options, Handle
       handlers_(std::move(handlers)),
       turn_end_(executor, [this] { OnTurnEnd(); }) {}
 
-Connections::~Connections() {
-  all_.executor.Cancel(tick_);
-  all_.executor.Cancel(call_);
-}
-
 void Connections::Accept(std::unique_ptr<env::Stream> stream) {
   Connection::Owner& owner = *this;
   auto made = std::make_unique<Connection>(owner, all_, ++last_id_, std::move(stream));
@@ -39,7 +34,7 @@ void Connections::Accept(std::unique_ptr<env::Stream> stream) {
   }
   ++of_host;
   by_id_.emplace(last_id_, std::move(made));
-  if (tick_ == env::TimerId()) OnTick();
+  if (!tick_.waiting()) OnTick();
   connection.Start();
 }
 
@@ -60,9 +55,8 @@ bool Connections::CloseSilent() {
 }
 
 void Connections::OnTick() {
-  tick_ = {};
   if (by_id_.empty()) return;
-  tick_ = all_.executor.Schedule(all_.executor.Now() + Connection::kTick, [this] { OnTick(); });
+  tick_.After(Connection::kTick, [this] { OnTick(); });
   for (const auto& [id, connection] : by_id_) connection->OnTick();
   CloseStalled(all_.replies);
   CloseStalled(all_.requests);
@@ -96,9 +90,8 @@ void Connections::CallWaiting(MemoryQueue& queue) {
 
 void Connections::ReviewMemory() {
   all_.options.memory.SetUsed(all_.bytes);
-  if (call_ != env::TimerId() || !(MayCallNext(all_.requests) || MayCallNext(all_.replies))) return;
-  call_ = all_.executor.Schedule(all_.executor.Now(), [this] {
-    call_ = {};
+  if (call_.waiting() || !(MayCallNext(all_.requests) || MayCallNext(all_.replies))) return;
+  call_.Soon([this] {
     CallWaiting(all_.requests);
     CallWaiting(all_.replies);
   });

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "src/env/log_limit.h"
+#include "src/env/timer.h"
 #include "src/services/zookeeper/api/connection.h"
 
 namespace cairn::zookeeper {
@@ -25,7 +26,6 @@ class Connections final : private Connection::Owner {
   };
   // `options` must outlive this object.
   Connections(env::Executor& executor, const Options& options, Handlers handlers);
-  ~Connections();
 
   void Accept(std::unique_ptr<env::Stream> stream);
   // Destroys all connections that have a conversation, now.
@@ -63,7 +63,7 @@ class Connections final : private Connection::Owner {
   void Destroy(Connection& connection);
   void Warn(std::string_view why, std::string_view peer, size_t limit);
 
-  ConnectionCommons all_;
+  ConnectionContext all_;
   const Handlers handlers_;
   absl::btree_map<uint64_t, std::unique_ptr<Connection>> by_id_;
   absl::flat_hash_map<std::string, size_t> by_host_;
@@ -71,7 +71,7 @@ class Connections final : private Connection::Owner {
   uint64_t silent_after_ = 0;  // no connection up to this id is silent
   std::vector<Connection*> woken_;
   env::TurnTask turn_end_;
-  env::TimerId tick_, call_;
+  env::Timer tick_{all_.executor}, call_{all_.executor};
   env::LogLimit warnings_;
 };
 

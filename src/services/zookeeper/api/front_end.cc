@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/env/timer.h"
 #include "src/services/zookeeper/api/connection.h"
 #include "src/services/zookeeper/api/connections.h"
 #include "src/services/zookeeper/api/pipeline.h"
@@ -24,7 +25,6 @@ class FrontEndImpl final : public FrontEnd {
         connections_(env.executor, options_,
                      {[this](std::string_view word) { return words_ ? words_(word, *this) : ""; },
                       [this](Connection& connection) { return Converse(connection); }}) {}
-  ~FrontEndImpl() override { env_.executor.Cancel(drain_timer_); }
 
   Result<env::Address> Listen(const env::Address& address) override {
     auto listener = env_.network.Listen(address, [this](std::unique_ptr<env::Stream> stream) {
@@ -142,13 +142,11 @@ class FrontEndImpl final : public FrontEnd {
   }
 
   void AwaitDrained(env::Time deadline, env::Task done) {
-    drain_timer_ = env_.executor.Schedule(env_.executor.Now() + kDrainLookEvery,
-                                          [this, deadline, then = std::move(done)]() mutable {
-                                            const bool busy = service_ && service_->has_sessions();
-                                            if (!busy || env_.executor.Now() >= deadline)
-                                              return then();
-                                            AwaitDrained(deadline, std::move(then));
-                                          });
+    drain_timer_.After(kDrainLookEvery, [this, deadline, then = std::move(done)]() mutable {
+      const bool busy = service_ && service_->has_sessions();
+      if (!busy || env_.executor.Now() >= deadline) return then();
+      AwaitDrained(deadline, std::move(then));
+    });
   }
 
   void VisitLeases(absl::FunctionRef<bool(int64_t id)> visit) const {
@@ -168,7 +166,7 @@ class FrontEndImpl final : public FrontEnd {
   Load before_reset_;
   Connections connections_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
-  env::TimerId drain_timer_;
+  env::Timer drain_timer_{env_.executor};
 };
 
 }  // namespace

@@ -4,8 +4,6 @@
 // Use on the executor's thread only.
 #pragma once
 
-#include <absl/functional/any_invocable.h>
-
 #include <functional>
 #include <memory>
 #include <string>
@@ -33,7 +31,7 @@ class Machine;
 class Members {
  public:
   // Gets the member's id. It never runs inside the call.
-  using Done = absl::AnyInvocable<void(Result<NodeId>)>;
+  using Done = std::function<void(Result<NodeId>)>;
 
   // Makes sure that the cluster has a member with this "host:port" for its peers, and this role.
   virtual void Add(std::string_view peer_address, bool learner, env::Time deadline, Done done) = 0;

@@ -4,8 +4,9 @@
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/cluster/background/report.h"
 #include "src/replication/replica/replica.h"
-#include "src/services/common/strangers.h"
+#include "src/services/frontend/strangers.h"
 #include "src/services/zookeeper/api/request_audit.h"
 #include "src/services/zookeeper/api/sasl_super.h"
 #include "src/services/zookeeper/machine/requests_job.h"
@@ -23,7 +24,7 @@ constexpr size_t kCommandRequests = 512, kCommandBytes = 512 << 10;
 // kazoo reports a timeout instead if the refusal comes before its start() has returned.
 constexpr env::Duration kWrongPasswordPause = env::milliseconds(250);
 // Time for a person to type `addauth`. A stranger must not keep ephemeral nodes for ever.
-constexpr env::Duration kLoginPatience = env::seconds(30), kOwnersLoginPatience = env::seconds(3);
+constexpr env::Duration kLoginTimeout = env::seconds(30), kOwnersLoginTimeout = env::seconds(3);
 
 }  // namespace
 
@@ -340,8 +341,8 @@ void Pipeline::FindUser() {
     return;
   }
   const bool owner = !service_.copy.machine.lessor().Keys(session(), 1).empty();
-  login_due_ = std::min(login_due_,
-                        service_.executor.Now() + (owner ? kOwnersLoginPatience : kLoginPatience));
+  login_due_ =
+      std::min(login_due_, service_.executor.Now() + (owner ? kOwnersLoginTimeout : kLoginTimeout));
 }
 
 bool Pipeline::ReviewUser() {
@@ -370,7 +371,8 @@ void Pipeline::EndSession() {
   w.EndFrame(begin);
   Encode(RequestsCommand{.session = session(), .owner = session_.owner(), .frames = frame},
          &command);
-  service_.copy.replica.Propose(command, session_.Deadline(), [](const Result<std::string>&) {});
+  service_.copy.replica.Propose(command, session_.Deadline(),
+                                background::LogFailure("end a session", std::string(kStoreName)));
   connection_.Close();
 }
 

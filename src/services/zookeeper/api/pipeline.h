@@ -13,7 +13,7 @@
 #include <memory>
 #include <string>
 
-#include "src/services/common/sliced_work.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/services/zookeeper/api/authentication.h"
 #include "src/services/zookeeper/api/connection.h"
 #include "src/services/zookeeper/api/reads.h"

@@ -16,7 +16,7 @@
 namespace cairn::zookeeper {
 namespace {
 
-constexpr env::Duration kStepPatience = env::seconds(10);
+constexpr env::Duration kStepTimeout = env::seconds(10);
 constexpr env::Duration kStepRetry = env::milliseconds(250);
 constexpr size_t kMaxReconfigBytes = 16 << 10;
 
@@ -103,7 +103,7 @@ void Reconfig::Run(ReconfigPlan plan, Done done) {
 
 env::Routine<Error> Reconfig::TakeSteps(ReconfigPlan plan) {
   for (const ReconfigStep& step : plan) {
-    const env::Time until = executor_.Now() + kStepPatience;
+    const env::Time until = executor_.Now() + kStepTimeout;
     Status why = co_await TryStep(step);
     // For instance, the leader wants all members to have been connected for a few seconds.
     while (why.code() == StatusCode::kUnavailable && !why.outcome_unknown() &&
@@ -126,7 +126,7 @@ env::Routine<Error> Reconfig::TakeSteps(ReconfigPlan plan) {
 // Changes the member, and then writes its line.
 env::Routine<Status> Reconfig::TryStep(const ReconfigStep& step) {
   const env::Future<Result<NodeId>> changed;
-  const env::Time deadline = executor_.Now() + kStepPatience;
+  const env::Time deadline = executor_.Now() + kStepTimeout;
   if (step.leaving != kNobody) {
     copy_.members.Remove(step.leaving, deadline, changed.Setter());
   } else {
@@ -137,7 +137,7 @@ env::Routine<Status> Reconfig::TryStep(const ReconfigStep& step) {
   const std::string line =
       Encode(ServerCommand{*member, step.number, UnixMillis(executor_), step.line});
   const Status written =
-      co_await background::Propose(copy_.replica, line, executor_.Now() + kStepPatience);
+      co_await background::Propose(copy_.replica, line, executor_.Now() + kStepTimeout);
   co_return written.ok() ? written : Status::OutcomeUnknown(written);
 }
 

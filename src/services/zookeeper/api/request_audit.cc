@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "src/base/audit.h"
+#include "src/base/json.h"
 #include "src/base/text.h"
 #include "src/services/zookeeper/tree/operation.h"
 
@@ -65,9 +66,9 @@ std::string DetailsOf(const Request& request) {
   JuteReader r(request.body);
   std::vector<std::string> items;
   if (request.op == Op::kReconfig) {
-    for (const char* name : {"joining", "leaving", "members"})
-      items.push_back(Quoted(name) + ':' + Quoted(r.String()));
-    return '{' + Join(items, ",") + '}';
+    JsonObject json;
+    for (const char* name : {"joining", "leaving", "members"}) json.Text(name, r.String());
+    return json.End();
   }
   if (request.op == Op::kSetAcl) {
     r.String();
@@ -76,7 +77,7 @@ std::string DetailsOf(const Request& request) {
       items.push_back(
           Quoted(ShownId(entry.scheme, entry.id) + ':' + std::to_string(entry.permissions)));
     }
-    return "{\"acl\":[" + Join(items, ",") + "]}";
+    return JsonObject().List("acl", items).End();
   }
   if (request.op != Op::kMulti && request.op != Op::kMultiRead) return {};
   while (items.size() < kMostAudited) {
@@ -86,7 +87,7 @@ std::string DetailsOf(const Request& request) {
         Quoted(request.op == Op::kMulti ? ReadOperation(header.op, r).path : r.String()));
     if (request.op == Op::kMultiRead) r.Bool();
   }
-  return "{\"keys\":[" + Join(items, ",") + "]}";
+  return JsonObject().List("keys", items).End();
 }
 
 }  // namespace

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "src/env/log_limit.h"
-#include "src/services/common/sliced_work.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/services/zookeeper/api/announcer.h"
 #include "src/services/zookeeper/api/child_lists.h"
 #include "src/services/zookeeper/api/front_end.h"

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/cluster/background/report.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/zookeeper/machine/machine.h"
 
@@ -14,7 +15,7 @@ constexpr env::Duration kSightEvery = env::seconds(1);
 // Sightings that are closer together are merged. So a node may go this much later.
 constexpr env::Duration kSightingGrain = env::milliseconds(50);
 constexpr env::Duration kLongestSighting = env::seconds(3600);
-constexpr env::Duration kSweepPatience = env::seconds(10);
+constexpr env::Duration kSweepTimeout = env::seconds(10);
 constexpr size_t kJudgedAtOnce = 64;
 constexpr size_t kSweepBytes = 8 << 10;  // of the paths in one command
 
@@ -52,7 +53,7 @@ void Sweeper::OnTick() {
     BeginRound();
   }
   const env::Duration pause = next_round_ > now ? next_round_ - now : options_.sweep_interval;
-  timer_ = executor_.Schedule(now + std::min(pause, kSightEvery), [this] { OnTick(); });
+  timer_.At(now + std::min(pause, kSightEvery), [this] { OnTick(); });
 }
 
 void Sweeper::BeginRound() {
@@ -68,9 +69,11 @@ bool Sweeper::RunSlice() {
   if (scan_ != nullptr && due_bytes_ < kSweepBytes) return true;
   if (std::exchange(due_bytes_, 0) == 0) return false;
   proposing_ = true;
-  copy_.replica.Propose(Encode(std::exchange(due_, {})), executor_.Now() + kSweepPatience,
+  copy_.replica.Propose(Encode(std::exchange(due_, {})), executor_.Now() + kSweepTimeout,
                         lifetime_.Guard([this](const Result<std::string>& reply) {
                           proposing_ = false;
+                          background::LogFailure("delete expired nodes",
+                                                 std::string(kStoreName))(reply);
                           if (!reply.ok()) scan_.reset();  // the next round tries again
                           if (scan_ != nullptr) Continue();
                         }));

@@ -12,7 +12,8 @@
 #include <memory>
 
 #include "src/base/lifetime.h"
-#include "src/services/common/sliced_work.h"
+#include "src/env/timer.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/services/zookeeper/api/front_end.h"
 #include "src/services/zookeeper/machine/commands.h"
 #include "src/services/zookeeper/tree/reader.h"
@@ -24,7 +25,6 @@ class Sweeper final : private frontend::SlicedWork {
   // `copy` and `options` must outlive the sweeper.
   Sweeper(const std::shared_ptr<frontend::SliceQueue>& slices, const Copy& copy,
           const Options& options);
-  ~Sweeper() override { executor_.Cancel(timer_); }
 
   // Notes when this member came to its present zxid. Call it after each change of the tree.
   void Sight();
@@ -52,7 +52,7 @@ class Sweeper final : private frontend::SlicedWork {
   SweepCommand due_;
   size_t due_bytes_ = 0;
   bool proposing_ = false;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   Lifetime lifetime_;
 };
 

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <utility>
 
-#include "src/services/common/sliced_work.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/services/zookeeper/api/facts.h"
 #include "src/services/zookeeper/tree/changes.h"
 

@@ -34,8 +34,6 @@ Client::Client(const env::Env& env, Options options)
   Dial();
 }
 
-Client::~Client() { env_.executor.Cancel(timer_); }
-
 void Client::Send(const Call& call, Done done) {
   last_xid_ = last_xid_ % INT32_MAX + 1;
   AppendFrame(connected_ ? &output_ : &waiting_, last_xid_, call);
@@ -47,7 +45,7 @@ void Client::Send(const Call& call, Done done) {
 void Client::Dial() {
   input_.clear();
   heard_ = env_.executor.Now();
-  stream_ = env_.network.Connect(options_.servers[server_]);
+  stream_ = env_.network.Connect(servers_.current());
   stream_->Start(this);
   TickAt(GiveUpAt());
 }
@@ -66,8 +64,8 @@ void Client::OnClosed(const Status& why) {
 }
 
 void Client::Drop(const std::string& why) {
-  trouble_ = options_.servers[server_].text + ": " + why;
-  server_ = (server_ + 1) % options_.servers.size();
+  trouble_ = servers_.current().text + ": " + why;
+  servers_.Advance();
   stream_.reset();
   output_.clear();
   TickAt(env_.executor.Now() + (connected_ ? env::Duration(0) : options_.retry_pause));
@@ -173,8 +171,7 @@ void Client::Tick() {
 }
 
 void Client::TickAt(env::Time at) {
-  env_.executor.Cancel(timer_);
-  timer_ = env_.executor.Schedule(at, [this] { Tick(); });
+  timer_.At(at, [this] { Tick(); });
 }
 
 }  // namespace cairn::zookeeper

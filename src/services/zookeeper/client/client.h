@@ -17,7 +17,9 @@
 #include <string>
 #include <vector>
 
+#include "src/base/rotation.h"
 #include "src/env/env.h"
+#include "src/env/timer.h"
 #include "src/services/zookeeper/client/calls.h"
 #include "src/services/zookeeper/client/watch_set.h"
 
@@ -55,7 +57,6 @@ class Client final : private env::StreamHandler {
   // Starts to connect.
   Client(const env::Env& env, Options options);
   // Closes the connection. The session lasts until its timeout, unless Op::kCloseSession was sent.
-  ~Client() override;
 
   // `done` never runs inside this call. Without a connection, the call waits for the next one. The
   // caller limits how many calls are in flight.
@@ -103,13 +104,13 @@ class Client final : private env::StreamHandler {
   std::deque<Pending> pending_;
   std::string waiting_;  // the frames of calls that wait for a connection
 
-  size_t server_ = 0;
+  Rotation<env::Address> servers_{options_.servers};
   std::unique_ptr<env::Stream> stream_;
   bool connected_ = false;  // the server has taken the session
   std::string input_, output_;
   env::Time heard_, sent_;
   std::string trouble_;
-  env::TimerId timer_;
+  env::Timer timer_{env_.executor};
   env::TurnTask flush_;
 };
 

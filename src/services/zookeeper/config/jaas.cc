@@ -14,8 +14,8 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/services/common/config/plain_text.h"
-#include "src/services/common/config/settings_kind.h"
+#include "src/services/frontend/config/plain_text.h"
+#include "src/services/frontend/config/settings_kind.h"
 #include "src/services/zookeeper/config/zookeeper_flags.h"
 
 namespace cairn::config {

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "src/base/text.h"
-#include "src/services/common/config/plain_text.h"
+#include "src/services/frontend/config/plain_text.h"
 
 namespace cairn::config {
 namespace {

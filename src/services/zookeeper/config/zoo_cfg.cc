@@ -7,8 +7,8 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/services/common/config/settings_kind.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/settings_kind.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/zookeeper/config/zoo_cfg_keys.h"
 
 namespace cairn::config {

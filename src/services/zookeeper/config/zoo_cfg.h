@@ -3,7 +3,7 @@
 #pragma once
 
 #include "src/base/status.h"
-#include "src/services/common/config/flags.h"
+#include "src/services/frontend/config/flags.h"
 #include "src/services/zookeeper/config/zookeeper_flags.h"
 
 namespace cairn::config {

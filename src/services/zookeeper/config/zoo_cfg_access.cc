@@ -3,7 +3,7 @@
 
 #include "src/base/text.h"
 #include "src/net/tls/ciphers.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/zookeeper/config/zoo_cfg_keys.h"
 
 namespace cairn::config {

@@ -6,7 +6,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/zookeeper/config/properties.h"
 
 namespace cairn::config {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "src/base/status.h"
-#include "src/services/common/config/flags.h"
+#include "src/services/frontend/config/flags.h"
 #include "src/services/zookeeper/config/zookeeper_flags.h"
 #include "src/services/zookeeper/wire/server_line.h"
 

@@ -4,8 +4,8 @@
 #include <set>
 
 #include "src/base/text.h"
-#include "src/services/common/config/plain_text.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/config/plain_text.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/zookeeper/config/zoo_cfg_keys.h"
 
 namespace cairn::config {

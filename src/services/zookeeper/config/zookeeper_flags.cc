@@ -5,7 +5,7 @@
 #include <openssl/evp.h>
 
 #include "src/net/tls/shared_port.h"
-#include "src/services/common/config/flag_reader.h"
+#include "src/services/frontend/config/flag_reader.h"
 
 namespace cairn::config {
 namespace {

@@ -8,8 +8,8 @@
 
 #include "src/base/status.h"
 #include "src/cluster/membership/url.h"
-#include "src/services/common/config/common.h"
-#include "src/services/common/config/flags.h"
+#include "src/services/frontend/config/common.h"
+#include "src/services/frontend/config/flags.h"
 #include "src/services/zookeeper/admin/settings.h"
 #include "src/services/zookeeper/api/options.h"
 

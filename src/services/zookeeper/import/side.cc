@@ -11,21 +11,21 @@ Side::Side(std::string name, const env::Env& env, RunTurn turn, Client::Options 
     : name_(std::move(name)),
       executor_(env.executor),
       turn_(std::move(turn)),
-      patience_(options.session_timeout),
+      timeout_(options.session_timeout),
       greet_(std::move(greet)),
       client_(env, std::move(options)) {}
 
 Result<std::vector<Answer>> Side::Ask(std::span<const Call> calls) {
   std::vector<Answer> answers;
   size_t in_flight = 0;
-  env::Time deadline = executor_.NowExact() + patience_;
+  env::Time deadline = executor_.NowExact() + timeout_;
   const auto send = [&](size_t i) {
     ++in_flight;
     client_.Send(calls[i], [&, i](const Client::Reply& reply) {
       --in_flight;
       if (reply.lost() || i != answers.size()) return;
       answers.push_back({reply.error, std::string(reply.body)});
-      deadline = executor_.Now() + patience_;
+      deadline = executor_.Now() + timeout_;
     });
   };
   for (bool again = false; answers.size() < calls.size();) {

@@ -48,7 +48,7 @@ class Side {
   const std::string name_;
   env::Executor& executor_;
   const RunTurn turn_;
-  const env::Duration patience_;
+  const env::Duration timeout_;
   const std::function<Status()> greet_;
   int64_t greeted_ = 0;  // the session
   Client client_;

@@ -20,15 +20,15 @@ std::vector<std::string> AclAsJson(std::string_view stored) {
   JuteReader reader(shown);
   for (size_t n = reader.Count(); n > 0; --n) {
     const AclEntry entry = ReadAclEntry(reader);
-    frontend::JsonObject row;
+    JsonObject row;
     row.Text("scheme", entry.scheme).Text("id", entry.id).Number("may", entry.permissions);
     entries.push_back(row.End());
   }
   return entries;
 }
 
-Status AddPageOfChildren(mvcc::Store& store, const frontend::ConsoleRequest& request,
-                         frontend::JsonObject* to) {
+Status AddPageOfChildren(mvcc::Store& store, const console::ConsoleRequest& request,
+                         JsonObject* to) {
   constexpr size_t kPage = 200, kMostBytes = 256 << 10;
   const KeySpan all = ChildKeys(request.Get("key"));
   const std::string from = all.from + request.Get("after") + '\0';
@@ -46,16 +46,16 @@ Status AddPageOfChildren(mvcc::Store& store, const frontend::ConsoleRequest& req
 }
 
 // The console keeps no password, so it has no identity that an ACL could name.
-Result<std::string> NodeAsJson(bool skip_acl, const frontend::ConsoleRequest& request,
-                               member::GroupMember& group) {
+Result<std::string> NodeAsJson(bool skip_acl, const console::ConsoleRequest& request,
+                               member::StoreCopy& group) {
   const Rights& rights = static_cast<Machine&>(group.kind_applier()).rights();
   const Caller caller{.super = skip_acl, .user = request.user};
   const std::string path = request.Get("key");
   if (!IsValidPath(path)) return Invalid(Quoted(path) + " is not the path of a node");
   if (!rights.closed() && !request.root)
-    return frontend::NoRight("see this: until `cairn user close`, only root has");
-  if (!rights.MayRead(caller, path)) return frontend::NoRight("read this node");
-  frontend::JsonObject json;
+    return console::NoRight("see this: until `cairn user close`, only root has");
+  if (!rights.MayRead(caller, path)) return console::NoRight("read this node");
+  JsonObject json;
   Reader reader(group.store());
   Node node;
   bool permitted = false;
@@ -65,7 +65,7 @@ Result<std::string> NodeAsJson(bool skip_acl, const frontend::ConsoleRequest& re
   });
   if (found == Reader::Found::kFailed) return reader.failure();
   if (found != Reader::Found::kYes) return Status(StatusCode::kNotFound, "there is no such node");
-  if (!permitted) return frontend::NoRight("read this node here: its ACL lacks world:anyone");
+  if (!permitted) return console::NoRight("read this node here: its ACL lacks world:anyone");
   json.Number("created_ms", node.ctime).Number("changed_ms", node.mtime);
   json.Number("version", node.version).Number("child_count", node.counters.children);
   if (node.owner != 0) json.Text("session", log::Hex(static_cast<uint64_t>(node.owner)));
@@ -76,10 +76,10 @@ Result<std::string> NodeAsJson(bool skip_acl, const frontend::ConsoleRequest& re
 
 }  // namespace
 
-void AddNodeCalls(bool skip_acl, frontend::ConsoleCalls& calls) {
-  calls.AddRead("nodes", [&host = calls.host, skip_acl](const frontend::ConsoleRequest& request) {
-    return frontend::ReadStore(host, std::string(kStoreName), kStoreName, request.deadline,
-                               std::bind_front(NodeAsJson, skip_acl, request));
+void AddNodeCalls(bool skip_acl, console::ConsoleCalls& calls) {
+  calls.AddRead("nodes", [&host = calls.host, skip_acl](const console::ConsoleRequest& request) {
+    return console::ReadStore(host, std::string(kStoreName), kStoreName, request.deadline,
+                              std::bind_front(NodeAsJson, skip_acl, request));
   });
 }
 

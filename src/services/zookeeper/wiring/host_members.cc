@@ -1,14 +1,43 @@
 #include "src/services/zookeeper/wiring/host_members.h"
 
 #include <algorithm>
+#include <functional>
 
+#include "src/cluster/member/store_handle.h"
 #include "src/cluster/membership/commands.h"
 
 namespace cairn::zookeeper {
+namespace {
+
+// These two run on the first group's loop. So no entry comes between a look at the members and the
+// proposal that follows from it.
+
+void ChangeMember(member::StoreCopy& first, NodeId id, const std::string& command,
+                  env::Time deadline, const Members::Done& done) {
+  first.replica().ProposeConfChange(command, deadline,
+                                    [id, done](const Result<std::string>& reply) {
+                                      done(reply.ok() ? Result<NodeId>(id) : reply.status());
+                                    });
+}
+
+void AddMember(const std::string& url, bool learner, env::Time deadline, member::StoreCopy& first,
+               const Members::Done& done) {
+  for (const membership::Member& present : member::KeyStoreCopy::Of(first).cluster().Members()) {
+    if (std::ranges::count(present.peer_urls, url) == 0) continue;
+    if (present.is_learner == learner) return done(present.id);
+    if (!present.is_learner)
+      return done(Status(StatusCode::kInvalidArgument, "a voter cannot become a learner"));
+    return ChangeMember(first, present.id, membership::PromoteCommand(present.id), deadline, done);
+  }
+  const NodeId id = membership::MemberId({url}, "", first.env().executor.UnixNanos());
+  ChangeMember(first, id, membership::AddCommand(id, {url}, learner), deadline, done);
+}
+
+}  // namespace
 
 std::optional<membership::Url> HostMembers::OwnPeerUrl() {
-  const std::optional<membership::Member> own = host_.group().cluster().Find(self_);
-  if (!own || !host_.group().damage().ok()) return std::nullopt;
+  const std::optional<membership::Member> own = host_.cluster().Find(host_.self());
+  if (!own || !host_.cluster().serves) return std::nullopt;
   for (const std::string& text : own->peer_urls) {
     const Result<membership::Url> url = membership::ParseUrl(text);
     if (url.ok() && !url->port.empty()) return *url;
@@ -32,37 +61,19 @@ std::string HostMembers::OwnAddress() {
 void HostMembers::Add(std::string_view peer_address, bool learner, env::Time deadline, Done done) {
   const std::optional<membership::Url> own = OwnPeerUrl();
   const std::string url = (own && own->tls() ? "https://" : "http://") + std::string(peer_address);
-  for (const membership::Member& present : host_.group().cluster().Members()) {
-    if (std::ranges::count(present.peer_urls, url) == 0) continue;
-    if (present.is_learner == learner) return Answer(present.id, std::move(done));
-    if (present.is_learner) {
-      return Change(present.id, membership::PromoteCommand(present.id), deadline, std::move(done));
-    }
-    return Answer(Status(StatusCode::kInvalidArgument, "a voter cannot become a learner"),
-                  std::move(done));
-  }
-  const NodeId id = membership::MemberId({url}, "", executor_.UnixNanos());
-  Change(id, membership::AddCommand(id, {url}, learner), deadline, std::move(done));
+  member::StoreHandle(host_, kFirstGroup)
+      .Post<NodeId>(deadline, std::bind_front(AddMember, url, learner, deadline), std::move(done));
 }
 
 void HostMembers::Remove(NodeId member, env::Time deadline, Done done) {
-  Change(member, membership::RemoveCommand(member), deadline,
-         [member, then = std::move(done)](const Result<NodeId>& outcome) mutable {
-           const bool was_gone = outcome.status().code() == StatusCode::kNotFound;
-           then(was_gone ? Result<NodeId>(member) : outcome);
-         });
-}
-
-void HostMembers::Change(NodeId member, const std::string& command, env::Time deadline, Done done) {
-  host_.group().replica().ProposeConfChange(
-      command, deadline,
-      [member, then = std::move(done)](const Result<std::string>& reply) mutable {
-        then(reply.ok() ? Result<NodeId>(member) : reply.status());
-      });
-}
-
-void HostMembers::Answer(Result<NodeId> outcome, Done done) {
-  executor_.Post([known = std::move(outcome), then = std::move(done)]() mutable { then(known); });
+  const auto remove = [member, deadline](member::StoreCopy& first, const Done& back) {
+    ChangeMember(first, member, membership::RemoveCommand(member), deadline, back);
+  };
+  const auto answer = [member, then = std::move(done)](const Result<NodeId>& outcome) {
+    const bool was_gone = outcome.status().code() == StatusCode::kNotFound;
+    then(was_gone ? Result<NodeId>(member) : outcome);
+  };
+  member::StoreHandle(host_, kFirstGroup).Post<NodeId>(deadline, remove, answer);
 }
 
 }  // namespace cairn::zookeeper

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/member/member_options.h"
 #include "src/cluster/member/service_store.h"
 #include "src/net/tls/network.h"
 #include "src/services/zookeeper/machine/machine.h"
@@ -17,8 +18,7 @@ namespace {
 class HostedFrontEndImpl final : public HostedFrontEnd {
  public:
   HostedFrontEndImpl(const env::Env& env, member::HostView& host, HostedFrontEndOptions options)
-      : executor_(env.executor),
-        host_(host),
+      : host_(host),
         options_(std::move(options)),
         front_end_(FrontEnd::Create(env, options_.options, options_.words)) {}
 
@@ -31,9 +31,8 @@ class HostedFrontEndImpl final : public HostedFrontEnd {
 
  private:
   void FollowStore();
-  void Attach(member::GroupMember& group);
+  void Attach(member::StoreCopy& group);
 
-  env::Executor& executor_;
   member::HostView& host_;
   const HostedFrontEndOptions options_;
   std::optional<HostMembers> members_;  // once it listens
@@ -54,30 +53,28 @@ Status HostedFrontEndImpl::Start() {
     secure = secure || address.text.starts_with(tls::kPrefix);
     if (own.empty() && !address.text.starts_with("unix:")) own = bound->text;
   }
-  members_.emplace(executor_, host_, options_.self, options_.advertise.value_or(secure ? "" : own));
+  members_.emplace(host_, options_.advertise.value_or(secure ? "" : own));
   FollowStore();
   return OkStatus();
 }
 
 void HostedFrontEndImpl::FollowStore() {
-  store_.emplace(
-      executor_, host_,
-      member::ServiceStore::Options{.name = std::string(kStoreName),
-                                    .clients = "ZooKeeper's clients",
-                                    .opened =
-                                        [this](member::GroupMember& group) {
-                                          space_.emplace(host_, group, options_.quota_bytes);
-                                        },
-                                    .closing = [this] { space_.reset(); },
-                                    .attach = [this](member::GroupMember& group) { Attach(group); },
-                                    .detach = [this] { front_end_->Detach(); }});
+  store_.emplace(host_, member::ServiceStore::Options{
+                            .name = std::string(kStoreName),
+                            .clients = "ZooKeeper's clients",
+                            .opened =
+                                [this](member::StoreCopy& group) {
+                                  space_.emplace(host_, group, options_.quota_bytes);
+                                },
+                            .closing = [this] { space_.reset(); },
+                            .attach = [this](member::StoreCopy& group) { Attach(group); },
+                            .detach = [this] { front_end_->Detach(); }});
 }
 
-void HostedFrontEndImpl::Attach(member::GroupMember& group) {
+void HostedFrontEndImpl::Attach(member::StoreCopy& group) {
   front_end_->Attach({group.replica(), static_cast<Machine&>(group.kind_applier()), *members_,
-                      options_.self,
-                      [&group](const Status& why) { group.failures().OnReadFailed(why); },
-                      group.UseClock(), options_.login_for ? options_.login_for(group) : nullptr});
+                      options_.self, [&group](const Status& why) { group.OnReadFailed(why); },
+                      host_.UseClock(), options_.login_for ? options_.login_for(group) : nullptr});
 }
 
 }  // namespace
@@ -92,6 +89,7 @@ void AddStoreKind(member::HostOptions& options) {
   };
   kind.save = SavedRecord;
   kind.adjust = member::KeepShortHistory;
+  kind.single = true;
 }
 
 Result<std::unique_ptr<HostedFrontEnd>> HostedFrontEnd::Make(const env::Env& env,

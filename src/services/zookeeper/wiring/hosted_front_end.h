@@ -27,12 +27,13 @@ struct HostedFrontEndOptions {
   std::optional<std::string> advertise{};
   FrontEnd::AnswerWord words{};
   int64_t quota_bytes = -1;  // unless the store has its own; negative: no limit
-  std::function<std::shared_ptr<auth::Login>(member::GroupMember&)> login_for{};
+  std::function<std::shared_ptr<auth::Login>(member::StoreCopy&)> login_for{};
 };
 
 class HostedFrontEnd {
  public:
-  // `env` has the network of clients. `host` must outlive the front end, but no further turn.
+  // `env` and `host` are those of the store's loop (HostView::OfKind), and `env` has the network of
+  // clients. `host` must outlive the front end, but no further turn.
   static Result<std::unique_ptr<HostedFrontEnd>> Make(const env::Env& env, member::HostView& host,
                                                       HostedFrontEndOptions options);
   virtual ~HostedFrontEnd() = default;

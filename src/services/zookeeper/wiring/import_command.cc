@@ -4,8 +4,8 @@
 #include "src/base/text.h"
 #include "src/env/posix/real_env.h"
 #include "src/net/tls/network.h"
-#include "src/services/common/client/options.h"
-#include "src/services/common/config/values.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/zookeeper/config/zookeeper_flags.h"
 #include "src/services/zookeeper/import/import.h"
 

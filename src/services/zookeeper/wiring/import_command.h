@@ -1,7 +1,7 @@
 // `cairn import-zookeeper`: copies the tree of a running ZooKeeper into a running cluster.
 #pragma once
 
-#include "src/services/common/command.h"
+#include "src/services/frontend/command.h"
 
 namespace cairn::zookeeper {
 

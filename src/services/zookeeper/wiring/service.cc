@@ -11,8 +11,8 @@
 #include "src/cluster/monitor/service_rows.h"
 #include "src/cluster/monitor/words.h"
 #include "src/net/http/server.h"
-#include "src/services/common/metrics_text.h"
-#include "src/services/common/quota.h"
+#include "src/services/frontend/metrics_text.h"
+#include "src/services/frontend/quota.h"
 #include "src/services/zookeeper/admin/admin_server.h"
 #include "src/services/zookeeper/config/zoo_cfg.h"
 #include "src/services/zookeeper/machine/machine.h"
@@ -56,9 +56,9 @@ class Ports final : public frontend::Running {
                      .own = {{"connections", load.connections}},
                      .shared = {{"sessions", load.sessions}}},
                     vitals);
-    vitals->set_zookeeper_open(open_ && !host_->group().directory().closed());
+    vitals->set_zookeeper_open(open_ && !host_->users().closed());
   }
-  void AddConsoleCalls(frontend::ConsoleCalls& calls) override {
+  void AddConsoleCalls(console::ConsoleCalls& calls) override {
     AddNodeCalls(admin_.options.skip_acl, calls);
   }
   void AddMetrics(frontend::MetricsText* page) const override {
@@ -154,7 +154,8 @@ Result<frontend::Setup> Configure(const config::FlagValues& values, config::Text
   if (!checked.ok()) return checked.status();
   frontend::Setup setup{.largest_request = checked->options.max_frame_bytes,
                         .add_store_kinds = AddStoreKind,
-                        .add_risks = WarnOfOpenPorts};
+                        .add_risks = WarnOfOpenPorts,
+                        .home = kStoreName};
   if (checked->listen_urls.empty()) return setup;
   setup.weight = 1;
   setup.start =

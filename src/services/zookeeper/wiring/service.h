@@ -1,7 +1,7 @@
 // ZooKeeper's service, as the process sees it.
 #pragma once
 
-#include "src/services/common/service.h"
+#include "src/services/frontend/service.h"
 
 namespace cairn::zookeeper {
 

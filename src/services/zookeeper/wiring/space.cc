@@ -3,6 +3,8 @@
 #include <functional>
 #include <string>
 
+#include "src/cluster/background/report.h"
+
 namespace cairn::zookeeper {
 namespace {
 
@@ -11,7 +13,7 @@ constexpr env::Duration kAlarmTimeout = env::seconds(7);
 
 }  // namespace
 
-Space::Space(const member::HostView& host, member::GroupMember& group, int64_t default_bytes)
+Space::Space(const member::HostView& host, member::StoreCopy& group, int64_t default_bytes)
     : host_(host),
       group_(group),
       executor_(group.env().executor),
@@ -29,14 +31,11 @@ Space::Space(const member::HostView& host, member::GroupMember& group, int64_t d
   Look();
 }
 
-Space::~Space() {
-  group_.store().observers().removal.Remove(this);
-  executor_.Cancel(timer_);
-}
+Space::~Space() { group_.store().observers().removal.Remove(this); }
 
 void Space::Look() {
   const env::Time next = executor_.Now() + kSpaceLookEvery;
-  timer_ = executor_.Schedule(next, [this] { Look(); });
+  timer_.At(next, [this] { Look(); });
   const member::StoreDefaults::Quota wanted =
       host_.store_defaults().QuotaFor(group_.record().quota_bytes, default_bytes_);
   const int64_t limit = wanted.bytes;
@@ -46,7 +45,8 @@ void Space::Look() {
     if (alarm.member != self_ && group_.record().IsHolder(alarm.member)) continue;
     const auto bytes = static_cast<int64_t>(frontend::DataBytes(group_.store().stats()));
     if (limit >= 0 && bytes > limit - limit / 10) return;
-    group_.replica().Propose(alarm::DisarmCommand(alarm), next, [](const Result<std::string>&) {});
+    group_.replica().Propose(alarm::DisarmCommand(alarm), next,
+                             background::LogFailure("disarm the alarm", group_.name()));
   }
 }
 

@@ -5,7 +5,8 @@
 #include <cstdint>
 
 #include "src/cluster/member/host_view.h"
-#include "src/services/common/quota.h"
+#include "src/env/timer.h"
+#include "src/services/frontend/quota.h"
 
 namespace cairn::zookeeper {
 
@@ -13,19 +14,19 @@ class Space {
  public:
   // It must live until the group closes. `default_bytes` holds unless the store or the cluster has
   // set a quota. Negative: no limit.
-  Space(const member::HostView& host, member::GroupMember& group, int64_t default_bytes);
+  Space(const member::HostView& host, member::StoreCopy& group, int64_t default_bytes);
   ~Space();
 
  private:
   void Look();
 
   const member::HostView& host_;
-  member::GroupMember& group_;
+  member::StoreCopy& group_;
   env::Executor& executor_;
   const NodeId self_;
   const int64_t default_bytes_;
   frontend::Quota quota_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace cairn::zookeeper

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/json.h"
 #include "src/base/quoted.h"
 #include "src/base/text.h"
 #include "src/store/auth/login/base64.h"
@@ -73,13 +74,14 @@ Result<std::string> Jwt::Issue(const Caller& caller, uint64_t revision) {
   const int64_t end_seconds = std::chrono::floor<env::seconds>(end).count();
   if (issued_end_ != end_seconds) issued_.clear();
   issued_end_ = end_seconds;
-  const std::string claims =
-      "{\"exp\":" + std::to_string(end_seconds) + ",\"revision\":" + std::to_string(revision) +
-      ",\"user_since\":" + std::to_string(caller.since) + ",\"username\":" + Quoted(caller.name) +
-      (realm_.empty() ? "" : ",\"cairn_store\":" + Quoted(realm_)) + "}";
+  JsonObject json;
+  json.Number("exp", end_seconds).Number("revision", revision).Number("user_since", caller.since);
+  json.Text("username", caller.name);
+  if (!realm_.empty()) json.Text("cairn_store", realm_);
+  const std::string claims = json.End();
   std::string& token = issued_[claims];
   if (token.empty()) {
-    const std::string header = R"({"alg":")" + std::string(key_.method()) + R"(","typ":"JWT"})";
+    const std::string header = JsonObject().Text("alg", key_.method()).Text("typ", "JWT").End();
     token = ToBase64(header) + "." + ToBase64(claims);
     token += "." + ToBase64(key_.Sign(token));
   }

@@ -7,6 +7,7 @@
 #include "src/base/mutation.h"
 #include "src/base/wire.h"
 #include "src/env/file.h"
+#include "src/env/loops.h"
 #include "src/store/auth/login/jwt.h"
 #include "src/store/auth/login/simple_tokens.h"
 #include "src/store/auth/login/temporary_password.h"
@@ -54,8 +55,7 @@ Result<SigningKey> ReadKeys(const env::Env& env, const JwtOptions& jwt) {
 }  // namespace
 
 Logins::Logins(env::Executor& executor, const LoginOptions& options)
-    : executor_(executor),
-      options_(options),
+    : options_(options),
       passwords_(std::make_shared<Passwords>(
           executor, PasswordOptions{.bcrypt_cost = options.bcrypt_cost})) {}
 
@@ -68,22 +68,23 @@ Result<std::unique_ptr<Logins>> Logins::Make(const env::Env& env, const LoginOpt
   return logins;
 }
 
-std::unique_ptr<Login> Logins::For(const Directory& directory, const std::string& realm) const {
+std::unique_ptr<Login> Logins::For(const Directory& directory, const std::string& realm,
+                                   env::Executor& loop) const {
   std::unique_ptr<Tokens> tokens;
   if (key_) {
-    tokens = std::make_unique<Jwt>(executor_, *key_, options_.jwt->life, realm);
+    tokens = std::make_unique<Jwt>(loop, *key_, options_.jwt->life, realm);
   } else {
-    tokens = std::make_unique<SimpleTokens>(executor_, options_.token_life);
+    tokens = std::make_unique<SimpleTokens>(loop, options_.token_life);
   }
-  return std::make_unique<Login>(executor_, directory, options_, std::move(tokens), passwords_,
-                                 realm, throttle_);
+  return std::make_unique<Login>(loop, directory, options_, std::move(tokens), passwords_, realm,
+                                 throttle_);
 }
 
 Result<std::unique_ptr<Login>> Login::Make(const env::Env& env, const Directory& directory,
                                            const LoginOptions& options) {
   const auto logins = Logins::Make(env, options);
   if (!logins.ok()) return logins.status();
-  return (*logins)->For(directory, "");
+  return (*logins)->For(directory, "", env.executor);
 }
 
 Login::Login(env::Executor& executor, const Directory& directory, const LoginOptions& options,
@@ -146,18 +147,25 @@ void Login::CheckOne(const std::string& user, std::string_view password, Checked
   }
   // If the user or its password changes meanwhile, the token is invalid from the beginning.
   const Caller caller{user, found->since};
-  passwords_->Check({realm_ + "/" + caller.name, caller.since}, found->password_hash, password,
-                    lifetime_.Guard([caller, done = std::move(done)](Status checked) mutable {
-                      if (!checked.ok()) return done(std::move(checked));
-                      done(caller);
-                    }));
+  auto check = [passwords = passwords_.get(), who = Caller{realm_ + "/" + user, caller.since},
+                hash = found->password_hash,
+                given = std::string(password)](env::Reply<Status> back) {
+    passwords->Check(who, hash, given, std::move(back));
+  };
+  env::Ask<Status>(executor_, passwords_->executor(), std::move(check),
+                   lifetime_.Guard([caller, done = std::move(done)](Status checked) mutable {
+                     if (!checked.ok()) return done(std::move(checked));
+                     done(caller);
+                   }));
 }
 
 void Login::HashPassword(std::string_view password, Passwords::Hashed done) {
-  passwords_->Hash(password,
-                   lifetime_.Guard([done = std::move(done)](Result<std::string> hash) mutable {
-                     done(std::move(hash));
-                   }));
+  using Hash = Result<std::string>;
+  auto hash = [passwords = passwords_.get(), given = std::string(password)](env::Reply<Hash> back) {
+    passwords->Hash(given, std::move(back));
+  };
+  env::Ask<Hash>(executor_, passwords_->executor(), std::move(hash),
+                 lifetime_.Guard(std::move(done)));
 }
 
 std::string Login::ExportTokens() {

@@ -7,7 +7,7 @@
 // Each member does this alone: a login writes nothing to the log. Tokens carry all that members need
 // to know. A token ends with its life, and with its user or that user's password.
 //
-// It belongs to the lane of its directory. `done` runs there, or on the main loop.
+// It belongs to the loop of its directory, and `done` runs there.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -52,7 +52,8 @@ class Login {
   // line that says what to do.
   static Result<std::unique_ptr<Login>> Make(const env::Env& env, const Directory& directory,
                                              const LoginOptions& options);
-  // With another kind of tokens than the options say. For the rest see Logins.
+  // With another kind of tokens than the options say. For the rest see Logins. `passwords` may be on
+  // another loop, if they outlive the turns of both.
   Login(env::Executor& executor, const Directory& directory, const LoginOptions& options,
         std::unique_ptr<Tokens> tokens, std::shared_ptr<Passwords> passwords = nullptr,
         std::string realm = {},
@@ -114,19 +115,20 @@ class Login {
   Lifetime lifetime_;
 };
 
-// Makes a Login for each store of a process. They share the keys, the throttle and the thread for
-// passwords.
+// Makes a Login for each store of a process. They share the keys, the throttle and the Passwords,
+// which live on the loop of `env`. Destroy it when no loop runs any more.
 class Logins {
  public:
   // Like Login::Make.
   static Result<std::unique_ptr<Logins>> Make(const env::Env& env, const LoginOptions& options);
   // `realm` identifies a named store, and has no slash. No token or password is valid in two realms.
-  std::unique_ptr<Login> For(const Directory& directory, const std::string& realm) const;
+  // Any loop may call this, with its executor.
+  std::unique_ptr<Login> For(const Directory& directory, const std::string& realm,
+                             env::Executor& loop) const;
 
  private:
   Logins(env::Executor& executor, const LoginOptions& options);
 
-  env::Executor& executor_;
   const LoginOptions options_;
   const std::shared_ptr<Passwords> passwords_;
   const std::shared_ptr<TokenThrottle> throttle_ = std::make_shared<TokenThrottle>();

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "src/env/sim/loops.h"
 #include "src/store/auth/login/base64.h"
 #include "src/store/auth/login/signing_key.h"
 #include "src/store/auth/login/simple_tokens.h"
@@ -92,6 +93,34 @@ class LoginTest : public ::testing::Test {
   mvcc::StoreHarness h_{1};
 };
 
+TEST_F(LoginTest, AStoreOnAnotherLoopGetsItsAnswersThere) {
+  env::sim::Process& process = *h_.host().process();
+  const auto logins = Logins::Make(process.env(), {}).value();
+  const auto side = env::sim::SimLoops(process).NewLane(1);
+  env::Executor& loop = side->env().executor;
+  auto login = logins->For(*directory_, "other.2", loop);
+  side->Start();
+  std::vector<Reason> answers;
+  const auto check = [&](std::string_view password) {
+    login->CheckPassword("a", password, [&](const Result<Caller>& who) {
+      EXPECT_TRUE(loop.IsCurrent());
+      answers.push_back(who.status().reason());
+    });
+  };
+  loop.Post([&] {
+    check("secret");
+    check("wrong");
+  });
+  Wait(env::seconds(1));
+  loop.Post([&] {
+    check("secret");
+    login.reset();  // the store closes
+  });
+  Wait(env::seconds(1));
+  side->Stop();
+  EXPECT_THAT(answers, ElementsAre(Reason::kNone, Reason::kAuthFailed));
+}
+
 TEST_F(LoginTest, APasswordGivesATokenAndATokenTheCaller) {
   const auto token = LogIn("a", "secret");
   ASSERT_TRUE(token.ok()) << token.status();
@@ -118,7 +147,8 @@ TEST_F(LoginTest, ATokenThatUseHasKeptAliveFollowsAMove) {
   login_->ImportTokens(exported);
   EXPECT_EQ(Verify(token), Reason::kNone);
 
-  login_ = (*Logins::Make(h_.host().process()->env(), {}))->For(*directory_, "other.2");
+  login_ = (*Logins::Make(h_.host().process()->env(), {}))
+               ->For(*directory_, "other.2", *h_.host().process());
   login_->ImportTokens(exported);
   EXPECT_EQ(Verify(token), Reason::kInvalidAuthToken);
 }

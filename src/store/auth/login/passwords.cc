@@ -6,7 +6,6 @@
 #include <array>
 #include <utility>
 
-#include "src/env/lanes.h"
 #include "src/store/auth/login/bcrypt_cost.h"
 
 namespace cairn::auth {
@@ -40,8 +39,6 @@ Passwords::Passwords(env::Executor& executor, const PasswordOptions& options)
   executor_.FillSecret(key_);
 }
 
-Passwords::~Passwords() { executor_.Cancel(rest_); }
-
 void Passwords::Check(const Caller& user, std::string_view hash, std::string_view password,
                       Checked done) {
   password = password.substr(0, kMostPasswordBytes);
@@ -73,7 +70,6 @@ void Passwords::Hash(std::string_view password, Hashed done) {
 
 Passwords::Job* Passwords::Enqueue(std::string_view user, std::string_view password,
                                    std::string_view setting) {
-  env::EnterMain();
   const auto same = [&](const JobPtr& job) {
     return job->setting == setting && SameSecret(job->password, password);
   };
@@ -119,8 +115,7 @@ void Passwords::OnHashed() {
   if (wrong_) {
     const env::Time now = executor_.NowExact();
     rests_until_ = now + kRestFactor * std::min(now - job->began, MostWorkOf(job->setting));
-    executor_.Cancel(rest_);
-    rest_ = executor_.Schedule(rests_until_, [this] { RunNext(); });
+    rest_.At(rests_until_, [this] { RunNext(); });
   }
   RunNext();
 }
@@ -143,13 +138,12 @@ Digest Passwords::CodeOf(const Caller& user, std::string_view password) const {
 }
 
 bool Passwords::IsRemembered(const Caller& user, const Digest& code) {
-  const auto remembered = remembered_.Lock();
-  const auto found = remembered->find(user.name);
-  if (found == remembered->end()) return false;
+  const auto found = remembered_.find(user.name);
+  if (found == remembered_.end()) return false;
   Remembered& last = found->second;
   const env::Time now = executor_.Now();
   if (last.since != user.since || now >= last.until) {
-    remembered->erase(found);
+    remembered_.erase(found);
     return false;
   }
   if (!SameSecret(View(last.code), View(code))) return false;
@@ -158,10 +152,9 @@ bool Passwords::IsRemembered(const Caller& user, const Digest& code) {
 }
 
 void Passwords::Remember(const Caller& user, const Digest& code) {
-  const auto remembered = remembered_.Lock();
   // Costs each user one more hash.
-  if (remembered->size() >= options_.most_remembered) remembered->clear();
-  remembered->insert_or_assign(
+  if (remembered_.size() >= options_.most_remembered) remembered_.clear();
+  remembered_.insert_or_assign(
       user.name, Remembered{user.since, code, executor_.Now() + options_.remembered_for});
 }
 

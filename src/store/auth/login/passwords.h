@@ -11,7 +11,7 @@
 // compute. So a thousand clients of one user that log in again cost one hash. Wrong passwords always
 // cost one.
 //
-// It belongs to the main loop, where `done` runs after a hash. Lanes may call it, and Enter for a hash.
+// A process has one, so that the lines are fair. It belongs to the loop of its executor.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -25,8 +25,7 @@
 #include <vector>
 
 #include "src/base/status.h"
-#include "src/env/executor.h"
-#include "src/env/guarded.h"
+#include "src/env/timer.h"
 #include "src/store/auth/directory.h"
 #include "src/store/auth/login/bcrypt.h"
 #include "src/store/auth/login/digest.h"
@@ -48,12 +47,8 @@ class Passwords {
   using Checked = absl::AnyInvocable<void(Status)>;
   using Hashed = absl::AnyInvocable<void(Result<std::string>)>;
 
-  // `executor` must outlive this object.
+  // `executor` must outlive this object. Its end waits for the current hash, and drops all that waits.
   Passwords(env::Executor& executor, const PasswordOptions& options);
-  // Waits for the current hash, and drops everything that waits.
-  ~Passwords();
-  Passwords(const Passwords&) = delete;
-  Passwords& operator=(const Passwords&) = delete;
 
   // Compares `password` with the hash of this user. `done` may run inside this call. Its errors:
   //   kAuthFailed  the password is wrong
@@ -62,6 +57,8 @@ class Passwords {
   // Makes the hash for a new password. InvalidArgument: CheckNewPassword; Unavailable: as above.
   void Hash(std::string_view password, Hashed done);
 
+  // Any loop may ask, to send its questions there.
+  env::Executor& executor() const { return executor_; }
   // Hashes computed since the start.
   uint64_t hashes() const { return hashes_; }
 
@@ -93,7 +90,7 @@ class Passwords {
   env::Executor& executor_;
   const PasswordOptions options_;
   Digest key_;  // of the codes
-  env::Guarded<absl::flat_hash_map<std::string, Remembered>> remembered_;
+  absl::flat_hash_map<std::string, Remembered> remembered_;
   // By user; new passwords have the line of nobody. No line is empty.
   std::map<std::string, std::deque<JobPtr>, std::less<>> lines_;
   size_t waiting_ = 0;  // jobs in all lines
@@ -101,7 +98,7 @@ class Passwords {
   JobPtr running_;      // not in a line any more
   bool wrong_ = false;  // the last password
   env::Time rests_until_{};
-  env::TimerId rest_;
+  env::Timer rest_{executor_};
   uint64_t hashes_ = 0;
   std::unique_ptr<env::Worker> worker_;  // made for the first hash; destroyed first
 };

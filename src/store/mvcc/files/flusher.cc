@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/env/worker.h"
 #include "src/store/mvcc/files/checkpoint.h"
 
 namespace cairn::mvcc {
@@ -19,7 +20,7 @@ Flusher::Flusher(env::Executor& executor, SortedFiles& files, Owner& owner)
     : executor_(executor),
       files_(files),
       owner_(owner),
-      hurried_worker_(executor.NewWorker("flush-hurried", env::Priority::kOrdinary)),
+      urgent_worker_(executor.NewWorker("flush-hurried", env::Priority::kOrdinary)),
       worker_(executor.NewWorker("flush", env::Priority::kBackground)) {}
 
 void Flusher::Add(SealedWindow sealed) {
@@ -67,7 +68,7 @@ void Flusher::StartFlush() {
   SealedWindow& sealed = sealed_.front();
   const int64_t bound = owner_.OnFlushBegins(sealed);
   const bool awaited = sealed_.size() > 1 || durable_.index < awaited_ || began_ < busy_until_;
-  env::Worker& worker = awaited ? *hurried_worker_ : *worker_;
+  env::Worker& worker = awaited ? *urgent_worker_ : *worker_;
   worker.Run([this, &sealed, bound] { result_ = WriteSealed(sealed, bound, files_); },
              [this] { OnFlushDone(); });
 }
@@ -79,8 +80,7 @@ void Flusher::WaitForRoom() {
               {{"error", result_}});
   }
   FailCheckpoints(result_);  // a backup or a snapshot must not wait without end
-  retry_ = executor_.Schedule(executor_.Now() + kFlushAgainAfter, [this] {
-    retry_ = {};
+  retry_.After(kFlushAgainAfter, [this] {
     working_ = false;
     Start();
   });
@@ -106,17 +106,17 @@ void Flusher::OnFlushDone() {
 
 void Flusher::StartCheckpoint() {
   working_ = true;
-  auto result = std::make_shared<Result<Store::CheckpointInfo>>(Store::CheckpointInfo());
-  hurried_worker_->Run(
-      [this, result, job = &checkpoints_.front()] {
-        *result = MakeCheckpoint(files_, job->folder, job->system_key);
+  env::OnWorker(
+      *urgent_worker_,
+      [this, job = &checkpoints_.front()] {
+        return MakeCheckpoint(files_, job->folder, job->system_key);
       },
-      [this, result] {
+      [this](Result<Store::CheckpointInfo> made) {
         working_ = false;
         Store::CheckpointDone done = std::move(checkpoints_.front().done);
         checkpoints_.pop_front();
         Start();
-        done(std::move(*result));
+        done(std::move(made));
       });
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "src/env/env.h"
+#include "src/env/timer.h"
 #include "src/store/mvcc/files/flush.h"
 #include "src/store/mvcc/files/sorted_files.h"
 #include "src/store/mvcc/store.h"
@@ -38,7 +39,6 @@ class Flusher {
 
   // All of them outlive the flusher. Its destructor waits for work in progress.
   Flusher(env::Executor& executor, SortedFiles& files, Owner& owner);
-  ~Flusher() { executor_.Cancel(retry_); }
 
   // The last entry in the files, before the first window is added.
   void StartAt(raft::EntryId durable) { durable_ = durable; }
@@ -46,9 +46,9 @@ class Flusher {
 
   void Add(SealedWindow sealed);
   const std::deque<SealedWindow>& sealed() const { return sealed_; }
-  bool waits_for_room() const { return retry_ != env::TimerId(); }
+  bool waits_for_room() const { return retry_.waiting(); }
   // A client waits until `entry` is durable. Flushes that begin before that have the normal priority.
-  void Hurry(LogIndex entry) { awaited_ = entry; }
+  void Prioritize(LogIndex entry) { awaited_ = entry; }
   // Makes the checkpoint once the entry `least` is durable. See Store::Checkpoint.
   void Checkpoint(std::string folder, std::string system_key, LogIndex least,
                   Store::CheckpointDone done);
@@ -91,7 +91,7 @@ class Flusher {
   bool flushed_last_ = false;
   bool working_ = false;     // one of the workers is busy, or a flush waits for room
   bool lacks_room_ = false;  // since the last flush that succeeded
-  env::TimerId retry_;
+  env::Timer retry_{executor_};
   Status result_;  // written by the worker, read when its work is done
   Status error_;   // the first error
   env::Time began_;
@@ -99,7 +99,7 @@ class Flusher {
   env::Duration last_flush_{0};
   // Has a higher priority than `worker_`. It makes checkpoints, and writes the windows that a
   // client or the next window waits for.
-  const std::unique_ptr<env::Worker> hurried_worker_;
+  const std::unique_ptr<env::Worker> urgent_worker_;
   const std::unique_ptr<env::Worker> worker_;  // destroyed first: they use the members above
 };
 

@@ -33,7 +33,7 @@ class ForwardingFiles : public SortedFiles {
   Status RemoveHidden(bool thorough) override { return files_->RemoveHidden(thorough); }
   Result<MergeStep> MergeSome() override { return files_->MergeSome(); }
   void StopReclaiming() override { files_->StopReclaiming(); }
-  bool BeginCensus() override { return files_->BeginCensus(); }
+  bool BeginGarbageEstimate() override { return files_->BeginGarbageEstimate(); }
   bool ReadsWantMerge() const override { return files_->ReadsWantMerge(); }
   Status Verify() override { return files_->Verify(); }
   Result<std::vector<Part>> Parts() override { return files_->Parts(); }

@@ -16,8 +16,8 @@ constexpr uint64_t kMostTimes = 2;
 constexpr env::Duration kRetryAfter = env::seconds(60), kLaterStep = env::seconds(1);
 // For merges that no batch waits for: 64 MiB a second leaves the disk to others.
 constexpr env::Duration kRestForEachByte{15};
-// However often the store is compacted, censuses read only 1 MB a second on average.
-constexpr env::Duration kPauseForEachCensusByte = env::microseconds(1);
+// However often the store is compacted, garbage estimates read only 1 MB a second on average.
+constexpr env::Duration kPauseForEachEstimatedByte = env::microseconds(1);
 
 }  // namespace
 
@@ -25,15 +25,10 @@ Reclaimer::Reclaimer(env::Executor& executor, SortedFiles& files, Observer obser
     : executor_(executor),
       files_(files),
       observer_(std::move(observer)),
-      hurried_worker_(executor.NewWorker("reclaim", env::Priority::kOrdinary)),
+      urgent_worker_(executor.NewWorker("reclaim", env::Priority::kOrdinary)),
       worker_(executor.NewWorker("merge", env::Priority::kBackground)) {}
 
-Reclaimer::~Reclaimer() {
-  executor_.Cancel(rest_);
-  executor_.Cancel(later_);
-  executor_.Cancel(census_);
-  files_.StopReclaiming();
-}
+Reclaimer::~Reclaimer() { files_.StopReclaiming(); }
 
 void Reclaimer::OnFilesChanged() {
   step_due_ = true;
@@ -57,7 +52,7 @@ void Reclaimer::Remove(int64_t revision) {
 }
 
 void Reclaimer::Start() {
-  if (running_ || rest_ != env::TimerId()) return;
+  if (running_ || rest_.waiting()) return;
   const bool awaited = removed_revision_ < wanted_revision_;
   const bool new_job = !job_ && std::exchange(job_due_, false);
   if (!std::exchange(step_due_, false) && !new_job) return;
@@ -72,8 +67,8 @@ void Reclaimer::Start() {
             .remove = awaited && bound_ >= wanted_revision_};
   }
   running_ = true;
-  const bool hurried = new_job || awaited || step_.next == NextStep::kUrgent;
-  (hurried ? hurried_worker_ : worker_)->Run([this] { result_ = Work(); }, [this] { OnDone(); });
+  const bool urgent = new_job || awaited || step_.next == NextStep::kUrgent;
+  (urgent ? urgent_worker_ : worker_)->Run([this] { result_ = Work(); }, [this] { OnDone(); });
 }
 
 Status Reclaimer::Work() {
@@ -106,13 +101,13 @@ void Reclaimer::OnDone() {
   if (!result_.ok()) return OnFailed();
   const int64_t removed = removed_revision_;
   if (job_ && job_->state == Job::State::kMerged) OnMerged(*job_);
-  census_from_ = std::max(census_from_, executor_.Now()) +
-                 static_cast<int64_t>(step_.census_bytes) * kPauseForEachCensusByte;
-  if (job_ && job_->state == Job::State::kNeedless) AskForCensus();
+  estimate_from_ = std::max(estimate_from_, executor_.Now()) +
+                   static_cast<int64_t>(step_.estimate_bytes) * kPauseForEachEstimatedByte;
+  if (job_ && job_->state == Job::State::kNeedless) AskForEstimate();
   if (job_ && job_->state != Job::State::kMerging) job_.reset();
-  if (step_.next == NextStep::kLater) StartAfter(&later_, kLaterStep);
-  if (step_.next == NextStep::kNow && step_.unhurried_bytes > 0) {
-    StartAfter(&rest_, static_cast<int64_t>(step_.unhurried_bytes) * kRestForEachByte);
+  if (step_.next == NextStep::kLater) StartAfter(later_, kLaterStep);
+  if (step_.next == NextStep::kNow && step_.background_bytes > 0) {
+    StartAfter(rest_, static_cast<int64_t>(step_.background_bytes) * kRestForEachByte);
   }
   step_due_ = step_due_ || step_.next >= NextStep::kNow;
   Start();
@@ -124,7 +119,7 @@ void Reclaimer::OnDone() {
 void Reclaimer::OnFailed() {
   if (job_ && job_->state != Job::State::kMerging) {
     job_due_ = job_due_ || job_->state == Job::State::kNew;
-    if (job_->state == Job::State::kNeedless) AskForCensus();
+    if (job_->state == Job::State::kNeedless) AskForEstimate();
     job_.reset();
   }
   if (executor_.Now() >= quiet_until_) {
@@ -132,7 +127,7 @@ void Reclaimer::OnFailed() {
               {{"error", result_}});
     quiet_until_ = executor_.Now() + kRetryAfter;
   }
-  StartAfter(result_.code() == StatusCode::kResourceExhausted ? &later_ : &rest_, kRetryAfter);
+  StartAfter(result_.code() == StatusCode::kResourceExhausted ? later_ : rest_, kRetryAfter);
 }
 
 void Reclaimer::OnMerged(const Job& job) {
@@ -142,25 +137,20 @@ void Reclaimer::OnMerged(const Job& job) {
 }
 
 // The number of versions says nothing of their sizes.
-void Reclaimer::AskForCensus() {
-  executor_.Cancel(std::exchange(census_, {}));
-  if (executor_.Now() < census_from_) {
-    census_ = executor_.Schedule(census_from_, [this] {
-      census_ = {};
-      AskForCensus();
+void Reclaimer::AskForEstimate() {
+  estimate_.Cancel();
+  if (executor_.Now() < estimate_from_) {
+    estimate_.At(estimate_from_, [this] {
+      AskForEstimate();
       Start();
     });
-  } else if (files_.BeginCensus()) {
+  } else if (files_.BeginGarbageEstimate()) {
     step_due_ = true;
   }
 }
 
-void Reclaimer::StartAfter(env::TimerId* timer, env::Duration pause) {
-  executor_.Cancel(*timer);
-  *timer = executor_.Schedule(executor_.Now() + pause, [this, timer] {
-    *timer = {};
-    OnFilesChanged();
-  });
+void Reclaimer::StartAfter(env::Timer& timer, env::Duration pause) {
+  timer.After(pause, [this] { OnFilesChanged(); });
 }
 
 }  // namespace cairn::mvcc

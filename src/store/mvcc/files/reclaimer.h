@@ -15,6 +15,7 @@
 
 #include "src/base/status.h"
 #include "src/env/env.h"
+#include "src/env/timer.h"
 #include "src/store/mvcc/files/sorted_files.h"
 
 namespace cairn::mvcc {
@@ -62,8 +63,8 @@ class Reclaimer {
   void OnDone();
   void OnFailed();
   void OnMerged(const Job& job);
-  void AskForCensus();
-  void StartAfter(env::TimerId* timer, env::Duration pause);
+  void AskForEstimate();
+  void StartAfter(env::Timer& timer, env::Duration pause);
 
   env::Executor& executor_;
   SortedFiles& files_;
@@ -76,13 +77,13 @@ class Reclaimer {
   std::optional<Job> job_;  // while a worker runs, only it uses these three
   SortedFiles::MergeStep step_;
   Status result_;
-  env::Time quiet_until_;  // no further warning before this
-  env::TimerId rest_;      // no step starts before this
-  env::TimerId later_;     // a step starts then
-  env::Time census_from_;  // no census begins before this
-  env::TimerId census_;    // one is waiting for that
+  env::Time quiet_until_;           // no further warning before this
+  env::Timer rest_{executor_};      // no step starts before this
+  env::Timer later_{executor_};     // a step starts then
+  env::Time estimate_from_;         // no garbage estimate begins before this
+  env::Timer estimate_{executor_};  // one is waiting for that
   // Destroyed first: their work uses the members above. The second one yields to the loop.
-  const std::unique_ptr<env::Worker> hurried_worker_, worker_;
+  const std::unique_ptr<env::Worker> urgent_worker_, worker_;
 };
 
 }  // namespace cairn::mvcc

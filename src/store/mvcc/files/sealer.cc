@@ -24,8 +24,8 @@ Sealer::Sealer(env::Executor& executor, const StoreOptions& options, const Appli
       system_(system),
       marks_(marks),
       flusher_(flusher),
-      open_bytes_(&memory.budget().sums().open_windows[lane_], window_bytes_),
-      sealed_bytes_(&memory.budget().sums().sealed_windows[lane_], window_bytes_) {}
+      open_bytes_(&memory.budget().sums().open_windows, window_bytes_),
+      sealed_bytes_(&memory.budget().sums().sealed_windows, window_bytes_) {}
 
 void Sealer::Start() {
   sealed_ = applied_.get();
@@ -79,14 +79,11 @@ void Sealer::Flush() {
 }
 
 void Sealer::FlushCompactionSoon() {
-  if (compaction_timer_ != env::TimerId()) return;
+  if (compaction_timer_.waiting()) return;
   const auto longer = static_cast<int64_t>(
       executor_.random().Below(static_cast<uint64_t>(kFlushAfterCompaction.count())));
   const env::Time at = executor_.Now() + kFlushAfterCompaction + env::Duration(longer);
-  compaction_timer_ = executor_.Schedule(at, [this] {
-    compaction_timer_ = {};
-    FlushCompaction();
-  });
+  compaction_timer_.At(at, [this] { FlushCompaction(); });
 }
 
 void Sealer::FlushCompaction() {
@@ -104,7 +101,7 @@ bool Sealer::nearly_overloaded() const {
 
 // A store without a sealed window has not caused the shortage, and goes on.
 bool Sealer::WaitsForBudget() const {
-  return sealed_bytes_.own() > 0 && memory_.budget().WindowsAreFull(lane_);
+  return sealed_bytes_.own() > 0 && memory_.budget().WindowsAreFull();
 }
 
 bool Sealer::MemoryIsFull(size_t more) const {

@@ -9,8 +9,8 @@
 
 #include <cstddef>
 
-#include "src/env/executor.h"
 #include "src/env/lane_tally.h"
+#include "src/env/timer.h"
 #include "src/store/mvcc/applied_point.h"
 #include "src/store/mvcc/files/flusher.h"
 #include "src/store/mvcc/memory/memory.h"
@@ -24,9 +24,6 @@ class Sealer {
   // All but `options` outlive it.
   Sealer(env::Executor& executor, const StoreOptions& options, const AppliedPoint& applied,
          Memory& memory, SystemRecords& system, ChangeMarks& marks, Flusher& flusher);
-  Sealer(const Sealer&) = delete;
-  Sealer& operator=(const Sealer&) = delete;
-  ~Sealer() { executor_.Cancel(compaction_timer_); }
 
   // Called once, when the store has the state of the files.
   void Start();
@@ -35,10 +32,8 @@ class Sealer {
   void OnCommit() {
     if (wanted_ || memory_.window_bytes() >= limit_) return SealNow();
     open_bytes_.Set(memory_.window_bytes());
-    memory_.budget().OnGrown(lane_);
+    memory_.budget().OnGrown(memory_.window_bytes());
   }
-  // Any thread may ask.
-  size_t open_bytes() const { return open_bytes_.own(); }
   // What Seal would take out of the open window now.
   size_t sealable_bytes() const { return applied_.within_entry() ? 0 : open_bytes_.own(); }
   // Seals the window now, or at the end of the entry that is being applied.
@@ -75,12 +70,11 @@ class Sealer {
   SystemRecords& system_;
   ChangeMarks& marks_;
   Flusher& flusher_;
-  const env::Lane lane_ = executor_.lane();
   env::LaneTally open_bytes_, sealed_bytes_;  // as the budget knows them
   size_t limit_ = 0;                          // the window is full at this size
   bool wanted_ = false;                       // at the next commit
   DurablePoint sealed_;                       // as of the last seal
-  env::TimerId compaction_timer_;
+  env::Timer compaction_timer_{executor_};
   env::Duration sealing_{0};  // the loop's time for seals since the last flush
   env::Time counted_to_;      // an overload may have begun after this
   env::Duration last_wait_{0};

@@ -4,7 +4,7 @@
 // families hold.
 //
 // Tables (tables/table_files.h) implement it. So does the reader of the sets of earlier releases
-// (rocksdb/rocksdb_files.h).
+// (src/legacy/store/rocksdb_files.h).
 //
 // No batch deletes what a compaction hides (docs/reference/formats/disk.md#store). The files leave
 // it out whenever they are merged (DropHiddenBelow).
@@ -34,6 +34,9 @@ enum class Family : uint8_t {
 };
 inline constexpr int kFamilies = 4;
 
+// kNo: a read fails with Unavailable instead of waiting for the disk.
+enum class Wait : bool { kNo, kYes };
+
 // The part of a set's folder that holds its data, without further folders.
 inline std::string DataFolder(const std::string& set) { return set + "/db"; }
 
@@ -51,7 +54,7 @@ class SortedFiles {
     virtual std::string_view value() const = 0;
     virtual Status status() const = 0;
 
-    // These three matter only with Reach::kStepwise.
+    // These three matter only with Reach::kStepwise and kStepwiseNow.
     // The key does not exist, and has no value.
     virtual bool deleted() const { return false; }
     // False: the value is a large one, and value() must not be called before Load.
@@ -83,6 +86,8 @@ class SortedFiles {
     // Like kAll, but each move is short. The cursor may stop at deleted keys, and need not read
     // large values. So the caller can keep to its last key and to its budget.
     kStepwise,
+    // The same with Wait::kNo.
+    kStepwiseNow,
   };
 
   virtual ~SortedFiles() = default;
@@ -124,11 +129,11 @@ class SortedFiles {
   // says. Otherwise batches merge by themselves, once there are too many files.
   struct MergeStep {
     enum class Next : uint8_t { kNothing, kLater, kNow, kUrgent } next = Next::kNothing;
-    uint64_t unhurried_bytes =
-        0;  // no batch needs this work, so it should leave the disk to others
+    // No batch needs this work, so it should leave the disk to others.
+    uint64_t background_bytes = 0;
     bool removing = false;
     bool keeps_dead_values = false;
-    uint64_t census_bytes = 0;  // read for BeginCensus
+    uint64_t estimate_bytes = 0;  // read for BeginGarbageEstimate
   };
   virtual Result<MergeStep> MergeSome() { return MergeStep(); }
   // Makes running calls of these three return soon, and no batch waits for a merge any more. On any
@@ -136,7 +141,7 @@ class SortedFiles {
   virtual void StopReclaiming() {}
   // The next steps add up the hidden bytes, and merge all versions if those are the greater part.
   // False: the files are too small for that to matter. On any thread.
-  virtual bool BeginCensus() { return false; }
+  virtual bool BeginGarbageEstimate() { return false; }
   // Cursors have skipped so many deleted keys that MergeSome has work. On any thread.
   virtual bool ReadsWantMerge() const { return false; }
   // Reads everything from the disk and compares it with its checksums, however long that takes. On

@@ -17,7 +17,7 @@ constexpr size_t kStatesAhead = 8;
 void FlushedValues::Offer(std::unique_ptr<Window>& window) {
   if (windows_left_ == 0 || window->versions().empty()) return;
   --windows_left_;
-  executor_.Cancel(timer_);
+  timer_.Cancel();
   window_ = std::move(window);
   next_ = 0;
   view_.table->KeepAbove(window_->base_revision());
@@ -36,8 +36,7 @@ void FlushedValues::CopySome() {
     bytes += version.value_size;
   }
   if (next_ < versions.size()) {
-    timer_ =
-        executor_.Schedule(executor_.NowExact() + env::microseconds(1), [this] { CopySome(); });
+    timer_.At(executor_.NowExact() + env::microseconds(1), [this] { CopySome(); });
     return;
   }
   window_.reset();

@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/store/mvcc/memory/window.h"
 #include "src/store/mvcc/reader.h"
 
@@ -21,7 +21,6 @@ class FlushedValues {
   // `view` and its parts outlive this object. It takes the first `windows` that it is offered.
   FlushedValues(env::Executor& executor, const ReadView& view, size_t windows)
       : executor_(executor), view_(view), windows_left_(windows) {}
-  ~FlushedValues() { executor_.Cancel(timer_); }
 
   void KeepAll() { windows_left_ = SIZE_MAX; }
   // Call it in the step that drops the window. If it takes the window, it gives up the rest of an
@@ -36,7 +35,7 @@ class FlushedValues {
   size_t windows_left_;
   std::unique_ptr<Window> window_;
   size_t next_ = 0;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace cairn::mvcc

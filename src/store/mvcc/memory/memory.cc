@@ -4,11 +4,10 @@
 
 namespace cairn::mvcc {
 
-Memory::Memory(SortedFiles& files, const StoreOptions& options, MemoryBudget& budget,
-               env::Lane lane, uint64_t seed)
+Memory::Memory(SortedFiles& files, const StoreOptions& options, MemoryBudget& budget, uint64_t seed)
     : budget_(budget),
-      table_(options.key_table_bytes, seed, &budget.sums().keys[lane]),
-      values_(options.value_cache_bytes, &budget.sums().values[lane]),
+      table_(options.key_table_bytes, seed, &budget.sums().keys),
+      values_(options.value_cache_bytes, &budget.sums().values),
       view_{.table = &table_,
             .values = &values_,
             .files = &files,

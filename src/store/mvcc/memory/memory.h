@@ -53,8 +53,7 @@ namespace cairn::mvcc {
 class Memory {
  public:
   // `files` and `budget` outlive it. `seed` is for the KeyTable.
-  Memory(SortedFiles& files, const StoreOptions& options, MemoryBudget& budget, env::Lane lane,
-         uint64_t seed);
+  Memory(SortedFiles& files, const StoreOptions& options, MemoryBudget& budget, uint64_t seed);
   Memory(const Memory&) = delete;
   Memory& operator=(const Memory&) = delete;
 

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "src/env/lanes.h"
-
 namespace cairn::mvcc {
 namespace {
 
@@ -14,88 +12,93 @@ constexpr env::Duration kBetweenShrinks = env::milliseconds(2);
 
 }  // namespace
 
-MemoryBudget::MemoryBudget(env::Executor& executor, const StoreOptions& options)
-    : io_(executor.io()),
+MemoryBudget::MemoryBudget(env::Executor& loop, const StoreOptions& options, MemoryBudget* sibling)
+    : loop_(loop),
       options_(options),
-      blocks_(options.window_bytes / BlockPool::kBlockBytes + 1),
-      seal_(executor, [this] { SealLargest(); }) {}
+      shared_(sibling != nullptr
+                  ? sibling->shared_
+                  : std::make_shared<Shared>(options.window_bytes / BlockPool::kBlockBytes + 1)),
+      sums_{shared_->keys[loop.lane()], shared_->values[loop.lane()],
+            shared_->open_windows[loop.lane()], shared_->sealed_windows[loop.lane()]} {
+  shared_->siblings.push_back(this);
+}
 
 void MemoryBudget::Add(User* user) {
+  loop_.AssertCurrent();
   users_.push_back(user);
-  if (users_.size() < 2 || timer_ != env::TimerId()) return;
-  timer_ = io_.Schedule(io_.Now(), [this] { MakeRoom(); });
+  ++shared_->users;
+  if (MayBeShared() && !timer_.waiting()) timer_.Soon([this] { MakeRoom(); });
 }
 
 void MemoryBudget::Remove(User* user) {
   std::erase(users_, user);
-  for (Request& request : requests_) {
-    if (request.asked == user) request.asked = nullptr;
-  }
+  --shared_->users;
+  for (const Use use : {Use::kKeys, Use::kValues, Use::kWindow}) FindLargest(use);
 }
 
-bool MemoryBudget::WindowsAreFull(env::Lane lane) const {
+bool MemoryBudget::WindowsAreFull() const {
   const size_t most = (options_.max_sealed_windows + 2) * options_.window_bytes;
-  return users_.size() > 1 &&
-         sums_.open_windows[lane].all() + sums_.sealed_windows[lane].all() >= most;
+  return shared_->users > 1 && sums_.open_windows.all() + sums_.sealed_windows.all() >= most;
 }
 
-env::Time MemoryBudget::NextWarmUp(const env::Executor& loop, env::Duration pause) {
-  env::Time& last = last_warm_up_[loop.lane()];
-  last = std::max(last, loop.Now()) + pause;
-  return last;
+env::Time MemoryBudget::NextWarmUp(env::Duration pause) {
+  return last_warm_up_ = std::max(last_warm_up_, loop_.Now()) + pause;
 }
 
-MemoryBudget::User& MemoryBudget::Largest(Use use) const {
-  return **std::ranges::max_element(users_, {},
-                                    [use](const User* user) { return user->Holds(use); });
+MemoryBudget::User* MemoryBudget::FindLargest(Use use) {
+  const auto found =
+      std::ranges::max_element(users_, {}, [use](const User* user) { return user->Holds(use); });
+  User* const largest = found != users_.end() ? *found : nullptr;
+  Publish(use, largest != nullptr ? largest->Holds(use) : 0);
+  return largest;
 }
 
-void MemoryBudget::AskLargest(Use use) {
-  std::atomic<User*>& asked = RequestFor(use).asked;
-  if (asked != nullptr) return;
-  User& largest = Largest(use);
-  if (User* none = nullptr; !asked.compare_exchange_strong(none, &largest)) return;
-  largest.executor().Post([this, use, lane = largest.executor().lane()] { OnAsked(use, lane); });
-}
-
-void MemoryBudget::OnAsked(Use use, env::Lane lane) {
-  Request& request = RequestFor(use);
-  User* const user = request.asked;
-  if (user == nullptr || user->executor().lane() != lane) return;  // the asked store has closed
-  const bool helped = (use == Use::kWindow && !OpenWindowsAreFull(lane)) || user->GiveWay(use);
-  request.helped = helped;
-  request.asked = nullptr;
-  if (use != Use::kWindow) return;
-  if (helped) return OnGrown(lane);
-  // It is within a long entry. Only the main loop can tell which stores are not.
-  env::EnterMain();
-  seal_.Request();
-}
-
-void MemoryBudget::SealLargest() {
-  do {
-    sums_.open_windows.Settle();
-  } while (OpenWindowsAreFull(env::kMainLoop) && Largest(Use::kWindow).GiveWay(Use::kWindow));
-}
-
-bool MemoryBudget::MaybeShrink(Use use, const env::LaneSum& sum, size_t limit) {
-  if (sum[env::kMainLoop].all() <= limit - limit / kFreePart) return false;
-  if (env::RunsAlone()) {
-    User& largest = Largest(use);
-    if (largest.executor().lane() == env::kMainLoop) return largest.GiveWay(use);
+MemoryBudget& MemoryBudget::HomeOfLargest(Use use) {
+  MemoryBudget* home = this;
+  for (MemoryBudget* const sibling : shared_->siblings) {
+    if (sibling->Published(use) > home->Published(use)) home = sibling;
   }
-  AskLargest(use);
-  return RequestFor(use).helped;
+  return *home;
 }
 
-// This runs beside the lanes.
+// A sibling's number may be too high, because stores also seal by themselves. That sibling then
+// corrects it, and passes the request on.
+void MemoryBudget::SealLargest() {
+  sums_.open_windows.Settle();
+  while (OpenWindowsExceed(2)) {
+    User* const own = FindLargest(Use::kWindow);
+    if (MemoryBudget& home = HomeOfLargest(Use::kWindow); &home != this) {
+      home.AskToSeal();
+      // Beyond this, that loop seems to be stuck, and must not make our stores wait for memory.
+      if (!OpenWindowsExceed(3)) return;
+    }
+    if (own == nullptr || !own->GiveWay(Use::kWindow)) return;
+    sums_.open_windows.Settle();
+  }
+}
+
+void MemoryBudget::AskToSeal() {
+  if (asked_to_seal_.exchange(true)) return;
+  loop_.Post([this] {
+    asked_to_seal_ = false;
+    SealLargest();
+  });
+}
+
+// Stores of nearly the same size both give way. Taking turns would cost a long pause each time.
+bool MemoryBudget::MaybeShrink(Use use, size_t used, size_t limit) {
+  User* const own = FindLargest(use);
+  if (shared_->users < 2 || used <= limit - limit / kFreePart) return false;
+  const size_t most = HomeOfLargest(use).Published(use);
+  return Published(use) >= most - most / 8 && own->GiveWay(use);
+}
+
 void MemoryBudget::MakeRoom() {
-  timer_ = {};
-  if (users_.size() < 2) return;
-  const bool keys = MaybeShrink(Use::kKeys, sums_.keys, options_.key_table_bytes);
-  const bool values = MaybeShrink(Use::kValues, sums_.values, options_.value_cache_bytes);
+  if (!MayBeShared()) return;
+  const bool keys = MaybeShrink(Use::kKeys, sums_.keys.all(), options_.key_table_bytes);
+  const bool values = MaybeShrink(Use::kValues, sums_.values.all(), options_.value_cache_bytes);
   const env::Duration pause = keys || values ? kBetweenShrinks : kBetweenBudgetLooks;
-  timer_ = io_.Schedule(io_.Now() + pause, [this] { MakeRoom(); });
+  timer_.After(pause, [this] { MakeRoom(); });
 }
 
 }  // namespace cairn::mvcc

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <deque>
 #include <thread>
 
 #include "src/env/sim/loops.h"
@@ -20,15 +21,25 @@ class MemoryBudgetTest : public ::testing::TestWithParam<int> {
   MemoryBudgetTest() {
     for (int lane = 1; lane < GetParam(); ++lane) {
       lanes_.push_back(env::sim::SimLoops(process_).NewLane(static_cast<env::Lane>(lane)));
-      lanes_.back()->Start();
     }
+    for (env::sim::Process* loop : process_.loops())
+      budgets_.emplace_back(*loop, kSizes, budgets_.empty() ? nullptr : &budgets_.front());
+    for (const auto& lane : lanes_) lane->Start();
+  }
+  MemoryBudget::Sums Settled() {
+    for (const MemoryBudget& budget : budgets_) {
+      const MemoryBudget::Sums& sums = budget.sums();
+      for (env::LaneSum::View* sum : {&sums.keys, &sums.values, &sums.sealed_windows})
+        sum->Settle();
+    }
+    return budgets_.front().sums();
   }
   size_t WithError(size_t limit) const { return limit + lanes_.size() * limit / 1024; }
   std::unique_ptr<Store> Open(FilesCounts* counts) {
     auto files = tables::Open(process_.env().files, "/data/" + std::to_string(++folders_));
     return Store::Open(*process_.loops()[folders_ % GetParam()],
                        std::make_unique<CountingFiles>(std::move(files).value(), counts), kSizes,
-                       &budget_)
+                       &budgets_[folders_ % GetParam()])
         .value();
   }
   static std::string Value(int key) { return std::string(500, 'v') + std::to_string(key); }
@@ -54,7 +65,7 @@ class MemoryBudgetTest : public ::testing::TestWithParam<int> {
   env::sim::Host& host_ = world_.AddHost("m");
   env::sim::Process& process_ = host_.Start([](env::sim::Process& p) { p.OnDeath([] {}); });
   std::vector<std::unique_ptr<env::SideLoop>> lanes_;
-  MemoryBudget budget_{process_, kSizes};
+  std::deque<MemoryBudget> budgets_;
   FilesCounts ignored_;
   int folders_ = 0;
 };
@@ -64,7 +75,7 @@ TEST_P(MemoryBudgetTest, TheLargestStoreMakesRoomForASmallOne) {
   auto large = Open(&ignored_);
   Fill(*large, 4000);
   Read(*large, 4000);
-  ASSERT_EQ(budget_.sums().values.Settle(), kSizes.value_cache_bytes) << "alone, it has everything";
+  ASSERT_EQ(Settled().values.all(), kSizes.value_cache_bytes) << "alone, it has everything";
   FilesCounts counts;
   auto small = Open(&counts);
   Fill(*small, 500);
@@ -74,13 +85,11 @@ TEST_P(MemoryBudgetTest, TheLargestStoreMakesRoomForASmallOne) {
   Read(*small, 500);
   EXPECT_EQ(counts.gets, FilesCounts().gets);
   EXPECT_EQ(counts.cursors, 0);
-  EXPECT_LE(budget_.sums().keys.Settle(), WithError(kSizes.key_table_bytes));
-  EXPECT_LE(budget_.sums().values.Settle(), kSizes.value_cache_bytes);
+  EXPECT_LE(Settled().keys.all(), WithError(kSizes.key_table_bytes));
+  EXPECT_LE(Settled().values.all(), kSizes.value_cache_bytes);
   large.reset();
   small.reset();
-  EXPECT_EQ(budget_.sums().keys.Settle() + budget_.sums().values.Settle() +
-                budget_.sums().sealed_windows.Settle(),
-            0u);
+  EXPECT_EQ(Settled().keys.all() + Settled().values.all() + Settled().sealed_windows.all(), 0u);
 }
 
 TEST_P(MemoryBudgetTest, ManyWindowsTogetherAreNoLargerThanTwo) {
@@ -97,6 +106,22 @@ TEST_P(MemoryBudgetTest, ManyWindowsTogetherAreNoLargerThanTwo) {
   }
   EXPECT_EQ(quiet->stats().flushes, 0u);
   for (auto& store : busy) Read(*store, 100);
+}
+
+TEST_P(MemoryBudgetTest, AStuckLoopWithTheLargestWindowDoesNotLetTheOthersGrow) {
+  std::vector<std::unique_ptr<Store>> stores(30);
+  for (auto& store : stores) store = Open(&ignored_);
+  for (int key = 0; key < 180; ++key) Put(*stores[0], key);
+  if (GetParam() > 1) process_.loops()[1]->StallFor(env::seconds(1000));
+  for (int key = 0; key < 100; ++key) {
+    for (size_t i = 0; i < stores.size(); ++i) {
+      if (i % 3 != 0) Put(*stores[i], key);  // every third is on the stuck loop
+    }
+    world_.RunFor(env::milliseconds(100));
+    uint64_t open = 0;
+    for (auto& store : stores) open += store->stats().window_bytes;
+    ASSERT_LE(open, WithError(3 * kSizes.window_bytes));
+  }
 }
 
 TEST_P(MemoryBudgetTest, OnlyStoresThatWaitForTheDiskAreOverloaded) {
@@ -131,7 +156,7 @@ TEST_P(MemoryBudgetTest, AFlushWaitsForRoomWhileReadsGoOnAndCheckpointsFail) {
   EXPECT_FALSE(store->DiskIsNearlyFull());
 }
 
-TEST(SharedValueCacheTest, AnotherLaneMayFillItWithinACall) {
+TEST(SharedValueCacheTest, AnotherLoopMayFillItWithinACall) {
   constexpr size_t kLimit = kSizes.value_cache_bytes;
   env::LaneSum sum;
   const std::jthread other([&sum](const std::stop_token& stop) {

@@ -55,7 +55,7 @@ bool ValueCache::Shrink() {
 }
 
 void ValueCache::NextBlock() {
-  // Another lane may have filled the cache since Add has looked.
+  // Another loop may have filled the cache since Add has looked.
   if (blocks_.empty() || !full()) {
     blocks_.push_back({.data = std::make_unique_for_overwrite<char[]>(kBlockBytes)});
     bytes_.Add(kBlockBytes);

@@ -24,11 +24,10 @@ WarmUp::WarmUp(env::Executor& executor, const ReadView& view, MemoryBudget& budg
       value_bytes_left_(2 * static_cast<int64_t>(value_bytes)) {}
 
 void WarmUp::Start() {
-  timer_ = executor_.Schedule(budget_.NextWarmUp(executor_, kWarmUpPause), [this] { Run(); });
+  timer_.At(budget_.NextWarmUp(kWarmUpPause), [this] { Run(); });
 }
 
 void WarmUp::Run() {
-  timer_ = {};
   if (!keys_done_ && !AddKeys()) {
     EndDeleted();
     keys_done_ = true;

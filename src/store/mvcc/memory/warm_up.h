@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/store/mvcc/memory/memory_budget.h"
 #include "src/store/mvcc/reader.h"
 
@@ -21,9 +21,6 @@ class WarmUp {
  public:
   // `view` is the owner's, and all its parts outlive this. `value_bytes` is the size of the cache.
   WarmUp(env::Executor& executor, const ReadView& view, MemoryBudget& budget, size_t value_bytes);
-  WarmUp(const WarmUp&) = delete;
-  WarmUp& operator=(const WarmUp&) = delete;
-  ~WarmUp() { executor_.Cancel(timer_); }
 
   // Called once, when `view` has the state of the files.
   void Start();
@@ -39,7 +36,7 @@ class WarmUp {
   env::Executor& executor_;
   const ReadView& view_;
   MemoryBudget& budget_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   bool keys_done_ = false;
   // Includes values that do not get into the cache because they are too long, or because the table
   // has no room for their keys.

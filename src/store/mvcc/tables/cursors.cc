@@ -101,10 +101,10 @@ bool RunCursor::Fail(Status why) {
   return valid_ = false;
 }
 
-MergingCursor::MergingCursor(const Runs& runs) {
+MergingCursor::MergingCursor(const Runs& runs, Wait wait) {
   cursors_.reserve(runs.size());
   order_.reserve(runs.size());
-  for (const auto& run : runs) cursors_.emplace_back(*run);
+  for (const auto& run : runs) cursors_.emplace_back(*run, wait);
 }
 
 void MergingCursor::Next() {

@@ -14,7 +14,7 @@ namespace cairn::mvcc::tables {
 
 class RunCursor {
  public:
-  // `run` outlives it. With Wait::kNo, only Seek may be called.
+  // `run` outlives it.
   explicit RunCursor(const Run& run, Wait wait = Wait::kYes) : run_(&run), wait_(wait) {}
   const Run& run() const { return *run_; }
 
@@ -59,7 +59,7 @@ class RunCursor {
 class MergingCursor {
  public:
   // The runs outlive it.
-  explicit MergingCursor(const Runs& runs);
+  explicit MergingCursor(const Runs& runs, Wait wait = Wait::kYes);
 
   // `position` moves the cursor of each run.
   template <class Position>

@@ -62,25 +62,25 @@ bool Merges::ReadsWantMerge() const {
   return false;
 }
 
-bool Merges::BeginCensus() {
+bool Merges::BeginGarbageEstimate() {
   if (folder_.bytes() < folder_.site().options.small_file_bytes()) return false;
-  census_due_ = true;
+  estimate_due_ = true;
   return true;
 }
 
-Result<uint64_t> Merges::StepCensus() {
-  if (!census_) {
-    census_due_ = false;
-    census_.emplace(bound_);
+Result<uint64_t> Merges::StepEstimate() {
+  if (!estimate_) {
+    estimate_due_ = false;
+    estimate_.emplace(bound_);
   }
   const Options& options = folder_.site().options;
   const std::shared_ptr<const Manifest> manifest = folder_.manifest();
-  const Result<uint64_t> read = census_->Step((*manifest)[Family::kVersions], options.step_bytes);
-  if (census_->done() &&
-      census_->hidden_bytes() > std::max(census_->kept_bytes(), options.small_file_bytes())) {
-    WantRemoval(Family::kVersions, Cause::kCensus);
+  const Result<uint64_t> read = estimate_->Step((*manifest)[Family::kVersions], options.step_bytes);
+  if (estimate_->done() &&
+      estimate_->hidden_bytes() > std::max(estimate_->kept_bytes(), options.small_file_bytes())) {
+    WantRemoval(Family::kVersions, Cause::kEstimate);
   }
-  if (!read.ok() || census_->done()) census_.reset();
+  if (!read.ok() || estimate_->done()) estimate_.reset();
   return read;
 }
 
@@ -151,7 +151,7 @@ void Merges::OnEnded(const MergeWork& merge) {
   if (!merge.done()) return;
   // What was counted so far is gone.
   skipped_[static_cast<size_t>(merge.family())] = 0;
-  if (merge.family() == Family::kVersions && census_) census_.emplace(bound_);
+  if (merge.family() == Family::kVersions && estimate_) estimate_.emplace(bound_);
   RetryRemovals();
   if (removal->thorough && removal->rewrite != MergePlan::Rewrite::kDeadValues &&
       HasDeadValues((*folder_.manifest())[merge.family()])) {
@@ -187,12 +187,12 @@ Result<SortedFiles::MergeStep> Merges::Step(uint64_t most_bytes) {
       merges_.erase(least);
     }
     if (!read.ok() && !waits) return read.status();
-    step.unhurried_bytes = removes && read.ok() ? *read : 0;
+    step.background_bytes = removes && read.ok() ? *read : 0;
     step.next = MostRuns() > folder_.site().options.most_runs / 4 * 3 ? Next::kUrgent : Next::kNow;
-  } else if (most_bytes == UINT64_MAX && (census_ || census_due_)) {
-    const Result<uint64_t> read = StepCensus();
+  } else if (most_bytes == UINT64_MAX && (estimate_ || estimate_due_)) {
+    const Result<uint64_t> read = StepEstimate();
     if (!read.ok()) return read.status();
-    step.unhurried_bytes = step.census_bytes = *read;
+    step.background_bytes = step.estimate_bytes = *read;
     step.next = Next::kNow;
   }
   const bool removed = folder_.RemoveReplaced();

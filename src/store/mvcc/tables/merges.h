@@ -11,7 +11,7 @@
 #include <mutex>
 #include <optional>
 
-#include "src/store/mvcc/tables/census.h"
+#include "src/store/mvcc/tables/garbage_estimate.h"
 #include "src/store/mvcc/tables/merge.h"
 
 namespace cairn::mvcc::tables {
@@ -26,7 +26,7 @@ class Merges {
   Status RemoveHidden(bool thorough);
   Result<SortedFiles::MergeStep> MergeSome() { return Step(UINT64_MAX); }
   void Stop() { stopped_ = true; }
-  bool BeginCensus();
+  bool BeginGarbageEstimate();
   bool ReadsWantMerge() const;
 
   int64_t bound() const { return bound_; }
@@ -39,7 +39,7 @@ class Merges {
 
  private:
   // Only a removal for RemoveHidden is awaited. The others give up if they have no room.
-  enum class Cause : uint8_t { kRemoveHidden, kCensus, kReads };
+  enum class Cause : uint8_t { kRemoveHidden, kEstimate, kReads };
   // A merge of a whole family.
   struct Removal {
     Cause cause = Cause::kRemoveHidden;
@@ -60,18 +60,18 @@ class Merges {
   void RetryRemovals();
   bool ReadsWantMerge(size_t family) const;
   void WantRemoval(Family family, Cause cause);
-  Result<uint64_t> StepCensus();
+  Result<uint64_t> StepEstimate();
 
   Folder& folder_;
   std::atomic<int64_t> bound_ = 0;
-  std::atomic<bool> stopped_ = false, census_due_ = false;
+  std::atomic<bool> stopped_ = false, estimate_due_ = false;
   // For each family: the keys that cursors have skipped, and how many more than the least number
   // are worth a merge.
   std::array<std::atomic<uint64_t>, kFamilies> skipped_{}, tolerated_{};
   std::mutex mutex_;  // guards the rest
   std::list<std::unique_ptr<MergeWork>> merges_;
   std::array<std::optional<Removal>, kFamilies> removals_;
-  std::optional<Census> census_;
+  std::optional<GarbageEstimate> estimate_;
 };
 
 }  // namespace cairn::mvcc::tables

@@ -9,10 +9,10 @@ namespace cairn::mvcc::tables {
 
 inline constexpr size_t kLargeValueBytes = 512;
 
-struct Commons;
+struct TableCache;
 // One cache for blocks, one for indexes and filters, and this many descriptors. Further files are opened for each read.
-std::shared_ptr<Commons> NewCommons(size_t cache_bytes, int descriptors,
-                                    size_t index_bytes = 64 << 20);
+std::shared_ptr<TableCache> NewTableCache(size_t cache_bytes, int descriptors,
+                                          size_t index_bytes = 64 << 20);
 
 struct Options {
   size_t block_bytes = 4096;
@@ -24,7 +24,7 @@ struct Options {
   size_t merge_width = 4;
   // With more runs in a family, a batch first merges some itself.
   size_t most_runs = 40;
-  std::shared_ptr<Commons> commons = NewCommons(32 << 20, 512);
+  std::shared_ptr<TableCache> table_cache = NewTableCache(32 << 20, 512);
 
   // Merges join smaller files with their neighbours, and may leave larger ones as they are.
   uint64_t small_file_bytes() const { return file_bytes / 8; }
@@ -38,7 +38,7 @@ inline Options SmallOptions(uint64_t file_bytes = 1 << 20) {
           .step_bytes = file_bytes / 4,
           .merge_width = 2,
           .most_runs = 8,
-          .commons = NewCommons(256 << 10, 8, 256 << 10)};
+          .table_cache = NewTableCache(256 << 10, 8, 256 << 10)};
 }
 
 }  // namespace cairn::mvcc::tables

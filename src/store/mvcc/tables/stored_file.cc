@@ -73,12 +73,12 @@ StoredFile::StoredFile(const Site& site, uint64_t number, FileKind kind, uint64_
     : site_(site),
       number_(number),
       bytes_(bytes),
-      id_(site.options.commons->next_file_id++),
+      id_(site.options.table_cache->next_file_id++),
       path_(site.folder + "/" + FileName(number, kind)) {}
 
 StoredFile::~StoredFile() {
   if (const std::unique_ptr<env::BulkFile> file(kept_); file != nullptr) {
-    ++site_.options.commons->free_descriptors;
+    ++site_.options.table_cache->free_descriptors;
   }
 }
 
@@ -108,7 +108,7 @@ Status StoredFile::ReadUnchecked(uint64_t offset, std::span<char> into, Wait wai
     if (!opened.ok()) return AsDamage(path_, opened.status());
     own = *std::move(opened);
     file = own.get();
-    std::atomic<int>& free = site_.options.commons->free_descriptors;
+    std::atomic<int>& free = site_.options.table_cache->free_descriptors;
     if (env::BulkFile* none = nullptr; --free >= 0 && kept_.compare_exchange_strong(none, file)) {
       file = own.release();
     } else {
@@ -145,7 +145,7 @@ Status StoredFile::Read(Place place, Wait wait, std::string* to) const {
 
 Result<SharedBuffer> StoredFile::ReadBlock(Place place, Wait wait) const {
   if (Status s = CheckPlace(place); !s.ok()) return s;
-  BlockCache& cache = site_.options.commons->cache;
+  BlockCache& cache = site_.options.table_cache->cache;
   // With its size in the key, no index can make a block seem longer than its buffer.
   const uint64_t key = place.offset ^ place.bytes << 40;
   const bool small = place.with_checksum() <= BlockCache::kSlotBytes;

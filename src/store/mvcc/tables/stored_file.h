@@ -10,8 +10,9 @@
 #include <string_view>
 
 #include "src/env/bulk_file.h"
-#include "src/store/mvcc/tables/commons.h"
+#include "src/store/mvcc/files/sorted_files.h"
 #include "src/store/mvcc/tables/options.h"
+#include "src/store/mvcc/tables/table_cache.h"
 
 namespace cairn::mvcc::tables {
 
@@ -23,9 +24,6 @@ struct Place {
   uint64_t with_checksum() const { return bytes + kChecksumBytes; }
   uint64_t on_disk() const { return kLengthBytes + with_checksum(); }
 };
-
-// kNo: a read fails with Unavailable instead of waiting for the disk.
-enum class Wait : bool { kNo, kYes };
 
 enum class FileKind : uint8_t { kTable, kValues };
 std::string FileName(uint64_t number, FileKind kind);
@@ -65,7 +63,7 @@ class StoredFile {
   uint64_t bytes() const { return bytes_; }
   const std::string& path() const { return path_; }
   std::string_view name() const { return std::string_view(path_).substr(site_.folder.size() + 1); }
-  IndexCache& indexes() const { return site_.options.commons->indexes; }
+  IndexCache& indexes() const { return site_.options.table_cache->indexes; }
   // Ok if the file exists and has its size.
   Status CheckSize() const;
   // Ok if the place lies inside the file.

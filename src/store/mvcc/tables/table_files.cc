@@ -57,7 +57,8 @@ class FamilyCursor final : public SortedFiles::Cursor {
   FamilyCursor(std::shared_ptr<const Manifest> manifest, Family family, SortedFiles::Reach reach,
                Merges& merges)
       : manifest_(std::move(manifest)),
-        entries_((*manifest_)[family]),
+        wait_(reach == SortedFiles::Reach::kStepwiseNow ? Wait::kNo : Wait::kYes),
+        entries_((*manifest_)[family], wait_),
         family_(family),
         reach_(reach),
         merges_(merges) {}
@@ -99,7 +100,7 @@ class FamilyCursor final : public SortedFiles::Cursor {
     return may_have.ok() && *may_have;
   }
   void Settle() {
-    const bool stepwise = reach_ == SortedFiles::Reach::kStepwise;
+    const bool stepwise = reach_ == SortedFiles::Reach::kStepwise || wait_ == Wait::kNo;
     for (; Valid(); entries_.Next()) {
       if (entries_.shadowed()) continue;
       const RunCursor& entry = entries_.entry();
@@ -124,12 +125,13 @@ class FamilyCursor final : public SortedFiles::Cursor {
   }
   void ReadValue() {
     const RunCursor& entry = entries_.entry();
-    status_ = entry.run().ReadValue(entry.value(), Wait::kYes, &large_value_);
+    status_ = entry.run().ReadValue(entry.value(), wait_, &large_value_);
     value_ = large_value_;
     loaded_ = status_.ok();
   }
 
   const std::shared_ptr<const Manifest> manifest_;
+  const Wait wait_;
   MergingCursor entries_;
   const Family family_;
   const SortedFiles::Reach reach_;
@@ -228,7 +230,7 @@ class TableFiles final : public SortedFiles {
   Status RemoveHidden(bool thorough) override { return merges_.RemoveHidden(thorough); }
   Result<MergeStep> MergeSome() override { return read_only_ ? MergeStep() : merges_.MergeSome(); }
   void StopReclaiming() override { merges_.Stop(); }
-  bool BeginCensus() override { return !read_only_ && merges_.BeginCensus(); }
+  bool BeginGarbageEstimate() override { return !read_only_ && merges_.BeginGarbageEstimate(); }
   bool ReadsWantMerge() const override { return !read_only_ && merges_.ReadsWantMerge(); }
 
   Status Verify() override {

@@ -4,8 +4,8 @@
 #include <set>
 #include <utility>
 
-#include "src/store/mvcc/tables/commons.h"
-#include "src/store/mvcc/tables/conversion.h"
+#include "src/legacy/store/conversion.h"
+#include "src/store/mvcc/tables/table_cache.h"
 #include "src/store/mvcc/tables/tables_harness.h"
 
 namespace cairn::mvcc::tables::table_files_test {
@@ -59,8 +59,8 @@ TEST_F(TableFilesTest, LargeValuesAreWrittenOnce) {
 TEST_F(TableFilesTest, IndexesAndFiltersStayWithinTheirMemory) {
   constexpr size_t kLimit = 4000;
   Options options = SmallOptions(64 << 10);
-  options.commons = NewCommons(0, 8, kLimit);
-  const IndexCache& cache = options.commons->indexes;
+  options.table_cache = NewTableCache(0, 8, kLimit);
+  const IndexCache& cache = options.table_cache->indexes;
   files_ = tables::Open(machine_.system(), kTestSet, options).value();
   auto batch = files_->NewBatch();
   for (int key = 0; key < 20'000; key += 2) batch->Put(Family::kLatest, Key(key, 1), "v");
@@ -321,7 +321,7 @@ TEST_F(TableFilesTest, AFailedReadIsRepeated) {
 TEST_F(TableFilesTest, AConversionNeedsRoomAndWholeFiles) {
   const auto open_old = [&] { return tables::Open(machine_.system(), "/data/old").value(); };
   const auto convert = [&] {
-    return Convert(open_old(), machine_.system(), kTestSet, SmallOptions());
+    return legacy::Convert(open_old(), machine_.system(), kTestSet, SmallOptions());
   };
   files_ = open_old();
   Put(0, 300, 1, "v");
@@ -357,10 +357,10 @@ TEST_F(TableFilesTest, AScrubLeavesTheDescriptorsToReaders) {
   Open(1024);
   Put(0, 300, 1, std::string(100, 'v'));
   const Options options = SmallOptions();
-  const int free = options.commons->free_descriptors;
+  const int free = options.table_cache->free_descriptors;
   files_ = OpenToRead(machine_.system(), kTestSet, options).value();
   EXPECT_TRUE(files_->Verify().ok());
-  EXPECT_EQ(options.commons->free_descriptors, free);
+  EXPECT_EQ(options.table_cache->free_descriptors, free);
 }
 
 TEST_F(TableFilesTest, ABatchDoesNotWaitForALargeMerge) {

@@ -126,8 +126,7 @@ void WatchHub::Rest() {
   executor_.Post(lifetime_.Guard([this] {
     const env::Time now = executor_.NowExact();
     const env::Duration rest = std::min(now - live_began_, options_.longest_rest);
-    rest_timer_ = executor_.Schedule(now + rest, [this] {
-      rest_timer_ = {};
+    rest_timer_.At(now + rest, [this] {
       resting_ = false;
       turn_.Request();
     });

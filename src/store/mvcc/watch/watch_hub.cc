@@ -42,7 +42,6 @@ WatchHub::WatchHub(env::Executor& executor, Store& store, const EventFormat& for
 }
 
 WatchHub::~WatchHub() {
-  executor_.Cancel(rest_timer_);
   store_.observers().commit.Remove(this);
   store_.observers().compaction.Remove(this);
 }

@@ -43,6 +43,7 @@
 #include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/env/env.h"
+#include "src/env/timer.h"
 #include "src/store/mvcc/store.h"
 #include "src/store/mvcc/watch/linear_table.h"
 #include "src/store/mvcc/watch/slab.h"
@@ -288,7 +289,7 @@ class WatchHub {
   env::Time live_began_;     // when the hub began to read what live_ holds or held last
   uint32_t live_given_ = 0;  // how many watches have been given some of it
   bool resting_ = false;     // until rest_timer_ runs, or before it is set
-  env::TimerId rest_timer_;
+  env::Timer rest_timer_{executor_};
   // Keeps changes that the synced watches have not been given, and that a compaction has hidden
   // since. Null if there are none.
   std::unique_ptr<ChangesHold> held_;

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {
 
 // How long a call waits, and how often it looks.
-constexpr env::Duration kPatience = env::seconds(5);
+constexpr env::Duration kTimeout = env::seconds(5);
 constexpr env::Duration kLookAgain = env::milliseconds(50);
 
 }  // namespace
@@ -20,16 +20,13 @@ Status Agreement::Check(version::Version needed) const {
 
 void Agreement::Await(env::Time deadline, Done done) {
   if (reached()) return done(OkStatus());
-  waiting_.push_back({std::min(deadline, executor_.Now() + kPatience), std::move(done)});
+  waiting_.push_back({std::min(deadline, executor_.Now() + kTimeout), std::move(done)});
   LookLater();
 }
 
 void Agreement::LookLater() {
-  if (waiting_.empty() || timer_ != env::TimerId()) return;
-  timer_ = executor_.Schedule(executor_.Now() + kLookAgain, [this] {
-    timer_ = {};
-    Look();
-  });
+  if (waiting_.empty() || timer_.waiting()) return;
+  timer_.After(kLookAgain, [this] { Look(); });
 }
 
 void Agreement::Look() {

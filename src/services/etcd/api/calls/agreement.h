@@ -10,7 +10,7 @@
 
 #include "src/base/status.h"
 #include "src/cluster/version/versions.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 
 namespace cairn::etcd {
 
@@ -21,9 +21,6 @@ class Agreement {
   // The references must outlive this object.
   Agreement(env::Executor& executor, const version::Versions& versions)
       : executor_(executor), versions_(versions) {}
-  Agreement(const Agreement&) = delete;
-  Agreement& operator=(const Agreement&) = delete;
-  ~Agreement() { executor_.Cancel(timer_); }
 
   bool reached() const { return versions_.Allows(version::kGuardedCommands); }
   // Ok if it is reached. Otherwise the error for the client.
@@ -43,7 +40,7 @@ class Agreement {
   env::Executor& executor_;
   const version::Versions& versions_;
   std::vector<Waiting> waiting_;
-  env::TimerId timer_;  // while somebody waits
+  env::Timer timer_{executor_};  // while somebody waits
 };
 
 }  // namespace cairn::etcd

@@ -10,7 +10,7 @@
 
 #include "src/net/http/server.h"
 #include "src/services/etcd/api/calls/callers.h"
-#include "src/services/etcd/api/calls/metadata.h"
+#include "src/services/frontend/etcd/metadata.h"
 
 namespace cairn::etcd {
 

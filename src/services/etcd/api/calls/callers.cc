@@ -5,9 +5,9 @@
 #include <string_view>
 #include <utility>
 
-#include "src/services/etcd/api/calls/metadata.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/state/appliers/guard_applier.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/frontend/etcd/metadata.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::etcd {
@@ -19,16 +19,6 @@ const auth::Caller& Who(const CallerPtr& caller) {
 }
 
 }  // namespace
-
-std::string_view Callers::TokenOf(const http::CallInfo& info) {
-  if (!info.metadata[kToken].empty()) return info.metadata[kToken];
-  std::string_view token = info.metadata[kAuthorization];
-  // Programs with a JSON web token write this in front of it.
-  if (constexpr std::string_view kBearer = "Bearer "; token.starts_with(kBearer)) {
-    token.remove_prefix(kBearer.size());
-  }
-  return token;
-}
 
 Result<CallerPtr> Callers::Identify(std::string_view token, std::string_view common_name,
                                     std::string_view peer) const {

@@ -19,6 +19,7 @@
 #include "src/services/etcd/api/calls/resumed.h"
 #include "src/services/etcd/state/guard.h"
 #include "src/services/etcd/state/requests.h"
+#include "src/services/frontend/etcd/metadata.h"
 #include "src/store/auth/directory.h"
 #include "src/store/auth/login/login.h"
 #include "src/store/lease/lessor.h"
@@ -82,8 +83,6 @@ class Callers {
                              std::string_view peer) const;
   // The user that a certificate names.
   std::string UserOf(std::string_view common_name) const;
-  // The token that a call brings. Empty: none.
-  static std::string_view TokenOf(const http::CallInfo& info);
   // For a write: also reads its fence and its request id (RequestIdOf). Fails if one is malformed,
   // or if not all members know it. Also fails if nobody makes the call, so such a write does not get
   // into the log.

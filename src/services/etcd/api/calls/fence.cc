@@ -3,29 +3,11 @@
 #include <charconv>
 #include <optional>
 
+#include "src/base/hex.h"
 #include "src/base/quoted.h"
 
 namespace cairn::etcd {
 namespace {
-
-std::optional<std::string> Decoded(std::string_view text) {
-  std::string bytes;
-  bytes.reserve(text.size());
-  for (size_t at = 0; at < text.size(); ++at) {
-    if (text[at] != '%') {
-      bytes += text[at];
-      continue;
-    }
-    uint8_t byte = 0;
-    const std::string_view digits = text.substr(at + 1, 2);
-    const auto [end, error] =
-        std::from_chars(digits.data(), digits.data() + digits.size(), byte, /*base=*/16);
-    if (error != std::errc() || digits.size() != 2 || end != digits.data() + 2) return std::nullopt;
-    bytes += static_cast<char>(byte);
-    at += 2;
-  }
-  return bytes;
-}
 
 Status Malformed(std::string_view text) {
   return {StatusCode::kInvalidArgument,
@@ -45,7 +27,7 @@ Result<Fence> ParseFence(std::string_view text) {
   const char* const end = number.data() + number.size();
   const auto [last, error] = std::from_chars(number.data(), end, fence.revision);
   if (error != std::errc() || last != end || fence.revision <= 0) return Malformed(text);
-  std::optional<std::string> key = Decoded(text.substr(0, at));
+  std::optional<std::string> key = PercentUnescaped(text.substr(0, at));
   if (!key.has_value()) return Malformed(text);
   fence.key = *std::move(key);
   return fence;

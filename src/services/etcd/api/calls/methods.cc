@@ -3,14 +3,14 @@
 #include <algorithm>
 
 #include "src/services/etcd/api/calls/call_origin.h"
-#include "src/services/etcd/api/calls/metadata.h"
+#include "src/services/frontend/etcd/metadata.h"
 
 namespace cairn::etcd {
 namespace {
 
 // Unlike etcd's, our learners serve linearizable ranges. A learner that is still catching up would
 // make its clients wait. After this time it sends them to another member, as etcd's learners do.
-constexpr env::Duration kLearnersPatience = env::milliseconds(500);
+constexpr env::Duration kLearnersTimeout = env::milliseconds(500);
 
 }  // namespace
 
@@ -18,11 +18,11 @@ env::Time Methods::Deadline(const http::CallInfo& info) const {
   return std::min(info.deadline, executor_.Now() + request_timeout_);
 }
 
-Methods::Patience Methods::PatienceOfRange(const http::CallInfo& info) const {
+Methods::Timeout Methods::TimeoutOfRange(const http::CallInfo& info) const {
   const env::Time deadline = Deadline(info);
   if (!member_.may_lack_much()) [[likely]]
     return {deadline, OkStatus()};
-  return {std::min(deadline, executor_.Now() + kLearnersPatience), NotForLearners(info)};
+  return {std::min(deadline, executor_.Now() + kLearnersTimeout), NotForLearners(info)};
 }
 
 Status Methods::Check(Needs needs, const http::CallInfo& info) const {
@@ -65,13 +65,13 @@ void Methods::Hold(Needs needs, const http::CallInfo& info, std::string_view mes
   CallOrigin origin(info);
   auto request = HeldRequest::Hold(budget_, message, origin.bytes());
   if (request == nullptr) return call.Fail(TooMuchHeld());
-  Patience patience =
-      needs == Needs::kWorking ? PatienceOfRange(info) : Patience{Deadline(info), OkStatus()};
+  Timeout timeout =
+      needs == Needs::kWorking ? TimeoutOfRange(info) : Timeout{Deadline(info), OkStatus()};
   auto held =
       std::make_unique<HeldCall>(HeldCall{std::move(origin), std::string(info.path), info.deadline,
                                           std::move(request), std::move(handler), std::move(call)});
-  freshness_.Await(patience.deadline, /*serializable=*/true,
-                   [this, needs, until = patience.deadline, refusal = std::move(patience.refusal),
+  freshness_.Await(timeout.deadline, /*serializable=*/true,
+                   [this, needs, until = timeout.deadline, refusal = std::move(timeout.refusal),
                     held = std::move(held)](const Status& status) mutable {
                      // If there is no leader to ask, what this member knows decides.
                      if (!status.ok() && !catch_up_.done()) {

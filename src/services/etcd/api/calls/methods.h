@@ -18,15 +18,16 @@
 #include "src/base/status.h"
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
-#include "src/services/common/catch_up.h"
-#include "src/services/common/freshness.h"
-#include "src/services/common/proposer.h"
 #include "src/services/etcd/api/calls/agreement.h"
 #include "src/services/etcd/api/calls/callers.h"
 #include "src/services/etcd/api/calls/held_request.h"
-#include "src/services/etcd/api/calls/metadata.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/this_member.h"
+#include "src/services/frontend/call_audit.h"
+#include "src/services/frontend/catch_up.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/frontend/etcd/metadata.h"
+#include "src/services/frontend/freshness.h"
+#include "src/services/frontend/proposer.h"
 
 namespace cairn::etcd {
 
@@ -102,6 +103,14 @@ class Methods {
                          });
   }
 
+  // Tells the audit log the rule of a call for operators. Returns its path, to register it with.
+  const char* Declare(const frontend::CallSpec& call,
+                      const google::protobuf::Message* request_type = nullptr) {
+    declared_[call.path] = {&call, request_type};
+    return call.path;
+  }
+  const frontend::DeclaredCalls& declared() const { return declared_; }
+
   const frontend::Proposer& proposer() const { return proposer_; }
 
   // The client's deadline or ours, whichever is earlier.
@@ -109,11 +118,11 @@ class Methods {
 
   // How long a range may wait until this member has caught up, and the error if it takes longer. Ok:
   // that of the wait.
-  struct Patience {
+  struct Timeout {
     env::Time deadline;
     Status refusal;
   };
-  Patience PatienceOfRange(const http::CallInfo& info) const;
+  Timeout TimeoutOfRange(const http::CallInfo& info) const;
 
   // Whether this member has caught up since its start.
   bool caught_up() const { return catch_up_.done(); }
@@ -146,7 +155,7 @@ class Methods {
   // Then authentication may be on, and this member not know it yet. A header with another scheme
   // than "Bearer" is a proxy's, and must not cost each call a question to the leader.
   static bool HasLoggedIn(const http::CallInfo& info) {
-    const std::string_view token = Callers::TokenOf(info);
+    const std::string_view token = TokenOf(info);
     return !token.empty() && token.find(' ') == token.npos;
   }
   // A request id waits as a fence does. Ranges ignore both.
@@ -174,6 +183,7 @@ class Methods {
   const std::shared_ptr<IndexBudget> budget_;
   const std::function<bool()> expects_leader_;  // as in Parts
   const frontend::Proposer proposer_;
+  frontend::DeclaredCalls declared_;
 };
 
 }  // namespace cairn::etcd

@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {

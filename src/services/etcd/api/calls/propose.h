@@ -7,9 +7,9 @@
 #include "src/env/time.h"
 #include "src/net/http/server.h"
 #include "src/replication/replica/replica.h"
-#include "src/services/common/proposer.h"
-#include "src/services/common/quota.h"
 #include "src/services/etcd/api/calls/callers.h"
+#include "src/services/frontend/proposer.h"
+#include "src/services/frontend/quota.h"
 #include "src/store/command/command.h"
 
 namespace cairn::etcd {

@@ -5,8 +5,8 @@
 
 #include "src/base/hex.h"
 #include "src/base/quoted.h"
-#include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/state/request_records.h"
+#include "src/services/frontend/etcd/metadata.h"
 
 namespace cairn::etcd {
 

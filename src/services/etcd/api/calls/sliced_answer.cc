@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {
@@ -35,21 +35,16 @@ bool ReaderWork::HasRoom(size_t bytes) {
 }
 
 void ReaderWork::AwaitReader() {
-  if (timer_ != env::TimerId()) return;
+  if (timer_.waiting()) return;
   unsent_before_ = output_.unsent_bytes();
   if (unsent_before_ == 0) return;  // it waits for memory, which is not the reader's fault
-  env::Executor& executor = queue().executor();
-  timer_ = executor.Schedule(executor.Now() + patience_, [this] {
-    timer_ = {};
+  timer_.After(timeout_, [this] {
     if (output_.unsent_bytes() < unsent_before_) return AwaitReader();
     GiveUp({StatusCode::kCancelled, "etcdserver: the client does not read the answer"});
   });
 }
 
-void ReaderWork::StopWaiting() {
-  queue().executor().Cancel(timer_);
-  timer_ = {};
-}
+void ReaderWork::StopWaiting() { timer_.Cancel(); }
 
 void SlicedAnswer::Start(std::unique_ptr<SlicedAnswer> answer) {
   SlicedAnswer& running = *answer;
@@ -77,7 +72,7 @@ bool SlicedAnswer::RunSlice() {
     call_.Fail(ToEtcdError(whole.status()));
     return false;
   }
-  if (!*whole) return true;
+  if (!*whole) return scan() == nullptr || !AwaitsDisk(*scan());
   stage_ = Stage::kGathered;
   return BeginToSend();
 }

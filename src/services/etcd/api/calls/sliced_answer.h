@@ -4,11 +4,11 @@
 #include <memory>
 
 #include "src/base/status.h"
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/net/http/server.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/state/range/pieces.h"
 #include "src/services/etcd/state/range/range_answer.h"
+#include "src/services/frontend/sliced_work.h"
 
 namespace cairn::etcd {
 
@@ -34,25 +34,25 @@ void WhenRoom(http::UnaryCall call, env::Task again);
 // Work whose result is sent at the reader's pace. A reader that takes nothing for a while is given
 // up, because an unfinished answer keeps resources in the store or memory.
 class ReaderWork : public frontend::SlicedWork {
- public:
-  ~ReaderWork() override { queue().executor().Cancel(timer_); }
-
  protected:
-  ReaderWork(std::shared_ptr<frontend::SliceQueue> queue, env::Duration patience,
-             http::CallRef call)
-      : frontend::SlicedWork(std::move(queue)), patience_(patience), output_(call) {}
+  ReaderWork(std::shared_ptr<frontend::SliceQueue> queue, env::Duration timeout, http::CallRef call)
+      : frontend::SlicedWork(std::move(queue)), timeout_(timeout), output_(call) {}
 
   // Like http::CallOutput's. After a no, the reader's time runs until StopWaiting.
   bool HasRoom(size_t bytes);
   void StopWaiting();
+  // True: the scan is cold, and the work continues when a worker has read ahead. It must own the scan.
+  bool AwaitsDisk(mvcc::RangeScan& scan) {
+    return scan.ReadAhead([this] { Continue(); });
+  }
 
  private:
   void AwaitReader();
   virtual void GiveUp(const Status& why) = 0;
 
-  const env::Duration patience_;
+  const env::Duration timeout_;
   http::CallOutput output_;
-  env::TimerId timer_;  // while waiting for the reader
+  env::Timer timer_{queue().executor()};  // while waiting for the reader
   size_t unsent_before_ = 0;
 };
 
@@ -65,9 +65,9 @@ class SlicedAnswer : public http::AnswerMaker, public ReaderWork {
 
  protected:
   // `wrote`: the call has changed the data.
-  SlicedAnswer(std::shared_ptr<frontend::SliceQueue> queue, env::Duration patience,
+  SlicedAnswer(std::shared_ptr<frontend::SliceQueue> queue, env::Duration timeout,
                http::UnaryCall call, bool wrote = false)
-      : ReaderWork(std::move(queue), patience, call.ref()), call_(call), wrote_(wrote) {}
+      : ReaderWork(std::move(queue), timeout, call.ref()), call_(call), wrote_(wrote) {}
 
  private:
   // Continues the work. Returns true when `answer`, the same object at each call, is complete.
@@ -75,6 +75,8 @@ class SlicedAnswer : public http::AnswerMaker, public ReaderWork {
   // Most answers are complete after one slice, and should not queue behind large ones. False: memory
   // is short, so even the first slice needs a reservation.
   virtual bool MayBeginAtOnce() const { return true; }
+  // The scan that Gather needs next, if any.
+  virtual mvcc::RangeScan* scan() const { return nullptr; }
 
   bool RunSlice() override;
   bool BeginToSend();

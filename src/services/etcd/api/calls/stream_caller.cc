@@ -17,7 +17,7 @@ StreamCaller::StreamCaller(const Callers& callers, const http::CallInfo& info)
       peer_(info.peer),
       known_(std::static_pointer_cast<const auth::Caller>(info.known)),
       last_(Resumed(info.resumed).caller) {
-  const std::string_view token = Callers::TokenOf(info);
+  const std::string_view token = TokenOf(info);
   const bool valid = callers.enabled() && callers.Of(info).ok();
   token_ = valid ? token : token.substr(0, kMostUncheckedBytes);
 }

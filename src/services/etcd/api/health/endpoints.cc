@@ -4,9 +4,10 @@
 #include <set>
 #include <utility>
 
+#include "src/base/json.h"
 #include "src/base/quoted.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/version.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {
@@ -36,20 +37,20 @@ void ReplyMetrics(std::string page, http::HttpCall& call) {
 }
 
 void ReplyVersion(version::Version agreed, http::HttpCall& call) {
-  const std::string cluster = Quoted(ClusterApiVersion(agreed));
-  call.Reply(200, kJson,
-             "{\"etcdserver\":" + Quoted(kServerVersion) + ",\"etcdcluster\":" + cluster +
-                 ",\"storage\":" + cluster + ",\"cairn\":" + Quoted(kProgramVersion) + "}");
+  const std::string cluster(ClusterApiVersion(agreed));
+  JsonObject json;
+  json.Text("etcdserver", kServerVersion).Text("etcdcluster", cluster).Text("storage", cluster);
+  call.Reply(200, kJson, json.Text("cairn", kProgramVersion).End());
 }
 
 }  // namespace
 
 void ReplyHealth(const std::string& failure, http::HttpCall& call, std::string_view warning) {
   const bool healthy = failure.empty();
-  call.Reply(healthy ? 200 : 503, kJson,
-             std::string("{\"health\":\"") + (healthy ? "true" : "false") +
-                 "\",\"reason\":" + Quoted(failure) +
-                 (warning.empty() ? "" : ",\"warning\":" + Quoted(warning)) + "}");
+  JsonObject json;
+  json.Text("health", healthy ? "true" : "false").Text("reason", failure);
+  if (!warning.empty()) json.Text("warning", warning);
+  call.Reply(healthy ? 200 : 503, kJson, json.End());
 }
 
 bool IsGet(const http::HttpRequest& request, http::HttpCall& call) {
@@ -76,7 +77,7 @@ struct Endpoints::Run {
 Endpoints::Endpoints(env::Executor& executor, replica::Replica& replica, mvcc::Store& store,
                      const alarm::Alarms& alarms, const version::Versions& versions,
                      const ThisMember& member, const Monitored& monitored, const Limits& limits,
-                     ApiStats& stats, std::function<std::string()> metrics)
+                     ApiStats& stats, MakeMetrics metrics)
     : executor_(executor),
       replica_(replica),
       store_(store),
@@ -96,7 +97,7 @@ void Endpoints::Serve(http::Routes& server, std::string_view front_page) {
     if (IsGet(request, call)) ReplyVersion(versions_.agreed(), call);
   });
   server.HandleHttp("/metrics", [this](const http::HttpRequest& request, http::HttpCall call) {
-    if (IsGet(request, call)) ReplyMetrics(metrics_(), call);
+    if (IsGet(request, call)) Metrics(std::move(call));
   });
   // HAProxy's plain health check is OPTIONS /. etcd answers it too.
   server.HandleHttp("/", [front_page](const http::HttpRequest& request, http::HttpCall call) {
@@ -120,6 +121,13 @@ void Endpoints::Serve(http::Routes& server, std::string_view front_page) {
       });
     }
   }
+}
+
+void Endpoints::Metrics(http::HttpCall call) {
+  auto reply = [this, call](const frontend::MetricsText& more) mutable {
+    ReplyMetrics(metrics_(more), call);
+  };
+  monitored_.more ? monitored_.more(lifetime_.Guard(reply)) : reply({});
 }
 
 // ---- /health ----

@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/cluster/version/version.h"
 #include "src/cluster/version/versions.h"
 #include "src/env/executor.h"
@@ -34,12 +35,14 @@ namespace cairn::etcd {
 
 class Endpoints {
  public:
+  using MakeMetrics = std::function<std::string(const frontend::MetricsText& more)>;
+
   // `monitored` tells about damage, and `metrics` makes the page of /metrics. Health checks are
   // counted in `stats`.
   Endpoints(env::Executor& executor, replica::Replica& replica, mvcc::Store& store,
             const alarm::Alarms& alarms, const version::Versions& versions,
             const ThisMember& member, const Monitored& monitored, const Limits& limits,
-            ApiStats& stats, std::function<std::string()> metrics);
+            ApiStats& stats, MakeMetrics metrics);
   Endpoints(const Endpoints&) = delete;
   Endpoints& operator=(const Endpoints&) = delete;
 
@@ -56,6 +59,7 @@ class Endpoints {
     void (Endpoints::*run)(Outcome done);
   };
 
+  void Metrics(http::HttpCall call);
   void Health(const http::HttpRequest& request, http::HttpCall call);
   void AnswerHealth(const std::string& failure, http::HttpCall& call);
   // `path`: the endpoint's own path, "/livez" or "/readyz".
@@ -80,7 +84,8 @@ class Endpoints {
   const Monitored& monitored_;
   const env::Duration request_timeout_;
   ApiStats& stats_;
-  const std::function<std::string()> metrics_;
+  const MakeMetrics metrics_;
+  Lifetime lifetime_;
 };
 
 // Whether the request is GET or HEAD. Otherwise this answers it.

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "proto/grpc/health.pb.h"
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {

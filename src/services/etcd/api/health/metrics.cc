@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "src/base/log.h"
-#include "src/services/common/metrics_text.h"
-#include "src/services/common/process_stats.h"
 #include "src/services/etcd/api/version.h"
+#include "src/services/frontend/metrics_text.h"
+#include "src/services/frontend/process_stats.h"
 
 namespace cairn::etcd {
 namespace {
@@ -101,9 +101,11 @@ void AddDisk(const Parts& parts, const Monitored& monitored, const ApiStats& sta
   page->Gauge("etcd_disk_defrag_inflight", "Always 0: there is nothing to defragment", 0);
   page->Gauge("cairn_log_first_index", "Index of the oldest entry that the log still holds",
               Number(parts.replica.status().first_index.value));
-  if (monitored.wal) {
+  if (monitored.syncs) {
     page->Histogram("etcd_disk_wal_fsync_duration_seconds", "Time of each sync of the log",
-                    stats.wal_fsync);
+                    monitored.syncs());
+  }
+  if (monitored.wal) {
     const wal::Stats wal = monitored.wal();
     page->Gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log",
                 Number(wal.bytes_written));
@@ -268,7 +270,8 @@ void AddGrpc(const std::vector<http::MethodStats>& methods, Page* page) {
 }  // namespace
 
 std::string MetricsPage(const Parts& parts, const Monitored& monitored, const ThisMember& member,
-                        const frontend::Quota& quota, const ApiStats& stats) {
+                        const frontend::Quota& quota, const ApiStats& stats,
+                        const frontend::MetricsText& more) {
   Page page;
   AddProgram(monitored.speaks, &page);
   AddServer(parts, member, quota, stats, &page);
@@ -276,10 +279,10 @@ std::string MetricsPage(const Parts& parts, const Monitored& monitored, const Th
   AddStore(parts, stats, &page);
   AddLeases(parts.lessor, parts.keeper, &page);
   if (!parts.store_name.empty()) return page.Text();
-  if (monitored.more) monitored.more(&page);
   AddNetwork(parts, monitored, &page);
   AddGrpc(parts.server.method_stats(), &page);
   frontend::AddProcessMetrics(&page);
+  page.Add(more);
   return page.Text();
 }
 

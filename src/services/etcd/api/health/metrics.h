@@ -11,11 +11,11 @@
 #include "src/cluster/version/version.h"
 #include "src/net/transport/transport.h"
 #include "src/replication/wal/wal.h"
-#include "src/services/common/metrics_text.h"
-#include "src/services/common/quota.h"
 #include "src/services/etcd/api/api_stats.h"
 #include "src/services/etcd/api/parts.h"
 #include "src/services/etcd/api/this_member.h"
+#include "src/services/frontend/metrics_text.h"
+#include "src/services/frontend/quota.h"
 
 namespace cairn::etcd {
 
@@ -33,15 +33,18 @@ struct Damage {
 struct Monitored {
   version::Range speaks = {};
   std::function<wal::Stats()> wal = {};
+  std::function<DurationHistogram()> syncs = {};  // of the log
   std::function<std::vector<transport::PeerStats>()> peers = {};
   std::function<Damage()> damage = {};
-  std::function<void(frontend::MetricsText*)> more = {};  // adds to the page
+  // Collects the figures of other services and loops, which end the page. It may answer at once.
+  std::function<void(std::function<void(const frontend::MetricsText& more)> done)> more = {};
 };
 
 // The whole page in the Prometheus text format. A named store shows nothing that it shares with
 // the others.
 std::string MetricsPage(const Parts& parts, const Monitored& monitored, const ThisMember& member,
-                        const frontend::Quota& quota, const ApiStats& stats);
+                        const frontend::Quota& quota, const ApiStats& stats,
+                        const frontend::MetricsText& more);
 // The page of a process without data.
 std::string MetricsPage(version::Range speaks, bool has_leader);
 

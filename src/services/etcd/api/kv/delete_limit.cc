@@ -99,6 +99,7 @@ class CountJob final : public http::AnswerMaker, public frontend::SlicedWork {
         request_.reset();
         return false;
       }
+      if (scan_ != nullptr && scan_->cold()) return !scan_->ReadAhead([this] { Continue(); });
     } while (!slice.Over());
     return true;
   }
@@ -113,6 +114,7 @@ class CountJob final : public http::AnswerMaker, public frontend::SlicedWork {
       Result<std::unique_ptr<mvcc::RangeScan>> scan = store_.Scan(spec);
       if (!scan.ok()) return scan.status();
       scan_ = *std::move(scan);
+      scan_->AvoidWaiting();
     }
     const Result<bool> more = scan_->Step(kKeysInStep, SIZE_MAX, [](const mvcc::KeyValue&) {});
     if (!more.ok()) return more.status();

@@ -17,11 +17,11 @@
 
 #include "src/env/env.h"
 #include "src/net/http/server.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/api/kv/range_job.h"
 #include "src/services/etcd/api/limits.h"
 #include "src/services/etcd/api/read_failures.h"
 #include "src/services/etcd/state/requests.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/store/command/command.h"
 #include "src/store/mvcc/store.h"
 

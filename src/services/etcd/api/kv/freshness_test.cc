@@ -204,7 +204,7 @@ TEST(RangesOfALearner, AreLinearizableUnlessItIsTooFarBehind) {
   EXPECT_EQ(h.replica().reads, 0);
   EXPECT_TRUE(get(false).ok());
   EXPECT_EQ(h.replica().reads, 1) << "the leader says up to where";
-  EXPECT_LE(h.replica().last_patience, env::seconds(1));
+  EXPECT_LE(h.replica().last_timeout, env::seconds(1));
   h.replica().read_error = Status(StatusCode::kUnavailable, Reason::kTimedOut, "late");
   EXPECT_EQ(get(false).message(), "etcdserver: rpc not supported for learner")
       << "what etcd's client takes for a reason to ask another";

@@ -5,10 +5,8 @@
 #include <utility>
 
 #include "src/base/mutation.h"
-#include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/api/calls/propose.h"
 #include "src/services/etcd/api/calls/sliced_answer.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/kv/range_job.h"
 #include "src/services/etcd/api/kv/validate.h"
 #include "src/services/etcd/state/answer.h"
@@ -19,6 +17,8 @@
 #include "src/services/etcd/state/txn/txn.h"
 #include "src/services/etcd/state/txn/txn_answer.h"
 #include "src/services/etcd/state/view.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/frontend/etcd/metadata.h"
 #include "src/store/command/compaction.h"
 
 namespace cairn::etcd {
@@ -43,7 +43,7 @@ class KvService::TxnJob final : public SlicedAnswer {
  public:
   TxnJob(const RangeJobs& jobs, std::unique_ptr<TxnAnswer> answer, apply::Operations& reads,
          http::UnaryCall call)
-      : SlicedAnswer(jobs.slices, jobs.reader_patience, call, answer->has_written()),
+      : SlicedAnswer(jobs.slices, jobs.reader_timeout, call, answer->has_written()),
         failures_(jobs.failures),
         answer_(std::move(answer)),
         reads_(reads),
@@ -55,6 +55,7 @@ class KvService::TxnJob final : public SlicedAnswer {
 
  private:
   bool MayBeginAtOnce() const override { return budget_.used <= budget_.limit / 8; }
+  mvcc::RangeScan* scan() const override { return answer_->scan(); }
   Result<bool> Gather(TimeSlice& slice, Pieces* answer) override {
     Result<bool> whole = answer_->Run(slice, answer);
     const bool has_room = !whole.ok() || share_.Take(answer->bytes() + answer_->held_bytes());
@@ -110,12 +111,12 @@ void KvService::Range(const http::CallInfo& info, std::string_view message, http
   const bool serializable =
       request.serializable && callers_.MayRead(*caller, {request.key, request.range_end}).ok();
   if (serializable && freshness_.Fresh()) return AnswerRange(request, *caller, call);
-  Methods::Patience patience = methods_.PatienceOfRange(info);
+  Methods::Timeout timeout = methods_.TimeoutOfRange(info);
   auto held = HeldRequest::Hold(jobs_.budget, message);
   if (held == nullptr) return call.Fail(TooMuchHeld());
   if (request.range_end.empty()) store_.AnnounceRead(request.key);
-  freshness_.Await(patience.deadline, serializable,
-                   [this, held = std::move(held), refusal = std::move(patience.refusal),
+  freshness_.Await(timeout.deadline, serializable,
+                   [this, held = std::move(held), refusal = std::move(timeout.refusal),
                     caller = *caller, call](const Status& status) mutable {
                      if (call.cancelled()) return;
                      if (!status.ok()) {

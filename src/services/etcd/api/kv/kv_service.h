@@ -16,8 +16,6 @@
 #include "src/cluster/apply/stats.h"
 #include "src/net/http/server.h"
 #include "src/replication/replica/replica.h"
-#include "src/services/common/freshness.h"
-#include "src/services/common/quota.h"
 #include "src/services/etcd/api/calls/callers.h"
 #include "src/services/etcd/api/calls/methods.h"
 #include "src/services/etcd/api/kv/delete_limit.h"
@@ -29,6 +27,8 @@
 #include "src/services/etcd/state/requests.h"
 #include "src/services/etcd/state/txn/txn_answer.h"
 #include "src/services/etcd/state/view.h"
+#include "src/services/frontend/freshness.h"
+#include "src/services/frontend/quota.h"
 #include "src/store/command/command.h"
 #include "src/store/mvcc/store.h"
 

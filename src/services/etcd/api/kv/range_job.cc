@@ -4,8 +4,8 @@
 
 #include "src/base/lifetime.h"
 #include "src/services/etcd/api/calls/sliced_answer.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/kv/validate.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {
@@ -27,7 +27,7 @@ Status TooLargeForOneMessage() {
 class RangeJob final : public http::AnswerMaker, public ReaderWork {
  public:
   RangeJob(const RangeJobs& jobs, std::unique_ptr<RangeAnswer> answer, http::UnaryCall call)
-      : ReaderWork(jobs.slices, jobs.reader_patience, call.ref()),
+      : ReaderWork(jobs.slices, jobs.reader_timeout, call.ref()),
         failures_(jobs.failures),
         answer_(std::move(answer)),
         call_(std::move(call)) {}
@@ -38,13 +38,15 @@ class RangeJob final : public http::AnswerMaker, public ReaderWork {
     TimeSlice slice(queue().executor(), frontend::SliceQueue::kSlice);
     const bool more = sending_ ? Send(slice) : Measure(slice);
     if (call_.cancelled()) answer_.reset();  // releases its resources in the store immediately
-    return more && answer_ != nullptr;
+    return more && answer_ != nullptr && !AwaitsDisk(answer_->scan());
   }
   void OnDrained() override {
     StopWaiting();
     Continue();
   }
-  using frontend::SlicedWork::Continue;
+  void Start() {
+    if (!AwaitsDisk(answer_->scan())) Continue();
+  }
 
  private:
   bool Measure(TimeSlice& slice) {
@@ -88,7 +90,7 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
  public:
   RangeStreamJob(frontend::Freshness& freshness, const RangeJobs& jobs, StreamCaller caller,
                  env::Time deadline, http::StreamCall call)
-      : ReaderWork(jobs.slices, jobs.reader_patience, call.ref()),
+      : ReaderWork(jobs.slices, jobs.reader_timeout, call.ref()),
         freshness_(freshness),
         jobs_(jobs),
         caller_(std::move(caller)),
@@ -159,7 +161,7 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
       answer_.reset();
       call_.Finish(OkStatus());
     }
-    return answer_ != nullptr;
+    return answer_ != nullptr && !AwaitsDisk(answer_->scan());
   }
   void GiveUp(const Status& why) override {
     answer_.reset();
@@ -200,7 +202,7 @@ bool AnswerRangeInSlices(const RangeJobs& jobs, const RangeRequest& request,
   auto job = std::make_unique<RangeJob>(jobs, *std::move(answer), call);
   RangeJob& running = *job;
   call.Attach(std::move(job));
-  running.Continue();
+  running.Start();
   return true;
 }
 

@@ -8,14 +8,14 @@
 
 #include "src/env/time.h"
 #include "src/net/http/server.h"
-#include "src/services/common/freshness.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/api/calls/callers.h"
 #include "src/services/etcd/api/calls/held_request.h"
 #include "src/services/etcd/api/calls/stream_caller.h"
 #include "src/services/etcd/api/read_failures.h"
 #include "src/services/etcd/api/this_member.h"
 #include "src/services/etcd/state/range/range_answer.h"
+#include "src/services/frontend/freshness.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::etcd {
@@ -26,7 +26,7 @@ struct RangeJobs {
   const ThisMember& member;
   const ReadFailures& failures;
   const Callers& callers;
-  env::Duration reader_patience;  // Limits::reader_patience
+  env::Duration reader_timeout;  // Limits::reader_timeout
   std::shared_ptr<frontend::SliceQueue> slices;
   // For sorting, waiting requests, and answers that are kept whole.
   std::shared_ptr<IndexBudget> budget;

@@ -82,6 +82,42 @@ TEST_F(RangeJobTest, OverJsonToo) {
   EXPECT_GT(answer.size(), kKeys * kValueBytes * 4 / 3);
 }
 
+// Each read of this disk takes 8 ms, and nothing caches it.
+TEST_F(RangeJobTest, AColdListHoldsUpNobody) {
+  api_.OnServer([&] { api_.store().Flush(); });
+  api_.world().RunFor(env::seconds(5));
+  ASSERT_EQ(api_.store().durable(), api_.store().applied());
+  api_.disk().Spin();
+  const auto beside_others = [&](const std::string& path, const std::string& request) {
+    const uint64_t list = api_.Begin(path, request);
+    int others = 0;
+    for (; api_.Answer(list) == nullptr && !HasFailure(); ++others) {
+      const uint64_t other = api_.Begin("/etcdserverpb.Cluster/MemberList", "");
+      EXPECT_TRUE(api_.world().RunUntil(api_.world().now() + env::milliseconds(7),
+                                        [&] { return api_.Answer(other) != nullptr; }));
+      api_.world().RunFor(env::milliseconds(3));
+    }
+    EXPECT_GT(others, 5) << "it was not read from the disk";
+    return HasFailure() ? std::string() : api_.Answer(list)->value();
+  };
+  RangeRequest some = Everything();
+  some.set_limit(300);  // more than is kept whole, so the files are read twice
+  RangeResponse range;
+  ASSERT_TRUE(
+      range.ParseFromString(beside_others("/etcdserverpb.KV/Range", some.SerializeAsString())));
+  ASSERT_EQ(range.kvs_size(), 300);
+  EXPECT_EQ(range.kvs(299).value(), Value(299));
+  EXPECT_EQ(range.count(), kKeys);
+
+  etcdserverpb::TxnRequest txn;
+  *txn.add_success()->mutable_request_range() = some;
+  etcdserverpb::TxnResponse answer;
+  ASSERT_TRUE(
+      answer.ParseFromString(beside_others("/etcdserverpb.KV/Txn", txn.SerializeAsString())));
+  ASSERT_EQ(answer.responses_size(), 1);
+  EXPECT_EQ(answer.responses(0).response_range().kvs(299).value(), Value(299));
+}
+
 // The list is read at one revision while others write. Other calls are answered meanwhile.
 TEST_F(RangeJobTest, OtherWorkGoesOnBetweenTheSlices) {
   std::vector<std::string> order;

@@ -7,14 +7,12 @@
 #include <string_view>
 #include <vector>
 
-#include "src/services/etcd/api/errors.h"
+#include "src/base/invalid.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {
 
-Status Invalid(std::string_view message) {
-  return {StatusCode::kInvalidArgument, std::string(message)};
-}
 Status NoKey() { return Invalid("etcdserver: key is not provided"); }
 Status DuplicateKey() { return Invalid("etcdserver: duplicate key given in txn request"); }
 

@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "src/base/status.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/state/requests.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 

@@ -92,6 +92,7 @@ class ClaimQueues::Queue final : private mvcc::WatchReceiver, private frontend::
       auto scan = owner_.store_.Scan({.keys = {prefix_, end_}, .keys_only = true});
       if (!scan.ok()) return Fail(owner_.failures_.Report(scan.status()));
       scan_ = *std::move(scan);
+      scan_->AvoidWaiting();
     }
     do {
       const Result<bool> more = scan_->Step(
@@ -102,8 +103,8 @@ class ClaimQueues::Queue final : private mvcc::WatchReceiver, private frontend::
         OnLoaded();
         return false;
       }
-    } while (!slice.Over());
-    return true;
+    } while (!slice.Over() && !scan_->cold());
+    return !scan_->ReadAhead([this] { Continue(); });
   }
   bool Fail(Status why) {
     scan_.reset();

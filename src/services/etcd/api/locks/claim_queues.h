@@ -17,9 +17,9 @@
 #include <string>
 
 #include "src/base/status.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/api/read_failures.h"
 #include "src/services/etcd/state/range/range_answer.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/store/mvcc/store.h"
 #include "src/store/mvcc/watch/watch_hub.h"
 

@@ -8,6 +8,8 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/check.h"
 #include "src/base/proto.h"
+#include "src/cluster/background/report.h"
+#include "src/env/routine.h"
 #include "src/services/etcd/api/locks/inner_call.h"
 
 namespace cairn::etcd {
@@ -56,39 +58,20 @@ class LockClaims::Claim {
   }
 
   void Start() {
-    if (ended_) return Over();
-    if (!share_.Take(kClaimBytes + request_.name.size() + request_.value.size() +
-                     origin_.bytes())) {
-      return Fail(EtcdError(Reason::kTooManyRequests));
-    }
-    // As in etcd, the client must be allowed to read all keys that it may have to wait for.
-    const std::string begin = QueueBegin(), end = QueueEnd();
-    const Callers& callers = owner_.inner_calls_.callers;
-    const Result<CallerPtr> caller = callers.Of(origin_.InfoFor({}));
-    if (caller.ok() && callers.MayRead(*caller, {begin, end}).ok()) return Grant();
-    // This member may not know yet that it is allowed. A linearizable read decides.
-    etcdserverpb::RangeRequest range;
-    range.set_key(begin);
-    range.set_range_end(end);
-    range.set_limit(1);
-    range.set_keys_only(true);
-    Ask("/etcdserverpb.KV/Range", range, [this](const Result<std::string>& answer) {
-      if (!answer.ok()) return Fail(answer.status());
-      Grant();
-    });
+    run_.Start([this] { End(run_.result()); });
   }
 
-  // The client's call has ended, and not by an answer from here.
+  // The client's call has ended, and not by an answer from here. An inner call is still awaited.
   void OnCallEnded() {
     ended_ = true;
-    if (place_ == nullptr) return;  // the answer to the inner call comes first
-    place_.reset();
-    Withdraw(OkStatus());
+    if (waits())
+      std::exchange(wake_, nullptr)(Status(StatusCode::kCancelled, "the client has gone"));
   }
+  bool waits() const { return place_ != nullptr; }
 
   // The key stays, and the same lease finds it again. Destroys this object if it succeeds.
   std::optional<http::Suspended> Suspend() {
-    if (place_ == nullptr) return std::nullopt;
+    if (!waits()) return std::nullopt;
     http::Suspended suspended{BeginState(origin_.caller()), {}};
     // A LockRequest is a CampaignRequest without a value.
     ProtoWriter writer(&suspended.messages.emplace_back());
@@ -99,8 +82,10 @@ class LockClaims::Claim {
     return suspended;
   }
 
+  // Destroys this object. Ok: the client needs no further answer.
   void End(const Status& why) {
-    if (place_ != nullptr) Fail(why);
+    if (!why.ok() && !ended_) call_.Fail(why);
+    Over();
   }
 
  private:
@@ -108,99 +93,111 @@ class LockClaims::Claim {
   std::string QueueBegin() const { return request_.name + "/"; }
   std::string QueueEnd() const { return request_.name + "0"; }
 
-  template <class Request>
-  void Ask(std::string_view path, const Request& request, InnerCall::Done done) {
-    inner_.Start(origin_, path, request.SerializeAsString(), std::move(done));
+  env::Future<Result<std::string>> Ask(std::string_view path,
+                                       const google::protobuf::MessageLite& request) {
+    env::Future<Result<std::string>> answer;
+    inner_.Start(origin_, path, request.SerializeAsString(), answer.Setter());
+    return answer;
   }
 
-  // Makes a lease, unless the client has one.
-  void Grant() {
-    if (ended_) return Over();
-    if (request_.lease != 0) return Put();
+  // The steps have their own routines, so that a waiting client keeps none of their messages.
+  env::Routine<Status> Run() {
+    if (!share_.Take(kClaimBytes + request_.name.size() + request_.value.size() + origin_.bytes()))
+      co_return EtcdError(Reason::kTooManyRequests);
+    Status status;
+    if (!ended_ && !MayReadQueue()) status = co_await ReadQueue();
+    if (status.ok() && !ended_ && request_.lease == 0) status = co_await Grant();
+    if (!status.ok() || ended_) co_return status;
+    status = co_await Put();
+    if (!status.ok()) co_return status;
+    if (ended_) co_return co_await Withdraw(status);
+    if (!owner_.end_.ok()) co_return owner_.end_;
+
+    const env::Future<Result<ClaimQueues::Turn>> queued = Join();
+    const Result<ClaimQueues::Turn> turn = co_await queued;
+    place_.reset();
+    if (!turn.ok()) co_return co_await Withdraw(turn.status());
+    Result<bool> owns = *turn == ClaimQueues::Turn::kAtOnce;
+    if (*turn == ClaimQueues::Turn::kAfterWaiting) owns = co_await HasKey();
+    if (owns.ok() && !*owns) co_return request_.lost;
+    if (!owns.ok() || ended_ || call_.cancelled()) co_return co_await Withdraw(owns.status());
+    call_.ReplyToWrite(
+        request_.answer({header_.SerializeAsString(), key_, revision_, request_.lease}));
+    co_return OkStatus();
+  }
+
+  // As in etcd, the client must be allowed to read all keys that it may have to wait for.
+  bool MayReadQueue() const {
+    const Callers& callers = owner_.inner_calls_.callers;
+    const Result<CallerPtr> caller = callers.Of(origin_.InfoFor({}));
+    return caller.ok() && callers.MayRead(*caller, {QueueBegin(), QueueEnd()}).ok();
+  }
+  // This member may not know yet that it is allowed. A linearizable read decides.
+  env::Routine<Status> ReadQueue() {
+    etcdserverpb::RangeRequest range;
+    range.set_key(QueueBegin());
+    range.set_range_end(QueueEnd());
+    range.set_limit(1);
+    range.set_keys_only(true);
+    const Result<std::string> answer = co_await Ask("/etcdserverpb.KV/Range", range);
+    co_return answer.status();
+  }
+
+  env::Routine<Status> Grant() {
     etcdserverpb::LeaseGrantRequest grant;
     grant.set_ttl(kOwnLeaseTtl);
-    Ask("/etcdserverpb.Lease/LeaseGrant", grant, [this](const Result<std::string>& answer) {
-      if (!answer.ok()) return Fail(answer.status());
-      request_.lease = ParsedAnswer<etcdserverpb::LeaseGrantResponse>(*answer).id();
-      Put();
-    });
+    const Result<std::string> answer = co_await Ask("/etcdserverpb.Lease/LeaseGrant", grant);
+    if (answer.ok()) request_.lease = ParsedAnswer<etcdserverpb::LeaseGrantResponse>(*answer).id();
+    co_return answer.status();
   }
 
   // Puts the key even if it exists. That marks it as this call's, so that an earlier call with the
   // same lease does not delete it any more, wherever that call was.
-  void Put() {
-    if (ended_) return Over();
+  env::Routine<Status> Put() {
     key_ = KeyOf(request_.name, request_.lease);
     etcdserverpb::PutRequest put;
     put.set_key(key_);
     put.set_value(request_.value);
     put.set_lease(request_.lease);
     put.set_prev_kv(true);
-    Ask("/etcdserverpb.KV/Put", put, [this](const Result<std::string>& answer) {
-      if (!answer.ok()) return Fail(answer.status());
-      origin_.DropFence();  // the key is deleted even if that lock is lost
-      const auto response = ParsedAnswer<etcdserverpb::PutResponse>(*answer);
-      header_ = response.header();
-      put_revision_ = response.header().revision();
-      revision_ = response.has_prev_kv() ? response.prev_kv().create_revision() : put_revision_;
-      Wait();
-    });
+    const Result<std::string> answer = co_await Ask("/etcdserverpb.KV/Put", put);
+    if (!answer.ok()) co_return answer.status();
+    origin_.DropFence();  // the key is deleted even if that lock is lost
+    const auto response = ParsedAnswer<etcdserverpb::PutResponse>(*answer);
+    header_ = response.header();
+    put_revision_ = response.header().revision();
+    revision_ = response.has_prev_kv() ? response.prev_kv().create_revision() : put_revision_;
+    co_return OkStatus();
   }
 
-  void Wait() {
-    if (ended_) return Withdraw(OkStatus());
-    if (!owner_.end_.ok()) return Fail(owner_.end_);
+  env::Future<Result<ClaimQueues::Turn>> Join() {
+    env::Future<Result<ClaimQueues::Turn>> queued;
+    wake_ = queued.Setter();
     const auto done = [this](const Result<ClaimQueues::Turn>& turn, int64_t at) {
-      OnTurn(turn, at);
+      // The owner before may have left after the put, and the new token must be higher than its.
+      header_.set_revision(std::max(header_.revision(), at));
+      std::exchange(wake_, nullptr)(turn);
     };
     place_ = owner_.await_turn_ ? owner_.await_turn_(origin_, QueueBegin(), key_, revision_, done)
                                 : owner_.queues_.Join(QueueBegin(), key_, revision_, done);
-  }
-  void OnTurn(const Result<ClaimQueues::Turn>& turn, int64_t at) {
-    place_.reset();
-    if (!turn.ok()) return Withdraw(turn.status());
-    switch (*turn) {
-      case ClaimQueues::Turn::kAtOnce:
-        // The owner before may have left after the put, and the new token must be higher than its.
-        header_.set_revision(std::max(header_.revision(), at));
-        return Succeed();
-      case ClaimQueues::Turn::kAfterWaiting:
-        return Check();
-      case ClaimQueues::Turn::kKeyGone:
-        return Fail(request_.lost);
-    }
+    return queued;
   }
 
   // This member may be behind, and the lease may have ended meanwhile.
-  void Check() {
+  env::Routine<Result<bool>> HasKey() {
     etcdserverpb::RangeRequest range;
     range.set_key(key_);
     range.set_keys_only(true);
-    Ask("/etcdserverpb.KV/Range", range, [this](const Result<std::string>& answer) {
-      if (!answer.ok()) return Withdraw(answer.status());
-      const auto response = ParsedAnswer<etcdserverpb::RangeResponse>(*answer);
-      if (response.kvs_size() == 0 || response.kvs(0).create_revision() != revision_) {
-        return Fail(request_.lost);
-      }
-      header_ = response.header();
-      Succeed();
-    });
+    const Result<std::string> answer = co_await Ask("/etcdserverpb.KV/Range", range);
+    if (!answer.ok()) co_return answer.status();
+    const auto response = ParsedAnswer<etcdserverpb::RangeResponse>(*answer);
+    header_ = response.header();
+    co_return response.kvs_size() > 0 && response.kvs(0).create_revision() == revision_;
   }
 
-  void Succeed() {
-    if (ended_ || call_.cancelled()) return Withdraw(OkStatus());
-    call_.ReplyToWrite(
-        request_.answer({header_.SerializeAsString(), key_, revision_, request_.lease}));
-    Over();
-  }
-  void Fail(const Status& why) {
-    if (!ended_) call_.Fail(why);
-    Over();
-  }
-
-  // Deletes the key, and then answers with `why`, unless the client has gone. If the deletion
-  // fails, the end of the lease removes the key.
-  void Withdraw(const Status& why) {
+  // Deletes the key, and then returns `why`. If the deletion fails, the end of the lease removes the
+  // key.
+  env::Routine<Status> Withdraw(Status why) {
     etcdserverpb::TxnRequest txn;
     auto* const compare = txn.add_compare();
     compare->set_target(etcdserverpb::Compare::MOD);
@@ -220,10 +217,9 @@ class LockClaims::Claim {
       deletion = unless_first->add_failure();
     }
     deletion->mutable_request_delete_range()->set_key(key_);
-    Ask("/etcdserverpb.KV/Txn", txn, [this, why](const Result<std::string>&) {
-      if (why.ok()) return Over();
-      Fail(why);
-    });
+    const Result<std::string> answer = co_await Ask("/etcdserverpb.KV/Txn", txn);
+    background::LogFailure("delete the key of an abandoned lock")(answer);
+    co_return why;
   }
   // Destroys this object.
   void Over() { owner_.claims_.erase(id_); }
@@ -240,7 +236,9 @@ class LockClaims::Claim {
   etcdserverpb::ResponseHeader header_;      // of a revision at which the client owns the key
   int64_t put_revision_ = 0, revision_ = 0;  // of this call's put; of the key's creation
   std::shared_ptr<void> place_;              // while it waits for its turn
+  std::function<void(const Result<ClaimQueues::Turn>&)> wake_;  // ends that wait
   InnerCall inner_;
+  env::Routine<Status> run_ = Run();
 };
 
 LockClaims::CallEnd::~CallEnd() {
@@ -286,7 +284,7 @@ void LockClaims::EndAll(const Status& why) {
   for (const auto& [id, claim] : claims_) ids.push_back(id);
   for (const uint64_t id : ids) {
     const auto claim = claims_.find(id);
-    if (claim != claims_.end()) claim->second->End(why);
+    if (claim != claims_.end() && claim->second->waits()) claim->second->End(why);
   }
 }
 

@@ -14,11 +14,11 @@
 #include <string>
 
 #include "src/net/http/server.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/api/locks/claim_queues.h"
 #include "src/services/etcd/api/locks/inner_call.h"
 #include "src/services/etcd/api/read_failures.h"
 #include "src/services/etcd/api/this_member.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/store/mvcc/store.h"
 #include "src/store/mvcc/watch/watch_hub.h"
 

@@ -11,7 +11,7 @@
 #include "src/base/proto.h"
 #include "src/services/etcd/api/calls/sliced_answer.h"
 #include "src/services/etcd/api/calls/stream_caller.h"
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {
@@ -35,7 +35,7 @@ std::string Encode(uint64_t remaining, std::string_view blob) {
 class BackupService::Call final : public http::StreamHandler, private ReaderWork {
  public:
   Call(BackupService& service, const http::CallInfo& info, http::StreamCall call)
-      : ReaderWork(service.slices_, service.patience_, call.ref()),
+      : ReaderWork(service.slices_, service.timeout_, call.ref()),
         service_(service),
         caller_(service.callers_, info),
         deadline_(service.methods_.Deadline(info)),
@@ -146,13 +146,13 @@ class BackupService::Call final : public http::StreamHandler, private ReaderWork
 
 BackupService::BackupService(Methods& methods, const Callers& callers, env::Executor& executor,
                              mvcc::Store& store, const frontend::CatchUp& catch_up,
-                             std::shared_ptr<frontend::SliceQueue> slices, env::Duration patience,
+                             std::shared_ptr<frontend::SliceQueue> slices, env::Duration timeout,
                              const backup::Source& source)
     : methods_(methods),
       callers_(callers),
       catch_up_(catch_up),
       slices_(std::move(slices)),
-      patience_(patience),
+      timeout_(timeout),
       check_store_(source.check_store),
       sent_(source.sent),
       backups_(executor, store, source) {

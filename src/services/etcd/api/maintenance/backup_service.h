@@ -10,21 +10,21 @@
 
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
-#include "src/services/common/catch_up.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/api/calls/callers.h"
 #include "src/services/etcd/api/calls/methods.h"
 #include "src/services/etcd/backup/backups.h"
+#include "src/services/frontend/catch_up.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::etcd {
 
 class BackupService {
  public:
-  // `patience`: if the client takes nothing for this long, the call ends.
+  // `timeout`: if the client takes nothing for this long, the call ends.
   BackupService(Methods& methods, const Callers& callers, env::Executor& executor,
                 mvcc::Store& store, const frontend::CatchUp& catch_up,
-                std::shared_ptr<frontend::SliceQueue> slices, env::Duration patience,
+                std::shared_ptr<frontend::SliceQueue> slices, env::Duration timeout,
                 const backup::Source& source);
   BackupService(const BackupService&) = delete;
   BackupService& operator=(const BackupService&) = delete;
@@ -38,7 +38,7 @@ class BackupService {
   const Callers& callers_;
   const frontend::CatchUp& catch_up_;
   const std::shared_ptr<frontend::SliceQueue> slices_;
-  const env::Duration patience_;
+  const env::Duration timeout_;
   const std::function<void()> check_store_, sent_;
   backup::Backups backups_;
 };

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/state/appliers/membership_applier.h"
 #include "src/services/etcd/state/range/range_answer.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {

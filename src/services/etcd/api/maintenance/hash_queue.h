@@ -8,10 +8,10 @@
 #include <memory>
 
 #include "src/net/http/server.h"
-#include "src/services/common/sliced_work.h"
 #include "src/services/etcd/api/api_stats.h"
 #include "src/services/etcd/api/read_failures.h"
 #include "src/services/etcd/api/this_member.h"
+#include "src/services/frontend/sliced_work.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::etcd {

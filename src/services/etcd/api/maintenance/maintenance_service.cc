@@ -8,11 +8,11 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/api/calls/propose.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/version.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/services/etcd/state/appliers/alarm_applier.h"
 #include "src/services/etcd/state/appliers/membership_applier.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {

@@ -7,12 +7,12 @@
 #include "src/cluster/version/versions.h"
 #include "src/net/http/server.h"
 #include "src/replication/replica/replica.h"
-#include "src/services/common/quota.h"
 #include "src/services/etcd/api/calls/callers.h"
 #include "src/services/etcd/api/calls/methods.h"
 #include "src/services/etcd/api/maintenance/defragmentation.h"
 #include "src/services/etcd/api/maintenance/hash_queue.h"
 #include "src/services/etcd/api/this_member.h"
+#include "src/services/frontend/quota.h"
 #include "src/store/alarm/alarms.h"
 #include "src/store/mvcc/store.h"
 

@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "src/services/etcd/api/errors.h"
+#include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 namespace {
@@ -29,8 +29,8 @@ bool WaitingWatches::Hold(uint64_t stream, std::string_view message) {
     return true;
   }
   held_[stream].emplace_back(message);
-  if (timer_ == env::TimerId()) {
-    timer_ = executor_.Schedule(executor_.Now() + kLookAgainAfter, [this] { TakeHeld(); });
+  if (!timer_.waiting()) {
+    timer_.After(kLookAgainAfter, [this] { TakeHeld(); });
   }
   return true;
 }
@@ -58,7 +58,6 @@ void WaitingWatches::Drop(uint64_t stream) {
 }
 
 void WaitingWatches::TakeHeld() {
-  timer_ = {};
   const bool caught_up = catch_up_.done();
   for (int n = 0; caught_up && n < kHeldStreams && !held_.empty(); ++n) {
     const auto held = held_.extract(held_.begin());
@@ -71,7 +70,7 @@ void WaitingWatches::TakeHeld() {
   }
   if (held_.empty()) return;
   const env::Duration wait = caught_up ? env::Duration(0) : kLookAgainAfter;
-  timer_ = executor_.Schedule(executor_.Now() + wait, [this] { TakeHeld(); });
+  timer_.After(wait, [this] { TakeHeld(); });
 }
 
 void WaitingWatches::Reconsider(uint64_t stream, std::string_view message) {

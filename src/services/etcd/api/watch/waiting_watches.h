@@ -17,10 +17,10 @@
 #include <vector>
 
 #include "src/base/lifetime.h"
-#include "src/env/executor.h"
-#include "src/services/common/catch_up.h"
+#include "src/env/timer.h"
 #include "src/services/etcd/api/calls/methods.h"
 #include "src/services/etcd/api/limits.h"
+#include "src/services/frontend/catch_up.h"
 
 namespace cairn::etcd {
 
@@ -48,9 +48,6 @@ class WaitingWatches {
         limits_(limits),
         bytes_(bytes),
         find_(std::move(find)) {}
-  WaitingWatches(const WaitingWatches&) = delete;
-  WaitingWatches& operator=(const WaitingWatches&) = delete;
-  ~WaitingWatches() { executor_.Cancel(timer_); }
 
   bool HasAny(uint64_t stream) const { return held_.contains(stream) || refused_.contains(stream); }
   // Keeps a new request if it must wait. Returns false if it can be handled now.
@@ -80,7 +77,7 @@ class WaitingWatches {
   const Find find_;
   std::map<uint64_t, std::vector<std::string>> held_;  // until the member has caught up
   std::map<uint64_t, Refused> refused_;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
   Lifetime lifetime_;
 };
 

@@ -95,15 +95,11 @@ void WatchOutput::EndRest() {
 }
 
 void WatchOutput::GoOnLater() {
-  executor_.Cancel(timer_);
-  timer_ = executor_.Schedule(executor_.Now(), [this] {
-    timer_ = {};
-    go_on_();
-  });
+  timer_.Soon([this] { go_on_(); });
 }
 
 void WatchOutput::Close() {
-  if (timer_ != env::TimerId()) executor_.Cancel(std::exchange(timer_, {}));
+  timer_.Cancel();
   rest_.reset();
   std::vector<std::string>().swap(held_back_);
 }

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "src/env/executor.h"
+#include "src/env/timer.h"
 #include "src/net/http/server.h"
 #include "src/services/etcd/api/watch/fragment_reader.h"
 #include "src/services/etcd/api/watch/watch_responses.h"
@@ -69,7 +69,7 @@ class WatchOutput {
   size_t fragment_bytes_ = 0;           // the limit for those of rest_
   std::vector<std::string> held_back_;  // the responses that follow rest_
   size_t held_back_bytes_ = 0;
-  env::TimerId timer_;
+  env::Timer timer_{executor_};
 };
 
 }  // namespace cairn::etcd

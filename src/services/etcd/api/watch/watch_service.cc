@@ -6,12 +6,13 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/mutation.h"
-#include "src/services/etcd/api/calls/call_audit.h"
+#include "src/env/timer.h"
 #include "src/services/etcd/api/calls/message.h"
-#include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/api/calls/stream_caller.h"
-#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/watch/watch_output.h"
+#include "src/services/frontend/call_audit.h"
+#include "src/services/frontend/etcd/errors.h"
+#include "src/services/frontend/etcd/metadata.h"
 
 namespace cairn::etcd {
 namespace {
@@ -89,7 +90,8 @@ class WatchService::Stream final : public http::StreamHandler,
     if (!Parse(message, &request)) return End(MalformedRequest());
     if (request.has_create_request()) {
       const Status may = MayCreate(request.create_request());
-      if (may.ok() || finally) AuditStep(call_.ref(), {}, request.create_request().key(), may);
+      if (may.ok() || finally)
+        frontend::AuditStep(call_.ref(), {}, request.create_request().key(), may);
       if (may.ok()) return Create(request.create_request());
       if (!finally) return service().waiting_.Reconsider(number_, message);
       Refuse(CancelReasonOf(may));
@@ -135,7 +137,7 @@ class WatchService::Stream final : public http::StreamHandler,
       const mvcc::WatchFilter filter = hub_.FilterOf(id_, id);
       const Status may = callers.MayRead(caller_.Earlier(), {filter.key, filter.range_end});
       if (may.ok()) continue;
-      AuditStep(call_.ref(), {}, filter.key, may);
+      frontend::AuditStep(call_.ref(), {}, filter.key, may);
       EndWatch(id, CancelReasonOf(may));
       if (left_) break;
     }
@@ -172,7 +174,7 @@ class WatchService::Stream final : public http::StreamHandler,
     }
     ++watches_;
     watch_bytes_ += bytes;
-    if (request.progress_notify() && notify_timer_ == env::TimerId()) StartNotifying();
+    if (request.progress_notify() && !notify_timer_.waiting()) StartNotifying();
     return id;
   }
   // Goes on with the watches of a suspended stream. The client hears nothing of that.
@@ -264,21 +266,14 @@ class WatchService::Stream final : public http::StreamHandler,
     // Add up to a tenth at random, so that streams opened together are not notified together.
     const env::Duration interval = service().limits_.watch_progress_interval;
     const auto tenth = static_cast<uint64_t>(std::max<int64_t>(interval.count() / 10, 1));
-    notify_interval_ =
-        interval + env::Duration(static_cast<int64_t>(executor_.random().Below(tenth)));
-    ScheduleNotify();
-  }
-  void ScheduleNotify() {
-    notify_timer_ = executor_.Schedule(executor_.Now() + notify_interval_, [this] {
-      hub_.NotifyProgress(id_);
-      ScheduleNotify();
-    });
+    const env::Duration more(static_cast<int64_t>(executor_.random().Below(tenth)));
+    notify_timer_.Every(interval + more, [this] { hub_.NotifyProgress(id_); });
   }
 
   void Leave() {
     if (left_) return;
     left_ = true;
-    executor_.Cancel(notify_timer_);
+    notify_timer_.Cancel();
     hub_.Close(id_);
     streams_->open.erase(number_);
     if (streams_->service != nullptr) {
@@ -301,8 +296,7 @@ class WatchService::Stream final : public http::StreamHandler,
   mvcc::WatchStreamId id_;
   bool left_ = false;
   size_t watches_ = 0, watch_bytes_ = 0;  // their number and their memory
-  env::TimerId notify_timer_;
-  env::Duration notify_interval_{0};
+  env::Timer notify_timer_{executor_};
 };
 
 // ---- The service

@@ -12,7 +12,6 @@
 
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
-#include "src/services/common/catch_up.h"
 #include "src/services/etcd/api/budgets.h"
 #include "src/services/etcd/api/calls/callers.h"
 #include "src/services/etcd/api/calls/methods.h"
@@ -23,6 +22,7 @@
 #include "src/services/etcd/api/this_member.h"
 #include "src/services/etcd/api/watch/waiting_watches.h"
 #include "src/services/etcd/api/watch/watch_responses.h"
+#include "src/services/frontend/catch_up.h"
 #include "src/store/mvcc/store.h"
 #include "src/store/mvcc/watch/watch_hub.h"
 

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/services/common/process_stats.h"
 #include "src/services/etcd/api/api_harness.h"
+#include "src/services/frontend/process_stats.h"
 
 namespace cairn::etcd::watch_service_test {
 namespace {

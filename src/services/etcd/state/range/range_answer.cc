@@ -77,7 +77,7 @@ Result<bool> RangeAnswer::Measure(TimeSlice& slice) {
     const Result<bool> done = std::visit([](auto& order) { return order.MeasureStep(); }, order_);
     if (!done.ok()) return done;
     if (*done) stage_ = Stage::kHead;
-    if (slice.Over() && !*done) return false;
+    if (Ends(slice) && !*done) return false;
   }
   return true;
 }
@@ -123,7 +123,7 @@ Result<bool> RangeAnswer::Next(TimeSlice& slice, size_t bytes, std::string* to) 
       CHECK_EQ(written_bytes_, totals().bytes);
       AppendEnd(to);
       stage_ = Stage::kDone;
-    } else if (to->size() >= bytes || slice.Over()) {
+    } else if (to->size() >= bytes || Ends(slice)) {
       return false;
     }
   }
@@ -143,7 +143,7 @@ Result<bool> RangeAnswer::NextMessage(TimeSlice& slice, size_t bytes, std::strin
                                                   : WriteStep(bytes - pending_.size(), &pending_);
     if (!done.ok()) return done;
     last = *done;
-    if (!last && slice.Over()) break;
+    if (!last && Ends(slice)) break;
   }
   if (!last && pending_.size() < bytes) return false;
   // The last message also contains the fields that a single answer has in addition to its keys.

@@ -63,6 +63,9 @@ class RangeAnswer {
   RangeAnswer(const RangeAnswer&) = delete;
   RangeAnswer& operator=(const RangeAnswer&) = delete;
 
+  // A slice ends early when this is cold(). The owner should then have it read ahead.
+  mvcc::RangeScan& scan() const { return reader_.scan(); }
+
   // The first pass. True when it is complete.
   Result<bool> Measure(TimeSlice& slice);
 
@@ -93,6 +96,7 @@ class RangeAnswer {
   static Order OrderFor(RangeReader& reader, env::Executor& executor, RangeLimits limits,
                         std::shared_ptr<IndexBudget> budget);
 
+  bool Ends(TimeSlice& slice) const { return slice.Over() || scan().cold(); }
   mvcc::RangeSpec Spec() const;
   RangeTotals totals() const;
   Result<bool> WriteStep(size_t room, std::string* to);

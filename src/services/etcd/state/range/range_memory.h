@@ -8,7 +8,7 @@
 
 namespace cairn::etcd {
 
-// The memory that the requests of all lanes share for indexes and for answers that are held whole.
+// The memory that the requests of all loops share for indexes and for answers that are held whole.
 struct IndexBudget {
   explicit IndexBudget(size_t bytes = 512 << 20) : limit(bytes) {}
 

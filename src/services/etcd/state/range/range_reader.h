@@ -44,7 +44,11 @@ class RangeReader {
   mvcc::RangeSpec Spec() const { return SpecOf(request_); }
 
   // Call this before the first step.
-  void Attach(std::shared_ptr<mvcc::RangeScan> scan) { scan_ = std::move(scan); }
+  void Attach(std::shared_ptr<mvcc::RangeScan> scan) {
+    scan_ = std::move(scan);
+    scan_->AvoidWaiting();
+  }
+  mvcc::RangeScan& scan() const { return *scan_; }
   void Restart(const mvcc::RangeSpec& spec) { scan_->Restart(spec); }
   // True when the scan is complete.
   Result<bool> Step(mvcc::Visitor visit, size_t max_bytes = kBytesPerStep,

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "src/env/executor.h"
 #include "src/services/etcd/state/range/range_answer.h"
@@ -33,6 +34,9 @@ class MidwayScan final : public mvcc::RangeScan {
   const mvcc::RangeSummary& summary() const override { return summary_; }
   int64_t revision() const override { return revision_; }
   void Restart(const mvcc::RangeSpec& spec) override;
+  void AvoidWaiting() override { before_->AvoidWaiting(); }
+  bool cold() const override { return before_->cold(); }
+  bool ReadAhead(env::Task done) override { return before_->ReadAhead(std::move(done)); }
 
  private:
   struct Changed {

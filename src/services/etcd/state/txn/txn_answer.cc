@@ -103,6 +103,7 @@ Status TxnAnswer::Start() {
   Result<std::unique_ptr<mvcc::RangeScan>> scan = ScanOfNothing(store_, revision_);
   if (!scan.ok()) return scan.status();
   current_ = *std::move(scan);
+  current_->AvoidWaiting();
   PinRevisions(request_);
   if (!late_.has_value() || late_->changes == 0) return OkStatus();
   scan = ScanOfNothing(store_, late_->revision_before);
@@ -176,8 +177,13 @@ Result<bool> TxnAnswer::Run(TimeSlice& slice, Pieces* answer) {
       if (!whole.ok() || *whole) return whole;
       if (written_ > apply::kMaxAnswerBytes) return AnswerTooLarge();
     }
-  } while (!slice.Over());
+  } while (!slice.Over() && (scan() == nullptr || !scan()->cold()));
   return false;
+}
+
+mvcc::RangeScan* TxnAnswer::scan() const {
+  if (range_ != nullptr) return &range_->scan();
+  return answering_ ? deleted_.get() : current_.get();
 }
 
 // ---- The answer, in the same form as TxnRun's ----
@@ -302,6 +308,7 @@ void TxnAnswer::BeginDeleted(const DeleteRangeRequest& erase, Pieces* answer) {
   const std::string body = std::move(late_->responses[response_at_].bytes);
   response_bytes_ -= body.size();
   deleted_ = CurrentScan();
+  deleted_->AvoidWaiting();
   deleted_->Restart({.keys = {erase.key, erase.range_end}});
   if (!frames_.empty()) deleted_head_ = answer->Reserve();
   deleted_before_ = written_;

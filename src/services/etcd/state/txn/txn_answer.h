@@ -52,6 +52,8 @@ class TxnAnswer {
 
   // Continues. True when `answer` is complete. Pass the same `answer` in every call.
   Result<bool> Run(TimeSlice& slice, Pieces* answer);
+  // The scan that the next step needs, or null. See RangeAnswer::scan.
+  mvcc::RangeScan* scan() const;
   // The ranges read so far, including conditions. For a transaction that has written, they count
   // with its entry instead.
   uint64_t ranges() const { return late_.has_value() ? 0 : ranges_ + decision_.ranges(); }

@@ -1,0 +1,42 @@
+// How a group on a group loop uses the log, which is on the main loop. Its writes, cuts and reads are
+// messages, so one sync still serves all loops. What its replica must know at once comes along when
+// the group opens. Sizes and damage are those of the question before, which is a tick old.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "src/replication/wal/wal.h"
+
+namespace cairn::member {
+
+struct LogFigures {
+  static LogFigures Of(const wal::Wal& log, GroupId group);
+
+  uint64_t retained_bytes = 0;
+  wal::Reach reach;
+  wal::Stats stats;
+  std::vector<raft::EntryId> lost;
+  LogIndex damaged_up_to;
+};
+
+// What the log has of a group that is closed.
+struct LogOfGroup {
+  // On the main loop. A group of that loop needs no `confs`.
+  static LogOfGroup Read(wal::Wal& log, GroupId group, bool with_confs);
+  bool empty() const { return state.hard_state.term == Term() && state.log.last == LogIndex(); }
+
+  wal::GroupState state;
+  LogFigures figures;
+  std::map<LogIndex, Result<std::vector<raft::Entry>>> confs;  // as Wal::ReadConfs gives each
+  size_t max_entry_bytes = 0, max_groups = 0;
+};
+
+// `log` and both executors outlive the result, which must be used on `own`. `refusal` is the main
+// loop's: while it is not Ok, the group's writes fail with it.
+std::unique_ptr<wal::Wal> NewLoopLog(env::Executor& own, env::Executor& main, wal::Wal& log,
+                                     GroupId group, LogOfGroup start, const Status* refusal);
+
+}  // namespace cairn::member

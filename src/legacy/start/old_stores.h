@@ -1,0 +1,14 @@
+// The look at a data directory that may still have stores of RocksDB. The start that follows
+// converts them, and that cannot be undone (docs/operating/versions.md).
+#pragma once
+
+#include "src/program/offline/offline.h"
+
+namespace cairn::legacy {
+
+// True: a release before 0.3 could still open it. An error, with what to do: its stores could not be
+// converted. `alone`: no other member could replace a damaged state. Changes no data.
+Result<bool> CheckOldStores(env::FileSystem& files, const datadir::OfflineFolder& folder,
+                            bool alone);
+
+}  // namespace cairn::legacy

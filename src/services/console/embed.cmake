@@ -1,0 +1,11 @@
+# cmake -DFILES=a;b -DROOT=. -DOUTPUT=page_files.cc -P embed.cmake: writes the function of page_files.h.
+set(code "#include \"src/services/console/page_files.h\"\n\nstd::string_view cairn::console::PageFile(std::string_view name) {\n")
+foreach(path ${FILES})
+  get_filename_component(name ${path} NAME)
+  if(name MATCHES "\\.md$")
+    file(RELATIVE_PATH name ${ROOT} ${path})
+  endif()
+  file(READ ${path} content)
+  string(APPEND code "  if (name == \"${name}\") return R\"embedded(${content})embedded\";\n")
+endforeach()
+file(WRITE ${OUTPUT} "${code}  return {};\n}\n")

@@ -1,0 +1,89 @@
+// What members and nodes share about the certificates of a cluster from `cairn init`.
+//
+// The CAs, the one of them that signs, and the revoked keys together have an *edition*, a number that
+// rises with each change. A node keeps up with it through the client port of one member:
+//
+//   1. kEditionCall, every two seconds.
+//   2. kCheckInCall for new files: at its start, for a new edition, and when a renewal is due.
+//   3. kCheckInCall again once it uses them. So the members know when they may drop an old CA.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+
+#include "src/base/fields.h"
+#include "src/env/file.h"
+#include "src/services/frontend/call.h"
+
+namespace cairn::pki {
+
+inline constexpr char kClientPort[] = "2379";
+
+struct NodeFiles {
+  std::string authorities, peer_authorities, certificate;
+};
+void Fields(auto& io, Is<NodeFiles> auto& v) {
+  io(v.authorities, v.peer_authorities, v.certificate);
+}
+
+struct CurrentEdition {
+  uint64_t number = 0;  // 0: the cluster has no record of its trust yet
+};
+void Fields(auto& io, Is<CurrentEdition> auto& v) {
+  io(v.number);
+  io.SkipRest();
+}
+
+struct NodeReport {
+  std::string certificate;  // it may have expired, or be of a CA that is gone
+  std::string address;      // that it wants a certificate for; empty: the same as before
+  uint64_t uses = 0;        // the edition of its files; 0: it asks for new ones
+};
+void Fields(auto& io, Is<NodeReport> auto& v) {
+  io(v.certificate, v.address, v.uses);
+  io.SkipRest();
+}
+
+struct SignedReport {
+  std::string report;
+  std::string signature;  // by the certificate's key, of the call's path and then the report
+};
+void Fields(auto& io, Is<SignedReport> auto& v) { io(v.report, v.signature); }
+
+struct NodeUpdate {
+  uint64_t edition = 0;
+  NodeFiles files;
+  std::string revoked, peer_revoked;  // ca.pem.revoked and peer-ca.pem.revoked
+};
+void Fields(auto& io, Is<NodeUpdate> auto& v) {
+  io.Tail(!v.files.certificate.empty(), v.edition, v.files, v.revoked, v.peer_revoked);
+  io.SkipRest();
+}
+
+inline constexpr frontend::Call<frontend::Empty, CurrentEdition> kEditionCall{
+    "/cairnpb.Join/Edition", frontend::Permission::kAnybody, frontend::OnlyReads,
+    frontend::kByAllMembers};
+// The answer is empty if the report names an edition.
+inline constexpr frontend::Call<SignedReport, NodeUpdate> kCheckInCall{
+    "/cairnpb.Join/CheckIn", frontend::Permission::kAnybody, frontend::WritesOwnLine,
+    frontend::kByAllMembers};
+// All that 0.4.0 has. Takes a node's certificate, which may have expired. The answer is for the same
+// key, so it is of no use to anybody else.
+inline constexpr frontend::Call<std::string, NodeFiles> kRenewCall{
+    "/cairnpb.Join/Renew", frontend::Permission::kAnybody, frontend::OnlyReads,
+    frontend::kByAllMembers};
+
+inline Status Save(env::FileSystem& files, const std::string& folder, const NodeFiles& node) {
+  Status saved = env::ReplaceFile(files, folder + "/ca.pem", node.authorities);
+  if (saved.ok()) saved = env::ReplaceFile(files, folder + "/peer-ca.pem", node.peer_authorities);
+  return saved.ok() ? env::ReplaceFile(files, folder + "/peer.pem", node.certificate) : saved;
+}
+
+// All in seconds. `last` is the time of the last renewal, or 0. A clock that is set back counts too,
+// because the certificate may then lie in the future.
+inline bool IsRenewalDue(int64_t last, int64_t now, int64_t lifetime) {
+  return now < last || now - last >= std::min<int64_t>(lifetime / 4, 86'400);
+}
+
+}  // namespace cairn::pki

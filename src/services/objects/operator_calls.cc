@@ -1,0 +1,338 @@
+#include "src/services/objects/operator_calls.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "proto/cairn/blocks.pb.h"
+#include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/cluster/apply/site.h"
+#include "src/cluster/member/host_view.h"
+#include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/events.h"
+#include "src/objects/catalog/reads.h"
+#include "src/objects/check/checks.h"
+#include "src/objects/ledger/stripes.h"
+#include "src/objects/manager/figures.h"
+#include "src/objects/node/store_kind.h"
+#include "src/objects/remote/ownership.h"
+#include "src/objects/remote/token.h"
+#include "src/services/frontend/backup_calls.h"
+#include "src/services/objects/calls.h"
+#include "src/services/objects/disk_orders.h"
+#include "src/services/objects/report.h"
+
+namespace cairn::objects {
+namespace {
+
+Result<catalogpb::WriteReply> OnlyReplyOf(const Result<std::string>& applied) {
+  if (!applied.ok()) return applied.status();
+  catalogpb::BatchReply batch;
+  CHECK(batch.ParseFromString(*applied) && batch.replies_size() == 1, "one reply for one write");
+  return batch.replies(0);
+}
+
+// The reads and writes that `cairn apply` needs, and the policy of a restored bucket.
+constexpr version::Version kOperatorSettings = version::kSixth;
+
+bool ChangesSettings(const catalogpb::Write& write) {
+  return write.has_create_bucket() || write.has_set_versioning() || write.has_set_lock_rule() ||
+         write.has_set_setting() || write.has_set_policy() || write.has_set_access_block() ||
+         (write.has_add_access_key() && write.replaces_key());
+}
+
+bool AsksForSettings(const catalogpb::Read& read) {
+  return read.has_get_bucket() || read.has_get_policy() || read.has_get_setting() ||
+         read.has_get_access_key();
+}
+
+// For an access key, the outcome only tells whether the caller's id and serial are right.
+Result<catalogpb::ReadReply> ReadSettingsOf(member::StoreCopy& files, catalogpb::Read read) {
+  if (Status s = files.versions().Check(kOperatorSettings); !s.ok()) return s;
+  read.mutable_caller()->set_is_operator(!read.has_get_access_key());
+  catalogpb::ReadReply reply;
+  const auto begun = BeginRead(files.store(), read, /*waits=*/true, &reply, &files.directory());
+  if (!begun.ok()) return begun.status();
+  reply.clear_access_keys();
+  return reply;
+}
+
+}  // namespace
+
+OperatorCalls::OperatorCalls(Node& node, frontend::CallTable& table,
+                             const ResumeChecks& resume_checks)
+    : node_(node), host_(node.host()), resume_checks_(resume_checks), cluster_(host_.cluster().id) {
+  const auto add = [this, &table](const auto& declared, auto handler) {
+    table.Add(declared, [this, handler](const auto& call) { this->Begin(handler, call); });
+  };
+  add(calls::kRead, &OperatorCalls::Read);
+  add(calls::kWrite, &OperatorCalls::Write);
+  add(calls::kFigures, &OperatorCalls::Figures);
+  add(calls::kRelease, &OperatorCalls::Release);
+  add(calls::kCoding, &OperatorCalls::SetCoding);
+  add(calls::kDrain, &OperatorCalls::Order);
+  add(calls::kRemoveDisks, &OperatorCalls::Order);
+  add(calls::kDisarm, &OperatorCalls::Disarm);
+  add(calls::kToken, &OperatorCalls::MakeToken);
+  add(calls::kTokens, &OperatorCalls::ListTokens);
+  add(calls::kChangeTokens, &OperatorCalls::ChangeTokens);
+  table.Add(calls::kResume, [this](const frontend::Incoming<calls::kResume>& call) {
+    AskTenants(0, call.deadline, [this, call](const Status& allowed) {
+      allowed.ok() ? Begin(&OperatorCalls::Resume, call) : call.Fail(allowed);
+    });
+  });
+  // A long check must outlast an election, and catches up by itself.
+  table.Add(calls::kCheck, this, &OperatorCalls::Check);
+  // These take and give bytes, so that the store's loop need not serialize the blocks.
+  const auto add_blocks = [this, &table](const frontend::CallSpec& declared,
+                                         BlockCalls::Kind kind) {
+    table.Add({&declared, std::bind_front(&OperatorCalls::ServeBlocks, this, kind)});
+  };
+  add_blocks(frontend::kHoldBlocksCall, BlockCalls::Kind::kHold);
+  add_blocks(frontend::kListBlocksCall, BlockCalls::Kind::kList);
+  add_blocks(frontend::kReadBlocksCall, BlockCalls::Kind::kRead);
+  add_blocks(frontend::kRefillBlocksCall, BlockCalls::Kind::kRefill);
+}
+
+void OperatorCalls::AskTenants(size_t first, env::Time deadline,
+                               const std::function<void(Status)>& done) {
+  if (first == resume_checks_.size()) return done(OkStatus());
+  resume_checks_[first](deadline,
+                        lifetime_.Guard([this, first, deadline, done](const Status& claimed) {
+                          claimed.ok() ? AskTenants(first + 1, deadline, done) : done(claimed);
+                        }));
+}
+
+void OperatorCalls::ServeBlocks(BlockCalls::Kind kind, std::string_view request,
+                                const frontend::OpenCall& call) {
+  const auto serve = [this, kind, send = call.send](std::string_view bytes,
+                                                    const Status& reclaimed) {
+    BlockCalls* const blocks = node_.block_calls();
+    blocks != nullptr ? blocks->Serve(kind, bytes, reclaimed, send) : send(NotServing());
+  };
+  // The tenants are on other loops, and only a list of lacking blocks depends on them.
+  blockspb::ListRequest list;
+  if (kind != BlockCalls::Kind::kList || !frontend::Deserialize(request, &list) || !list.lacking())
+    return serve(request, OkStatus());
+  AskTenants(0, call.deadline, [serve, bytes = std::string(request)](const Status& reclaimed) {
+    serve(bytes, reclaimed);
+  });
+}
+
+// A node that starts under an alarm cannot record its disks, so it does not get ready. Neither does
+// one whose disk is taken for a clone. The calls that end these states must work all the same.
+member::StoreCopy* OperatorCalls::FilesFor(const frontend::CallSpec& call) {
+  const bool forgets_twin = &call == &calls::kDrain && !node_.unusable_disks().empty();
+  if (&call != &calls::kDisarm && !forgets_twin) return node_.store();
+  const placement::StoreRecord* record = host_.stores().Find(kStoreName);
+  return record != nullptr && record->kind == kStoreName ? host_.Find(record->group) : nullptr;
+}
+
+Status OperatorCalls::NotServing() const {
+  return {StatusCode::kUnavailable,
+          host_.stores().Find(kStoreName) == nullptr
+              ? "the cluster has no store `files`; upgrade all members, and start "
+                "one with --listen-s3-urls"
+              : "its replica of the store `files` does not serve; see `cairn status`"};
+}
+
+template <class Call>
+void OperatorCalls::Begin(Handler<Call> handler, const Call& call) {
+  if (FilesFor(*call.declared) == nullptr) return call.Fail(NotServing());
+  const auto on_fresh = [this, handler, call](const Status& fresh) {
+    member::StoreCopy* const files = fresh.ok() ? FilesFor(*call.declared) : nullptr;
+    files != nullptr ? (this->*handler)(*files, call) : call.Fail(NotServing());
+  };
+  FilesFor(*call.declared)->replica().ReadIndex(call.deadline, lifetime_.Guard(on_fresh));
+}
+
+void OperatorCalls::Read(member::StoreCopy& files, const frontend::Incoming<calls::kRead>& call) {
+  catalogpb::Read read = call.request;
+  if (AsksForSettings(read)) return call.Answer(ReadSettingsOf(files, std::move(read)));
+  if (!read.list_access_keys() && !read.list_buckets() && !read.events().webhooks())
+    return call.Fail(frontend::MalformedCall());
+  read.mutable_caller()->set_is_operator(true);
+  Result<catalogpb::ReadReply> reply = ReadAtOnce(files.store(), read);
+  if (!reply.ok()) return call.Fail(reply.status());
+  const auth::Directory* users = files.directory().cluster();
+  for (catalogpb::AccessKey& key : *reply->mutable_access_keys()) {
+    const auth::User* user = users != nullptr ? users->FindUser(key.user()) : nullptr;
+    if (user == nullptr || user->id != key.user_id()) key.clear_user_id();
+    key.clear_serial();  // it may follow from the secret
+  }
+  call.Answer(reply);
+}
+
+void OperatorCalls::Write(member::StoreCopy& files, const frontend::Incoming<calls::kWrite>& call) {
+  using catalogpb::Write;
+  catalogpb::Batch batch;
+  batch.set_time(host_.executor().UnixNanos() / 1'000'000);
+  Write& write = *batch.add_writes() = call.request;
+  if (write.has_fifth_key()) write.set_allocated_add_access_key(write.release_fifth_key());
+  if (write.op_case() != Write::kAddAccessKey && write.op_case() != Write::kRemoveAccessKey &&
+      write.op_case() != Write::kSetQuota && !ChangesSettings(write) && !write.has_events()) {
+    return call.Fail(frontend::MalformedCall());
+  }
+  if (ChangesSettings(write)) {
+    if (Status s = files.versions().Check(kOperatorSettings); !s.ok()) return call.Fail(s);
+    batch.set_strict_rights(true);
+  }
+  if (write.has_events()) {
+    if (Status s = files.versions().Check(kBucketEvents); !s.ok()) return call.Fail(s);
+    batch.set_strict_rights(true);
+  }
+  if (NeedsFifthFormat(write)) {
+    if (Status s = files.versions().Check(version::kNewCatalogWrites); !s.ok()) return call.Fail(s);
+  }
+  write.mutable_caller()->set_is_operator(true);
+  files.replica().Propose(EncodeBatch(batch), call.deadline,
+                          lifetime_.Guard([call](const Result<std::string>& reply) {
+                            call.Answer(OnlyReplyOf(reply));
+                          }));
+}
+
+void OperatorCalls::Figures(member::StoreCopy& files,
+                            const frontend::Incoming<calls::kFigures>& call) {
+  call.Answer(ReportOf(files.store(), cluster_));
+}
+
+void OperatorCalls::Resume(member::StoreCopy& files,
+                           const frontend::Incoming<calls::kResume>& call) {
+  ProposeAndAnswer(files, ResumeCommand(cluster_), ReportOf(files.store(), cluster_), call);
+}
+
+void OperatorCalls::Release(member::StoreCopy& files,
+                            const frontend::Incoming<calls::kRelease>& call) {
+  const pb::LedgerState state = ReadLedgerState(files.store());
+  if (state.holds().empty()) return call.Answer(frontend::Empty());
+  pb::LedgerCommand command;
+  command.mutable_hold()->set_id(state.holds(0).id());
+  ProposeAndRepeat(files, EncodeCommand(command), &OperatorCalls::Release, call);
+}
+
+void OperatorCalls::SetCoding(member::StoreCopy& files,
+                              const frontend::Incoming<calls::kCoding>& call) {
+  constexpr uint64_t kLongestWaitMs = uint64_t{366} * 24 * 3'600'000;
+  pb::LedgerCommand command;
+  const pb::Coding& coding = *command.mutable_coding() = call.request;
+  if (coding.after_ms() > kLongestWaitMs)
+    return call.Fail(Invalid("--after must be at most a year"));
+  // A new cluster agrees on its version within a moment.
+  if (!files.versions().Allows(version::kErasureCoding)) {
+    return call.Fail(Status(StatusCode::kUnavailable,
+                            "erasure coding needs format version 5; upgrade all members"));
+  }
+  const Scheme scheme = Scheme::Of(coding.scheme());
+  if (scheme.coded() && ChooseScheme(coding, ReadNodes(files.store())) != scheme) {
+    return call.Fail(Status(
+        StatusCode::kFailedPrecondition,
+        scheme.name() + " needs " + std::to_string(scheme.width()) +
+            " machines, of which at most " + std::to_string(scheme.parity) +
+            " count in each zone, or as many disks on the only machine; see `cairn disk ls`"));
+  }
+  ProposeAndAnswer(files, EncodeCommand(command), frontend::Empty(), call);
+}
+
+void OperatorCalls::Order(member::StoreCopy& files, const frontend::Incoming<calls::kDrain>& call) {
+  const bool removes = call.declared == &calls::kRemoveDisks;
+  const auto figures = ReadFigures(files.store(), cluster_);
+  const Result<DiskOrder> order =
+      removes ? OrderRemoval(figures, call.request) : OrderDrain(figures, call.request);
+  if (!order.ok()) return call.Fail(order.status());
+  const cairnpb::Objects all = ReportOf(files.store(), cluster_);
+  cairnpb::Objects chosen;
+  for (const uint64_t id : order->disks) {
+    *chosen.add_disks() =
+        *std::ranges::find(all.disks(), log::Hex(id), &cairnpb::Objects::Disk::id);
+  }
+  ProposeAndAnswer(files, EncodeCommand(order->command), chosen, call);
+}
+
+Result<diskspb::CheckReport> OperatorCalls::Check(const frontend::Incoming<calls::kCheck>& call) {
+  if (node_.store() == nullptr) return NotServing();
+  if (node_.checks() == nullptr)
+    return Status(StatusCode::kUnavailable, "it cannot reach disks; see its log");
+  return node_.checks()->Poll(call.request);
+}
+
+void OperatorCalls::Disarm(member::StoreCopy& files,
+                           const frontend::Incoming<calls::kDisarm>& call) {
+  const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(files.alarms());
+  if (alarms.empty()) return call.Answer(frontend::Empty());
+  ProposeAndRepeat(files, alarm::DisarmCommand(alarms.front()), &OperatorCalls::Disarm, call);
+}
+
+template <class Call>
+void OperatorCalls::ProposeAndRepeat(member::StoreCopy& files, const std::string& command,
+                                     Handler<Call> handler, const Call& call) {
+  files.replica().Propose(
+      command, call.deadline,
+      lifetime_.Guard([this, handler, call](const Result<std::string>& applied) {
+        if (!applied.ok()) return call.Fail(applied.status());
+        Begin(handler, call);
+      }));
+}
+
+void OperatorCalls::MakeToken(member::StoreCopy& files,
+                              const frontend::Incoming<calls::kToken>& call) {
+  if (Status s = CheckNodeName(call.request); !s.ok()) return call.Fail(s);
+  pb::TokenChange change;
+  change.mutable_add()->set_name(call.request);
+  ChangeTokens(files, {frontend::OpenCall(call), &calls::kChangeTokens, change});
+}
+
+void OperatorCalls::ListTokens(member::StoreCopy& files,
+                               const frontend::Incoming<calls::kTokens>& call) {
+  pb::Tokens all = ReadTokens(files.store());
+  all.clear_members_secret();
+  for (pb::TokenRecord& token : *all.mutable_tokens()) {
+    if (token.cluster() != cluster_.value) token.clear_cluster();
+  }
+  call.Answer(all);
+}
+
+void OperatorCalls::ChangeTokens(member::StoreCopy& files,
+                                 const frontend::Incoming<calls::kChangeTokens>& call) {
+  pb::LedgerCommand command;
+  pb::TokenChange& change = *command.mutable_tokens() = call.request;
+  Token token{change.add().name(), KeyOfToken(files.store(), cluster_, 0), {}};
+  if (change.has_add()) {
+    if (Status s = CheckNodeName(token.name); !s.ok()) return call.Fail(s);
+    for (const pb::NodeRecord& node : ReadNodes(files.store())) {
+      if (!node.standalone()) token.members.push_back({node.address()});
+    }
+    if (token.members.empty()) {
+      return call.Fail(Status(StatusCode::kUnavailable,
+                              "no member has a disk for objects; see `cairn disk ls`"));
+    }
+    change.mutable_add()->set_cluster(cluster_.value);
+    change.mutable_add()->set_created_ms(host_.UseClock().NowMs());
+  }
+  // A restored cluster has such records before it has agreed on their version.
+  const bool has_records = ReadLedgerState(files.store()).tokens_version() > 0;
+  if (Status s = files.versions().Check(version::kNodeTokens); !s.ok() && !has_records) {
+    const bool old_will_do = change.has_add() && change.add().use() == pb::TokenRecord::UNUSED;
+    return old_will_do ? call.Answer(FormatToken(token)) : call.Fail(s);
+  }
+  change.mutable_members_secret()->resize(kPortSecretBytes);
+  host_.executor().FillSecret(*change.mutable_members_secret());
+  auto done = [this, token, call](const Result<std::string>& applied) mutable {
+    const Result<pb::LedgerReply> reply = DecodeLedgerReply(applied);
+    if (!reply.ok() || reply->token() == 0) return call.Answer(applied);
+    if (node_.store() == nullptr) return call.Fail(NotServing());
+    token.key = KeyOfToken(node_.store()->store(), cluster_, reply->token());
+    call.Answer(FormatToken(token));
+  };
+  files.replica().Propose(EncodeCommand(command), call.deadline, lifetime_.Guard(std::move(done)));
+}
+
+template <class Call, class Answer>
+void OperatorCalls::ProposeAndAnswer(member::StoreCopy& files, const std::string& command,
+                                     const Answer& answer, const Call& call) {
+  const auto done = [call, answer](const Result<std::string>& applied) {
+    applied.ok() ? call.Answer(answer) : call.Fail(applied.status());
+  };
+  files.replica().Propose(command, call.deadline, lifetime_.Guard(done));
+}
+
+}  // namespace cairn::objects

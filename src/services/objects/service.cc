@@ -1,0 +1,185 @@
+#include "src/services/objects/service.h"
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "src/base/memory_pool.h"
+#include "src/cluster/member/host_view.h"
+#include "src/cluster/monitor/words.h"
+#include "src/objects/node/store_kind.h"
+#include "src/services/frontend/config/values.h"
+#include "src/services/objects/flags.h"
+#include "src/services/objects/master_key.h"
+#include "src/services/objects/operator_calls.h"
+#include "src/services/objects/report.h"
+
+namespace cairn::objects {
+namespace {
+
+using config::ObjectsConfig;
+
+// Writes of records need only a little of the service's part for clients.
+size_t RecordBytes(const frontend::Budget& budget) {
+  return std::clamp<size_t>(budget.client_bytes, 4 << 20, ClientOptions().max_open_bytes);
+}
+
+size_t SpareClientBytes(const frontend::Budget& budget) {
+  return budget.client_bytes - std::min(budget.client_bytes, RecordBytes(budget));
+}
+
+NodeOptions NodeOptionsOf(const ObjectsConfig& store, size_t cores, bool has_gateway,
+                          const frontend::Process& process) {
+  const frontend::Budget& budget = process.budget;
+  const size_t usual_loops =
+      config::UsualDataLoops(cores, budget.buffer_bytes, ConnectionsOfEach(budget));
+  NodeOptions node{.self = process.self,
+                   .name = process.name,
+                   .zone = store.zone,
+                   .writes = process.config.writes_objects,
+                   .loops = store.data_loops.value_or(usual_loops),
+                   .disks = store.disks,
+                   .disk_copies = store.disk_copies,
+                   .mounts_folder = process.config.data_dir + "/member/disks",
+                   .log_path = process.config.wal_dir,
+                   .listen = store.listen_data,
+                   .advertise = store.advertise_data};
+  const tls::Limits limits = TlsLimitsOf(budget, node.loops);
+  node.wrap = [settings = store.data_tls, limits](const env::Env& env) {
+    return tls::Wrap(env, settings, limits);
+  };
+  node.backup_loops = &process.loops;
+  node.session.master_key_file = store.master_key_file;
+  node.manager.trash_time = store.trash_time;
+  node.manager.repair_after = store.repair_after;
+  node.manager.scrub_interval = store.scrub_interval;
+  if (store.disks.empty()) return node;
+  node.open_files = std::clamp<size_t>(budget.connections / 8 / store.disks.size(), 4, 256);
+  node.port.memory_bytes = budget.buffer_bytes / 5 * (has_gateway ? 3 : 5);
+  node.port.max_connections = ConnectionsOfEach(budget);
+  node.port.max_own_extents = std::min(node.port.max_own_extents, node.port.max_connections / 4);
+  node.client.max_open_bytes = RecordBytes(budget);
+  node.session.never_alone = !process.config.witness_after.has_value();
+  return node;
+}
+
+class RunningObjects final : public frontend::Running {
+ public:
+  RunningObjects(const frontend::Process& process, const ObjectsConfig& store)
+      : node_(*process.objects.node),
+        has_disks_(!store.disks.empty()),
+        zone_(monitor::Printable(store.zone)),
+        calls_(node_, process.calls, process.objects.resume_checks) {
+    AddKeyRotation(node_, store.master_key_file, has_disks_, process.calls);
+  }
+
+  void OnSettings(const config::FlagValues& values) override {
+    node_.SetTimes(*config::ParseDuration(values.Get("repair-after")),
+                   *config::ParseDuration(values.Get("scrub-interval")));
+  }
+  void Describe(cairnpb::Vitals* vitals) const override {
+    vitals->mutable_machine()->set_zone(zone_);
+    if (member::StoreCopy* files = node_.store()) {
+      *vitals->mutable_objects() = ReportOf(files->store(), node_.host().cluster().id);
+      if (!files->versions().Allows(version::kNodeTokens))
+        vitals->mutable_objects()->clear_old_tokens();
+    }
+    for (const std::string& disk : node_.unusable_disks())
+      vitals->add_unusable_disks(monitor::Printable(disk));
+  }
+  void AddMetrics(frontend::MetricsText* page) const override {
+    if (has_disks_) AddPortMetrics(node_.counters(), page);
+    if (member::StoreCopy* files = node_.store())
+      AddLedgerMetrics(ReportOf(files->store(), node_.host().cluster().id), page);
+  }
+
+ private:
+  Node& node_;
+  const bool has_disks_;
+  const std::string zone_;
+  OperatorCalls calls_;
+};
+
+Result<std::unique_ptr<frontend::Running>> StartObjects(const ObjectsConfig& store, size_t cores,
+                                                        bool has_gateway,
+                                                        const frontend::Process& process) {
+  const auto real_path = process.config.real_path;
+  NodeOptions options = NodeOptionsOf(store, cores, has_gateway, process);
+  if (store.default_disk)
+    options.disks = {config::PlaceDefaultDisk(process.env.files, process.config.data_dir)};
+  for (const std::string& disk : store.disks) {
+    const Status place = config::CheckDiskPlace(
+        process.env.files, real_path(process.config.data_dir), real_path(disk));
+    if (!place.ok()) return place;
+  }
+  if (Status s = CheckMasterKeyFile(process, options); !s.ok()) return s;
+  // Without a gateway, it only lends that one's part.
+  if (!store.disks.empty() && !has_gateway)
+    process.budget.pool->Add("s3", SpareClientBytes(process.budget));
+  auto node = Node::Make(process.loops, process.host, std::move(options));
+  if (!node.ok()) return node.status();
+  process.objects = {*std::move(node), process.budget, store.trash_time, {}};
+  return std::unique_ptr<frontend::Running>(std::make_unique<RunningObjects>(process, store));
+}
+
+void AddRisksOfStore(const cairnpb::Report& report, monitor::Risks* risks) {
+  if (!report.has_objects()) return;
+  AddRisksOfTokens(report.objects(), risks);
+  AddRisksOfBytes(report, risks);
+}
+
+Result<frontend::Setup> ConfigureObjects(size_t cores,
+                                         bool (*has_gateway)(const config::FlagValues&),
+                                         const config::FlagValues& values, config::TextOfFile,
+                                         config::Common* member) {
+  const Result<ObjectsConfig> store = config::ReadObjects(values, member);
+  if (!store.ok()) return store.status();
+  frontend::Setup setup{.add_store_kinds = AddStoreKind,
+                        .add_risks = AddRisksOfStore,
+                        .start = std::bind_front(StartObjects, *store, cores, has_gateway(values)),
+                        .home = kStoreName};
+  if (store->disks.empty()) return setup;
+  setup.weight = 1;
+  setup.needs_buffers = true;
+  setup.largest_request = 3 << 19;  // that of DeleteObjects, with 1,000 of the longest keys
+  return setup;
+}
+
+}  // namespace
+
+size_t ConnectionsOfEach(const frontend::Budget& budget) {
+  return std::max<size_t>(budget.connections * 7 / 24, 8);
+}
+
+tls::Limits TlsLimitsOf(const frontend::Budget& budget, size_t loops) {
+  tls::Limits limits;
+  limits.handshakes = std::clamp<size_t>(budget.connections / 16 / loops, 1, limits.handshakes);
+  return limits;
+}
+
+size_t GatewayBytes(const frontend::Budget& budget) {
+  return SpareClientBytes(budget) + budget.buffer_bytes / 5 * 2;
+}
+
+frontend::Service AsService(size_t cores, bool (*has_gateway)(const config::FlagValues& values)) {
+  static_assert(kBackupHoldTime == std::chrono::hours(48), "the text below names it");
+  const frontend::OutsideData bytes{
+      .kind = kStoreName,
+      .after_backup =
+          "The file has the names, but no bytes of objects and of the files of file systems.\n"
+          "Those are on the disks, which keep deleted ones for 48 hours after a backup.\n"
+          "To survive the loss of the disks too, use `cairn backup --repository=PLACE`.\n",
+      .after_going_back =
+          "Start the members with their old --disk. No bytes of objects are freed until you run\n"
+          "`cairn objects resume`. See docs/operating/objects.md#backups\n"
+          "Data nodes and workers need new tokens from `cairn invite` or `cairn node add`.\n"
+          "If those disks are gone, see docs/operating/disks.md#lost-bytes\n",
+      .recover_command = [] { return ResumeCommand(ClusterId()); }};
+  return {.flags = config::ObjectsFlags(),
+          .outside_data = {bytes},
+          .configure = std::bind_front(ConfigureObjects, cores, has_gateway)};
+}
+
+}  // namespace cairn::objects

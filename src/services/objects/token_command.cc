@@ -1,0 +1,173 @@
+#include "src/services/objects/token_command.h"
+
+#include <absl/time/time.h>
+
+#include <algorithm>
+#include <array>
+
+#include "proto/cairn/ledger.pb.h"
+#include "proto/cairn/monitor.pb.h"
+#include "src/base/invalid.h"
+#include "src/cluster/monitor/words.h"
+#include "src/env/posix/real_env.h"
+#include "src/objects/remote/token.h"
+#include "src/services/objects/disk_command.h"
+
+namespace cairn::objects {
+namespace {
+
+using pb::TokenChange;
+using pb::TokenRecord;
+using pb::Tokens;
+
+constexpr std::array<std::string_view, TokenRecord::Use_ARRAYSIZE> kTokenUses = {
+    "unused", "data-node", "worker", "gateway"};
+
+Result<Tokens> AskForTokens(RootClient& cluster) {
+  // A member of 0.3.0 lacks the call, and Ask would wait for a newer one.
+  if (const auto found = cluster.Ask(calls::kFigures); !found.ok()) return found.status();
+  Result<Tokens> all = cluster.Tell(calls::kTokens);
+  if (all.status().code() == StatusCode::kUnimplemented) return Tokens();
+  return all.ok() ? all : cluster.Ask(calls::kTokens);
+}
+
+std::string NoteOnOldTokens(const Tokens& all) {
+  return all.old_retired() ? ""
+                           : "Tokens of 0.3.0 still work, and each node has learnt their secret.\n"
+                             "See docs/operating/tokens.md#tokens-of-030\n";
+}
+
+Printed EndTokens(RootClient& cluster, const Tokens& all, const std::string& name, uint64_t id) {
+  TokenChange change;
+  change.set_revoke(name);
+  change.set_revoke_id(id);
+  Printed ended = cluster.Ask(calls::kChangeTokens, change);
+  if (!ended.ok()) return ended;
+  const auto count = id != 0 ? 1 : std::ranges::count(all.tokens(), name, &TokenRecord::name);
+  return "revoked " + monitor::Counted(count, "token", "tokens") + " of " + name + "\n" +
+         NoteOnOldTokens(all);
+}
+
+}  // namespace
+
+Printed AddNode(RootClient& cluster, const Invocation& call) {
+  const std::string& name = call.operands[0];
+  if (Status s = CheckNodeName(name); !s.ok()) return s;
+  TokenChange change;
+  if (call.Has("for")) {
+    const auto use = std::find(kTokenUses.begin() + 1, kTokenUses.end(), call.Get("for"));
+    if (use == kTokenUses.end()) return Invalid("--for takes data-node, worker or gateway");
+    change.mutable_add()->set_name(name);
+    change.mutable_add()->set_use(static_cast<TokenRecord::Use>(use - kTokenUses.begin()));
+  }
+  const std::string path = call.Has("token") ? call.Get("token") : name + ".token";
+  // The cluster comes first, since it may take long. The token comes last, so none is made in vain.
+  if (const Result<Tokens> all = AskForTokens(cluster); !all.ok()) return all.status();
+  env::posix::PosixFileSystem files;
+  const auto file = files.Open(path, env::OpenMode::kCreateNew);
+  if (!file.ok()) {
+    return Status(StatusCode::kFailedPrecondition,
+                  file.status().message() + "; name a new file with --token");
+  }
+  const Result<std::string> text = change.has_add() ? cluster.Ask(calls::kChangeTokens, change)
+                                                    : cluster.Ask(calls::kToken, name);
+  const Result<Token> token = text.ok() ? ParseToken(*text) : text.status();
+  Status written = token.ok() ? (*file)->WriteAt(0, *text) : token.status();
+  if (written.ok()) written = (*file)->Sync();
+  if (!written.ok()) {
+    (void)files.Remove(path);
+    return written;
+  }
+  constexpr std::array kHolders = {"`cairn data-node` or `cairn worker`", "`cairn data-node`",
+                                   "`cairn worker`", "`cairn data-node --listen-s3-urls`"};
+  const std::string wrote =
+      "wrote " + path + " for " + kHolders[change.add().use()] + "\nKeep it secret. ";
+  if (token->key.token == 0)
+    return wrote + "Not all members are upgraded, so it opens all objects, as in 0.3.0.\n";
+  return wrote +
+         (change.add().use() == TokenRecord::GATEWAY ? "It opens all objects and access keys. "
+                                                     : "") +
+         "`cairn node revoke " + name + "` ends it.\n";
+}
+
+// The disks go first, because they may be refused. A repetition finishes the rest.
+Printed RemoveNode(RootClient& cluster, const Invocation& call) {
+  const std::string& name = call.operands[0];
+  const Result<Tokens> all = AskForTokens(cluster);
+  if (!all.ok()) return all.status();
+  Printed disks = RemoveDisks(cluster, call);
+  if (std::ranges::count(all->tokens(), name, &TokenRecord::name) == 0)
+    return disks.ok() ? Printed(*disks + NoteOnOldTokens(*all)) : disks;
+  if (disks.status().code() == StatusCode::kNotFound) {
+    if (Status s = client::Confirm(call, "End the tokens of " + name + "?"); !s.ok()) return s;
+    disks = std::string();
+  }
+  if (!disks.ok()) {
+    return Status(disks.status().code(), disks.status().message() +
+                                             ". Its tokens still work; `cairn node revoke " + name +
+                                             "` ends only those");
+  }
+  const Printed ended = EndTokens(cluster, *all, name, 0);
+  return ended.ok() ? Printed(*disks + *ended) : ended;
+}
+
+Printed ListTokens(RootClient& cluster, const Invocation& call) {
+  const Result<Tokens> all = AskForTokens(cluster);
+  if (!all.ok()) return all.status();
+  client::Listing tokens({"NAME", "ID", "FOR", "CREATED", "STATE"});
+  for (const TokenRecord& token : all->tokens()) {
+    const std::string id = std::to_string(token.id());
+    tokens.Add(
+        {token.name(),
+         {id, id},
+         std::string(TokenRecord::Use_IsValid(token.use()) ? kTokenUses[token.use()] : "other"),
+         absl::FormatTime("%F", absl::FromUnixMillis(token.created_ms()), absl::UTCTimeZone()),
+         std::string(token.cluster() != 0 ? "valid" : "outdated")});
+  }
+  return call.On("json") ? client::JsonList("tokens", tokens.objects())
+                         : tokens.Table() + NoteOnOldTokens(*all);
+}
+
+Printed RevokeTokens(RootClient& cluster, const Invocation& call) {
+  const Result<Tokens> all = AskForTokens(cluster);
+  if (!all.ok()) return all.status();
+  for (const TokenRecord& token : all->tokens()) {
+    if (token.name() != call.operands[0] || !IsChosen(call, 1, std::to_string(token.id())))
+      continue;
+    if (Status s = client::ConfirmAlways(call, "Shut " + token.name() + " out?"); !s.ok()) return s;
+    return EndTokens(cluster, *all, token.name(), call.operands.size() > 1 ? token.id() : 0);
+  }
+  return Status(StatusCode::kNotFound, "there is no token " + Quoted(Join(call.operands, " ")) +
+                                           "; see `cairn node tokens`");
+}
+
+Printed RetireOldTokens(RootClient& cluster, const Invocation& call) {
+  const Result<Tokens> all = AskForTokens(cluster);
+  if (!all.ok()) return all.status();
+  const std::string done = "tokens of 0.3.0 are retired\n";
+  if (all->old_retired()) return done;
+  const auto figures = cluster.Ask(calls::kFigures);
+  if (!figures.ok()) return figures.status();
+  std::vector<std::string> left;
+  for (const cairnpb::Objects::Node& node : figures->nodes()) {
+    const auto is_its = [&](const TokenRecord& token) {
+      return token.name() == node.name() && token.cluster() != 0 &&
+             (token.use() == TokenRecord::DATA_NODE || token.use() == TokenRecord::GATEWAY);
+    };
+    if (!node.member() && std::ranges::none_of(all->tokens(), is_its)) left.push_back(node.name());
+  }
+  if (!left.empty() && !call.On("force")) {
+    return Status(StatusCode::kFailedPrecondition,
+                  "the disks of " + monitor::Listed(left) +
+                      " would be away; start each node with a new token from `cairn node add`, or "
+                      "give --force");
+  }
+  const std::string question = "Shut all data nodes and workers with tokens of 0.3.0 out for good?";
+  if (Status s = client::ConfirmAlways(call, question); !s.ok()) return s;
+  TokenChange change;
+  change.set_retire_old(true);
+  const Printed retired = cluster.Ask(calls::kChangeTokens, change);
+  return retired.ok() ? Printed(done) : retired;
+}
+
+}  // namespace cairn::objects

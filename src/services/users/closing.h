@@ -1,0 +1,13 @@
+// `cairn user close` and `cairn user open`.
+#pragma once
+
+#include "src/services/users/user_calls.h"
+
+namespace cairn::users {
+
+// Fails while the cluster has members that cannot close it.
+Result<bool> IsClosed(UserCalls& calls);
+client::Printed CloseCluster(const frontend::Invocation& call, UserCalls& calls);
+client::Printed OpenCluster(const frontend::Invocation& call, UserCalls& calls);
+
+}  // namespace cairn::users

@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+"""Each idea has one form in the product: docs/internals/adding.md#the-kit. This test refuses the rivals."""
+
+import re
+import sys
+from typing import NamedTuple
+
+from sources import ROOT, check_all, is_test
+from system_use_test import without_comments_and_strings
+
+
+class Rule(NamedTuple):
+    pattern: str
+    advice: str
+    example: str
+    # The beginnings of the paths that may use the form, each with its reason.
+    exceptions: dict[str, str]
+    scope: tuple[str, ...] = ("src/", "examples/")
+
+
+RULES = [
+    Rule(r"\bTimerId\b|\bnode::Timer\b", "use env::Timer", "env::TimerId timer_;", {
+        "src/env/": "implements timers",
+        "src/cluster/member/group_scope.h": "is an Executor",
+        "src/services/primary/pair/requests.h": "a hot path, where the scheduled task owns its request",
+    }),
+    Rule(r"\bBackgroundWork\b"
+         r"|\bRun\(\s*\[[^\]]*\](?:\(\) mutable)?\s*\{\s*(?:\*\w+ =|\w+->emplace\()",
+         "use env::OnWorker", "worker_->Run([this, saved] { *saved = Save(); }, done);", {
+             "src/env/worker.h": "implements it",
+         }),
+    Rule(r"\bSetFrameHandler\(", "a new call between members is a transport::Endpoint; name its owner here",
+         "host.SetFrameHandler(1, 2, handler);", {
+             "src/cluster/member/": "hands out the frames; its own notices and the clock's are released formats",
+             "src/program/admin/backup_service.cc": "owns an Endpoint",
+             "src/program/admin/raft_view.cc": "a released format, with question and answer in one kind",
+             "src/services/backup/wiring/": "owns Endpoints",
+             "src/services/router/store_router.cc": "the relay: streams on a hot path, in a released format",
+             "src/services/sharding/order/": "calls to shards: batches on a hot path, in a released format",
+             "src/services/users/user_copies.cc": "a released format without tags",
+         }),
+    Rule(r"\[\]\((?:const )?(?:Status|Result<[^()]*>|auto)&*\) \{\}",
+         "an error vanishes: use a background::Job, or background::LogFailure",
+         "replica.Propose(command, deadline, [](const Result<std::string>&) {});", {
+             "src/cluster/leader/lease_duties.cc": "the question only starts the leader's keeper of leases",
+             "src/cluster/member/group_member.cc": "see lease_duties.cc",
+             "src/services/mount/cleaner/fsck_part.cc": "visits items, not errors",
+         }),
+    Rule(r"\benv::(?:Enter|EnterMain|OnMain|TakeOn|StopLanes|ResumeLanes|RunsAlone|LaneLoop)\b|\bMarkSocketAsIo\b",
+         "an object never leaves its loop: send it a message", "env::EnterMain();", {}),
+    Rule(r"\bGroupMember\b", "a service sees a store through its narrow interface", "member::GroupMember* group;", {},
+         scope=("src/services/", "src/objects/", "examples/queue_service/")),
+]
+
+
+def check_file(path, text):
+    if is_test(path):
+        return []
+    rules = [rule for rule in RULES if path.startswith(rule.scope) and not path.startswith(tuple(rule.exceptions))
+             and re.search(rule.pattern, text)]
+    code = without_comments_and_strings(text) if rules else ""
+    return [(code.count("\n", 0, match.start()) + 1, f"{match.group().split('(')[0]}: {rule.advice}")
+            for rule in rules for match in re.finditer(rule.pattern, code)]
+
+
+def needless_exceptions():
+    for rule in RULES:
+        for name in rule.exceptions:
+            files = [ROOT / name] if not name.endswith("/") else (ROOT / name).rglob("*.*")
+            if not any(file.is_file() and re.search(rule.pattern, file.read_text(errors="replace")) for file in files):
+                yield f"{name} no longer needs its exception from \"{rule.advice}\": remove that"
+
+
+if __name__ == "__main__":
+    bad = [("src/services/s3/x.cc", rule.example) for rule in RULES]
+    good = [("src/services/s3/x_test.cc", rule.example) for rule in RULES]
+    good += [("src/services/s3/x.cc", "env::Timer timer_;  // no TimerId"), ("src/program/x.cc", "GroupMember* group;")]
+    needless = list(needless_exceptions())
+    for problem in needless:
+        print(problem)
+    sys.exit(check_all("old forms", check_file, bad, good) or bool(needless))
