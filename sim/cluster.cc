@@ -375,8 +375,8 @@ std::unique_ptr<http::Server> Cluster::NewClientPort(Process& process,
   http.connection_budget_bytes =
       std::min(http.connection_budget_bytes, http.server_budget_bytes / 2);
   Node& node = *nodes_[process.host().index()];
-  const std::span<member::HostView* const> lanes = node.process->views().subspan(1);
-  if (options_.connection_loops == 0 && lanes.empty())
+  const std::span<member::HostView* const> lanes = node.process->views();
+  if (options_.connection_loops == 0 && lanes.size() == 1)
     return http::Server::Create(process.env(), http);
   env::sim::SimLoops source(process);
   http::ConnectionLoops loops{&source, std::max<size_t>(1, options_.connection_loops)};
