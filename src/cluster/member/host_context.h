@@ -71,7 +71,7 @@ struct HostContext {
 
   // ---- For the main loop
   std::map<uint8_t, HostView::FrameRouter> frame_routers;
-  std::unique_ptr<HostIo> io;
+  std::unique_ptr<HostIo> io;  // but its log's request to rejoin belongs to the first group's loop
 
   // ---- For the first group's loop
   std::unique_ptr<MapFollower> map;

@@ -17,6 +17,13 @@ namespace {
 // One that first dials after this time more likely belongs to a leftover cluster.
 constexpr env::Duration kBeginning = env::seconds(60);
 constexpr size_t kMostOffers = 256;
+// For a loop that is stuck. A small frame keeps its connection's whole buffer, so with many waiting it is
+// copied. With even more, those of groups are dropped, which Raft makes up for.
+constexpr size_t kSmallFrameBytes = 8 << 10;
+constexpr size_t kManyQueuedFrames = 256;
+constexpr size_t kMostQueuedFrames = 100'000;
+// A loop that is stuck must not hide the damage. The scrubber finds it again in its next round.
+constexpr env::Duration kAskOfDamageFor = env::seconds(10);
 
 }  // namespace
 
@@ -138,17 +145,19 @@ void HostIo::OnLogDamaged(const Status& why) {
     return std::ranges::any_of(loop.OpenGroups(),
                                [](StoreCopy* copy) { return !copy->damage().ok(); });
   };
-  main().AskAll<bool>(env::Time::Never(), needs_log, [this, why](const auto& needed) {
-    if (why.code() == StatusCode::kDataLoss &&
-        std::ranges::count(needed, std::optional(true)) == 0) {
-      return log::Error(
-          "the log is damaged; the state's files take over the damaged part, and the log continues "
-          "without it",
-          {{"error", why}});
-    }
-    log::Error("the log is damaged; the member is opened anew", {{"error", why}});
-    main().RestartSoon();
-  });
+  main().AskAll<bool>(
+      env_.executor.Now() + kAskOfDamageFor, needs_log, [this, why](const auto& needed) {
+        if (why.code() == StatusCode::kDataLoss &&
+            std::ranges::count(needed, std::optional(true)) == 0) {
+          return log::Error(
+              "the log is damaged; the state's files take over the damaged part, and the log "
+              "continues "
+              "without it",
+              {{"error", why}});
+        }
+        log::Error("the log is damaged; the member is opened anew", {{"error", why}});
+        main().RestartSoon();
+      });
 }
 
 // ---- The first group ----
@@ -197,7 +206,14 @@ void HostIo::EndForGood(std::string_view why) {
 void HostIo::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {
   HostLoop& taker = context_.views.size() == 1 ? main() : TakerOf(kind, payload.view());
   if (&taker == &main()) return taker.OnFrame(from, kind, std::move(payload));
-  taker.executor().Post([&taker, from, kind, bytes = std::move(payload)]() mutable {
+  std::atomic<size_t>& queued = queued_frames_[taker.lane()];
+  if (const size_t waiting = queued.load(std::memory_order_relaxed); waiting >= kManyQueuedFrames) {
+    if (waiting >= kMostQueuedFrames && GroupOfFrame(kind, payload.view())) return;
+    if (payload.size() <= kSmallFrameBytes) payload = SharedBytes::Copy(payload.view());
+  }
+  queued.fetch_add(1, std::memory_order_relaxed);
+  taker.executor().Post([&taker, &queued, from, kind, bytes = std::move(payload)]() mutable {
+    queued.fetch_sub(1, std::memory_order_relaxed);
     taker.OnFrame(from, kind, std::move(bytes));
   });
 }

@@ -2,6 +2,8 @@
 // and finds its peers. It passes each frame to the loop that takes it. It never waits for a store.
 #pragma once
 
+#include <array>
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -78,6 +80,8 @@ class HostIo final : private transport::Receiver {
   bool removed_ = false;
   DurationHistogram syncs_{IoFigures::kSyncBounds};
   std::map<uint64_t, std::optional<membership::Offer>> offers_;  // not given yet, by applicant
+  std::array<std::atomic<size_t>, env::kMostLanes + 1>
+      queued_frames_{};  // by the loop that takes them
   // Declared in order of creation.
   LineageKeeper lineage_;
   std::unique_ptr<MemberLog> log_;

@@ -88,7 +88,9 @@ void Loop::BecomeLane(Lane lane, Loop& main) {
 
 bool Loop::IsCurrent() const {
   const std::thread::id thread = thread_.load(std::memory_order_relaxed);
-  return thread == std::thread::id() || thread == std::this_thread::get_id();
+  if (thread != std::thread::id()) return thread == std::this_thread::get_id();
+  // Before and after its run, any thread may use it. But lanes may start earlier and stop later.
+  return main_ == nullptr || joined_loop == nullptr || joined_loop == this || joined_loop == main_;
 }
 
 void Loop::Run() {

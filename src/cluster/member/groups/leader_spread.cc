@@ -124,9 +124,14 @@ env::Routine<> LeaderSpread::TransferAll() {
   std::vector<env::Future<Status>> transfers;
   for (const Led& store : own.led)
     Transfer(store.group, kNobody, transfers.emplace_back().Setter());
-  for (const env::Future<Status>& transfer : transfers) {
+  for (size_t i = 0; i < transfers.size(); ++i) {
+    const env::Future<Status>& transfer = transfers[i];
     const Status outcome = co_await transfer;
-    background::LogFailure("hand a store over")(outcome);
+    // Nothing is wrong if the store has no other voter, or has another leader by now.
+    if (outcome.reason() == Reason::kBadTransferee || outcome.reason() == Reason::kNotLeader)
+      continue;
+    const placement::StoreRecord* const store = host_.stores().Find(own.led[i].group);
+    if (store != nullptr) background::LogFailure("hand a store over", store->name)(outcome);
   }
 }
 

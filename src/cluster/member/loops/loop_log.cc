@@ -120,11 +120,13 @@ class LoopLog final : public wal::Wal {
     if (figures.damaged_up_to <= cut_ || figures.damaged_up_to >= rewritten_from)
       figures.damaged_up_to = {};
   }
-  // The writes of a group complete in order.
+  // The writes of a group complete in order, except that a refusal overtakes the earlier ones. So after
+  // an error all fail, which ends the replica anyway.
   void OnAppended(const Status& status) {
+    if (failure_.ok()) failure_ = status;
     Done done = std::move(appending_.front());
     appending_.pop_front();
-    if (done) done(status);
+    if (done) done(Status(failure_));
   }
 
   env::Executor &own_, &main_;
@@ -136,6 +138,7 @@ class LoopLog final : public wal::Wal {
   std::deque<LogIndex>
       rewritten_;  // for each open question: the first entry that was written since
   std::deque<Done> appending_;
+  Status failure_;
   mutable env::TurnTask refresh_{own_, [this] { Refresh([] {}); }};
   Lifetime lifetime_;
   const std::function<void(const Status&)> on_appended_ =
