@@ -1,7 +1,6 @@
 #include "src/program/admin/status_source.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "src/cluster/member/data_copies.h"
@@ -78,14 +77,17 @@ StatusSource::StatusSource(member::Host& host, const RunningServices& services,
 template <class T>
 env::Future<> StatusSource::AskLoops(const std::function<T(member::HostView&)>& look,
                                      std::vector<T>* last) {
+  // Figures that come after the deadline still count for the next report.
+  const auto tell = [this, look, last](member::HostView& view) {
+    auto keep = [last, lane = view.lane(), figures = look(view)]() mutable {
+      (*last)[lane] = std::move(figures);
+    };
+    env::Dispatch(view.executor(), host_.executor(), std::move(keep));
+    return env::Nothing();
+  };
   env::Future<> asked;
-  host_.AskAll<T>(host_.executor().Now() + kLoopTimeout, look,
-                  [last, done = asked.Setter()](std::vector<std::optional<T>> answers) {
-                    for (size_t lane = 0; lane < answers.size(); ++lane) {
-                      if (answers[lane]) (*last)[lane] = *std::move(answers[lane]);
-                    }
-                    done();
-                  });
+  host_.AskAll<env::Nothing>(host_.executor().Now() + kLoopTimeout, tell,
+                             [done = asked.Setter()](const auto&) { done(); });
   return asked;
 }
 

@@ -44,7 +44,8 @@ namespace {
 
 // How long running calls may continue when the process is asked to stop.
 constexpr env::Duration kShutdownGrace = env::seconds(2);
-// More than all steps of a stop together. It ends the wait for a loop that is stuck.
+// More than all steps of a stop together. The log is then synced although a loop is stuck. The
+// process still ends only when that loop's turn does.
 constexpr env::Duration kLongestStop = env::seconds(20);
 constexpr env::Duration kPublishRetry = env::milliseconds(500);
 // What a command may add to a request.
