@@ -433,7 +433,13 @@ TEST(Priority, AMemberThatWaitsLongerIsNotElectedWhereAnotherCanBe) {
   for (int round = 0; round < 8; ++round) {
     const size_t leader = trio.Settled();
     EXPECT_NE(leader, 1u);
-    trio.world().RunFor(milliseconds(300));  // the others hold its log
+    trio.world().RunFor(milliseconds(300));
+    // If only the one that waits had the last entry, no other could be elected.
+    ASSERT_TRUE(trio.Until(seconds(10), [&] {
+      const auto held = [&](size_t i) { return trio.member(i).replica().status().stable_index; };
+      const LogIndex last = trio.member(leader).replica().status().last_index;
+      return held(0) == last && held(1) == last && held(2) == last;
+    }));
     trio.host(leader).Kill(env::sim::CrashKind::kProcess);
     ASSERT_TRUE(trio.Until(seconds(10), [&] { return trio.Leader().has_value(); }));
     trio.Start(leader);
