@@ -173,7 +173,7 @@ class RepositoryChangesTest(unittest.TestCase):
 
         for leases in (100, 1000):
             grant(leases - len(live))
-            self.back_up_changes()
+            self.assertIn("of changes", self.back_up()[STORES.index("shards")])  # the other store is idle
             costs.append(self.cost(2 * KEYS, replace_some))
         for small, large in zip(*costs):
             self.assertLess(large, 1.5 * small, costs)

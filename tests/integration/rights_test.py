@@ -246,7 +246,7 @@ class Rights(unittest.TestCase):
         self.walk("gRPC", self.paths, make, only=paths, certified="anybody")
 
     def test_console(self):
-        calls = [call for file in (ROOT / "src").rglob("console*.cc")
+        calls = [call for file in (ROOT / "src").rglob("*.cc") if "_test" not in file.name
                  for call in declared(file, r'Add(?:Read|Change)\(\s*"(.*?)"')]
         forms = {"nodes": "key=/a", "objects": "target=data&key=a/absent&seconds=1", "fs": "target=home&key=.",
                  "volume": "target=ledger", "buckets/create": "target=fresh", "buckets/delete": "target=data",
