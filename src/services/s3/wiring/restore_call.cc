@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "src/base/wire.h"
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/host_view.h"
 #include "src/objects/ledger/slices.h"
 #include "src/services/objects/calls.h"
 
