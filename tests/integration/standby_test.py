@@ -116,8 +116,9 @@ class Standbys(unittest.TestCase):
         self.damage_stage(other)
 
         self.write(self.first, "late")
+        late = back_up(self.first, flags)
         use_repository(self.first, flags, "backup-every=1s")
-        one = self.follower(flags, back_up(self.first, flags))
+        one = self.follower(flags, late)
         self.promote(one, f"--backup={base + 1}", has=["early"])
         await_site(self.first, "superseded")
         for site, why in ((self.first, "another site has taken over"), (other, "it is a standby")):

@@ -15,7 +15,8 @@ def newest(flags):
     """The number of the newest whole backup, or 0. `flags` name the repository."""
     listed = run_cairn("repository", "ls", "--json", *flags)
     backups = json.loads(listed.stdout)["backups"] if listed.returncode == 0 else []
-    return max((int(backup["backup"]) for backup in backups if backup["state"] == "whole"), default=0)
+    # Backups that begin together share their number, and get a suffix.
+    return max((int(backup["backup"].partition("-")[0]) for backup in backups if backup["state"] == "whole"), default=0)
 
 
 def back_up(site, flags):
