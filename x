@@ -44,6 +44,8 @@ as_root=""
 gently=""
 # `./x ci` builds these programs too, though no test runs them.
 other_programs=""
+# It also gives clang-tidy these files, in the time that the integration tests leave.
+files_to_tidy=""
 
 help() {
   cat <<'END'
@@ -280,6 +282,13 @@ run_ctest() {
     python3 -B tools/gaps.py "build/$preset"
 }
 
+run_tidy() {
+  [ -n "$files_to_tidy" ] || return 0
+  say "lint: clang-tidy on $(echo "$files_to_tidy" | wc -l) files"
+  # shellcheck disable=SC2086
+  $gently python3 -B tools/tidy.py --jobs "$(jobs)" build/clang $files_to_tidy
+}
+
 # counting_gaps COMMAND...
 counting_gaps() {
   rm -f build/gaps.txt 2>/dev/null || true # prepare_folder explains a folder that belongs to somebody else
@@ -372,7 +381,7 @@ test_all() {
   rm -f "$meanwhile"
   {
     gently="nice -n 19 env --default-signal=INT"
-    build_tests >/dev/null && run_ctest release -L background >"$meanwhile" 2>&1
+    build_tests >/dev/null && { run_ctest release -L background && run_tidy; } >"$meanwhile" 2>&1
   } &
   passed=true
   # In its own folder, this ctest shares no files with the other one.
@@ -680,7 +689,8 @@ changed_sources() {
     git ls-files --others --exclude-standard -- "$@"; } | sort -u
 }
 
-cmd_lint() {
+# The quick checks. It only prepares the slow one, run_tidy.
+lint_quickly() {
   lint_packages
   # shellcheck disable=SC2086
   packages $BUILD_PACKAGES
@@ -700,15 +710,17 @@ cmd_lint() {
   say "lint: file lengths"
   python3 tests/file_length_test.py
   if [ "$1" = --all ]; then
-    files=$(git ls-files -- 'src/*.cc' 'sim/*.cc')
+    files_to_tidy=$(git ls-files -- 'src/*.cc' 'sim/*.cc')
   else
-    files=$(changed_sources '*.cc' | grep -E '^(src|sim)/' || true)
+    files_to_tidy=$(changed_sources '*.cc' | grep -E '^(src|sim)/' || true)
   fi
-  [ -n "$files" ] || return 0
-  say "lint: clang-tidy on $(echo "$files" | wc -l) files"
   # Generated headers must be there; nothing else needs to be built.
-  build clang cairn_proto_sources
-  echo "$files" | xargs python3 -B tools/tidy.py --jobs "$(jobs)" build/clang
+  [ -z "$files_to_tidy" ] || build clang cairn_proto_sources
+}
+
+cmd_lint() {
+  lint_quickly "$1"
+  run_tidy
 }
 
 cmd_ci() {
@@ -717,7 +729,7 @@ cmd_ci() {
     --all) changed=$(sources) sanitizers=asan limit=--all ;;
     *) die "ci takes no option but --all" ;;
   esac
-  cmd_lint ""
+  lint_quickly ""
   packages "$TEST_PACKAGES"
   configure release
   other_programs=$(untested_programs)
