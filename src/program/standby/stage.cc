@@ -299,6 +299,8 @@ void Stage::ScrubSome() {
   const std::string folder = *unscrubbed_.begin();
   const Result<bool> ended = labels_.contains(folder) ? VerifySome(folder) : Result<bool>(true);
   if (ended.ok() && !*ended) return;
+  // A lack of descriptors or memory says nothing about the files. The next step tries again.
+  if (ended.status().code() == StatusCode::kResourceExhausted) return;
   unscrubbed_.erase(folder);
   verified_.clear();
   if (ended.ok()) return;
