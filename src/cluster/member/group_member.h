@@ -135,7 +135,7 @@ class GroupMember final : public KeyStoreCopy {
   template <class Part>
   const Part& Own(const Part& part) const {
     scope_.AssertCurrent();
-    return part;
+    return part;  // NOLINT: it is always a member
   }
   GroupState& state() const { return *Own(state_); }
   bool is_first() const { return id() == kFirstGroup; }

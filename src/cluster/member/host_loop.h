@@ -125,7 +125,7 @@ class HostLoop : public HostView {
   template <class Part>
   const Part& Own(const Part& part) const {
     env_.executor.AssertCurrent();
-    return part;
+    return part;  // NOLINT: it is always a member
   }
   std::vector<StoreCopy*> OpenCopies() override;
   void PublishStatuses();

@@ -42,7 +42,7 @@ class StoreHandle {
     if (deadline < env::Time::Never() - kGrace)
       home.Schedule(deadline + kGrace, [end] { end(NoAnswer()); });
     HostView& there = group_ ? host_.On(host_.LaneOf(*group_)) : host_;
-    auto find = [&there, group = group_, run = std::move(work)](Done<T> back) mutable {
+    auto find = [&there, group = group_, run = std::move(work)](const Done<T>& back) mutable {
       StoreCopy* const copy = FindOn(there, group);
       if (copy == nullptr) return back(DoesNotServe());
       copy->env().executor.Post([copy, back, then = std::move(run)] { then(*copy, back); });
