@@ -214,8 +214,11 @@ class Trust(unittest.TestCase):
         node = self.joined("node", m1.invite("data-node", f"--address=10.9.0.{Machine.count + 1}"), "data-node")
         of_m2, of_m3 = m2.invite(), m3.invite()
 
-        wait_for(lambda: len(re.findall(r" ok +m. +m.,m.,m. ", m1.run("cairn", "store", "ls").stdout)) == 2,
-                 "the stores of S3 and ZooKeeper are on all members")
+        def wait_for_stores() -> None:
+            """A store that still moves from two members to three can lose none."""
+            wait_for(lambda: len(re.findall(r" ok +m. +m.,m.,m. ", m1.run("cairn", "store", "ls").stdout)) == 2,
+                     "the stores of S3 and ZooKeeper are on all members")
+        wait_for_stores()
 
         # It is removed while it is off, so that no peer can tell it.
         m3.process.kill()
@@ -253,6 +256,7 @@ class Trust(unittest.TestCase):
         m4.start()
         self.assertEqual((m4.pki / "ca.key").read_text(), (m1.pki / "ca.key").read_text())
         m4.must(*ETCDCTL, "put", "back", "again")
+        wait_for_stores()
 
         # With its own folder of keys, it takes its place again, and is no danger.
         m4.process.kill()
