@@ -72,7 +72,8 @@ struct ServedCall {
 // `handler` takes a TypedCall. It returns a Result with the answer, or nothing if it answers itself.
 template <class Request, class Answer, class Handler>
 ServedCall Bind(const Call<Request, Answer>& declared, Handler handler) {
-  const auto run = [at = &declared, handler](std::string_view bytes, OpenCall open) {
+  const auto run = [at = &declared, handler = std::move(handler)](std::string_view bytes,
+                                                                  OpenCall open) {
     TypedCall<Request, Answer> call{std::move(open), at, Request()};
     if (!frontend::Deserialize(bytes, &call.request)) return call.Fail(MalformedCall());
     call.Audit(nullptr);  // its client may leave before the answer
@@ -109,11 +110,11 @@ class CallTable {
     using Typed = TypedCall<Request, Answer>;
     if constexpr (std::is_same_v<std::invoke_result_t<Handler, const Typed&>,
                                  env::Routine<Result<Answer>>>) {
-      return Add(Bind(declared, [this, handler](const Typed& call) {
+      return Add(Bind(declared, [this, handler = std::move(handler)](const Typed& call) {
         running_.Start(++last_call_, Await(handler, call));
       }));
     } else {
-      return Add(Bind(declared, handler));
+      return Add(Bind(declared, std::move(handler)));
     }
   }
   template <class Request, class Answer, class Object, class Method>
