@@ -1,6 +1,6 @@
 // GroupMember: one Raft group on this process: its state, its replica, and the parts that work
-// beside the replica. All of it lives on one loop. What the groups of that loop share belongs to
-// HostLoop. Services see only a StoreCopy.
+// beside the replica. All of it lives on one loop. HostLoop has the parts that the groups of that
+// loop share. Services see only a StoreCopy.
 #pragma once
 
 #include <functional>
@@ -89,7 +89,7 @@ class GroupMember final : public KeyStoreCopy {
   // ---- For the process
 
   FailureHandler& failures() { return *failures_; }
-  // As Replica::Propose, for a duty of the leader that must go through the DutyLog if there is one.
+  // Proposes a command for one of the leader's duties. It goes through the DutyLog if one is set.
   void ProposeDuty(std::string_view command, env::Time deadline,
                    replica::Replica::ProposeDone done) {
     if (duty_log_ != nullptr) return duty_log_->ProposeDuty(command, deadline, std::move(done));

@@ -108,7 +108,7 @@ env::Time HostLoop::ReadUntil() {
                     now = executor().Now()](const env::Reply<env::Time>& back) {
     // The turn that gets the question may have looked at its sockets long before.
     main.Post([&main, &until, now, back] {
-      // What the main loop has read for this loop leaves at the end of its turn, and must come first.
+      // The main loop sends us its frames at the end of its turn. The answer must arrive after them.
       main.AtTurnEnd([back, read = until ? std::min(until(), now) : now] { back(read); });
     });
   };

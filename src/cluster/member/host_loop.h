@@ -23,7 +23,7 @@ class PeerQueue;
 class UrgentGroups;
 struct HostContext;
 
-// What the main loop measures.
+// The figures of the log and the transport. The main loop measures them.
 struct IoFigures {
   static constexpr auto kSyncBounds = DoublingBounds<14>(env::milliseconds(1));  // as in etcd
 

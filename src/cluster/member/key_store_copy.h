@@ -18,7 +18,7 @@
 
 namespace cairn::member {
 
-// What a copy has lost, beyond StoreCopy::damage.
+// A copy's losses and repairs. StoreCopy::damage tells only of damage to its state.
 struct RepairStatus {
   size_t lost_entries = 0;  // whose data the log has lost
   bool rejoining = false;   // it has lost its promises, and no leader has readmitted it yet

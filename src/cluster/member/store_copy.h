@@ -58,7 +58,7 @@ class StoreCopy {
   // ---- Its state
 
   virtual mvcc::Store& store() = 0;
-  // The store's, for a worker that reads ahead. Null if they are damaged.
+  // The store's files, from which a worker may read ahead. Null if they are damaged.
   virtual mvcc::SortedFiles* files() = 0;
   // The machine that StoreKind::make has returned, and what gives it the entries.
   virtual apply::KindApplier& kind_applier() = 0;

@@ -1,6 +1,6 @@
 // How a group on a group loop uses the log, which is on the main loop. Its writes, cuts and reads are
-// messages, so one sync still serves all loops. What its replica must know at once comes along when
-// the group opens. Sizes and damage are those of the question before, which is a tick old.
+// messages, so one sync still serves all loops. The replica cannot wait for some answers, so the
+// group gets those when it opens. Sizes and damage may be one tick old.
 #pragma once
 
 #include <functional>
@@ -22,7 +22,7 @@ struct LogFigures {
   LogIndex damaged_up_to;
 };
 
-// What the log has of a group that is closed.
+// The log's state for one group, read before that group opens.
 struct LogOfGroup {
   // On the main loop. A group of that loop needs no `confs`.
   static LogOfGroup Read(wal::Wal& log, GroupId group, bool with_confs);

@@ -31,7 +31,7 @@ struct ScrubOptions {
   env::Duration pause = std::chrono::minutes(60);
 };
 
-// As ScrubStats, for the scrubbers of all loops.
+// The scrubbers of all loops add to these counters. ScrubStats is a copy of them.
 struct ScrubCounters {
   std::atomic<uint64_t> rounds = 0, bytes = 0, damages = 0;
   std::atomic<bool> skipped = false;  // this round could not check something
