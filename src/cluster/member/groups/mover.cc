@@ -6,6 +6,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/cluster/background/proposal.h"
 #include "src/cluster/background/report.h"
 #include "src/cluster/member/groups/group_frames.h"
 #include "src/cluster/member/host_loop.h"
@@ -53,7 +54,7 @@ Mover::Mover(HostLoop& host, GroupScope& scope, replica::Replica& replica,
 
 void Mover::OnRecordChanged() {
   if (leaving_.generation != record_.generation) leaving_ = {record_.generation};
-  if (record_.moving() && !std::exchange(ticking_, true)) scope_.Post([this] { OnTimer(); });
+  if (record_.moving() && (!move_ || move_->done())) move_.emplace(Move()).Start();
 }
 
 void Mover::OnDrained(NodeId member, uint64_t generation) {
@@ -62,57 +63,64 @@ void Mover::OnDrained(NodeId member, uint64_t generation) {
 
 env::Time Mover::Deadline() const { return scope_.Now() + 3 * settings_.election_timeout; }
 
-// The completion of a request. The next tick repeats one that has failed.
-auto Mover::Ended(const char* step) {
-  return scope_.Guard(
-      [this, note = background::LogFailure(step, record_.name)](const auto& outcome) {
-        busy_ = false;
-        note(outcome);
-      });
+bool Mover::Succeeded(const char* step, const Status& outcome) const {
+  background::LogFailure(step, record_.name)(outcome);
+  return outcome.ok();
 }
 
-void Mover::OnTimer() {
-  ticking_ = record_.moving() && replica_.stopped().ok();
-  if (!ticking_) return;
-  scope_.Schedule(scope_.Now() + settings_.heartbeat_interval, [this] { OnTimer(); });
-  if (busy_) return;
+// A step that has failed is simply chosen again. This is no background::Job, because its runner would
+// tick for each store that does not move.
+env::Routine<> Mover::Move() {
+  co_await env::NextTurn(scope_);
+  while (record_.moving() && replica_.stopped().ok()) {
+    co_await Step();
+    co_await env::Sleep(scope_, settings_.heartbeat_interval);
+  }
+}
+
+env::Routine<> Mover::Step() {
   if (!record_.IsHolder(self_)) {
-    return Tell(placement::Announce{record_.group, record_.generation, self_});
+    const placement::MapCommand announce =
+        placement::Announce{record_.group, record_.generation, self_};
+    co_return co_await Tell(announce);
   }
   const raft::NodeStatus status = replica_.status();
-  if (status.role == raft::Role::kLeader) return Lead(status);
+  if (status.role == raft::Role::kLeader) co_return co_await Lead(status);
   if (record_.wanted.Has(self_) || !AllWantedVote(record_, status.conf) || status.leader == kNobody)
-    return;
+    co_return;
   if (!has_open_calls_())
     SendNumbers(scope_, status.leader, kDrainedFrame, {record_.group.value, record_.generation});
 }
 
-void Mover::Tell(const placement::MapCommand& command) {
-  busy_ = true;
-  host_.admin().Propose(command, Deadline(), Ended("record a step of a move"));
+// The map answers from outside the group, so only the guard keeps a closed group from going on.
+env::Routine<> Mover::Tell(const placement::MapCommand& command) {
+  const env::Future<Status> proposal;
+  host_.admin().Propose(command, Deadline(), scope_.Guard(background::StatusSetter(proposal)));
+  const Status told = co_await proposal;
+  Succeeded("record a step of a move", told);
 }
 
 // ---- The leader ----
 
-void Mover::Lead(const raft::NodeStatus& status) {
+env::Routine<> Mover::Lead(const raft::NodeStatus& status) {
+  const env::Future<Status> request;
   // An earlier leader may have ended a move that this member has not heard of.
   if (fresh_in_ != status.term) {
-    busy_ = true;
-    return host_.admin().Refresh(Deadline(),
-                                 scope_.Guard([this, term = status.term](const Status& s) {
-                                   Ended("read the map for a move")(s);
-                                   if (s.ok()) fresh_in_ = term;
-                                 }));
+    host_.admin().Refresh(Deadline(), scope_.Guard(request.Setter()));
+    const Status read = co_await request;
+    if (Succeeded("read the map for a move", read)) fresh_in_ = status.term;
+    co_return;
   }
-  if (!status.conf_committed || raft::conf_change::IsJoint(status.conf)) return;
-  if (Arrived(status)) return EndMove();
+  if (!status.conf_committed || raft::conf_change::IsJoint(status.conf)) co_return;
+  if (Arrived(status)) co_return co_await EndMove();
   if (AllWantedVote(record_, status.conf)) {
-    if (!record_.wanted.Has(self_)) return HandOver(status);
+    if (!record_.wanted.Has(self_)) co_return co_await HandOver(status);
     if (!leaving_.since) leaving_.since = scope_.Now();
   }
-  if (!NextChange(status)) return;
-  busy_ = true;
-  replica_.ProposeConfChange({}, Deadline(), Ended("change the members of a store"));
+  if (!NextChange(status)) co_return;
+  replica_.ProposeConfChange({}, Deadline(), background::StatusSetter(request));
+  const Status changed = co_await request;
+  Succeeded("change the members of a store", changed);
 }
 
 bool Mover::IsUpToDate(const raft::NodeStatus& status, NodeId id) const {
@@ -168,16 +176,16 @@ std::optional<ConfChange> Mover::NextRemoval(const raft::NodeStatus& status) con
   return std::nullopt;
 }
 
-void Mover::HandOver(const raft::NodeStatus& status) {
+env::Routine<> Mover::HandOver(const raft::NodeStatus& status) {
   std::vector<NodeId> able = record_.wanted.members;
   std::erase_if(able, [&](NodeId id) { return !IsUpToDate(status, id); });
-  if (able.empty()) return;
-  busy_ = true;
-  replica_.TransferLeadership(able[scope_.random().Below(able.size())], [this](const Status& s) {
-    background::LogFailure("hand a store over for a move", record_.name)(s);
-    // Writes wait during an attempt, so a failed one is not repeated at once.
-    scope_.Schedule(s.ok() ? scope_.Now() : Deadline(), [this] { busy_ = false; });
-  });
+  if (able.empty()) co_return;
+  const env::Future<Status> transfer;
+  replica_.TransferLeadership(able[scope_.random().Below(able.size())], transfer.Setter());
+  const Status handed = co_await transfer;
+  if (Succeeded("hand a store over for a move", handed)) co_return;
+  // Writes wait during an attempt, so a failed one is not repeated at once.
+  co_await env::Sleep(scope_, Deadline() - scope_.Now());
 }
 
 bool Mover::Arrived(const raft::NodeStatus& status) const {
@@ -187,17 +195,16 @@ bool Mover::Arrived(const raft::NodeStatus& status) const {
 
 // The read proves that this member still led after it had seen this generation. So every later
 // leader refreshes its map late enough to see it too, and adds no copy that is about to be deleted.
-void Mover::EndMove() {
-  busy_ = true;
-  const placement::Settle settle{record_.group, record_.generation};
-  replica_.ReadIndex(Deadline(), [this, settle](const Status& read) {
-    Ended("confirm the end of a move")(read);
-    const raft::NodeStatus status = replica_.status();
-    const bool leads = read.ok() && status.role == raft::Role::kLeader && status.term == fresh_in_;
-    if (!leads || settle.generation != record_.generation || !Arrived(status)) return;
-    log::Info("a store has arrived on its new members", {{"store", record_.name}});
-    Tell(settle);
-  });
+env::Routine<> Mover::EndMove() {
+  const uint64_t generation = record_.generation;
+  const Status read = co_await background::ReadIndex(replica_, Deadline());
+  if (!Succeeded("confirm the end of a move", read)) co_return;
+  const raft::NodeStatus status = replica_.status();
+  const bool leads = status.role == raft::Role::kLeader && status.term == fresh_in_;
+  if (!leads || generation != record_.generation || !Arrived(status)) co_return;
+  log::Info("a store has arrived on its new members", {{"store", record_.name}});
+  const placement::MapCommand settle = placement::Settle{record_.group, generation};
+  co_await Tell(settle);
 }
 
 }  // namespace cairn::member

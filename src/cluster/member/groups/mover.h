@@ -20,6 +20,7 @@
 #include "src/cluster/member/group_scope.h"
 #include "src/cluster/placement/map_commands.h"
 #include "src/cluster/placement/store_map.h"
+#include "src/env/routine.h"
 #include "src/replication/replica/replica.h"
 
 namespace cairn::member {
@@ -42,17 +43,18 @@ class Mover {
   void OnDrained(NodeId member, uint64_t generation);
 
  private:
-  void OnTimer();
-  void Lead(const raft::NodeStatus& status);
+  env::Routine<> Move();
+  env::Routine<> Step();
+  env::Routine<> Lead(const raft::NodeStatus& status);
   std::optional<raft::ConfChange> NextChange(const raft::NodeStatus& status) const;
   std::optional<raft::ConfChange> NextRemoval(const raft::NodeStatus& status) const;
   bool IsUpToDate(const raft::NodeStatus& status, NodeId id) const;
   bool CanSpare(const raft::NodeStatus& status, NodeId id) const;
   bool Arrived(const raft::NodeStatus& status) const;
-  void HandOver(const raft::NodeStatus& status);
-  void EndMove();
-  void Tell(const placement::MapCommand& command);
-  auto Ended(const char* step);
+  env::Routine<> HandOver(const raft::NodeStatus& status);
+  env::Routine<> EndMove();
+  env::Routine<> Tell(const placement::MapCommand& command);
+  bool Succeeded(const char* step, const Status& outcome) const;
   env::Time Deadline() const;
 
   HostLoop& host_;
@@ -62,9 +64,7 @@ class Mover {
   const replica::Settings& settings_;
   const std::function<bool()> has_open_calls_;
   const NodeId self_;
-  bool ticking_ = false;
-  bool busy_ = false;  // a request is under way
-  Term fresh_in_;      // the map was refreshed while this member led in this term
+  Term fresh_in_;  // the map was refreshed while this member led in this term
 
   // Of the copies that leave in one generation.
   struct Leaving {
@@ -73,6 +73,7 @@ class Mover {
     std::optional<env::Time> since = {};  // when this leader first saw all wanted members vote
   };
   Leaving leaving_;
+  std::optional<env::Routine<>> move_;
 };
 
 }  // namespace cairn::member
