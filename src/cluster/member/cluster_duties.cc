@@ -29,7 +29,7 @@ leader::LeaderMembersOptions RulesForMembers(HostLoop& host, const GroupState& s
 ClusterDuties::ClusterDuties(HostLoop& host, env::Executor& executor, replica::Replica& replica,
                              const GroupState& state, const GroupOptions& options,
                              std::function<bool()> rejoining)
-    : versions_(executor, replica, state.versions, state.cluster, host.self(),
+    : versions_(executor, host.board(), replica, state.versions, state.cluster, host.self(),
                 options.replica.election_timeout,
                 [&host, rejoins = std::move(rejoining)] {
                   return !rejoins() && !host.catalog().doubtful;

@@ -5,6 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/cluster/background/proposal.h"
 #include "src/store/command/command.h"
 
 namespace cairn::version {
@@ -15,46 +16,41 @@ constexpr int kTimeoutInIntervals = 5;
 
 }  // namespace
 
-VersionKeeper::VersionKeeper(env::Executor& executor, replica::Replica& replica,
-                             const Versions& versions, const membership::Cluster& cluster,
-                             NodeId self, env::Duration interval, std::function<bool()> ready)
+VersionKeeper::VersionKeeper(env::Executor& executor, background::Board& board,
+                             replica::Replica& replica, const Versions& versions,
+                             const membership::Cluster& cluster, NodeId self,
+                             env::Duration interval, std::function<bool()> ready)
     : executor_(executor),
       replica_(replica),
       versions_(versions),
       cluster_(cluster),
       self_(self),
       interval_(interval),
-      ready_(std::move(ready)) {
-  Wait();
+      ready_(std::move(ready)),
+      job_(runner_, "agree on the version of the formats", "",
+           std::bind_front(&VersionKeeper::Pass, this),
+           [this] { return replica_.health().ok() && (!published_ || !NextCommand().empty()); }) {
+  runner_.ReportTo(board);
 }
 
-void VersionKeeper::Wait() {
-  timer_.After(interval_, [this] {
-    Look();
-    Wait();
-  });
-}
-
-void VersionKeeper::Look() {
-  if (under_way_ || !replica_.health().ok() || replica_.leader() == kNobody) return;
-  const bool published = versions_.Of(self_) == versions_.speaks();
-  // After going back to an older program, an upgrade of the others has to wait for this line.
-  if (published && !published_) {
-    log::Info("the cluster knows which formats this member speaks",
-              {{"formats", ToString(versions_.speaks())}});
+// It goes on after each command, because publishing may have been the only thing missing.
+env::Routine<Status> VersionKeeper::Pass(background::Job& job) {
+  job.PauseFor({});  // an upgrade must not wait for a backoff
+  while (replica_.health().ok() && replica_.leader() != kNobody) {
+    const bool published = versions_.Of(self_) == versions_.speaks();
+    // After going back to an older program, an upgrade of the others has to wait for this line.
+    if (published && !published_) {
+      log::Info("the cluster knows which formats this member speaks",
+                {{"formats", ToString(versions_.speaks())}});
+    }
+    published_ = published;
+    const std::string command = NextCommand();
+    if (command.empty()) break;
+    const env::Time deadline = executor_.Now() + kTimeoutInIntervals * interval_;
+    const Status applied = co_await background::Propose(replica_, command, deadline);
+    if (!applied.ok()) co_return applied;
   }
-  published_ = published;
-  const std::string command = NextCommand();
-  if (command.empty()) return;
-  under_way_ = true;
-  replica_.Propose(command, executor_.Now() + kTimeoutInIntervals * interval_,
-                   [this](const Result<std::string>& reply) {
-                     under_way_ = false;
-                     // Publishing may have been the only thing missing.
-                     if (reply.ok()) return Look();
-                     log::Warn("publishing or agreeing on a version failed; will retry",
-                               {{"error", reply.status()}});
-                   });
+  co_return OkStatus();
 }
 
 std::string VersionKeeper::NextCommand() const {

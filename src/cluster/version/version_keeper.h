@@ -10,9 +10,9 @@
 
 #include "src/base/status.h"
 #include "src/base/types.h"
+#include "src/cluster/background/runner.h"
 #include "src/cluster/membership/cluster.h"
 #include "src/cluster/version/versions.h"
-#include "src/env/timer.h"
 #include "src/replication/replica/replica.h"
 
 namespace cairn::version {
@@ -20,18 +20,16 @@ namespace cairn::version {
 class VersionKeeper {
  public:
   // Checks every `interval` whether there is something to do. All arguments must outlive the
-  // keeper. After its destruction, the loop must not run completions of the replica any more.
+  // keeper.
   //
   // A member that has published its versions may be given new stores. So the keeper waits until the
   // member is `ready` to begin one without a rejoin request.
-  VersionKeeper(env::Executor& executor, replica::Replica& replica, const Versions& versions,
-                const membership::Cluster& cluster, NodeId self, env::Duration interval,
-                std::function<bool()> ready);
+  VersionKeeper(env::Executor& executor, background::Board& board, replica::Replica& replica,
+                const Versions& versions, const membership::Cluster& cluster, NodeId self,
+                env::Duration interval, std::function<bool()> ready);
 
  private:
-  void Wait();
-  // Proposes the next command, if one is necessary and none is in progress.
-  void Look();
+  env::Routine<Status> Pass(background::Job& job);
   std::string NextCommand() const;
 
   env::Executor& executor_;
@@ -41,9 +39,9 @@ class VersionKeeper {
   const NodeId self_;
   const env::Duration interval_;
   const std::function<bool()> ready_;
-  bool under_way_ = false;
-  bool published_ = false;  // as of the last look
-  env::Timer timer_{executor_};
+  bool published_ = false;  // as of the last pass
+  background::Runner runner_{executor_, "", interval_};
+  background::Job job_;
 };
 
 }  // namespace cairn::version
