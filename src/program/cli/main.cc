@@ -341,14 +341,15 @@ class Life {
       if (!failure_.ok()) return;
     }
     const config::Identity& identity = found->identity;
-    belonging_ = std::make_unique<server::Belonging>(
+    belonging_.emplace(server::WatchBelonging(
         peers(), config_, identity, [this, identity](const Status& objection) {
           if (stopping_) return;
           if (server_ != nullptr) return WarnOfOthers(objection);
           if (objection.ok()) return StartServer();
           Fail({objection.code(),
                 objection.message() + ". " + server::HowToJoinInstead(config_, identity)});
-        });
+        }));
+    belonging_->Start();
   }
 
   static void WarnOfOthers(const Status& objection) {
@@ -395,7 +396,7 @@ class Life {
   std::unique_ptr<env::Network> peer_network_;
   std::unique_ptr<admin::HostMonitor> host_monitor_;
   std::unique_ptr<legacy::OldMembers> old_members_;
-  std::unique_ptr<server::Belonging> belonging_;
+  std::optional<env::Routine<>> belonging_;
   std::unique_ptr<server::FirstStart> first_start_;
   std::unique_ptr<http::Server> probes_;  // answers health probes until the server starts
   std::unique_ptr<server::Server> server_;

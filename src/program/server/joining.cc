@@ -1,7 +1,10 @@
 #include "src/program/server/joining.h"
 
 #include <algorithm>
+#include <list>
+#include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -11,6 +14,7 @@
 #include "src/cluster/membership/addresses.h"
 #include "src/cluster/membership/next_id.h"
 #include "src/cluster/membership/url.h"
+#include "src/net/transport/introduction_client.h"
 
 namespace cairn::server {
 namespace {
@@ -106,6 +110,31 @@ Standing BeforeTheBeginning(const config::Config& config, const membership::Intr
                               "--initial-cluster-token"};
 }
 
+// The first objection, or Ok when all have answered or failed to answer.
+env::Routine<Status> AskForObjection(env::Env env, const config::Config& config,
+                                     const config::Identity& identity) {
+  const std::vector<env::Address> others = OtherPeers(config);
+  const env::Future<> decided;
+  Status objection;
+  std::set<size_t> heard;
+  std::list<transport::IntroductionClient> clients;
+  for (size_t i = 0; i < others.size(); ++i) {
+    const auto ended = [&, i](const Status&) {
+      heard.insert(i);
+      // The routine destroys the clients, so it must not go on inside one of them.
+      if (!objection.ok() || heard.size() == others.size()) env.executor.Post(decided.Setter());
+    };
+    const auto answered = [&, ended](std::string_view bytes) {
+      const auto told = membership::DecodeIntroduction(bytes);
+      if (told.ok() && objection.ok()) objection = BelongsElsewhere(config, identity, *told);
+      ended(told.status());
+    };
+    clients.emplace_back(env, std::vector{others[i]}, answered, ended);
+  }
+  co_await decided;
+  co_return objection;
+}
+
 }  // namespace
 
 bool MayFound(const config::Config& config) {
@@ -181,45 +210,14 @@ std::string HowToJoinInstead(const config::Config& config, const config::Identit
          "--initial-cluster";
 }
 
-Belonging::Belonging(env::Env env, const config::Config& config, config::Identity identity,
-                     Verdict verdict)
-    : env_(env),
-      config_(config),
-      identity_(std::move(identity)),
-      verdict_(std::move(verdict)),
-      others_(OtherPeers(config)) {
-  Ask();
-}
-
-void Belonging::Ask() {
-  heard_.assign(others_.size(), false);
-  for (size_t i = 0; i < others_.size(); ++i) {
-    asking_.push_back(std::make_unique<transport::IntroductionClient>(
-        env_, std::vector<env::Address>{others_[i]},
-        [this, i](std::string_view bytes) { OnAnswer(i, bytes); },
-        [this, i](const Status&) { OnHeard(i); }));
+env::Routine<> WatchBelonging(env::Env env, config::Config config, config::Identity identity,
+                              absl::AnyInvocable<void(const Status&)> verdict) {
+  for (bool first = true;; first = false) {
+    const Status objection = co_await AskForObjection(env, config, identity);
+    if (first || !objection.ok()) verdict(objection);
+    if (!objection.ok()) co_return;
+    co_await env::Sleep(env.executor, kBetweenRounds);
   }
-}
-
-void Belonging::OnAnswer(size_t other, std::string_view bytes) {
-  const auto told = membership::DecodeIntroduction(bytes);
-  if (told.ok() && objection_.ok()) objection_ = BelongsElsewhere(config_, identity_, *told);
-  OnHeard(other);
-}
-
-// The round ends in its own turn, because this call comes from inside one of the clients.
-void Belonging::OnHeard(size_t other) {
-  if (heard_[other]) return;
-  heard_[other] = true;
-  if (objection_.ok() && std::ranges::count(heard_, false) > 0) return;
-  timer_.Soon([this] { EndRound(); });
-}
-
-void Belonging::EndRound() {
-  asking_.clear();
-  if (!objection_.ok()) return verdict_(objection_);
-  timer_.After(kBetweenRounds, [this] { Ask(); });
-  if (std::exchange(first_round_, false)) verdict_(OkStatus());
 }
 
 }  // namespace cairn::server

@@ -6,19 +6,15 @@
 
 #include <absl/functional/any_invocable.h>
 
-#include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "src/base/status.h"
 #include "src/cluster/membership/introduction.h"
 #include "src/env/env.h"
-#include "src/env/timer.h"
-#include "src/net/transport/introduction_client.h"
+#include "src/env/routine.h"
 #include "src/program/config/config.h"
 #include "src/program/config/data_dir.h"
 
@@ -67,31 +63,12 @@ Status BelongsElsewhere(const config::Config& config, const config::Identity& id
 std::string HowToJoinInstead(const config::Config& config, const config::Identity& identity);
 
 // Asks the members in --initial-cluster whether this one belongs elsewhere.
-class Belonging {
- public:
-  // Called with Ok once, when all have answered or failed to answer (after a few seconds, if a host
-  // is silent) and none has objected. Then they are asked again periodically, because members that
-  // were down may know better. An error, as from BelongsElsewhere, is the last call.
-  using Verdict = absl::AnyInvocable<void(const Status&)>;
-
-  Belonging(env::Env env, const config::Config& config, config::Identity identity, Verdict verdict);
-
- private:
-  void Ask();
-  void OnAnswer(size_t other, std::string_view bytes);
-  void OnHeard(size_t other);
-  void EndRound();
-
-  env::Env env_;
-  const config::Config config_;
-  const config::Identity identity_;
-  Verdict verdict_;
-  const std::vector<env::Address> others_;
-  std::vector<std::unique_ptr<transport::IntroductionClient>> asking_;  // one for each member asked
-  std::vector<bool> heard_;  // for each: it answered or failed
-  Status objection_;
-  bool first_round_ = true;
-  env::Timer timer_{env_.executor};
-};
+//
+// `verdict` is called with Ok once, when all have answered or failed to answer (after a few seconds,
+// if a host is silent) and none has objected. Then they are asked again periodically, because members
+// that were down may know better. An error, as from BelongsElsewhere, is the last call. `verdict` must
+// not destroy the routine.
+env::Routine<> WatchBelonging(env::Env env, config::Config config, config::Identity identity,
+                              absl::AnyInvocable<void(const Status&)> verdict);
 
 }  // namespace cairn::server
