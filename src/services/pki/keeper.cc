@@ -62,11 +62,15 @@ Keeper::Keeper(Parts& parts, std::function<void()> removed)
       removed_(std::move(removed)),
       runner_(parts.env.executor, "", kBetweenRounds),
       files_(runner_, "renew the files in --pki-dir", "",
-             std::bind_front(&Keeper::KeepFiles, this)) {
+             std::bind_front(&Keeper::KeepFiles, this)),
+      record_(runner_, "publish this member's keys and CAs", "",
+              std::bind_front(&Keeper::KeepRecord, this)),
+      peers_(runner_, "ask silent members for new CAs", "",
+             std::bind_front(&Keeper::AskSilentPeer, this),
+             [this] { return removed_ != nullptr; }) {
   runner_.ReportTo(parts.host.board());
-  files_.Poll();  // the attempt before the start may have failed
-  routines_.Start(1, KeepRecord());
-  routines_.Start(2, AskSilentPeers());
+  files_.Poll();                       // the attempt before the start may have failed
+  peers_.PauseFor(kBetweenQuestions);  // until then, no peer may have connected
 }
 
 // ---- The files
@@ -150,17 +154,15 @@ std::optional<uint64_t> Keeper::Edition() const {
 
 // ---- The record
 
-env::Routine<> Keeper::KeepRecord() {
-  while (true) {
-    co_await env::Sleep(parts_.env.executor, kBetweenRounds);
-    if (!state_ || !parts_.HasRecord()) continue;
-    // Errors pass with the next leader, and other warnings tell of a lasting lack of one.
-    const Status published = co_await Publish();
-    const trust::Change advance = trust::Advance();
-    if (published.ok() && parts_.HasState() && parts_.Stored().phase() != trust::Phase::kSettled)
-      (void)co_await SubmitIfNew(advance);
-    NoteProblems();
-  }
+env::Routine<Status> Keeper::KeepRecord(background::Job& job) {
+  job.PauseFor({});
+  if (!state_ || !parts_.HasRecord()) co_return OkStatus();
+  Status kept = co_await Publish();
+  const trust::Change advance = trust::Advance();
+  if (kept.ok() && parts_.HasState() && parts_.Stored().phase() != trust::Phase::kSettled)
+    kept = co_await SubmitIfNew(advance);
+  NoteProblems();
+  co_return kept;
 }
 
 env::Routine<Status> Keeper::SubmitIfNew(const trust::Change& change) {
@@ -252,34 +254,35 @@ void AddTrustRisks(const cairnpb::Report& report, monitor::Risks* risks) {
 
 // ---- Without Raft
 
-env::Routine<> Keeper::AskSilentPeers() {
-  for (size_t round = 0;; ++round) {
-    co_await env::Sleep(parts_.env.executor, kBetweenQuestions);
-    if (!state_ || !parts_.HasState()) continue;
-    std::vector<membership::Member> silent;
-    for (const transport::PeerStats& peer : parts_.host.peer_stats()) {
-      const auto member = peer.connected ? std::nullopt : parts_.cluster().Find(peer.peer);
-      if (member && !member->client_urls.empty()) silent.push_back(*member);
-    }
-    if (silent.empty()) continue;
-    const membership::Member& asked = silent[round % silent.size()];
-    const ClusterId cluster = parts_.cluster().id();
-    const std::optional<Standing> standing = co_await Ask(asked.client_urls.front());
-    if (!standing || standing->from != asked.id) continue;
-    if (standing->removed) {
-      log::Warn("this member was removed from the cluster and stops for good",
-                {{"how", "member " + log::Hex(asked.id.value) + " says so"}});
-      removed_();
-      co_return;
-    }
-    const std::optional<trust::Bulletin>& bulletin = standing->bulletin;
-    if (!bulletin || bulletin->cluster != cluster) continue;
-    const Status followed = co_await Follow(*bulletin);
-    if (!followed.ok() && warnings_.Allow(parts_.env.executor.Now())) {
-      log::Warn("cannot take the cluster's new CAs; remove this member, and let it join again",
-                {{"error", followed}});
-    }
+// No answer is no failure, because the peer is usually just down.
+env::Routine<Status> Keeper::AskSilentPeer(background::Job& job) {
+  job.PauseFor(kBetweenQuestions);
+  if (!state_ || !parts_.HasState()) co_return OkStatus();
+  std::vector<membership::Member> silent;
+  for (const transport::PeerStats& peer : parts_.host.peer_stats()) {
+    const auto member = peer.connected ? std::nullopt : parts_.cluster().Find(peer.peer);
+    if (member && !member->client_urls.empty()) silent.push_back(*member);
   }
+  if (silent.empty()) co_return OkStatus();
+  const membership::Member& asked = silent[questions_++ % silent.size()];
+  const ClusterId cluster = parts_.cluster().id();
+  const std::optional<Standing> standing = co_await Ask(asked.client_urls.front());
+  job.PauseFor(kBetweenQuestions);
+  if (!standing || standing->from != asked.id) co_return OkStatus();
+  if (standing->removed) {
+    log::Warn("this member was removed from the cluster and stops for good",
+              {{"how", "member " + log::Hex(asked.id.value) + " says so"}});
+    std::exchange(removed_, nullptr)();
+    co_return OkStatus();
+  }
+  const std::optional<trust::Bulletin>& bulletin = standing->bulletin;
+  if (!bulletin || bulletin->cluster != cluster) co_return OkStatus();
+  const Status followed = co_await Follow(*bulletin);
+  if (!followed.ok() && warnings_.Allow(parts_.env.executor.Now())) {
+    log::Warn("cannot take the cluster's new CAs; remove this member, and let it join again",
+              {{"error", followed}});
+  }
+  co_return followed;
 }
 
 // It shows no certificate, because its own may be refused. The peer's leads to the old CA too.

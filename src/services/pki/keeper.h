@@ -37,16 +37,16 @@ class Keeper {
   env::Routine<Status> FollowRecord();
   env::Routine<Status> Follow(const trust::Bulletin& bulletin);
 
-  env::Routine<> KeepRecord();
+  env::Routine<Status> KeepRecord(background::Job& job);
   env::Routine<Status> Publish();
   env::Routine<Status> SubmitIfNew(const trust::Change& change);
   void NoteProblems();
 
-  env::Routine<> AskSilentPeers();
+  env::Routine<Status> AskSilentPeer(background::Job& job);
   env::Routine<std::optional<Standing>> Ask(const std::string& url);
 
   Parts& parts_;
-  const std::function<void()> removed_;
+  std::function<void()> removed_;  // null once it has run
   Issuing issued_;
   int64_t renewed_ = 0;  // seconds since 1970
   std::string endpoints_;
@@ -56,10 +56,10 @@ class Keeper {
   std::optional<Holdings> holdings_;  // nothing: they must be read again
   env::Time next_inspection_;
   std::vector<cairnpb::Problem> problems_;
+  size_t questions_ = 0;
   env::LogLimit warnings_;
   background::Runner runner_;
-  background::Job files_;
-  env::RoutineSet<int> routines_;
+  background::Job files_, record_, peers_;
 };
 
 // Setup::add_risks, from what the members describe.

@@ -1,12 +1,28 @@
 #include "src/services/pki/recorded_nodes.h"
 
 #include "proto/cairn/ledger.pb.h"
+#include "src/objects/node/store_kind.h"
 #include "src/services/objects/calls.h"
 
 namespace cairn::pki {
 
-RecordedNodes::RecordedNodes(Parts& parts, const Keeper& keeper) : parts_(parts), keeper_(keeper) {
-  ending_.Start();
+// Each member that has the node tokens ends removed nodes, so none needs to lead.
+RecordedNodes::RecordedNodes(Parts& parts, const Keeper& keeper)
+    : parts_(parts),
+      keeper_(keeper),
+      ending_(
+          runner_, "revoke the keys of removed nodes", "",
+          [this](background::Job& job) {
+            job.PauseFor({});  // such a key must not stay valid for a backoff
+            return calls_.EndRemovedNodes();
+          },
+          [this] { return parts_.HasRecord() && HasTokens(); }) {
+  runner_.ReportTo(parts.host.board());
+}
+
+bool RecordedNodes::HasTokens() const {
+  const placement::StoreRecord* const files = parts_.host.stores().Find(objects::kStoreName);
+  return files != nullptr && files->IsHolder(parts_.host.self());
 }
 
 std::vector<NodeCertificates::Node> RecordedNodes::Nodes() const {
@@ -38,15 +54,6 @@ env::Routine<Result<NodeFiles>> RecordedNodes::Sign(const tls::Signed& node) {
   tls::Signed wanted = node;
   wanted.lifetime_seconds = parts_.own.lifetime;
   co_return co_await parts_.InFolder(&Folder::SignNode, wanted);
-}
-
-// Every member does it, because not all have the store with the node tokens. Errors pass with its next
-// leader.
-env::Routine<> RecordedNodes::EndRemovedNodes() {
-  while (true) {
-    co_await env::Sleep(parts_.env.executor, env::seconds(3));
-    if (parts_.HasRecord()) (void)co_await calls_.EndRemovedNodes();
-  }
 }
 
 }  // namespace cairn::pki

@@ -25,12 +25,13 @@ class RecordedNodes final : private NodeCertificates::Member {
   }
   env::Future<Result<objects::pb::Tokens>> Tokens() override;
 
-  env::Routine<> EndRemovedNodes();
+  bool HasTokens() const;
 
   Parts& parts_;
   const Keeper& keeper_;
   NodeCertificates calls_{*this};
-  env::Routine<> ending_ = EndRemovedNodes();
+  background::Runner runner_{parts_.env.executor, "", env::seconds(3)};
+  background::Job ending_;
 };
 
 }  // namespace cairn::pki
