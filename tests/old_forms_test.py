@@ -46,6 +46,13 @@ RULES = [
              "src/cluster/member/group_member.cc": "see lease_duties.cc",
              "src/services/mount/cleaner/fsck_part.cc": "visits items, not errors",
          }),
+    Rule(r"(?:\(void\) ?|std::ignore = )co_await\b",
+         "an error vanishes: return it, or give it to background::LogFailure", "(void)co_await Propose(command);", {
+             "src/objects/backup/block_mover.cc": "fails next if any block is missing",
+             "src/services/mount/wiring/copy_routines.cc": "checks the awaited condition next",
+             "src/services/mount/wiring/lost_files.cc": "a failed scan only leaves a path incomplete",
+             "src/services/signon/service.cc": "only waits a moment for the user's copies",
+         }),
     Rule(r"\benv::(?:Enter|EnterMain|OnMain|TakeOn|StopLanes|ResumeLanes|RunsAlone|LaneLoop)\b|\bMarkSocketAsIo\b",
          "an object never leaves its loop: send it a message", "env::EnterMain();", {}),
     Rule(r"\bGroupMember\b", "a service sees a store through its narrow interface", "member::GroupMember* group;", {},

@@ -62,7 +62,8 @@ env::Routine<Status> HoldBlocks(ManagerContext& context, const blockspb::HoldReq
   const std::optional<pb::BackupHold> after = FindHold(context.state(), request.id());
   if (after && (!request.renews() || after->trash_from() == before->trash_from()))
     co_return OkStatus();
-  (void)co_await SetHold(context, request.id(), 0);
+  const auto released = co_await SetHold(context, request.id(), 0);
+  background::LogFailure("end a backup's hold")(released);
   co_return ended;
 }
 

@@ -110,7 +110,10 @@ env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, BlockTools
       continue;
     if (!answered.ok() || MayStillAppear(*extent, context.nodes())) break;
     // So the status shows the loss.
-    if (GoodCopies(*extent) > 0) (void)co_await Audit(context, id.number, AuditDepth::kAllCopies);
+    if (GoodCopies(*extent) > 0) {
+      const auto audited = co_await Audit(context, id.number, AuditDepth::kAllCopies);
+      background::LogFailure("audit an extent")(audited);
+    }
     read->lost = CountBlocks(read->missing);
     read->final = true;
   }

@@ -42,7 +42,10 @@ env::Routine<Status> ConfirmDisks(ManagerContext& context) {
         known = NotKnownYet("the copies on the disks of " + nodes[i].name() + " are being counted");
     }
   }
-  if (away.has_update_disks() && context.frozen()) (void)co_await context.Propose(away);
+  if (away.has_update_disks() && context.frozen()) {
+    const auto marked = co_await context.Propose(away);
+    background::LogFailure("mark silent disks as away")(marked);
+  }
   co_return known;
 }
 

@@ -189,7 +189,9 @@ env::Routine<Status> Refill::Discard() {
   env::Executor& executor = context_.parts.executor;
   const Status taken = co_await OrderFill(tools_.caller, executor, first, FillCall::Step::kAppend);
   if (taken.code() == StatusCode::kAborted) co_return taken;
-  (void)co_await OrderFill(tools_.caller, executor, reachable, FillCall::Step::kDiscard);
+  const auto discarded =
+      co_await OrderFill(tools_.caller, executor, reachable, FillCall::Step::kDiscard);
+  background::LogFailure("discard a refill")(discarded);
   co_return OkStatus();
 }
 
@@ -226,7 +228,8 @@ env::Routine<Status> Refill::FinishStripe(const std::vector<BlockRange>& given) 
   Status status = RefillDisturbed();
   if (BlocksWithout(*live, given).empty()) status = co_await Order(FillCall::Step::kPublish);
   if (!status.ok()) {
-    (void)co_await DropStripe();
+    const auto dropped = co_await DropStripe();
+    background::LogFailure("discard a refill")(dropped);
     co_return status.code() == StatusCode::kResourceExhausted ? status : RefillDisturbed();
   }
   status = co_await EndStripe(Recode::END, CountBlocks(ColumnsOf(target_.scheme(), given)));
@@ -265,10 +268,14 @@ env::Routine<Status> Refill::Finish(const std::vector<BlockRange>& given) {
       tools_.kept[id_] = given;
     }
     // So the ledger knows which blocks are still lost.
-    if (!lost.empty()) (void)co_await Audit(context_, id_.number, AuditDepth::kAllCopies);
+    if (!lost.empty()) {
+      const auto audited = co_await Audit(context_, id_.number, AuditDepth::kAllCopies);
+      background::LogFailure("audit an extent")(audited);
+    }
   } else {
     // Otherwise each repeated refill would leave another copy.
-    (void)co_await Order(FillCall::Step::kDiscard);
+    const auto discarded = co_await Order(FillCall::Step::kDiscard);
+    background::LogFailure("discard a refill")(discarded);
   }
   if (lost.empty()) co_return co_await Merge();
   co_return Status(StatusCode::kDataLoss, "the extent " + std::to_string(id_.number) +
