@@ -3,26 +3,19 @@
 #include <utility>
 
 #include "src/base/check.h"
-#include "src/base/wire.h"
+#include "src/base/fields.h"
 #include "src/net/http/grpc.h"
 
 namespace cairn::http {
 
 HttpHead HttpHead::Decode(std::string_view message) {
   WireReader reader(message);
-  HttpHead head{static_cast<int>(reader.Varint()), reader.String()};
-  if (!reader.done()) head.body = reader.String();
+  HttpHead head;
+  codec::Read(reader, codec::Fixed(head.status), head.type, head.body);
   return head;
 }
 
-std::string HttpHead::Encode() const {
-  std::string message;
-  WireWriter writer(&message);
-  writer.Varint(static_cast<uint64_t>(status));
-  writer.String(type);
-  if (body) writer.String(*body);
-  return message;
-}
+std::string HttpHead::Encode() const { return codec::Encode(codec::Fixed(status), type, body); }
 
 std::unique_ptr<LocalSession> LocalSession::Start(env::Executor& executor, const Options& options,
                                                   Method& method, const CallInfo& info,

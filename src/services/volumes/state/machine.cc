@@ -169,8 +169,7 @@ Status Machine::Load() {
   ages_ = store_.System(kAgesRecord).value_or("");
   if (const auto writers = store_.System(kWritersRecord)) {
     WireReader list(*writers);
-    list.Varint();  // the term
-    codec::Read(list, codec::Rest(writers_.emplace()));
+    codec::Read(list, Term(), codec::Rest(writers_.emplace()));
   }
   const std::string pins = store_.System(kPinsRecord).value_or("");
   WireReader reader(pins);
@@ -273,10 +272,9 @@ Result<std::string> Machine::ApplyDuty(apply::Context& context, command::Kind ki
 }
 
 Result<std::string> Machine::ApplyWriters(apply::Context& context, std::string_view body) {
-  WireReader r(body);
-  const Term term(r.Varint());
+  Term term;
   WriterList writers;
-  if (!codec::Read(r, codec::Rest(writers)) || !r.done()) return command::Malformed();
+  if (!codec::Decode(body, term, codec::Rest(writers))) return command::Malformed();
   // A deposed leader passes its proposals on. Its list may lack the present holder.
   if (term != context.entry().term)
     return Status(StatusCode::kUnavailable, "the leader has changed");
