@@ -13,7 +13,10 @@ from cpp_declarations import ROOT, code_of, pairs
 
 GATEWAY = ROOT / "src/services/etcd/json/json_gateway.cc"
 ZOO_CFG = ROOT / "src/services/zookeeper/config/zoo_cfg.cc"
-CALL = re.compile(r'constexpr Call<([\w:<>]+), ([\w:<>]+)> \w+\{ ?"/cairnpb\.([\w/]+)", Permission::k(\w+), (\w+)')
+CALL = re.compile(r'constexpr Call<([\w:<>]+), ([\w:<>]+)> \w+\{ ?"/cairnpb\.([\w/]+)", (?:Permission::)?k(\w+), (\w+)')
+# Those of frontend/permissions.h: the level, and what the handler checks.
+DEPENDING = {"OwnerOrRoot": ("user", "for the caller itself, unless it is root"),
+             "WithToken": ("anybody", "with a join token"), "WithCertificate": ("anybody", "with a node's certificate")}
 AUDIT = {"OnlyReads": "read", "AlwaysChanges": "change"}
 
 
@@ -35,9 +38,12 @@ def call_rows() -> list[str]:
     """One for each frontend::Call."""
     found = [call for header in (ROOT / "src").rglob("*.h") if "/cairnpb." in header.read_text(encoding="utf-8")
              for call in CALL.findall(code_of(header).replace("frontend::", ""))]
-    return [f"| {level.lower()} | `{path}` | {type_in_words(request)} | {type_in_words(answer)} | "
-            f"{AUDIT.get(audit, 'own rule')} |"
-            for request, answer, path, level, audit in sorted(found, key=lambda call: call[2])]
+    rows = []
+    for request, answer, path, permission, audit in sorted(found, key=lambda call: call[2]):
+        level, condition = DEPENDING.get(permission, (permission.lower(), ""))
+        rows.append(f"| {level} | `{path}`{condition and ', ' + condition} | {type_in_words(request)} | "
+                    f"{type_in_words(answer)} | {AUDIT.get(audit, 'own rule')} |")
+    return rows
 
 
 def pages() -> dict[pathlib.Path, str]:

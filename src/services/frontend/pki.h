@@ -14,7 +14,7 @@
 
 #include "src/base/fields.h"
 #include "src/env/file.h"
-#include "src/services/frontend/call.h"
+#include "src/services/frontend/permissions.h"
 
 namespace cairn::pki {
 
@@ -66,12 +66,12 @@ inline constexpr frontend::Call<frontend::Empty, CurrentEdition> kEditionCall{
     frontend::kByAllMembers};
 // The answer is empty if the report names an edition.
 inline constexpr frontend::Call<SignedReport, NodeUpdate> kCheckInCall{
-    "/cairnpb.Join/CheckIn", frontend::Permission::kAnybody, frontend::WritesOwnLine,
+    "/cairnpb.Join/CheckIn", frontend::kWithCertificate, frontend::WritesOwnLine,
     frontend::kByAllMembers};
 // All that 0.4.0 has. Takes a node's certificate, which may have expired. The answer is for the same
 // key, so it is of no use to anybody else.
 inline constexpr frontend::Call<std::string, NodeFiles> kRenewCall{
-    "/cairnpb.Join/Renew", frontend::Permission::kAnybody, frontend::OnlyReads,
+    "/cairnpb.Join/Renew", frontend::kWithCertificate, frontend::OnlyReads,
     frontend::kByAllMembers};
 
 inline Status Save(env::FileSystem& files, const std::string& folder, const NodeFiles& node) {

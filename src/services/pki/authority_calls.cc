@@ -71,9 +71,9 @@ Reply<std::string> ShowAuthority(Parts& parts, const frontend::OpenCall& /*call*
   co_return co_await parts.ReadFile("ca.pem");
 }
 
-Reply<TrustStatus> TellTrustStatus(Parts& parts, const frontend::OpenCall& call) {
+Reply<TrustStatus> TellTrustStatus(Parts& parts, const frontend::OpenCall& /*call*/) {
   const Result<std::string> authorities = co_await parts.ReadFile("ca.pem");
-  const Result<trust::Record> record = co_await parts.ReadAsRoot(call.caller);
+  const Result<trust::Record> record = co_await parts.Read();
   if (!record.ok() || !authorities.ok())
     co_return record.ok() ? authorities.status() : record.status();
   TrustStatus status{record->generation, record->phase(), *authorities};
@@ -91,7 +91,7 @@ Reply<TrustStatus> TellTrustStatus(Parts& parts, const frontend::OpenCall& call)
 
 Reply<TrustStatus> ReplaceAuthorities(Parts& parts, const Incoming<kReplaceCall>& call) {
   const ReplaceRequest& request = call.request;
-  Result<trust::Record> record = co_await parts.ReadAsRoot(call.caller);
+  Result<trust::Record> record = co_await parts.Read();
   if (!record.ok()) co_return record.status();
   const bool begins =
       record->phase() == trust::Phase::kSettled && record->generation == request.generation;

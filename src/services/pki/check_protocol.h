@@ -8,7 +8,7 @@
 #include "src/base/fields.h"
 #include "src/env/env.h"
 #include "src/env/routine.h"
-#include "src/services/frontend/call.h"
+#include "src/services/frontend/permissions.h"
 
 namespace cairn::pki {
 
@@ -53,8 +53,7 @@ void Fields(auto& io, Is<CheckAnswer> auto& v) {
 // It needs a join token that is still unused. AlreadyExists: the name or the address is taken.
 // Members of 0.4.0 lack the call.
 inline constexpr frontend::Call<CheckRequest, CheckAnswer> kCheckCall{
-    "/cairnpb.Join/Check", frontend::Permission::kAnybody, frontend::OnlyReads,
-    frontend::kByAllMembers};
+    "/cairnpb.Join/Check", frontend::kWithToken, frontend::OnlyReads, frontend::kByAllMembers};
 
 // "10.0.0.1:2379", or with brackets for IPv6.
 std::string HostAndPort(const std::string& host, std::string_view port);

@@ -228,7 +228,7 @@ class Admitter {
 Reply<std::string> Invite(Parts& parts, const Incoming<kInviteCall>& call) {
   const Terms& terms = call.request;
   if (!terms.address.empty() && !IsHost(terms.address)) co_return MalformedCall();
-  const Result<trust::Record> record = co_await parts.ReadAsRoot(call.caller);
+  const Result<trust::Record> record = co_await parts.Read();
   if (!record.ok()) co_return record.status();
   JoinToken token{terms, record->cluster.value, parts.own.hosts.front(), "", std::string(16, 0)};
   token.others = OtherHosts(parts);
@@ -244,8 +244,9 @@ Reply<std::string> Invite(Parts& parts, const Incoming<kInviteCall>& call) {
   co_return FormatJoinToken(token);
 }
 
-Reply<std::vector<OpenInvitation>> ListInvitations(Parts& parts, const frontend::OpenCall& call) {
-  const Result<trust::Record> record = co_await parts.ReadAsRoot(call.caller);
+Reply<std::vector<OpenInvitation>> ListInvitations(Parts& parts,
+                                                   const frontend::OpenCall& /*call*/) {
+  const Result<trust::Record> record = co_await parts.Read();
   if (!record.ok()) co_return record.status();
   std::vector<OpenInvitation> open;
   for (const auto& [hash, each] : record->invitations) {
@@ -258,7 +259,7 @@ Reply<std::vector<OpenInvitation>> ListInvitations(Parts& parts, const frontend:
 }
 
 Reply<frontend::Empty> EndInvitation(Parts& parts, const Incoming<kEndInvitationCall>& call) {
-  const Result<trust::Record> record = co_await parts.ReadAsRoot(call.caller);
+  const Result<trust::Record> record = co_await parts.Read();
   if (!record.ok()) co_return record.status();
   const auto found = std::ranges::find_if(record->invitations, [&](const auto& entry) {
     return InvitationId(entry.first) == call.request;

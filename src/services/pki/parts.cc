@@ -84,12 +84,6 @@ env::Routine<Result<trust::Record>> Parts::Commit(trust::Change change, auth::Ca
   co_return Stored();
 }
 
-env::Routine<Result<trust::Record>> Parts::ReadAsRoot(const auth::Caller& caller) {
-  Result<trust::Record> record = co_await Read();
-  if (Status s = record.ok() ? users().MayAdminister(caller) : OkStatus(); !s.ok()) co_return s;
-  co_return record;
-}
-
 env::Routine<Status> Parts::ChangeMembers(std::string command) {
   if (!HasState()) co_return NotServing();
   const env::Future<Status> proposal = Limited();

@@ -73,8 +73,6 @@ class Parts {
   }
   env::Routine<Result<trust::Record>> Submit(const auto& change) { return Commit(change, {}); }
   env::Routine<Result<trust::Record>> Read() { return Submit(trust::Tidy()); }
-  // The same, for a caller with the role root.
-  env::Routine<Result<trust::Record>> ReadAsRoot(const auth::Caller& caller);
   // Proposes a command of membership/commands.h.
   env::Routine<Status> ChangeMembers(std::string command);
 

@@ -187,8 +187,7 @@ inline constexpr frontend::Call<frontend::Empty, std::string> kAuthorityCall{
     "/cairnpb.Join/Authority", frontend::Permission::kAnybody, frontend::OnlyReads,
     frontend::kByAllMembers};
 inline constexpr frontend::Call<Application, Admission> kRedeemCall{
-    "/cairnpb.Join/Redeem", frontend::Permission::kAnybody, frontend::WritesOwnLine,
-    frontend::kByAllMembers};
+    "/cairnpb.Join/Redeem", frontend::kWithToken, frontend::WritesOwnLine, frontend::kByAllMembers};
 inline constexpr frontend::Call<frontend::Empty, std::vector<OpenInvitation>> kInvitationsCall{
     "/cairnpb.Trust/Invitations", frontend::Permission::kRoot, frontend::OnlyReads,
     frontend::kByAllMembers};
@@ -207,16 +206,14 @@ inline constexpr frontend::Call<NodeId, Standing> kStandingCall{
     "/cairnpb.Trust/Standing", frontend::Permission::kAnybody, frontend::OnlyReads,
     frontend::kByAllMembers};
 
-// Users make these for themselves, and those with the role root for anybody.
 inline constexpr frontend::Call<UserRequest, UserFiles> kSignUserCall{
-    "/cairnpb.Trust/SignUser", frontend::Permission::kUser, DescribeSignUser,
-    frontend::kByAllMembers};
+    "/cairnpb.Trust/SignUser", frontend::kOwnerOrRoot, DescribeSignUser, frontend::kByAllMembers};
 inline constexpr frontend::Call<frontend::Empty, std::vector<UserCertificate>> kCertificatesCall{
-    "/cairnpb.Trust/Certificates", frontend::Permission::kUser, frontend::OnlyReads,
+    "/cairnpb.Trust/Certificates", frontend::kOwnerOrRoot, frontend::OnlyReads,
     frontend::kByAllMembers};
 // Takes the id of a UserCertificate.
 inline constexpr frontend::Call<std::string, frontend::Empty> kRevokeCall{
-    "/cairnpb.Trust/Revoke", frontend::Permission::kUser, DescribeId, frontend::kByAllMembers};
+    "/cairnpb.Trust/Revoke", frontend::kOwnerOrRoot, DescribeId, frontend::kByAllMembers};
 
 using config::IsHost;
 using config::UrlOf;

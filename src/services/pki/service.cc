@@ -84,7 +84,7 @@ class Authority final : public frontend::Running {
 
  private:
   void ServeAll(frontend::CallTable& table) {
-    // The handlers judge the caller again, on the state that they read or change.
+    // Each change of the record judges its caller again, when it is applied.
     const auto serve = [this, &table](const auto& declared, auto handler) {
       Limit(table.Add(declared,
                       [this, handler](const auto& call) { return handler(*parts_, call); }));

@@ -45,12 +45,6 @@ bool MaySee(Parts& parts, const auth::Caller& caller, const trust::Certificate& 
   return certificate.user == caller.name || parts.users().MayAdminister(caller).ok();
 }
 
-env::Routine<Result<trust::Record>> ReadAsUser(Parts& parts, const auth::Caller& caller) {
-  Result<trust::Record> record = co_await parts.Read();
-  if (Status s = record.ok() ? parts.users().CheckCaller(caller) : OkStatus(); !s.ok()) co_return s;
-  co_return record;
-}
-
 }  // namespace
 
 Reply<UserFiles> SignUser(Parts& parts, const Incoming<kSignUserCall>& call) {
@@ -85,7 +79,7 @@ Reply<UserFiles> SignUser(Parts& parts, const Incoming<kSignUserCall>& call) {
 }
 
 Reply<std::vector<UserCertificate>> ListCertificates(Parts& parts, const frontend::OpenCall& call) {
-  const Result<trust::Record> record = co_await ReadAsUser(parts, call.caller);
+  const Result<trust::Record> record = co_await parts.Read();
   if (!record.ok()) co_return record.status();
   std::vector<UserCertificate> listed;
   const int64_t now = parts.Now();
@@ -99,7 +93,7 @@ Reply<std::vector<UserCertificate>> ListCertificates(Parts& parts, const fronten
 }
 
 Reply<frontend::Empty> RevokeCertificate(Parts& parts, const Incoming<kRevokeCall>& call) {
-  const Result<trust::Record> record = co_await ReadAsUser(parts, call.caller);
+  const Result<trust::Record> record = co_await parts.Read();
   if (!record.ok()) co_return record.status();
   const auto found = std::ranges::find_if(record->certificates, [&](const auto& entry) {
     return CertificateId(entry.first) == call.request && MaySee(parts, call.caller, entry.second);

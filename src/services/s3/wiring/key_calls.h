@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "src/base/fields.h"
-#include "src/services/frontend/call.h"
+#include "src/services/frontend/permissions.h"
 
 namespace catalogpb {
 class AccessKey;
@@ -34,9 +34,8 @@ void Fields(auto& io, Is<KeyList> auto& v) {
   io.SkipRest();
 }
 
-// It lists all keys for the role root, and otherwise the caller's.
 inline constexpr frontend::Call<frontend::Empty, KeyList> kListKeysCall{
-    "/cairnpb.Keys/List", frontend::Permission::kUser, frontend::OnlyReads};
+    "/cairnpb.Keys/List", frontend::kOwnerOrRoot, frontend::OnlyReads};
 // Takes a name and limits. The answer is the caller's new key, with its id and secret, and the name
 // USER/NAME.
 inline constexpr frontend::Call<catalogpb::AccessKey, catalogpb::AccessKey> kAddOwnKeyCall{
