@@ -1,5 +1,5 @@
 # build/PRESET/cairn-portable: the objects of `cairn`, linked with the archives of all libraries but glibc.
-add_executable(cairn-portable EXCLUDE_FROM_ALL $<TARGET_OBJECTS:cairn>)
+add_executable(cairn-portable EXCLUDE_FROM_ALL $<TARGET_OBJECTS:cairn> $<TARGET_OBJECTS:cairn_old_glibc>)
 set_target_properties(cairn-portable PROPERTIES LINKER_LANGUAGE CXX RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 add_dependencies(cairn-portable cairn)
 

@@ -15,4 +15,12 @@ if(CAIRN_SERVER)
   cairn_library(env_question SOURCES question.cc)
   cairn_library(env_usage SOURCES control_group.cc usage.cc DEPS cairn_env_posix)
   cairn_test(env_usage_test SOURCES control_group_test.cc DEPS cairn_env_usage)
+  # An object, because the linker would take nothing from an archive that it reads before libgcc's.
+  add_library(cairn_old_glibc OBJECT old_glibc.cc)
+  cairn_position_independent(cairn_old_glibc)
+  target_link_libraries(cairn_old_glibc PRIVATE cairn_flags)
+  # Sanitizers bring an unwinder of their own.
+  if(CAIRN_TESTS AND NOT CAIRN_SANITIZE)
+    cairn_test(old_glibc_test SOURCES old_glibc_test.cc DEPS cairn_old_glibc -static-libstdc++ -static-libgcc)
+  endif()
 endif()

@@ -2,6 +2,7 @@
 
 #include <sys/eventfd.h>
 #include <sys/random.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -95,13 +96,13 @@ bool Loop::IsCurrent() const {
 
 void Loop::Run() {
   thread_.store(std::this_thread::get_id(), std::memory_order_relaxed);
-  while (!stop_.load(std::memory_order_relaxed)) RunTurn(Duration::max());
+  while (!stop_.load(std::memory_order_acquire)) RunTurn(Duration::max());
   stop_.store(false, std::memory_order_relaxed);
   thread_.store({}, std::memory_order_relaxed);
 }
 
 void Loop::Stop() {
-  stop_.store(true, std::memory_order_relaxed);
+  stop_.store(true, std::memory_order_release);
   const uint64_t one = 1;
   // Fails only if a 64-bit counter overflows, and then the loop is awake anyway.
   [[maybe_unused]] const ssize_t n = ::write(event_fd_, &one, sizeof one);
@@ -162,7 +163,9 @@ int Loop::WaitForEvents(Duration timeout) {
       timespec t{};
       t.tv_sec = static_cast<time_t>(timeout.count() / 1'000'000'000);
       t.tv_nsec = timeout.count() % 1'000'000'000;
-      n = ::epoll_pwait2(epoll_fd_, events_.data(), capacity, &t, nullptr);
+      // glibc has a function for this only from 2.35 on.
+      n = static_cast<int>(
+          ::syscall(SYS_epoll_pwait2, epoll_fd_, events_.data(), capacity, &t, nullptr, size_t{0}));
       if (n < 0 && (errno == ENOSYS || errno == EPERM)) has_pwait2_ = false;
     }
     if (!has_pwait2_) {

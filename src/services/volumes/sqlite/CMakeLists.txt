@@ -10,7 +10,7 @@ target_compile_definitions(cairn_volumes_sqlite PRIVATE CAIRN_FAILED_CHECK="${fa
 
 # libcairn-sqlite.so, beside the program. It has its own hidden copy of every library but glibc, because the program
 # that loads it may have others: Node exports OpenSSL. Files are named, as targets would bring shared ones.
-add_library(cairn-sqlite MODULE $<TARGET_OBJECTS:cairn_volumes_sqlite>)
+add_library(cairn-sqlite MODULE $<TARGET_OBJECTS:cairn_volumes_sqlite> $<TARGET_OBJECTS:cairn_old_glibc>)
 set_target_properties(cairn-sqlite PROPERTIES LINKER_LANGUAGE CXX LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
   LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
 add_dependencies(cairn-sqlite cairn_volumes_sqlite)
