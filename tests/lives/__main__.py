@@ -114,7 +114,10 @@ class Campaign:
         steps = {name: step for name, step in STEPS.items() if name in (options.only or STEPS) or not step.weight}
         until_s = time.monotonic() + 60 * options.minutes
         for seed in itertools.count(options.seed):
-            yield plans.draw(seed, steps, options.rounds, upgrades=bool(options.previous))
+            plan = plans.draw(seed, steps, options.rounds, upgrades=bool(options.previous))
+            if options.group_loops:
+                plan.shape = dataclasses.replace(plan.shape, group_loops=options.group_loops)
+            yield plan
             if time.monotonic() >= until_s:
                 return
 
@@ -164,6 +167,7 @@ def parse_options():
     add("--jobs", type=int, default=4, help="lives side by side, each with a quarter of a core; default: 4")
     add("--rounds", type=int, default=12, help="of one or two steps, in each life; default: 12")
     add("--only", type=lambda text: text.split(","), default=[], metavar="STEPS", help="draw only these")
+    add("--group-loops", type=int, choices=range(1, 9), metavar="N", help="of each member; default: by the seed")
     add("--binary", type=path, default=os.environ.get("CAIRN_BINARY", str(ROOT / "build/release/cairn")),
         help="the cairn to test, with libcairn-sqlite.so beside it")
     add("--previous", "--upgrade-from", type=path, metavar="BINARY",
