@@ -50,12 +50,18 @@ void CacheGate::OnOrphaned(Ino ino) {
   if (it != known_.end() && !it->second.may_have_stale_names) it->second.lasting = true;
 }
 
+void CacheGate::PruneOrphan(Ino ino) {
+  if (IsKnown(ino) && known_.at(ino).may_have_stale_names && context_.kernel.CanPrune())
+    context_.kernel.Prune(ino);
+}
+
 void CacheGate::Remember(Ino ino, const Inode& inode) {
   const auto [it, added] = known_.try_emplace(ino);
   if (added) {
     it->second.least_size = inode.size;
     it->second.access = AccessHash(inode);
-    it->second.lasting = inode.type() != FileType::kRegular;
+    it->second.is_regular = inode.type() == FileType::kRegular;
+    it->second.lasting = !it->second.is_regular;
   }
   ++it->second.lookups;
 }
@@ -184,6 +190,7 @@ void CacheGate::OnLost(Ino ino, absl::AnyInvocable<void()> released) {
     known.lacks_last_page = false;
     if (const auto padding = paddings_.find(ino); padding != paddings_.end())
       padding->second.appended = false;
+    if (known.opens > 0 && known.is_regular) lost_while_open_.insert(ino);
     // Mappings do not pass the gate, so they get the drop at once.
     if (known.opens > 0 && known.has_stale_pages) DropPages(ino, known);
     if (known.round > rounds_done_ && MUTATION("mount-revocation-waits-for-drop")) {
@@ -321,6 +328,19 @@ void CacheGate::Sweep() {
                         names.contended_until <= now;
     it = unused ? names_.erase(it) : std::next(it);
   }
+  for (const Ino ino : std::exchange(lost_while_open_, {})) RefreshSize(ino);
+}
+
+// Mappings, `sendfile` and appends go by the kernel's size, and never make it ask. So the mount asks.
+void CacheGate::RefreshSize(Ino ino) {
+  // Without that format, a request would end the session of a writer that is away.
+  if (!link_.space().upgraded) return;
+  calls_.Start({}, [this, ino, passage = Passage()](Call& call) mutable {
+    if (!IsOpen(ino) || passage.round != 0) return 0;
+    const Inode* inode = cache_.Get(call, ino);
+    if (inode == nullptr) return kLacking;
+    return known_.at(ino).least_size < inode->size ? PassFile(call, ino, passage) : 0;
+  });
 }
 
 // ---- Pages ----

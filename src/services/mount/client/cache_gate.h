@@ -21,6 +21,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -64,6 +65,8 @@ class CacheGate {
   // A stale name must not keep the bytes of a deleted file for ever.
   bool MayBeInUse(Ino ino) const;
   void OnOrphaned(Ino ino);
+  // The inode has no name and is not open. A stale name in the kernel would keep its file handle working.
+  void PruneOrphan(Ino ino);
   // It is from O_TMPFILE, and has never had a name.
   bool IsNameless(Ino ino) const { return IsKnown(ino) && known_.at(ino).nameless; }
   void SetNameless(Ino ino, bool nameless) { known_.at(ino).nameless = nameless; }
@@ -126,7 +129,7 @@ class CacheGate {
   bool MayHaveAttributes(Ino ino) const;
   // `done` may run inside the call.
   void DropAttributes(Ino ino, absl::AnyInvocable<void()> done);
-  // Forgets the names that have expired.
+  // Forgets the names that have expired, and refreshes the sizes of open files.
   void Sweep();
 
  private:
@@ -141,6 +144,7 @@ class CacheGate {
     uint32_t access = 0;  // a hash of the kernel's mode, owner and links; 0: unknown
     uint32_t opens = 0;
     uint16_t attribute_drops = 0;  // in progress
+    bool is_regular : 1 = false;
     bool has_attributes : 1 = false;
     bool has_pages : 1 = false;
     bool has_stale_pages : 1 = false;
@@ -188,6 +192,7 @@ class CacheGate {
   void DropPages(Ino ino, Known& known, uint64_t offset = 0, uint64_t length = 0);
   void DropPadding(Ino ino, Known& known, Padding& padding);
   void OnPaddingDropped(Padding& padding, uint64_t round) const;
+  void RefreshSize(Ino ino);
   Padding* CachedPadding(Ino ino);
   bool TakeOvertakingReads(const Call& call, Ino ino, const Written& write);
   bool IsRaisingSize(Ino ino, const Known& known) const;
@@ -201,7 +206,8 @@ class CacheGate {
   absl::flat_hash_map<Ino, Known> known_;
   absl::flat_hash_map<Ino, RecentReads> reads_;
   absl::flat_hash_map<Ino, Padding> paddings_;
-  std::map<Ino, Names> names_;  // of directories
+  std::map<Ino, Names> names_;     // of directories
+  std::set<Ino> lost_while_open_;  // since the last sweep
   uint64_t rounds_done_ = 0;
   std::deque<Waiters> rounds_;  // the drops of pages in progress
 };

@@ -25,7 +25,7 @@ void Calls::Start(Request request, absl::AnyInvocable<int(Call&)> body,
 
 int Calls::Run(Call& call) {
   call.keeps_below = {};
-  const int result = call.body(call);
+  const int result = call.sequel ? call.sequel(call) : call.body(call);
   if (result != kLacking) return result;
   if (call.failure != 0) return call.failure;
   if (denied_ && call.request != Request()) return EACCES;

@@ -46,7 +46,9 @@ struct Call {
   CallId id = 0;
   Request request{};  // 0: the client's own work
   absl::AnyInvocable<int(Call&)> body;
-  absl::AnyInvocable<void()> undo{};  // runs if the call fails
+  absl::AnyInvocable<int(Call&)> sequel{};  // once set, it runs in place of the body
+  absl::AnyInvocable<void()> undo{};        // runs if the call fails
+  uint64_t last_item = 0;                   // that it has made
 
   // No lock is released while a call holds it.
   absl::InlinedVector<Hold, 4> holds{};

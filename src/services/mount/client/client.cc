@@ -98,9 +98,11 @@ void Client::SetAttributes(Request request, const item::SetAttributes& change, S
     if (const int error = ChangeAttributes(p, call, change, flags)) return error;
     if (file != nullptr) file->last_item = p.journal.last();
     if (change.size) p.gate.OnTruncated(change.ino, *change.size);
-    p.context.kernel.ReplyAttributes(call.request,
-                                     p.gate.GiveAttributes(change.ino, CacheGate::Use::kSet));
-    return kReplied;
+    return p.Acknowledge(call, {p.gate.GiveAttributes(change.ino, CacheGate::Use::kSet)},
+                         [&p](const Call& done, const Named& set) {
+                           p.context.kernel.ReplyAttributes(done.request, set.attributes);
+                           return kReplied;
+                         });
   });
 }
 

@@ -91,6 +91,7 @@ class Client {
 
   // ---- Names
 
+  // The kernel asks for "." and ".." only to resolve a file handle, so `directory` may then be any number.
   void Lookup(Request request, Ino directory, std::string_view name);  // ReplyNamed
   // MKNOD, MKDIR and SYMLINK.
   void Make(Request request, Ino directory, std::string_view name,
@@ -102,7 +103,8 @@ class Client {
   void Rename(Request request, Ino directory, std::string_view name, Ino to_directory,
               std::string_view to_name, uint32_t flags);
   void OpenDirectory(Request request, Ino ino);  // ReplyOpened
-  // ReplyEntries, with "." and "..". `most` is the number of entries that could fit.
+  // ReplyEntries, with "." and "..". `most` is the number of entries that could fit. Any handle
+  // of any mount takes the offsets.
   // `plus`: it is a READDIRPLUS.
   void ReadDirectory(Request request, HandleId handle, uint64_t offset, size_t most, bool plus);
 

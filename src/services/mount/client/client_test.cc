@@ -37,7 +37,7 @@ struct ScriptedGateway final : wire::Channel::Handler {
     if (hello.version > version) return Send(wire::Farewell{wire::Farewell::Cause::kVersion});
     if (hello.password != password) return Send(wire::Farewell{wire::Farewell::Cause::kDenied});
     if (hello.session == SessionId()) ++session.value, applied = 0;
-    Send(wire::Welcome{{1, 1}, session, applied, 10'000});
+    Send(wire::Welcome{{life, 1}, session, applied, 10'000, false, "", root});
   }
   void Answer(const wire::KeepAlive& ask) {
     Send(wire::Alive{
@@ -58,11 +58,13 @@ struct ScriptedGateway final : wire::Channel::Handler {
       Inode inode{.mode = 0100640, .uid = 1, .gid = 1, .links = 1};
       inode.stored = inode.size = file_bytes;
       if (lock.id.ino == kRootIno) inode = {.mode = 040777, .links = 2, .size = files};
-      Send(wire::Granted{lock.id, lock.mode, ++grant, false, inode});
+      if (inodes.contains(lock.id.ino)) inode = inodes.at(lock.id.ino);
+      Send(wire::Granted{lock.id, lock.mode, ++grant, inode.mode == 0, inode});
       if (extra_grant && lock.id.ino != kRootIno)
         Send(wire::Granted{{Ino(99)}, LockMode::kExclusive, ++grant, false, inode});
     }
   }
+  void Answer(const wire::Inspect& inspect) { Send(wire::Inspected{inspect.call, true}); }
   void Answer(const wire::List& list) {
     wire::Listed listed{list.call};
     for (uint64_t i = 0; i < files && !listed.more; ++i) {
@@ -78,6 +80,9 @@ struct ScriptedGateway final : wire::Channel::Handler {
   }
 
   uint64_t files = 0, file_bytes = 1 << 20;
+  uint64_t life = 1;
+  Ino root = kRootIno;
+  std::map<Ino, Inode> inodes;  // that differ; with mode 0, it is gone
   uint32_t version = wire::kProtocolVersion;
   bool silent = false, confirms = true, full = false, returning = false, extra_grant = false;
   std::vector<Ino> full_subtrees;
@@ -100,9 +105,10 @@ struct NotingKernel final : Kernel {
     only_for_caller = given.only_for_caller;
     error = 0;
   }
-  bool ReplyNamed(Request r, const Named& named) override { return ReplyCreated(r, named, opened); }
+  bool ReplyNamed(Request r, const Named& to) override { return ReplyCreated(r, to, opened); }
   bool ReplyOpened(Request r, const Opened& to) override { return ReplyCreated(r, {}, to); }
-  bool ReplyCreated(Request, const Named&, const Opened& to) override {
+  bool ReplyCreated(Request, const Named& given, const Opened& to) override {
+    named = given;
     opened = to;
     error = 0;
     return true;
@@ -112,6 +118,7 @@ struct NotingKernel final : Kernel {
   size_t ReplyEntries(Request, std::span<const DirectoryEntry> entries) override {
     names.clear();
     for (const DirectoryEntry& entry : entries) names.emplace_back(entry.name);
+    if (!entries.empty()) next_offset = entries.back().next_offset;
     error = 0;
     return entries.size();
   }
@@ -141,7 +148,9 @@ struct NotingKernel final : Kernel {
   Ino pruned;
   std::optional<int> error;
   Opened opened;
+  Named named;
   std::vector<std::string> names;
+  uint64_t next_offset = 0;
 };
 
 class Mount : public testing::Test {
@@ -205,6 +214,21 @@ class Mount : public testing::Test {
   std::vector<std::string> ListFrom(uint64_t offset, size_t most) {
     EXPECT_EQ(Do([&] { client_->ReadDirectory(kRequest, handle(), offset, most, false); }), 0);
     return kernel_.names;
+  }
+  int Lookup(Ino directory, std::string_view name) {
+    return Do([&] { client_->Lookup(kRequest, directory, name); });
+  }
+  int OpenRoot() {
+    return Do([&] { client_->OpenDirectory(kRequest, kRootIno); });
+  }
+  // Replaces the client with one that knows nothing.
+  void Remount() {
+    bool started = false;
+    process_->Post([&] {
+      client_.emplace(*process_, process_->env().network, kernel_, options_);
+      client_->Start([&](const Status& s) { started = s.ok(); }, [](const Status&) {});
+    });
+    world_.RunUntil(env::Time::Never(), [&] { return started; });
   }
   void EndSession(wire::Farewell::Cause cause) {
     process_->Post([this, cause] { gateway_->Send(wire::Farewell{cause, "it is over"}); });
@@ -549,10 +573,169 @@ TEST_F(Mount, AListingSeeksBothWays) {
   ASSERT_TRUE(Start().ok());
   ASSERT_EQ(Do([&] { client_->OpenDirectory(kRequest, kRootIno); }), 0);
   EXPECT_EQ(ListFrom(0, 3), (std::vector<std::string>{".", "..", NameOf(0)}));
-  EXPECT_EQ(ListFrom(9, 1), std::vector{NameOf(7)});
-  EXPECT_EQ(ListFrom(4, 2), (std::vector{NameOf(2), NameOf(3)}));
-  EXPECT_TRUE(ListFrom(11, 1).empty());
+  const uint64_t early = kernel_.next_offset;
+  EXPECT_EQ(ListFrom(early, 6).back(), NameOf(6));
+  const uint64_t late = kernel_.next_offset;
+  EXPECT_EQ(ListFrom(early, 2), (std::vector{NameOf(1), NameOf(2)}));
+  EXPECT_EQ(ListFrom(late, 2), (std::vector{NameOf(7), NameOf(8)}));
+  EXPECT_TRUE(ListFrom(kernel_.next_offset, 1).empty());
   EXPECT_TRUE(ListFrom(500, 1).empty());
+}
+
+TEST_F(Mount, AListingGoesOnInAnyHandleAfterItsNeighboursAreDeleted) {
+  gateway_->files = 9;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(OpenRoot(), 0);
+  ASSERT_EQ(ListFrom(0, 6).back(), NameOf(3));
+  for (const uint64_t file : {1U, 3U, 4U})
+    ASSERT_EQ(Do([&] { client_->Unlink(kRequest, kRootIno, NameOf(file)); }), 0);
+  ASSERT_EQ(OpenRoot(), 0);
+  EXPECT_EQ(ListFrom(kernel_.next_offset, 1), std::vector{NameOf(5)});
+}
+
+TEST_F(Mount, AnotherMountSearchesOnceForAnOffset) {
+  gateway_->files = 6000;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(OpenRoot(), 0);
+  ASSERT_EQ(ListFrom(2, 5000).back(), NameOf(4999));
+  Remount();
+  const uint64_t waited = client_->stats().calls_that_waited;
+  for (uint64_t file = 5000; file < gateway_->files; file += 100) {
+    ASSERT_EQ(OpenRoot(), 0);
+    ASSERT_EQ(ListFrom(kernel_.next_offset, 100).front(), NameOf(file));
+  }
+  // A search this long would wait each time. The others wait for the lock, and for the last names.
+  EXPECT_LE(client_->stats().calls_that_waited - waited, 3u);
+}
+
+TEST_F(Mount, AHandleHoldsOnlyForItsFileSystemAndFolder) {
+  const Ino file(kFirstFile), folder(7);
+  gateway_->files = 1;
+  gateway_->inodes[folder] = {.mode = 040755, .links = 2, .parent = kRootIno};
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Lookup(kRootIno, NameOf(0)), 0);
+  const uint32_t generation = kernel_.named.generation;
+  const auto holds = [&] {
+    Remount();
+    EXPECT_EQ(Lookup(file, "."), 0);
+    return kernel_.named.attributes.ino == file && kernel_.named.generation == generation;
+  };
+  EXPECT_TRUE(holds());
+  ASSERT_EQ(Lookup(folder, ".."), 0);
+  EXPECT_EQ(kernel_.named.attributes.ino, kRootIno);
+  EXPECT_EQ(kernel_.named.generation, 0u);
+  gateway_->life = 2;
+  EXPECT_FALSE(holds());
+  gateway_->life = 1;
+  gateway_->root = folder;
+  EXPECT_FALSE(holds());
+}
+
+TEST_F(Mount, HandlesOfDeletedOrForgedInodesAreStale) {
+  const Ino folder(7), outside(8), gone(9), orphan(10);
+  gateway_->root = folder;
+  gateway_->inodes = {{folder, {.mode = 040755, .links = 2, .parent = kRootIno}},
+                      {outside, {.mode = 040755, .links = 2, .parent = kRootIno}},
+                      {gone, {}},
+                      {orphan, {.mode = 0100644}}};
+  ASSERT_TRUE(Start().ok());
+  for (const Ino ino : {gone, orphan, kRootIno, Ino(wire::kSnapshotsIno.value + 1),
+                        Ino(0xa000'0123'4567'89ab), Ino(UINT64_MAX)})
+    EXPECT_EQ(Lookup(ino, "."), ESTALE) << ino.value;
+  EXPECT_EQ(Lookup(outside, ".."), ESTALE);
+  EXPECT_EQ(Lookup(Ino(kFirstFile), ".."), ENOTDIR);
+  ASSERT_EQ(Lookup(folder, ".."), 0);
+  EXPECT_EQ(kernel_.named.attributes.ino, folder);
+}
+
+TEST_F(Mount, OnlyTheKernelsSearchForAPathListsTheSnapshots) {
+  ASSERT_TRUE(Start().ok());
+  const auto is_listed_for = [&](uint32_t thread) {
+    kernel_.caller.thread = thread;
+    EXPECT_EQ(OpenRoot(), 0);
+    return ListFrom(0, 9).back() == ".snapshots";
+  };
+  kernel_.caller.thread = 1;
+  ASSERT_EQ(Lookup(wire::kSnapshotsIno, ".."), 0);
+  EXPECT_FALSE(is_listed_for(2));
+  EXPECT_TRUE(is_listed_for(1));
+  EXPECT_FALSE(is_listed_for(1));
+}
+
+TEST_F(Mount, WithDirsyncEachChangeButAWriteAwaitsItsCommit) {
+  options_.dirsync = true;
+  gateway_->files = 1;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Create(NameOf(0)), 0);
+  gateway_->confirms = false;
+  const Ino file(kFirstFile);
+  const std::function<void()> changes[] = {
+      [&] { client_->Make(kRequest, kRootIno, "folder", {040755}); },
+      [&] { client_->Link(kRequest, file, kRootIno, "link"); },
+      [&] { client_->Rename(kRequest, kRootIno, "link", kRootIno, "moved", 0); },
+      [&] { client_->Unlink(kRequest, kRootIno, "moved"); },
+      [&] { client_->RemoveDirectory(kRequest, kRootIno, "folder"); },
+      [&] {
+        client_->SetAttributes(kRequest, {file, 0600}, {});
+      },
+      [&] { client_->SetXattr(kRequest, file, "user.a", "b", 0); },
+      [&] { client_->RemoveXattr(kRequest, file, "user.a"); },
+      [&] { client_->Open(kRequest, file, kOpenReadWrite | kOpenTruncate); },
+      [&] { client_->Allocate(kRequest, handle(), 0, 0, 10); },
+      [&] { client_->Create(kRequest, kRootIno, "new", {0644}, kOpenReadWrite); }};
+  for (const auto& change : changes) {
+    ASSERT_EQ(Do(change), kWaits) << gateway_->applied;
+    EXPECT_EQ(Do([&] { client_->Interrupt(kRequest); }, 2 * options_.interrupt_after), kWaits);
+    ASSERT_EQ(Do([&] { gateway_->Send(wire::Confirmed{++gateway_->applied}); }), 0);
+    ASSERT_EQ(gateway_->Count<wire::Change>(), gateway_->applied);
+  }
+  EXPECT_EQ(Write(0), 0);
+  ASSERT_EQ(Create("lost"), kWaits);
+  EndSession(wire::Farewell::Cause::kSessionEnded);
+  EXPECT_EQ(Await(seconds(2)), EIO);
+}
+
+TEST_F(Mount, WithDirsyncConcurrentChangesLeaveTogether) {
+  options_.dirsync = true;
+  gateway_->confirms = false;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Create("new"), kWaits);
+  EXPECT_EQ(Do([&] { client_->Make(Request(2), kRootIno, "folder", {040755}); }), kWaits);
+  EXPECT_EQ(gateway_->Count<wire::Change>(), 2u);
+}
+
+TEST_F(Mount, ASynchronousWriteReportsALossThroughAnotherHandle) {
+  gateway_->files = 1;
+  gateway_->confirms = false;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Create(NameOf(0)), 0);
+  ASSERT_EQ(Write(0), 0);
+  EndSession(wire::Farewell::Cause::kSessionEnded);
+  gateway_->confirms = true;
+  ASSERT_EQ(Create(NameOf(0)), 0);
+  EXPECT_EQ(Write(10, {.sync = true}), EIO);
+  EXPECT_EQ(Write(10, {.sync = true}), 0);
+}
+
+TEST_F(Mount, AnAppendAtAStaleEndCorrectsTheKernelsSize) {
+  OpenShortFile(kOpenWriteOnly | kOpenAppend);
+  ASSERT_EQ(Write(10, {.append = true}), 0);
+  EXPECT_EQ(client_->stats().sizes_stored, 0u);
+  gateway_->file_bytes = 50;
+  Do([&] { gateway_->Send(wire::Revoke{{Ino(kFirstFile)}, gateway_->grant}); });
+  ASSERT_EQ(Write(20, {.append = true}), 0);
+  EXPECT_EQ(client_->stats().sizes_stored, 1u);
+}
+
+TEST_F(Mount, TellsTheKernelUnaskedThatAnOpenFileHasGrown) {
+  gateway_->full_subtrees = {Ino(7)};  // only an upgraded file system has them
+  OpenShortFile(kOpenReadOnly);
+  gateway_->file_bytes = 50;
+  Do([&] { gateway_->Send(wire::Revoke{{Ino(kFirstFile)}, gateway_->grant}); }, seconds(3));
+  EXPECT_EQ(client_->stats().sizes_stored, 1u);
+  const uint64_t requests = client_->stats().lock_requests;
+  world_.RunFor(seconds(30));
+  EXPECT_EQ(client_->stats().lock_requests, requests) << "the file rests";
 }
 
 TEST_F(Mount, AsksAheadInAListing) {

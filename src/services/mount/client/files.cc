@@ -78,11 +78,15 @@ int CreateOrOpen(ClientParts& p, Call& call, const item::Make& make, uint32_t um
   }
   // The attributes have no timeout, so the first read passes the gate.
   const bool keep_cache = !p.gate.IsShut(ino, *named.attributes.inode);
-  if (!p.context.kernel.ReplyCreated(call.request, named, OpenedAs(p, handle, flags, keep_cache))) {
+  call.undo = [&p, handle, ino] {
     p.CloseHandle(handle);
     p.gate.Forget(ino, 1);
-  }
-  return kReplied;
+  };
+  const Opened opened = OpenedAs(p, handle, flags, keep_cache);
+  return p.Acknowledge(call, named, [&p, opened](Call& done, const Named& created) {
+    if (!p.context.kernel.ReplyCreated(done.request, created, opened)) done.undo();
+    return kReplied;
+  });
 }
 
 // Finds how many bytes a write adds at most. It asks the store for holes only if they decide.
@@ -145,12 +149,6 @@ int PassWrite(ClientParts& p, Call& call, const Handle& file, uint64_t end, Writ
   return error;
 }
 
-// Returns 0 once the items up to `number` are durable.
-int AwaitDurable(ClientParts& p, Call& call, uint64_t number) {
-  if (!p.journal.IsSettled(call, number)) return kLacking;
-  return p.journal.WasLost(number) ? EIO : 0;
-}
-
 }  // namespace
 
 void Client::Create(Request request, Ino directory, std::string_view name, const NewInode& inode,
@@ -182,8 +180,10 @@ void Client::Open(Request request, Ino ino, int flags) {
       if (const int error = MayRead(flags) ? p.gate.PassFile(call, ino, passage) : 0) return error;
     }
     const Opened opened = OpenedAs(p, handle, flags, true);
-    if (!p.context.kernel.ReplyOpened(call.request, opened)) p.CloseHandle(handle);
-    return kReplied;
+    return p.Acknowledge(call, {}, [&p, opened](Call& done, const Named&) {
+      if (!p.context.kernel.ReplyOpened(done.request, opened)) done.undo();
+      return kReplied;
+    });
   };
   parts_->calls.Start(request, std::move(body), [&p = *parts_, handle] { p.CloseHandle(handle); });
 }
@@ -212,16 +212,24 @@ void Client::Write(Request request, HandleId handle, uint64_t offset, std::strin
                    WriteFlags flags) {
   if (bytes.empty()) return parts_->context.kernel.ReplyWritten(request, 0);
   auto body = [&p = *parts_, handle, offset, data = parts_->arena.Copy(bytes), flags,
-               seeking = Cache::Seeking(), number = uint64_t{0}](Call& call) mutable {
+               seeking = Cache::Seeking(), passage = CacheGate::Passage(),
+               number = uint64_t{0}](Call& call) mutable {
     Handle* file = number == 0 ? p.handles.FindSound(handle) : p.handles.Find(handle);
     if (file == nullptr) return EIO;
     if (number == 0) {
+      // Like `fsync`, it vouches for the earlier writes through other handles.
+      if (flags.sync && p.handles.TakeLoss(*file)) return EIO;
       if (const int error = WriteBytes(p, call, *file, offset, data, flags, seeking)) return error;
       number = file->last_item;
       // After EINTR the program would append the bytes again.
       call.signal = Call::Signal::kOnlyFatal;
+      // The kernel has taken a stale size for the position. Unless it is told, each later append does too.
+      if (flags.append && !flags.direct && file->direct_io &&
+          offset + data.size() < p.cache.InodeOf(file->ino).size)
+        p.gate.PassFile(call, file->ino, passage);
     }
-    if (const int error = flags.sync ? AwaitDurable(p, call, number) : 0) return error;
+    if (passage.round != 0 && p.gate.PassFile(call, file->ino, passage) != 0) return kLacking;
+    if (const int error = flags.sync ? p.AwaitDurable(call, number) : 0) return error;
     if (const int error = PassWrite(p, call, *file, offset + data.size(), flags)) return error;
     p.context.kernel.ReplyWritten(call.request, data.size());
     return kReplied;
@@ -263,7 +271,7 @@ void Client::Allocate(Request request, HandleId handle, int mode, uint64_t offse
     }
     p.gate.OnWritten(file->ino);
     if (grows) p.gate.OnGrown(file->ino, offset + length);
-    return 0;
+    return p.Acknowledge(call);
   });
 }
 
@@ -295,7 +303,7 @@ void Client::Sync(Request request, HandleId handle) {
   const Journal& journal = parts_->journal;
   const uint64_t number = journal.last() > journal.settled() ? journal.last() : 0;
   parts_->calls.Start(request, [&p = *parts_, handle, number](Call& call) {
-    const int error = AwaitDurable(p, call, number);
+    const int error = p.AwaitDurable(call, number);
     if (error == kLacking) return kLacking;
     Handle* file = p.handles.Find(handle);
     const bool lost = file != nullptr && p.handles.TakeLoss(*file);

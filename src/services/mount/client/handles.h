@@ -6,43 +6,23 @@
 
 #include <cstdint>
 #include <set>
-#include <string>
 #include <utility>
-#include <vector>
 
 #include "src/base/mutation.h"
 #include "src/services/mount/client/journal.h"
+#include "src/services/mount/client/offsets.h"
 
 namespace cairn::mount {
-
-// The offsets of an open directory. Each stands for a name, so changes neither hide nor repeat others.
-class NameOffsets {
- public:
-  // Offsets 1 and 2 follow "." and "..".
-  static constexpr uint64_t kDots = 2;
-
-  uint64_t last() const { return kDots + names_.size(); }
-  std::string_view NameAt(uint64_t offset) const {
-    return offset <= kDots ? "" : names_[offset - kDots - 1];
-  }
-  uint64_t OffsetOf(std::string_view name) {
-    const auto [at, added] = offsets_.try_emplace(std::string(name), last() + 1);
-    if (added) names_.push_back(at->first.c_str());
-    return at->second;
-  }
-
- private:
-  absl::node_hash_map<std::string, uint64_t> offsets_;
-  std::vector<const char*> names_;
-};
 
 struct Handle {
   Ino ino{};
   uint64_t last_item = 0;  // of the changes through it
   bool direct_io = false;
   bool lost_file_lock = false;
-  bool saw_loss = false;  // of any change, while it was open
-  NameOffsets offsets{};
+  bool saw_loss = false;         // of any change, while it was open
+  bool shows_snapshots = false;  // see ClientParts::seeking_snapshots
+  Stems
+      stems{};  // of a directory's last reply, in case other listings push them out of RecentStems
 };
 
 class Handles {

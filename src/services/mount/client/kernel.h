@@ -1,8 +1,9 @@
 // Kernel: all that the client knows of the kernel. FUSE implements it, and so does the simulator's
 // model. Everything here is called on the client's loop, and must not call the client back inside.
 //
-// The client relies on this setup: `default_permissions`, AUTO_INVAL_DATA, ATOMIC_O_TRUNC, POSIX_ACL
-// and DONT_MASK are on. The writeback cache and cached listings are off. Symlinks may be cached.
+// The client relies on this setup: `default_permissions`, AUTO_INVAL_DATA, ATOMIC_O_TRUNC, POSIX_ACL,
+// DONT_MASK and EXPORT_SUPPORT are on. The writeback cache and cached listings are off. Symlinks may be
+// cached.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -42,6 +43,7 @@ struct Attributes {
 struct Named {
   Attributes attributes{};  // with inode number 0 and no inode: the name does not exist
   env::Duration name_timeout{0};
+  uint32_t generation = 0;  // the kernel puts it into file handles, beside the inode's number
 };
 
 struct Opened {

@@ -56,6 +56,7 @@ class GatewaySession {
 
   bool linked() const { return data_ != nullptr; }
   const env::Address& address() const { return address_; }
+  const wire::Identity& identity() const { return identity_; }
   SessionId session() const { return session_; }
   bool read_only() const { return read_only_; }
   Ino root() const { return root_; }

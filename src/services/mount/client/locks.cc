@@ -154,6 +154,7 @@ void LockCache::HoldNew(Call& call, Ino ino) {
   CachedLock& lock = Get({ino});
   lock.mode = LockMode::kExclusive;
   lock.grant = kBirthGrant;
+  lock.gone = false;  // a forged file handle may have asked for this number
   AddHold(call, lock, lock.mode);
   Touch(lock);
 }

@@ -12,8 +12,8 @@
 namespace cairn::mount {
 namespace {
 
-// A rewind forgets the offsets if so many stand for names that are gone.
-constexpr uint64_t kMaxStaleOffsets = 1 << 16;
+// Then a search for an offset lets revocations and other calls through.
+constexpr size_t kNamesPerSearchStep = 4096;
 
 // `entry` is the real one of that name.
 bool IsSnapshotsFolder(const ClientParts& p, Ino directory, std::string_view name,
@@ -24,6 +24,13 @@ bool IsSnapshotsFolder(const ClientParts& p, Ino directory, std::string_view nam
 int SendNamed(ClientParts& p, const Call& call, const Named& named) {
   if (!p.context.kernel.ReplyNamed(call.request, named)) p.gate.Forget(named.attributes.ino, 1);
   return kReplied;
+}
+
+// Ends a request that has made a name.
+int SendNewName(ClientParts& p, Call& call, Ino directory, std::string_view name, Ino ino) {
+  call.undo = [&p, ino] { p.gate.Forget(ino, 1); };
+  return p.Acknowledge(call, p.NewName(directory, name, ino),
+                       [&p](Call& done, const Named& named) { return SendNamed(p, done, named); });
 }
 
 // After an unlink or a rename, the kernel drops the attributes of the inodes that it has looked up.
@@ -50,9 +57,11 @@ class Aftermath {
         if (--*drops == 0) p.calls.Wake(id);
       });
     }
-    return Result();
+    return Result(p, call);
   }
-  int Result() const { return drops_ != nullptr && *drops_ > 0 ? kLacking : 0; }
+  int Result(ClientParts& p, Call& call) const {
+    return drops_ != nullptr && *drops_ > 0 ? kLacking : p.Acknowledge(call);
+  }
 
  private:
   bool begun_ = false;
@@ -61,7 +70,7 @@ class Aftermath {
 
 void RemoveName(ClientParts& p, Request request, item::Unlink unlink) {
   p.calls.Start(request, [&p, unlink = std::move(unlink), after = Aftermath()](Call& call) mutable {
-    if (after.begun()) return after.Result();
+    if (after.begun()) return after.Result(p, call);
     if (const int error = p.Refusal(ClientParts::Adds::kNothing)) return error;
     if (unlink.name.size() > kMaxNameBytes) return ENAMETOOLONG;
     std::optional<Entry> entry;
@@ -109,11 +118,7 @@ int ApplyRename(ClientParts& p, Call& call, item::Rename rename, bool whiteout, 
 
 // The call holds the locks. Inode 0: the name is absent.
 Named GiveNamed(ClientParts& p, Ino directory, std::string_view name, Ino ino) {
-  Named named;
-  if (ino != Ino()) {
-    p.gate.Remember(ino, p.cache.InodeOf(ino));
-    named.attributes = p.gate.GiveAttributes(ino, CacheGate::Use::kKernel);
-  }
+  Named named = ino != Ino() ? p.Introduce(ino, CacheGate::Use::kKernel) : Named();
   // The gate could not tell when these names go stale.
   if (ino == wire::kSnapshotsIno || directory == wire::kSnapshotsIno) return named;
   named.name_timeout = p.gate.GiveName(directory, name, ino);
@@ -121,47 +126,126 @@ Named GiveNamed(ClientParts& p, Ino directory, std::string_view name, Ino ino) {
   return named;
 }
 
-// An offset from another handle counts names.
-bool SeekListing(ClientParts& p, Call& call, Handle& handle, uint64_t offset) {
-  NameOffsets& offsets = handle.offsets;
-  const auto skip = [&](std::string_view name, Entry) { return offsets.OffsetOf(name) < offset; };
-  for (uint64_t last = 0; offset > offsets.last() && last < offsets.last();) {
-    last = offsets.last();
-    if (!p.cache.Walk(call, handle.ino, offsets.NameAt(last), skip)) return false;
+// The kernel resolves a file handle with ".", and finds the path of a directory with "..". A handle is
+// as good as a path, so neither needs a permission. The cluster grants no lock outside a subtree.
+int LookUpHandle(ClientParts& p, Call& call, Ino ino, bool parent) {
+  // SnapshotInodes::ToStored takes only the numbers that this mount has given out.
+  if (ino > wire::kSnapshotsIno && !p.gate.IsKnown(ino)) return ESTALE;
+  const Inode* inode = p.cache.Get(call, ino);
+  if (inode == nullptr) return kLacking;
+  if (inode->links == 0) return ESTALE;
+  if (parent && !inode->is_directory()) return ENOTDIR;
+  Ino found = ino;
+  if (parent && ino != p.link.root()) {
+    found = inode->parent;
+    // The directory has been moved out of the mounted folder.
+    if (found == ino) return ESTALE;
   }
-  return true;
+  // The kernel would take the file system's root for the mount's, because both have node 1.
+  if (found == kRootIno && found != p.link.root()) return ESTALE;
+  inode = p.cache.Get(call, found);
+  if (inode == nullptr || p.gate.PassSize(call, found, inode->size) != 0) return kLacking;
+  if (parent && ino == wire::kSnapshotsIno)
+    p.seeking_snapshots.insert(p.context.kernel.CallerOf(call.request).thread);
+  return SendNamed(p, call, p.Introduce(found, CacheGate::Use::kKernel));
 }
 
-int ListDirectory(ClientParts& p, Call& call, Handle& handle, uint64_t offset, size_t most,
-                  bool plus) {
-  const Inode* inode = p.cache.Get(call, handle.ino);
-  if (inode == nullptr || !SeekListing(p, call, handle, offset)) return kLacking;
-  NameOffsets& offsets = handle.offsets;
-  if (offset == 0 && offsets.last() > inode->size + kMaxStaleOffsets) offsets = {};
-  std::vector<DirectoryEntry> entries;
-  if (offset < 1) entries.push_back({".", {handle.ino, FileType::kDirectory}, 1});
-  if (offset < 2) entries.push_back({"..", {inode->parent, FileType::kDirectory}, 2});
-  plus = plus && !p.gate.IsContended(handle.ino) && !p.gate.IsShut(handle.ino, *inode);
-  const auto add = [&](std::string_view name, Entry entry) {
-    entries.push_back({name, entry, offsets.OffsetOf(name)});
-    // A listing takes no locks from others.
-    if (plus && p.locks.Use({entry.ino}) &&
-        !p.gate.ExposesPadding(entry.ino, p.cache.InodeOf(entry.ino).size))
-      entries.back().named = GiveNamed(p, handle.ino, name, entry.ino);
-    return entries.size() < most;
-  };
-  if (offset <= offsets.last() && !p.cache.Walk(call, handle.ino, offsets.NameAt(offset), add))
-    return kLacking;
-  for (size_t i = p.context.kernel.ReplyEntries(call.request, entries); i < entries.size(); ++i)
-    p.gate.Forget(entries[i].named.attributes.ino, 1);
-  return kReplied;
-}
+// A READDIR, from one run to the next.
+class PageOfListing {
+ public:
+  PageOfListing(uint64_t offset, size_t most, bool plus)
+      : offset_(offset), most_(most), plus_(plus), search_(offset) {}
+
+  int Send(ClientParts& p, Call& call, Handle& handle) {
+    const Inode* inode = p.cache.Get(call, handle.ino);
+    if (inode == nullptr || !FindPlace(p, call, handle)) return kLacking;
+    std::vector<DirectoryEntry> entries;
+    if (offset_ < 1) entries.push_back({".", {handle.ino, FileType::kDirectory}, 1});
+    if (offset_ < 2) entries.push_back({"..", {inode->parent, FileType::kDirectory}, 2});
+    if (offset_ < 2 && handle.shows_snapshots)
+      entries.push_back({kSnapshotsName, {wire::kSnapshotsIno, FileType::kDirectory}, 2});
+    const size_t first = entries.size();
+    if (place_ && !Gather(p, call, handle.ino, entries)) return kLacking;
+
+    // The kernel goes on from one of these offsets, or from the request's own.
+    handle.stems = {};
+    if (place_) handle.stems.Add(handle.ino, *place_);
+    for (size_t i = first + 1; i < entries.size(); ++i) {
+      const std::string_view place = PlaceBetween(entries[i - 1].name, entries[i].name);
+      entries[i - 1].next_offset = OffsetOf(place);
+      handle.stems.Add(handle.ino, place);
+    }
+    p.stems.Add(handle.stems);
+    entries.resize(std::min(entries.size(), most_));
+
+    const bool plus =
+        plus_ && !p.gate.IsContended(handle.ino) && !p.gate.IsShut(handle.ino, *inode);
+    for (size_t i = first; plus && i < entries.size(); ++i) {
+      const Ino ino = entries[i].entry.ino;
+      // A listing takes no locks from others.
+      if (p.locks.Use({ino}) && !p.gate.ExposesPadding(ino, p.cache.InodeOf(ino).size))
+        entries[i].named = GiveNamed(p, handle.ino, entries[i].name, ino);
+    }
+    for (size_t i = p.context.kernel.ReplyEntries(call.request, entries); i < entries.size(); ++i)
+      p.gate.Forget(entries[i].named.attributes.ino, 1);
+    return kReplied;
+  }
+
+ private:
+  // False: the call waits.
+  bool FindPlace(ClientParts& p, Call& call, const Handle& handle) {
+    if (offset_ <= kOffsetAfterDots) place_ = "";
+    if (!place_) place_ = handle.stems.Find(handle.ino, offset_);
+    if (!place_) place_ = p.stems.Find(handle.ino, offset_);
+    if (place_ || offset_ == kEndOffset) return true;
+    bool more = true;
+    const auto visit = [&](std::string_view name, Entry) {
+      more = search_.Visit(name);
+      return more && ++visited_ < kNamesPerSearchStep;
+    };
+    while (more && visited_ < kNamesPerSearchStep) {
+      more = false;
+      if (!p.cache.Walk(call, handle.ino, std::string(search_.last_name()), visit)) return false;
+    }
+    if (more) {
+      visited_ = 0;
+      p.context.After({}, [&p, id = call.id] { p.calls.Wake(id); });
+      return false;
+    }
+    place_ = search_.Result();
+    return true;
+  }
+
+  // Adds one name more than fits, because each offset depends on the next name. False: the call waits.
+  bool Gather(ClientParts& p, Call& call, Ino directory,
+              std::vector<DirectoryEntry>& entries) const {
+    const auto add = [&](std::string_view name, Entry entry) {
+      entries.push_back({name, entry, kEndOffset});
+      return entries.size() <= most_;
+    };
+    for (std::string after = JustBefore(*place_); entries.size() <= most_;
+         after = entries.back().name) {
+      const size_t before = entries.size();
+      if (!p.cache.Walk(call, directory, after, add)) return false;
+      if (entries.size() == before) break;
+    }
+    return true;
+  }
+
+  uint64_t offset_;
+  size_t most_;
+  bool plus_;
+  PlaceSearch search_;
+  size_t visited_ = 0;                // in this step of the search
+  std::optional<std::string> place_;  // no value after FindPlace: the listing has ended
+};
 
 }  // namespace
 
 void Client::Lookup(Request request, Ino directory, std::string_view name) {
   parts_->calls.Start(request, [&p = *parts_, directory, name = std::string(name)](Call& call) {
     if (name.size() > kMaxNameBytes) return ENAMETOOLONG;
+    if (name == "." || name == "..") return LookUpHandle(p, call, directory, name == "..");
     if (const int error = p.permissions.Check(call, directory, kMaySearch)) return error;
     std::optional<Entry> entry;
     if (!p.cache.GetNamed(call, directory, name, LockMode::kShared, &entry)) return kLacking;
@@ -190,7 +274,7 @@ void Client::Make(Request request, Ino directory, std::string_view name, const N
                       [&p = *parts_, make = std::move(make), umask = inode.umask](Call& call) {
                         Ino ino;
                         if (const int error = p.Make(call, make, umask, &ino)) return error;
-                        return SendNamed(p, call, p.NewName(make.parent, make.name, ino));
+                        return SendNewName(p, call, make.parent, make.name, ino);
                       });
 }
 
@@ -207,7 +291,7 @@ void Client::Link(Request request, Ino ino, Ino directory, std::string_view name
     if (const int error =
             first ? p.Change(call, item::FirstLink{link}, kAdds) : p.Change(call, link, kAdds))
       return error;
-    return SendNamed(p, call, p.NewName(link.parent, link.name, link.ino));
+    return SendNewName(p, call, link.parent, link.name, link.ino);
   });
 }
 
@@ -230,7 +314,7 @@ void Client::Rename(Request request, Ino directory, std::string_view name, Ino t
                       static_cast<How>(flags)};
   parts_->calls.Start(request, [&p = *parts_, rename = std::move(rename), whiteout,
                                 after = Aftermath()](Call& call) mutable {
-    return after.begun() ? after.Result() : ApplyRename(p, call, rename, whiteout, after);
+    return after.begun() ? after.Result(p, call) : ApplyRename(p, call, rename, whiteout, after);
   });
 }
 
@@ -239,6 +323,9 @@ void Client::OpenDirectory(Request request, Ino ino) {
     if (p.cache.Get(call, ino) == nullptr) return kLacking;
     if (const int error = p.permissions.Check(call, ino, kMayRead)) return error;
     const HandleId handle = p.OpenHandle(ino);
+    p.handles.Find(handle)->shows_snapshots =
+        ino == p.link.root() &&
+        !p.seeking_snapshots.extract(p.context.kernel.CallerOf(call.request).thread).empty();
     if (!p.context.kernel.ReplyOpened(call.request, {handle})) p.CloseHandle(handle);
     return kReplied;
   });
@@ -246,9 +333,10 @@ void Client::OpenDirectory(Request request, Ino ino) {
 
 void Client::ReadDirectory(Request request, HandleId handle, uint64_t offset, size_t most,
                            bool plus) {
-  parts_->calls.Start(request, [&p = *parts_, handle, offset, most, plus](Call& call) {
+  parts_->calls.Start(request, [&p = *parts_, handle,
+                                page = PageOfListing(offset, most, plus)](Call& call) mutable {
     Handle* directory = p.handles.Find(handle);
-    return directory == nullptr ? EBADF : ListDirectory(p, call, *directory, offset, most, plus);
+    return directory == nullptr ? EBADF : page.Send(p, call, *directory);
   });
 }
 

@@ -33,6 +33,7 @@ struct ClientOptions {
   std::string host{};                           // how `cairn fs status` names this mount
   bool read_only = false;
   bool sync_close = false;  // `close` waits for the handle's writes
+  bool dirsync = false;     // all changes but writes and file locks are durable before their reply
   // They outlive the client, and take the reads and writes of at least `side_bytes` in turn.
   std::vector<SideLoop*> side_loops{};
   size_t side_bytes = 64 << 10;
@@ -58,6 +59,7 @@ struct ClientOptions {
   env::Duration pin = env::seconds(5);              // after the last use of an inode
   size_t max_locks = 500'000;
   size_t max_names = 2'000'000;  // cached entries of directories
+  size_t recent_stems = 32'768;  // see offsets.h
 
   size_t first_ask_ahead = 64;  // locks; it doubles
   size_t max_ask_ahead = 1024;

@@ -8,6 +8,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/services/mount/client/sip_hash.h"
 
 namespace cairn::mount {
 namespace {
@@ -255,9 +256,44 @@ int ClientParts::Change(Call& call, decltype(Item::change) change, Adds adds,
   // An estimate of the stored bytes may be too high, so it gives no credit.
   const uint64_t stored = cache.IsCounted(PlaceOf(item)) ? place->stored : 0;
   if (const int error = cache.Change(call, std::move(item), data)) return error;
+  call.last_item = journal.last();
   if (adds == Adds::kSomething) quota.OnAdded(*place, cost);
   if (place->stored < stored) quota.OnFreed(*place, stored - place->stored);
   return 0;
+}
+
+int ClientParts::AwaitDurable(Call& call, uint64_t number) {
+  if (!journal.IsSettled(call, number)) return kLacking;
+  return journal.WasLost(number) ? EIO : 0;
+}
+
+// The wait needs no lock, because none is released before its items are settled.
+int ClientParts::Acknowledge(Call& call, Named named, Replier reply) {
+  if (!context.options.dirsync || call.last_item == 0) return reply ? reply(call, named) : 0;
+  // After EINTR the program would make the change again.
+  call.signal = Call::Signal::kOnlyFatal;
+  // After a failure the kernel knows nothing of the change, although the cluster may have it.
+  std::vector<LockId> held;
+  for (const Call::Hold& hold : call.holds) held.push_back(hold.lock->id);
+  call.undo = [this, held = std::move(held), undo = std::move(call.undo)]() mutable {
+    for (const LockId id : held) locks.GiveUp(id);
+    if (undo) undo();
+  };
+  // The gate may have forgotten a name by the time of the reply.
+  named.name_timeout = {};
+  call.sequel = [this, named, reply = std::move(reply),
+                 inode = named.attributes.inode != nullptr ? *named.attributes.inode : Inode(),
+                 expiry = context.executor.Now() + 2 * link.cache_timeout()](Call& later) mutable {
+    const int error = AwaitDurable(later, later.last_item);
+    // The kernel keeps the old names of a failed request, and the gate no longer watches them.
+    if (const env::Time now = context.executor.Now(); error == EIO && now < expiry) {
+      context.After(expiry - now, [this, id = later.id] { calls.Wake(id); });
+      return kLacking;
+    }
+    if (named.attributes.inode != nullptr) named.attributes.inode = &inode;
+    return error == 0 && reply ? reply(later, named) : error;
+  };
+  return call.sequel(call);
 }
 
 Ino ClientParts::NewIno() {
@@ -279,12 +315,26 @@ int ClientParts::Make(Call& call, item::Make make, uint32_t umask, Ino* ino) {
 }
 
 Named ClientParts::NewName(Ino directory, std::string_view name, Ino ino) {
-  gate.Remember(ino, cache.InodeOf(ino));
+  Named named = Introduce(ino, CacheGate::Use::kNewName);
   gate.SetNameless(ino, name.empty());
-  Named named{gate.GiveAttributes(ino, CacheGate::Use::kNewName)};
   if (!name.empty()) named.name_timeout = gate.GiveNewName(directory, name, ino);
   if (!permissions.MayCacheNames(directory)) named.name_timeout = {};
   return named;
+}
+
+// Numbers are never reused, so the generation is free to make the kernel refuse forged handles, and
+// those of other file systems. The kernel itself gives the root generation 0.
+Named ClientParts::Introduce(Ino ino, CacheGate::Use use) {
+  gate.Remember(ino, cache.InodeOf(ino));
+  const SnapshotInodes::Stored stored = context.snapshot_inodes.ToStored(ino);
+  const uint64_t generation = ino == link.root() ? 0 : Sign(stored.snapshot, stored.ino);
+  return {.attributes = gate.GiveAttributes(ino, use),
+          .generation = static_cast<uint32_t>(generation)};
+}
+
+uint64_t ClientParts::Sign(uint64_t snapshot, Ino ino) const {
+  return SipHash({link.identity().cluster, link.identity().group},
+                 {link.root().value, snapshot, ino.value});
 }
 
 HandleId ClientParts::OpenHandle(Ino ino) {
@@ -306,6 +356,7 @@ void ClientParts::CloseHandle(HandleId id) {
 void ClientParts::GiveUpIfOrphan(Ino ino) {
   const Inode* inode = cache.Peek(ino);
   if (inode == nullptr || inode->links > 0 || gate.IsOpen(ino)) return;
+  gate.PruneOrphan(ino);
   locks.GiveUp({ino});
   locks.GiveUp({ino, LockPart::kFileLocks});
 }

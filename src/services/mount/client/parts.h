@@ -19,6 +19,7 @@ namespace cairn::mount {
 
 struct ClientParts final : private GatewaySession::Events, private LockCache::Events {
   enum class Adds : bool { kNothing, kSomething };
+  using Replier = absl::AnyInvocable<int(Call&, const Named&)>;
 
   ClientParts(env::Executor& executor, env::Network& network, Kernel& kernel,
               ClientOptions options);
@@ -33,10 +34,19 @@ struct ClientParts final : private GatewaySession::Events, private LockCache::Ev
   int Change(Call& call, decltype(Item::change) change, Adds adds, const SharedBytes& data = {});
   // The same. It chooses the owner, the ACLs and the inode's number, which it returns in `ino`.
   int Make(Call& call, item::Make make, uint32_t umask, Ino* ino);
+  // Returns 0 once the items up to `number` are durable, or else kLacking or EIO.
+  int AwaitDurable(Call& call, uint64_t number);
+  // Ends the body of a request that may have made a change: with 0, or with `reply`, which gets `named`.
+  // With `dirsync`, that waits until the change is durable. So the attributes must have no timeout.
+  int Acknowledge(Call& call, Named named = {}, Replier reply = {});
   // The call must hold a lock, so that there is a session. 0: its numbers are used up.
   Ino NewIno();
   // For a reply that makes a name. The kernel may apply it late, so the attributes get no timeout.
   Named NewName(Ino directory, std::string_view name, Ino ino);
+  // For any reply that names the inode. The call holds its lock.
+  Named Introduce(Ino ino, CacheGate::Use use);
+  // All mounts of this folder of this file system get the same result, and nobody else can predict it.
+  uint64_t Sign(uint64_t snapshot, Ino ino) const;
 
   HandleId OpenHandle(Ino ino);
   void CloseHandle(HandleId id);
@@ -58,6 +68,10 @@ struct ClientParts final : private GatewaySession::Events, private LockCache::Ev
   Handles handles;
   FileLocking file_locking;
   BytesArena arena;  // for the bytes of writes
+  RecentStems stems{context.options.recent_stems};
+  // To resolve the file handle of a directory, the kernel looks for each ancestor in its parent's listing.
+  // These threads are about to look for `.snapshots`, which other listings hide.
+  std::multiset<uint32_t> seeking_snapshots;
 
  private:
   bool OnLinked(uint64_t applied) override;

@@ -3,12 +3,16 @@
 #include <string>
 #include <utility>
 
+#include "src/base/hex.h"
 #include "src/services/mount/client/parts.h"
 
 namespace cairn::mount {
 namespace {
 
 using XattrHow = item::SetXattr::How;
+
+// FUSE cannot pass an id to statfs, so each inode has this xattr, which no listing shows.
+constexpr std::string_view kIdXattr = "system.cairn.id";
 
 bool IsAclName(std::string_view name) { return name == kAccessAcl || name == kDefaultAcl; }
 bool IsUnsupported(std::string_view name) {
@@ -54,7 +58,8 @@ int ChangeXattr(ClientParts& p, Call& call, item::SetXattr change) {
 
 void StartXattrChange(ClientParts& p, Request request, item::SetXattr change) {
   p.calls.Start(request, [&p, change = std::move(change)](Call& call) {
-    return ChangeXattr(p, call, change);
+    const int error = ChangeXattr(p, call, change);
+    return error != 0 ? error : p.Acknowledge(call);
   });
 }
 
@@ -62,6 +67,10 @@ void StartXattrChange(ClientParts& p, Request request, item::SetXattr change) {
 
 void Client::GetXattr(Request request, Ino ino, std::string_view name, size_t size) {
   parts_->calls.Start(request, [&p = *parts_, ino, name = std::string(name), size](Call& call) {
+    if (name == kIdXattr) {
+      const std::string id = PaddedHex(p.Sign(0, Ino())) + PaddedHex(p.Sign(1, Ino()));
+      return ReplyIfItFits(p.context.kernel, call.request, id, size);
+    }
     if (IsUnsupported(name)) return EOPNOTSUPP;
     const Inode* inode = p.cache.Get(call, ino);
     if (inode == nullptr) return kLacking;

@@ -75,6 +75,11 @@ Result<MountArguments> ReadMountArguments(const frontend::Invocation& given) {
   result.foreground = call->On("foreground");
   result.read_only = call->On("read-only");
   result.sync_close = call->On("sync-close");
+  // With `sync`, the kernel syncs each write, but leaves all other changes to the file system.
+  bool sync = false;
+  for (const std::string& option : result.kernel_options)
+    sync = option == "sync" || (sync && option != "async");
+  result.dirsync = sync || call->On("dirsync");
   if (call->Has("threads") && (!absl::SimpleAtoi(call->Get("threads"), &result.threads.emplace()) ||
                                *result.threads > wire::kMaxExtraConnections)) {
     return Invalid("--threads takes a number from 0 to " +

@@ -21,6 +21,7 @@ struct MountArguments {
   bool foreground = false;
   bool read_only = false;
   bool sync_close = false;
+  bool dirsync = false;
   std::optional<uint32_t> threads;          // not set: by the cores
   std::vector<std::string> kernel_options;  // such as "noexec", in the order given
 };

@@ -35,6 +35,13 @@ TEST(MountArguments, TheLastSettingCounts) {
   EXPECT_EQ(read->name + read->folder, "home/mnt");
 }
 
+TEST(MountArguments, SyncImpliesDirsync) {
+  for (const char* options : {"dirsync", "sync,noexec", "dirsync,async"})
+    EXPECT_TRUE(Read({"home", "/mnt", "-o", options})->dirsync) << options;
+  for (const char* options : {"defaults", "sync,async"})
+    EXPECT_FALSE(Read({"home", "/mnt", "-o", options})->dirsync) << options;
+}
+
 TEST(MountArguments, TakesTheNameAsMountPassesIt) {
   EXPECT_EQ(Read({"/home", "/mnt"})->name, "home");
   EXPECT_EQ(Read({"cairn:home", "/mnt"})->name, "home");

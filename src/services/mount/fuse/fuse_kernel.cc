@@ -88,6 +88,7 @@ struct stat ToStat(const Attributes& attributes) {
 fuse_entry_param ToEntry(const Named& named) {
   fuse_entry_param entry = {};
   entry.ino = FuseKernel::instance().NodeOf(named.attributes.ino);
+  entry.generation = named.generation;
   entry.attr = ToStat(named.attributes);
   entry.attr_timeout = ToSeconds(named.attributes.timeout);
   entry.entry_timeout = ToSeconds(named.name_timeout);
@@ -227,7 +228,7 @@ void FuseKernel::Initialize() {
   offer.flags &= FUSE_ASYNC_READ | FUSE_ASYNC_DIO | FUSE_ATOMIC_O_TRUNC | FUSE_AUTO_INVAL_DATA |
                  FUSE_BIG_WRITES | FUSE_CACHE_SYMLINKS | FUSE_DONT_MASK | FUSE_DO_READDIRPLUS |
                  FUSE_READDIRPLUS_AUTO | FUSE_MAX_PAGES | FUSE_PARALLEL_DIROPS | FUSE_POSIX_ACL |
-                 kHandleKillprivV2 |
+                 FUSE_EXPORT_SUPPORT | kHandleKillprivV2 |
                  (client_->read_only() ? 0 : FUSE_FLOCK_LOCKS | FUSE_POSIX_LOCKS);
   fuse_init_out reply = {};
   reply.major = 7;

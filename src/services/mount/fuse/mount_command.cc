@@ -104,6 +104,7 @@ class MountProcess {
     options.host = env::posix::ProcessName();
     options.read_only = arguments_.read_only;
     options.sync_close = arguments_.sync_close;
+    options.dirsync = arguments_.dirsync;
     options.start_timeout = std::max(options.start_timeout, arguments_.cluster.command_timeout);
     for (uint32_t left = arguments_.threads.value_or(UsualThreads()); left > 0; --left)
       options.side_loops.push_back(&threads_.emplace_back(real_, *network_).loop);
@@ -259,6 +260,10 @@ it. It reads --password-file anew after each refusal. See docs/using/mount.md.)"
         {{"foreground|f", "", "do not return, and log to stderr"},
          {"read-only", "", "refuse all changes; also chosen if the user may only read"},
          {"sync-close", "", "let `close` wait until the file's writes are durable"},
+         {"dirsync", "",
+          "let each change of names or attributes wait until it is durable, as an NFS export "
+          "needs; "
+          "`-o sync` implies it"},
          {"threads", "N",
           "further threads for large reads and writes, each with its own connection: 0 to 4 "
           "(default: none below 4 cores, then one for every 2)"},
