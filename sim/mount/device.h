@@ -109,7 +109,7 @@ class Device final : private mount::Kernel {
   bool ReplyCreated(mount::Request request, const mount::Named& named,
                     const mount::Opened& opened) override;
   void ReplyBytes(mount::Request request, std::span<const std::string_view> pieces) override;
-  void ReplyWritten(mount::Request request, size_t /*bytes*/) override { End(request); }
+  void ReplyWritten(mount::Request request, size_t /*bytes*/) override { Reply(request, 0); }
   size_t ReplyEntries(mount::Request request,
                       std::span<const mount::DirectoryEntry> entries) override;
   void ReplyOffset(mount::Request request, uint64_t offset) override {

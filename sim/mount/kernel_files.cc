@@ -24,7 +24,6 @@ Routine ModelKernel::Create(Syscall& call, InodePtr directory, std::string name,
 
 Routine ModelKernel::Open(Syscall& call, InodePtr directory, std::string name, int flags,
                           bool create, File* file) {
-  const bool truncates = (flags & mount::kOpenTruncate) != 0;
   InodePtr inode;
   if (create) {
     Locks locks(device_);
@@ -35,25 +34,33 @@ Routine ModelKernel::Open(Syscall& call, InodePtr directory, std::string name, i
     if (const int error = co_await Step(call, directory, name, &inode)) co_return error;
     if (inode == nullptr) co_return ENOENT;
   }
+  if (inode == nullptr) co_return co_await FinishOpen(call, flags, *file);
+  if ((flags & mount::kOpenExclusive) != 0) co_return EEXIST;
+  co_return co_await OpenInode(call, inode, flags, file);
+}
+
+Routine ModelKernel::OpenInode(Syscall& call, InodePtr inode, int flags, File* file) {
+  if (!inode->is(mount::FileType::kRegular)) co_return EISDIR;
+  if (const int error = co_await Refresh(call, inode, false, nullptr)) co_return error;
   Locks locks(device_);
-  if (inode != nullptr) {
-    if ((flags & mount::kOpenExclusive) != 0) co_return EEXIST;
-    if (!inode->is(mount::FileType::kRegular)) co_return EISDIR;
-    if (const int error = co_await Refresh(call, inode, false, nullptr)) co_return error;
-    if (truncates) co_await Lock(locks, inode);
-    const auto open = [&](mount::Client& client, mount::Request request) {
-      client.Open(request, inode->ino, flags);
-    };
-    Answer answer;
-    if (const int error = co_await device_.Ask(call, open, &answer)) co_return error;
-    *file = {inode, answer.opened, answer.session};
-  }
-  file->changes = call.changes;
+  if ((flags & mount::kOpenTruncate) != 0) co_await Lock(locks, inode);
+  const auto open = [&](mount::Client& client, mount::Request request) {
+    client.Open(request, inode->ino, flags);
+  };
+  Answer answer;
+  if (const int error = co_await device_.Ask(call, open, &answer)) co_return error;
+  *file = {inode, answer.opened, answer.session};
+  co_return co_await FinishOpen(call, flags, *file);
+}
+
+Routine ModelKernel::FinishOpen(const Syscall& call, int flags, File& file) {
+  const bool truncates = (flags & mount::kOpenTruncate) != 0;
+  file.changes = call.changes;
   if (truncates) {
-    file->inode->attributes.size = 0;
-    Invalidate(*file->inode);
+    file.inode->attributes.size = 0;
+    Invalidate(*file.inode);
   }
-  if (truncates || !file->opened.keep_cache) co_await DropPages(file->inode);
+  if (truncates || !file.opened.keep_cache) co_await DropPages(file.inode);
   co_return 0;
 }
 
@@ -134,6 +141,7 @@ Routine ModelKernel::Write(Syscall& call, File& file, uint64_t offset, bool sync
   for (uint64_t page = first; page <= last; ++page) cached = cached && inode.pages.contains(page);
   if (cached) UnlockPages(inode, first, last);
   inode.dropped_pages.clear();
+  call.fsync = sync;
   const auto write = [&](mount::Client& client, mount::Request request) {
     client.Write(request, file.opened.handle, offset, call.bytes, {call.append, sync});
   };

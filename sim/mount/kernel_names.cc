@@ -57,6 +57,33 @@ Routine ModelKernel::Step(Syscall& call, InodePtr directory, std::string name, I
   co_return 0;
 }
 
+Routine ModelKernel::LookUpUncached(Syscall& call, Ino ino, std::string name, InodePtr* found) {
+  const auto lookup = [&](Client& client, Request request) { client.Lookup(request, ino, name); };
+  const Sent sent = Mark();
+  Answer answer;
+  if (const int error = co_await device_.Ask(call, lookup, &answer)) co_return error;
+  co_return co_await Adopt(answer, sent, found);
+}
+
+Routine ModelKernel::FindByHandle(Syscall& call, Ino ino, InodePtr* found) {
+  // The cluster may not have heard of a younger inode.
+  const bool durable = tree_.IsDurable(ino);
+  const std::string self = ".", above = "..";
+  InodePtr inode = Find(ino), parent;
+  int error = 0;
+  if (inode == nullptr) {
+    error = co_await LookUpUncached(call, ino, self, &inode);
+    if (error == 0 || (error == ESTALE && durable)) tree_.CheckNamed(call, ino, error == 0);
+    ++counts_[error == 0 ? "resolved handles" : "stale handles"];
+  }
+  if (error == 0 && inode->is(FileType::kDirectory) && inode != root_) {
+    error = co_await LookUpUncached(call, ino, above, &parent);
+    if (error == 0) tree_.CheckParent(call, ino, parent->ino);
+  }
+  *found = error == 0 ? inode : nullptr;
+  co_return error;
+}
+
 Routine ModelKernel::Prepare(Syscall& call, Locks& locks, InodePtr directory, std::string name,
                              InodePtr* found) {
   if (!directory->is(FileType::kDirectory)) co_return ENOTDIR;
@@ -202,7 +229,13 @@ Routine ModelKernel::List(Syscall& call, InodePtr directory, std::set<std::strin
   file.opened = answer.opened;
   uint64_t offset = 0;
   int error = 0;
+  const bool reopens = device_.random().Chance(0.5);
   for (std::string last;;) {
+    if (reopens && offset != 0) {
+      co_await Close(call, file, 0);
+      if (const int refusal = co_await device_.Ask(call, open, &answer)) co_return refusal;
+      file.opened = answer.opened;
+    }
     error = co_await ReadDirectory(call, directory, file.opened.handle, offset, &answer);
     if (error != 0 || answer.entries.empty()) break;
     // The program's buffer may be too small for all.

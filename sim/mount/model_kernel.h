@@ -62,12 +62,15 @@ class ModelKernel {
 
   // `found` is null if the name is absent.
   Routine Step(Syscall& call, InodePtr directory, std::string name, InodePtr* found);
+  // Resolves a file handle, and the parent of a directory. `found` is null after an error.
+  Routine FindByHandle(Syscall& call, Ino ino, InodePtr* found);
   Routine Stat(Syscall& call, InodePtr inode);
   Routine Make(Syscall& call, InodePtr directory, std::string name, uint32_t mode);
   Routine Link(Syscall& call, InodePtr inode, InodePtr directory, std::string name);
   Routine Unlink(Syscall& call, InodePtr directory, std::string name);
   Routine Rename(Syscall& call, InodePtr from, InodePtr to, mount::item::Rename rename);
-  // Checks a whole listing, also for the absence of the others among `all_names`.
+  // Checks a whole listing, also for the absence of the others among `all_names`. Sometimes it
+  // opens the directory anew for each page, as an NFS server does.
   Routine List(Syscall& call, InodePtr directory, std::set<std::string> all_names);
   Routine SetAttributes(Syscall& call, InodePtr inode, mount::item::SetAttributes change);
   Routine SetXattr(Syscall& call, InodePtr inode, std::string value);
@@ -77,6 +80,7 @@ class ModelKernel {
 
   Routine Open(Syscall& call, InodePtr directory, std::string name, int flags, bool create,
                File* file);
+  Routine OpenInode(Syscall& call, InodePtr inode, int flags, File* file);
   Routine Read(Syscall& call, File& file, uint64_t offset, size_t size);
   // Writes `call.bytes`.
   Routine Write(Syscall& call, File& file, uint64_t offset, bool sync);
@@ -117,6 +121,7 @@ class ModelKernel {
   Routine Work(Device::Queue queue);
   Routine Notified(Device::Queue queue, InodePtr inode, const Drop& drop);
 
+  Routine LookUpUncached(Syscall& call, Ino ino, std::string name, InodePtr* found);
   Routine Resolve(Syscall& call, InodePtr directory, std::string name, bool locked,
                   InodePtr* found);
   // Locks the directory, and then looks the name up and checks the permission.
@@ -126,6 +131,7 @@ class ModelKernel {
   Routine ReadDirectory(Syscall& call, InodePtr directory, mount::HandleId handle, uint64_t offset,
                         Answer* answer);
   Routine Create(Syscall& call, InodePtr directory, std::string name, int flags, File* file);
+  Routine FinishOpen(const Syscall& call, int flags, File& file);
   Routine ReadPage(Syscall& call, File& file, uint64_t page);
   Routine LockPages(InodePtr inode, uint64_t first, uint64_t last);
   void UnlockPages(Inode& inode, uint64_t first, uint64_t last);

@@ -160,6 +160,17 @@ size_t PlainTree::CountNamed() const {
       versions_, [](const auto& inode) { return inode.second.back().node.links > 0; }));
 }
 
+Ino PlainTree::AnyInode(Random& random) const {
+  const size_t among = random.Chance(0.7) ? std::min<size_t>(inodes_.size(), 10) : inodes_.size();
+  return inodes_[inodes_.size() - 1 - random.Below(among)];
+}
+
+bool PlainTree::IsDurable(Ino ino) const {
+  return std::ranges::any_of(versions_.at(ino), [this](const Version& version) {
+    return version.change != 0 && changes_.at(version.change).promised;
+  });
+}
+
 // ---- Changes ----
 
 void PlainTree::OnChange(Syscall* call, SessionId session, const mount::Item& item) {
@@ -177,6 +188,7 @@ void PlainTree::OnChange(Syscall* call, SessionId session, const mount::Item& it
   if (!std::visit(planner, item.change))
     return violations_.Report("tree", name + " succeeds, but a plain tree refuses it");
 
+  if (const auto* make = std::get_if<item::Make>(&item.change)) inodes_.push_back(make->ino);
   Change& change = changes_[item.time] = {call->kernel, session, item, call->bytes};
   Install(change, std::move(planner.after), item.time);
   sessions_[session].changes.push_back(item.time);
@@ -400,6 +412,18 @@ void PlainTree::CheckName(const Syscall& call, Ino directory, const std::string&
   const auto entry = [&](const Node& node) { return node.Find(name); };
   if (!Fits(call, directory, entry, [&](const Node& node) { return entry(node) == found; }))
     ReportStale(call, directory, fmt::format("{} as inode {:x}", name, found.value));
+}
+
+void PlainTree::CheckNamed(const Syscall& call, Ino ino, bool has_name) {
+  const auto named = [](const Node& node) { return node.links > 0; };
+  if (!Fits(call, ino, named, [&](const Node& node) { return named(node) == has_name; }))
+    ReportStale(call, ino, has_name ? "a deleted inode" : "ESTALE");
+}
+
+void PlainTree::CheckParent(const Syscall& call, Ino directory, Ino found) {
+  const auto parent = [](const Node& node) { return node.parent; };
+  if (!Fits(call, directory, parent, [&](const Node& node) { return node.parent == found; }))
+    ReportStale(call, directory, fmt::format("the parent {:x}", found.value));
 }
 
 void PlainTree::CheckAttributes(const Syscall& call, Ino ino, const mount::Inode& seen) {

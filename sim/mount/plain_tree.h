@@ -18,6 +18,7 @@
 
 #include "sim/checkers/violations.h"
 #include "sim/counts.h"
+#include "src/base/random.h"
 #include "src/services/mount/tree/item.h"
 
 namespace cairn::sim::fs {
@@ -63,6 +64,10 @@ class PlainTree {
   // As the change `stamp` has left it, or else as it was first.
   Node After(Ino ino, Stamp stamp) const;
   size_t CountNamed() const;
+  // Any inode that has ever existed, most often a young one.
+  Ino AnyInode(Random& random) const;
+  // Whether a change of it has been promised.
+  bool IsDurable(Ino ino) const;
 
   // `call` is null for the client's own work.
   void OnChange(Syscall* call, SessionId session, const mount::Item& item);
@@ -93,6 +98,8 @@ class PlainTree {
   }
 
   void CheckName(const Syscall& call, Ino directory, const std::string& name, Ino found);
+  void CheckNamed(const Syscall& call, Ino ino, bool has_name);
+  void CheckParent(const Syscall& call, Ino directory, Ino found);
   void CheckAttributes(const Syscall& call, Ino ino, const mount::Inode& seen);
   void CheckXattr(const Syscall& call, Ino ino, const std::string& seen);
   void CheckBytes(const Syscall& call, Ino ino, uint64_t offset, size_t asked,
@@ -149,6 +156,7 @@ class PlainTree {
   Counts& counts_;
   Stamp clock_ = 0;
   std::map<Ino, std::vector<Version>> versions_;
+  std::vector<Ino> inodes_{mount::kRootIno};  // by age
   std::map<Stamp, Change> changes_;
   std::map<SessionId, Session> sessions_;
   std::map<size_t, Losses> losses_;  // by kernel

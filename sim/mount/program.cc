@@ -57,6 +57,9 @@ Routine Program::Loop() {
     } else {
       error = co_await ChangeAttributes(call);
     }
+    if (habits_.dirsync && error == 0) {
+      for (const Stamp change : call.changes) place_.tree.Promise(change);
+    }
     End(call, error);
     if (random_.Chance(0.01)) place_.kernel.Shrink();
   }
@@ -70,14 +73,15 @@ Routine Program::Loop() {
 // ---- Paths ----
 
 std::string Program::AnyName(bool directory) {
-  return fmt::format("{}{}", directory ? 'd' : 'f',
+  return fmt::format("{}{}{}", habits_.stem, directory ? 'd' : 'f',
                      random_.Below(directory ? habits_.directories : habits_.files));
 }
 
 std::set<std::string> Program::AllNames() const {
   std::set<std::string> names;
-  for (size_t i = 0; i < habits_.directories; ++i) names.insert(fmt::format("d{}", i));
-  for (size_t i = 0; i < habits_.files; ++i) names.insert(fmt::format("f{}", i));
+  for (size_t i = 0; i < habits_.directories; ++i)
+    names.insert(fmt::format("{}d{}", habits_.stem, i));
+  for (size_t i = 0; i < habits_.files; ++i) names.insert(fmt::format("{}f{}", habits_.stem, i));
   return names;
 }
 
@@ -96,7 +100,14 @@ Routine Program::Walk(Syscall& call, InodePtr* directory, bool deep) {
   co_return 0;
 }
 
+Routine Program::FindByHandle(Syscall& call, InodePtr* inode) {
+  const Ino ino = place_.tree.AnyInode(random_);
+  call.name += fmt::format(" by handle {:x}", ino.value);
+  co_return co_await place_.kernel.FindByHandle(call, ino, inode);
+}
+
 Routine Program::Find(Syscall& call, InodePtr* inode) {
+  if (random_.Chance(habits_.by_handle)) co_return co_await FindByHandle(call, inode);
   InodePtr directory;
   if (const int error = co_await Walk(call, &directory)) co_return error;
   const std::string name = AnyName(random_.Chance(0.2));
@@ -167,6 +178,11 @@ Routine Program::ChangeAttributes(Syscall& call) {
 
 Routine Program::Open(Syscall& call, File& file) {
   call.name = "open";
+  if (random_.Chance(habits_.by_handle)) {
+    InodePtr inode;
+    if (const int error = co_await FindByHandle(call, &inode)) co_return error;
+    co_return co_await place_.kernel.OpenInode(call, inode, mount::kOpenReadWrite, &file);
+  }
   InodePtr directory;
   if (const int error = co_await Walk(call, &directory)) co_return error;
   const std::string name = AnyName(false);

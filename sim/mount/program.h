@@ -23,6 +23,9 @@ struct Habits {
   double deeper = 0.3;      // the chance that a path goes on
   uint64_t locking = 1;     // the percentage of calls that take a file lock
   env::Duration period{1};  // of the storms
+  std::string stem{};       // all names begin with it
+  double by_handle = 0;     // the chance that a call takes a file handle in place of a path
+  bool dirsync = false;     // of the mounts
 };
 
 inline constexpr size_t kTrialBytes = 100;  // of Act::kWrite
@@ -81,8 +84,9 @@ class Program {
   std::set<std::string> AllNames() const;
   // Walks to some directory. `deep`: as far as it can.
   Routine Walk(Syscall& call, InodePtr* directory, bool deep = false);
-  // Walks to some inode.
+  // Walks to some inode, or takes its handle.
   Routine Find(Syscall& call, InodePtr* inode);
+  Routine FindByHandle(Syscall& call, InodePtr* inode);
 
   Routine Look(Syscall& call);
   Routine ChangeNames(Syscall& call);

@@ -80,6 +80,11 @@ Settings SettingsOf(const RunOptions& options) {
   s.fault_gap_max = milliseconds(OneOf(random, {1500, 4000}));
   s.snapshots = OneOf<size_t>(random, {0, 0, 2, 5});
   if (random.Chance(0.5)) s.gateway.side_bytes = client.side_bytes = OneOf<size_t>(random, {1, 40});
+  s.habits.dirsync = client.dirsync = random.Chance(0.15);
+  s.habits.by_handle = OneOf(random, {0.0, 0.1, 0.3});
+  // These names come first, so a listing that has to begin again repeats no others.
+  if (random.Chance(0.5)) s.habits.stem = "0-stem-";
+  client.recent_stems = OneOf<size_t>(random, {0, 100});
   return s;
 }
 
