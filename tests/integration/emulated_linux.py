@@ -1,7 +1,7 @@
 """Runs a script of this tree on one of Debian's kernels, under qemu's software emulation.
 
 The packages are unpacked below build/, not installed. The guest has no network but its loopback. It sees /usr, the tree
-and the binary's folder, all read-only.
+and the binary's folder, all read-only, and further folders if the caller names them.
 """
 
 import lzma
@@ -20,7 +20,7 @@ MODULES = ("virtio_pci", "9pnet_virtio", "9p", "fuse")
 PASSED = "the guest has passed"
 INIT = """#!/busybox sh
 b=/busybox
-$b mkdir -p /proc /sys /dev /tmp
+$b mkdir -p /proc /sys /dev /tmp /run /var
 $b mount -t proc none /proc; $b mount -t sysfs none /sys; $b mount -t devtmpfs none /dev
 $b mkdir /dev/shm; $b ip link set lo up
 $b mount -t tmpfs -o size=64g none /tmp  # members take a small disk for a full one
@@ -51,8 +51,8 @@ def unpack(package):
     return PACKAGES / package
 
 
-def modules_in_order(kernel):
-    """The bytes of MODULES, each after those that it needs. A module without a file is built in."""
+def modules_in_order(kernel, modules):
+    """The bytes of the modules, each after those that it needs. A module without a file is built in."""
     files, found = {path.name.split(".")[0]: path for path in kernel.rglob("*.ko*")}, {}
 
     def add(name):
@@ -62,21 +62,21 @@ def modules_in_order(kernel):
             for needed in re.search(rb"depends=([^\0]*)", data)[1].decode().split(","):
                 add(needed)
             found[name] = data
-    for module in MODULES:
+    for module in modules:
         add(module)
     return found.values()
 
 
-def run(package, arguments, limit_s):
+def run(package, arguments, limit_s, more_modules=(), more_folders=()):
     """`arguments` are Python's. Returns whether the script has succeeded."""
     kernel, busybox = unpack(package), next(unpack("busybox-static").rglob("bin/busybox"))
-    folders = ["/usr", str(ROOT), str(BINARY.resolve().parent)]
+    folders = ["/usr", str(ROOT), str(BINARY.resolve().parent), *more_folders]
     command = ["/usr/bin/env", "PATH=/usr/bin:/usr/sbin", f"{ISOLATED}=1", f"CAIRN_BINARY={BINARY.resolve()}",
                "python3", "-B", *arguments]
     with tempfile.TemporaryDirectory() as work:
         root = pathlib.Path(work, "root")
         (root / "modules").mkdir(parents=True)
-        for count, data in enumerate(modules_in_order(kernel)):
+        for count, data in enumerate(modules_in_order(kernel, (*MODULES, *more_modules))):
             (root / f"modules/{count:02}.ko").write_bytes(data)
         shutil.copy(busybox, root)
         (root / "init").write_text(INIT.format(folders=shlex.join(folders), command=shlex.join(command), passed=PASSED))
