@@ -17,6 +17,8 @@ BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libfuse3-dev libisal2 liblz4-dev"
 # What tests, simulators and benchmarks link beside that.
 TEST_LIBRARIES="libcli11-dev libfmt-dev libgmock-dev libgtest-dev libnghttp2-dev"
+# For the preset arm64. Its libraries are not installed, but unpacked below build/.
+CROSS_PACKAGES="g++-aarch64-linux-gnu qemu-user"
 # Clients for users and for the integration tests. Workers need bubblewrap, and mounts fuse3.
 CLIENT_PACKAGES="etcd-client bubblewrap fuse3 openssl"
 # The linker of test programs.
@@ -57,6 +59,7 @@ usage: ./x COMMAND
   run --restart m1   start a killed member again
   build [PRESET]     build everything: release (default), debug, asan, tsan, clang or mutations
   package            make Debian packages, the portable binary and a container recipe, in build/packages
+  package --arch A   the same for another processor, with a cross compiler; A is arm64; in build/packages-arm64
   profile            train and store the profile with which the packages are compiled
   test               unit tests, seeds of every simulator, and real members of all services that are killed
   test --all         also other people's clients, the browser and the long tests; installs what they need
@@ -90,6 +93,7 @@ Without RUN, clients want more memory than a member has; as root. That run takes
 --limit-mb N (default 512), and other builds of the programs with --cairn PATH and --load PATH. The other runs:
 
   --append      16 producers append a million lines to one object, while members are killed
+  --arm64       a cross build under qemu: unit tests, recorded data, and a cluster with x86 members; hours; as root
   --backup      total loss with MinIO and Cairn as targets, 200 kills, 10 GB beside restic, and a standby
   --bank        a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
   --bursts      the same lists, watches and paused readers for Cairn and etcd 3.5; 2 minutes; as root
@@ -208,9 +212,17 @@ Debian 12 has them, this release does not. ./x test works here."
   packages $LINT_PACKAGES
 }
 
+# The cross compiler, and the libraries for arm64. Those of the tests too, so that the folder need not change for them.
+cross_packages() {
+  # shellcheck disable=SC2086
+  packages $CROSS_PACKAGES
+  # shellcheck disable=SC2046,SC2086
+  python3 -B packaging/sysroot.py build/sysroot-arm64 arm64 $(printf '%s\n' $BUILD_PACKAGES $TEST_LIBRARIES | grep lib)
+}
+
 is_preset() {
   case "$1" in
-    release | debug | asan | asan-light | tsan | clang | mutations | fuzz | training | package) return 0 ;;
+    release | debug | asan | asan-light | tsan | clang | mutations | fuzz | training | package | arm64) return 0 ;;
     *) return 1 ;;
   esac
 }
@@ -250,6 +262,7 @@ configure() {
   # shellcheck disable=SC2086
   [ "$1" != fuzz ] || packages $FUZZ_PACKAGES
   prepare_folder "$1"
+  [ "$1" != arm64 ] || cross_packages
   if ! configured=$(cmake --preset "$1" -DCAIRN_TESTS=$tests 2>&1); then
     say "$configured"
     die "cmake failed"
@@ -400,7 +413,7 @@ test_all() {
 cmd_test() {
   what=$1
   # These presets have no tests; the words mean the tests of these names.
-  if [ "$what" != fuzz ] && [ "$what" != package ] && is_preset "$what"; then
+  if [ "$what" != fuzz ] && [ "$what" != package ] && [ "$what" != arm64 ] && is_preset "$what"; then
     build "$what"
     run_ctest "$what" -LE integration
     return
@@ -474,17 +487,21 @@ cmd_races() {
 }
 
 cmd_package() {
-  [ $# -eq 0 ] || die "package takes no options; docs/operating/setup.md#installing says what it makes"
+  own=$(dpkg --print-architecture 2>/dev/null || true)
+  case "$*" in
+    "" | --arch[\ =]"$own") from=package to=build/packages ;;
+    --arch[\ =]arm64) from=arm64 to=build/packages-arm64 ;;
+    *) die "package takes only --arch arm64; docs/operating/setup.md#installing says what it makes" ;;
+  esac
   # shellcheck disable=SC2086
   packages $BUILD_PACKAGES
-  from=package
-  if ! python3 -B packaging/pgo.py fits packaging/profile.tar.xz "${CXX:-c++}"; then
+  if [ $from = package ] && ! python3 -B packaging/pgo.py fits packaging/profile.tar.xz "${CXX:-c++}"; then
     say "no profile is stored for this compiler, so the packages get none; ./x profile makes one"
     from=release
   fi
   build $from cairn-portable cairn-sqlite cairn_libraries
-  rm -rf build/packages
-  exec python3 -B packaging/package.py build/$from build/packages
+  rm -rf $to
+  exec python3 -B packaging/package.py build/$from $to
 }
 
 cmd_profile() {
@@ -574,6 +591,18 @@ on_real_hosts() {
   exec python3 -B "$script" --package "$PWD/build/packages" --previous "$previous" "$@"
 }
 
+endurance_arm64() {
+  run="/usr/bin/python3 -B tests/integration/arm64_endurance.py"
+  case "$*" in *--help*) exec $run --help ;; esac
+  packages curl python3-kazoo
+  configure arm64
+  targets=$($run --list-targets "$@")
+  # shellcheck disable=SC2086
+  build arm64 $targets
+  build release cairn cairn-sqlite
+  exec $run "$@"
+}
+
 cmd_endurance() {
   if [ "${1:-}" = --help ] || [ "${1:-}" = -h ]; then
     endurance_help
@@ -591,6 +620,10 @@ cmd_endurance() {
   fi
   # shellcheck disable=SC2086
   packages $CLIENT_PACKAGES
+  if [ "${1:-}" = --arm64 ]; then
+    shift
+    endurance_arm64 "$@"
+  fi
   if [ "${1:-}" = --sqlite ]; then
     shift
     packages sqlite3

@@ -8,6 +8,11 @@ target_compile_options(cairn_flags INTERFACE
   -Wall -Wextra -Wconversion -Wno-sign-conversion -Wshadow -Wnon-virtual-dtor $<$<BOOL:${CAIRN_WERROR}>:-Werror>
   -fno-omit-frame-pointer
   $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict -Wno-maybe-uninitialized -Wno-subobject-linkage>)
+# Members on different processors must compute the same. On arm64, char would be unsigned, and the compiler would round
+# a * b + c only once.
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  add_compile_options(-fsigned-char -ffp-contract=off)
+endif()
 if(CAIRN_EXPENSIVE_CHECKS)
   target_compile_definitions(cairn_flags INTERFACE CAIRN_EXPENSIVE_CHECKS)
 endif()
@@ -87,6 +92,9 @@ function(cairn_test name)
   add_test(NAME ${name} COMMAND ${name} ${ARG_ARGS} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 900)
+  endif()
+  if(CMAKE_CROSSCOMPILING)
+    math(EXPR ARG_TIMEOUT "10 * ${ARG_TIMEOUT}")  # under qemu
   endif()
   set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "unit;${ARG_LABELS}")
   if(ARG_BACKGROUND)

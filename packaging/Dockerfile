@@ -1,7 +1,7 @@
 # ./x package && docker build -t cairn build/packages
 # In place of MinIO: docker build --target standalone -t cairn-standalone build/packages
 #
-# Any base with a shell and glibc 2.36 or later will do.
+# Any base with a shell and glibc 2.34 or later will do, if the binary was built on Debian 12.
 ARG BASE=debian:12-slim
 FROM ${BASE} AS common
 # Erasure coding is slow without ISA-L. Backups to S3 need the authorities.

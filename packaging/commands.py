@@ -48,10 +48,10 @@ class Command:
         return any(f"{self.name} FILE" in line for line in self.usage)
 
 
-def read(binary: pathlib.Path) -> list[Command]:
-    """In the order of `cairn help`."""
+def read(*program: str | pathlib.Path) -> list[Command]:
+    """In the order of `cairn help`. `program` is the binary, perhaps after an emulator."""
     commands = {}
-    for fields in json.loads(subprocess.check_output([binary, "help", "--json"]))["commands"]:
+    for fields in json.loads(subprocess.check_output([*program, "help", "--json"]))["commands"]:
         groups = [(group["heading"], [Flag(**flag) for flag in group["flags"]]) for group in fields["groups"]]
         commands[fields["name"]] = Command(**fields | {
             "exit_status": " ".join(fields["exit_status"].split()),

@@ -19,6 +19,7 @@ class Release:
     version: str
     time: datetime.datetime  # of all files, so that the same binary gives the same package
     maintainer: str
+    architecture: str  # as Debian names it
 
 
 class Deb:
@@ -50,13 +51,12 @@ class Deb:
         for part, mode in CONTROL_FILES.items():
             if (DEBIAN / f"{name}.{part}").exists():
                 self.add(f"DEBIAN/{part}", DEBIAN / f"{name}.{part}", mode)
-        architecture = subprocess.check_output(["dpkg", "--print-architecture"], text=True).strip()
-        fields = {"Package": name, "Source": "cairn", "Version": release.version, "Architecture": architecture,
+        fields = {"Package": name, "Source": "cairn", "Version": release.version, "Architecture": release.architecture,
                   "Maintainer": release.maintainer, "Priority": "optional",
                   "Installed-Size": sum(file.stat().st_size // 1024 + 1 for file in files)}
         self.add("DEBIAN/control", "".join(f"{key}: {value}\n" for key, value in fields.items()) +
                  string.Template((DEBIAN / f"{name}.control").read_text()).substitute(values))
-        package = folder / f"{name}_{release.version}_{architecture}.deb"
+        package = folder / f"{name}_{release.version}_{release.architecture}.deb"
         subprocess.run(["dpkg-deb", "--root-owner-group", "--build", self.root, package], stdout=subprocess.DEVNULL,
                        env={**os.environ, "SOURCE_DATE_EPOCH": str(int(release.time.timestamp()))}, check=True)
         return package

@@ -8,7 +8,7 @@ add_library(cairn_checked OBJECT expensive_checks.cc)
 target_link_libraries(cairn_checked PUBLIC cairn_flags)
 # It links six times faster. Programs that ship or measure keep the usual linker.
 find_program(MOLD ld.mold)
-if(MOLD)
+if(MOLD AND NOT CMAKE_CROSSCOMPILING)
   target_link_options(cairn_checked INTERFACE -fuse-ld=mold)
 endif()
 

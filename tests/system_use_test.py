@@ -103,6 +103,7 @@ SYSTEM_ALLOWED = {
     "src/services/jobs/local/local_tree.cc":
         ({"fcntl.h", "filesystem", "poll.h", "signal.h", "sys/signalfd.h", "sys/stat.h", "unistd.h"},
          "the user's own files, stdin and stdout"),
+    "src/services/s3/protocol/crc.cc": ({"sys/auxv.h"}, "which instructions an arm64 has; that changes no result"),
     "src/services/jobs/core/sorter.cc": ({"sys/mman.h"}, "advice on pages, which changes no result"),
     "src/services/jobs/local/resources.cc": ({"unistd.h"}, "how much memory the machine has"),
     "src/services/jobs/local/tasks.h": ({"mutex"}, "a command with a thread for each core"),

@@ -3,8 +3,10 @@
 says."""
 
 import functools
+import math
 import os
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
@@ -72,6 +74,23 @@ class Contents(unittest.TestCase):
         with cluster:
             cluster.check_works_without(cluster.leader(), "the leader")
             self.assertEqual(read(cluster, "after"), "the leader")
+
+    def test_the_files_need_no_newer_glibc_than_the_package_says(self):
+        """After a build on Debian 12 that is 2.34. Archives of newer systems call more of their own glibc."""
+        built_with = int(platform.libc_ver()[1].split(".")[1])
+        stated = int(re.search(r"libc6 \(>= 2\.(\d+)\)", output("dpkg-deb", "--field", package(), "Depends"))[1])
+        # The binary has the last one inside, for `cairn pair`.
+        for file in (OUT / "cairn", OUT / "libcairn-sqlite.so", next(BINARY.parent.glob("src/**/libcairn_preload.so"))):
+            symbols = output("objdump", "--dynamic-syms", file).splitlines()
+            versions = set(re.findall(r"(?m)^ +0x\w+ 0x\w+ \d+ (\S+)$", output("objdump", "--private-headers", file)))
+            self.assertTrue(versions, file)
+            for version in versions:
+                # This also refuses GLIBCXX_, CXXABI_, GCC_, GLIBC_PRIVATE and GLIBC_ABI_DT_RELR.
+                number = re.fullmatch(r"GLIBC_2\.(\d+)[.\d]*", version)
+                needed = int(number[1]) if number else built_with if version.startswith("GLIBC_ABI_") else math.inf
+                users = [line.split()[-1] for line in symbols if f"({version})" in line]
+                self.assertLessEqual(needed, stated if built_with > 36 else 34, f"{file.name}: {version} for {users}")
+        self.assertLessEqual(stated, built_with if built_with > 36 else 34)
 
     def test_a_program_links_with_the_library_package(self):
         output("dpkg-deb", "--extract", next(OUT.glob("libcairn-dev_*.deb")), UNPACKED)

@@ -157,7 +157,7 @@ thread_local bool cutting = false;
 NodePtr Cutter::Adopt(const std::string& path) {
   auto node = std::make_shared<Node>();
   node->held = held_ + "/" + std::to_string(next_held_++);
-  CHECK(Kernel(SYS_link, path.c_str(), node->held.c_str()) == 0, path);
+  CHECK(Kernel(SYS_linkat, AT_FDCWD, path.c_str(), AT_FDCWD, node->held.c_str(), 0) == 0, path);
   struct stat s {};
   CHECK(::stat(path.c_str(), &s) == 0);
   node->sizes = {static_cast<uint64_t>(s.st_size)};
@@ -184,7 +184,7 @@ void Cutter::Start(const std::string& folder, uint64_t seed, uint64_t cut_at, bo
   cut_at_ = cut_at;
   lies_ = lies;
   std::filesystem::remove_all(held_);
-  CHECK(Kernel(SYS_mkdir, held_.c_str(), 0755) == 0, held_);
+  CHECK(Kernel(SYS_mkdirat, AT_FDCWD, held_.c_str(), 0755) == 0, held_);
   root_ = Walk(folder_);
 }
 
@@ -337,11 +337,11 @@ void Cutter::Rebuild(const Node& node, const std::string& path) {
   for (const auto& [name, child] : node.durable_names) {
     const std::string to = path + "/" + name;
     if (child->folder) {
-      CHECK(Kernel(SYS_mkdir, to.c_str(), 0755) == 0, to);
+      CHECK(Kernel(SYS_mkdirat, AT_FDCWD, to.c_str(), 0755) == 0, to);
       Rebuild(*child, to);
     } else {
       if (!child->unsynced.empty() || child->sizes.size() > 1) CutFile(child.get());
-      CHECK(Kernel(SYS_link, child->held.c_str(), to.c_str()) == 0, to);
+      CHECK(Kernel(SYS_linkat, AT_FDCWD, child->held.c_str(), AT_FDCWD, to.c_str(), 0) == 0, to);
     }
   }
 }
@@ -539,30 +539,31 @@ int fdatasync(int fd) { return t::SyncCall(fd, SYS_fdatasync); }
 
 int link(const char* from, const char* to) noexcept {
   return t::NameCall(
-      to, from, [&] { return t::Kernel(SYS_link, from, to); },
+      to, from, [&] { return t::Kernel(SYS_linkat, AT_FDCWD, from, AT_FDCWD, to, 0); },
       [&] { t::cutter().Linked(from, to); });
 }
 
 int rename(const char* from, const char* to) noexcept {
   return t::NameCall(
-      to, from, [&] { return t::Kernel(SYS_rename, from, to); },
+      to, from, [&] { return t::Kernel(SYS_renameat, AT_FDCWD, from, AT_FDCWD, to); },
       [&] { t::cutter().Renamed(from, to); });
 }
 
 int unlink(const char* path) noexcept {
   return t::NameCall(
-      path, path, [&] { return t::Kernel(SYS_unlink, path); }, [&] { t::cutter().Removed(path); });
+      path, path, [&] { return t::Kernel(SYS_unlinkat, AT_FDCWD, path, 0); },
+      [&] { t::cutter().Removed(path); });
 }
 
 int mkdir(const char* path, mode_t mode) noexcept {
   return t::NameCall(
-      path, nullptr, [&] { return t::Kernel(SYS_mkdir, path, mode); },
+      path, nullptr, [&] { return t::Kernel(SYS_mkdirat, AT_FDCWD, path, mode); },
       [&] { t::cutter().Made(path, true); });
 }
 
 int rmdir(const char* path) noexcept {
   return t::NameCall(
-      path, nullptr, [&] { return t::Kernel(SYS_rmdir, path); },
+      path, nullptr, [&] { return t::Kernel(SYS_unlinkat, AT_FDCWD, path, AT_REMOVEDIR); },
       [&] { t::cutter().Removed(path); });
 }
 

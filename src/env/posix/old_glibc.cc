@@ -1,6 +1,6 @@
 // Debian 12's archives call three functions that glibc 2.34 lacks: libgcc calls _dl_find_object,
-// libstdc++ arc4random, and Expat arc4random_buf. The portable binary and SQLite's library link
-// these in their place, and so also load on Ubuntu 22.04 and RHEL 9. No other module sees them.
+// libstdc++ arc4random, and Expat and libxcrypt arc4random_buf. The portable binary and SQLite's
+// library link these in their place, so that they load with 2.34. No other module sees them.
 //
 // They never ask a newer glibc for its own versions. So tests run the same code as old systems.
 #include <dlfcn.h>

@@ -2,9 +2,12 @@
 
 #include <array>
 #include <cstddef>
+#include <cstring>
 
 #if defined(__x86_64__)
 #include <wmmintrin.h>
+#elif defined(__aarch64__)
+#include <sys/auxv.h>
 #endif
 
 namespace cairn::s3 {
@@ -63,37 +66,85 @@ uint64_t DivideByTable(uint64_t rest, std::string_view bytes) {
   return rest;
 }
 
+using CrcBlock [[gnu::vector_size(16)]] = uint64_t;
+
+// MultiplyHalves adds the carry-less products of both lower halves and of both upper halves.
 #if defined(__x86_64__)
+
+#define CAIRN_FOLDS [[gnu::target("pclmul")]]
+bool CanFold() { return __builtin_cpu_supports("pclmul"); }
+
+CAIRN_FOLDS CrcBlock MultiplyHalves(CrcBlock a, CrcBlock b) {
+  const auto x = reinterpret_cast<__m128i>(a), y = reinterpret_cast<__m128i>(b);
+  return reinterpret_cast<CrcBlock>(_mm_clmulepi64_si128(x, y, 0x00) ^
+                                    _mm_clmulepi64_si128(x, y, 0x11));
+}
+
+#elif defined(__aarch64__)
+
+// This is assembly, because older Clangs give the intrinsics only to programs that always need them.
+// It is volatile, so that the compiler does not move it before the question to the processor.
+#define CAIRN_FOLDS
+bool CanFold() { return (::getauxval(AT_HWCAP) & HWCAP_PMULL) != 0; }
+
+CrcBlock MultiplyHalves(CrcBlock a, CrcBlock b) {
+  CrcBlock lower, upper;
+  __asm__ volatile(".arch_extension aes\n pmull %0.1q, %2.1d, %3.1d\n pmull2 %1.1q, %2.2d, %3.2d"
+                   : "=&w"(lower), "=w"(upper)
+                   : "w"(a), "w"(b));
+  return lower ^ upper;
+}
+
+// For the two CRCs of 32 bits. Processors without PMULL, such as the Raspberry Pi 4's, have these too.
+template <uint64_t Polynomial>
+uint64_t DivideByInstruction(uint64_t rest, std::string_view bytes) {
+  for (uint64_t word = 0; bytes.size() >= sizeof word; bytes.remove_prefix(sizeof word)) {
+    std::memcpy(&word, bytes.data(), sizeof word);
+    if constexpr (Polynomial == kCrc32Polynomial) {
+      __asm__ volatile(".arch_extension crc\n crc32x %w0, %w0, %1" : "+r"(rest) : "r"(word));
+    } else {
+      __asm__ volatile(".arch_extension crc\n crc32cx %w0, %w0, %1" : "+r"(rest) : "r"(word));
+    }
+  }
+  return DivideByTable<Polynomial>(rest, bytes);
+}
+
+#endif
+
+#ifdef CAIRN_FOLDS
 
 // Returns 128 bits that leave the same remainder as `block` * x^Bits + `next`. A carry-less product
 // of reflected numbers has one factor x too many, so both exponents are lower by one.
 template <uint64_t Polynomial, int Bits>
-__attribute__((target("pclmul"))) __m128i Fold(__m128i block, __m128i next) {
-  constexpr auto kLow = static_cast<int64_t>(XToThe(Polynomial, Bits + 63));
-  constexpr auto kHigh = static_cast<int64_t>(XToThe(Polynomial, Bits - 1));
-  const __m128i factors = _mm_set_epi64x(kHigh, kLow);
-  return _mm_clmulepi64_si128(block, factors, 0x00) ^ _mm_clmulepi64_si128(block, factors, 0x11) ^
-         next;
+CAIRN_FOLDS CrcBlock Fold(CrcBlock block, CrcBlock next) {
+  constexpr CrcBlock kFactors = {XToThe(Polynomial, Bits + 63), XToThe(Polynomial, Bits - 1)};
+  return MultiplyHalves(block, kFactors) ^ next;
+}
+
+CrcBlock CrcBlockAt(std::string_view bytes, size_t index) {
+  CrcBlock block;
+  std::memcpy(&block, bytes.data() + index * sizeof block, sizeof block);
+  return block;
 }
 
 // Needs at least 64 bytes. Four rows of blocks hide the multiplier's latency.
 template <uint64_t Polynomial>
-__attribute__((target("pclmul"))) uint64_t DivideByFolding(uint64_t rest, std::string_view bytes) {
-  const auto* blocks = reinterpret_cast<const __m128i_u*>(bytes.data());
+CAIRN_FOLDS uint64_t DivideByFolding(uint64_t rest, std::string_view bytes) {
   const size_t count = bytes.size() / 16;
-  __m128i a = _mm_loadu_si128(blocks) ^ _mm_set_epi64x(0, static_cast<int64_t>(rest));
-  __m128i b = _mm_loadu_si128(blocks + 1);
-  __m128i c = _mm_loadu_si128(blocks + 2);
-  __m128i d = _mm_loadu_si128(blocks + 3);
+  CrcBlock a = CrcBlockAt(bytes, 0);
+  a[0] ^= rest;
+  CrcBlock b = CrcBlockAt(bytes, 1);
+  CrcBlock c = CrcBlockAt(bytes, 2);
+  CrcBlock d = CrcBlockAt(bytes, 3);
   size_t i = 4;
   for (; i + 4 <= count; i += 4) {
-    a = Fold<Polynomial, 512>(a, _mm_loadu_si128(blocks + i));
-    b = Fold<Polynomial, 512>(b, _mm_loadu_si128(blocks + i + 1));
-    c = Fold<Polynomial, 512>(c, _mm_loadu_si128(blocks + i + 2));
-    d = Fold<Polynomial, 512>(d, _mm_loadu_si128(blocks + i + 3));
+    a = Fold<Polynomial, 512>(a, CrcBlockAt(bytes, i));
+    b = Fold<Polynomial, 512>(b, CrcBlockAt(bytes, i + 1));
+    c = Fold<Polynomial, 512>(c, CrcBlockAt(bytes, i + 2));
+    d = Fold<Polynomial, 512>(d, CrcBlockAt(bytes, i + 3));
   }
   a = Fold<Polynomial, 128>(Fold<Polynomial, 128>(Fold<Polynomial, 128>(a, b), c), d);
-  for (; i < count; ++i) a = Fold<Polynomial, 128>(a, _mm_loadu_si128(blocks + i));
+  for (; i < count; ++i) a = Fold<Polynomial, 128>(a, CrcBlockAt(bytes, i));
   rest = DivideByTable<Polynomial>(0, {reinterpret_cast<const char*>(&a), sizeof a});
   return DivideByTable<Polynomial>(rest, bytes.substr(count * 16));
 }
@@ -105,10 +156,14 @@ __attribute__((target("pclmul"))) uint64_t DivideByFolding(uint64_t rest, std::s
 template <uint64_t Polynomial>
 uint64_t ExtendCrc(uint64_t crc, std::string_view bytes) {
   constexpr uint64_t kMask = Polynomial > UINT32_MAX ? UINT64_MAX : UINT32_MAX;
-#if defined(__x86_64__)
-  if (bytes.size() >= 64 && __builtin_cpu_supports("pclmul")) {
-    return DivideByFolding<Polynomial>(crc ^ kMask, bytes) ^ kMask;
+#if defined(__aarch64__)
+  if (kMask == UINT32_MAX && (::getauxval(AT_HWCAP) & HWCAP_CRC32) != 0) {
+    return DivideByInstruction<Polynomial>(crc ^ kMask, bytes) ^ kMask;
   }
+#endif
+#ifdef CAIRN_FOLDS
+  if (bytes.size() >= 64 && CanFold())
+    return DivideByFolding<Polynomial>(crc ^ kMask, bytes) ^ kMask;
 #endif
   return DivideByTable<Polynomial>(crc ^ kMask, bytes) ^ kMask;
 }
