@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "src/base/invalid.h"
-#include "src/base/lifetime.h"
 #include "src/cluster/apply/file_rights.h"
+#include "src/env/routine.h"
 #include "src/services/account/cert_command.h"
 #include "src/services/account/own_keys.h"
 #include "src/services/frontend/client/own_calls.h"
@@ -64,40 +64,41 @@ class OwnUser {
   void ChangePassword(const CallingUser& me, const PasswordCall& call) {
     if (call.request.new_password.empty()) return call.Fail(Invalid("the new password is empty"));
     if (Status s = CheckHasPassword(me); !s.ok()) return call.Fail(s);
-    auto checked = [this, me, call](const Result<auth::Caller>& who) {
-      if (who.status().reason() == Reason::kAuthFailed)
-        return call.Fail(Status(StatusCode::kPermissionDenied, "the old password is wrong"));
-      if (!who.ok()) return call.Fail(etcd::ToEtcdError(who.status()));
-      api_.login().HashPassword(
-          call.request.new_password,
-          lifetime_.Guard([this, me, call, since = who->since](const Result<std::string>& hash) {
-            if (!hash.ok()) return call.Fail(etcd::ToEtcdError(hash.status()));
-            Propose({me.user, since, *hash}, me, call);
-          }));
-    };
-    api_.login().CheckPassword(me.user, call.request.old_password, lifetime_.Guard(checked));
+    changes_.Start(++last_change_, ReplacePassword(me, call));
   }
 
-  void Propose(const auth::OwnPassword& change, const CallingUser& me, const PasswordCall& call) {
-    auto applied = [this, me, call](const Result<std::string>& reply) {
-      me.Audit("Users/ChangeOwnPassword", {}, reply.status());
-      if (!reply.ok()) return call.Fail(etcd::ToEtcdError(reply.status()));
-      if (!users().closed()) return call.Answer(frontend::Empty());
-      // The old password must work in no store afterwards. The client must still be there to read
-      // which one is missing.
-      clients_.user_copies().Await(
-          call.deadline - (call.deadline - executor_.Now()) / 8, [call](const Status& copied) {
-            copied.ok() ? call.Answer(frontend::Empty()) : call.Fail(copied);
-          });
-    };
-    api_.services().methods().proposer().Propose(auth::OwnPasswordCommand(change), call.deadline,
-                                                 lifetime_.Guard(applied));
+  env::Routine<> ReplacePassword(CallingUser me, PasswordCall call) {
+    const env::Future<Result<auth::Caller>> check;
+    api_.login().CheckPassword(me.user, call.request.old_password, check.Setter());
+    const Result<auth::Caller> who = co_await check;
+    if (who.status().reason() == Reason::kAuthFailed)
+      co_return call.Fail(Status(StatusCode::kPermissionDenied, "the old password is wrong"));
+    if (!who.ok()) co_return call.Fail(etcd::ToEtcdError(who.status()));
+
+    const env::Future<Result<std::string>> hashing, proposal;
+    api_.login().HashPassword(call.request.new_password, hashing.Setter());
+    const Result<std::string> hash = co_await hashing;
+    if (!hash.ok()) co_return call.Fail(etcd::ToEtcdError(hash.status()));
+
+    api_.services().methods().proposer().Propose(
+        auth::OwnPasswordCommand({me.user, who->since, *hash}), call.deadline, proposal.Setter());
+    const Result<std::string> reply = co_await proposal;
+    me.Audit("Users/ChangeOwnPassword", {}, reply.status());
+    if (!reply.ok()) co_return call.Fail(etcd::ToEtcdError(reply.status()));
+    if (!users().closed()) co_return call.Answer(frontend::Empty());
+    // The old password must work in no store afterwards. The client must still be there to read
+    // which one is missing.
+    clients_.user_copies().Await(call.deadline - (call.deadline - executor_.Now()) / 8,
+                                 [call](const Status& copied) {
+                                   copied.ok() ? call.Answer(frontend::Empty()) : call.Fail(copied);
+                                 });
   }
 
   env::Executor& executor_;
   router::EtcdFrontEnd& clients_;
   etcd::StoreApi& api_;
-  Lifetime lifetime_;
+  uint64_t last_change_ = 0;
+  env::RoutineSet<uint64_t> changes_;
 };
 
 class Accounts final : public frontend::Running {
