@@ -208,6 +208,18 @@ class Trust(unittest.TestCase):
         self.assertNotEqual(m1.must(*shown), before)
         self.assertIn("DNS:balancer.example", m1.must(*shown))
 
+    def test_a_member_that_waits_for_the_others_reports_no_failed_job(self) -> None:
+        m1, m2 = self.m1, self.joined("m2", self.tokens[0])
+        wait_for(lambda: re.search(r"m2, .*, false", m1.must(*ETCDCTL, "member", "list")), "m2 votes")
+        for member in (m1, m2):
+            member.process.kill()
+        earlier = len(m1.process.log_text())
+        m1.process.start()
+        wait_for(lambda: m1.run("curl", "-sf", "-m5", f"http://{m1.address}:2381/livez").returncode == 0, "m1 runs")
+        # This read outlasts the first one of the job.
+        self.assertNotEqual(m1.run("etcdctl", "--command-timeout=6s", "get", "key").returncode, 0)
+        self.assertNotIn("a background job has failed", m1.process.log_text()[earlier:])
+
     def test_a_removed_member_opens_nothing_once_the_cas_are_replaced(self) -> None:
         m1 = self.m1
         m2, m3 = self.joined("m2", self.tokens[0]), self.joined("m3", self.tokens[1])

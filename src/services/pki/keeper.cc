@@ -144,9 +144,7 @@ env::Routine<Status> Keeper::Follow(const trust::Bulletin& bulletin) {
 }
 
 std::optional<uint64_t> Keeper::Edition() const {
-  if (!state_ || !behind_.ok() || !parts_.HasState() ||
-      parts_.host.group().replica().leader() == kNobody)
-    return std::nullopt;
+  if (!state_ || !behind_.ok() || !parts_.HasLeader()) return std::nullopt;
   const trust::Record& record = parts_.Stored();
   if (record.edition == 0) return 0;
   return state_->cluster == parts_.cluster().id() ? std::optional(state_->edition) : std::nullopt;
@@ -162,7 +160,8 @@ env::Routine<Status> Keeper::KeepRecord(background::Job& job) {
   if (kept.ok() && parts_.HasState() && parts_.Stored().phase() != trust::Phase::kSettled)
     kept = co_await SubmitIfNew(advance);
   NoteProblems();
-  co_return kept;
+  // A member that waits for the others has no fault, and other warnings tell of a lasting wait.
+  co_return parts_.HasLeader() ? kept : OkStatus();
 }
 
 env::Routine<Status> Keeper::SubmitIfNew(const trust::Change& change) {

@@ -62,6 +62,7 @@ class Parts {
 
   // Whether the cluster has agreed on the format of the record.
   bool HasRecord() { return HasState() && host.group().versions().Allows(version::kSixth); }
+  bool HasLeader() { return HasState() && host.group().replica().leader() != kNobody; }
   // As this member has applied it. Valid until the next call.
   const trust::Record& Stored();
   // Whether the change would alter that.

@@ -16,7 +16,7 @@ RecordedNodes::RecordedNodes(Parts& parts, const Keeper& keeper)
             job.PauseFor({});  // such a key must not stay valid for a backoff
             return calls_.EndRemovedNodes();
           },
-          [this] { return parts_.HasRecord() && HasTokens(); }) {
+          [this] { return parts_.HasRecord() && parts_.HasLeader() && HasTokens(); }) {
   runner_.ReportTo(parts.host.board());
 }
 
