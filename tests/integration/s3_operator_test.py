@@ -56,6 +56,15 @@ class Operator(unittest.TestCase):
                 return run_cairn("bucket", *words, environment=environment).returncode
 
             self.assertEqual((bucket("create", "No_Name"), bucket("create", "photos")), (2, 0))
+            # With --endpoints, it needs no key.
+            self.assertIn('account "default"', self.cairn("bucket", "create", "ours"))
+            self.cluster.client().put("ours/key", BODY).ok()
+            self.cairn("bucket", "create", "theirs", "--account=other")
+            self.assertEqual(self.cluster.client().put("theirs/key", BODY).status, 403)
+            self.assertIn("another account", self.cairn("bucket", "create", "theirs", status=1))
+            self.cairn("bucket", "create", "both", f"--endpoint-url={self.cluster.url()}", status=2)
+            self.cairn("user", "create", "anna", "--no-password")
+            self.assertIn("already exists", self.cairn("user", "add", "anna", "--no-password", status=1))
             self.cairn("store", "create", "shop")
             for noun, name in (("key", "web"), ("bucket", "photos"), ("disk", "m1"), ("node", "m1")):
                 shown = json.loads(self.cairn(noun, "status", name, "--json"))
@@ -111,7 +120,8 @@ class Operator(unittest.TestCase):
                             "auth enable"):
                 self.cluster.etcdctl(*command.split())
             for login in ([], ["--user=app:word"]):
-                for command in ("key add other", "key ls", "bucket ls", "disk ls", "objects resume"):
+                for command in ("key add other", "key ls", "bucket create new", "bucket ls", "disk ls",
+                                "objects resume"):
                     self.assertIn("needs the role root", self.cairn(*command.split(), *login, status=1))
             self.assertIn("no alarm", self.cairn("objects", "disarm", "--user=root:secret"))
             self.cairn("key", "add", "other", "--user=root:secret")

@@ -256,7 +256,7 @@ zookeeper:/PATH or jobs. The NAME * means all, but store:* leaves out the defaul
 
 The permissions apply once the cluster is closed. With authentication on, this command needs the
 role root, except for `status` and `passwd` of yourself. See docs/operating/users.md.)",
-      {{"add", "NAME", "add a user", WithUsers<Add>},
+      {{"create|add", "NAME", "add a user", WithUsers<Add>},
        {"ls", "", "list users and roles with their permissions", WithUsers<List>},
        {"status", "[WHO...]", "show yourself, or the named users and roles",
         WithUsersOrSelf<List, ShowSelf>},
@@ -272,16 +272,17 @@ role root, except for `status` and `passwd` of yourself. See docs/operating/user
         WithUsers<CloseCluster>},
        {"open", "", "undo close, except for the default store and file systems",
         WithUsers<OpenCluster>}},
-      {{"add passwd close",
+      {{"create passwd close",
         {{"new-password-file", "FILE", "read the new password from this file; for close, root's"}}},
        {"passwd",
         {{"old-password-file", "FILE", "your old password, if you log in with a certificate"}}},
-       {"add close",
+       {"create close",
         {{"no-password", "", "the user authenticates only with a certificate or an access key"}}},
        {"ls status", {client::kJsonFlag}},
        {"rm close open", {{"yes", "", "do not ask; scripts need this"}}},
        client::ConnectionFlags()},
-      "cairn user add anna\ncairn user grant anna readwrite store:shop fs:home\ncairn user close"};
+      "cairn user create anna\ncairn user grant anna readwrite store:shop fs:home\n"
+      "cairn user close"};
 }
 
 }  // namespace cairn::users

@@ -93,22 +93,40 @@ Printed SetBucketQuota(RootClient& cluster, const Invocation& call) {
   return "set the quota of " + bucket + "\n";
 }
 
+Printed MakeBucketAsRoot(RootClient& cluster, const Invocation& call) {
+  const std::string& name = call.operands[0];
+  catalogpb::Write write;
+  write.set_bucket(name);
+  write.set_create_bucket(true);
+  write.set_account(call.Has("account") ? call.Get("account") : "default");
+  const Status made = objects::WriteAsOperator(
+      cluster, write,
+      {{catalogpb::ALREADY_EXISTS,
+        "the bucket " + Quoted(name) + " belongs to another account; choose another name"}});
+  if (!made.ok()) return made;
+  return "made the bucket " + name + " in the account " + Quoted(write.account()) + "\n";
+}
+
 Result<int> CreateBucket(const Invocation& call) {
-  if (!call.Has("from") && !call.Has("repository")) {
-    for (const Invocation::Given& flag : call.flags) {
-      if (flag.name == "endpoint-url" || flag.name == "client-file") continue;
-      return Invalid("--" + std::string(flag.name) +
-                     " needs --from or --repository; an empty bucket is made at --endpoint-url");
-    }
-    return MakeOrRemoveBucket(call);
+  const bool restores = call.Has("from") || call.Has("repository");
+  const std::vector<frontend::Flag> connection = client::ConnectionFlags().flags;
+  bool asks_members = false;
+  for (const Invocation::Given& flag : call.flags) {
+    if (flag.name == "endpoint-url" || flag.name == "client-file") continue;
+    asks_members = true;
+    if (!restores && flag.name != "account" &&
+        std::ranges::count(connection, flag.name, &frontend::Flag::names) == 0)
+      return Invalid("--" + std::string(flag.name) + " needs --from or --repository");
   }
+  if (!asks_members) return MakeOrRemoveBucket(call);
   if (call.Has("endpoint-url"))
-    return Invalid("a backup goes to the members' --endpoints; leave out --endpoint-url");
+    return Invalid("the other flags are for the members' --endpoints; leave out --endpoint-url");
   if (const MaybeError error = CheckBucketName(call.operands[0]))
     return Invalid(Quoted(call.operands[0]) + ": " + error->message);
   const Status named =
       call.Has("account") ? objects::CheckOwnName("--account", call.Get("account")) : OkStatus();
-  return named.ok() ? objects::AsRoot<RestoreBucket>(call) : named;
+  if (!named.ok()) return named;
+  return restores ? objects::AsRoot<RestoreBucket>(call) : objects::AsRoot<MakeBucketAsRoot>(call);
 }
 
 }  // namespace
@@ -120,8 +138,8 @@ frontend::Command BucketCommand() {
       "S3's buckets and their quotas",
       R"(`create` and `rm` are clients of S3, and need the variables that `cairn key create`
 prints. With authentication on, the others need the role root of the default store. So does `create`
-from a backup, which needs no key. See docs/operating/objects.md.)",
-      {{"create", "NAME", "make a bucket in the key's account, or from a backup", CreateBucket},
+with --endpoints, --account, a login or a backup, which needs no key. See docs/operating/objects.md.)",
+      {{"create", "NAME", "make an empty bucket, or one from a backup", CreateBucket},
        {"ls", "", "list the buckets of all accounts", objects::AsRoot<ListBuckets>},
        {"status", "NAME", "show one bucket", objects::AsRoot<ListBuckets>},
        {"quota", "NAME SIZE", "set the quota, such as 500MB or 8GiB, or none",
@@ -136,7 +154,7 @@ from a backup, which needs no key. See docs/operating/objects.md.)",
          frontend::kSavedMasterKeyFlag,
          {"allow-plain", "", "restore encrypted bytes into a cluster without a master key"},
          {"prefix", "TEXT", "restore only the keys with this prefix"},
-         {"account", "NAME", "who owns it; default: the account in the backup"}}},
+         {"account", "NAME", "who owns it; default: the account in the backup, or `default`"}}},
        frontend::RepositoryFlags("create"),
        {"ls status", {client::kJsonFlag}},
        {"unlock rm", {{"yes", "", "do not ask; scripts need this"}}},
