@@ -78,7 +78,11 @@ if(NOT CAIRN_SERVER)
   return()
 endif()
 
-find_package(Protobuf REQUIRED)
+# From release 22 on, protobuf needs Abseil's libraries, and only its own files for CMake name them. Debian's has none.
+find_package(Protobuf CONFIG QUIET)
+if(NOT Protobuf_FOUND)
+  find_package(Protobuf MODULE REQUIRED)
+endif()
 find_package(PkgConfig REQUIRED)
 find_package(OpenSSL REQUIRED)
 

@@ -3,7 +3,6 @@
 //     cairn-fuzz                                  lists the targets
 //     cairn-fuzz --target=NAME --seeds=FOLDER     writes the seeds of a target
 //     cairn-fuzz --target=NAME [OPTION] FOLDER    runs libFuzzer, which ignores options with --
-#include <google/protobuf/stubs/logging.h>
 
 #include <cstdlib>
 #include <fstream>
@@ -13,6 +12,7 @@
 #include "fuzz/target.h"
 #include "src/base/check.h"
 #include "src/base/log.h"
+#include "src/program/logging/protobuf_log.h"
 
 namespace cairn::fuzz {
 namespace {
@@ -42,7 +42,7 @@ void Start(std::span<char*> arguments) {
   }
   chosen = found->second;
   log::SetSink([](auto...) {}, log::Level::kError);
-  google::protobuf::SetLogHandler(nullptr);
+  logging::SilenceProtobuf();
   if (const std::string folder = Option(arguments, "--seeds="); !folder.empty()) {
     WriteSeeds(folder);
     std::exit(0);

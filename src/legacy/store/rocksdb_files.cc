@@ -95,11 +95,15 @@ class RocksDbFiles final : public mvcc::SortedFiles {
     std::vector<rocksdb::ColumnFamilyDescriptor> families;
     families.reserve(kFamilyNames.size());
     for (const char* name : kFamilyNames) families.emplace_back(name, rocksdb::Options());
+#if ROCKSDB_MAJOR >= 10
+    return rocksdb::DB::OpenForReadOnly(options, folder, families, &handles_, &db_);
+#else
     rocksdb::DB* db = nullptr;
     rocksdb::Status opened =
         rocksdb::DB::OpenForReadOnly(options, folder, families, &handles_, &db);
     db_.reset(db);
     return opened;
+#endif
   }
 
   Result<bool> Get(mvcc::Family family, std::string_view key, std::string* value) override {

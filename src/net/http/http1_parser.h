@@ -4,13 +4,13 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 
-#include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "src/net/http/beast_parser.h"
 #include "src/net/http/raw_request.h"
 #include "src/net/http/router.h"
 #include "src/net/http/server.h"
@@ -52,7 +52,7 @@ class RawHead {
   std::vector<Field> fields_;
 };
 
-class Http1Parser final : public beast::http::basic_parser<true> {
+class Http1Parser final : public BeastParser<true> {
  public:
   using ErrorCode = boost::system::error_code;
 

@@ -19,7 +19,7 @@ using catalogpb::Write;
 
 std::string Encoded(command::Kind kind, const google::protobuf::MessageLite& body) {
   std::string command(1, static_cast<char>(kind));
-  body.AppendToString(&command);
+  CHECK(body.AppendToString(&command), "a message is below 2 GiB");
   return command;
 }
 
@@ -163,13 +163,13 @@ void SetBatchTime(int64_t time, int64_t reached, std::string* command) {
   catalogpb::Batch later;
   later.set_time(time);
   later.set_reached(reached);
-  later.AppendToString(command);
+  CHECK(later.AppendToString(command), "a message is below 2 GiB");
 }
 
 void SetStrictRights(std::string* command) {
   catalogpb::Batch later;
   later.set_strict_rights(true);
-  later.AppendToString(command);
+  CHECK(later.AppendToString(command), "a message is below 2 GiB");
 }
 
 bool HasExpiry(std::string_view command) {

@@ -308,7 +308,7 @@ bool MayPurge(const pb::LedgerState& state, ClusterId cluster) {
 
 std::string EncodeCommand(const pb::LedgerCommand& command) {
   std::string bytes(1, static_cast<char>(kLedgerCommand));
-  command.AppendToString(&bytes);
+  CHECK(command.AppendToString(&bytes), "a message is below 2 GiB");
   return bytes;
 }
 

@@ -12,7 +12,7 @@ bool ParseRecord(std::string_view bytes, google::protobuf::MessageLite* record) 
 
 Status LedgerTxn::End() {
   if (std::exchange(changed_, false) && !failed()) {
-    state_.SerializeToString(&value_);
+    CHECK(state_.SerializeToString(&value_), "a message is below 2 GiB");
     txn_->SetSystem(kLedgerStateRecord, value_);
   }
   txn_ = nullptr;

@@ -7,7 +7,6 @@
 //         program is called etcd
 //
 // `cairn status` and `cairn store` have exit statuses of their own: see their help.
-#include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -46,6 +45,7 @@
 #include "src/program/config/descriptors.h"
 #include "src/program/logging/audit_log.h"
 #include "src/program/logging/log_sink.h"
+#include "src/program/logging/protobuf_log.h"
 #include "src/program/offline/lone_member.h"
 #include "src/program/offline/offline.h"
 #include "src/program/server/first_start.h"
@@ -159,9 +159,7 @@ class Life {
     auto sink = logging::MakeLogSink(config_.log, clock, names_);
     if (!sink.ok()) return Complain(sink.status().message(), kBadCommandLine);
     log::SetSink(*std::move(sink), config_.log.level);
-    // Protobuf logs every invalid UTF-8 text from clients, in its own format. Clients could flood
-    // the log.
-    google::protobuf::SetLogHandler(nullptr);
+    logging::SilenceProtobuf();
     log::Write(config_.log.milestones(), "cairn starts",
                {{"version", CAIRN_VERSION},
                 {"formats", version::ToString(config_.speaks)},

@@ -95,7 +95,7 @@ Result<bool> TranslateActions(json::object& statement, bool denies, PolicyWords*
 }  // namespace
 
 Result<TranslatedPolicy> TranslateMinioPolicy(const std::string& text) {
-  json::error_code failure;
+  boost::system::error_code failure;
   json::value root = json::parse(text, failure);
   json::array* const statements =
       root.is_object() ? root.get_object()["Statement"].if_array() : nullptr;

@@ -37,7 +37,7 @@ inline Form ParseForm(std::string_view text) {
   return form;
 }
 inline Json ParseJson(std::string_view text) {
-  boost::json::error_code failure;
+  boost::system::error_code failure;
   boost::json::value value = boost::json::parse({text.data(), text.size()}, failure);
   return value.is_object() ? std::move(value.get_object()) : Json();
 }

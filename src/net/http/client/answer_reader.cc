@@ -3,12 +3,13 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
-#include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
+
+#include "src/net/http/beast_parser.h"
 
 namespace cairn::http {
 
-struct AnswerReader::Parser final : boost::beast::http::basic_parser<false> {
+struct AnswerReader::Parser final : BeastParser<false> {
   using Error = boost::beast::http::error;
   using ErrorCode = boost::system::error_code;
   using Text = boost::beast::string_view;

@@ -36,7 +36,7 @@ Type TypeOf(const FieldDescriptor& field) {
       CHECK(!field.is_map(), "the API has no maps");
       return Type::kMessage;
     default:
-      CHECK(false, "the API has no field of this type: " + field.full_name());
+      CHECK(false, "the API has no field of this type: " + std::string(field.full_name()));
   }
 }
 
@@ -213,7 +213,7 @@ constexpr std::array<int8_t, 256> kFromBase64 = [] {
 }  // namespace
 
 const JsonMessage* JsonSchema::Of(const google::protobuf::Descriptor* type) {
-  std::unique_ptr<JsonMessage>& made = messages_[type->full_name()];
+  std::unique_ptr<JsonMessage>& made = messages_[std::string(type->full_name())];
   if (made != nullptr) return made.get();
   // Add it before its fields, because types may be recursive.
   made = std::make_unique<JsonMessage>();
@@ -229,7 +229,7 @@ const JsonMessage* JsonSchema::Of(const google::protobuf::Descriptor* type) {
         from.type() == FieldDescriptor::TYPE_INT32 || from.type() == FieldDescriptor::TYPE_INT64;
     field.repeated = from.is_repeated();
     field.in_oneof = from.containing_oneof() != nullptr;
-    field.label = "\"" + from.name() + "\":";
+    field.label = "\"" + std::string(from.name()) + "\":";
     if (field.type == Type::kMessage) field.message = Of(from.message_type());
     if (field.type == Type::kEnum) field.enumeration = from.enum_type();
     message->by_name.emplace(from.name(), &field);

@@ -18,6 +18,7 @@ namespace cairn::etcd {
 namespace {
 
 namespace json = boost::json;
+using ErrorCode = boost::system::error_code;
 using Type = JsonField::Type;
 
 // The maximum nesting of objects. Transactions may be nested 200 deep, with three levels each.
@@ -142,10 +143,10 @@ class JsonDecoder::Builder {
   const Status& status() const { return status_; }
   const std::string& unknown_name() const { return unknown_; }
 
-  bool on_document_begin(json::error_code&) { return true; }
-  bool on_document_end(json::error_code&) { return true; }
+  bool on_document_begin(ErrorCode&) { return true; }
+  bool on_document_end(ErrorCode&) { return true; }
 
-  bool on_object_begin(json::error_code& error) {
+  bool on_object_begin(ErrorCode& error) {
     if (levels_.empty()) {
       levels_.push_back({&type_});
       return true;
@@ -156,7 +157,7 @@ class JsonDecoder::Builder {
     levels_.push_back({field.message, Open(field.number)});
     return true;
   }
-  bool on_object_end(size_t, json::error_code&) {
+  bool on_object_end(size_t, ErrorCode&) {
     if (skipped_ > 0) return EndSkipped();
     const size_t length = levels_.back().length;
     levels_.pop_back();
@@ -165,7 +166,7 @@ class JsonDecoder::Builder {
     return EndValue();
   }
 
-  bool on_array_begin(json::error_code& error) {
+  bool on_array_begin(ErrorCode& error) {
     if (levels_.empty()) return NoObject(error);
     if (Skips()) return ++skipped_ > 0;
     Level& level = levels_.back();
@@ -175,7 +176,7 @@ class JsonDecoder::Builder {
     if (IsPacked(*level.field)) level.packed = Open(level.field->number);
     return true;
   }
-  bool on_array_end(size_t, json::error_code&) {
+  bool on_array_end(size_t, ErrorCode&) {
     if (skipped_ > 0) return EndSkipped();
     Level& level = levels_.back();
     level.in_list = false;
@@ -190,11 +191,11 @@ class JsonDecoder::Builder {
     return EndValue();
   }
 
-  bool on_key_part(json::string_view part, size_t, json::error_code&) {
+  bool on_key_part(json::string_view part, size_t, ErrorCode&) {
     AddWord(part);
     return true;
   }
-  bool on_key(json::string_view part, size_t, json::error_code& error) {
+  bool on_key(json::string_view part, size_t, ErrorCode& error) {
     AddWord(part);
     const std::string name = std::exchange(word_, {});
     if (skipped_ > 0) return true;
@@ -215,7 +216,7 @@ class JsonDecoder::Builder {
     return true;
   }
 
-  bool on_string_part(json::string_view part, size_t, json::error_code& error) {
+  bool on_string_part(json::string_view part, size_t, ErrorCode& error) {
     if (levels_.empty()) return NoObject(error);
     if (Skips()) return true;
     const JsonField& field = *levels_.back().field;
@@ -236,7 +237,7 @@ class JsonDecoder::Builder {
     }
     return true;
   }
-  bool on_string(json::string_view part, size_t size, json::error_code& error) {
+  bool on_string(json::string_view part, size_t size, ErrorCode& error) {
     if (!on_string_part(part, size, error)) return false;
     if (Skips()) return true;
     const JsonField& field = *levels_.back().field;
@@ -250,20 +251,20 @@ class JsonDecoder::Builder {
     return EndValue();
   }
 
-  bool on_number_part(json::string_view, json::error_code&) { return true; }
-  bool on_int64(int64_t v, json::string_view, json::error_code& error) { return Add(v, error); }
-  bool on_uint64(uint64_t v, json::string_view, json::error_code& error) { return Add(v, error); }
-  bool on_double(double v, json::string_view, json::error_code& error) { return Add(v, error); }
-  bool on_bool(bool v, json::error_code& error) { return Add(v, error); }
-  bool on_null(json::error_code& error) {
+  bool on_number_part(json::string_view, ErrorCode&) { return true; }
+  bool on_int64(int64_t v, json::string_view, ErrorCode& error) { return Add(v, error); }
+  bool on_uint64(uint64_t v, json::string_view, ErrorCode& error) { return Add(v, error); }
+  bool on_double(double v, json::string_view, ErrorCode& error) { return Add(v, error); }
+  bool on_bool(bool v, ErrorCode& error) { return Add(v, error); }
+  bool on_null(ErrorCode& error) {
     if (levels_.empty() || Skips()) return true;
     if (levels_.back().in_list) return Wrong("null in a list", error);
     // Null should replace the earlier value, but that is already written.
     if (levels_.back().again) return Wrong("it is given twice", error);
     return EndValue();
   }
-  bool on_comment_part(json::string_view, json::error_code&) { return true; }
-  bool on_comment(json::string_view, json::error_code&) { return true; }
+  bool on_comment_part(json::string_view, ErrorCode&) { return true; }
+  bool on_comment(json::string_view, ErrorCode&) { return true; }
 
  private:
   // An object that is being read.
@@ -320,12 +321,12 @@ class JsonDecoder::Builder {
   }
 
   // Checks that the field has this type, and that its list has begun if it is repeated.
-  bool Takes(Type type, json::error_code& error) {
+  bool Takes(Type type, ErrorCode& error) {
     const Level& level = levels_.back();
     if (level.field->repeated && !level.in_list) return Wrong("not a list", error);
     return level.field->type == type || Wrong(Complaint(level.field->type), error);
   }
-  bool Add(const Scalar& value, json::error_code& error) {
+  bool Add(const Scalar& value, ErrorCode& error) {
     if (levels_.empty()) return NoObject(error);
     if (Skips()) return true;
     const JsonField& field = *levels_.back().field;
@@ -339,16 +340,16 @@ class JsonDecoder::Builder {
     return EndValue();
   }
 
-  bool Wrong(std::string_view what, json::error_code& error) {
+  bool Wrong(std::string_view what, ErrorCode& error) {
     const std::string& label = levels_.back().field->label;
     return Fail("cannot read the value of field " + label.substr(0, label.size() - 1) + ": " +
                     std::string(what),
                 error);
   }
-  bool NoObject(json::error_code& error) {
+  bool NoObject(ErrorCode& error) {
     return Fail("a value of type " + type_.name + " must be an object", error);
   }
-  bool Fail(const std::string& why, json::error_code& error) {
+  bool Fail(const std::string& why, ErrorCode& error) {
     status_ = {StatusCode::kInvalidArgument, "json: " + why};
     error = json::error::syntax;
     return false;
@@ -410,7 +411,7 @@ Result<JsonDecoder::Found> JsonDecoder::Read(size_t most, std::string* message) 
   }
   const size_t size = std::min(most, text_.size() - at_);
   if (size == 0 && !whole_) return Found::kMoreToCome;
-  json::error_code error;
+  ErrorCode error;
   const bool more = !whole_ || at_ + size < text_.size();
   at_ += parser.write_some(more, text_.data() + at_, size, error);
   if (error) return WhyNot(error == json::error::syntax ? "syntax error" : error.message());

@@ -346,8 +346,9 @@ JsonGateway::JsonGateway(http::Server& server, std::shared_ptr<frontend::SliceQu
   for (const PathOf& entry : kPaths) {
     const auto* method = FindMethod(entry.method);
     CHECK(method != nullptr, "no such method: " + std::string(entry.method));
-    routes_.emplace(entry.path, Route{"/" + method->service()->full_name() + "/" + method->name(),
-                                      schema_.Of(method->input_type()),
+    std::string path =
+        "/" + std::string(method->service()->full_name()) + "/" + std::string(method->name());
+    routes_.emplace(entry.path, Route{std::move(path), schema_.Of(method->input_type()),
                                       schema_.Of(method->output_type()), method->client_streaming(),
                                       method->server_streaming(), entry.path == "/watch"});
   }

@@ -49,7 +49,7 @@ struct Fields {
 };
 
 std::optional<membership::Member> MemberOfChange(const Fields& change) {
-  boost::json::error_code error;
+  boost::system::error_code error;
   const std::string_view text = change.bytes[4];
   const boost::json::value json = boost::json::parse({text.data(), text.size()}, error);
   if (error || !json.is_object() || change.number[3] == 0) return std::nullopt;

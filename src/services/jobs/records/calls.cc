@@ -11,7 +11,7 @@ namespace {
 template <class Kind>
 std::string BehindKind(Kind kind, const google::protobuf::MessageLite& body) {
   std::string bytes(1, static_cast<char>(kind));
-  body.AppendToString(&bytes);
+  CHECK(body.AppendToString(&bytes), "a message is below 2 GiB");
   return bytes;
 }
 

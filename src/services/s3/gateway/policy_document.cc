@@ -97,7 +97,7 @@ class PolicyReader {
 
   void Read(std::string_view text, catalogpb::Policy* policy) {
     if (text.size() > kMaxPolicyBytes) return Refuse("it has more than 20 KiB");
-    boost::json::error_code failure;
+    boost::system::error_code failure;
     boost::json::parser parser;
     const size_t parsed = parser.write(text.data(), text.size(), failure);
     if (failure) {

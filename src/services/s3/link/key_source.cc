@@ -56,7 +56,7 @@ NamedValues FieldsOfIssuer(const ClientAnswer& answer) {
   for (const char* root : {"AssumeRoleWithWebIdentityResponse", "ErrorResponse", "Error"}) {
     if (XmlElement xml; !ParseXml(answer.body, root, &xml)) AddLeaves(xml, &fields);
   }
-  boost::json::error_code error;
+  boost::system::error_code error;
   const boost::json::value json = boost::json::parse(answer.body, error);
   if (error || !json.is_object()) return fields;
   for (const auto& pair : json.get_object()) {

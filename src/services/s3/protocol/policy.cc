@@ -107,7 +107,7 @@ class PolicyConditions {
 MaybeError CheckFormPolicy(const NamedValues& fields, int64_t now, SizeRange* sizes) {
   std::string encoded(FindValue(fields, "policy").value_or(""));
   std::erase_if(encoded, [](char c) { return c == '\r' || c == '\n'; });
-  json::error_code failure;
+  boost::system::error_code failure;
   json::parse_options lenient;
   lenient.allow_trailing_commas = true;  // as in Amazon's examples
   const json::value policy = json::parse(FromBase64(encoded).value_or(""), failure, {}, lenient);

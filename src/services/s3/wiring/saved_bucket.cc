@@ -175,7 +175,7 @@ Result<catalogpb::Policy> SavedBucket::DenialsFor(const std::string& name) const
   catalogpb::Policy saved, denials;
   if (!bucket_.has_policy()) return denials;
   if (Status s = Read(catalog_keys::Policy(bucket_.id()), &saved); !s.ok()) return s;
-  boost::json::error_code failure;
+  boost::system::error_code failure;
   boost::json::value document = boost::json::parse(saved.text(), failure);
   if (!document.is_object()) return BadSavedRecord();
   boost::json::value& list = document.get_object()["Statement"];

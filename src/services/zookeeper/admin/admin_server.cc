@@ -22,7 +22,7 @@ using figures::Failure;
 using figures::Success;
 
 std::optional<size_t> PercentageIn(std::string_view body) {
-  boost::json::error_code error;
+  boost::system::error_code error;
   const boost::json::value json = boost::json::parse({body.data(), body.size()}, error);
   const auto* field = json.is_object() ? json.get_object().if_contains("percentage") : nullptr;
   if (field == nullptr) return std::nullopt;
