@@ -10,6 +10,7 @@ a race that needs a weaker one.
 """
 
 import argparse
+import contextlib
 import os
 import pathlib
 import platform
@@ -30,7 +31,6 @@ import local_cluster  # cluster.py has put it on the path
 BUILD = ROOT / "build/arm64"
 SYSROOT = ROOT / "build/sysroot-arm64/root"
 STEPS = ("units", "data", "cluster")
-INSIDE = "CAIRN_RUNS_ARM64"
 # The header of an ELF program for arm64, and the bits of it that count.
 MAGIC = r"\x7fELF\x02\x01\x01" + r"\x00" * 9 + r"\x02\x00\xb7\x00"
 MASK = r"\xff" * 7 + r"\x00" + r"\xff" * 8 + r"\xfe\xff\xff\xff"
@@ -40,8 +40,9 @@ NOT_EMULATED = {
 }
 
 
-def run_with_qemu(command, page_size):
-    """Runs `command` in namespaces where the kernel hands programs for arm64 to qemu. Returns its exit status.
+@contextlib.contextmanager
+def emulation(page_size):
+    """Gives the start of a command. Whatever runs behind it may start programs for arm64: the kernel calls qemu.
 
     A script around the binary would not do, because members restart themselves. The machine's own table of
     interpreters stays as it is, because each user namespace can have its own.
@@ -54,30 +55,30 @@ def run_with_qemu(command, page_size):
         pages = f"-p {page_size} -E GLIBC_TUNABLES=glibc.rtld.optional_static_tls={page_size}" if page_size else ""
         qemu.write_text(f'#!/bin/sh\nexec /usr/bin/qemu-aarch64 -L {shlex.quote(str(SYSROOT))} {pages} "$@"\n')
         qemu.chmod(0o755)
-        # Only a process outside may give the namespace all users, so the shell waits for that.
-        script = f"""echo >&2; read -r _
-                     mount -t binfmt_misc binfmt_misc {table} 2>&1 || {{ echo "this needs Linux 6.7"; exit 1; }}
-                     printf %s ':arm64:M::{MAGIC}:{MASK}:{qemu}:' >{table}/register
-                     exec "$@" 2>&1"""
-        with subprocess.Popen(["unshare", "--user", "--mount", "sh", "-ec", script, "sh", *command],
-                              stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                              env={**os.environ, INSIDE: "1"}) as inside:
-            if complaint := inside.stderr.readline().strip():
-                sys.exit(complaint)
+        # Only a process outside may give the namespace all users, so the shell waits for that. The table lasts until
+        # the shell's input ends.
+        script = f"""echo; read -r _; mount -t binfmt_misc binfmt_misc {table}
+                     printf %s ':arm64:M::{MAGIC}:{MASK}:{qemu}:' >{table}/register; echo; cat"""
+        with subprocess.Popen(["unshare", "--user", "--mount", "sh", "-ec", script], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, text=True) as holder:
+            if not holder.stdout.readline():
+                sys.exit("this needs user namespaces")
             for name in ("uid_map", "gid_map"):
-                pathlib.Path(f"/proc/{inside.pid}/{name}").write_text("0 0 4294967295")
-            inside.communicate("\n")
-        return inside.returncode
+                pathlib.Path(f"/proc/{holder.pid}/{name}").write_text("0 0 4294967295")
+            print(file=holder.stdin, flush=True)
+            if not holder.stdout.readline():
+                sys.exit("this needs Linux 6.7 or later, with binfmt_misc")
+            yield ["nsenter", f"--user=/proc/{holder.pid}/ns/user"]
 
 
-def members_on_arm64(names):
+def members_on_arm64(emulated, names):
     """A context in which the members with these names run the program for arm64."""
     spawn = local_cluster.Process.spawn
 
     def spawn_chosen(member, command, **options):
         if member.name in names:
-            assert str(BINARY) in command, command
-            command = [str(BUILD / "cairn") if word == str(BINARY) else word for word in command]
+            assert str(BINARY) in map(str, command), command
+            command = [*emulated, *(str(BUILD / "cairn") if str(word) == str(BINARY) else word for word in command)]
         spawn(member, command, **options)
     return unittest.mock.patch.object(local_cluster.Process, "spawn", spawn_chosen)
 
@@ -97,30 +98,30 @@ class Mixed(unittest.TestCase):
             self.assertEqual(len({contents.hash_at(member, revision) for member in members.members}), 1)
 
 
-def passes(names, *classes):
+def passes(emulated, names, *classes):
     print(f"on arm64: {', '.join(names)}", flush=True)
     suite = unittest.TestSuite(map(unittest.defaultTestLoader.loadTestsFromTestCase, classes))
-    with members_on_arm64(names):
+    with members_on_arm64(emulated, names):
         return unittest.TextTestRunner(verbosity=2).run(suite).wasSuccessful()
 
 
-def units(options):
+def units(emulated, options):
     for pattern, reason in NOT_EMULATED.items():
         print(f"left out: {pattern}, because {reason}", flush=True)
-    return subprocess.run(["ctest", "--test-dir", BUILD, "--output-on-failure", "--no-tests=error", "-L", "unit",
-                           "-R", options.tests, "-j", str(len(os.sched_getaffinity(0)))],
+    return subprocess.run([*emulated, "ctest", "--test-dir", BUILD, "--output-on-failure", "--no-tests=error",
+                           "-L", "unit", "-R", options.tests, "-j", str(len(os.sched_getaffinity(0)))],
                           env={**os.environ, "GTEST_FILTER": "-" + ":".join(NOT_EMULATED)}, check=False).returncode == 0
 
 
-def data(_):
+def data(emulated, _):
     import compatibility_services_test
     import compatibility_test
-    return passes(("m1", "m2", "m3"), compatibility_test.Data, compatibility_services_test.Data)
+    return passes(emulated, ("m1", "m2", "m3"), compatibility_test.Data, compatibility_services_test.Data)
 
 
-def mixed_cluster(_):
+def mixed_cluster(emulated, _):
     import services_test
-    return all([passes(names, Mixed, services_test.Kills) for names in (("m1",), ("m2", "m3"))])
+    return all([passes(emulated, names, Mixed, services_test.Kills) for names in (("m1",), ("m2", "m3"))])
 
 
 def main():
@@ -141,11 +142,11 @@ def main():
                             "-R", options.tests], check=True)
         print("cairn" if set(steps) != {"units"} else "")
         return
-    if INSIDE not in os.environ:
-        sys.exit(run_with_qemu([sys.executable, "-B", *sys.argv], options.page_size))
     if hindrance := mounts.isolate(limit_s=24 * 3600):
         sys.exit(f"this machine cannot mount: {hindrance}")
-    failed = [name for name, step in zip(STEPS, (units, data, mixed_cluster)) if name in steps and not step(options)]
+    with emulation(options.page_size) as emulated:
+        failed = [name for name, step in zip(STEPS, (units, data, mixed_cluster))
+                  if name in steps and not step(emulated, options)]
     if failed:
         sys.exit(f"failed on arm64: {', '.join(failed)}")
     print(f"passed on arm64: {', '.join(steps)}")
