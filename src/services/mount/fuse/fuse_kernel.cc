@@ -274,6 +274,7 @@ void FuseKernel::CheckSignals() {
 
 Request FuseKernel::Accept(fuse_req_t request, size_t reply_bytes) {
   const Request number(header_->unique);
+  origin_readers_.erase(header_->pid);
   unanswered_[number] = {request,
                          reply_bytes,
                          header_->opcode,

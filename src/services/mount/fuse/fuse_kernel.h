@@ -3,6 +3,7 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
+#include <absl/container/flat_hash_set.h>
 #include <linux/fuse.h>
 
 #include <memory>
@@ -50,6 +51,10 @@ class FuseKernel final : public Kernel {
   fuse_ino_t NodeOf(Ino ino) const { return ino == root_ ? FUSE_ROOT_ID : ino.value; }
   // `reply_bytes` is the room for ReplyEntries.
   Request Accept(fuse_req_t request, size_t reply_bytes = 0);
+  // The accepted request reads the xattr in which overlayfs keeps a file handle.
+  void NoteOverlayOrigin() { origin_readers_.insert(header_->pid); }
+  // Before Accept: whether the thread's previous request did so.
+  bool FollowsOverlayOrigin() const { return origin_readers_.contains(header_->pid); }
 
   // ---- Kernel
 
@@ -115,6 +120,7 @@ class FuseKernel final : public Kernel {
   std::vector<uint64_t> buffer_;  // of the request; words, for their alignment
   fuse_in_header* const header_;
   absl::flat_hash_map<Request, Unanswered> unanswered_;
+  absl::flat_hash_set<uint32_t> origin_readers_;  // threads
   std::vector<Request> interrupted_;
   env::Timer signal_timer_{loop_};
 

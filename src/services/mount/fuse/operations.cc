@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <limits>
+#include <string_view>
 
 #include "src/services/mount/fuse/fuse_kernel.h"
 
@@ -27,7 +29,12 @@ Timestamp ToTimestamp(const timespec& time) {
 
 void AddNames(fuse_lowlevel_ops& on) {
   on.lookup = [](fuse_req_t request, fuse_ino_t directory, const char* name) {
-    TheClient().Lookup(Accepted(request), InoIn(directory), name);
+    // overlayfs finds the origin of a copied file by its handle. Recent kernels then refuse each use of
+    // that file, because they cannot revalidate a file without a name. Without the origin, it works.
+    if (TheKernel().FollowsOverlayOrigin() && std::string_view(name) == ".")
+      return TheKernel().Reply(Accepted(request), ESTALE);
+    // Older kernels revalidate such a file by looking up "/" in it.
+    TheClient().Lookup(Accepted(request), InoIn(directory), name[0] == '/' ? "." : name);
   };
   // libfuse also calls it for each inode of a batch.
   on.forget = [](fuse_req_t request, fuse_ino_t ino, uint64_t lookups) {
@@ -105,6 +112,7 @@ void AddAttributes(fuse_lowlevel_ops& on) {
   };
   on.getxattr = [](fuse_req_t request, fuse_ino_t ino, const char* name, size_t size) {
     TheClient().GetXattr(Accepted(request), InoIn(ino), name, size);
+    if (std::string_view(name).ends_with(".overlay.origin")) TheKernel().NoteOverlayOrigin();
   };
   on.listxattr = [](fuse_req_t request, fuse_ino_t ino, size_t size) {
     TheClient().ListXattrs(Accepted(request), InoIn(ino), size);
