@@ -193,13 +193,17 @@ class MountRun final : public bucket::StoreRun {
     Propose(i, mount::cmd::Evict{session});
   }
 
-  void Propose(size_t i, const mount::Command& command) {
+  // As an operator's command, it is repeated for a while if it waits for mounts.
+  void Propose(size_t i, const mount::Command& command, int repeats = 50) {
     member::GroupMember* const copy = Copy(i);
     if (copy == nullptr) return;
-    copy->env().executor.Post([copy, command] {
+    const auto done = [this, i, command, repeats](const Result<std::string>& reply) {
+      if (reply.status().code() == StatusCode::kOutOfRange && repeats > 0)
+        Propose(i, command, repeats - 1);
+    };
+    copy->env().executor.Post([copy, command, done] {
       copy->replica().Propose(mount::EncodeCommand(command),
-                              copy->env().executor.Now() + env::seconds(2),
-                              [](const Result<std::string>&) {});
+                              copy->env().executor.Now() + env::seconds(2), done);
     });
   }
 
@@ -207,6 +211,8 @@ class MountRun final : public bucket::StoreRun {
 
   // The store's own history tells which change each inode had when a snapshot was taken.
   void NoteSnapshots(size_t i) {
+    for (auto& [number, snapshot] : snapshots_)
+      snapshot.gone = snapshot.gone || !MachineOf(i).snapshots().all().contains(number);
     for (const auto& [number, snapshot] : MachineOf(i).snapshots().all()) {
       if (snapshots_.contains(number)) continue;
       const Inspection inspection(cluster_.host(i));
@@ -236,6 +242,12 @@ class MountRun final : public bucket::StoreRun {
     std::vector<uint64_t> kept;
     for (const auto& [number, snapshot] : snapshots_)
       if (!snapshot.removed) kept.push_back(number);
+    // Each mount may still have its name in the cache.
+    const auto gone = std::find_if(snapshots_.rbegin(), snapshots_.rend(),
+                                   [](const auto& each) { return each.second.gone; });
+    if (gone != snapshots_.rend() && random_.Chance(0.3)) {
+      for (Computer& computer : computers_) computer.Read(gone->second);
+    }
     if (kept.empty() || random_.Chance(0.3)) {
       Propose(i, mount::cmd::Flush());
       return Propose(i, mount::cmd::TakeSnapshot{fmt::format("s{}", ++snapshots_named_)});
@@ -555,7 +567,7 @@ class MountRun final : public bucket::StoreRun {
     std::string why;
     for (const auto& [id, session] : MachineOf(current_).sessions()) {
       if (std::ranges::count(computers_, id, &Computer::session) > 0) continue;
-      Evict(current_, id);
+      if (!session.is_operator()) Evict(current_, id);
       why = "a session outlives its mount";
     }
     for (const auto& [number, snapshot] : MachineOf(current_).snapshots().all()) {

@@ -12,6 +12,11 @@ void SnapshotReader::Expect(bool holds, const std::string& otherwise) {
 
 Routine SnapshotReader::Read() {
   int error = co_await Ask(&Client::Lookup, mount::kRootIno, ".snapshots");
+  if (error == 0 && expected_.gone) {
+    error = co_await Ask(&Client::Lookup, answer_.ino, expected_.name);
+    Expect(error != 0 || answer_.ino == Ino(), "is found after its removal");
+    co_return error;
+  }
   if (error == 0) error = co_await Visit(answer_.ino, expected_.name, mount::kRootIno);
   // Faults may cause these two. The run ends with reads that must succeed.
   Expect(error == 0 || error == EINTR || error == EIO || expected_.removed,

@@ -12,6 +12,7 @@ struct ExpectedSnapshot {
   std::string name;
   std::map<Ino, PlainTree::Node> nodes;
   bool removed = false;  // or about to be
+  bool gone = false;     // its removal is committed
   uint64_t reads = 0;    // whole ones
 };
 

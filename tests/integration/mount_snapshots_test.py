@@ -5,13 +5,16 @@ import errno
 import json
 import os
 import re
+import shutil
 import unittest
 
 import mounts
 from cluster import run_cairn, wait_for
 from mounts import MountCluster, shell
+from secure import switch_users_on
 
 HINDRANCE = mounts.isolate()
+AS_ANNA = "setpriv --reuid=1000 --regid=1000 --clear-groups"
 LISTING = r"find . -printf '%p %y %m %U %n %T@ %l\n' | sort; find . -type f | sort | xargs cksum"
 
 
@@ -81,6 +84,62 @@ class Snapshots(unittest.TestCase):
         self.cluster.fs("snapshot", f"{self.name}@s")
         self.assertEqual((old / "f").read_text(), "two")
 
+    def test_a_cached_name_goes_with_its_snapshot_also_on_a_silent_mount(self):
+        for text in ("one", "two", "three"):
+            (self.a / "f").write_text(text)
+            self.assertFalse((self.b / ".snapshots/s").exists())
+            self.fs("snapshot", "s")
+            self.assertEqual((self.b / ".snapshots/s/f").read_text(), text)
+            self.assertEqual(*((side / ".snapshots/s/f").stat().st_ino for side in (self.a, self.b)))
+            if text != "three":
+                self.fs("rm-snapshot", "s", "--yes")
+        with self.b.paused():
+            # The lease outlasts the time of one call.
+            self.assertEqual(self.attempt("rm-snapshot", "s", "--yes").returncode, 0)
+        self.assertFalse((self.b / ".snapshots/s").exists())
+
+    def test_a_mounted_snapshot_has_true_inode_numbers(self):
+        def saved(source):
+            mount = self.cluster.mount(source)
+            listing = shell(f"tar -cvf /dev/null --no-check-device -g {self.cluster.folder}/state .", mount.path)
+            self.assertEqual(mount.unmount(), 0, mount.log_text())
+            return [name for name in listing.split() if not name.endswith("/")]
+
+        shell("mkdir -p d/e; echo old >d/e/f; echo old >g; sleep 0.1", self.a.path)
+        self.fs("snapshot", "monday")
+        self.assertCountEqual(saved(f"{self.name}@monday"), ["./d/e/f", "./g"])
+        shell("echo new >g", self.a.path)
+        self.fs("snapshot", "tuesday")
+        self.assertEqual(saved(f"{self.name}@tuesday"), ["./g"])
+
+        shell("mv d moved; echo new >moved/e/f", self.a.path)
+        old = self.cluster.mount(f"cairn:{self.name}@monday:/d", 0, "-o", "rw")
+        self.assertEqual(shell("cat e/f; ! touch x 2>/dev/null; test ! -e .snapshots", old.path), "old\n")
+        self.assertEqual((old / "e/f").stat().st_ino, (self.a / "moved/e/f").stat().st_ino)
+        for source, hint in (("@sunday", "cairn fs snapshots"), ("@monday:/moved", "not a folder of that snapshot")):
+            done = run_cairn("mount", self.name + source, self.cluster.folder,
+                             f"--endpoints={self.cluster.endpoints()}")
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(hint, done.stderr)
+        self.fs("rm-snapshot", "monday", "--yes")
+        wait_for(lambda: "the mounted snapshot, was removed" in old.log_text(), "the mount hears of it")
+        self.assertIn("Input/output error", shell(f"! cat {old / 'e/f'} 2>&1", "/"))
+        self.assertEqual(old.unmount(), 1)
+
+    def test_a_folder_becomes_a_subtree_that_only_root_removes(self):
+        shell(f"{AS_ANNA} sh -ec 'mkdir -p anna/d; cd anna; seq 600 | xargs touch; echo mine >d/f'", self.a.path)
+        with open(self.b / "anna/d/f", "a", buffering=1) as held:
+            self.cluster.fs("subtree", f"{self.name}:/anna", "--quota=1MiB")
+            held.write("more\n")
+        own = self.cluster.mount(f"{self.name}:/anna")
+        self.assertEqual([shutil.disk_usage(own.path).total, (own / "d/f").read_text()], [1 << 20, "mine\nmore\n"])
+        self.assertEqual(own.unmount(), 0)
+        self.assertRegex(self.fs("subtrees"), r"/anna +603 .* ready")
+        self.fs("fsck")
+        self.assertIn("not permitted", shell(f"! {AS_ANNA} rm -r anna 2>&1", self.a.path))
+        shell("rmdir anna; sync .", self.a.path)
+        self.assertNotIn("anna", self.fs("subtrees"))
+
     def test_the_schedule_replaces_only_its_own(self):
         self.fs("snapshot", "by händ")
         for words, hint in ((["snapshot", "by händ"], "exists already"), (["snapshot", "a/b"], "slash"),
@@ -95,6 +154,47 @@ class Snapshots(unittest.TestCase):
         self.fs("schedule", "--keep=none")
         self.assertEqual(self.names()[0], "by händ")
         self.assertCountEqual(os.listdir(self.a / ".snapshots"), self.names())
+
+
+@unittest.skipIf(HINDRANCE, HINDRANCE)
+class Subtrees(unittest.TestCase):
+    def test_a_user_keeps_her_subtree_in_a_clone_and_gets_no_other_by_a_rename(self):
+        def as_root(*words):
+            done = run_cairn(*words, "--user=root:root", endpoints)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return done.stdout
+
+        def refusal(source):
+            return run_cairn("mount", source, cluster.folder, "--user=ann:ann", endpoints).stderr
+
+        cluster = self.enterContext(MountCluster(size=1))
+        endpoints = f"--endpoints={cluster.endpoints()}"
+        cluster.fs("create", "home")
+        switch_users_on(cluster.etcdctl, "ann", "nothing")
+        for right in ("home/teams/x", "home/archive/x", "copy/teams/x"):
+            as_root("user", "grant", "ann", "readwrite", f"fs:{right}")
+        whole = cluster.mount("home", 0, "--user=root:root")
+        (whole / "teams").mkdir()
+        as_root("fs", "subtree", "home:/teams/x", "--quota=1MiB")
+        (whole / "teams/x/f").write_text("hers")
+        as_root("fs", "snapshot", "home@monday")
+        old = cluster.mount("home@monday:/teams/x", 0, "--user=ann:ann")
+        self.assertEqual((old / "f").read_text(), "hers")
+        self.assertIn("needs a role", refusal("home@monday"))
+
+        shell("mv teams archive; mkdir -p teams/x; sync .", whole.path)
+        self.assertIn("is not a subtree", refusal("home:/teams/x"))
+        self.assertIn("was moved here", refusal("home:/archive/x"))
+        self.assertRegex(as_root("fs", "subtrees", "home"), "/archive/x .* moved")
+        as_root("fs", "subtree", "home:/archive/x")
+        self.assertEqual(os.listdir(cluster.mount("home:/archive/x", 0, "--user=ann:ann").path), ["f"])
+
+        shell("rm -r archive; sync .", whole.path)
+        as_root("fs", "clone", "home@monday", "copy")
+        copy = cluster.mount("copy:/teams/x", 0, "--user=ann:ann")
+        self.assertEqual([shutil.disk_usage(copy.path).total, (copy / "f").read_text()], [1 << 20, "hers"])
+        for name in ("home", "copy"):
+            as_root("fs", "fsck", name)
 
 
 if __name__ == "__main__":

@@ -217,7 +217,10 @@ Collector::Pass Collector::FollowSchedule(Job&) {
                                                  *take, parts_.Deadline());
     co_return taken.status();
   }
-  co_return co_await parts_.Propose(*next);
+  const Status removed =
+      co_await ProposeUntilApplied(parts_.executor, parts_.replica, *next, parts_.Deadline());
+  // A silent mount holds it up until its lease ends, so a later pass goes on.
+  co_return removed.code() == StatusCode::kOutOfRange ? OkStatus() : removed;
 }
 
 Collector::Pass Collector::RemoveSnapshotsOfClones(Job& job) {
@@ -233,8 +236,9 @@ Collector::Pass Collector::RemoveSnapshotsOfClones(Job& job) {
     const bool left_over = co_await IsFilledOrRemoved(clone);
     if (!left_over) continue;
     const Command remove = cmd::RemoveSnapshot{number};
-    const Status removed = co_await parts_.Propose(remove);
-    if (!removed.ok()) co_return removed;
+    const Status removed =
+        co_await ProposeUntilApplied(parts_.executor, parts_.replica, remove, parts_.Deadline());
+    if (!removed.ok() && removed.code() != StatusCode::kOutOfRange) co_return removed;
   }
   co_return OkStatus();
 }

@@ -38,10 +38,11 @@ void FsckFindings::AddLost(const File& file, uint64_t bytes) {
 
 FsckPart::FsckPart(Share share, LookUp look_up, const LostBlocks& lost, FsckFindings* findings)
     : share_(share), look_up_(std::move(look_up)), lost_(lost), findings_(*findings) {
-  if (!checks_sums()) return;
   // Chunks count towards these, and come before them.
   failure_ = look_up_(KeyOf(Table::kSubtrees), [this](const mvcc::KeyValue& kv) {
-    subtrees_[Ino(NumberIn(kv.key, 0))] = codec::Parse<Subtree>(kv.value).value_or(Subtree());
+    const Ino top(NumberIn(kv.key, 0));
+    subtrees_[top] = codec::Parse<Subtree>(kv.value).value_or(Subtree());
+    if (subtrees_[top].joining > 0) joining_.insert(top);
   });
 }
 
@@ -89,13 +90,15 @@ void FsckPart::Count(const mvcc::KeyValue& kv) {
   counts_.badly_fragmented += table == Table::kBadlyFragmented ? 1 : 0;
   counts_.queues += table == Table::kQueues ? 1 : 0;
   counts_.dead += table == Table::kDead ? 1 : 0;
+  if (table == Table::kJoining) --subtrees_[Ino(NumberIn(kv.key, 0))].joining;
   Node node;
   if (table != Table::kNodes || !DecodeRecord(kv.value, &node)) return;
   ++counts_.inodes;
   if (NumberIn(kv.key, 0) < head_.counted) record_bytes_ += RecordBytes(node.inode);
   if (node.inode.subtree == Ino()) return;
-  --subtrees_[node.inode.subtree].inodes;
-  subtrees_[node.inode.subtree].used_bytes -= RecordBytes(node.inode);
+  Subtree& subtree = subtrees_[node.inode.subtree];
+  --subtree.inodes;
+  subtree.used_bytes -= RecordBytes(node.inode) + (subtree.adopted ? node.inode.stored : 0);
 }
 
 // These matter to all parts.
@@ -151,6 +154,8 @@ bool FsckPart::VisitOwnRecord(const mvcc::KeyValue& kv) {
     }
     case Table::kSubtrees:
       return codec::Parse<Subtree>(kv.value).has_value();
+    case Table::kJoining:
+      return kv.key.size() == 17 && codec::Parse<std::string>(kv.value).has_value();
     case Table::kFileLocks:
       return inodes_[ino].file_locks = true;
     case Table::kNodes:
@@ -181,6 +186,7 @@ bool FsckPart::VisitVersion(const mvcc::KeyValue& kv) {
   if (table == Table::kXattrs) return codec::Parse<Xattrs>(kv.value).has_value();
   if (table == Table::kEntries) return codec::Parse<Entry>(kv.value).has_value();
   if (table == Table::kNodes) return codec::Parse<Node>(kv.value).has_value();
+  if (table == Table::kSubtrees) return codec::Parse<Subtree>(kv.value).has_value();
   Chunk chunk;
   if (table != Table::kChunks || !DecodeRecord(kv.value, &chunk)) return false;
   const Ino ino(NumberIn(record, 0));
@@ -230,7 +236,7 @@ bool FsckPart::VisitChunk(Ino ino, uint64_t index, std::string_view value) {
     }
   }
   if (lost > 0) files_[ino].lost_bytes += lost;
-  if (!subtrees_.empty()) files_[ino].bytes += bytes;
+  if (checks_sums() && !subtrees_.empty()) files_[ino].bytes += bytes;
   if (!own) return true;
   for (const std::string& key : used_inline) named_inline_data_.insert(inline_data_.extract(key));
   Seen& seen = inodes_[ino];
@@ -263,7 +269,8 @@ void FsckPart::LookUpFiles() {
   for (const auto& [ino, sums] : std::exchange(files_, {})) {
     const Known& file = Know(ino);
     if (file.exists && sums.lost_bytes > 0) findings_.AddLost({"", ino}, sums.lost_bytes);
-    if (file.subtree != Ino() && sums.bytes > 0) subtrees_[file.subtree].used_bytes -= sums.bytes;
+    if (file.subtree != Ino() && sums.bytes > 0 && !subtrees_[file.subtree].adopted)
+      subtrees_[file.subtree].used_bytes -= sums.bytes;
   }
 }
 
@@ -379,9 +386,16 @@ void FsckPart::CheckInode(Ino ino, const Seen& seen) {
     return;
   }
   if (seen.names == 0) return;
-  if (seen.subtree != ino && seen.subtree != Know(seen.parent).subtree)
+  if (seen.subtree != ino && !FitsItsFolder(seen))
     findings_.Complain(ino, "it belongs to another subtree than its folder");
   if (!IsRooted(seen.parent)) findings_.Complain(ino, "no path leads to it from the root");
+}
+
+bool FsckPart::FitsItsFolder(const Seen& seen) {
+  const Ino around = Know(seen.parent).subtree;
+  if (seen.subtree == around) return true;
+  if (seen.subtree == Ino()) return joining_.contains(around);
+  return seen.named_as != FileType::kDirectory && subtrees_[seen.subtree].adopted;
 }
 
 // It follows the directories' own records. Their parts compare those with the entries.
@@ -419,7 +433,7 @@ void FsckPart::Conclude() {
 void FsckPart::CheckSums() {
   findings_.report.counts = counts_;
   for (const auto& [top, rest] : subtrees_) {
-    if (rest.inodes != 0 || rest.used_bytes != 0)
+    if (rest.inodes != 0 || rest.used_bytes != 0 || rest.joining != 0)
       findings_.Complain(top, "the sums of the subtree are wrong");
   }
   const auto lacks_records = [](const auto& session) { return session.second != 0; };

@@ -114,6 +114,7 @@ class FsckPart {
   void CheckLock(LockId id, const LockState& lock);
   Known& Know(Ino ino);
   void CheckInode(Ino ino, const Seen& seen);
+  bool FitsItsFolder(const Seen& seen);
   bool IsRooted(Ino directory);
   void Conclude();
   void CheckSums();
@@ -128,6 +129,7 @@ class FsckPart {
   uint64_t record_bytes_ = 0;
   std::map<SessionId, uint64_t> sessions_;  // their taken locks that have not come yet
   std::map<Ino, Subtree> subtrees_;         // without the inodes that have come
+  std::set<Ino> joining_;                   // the subtrees that are not yet whole
   std::map<uint64_t, std::string> snapshots_;
   std::string last_version_;
   std::map<Ino, FileSums> files_;  // since the last lookups

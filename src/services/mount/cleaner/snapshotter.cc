@@ -15,11 +15,13 @@ using frontend::Retention;
 
 constexpr env::Duration kMaxFlushWait = env::seconds(10);
 constexpr env::Duration kFlushPoll = env::milliseconds(5);
+constexpr env::Duration kBetweenRepeats = env::milliseconds(10);
 
 std::vector<SessionId> Unflushed(const Machine& machine, uint64_t flush) {
   std::vector<SessionId> late;
   for (const auto& [id, session] : machine.sessions()) {
-    if (session.flushed < flush && !session.read_only && !session.evicted) late.push_back(id);
+    if (session.flushed < flush && !session.read_only && !session.evicted && !session.is_operator())
+      late.push_back(id);
   }
   return late;
 }
@@ -58,6 +60,17 @@ env::Routine<Result<std::vector<SessionId>>> FlushAndSnapshot(env::Executor& exe
               {{"snapshot", take.name}, {"sessions", late.size()}});
   }
   co_return late;
+}
+
+env::Routine<Status> ProposeUntilApplied(env::Executor& executor, replica::Replica& replica,
+                                         const Command& command, env::Time deadline) {
+  const env::Time until = executor.Now() + (deadline - executor.Now()) / 2;
+  const std::string bytes = EncodeCommand(command);
+  for (;;) {
+    const Status applied = co_await background::Propose(replica, bytes, deadline);
+    if (applied.code() != StatusCode::kOutOfRange || executor.Now() >= until) co_return applied;
+    co_await env::Sleep(executor, kBetweenRepeats);
+  }
 }
 
 std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now, bool may_remove) {

@@ -21,6 +21,11 @@ env::Routine<Result<std::vector<SessionId>>> FlushAndSnapshot(env::Executor& exe
                                                               const cmd::TakeSnapshot& take,
                                                               env::Time deadline);
 
+// Repeats an operator's command while it waits for mounts, for up to half of its time. OutOfRange: it
+// still waits. The references outlive the routine.
+env::Routine<Status> ProposeUntilApplied(env::Executor& executor, replica::Replica& replica,
+                                         const Command& command, env::Time deadline);
+
 // What the schedule wants at `now`, in seconds since 1970. It removes a snapshot only once
 // its successor exists, and only if `may_remove`.
 std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now,

@@ -301,8 +301,11 @@ bool Cache::RefreshSnapshots(Call& call) {
 
 bool Cache::Find(Call& call, Ino directory, std::string_view name, std::optional<Entry>* entry,
                  bool in_order) {
-  if (directory == wire::kSnapshotsIno && !RefreshSnapshots(call)) return false;
   const Listing& listing = DirectoryOf(directory).listing;
+  if (directory == wire::kSnapshotsIno) {
+    if (KeepsSnapshots() && listing.Find(name, entry) && *entry) return true;
+    if (!RefreshSnapshots(call)) return false;
+  }
   if (listing.Find(name, entry)) return true;
   if (listing.size() == 0 && InodeOf(directory).size < kSmallDirectory) {
     Fetch(call, directory, "", kSmallDirectory);

@@ -46,6 +46,8 @@ class Cache {
   // As Listing::Walk. It waits only if it cannot visit anything.
   bool Walk(Call& call, Ino directory, std::string_view after,
             absl::FunctionRef<bool(std::string_view, Entry)> visit);
+  // The call holds wire::kSnapshotsIno. Whether that is a real lock, which keeps snapshots from being removed.
+  bool KeepsSnapshots() const { return locks_.Find({wire::kSnapshotsIno})->grant != 0; }
   const Inode& InodeOf(Ino ino) const { return nodes_.at(ino).inode; }
   const Xattrs& XattrsOf(Ino ino) const;
   Reader::File FileOf(Ino ino) const;
@@ -101,7 +103,7 @@ class Cache {
   Node& Add(Ino ino, Inode inode);
   Directory& DirectoryOf(Ino ino);
   void Fetch(Call& call, Ino ino, const std::string& from, uint32_t limit);
-  // No lock covers the list of snapshots, so each call needs one that is newer than itself.
+  // A snapshot is taken without a lock. So a call that needs to know all asks for a newer list than itself.
   bool RefreshSnapshots(Call& call);
   void AskAhead(Ino directory, std::string_view name, FileType type, LockMode mode);
   // A program that lists one subdirectory after another walks the tree. *Scouts* then fetch the next

@@ -287,7 +287,8 @@ int CacheGate::PassDirectory(Call& call, Ino ino) {
       std::optional<Entry> entry;
       if (!cache_.Find(call, ino, name, &entry, names.suspect.size() > 16)) return kLacking;
       // An unchanged name stays, because a drop would break `getcwd` below it.
-      if (given.ino == (entry ? entry->ino : Ino())) {
+      if (entry ? given.ino == entry->ino
+                : given.ino == Ino() || given.ino == wire::kSnapshotsIno) {
         env::Time& until = names.current.try_emplace(name, given).first->second.until;
         until = std::max(until, given.until);
         it = names.suspect.erase(it);

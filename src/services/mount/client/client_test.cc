@@ -55,6 +55,10 @@ struct ScriptedGateway final : wire::Channel::Handler {
   }
   void Answer(const wire::LockRequest& request) {
     for (const wire::LockRequest::Lock& lock : request.locks) {
+      if (lock.id.ino == wire::kSnapshotsIno && !locks_snapshots) {
+        Send(wire::Granted{.id = lock.id, .gone = true});
+        continue;
+      }
       Inode inode{.mode = 0100640, .uid = 1, .gid = 1, .links = 1};
       inode.stored = inode.size = file_bytes;
       if (lock.id.ino == kRootIno) inode = {.mode = 040777, .links = 2, .size = files};
@@ -67,12 +71,16 @@ struct ScriptedGateway final : wire::Channel::Handler {
   void Answer(const wire::Inspect& inspect) { Send(wire::Inspected{inspect.call, true}); }
   void Answer(const wire::List& list) {
     wire::Listed listed{list.call};
+    if (list.directory == wire::kSnapshotsIno) return Send(wire::Listed{list.call, snapshots});
     for (uint64_t i = 0; i < files && !listed.more; ++i) {
       if (NameOf(i) >= list.from)
         listed.entries.emplace_back(NameOf(i), Entry{Ino(kFirstFile + i)});
       listed.more = listed.entries.size() == list.limit;
     }
     Send(listed);
+  }
+  void Answer(const wire::Inspect& inspect) {
+    Send(wire::Inspected{.call = inspect.call, .inode = {.mode = 040755, .links = 2}});
   }
   template <class Frame>
   size_t Count() {
@@ -85,6 +93,8 @@ struct ScriptedGateway final : wire::Channel::Handler {
   std::map<Ino, Inode> inodes;  // that differ; with mode 0, it is gone
   uint32_t version = wire::kProtocolVersion;
   bool silent = false, confirms = true, full = false, returning = false, extra_grant = false;
+  bool locks_snapshots = true;
+  std::vector<std::pair<std::string, Entry>> snapshots;
   std::vector<Ino> full_subtrees;
   std::optional<wire::Farewell> refusal;
   std::string password;
@@ -736,6 +746,47 @@ TEST_F(Mount, TellsTheKernelUnaskedThatAnOpenFileHasGrown) {
   const uint64_t requests = client_->stats().lock_requests;
   world_.RunFor(seconds(30));
   EXPECT_EQ(client_->stats().lock_requests, requests) << "the file rests";
+}
+
+TEST_F(Mount, CachesTheNamesOfSnapshotsOnlyUnderTheirLock) {
+  gateway_->snapshots = {{"monday", {Ino(1), FileType::kDirectory}}};
+  ASSERT_TRUE(Start().ok());
+  const auto lists_for = [&](const std::string& name) {
+    const size_t before = gateway_->Count<wire::List>();
+    EXPECT_EQ(Do([&] { client_->Lookup(kRequest, wire::kSnapshotsIno, name); }), 0);
+    return gateway_->Count<wire::List>() - before;
+  };
+  EXPECT_EQ(lists_for("monday"), 1u);
+  EXPECT_EQ(lists_for("monday"), 0u);
+  EXPECT_EQ(lists_for("tuesday"), 1u);
+  EXPECT_EQ(lists_for("tuesday"), 1u);
+
+  process_->Post([&] { gateway_->Send(wire::Revoke{{wire::kSnapshotsIno}, gateway_->grant}); });
+  world_.RunFor(seconds(1));
+  EXPECT_EQ(gateway_->kept.erase(wire::kSnapshotsIno), 1u);
+  EXPECT_EQ(lists_for("monday"), 1u);
+  world_.RunFor(seconds(12));
+  EXPECT_EQ(gateway_->kept.erase(wire::kSnapshotsIno), 1u);
+
+  gateway_->locks_snapshots = false;
+  EXPECT_EQ(lists_for("monday"), 1u);
+  EXPECT_EQ(lists_for("monday"), 1u);
+}
+
+TEST(SnapshotInodes, NumbersDoNotDependOnTheOrderOfUse) {
+  SnapshotInodes one, other;
+  const Ino usual = MakeIno(SessionId(9000), 5'000'000),
+            huge = MakeIno(SessionId(1 << 26), 1ULL << 35);
+  for (const uint64_t snapshot : {1, 2, 30'000}) {
+    for (const Ino ino : {kRootIno, usual, huge}) {
+      const Ino local = one.ToLocal(snapshot, ino);
+      EXPECT_GT(local, wire::kSnapshotsIno);
+      EXPECT_EQ(one.ToStored(local).snapshot, snapshot);
+      EXPECT_EQ(one.ToStored(local).ino, ino);
+      EXPECT_EQ(other.ToStored(local).ino, ino != huge ? ino : Ino());
+    }
+  }
+  EXPECT_EQ(other.ToLocal(2, usual), one.ToLocal(2, usual));
 }
 
 TEST_F(Mount, AsksAheadInAListing) {

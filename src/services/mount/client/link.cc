@@ -65,7 +65,9 @@ env::Duration GatewaySession::cache_timeout() const {
 
 // A gateway keeps room for the extra connections of each mount that could open them.
 uint32_t GatewaySession::WantedVersion() const {
-  return context_.options.side_loops.empty() ? wire::kSubtreesVersion : wire::kProtocolVersion;
+  const ClientOptions& options = context_.options;
+  return options.side_loops.empty() && options.snapshot.empty() ? wire::kSubtreesVersion
+                                                                : wire::kProtocolVersion;
 }
 
 void GatewaySession::Connect() {
@@ -83,7 +85,9 @@ void GatewaySession::Connect() {
                              .identity = identity_,
                              .session = session_,
                              .path = options.path,
-                             .root = root_});
+                             .root = root_,
+                             .snapshot = options.snapshot,
+                             .snapshot_number = context_.snapshot_inodes.mounted()});
 }
 
 void GatewaySession::Join(const wire::Welcome& welcome) {
@@ -266,6 +270,7 @@ bool GatewaySession::OnWelcome(const wire::Welcome& welcome) {
   session_ = welcome.session;
   read_only_ = welcome.read_only;
   root_ = welcome.root;
+  context_.snapshot_inodes.SetMounted(welcome.snapshot);
   squashed_ = welcome.squashed;
   lease_ = env::milliseconds(welcome.lease_ms);
   last_change_ = confirmed_ = welcome.applied;
@@ -280,7 +285,7 @@ void GatewaySession::OnFarewell(const wire::Farewell& farewell) {
   using Cause = wire::Farewell::Cause;
   const uint32_t oldest =
       context_.options.path.empty() ? wire::kOldestProtocolVersion : wire::kSubtreesVersion;
-  if (farewell.cause == Cause::kVersion && version_ > oldest) {
+  if (farewell.cause == Cause::kVersion && version_ > oldest && context_.options.snapshot.empty()) {
     --version_;
     Disconnect();
     context_.After({}, [this] { Connect(); });

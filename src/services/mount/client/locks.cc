@@ -177,7 +177,7 @@ void LockCache::RequestLock(CachedLock& lock, LockMode mode) {
   lock.wanted = lock.changed_before ? LockMode::kExclusive : mode;
   waiters_.try_emplace(lock.id);
   send_batches_.Request();
-  if (IsInSnapshot(lock.id.ino)) return inspections_.push_back(lock.id.ino);
+  if (context_.snapshot_inodes.IsFrozen(lock.id.ino)) return inspections_.push_back(lock.id.ino);
   lock_requests_.push_back({lock.id, lock.wanted});
   ++context_.stats.lock_requests;
 }
@@ -195,7 +195,8 @@ void LockCache::RequestForWaiters(CachedLock& lock) {
 void LockCache::OnLinked() {
   lock_requests_.clear();
   for (const auto& [id, waiters] : waiters_)
-    if (const LockMode mode = Find(id)->wanted; mode != LockMode::kNone && !IsInSnapshot(id.ino))
+    if (const LockMode mode = Find(id)->wanted;
+        mode != LockMode::kNone && !context_.snapshot_inodes.IsFrozen(id.ino))
       lock_requests_.push_back({id, mode});
   send_batches_.Request();
 }
@@ -313,7 +314,8 @@ void LockCache::Advance(CachedLock& lock) {
 }
 
 void LockCache::Release(CachedLock& lock) {
-  if (!IsInSnapshot(lock.id.ino)) releases_.push_back({lock.id, lock.grant, lock.mode});
+  if (!context_.snapshot_inodes.IsFrozen(lock.id.ino))
+    releases_.push_back({lock.id, lock.grant, lock.mode});
   if (const auto companion = companions_.extract(lock.id);
       companion && lock.revoked && offers_.size() < wire::kMaxLocksPerFrame)
     offers_.emplace_back(lock.id.ino, companion.mapped());
@@ -408,6 +410,11 @@ void LockCache::Sweep() {
   lower(exclusive_, context_.options.exclusive_idle, LockMode::kShared);
   lower(of_file_locks_, context_.options.exclusive_idle, LockMode::kNone);
   lower(pinned_, context_.options.pin, LockMode::kNone);
+  // If this mount died with that lock, the removal of a snapshot would wait for its lease.
+  const CachedLock* snapshots = Find({wire::kSnapshotsIno});
+  if (snapshots != nullptr && snapshots->mode == LockMode::kShared &&
+      now - snapshots->used > context_.options.exclusive_idle)
+    GiveUp({wire::kSnapshotsIno});
 }
 
 void LockCache::OnSessionEnded() {

@@ -18,7 +18,13 @@ constexpr size_t kNamesPerSearchStep = 4096;
 // `entry` is the real one of that name.
 bool IsSnapshotsFolder(const ClientParts& p, Ino directory, std::string_view name,
                        const std::optional<Entry>& entry) {
-  return !entry && directory == p.link.root() && name == kSnapshotsName;
+  return !entry && directory == p.link.root() && name == kSnapshotsName &&
+         p.context.snapshot_inodes.mounted() == 0;
+}
+
+bool IsOperator(const ClientParts& p, const Call& call) {
+  const uint32_t uid = p.permissions.CallerOf(call).uid;
+  return !p.link.squashed() && (uid == 0 || uid == p.context.options.operator_uid);
 }
 
 int SendNamed(ClientParts& p, const Call& call, const Named& named) {
@@ -77,6 +83,9 @@ void RemoveName(ClientParts& p, Request request, item::Unlink unlink) {
     if (!p.cache.GetNamed(call, unlink.parent, unlink.name, LockMode::kExclusive, &entry))
       return kLacking;
     if (IsSnapshotsFolder(p, unlink.parent, unlink.name, entry)) return EROFS;
+    // Its owner could make a plain folder without a quota in its place.
+    if (entry && p.cache.InodeOf(entry->ino).subtree == entry->ino && !IsOperator(p, call))
+      return EPERM;
     if (const int error = p.Change(call, unlink, ClientParts::Adds::kNothing)) return error;
     p.gate.OnUnlinked(unlink.parent, unlink.name);
     return after.Begin(p, call, p.gate.IsContended(unlink.parent), {entry->ino});
@@ -120,7 +129,7 @@ int ApplyRename(ClientParts& p, Call& call, item::Rename rename, bool whiteout, 
 Named GiveNamed(ClientParts& p, Ino directory, std::string_view name, Ino ino) {
   Named named = ino != Ino() ? p.Introduce(ino, CacheGate::Use::kKernel) : Named();
   // The gate could not tell when these names go stale.
-  if (ino == wire::kSnapshotsIno || directory == wire::kSnapshotsIno) return named;
+  if (directory == wire::kSnapshotsIno && (ino == Ino() || !p.cache.KeepsSnapshots())) return named;
   named.name_timeout = p.gate.GiveName(directory, name, ino);
   if (!p.permissions.MayCacheNames(directory)) named.name_timeout = {};
   return named;
@@ -129,8 +138,6 @@ Named GiveNamed(ClientParts& p, Ino directory, std::string_view name, Ino ino) {
 // The kernel resolves a file handle with ".", and finds the path of a directory with "..". A handle is
 // as good as a path, so neither needs a permission. The cluster grants no lock outside a subtree.
 int LookUpHandle(ClientParts& p, Call& call, Ino ino, bool parent) {
-  // SnapshotInodes::ToStored takes only the numbers that this mount has given out.
-  if (ino > wire::kSnapshotsIno && !p.gate.IsKnown(ino)) return ESTALE;
   const Inode* inode = p.cache.Get(call, ino);
   if (inode == nullptr) return kLacking;
   if (inode->links == 0) return ESTALE;

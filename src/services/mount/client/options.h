@@ -22,8 +22,9 @@ struct SideLoop {
 };
 
 struct ClientOptions {
-  std::string name{};  // of the file system
-  std::string path{};  // of the folder to mount, as NormalPath gives it
+  std::string name{};      // of the file system
+  std::string path{};      // of the folder to mount, as NormalPath gives it
+  std::string snapshot{};  // the name of the one to mount; it needs `read_only`
   // Mount ports, tried in this order. For TLS they have tls::kPrefix, and the network comes from
   // tls::Wrap.
   std::vector<env::Address> gateways{};
@@ -31,6 +32,7 @@ struct ClientOptions {
   std::string password{};
   std::function<std::string()> new_password{};  // asked after each refusal, if set
   std::string host{};                           // how `cairn fs status` names this mount
+  uint32_t operator_uid = 0;                    // may remove subtrees, as root may
   bool read_only = false;
   bool sync_close = false;  // `close` waits for the handle's writes
   bool dirsync = false;     // all changes but writes and file locks are durable before their reply

@@ -190,6 +190,13 @@ void ClientParts::OnSettled() {
 
 void ClientParts::OnGranted(wire::Granted&& granted) {
   const Ino ino = granted.id.ino;
+  if (ino == wire::kSnapshotsIno && !context.snapshot_inodes.IsFrozen(ino)) {
+    // With one link, tools know that the links do not count the subdirectories.
+    const Inode folder{
+        .mode = ModeOf(FileType::kDirectory, 0555), .links = 1, .parent = link.root()};
+    // An older cluster has no such lock. The folder exists all the same: see Cache::KeepsSnapshots.
+    granted = {.id = {ino}, .grant = granted.gone ? 0 : granted.grant, .inode = folder};
+  }
   cache.OnGranted(granted);
   locks.OnGranted(granted);
   if (const Inode* inode = cache.Peek(ino)) gate.OnGranted(ino, *inode);
@@ -207,17 +214,12 @@ void ClientParts::OnFlush(uint64_t number) {
 }
 
 void ClientParts::Inspect(Ino ino) {
-  if (ino == wire::kSnapshotsIno) {
-    // With one link, tools know that the links do not count the subdirectories.
-    const Inode folder{
-        .mode = ModeOf(FileType::kDirectory, 0555), .links = 1, .parent = link.root()};
-    return OnGranted({.id = {ino}, .inode = folder});
-  }
   const SnapshotInodes::Stored stored = context.snapshot_inodes.ToStored(ino);
   const auto grant = [this, ino, stored](wire::Inspected& found, SharedBytes&) {
     Ino& parent = found.inode.parent;
-    parent = stored.ino == link.root() ? wire::kSnapshotsIno
-                                       : context.snapshot_inodes.ToLocal(stored.snapshot, parent);
+    parent = stored.ino == link.root() && IsInSnapshot(ino)
+                 ? wire::kSnapshotsIno
+                 : context.snapshot_inodes.ToLocal(stored.snapshot, parent);
     OnGranted({.id = {ino},
                .gone = found.gone,
                .inode = std::move(found.inode),

@@ -68,7 +68,8 @@ void StartXattrChange(ClientParts& p, Request request, item::SetXattr change) {
 void Client::GetXattr(Request request, Ino ino, std::string_view name, size_t size) {
   parts_->calls.Start(request, [&p = *parts_, ino, name = std::string(name), size](Call& call) {
     if (name == kIdXattr) {
-      const std::string id = PaddedHex(p.Sign(0, Ino())) + PaddedHex(p.Sign(1, Ino()));
+      const uint64_t half = 2 * p.context.snapshot_inodes.mounted();
+      const std::string id = PaddedHex(p.Sign(half, Ino())) + PaddedHex(p.Sign(half + 1, Ino()));
       return ReplyIfItFits(p.context.kernel, call.request, id, size);
     }
     if (IsUnsupported(name)) return EOPNOTSUPP;

@@ -95,9 +95,21 @@ Result<MountArguments> ReadMountArguments(const frontend::Invocation& given) {
   if (!path || path->size() > kMaxMountPathBytes)
     return Invalid("name the folder as in home:/anna, without \"..\" and in at most 1024 bytes");
   // mount(8) takes a bare name for a path if there is such a file, so "home" may come as "/home".
-  result.name = name.substr(name.find_last_of(":/") + 1);
+  const std::string last = name.substr(name.rfind('/') + 1);
+  const size_t at = last.find('@');
+  result.name = last.substr(0, at);
+  result.name.erase(0, result.name.rfind(':') + 1);
+  if (at != last.npos) {
+    result.snapshot = last.substr(at + 1);
+    if (!IsValidName(result.snapshot))
+      return Invalid("name the snapshot as in home@monday; see `cairn fs snapshots`");
+    // mount(8) passes "rw" unless fstab says "ro".
+    result.read_only = true;
+  }
   result.path = *path;
-  result.source = prefixed || colon != source.npos ? source : result.name;
+  result.source = prefixed || colon != source.npos
+                      ? source
+                      : result.name + last.substr(std::min(at, last.size()));
   result.folder = words[1];
   return result;
 }

@@ -14,8 +14,9 @@ namespace cairn::mount {
 
 struct MountArguments {
   std::string name;
-  std::string path;    // in the file system, as NormalPath gives it
-  std::string source;  // for the table of mounts, which `mount --all` compares with fstab
+  std::string snapshot;  // empty: the live tree
+  std::string path;      // in the file system, as NormalPath gives it
+  std::string source;    // for the table of mounts, which `mount --all` compares with fstab
   std::string folder;
   client::Options cluster;
   bool foreground = false;

@@ -54,6 +54,18 @@ TEST(MountArguments, TakesTheNameAsMountPassesIt) {
   EXPECT_FALSE(Read({"home:/a/..", "/mnt"}).ok());
 }
 
+TEST(MountArguments, ASnapshotIsReadOnly) {
+  for (const char* source : {"home@12:00", "/a@b/home@12:00", "cairn:home@12:00:/c@d"}) {
+    const auto read = Read({source, "/mnt", "-o", "rw"});
+    ASSERT_TRUE(read.ok()) << read.status();
+    EXPECT_EQ(read->name + " " + read->snapshot, "home 12:00");
+    EXPECT_TRUE(read->read_only);
+  }
+  EXPECT_EQ(Read({"/home@monday", "/mnt"})->source, "home@monday");
+  EXPECT_EQ(Read({"home:/c@d", "/mnt"})->snapshot, "");
+  EXPECT_FALSE(Read({"home@", "/mnt"}).ok());
+}
+
 TEST(MountArguments, ErrorsNameTheMistake) {
   const auto error = [](const std::vector<std::string>& arguments) {
     return Read(arguments).status().message();

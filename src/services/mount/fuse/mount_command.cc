@@ -96,7 +96,9 @@ class MountProcess {
   void Connect(std::vector<env::Address> gateways) {
     ClientOptions options;
     options.name = arguments_.name;
+    options.snapshot = arguments_.snapshot;
     options.path = arguments_.path;
+    options.operator_uid = ::geteuid();
     options.gateways = std::move(gateways);
     options.user = arguments_.cluster.user;
     options.password = arguments_.cluster.password;
@@ -252,9 +254,10 @@ frontend::Command MountCommand() {
       frontend::Task::kData,
       "mount a shared file system on this machine",
       R"(Mounts the file system NAME, which `cairn fs create` has made, on the folder DIR.
-NAME:/PATH mounts only that folder or subtree of it. The
-command returns once DIR is ready, and the mount then logs to syslog. `umount DIR` or SIGTERM ends
-it. It reads --password-file anew after each refusal. See docs/using/mount.md.)",
+NAME:/PATH mounts only that folder or subtree of it. NAME@SNAPSHOT and NAME@SNAPSHOT:/PATH
+mount a snapshot, read-only. The command returns once DIR is ready, and the mount then logs to
+syslog. `umount DIR` or SIGTERM ends it. It reads --password-file anew after each refusal. See
+docs/using/mount.md.)",
       {{"", "NAME DIR", "", RunMount}},
       {{"",
         {{"foreground|f", "", "do not return, and log to stderr"},

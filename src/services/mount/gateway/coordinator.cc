@@ -235,7 +235,11 @@ void Coordinator::Attach(LinkId id, GroupId group) {
                            .root = hello.root,
                            .right = right->key,
                            .subtree = right->subtree,
-                           .squashed = right->squashed};
+                           .squashed = right->squashed,
+                           .snapshot = hello.snapshot,
+                           .snapshot_number = hello.snapshot_number};
+  if (!attach.snapshot.empty() && !served->second.machine.head().merges)
+    return Refuse(id, kElsewhere, "a mount of a snapshot needs format version 6");
   if (attach.extended() && !served->second.machine.head().upgraded())
     return Refuse(id, kElsewhere,
                   "a mount of a folder, or with root_squash, needs format version 5");
@@ -263,7 +267,8 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
                                  .read_only = record.read_only,
                                  .ticket = MakeTicket(id, executor_),
                                  .root = record.root,
-                                 .squashed = record.squashed},
+                                 .squashed = record.squashed,
+                                 .snapshot = record.snapshot},
                    Tenant{visitor.group, head.floor}, executor_.lane());
   parts_.port.Call(&PortSide::SetInlining, id, served.inlining);
   served.links[session] = id;

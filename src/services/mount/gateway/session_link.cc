@@ -24,6 +24,11 @@ constexpr env::Duration kRepeatStepsAfter = env::milliseconds(20);
 
 using Cause = wire::Farewell::Cause;
 
+// The reverse of StoredLock.
+LockId LockOfMount(LockId stored) {
+  return stored == kSnapshotsLock ? LockId{wire::kSnapshotsIno} : stored;
+}
+
 }  // namespace
 
 SessionLink::SessionLink(const Parts& parts, LinkId id, SessionId session)
@@ -183,19 +188,19 @@ void SessionLink::Do(const wire::LockRequest& request) {
     if (is_old() && !Reaches(lock.id.ino, 0)) {
       Send(wire::Granted{.id = lock.id, .gone = true});
     } else {
-      Queue(op::LockRequest{lock.id, lock.mode});
+      Queue(op::LockRequest{StoredLock(lock.id), lock.mode});
     }
   }
 }
 
 void SessionLink::Do(const wire::Release& release) {
   for (const wire::Release::Lock& lock : release.locks) {
-    const auto asked = revocations_.find(lock.id);
+    const auto asked = revocations_.find(StoredLock(lock.id));
     if (asked != revocations_.end() && asked->second.grant == lock.grant &&
         lock.keep <= asked->second.keep) {
       revocations_.erase(asked);
     }
-    Queue(op::Release{lock.id, lock.grant, lock.keep});
+    Queue(op::Release{StoredLock(lock.id), lock.grant, lock.keep});
   }
   for (const auto& [directory, file] : release.offers) {
     if (parts_.machine.head().upgraded()) Queue(op::Offer{directory, file});
@@ -345,7 +350,7 @@ void SessionLink::OnEvent(const Event& event) {
     case Event::Kind::kGranted:
       return Grant(event);
     case Event::Kind::kGone:
-      return Send(wire::Granted{.id = event.lock, .gone = true});
+      return Send(wire::Granted{.id = LockOfMount(event.lock), .gone = true});
     case Event::Kind::kRevoke:
       return Revoke(event.lock, event.grant, event.mode);
     case Event::Kind::kSuperseded:
@@ -387,7 +392,7 @@ void SessionLink::Grant(const Event& event) {
   Result<bool> found = ReadRecord(parts_.store, KeyOf(Table::kNodes, ino), &node);
   if (!found.ok()) return Fail(found.status());
   wire::Granted granted{
-      .id = event.lock, .mode = event.mode, .grant = event.grant, .gone = !*found};
+      .id = LockOfMount(event.lock), .mode = event.mode, .grant = event.grant, .gone = !*found};
   if (event.lock.part == LockPart::kFileLocks) {
     found = ReadRecord(parts_.store, KeyOf(Table::kFileLocks, ino), &granted.file_locks);
     std::erase_if(granted.file_locks, [this](const FileLock& lock) {
@@ -411,7 +416,7 @@ void SessionLink::Revoke(LockId id, uint64_t grant, LockMode keep) {
   if (!added && at->second.grant == grant && at->second.keep <= keep) return;
   at->second = {grant, keep, parts_.executor.Now()};
   ++parts_.stats.revocations;
-  Send(wire::Revoke{id, grant, keep});
+  Send(wire::Revoke{LockOfMount(id), grant, keep});
 }
 
 void SessionLink::Tick() {

@@ -115,6 +115,7 @@ class SessionLink {
 
   void Do(const wire::Inspect& inspect);
   void Do(const wire::Flushed& flushed);
+  LockId StoredLock(LockId of_mount) const;
   void ListSnapshots(uint64_t call);
   bool IsRemoved(uint64_t snapshot) const;
   void AskForJournal();

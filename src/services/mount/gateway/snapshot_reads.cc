@@ -1,4 +1,4 @@
-// The part of SessionLink that serves snapshots. They never change, so a mount needs no lock for them.
+// The part of SessionLink that serves snapshots. They never change, so only their names need a lock.
 #include <algorithm>
 #include <utility>
 
@@ -18,6 +18,12 @@ bool SessionLink::IsRemoved(uint64_t snapshot) const {
   return snapshot != 0 && !parts_.machine.snapshots().all().contains(snapshot);
 }
 
+// Without Head::merges, the state machine answers that there is no such inode.
+LockId SessionLink::StoredLock(LockId of_mount) const {
+  return of_mount == LockId{wire::kSnapshotsIno} && parts_.machine.head().merges ? kSnapshotsLock
+                                                                                 : of_mount;
+}
+
 // Afterwards this copy has the listed snapshots. So does that of each later link, which begins with an
 // entry.
 void SessionLink::ListSnapshots(uint64_t call) {
@@ -26,7 +32,8 @@ void SessionLink::ListSnapshots(uint64_t call) {
     static_assert(kMaxSnapshots <= wire::kMaxListed);
     wire::Listed listed{call};
     for (const auto& [number, snapshot] : parts_.machine.snapshots().all()) {
-      if (root_ == kRootIno || FindInode(root_, number))
+      // A subtree's mount does not see it as the plain folder that it once was.
+      if (root_ == kRootIno || (FindInode(root_, number) && Reaches(root_, number)))
         listed.entries.emplace_back(snapshot.name, Entry{Ino(number), FileType::kDirectory});
     }
     std::ranges::sort(listed.entries, {}, &std::pair<std::string, Entry>::first);

@@ -37,6 +37,7 @@ void Fields(auto& io, Is<Announce> auto& v) { io(v.member, v.urls); }
 void Fields(auto& io, Is<Attach> auto& v) {
   io(v.cluster, v.life, v.session, v.user, v.host, v.lease_seconds, v.read_only);
   io.Tail(v.extended(), v.path, v.root, v.right, v.subtree, v.squashed);
+  io.Tail(!v.snapshot.empty(), v.snapshot, v.snapshot_number);
 }
 void Fields(auto& io, Is<Step> auto& v) { io(v.session, v.link, v.number, v.ops); }
 void Fields(auto& io, Is<Evict> auto& v) { io(v.session); }
@@ -91,7 +92,8 @@ struct Soundness {
   bool operator()(const op::Take& take) const { return take.id.part <= LockPart::kFileLocks; }
   bool operator()(const cmd::Open& open) const { return open.cluster != 0 && open.life != 0; }
   bool operator()(const cmd::Attach& attach) const {
-    return attach.cluster != 0 && attach.lease_seconds != 0;
+    return attach.cluster != 0 && attach.lease_seconds != 0 &&
+           (attach.snapshot.empty() || attach.read_only);
   }
   bool operator()(const cmd::TakeSnapshot& take) const { return IsValidName(take.name); }
   bool operator()(const cmd::MakeSubtree& make) const {

@@ -95,8 +95,8 @@ struct Announce {
   std::string urls{};  // with commas; empty: it has no gateway
 };
 // Begins a link. The reply is the session's number, as a varint. Unavailable: the file system is not
-// open. NotFound: it has another life, or no such folder within the right. Aborted: the session has ended or is evicted.
-// PermissionDenied: it is another user's.
+// open. NotFound: it has another life, or no such snapshot or folder within the right. Aborted: the
+// session has ended or is evicted. PermissionDenied: it is another user's.
 struct Attach {
   uint64_t cluster = 0;
   uint64_t life = 0;    // 0: any
@@ -111,8 +111,11 @@ struct Attach {
   std::string right{};    // the key that lets the user in; empty: that of the whole file system
   std::string subtree{};  // the path in that key
   bool squashed = false;
+  // These need Head::merges, and are as in wire::Hello.
+  std::string snapshot{};
+  uint64_t snapshot_number = 0;
 
-  bool extended() const { return !path.empty() || !right.empty(); }
+  bool extended() const { return !path.empty() || !right.empty() || !snapshot.empty(); }
 };
 // A link numbers its steps from 1, and each is applied once. OutOfRange: an earlier one is missing.
 // Aborted: the link is not the session's last, or the session is over.
@@ -159,6 +162,7 @@ struct Relocate {
 // more inodes to Head::record_bytes.
 struct Upgrade {
   // Needs kMergeVersion. From then on, only a conflict stops a returning journal: see conflicts.h.
+  // The rules of subtrees.h and kSnapshotsLock begin with it too.
   bool merges = false;
 };
 
@@ -172,6 +176,8 @@ struct TakeSnapshot {
   int64_t time = 0;        // in seconds since 1970
   bool scheduled = false;  // then it does nothing without a schedule
 };
+// It ends the sessions that have mounted the snapshot. OutOfRange: a mount still has kSnapshotsLock, so
+// repeat the command.
 struct RemoveSnapshot {
   uint64_t number = 0;
   std::string rule{};  // not empty: Aborted, unless the schedule still has this rule
@@ -195,6 +201,9 @@ struct Fill {
     Xattrs xattrs{};
     std::string subtree{};  // not empty: it is the top of the subtree with this path
     uint64_t quota = 0;
+
+    // Of a top. Its Inode::subtree is 0 for Subtree::adopted, as it once was. That needs kMergeVersion.
+    bool adopted() const { return inode.subtree == Ino(); }
   };
   struct Range {
     Ino ino{};
@@ -216,12 +225,16 @@ struct Fill {
 
 // ---- Subtrees. These need version::kFifth.
 
-// Makes a new folder that is a subtree. It gets the parent's lock through a short session of its own.
-// OutOfRange: a mount still has that lock, so repeat the command.
+// Makes a new folder that is a subtree. With Head::merges, it also adopts an existing folder, or gives a
+// moved subtree its new path. OutOfRange: a mount still has a lock, or more inodes must join, so repeat
+// the command.
 struct MakeSubtree {
+  // Of a subtree for everybody. An existing folder keeps its mode, and with this one its owner too.
+  static constexpr uint32_t kWithoutOwner = 01777;
+
   std::string path{};
-  uint64_t quota = 0;
-  uint32_t mode = 0;
+  uint64_t quota = 0;  // 0: none, or the one that it has
+  uint32_t mode = kWithoutOwner;
   uint32_t uid = 0;
   uint32_t gid = 0;
   Timestamp time = 0;

@@ -47,8 +47,11 @@ bool FitsTree(MachineTables& tables, const cmd::Fill& fill) {
 // Links and entries are counted anew, because a file may have had names outside the copied folder.
 void AddCopiedName(MachineTables& tables, const cmd::Fill::Name& name) {
   const bool directory = name.inode.is_directory();
+  const Ino around = name.ino == kRootIno ? Ino() : tables.nodes.Find(name.parent)->inode.subtree;
   if (Node* known = tables.nodes.Change(name.ino)) {
     ++known->inode.links;
+    // A file of an adopted subtree may have an earlier name outside.
+    if (known->inode.subtree == Ino()) known->inode.subtree = around;
   } else {
     Node node{name.inode};
     node.inode.links = directory ? 2 : 1;
@@ -56,11 +59,11 @@ void AddCopiedName(MachineTables& tables, const cmd::Fill::Name& name) {
       node.inode.size = 0;
       node.inode.parent = name.parent;
     }
-    node.inode.subtree =
-        name.ino == kRootIno ? Ino() : tables.nodes.Find(name.parent)->inode.subtree;
+    node.inode.subtree = around;
     if (!name.subtree.empty() && directory) {
       node.inode.subtree = name.ino;
-      tables.metadata.ChangeSubtree(name.ino) = {name.subtree, name.quota};
+      tables.metadata.ChangeSubtree(name.ino) = {
+          .path = name.subtree, .quota = name.quota, .adopted = name.adopted()};
     }
     tables.nodes.Add(name.ino, std::move(node));
     if (!name.xattrs.empty())

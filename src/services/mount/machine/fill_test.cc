@@ -144,4 +144,23 @@ TEST(Fill, AnOriginIsCopiedWholeOrFromOneFolder) {
   EXPECT_EQ(folder.PlacesOf(ino(3)), origin.PlacesOf(ino(3)));
 }
 
+TEST(Fill, AnAdoptedSubtreeKeepsAFileWithAnEarlierNameOutside) {
+  FileSystem origin, clone;
+  const Ino file(7), top(8);
+  ASSERT_EQ(origin.Run(cmd::Fill{.number = 1,
+                                 .names = {kRoot,
+                                           {kRootIno, "a", file, kFile},
+                                           {kRootIno, "b", top, kFolder},
+                                           {top, "c", file, kFile}}}),
+            OkStatus());
+  ASSERT_EQ(origin.Run(cmd::Fill{.number = 2, .cluster = 7, .life = 1}), OkStatus());
+  ASSERT_EQ(origin.Run(cmd::Upgrade{.merges = true}), OkStatus());
+  EXPECT_EQ(origin.Run(cmd::MakeSubtree{"/b", 99}).code(), StatusCode::kOutOfRange);
+  ASSERT_EQ(origin.Run(cmd::MakeSubtree{"/b", 99}), OkStatus());
+  EXPECT_THAT(origin.Check(), IsEmpty());
+  clone.CopyFrom(origin, "/");
+  EXPECT_EQ(codec::Encode(Machine::Of(*clone.applier).subtrees().at(top)),
+            codec::Encode(Machine::Of(*origin.applier).subtrees().at(top)));
+}
+
 }  // namespace cairn::mount::fill_test

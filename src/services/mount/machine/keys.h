@@ -20,8 +20,9 @@ enum class Table : char {
   kFileLocks = 'f',   // inode
   kGateways = 'g',    // member
   kHead = 'h',
-  kNodes = 'i',  // inode
-  kHolds = 'k',  // as kInlineData: versions of the chunk name that
+  kNodes = 'i',    // inode
+  kJoining = 'j',  // subtree, directory: its entries from this name on may still be outside
+  kHolds = 'k',    // as kInlineData: versions of the chunk name that
   kFill = 'l',
   kSnapshotState = 'm',
   kSnapshots = 'n',  // snapshot

@@ -8,7 +8,6 @@
 
 #include "src/base/mutation.h"
 #include "src/base/probe.h"
-#include "src/services/mount/machine/conflicts.h"
 #include "src/store/lease/lessor.h"
 
 namespace cairn::mount {
@@ -24,6 +23,9 @@ constexpr size_t kMaxSessions = 16384;
 // number to cmd::Reap. Without Head::merges, the session ends before it has more.
 constexpr uint64_t kTakenLocksPerEnd = 16384;
 constexpr size_t kTakenLocksPerReap = 1024;
+
+// A command that is not repeated holds mounts up for this long.
+constexpr uint32_t kOperatorLeaseSeconds = 2;
 
 // A few milliseconds of work.
 constexpr size_t kLocksWantedBackAtOnce = 256;
@@ -49,7 +51,7 @@ void AddWaiter(LockState& lock, const Holder& waiter) {
 
 }  // namespace
 
-Result<SessionId> Locks::Attach(const cmd::Attach& attach, Ino root) {
+Result<SessionId> Locks::Attach(const cmd::Attach& attach, const MountRoot& root) {
   Head& head = metadata_.head();
   const auto refuse = [](StatusCode code, const char* why) {
     return Status(code, Reason::kOther, why);
@@ -67,10 +69,12 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach, Ino root) {
       return refuse(StatusCode::kResourceExhausted, "the file system has too many sessions");
     }
     id = SessionId(++head.last_session);
-    metadata_.ChangeSession(id).lapsed = true;
-    metadata_.ChangeSession(id).flushed = head.flushes;
-    metadata_.ChangeSession(id).root = root;
-    if (root != kRootIno) metadata_.ChangeSession(id).subtree = nodes_.Find(root)->inode.subtree;
+    Session& begun = metadata_.ChangeSession(id);
+    begun.lapsed = true;
+    begun.flushed = head.flushes;
+    begun.root = root.ino;
+    begun.subtree = root.subtree;
+    begun.snapshot = root.snapshot;
   }
   const auto found = metadata_.sessions().find(id);
   if (found == metadata_.sessions().end() || found->second.evicted) {
@@ -79,7 +83,7 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach, Ino root) {
   // Without users a session has none, and it outlasts their being switched on or off.
   const std::string& owner = found->second.user;
   if ((!owner.empty() && !attach.user.empty() && owner != attach.user) ||
-      found->second.root != root) {
+      found->second.root != root.ino || found->second.snapshot != root.snapshot) {
     return refuse(StatusCode::kPermissionDenied, "the session belongs to another user");
   }
   Session& session = metadata_.ChangeSession(id);
@@ -171,7 +175,9 @@ void Locks::RequestLock(SessionId session, const op::LockRequest& request) {
     return metadata_.Put(TakenKey(session, request.id), *taken);
   }
   Node* node = nodes_.Change(request.id.ino);
-  if (node == nullptr || !metadata_.sessions().at(session).Reaches(node->inode))
+  const bool for_all =
+      request.id == kSnapshotsLock && request.mode == LockMode::kShared && metadata_.head().merges;
+  if (node == nullptr || !(for_all || metadata_.sessions().at(session).Reaches(node->inode)))
     return metadata_.events().push_back({Event::Kind::kGone, session, request.id});
   AddWaiter(node->lock(request.id.part), {session, request.mode});
   Settle(request.id);
@@ -289,6 +295,54 @@ void Locks::Settle(LockId id, SessionId taker) {
 void Locks::SettleAll() {
   while (std::exchange(unsettled_, false)) {
     for (const LockId id : nodes_.Queues()) Settle(id);
+  }
+}
+
+// ---- Operators' commands ----
+
+Result<SessionId> Locks::OperatorSession() {
+  for (const auto& [id, session] : metadata_.sessions()) {
+    if (session.is_operator() && !session.evicted) return id;
+  }
+  const Head& head = metadata_.head();
+  const Result<SessionId> id = Attach({.cluster = head.cluster,
+                                       .host = head.merges ? "cairn fs" : "cairn fs subtree",
+                                       .lease_seconds = kOperatorLeaseSeconds});
+  if (id.ok()) metadata_.ChangeSession(*id).link = 0;
+  return id;
+}
+
+bool Locks::Seize(SessionId session, LockId id) {
+  RequestLock(session, {id, LockMode::kExclusive});
+  Take(session, id);
+  return Holds(nodes_.Find(id.ino)->lock(id.part), session, LockMode::kExclusive);
+}
+
+bool Locks::Vacate(LockId id, Aspects changed) {
+  Node* node = nodes_.Change(id.ino);
+  if (node == nullptr) return false;
+  LockState& lock = node->lock(id.part);
+  const auto caches = [this](const Holder& holder) {
+    return holder.mode >= LockMode::kShared && metadata_.IsAlive(holder.session);
+  };
+  if (std::ranges::any_of(lock.holders, caches)) {
+    const Result<SessionId> session = OperatorSession();
+    if (!session.ok() || !(Holds(lock, *session, LockMode::kExclusive) || Seize(*session, id)))
+      return false;
+    std::erase_if(lock.holders, [&](const Holder& holder) { return holder.session == *session; });
+  }
+  // A mount from which the lock was taken must not get it back with its old cache.
+  if (lock.changes > 0) {
+    ++lock.changes;
+    NoteAspects(lock, changed);
+  }
+  Settle(id);
+  return true;
+}
+
+void Locks::EndOperatorSession() {
+  for (const auto& [id, session] : metadata_.sessions()) {
+    if (session.is_operator() && !session.evicted) return End(SessionId(id));
   }
 }
 

@@ -11,6 +11,7 @@
 #include <optional>
 
 #include "src/services/mount/machine/commands.h"
+#include "src/services/mount/machine/conflicts.h"
 #include "src/services/mount/machine/metadata.h"
 #include "src/services/mount/machine/nodes.h"
 
@@ -20,6 +21,13 @@ class Lessor;
 
 namespace cairn::mount {
 
+// What a session has mounted. The fields are those of Session.
+struct MountRoot {
+  Ino ino = kRootIno;
+  Ino subtree{};
+  uint64_t snapshot = 0;
+};
+
 class Locks {
  public:
   Locks(Metadata& metadata, Nodes& nodes, lease::Lessor& lessor)
@@ -28,7 +36,7 @@ class Locks {
   // ---- Sessions. These must exist, except for Probe.
 
   // Errors are those of cmd::Attach.
-  Result<SessionId> Attach(const cmd::Attach& attach, Ino root = kRootIno);
+  Result<SessionId> Attach(const cmd::Attach& attach, const MountRoot& root = {});
   void Renew(SessionId id);
   void Lapse(SessionId id);
   void Probe(SessionId id);
@@ -49,6 +57,17 @@ class Locks {
   // Deletes some of the records that Head::abandoned names.
   void ReapAbandoned();
   static bool Holds(const LockState& lock, SessionId session, LockMode mode);
+
+  // ---- Operators' commands. They get locks through a short session, which they share. If a mount
+  // still has a lock, the command fails with OutOfRange, and its sender repeats it.
+
+  Result<SessionId> OperatorSession();
+  // Returns whether that session has the exclusive lock now.
+  bool Seize(SessionId session, LockId id);
+  // Needs Head::merges. True: no mount caches under the lock, so this entry must make its change now.
+  // The session keeps no lock that it has got, so it may wait for many without a deadlock.
+  bool Vacate(LockId id, Aspects changed = 0);
+  void EndOperatorSession();
 
   // At the end of an entry, before Nodes::Save. Serves the waiters behind sessions that have lapsed
   // or ended.

@@ -181,7 +181,7 @@ Result<std::string> Machine::Do(const cmd::Announce& announce) {
 }
 
 Result<std::string> Machine::Do(const cmd::Attach& attach) {
-  const Result<Ino> root = FindMountRoot(tables_, attach);
+  const Result<MountRoot> root = FindMountRoot(tables_, attach);
   if (!root.ok()) return root.status();
   const Result<SessionId> session = tables_.locks.Attach(attach, *root);
   if (!session.ok()) return session.status();
@@ -248,7 +248,19 @@ Result<std::string> Machine::Do(const cmd::TakeSnapshot& take) {
 }
 
 Result<std::string> Machine::Do(const cmd::RemoveSnapshot& remove) {
-  if (Status s = tables_.snapshots.Remove(remove); !s.ok()) return s;
+  if (!remove.rule.empty() && remove.rule != snapshots().state().schedule.keep)
+    return Refusal(StatusCode::kAborted, "the schedule has changed");
+  if (!snapshots().all().contains(remove.number)) return std::string();
+  if (head().merges) {
+    if (!tables_.locks.Vacate(kSnapshotsLock))
+      return Refusal(StatusCode::kOutOfRange, "the removal of a snapshot waits for a mount");
+    tables_.locks.EndOperatorSession();
+  }
+  tables_.snapshots.Remove(remove.number);
+  for (auto next = sessions().begin(); next != sessions().end();) {
+    const auto& [id, session] = *next++;
+    if (session.snapshot == remove.number) tables_.locks.End(SessionId(id));
+  }
   return std::string();
 }
 
@@ -285,7 +297,7 @@ Result<std::string> Machine::Do(const cmd::MakeSubtree& make) {
 }
 
 Result<std::string> Machine::Do(const cmd::SetQuota& set) {
-  if (Status s = SetSubtreeQuota(tables_.metadata, set); !s.ok()) return s;
+  if (Status s = SetSubtreeQuota(tables_, set); !s.ok()) return s;
   return std::string();
 }
 

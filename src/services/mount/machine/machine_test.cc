@@ -12,6 +12,7 @@
 #include "src/services/mount/cleaner/fsck.h"
 #include "src/services/mount/cleaner/snapshotter.h"
 #include "src/services/mount/machine/machine_harness.h"
+#include "src/services/mount/machine/origin.h"
 #include "src/services/mount/machine/sources.h"
 #include "src/services/mount/machine/view.h"
 #include "src/store/lease/entries.h"
@@ -109,6 +110,242 @@ TEST_F(MachineTest, AProbeEndsNoSessionOfAnotherSubtree) {
   EXPECT_TRUE(machine().sessions().contains(away.session));
   EXPECT_EQ(Step(same, {op::Probe{away.session}}), OkStatus());
   EXPECT_FALSE(machine().sessions().contains(away.session));
+}
+
+// A file system of format 6, with a mount that has made /teams/x/f.
+class SubtreeTest : public MachineTest {
+ protected:
+  SubtreeTest() {
+    EXPECT_EQ(Run(cmd::Upgrade{.merges = true}), OkStatus());
+    RequestLock(a_, kRoot, kExclusive);
+    teams_ = Add(kRootIno, "teams", FileType::kDirectory);
+    x_ = Add(teams_, "x", FileType::kDirectory);
+    file_ = Add(x_, "f");
+    Journal(a_, {item::Write{file_, 0, 5}}, "bytes");
+  }
+
+  Ino Add(Ino parent, const std::string& name, FileType type = FileType::kRegular) {
+    const Ino ino = MakeIno(a_.session, ++a_.inodes);
+    Journal(a_, {item::Make{parent, name, ino, ModeOf(type, 0755)}});
+    return ino;
+  }
+  Node NodeOf(Ino ino) {
+    Node node;
+    EXPECT_TRUE(ReadRecord(store(), KeyOf(Table::kNodes, ino.value), &node).value());
+    return node;
+  }
+  // The mount answers all revocations.
+  void Yield() {
+    std::vector<Op> releases;
+    for (const LockId id : Queues()) {
+      for (const Holder& holder : NodeOf(id.ino).lock(id.part).holders)
+        releases.emplace_back(op::Release{id, holder.grant});
+    }
+    EXPECT_EQ(Step(a_, releases), OkStatus());
+  }
+  std::vector<LockId> Queues() {
+    std::vector<LockId> queues;
+    const auto add = [&](const mvcc::KeyValue& kv) { queues.push_back(LockIn(kv.key)); };
+    EXPECT_TRUE(ReadPage(store(), KeyOf(Table::kQueues), EndOf(Table::kQueues), 9999, add).ok());
+    return queues;
+  }
+  Status Finish(const Command& command) {
+    Status status = Run(command);
+    for (int left = 99; left > 0 && status.code() == StatusCode::kOutOfRange; --left) {
+      EXPECT_THAT(Check(), IsEmpty());
+      Yield();
+      status = Run(command);
+    }
+    return status;
+  }
+  void Change(std::initializer_list<Ino> locks, decltype(Item::change) change) {
+    for (const Ino ino : locks) RequestLock(a_, {ino}, kExclusive);
+    Journal(a_, {std::move(change)});
+    EXPECT_FALSE(machine().sessions().at(a_.session).evicted);
+  }
+  // With a right to that path alone.
+  static cmd::Attach Confined(const std::string& path) {
+    return {.cluster = kCluster,
+            .lease_seconds = 10,
+            .read_only = true,
+            .path = path,
+            .right = "home" + path,
+            .subtree = path};
+  }
+  const Session& Newest() { return machine().sessions().rbegin()->second; }
+  // The paths and quotas that a clone gets.
+  std::vector<std::string> SubtreesIn(uint64_t snapshot) {
+    const Origin origin = *Origin::At(View(store(), snapshot), View(store(), 0), "/");
+    const cmd::Fill fill = *origin.Next({}, 1);
+    std::vector<std::string> all;
+    for (const cmd::Fill::Name& name : fill.names)
+      if (!name.subtree.empty()) all.push_back(name.subtree + " " + std::to_string(name.quota));
+    return all;
+  }
+
+  Mount a_ = Attach();
+  Ino teams_, x_, file_;
+};
+
+TEST_F(SubtreeTest, ASnapshotKeepsItsQuotaAndOutlivesIt) {
+  ASSERT_EQ(Finish(cmd::MakeSubtree{"/anna", 1000}), OkStatus());
+  const Ino top = machine().subtrees().begin()->first;
+  ASSERT_EQ(Run(cmd::TakeSnapshot{"monday"}), OkStatus());
+  ASSERT_EQ(Run(cmd::SetQuota{"/anna", 2000}), OkStatus());
+  ASSERT_EQ(Run(cmd::TakeSnapshot{"tuesday"}), OkStatus());
+  Change({kRootIno, top}, item::Unlink{kRootIno, "anna", true});
+  Release(a_, {top}, grants_[a_.session], kNone);
+  EXPECT_THAT(machine().subtrees(), IsEmpty());
+  EXPECT_THAT(SubtreesIn(1), ElementsAre("/anna 1000"));
+  EXPECT_THAT(SubtreesIn(2), ElementsAre("/anna 2000"));
+  EXPECT_THAT(SubtreesIn(0), IsEmpty());
+}
+
+TEST_F(SubtreeTest, ARightNamesOnlyAFolderThatAnOperatorHasPutThere) {
+  ASSERT_EQ(Finish(cmd::MakeSubtree{"/teams/x", 1000}), OkStatus());
+  cmd::Attach running = Confined("/teams/x");
+  ASSERT_EQ(Run(running), OkStatus());
+  running.session = machine().sessions().rbegin()->first;
+  running.root = x_;
+  Change({kRootIno, teams_}, item::Rename{kRootIno, "teams", kRootIno, "archive"});
+  EXPECT_EQ(Run(Confined("/teams/x")).code(), StatusCode::kNotFound);
+  EXPECT_THAT(Run(Confined("/archive/x")).message(), HasSubstr("was moved here"));
+  EXPECT_EQ(Run(cmd::SetQuota{"/archive/x", 2000}), OkStatus());
+
+  const Ino new_teams = Add(kRootIno, "teams", FileType::kDirectory);
+  ASSERT_EQ(Finish(cmd::MakeSubtree{"/teams/x"}), OkStatus());
+  ASSERT_EQ(Run(Confined("/teams/x")), OkStatus());
+  EXPECT_NE(Newest().root, x_);
+  EXPECT_EQ(Run(running), OkStatus());
+  running.session = {};
+  EXPECT_EQ(Run(running).code(), StatusCode::kNotFound);
+
+  const item::Rename swap{kRootIno, "teams", kRootIno, "archive", item::Rename::How::kExchange};
+  Change({kRootIno, new_teams}, swap);
+  EXPECT_EQ(Run(Confined("/teams/x")).code(), StatusCode::kNotFound);
+  Change({}, swap);
+  ASSERT_EQ(Finish(cmd::MakeSubtree{"/archive/x"}), OkStatus());
+  ASSERT_EQ(Run(Confined("/archive/x")), OkStatus());
+  EXPECT_EQ(Newest().root, x_);
+  EXPECT_EQ(machine().subtrees().at(x_).quota, 2000u);
+}
+
+// Members of the last release apply the same entries.
+TEST_F(MachineTest, InFormat5ASubtreeKeepsItsPathAndBeginsEmpty) {
+  EXPECT_EQ(Run(cmd::Upgrade()), OkStatus());
+  Mount a = Attach();
+  const Ino teams = MakeIno(a.session, 1);
+  RequestLock(a, kRoot, kExclusive);
+  Journal(a, {item::Make{kRootIno, "teams", teams, 040755}});
+  Release(a, {teams}, kBirthGrant, kNone);
+  EXPECT_EQ(Run(cmd::MakeSubtree{"/teams/x"}), OkStatus());
+  RequestLock(a, {teams}, kExclusive);
+  Journal(a, {item::Rename{kRootIno, "teams", kRootIno, "archive"},
+              item::Make{kRootIno, "d", MakeIno(a.session, 2), 040755}});
+  RequestLock(a, kSnapshotsLock, kShared);
+  EXPECT_EQ(Run(cmd::TakeSnapshot{"s"}), OkStatus());
+  EXPECT_EQ(Run(cmd::SetQuota{"/archive/x", 1}).code(), StatusCode::kNotFound);
+  EXPECT_EQ(Run(cmd::SetQuota{"/teams/x", 1}), OkStatus());
+  Subtree kept;
+  EXPECT_TRUE(View(store(), 1)
+                  .Get(KeyOf(Table::kSubtrees, machine().subtrees().begin()->first.value), &kept)
+                  .value());
+  EXPECT_EQ(kept.quota, 1u);
+  EXPECT_EQ(Run(cmd::RemoveSnapshot{1}), OkStatus());
+  EXPECT_EQ(Step(a, {op::Goodbye()}), OkStatus());
+  EXPECT_THAT(Run(cmd::MakeSubtree{"/d"}).message(), HasSubstr("format version 6"));
+}
+
+TEST_F(SubtreeTest, AFolderIsAdoptedWhileItChanges) {
+  const Ino late = Add(x_, "z", FileType::kDirectory), gone = Add(x_, "a", FileType::kDirectory);
+  Add(late, "deep");
+  const Ino brief = Add(gone, "brief");
+  for (int i = 0; i < 600; ++i) Add(x_, "n" + std::to_string(i));
+  Journal(a_, {item::Link{kRootIno, "outside", file_}});
+  ASSERT_EQ(Run(cmd::TakeSnapshot{"before"}), OkStatus());
+  const cmd::MakeSubtree adopt{"/teams/x", 0, 0700, 5, 6};
+  for (int round = 0; round < 4; ++round) {
+    EXPECT_EQ(Run(adopt).code(), StatusCode::kOutOfRange);
+    Yield();
+  }
+  ASSERT_EQ(NodeOf(file_).inode.subtree, x_);
+  ASSERT_EQ(NodeOf(late).inode.subtree, Ino());
+  EXPECT_THAT(Run(Confined("/teams/x")).message(), HasSubstr("still becoming"));
+  // The work has passed this name. And the next folder goes before the work comes to it.
+  Change({x_, late}, item::Rename{x_, "z", x_, "0"});
+  Change({gone}, item::Unlink{gone, "brief"});
+  Change({}, item::Unlink{x_, "a", true});
+  for (const Ino ino : {gone, brief})
+    Release(a_, {ino}, NodeOf(ino).content.holders.front().grant, kNone);
+  files_.FlushAll();
+  files_.Restart();
+  Load();
+  ASSERT_EQ(Finish(adopt), OkStatus());
+  EXPECT_EQ(machine().subtrees().at(x_).inodes, 604u);
+  EXPECT_EQ(NodeOf(x_).inode.uid, 5u);
+  EXPECT_EQ(machine().sessions().size(), 1u);
+  EXPECT_EQ(Run(adopt).code(), StatusCode::kAlreadyExists);
+  EXPECT_THAT(Run(cmd::MakeSubtree{"/teams"}).message(), HasSubstr("has another subtree"));
+  EXPECT_THAT(Run(cmd::MakeSubtree{"/teams/x/0"}).message(), HasSubstr("lies in another"));
+  EXPECT_THAT(SubtreesIn(1), IsEmpty());
+}
+
+TEST_F(SubtreeTest, NoRenameMakesARingDuringAnAdoption) {
+  const Ino inner = Add(x_, "inner", FileType::kDirectory);
+  EXPECT_EQ(Run(cmd::MakeSubtree{"/teams/x"}).code(), StatusCode::kOutOfRange);
+  Yield();
+  EXPECT_EQ(Run(cmd::MakeSubtree{"/teams/x"}).code(), StatusCode::kOutOfRange);
+  RequestLock(a_, {x_}, kShared);
+  Journal(a_, {item::Rename{kRootIno, "teams", inner, "ring"}});
+  EXPECT_TRUE(machine().sessions().at(a_.session).evicted);
+}
+
+TEST_F(SubtreeTest, ASnapshotGoesOnlyOnceNoMountCachesItsName) {
+  ASSERT_EQ(Finish(cmd::MakeSubtree{"/teams/x"}), OkStatus());
+  ASSERT_EQ(Run(Confined("/teams/x")), OkStatus());
+  Mount away{machine().sessions().rbegin()->first, 1};
+  for (Mount* mount : {&a_, &away}) RequestLock(*mount, kSnapshotsLock, kShared);
+  ASSERT_EQ(Run(cmd::TakeSnapshot{"s"}), OkStatus());
+  EXPECT_EQ(Run(cmd::RemoveSnapshot{1}).code(), StatusCode::kOutOfRange);
+  Release(a_, kSnapshotsLock, grants_[a_.session], kNone);
+  EXPECT_EQ(Run(cmd::RemoveSnapshot{1}).code(), StatusCode::kOutOfRange);
+  Expire(away);
+  EXPECT_EQ(Run(cmd::RemoveSnapshot{1}), OkStatus());
+  EXPECT_FALSE(HasLease(away));
+  Release(away, kSnapshotsLock, grants_[away.session], kNone);
+  EXPECT_TRUE(HasLease(away));
+  EXPECT_EQ(machine().sessions().size(), 2u);
+}
+
+TEST_F(SubtreeTest, AMountOfASnapshotHasItsPathsAndEndsWithIt) {
+  ASSERT_EQ(Run(cmd::TakeSnapshot{"plain"}), OkStatus());
+  ASSERT_EQ(Finish(cmd::MakeSubtree{"/teams/x"}), OkStatus());
+  ASSERT_EQ(Run(cmd::TakeSnapshot{"s"}), OkStatus());
+  cmd::Attach attach = Confined("/teams/x");
+  for (const auto& [name, hint] : {std::pair("none", "not among"), {"plain", "was not in this"}}) {
+    attach.snapshot = name;
+    EXPECT_THAT(Run(attach).message(), HasSubstr(hint));
+  }
+  attach.snapshot = "s";
+  ASSERT_EQ(Run(attach), OkStatus());
+  EXPECT_EQ(Newest().subtree, x_);
+
+  Change({kRootIno, teams_}, item::Rename{kRootIno, "teams", kRootIno, "archive"});
+  Add(kRootIno, "teams", FileType::kDirectory);
+  ASSERT_EQ(Finish(cmd::MakeSubtree{"/teams/x"}), OkStatus());
+  EXPECT_THAT(Run(attach).message(), HasSubstr("was not in this"));
+  attach.right = attach.subtree = "";
+  ASSERT_EQ(Run(attach), OkStatus());
+  files_.FlushAll();
+  files_.Restart();
+  Load();
+  EXPECT_EQ(std::pair(Newest().root, Newest().snapshot), std::pair(x_, uint64_t{2}));
+
+  ASSERT_EQ(Run(cmd::RemoveSnapshot{2}), OkStatus());
+  EXPECT_EQ(machine().sessions().size(), 1u);
+  ASSERT_EQ(Run(cmd::TakeSnapshot{"s"}), OkStatus());
+  attach.snapshot_number = 2;
+  EXPECT_THAT(Run(attach).message(), HasSubstr("was removed"));
 }
 
 TEST_F(MachineTest, ScatteredWritesLeaveAChunkThatTheCleanerCanJoin) {

@@ -72,4 +72,10 @@ Subtree& Metadata::ChangeSubtree(Ino top) {
   return subtrees_[top];
 }
 
+void Metadata::MarkJoining(Ino top, Ino directory) {
+  const std::string key = KeyOf(Table::kJoining, top.value, directory.value);
+  if (std::string from; !Get(key, &from)) ++ChangeSubtree(top).joining;
+  Put(key, std::string());
+}
+
 }  // namespace cairn::mount

@@ -64,6 +64,8 @@ class Metadata : public apply::Records<RecordFormat> {
   const std::set<Ino>& full_subtrees() const { return full_subtrees_; }
   // Makes it if there is none.
   Subtree& ChangeSubtree(Ino top);
+  // The directory has joined the subtree, but any of its entries may not have yet.
+  void MarkJoining(Ino top, Ino directory);
 
   std::vector<Event>& events() { return events_; }
 

@@ -29,6 +29,7 @@ Nodes::Cached* Nodes::Load(Ino ino) {
   at->second.stored = MarksOf(at->second.node);
   at->second.stored_bytes = RecordBytes(at->second.node.inode);
   at->second.stored_data = at->second.node.inode.stored;
+  at->second.stored_subtree = at->second.node.inode.subtree;
   return &at->second;
 }
 
@@ -91,12 +92,18 @@ void Nodes::Charge(Ino ino, const Cached& cached, bool goes) {
   const Inode& inode = cached.node.inode;
   const uint64_t records = (goes ? 0 : RecordBytes(inode)) - cached.stored_bytes;
   if (Head& head = metadata_.head(); ino.value < head.counted) head.record_bytes += records;
-  const uint64_t bytes = records + (goes ? 0 : inode.stored) - cached.stored_data;
-  if (inode.subtree == Ino() || (bytes == 0 && inode.links > 0)) return;
+  if (inode.subtree == Ino()) return;
+  const bool joins = cached.stored_subtree == Ino();
+  const uint64_t bytes = (goes ? 0 : RecordBytes(inode) + inode.stored) -
+                         (joins ? 0 : cached.stored_bytes + cached.stored_data);
+  if (bytes == 0 && inode.links > 0) return;
   Subtree& subtree = metadata_.ChangeSubtree(inode.subtree);
   subtree.used_bytes += bytes;
-  subtree.inodes += uint64_t{cached.fresh} - uint64_t{goes};
-  if (inode.subtree == ino && inode.links == 0) subtree.path.clear();
+  subtree.inodes += uint64_t{joins} - uint64_t{goes};
+  if (inode.links > 0) return;
+  if (subtree.joining > 0)
+    metadata_.Mark(KeyOf(Table::kJoining, inode.subtree.value, ino.value), false, subtree.joining);
+  if (inode.subtree == ino && !subtree.path.empty()) snapshots_.RedefineSubtree(ino).path.clear();
 }
 
 void Nodes::Reindex(Ino ino, const Marks& from, const Marks& to) {

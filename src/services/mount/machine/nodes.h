@@ -41,6 +41,7 @@ class Nodes {
     Marks stored{};
     uint64_t stored_bytes = 0;  // of its records
     uint64_t stored_data = 0;
+    Ino stored_subtree{};
     bool fresh = false;
     bool changed = false;
     bool inode_changed = false;  // snapshots do not care for locks

@@ -95,25 +95,9 @@ Status Origin::VisitSlices(Ino file, absl::FunctionRef<Status(const objects::Sli
 }
 
 Result<std::string> Origin::PathOf(const cmd::Fill::Name& name) const {
-  std::string path = "/" + name.name;
-  Node node;
-  for (Ino at = name.parent; at != kRootIno && at != top_; at = node.inode.parent) {
-    if (path.size() > kMaxTargetBytes) return "..." + path;
-    if (Status s = GetExisting(tree_, KeyOf(Table::kNodes, at.value), &node); !s.ok()) return s;
-    std::string found;
-    const auto look = [&](std::string_view key, std::string_view value) {
-      if (Entry entry; DecodeRecord(value, &entry) && entry.ino == at) found = NameIn(key);
-    };
-    for (std::optional<std::string> from = EntryKey(node.inode.parent, "");
-         from && found.empty();) {
-      auto rest = tree_.Page(*from, KeyOf(Table::kEntries, node.inode.parent.value + 1),
-                             kRecordsPerFill, look);
-      if (!rest.ok()) return rest.status();
-      from = *std::move(rest);
-    }
-    path.insert(0, "/" + found);
-  }
-  return path;
+  const Result<std::string> folder = tree_.PathOf(name.parent, top_);
+  if (!folder.ok()) return folder;
+  return *folder + "/" + name.name;
 }
 
 Status Origin::AddName(Ino parent, std::string_view name, Ino ino, cmd::Fill& to) const {
@@ -124,9 +108,14 @@ Status Origin::AddName(Ino parent, std::string_view name, Ino ino, cmd::Fill& to
   // Below another top, its path would be wrong.
   if (node.inode.subtree == ino && top_ == kRootIno) {
     Subtree subtree;
-    const Result<bool> found = live_.Get(KeyOf(Table::kSubtrees, ino.value), &subtree);
+    const Result<bool> found = tree_.Get(KeyOf(Table::kSubtrees, ino.value), &subtree);
     if (!found.ok()) return found.status();
-    to.names.back().subtree = subtree.path;
+    // Before format 6, snapshots kept no subtree's record. If it is gone, only the quota is unknown.
+    const Result<std::string> path =
+        subtree.path.empty() ? PathOf(to.names.back()) : Result<std::string>(subtree.path);
+    if (!path.ok()) return path.status();
+    if (subtree.adopted) to.names.back().inode.subtree = Ino();
+    to.names.back().subtree = *path;
     to.names.back().quota = subtree.quota;
   }
   if (node.inode.xattr_bytes == 0) return OkStatus();

@@ -56,16 +56,13 @@ Status Snapshots::Take(const cmd::TakeSnapshot& take) {
   return OkStatus();
 }
 
-Status Snapshots::Remove(const cmd::RemoveSnapshot& remove) {
-  if (!remove.rule.empty() && remove.rule != state_.schedule.keep)
-    return {StatusCode::kAborted, Reason::kOther, "the schedule has changed"};
-  if (all_.erase(remove.number) == 0) return OkStatus();
-  metadata_.Delete(KeyOf(Table::kSnapshots, remove.number));
+void Snapshots::Remove(uint64_t number) {
+  all_.erase(number);
+  metadata_.Delete(KeyOf(Table::kSnapshots, number));
   // To begin again at once would starve the last records.
   state_.prune_again = !state_.prune_from.empty();
   if (!state_.prune_again) state_.prune_from = KeyOf(Table::kVersions);
   SaveState();
-  return OkStatus();
 }
 
 void Snapshots::SetSchedule(const Schedule& schedule) {
@@ -113,6 +110,11 @@ void Snapshots::Prune(absl::FunctionRef<void(std::string_view, const Chunk&)> re
     state_.prune_from = std::exchange(state_.prune_again, false) ? KeyOf(Table::kVersions) : "";
   }
   SaveState();
+}
+
+Subtree& Snapshots::RedefineSubtree(Ino top) {
+  if (metadata_.head().merges) Preserve(KeyOf(Table::kSubtrees, top.value), /*goes=*/false);
+  return metadata_.ChangeSubtree(top);
 }
 
 bool Snapshots::Preserve(std::string_view key, bool goes) {

@@ -29,13 +29,15 @@ class Snapshots {
   const SnapshotState& state() const { return state_; }
 
   Status Take(const cmd::TakeSnapshot& take);
-  Status Remove(const cmd::RemoveSnapshot& remove);
+  void Remove(uint64_t number);  // it must exist
   void SetSchedule(const Schedule& schedule);
   // Deletes some versions that no snapshot reads. `release` gets those of chunks, with the chunk's key.
   void Prune(absl::FunctionRef<void(std::string_view, const Chunk&)> release);
 
   // Call it before the record changes, or `goes`. Returns whether it has saved a version.
   bool Preserve(std::string_view key, bool goes);
+  // As Metadata::ChangeSubtree, for a change of the path or the quota.
+  Subtree& RedefineSubtree(Ino top);
 
  private:
   void SaveState() { metadata_.Put(KeyOf(Table::kSnapshotState), state_); }

@@ -279,8 +279,15 @@ void StepWork::PutEntry(Ino directory, std::string_view name, std::optional<Entr
   const std::string key = EntryKey(directory, name);
   tables_.snapshots.Preserve(key, /*goes=*/!entry);
   const bool fresh = std::holds_alternative<item::Make>(attempt_.item->change);
-  if (entry) return tables_.metadata.Put(key, *entry, fresh);
-  tables_.metadata.Delete(key);
+  if (!entry) {
+    tables_.metadata.Delete(key);
+    return;
+  }
+  tables_.metadata.Put(key, *entry, fresh);
+  // While a folder becomes a subtree, a rename may put an inode where that work has already been.
+  const Ino top = tables_.nodes.Find(directory)->inode.subtree;
+  if (top != Ino() && tables_.nodes.Find(entry->ino)->inode.subtree == Ino())
+    tables_.metadata.MarkJoining(top, directory);
 }
 
 void StepWork::PutXattrs(Ino ino, Xattrs xattrs) {

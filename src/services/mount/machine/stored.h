@@ -55,7 +55,7 @@ struct Head {
   uint64_t counted = 0;       // the inodes below this number are in `record_bytes`
   uint64_t record_bytes = 0;  // see RecordBytes
   uint64_t flushes = 0;       // counts cmd::Flush
-  bool merges = false;        // see cmd::Upgrade
+  bool merges = false;        // the rules of kMergeVersion apply: see cmd::Upgrade
   // For each ended session that has left TakenLock records, the key at which cmd::Reap goes on.
   std::vector<std::string> abandoned{};
 
@@ -80,16 +80,23 @@ inline uint64_t RecordBytes(const Inode& inode) {
          (inode.is_directory() ? inode.size * kNameBytes : 0);
 }
 
-// A folder with a quota and rights of its own. The record goes with its last inode.
+// A folder with a quota and rights of its own. The record goes with its last inode. Snapshots keep its
+// path and its quota.
 struct Subtree {
-  std::string path{};       // at which it was made; empty: its top has been removed
+  std::string path{};       // that rights name; empty: its top has been removed
   uint64_t quota = 0;       // 0: none
   uint64_t used_bytes = 0;  // of data and records
   uint64_t inodes = 0;
+  // It was a plain folder. So its files may have names outside, and an Inode::stored of format 4.
+  bool adopted = false;
+  uint64_t joining = 0;  // its keys in Table::kJoining
 
   bool full() const { return quota > 0 && used_bytes >= quota; }
 };
-void Fields(auto& io, Is<Subtree> auto& v) { io(v.path, v.quota, v.used_bytes, v.inodes); }
+void Fields(auto& io, Is<Subtree> auto& v) {
+  io(v.path, v.quota, v.used_bytes, v.inodes);
+  io.Tail(v.adopted, v.adopted, v.joining);
+}
 
 // Its number is also that of its lease.
 struct Session {
@@ -114,19 +121,22 @@ struct Session {
   bool squashed = false;
   // Its journal has locked these files, and another mount had a conflicting file lock meanwhile.
   std::vector<Ino> overridden{};
+  uint64_t snapshot = 0;  // that it has mounted; 0: the live tree
 
   bool Reaches(const Inode& inode) const { return subtree == Ino() || subtree == inode.subtree; }
-  // No mount has it: see cmd::MakeSubtree.
+  // No mount has it: see Locks::OperatorSession.
   bool is_operator() const { return link == 0; }
 };
 void Fields(auto& io, Is<Session> auto& v) {
   io(v.user, v.host, v.lease_seconds, v.read_only, v.lapsed, v.evicted, v.link, v.step, v.applied,
      v.last_ino);
-  const bool narrow = v.root != kRootIno || !v.right.empty() || v.squashed || !v.overridden.empty();
+  const bool sixth = !v.overridden.empty() || v.snapshot != 0;
+  const bool narrow = v.root != kRootIno || !v.right.empty() || v.squashed || sixth;
   io.Tail(v.taken > 0 || v.returning || v.flushed > 0 || narrow, v.taken, v.returning, v.awaited);
   io.Tail(v.flushed > 0 || narrow, v.flushed);
   io.Tail(narrow, v.root, v.subtree, v.right, v.squashed);
-  io.Tail(!v.overridden.empty(), v.overridden);
+  io.Tail(sixth, v.overridden);
+  io.Tail(v.snapshot != 0, v.snapshot);
 }
 
 // A lock that was taken from a session while its mount could not be asked. The record goes when the
@@ -185,6 +195,10 @@ void Fields(auto& io, Is<Node> auto& v) {
   io.Tail(!v.content.last_changes.empty() || !v.file_locks.last_changes.empty(),
           v.content.last_changes, v.file_locks.last_changes);
 }
+
+// Mounts cache the names of snapshots under this lock. It is free for that, because the kernel keeps the
+// file locks of directories to itself. It needs Head::merges.
+inline constexpr LockId kSnapshotsLock{kRootIno, LockPart::kFileLocks};
 
 struct Segment {
   objects::Slice slice;

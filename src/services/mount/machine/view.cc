@@ -3,6 +3,8 @@
 #include <map>
 #include <utility>
 
+#include "src/base/text.h"
+
 namespace cairn::mount {
 
 View::View(mvcc::Store& store, uint64_t snapshot) : snapshot_(snapshot) {
@@ -57,6 +59,41 @@ Result<std::optional<std::string>> View::Page(std::string_view from, std::string
     visit(key, value);
   }
   return rest;
+}
+
+Result<Ino> View::FolderAt(std::string_view path, Ino from) const {
+  Entry entry{from};
+  for (const std::string_view name : Split(path, '/')) {
+    if (name.empty()) continue;
+    const Result<bool> found = Get(EntryKey(entry.ino, name), &entry);
+    if (!found.ok()) return found.status();
+    if (!*found || entry.type != FileType::kDirectory) return Ino();
+  }
+  return entry.ino;
+}
+
+Result<std::string> View::PathOf(Ino folder, Ino from) const {
+  constexpr size_t kEntriesPerPage = 256;
+  std::string path;
+  Node node;
+  for (Ino at = folder; at != kRootIno && at != from; at = node.inode.parent) {
+    if (path.size() > kMaxTargetBytes) return "..." + path;
+    const Result<bool> exists = Get(KeyOf(Table::kNodes, at.value), &node);
+    if (!exists.ok() || !*exists) return exists.ok() ? DamagedRecord() : exists.status();
+    std::string found;
+    const auto look = [&](std::string_view key, std::string_view value) {
+      if (Entry entry; DecodeRecord(value, &entry) && entry.ino == at) found = NameIn(key);
+    };
+    for (std::optional<std::string> next = EntryKey(node.inode.parent, "");
+         next && found.empty();) {
+      auto rest =
+          Page(*next, KeyOf(Table::kEntries, node.inode.parent.value + 1), kEntriesPerPage, look);
+      if (!rest.ok()) return rest.status();
+      next = *std::move(rest);
+    }
+    path.insert(0, "/" + found);
+  }
+  return path;
 }
 
 }  // namespace cairn::mount

@@ -1,4 +1,4 @@
-// View: the xattrs, chunks, entries and nodes of a file system, as a snapshot has them.
+// View: the xattrs, chunks, entries, nodes and subtrees of a file system, as a snapshot has them.
 //
 // The first change of such a record after a snapshot saves its old *version* under that snapshot's
 // number. An empty version means that there was no record. A view reads the first version at or after
@@ -49,6 +49,11 @@ class View {
   // As ReadPage, but a page may be short or empty although more follows.
   Result<std::optional<std::string>> Page(std::string_view from, std::string_view to, size_t max,
                                           mvcc::RecordVisitor visit) const;
+
+  // Follows the names of `path` from the folder `from`. 0: they lead to no folder.
+  Result<Ino> FolderAt(std::string_view path, Ino from = kRootIno) const;
+  // The reverse, with a slash before each name. It searches the entries of all folders on the way.
+  Result<std::string> PathOf(Ino folder, Ino from = kRootIno) const;
 
  private:
   // Empty: there is no such record.

@@ -81,7 +81,7 @@ class ItemApplier {
   int Take(Ino ino, Inode* inode);
   int Find(Ino parent, std::string_view name, Place* place);
   void AddInode(const item::Make& make, const Inode& directory);
-  int CheckOutside(Ino directory, Ino moved, Ino moved_from);
+  int CheckOutside(Ino directory, Ino moved, Ino moved_from, Ino subtree);
   int CheckRename(const item::Rename& rename, const Place& from, const Place& to,
                   const Inode& replaced);
   void SaveChanged(Ino ino, Inode inode) {
@@ -211,15 +211,15 @@ int ItemApplier::operator()(const item::Unlink& unlink) {
   return 0;
 }
 
-// EINVAL: `directory` is `moved`, or lies below it.
-int ItemApplier::CheckOutside(Ino directory, Ino moved, Ino moved_from) {
+// EINVAL: `directory` is `moved`, or lies below it. A rename within `subtree` moves nothing above that.
+int ItemApplier::CheckOutside(Ino directory, Ino moved, Ino moved_from, Ino subtree) {
   for (int depth = 0; directory != kRootIno && directory != moved_from; ++depth) {
     if (directory == moved) return EINVAL;
     if (MUTATION("mount-ancestors-unlocked")) break;
     if (depth == kMaxTreeDepth) return ELOOP;
     const Inode* inode = records_.GetInode(directory, LockMode::kShared);
     if (inode == nullptr) return kLacking;
-    if (inode->subtree == directory) break;
+    if (directory == subtree) break;
     directory = inode->parent;
   }
   return 0;
@@ -228,14 +228,15 @@ int ItemApplier::CheckOutside(Ino directory, Ino moved, Ino moved_from) {
 int ItemApplier::CheckRename(const item::Rename& rename, const Place& from, const Place& to,
                              const Inode& replaced) {
   const bool moves_directory = from.entry->type == FileType::kDirectory;
+  const Ino subtree = from.directory.subtree;
   if (moves_directory) {
-    const int error = CheckOutside(rename.to_parent, from.entry->ino, rename.from_parent);
+    const int error = CheckOutside(rename.to_parent, from.entry->ino, rename.from_parent, subtree);
     if (error != 0) return error;
   }
   if (!to.entry) return 0;
   if (rename.how != item::Rename::How::kExchange) return CheckRemovable(replaced, moves_directory);
   if (!replaced.is_directory()) return 0;
-  return CheckOutside(rename.from_parent, to.entry->ino, rename.to_parent);
+  return CheckOutside(rename.from_parent, to.entry->ino, rename.to_parent, subtree);
 }
 
 int ItemApplier::operator()(const item::Rename& rename) {

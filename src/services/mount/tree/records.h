@@ -79,7 +79,7 @@ struct Inode {
   Timestamp ctime = 0;
   Ino parent{};          // of a directory; the root is its own
   std::string target{};  // of a symlink
-  Ino subtree{};         // the top of the subtree in which it was made, and stays; 0: none
+  Ino subtree{};         // the top of its subtree, which it never leaves; 0: none
 
   FileType type() const { return TypeOf(mode); }
   bool is_directory() const { return type() == FileType::kDirectory; }

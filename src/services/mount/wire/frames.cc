@@ -34,7 +34,8 @@ void Fields(auto& io, Is<Hello> auto& v) {
   io(v.version);
   if (!IsKnownVersion(v.version)) return io.SkipRest();
   io(v.name, v.user, v.password, v.host, v.read_only, v.identity, v.session);
-  io.Tail(!v.path.empty(), v.path, v.root);
+  io.Tail(!v.path.empty() || !v.snapshot.empty(), v.path, v.root);
+  io.Tail(!v.snapshot.empty(), v.snapshot, v.snapshot_number);
 }
 void Fields(auto& io, Is<Join> auto& v) { io(v.ticket); }
 void Fields(auto& io, Is<KeepAlive> auto& v) { io(v.call); }
@@ -60,8 +61,10 @@ void Fields(auto& io, Is<Flushed> auto& v) { io(v.number); }
 
 void Fields(auto& io, Is<Welcome> auto& v) {
   io(v.identity, v.session, v.applied, v.lease_ms, v.read_only, v.ticket);
-  io.Tail(v.root != kRootIno || v.squashed || v.extra_connections > 0, v.root, v.squashed);
-  AddedField(io, v.extra_connections);
+  const bool third = v.extra_connections > 0 || v.snapshot != 0;
+  io.Tail(v.root != kRootIno || v.squashed || third, v.root, v.squashed);
+  io.Tail(third, v.extra_connections);
+  AddedField(io, v.snapshot);
 }
 void Fields(auto& io, Is<Farewell> auto& v) { io(v.cause, v.message); }
 void Fields(auto& io, Is<Alive> auto& v) { io(v.call, v.space); }
@@ -104,6 +107,7 @@ bool IsSound(const Release& release) {
          });
 }
 bool IsSound(const Hello& hello) {
+  if (!hello.snapshot.empty() && !(hello.read_only && IsValidName(hello.snapshot))) return false;
   return hello.path.empty() ||
          (hello.version > kOldestProtocolVersion && NormalPath(hello.path) == hello.path);
 }

@@ -35,8 +35,8 @@ namespace cairn::mount::wire {
 
 // A mount that is refused for its version tries the one before.
 inline constexpr uint32_t kOldestProtocolVersion = 1;
-inline constexpr uint32_t kSubtreesVersion = 2;  // it also adds snapshots
-inline constexpr uint32_t kExtraConnectionsVersion = 3;
+inline constexpr uint32_t kSubtreesVersion = 2;          // it also adds snapshots
+inline constexpr uint32_t kExtraConnectionsVersion = 3;  // it also adds mounts of snapshots
 inline constexpr uint32_t kProtocolVersion = kExtraConnectionsVersion;
 constexpr bool IsKnownVersion(uint32_t version) {
   return version >= kOldestProtocolVersion && version <= kProtocolVersion;
@@ -44,6 +44,9 @@ constexpr bool IsKnownVersion(uint32_t version) {
 
 // A List of this directory gives all snapshots, with their numbers in place of inodes. It reflects all
 // committed entries. A gateway of version 1 finds it empty.
+//
+// Its shared lock keeps snapshots from being removed, but not from being taken. Before format version 6,
+// a request for that lock is answered with `gone`.
 inline constexpr Ino kSnapshotsIno{uint64_t{1} << 63};
 
 inline constexpr size_t kMaxFieldBytes = 1 << 20;  // of a frame, without its file data
@@ -92,10 +95,12 @@ struct Hello {
   std::string password{};
   std::string host{};  // for `cairn fs status`
   bool read_only = false;
-  Identity identity{};  // from the first Welcome; zeros before it
-  SessionId session{};  // 0: a new one
-  std::string path{};   // the folder to mount, as NormalPath gives it
-  Ino root{};           // that folder, from the first Welcome
+  Identity identity{};           // from the first Welcome; zeros before it
+  SessionId session{};           // 0: a new one
+  std::string path{};            // the folder to mount, as NormalPath gives it
+  Ino root{};                    // that folder, from the first Welcome
+  std::string snapshot{};        // the name of the one to mount; it needs `read_only`
+  uint64_t snapshot_number = 0;  // from the first Welcome
 };
 
 // The first frame of a data connection. It has no answer, and other frames follow at once.
@@ -209,6 +214,7 @@ struct Welcome {
   Ino root = kRootIno;
   bool squashed = false;           // the mount must treat root as nobody
   uint32_t extra_connections = 0;  // data connections that the mount may add to the first
+  uint64_t snapshot = 0;           // the number of the mounted one
 };
 
 // The gateway's last frame on a link. It may come at any time.

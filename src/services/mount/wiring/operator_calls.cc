@@ -43,7 +43,7 @@ std::string QuotaText(const placement::StoreRecord& record) {
 
 size_t CountMounts(const Machine& machine) {
   return static_cast<size_t>(std::ranges::count_if(machine.sessions(), [](const auto& each) {
-    return !each.second.lapsed && !each.second.evicted;
+    return !each.second.lapsed && !each.second.evicted && !each.second.is_operator();
   }));
 }
 
@@ -391,9 +391,7 @@ Operating OperatorCalls::PollCheck(const Operation& call, uint64_t id) {
     if (executor_.Now() - call.began >= kPollTimeout) break;
     co_await env::Sleep(executor_, kLookAgain);
   }
-  OperatorAnswer pending;
-  pending.pending = id;
-  co_return pending;
+  co_return Pending(id);
 }
 
 }  // namespace cairn::mount

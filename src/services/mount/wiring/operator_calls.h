@@ -76,6 +76,7 @@ Operating ListSubtrees(const Operation& call, member::HostView& host, member::St
 
 inline OperatorAnswer Printed(std::string output) { return {.output = std::move(output)}; }
 inline OperatorAnswer Refused(std::string why) { return {.refusal = std::move(why)}; }
+inline OperatorAnswer Pending(uint64_t number) { return {.pending = number}; }
 // For a change whose success is all that matters.
 OperatorAnswer AnswerTo(const Status& change, std::string output);
 std::string ScheduleText(const Schedule& schedule);

@@ -44,7 +44,7 @@ Result<std::pair<Command, std::string>> PlanChange(const OperatorRequest& reques
                                                    const Snapshots& snapshots) {
   using Change = std::pair<Command, std::string>;
   if (request.verb == OperatorRequest::Verb::kRemoveSnapshot) {
-    const uint64_t number = snapshots.NumberOf(request.text);
+    const uint64_t number = request.number != 0 ? request.number : snapshots.NumberOf(request.text);
     if (number != 0)
       return Change(cmd::RemoveSnapshot{number}, "removed the snapshot " + FullName(request));
     return Invalid("there is no snapshot " + Quoted(request.text) + "; see `cairn fs snapshots " +
@@ -75,8 +75,11 @@ Operating ChangeSnapshots(const Operation& call, member::HostView& host, member:
     co_return co_await TakeSnapshotNow(call, host, group);
   const auto change = PlanChange(call.request, Machine::Of(group.kind_applier()).snapshots());
   if (!change.ok()) co_return Refused(change.status().message());
-  const std::string command = EncodeCommand(change->first);
-  const Status applied = co_await background::Propose(group.replica(), command, call.deadline);
+  const Status applied =
+      co_await ProposeUntilApplied(host.executor(), group.replica(), change->first, call.deadline);
+  const auto* remove = std::get_if<cmd::RemoveSnapshot>(&change->first);
+  if (remove != nullptr && applied.code() == StatusCode::kOutOfRange)
+    co_return Pending(remove->number);
   co_return AnswerTo(applied, change->second + "\n");
 }
 

@@ -2,17 +2,44 @@
 #include <map>
 #include <string>
 
-#include "src/cluster/background/proposal.h"
 #include "src/cluster/monitor/words.h"
 #include "src/services/frontend/client/output.h"
+#include "src/services/mount/cleaner/snapshotter.h"
 #include "src/services/mount/machine/machine.h"
+#include "src/services/mount/machine/view.h"
 #include "src/services/mount/wiring/operator_calls.h"
 
 namespace cairn::mount {
+namespace {
+
+// A command that must go on sends its quota again, as OperatorAnswer::pending. That cannot be 0.
+constexpr uint64_t kPendingWithoutQuota = UINT64_MAX;
+
+// It differs from Subtree::path once a folder above was renamed. `folders` has the paths of such parents.
+Result<std::string> PresentPath(const View& live, Ino top, const Subtree& subtree,
+                                std::map<Ino, std::string>& folders) {
+  const Result<Ino> there = live.FolderAt(subtree.path);
+  if (!there.ok()) return there.status();
+  if (*there == top && subtree.path.starts_with('/')) return subtree.path;
+  Node node;
+  if (const auto read = live.Get(KeyOf(Table::kNodes, top.value), &node); !read.ok())
+    return read.status();
+  if (!folders.contains(node.inode.parent)) {
+    const Result<std::string> path = live.PathOf(node.inode.parent);
+    if (!path.ok()) return path;
+    folders[node.inode.parent] = *path;
+  }
+  return folders[node.inode.parent] + subtree.path.substr(subtree.path.rfind('/'));
+}
+
+}  // namespace
 
 Operating ChangeSubtree(const Operation& call, member::HostView& host, member::StoreCopy& group) {
   env::Executor& executor = host.executor();
-  const auto is_upgraded = [&group] { return Machine::Of(group.kind_applier()).head().upgraded(); };
+  const auto is_upgraded = [&group] {
+    const Head& head = Machine::Of(group.kind_applier()).head();
+    return head.upgraded() && (head.merges || !group.versions().Check(kMergeVersion).ok());
+  };
   if (!is_upgraded()) {
     if (Status s = group.versions().Check(version::kUpgradedFileSystems); !s.ok())
       co_return Refused(s.message());
@@ -25,33 +52,41 @@ Operating ChangeSubtree(const Operation& call, member::HostView& host, member::S
   Command command = cmd::SetQuota{request.text, request.number};
   if (makes) {
     const auto [uid, gid] = request.owner.value_or(std::pair(0U, 0U));
-    command =
-        cmd::MakeSubtree{request.text, request.number,      request.owner ? 0700U : 01777U, uid,
-                         gid,          executor.UnixNanos()};
+    command = cmd::MakeSubtree{request.text,
+                               request.number == kPendingWithoutQuota ? 0 : request.number,
+                               request.owner ? 0700U : cmd::MakeSubtree::kWithoutOwner,
+                               uid,
+                               gid,
+                               executor.UnixNanos()};
   }
-  const std::string bytes = EncodeCommand(command);
-  do {
-    const Status applied = co_await background::Propose(group.replica(), bytes, call.deadline);
-    if (applied.code() != StatusCode::kOutOfRange)
-      co_return AnswerTo(applied, (makes ? "made the subtree " : "set the quota of ") +
-                                      request.name + ":" + request.text + "\n");
-    co_await env::Sleep(executor, kLookAgain);
-  } while (executor.Now() + kAnswerMargin < call.deadline);
-  co_return Status(
-      StatusCode::kUnavailable,
-      "a mount that does not answer holds the lock of the parent folder; try again in 10 s");
+  const Status applied =
+      co_await ProposeUntilApplied(executor, group.replica(), command, call.deadline);
+  if (applied.code() == StatusCode::kOutOfRange)
+    co_return Pending(request.number != 0 ? request.number : kPendingWithoutQuota);
+  co_return AnswerTo(applied, (makes ? "made the subtree " : "set the quota of ") + request.name +
+                                  ":" + request.text + "\n");
 }
 
 Operating ListSubtrees(const Operation& call, member::HostView&, member::StoreCopy& group) {
-  std::map<std::string_view, const Subtree*> sorted;
-  for (const auto& [top, subtree] : Machine::Of(group.kind_applier()).subtrees()) {
-    if (!subtree.path.empty()) sorted.emplace(subtree.path, &subtree);
+  const Machine& machine = Machine::Of(group.kind_applier());
+  const View live(group.store(), 0);
+  std::map<Ino, std::string> folders;
+  std::map<std::string, const Subtree*> sorted;
+  for (const auto& [top, subtree] : machine.subtrees()) {
+    if (subtree.path.empty()) continue;
+    const Result<std::string> path = machine.head().merges
+                                         ? PresentPath(live, top, subtree, folders)
+                                         : Result<std::string>(subtree.path);
+    if (!path.ok()) co_return path.status();
+    sorted.emplace(*path, &subtree);
   }
-  client::Listing list({"PATH", "INODES", "USED", "QUOTA"});
+  client::Listing list({"PATH", "INODES", "USED", "QUOTA", "STATE"});
   for (const auto& [path, subtree] : sorted) {
+    const char* const state = path == subtree->path ? "ready" : "moved";
     list.Add({monitor::Printable(path), client::CountCell(subtree->inodes),
               client::SizeCell(subtree->used_bytes),
-              client::QuotaCell(static_cast<int64_t>(subtree->quota))});
+              client::QuotaCell(static_cast<int64_t>(subtree->quota)),
+              std::string(subtree->joining > 0 ? "incomplete" : state)});
   }
   co_return Printed(call.request.number != 0 ? client::JsonList("subtrees", list.objects())
                                              : list.Table());
