@@ -122,7 +122,8 @@ class Operator(unittest.TestCase):
             for login in ([], ["--user=app:word"]):
                 for command in ("key add other", "key ls", "bucket create new", "bucket ls", "disk ls",
                                 "objects resume"):
-                    self.assertIn("needs the role root", self.cairn(*command.split(), *login, status=1))
+                    self.assertIn("needs the role root of the default store; log in",
+                                  self.cairn(*command.split(), *login, status=1))
             self.assertIn("no alarm", self.cairn("objects", "disarm", "--user=root:secret"))
             self.cairn("key", "add", "other", "--user=root:secret")
 

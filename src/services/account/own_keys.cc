@@ -29,9 +29,9 @@ Status Impossible(std::string why) { return {StatusCode::kFailedPrecondition, st
 
 Status CheckMayHaveKeys(const CallingUser& me) {
   if (me.user_id != 0) return OkStatus();
-  return Impossible(me.root ? "users have keys of their own only after `cairn user close`"
-                            : "this needs the role root of the default store, until the cluster "
-                              "is closed");
+  if (me.root) return Impossible("users have keys of their own only after `cairn user close`");
+  return {StatusCode::kPermissionDenied,
+          "this needs the role root of the default store, until the cluster is closed"};
 }
 
 // Operators' keys and those of all users share one set of names.
