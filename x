@@ -599,7 +599,7 @@ endurance_arm64() {
   targets=$($run --list-targets "$@")
   # shellcheck disable=SC2086
   build arm64 $targets
-  build release cairn cairn-sqlite
+  case "$targets" in *cairn) build release cairn cairn-sqlite ;; esac
   exec $run "$@"
 }
 
