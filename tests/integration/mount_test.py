@@ -6,6 +6,7 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import itertools
 import json
 import mmap
 import os
@@ -57,6 +58,42 @@ def mounted_over(path, *source):
         yield
     finally:
         subprocess.run(["umount", "--lazy", path], check=True)
+
+
+def handle_of(path):
+    handle = ctypes.create_string_buffer(struct.pack("I", 128), 136)
+    libc("name_to_handle_at", AT_FDCWD, bytes(path), handle, ctypes.byref(ctypes.c_int()), 0)
+    return handle.raw
+
+
+@contextlib.contextmanager
+def descriptor(number):
+    try:
+        yield number
+    finally:
+        os.close(number)
+
+
+def by_handle(mount, handle, use=lambda opened: os.read(opened, 100)):
+    with descriptor(os.open(mount.path, os.O_RDONLY)) as root:
+        if (opened := LIBC.open_by_handle_at(root, handle, os.O_RDONLY)) < 0:
+            raise OSError(ctypes.get_errno(), "open_by_handle_at")
+    with descriptor(opened):
+        return use(opened)
+
+
+def page_of(folder, offset):
+    """Some names and the offset behind them, as an NFS server lists them."""
+    page, names, at = ctypes.create_string_buffer(2048), [], 0
+    with descriptor(os.open(folder, os.O_RDONLY)) as opened:
+        os.lseek(opened, offset, os.SEEK_SET)
+        size = LIBC.getdents64(opened, page, len(page))
+    assert size >= 0, os.strerror(ctypes.get_errno())
+    while at < size:
+        offset, length = struct.unpack_from("qH", page, at + 8)
+        names.append(page[at + 19:at + length].partition(b"\0")[0].decode())
+        at += length
+    return names, offset
 
 
 def needs_linux(*version):
@@ -134,6 +171,71 @@ class TwoMounts(Case):
             file.write(b"x")
             self.assertEqual(file.tell(), count + 1)
             fcntl.flock(file, fcntl.LOCK_UN)
+
+    def test_only_the_first_append_after_a_remote_one_has_a_stale_position(self):
+        ours, theirs = (self.enterContext(open(side / "f", "ab", buffering=0)) for side in (self.a, self.b))
+        for file in (ours, theirs, ours, ours):
+            file.write(b"x")
+        self.assertEqual(ours.tell(), 4)
+
+    def test_sendfile_gets_to_see_that_a_file_has_grown(self):
+        with open(self.a / "f", "wb", buffering=0) as writer, open(self.b / "f", "rb") as reader, \
+                tempfile.TemporaryFile() as copy:
+            writer.write(b"more")
+            wait_for(lambda: os.sendfile(copy.fileno(), reader.fileno(), 0, 100) == 4, "the new size")
+
+    def test_offsets_hold_on_another_mount_while_names_come_and_go(self):
+        shell("seq -f 'report-%04g.pdf' 600 | xargs touch", self.a)
+        staying, listed, offset = {".", "..", *os.listdir(self.a)}, [], 0
+        for ours, theirs in itertools.cycle([(self.a, self.b), (self.b, self.a)]):
+            names, offset = page_of(ours, offset)
+            if not names:
+                break
+            listed += names
+            last = int(names[-1][7:11])
+            for near in staying & {f"report-{number:04}.pdf" for number in range(last - 2, last + 3)}:
+                (theirs / near).unlink()
+                staying.remove(near)
+            (theirs / f"a-{last}").touch()
+        self.assertEqual([name for name in listed if name in staying], sorted(staying))
+
+    def test_handles_hold_on_a_new_mount(self):
+        shell("mkdir -p d/e; echo then >d/e/f; touch deleted; sync .", self.a)
+        self.cluster.fs("snapshot", "home", "handles")
+        past = self.mounts[0] / ".snapshots/handles" / self.a.name
+        file, folder, deleted, old_file, old_folder = map(
+            handle_of, (self.a / "d/e/f", self.a / "d/e", self.a / "deleted", past / "d/e/f", past / "d/e"))
+        shell("echo now >d/e/f; mv d moved; rm deleted; sync .", self.a)
+        new = self.cluster.mount("home", 2)
+        self.assertEqual([by_handle(new, file), by_handle(new, old_file)], [b"now\n", b"then\n"])
+        self.assertEqual([by_handle(new, each, os.listdir) for each in (folder, old_folder)], [["f"], ["f"]])
+        self.assertNotIn(".snapshots", os.listdir(new.path))
+        self.fails(errno.ESTALE, by_handle, new, deleted)
+        # After its size and type, a handle has the two halves of the inode's number, and the generation.
+        for high in (0, 1 << 31, 0xA0000123, 0xFFFFFFFF):
+            self.fails(errno.ESTALE, by_handle, new, file[:8] + struct.pack("II", high, 5) + file[16:])
+        part = self.cluster.mount(f"home:/{self.a.name}/moved/e", 2)
+        for outside in (folder, handle_of(self.a)):
+            self.fails(errno.ESTALE, by_handle, part, outside)
+        ours, same, other = (os.getxattr(each.path, "system.cairn.id") for each in (self.mounts[0], new, part))
+        self.assertTrue(ours == same != other, (ours, same, other))
+        self.assertEqual([new.unmount(), part.unmount()], [0, 0])
+
+    @needs_linux(6, 18)
+    def test_a_cached_name_does_not_keep_the_handle_of_a_deleted_file_working(self):
+        (self.a / "f").touch()
+        handle = handle_of(self.a / "f")
+        (self.b / "f").unlink()
+        with self.assertRaises(OSError) as caught:
+            wait_for(lambda: by_handle(self.mounts[0], handle), "the handle is stale")
+        self.assertEqual(caught.exception.errno, errno.ESTALE)
+
+    def test_with_dirsync_the_cluster_knows_a_file_once_it_is_made(self):
+        exporter = self.cluster.mount("home", 2, "-o", "dirsync")
+        for path in (exporter / self.a.name / str(number) for number in range(10)):
+            os.mknod(path, 0o640)
+            self.assertEqual(by_handle(self.mounts[1], handle_of(path), os.fstat).st_ino, path.stat().st_ino)
+        self.assertEqual(exporter.unmount(), 0)
 
     def test_overwrites_and_mapped_pages_are_saved_at_a_quota(self):
         self.cluster.fs("create", "small", "--quota=64KiB")
