@@ -65,10 +65,12 @@ class MountRun final : public bucket::StoreRun {
                   "outages",
                   "replayed changes",
                   "reported losses",
+                  "resolved handles",
                   "revocations",
                   "sessions with taken locks",
                   "snapshot reads",
                   "snapshots",
+                  "stale handles",
                   "stored sizes",
                   "syncs"}),
         settings_(settings) {
