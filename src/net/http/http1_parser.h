@@ -116,8 +116,9 @@ class Http1Parser final : public BeastParser<true> {
   void on_response_impl(int, beast::string_view, int, ErrorCode&) override {}
   void on_field_impl(beast::http::field field, beast::string_view name, beast::string_view value,
                      ErrorCode& error) override {
+    // A proxy checks only the header, so a trailer must not name a store, a login or an origin.
+    if (is_header_done()) return;
     if (raw_head_ != nullptr) {
-      if (is_header_done()) return;  // a trailer
       if (raw_head_->full()) return Refuse(431, error);
       raw_head_->Add(View(name), View(value));
     }

@@ -369,6 +369,15 @@ TEST_F(CorsTest, OnlyNamedOriginsAreAllowed) {
   EXPECT_EQ(raw->frames.End(1)->headers.http_status, 200);
 }
 
+TEST_F(CorsTest, ATrailerIsNoFieldOfTheHeader) {
+  auto c = Raw();
+  const std::string r = Ask(*c,
+                            "POST /echo HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n"
+                            "3\r\nabc\r\n0\r\nOrigin: http://good.example\r\n\r\n");
+  EXPECT_THAT(r, HasSubstr("POST /echo  abc"));
+  EXPECT_THAT(r, Not(HasSubstr("Access-Control")));
+}
+
 TEST_F(Http1Test, WithoutTheOptionNothingIsSaidOfOrigins) {
   auto c = Raw();
   const std::string r =
