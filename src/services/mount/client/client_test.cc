@@ -10,6 +10,7 @@
 
 #include "src/env/sim/process.h"
 #include "src/services/mount/client/flags.h"
+#include "src/services/mount/client/snapshot_inodes.h"
 #include "src/services/mount/wire/channel.h"
 
 namespace cairn::mount::client_test {
@@ -68,7 +69,6 @@ struct ScriptedGateway final : wire::Channel::Handler {
         Send(wire::Granted{{Ino(99)}, LockMode::kExclusive, ++grant, false, inode});
     }
   }
-  void Answer(const wire::Inspect& inspect) { Send(wire::Inspected{inspect.call, true}); }
   void Answer(const wire::List& list) {
     wire::Listed listed{list.call};
     if (list.directory == wire::kSnapshotsIno) return Send(wire::Listed{list.call, snapshots});
@@ -80,7 +80,8 @@ struct ScriptedGateway final : wire::Channel::Handler {
     Send(listed);
   }
   void Answer(const wire::Inspect& inspect) {
-    Send(wire::Inspected{.call = inspect.call, .inode = {.mode = 040755, .links = 2}});
+    Send(wire::Inspected{
+        .call = inspect.call, .gone = snapshots.empty(), .inode = {.mode = 040755, .links = 2}});
   }
   template <class Frame>
   size_t Count() {

@@ -38,9 +38,7 @@ inline std::vector<Frame> SampleFrames() {
           Seek{9, 2, Ino(7), 100, true},
           Sought{9, 4096, true, false, 5},
           Granted{.id = of_file_locks, .grant = 2, .file_locks = {{SessionId(3), 4, 5}}},
-          Granted{.id = content, .gone = true},
-          Hello{.name = "home", .read_only = true, .snapshot = "monday", .snapshot_number = 2},
-          Welcome{.snapshot = 2}};
+          Granted{.id = content, .gone = true}};
 }
 
 inline size_t SampleDataBytes(const Frame& frame) {

@@ -17,6 +17,19 @@ bool Decodes(const Frame& frame, size_t data_bytes = 0) {
   return Decode(Bytes(frame).substr(kHeadBytes), data_bytes).has_value();
 }
 
+TEST(Frames, AMountedSnapshotComesBackAndMustBeReadOnly) {
+  const auto sent = [](const Frame& frame) {
+    std::string bytes;
+    Encode(frame, 0, &bytes);
+    return Decode(bytes.substr(kHeadBytes), 0);
+  };
+  Hello hello{.name = "home", .snapshot = "monday", .snapshot_number = 2};
+  EXPECT_FALSE(sent(hello));
+  hello.read_only = true;
+  EXPECT_EQ(std::get<Hello>(sent(hello).value()).snapshot_number, 2u);
+  EXPECT_EQ(std::get<Welcome>(sent(Welcome{.snapshot = 2}).value()).snapshot, 2u);
+}
+
 TEST(Frames, EachComesBackAndNoPartOfItDoes) {
   for (const Frame& frame : SampleFrames()) {
     const size_t data_bytes = SampleDataBytes(frame);
