@@ -103,6 +103,7 @@ Without RUN, clients want more memory than a member has; as root. That run takes
   --kubernetes  kube-apiserver on a sharded store during splits, and as a provider; needs micromamba; 2 minutes
   --library     the ready node saves and sends a state of 1 GiB while commands go on
   --mount       two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root; --kernel: in qemu
+  --nfs         Linux's NFS client copies a tree and holds locks while the exporting machine is killed; in qemu
   --primary     500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes
   --s3          a member with little memory: many large uploads at once, and ten times the objects
   --scale       what a GET, a DELETE and a reboot cost at ten times the disks, extents and objects; 5 minutes
@@ -688,6 +689,12 @@ cmd_endurance() {
     case "$*" in *--kernel*) packages qemu-system-x86 ;; esac
     build release cairn
     exec python3 -B tests/integration/mount_endurance.py "$@"
+  fi
+  if [ "${1:-}" = --nfs ]; then
+    shift
+    packages iproute2 nfs-ganesha-vfs qemu-system-x86 rsync
+    build release cairn
+    exec python3 -B tests/integration/export_endurance.py "$@"
   fi
   if [ "${1:-}" = --append ]; then
     shift

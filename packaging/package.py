@@ -17,6 +17,7 @@ import completion
 import licences
 import man_pages
 from deb import DEBIAN, Deb, Release
+from export_files import add_export
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent
@@ -104,6 +105,7 @@ def add_program(deb: Deb, binary: pathlib.Path, target: Target = Target()) -> No
     deb.add("usr/bin/cairn", binary, 0o755)
     for unit in ("cairn.service", "cairn-data-node.service", "cairn-worker.service"):
         deb.add(f"usr/lib/systemd/system/{unit}", HERE / unit)
+    add_export(deb)
     deb.add("usr/lib/systemd/system-generators/cairn-generator", HERE / "cairn-generator", 0o755)
     for script in ("await-unmounts", "check-mounts"):
         deb.add(f"usr/libexec/cairn/{script}", HERE / script, 0o755)

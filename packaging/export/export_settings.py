@@ -116,6 +116,9 @@ def read_share(section: Section) -> Share:
                   section.words("smb-users", ""), section.flag("read-only", "no"), section.flag("root-squash", "yes"),
                   section.text("ganesha", ""), section.text("samba", ""))
     section.finish()
+    # Samba would admit the words of a comment, and everybody if the list were empty.
+    if any(re.search(r'[#;]|\\$|^"\s*"$', word) for word in share.smb_users):
+        raise section.refuse("smb-users takes only names; a comment needs a line of its own")
     if not share.nfs_clients and not share.smb_users:
         raise section.refuse("nobody may use this share; give nfs-clients or smb-users")
     return share

@@ -103,8 +103,20 @@ def next_epoch() -> int:
     the number new after the state has been restored from a backup."""
     path = STATE / "epoch"
     epoch = max(int(path.read_text()) + 1 if path.exists() else 0, int(time.time()))
-    store(path, f"{epoch}\n")
+    try:
+        store(path, f"{epoch}\n")
+    except OSError as error:
+        # A full cluster must still serve, so that clients can delete files. The time then has to do.
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise
     return epoch
+
+
+def is_named(file: int, path: pathlib.Path) -> bool:
+    try:
+        return os.path.samestat(os.fstat(file), path.lstat())
+    except FileNotFoundError:
+        return False
 
 
 def ping(port: int, request: bytes) -> None:
@@ -130,7 +142,8 @@ class Holder:
         self.pings = [(NFS_PORT, NFS_PING)] * settings.has_nfs + [(SMB_PORT, SMB_PING)] * settings.has_smb
         self.mounts: list[subprocess.Popen[bytes]] = []
         self.servers: list[subprocess.Popen[bytes]] = []
-        self.fences: list[int] = []
+        self.fences: dict[pathlib.Path, int] = {}  # by mount
+        self.tick_s = settings.ttl_s / 10
         self.ends: queue.SimpleQueue[str | None] = queue.SimpleQueue()  # a failure, or None for an order to stop
         # Threads hold this to start a process or to take an address. The main thread takes it for good when it stops.
         self.acting = threading.Lock()
@@ -164,15 +177,16 @@ class Holder:
         threading.Thread(target=guarded, daemon=True).start()
 
     def spawn(self, kind: list[subprocess.Popen[bytes]], *command: object, may_end: bool = False) -> None:
-        """`cairn run` kills our process group first. Ganesha must die before the mounts, or it would answer its waiting
-        calls with errors. So it stays in that group, and they leave it. smbd leaves it too, as it signals its own."""
+        """The process stays in our group, which `cairn run` kills with one signal. If the mounts died before Ganesha,
+        it would answer its waiting calls with errors. If they were to die after us, a mount that hangs would keep us
+        alive, and the lock with us. Only smbd gets a group of its own, because it signals its group when it ends."""
         def watch() -> None:
             # The process is not reaped, so nobody else can get its id before we signal it.
             os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
             self.ends.put(f"{'a mount' if kind is self.mounts else command[0]} has ended")
         with self.acting:
             process = subprocess.Popen([str(word) for word in command], stdin=subprocess.DEVNULL,
-                                       process_group=0 if kind is self.mounts or command[0] == "smbd" else None)
+                                       process_group=0 if command[0] == "smbd" else None)
             kind.append(process)
         if not may_end:
             self.in_thread(watch)
@@ -235,7 +249,9 @@ class Holder:
             say(f"waiting until the previous holder's mount of {folder} has ended")
             os.lockf(fence, os.F_LOCK, 0)
         os.fsync(fence)
-        self.fences.append(fence)
+        if folder in self.fences:
+            os.close(self.fences[folder])
+        self.fences[folder] = fence
 
     def start_samba(self, shares: list[Share]) -> None:
         shutil.rmtree(SAMBA, ignore_errors=True)
@@ -263,8 +279,9 @@ class Holder:
         address = self.settings.addresses[0]
         # sm-notify insists on a name for the address, which DNS may lack. So it gets a hosts file of its own.
         (RUN / "hosts").write_text(f"{address} {address}\n")
-        self.spawn(self.servers, "unshare", "--mount", "sh", "-c", f'mount --bind {RUN}/hosts /etc/hosts && exec "$@"',
-                   "sh", "sm-notify", "-d", "-f", "-P", STATE / "statd", "-v", address, may_end=True)
+        self.spawn(self.servers, "unshare", "--mount", "--propagation=slave", "sh", "-c",
+                   f'mount --bind {RUN}/hosts /etc/hosts && exec "$@"', "sh",
+                   "sm-notify", "-d", "-f", "-P", STATE / "statd", "-v", address, may_end=True)
 
     def hold_addresses(self) -> None:
         for address in self.addresses:
@@ -275,7 +292,7 @@ class Holder:
     def keep_addresses(self) -> None:
         """The announcements go on, because a previous holder that wakes up may still send one of its own."""
         while True:
-            time.sleep(1)
+            time.sleep(self.tick_s)
             self.hold_addresses()
 
     def follow_connections(self) -> None:
@@ -294,17 +311,19 @@ class Holder:
                 with contextlib.suppress(OSError):  # a full cluster must still serve, so that clients can delete files
                     store(path, json.dumps(present))
                     recorded = present
-            time.sleep(2)
+            time.sleep(2 * self.tick_s)
 
     def check_health(self) -> None:
         """The health check of `cairn run` removes HEALTHY, and fails unless we have made it again."""
         while True:
-            for fence in self.fences:
+            for folder, fence in list(self.fences.items()):
                 try:
                     os.lockf(fence, os.F_TEST, 0)
                 except OSError as error:
                     # Unstable writes may be lost, and clients resend them only to a new server.
                     raise OSError(f"a mount has lost its session or its access: {error.strerror}") from error
+                if not is_named(fence, folder / FENCE):  # a client's root has removed it
+                    self.fence(folder)
             if not HEALTHY.exists():
                 os.statvfs(FILES)
                 for address in self.addresses:
@@ -312,7 +331,7 @@ class Holder:
                 for port, request in self.pings:
                     ping(port, request)
                 HEALTHY.touch()
-            time.sleep(0.5)
+            time.sleep(self.tick_s / 2)
 
 
 def check_machine(settings: Settings) -> None:
@@ -334,7 +353,7 @@ def check_machine(settings: Settings) -> None:
         if not is_listening(111):
             raise OSError("NFSv3 needs rpcbind: systemctl start rpcbind")
         if subprocess.run(["rpcinfo", "-T", "tcp", "127.0.0.1", "status"], capture_output=True).returncode == 0:
-            raise OSError("another rpc.statd is running: systemctl mask --now rpc-statd")
+            raise OSError("another rpc.statd is running: systemctl mask --now nfs-ganesha-lock rpc-statd")
 
 
 def tidy_up(addresses: list[FloatingAddress]) -> None:
@@ -361,8 +380,9 @@ def stand_by(settings: Settings, path: pathlib.Path) -> int:
     run = subprocess.Popen(
         ["cairn", "run", f"--lock=cairn/export/{settings.state}", f"--ttl={settings.ttl_s}s",
          f"--health-cmd=rm {HEALTHY} 2>/dev/null", f"--health-interval={settings.ttl_s}s",
-         f"--health-start-period={settings.ttl_s * 6}s", "--", sys.executable, "-B", PROGRAM, "--hold", path])
-    for number in (signal.SIGTERM, signal.SIGINT):
+         f"--health-start-period={settings.ttl_s * 6}s", "--", sys.executable, "-B", PROGRAM, "--hold", path],
+        stdin=subprocess.DEVNULL, start_new_session=True)  # at a terminal, the holder would get no process group
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, lambda *_: run.terminate())
     status = run.wait()
     tidy_up(addresses)

@@ -23,7 +23,7 @@ from mounts import shell
 VERSIONS = ("3", "4.1")
 PATIENCE_S = 900
 # The emulated machine is too slow for the usual ttl, and for passwords.
-SETTINGS = "ttl = 30s\ngrace = 60s\n[home]\nnfs-clients = 192.0.2.0/24\nroot-squash = no\n"
+SETTINGS = "ttl = 60s\ngrace = 60s\n[home]\nnfs-clients = 192.0.2.0/24\nroot-squash = no\n"
 
 
 def tell(text):

@@ -18,8 +18,9 @@ import mounts
 import needs
 
 needs.program("nfs-ganesha-vfs", "ganesha.nfsd")
-needs.program("samba samba-vfs-modules", "smbd")
+needs.file("samba samba-vfs-modules", "/usr/sbin/smbd")
 needs.program("smbclient", "smbclient")
+needs.program("libnfs-utils", "nfs-ls")
 needs.program("iproute2", "ss")
 needs.file("libnfs-dev", "/usr/include/nfsc/libnfs.h")
 
@@ -69,12 +70,13 @@ def in_background(work):
     return future
 
 
-def after_grace(work):
+def with_version_4(work, address=ADDRESS):
+    """libnfs neither waits for the end of the grace period, nor renews its lease. So each attempt has a new client."""
     def attempt():
         try:
-            return [work()]
+            return [work(Client(address, "home", version=4))]
         except OSError as error:
-            if "GRACE" not in str(error):
+            if not re.search("GRACE|EXPIRED|STALE_CLIENTID", str(error)):
                 raise
     return wait_for(attempt, "the end of the grace period")[0]
 
@@ -134,9 +136,7 @@ class Export(unittest.TestCase):
         copy(paths[:28])
         client.call("rename", "/tree/0/file0", "/tree/0/draft")
         idle = [self.enterContext(socket.create_connection((address, 2049))) for address in (ADDRESS, ADDRESS6)]
-        wait_for(lambda: all(f" {each.getsockname()[1]}]" in self.holder.run("cat /run/cairn-export/state/connections "
-                                                                             "|| true") for each in idle),
-                 "the holder records the connections")
+        self.holder.wait_recorded()
         sid = self.server_sid()
         with client.opened("/tree/1/file1") as kept:
             verifier = client.write_verifier(kept)
@@ -156,7 +156,7 @@ class Export(unittest.TestCase):
             self.assertNotEqual(client.write_verifier(kept), verifier)
         for connection in idle:
             wait_for(lambda: is_reset(connection), "the idle client hears of the takeover")
-        self.assertTrue(after_grace(lambda: Client(ADDRESS6, "home", version=4).tree("/tree")) == tree)
+        self.assertTrue(with_version_4(lambda client: client.tree("/tree"), ADDRESS6) == tree)
         self.assertEqual((self.direct / "tree/5/file7").read_bytes(), tree["/tree/5/file7"])
         self.assertIn("file7", self.smb("ls tree/5/*"))
         self.assertEqual(self.server_sid(), sid)
@@ -165,8 +165,11 @@ class Export(unittest.TestCase):
         client = Client(ADDRESS, "home")
         client.write("/log", b"before ")
         with client.opened("/log", os.O_WRONLY | os.O_SYNC) as log:
+            self.holder.wait_recorded()
             self.holder.lose_cluster()
             written = in_background(lambda: client.write_at(log, b"after", 7))
+            self.assertFalse(concurrent.futures.wait([written], timeout=1).done)
+            self.holder.pause_mount()  # whatever waits for it cannot die before it does
             self.assertEqual(self.holder.export.process.wait(PATIENCE_S), 75)
             self.assertEqual(self.holder.floating_addresses(), set())
             self.holder.regain_cluster()
@@ -183,25 +186,27 @@ class Export(unittest.TestCase):
         self.assertNotIn("fuse.cairn", self.holder.run("grep cairn-export /proc/mounts || true"))
         self.await_takeover()
         self.standby.start_export()
+        (self.direct / ".cairn-export.lock").unlink()
+        wait_for((self.direct / ".cairn-export.lock").exists, "the holder makes its fence again")
         self.cluster.fs("evict", "home", re.search(rf"(\d+) +{self.holder.name}", self.cluster.fs("status", "home"))[1])
         self.assertEqual(self.holder.export.process.wait(PATIENCE_S), 1)
-        self.assertIn("giving the export up: a mount has lost its session", self.holder.export.log_text())
+        self.assertIn("the mount has lost its session", self.holder.export.log_text())
         self.await_takeover()
         self.assertEqual(in_background(lambda: client.read("/moved")).result(PATIENCE_S), b"twice")
 
     def test_nfs_sees_the_changes_and_the_locks_of_other_mounts(self):
         mounts.shell("mkdir -m 777 seen; cd seen; seq -f name%03g 400 | xargs touch; chmod 666 name001",
                      self.direct.path)
-        for version in 3, 4:
-            client = Client(ADDRESS, "home", version)
-            self.assertEqual([name for name, _ in client.list("/seen")], sorted(os.listdir(self.direct / "seen")))
+        for version, ask in (3, lambda work: work(Client(ADDRESS, "home"))), (4, with_version_4):
+            self.assertEqual([name for name, _ in ask(lambda client: client.list("/seen"))],
+                             sorted(os.listdir(self.direct / "seen")))
             for text in b"short", b"somewhat longer":
                 (self.direct / "seen/new").write_bytes(text)
                 (self.direct / "seen/new").rename(self.direct / f"seen/v{version}")
-                self.assertIn((f"v{version}", False), client.list("/seen"))
-                self.assertEqual(after_grace(lambda: client.read(f"/seen/v{version}")), text)
-        client.lock("/seen/name001")
+                self.assertIn((f"v{version}", False), ask(lambda client: client.list("/seen")))
+                self.assertEqual(ask(lambda client: client.read(f"/seen/v{version}")), text)
         with open(self.direct / "seen/name001", "r+b") as same:
+            with_version_4(lambda client: client.lock("/seen/name001"))
             self.assertRaises(BlockingIOError, os.lockf, same.fileno(), os.F_TLOCK, 1)
 
     def test_each_share_admits_whom_it_names(self):
@@ -212,6 +217,9 @@ class Export(unittest.TestCase):
         self.assertRaisesRegex(OSError, "ROFS", reports.call, "mkdir", "/new")
         for share in "elsewhere", "gone":
             self.assertRaises(OSError, Client, ADDRESS, share)
+        listed = subprocess.run(["nfs-ls", f"nfs://{ADDRESS}/home?uid=1000"], user=65534, capture_output=True,
+                                timeout=PATIENCE_S, check=False)
+        self.assertNotIn(b"reports", listed.stdout, "a user without privileges may choose an id")
         self.assertIn("[gone] is left out", self.holder.export.log_text())
         self.assertIn("by root", self.smb("ls", "reports"))
         self.assertRegex(self.smb("mkdir new", "reports"), "ACCESS_DENIED|WRITE_PROTECTED")
@@ -248,6 +256,8 @@ class Settings(unittest.TestCase):
                 (SETTINGS + share + "path = /b/../..", "must not contain"), (SETTINGS + "ttl = 10\n" + share, "6s to"),
                 (SETTINGS + share + "[A]\nsmb-users = *", "could not tell"), (SETTINGS + "[a b]", "a share's name"),
                 (SETTINGS + "[a]\nnfs-clients = 192.0.2.1/24", "host bits set"),
+                (SETTINGS + "[a]\nsmb-users = anna  # not bob", "only names"),
+                (SETTINGS + '[a]\nsmb-users = ""', "only names"),
                 (SETTINGS + "nfs-versions = 4.1\n" + share, "3, 4, or both"),
                 (SETTINGS.replace("home-export", "home:/state") + share, "must be another file system"),
                 (SETTINGS.replace(ADDRESS, f"{ADDRESS}/24") + share, "without a prefix length")):

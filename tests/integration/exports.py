@@ -7,6 +7,7 @@ import contextlib
 import datetime
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -41,7 +42,7 @@ def make_switch():
 
 def install(root):
     """Lays the export's files out as the package does. Returns the unit's command."""
-    add_export(Deb("cairn", Release("0", datetime.datetime.now(), ""), root))
+    add_export(Deb("cairn", Release("0", datetime.datetime.now(), "", "all"), root))
     unit = configparser.ConfigParser()
     unit.read(root / "usr/lib/systemd/system/cairn-export.service")
     return f"{root}{unit['Service']['ExecStart']}"
@@ -99,6 +100,20 @@ class Machine(Process):
     def floating_addresses(self):
         own = {entry["local"] for entry in json.loads(self.run("ip -json address show eth0"))[0]["addr_info"]}
         return own & {ADDRESS, ADDRESS6}
+
+    def wait_recorded(self):
+        """Until the next holder would reset all present connections. libnfs has no timeout that would do so."""
+        ports = re.findall(r":(\d+)\s*$", self.run("ss -Htn state established sport 2049"), re.MULTILINE)
+
+        def recorded():
+            now = self.run("ss -Htn state established sport 2049")
+            known = self.run("cat /run/cairn-export/state/connections || true")
+            return all(f" {port}]" in known for port in ports if f":{port}" in now)
+        wait_for(recorded, f"{self.name} records the connections")
+
+    def pause_mount(self):
+        session = re.search(rf"{self.name}:(\d+) .* live", self.cluster.fs("status", "home"))
+        self.run(f"kill -STOP {session[1]}")
 
     def lose_cluster(self):
         """Clients still reach it."""

@@ -10,6 +10,7 @@ from ctypes import POINTER, byref, c_char_p, c_int, c_uint32, c_uint64, c_void_p
 
 PROGRAM, COMMIT = 100003, 21
 TRY_LOCK = 1
+OWN_PORTS = iter(range(200, 400))  # privileged, and below those that libnfs takes
 
 
 class Entry(ctypes.Structure):
@@ -102,7 +103,8 @@ class Client:
         user = struct.pack("!7I", 1, 20, 0, 0, 1000, 1000, 0)
         call = (struct.pack("!6I", 1, 0, 2, PROGRAM, 3, COMMIT) + user + struct.pack("!3I", 0, 0, handle.length) +
                 ctypes.string_at(handle.bytes, handle.length) + bytes(-handle.length % 4 + 12))
-        with socket.create_connection((self.address, 2049)) as connection, connection.makefile("rb") as stream:
+        with (socket.create_connection((self.address, 2049), source_address=("", next(OWN_PORTS))) as connection,
+              connection.makefile("rb") as stream):
             connection.sendall(struct.pack("!I", 1 << 31 | len(call)) + call)
             reply = stream.read(int.from_bytes(stream.read(4), "big") & ~(1 << 31))
         assert reply[4:28] == struct.pack("!6I", 1, 0, 0, 0, 0, 0), reply

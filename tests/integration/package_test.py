@@ -75,6 +75,11 @@ class Contents(unittest.TestCase):
             cluster.check_works_without(cluster.leader(), "the leader")
             self.assertEqual(read(cluster, "after"), "the leader")
 
+    def test_the_export_has_its_program_and_its_templates(self):
+        program = UNPACKED / of_unit("ExecStart", name="cairn-export")[0].lstrip("/")
+        self.assertIn("NFS and SMB", output(program, "--help"))
+        self.assertTrue(program.with_name("ganesha.conf").exists())
+
     def test_the_files_need_no_newer_glibc_than_the_package_says(self):
         """After a build on Debian 12 that is 2.34. Archives of newer systems call more of their own glibc."""
         built_with = int(platform.libc_ver()[1].split(".")[1])
