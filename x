@@ -41,6 +41,8 @@ CI_MINUTES=78
 OTHER_BUILDS="cairn-next|cairn-queue|cairn-portable|cairn_libraries"
 # Debian asks this file before it starts a service.
 SHIELD=/usr/sbin/policy-rc.d
+# And this one before it enables a service that is new.
+BOOT_SHIELD=/run/systemd/system-preset/00-cairn.preset
 shielded=""
 as_root=""
 gently=""
@@ -119,7 +121,7 @@ die() { say "x: $*"; exit 1; }
 jobs() { nproc 2>/dev/null || echo 2; }
 
 lower_shield() {
-  [ -z "$shielded" ] || $as_root rm -f "$SHIELD"
+  [ -z "$shielded" ] || $as_root rm -f "$SHIELD" "$BOOT_SHIELD"
   shielded=""
 }
 
@@ -190,6 +192,9 @@ packages() {
     trap 'exit 130' INT TERM
     printf '#!/bin/sh\nexit 101\n' | $as_root tee "$SHIELD" >/dev/null
     $as_root chmod 755 "$SHIELD"
+    # Nor may the next boot start it: Samba, for example, would then listen on all the machine's networks.
+    $as_root mkdir -p "${BOOT_SHIELD%/*}"
+    echo 'disable *' | $as_root tee "$BOOT_SHIELD" >/dev/null
   fi
   status=0
   # shellcheck disable=SC2086  # a list of words is meant

@@ -368,14 +368,17 @@ esac''')
             self.stand_in("cmake", "echo 'ninja: no work to do.'")
             self.assertEqual("libboost" in self.x("build").stdout, missing, version)
 
-    def test_a_closed_terminal_leaves_no_shield_behind(self):
-        shield = self.folder / "policy-rc.d"
+    def test_new_servers_stay_off_and_a_closed_terminal_leaves_no_shield_behind(self):
+        shield, presets = self.folder / "policy-rc.d", self.folder / "presets"
         script = self.folder / "x"
-        script.write_text(script.read_text().replace("/usr/sbin/policy-rc.d", str(shield)))
+        script.write_text(script.read_text().replace("/usr/sbin/policy-rc.d", str(shield))
+                          .replace("/run/systemd/system-preset", str(presets)))
         self.installed(git="", _=1)
-        self.stand_in("sudo", f'[ "$1" != apt-get ] || {{ [ -e {shield} ] && kill -HUP $PPID; exit; }}; exec "$@"')
+        shielded = f"[ -e {shield} ] && grep -qxF 'disable *' {presets}/*.preset"
+        self.stand_in("sudo", f'[ "$1" != apt-get ] || {{ {shielded} && kill -HUP $PPID; exit; }}; exec "$@"')
         self.assertEqual(self.x("build").returncode, 129)
         self.assertFalse(shield.exists())
+        self.assertEqual(list(presets.iterdir()), [])
 
     def test_the_files_of_a_test_are_found_through_a_link(self):
         (self.folder / "real").mkdir()
