@@ -74,7 +74,7 @@ def find_release(binary: pathlib.Path, target: Target = Target()) -> Release:
 
 def needed_glibc(binary: pathlib.Path) -> int:
     """The N of glibc 2.N."""
-    versions = re.findall(r"Name: (GLIBC_\S+) +Flags", output("readelf", "--version-info", "--wide", binary))
+    versions = re.findall(r"\bGLIBC_[\w.]+", output("readelf", "--version-info", "--wide", binary))
     # A name without a number, such as GLIBC_ABI_DT_RELR, stands for a feature. This machine's release surely has it.
     own = os.confstr("CS_GNU_LIBC_VERSION") or ""
     return max(int(re.findall(r"2\.(\d+)", f"{version} {own}")[0]) for version in versions)

@@ -39,8 +39,9 @@ def package():
 def setUpModule():
     unittest.addModuleCleanup(SCRATCH.cleanup)
     os.umask(0o022)
+    # The script reads what tools print, and they speak the user's language.
     output(sys.executable, "-B", ROOT / "packaging/package.py", BINARY.parent, OUT,
-           env={**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "none"})
+           env={**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "none", "LC_ALL": "C.UTF-8", "LANGUAGE": "fr"})
     output("dpkg-deb", "--extract", package(), UNPACKED)
 
 
