@@ -139,7 +139,10 @@ groups:
           description: Run cairn store status; see docs/operating/stores.md.
 
       - alert: CairnObjectsUnreadable
-        expr: max by (job) (cairn_objects_extents_without_good_copy{job=~".*cairn.*"}) > 0
+        # A standby gets the records of extents before their bytes.
+        expr: >-
+          max by (job) (cairn_objects_extents_without_good_copy{job=~".*cairn.*"}) > 0
+          unless on (job) cairn_site_role{job=~".*cairn.*"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
