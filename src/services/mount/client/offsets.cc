@@ -60,6 +60,11 @@ void Stems::Add(Ino directory, std::string_view place) {
     stems_.try_emplace({directory, HashOfStem(stem) >> kTailBits}, stem);
 }
 
+// Two stems may share their bits. With the older one, a listing would jump back at the newer for ever.
+void Stems::Add(const Stems& newer) {
+  for (const auto& [key, stem] : newer.stems_) stems_.insert_or_assign(key, stem);
+}
+
 std::optional<std::string> Stems::Find(Ino directory, uint64_t offset) const {
   const auto it = stems_.find(std::pair(directory, offset >> kTailBits));
   return PlaceWithStem(offset, it != stems_.end() ? std::string_view(it->second) : "");

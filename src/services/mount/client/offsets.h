@@ -35,7 +35,7 @@ std::string JustBefore(std::string place);
 class Stems {
  public:
   void Add(Ino directory, std::string_view place);
-  void Add(const Stems& others) { stems_.insert(others.stems_.begin(), others.stems_.end()); }
+  void Add(const Stems& newer);
   // The place of an offset whose stem is here, or is empty.
   std::optional<std::string> Find(Ino directory, uint64_t offset) const;
   size_t size() const { return stems_.size(); }

@@ -81,4 +81,16 @@ TEST(Offsets, OnlyRecentStemsAreKept) {
   EXPECT_EQ(recent.Find(Ino(2), OffsetOf("abc")), "abc") << "it has no stem";
 }
 
+TEST(Offsets, OfTwoStemsWithTheSameBitsTheNewerCounts) {
+  const std::string older = "302793.jpg", newer = "647914.jpg";
+  ASSERT_EQ(OffsetOf(older) >> 24, OffsetOf(newer) >> 24);
+  RecentStems recent(9);
+  for (const std::string& place : {older, newer}) {
+    Stems stems;
+    stems.Add(kRootIno, place);
+    recent.Add(stems);
+  }
+  EXPECT_EQ(recent.Find(kRootIno, OffsetOf(newer)), newer);
+}
+
 }  // namespace cairn::mount::offsets_test
