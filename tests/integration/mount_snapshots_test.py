@@ -155,6 +155,19 @@ class Snapshots(unittest.TestCase):
         self.assertEqual(self.names()[0], "by händ")
         self.assertCountEqual(os.listdir(self.a / ".snapshots"), self.names())
 
+    def test_a_silent_mount_holds_up_only_the_removals_of_the_schedule(self):
+        def takes_a_third():
+            cached = os.listdir(reader / ".snapshots")
+            with reader.paused():
+                wait_for(lambda: len(names := self.names()) > 2 or not set(cached) & set(names), "it goes on")
+                return len(self.names()) > 2
+
+        reader = self.cluster.mount(self.name, 0, "--read-only")
+        self.fs("schedule", "--keep", "last=1", "--every=1s")
+        # On a slow machine, the mount may lose its lock first.
+        wait_for(takes_a_third, "a snapshot is taken while a removal waits")
+        self.fs("schedule", "--keep=none")
+
 
 @unittest.skipIf(HINDRANCE, HINDRANCE)
 class Subtrees(unittest.TestCase):

@@ -202,7 +202,7 @@ Collector::Pass Collector::EndLapsed(Job& job) {
 Collector::Pass Collector::FollowSchedule(Job&) {
   const Snapshots& snapshots = parts_.machine.snapshots();
   if (snapshots.state().schedule.keep.empty()) co_return OkStatus();
-  const std::optional<int64_t> now_ms = parts_.host.UseClock().ReachedMs();
+  std::optional<int64_t> now_ms = parts_.host.UseClock().ReachedMs();
   std::optional<Command> next = now_ms ? NextBySchedule(snapshots, *now_ms / 1000) : std::nullopt;
   if (next && std::holds_alternative<cmd::RemoveSnapshot>(*next)) {
     const auto asked = parts_.files.Look<bool>([cluster = parts_.cluster](mvcc::Store& files) {
@@ -211,16 +211,19 @@ Collector::Pass Collector::FollowSchedule(Job&) {
     const Result<bool> may_remove = co_await asked;
     next = NextBySchedule(snapshots, *now_ms / 1000, may_remove.ok() && *may_remove);
   }
-  if (!next) co_return OkStatus();
-  if (const auto* take = std::get_if<cmd::TakeSnapshot>(&*next)) {
-    const auto taken = co_await FlushAndSnapshot(parts_.executor, parts_.replica, parts_.machine,
-                                                 *take, parts_.Deadline());
-    co_return taken.status();
+  if (next && std::holds_alternative<cmd::RemoveSnapshot>(*next)) {
+    const Status removed =
+        co_await ProposeUntilApplied(parts_.executor, parts_.replica, *next, parts_.Deadline());
+    if (removed.code() != StatusCode::kOutOfRange) co_return removed;
+    // A mount holds the removal up, so a later pass repeats it. The next snapshot must not wait.
+    now_ms = parts_.host.UseClock().ReachedMs();
+    next = now_ms ? NextBySchedule(snapshots, *now_ms / 1000, /*may_remove=*/false) : std::nullopt;
   }
-  const Status removed =
-      co_await ProposeUntilApplied(parts_.executor, parts_.replica, *next, parts_.Deadline());
-  // A silent mount holds it up until its lease ends, so a later pass goes on.
-  co_return removed.code() == StatusCode::kOutOfRange ? OkStatus() : removed;
+  if (!next) co_return OkStatus();
+  const auto taken =
+      co_await FlushAndSnapshot(parts_.executor, parts_.replica, parts_.machine,
+                                std::get<cmd::TakeSnapshot>(*next), parts_.Deadline());
+  co_return taken.status();
 }
 
 Collector::Pass Collector::RemoveSnapshotsOfClones(Job& job) {

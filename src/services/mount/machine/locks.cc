@@ -86,6 +86,11 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach, const MountRoot& root
       found->second.root != root.ino || found->second.snapshot != root.snapshot) {
     return refuse(StatusCode::kPermissionDenied, "the session belongs to another user");
   }
+  // The mounted folder has been adopted since the session began, so it may have locks outside.
+  if (!attach.subtree.empty() && found->second.subtree != root.subtree) {
+    Evict(id);
+    return refuse(StatusCode::kAborted, "the user may now reach only the subtree");
+  }
   Session& session = metadata_.ChangeSession(id);
   if (!attach.user.empty()) session.user = attach.user;
   if (session.link == 0) session.lease_seconds = attach.lease_seconds;

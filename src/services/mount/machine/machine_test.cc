@@ -290,6 +290,32 @@ TEST_F(SubtreeTest, AFolderIsAdoptedWhileItChanges) {
   EXPECT_THAT(SubtreesIn(1), IsEmpty());
 }
 
+TEST_F(SubtreeTest, ASessionFromBeforeTheAdoptionEndsIfItsRightShrinks) {
+  cmd::Attach wide{.cluster = kCluster, .lease_seconds = 10, .path = "/teams/x"};
+  ASSERT_EQ(Run(wide), OkStatus());
+  cmd::Attach narrow = Confined("/teams/x");
+  wide.session = narrow.session = machine().sessions().rbegin()->first;
+  wide.root = narrow.root = x_;
+  ASSERT_EQ(Finish(cmd::MakeSubtree{"/teams/x"}), OkStatus());
+  EXPECT_EQ(Run(wide), OkStatus());
+  EXPECT_EQ(Run(narrow).code(), StatusCode::kAborted);
+  EXPECT_TRUE(machine().sessions().at(wide.session).evicted);
+  narrow.session = {};
+  ASSERT_EQ(Run(narrow), OkStatus());
+  EXPECT_EQ(Newest().subtree, x_);
+}
+
+TEST_F(SubtreeTest, AFileWithANameOutsideOutlivesTheQuota) {
+  Journal(a_, {item::Link{kRootIno, "outside", file_}});
+  ASSERT_EQ(Finish(cmd::MakeSubtree{"/teams/x", 1}), OkStatus());
+  ASSERT_EQ(Run(cmd::TakeSnapshot{"s"}), OkStatus());
+  EXPECT_THAT(machine().full_subtrees(), ElementsAre(x_));
+  Change({x_, file_}, item::Unlink{x_, "f"});
+  Change({}, item::Unlink{teams_, "x", true});
+  EXPECT_THAT(machine().full_subtrees(), IsEmpty());
+  EXPECT_THAT(SubtreesIn(1), ElementsAre("/teams/x 1"));
+}
+
 TEST_F(SubtreeTest, NoRenameMakesARingDuringAnAdoption) {
   const Ino inner = Add(x_, "inner", FileType::kDirectory);
   EXPECT_EQ(Run(cmd::MakeSubtree{"/teams/x"}).code(), StatusCode::kOutOfRange);

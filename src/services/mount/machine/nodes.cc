@@ -103,7 +103,10 @@ void Nodes::Charge(Ino ino, const Cached& cached, bool goes) {
   if (inode.links > 0) return;
   if (subtree.joining > 0)
     metadata_.Mark(KeyOf(Table::kJoining, inode.subtree.value, ino.value), false, subtree.joining);
-  if (inode.subtree == ino && !subtree.path.empty()) snapshots_.RedefineSubtree(ino).path.clear();
+  if (inode.subtree != ino || subtree.path.empty()) return;
+  snapshots_.RedefineSubtree(ino).path.clear();
+  // Files with names outside may remain, and no command could raise their quota.
+  if (subtree.adopted) subtree.quota = 0;
 }
 
 void Nodes::Reindex(Ino ino, const Marks& from, const Marks& to) {

@@ -96,7 +96,10 @@ FillCalls::Work FillCalls::Serve(const frontend::Incoming<kFillCall>& call) {
 FillCalls::Work FillCalls::Run(FillRequest& request, env::Time deadline) {
   const Status fresh = co_await RefreshMap(host_, deadline);
   if (!fresh.ok()) co_return fresh;
-  const Status allowed = co_await AwaitVersion(host_, version::kFilledFileSystems, deadline);
+  const auto* sent = std::get_if<FillStep>(&request);
+  const version::Version needed =
+      sent != nullptr ? NeededVersion(sent->part) : version::kFilledFileSystems;
+  const Status allowed = co_await AwaitVersion(host_, needed, deadline);
   if (!allowed.ok()) co_return Invalid(allowed.message());
   if (auto* begin = std::get_if<FillBegin>(&request)) co_return co_await Begin(*begin, deadline);
   // Its megabytes are not copied with the function.
