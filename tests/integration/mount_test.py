@@ -383,6 +383,22 @@ class TwoMounts(Case):
         with mounted_over(self.b / "merged", "-t", "overlay", "none", "-o", layers.format(self.b)):
             self.assertEqual(shell("find * | sort; cat new", self.b / "merged").split(), ["d", "new", "one", "two"])
 
+    @unittest.skipUnless("overlay" in pathlib.Path("/proc/filesystems").read_text(), "it needs overlayfs")
+    def test_a_lower_layer_of_overlayfs_with_no_export(self):
+        shell("mkdir -p lower/d; echo one | tee lower/{f,d/f}; sync .", self.a)
+        local = self.cluster.folder / "overlay"
+        local.mkdir()
+        with mounted_over(local, "-t", "tmpfs", "none"):
+            shell("mkdir upper work merged", local)
+            # The second mount does not have the origins of the copied files in its kernel's cache.
+            for lines in (4, 6):
+                own = self.cluster.mount("home", 0, "-o", "no-export")
+                layers = f"lowerdir={own / self.a.name}/lower,upperdir={local}/upper,workdir={local}/work"
+                with mounted_over(local / "merged", "-t", "overlay", "none", "-o", f"{layers},redirect_dir=on"):
+                    text = shell("echo two | tee -a f d/f >/dev/null; chmod 600 f; cat f d/f", local / "merged")
+                self.assertEqual(len(text.split()), lines)
+                self.assertEqual(own.unmount(), 0)
+
     def test_seekdir_finds_its_name_after_unlinks(self):
         script = """opendir(D, "."); @seen = map { scalar readdir D } 1..500; $at = telldir D; @rest = readdir D;
                     unlink @seen; seekdir(D, $at); exit(@rest != 1002 || "@rest" ne join " ", readdir D)"""

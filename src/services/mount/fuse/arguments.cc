@@ -75,6 +75,7 @@ Result<MountArguments> ReadMountArguments(const frontend::Invocation& given) {
   result.foreground = call->On("foreground");
   result.read_only = call->On("read-only");
   result.sync_close = call->On("sync-close");
+  result.no_export = call->On("no-export");
   // With `sync`, the kernel syncs each write, but leaves all other changes to the file system.
   bool sync = false;
   for (const std::string& option : result.kernel_options)

@@ -23,6 +23,7 @@ struct MountArguments {
   bool read_only = false;
   bool sync_close = false;
   bool dirsync = false;
+  bool no_export = false;
   std::optional<uint32_t> threads;          // not set: by the cores
   std::vector<std::string> kernel_options;  // such as "noexec", in the order given
 };

@@ -228,7 +228,7 @@ void FuseKernel::Initialize() {
   offer.flags &= FUSE_ASYNC_READ | FUSE_ASYNC_DIO | FUSE_ATOMIC_O_TRUNC | FUSE_AUTO_INVAL_DATA |
                  FUSE_BIG_WRITES | FUSE_CACHE_SYMLINKS | FUSE_DONT_MASK | FUSE_DO_READDIRPLUS |
                  FUSE_READDIRPLUS_AUTO | FUSE_MAX_PAGES | FUSE_PARALLEL_DIROPS | FUSE_POSIX_ACL |
-                 FUSE_EXPORT_SUPPORT | kHandleKillprivV2 |
+                 (exports_ ? FUSE_EXPORT_SUPPORT : 0) | kHandleKillprivV2 |
                  (client_->read_only() ? 0 : FUSE_FLOCK_LOCKS | FUSE_POSIX_LOCKS);
   fuse_init_out reply = {};
   reply.major = 7;

@@ -27,6 +27,8 @@ class FuseKernel final : public Kernel {
   FuseKernel& operator=(const FuseKernel&) = delete;
   ~FuseKernel() { Unmount(); }
 
+  // Before Mount. The kernel then resolves only the handles of inodes that it has cached.
+  void RefuseFileHandles() { exports_ = false; }
   // `path` comes from PrepareMountPoint, and `options` are libfuse's. `unmounted` runs when the kernel
   // ends the connection. `client` must live until Unmount.
   Status Mount(Client& client, const std::string& path, const std::vector<std::string>& options,
@@ -107,6 +109,7 @@ class FuseKernel final : public Kernel {
   const Libfuse libfuse_;
   Client* client_ = nullptr;
   Ino root_;
+  bool exports_ = true;
   bool can_prune_ = false;
   bool long_setxattr_ = false;
   std::optional<bool> in_group_;  // for the request that is being read

@@ -144,6 +144,7 @@ class MountProcess {
     options.push_back("fsname=" + arguments_.source);
     if (client_->read_only()) options.emplace_back("ro");
     if (::geteuid() == 0) options.emplace_back("allow_other");
+    if (arguments_.no_export) kernel_.RefuseFileHandles();
     const Status mounted = kernel_.Mount(*client_, arguments_.folder, options, [this] { Stop(); });
     if (!mounted.ok()) return GiveUp(mounted);
     if (client_->read_only() && !arguments_.read_only)
@@ -267,6 +268,7 @@ docs/using/mount.md.)",
           "let each change of names or attributes wait until it is durable, as an NFS export "
           "needs; "
           "`-o sync` implies it"},
+         {"no-export", "", "resolve no file handles, for a lower layer of overlayfs"},
          {"threads", "N",
           "further threads for large reads and writes, each with its own connection: 0 to 4 "
           "(default: none below 4 cores, then one for every 2)"},
