@@ -118,6 +118,18 @@ def hosts(step: Step) -> None:
     step.call("./x", "endurance", "--containers")
 
 
+def nfs(step: Step) -> None:
+    """Linux's own NFS client works through takeovers of an export"""
+    step.call("./x", "endurance", "--nfs")
+
+
+def arm64(step: Step) -> None:
+    """the packages for arm64, and under qemu its unit tests, the recorded data, and a cluster with x86 members"""
+    step.call("./x", "package", "--arch", "arm64")
+    step.call("./x", "endurance", "--arm64")
+    step.call("./x", "endurance", "--arm64", "--only", "cluster", "--page-size", "65536")
+
+
 def mutations(step: Step) -> None:
     """a test finds each planted bug"""
     step.call("./x", "mutations", "--finds=1", f"--resume={step.log.with_suffix('.jsonl')}")
@@ -138,7 +150,7 @@ def fuzzers(step: Step) -> None:
     step.call("./x", "fuzz")
 
 
-ACTIONS = (lint, tests, seeds, lives, upgrade, hosts, mutations, sanitizers, races, fuzzers)
+ACTIONS = (lint, tests, seeds, lives, upgrade, hosts, nfs, arm64, mutations, sanitizers, races, fuzzers)
 
 
 def new_node() -> str:
