@@ -138,7 +138,8 @@ class SubtreeTest : public MachineTest {
   void Yield() {
     std::vector<Op> releases;
     for (const LockId id : Queues()) {
-      for (const Holder& holder : NodeOf(id.ino).lock(id.part).holders)
+      Node node = NodeOf(id.ino);
+      for (const Holder& holder : node.lock(id.part).holders)
         releases.emplace_back(op::Release{id, holder.grant});
     }
     EXPECT_EQ(Step(a_, releases), OkStatus());
