@@ -107,7 +107,8 @@ def make_own_key(admin, world):
     user, name = admin.take(world.users), world.new_name("own")
     login = f"--user={user}:{password_of(user)}"
     admin.cairn("key", "create", name, "--read-only", login, done="exists")
-    expect(f"{user}/{name}", admin.cairn("key", "ls", login))
+    # A user with the role root makes an operator's key, which has no user in its name.
+    expect(name if "root" in held_by(world, user) else f"{user}/{name}", admin.cairn("key", "ls", login))
     admin.cairn("key", "rm", name, "--yes", login, done="no key")
 
 
