@@ -772,6 +772,14 @@ TEST_F(Mount, CachesTheNamesOfSnapshotsOnlyUnderTheirLock) {
   gateway_->locks_snapshots = false;
   EXPECT_EQ(lists_for("monday"), 1u);
   EXPECT_EQ(lists_for("monday"), 1u);
+
+  // The file system is upgraded while a program keeps using the folder.
+  gateway_->locks_snapshots = true;
+  for (int i = 0; i < 5; ++i) {
+    world_.RunFor(seconds(1));
+    lists_for("monday");
+  }
+  EXPECT_EQ(lists_for("monday"), 0u);
 }
 
 TEST(SnapshotInodes, NumbersDoNotDependOnTheOrderOfUse) {

@@ -410,10 +410,11 @@ void LockCache::Sweep() {
   lower(exclusive_, context_.options.exclusive_idle, LockMode::kShared);
   lower(of_file_locks_, context_.options.exclusive_idle, LockMode::kNone);
   lower(pinned_, context_.options.pin, LockMode::kNone);
-  // If this mount died with that lock, the removal of a snapshot would wait for its lease.
+  // If this mount died with that lock, the removal of a snapshot would wait for its lease. Without a
+  // grant, the file system had no such lock. It may have been upgraded since, so the next call asks again.
   const CachedLock* snapshots = Find({wire::kSnapshotsIno});
   if (snapshots != nullptr && snapshots->mode == LockMode::kShared &&
-      now - snapshots->used > context_.options.exclusive_idle)
+      (snapshots->grant == 0 || now - snapshots->used > context_.options.exclusive_idle))
     GiveUp({wire::kSnapshotsIno});
 }
 
