@@ -268,7 +268,8 @@ docs/using/mount.md.)",
           "let each change of names or attributes wait until it is durable, as an NFS export "
           "needs; "
           "`-o sync` implies it"},
-         {"no-export", "", "resolve no file handles, for a lower layer of overlayfs"},
+         {"no-export", "",
+          "let overlayfs use the mount as a lower layer; NFS cannot export it then"},
          {"threads", "N",
           "further threads for large reads and writes, each with its own connection: 0 to 4 "
           "(default: none below 4 cores, then one for every 2)"},
