@@ -16,6 +16,7 @@
 #include <memory>
 #include <string>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 #include "src/env/posix/file.h"
@@ -42,9 +43,8 @@ class RocksDbTest : public ::testing::Test {
     families.reserve(names.size());
     for (const std::string& name : names) families.emplace_back(name, options);
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
-    rocksdb::DB* db = nullptr;
-    ASSERT_TRUE(rocksdb::DB::Open(options, mvcc::DataFolder(set_), families, &handles, &db).ok());
-    const std::unique_ptr<rocksdb::DB> owner(db);
+    const auto db = OpenToWrite(options, families, &handles);
+    ASSERT_NE(db, nullptr);
     for (int i = 1000; i < 1000 + keys; ++i) {
       EXPECT_TRUE(db->Put({}, handles[0], std::to_string(i), std::string(50, 'v')).ok());
     }
@@ -52,6 +52,18 @@ class RocksDbTest : public ::testing::Test {
     EXPECT_TRUE(keys == 0 || db->Delete({}, handles[0], "1000").ok());
     EXPECT_TRUE(db->Flush({}, handles[0]).ok());
     for (auto* handle : handles) EXPECT_TRUE(db->DestroyColumnFamilyHandle(handle).ok());
+  }
+
+  std::unique_ptr<rocksdb::DB> OpenToWrite(
+      const rocksdb::Options& options, const std::vector<rocksdb::ColumnFamilyDescriptor>& families,
+      std::vector<rocksdb::ColumnFamilyHandle*>* handles) {
+#if ROCKSDB_MAJOR >= 10
+    std::unique_ptr<rocksdb::DB> db;
+#else
+    rocksdb::DB* db = nullptr;
+#endif
+    EXPECT_TRUE(rocksdb::DB::Open(options, mvcc::DataFolder(set_), families, handles, &db).ok());
+    return std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
   }
 
   // Two tables of 100 keys each. Their ranges do not overlap, so both go to the lowest level.
@@ -64,9 +76,8 @@ class RocksDbTest : public ::testing::Test {
       families.emplace_back(name, options);
     }
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
-    rocksdb::DB* db = nullptr;
-    ASSERT_TRUE(rocksdb::DB::Open(options, mvcc::DataFolder(set_), families, &handles, &db).ok());
-    const std::unique_ptr<rocksdb::DB> owner(db);
+    const auto db = OpenToWrite(options, families, &handles);
+    ASSERT_NE(db, nullptr);
     for (const int first : {1000, 1100}) {
       const std::string path = set_ + "/" + std::to_string(first);
       rocksdb::SstFileWriter writer{rocksdb::EnvOptions(), options};

@@ -14,6 +14,7 @@
 #include <string_view>
 #include <utility>
 
+#include "src/base/check.h"
 #include "src/base/fields.h"
 #include "src/base/lifetime.h"
 #include "src/env/timer.h"
@@ -89,7 +90,7 @@ class Endpoint {
   bool Send(NodeId to, uint8_t kind, uint64_t tag, const auto& message) {
     Frame frame{kind, codec::Encode(codec::Fixed(tag)), {}};
     if constexpr (requires { message.ByteSizeLong(); }) {
-      message.AppendToString(&frame.head);
+      CHECK(message.AppendToString(&frame.head), "a message is below 2 GiB");
     } else {
       codec::Append(&frame.head, message);
     }

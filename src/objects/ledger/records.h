@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "proto/cairn/ledger.pb.h"
+#include "src/base/check.h"
 #include "src/base/ordered_key.h"
 #include "src/base/status.h"
 #include "src/cluster/apply/records.h"
@@ -60,7 +61,9 @@ bool ParseRecord(std::string_view bytes, google::protobuf::MessageLite* record);
 template <Status (*kDamaged)()>
 struct ProtoFormat {
   using Message = google::protobuf::MessageLite;
-  static void Encode(const Message& record, std::string* to) { record.SerializeToString(to); }
+  static void Encode(const Message& record, std::string* to) {
+    CHECK(record.SerializeToString(to), "a message is below 2 GiB");
+  }
   static bool Decode(std::string_view bytes, Message* record) { return ParseRecord(bytes, record); }
   static Status Damaged() { return kDamaged(); }
 };
