@@ -1,16 +1,15 @@
 #include "src/program/admin/stores_service.h"
 
 #include <algorithm>
-#include <functional>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "proto/cairn/stores.pb.h"
 #include "src/base/invalid.h"
-#include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/env/routine.h"
 #include "src/objects/node/removal.h"
 #include "src/objects/node/store_kind.h"
 #include "src/program/admin/balancer.h"
@@ -27,9 +26,12 @@ using etcd::restore::Seeder;
 using placement::StoreRecord;
 using ListCall = frontend::Incoming<frontend::kListStoresCall>;
 using ChangeCall = frontend::TypedCall<StoreRequest, cairnpb::StoreChanged>;
+using Change = env::Routine<Result<cairnpb::StoreChanged>>;
+using RecordFuture = env::Future<Result<StoreRecord>>;
 
 // A list matters most when there is no leader to ask.
 constexpr env::Duration kListTimeout = env::seconds(2);
+constexpr env::Duration kReadinessPoll = env::milliseconds(50);
 
 class Service final : public StoresService {
  public:
@@ -56,14 +58,14 @@ class Service final : public StoresService {
   }
 
  private:
-  void List(const ListCall& call) {
-    host_.admin().Refresh(std::min(call.deadline, executor_.Now() + kListTimeout),
-                          [this, call](const Status& fresh) {
-                            status_.Refresh([this, call, fresh] { AnswerList(call, fresh); });
-                          });
-  }
+  env::Routine<Result<cairnpb::StoreList>> List(const ListCall& call) {
+    const env::Future<Status> map;
+    host_.admin().Refresh(std::min(call.deadline, executor_.Now() + kListTimeout), map.Setter());
+    const Status fresh = co_await map;
+    const env::Future<> figures;
+    status_.Refresh(figures.Setter());
+    co_await figures;
 
-  void AnswerList(const ListCall& call, const Status& fresh) {
     const std::string& name = call.request.name();
     cairnpb::Report report = status_.Look();
     cairnpb::StoreList list;
@@ -75,71 +77,74 @@ class Service final : public StoresService {
       if (name.empty() || store.name() == name) list.add_stores()->Swap(&store);
     }
     if (!name.empty() && list.stores().empty())
-      return call.Fail(fresh.ok() ? etcd::NoSuchStore(name) : fresh);
+      co_return fresh.ok() ? etcd::NoSuchStore(name) : fresh;
     std::sort(list.mutable_stores()->pointer_begin(), list.mutable_stores()->pointer_end(),
               [](const auto* a, const auto* b) { return a->name() < b->name(); });
-    call.Answer(list);
+    co_return list;
   }
 
-  // Runs `again` in a moment, unless the deadline is near. Returns whether it will.
-  bool Postpone(const ChangeCall& call, env::Task again) {
-    constexpr env::Duration kLookAgain = env::milliseconds(50);
-    if (executor_.Now() + env::seconds(1) >= call.deadline) return false;
-    executor_.Schedule(executor_.Now() + kLookAgain, [call, then = std::move(again)]() mutable {
-      if (!call.cancelled()) then();
-    });
-    return true;
+  // Near its deadline, a call stops waiting, so that its next step can still say what is wrong.
+  bool MayWait(const ChangeCall& call) const {
+    return !call.cancelled() && executor_.Now() + env::seconds(1) < call.deadline;
   }
 
-  void Create(const ChangeCall& call) { CreateOfKind(placement::kEtcdKind, call); }
-
-  void CreateVolume(const ChangeCall& call) { CreateOfKind(placement::kVolumeKind, call); }
-
-  void CreateSharded(const ChangeCall& call) { CreateOfKind(placement::kShardedKind, call); }
-
-  void CreateOfKind(std::string_view kind, const ChangeCall& call) {
-    const bool volume = kind == placement::kVolumeKind;
-    const bool sharded = kind == placement::kShardedKind;
-    // The members of a new cluster need a moment to agree on their version.
-    if (!host_.group().versions().Allows(volume || sharded ? version::kObjects
-                                                           : version::kManyGroups) &&
-        Postpone(call, [=, this] { CreateOfKind(kind, call); })) {
-      return;
+  // The members of a new cluster need a moment to agree on their version.
+  env::Routine<> AwaitVersion(version::Version needed, const ChangeCall& call) {
+    while (MayWait(call) && !host_.group().versions().Allows(needed)) {
+      co_await env::Sleep(executor_, kReadinessPoll);
     }
-    const Result<member::Where> where = WhereOf(call.request);
-    if (!where.ok()) {
-      seeder_.Drop(call.request.upload());
-      return call.Fail(where.status());
+  }
+
+  Change Create(const ChangeCall& call) { return CreateOfKind(placement::kEtcdKind, call); }
+
+  Change CreateVolume(const ChangeCall& call) { return CreateOfKind(placement::kVolumeKind, call); }
+
+  Change CreateSharded(const ChangeCall& call) {
+    return CreateOfKind(placement::kShardedKind, call);
+  }
+
+  Change CreateClosed(const ChangeCall& call) {
+    if (call.request.root_password().empty())
+      co_return DropUpload(call, Invalid("a closed store needs a password for its root"));
+    co_return co_await Create(call);
+  }
+
+  Change CreateOfKind(std::string_view kind, const ChangeCall& call) {
+    const StoreRequest& request = call.request;
+    const version::Version needed =
+        kind == placement::kEtcdKind ? version::kManyGroups : version::kObjects;
+    co_await AwaitVersion(needed, call);
+    if (call.cancelled()) co_return DropUpload(call, ClientHasLeft());
+    const Result<member::Where> where = WhereOf(request);
+    if (!where.ok()) co_return DropUpload(call, where.status());
+    member::NewStore store{.name = request.name(),
+                           .kind = std::string(kind),
+                           .where = *where,
+                           .quota_bytes = request.quota_bytes()};
+    if (request.upload() != 0 || !request.root_password().empty()) {
+      co_return co_await CreateFromSeed(store, call);
     }
-    const member::NewStore store{.name = call.request.name(),
-                                 .kind = std::string(kind),
-                                 .where = *where,
-                                 .quota_bytes = call.request.quota_bytes()};
-    const uint64_t upload = call.request.upload();
-    const Seeder::Options options{
-        !call.request.skip_hash_check(),
-        volume ? 0 : call.request.bump_revision(),
-        {},
-        std::string(sharded ? placement::kEtcdKind : kind),
-        sharded,
-        ClusterRootHash(),
-        host_.group().directory().enabled() && host_.group().directory().closed()};
-    if (call.request.root_password().empty()) {
-      if (upload != 0) return BuildSeed(store, upload, options, call);
-      if (sharded) return CreateWithShards(store, call);
-      return host_.admin().Create(store, call.deadline, AnswerToCreate(call, /*users=*/false));
+    if (kind == placement::kShardedKind) {
+      if (Status s = CutIntoShards(request, &store); !s.ok()) co_return s;
     }
-    // Root is part of the store's first state, so no crash and no race leaves the store open.
-    etcd_.first()->login().HashPassword(call.request.root_password(),
-                                        [=, this](const Result<std::string>& hash) {
-                                          if (!hash.ok()) {
-                                            seeder_.Drop(upload);
-                                            return call.Fail(hash.status());
-                                          }
-                                          Seeder::Options closed = options;
-                                          closed.root_hash = *hash;
-                                          BuildSeed(store, upload, closed, call);
-                                        });
+    const RecordFuture creation;
+    host_.admin().Create(std::move(store), call.deadline, creation.Setter());
+    const Result<StoreRecord> made = co_await creation;
+    co_return AnswerToCreate(made, /*users=*/false);
+  }
+
+  Status DropUpload(const ChangeCall& call, Status why) {
+    seeder_.Drop(call.request.upload());
+    return why;
+  }
+
+  static Status CutIntoShards(const StoreRequest& request, member::NewStore* store) {
+    const std::set<std::string> keys(request.keys().begin(), request.keys().end());
+    if (!keys.empty() && *keys.begin() <= std::string(1, '\0'))
+      return Invalid("the first shard always begins at the lowest key; give a higher one");
+    store->origin = sharding::OriginOf(std::vector(keys.begin(), keys.end()));
+    store->shards = static_cast<uint32_t>(keys.size() + 1);
+    return OkStatus();
   }
 
   // In a closed cluster, its users guard each new store anyway.
@@ -150,148 +155,151 @@ class Service final : public StoresService {
     return root->password_hash;
   }
 
-  void CreateWithShards(member::NewStore store, const ChangeCall& call) {
-    const std::set<std::string> keys(call.request.keys().begin(), call.request.keys().end());
-    if (!keys.empty() && *keys.begin() <= std::string(1, '\0'))
-      return call.Fail(
-          Invalid("the first shard always begins at the lowest key; give a higher one"));
-    store.origin = sharding::OriginOf(std::vector(keys.begin(), keys.end()));
-    store.shards = static_cast<uint32_t>(keys.size() + 1);
-    host_.admin().Create(std::move(store), call.deadline, AnswerToCreate(call, /*users=*/false));
-  }
-
-  void CreateClosed(const ChangeCall& call) {
-    if (!call.request.root_password().empty()) return Create(call);
-    seeder_.Drop(call.request.upload());
-    call.Fail(Invalid("a closed store needs a password for its root"));
-  }
-
-  void BuildSeed(const member::NewStore& store, uint64_t upload, const Seeder::Options& options,
-                 const ChangeCall& call) {
-    const auto again = [=, this] { BuildSeed(store, upload, options, call); };
-    if (upload == 0 && seeder_.busy() && Postpone(call, again)) return;
-    seeder_.Build(upload, options, [this, store, call](const Result<Seeder::Seed>& seed) {
-      if (!seed.ok()) return call.Fail(seed.status());
-      CreateFromSeed(store, *seed, call);
-    });
+  env::Routine<Result<Seeder::Seed>> BuildSeed(const member::NewStore& store,
+                                               const ChangeCall& call) {
+    const StoreRequest& request = call.request;
+    const bool sharded = store.kind == placement::kShardedKind;
+    Seeder::Options options{
+        !request.skip_hash_check(),
+        store.kind == placement::kVolumeKind ? 0 : request.bump_revision(),
+        {},
+        sharded ? std::string(placement::kEtcdKind) : store.kind,
+        sharded,
+        ClusterRootHash(),
+        host_.group().directory().enabled() && host_.group().directory().closed()};
+    // Root is part of the store's first state, so no crash and no race leaves the store open.
+    if (!request.root_password().empty()) {
+      const env::Future<Result<std::string>> hashing;
+      etcd_.first()->login().HashPassword(request.root_password(), hashing.Setter());
+      const Result<std::string> hash = co_await hashing;
+      if (!hash.ok()) co_return DropUpload(call, hash.status());
+      options.root_hash = *hash;
+    }
+    while (request.upload() == 0 && seeder_.busy() && MayWait(call)) {
+      co_await env::Sleep(executor_, kReadinessPoll);
+    }
+    if (call.cancelled()) co_return DropUpload(call, ClientHasLeft());
+    const env::Future<Result<Seeder::Seed>> seed;
+    seeder_.Build(request.upload(), options, seed.Setter());
+    co_return co_await seed;
   }
 
   // A sharded store gets one shard, which has all the keys.
-  void CreateFromSeed(member::NewStore store, Seeder::Seed seed, const ChangeCall& call) {
-    store.seed = seed.root != 0 ? seed.root : seed.number;
+  Change CreateFromSeed(member::NewStore& store, const ChangeCall& call) {
+    const Result<Seeder::Seed> seed = co_await BuildSeed(store, call);
+    if (!seed.ok()) co_return seed.status();
     if (call.cancelled()) {
-      seeder_.Remove(seed.root);
-      return seeder_.Remove(seed.number);
+      seeder_.Remove(seed->root);
+      seeder_.Remove(seed->number);
+      co_return ClientHasLeft();
     }
-    Plant(store, [=, this](const Result<StoreRecord>& root) {
-      if (seed.root == 0) return AnswerToCreate(call, seed.users)(root);
-      const auto half_made = [](const Status& why) {
-        return Status(
-            StatusCode::kAborted,
-            "the store may lack its shard; remove it, and create it again: " + why.message());
-      };
-      if (!root.ok()) {
-        seeder_.Remove(seed.number);
-        const Status why = root.status();
-        return Refuse(call, why.outcome_unknown() || why.code() == StatusCode::kAborted
-                                ? half_made(why)
-                                : why);
-      }
-      Plant({.name = placement::ShardName(root->name, 1),
-             .kind = std::string(placement::kShardKind),
-             .where = store.where,
-             .seed = seed.number,
-             .owner = root->group},
-            [=, this](const Result<StoreRecord>& shard) {
-              if (shard.ok()) return AnswerToCreate(call, seed.users)(root);
-              Refuse(call, half_made(shard.status()));
-            });
-    });
+    store.seed = seed->root != 0 ? seed->root : seed->number;
+    const Result<StoreRecord> root = co_await Plant(store);
+    if (seed->root == 0) co_return AnswerToCreate(root, seed->users);
+    if (!root.ok()) {
+      seeder_.Remove(seed->number);
+      const Status why = root.status();
+      co_return why.outcome_unknown() || why.code() == StatusCode::kAborted ? HalfMade(why) : why;
+    }
+    const member::NewStore shard{.name = placement::ShardName(root->name, 1),
+                                 .kind = std::string(placement::kShardKind),
+                                 .where = store.where,
+                                 .seed = seed->number,
+                                 .owner = root->group};
+    const Result<StoreRecord> planted = co_await Plant(shard);
+    if (!planted.ok()) co_return HalfMade(planted.status());
+    co_return AnswerToCreate(root, seed->users);
   }
 
   // The group begins on this member alone, and then moves to its place.
-  void Plant(const member::NewStore& store,
-             const std::function<void(const Result<StoreRecord>&)>& done) {
-    host_.admin().Create(store, Deadline(), [=, this](const Result<StoreRecord>& made) {
-      if (!made.ok()) {
-        if (!made.status().outcome_unknown()) seeder_.Remove(store.seed);
-        return done(made);
-      }
-      host_.admin().Move(made->name, store.where, Deadline(), [done](const auto& moved) {
-        if (moved.ok()) return done(moved);
-        done(Status(StatusCode::kAborted,
-                    "the store is created, but may not be on the members that you asked for; run "
-                    "`cairn store move`: " +
-                        moved.status().message()));
-      });
-    });
+  env::Routine<Result<StoreRecord>> Plant(const member::NewStore& store) {
+    const RecordFuture creation;
+    host_.admin().Create(store, Deadline(), creation.Setter());
+    const Result<StoreRecord> made = co_await creation;
+    if (!made.ok()) {
+      if (!made.status().outcome_unknown()) seeder_.Remove(store.seed);
+      co_return made;
+    }
+    const RecordFuture move;
+    host_.admin().Move(made->name, store.where, Deadline(), move.Setter());
+    const Result<StoreRecord> moved = co_await move;
+    if (moved.ok()) co_return moved;
+    co_return Status(StatusCode::kAborted,
+                     "the store is created, but may not be on the members that you asked for; run "
+                     "`cairn store move`: " +
+                         moved.status().message());
   }
 
-  // No name of a store has a dot.
-  static bool RefusesShard(const ChangeCall& call) {
-    if (call.request.name().find('.') == std::string::npos) return false;
-    call.Fail(Invalid("this is for a whole store, not for a shard"));
-    return true;
+  Change Remove(const ChangeCall& call) {
+    if (Status s = CheckWholeStore(call); !s.ok()) co_return s;
+    if (call.request.name() == objects::kStoreName) {
+      const env::Future<Status> check;
+      objects::CheckRemovable(host_, std::min(call.deadline, executor_.Now() + kListTimeout),
+                              check.Setter());
+      const Status allowed = co_await check;
+      if (!allowed.ok()) co_return Refusal(allowed);
+    }
+    const RecordFuture removal;
+    host_.admin().Remove(call.request.name(), call.deadline, removal.Setter());
+    const Result<StoreRecord> store = co_await removal;
+    co_return AnswerTo(store, "a store is removed");
   }
 
-  void Remove(const ChangeCall& call) {
-    if (RefusesShard(call)) return;
-    const auto remove = [=, this](const Status& allowed) {
-      if (!allowed.ok()) return Refuse(call, allowed);
-      host_.admin().Remove(call.request.name(), call.deadline,
-                           AnswerTo(call, "a store is removed"));
-    };
-    if (call.request.name() != objects::kStoreName) return remove(OkStatus());
-    objects::CheckRemovable(host_, std::min(call.deadline, executor_.Now() + kListTimeout),
-                            lifetime_.Guard(remove));
-  }
-
-  void Move(const ChangeCall& call) {
+  Change Move(const ChangeCall& call) {
     const Result<member::Where> where = WhereOf(call.request);
-    if (!where.ok()) return call.Fail(where.status());
-    host_.admin().Move(
-        call.request.name(), *where, call.deadline, [=, this](const Result<StoreRecord>& store) {
-          store.ok() ? MoveShards(*store, *where, GroupId(), call) : Refuse(call, store.status());
-        });
+    if (!where.ok()) co_return where.status();
+    const RecordFuture move;
+    host_.admin().Move(call.request.name(), *where, call.deadline, move.Setter());
+    const Result<StoreRecord> store = co_await move;
+    if (!store.ok()) co_return Refusal(store.status());
+    // One by one. Shards may come and go meanwhile.
+    for (GroupId last;;) {
+      const StoreRecord* shard = NextShard(store->group, last);
+      if (shard == nullptr) break;
+      last = shard->group;
+      const RecordFuture shard_move;
+      host_.admin().Move(shard->name, *where, Deadline(), shard_move.Setter());
+      const Result<StoreRecord> moved = co_await shard_move;
+      if (!moved.ok() && moved.status().code() != StatusCode::kNotFound)
+        co_return Refusal(moved.status());
+    }
+    co_return AnswerTo(store, "a store begins to move");
   }
 
-  // Those above the group `after`, one by one. A shard may be removed meanwhile.
-  void MoveShards(const StoreRecord& store, const member::Where& where, GroupId after,
-                  const ChangeCall& call) {
+  const StoreRecord* NextShard(GroupId root, GroupId after) {
     for (const auto& [group, shard] : host_.stores().all()) {
-      if (shard.owner != store.group || group <= after) continue;
-      return host_.admin().Move(shard.name, where, Deadline(),
-                                [=, this, id = group](const auto& moved) {
-                                  if (moved.ok() || moved.status().code() == StatusCode::kNotFound)
-                                    return MoveShards(store, where, id, call);
-                                  Refuse(call, moved.status());
-                                });
+      if (shard.owner == root && group > after) return &shard;
     }
-    AnswerTo(call, "a store begins to move")(store);
+    return nullptr;
   }
 
-  void Shard(const ChangeCall& call) {
-    if (RefusesShard(call)) return;
-    if (!host_.group().versions().Allows(version::kResharding) &&
-        Postpone(call, [=, this] { Shard(call); })) {
-      return;
-    }
-    host_.admin().MakeSharded(call.request.name(), call.deadline,
-                              AnswerTo(call, "a store becomes sharded"));
+  Change Shard(const ChangeCall& call) {
+    if (Status s = CheckWholeStore(call); !s.ok()) co_return s;
+    co_await AwaitVersion(version::kResharding, call);
+    if (call.cancelled()) co_return ClientHasLeft();
+    const RecordFuture change;
+    host_.admin().MakeSharded(call.request.name(), call.deadline, change.Setter());
+    const Result<StoreRecord> store = co_await change;
+    co_return AnswerTo(store, "a store becomes sharded");
   }
 
-  void SetBalanced(const ChangeCall& call) {
-    if (RefusesShard(call)) return;
-    host_.admin().SetBalanced(
-        call.request.name(), call.request.balanced(), call.deadline,
-        AnswerTo(call, call.request.balanced() ? "a store is balanced from now on"
-                                               : "a store is no longer balanced"));
+  Change SetBalanced(const ChangeCall& call) {
+    if (Status s = CheckWholeStore(call); !s.ok()) co_return s;
+    const bool on = call.request.balanced();
+    const RecordFuture change;
+    host_.admin().SetBalanced(call.request.name(), on, call.deadline, change.Setter());
+    const Result<StoreRecord> store = co_await change;
+    co_return AnswerTo(store,
+                       on ? "a store is balanced from now on" : "a store is no longer balanced");
   }
 
-  void SetQuota(const ChangeCall& call) {
-    if (RefusesShard(call)) return;
+  Change SetQuota(const ChangeCall& call) {
+    if (Status s = CheckWholeStore(call); !s.ok()) co_return s;
+    const RecordFuture change;
     host_.admin().SetQuota(call.request.name(), call.request.quota_bytes(), call.deadline,
-                           AnswerTo(call, "a store has a new quota"));
+                           change.Setter());
+    const Result<StoreRecord> store = co_await change;
+    co_return AnswerTo(store, "a store has a new quota");
   }
 
   void Upload(const frontend::Incoming<frontend::kUploadCall>& call) {
@@ -318,35 +326,47 @@ class Service final : public StoresService {
     return where;
   }
 
-  static void Refuse(const ChangeCall& call, const Status& why) {
-    if (!why.outcome_unknown()) return call.Fail(why);
-    call.Fail({why.code(), why.message() + "; it may still be done, see `cairn store ls`"});
+  // No name of a store has a dot.
+  static Status CheckWholeStore(const ChangeCall& call) {
+    if (call.request.name().find('.') == std::string::npos) return OkStatus();
+    return Invalid("this is for a whole store, not for a shard");
   }
 
-  member::StoreAdmin::Done AnswerToCreate(const ChangeCall& call, bool users) {
-    return AnswerTo(call, "a store is created",
-                    /*open=*/!users && host_.group().directory().enabled() &&
-                        !host_.group().directory().closed());
+  static Status ClientHasLeft() { return {StatusCode::kCancelled, "the client has left"}; }
+
+  static Status HalfMade(const Status& why) {
+    return {StatusCode::kAborted,
+            "the store may lack its shard; remove it, and create it again: " + why.message()};
+  }
+
+  static Status Refusal(const Status& why) {
+    if (!why.outcome_unknown()) return why;
+    return {why.code(), why.message() + "; it may still be done, see `cairn store ls`"};
+  }
+
+  Result<cairnpb::StoreChanged> AnswerToCreate(const Result<StoreRecord>& store, bool users) {
+    Result<cairnpb::StoreChanged> answer = AnswerTo(store, "a store is created");
+    if (!answer.ok()) return answer;
+    const auth::Directory& directory = host_.group().directory();
+    answer->set_open(!users && directory.enabled() && !directory.closed());
+    return answer;
   }
 
   // `event` is for the log.
-  member::StoreAdmin::Done AnswerTo(const ChangeCall& call, const char* event, bool open = false) {
-    return [this, call, event, open](const Result<StoreRecord>& store) {
-      if (!store.ok()) return Refuse(call, store.status());
-      log::Info(event, {{"store", store->name}, {"group", store->group.value}});
-      cairnpb::StoreChanged answer;
-      answer.set_open(open);
-      std::set<NodeId> members(store->wanted.members.begin(), store->wanted.members.end());
-      for (const auto& [group, shard] : host_.stores().all()) {
-        if (shard.owner == store->group)
-          members.insert(shard.wanted.members.begin(), shard.wanted.members.end());
-      }
-      for (const NodeId id : members) {
-        const auto member = host_.group().cluster().Find(id);
-        answer.add_members(member && !member->name.empty() ? member->name : log::Hex(id.value));
-      }
-      call.Answer(answer);
-    };
+  Result<cairnpb::StoreChanged> AnswerTo(const Result<StoreRecord>& store, const char* event) {
+    if (!store.ok()) return Refusal(store.status());
+    log::Info(event, {{"store", store->name}, {"group", store->group.value}});
+    cairnpb::StoreChanged answer;
+    std::set<NodeId> members(store->wanted.members.begin(), store->wanted.members.end());
+    for (const auto& [group, shard] : host_.stores().all()) {
+      if (shard.owner == store->group)
+        members.insert(shard.wanted.members.begin(), shard.wanted.members.end());
+    }
+    for (const NodeId id : members) {
+      const auto member = host_.group().cluster().Find(id);
+      answer.add_members(member && !member->name.empty() ? member->name : log::Hex(id.value));
+    }
+    return answer;
   }
 
   env::Time Deadline() const { return executor_.NowExact() + options_.request_timeout; }
@@ -358,7 +378,6 @@ class Service final : public StoresService {
   const Options options_;
   Seeder seeder_;
   Balancer balancer_;
-  Lifetime lifetime_;
 };
 
 }  // namespace

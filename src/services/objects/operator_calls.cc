@@ -7,6 +7,7 @@
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/cluster/apply/site.h"
+#include "src/cluster/background/proposal.h"
 #include "src/cluster/member/host_view.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/events.h"
@@ -63,30 +64,27 @@ OperatorCalls::OperatorCalls(Node& node, frontend::CallTable& table,
                              const ResumeChecks& resume_checks)
     : node_(node), host_(node.host()), resume_checks_(resume_checks), cluster_(host_.cluster().id) {
   const auto add = [this, &table](const auto& declared, auto handler) {
-    table.Add(declared, [this, handler](const auto& call) { this->Begin(handler, call); });
+    table.Add(declared,
+              [this, handler](const auto& call) { return this->WithFreshFiles(handler, call); });
   };
   add(calls::kRead, &OperatorCalls::Read);
   add(calls::kWrite, &OperatorCalls::Write);
   add(calls::kFigures, &OperatorCalls::Figures);
-  add(calls::kRelease, &OperatorCalls::Release);
   add(calls::kCoding, &OperatorCalls::SetCoding);
   add(calls::kDrain, &OperatorCalls::Order);
   add(calls::kRemoveDisks, &OperatorCalls::Order);
-  add(calls::kDisarm, &OperatorCalls::Disarm);
   add(calls::kToken, &OperatorCalls::MakeToken);
   add(calls::kTokens, &OperatorCalls::ListTokens);
   add(calls::kChangeTokens, &OperatorCalls::ChangeTokens);
-  table.Add(calls::kResume, [this](const frontend::Incoming<calls::kResume>& call) {
-    AskTenants(0, call.deadline, [this, call](const Status& allowed) {
-      allowed.ok() ? Begin(&OperatorCalls::Resume, call) : call.Fail(allowed);
-    });
-  });
+  table.Add(calls::kResume, this, &OperatorCalls::Resume);
+  table.Add(calls::kRelease, this, &OperatorCalls::Release);
+  table.Add(calls::kDisarm, this, &OperatorCalls::Disarm);
   // A long check must outlast an election, and catches up by itself.
   table.Add(calls::kCheck, this, &OperatorCalls::Check);
   // These take and give bytes, so that the store's loop need not serialize the blocks.
   const auto add_blocks = [this, &table](const frontend::CallSpec& declared,
                                          BlockCalls::Kind kind) {
-    table.Add({&declared, std::bind_front(&OperatorCalls::ServeBlocks, this, kind)});
+    table.Add({&declared, std::bind_front(&OperatorCalls::OnBlockCall, this, kind)});
   };
   add_blocks(frontend::kHoldBlocksCall, BlockCalls::Kind::kHold);
   add_blocks(frontend::kListBlocksCall, BlockCalls::Kind::kList);
@@ -94,29 +92,35 @@ OperatorCalls::OperatorCalls(Node& node, frontend::CallTable& table,
   add_blocks(frontend::kRefillBlocksCall, BlockCalls::Kind::kRefill);
 }
 
-void OperatorCalls::AskTenants(size_t first, env::Time deadline,
-                               const std::function<void(Status)>& done) {
-  if (first == resume_checks_.size()) return done(OkStatus());
-  resume_checks_[first](deadline,
-                        lifetime_.Guard([this, first, deadline, done](const Status& claimed) {
-                          claimed.ok() ? AskTenants(first + 1, deadline, done) : done(claimed);
-                        }));
+env::Routine<Status> OperatorCalls::AskTenants(env::Time deadline) {
+  for (const auto& check : resume_checks_) {
+    const env::Future<Status> asked;
+    check(deadline, asked.Setter());
+    const Status claimed = co_await asked;
+    if (!claimed.ok()) co_return claimed;
+  }
+  co_return OkStatus();
 }
 
-void OperatorCalls::ServeBlocks(BlockCalls::Kind kind, std::string_view request,
+void OperatorCalls::OnBlockCall(BlockCalls::Kind kind, std::string_view request,
                                 const frontend::OpenCall& call) {
-  const auto serve = [this, kind, send = call.send](std::string_view bytes,
-                                                    const Status& reclaimed) {
-    BlockCalls* const blocks = node_.block_calls();
-    blocks != nullptr ? blocks->Serve(kind, bytes, reclaimed, send) : send(NotServing());
-  };
   // The tenants are on other loops, and only a list of lacking blocks depends on them.
   blockspb::ListRequest list;
   if (kind != BlockCalls::Kind::kList || !frontend::Deserialize(request, &list) || !list.lacking())
-    return serve(request, OkStatus());
-  AskTenants(0, call.deadline, [serve, bytes = std::string(request)](const Status& reclaimed) {
-    serve(bytes, reclaimed);
-  });
+    return ServeBlocks(kind, request, OkStatus(), call);
+  lists_.Start(++last_list_, ListLackingBlocks(std::string(request), call));
+}
+
+env::Routine<> OperatorCalls::ListLackingBlocks(std::string request, frontend::OpenCall call) {
+  const Status reclaimed = co_await AskTenants(call.deadline);
+  ServeBlocks(BlockCalls::Kind::kList, request, reclaimed, call);
+}
+
+void OperatorCalls::ServeBlocks(BlockCalls::Kind kind, std::string_view request,
+                                const Status& reclaimed, const frontend::OpenCall& call) {
+  BlockCalls* const blocks = node_.block_calls();
+  if (blocks == nullptr) return call.Fail(NotServing());
+  blocks->Serve(kind, request, reclaimed, call.send);
 }
 
 // A node that starts under an alarm cannot record its disks, so it does not get ready. Neither does
@@ -136,34 +140,43 @@ Status OperatorCalls::NotServing() const {
               : "its replica of the store `files` does not serve; see `cairn status`"};
 }
 
-template <class Call>
-void OperatorCalls::Begin(Handler<Call> handler, const Call& call) {
-  if (FilesFor(*call.declared) == nullptr) return call.Fail(NotServing());
-  const auto on_fresh = [this, handler, call](const Status& fresh) {
-    member::StoreCopy* const files = fresh.ok() ? FilesFor(*call.declared) : nullptr;
-    files != nullptr ? (this->*handler)(*files, call) : call.Fail(NotServing());
-  };
-  FilesFor(*call.declared)->replica().ReadIndex(call.deadline, lifetime_.Guard(on_fresh));
+env::Routine<member::StoreCopy*> OperatorCalls::FreshFiles(const frontend::CallSpec& call,
+                                                           env::Time deadline) {
+  member::StoreCopy* const files = FilesFor(call);
+  if (files == nullptr) co_return nullptr;
+  const Status fresh = co_await background::ReadIndex(files->replica(), deadline);
+  co_return fresh.ok() ? FilesFor(call) : nullptr;
 }
 
-void OperatorCalls::Read(member::StoreCopy& files, const frontend::Incoming<calls::kRead>& call) {
+template <class Handler, class Request, class Answer>
+OperatorCalls::Later<Answer> OperatorCalls::WithFreshFiles(
+    Handler handler, const frontend::TypedCall<Request, Answer>& call) {
+  member::StoreCopy* const files = co_await FreshFiles(*call.declared, call.deadline);
+  if (files == nullptr) co_return NotServing();
+  const Later<Answer> work = (this->*handler)(*files, call);
+  co_return co_await work;
+}
+
+OperatorCalls::Later<catalogpb::ReadReply> OperatorCalls::Read(
+    member::StoreCopy& files, const frontend::Incoming<calls::kRead>& call) {
   catalogpb::Read read = call.request;
-  if (AsksForSettings(read)) return call.Answer(ReadSettingsOf(files, std::move(read)));
+  if (AsksForSettings(read)) co_return ReadSettingsOf(files, std::move(read));
   if (!read.list_access_keys() && !read.list_buckets() && !read.events().webhooks())
-    return call.Fail(frontend::MalformedCall());
+    co_return frontend::MalformedCall();
   read.mutable_caller()->set_is_operator(true);
   Result<catalogpb::ReadReply> reply = ReadAtOnce(files.store(), read);
-  if (!reply.ok()) return call.Fail(reply.status());
+  if (!reply.ok()) co_return reply.status();
   const auth::Directory* users = files.directory().cluster();
   for (catalogpb::AccessKey& key : *reply->mutable_access_keys()) {
     const auth::User* user = users != nullptr ? users->FindUser(key.user()) : nullptr;
     if (user == nullptr || user->id != key.user_id()) key.clear_user_id();
     key.clear_serial();  // it may follow from the secret
   }
-  call.Answer(reply);
+  co_return reply;
 }
 
-void OperatorCalls::Write(member::StoreCopy& files, const frontend::Incoming<calls::kWrite>& call) {
+OperatorCalls::Later<catalogpb::WriteReply> OperatorCalls::Write(
+    member::StoreCopy& files, const frontend::Incoming<calls::kWrite>& call) {
   using catalogpb::Write;
   catalogpb::Batch batch;
   batch.set_time(host_.executor().UnixNanos() / 1'000'000);
@@ -171,81 +184,105 @@ void OperatorCalls::Write(member::StoreCopy& files, const frontend::Incoming<cal
   if (write.has_fifth_key()) write.set_allocated_add_access_key(write.release_fifth_key());
   if (write.op_case() != Write::kAddAccessKey && write.op_case() != Write::kRemoveAccessKey &&
       write.op_case() != Write::kSetQuota && !ChangesSettings(write) && !write.has_events()) {
-    return call.Fail(frontend::MalformedCall());
+    co_return frontend::MalformedCall();
   }
   if (ChangesSettings(write)) {
-    if (Status s = files.versions().Check(kOperatorSettings); !s.ok()) return call.Fail(s);
+    if (Status s = files.versions().Check(kOperatorSettings); !s.ok()) co_return s;
     batch.set_strict_rights(true);
   }
   if (write.has_events()) {
-    if (Status s = files.versions().Check(kBucketEvents); !s.ok()) return call.Fail(s);
+    if (Status s = files.versions().Check(kBucketEvents); !s.ok()) co_return s;
     batch.set_strict_rights(true);
   }
   if (NeedsFifthFormat(write)) {
-    if (Status s = files.versions().Check(version::kNewCatalogWrites); !s.ok()) return call.Fail(s);
+    if (Status s = files.versions().Check(version::kNewCatalogWrites); !s.ok()) co_return s;
   }
   write.mutable_caller()->set_is_operator(true);
-  files.replica().Propose(EncodeBatch(batch), call.deadline,
-                          lifetime_.Guard([call](const Result<std::string>& reply) {
-                            call.Answer(OnlyReplyOf(reply));
-                          }));
+  const env::Future<Result<std::string>> proposal;
+  files.replica().Propose(EncodeBatch(batch), call.deadline, proposal.Setter());
+  const Result<std::string> applied = co_await proposal;
+  co_return OnlyReplyOf(applied);
 }
 
-void OperatorCalls::Figures(member::StoreCopy& files,
-                            const frontend::Incoming<calls::kFigures>& call) {
-  call.Answer(ReportOf(files.store(), cluster_));
+OperatorCalls::Later<cairnpb::Objects> OperatorCalls::Figures(
+    member::StoreCopy& files, const frontend::Incoming<calls::kFigures>&) {
+  co_return ReportOf(files.store(), cluster_);
 }
 
-void OperatorCalls::Resume(member::StoreCopy& files,
-                           const frontend::Incoming<calls::kResume>& call) {
-  ProposeAndAnswer(files, ResumeCommand(cluster_), ReportOf(files.store(), cluster_), call);
+OperatorCalls::Later<cairnpb::Objects> OperatorCalls::Resume(
+    const frontend::Incoming<calls::kResume>& call) {
+  const Status allowed = co_await AskTenants(call.deadline);
+  if (!allowed.ok()) co_return allowed;
+  member::StoreCopy* const files = co_await FreshFiles(*call.declared, call.deadline);
+  if (files == nullptr) co_return NotServing();
+  const cairnpb::Objects before = ReportOf(files->store(), cluster_);
+  const env::Future<Status> proposal =
+      background::Propose(files->replica(), ResumeCommand(cluster_), call.deadline);
+  const Status applied = co_await proposal;
+  if (!applied.ok()) co_return applied;
+  co_return before;
 }
 
-void OperatorCalls::Release(member::StoreCopy& files,
-                            const frontend::Incoming<calls::kRelease>& call) {
-  const pb::LedgerState state = ReadLedgerState(files.store());
-  if (state.holds().empty()) return call.Answer(frontend::Empty());
-  pb::LedgerCommand command;
-  command.mutable_hold()->set_id(state.holds(0).id());
-  ProposeAndRepeat(files, EncodeCommand(command), &OperatorCalls::Release, call);
+OperatorCalls::Later<frontend::Empty> OperatorCalls::Release(
+    const frontend::Incoming<calls::kRelease>& call) {
+  for (;;) {
+    member::StoreCopy* const files = co_await FreshFiles(*call.declared, call.deadline);
+    if (files == nullptr) co_return NotServing();
+    const pb::LedgerState state = ReadLedgerState(files->store());
+    if (state.holds().empty()) co_return frontend::Empty();
+    pb::LedgerCommand command;
+    command.mutable_hold()->set_id(state.holds(0).id());
+    const env::Future<Status> proposal =
+        background::Propose(files->replica(), EncodeCommand(command), call.deadline);
+    const Status applied = co_await proposal;
+    if (!applied.ok()) co_return applied;
+  }
 }
 
-void OperatorCalls::SetCoding(member::StoreCopy& files,
-                              const frontend::Incoming<calls::kCoding>& call) {
+OperatorCalls::Later<frontend::Empty> OperatorCalls::SetCoding(
+    member::StoreCopy& files, const frontend::Incoming<calls::kCoding>& call) {
   constexpr uint64_t kLongestWaitMs = uint64_t{366} * 24 * 3'600'000;
   pb::LedgerCommand command;
   const pb::Coding& coding = *command.mutable_coding() = call.request;
-  if (coding.after_ms() > kLongestWaitMs)
-    return call.Fail(Invalid("--after must be at most a year"));
+  if (coding.after_ms() > kLongestWaitMs) co_return Invalid("--after must be at most a year");
   // A new cluster agrees on its version within a moment.
   if (!files.versions().Allows(version::kErasureCoding)) {
-    return call.Fail(Status(StatusCode::kUnavailable,
-                            "erasure coding needs format version 5; upgrade all members"));
+    co_return Status(StatusCode::kUnavailable,
+                     "erasure coding needs format version 5; upgrade all members");
   }
   const Scheme scheme = Scheme::Of(coding.scheme());
   if (scheme.coded() && ChooseScheme(coding, ReadNodes(files.store())) != scheme) {
-    return call.Fail(Status(
+    co_return Status(
         StatusCode::kFailedPrecondition,
         scheme.name() + " needs " + std::to_string(scheme.width()) +
             " machines, of which at most " + std::to_string(scheme.parity) +
-            " count in each zone, or as many disks on the only machine; see `cairn disk ls`"));
+            " count in each zone, or as many disks on the only machine; see `cairn disk ls`");
   }
-  ProposeAndAnswer(files, EncodeCommand(command), frontend::Empty(), call);
+  const env::Future<Status> proposal =
+      background::Propose(files.replica(), EncodeCommand(command), call.deadline);
+  const Status applied = co_await proposal;
+  if (!applied.ok()) co_return applied;
+  co_return frontend::Empty();
 }
 
-void OperatorCalls::Order(member::StoreCopy& files, const frontend::Incoming<calls::kDrain>& call) {
+OperatorCalls::Later<cairnpb::Objects> OperatorCalls::Order(
+    member::StoreCopy& files, const frontend::Incoming<calls::kDrain>& call) {
   const bool removes = call.declared == &calls::kRemoveDisks;
   const auto figures = ReadFigures(files.store(), cluster_);
   const Result<DiskOrder> order =
       removes ? OrderRemoval(figures, call.request) : OrderDrain(figures, call.request);
-  if (!order.ok()) return call.Fail(order.status());
+  if (!order.ok()) co_return order.status();
   const cairnpb::Objects all = ReportOf(files.store(), cluster_);
   cairnpb::Objects chosen;
   for (const uint64_t id : order->disks) {
     *chosen.add_disks() =
         *std::ranges::find(all.disks(), log::Hex(id), &cairnpb::Objects::Disk::id);
   }
-  ProposeAndAnswer(files, EncodeCommand(order->command), chosen, call);
+  const env::Future<Status> proposal =
+      background::Propose(files.replica(), EncodeCommand(order->command), call.deadline);
+  const Status applied = co_await proposal;
+  if (!applied.ok()) co_return applied;
+  co_return chosen;
 }
 
 Result<diskspb::CheckReport> OperatorCalls::Check(const frontend::Incoming<calls::kCheck>& call) {
@@ -255,55 +292,53 @@ Result<diskspb::CheckReport> OperatorCalls::Check(const frontend::Incoming<calls
   return node_.checks()->Poll(call.request);
 }
 
-void OperatorCalls::Disarm(member::StoreCopy& files,
-                           const frontend::Incoming<calls::kDisarm>& call) {
-  const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(files.alarms());
-  if (alarms.empty()) return call.Answer(frontend::Empty());
-  ProposeAndRepeat(files, alarm::DisarmCommand(alarms.front()), &OperatorCalls::Disarm, call);
+OperatorCalls::Later<frontend::Empty> OperatorCalls::Disarm(
+    const frontend::Incoming<calls::kDisarm>& call) {
+  for (;;) {
+    member::StoreCopy* const files = co_await FreshFiles(*call.declared, call.deadline);
+    if (files == nullptr) co_return NotServing();
+    const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(files->alarms());
+    if (alarms.empty()) co_return frontend::Empty();
+    const env::Future<Status> proposal =
+        background::Propose(files->replica(), alarm::DisarmCommand(alarms.front()), call.deadline);
+    const Status applied = co_await proposal;
+    if (!applied.ok()) co_return applied;
+  }
 }
 
-template <class Call>
-void OperatorCalls::ProposeAndRepeat(member::StoreCopy& files, const std::string& command,
-                                     Handler<Call> handler, const Call& call) {
-  files.replica().Propose(
-      command, call.deadline,
-      lifetime_.Guard([this, handler, call](const Result<std::string>& applied) {
-        if (!applied.ok()) return call.Fail(applied.status());
-        Begin(handler, call);
-      }));
-}
-
-void OperatorCalls::MakeToken(member::StoreCopy& files,
-                              const frontend::Incoming<calls::kToken>& call) {
-  if (Status s = CheckNodeName(call.request); !s.ok()) return call.Fail(s);
+OperatorCalls::Later<std::string> OperatorCalls::MakeToken(
+    member::StoreCopy& files, const frontend::Incoming<calls::kToken>& call) {
+  if (Status s = CheckNodeName(call.request); !s.ok()) co_return s;
   pb::TokenChange change;
   change.mutable_add()->set_name(call.request);
-  ChangeTokens(files, {frontend::OpenCall(call), &calls::kChangeTokens, change});
+  const frontend::Incoming<calls::kChangeTokens> general{frontend::OpenCall(call),
+                                                         &calls::kChangeTokens, change};
+  co_return co_await ChangeTokens(files, general);
 }
 
-void OperatorCalls::ListTokens(member::StoreCopy& files,
-                               const frontend::Incoming<calls::kTokens>& call) {
+OperatorCalls::Later<pb::Tokens> OperatorCalls::ListTokens(
+    member::StoreCopy& files, const frontend::Incoming<calls::kTokens>&) {
   pb::Tokens all = ReadTokens(files.store());
   all.clear_members_secret();
   for (pb::TokenRecord& token : *all.mutable_tokens()) {
     if (token.cluster() != cluster_.value) token.clear_cluster();
   }
-  call.Answer(all);
+  co_return all;
 }
 
-void OperatorCalls::ChangeTokens(member::StoreCopy& files,
-                                 const frontend::Incoming<calls::kChangeTokens>& call) {
+OperatorCalls::Later<std::string> OperatorCalls::ChangeTokens(
+    member::StoreCopy& files, const frontend::Incoming<calls::kChangeTokens>& call) {
   pb::LedgerCommand command;
   pb::TokenChange& change = *command.mutable_tokens() = call.request;
   Token token{change.add().name(), KeyOfToken(files.store(), cluster_, 0), {}};
   if (change.has_add()) {
-    if (Status s = CheckNodeName(token.name); !s.ok()) return call.Fail(s);
+    if (Status s = CheckNodeName(token.name); !s.ok()) co_return s;
     for (const pb::NodeRecord& node : ReadNodes(files.store())) {
       if (!node.standalone()) token.members.push_back({node.address()});
     }
     if (token.members.empty()) {
-      return call.Fail(Status(StatusCode::kUnavailable,
-                              "no member has a disk for objects; see `cairn disk ls`"));
+      co_return Status(StatusCode::kUnavailable,
+                       "no member has a disk for objects; see `cairn disk ls`");
     }
     change.mutable_add()->set_cluster(cluster_.value);
     change.mutable_add()->set_created_ms(host_.UseClock().NowMs());
@@ -312,27 +347,19 @@ void OperatorCalls::ChangeTokens(member::StoreCopy& files,
   const bool has_records = ReadLedgerState(files.store()).tokens_version() > 0;
   if (Status s = files.versions().Check(version::kNodeTokens); !s.ok() && !has_records) {
     const bool old_will_do = change.has_add() && change.add().use() == pb::TokenRecord::UNUSED;
-    return old_will_do ? call.Answer(FormatToken(token)) : call.Fail(s);
+    if (!old_will_do) co_return s;
+    co_return FormatToken(token);
   }
   change.mutable_members_secret()->resize(kPortSecretBytes);
   host_.executor().FillSecret(*change.mutable_members_secret());
-  auto done = [this, token, call](const Result<std::string>& applied) mutable {
-    const Result<pb::LedgerReply> reply = DecodeLedgerReply(applied);
-    if (!reply.ok() || reply->token() == 0) return call.Answer(applied);
-    if (node_.store() == nullptr) return call.Fail(NotServing());
-    token.key = KeyOfToken(node_.store()->store(), cluster_, reply->token());
-    call.Answer(FormatToken(token));
-  };
-  files.replica().Propose(EncodeCommand(command), call.deadline, lifetime_.Guard(std::move(done)));
-}
-
-template <class Call, class Answer>
-void OperatorCalls::ProposeAndAnswer(member::StoreCopy& files, const std::string& command,
-                                     const Answer& answer, const Call& call) {
-  const auto done = [call, answer](const Result<std::string>& applied) {
-    applied.ok() ? call.Answer(answer) : call.Fail(applied.status());
-  };
-  files.replica().Propose(command, call.deadline, lifetime_.Guard(done));
+  const env::Future<Result<std::string>> proposal;
+  files.replica().Propose(EncodeCommand(command), call.deadline, proposal.Setter());
+  const Result<std::string> applied = co_await proposal;
+  const Result<pb::LedgerReply> reply = DecodeLedgerReply(applied);
+  if (!reply.ok() || reply->token() == 0) co_return applied;
+  if (node_.store() == nullptr) co_return NotServing();
+  token.key = KeyOfToken(node_.store()->store(), cluster_, reply->token());
+  co_return FormatToken(token);
 }
 
 }  // namespace cairn::objects

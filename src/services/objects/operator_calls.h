@@ -2,11 +2,11 @@
 // the store `files`.
 #pragma once
 
-#include <functional>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
-#include "src/base/lifetime.h"
+#include "src/env/routine.h"
 #include "src/objects/backup/block_calls.h"
 #include "src/objects/node/node.h"
 #include "src/services/frontend/call_table.h"
@@ -23,42 +23,54 @@ class OperatorCalls {
   OperatorCalls(Node& node, frontend::CallTable& table, const ResumeChecks& resume_checks);
 
  private:
-  template <class Call>
-  using Handler = void (OperatorCalls::*)(member::StoreCopy& files, const Call& call);
+  template <class Answer>
+  using Later = env::Routine<Result<Answer>>;
 
   member::StoreCopy* FilesFor(const frontend::CallSpec& call);
   // Why this member cannot use the store `files`.
   Status NotServing() const;
-  // Runs the resume checks from the `first` on, until one fails.
-  void AskTenants(size_t first, env::Time deadline, const std::function<void(Status)>& done);
-  void ServeBlocks(BlockCalls::Kind kind, std::string_view request, const frontend::OpenCall& call);
-  // Runs the handler once this member's copy is recent.
-  template <class Call>
-  void Begin(Handler<Call> handler, const Call& call);
-  void Read(member::StoreCopy& files, const frontend::Incoming<calls::kRead>& call);
-  void Write(member::StoreCopy& files, const frontend::Incoming<calls::kWrite>& call);
-  void Figures(member::StoreCopy& files, const frontend::Incoming<calls::kFigures>& call);
-  void Resume(member::StoreCopy& files, const frontend::Incoming<calls::kResume>& call);
-  void Release(member::StoreCopy& files, const frontend::Incoming<calls::kRelease>& call);
-  void SetCoding(member::StoreCopy& files, const frontend::Incoming<calls::kCoding>& call);
-  void Order(member::StoreCopy& files, const frontend::Incoming<calls::kDrain>& call);
+  // This member's copy, once that is recent, or null. It may close during the caller's next wait.
+  env::Routine<member::StoreCopy*> FreshFiles(const frontend::CallSpec& call, env::Time deadline);
+  // Runs the handler with that copy.
+  template <class Handler, class Request, class Answer>
+  Later<Answer> WithFreshFiles(Handler handler, const frontend::TypedCall<Request, Answer>& call);
+  // Runs the resume checks, until one fails.
+  env::Routine<Status> AskTenants(env::Time deadline);
+
+  void OnBlockCall(BlockCalls::Kind kind, std::string_view request, const frontend::OpenCall& call);
+  env::Routine<> ListLackingBlocks(std::string request, frontend::OpenCall call);
+  void ServeBlocks(BlockCalls::Kind kind, std::string_view request, const Status& reclaimed,
+                   const frontend::OpenCall& call);
+
+  Later<cairnpb::Objects> Resume(const frontend::Incoming<calls::kResume>& call);
+  Later<frontend::Empty> Release(const frontend::Incoming<calls::kRelease>& call);
+  Later<frontend::Empty> Disarm(const frontend::Incoming<calls::kDisarm>& call);
   Result<diskspb::CheckReport> Check(const frontend::Incoming<calls::kCheck>& call);
-  void Disarm(member::StoreCopy& files, const frontend::Incoming<calls::kDisarm>& call);
-  void MakeToken(member::StoreCopy& files, const frontend::Incoming<calls::kToken>& call);
-  void ListTokens(member::StoreCopy& files, const frontend::Incoming<calls::kTokens>& call);
-  void ChangeTokens(member::StoreCopy& files, const frontend::Incoming<calls::kChangeTokens>& call);
-  template <class Call>
-  void ProposeAndRepeat(member::StoreCopy& files, const std::string& command, Handler<Call> handler,
-                        const Call& call);
-  template <class Call, class Answer>
-  void ProposeAndAnswer(member::StoreCopy& files, const std::string& command, const Answer& answer,
-                        const Call& call);
+
+  // Handlers for WithFreshFiles.
+  Later<catalogpb::ReadReply> Read(member::StoreCopy& files,
+                                   const frontend::Incoming<calls::kRead>& call);
+  Later<catalogpb::WriteReply> Write(member::StoreCopy& files,
+                                     const frontend::Incoming<calls::kWrite>& call);
+  Later<cairnpb::Objects> Figures(member::StoreCopy& files,
+                                  const frontend::Incoming<calls::kFigures>& call);
+  Later<frontend::Empty> SetCoding(member::StoreCopy& files,
+                                   const frontend::Incoming<calls::kCoding>& call);
+  Later<cairnpb::Objects> Order(member::StoreCopy& files,
+                                const frontend::Incoming<calls::kDrain>& call);
+  Later<std::string> MakeToken(member::StoreCopy& files,
+                               const frontend::Incoming<calls::kToken>& call);
+  Later<pb::Tokens> ListTokens(member::StoreCopy& files,
+                               const frontend::Incoming<calls::kTokens>& call);
+  Later<std::string> ChangeTokens(member::StoreCopy& files,
+                                  const frontend::Incoming<calls::kChangeTokens>& call);
 
   Node& node_;
   member::HostView& host_;
   const ResumeChecks& resume_checks_;
   const ClusterId cluster_;
-  Lifetime lifetime_;
+  uint64_t last_list_ = 0;
+  env::RoutineSet<uint64_t> lists_;
 };
 
 }  // namespace cairn::objects
