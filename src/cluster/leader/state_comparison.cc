@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "src/base/log.h"
+#include "src/cluster/background/report.h"
 #include "src/store/alarm/alarms.h"
 #include "src/store/command/command.h"
 
@@ -90,7 +91,7 @@ void StateComparison::StartHash(const ComparedState& state) {
   }
   const std::optional<ComparedPart> part = codec::Parse<ComparedPart>(state.part);
   auto scan = store_.ScanHash(state.revision);
-  if (!scan.ok()) return;
+  if (!scan.ok()) return background::LogFailure("hash the state")(scan);
   if (part) (*scan)->Limit(part->from, part->versions);
   scanned_ = state;
   hash_.reset();

@@ -94,10 +94,12 @@ class SiteService final : public frontend::Running {
   void FollowSettings() {
     const apply::SettingsRecord settings = apply::ReadSettings(first()->store());
     const bool needed = site_.role != apply::SiteRole::kActive;
-    if (std::exchange(settings_, settings.number) == settings.number && (job_ || !needed)) return;
+    const bool changed = std::exchange(settings_, settings.number) != settings.number;
+    if (!changed && (job_ || !needed)) return;
     const config::FlagValues flags =
         rules_.Resolve(settings.values, settings.owner == host_.identity()).flags;
     Result<config::BackupConfig> config = config::ParseBackup(flags);
+    if (changed) background::LogFailure("read the settings of backups")(config);
     if (!config.ok()) return;
     place_ = config->access.place;
     if (!job_ && place_.empty() && !needed) return;

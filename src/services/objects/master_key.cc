@@ -3,7 +3,6 @@
 #include <absl/algorithm/container.h>
 
 #include <functional>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -45,9 +44,12 @@ Result<std::string> AnswerWithoutRotation(const pb::WrappedKeys& present,
 // All bytes will depend on a line that the operator may have written a second ago, so it must outlast
 // a power cut. This blocks, once for each rotation. Read-only file systems may refuse it.
 void SyncKeyFile(env::FileSystem& files, const std::string& path) {
-  if (const auto file = files.Open(path, env::OpenMode::kRead); file.ok())
-    std::ignore = (*file)->Sync();
-  std::ignore = env::SyncFoldersAbove(files, path);
+  const auto file = files.Open(path, env::OpenMode::kRead);
+  const Status contents = file.ok() ? (*file)->Sync() : file.status();
+  const Status name = env::SyncFoldersAbove(files, path);
+  if (contents.ok() && name.ok()) return;
+  log::Warn("the file of the master key could not be synced; keep a copy of the new key elsewhere",
+            {{"error", contents.ok() ? name : contents}});
 }
 
 // On the data loop.
