@@ -477,16 +477,19 @@ cmd_races() {
   build tsan cairn
   cp build/release/libcairn-sqlite.so build/tsan/ # packages take it from beside the program
   reports=$PWD/build/tsan/races
-  rm -rf "$reports"
-  mkdir "$reports"
-  failed=""
-  for script in $scripts; do
-    say "$script"
-    # Members are often killed, so their exit status would not tell of a race.
-    CAIRN_BINARY=$PWD/build/tsan/cairn ETCD_CONNECTION_LOOPS=2 ETCD_GROUP_LOOPS=4 ETCD_DATA_LOOPS=4 \
-      TSAN_OPTIONS="log_path='$reports/race' atexit_sleep_ms=0 history_size=4" \
-      /usr/bin/python3 -B "$script" || failed="$failed $script"
-  done
+  logs=build/tsan/logs
+  rm -rf "$reports" $logs
+  mkdir "$reports" $logs
+  # Members are often killed, so their exit status would not tell of a race.
+  export CAIRN_BINARY="$PWD/build/tsan/cairn" ETCD_CONNECTION_LOOPS=2 ETCD_GROUP_LOOPS=4 ETCD_DATA_LOOPS=4
+  # shellcheck disable=SC2016,SC2086  # the inner shell expands its own arguments
+  printf '%s\n' $scripts | xargs -n 1 -P "$(jobs)" sh -c '
+    name=$(basename "$3" .py)
+    export TSAN_OPTIONS="log_path=\"$1/$name\" atexit_sleep_ms=0 history_size=4"
+    echo "$3" >"$2/$name"
+    /usr/bin/python3 -B "$3" >>"$2/$name" 2>&1 || printf " %s" "$3" >>"$2/failed"
+    cat "$2/$name"' sh "$reports" $logs
+  failed=$(cat $logs/failed 2>/dev/null || true)
   [ -z "$(ls "$reports")" ] || die "ThreadSanitizer has reports in $reports${failed:+; these have failed:$failed}"
   [ -z "$failed" ] || die "no race was seen, but these have failed:$failed"
   echo "no race was seen, with $gap"
