@@ -4,6 +4,7 @@
 import contextlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import unittest
@@ -198,6 +199,37 @@ class Recover(unittest.TestCase):
             finally:
                 cluster.members.append(original)
             self.assertEqual(len(cluster.etcdctl("member", "list", on=original).splitlines()), 1)
+
+    def test_new_members_replay_the_log_of_a_survivor_that_was_no_founder(self):
+        def agreed(member):
+            return re.findall(r'has agreed on a version of its formats","version":(\d+)', member.log_text())
+
+        with GrowingCluster(1) as cluster:
+            founder = cluster.members[0]
+            newest = wait_for(lambda: agreed(founder), "the founder agrees with itself")[-1]
+            survivor = cluster.join("m2")
+            cluster.wait_caught_up(1)
+            cluster.put("k", "v")
+            cluster.wait_level()
+            survivor.terminate()  # so its own state needs no replay
+            founder.kill()
+            cluster.members = [survivor]
+            done = run_cairn("recover", f"--data-dir={survivor.data_dir}", "--yes")
+            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+            survivor.start()
+            cluster.wait_healthy()
+            newcomer = cluster.join("m3")
+            cluster.wait_healthy()
+            self.assertEqual(cluster.get("k", on=newcomer), "v")
+            self.assertIn(newest, agreed(newcomer))
+            # To its operator this is a new cluster, so the flags may call these two its founders.
+            cluster.wait_caught_up(1)
+            for member in cluster.members:
+                member.kill()
+                member.extra = [flag for flag in member.extra if flag != "--initial-cluster-state=existing"]
+                member.initial_cluster = newcomer.initial_cluster
+                member.start()
+            cluster.wait_healthy()
 
     def test_a_log_that_is_elsewhere_is_not_taken_for_lost(self):
         with Cluster() as cluster:

@@ -20,7 +20,7 @@ constexpr uint8_t kAloneNoted = 4;
 constexpr uint8_t kAlone = 8;
 constexpr uint8_t kForced = 16;
 constexpr uint8_t kLogNoted = 32;
-constexpr uint8_t kConverted = 64;
+constexpr uint8_t kFoundedElsewhere = 64;
 // More members than any real cluster has. It keeps a damaged file from exhausting memory.
 constexpr uint64_t kMostMembers = 1024;
 constexpr uint64_t kMostUrls = 64;
@@ -41,7 +41,7 @@ uint8_t FlagsOf(const Identity& identity) {
   if (identity.noted_alone) flags |= kAloneNoted | (*identity.noted_alone ? kAlone : 0);
   if (identity.forced) flags |= kForced;
   if (identity.log) flags |= kLogNoted;
-  if (identity.converted) flags |= kConverted;
+  if (identity.founded_elsewhere) flags |= kFoundedElsewhere;
   return static_cast<uint8_t>(flags);
 }
 
@@ -113,7 +113,7 @@ Result<Identity> DecodeIdentity(std::string_view bytes) {
   identity.removed = (flags & kRemoved) != 0;
   if ((flags & kAloneNoted) != 0) identity.noted_alone = (flags & kAlone) != 0;
   identity.forced = (flags & kForced) != 0;
-  identity.converted = (flags & kConverted) != 0;
+  identity.founded_elsewhere = (flags & kFoundedElsewhere) != 0;
   codec::Read(in, codec::Fixed(identity.cluster), codec::Fixed(identity.self), identity.name,
               identity.token);
   const uint64_t members = in.Varint();

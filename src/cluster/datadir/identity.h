@@ -21,7 +21,9 @@ struct Identity {
   NodeId self;
   std::string name;
   std::string token;
-  std::vector<membership::Member> first_members;  // in order of id; ids, names and peer URLs
+  // In order of id; ids, names and peer URLs. They are the state before the log's first entry, so
+  // they never change: a member that replayed the log with others would get other results.
+  std::vector<membership::Member> first_members;
   bool complete = false;
   // The cluster removed this member, or it began with this folder after losing its data. It must
   // not take part.
@@ -33,8 +35,9 @@ struct Identity {
   // The id of this member's log, so that no other member's log is taken for it. 0: no log yet. Not
   // set: not recorded, as in folders of earlier versions.
   std::optional<uint64_t> log = {};
-  // etcd's tool has named the first members (src/services/etcd/restore/conversion.h), so the flags need not.
-  bool converted = false;
+  // The flags need not name any of the first members. Either etcd's tool has chosen them
+  // (src/services/etcd/restore/conversion.h), or the cluster was recovered at another address.
+  bool founded_elsewhere = false;
 
   // No other member could tell this one what it has lost. Uses the recorded value, or else the
   // first members.

@@ -317,7 +317,6 @@ Status MayClaim(const Record& record, const Claim& claim) {
 }
 
 Result<Record> Apply(Record record, const Command& command, const Facts& facts) {
-  if (command.inherited && record.cluster != command.cluster) record = *command.inherited;
   const std::string before = GistOf(record);
   Rules rules(record, command, facts);
   rules.EndOutdated();

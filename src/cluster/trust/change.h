@@ -109,12 +109,9 @@ struct Command {
   int64_t reached = 0;  // a time that a majority has reached; 0: nothing expires
   auth::Caller caller = {};
   Change change = {};
-  // The proposer's record, while that is of another cluster. After a recovery, members that join replay
-  // the old log without its founders, and so arrive at other records. This makes them equal again.
-  std::optional<Record> inherited = {};
 };
 void Fields(auto& io, Is<Command> auto& v) {
-  io(v.cluster, v.reached, v.caller.name, v.caller.since, v.change, v.inherited);
+  io(v.cluster, v.reached, v.caller.name, v.caller.since, v.change);
 }
 
 // The rest of the first group's state.

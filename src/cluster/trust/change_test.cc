@@ -237,17 +237,6 @@ TEST_F(TrustTest, ARestoreEndsInvitationsAndRevokesOnlyAfterAllHavePublished) {
   EXPECT_EQ(Exposed(record(), {"ca1"}), Names{"b"});
 }
 
-TEST_F(TrustTest, MembersThatReplayedALogDifferentlyAgreeAfterARecovery) {
-  const Facts facts{h_.store(), cluster_, users_};
-  Command first{ClusterId(2)};
-  first.inherited = record();
-  const Result<Record> survivors = Apply(record(), first, facts);
-  EXPECT_EQ(codec::Encode(*Apply(Record(), first, facts)), codec::Encode(*survivors));
-  first.inherited = Record();
-  EXPECT_EQ(codec::Encode(*Apply(*survivors, first, facts)), codec::Encode(*survivors))
-      << "only the first one counts";
-}
-
 TEST_F(TrustTest, AUserCertifiesAndRevokesOnlyItsOwnKeys) {
   ASSERT_TRUE(Certifies("anna", "hers", "anna").ok() && Certifies("boss", "his", "ben").ok());
   EXPECT_FALSE(Certifies("anna", "k", "ben").ok());

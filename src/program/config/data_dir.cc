@@ -39,13 +39,17 @@ bool DescribesAnotherCluster(const Config& config, const Identity& found) {
          found.token != config.before.initial_cluster_token;
 }
 
+bool NamesAFounder(const Config& config, const Identity& identity) {
+  std::vector<std::string> common;
+  std::ranges::set_intersection(PeerPlaces(config.initial_cluster),
+                                PeerPlaces(identity.first_members), std::back_inserter(common));
+  return !common.empty();
+}
+
 // Either all members have moved, or --data-dir is wrong or holds a copy from another cluster.
 bool NamesOtherPlaces(const Config& config, const Identity& found) {
-  if (!config.initial_cluster_given || config.initial_cluster_state_existing) return false;
-  std::vector<std::string> common;
-  std::ranges::set_intersection(PeerPlaces(config.initial_cluster), PeerPlaces(found.first_members),
-                                std::back_inserter(common));
-  return common.empty();
+  return config.initial_cluster_given && !config.initial_cluster_state_existing &&
+         !NamesAFounder(config, found);
 }
 
 // A restore without flags makes such a member. As in etcd, it becomes the one that starts with it.
@@ -207,6 +211,7 @@ Status DataDir::Begin(Random& random, const Config& config,
                  // etcdctl member add does not print the cluster's token
                  .token = config.initial_cluster_token_given ? config.initial_cluster_token : "",
                  .first_members = config.joined->first_members};
+    identity_.founded_elsewhere = !NamesAFounder(config, identity_);
   } else {
     identity_ = {.cluster = config.initial_cluster.size() > 1 ? config.cluster
                                                               : datadir::DrawClusterId(random),
@@ -264,7 +269,7 @@ Status DataDir::Adopt(Identity found, const Config& config) {
   if (NamesOtherPlaces(config, found)) {
     // In a cluster of several, a copy would vote under the same id as the original, and
     // acknowledged entries could be lost.
-    if (!found.alone() && !found.converted) {
+    if (!found.alone() && !found.founded_elsewhere) {
       return Refused(
           whose + " that began with --initial-cluster=" + datadir::ToString(found.first_members) +
           ", but the flags name none of these places; correct --initial-cluster or "

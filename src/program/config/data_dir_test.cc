@@ -194,7 +194,7 @@ TEST_F(DataDirTest, TheFlagsNeedNotNameTheMembersOfAConvertedDirectory) {
   const Config other = Make("m1", {"--initial-cluster=m1=http://127.0.0.1:9"});
   EXPECT_THAT(ErrorOf(other).message(), HasSubstr("none of these places"));
   Identity identity = datadir::ReadIdentity(files_, data_dir())->identity;
-  identity.converted = true;
+  identity.founded_elsewhere = true;
   ASSERT_TRUE(datadir::WriteIdentity(files_, data_dir(), identity).ok());
   EXPECT_EQ(Open(other).status(), OkStatus());
 }

@@ -130,6 +130,10 @@ std::vector<raft::Entry> FirstEntries(const LoneMemberPlan& plan) {
     beginning.Change({raft::ConfChangeKind::kRemove, other.id},
                      membership::RemoveCommand(other.id));
   }
+  if (plan.unlisted) {
+    beginning.Change({raft::ConfChangeKind::kAddVoter, self},
+                     membership::AddCommand(self, plan.peer_urls, /*learner=*/false));
+  }
   // This member may have been a learner, or about to join. Only a voter accepts writes here.
   beginning.Change({raft::ConfChangeKind::kAddVoter, self}, membership::PromoteCommand(self));
   if (plan.moves) beginning.Do(membership::UpdateCommand(self, plan.peer_urls));
@@ -173,7 +177,8 @@ Status PutAside(env::Env env, const OfflineFolder& folder, LoneMemberPlan* plan,
 
 Status SaveIdentity(env::Env env, const OfflineFolder& folder, const LoneMemberPlan& plan) {
   datadir::Identity identity = plan.found.identity;
-  identity.first_members = {{identity.self, identity.name, plan.peer_urls, {}}};
+  if (!membership::UsesAnyOf(identity.first_members, kNobody, plan.peer_urls))
+    identity.founded_elsewhere = true;
   identity.complete = true;
   identity.noted_alone = true;
   return datadir::WriteIdentity(env.files, folder.data_dir, identity);
@@ -270,7 +275,7 @@ Status PlanState(env::Env env, const OfflineFolder& folder, std::vector<std::str
     AddAll(state, &members);
     if (Status s = AddMembersOfLog(*plan, &members); !s.ok()) return s;
   }
-  members.erase(self);
+  plan->unlisted = members.erase(self) == 0;
   for (auto& [id, member] : members) {
     if (state.cluster().Removed(id)) plan->removed.push_back(id);
     plan->others.push_back(std::move(member));

@@ -33,6 +33,7 @@ struct LoneMemberPlan : LogPlan {
   std::vector<membership::Member> others;  // to be removed; of some only the id may be known
   std::vector<NodeId> removed;         // some of them: the cluster itself had removed these before
   std::vector<std::string> peer_urls;  // where members that are added later will look for it
+  bool unlisted = false;               // it had not yet received the entry that added it
   bool moves = false;  // new URLs were given: the folder may be a copy whose original still runs
   std::optional<raft::EntryId> witnessed;  // see src/cluster/witness/last_word.h
   bool alone_already = false;              // its configuration and its map of stores stay

@@ -302,7 +302,7 @@ TEST_F(LoneMemberTest, ACopyThatGoesOnElsewhereIsFoundThere) {
   const std::vector<std::string> now = {"http://m2:2380"};
   ASSERT_TRUE(Recover(0, /*new_cluster=*/true, now).ok());
   EXPECT_NE(Look(0).identity.cluster, before);
-  EXPECT_EQ(Look(0).identity.first_members[0].peer_urls, now);
+  EXPECT_TRUE(Look(0).identity.founded_elsewhere) << "its flags name only the new place";
   Begin(0);
   ASSERT_TRUE(Until([&] { return Leads(0) && Put(0, 1000); }));
   EXPECT_EQ(members_[0]->cluster().Find(first_[0].id)->peer_urls, now);
@@ -472,9 +472,36 @@ TEST_F(LoneMemberTest, ALearnerThatSurvivesIsAMemberThatTakesWrites) {
   const auto self = members_[1]->cluster().Find(first_[1].id);
   ASSERT_TRUE(self.has_value());
   EXPECT_FALSE(self->is_learner);
-  const auto first = members_[1]->cluster().FirstMembers();
-  ASSERT_EQ(first.size(), 1u);
-  EXPECT_EQ(first[0].peer_urls, first_[1].peer_urls) << "who is added to it looks for it there";
+  EXPECT_EQ(self->peer_urls, first_[1].peer_urls) << "new members look for it there";
+}
+
+// With other founders, the old entries would have other results.
+TEST_F(SurvivorTest, TheLogIsReplayedWithItsOwnFounders) {
+  ASSERT_NO_FATAL_FAILURE(Fill());
+  const datadir::Identity before = Look(1).identity;
+  ASSERT_TRUE(Recover(1).ok());
+  const datadir::Identity after = Look(1).identity;
+  EXPECT_EQ(after.first_members, before.first_members);
+  EXPECT_TRUE(after.alone());
+  EXPECT_FALSE(after.founded_elsewhere);
+  ASSERT_NO_FATAL_FAILURE(MarkStateDamaged(1));
+  ASSERT_TRUE(Recover(1).ok());
+  Begin(1);
+  ASSERT_TRUE(Until([&] { return Leads(1) && Put(1, 1000); }));
+  EXPECT_EQ(members_[1]->cluster().Members().size(), 1u);
+}
+
+TEST_F(LoneMemberTest, ASurvivorThatHasNotHeardOfItsOwnJoiningBecomesAMember) {
+  Begin(1);
+  world_.RunFor(seconds(1));
+  Kill(1);
+  ASSERT_TRUE(Recover(1, /*new_cluster=*/true, first_[1].peer_urls).ok());
+  Begin(1);
+  ASSERT_TRUE(Until([&] { return Leads(1) && Put(1, 1000); }));
+  const std::vector<membership::Member> members = members_[1]->cluster().Members();
+  ASSERT_EQ(members.size(), 1u);
+  EXPECT_EQ(members[0].peer_urls, first_[1].peer_urls);
+  EXPECT_FALSE(members[0].joining);
 }
 
 // Whenever the power fails, the unreadable log is still there and the next attempt succeeds.

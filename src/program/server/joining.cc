@@ -183,8 +183,8 @@ std::vector<env::Address> OtherPeers(const config::Config& config) {
 
 bool MayBelongElsewhere(const config::Config& config, const config::Identity& identity) {
   return identity.complete && !identity.removed && identity.alone() &&
-         identity.first_members.size() == 1 && config.initial_cluster_given &&
-         config.initial_cluster_state_existing && !OtherPeers(config).empty();
+         config.initial_cluster_given && config.initial_cluster_state_existing &&
+         !OtherPeers(config).empty();
 }
 
 Status BelongsElsewhere(const config::Config& config, const config::Identity& identity,
@@ -197,7 +197,7 @@ Status BelongsElsewhere(const config::Config& config, const config::Identity& id
   if (known) return OkStatus();
   return Refused("the data directory " + Quoted(config.data_dir) + " holds a cluster of its own (" +
                  log::Hex(identity.cluster.value) +
-                 ") that began with this member alone, but --initial-cluster names a member of "
+                 ") with no other member, but --initial-cluster names a member of "
                  "cluster " +
                  log::Hex(told.cluster.value));
 }

@@ -195,6 +195,11 @@ TEST_F(BelongingTest, AMemberOfItsOwnClusterCannotJoinAnother) {
   EXPECT_THAT(HowToJoinInstead(config_, identity_), HasSubstr("start it with an empty directory"));
 }
 
+TEST_F(BelongingTest, TheSurvivorOfSeveralFoundersAsksToo) {
+  identity_.first_members.push_back({NodeId(10), "lost", {"http://localhost:4"}, {}});
+  EXPECT_TRUE(MayBelongElsewhere(config_, identity_));
+}
+
 TEST_F(BelongingTest, AFormerMemberWasRecoveredFromThatCluster) {
   membership::Introduction told = Told();
   told.members.push_back({identity_.self, "new", {"http://localhost:3"}, {}});

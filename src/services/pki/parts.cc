@@ -71,8 +71,7 @@ env::Routine<Result<trust::Record>> Parts::Commit(trust::Change change, auth::Ca
   host.group().replica().ReadIndex(Deadline(), read.Setter());
   const Status fresh = co_await read;
   if (!fresh.ok() || !HasState()) co_return fresh.ok() ? NotServing() : fresh;
-  trust::Command command = CommandOf(std::move(change), std::move(caller));
-  if (Stored().cluster != command.cluster) command.inherited = Stored();
+  const trust::Command command = CommandOf(std::move(change), std::move(caller));
   Result<trust::Record> tried = Try(command);
   if (!tried.ok() || codec::Encode(*tried) == stored_bytes_) co_return tried;
   std::string entry;
