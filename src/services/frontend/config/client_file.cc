@@ -36,7 +36,8 @@ Status CheckKey(const std::string& key) {
   std::vector<std::string_view> known = {"endpoints", "endpoints-file"};
   for (const TextKey& each : kTextKeys) known.push_back(each.name);
   if (std::ranges::count(known, key) > 0) return OkStatus();
-  if (key == "password") return Invalid("put the password into a file, and name it: password-file");
+  if (key == "password")
+    return Invalid(Quoted(key) + ": put the password into a file, and name it: password-file");
   return Invalid(Quoted(key) + " is not a key" + DidYouMean(key, known, "") + "; there are " +
                  Join(std::vector<std::string>(known.begin(), known.end()), ", "));
 }
