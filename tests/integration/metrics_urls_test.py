@@ -102,7 +102,15 @@ class MetricsUrls(unittest.TestCase):
 
     def test_messages_to_a_dead_member_are_counted(self):
         """etcd's alert etcdMembersDown depends on this metric."""
-        with Cluster() as cluster:
+        for loops in (1, 3):
+            with self.subTest(loops=loops):
+                self.check_that_messages_are_counted(loops)
+
+    def check_that_messages_are_counted(self, loops):
+        cluster = Cluster()
+        for member in cluster.members:
+            member.environment["ETCD_GROUP_LOOPS"] = str(loops)
+        with cluster:
             dead = cluster.followers()[0]
             listed = cluster.etcdctl("member", "list").splitlines()
             dead_id = next(line.split(",")[0] for line in listed if dead.name in line)

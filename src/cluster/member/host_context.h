@@ -64,6 +64,7 @@ struct HostContext {
   background::Board board;
   replica::Neighbours neighbours;
   ScrubCounters scrubbed;
+  RefusedFrames refused_frames;
   std::atomic<uint64_t> identity = 0;
   std::atomic<bool> restarts = false, lost_first_group = false;
   // By kind of frame: the loop of its handler.

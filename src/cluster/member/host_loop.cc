@@ -36,7 +36,9 @@ HostLoop::HostLoop(std::shared_ptr<HostContext> context, env::Lane lane,
 HostLoop::~HostLoop() = default;
 
 void HostLoop::StartParts() {
-  if (!is_main_) loop_sender_ = std::make_unique<LoopSender>(On(env::kMainLoop).executor());
+  if (!is_main_)
+    loop_sender_ =
+        std::make_unique<LoopSender>(On(env::kMainLoop).executor(), context_->refused_frames);
   sender_ = is_main_ ? &context_->io->sender() : loop_sender_.get();
   groups_ = std::make_unique<LocalGroups>(*this);
   scrubber_ = std::make_unique<Scrubber>(executor(), options().scrub, context_->scrubbed);
@@ -300,7 +302,11 @@ DurationHistogram HostLoop::log_syncs() const {
 }
 
 std::vector<transport::PeerStats> HostLoop::peer_stats() const {
-  return Own(is_main_) ? context_->io->transport().stats() : figures_->peers;
+  if (!Own(is_main_)) return figures_->peers;
+  std::vector<transport::PeerStats> peers = context_->io->transport().stats();
+  const auto refused = context_->refused_frames.Lock();
+  for (transport::PeerStats& stats : peers) stats.frames_dropped += (*refused)[stats.peer];
+  return peers;
 }
 
 bool HostLoop::IsBridged(NodeId peer) const {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "src/net/transport/notice.h"
 #include "src/net/transport/wire.h"
 
 namespace cairn::member {
@@ -42,8 +43,10 @@ bool LoopSender::Send(NodeId to, transport::Channel channel, transport::Frame fr
   static const size_t kLargest = transport::Options().max_frame_bytes;
   const auto found = queues_.find(to);
   PeerQueue* const queue = found != queues_.end() ? found->second : nullptr;
-  if (queue == nullptr || queue->IsFull(channel) || transport::PayloadBytes(frame) > kLargest)
+  if (queue == nullptr || queue->IsFull(channel) || transport::PayloadBytes(frame) > kLargest) {
+    if (!transport::IsNotice(frame.kind)) ++(*refused_.Lock())[to];
     return false;
+  }
   main_.Post([queue, channel, moved = std::move(frame)]() mutable {
     queue->Add(channel, std::move(moved));
   });

@@ -5,9 +5,11 @@
 
 #include <array>
 #include <atomic>
+#include <cstdint>
 #include <deque>
 #include <map>
 
+#include "src/env/guarded.h"
 #include "src/env/timer.h"
 #include "src/net/transport/transport.h"
 
@@ -44,9 +46,13 @@ class PeerQueue {
   std::array<Channel, 2> channels_;
 };
 
+// By peer. The transport never sees these frames, but alerts find a dead member by their number.
+using RefusedFrames = env::Guarded<std::map<NodeId, uint64_t>>;
+
 class LoopSender final : public transport::Sender {
  public:
-  explicit LoopSender(env::Executor& main) : main_(main) {}
+  // Both outlive it.
+  LoopSender(env::Executor& main, RefusedFrames& refused) : main_(main), refused_(refused) {}
 
   // Null: the peer is not connected. The queue lives as long as the tasks of `main`.
   void SetQueue(NodeId peer, PeerQueue* queue) { queues_[peer] = queue; }
@@ -56,6 +62,7 @@ class LoopSender final : public transport::Sender {
 
  private:
   env::Executor& main_;
+  RefusedFrames& refused_;
   std::map<NodeId, PeerQueue*> queues_;
 };
 

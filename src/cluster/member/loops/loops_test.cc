@@ -51,7 +51,8 @@ class GroupLoopIo : public ::testing::Test, public transport::Sender {
       world_.AddHost("m").Start([](env::sim::Process& p) { p.OnDeath([] {}); });
   const std::unique_ptr<env::SideLoop> loop_ = env::sim::SimLoops(main_).NewLane(1);
   PeerQueue queue_{main_, *this, kPeer};
-  LoopSender sender_{main_};
+  RefusedFrames refused_;
+  LoopSender sender_{main_, refused_};
   const std::unique_ptr<wal::Wal> wal_ =
       wal::Wal::Open(main_.env(), {.directory = "/wal", .segment_bytes = 64 << 10}).value();
   Status refusal_;
@@ -71,6 +72,7 @@ TEST_F(GroupLoopIo, AcceptedFramesWaitForRoomAndLaterOnesAreRefused) {
   world_.RunFor(env::milliseconds(100));
   OnLoop([this] { EXPECT_TRUE(Say("d")); });
   EXPECT_EQ(sent_, "abd");
+  EXPECT_EQ(refused_.Lock()->at(kPeer), 1U);
 }
 
 TEST_F(GroupLoopIo, WaitingFramesEndWithTheirConnection) {
