@@ -23,7 +23,7 @@ class Loops(unittest.TestCase):
     def test_auto_follows_the_cores(self):
         cluster = Cluster(size=1)
         member = cluster.members[0]
-        member.environment["ETCD_CONNECTION_LOOPS"] = "auto"
+        member.environment.update(ETCD_CONNECTION_LOOPS="auto", ETCD_GROUP_LOOPS="auto")
         member.command = ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0))), *member.command]
         with cluster:
             self.assertEqual(loops_of(member), 0)
