@@ -124,15 +124,17 @@ Operating RefuseAtOnce(std::string why) { co_return Refused(std::move(why)); }
 
 // ---- On the loop of the file system
 
-// A mount asks for the gateways only once, so it should hear of all.
+// A mount asks for the gateways only once, so it should hear of all. It should also begin under the
+// newest rules, to which a new file system switches a moment after it opens.
 env::Routine<bool> AwaitOpening(const Operation& call, member::HostView& host,
                                 member::StoreCopy& group) {
   const Machine& machine = MachineIn(group);
   const auto has_announced = [&](NodeId id) { return machine.gateways().contains(id.value); };
   const auto is_ready = [&] {
+    const bool settled = std::ranges::all_of(group.record().wanted.members, has_announced) &&
+                         (machine.head().merges || !group.versions().Allows(kMergeVersion));
     return machine.IsOpenIn(host.cluster().id) && has_announced(host.self()) &&
-           (std::ranges::all_of(group.record().wanted.members, has_announced) ||
-            host.executor().Now() - call.began >= kAnnounceTimeout);
+           (settled || host.executor().Now() - call.began >= kAnnounceTimeout);
   };
   co_return co_await PollUntil(host.executor(), call.deadline, is_ready);
 }
