@@ -32,6 +32,7 @@ using RecordFuture = env::Future<Result<StoreRecord>>;
 // A list matters most when there is no leader to ask.
 constexpr env::Duration kListTimeout = env::seconds(2);
 constexpr env::Duration kReadinessPoll = env::milliseconds(50);
+constexpr env::Duration kHashTimeout = env::seconds(120);
 
 class Service final : public StoresService {
  public:
@@ -155,6 +156,17 @@ class Service final : public StoresService {
     return root->password_hash;
   }
 
+  // The default store does this, and drops the work unanswered if it closes.
+  env::Routine<Result<std::string>> HashPassword(const std::string& password) {
+    const Status away(StatusCode::kUnavailable,
+                      "this member could not hash the password; try again");
+    if (etcd_.first() == nullptr) co_return away;
+    const env::Future<Result<std::string>> hash;
+    executor_.Schedule(executor_.Now() + kHashTimeout, [set = hash.Setter(), away] { set(away); });
+    etcd_.first()->login().HashPassword(password, hash.Setter());
+    co_return co_await hash;
+  }
+
   env::Routine<Result<Seeder::Seed>> BuildSeed(const member::NewStore& store,
                                                const ChangeCall& call) {
     const StoreRequest& request = call.request;
@@ -169,9 +181,7 @@ class Service final : public StoresService {
         host_.group().directory().enabled() && host_.group().directory().closed()};
     // Root is part of the store's first state, so no crash and no race leaves the store open.
     if (!request.root_password().empty()) {
-      const env::Future<Result<std::string>> hashing;
-      etcd_.first()->login().HashPassword(request.root_password(), hashing.Setter());
-      const Result<std::string> hash = co_await hashing;
+      const Result<std::string> hash = co_await HashPassword(request.root_password());
       if (!hash.ok()) co_return DropUpload(call, hash.status());
       options.root_hash = *hash;
     }
