@@ -55,6 +55,8 @@ RULES = [
          }),
     Rule(r"\benv::(?:Enter|EnterMain|OnMain|TakeOn|StopLanes|ResumeLanes|RunsAlone|LaneLoop)\b|\bMarkSocketAsIo\b",
          "an object never leaves its loop: send it a message", "env::EnterMain();", {}),
+    Rule(r"(?m)^ +constexpr char \w+\[", "make it static, or a pointer to it ends with its function",
+         '  constexpr char kPage[] = "docs/README.md";', {}),
     Rule(r"\bGroupMember\b", "a service sees a store through its narrow interface", "member::GroupMember* group;", {},
          scope=("src/services/", "src/objects/", "examples/queue_service/")),
 ]

@@ -289,7 +289,7 @@ class StoreRepair {
   }
 
   Status DisarmShards() {
-    constexpr char kAlarmCall[] = "/etcdserverpb.Maintenance/Alarm";
+    static constexpr char kAlarmCall[] = "/etcdserverpb.Maintenance/Alarm";
     etcdserverpb::AlarmRequest request;
     const Result<std::string> listed = Ask(kAlarmCall, request);
     if (!listed.ok()) return listed.status();

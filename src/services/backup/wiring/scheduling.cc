@@ -253,7 +253,7 @@ std::unique_ptr<Scheduling> Scheduling::Make(const frontend::Process& process) {
 }
 
 void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
-  constexpr char kPage[] = "docs/operating/backup.md#on-a-schedule";
+  static constexpr char kPage[] = "docs/operating/backup.md#on-a-schedule";
   const auto* backup = JobIn(report, kBackupJob);
   if (const auto* job = backup != nullptr ? backup : JobIn(report, kCareJob)) {
     risks->push_back(
