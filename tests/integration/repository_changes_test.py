@@ -7,6 +7,7 @@ import pathlib
 import random
 import re
 import shutil
+import time
 import unittest
 import uuid
 
@@ -40,6 +41,7 @@ def bytes_read_without_merges(member):
 
 class RepositoryChangesTest(unittest.TestCase):
     def setUp(self):
+        self.began = time.monotonic()
         cluster = Cluster(extra=["--scrub-interval=0"], election_ms=STEADY_MS)
         self.cluster = self.enterContext(cluster.with_loops_and_peer_tls())
         self.cluster.ensure_created("store", "shards", "--sharded", "--split-at=5")
@@ -87,6 +89,19 @@ class RepositoryChangesTest(unittest.TestCase):
         for told in self.back_up():
             self.assertIn("of changes", told)
 
+    def await_comparison(self):
+        """A minute after their start, members read all their keys to compare them. Only a slow run gets that far."""
+        def rests():
+            nonlocal read, since
+            now = sum(map(bytes_read_without_merges, self.cluster.members))
+            if now - read > 100_000:
+                read, since = now, time.monotonic()
+            return time.monotonic() - since > 3
+
+        read, since = 0, time.monotonic()
+        if since - self.began > 55:
+            wait_for(rests, "the members have stopped reading")
+
     def cost(self, keys, change_more=lambda: None):
         """The median bytes that the members and the command read, and that the repository gets."""
         def counts():
@@ -96,6 +111,7 @@ class RepositoryChangesTest(unittest.TestCase):
         for _ in range(3):
             change_more()
             self.change(keys)
+            self.await_comparison()
             before = counts()
             self.back_up_changes()
             rounds.append([after - earlier for after, earlier in zip(counts(), before)])
