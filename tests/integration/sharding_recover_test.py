@@ -219,10 +219,12 @@ class Recover(unittest.TestCase):
             store(cluster, "move", "shop.2", "--members=m2")
             wait_for(lambda: len(folders_of(survivor)) == 2, "the copy is deleted")
             cluster.kill()
+            kept = folders_of(survivor)
             self.assertRegex(recover(survivor, "--yes"), 'NOT SERVE.*\n  shop: .*no usable copy of the shard at "m"')
             self.go_on(cluster, shop)
             cluster.wait_shown("no leader", "store", "status", "shop", status=3)
-            self.assertEqual(len(folders_of(survivor)), 2)
+            # An empty third one soon waits for the lost shard.
+            self.assertLessEqual(kept, folders_of(survivor))
             store(cluster, "rm", "shop", "--yes")
             wait_for(lambda: survivor.metric("cairn_stores") == 0, "no store is left")
 
