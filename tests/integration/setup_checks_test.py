@@ -49,10 +49,13 @@ def firewall(address: str, port: int):
 
 def shifted_clock(shift: str) -> list[str] | None:
     """faketime hangs with jemalloc. Two further libraries keep that out, but not from a package's binary."""
-    if b"libjemalloc" not in subprocess.check_output(["ldd", BINARY]):
+    linked = subprocess.check_output(["ldd", BINARY])
+    preloaded, = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
+    if b"libjemalloc" in linked:
+        preloaded += " libstdc++.so.6 libc.so.6"
+    elif b"libtsan" not in linked:  # that has its own allocator
         return None
-    library, = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-    return ["env", f"LD_PRELOAD={library} libstdc++.so.6 libc.so.6", "DONT_FAKE_MONOTONIC=1", f"FAKETIME={shift}"]
+    return ["env", f"LD_PRELOAD={preloaded}", "DONT_FAKE_MONOTONIC=1", f"FAKETIME={shift}"]
 
 
 class Machine:
