@@ -27,6 +27,14 @@ int ProtocolNumber(Version version) {
   return version == Version::kTls12 ? TLS1_2_VERSION : TLS1_3_VERSION;
 }
 
+// Loops share these, so they must not change later. OpenSSL would decode their extensions at the
+// first use. If one is invalid, the flags keep that for the check of a chain.
+void DecodeExtensions(const std::vector<CertificatePtr>& certificates) {
+  for (const CertificatePtr& certificate : certificates)
+    X509_get_extension_flags(certificate.get());
+  ERR_clear_error();
+}
+
 }  // namespace
 
 Result<std::shared_ptr<const Context>> Context::Make(const Settings& settings,
@@ -122,6 +130,7 @@ Status Context::LoadCertificate(const FileContents& files) {
                    kUsableKeys);
   }
   IgnoreKeyUsage(own->get());
+  DecodeExtensions(*chain);
   if (SSL_CTX_use_certificate(ssl_.get(), own->get()) != 1 ||
       SSL_CTX_use_PrivateKey(ssl_.get(), key->get()) != 1) {
     return Invalid(cert_file.Name() + " cannot be used: " + TakeError());
@@ -147,6 +156,7 @@ Status Context::LoadAuthorities(const FileContents& files, env::FileSystem& syst
   auto listed =
       DecodeCertificates({settings_.Flag("trusted-ca-file"), settings_.ca_file, files.ca});
   if (!listed.ok()) return listed.status();
+  DecodeExtensions(*listed);
   for (const CertificatePtr& authority : *listed) {
     // If our own certificate stands alone in its file, OpenSSL adds its issuers from this store.
     X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), authority.get());

@@ -1,9 +1,7 @@
 #include "src/net/tls/pem.h"
 
-#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pkcs12.h>
-#include <openssl/x509v3.h>
 
 #include <algorithm>
 #include <optional>
@@ -213,10 +211,6 @@ Result<std::vector<CertificatePtr>> DecodeCertificates(const NamedFile& file) {
     }
     found.push_back(DecodeCertificate(block.der));
     if (found.back() == nullptr) return DamagedBlock(file, kCertificateFile);
-    // Loops share it, so it must not change later. OpenSSL would decode its extensions at their first
-    // use. If one is invalid, the flags keep that for the check of a chain.
-    X509_get_extension_flags(found.back().get());
-    ERR_clear_error();
   }
   if (found.empty()) return skipped.ok() ? OfWrongKind(file, kCertificateFile) : skipped;
   if (!skipped.ok()) log::Warn("skipped a certificate", {{"error", skipped}});
