@@ -230,6 +230,13 @@ class Recover(unittest.TestCase):
                 member.initial_cluster = newcomer.initial_cluster
                 member.start()
             cluster.wait_healthy()
+            # With another cluster's addresses, a copy of either directory would vote beside its original.
+            for member in cluster.members:
+                member.kill()
+                member.initial_cluster = "m2=http://127.0.0.1:1,m3=http://127.0.0.1:2"
+                member.start()
+                self.assertEqual(member.process.wait(timeout=60), 1)
+                self.assertIn("the flags name none of these places", member.log_text())
 
     def test_a_log_that_is_elsewhere_is_not_taken_for_lost(self):
         with Cluster() as cluster:

@@ -12,6 +12,7 @@ namespace cairn::datadir {
 namespace {
 
 constexpr std::string_view kMagic = "cairn-id";
+constexpr std::string_view kExpectedMagic = "cairn-ex";
 constexpr uint32_t kVersion = 1;
 constexpr uint32_t kLockingVersion = 2;  // has the same fields: see LockOutOldPrograms
 constexpr uint8_t kComplete = 1;
@@ -20,7 +21,7 @@ constexpr uint8_t kAloneNoted = 4;
 constexpr uint8_t kAlone = 8;
 constexpr uint8_t kForced = 16;
 constexpr uint8_t kLogNoted = 32;
-constexpr uint8_t kFoundedElsewhere = 64;
+constexpr uint8_t kConverted = 64;
 // More members than any real cluster has. It keeps a damaged file from exhausting memory.
 constexpr uint64_t kMostMembers = 1024;
 constexpr uint64_t kMostUrls = 64;
@@ -29,9 +30,22 @@ Status Damaged(std::string_view why) {
   return {StatusCode::kDataLoss, "the identity file is damaged: " + std::string(why)};
 }
 
-bool ReadMember(WireReader& in, membership::Member* member) {
-  return codec::Read(in, codec::Fixed(member->id), member->name, member->peer_urls) &&
-         !member->peer_urls.empty() && member->peer_urls.size() <= kMostUrls;
+void AppendMembers(std::string* bytes, std::span<const membership::Member> members) {
+  codec::Append(bytes, members.size());
+  for (const membership::Member& member : members)
+    codec::Append(bytes, codec::Fixed(member.id), member.name, member.peer_urls);
+}
+
+Status ReadMembers(WireReader& in, std::vector<membership::Member>* members) {
+  const uint64_t count = in.Varint();
+  if (!in.ok() || count == 0 || count > kMostMembers) return Damaged("a list is too long");
+  members->resize(count);
+  for (membership::Member& member : *members) {
+    if (!codec::Read(in, codec::Fixed(member.id), member.name, member.peer_urls) ||
+        member.peer_urls.empty() || member.peer_urls.size() > kMostUrls)
+      return Damaged("a member is malformed");
+  }
+  return OkStatus();
 }
 
 uint8_t FlagsOf(const Identity& identity) {
@@ -41,11 +55,12 @@ uint8_t FlagsOf(const Identity& identity) {
   if (identity.noted_alone) flags |= kAloneNoted | (*identity.noted_alone ? kAlone : 0);
   if (identity.forced) flags |= kForced;
   if (identity.log) flags |= kLogNoted;
-  if (identity.founded_elsewhere) flags |= kFoundedElsewhere;
+  if (identity.converted) flags |= kConverted;
   return static_cast<uint8_t>(flags);
 }
 
 std::string IdentityPath(const std::string& data_dir) { return data_dir + "/member/identity"; }
+std::string ExpectedPath(const std::string& data_dir) { return data_dir + "/member/expected"; }
 
 Result<Identity> ReadOne(env::FileSystem& files, const std::string& path) {
   auto bytes = ReadWholeFile(files, path);
@@ -65,12 +80,10 @@ Result<Identity> ReadOne(env::FileSystem& files, const std::string& path) {
 }
 
 std::string EncodeAs(uint32_t version, const Identity& identity) {
-  std::string bytes =
-      codec::Encode(codec::Always(kMagic), codec::Fixed(version), codec::Fixed(FlagsOf(identity)),
-                    codec::Fixed(identity.cluster), codec::Fixed(identity.self), identity.name,
-                    identity.token, identity.first_members.size());
-  for (const membership::Member& member : identity.first_members)
-    codec::Append(&bytes, codec::Fixed(member.id), member.name, member.peer_urls);
+  std::string bytes = codec::Encode(codec::Always(kMagic), codec::Fixed(version),
+                                    codec::Fixed(FlagsOf(identity)), codec::Fixed(identity.cluster),
+                                    codec::Fixed(identity.self), identity.name, identity.token);
+  AppendMembers(&bytes, identity.first_members);
   if (identity.log) codec::Append(&bytes, codec::Fixed(*identity.log));
   return codec::WithChecksum(std::move(bytes));
 }
@@ -113,15 +126,10 @@ Result<Identity> DecodeIdentity(std::string_view bytes) {
   identity.removed = (flags & kRemoved) != 0;
   if ((flags & kAloneNoted) != 0) identity.noted_alone = (flags & kAlone) != 0;
   identity.forced = (flags & kForced) != 0;
-  identity.founded_elsewhere = (flags & kFoundedElsewhere) != 0;
+  identity.converted = (flags & kConverted) != 0;
   codec::Read(in, codec::Fixed(identity.cluster), codec::Fixed(identity.self), identity.name,
               identity.token);
-  const uint64_t members = in.Varint();
-  if (!in.ok() || members == 0 || members > kMostMembers) return Damaged("a list is too long");
-  for (uint64_t i = 0; i < members; ++i) {
-    if (!ReadMember(in, &identity.first_members.emplace_back()))
-      return Damaged("a member is malformed");
-  }
+  if (Status s = ReadMembers(in, &identity.first_members); !s.ok()) return s;
   if ((flags & kLogNoted) != 0) identity.log = in.U64();
   if (!in.done()) return Damaged("bytes are left over");
   return identity;
@@ -155,6 +163,31 @@ Status LockOutOldPrograms(env::FileSystem& files, const std::string& data_dir) {
   const auto found = ReadIdentity(files, data_dir);
   if (!found.ok()) return found.status();
   return WriteBoth(files, IdentityPath(data_dir), EncodeAs(kLockingVersion, found->identity));
+}
+
+std::vector<membership::Member> ExpectedMembers(env::FileSystem& files, const std::string& data_dir,
+                                                const Identity& identity) {
+  const std::string path = ExpectedPath(data_dir);
+  const auto bytes = ReadWholeFile(files, path);
+  if (bytes.status().code() == StatusCode::kNotFound) return identity.first_members;
+  const auto body = bytes.ok() ? codec::WithoutChecksum(*bytes) : std::nullopt;
+  WireReader in(body.value_or(""));
+  std::vector<membership::Member> noted;
+  if (codec::Read(in, codec::Always(kExpectedMagic)) && ReadMembers(in, &noted).ok()) return noted;
+  log::Warn("the list of expected members cannot be read; the first members take its place",
+            {{"file", path}, {"error", bytes.ok() ? "it is damaged" : bytes.status().message()}});
+  return identity.first_members;
+}
+
+Status NoteExpectedMembers(env::FileSystem& files, const std::string& data_dir,
+                           std::span<const membership::Member> members) {
+  std::string bytes(kExpectedMagic);
+  AppendMembers(&bytes, members);
+  return ReplaceFile(files, ExpectedPath(data_dir), codec::WithChecksum(std::move(bytes)));
+}
+
+Status ForgetExpectedMembers(env::FileSystem& files, const std::string& data_dir) {
+  return env::RemoveTree(files, ExpectedPath(data_dir));
 }
 
 ClusterId DrawClusterId(Random& random) { return ClusterId(random.Next() | 1); }

@@ -35,9 +35,9 @@ struct Identity {
   // The id of this member's log, so that no other member's log is taken for it. 0: no log yet. Not
   // set: not recorded, as in folders of earlier versions.
   std::optional<uint64_t> log = {};
-  // The flags need not name any of the first members. Either etcd's tool has chosen them
-  // (src/services/etcd/restore/conversion.h), or the cluster was recovered at another address.
-  bool founded_elsewhere = false;
+  // etcd's tool has named the first members (src/services/etcd/restore/conversion.h), so the flags
+  // need not.
+  bool converted = false;
 
   // No other member could tell this one what it has lost. Uses the recorded value, or else the
   // first members.
@@ -64,6 +64,17 @@ Status WriteIdentity(env::FileSystem& files, const std::string& data_dir, const 
 
 // Gives both files a version that releases before 0.5.0 refuse. WriteIdentity keeps that version.
 Status LockOutOldPrograms(env::FileSystem& files, const std::string& data_dir);
+
+// --initial-cluster must name the address of one of these members. Otherwise the folder may be a
+// copy, which would vote beside its original. They are the first members, unless others were noted.
+std::vector<membership::Member> ExpectedMembers(env::FileSystem& files, const std::string& data_dir,
+                                                const Identity& identity);
+// For a member whose flags have no reason to name a first member: it was recovered, or has joined
+// without naming one. They get a file of their own, because 0.4.0 must still read the identity.
+Status NoteExpectedMembers(env::FileSystem& files, const std::string& data_dir,
+                           std::span<const membership::Member> members);
+// The removal is durable with the next WriteIdentity.
+Status ForgetExpectedMembers(env::FileSystem& files, const std::string& data_dir);
 
 // `cairn restore` keeps this file in the folder `member` until the identity is written. With it and
 // without an identity, no member starts there.

@@ -39,17 +39,17 @@ bool DescribesAnotherCluster(const Config& config, const Identity& found) {
          found.token != config.before.initial_cluster_token;
 }
 
-bool NamesAFounder(const Config& config, const Identity& identity) {
+bool NamesAnyOf(const Config& config, const std::vector<membership::Member>& members) {
   std::vector<std::string> common;
-  std::ranges::set_intersection(PeerPlaces(config.initial_cluster),
-                                PeerPlaces(identity.first_members), std::back_inserter(common));
+  std::ranges::set_intersection(PeerPlaces(config.initial_cluster), PeerPlaces(members),
+                                std::back_inserter(common));
   return !common.empty();
 }
 
 // Either all members have moved, or --data-dir is wrong or holds a copy from another cluster.
-bool NamesOtherPlaces(const Config& config, const Identity& found) {
+bool NamesOtherPlaces(const Config& config, const std::vector<membership::Member>& expected) {
   return config.initial_cluster_given && !config.initial_cluster_state_existing &&
-         !NamesAFounder(config, found);
+         !NamesAnyOf(config, expected);
 }
 
 // A restore without flags makes such a member. As in etcd, it becomes the one that starts with it.
@@ -211,7 +211,6 @@ Status DataDir::Begin(Random& random, const Config& config,
                  // etcdctl member add does not print the cluster's token
                  .token = config.initial_cluster_token_given ? config.initial_cluster_token : "",
                  .first_members = config.joined->first_members};
-    identity_.founded_elsewhere = !NamesAFounder(config, identity_);
   } else {
     identity_ = {.cluster = config.initial_cluster.size() > 1 ? config.cluster
                                                               : datadir::DrawClusterId(random),
@@ -235,9 +234,18 @@ Status DataDir::Begin(Random& random, const Config& config,
     if (!s.ok()) return s;
   }
   if (Status s = membership::ForgetLineage(files_, member_dir_); !s.ok()) return s;
+  if (Status s = NoteExpectedMembers(config); !s.ok()) return s;
   if (Status s = Save(); !s.ok()) return s;
   // The directory entries that lead to the file must be as durable as the file.
   return files_.SyncDirectory(config.data_dir);
+}
+
+// The operator may keep the flags of the joining, or go back to those of the founding.
+Status DataDir::NoteExpectedMembers(const Config& config) {
+  std::vector<membership::Member> expected = identity_.first_members;
+  if (NamesAnyOf(config, expected)) return datadir::ForgetExpectedMembers(files_, data_dir_);
+  expected.insert(expected.end(), config.initial_cluster.begin(), config.initial_cluster.end());
+  return datadir::NoteExpectedMembers(files_, data_dir_, expected);
 }
 
 Status DataDir::Adopt(Identity found, const Config& config) {
@@ -266,20 +274,20 @@ Status DataDir::Adopt(Identity found, const Config& config) {
                    "; correct them or --data-dir. If it is the right directory, leave out "
                    "--initial-cluster-token");
   }
-  if (NamesOtherPlaces(config, found)) {
+  const auto expected = datadir::ExpectedMembers(files_, data_dir_, found);
+  if (NamesOtherPlaces(config, expected)) {
     // In a cluster of several, a copy would vote under the same id as the original, and
     // acknowledged entries could be lost.
-    if (!found.alone() && !found.founded_elsewhere) {
-      return Refused(
-          whose + " that began with --initial-cluster=" + datadir::ToString(found.first_members) +
-          ", but the flags name none of these places; correct --initial-cluster or "
-          "--data-dir. If all members have moved since, give "
-          "--initial-cluster-state=existing");
+    if (!found.alone() && !found.converted) {
+      return Refused(whose + ", which expects one of " + datadir::ToString(expected) +
+                     ", but the flags name none of these places; correct --initial-cluster or "
+                     "--data-dir. If all members have moved since, give "
+                     "--initial-cluster-state=existing");
     }
     log::Warn(
         "--initial-cluster names none of this cluster's first members; it is ignored in favour of "
         "the data directory",
-        {{"data-dir", config.data_dir}, {"began-with", datadir::ToString(found.first_members)}});
+        {{"data-dir", config.data_dir}, {"began-with", datadir::ToString(expected)}});
   }
   if (Status s = CheckLog(config, whose, &found); !s.ok()) return s;
   identity_ = std::move(found);

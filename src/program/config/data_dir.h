@@ -75,6 +75,7 @@ class DataDir {
   Status Adopt(Identity found, const Config& config);
   Status CheckLog(const Config& config, const std::string& whose, Identity* identity);
   Status Begin(Random& random, const Config& config, const std::optional<Identity>& unfinished);
+  Status NoteExpectedMembers(const Config& config);
   Result<bool> HasLog();
   Status RefuseRemains();
   Status ForgetRestore();

@@ -194,9 +194,25 @@ TEST_F(DataDirTest, TheFlagsNeedNotNameTheMembersOfAConvertedDirectory) {
   const Config other = Make("m1", {"--initial-cluster=m1=http://127.0.0.1:9"});
   EXPECT_THAT(ErrorOf(other).message(), HasSubstr("none of these places"));
   Identity identity = datadir::ReadIdentity(files_, data_dir())->identity;
-  identity.founded_elsewhere = true;
+  identity.converted = true;
   ASSERT_TRUE(datadir::WriteIdentity(files_, data_dir(), identity).ok());
   EXPECT_EQ(Open(other).status(), OkStatus());
+}
+
+// As after a recovery at a new address, or when all founders have been replaced.
+TEST_F(DataDirTest, AMemberThatJoinedWithoutNamingAFounderStillRefusesOtherPlaces) {
+  Config config = Make("m1", {kTwoMembers, "--initial-cluster-state=existing"});
+  config.joined = Joined{ClusterId(7), NodeId(8), {{NodeId(9), "m9", {"http://127.0.0.1:9"}, {}}}};
+  StartOnce(config);
+  EXPECT_EQ(Open(Make("m1", {kTwoMembers})).status(), OkStatus());
+  EXPECT_EQ(Open(Make("m1", {"--initial-cluster=m9=http://127.0.0.1:9"})).status(), OkStatus());
+  const Config copy = Make("m1", {"--initial-cluster=m1=http://127.0.0.1:7,m2=http://127.0.0.1:8"});
+  EXPECT_THAT(ErrorOf(copy).message(),
+              AllOf(HasSubstr("m2=http://127.0.0.1:2"), HasSubstr("none of these places")));
+
+  ASSERT_TRUE(ReplaceFile(files_, data_dir() + "/member/expected", "damaged").ok());
+  EXPECT_THAT(ErrorOf(copy).message(), HasSubstr("none of these places"));
+  EXPECT_TRUE(Open(Make("m1", {kTwoMembers, "--initial-cluster-state=existing"})).ok());
 }
 
 // etcdctl member add prints no token, and the site's other members are started with theirs.

@@ -177,8 +177,8 @@ Status PutAside(env::Env env, const OfflineFolder& folder, LoneMemberPlan* plan,
 
 Status SaveIdentity(env::Env env, const OfflineFolder& folder, const LoneMemberPlan& plan) {
   datadir::Identity identity = plan.found.identity;
-  if (!membership::UsesAnyOf(identity.first_members, kNobody, plan.peer_urls))
-    identity.founded_elsewhere = true;
+  const std::vector<membership::Member> self = {{identity.self, identity.name, plan.peer_urls, {}}};
+  if (Status s = datadir::NoteExpectedMembers(env.files, folder.data_dir, self); !s.ok()) return s;
   identity.complete = true;
   identity.noted_alone = true;
   return datadir::WriteIdentity(env.files, folder.data_dir, identity);

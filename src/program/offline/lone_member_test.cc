@@ -302,7 +302,12 @@ TEST_F(LoneMemberTest, ACopyThatGoesOnElsewhereIsFoundThere) {
   const std::vector<std::string> now = {"http://m2:2380"};
   ASSERT_TRUE(Recover(0, /*new_cluster=*/true, now).ok());
   EXPECT_NE(Look(0).identity.cluster, before);
-  EXPECT_TRUE(Look(0).identity.founded_elsewhere) << "its flags name only the new place";
+  const datadir::Identity identity = Look(0).identity;
+  Offline(0, [&](env::sim::Process& process) {
+    const auto expected = datadir::ExpectedMembers(process.env().files, folder_.data_dir, identity);
+    ASSERT_EQ(expected.size(), 1u);
+    EXPECT_EQ(expected[0].peer_urls, now) << "its flags name only the new place";
+  });
   Begin(0);
   ASSERT_TRUE(Until([&] { return Leads(0) && Put(0, 1000); }));
   EXPECT_EQ(members_[0]->cluster().Find(first_[0].id)->peer_urls, now);
@@ -483,7 +488,6 @@ TEST_F(SurvivorTest, TheLogIsReplayedWithItsOwnFounders) {
   const datadir::Identity after = Look(1).identity;
   EXPECT_EQ(after.first_members, before.first_members);
   EXPECT_TRUE(after.alone());
-  EXPECT_FALSE(after.founded_elsewhere);
   ASSERT_NO_FATAL_FAILURE(MarkStateDamaged(1));
   ASSERT_TRUE(Recover(1).ok());
   Begin(1);

@@ -191,7 +191,7 @@ class Conversion {
     identity_.self = self.id;
     identity_.name = self.name;
     identity_.first_members = std::move(members);
-    identity_.founded_elsewhere = true;
+    identity_.converted = true;
     return OkStatus();
   }
 

@@ -155,7 +155,7 @@ TEST_F(ConversionTest, TheRestoreSaysWhoTheMembersAre) {
   EXPECT_EQ(identity.self, first_[0].id);
   EXPECT_EQ(identity.name, "m0");
   EXPECT_THAT(identity.first_members, ::testing::UnorderedElementsAreArray(members_of_log_));
-  EXPECT_TRUE(identity.complete && identity.founded_elsewhere);
+  EXPECT_TRUE(identity.complete && identity.converted);
 }
 
 TEST_F(ConversionTest, ALoneMemberTakesTheNameOfItsFlagsAndServesTheData) {
