@@ -384,15 +384,15 @@ class TwoMounts(Case):
             self.assertEqual(shell("find * | sort; cat new", self.b / "merged").split(), ["d", "new", "one", "two"])
 
     @unittest.skipUnless("overlay" in pathlib.Path("/proc/filesystems").read_text(), "it needs overlayfs")
-    def test_a_lower_layer_of_overlayfs_with_no_export(self):
+    def test_a_lower_layer_of_overlayfs(self):
         shell("mkdir -p lower/d; echo one | tee lower/{f,d/f}; sync .", self.a)
         local = self.cluster.folder / "overlay"
         local.mkdir()
         with mounted_over(local, "-t", "tmpfs", "none"):
             shell("mkdir upper work merged", local)
-            # The second mount does not have the origins of the copied files in its kernel's cache.
-            for lines in (4, 6):
-                own = self.cluster.mount("home", 0, "-o", "no-export")
+            # The later mounts do not have the origins of the copied files in their kernel's cache.
+            for lines, options in ((4, []), (6, []), (8, ["-o", "no-export"])):
+                own = self.cluster.mount("home", 0, *options)
                 layers = f"lowerdir={own / self.a.name}/lower,upperdir={local}/upper,workdir={local}/work"
                 with mounted_over(local / "merged", "-t", "overlay", "none", "-o", f"{layers},redirect_dir=on"):
                     text = shell("echo two | tee -a f d/f >/dev/null; chmod 600 f; cat f d/f", local / "merged")

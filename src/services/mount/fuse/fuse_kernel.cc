@@ -168,6 +168,7 @@ void FuseKernel::Unmount() {
   closing_ = true;
   // A drop may wait for a request that has not been read yet.
   while (drops_ > 0) loop_.RunTurn(env::Duration::max());
+  handle_guard_.Stop();
   while (!unanswered_.empty()) Reply(unanswered_.begin()->first, ENOTCONN);
   signal_timer_.Cancel();
   watch_.reset();
@@ -273,8 +274,18 @@ void FuseKernel::CheckSignals() {
 }
 
 Request FuseKernel::Accept(fuse_req_t request, size_t reply_bytes) {
+  handle_guard_.OnRequest(header_->pid);
+  return Record(request, reply_bytes);
+}
+
+void FuseKernel::ResolveHandle(fuse_req_t request, Ino ino) {
+  handle_guard_.OnHandle(header_->pid, [this, ino, number = Record(request, 0)](bool resolve) {
+    resolve ? client_->Lookup(number, ino, ".") : Reply(number, ESTALE);
+  });
+}
+
+Request FuseKernel::Record(fuse_req_t request, size_t reply_bytes) {
   const Request number(header_->unique);
-  origin_readers_.erase(header_->pid);
   unanswered_[number] = {request,
                          reply_bytes,
                          header_->opcode,

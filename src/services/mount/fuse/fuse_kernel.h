@@ -3,7 +3,6 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
-#include <absl/container/flat_hash_set.h>
 #include <linux/fuse.h>
 
 #include <memory>
@@ -14,6 +13,7 @@
 #include "src/env/posix/fd_watch.h"
 #include "src/env/timer.h"
 #include "src/services/mount/client/client.h"
+#include "src/services/mount/fuse/handle_guard.h"
 #include "src/services/mount/fuse/libfuse.h"
 #include "src/services/mount/fuse/mount_point.h"
 
@@ -53,10 +53,9 @@ class FuseKernel final : public Kernel {
   fuse_ino_t NodeOf(Ino ino) const { return ino == root_ ? FUSE_ROOT_ID : ino.value; }
   // `reply_bytes` is the room for ReplyEntries.
   Request Accept(fuse_req_t request, size_t reply_bytes = 0);
-  // The accepted request reads the xattr in which overlayfs keeps a file handle.
-  void NoteOverlayOrigin() { origin_readers_.insert(header_->pid); }
-  // Before Accept: whether the thread's previous request did so.
-  bool FollowsOverlayOrigin() const { return origin_readers_.contains(header_->pid); }
+  // Accepts and serves the lookup of "." with which the kernel resolves a file handle.
+  void ResolveHandle(fuse_req_t request, Ino ino);
+  HandleGuard& handle_guard() { return handle_guard_; }
 
   // ---- Kernel
 
@@ -100,6 +99,7 @@ class FuseKernel final : public Kernel {
   void OnInterrupt(Request request);
   void CheckSignals();
   void WidenReadAhead() const;
+  Request Record(fuse_req_t request, size_t reply_bytes);
   Unanswered Take(Request request);
   void Drop(env::Worker& worker, env::Task work, env::Task done);
 
@@ -123,7 +123,7 @@ class FuseKernel final : public Kernel {
   std::vector<uint64_t> buffer_;  // of the request; words, for their alignment
   fuse_in_header* const header_;
   absl::flat_hash_map<Request, Unanswered> unanswered_;
-  absl::flat_hash_set<uint32_t> origin_readers_;  // threads
+  HandleGuard handle_guard_{loop_};
   std::vector<Request> interrupted_;
   env::Timer signal_timer_{loop_};
 

@@ -11,11 +11,13 @@
 
 #include "src/base/log.h"
 #include "src/base/quoted.h"
+#include "src/cluster/background/report.h"
 #include "src/env/posix/guard/names.h"
 #include "src/env/posix/limits.h"
 #include "src/env/posix/real_loops.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
+#include "src/env/timer.h"
 #include "src/net/tls/network.h"
 #include "src/services/mount/fuse/arguments.h"
 #include "src/services/mount/fuse/background.h"
@@ -132,7 +134,7 @@ class MountProcess {
   void RenewFinder() {
     if (dialer_->options().password == arguments_.cluster.password) return;
     auto dialer = client::Dialer::Create(real_.env(), arguments_.cluster);
-    if (!dialer.ok()) return;
+    if (!dialer.ok()) return background::LogFailure("use the new password")(dialer);
     finder_.reset();
     dialer_ = *std::move(dialer);
     finder_.emplace(*dialer_, arguments_.name);
@@ -157,11 +159,13 @@ class MountProcess {
 
   // Members come and go while a mount lives.
   void FollowGateways() {
-    loop().Schedule(loop().Now() + kSearchPeriod, [this] {
+    search_.After(kSearchPeriod, [this] {
       if (client_->connected()) return FollowGateways();
       RereadPassword();
       RenewFinder();
       finder_->Find([this](Result<std::vector<env::Address>> gateways) {
+        const bool failed_before = std::exchange(search_fails_, !gateways.ok());
+        if (!failed_before) background::LogFailure("find the gateways", arguments_.name)(gateways);
         if (gateways.ok()) client_->SetGateways(*std::move(gateways));
         FollowGateways();
       });
@@ -211,6 +215,8 @@ class MountProcess {
   std::optional<GatewayFinder> finder_;
   FuseKernel kernel_;
   std::optional<Client> client_;
+  env::Timer search_{loop()};
+  bool search_fails_ = false;
   bool started_ = false;
   bool stopping_ = false;
   bool signalled_ = false;
@@ -269,7 +275,7 @@ docs/using/mount.md.)",
           "needs; "
           "`-o sync` implies it"},
          {"no-export", "",
-          "let overlayfs use the mount as a lower layer; NFS cannot export it then"},
+          "resolve no file handles, if overlayfs gives ESTALE; NFS cannot export the mount then"},
          {"threads", "N",
           "further threads for large reads and writes, each with its own connection: 0 to 4 "
           "(default: none below 4 cores, then one for every 2)"},

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <limits>
 #include <string_view>
 
@@ -29,11 +28,8 @@ Timestamp ToTimestamp(const timespec& time) {
 
 void AddNames(fuse_lowlevel_ops& on) {
   on.lookup = [](fuse_req_t request, fuse_ino_t directory, const char* name) {
-    // overlayfs finds the origin of a copied file by its handle. Recent kernels then refuse each use of
-    // that file, because they cannot revalidate a file without a name. Without the origin, it works.
-    if (TheKernel().FollowsOverlayOrigin() && std::string_view(name) == ".")
-      return TheKernel().Reply(Accepted(request), ESTALE);
-    // Older kernels revalidate such a file by looking up "/" in it.
+    if (std::string_view(name) == ".") return TheKernel().ResolveHandle(request, InoIn(directory));
+    // Older kernels revalidate a file without a name by looking up "/" in it.
     TheClient().Lookup(Accepted(request), InoIn(directory), name[0] == '/' ? "." : name);
   };
   // libfuse also calls it for each inode of a batch.
@@ -112,7 +108,7 @@ void AddAttributes(fuse_lowlevel_ops& on) {
   };
   on.getxattr = [](fuse_req_t request, fuse_ino_t ino, const char* name, size_t size) {
     TheClient().GetXattr(Accepted(request), InoIn(ino), name, size);
-    if (std::string_view(name).ends_with(".overlay.origin")) TheKernel().NoteOverlayOrigin();
+    TheKernel().handle_guard().OnXattrRead(TheKernel().header().pid, name);
   };
   on.listxattr = [](fuse_req_t request, fuse_ino_t ino, size_t size) {
     TheClient().ListXattrs(Accepted(request), InoIn(ino), size);

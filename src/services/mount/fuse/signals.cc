@@ -1,5 +1,6 @@
 #include "src/services/mount/fuse/signals.h"
 
+#include <linux/capability.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -22,7 +23,7 @@ constexpr uint64_t kRoutineSignals = SignalBit(SIGCHLD) | SignalBit(SIGURG) | Si
                                      SignalBit(SIGCONT) | SignalBit(SIGSTOP) | SignalBit(SIGTSTP) |
                                      SignalBit(SIGTTIN) | SignalBit(SIGTTOU) | ~(SignalBit(32) - 1);
 
-std::optional<uint64_t> SignalSet(std::string_view status, std::string_view label) {
+std::optional<uint64_t> BitSet(std::string_view status, std::string_view label) {
   const size_t at = status.find(label);
   if (at == std::string_view::npos) return std::nullopt;
   uint64_t set = 0;
@@ -30,32 +31,47 @@ std::optional<uint64_t> SignalSet(std::string_view status, std::string_view labe
   return set;
 }
 
-std::string StatusInProc(const std::string& name) {
-  std::ifstream file("/proc/" + name + "/status");
-  std::string status;
-  std::getline(file, status, '\0');
-  return status;
+std::string ReadProcFile(const std::string& path) {
+  std::ifstream file("/proc/" + path);
+  std::string text;
+  std::getline(file, text, '\0');
+  return text;
 }
 
 }  // namespace
 
 PendingSignal PendingSignalIn(std::string_view status) {
-  const std::optional<uint64_t> own = SignalSet(status, "\nSigPnd:\t");
+  const std::optional<uint64_t> own = BitSet(status, "\nSigPnd:\t");
   if (!own) return PendingSignal::kRoutine;
-  const uint64_t pending = (*own | SignalSet(status, "\nShdPnd:\t").value_or(0)) &
-                           ~SignalSet(status, "\nSigBlk:\t").value_or(0) & ~kRoutineSignals;
-  const uint64_t caught = SignalSet(status, "\nSigCgt:\t").value_or(0);
+  const uint64_t pending = (*own | BitSet(status, "\nShdPnd:\t").value_or(0)) &
+                           ~BitSet(status, "\nSigBlk:\t").value_or(0) & ~kRoutineSignals;
+  const uint64_t caught = BitSet(status, "\nSigCgt:\t").value_or(0);
   if ((pending & ~caught) != 0) return PendingSignal::kFatal;
   return (pending & kUrgentSignals) != 0 ? PendingSignal::kUrgent : PendingSignal::kRoutine;
 }
 
 PendingSignal PendingSignalOf(uint32_t thread) {
-  return PendingSignalIn(IsInProc(thread) ? StatusInProc(std::to_string(thread)) : "");
+  return PendingSignalIn(ReadThreadFile(thread, "status"));
 }
 
 bool IsInProc(uint32_t thread) {
   const std::string own_line = "\nPid:\t" + std::to_string(::getpid()) + "\n";
-  return thread != 0 && StatusInProc("self").find(own_line) != std::string::npos;
+  return thread != 0 && ReadProcFile("self/status").find(own_line) != std::string::npos;
+}
+
+std::string ReadThreadFile(uint32_t thread, const std::string& name) {
+  return IsInProc(thread) ? ReadProcFile(std::to_string(thread) + "/" + name) : "";
+}
+
+bool YamaAllowsTracing() {
+  return YamaAllowsTracing(ReadProcFile("sys/kernel/yama/ptrace_scope"),
+                           ReadProcFile("self/status"));
+}
+
+bool YamaAllowsTracing(std::string_view scope, std::string_view own_status) {
+  if (scope.empty() || scope.starts_with('0')) return true;
+  const uint64_t capabilities = BitSet(own_status, "\nCapEff:\t").value_or(0);
+  return !scope.starts_with('3') && (capabilities & (uint64_t{1} << CAP_SYS_PTRACE)) != 0;
 }
 
 }  // namespace cairn::mount

@@ -27,4 +27,14 @@ TEST(PendingSignal, OfAnUnknownThreadFailsNoCall) {
   EXPECT_EQ(PendingSignalIn(""), PendingSignal::kRoutine);
 }
 
+TEST(Yama, AllowsTracingByItsScopeAndTheCapability) {
+  const std::string root = "Name:\tcairn\nCapEff:\t000001ffffffffff\n";
+  const std::string container = "Name:\tcairn\nCapEff:\t00000000a80425fb\n";
+  EXPECT_TRUE(YamaAllowsTracing("", container));
+  EXPECT_TRUE(YamaAllowsTracing("0\n", container));
+  EXPECT_FALSE(YamaAllowsTracing("1\n", container));
+  EXPECT_TRUE(YamaAllowsTracing("2\n", root));
+  EXPECT_FALSE(YamaAllowsTracing("3\n", root));
+}
+
 }  // namespace cairn::mount::signals_test
