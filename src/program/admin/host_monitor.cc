@@ -38,7 +38,7 @@ void HostMonitor::WatchDisks(const std::string& data, const std::string& log) {
   folders_ = {{"data", data}};
   if (!log.empty()) folders_.emplace_back("log", log);
   *machine_.mutable_disks() = Measure(env_.files, folders_);
-  worker_ = env_.executor.NewWorker("lookout", env::Priority::kOrdinary);
+  worker_ = env_.executor.NewWorker("host-monitor", env::Priority::kOrdinary);
 }
 
 void HostMonitor::Look() {

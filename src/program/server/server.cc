@@ -11,6 +11,7 @@
 #include "src/base/audit.h"
 #include "src/base/json.h"
 #include "src/base/log.h"
+#include "src/cluster/background/report.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/member/host.h"
 #include "src/cluster/member/reserve_file.h"
@@ -470,7 +471,10 @@ void ServerImpl::HandOverAndStop() {
 // A cut of the log becomes durable with the next write. Without this one, damage that a cut has just
 // removed would be back after the stop.
 void ServerImpl::SyncLog() {
-  host_->wal().Append({kFirstGroup, std::nullopt, {}}, [this](const Status&) { OnStopped(); });
+  host_->wal().Append({kFirstGroup, std::nullopt, {}}, [this](const Status& synced) {
+    background::LogFailure("sync the log before the stop")(synced);
+    OnStopped();
+  });
 }
 
 void ServerImpl::OnStopped() {

@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "src/env/timer.h"
 #include "src/net/http/exchange.h"
 #include "src/services/s3/gateway/call.h"
 #include "src/services/s3/gateway/context.h"
@@ -75,15 +76,12 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
 
   // Unsent bytes leave without an event here, so the gateway polls while it holds any.
   void ReportMemoryLater() {
-    if (std::exchange(reports_memory_, true)) return;
-    const auto report = [this] {
-      reports_memory_ = false;
+    if (memory_report_.waiting()) return;
+    memory_report_.After(env::milliseconds(100), [this] {
       const size_t used = context_.transfers.used_bytes() + server_->stats().budget_used;
       context_.options.memory.SetUsed(used);
       if (used > 0 || context_.totals.requests_in_flight > 0) ReportMemoryLater();
-    };
-    context_.executor.Schedule(context_.executor.Now() + env::milliseconds(100),
-                               context_.lifetime.Guard(report));
+    });
   }
 
   void OnAnswerDropped() override { context_.options.memory.CountRefusal(); }
@@ -101,7 +99,7 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
   env::Routine<> initial_key_ = AddInitialKey(context_);
   background::Runner runner_;
   background::Job expire_;
-  bool reports_memory_ = false;
+  env::Timer memory_report_{context_.executor};
   const std::unique_ptr<http::Server> server_;  // owns the calls, so it goes first
 };
 

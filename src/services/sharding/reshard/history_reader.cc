@@ -29,15 +29,12 @@ void HistoryReader::Next(Done done) {
 }
 
 // A shard whose next versions are recent is not asked until the others have got that far.
-void HistoryReader::KeepLater() {
-  executor_.Schedule(executor_.Now() + options_.silence / 4, lifetime_.Guard([this] {
-    KeepLater();
-    if (reached()) return;
-    for (const auto& [group, source] : sources_) {
-      Call(calls_, group, Place::kCopy, AskToKeep{source.reader},
-           executor_.Now() + options_.timeout, background::LogFailure("keep a shard's history"));
-    }
-  }));
+void HistoryReader::KeepHistory() {
+  if (reached()) return;
+  for (const auto& [group, source] : sources_) {
+    Call(calls_, group, Place::kCopy, AskToKeep{source.reader}, executor_.Now() + options_.timeout,
+         background::LogFailure("keep a shard's history"));
+  }
 }
 
 void HistoryReader::AskAll() {

@@ -13,6 +13,7 @@
 #include <string>
 
 #include "src/base/lifetime.h"
+#include "src/env/timer.h"
 #include "src/services/sharding/reshard/messages.h"
 #include "src/services/sharding/state/commands.h"
 
@@ -37,7 +38,7 @@ class HistoryReader {
   // Both outlive it.
   HistoryReader(env::Executor& executor, Calls& calls, const Options& options)
       : executor_(executor), calls_(calls), options_(options), through_(options.after) {
-    KeepLater();
+    keep_.Every(options_.silence / 4, [this] { KeepHistory(); });
   }
 
   // Sets how far it reads. `shards` have their items in a Now that is not below `goal`. They must
@@ -64,7 +65,7 @@ class HistoryReader {
     bool asked = false;
   };
 
-  void KeepLater();
+  void KeepHistory();
   void AskAll();
   void OnAnswer(GroupId group, uint64_t reader, const Result<AskVersions::Answer>& answer);
   void Deliver();
@@ -81,6 +82,7 @@ class HistoryReader {
   uint64_t work_ = 0;
   Status error_;  // until `done_` has got it
   Done done_;
+  env::Timer keep_{executor_};
   Lifetime lifetime_;
 };
 
