@@ -5,6 +5,9 @@
 #include <algorithm>
 #include <deque>
 #include <functional>
+#include <map>
+#include <memory>
+#include <vector>
 
 #include "sim/connection.h"
 #include "sim/simulation.h"
@@ -44,6 +47,13 @@ class Port final : private member::GroupObserver {
   ~Port() { host_.RemoveObserver(this); }
 
   router::EtcdFrontEnd& front_end() { return *front_end_; }
+  const std::shared_ptr<volumes::VolumeStats>& stats() const { return stats_; }
+
+  // What a server does on SIGTERM, before it closes its connections.
+  void Stop(env::Time deadline) {
+    stats_->stopping = true;
+    front_end_->Stop(deadline, [] {});
+  }
 
  private:
   void OnOpened(member::StoreCopy& group) override {
@@ -57,6 +67,7 @@ class Port final : private member::GroupObserver {
   Process& process_;
   member::HostView& host_;  // of the volume's loop
   const Changed changed_;
+  const std::shared_ptr<volumes::VolumeStats> stats_ = std::make_shared<volumes::VolumeStats>();
   std::unique_ptr<http::Server> http_;
   std::unique_ptr<router::EtcdFrontEnd> front_end_;
 };
@@ -104,7 +115,9 @@ class VolumesRun final : public Simulation {
                            .trim_every = settings_.keep / 4,
                            .pin_after = settings_.keep / 5,
                            .pin_lease = 2 * settings_.keep},
-                          stats_);
+                          port->stats());
+    ports_[i] = port;
+    stats_.push_back(port->stats());
     return port;
   }
 
@@ -298,7 +311,7 @@ class VolumesRun final : public Simulation {
   }
 
   void CheckHistory() override {
-    counts_["abandoned uploads"] = stats_->uploads_abandoned;
+    for (const auto& stats : stats_) counts_["abandoned uploads"] += stats->uploads_abandoned;
     counts_["empty commits"] = ledger_.empty_commits();
   }
 
@@ -439,7 +452,32 @@ class VolumesRun final : public Simulation {
           !TurnRound(round))
         return false;
     }
-    return FailoverTrial();
+    return FailoverTrial() && AwaitCopies() && StopTrial();
+  }
+
+  // The member of a silent holder stops in order. That is not the holder's death, so its turn lasts.
+  bool StopTrial() {
+    const std::vector<size_t> copies = Copies();
+    const size_t stopped = copies[1];
+    volumes::SessionOptions session = CalmSession();
+    session.endpoints = {{Connection::ClientAddress(stopped)},
+                         {Connection::ClientAddress(copies.front())}};
+    Client& holder = AddClient(session, &Program::HoldLock);
+    if (!Must("nobody gets the lock", [&] { return holder.program->locked(); })) return false;
+    session.endpoints = {{Connection::ClientAddress(copies.back())}};
+    const Client& rival = AddClient(session, &Program::Write);
+    holder.host->process()->Pause();
+    env::Executor& first = cluster_.process(stopped)->executor();
+    first.Post([this, stopped, &first] { ports_.at(stopped).lock()->Stop(first.Now() + Grace()); });
+    world_.RunFor(Grace() * 3 / 2);
+    cluster_.host(stopped).Kill(CrashKind::kProcess);
+    holder.host->process()->Resume();
+    Order(holder, &Program::CommitHeld);
+    if (!AwaitIdle(holder) || !AwaitIdle(rival)) return false;
+    if (cluster_.host(stopped).observed() == nullptr) cluster_.Start(stopped);
+    if (const Status& status = holder.program->last(); !status.ok())
+      violations_.Report("turns", "after its member's stop, the holder gets " + status.ToString());
+    return violations_.empty();
   }
 
   bool AwaitCopies() {
@@ -574,7 +612,8 @@ class VolumesRun final : public Simulation {
 
   const Settings settings_;
   Ledger ledger_{violations_};
-  const std::shared_ptr<volumes::VolumeStats> stats_ = std::make_shared<volumes::VolumeStats>();
+  std::map<size_t, std::weak_ptr<Port>> ports_;               // by member
+  std::vector<std::shared_ptr<volumes::VolumeStats>> stats_;  // of each process
   std::deque<Client> clients_;
   bool disturbs_ = false, hold_next_commit_ = false, stop_next_upload_ = false;
 };

@@ -80,6 +80,7 @@ SessionStream::SessionStream(VolumeApi& api, uint64_t number, const etcd::Caller
   WireReader r = etcd::Resumed(info.resumed).rest;
   codec::Read(r, is_new_, holds_);
   if (const Ticket ticket{r.Varint(), r.Varint()}; ticket.tag != 0) lock_ = ticket;
+  if (r.U8() != 0) may_be_cut_until_ = parts().executor.Now() + parts().times.lock_silence;
   NoteLife();
   KeepLock();
 }
@@ -575,6 +576,7 @@ std::optional<http::Suspended> SessionStream::Suspend() {
   http::Suspended suspended{etcd::BeginState(caller_.Earlier().get())};
   const Ticket lock = lock_.value_or(Ticket());
   codec::Append(&suspended.state, is_new_, holds_, lock.session, lock.tag);
+  if (MayBeCutByStop()) codec::Append(&suspended.state, true);
   if (beginning_) {
     const Ticket& ticket = beginning_->job.ticket;
     Encode(Request{ticket.session, ticket.tag, beginning_->begin},
@@ -590,9 +592,15 @@ void SessionStream::Finish(const Status& status) {
   call_.Finish(status);
 }
 
+// A member that stops first passes its streams on, as for a move. It ends them a moment later, if
+// their programs are connected to it. That looks to the next member as if the program had died.
+bool SessionStream::MayBeCutByStop() const {
+  return parts().stats->stopping || parts().executor.Now() < may_be_cut_until_;
+}
+
 void SessionStream::Close() {
   if (api_ == nullptr) return;
-  if (lock_ && !parts().stats->stopping && !MUTATION("volumes-lock-outlives-stream"))
+  if (lock_ && !MayBeCutByStop() && !MUTATION("volumes-lock-outlives-stream"))
     api_->duties().TellLeader(LockAsk::kClosed, *lock_);
   if (!parts().stats->stopping && IsListedButIdle())
     api_->duties().TellLeader(LockAsk::kLeft, last_write_);

@@ -108,6 +108,7 @@ class SessionStream final : public http::StreamHandler {
   void Send(const Job& job, std::string reply);
   void SendInterim(const Job& job, Outcome outcome);
   void Finish(const Status& status);
+  bool MayBeCutByStop() const;
   void Close();
 
   VolumeApi* api_;  // null after Leave
@@ -123,6 +124,7 @@ class SessionStream final : public http::StreamHandler {
   bool holds_ = false;          // it was granted, and no commit is on its way
   bool is_new_ = true;          // the session may have got the lock on another stream
   env::Time heard_, told_;      // last from the program, and to the leader
+  env::Time may_be_cut_until_;  // by the stop of the member that has passed it on
   int64_t heard_at_ = 0;        // the head's revision at `heard_`
   uint64_t first_tag_ = 0;      // of this stream
   Ticket last_write_;           // of its newest request that needed the permission to write
