@@ -1,8 +1,9 @@
 """Stores, volumes, buckets and file systems (docs/operating/stores.md, file-systems.md)."""
 
+from ..admin import Refused
 from ..clients import KEYS
 from ..model import DATA, moment
-from ..plan import step
+from ..plan import INTERRUPTED, step
 from ..services import Bucket, Files, Keys, Volume
 
 MOST_CLIENTS = 15
@@ -106,5 +107,11 @@ def clone(admin, world):
     require_room(admin, world)
     origin, began = admin.take([client for client in world.clients if client.kind is Files]), moment()
     name = world.new_name("clone")
-    admin.cairn("fs", "clone", origin.name, name, done="is in use")
+    try:
+        admin.cairn("fs", "clone", origin.name, name, done="is in use", refused="cannot resume")
+    except Refused:
+        if admin.manner != INTERRUPTED:
+            raise
+        admin.complete(["cairn", "fs", "rm", name, "--yes"], again=False, done=GONE)
+        admin.complete(["cairn", "fs", "clone", origin.name, name], again=False, done="is in use")
     world.add_client(Files, name, origin.model.since(began))

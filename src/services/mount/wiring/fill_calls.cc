@@ -163,6 +163,12 @@ FillCalls::Work FillCalls::Begin(FillBegin& begin, env::Time deadline) {
   const Work reading = copies_.Run<FillAnswer>(host_, target, ReadFillState);
   Result<FillAnswer> state = co_await reading;
   if (state.ok() && state->complete) co_return taken;
+  if (state.ok() && !has_same_origin && plan->from != GroupId() && plan->snapshot == 0) {
+    co_return Invalid(
+        Quoted(begin.name) +
+        " is an incomplete copy, and a clone without a snapshot cannot resume; delete "
+        "it with `cairn fs rm`, and repeat this command");
+  }
   if (state.ok() && !has_same_origin) {
     co_return Invalid(Quoted(begin.name) +
                       " is an incomplete copy of something else; name the same backup or snapshot "
