@@ -196,7 +196,7 @@ class Copies(unittest.TestCase):
         self.refused("incomplete", "fsck", "again")
         self.refused("is not open", "clone", "again", "x")
         self.refused("copy of something else", "create", "again", "--from", file, "--path=anna")
-        self.refused("cannot resume; delete it", "clone", "home", "again")
+        self.refused("copy of something else", "clone", "home", "again")
         self.refused("was incomplete", "create", "x", "--from-fs=again",
                      "--from", self.backup(self.cluster.folder / "half.cairn"))
         with stalled_restore() as command:

@@ -211,7 +211,8 @@ TEST_F(DataDirTest, AMemberThatJoinedWithoutNamingAFounderStillRefusesOtherPlace
               AllOf(HasSubstr("m2=http://127.0.0.1:2"), HasSubstr("none of these places")));
 
   ASSERT_TRUE(ReplaceFile(files_, data_dir() + "/member/expected", "damaged").ok());
-  EXPECT_THAT(ErrorOf(copy).message(), HasSubstr("none of these places"));
+  EXPECT_EQ(Open(Make("m1", {"--initial-cluster=m9=http://127.0.0.1:9"})).status(), OkStatus());
+  EXPECT_THAT(ErrorOf(Make("m1", {kTwoMembers})).message(), HasSubstr("none of these places"));
   EXPECT_TRUE(Open(Make("m1", {kTwoMembers, "--initial-cluster-state=existing"})).ok());
 }
 

@@ -35,7 +35,6 @@ class SiteService final : public frontend::Running {
                        [this](const auto& call) { return Do(std::nullopt, call.deadline); });
     process_.calls.Add(kOrderSiteCall,
                        [this](const auto& call) { return Do(call.request, call.deadline); });
-    runner_.ReportTo(host_.board());
     Tick();
   }
 

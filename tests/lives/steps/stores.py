@@ -2,11 +2,12 @@
 
 from ..admin import Refused
 from ..clients import KEYS
-from ..model import DATA, moment
-from ..plan import INTERRUPTED, step
+from ..model import COMMAND, DATA, Violation, moment
+from ..plan import step
 from ..services import Bucket, Files, Keys, Volume
 
 MOST_CLIENTS = 15
+MOST_CLONE_TRIES = 5
 WITH_QUOTA = (Bucket, Files, Volume)
 # Steps do not take a store for themselves, so the other step may remove it meanwhile.
 GONE = "no store|no volume|no file system"
@@ -107,11 +108,16 @@ def clone(admin, world):
     require_room(admin, world)
     origin, began = admin.take([client for client in world.clients if client.kind is Files]), moment()
     name = world.new_name("clone")
-    try:
-        admin.cairn("fs", "clone", origin.name, name, done="is in use", refused="cannot resume")
-    except Refused:
-        if admin.manner != INTERRUPTED:
-            raise
-        admin.complete(["cairn", "fs", "rm", name, "--yes"], again=False, done=GONE)
-        admin.complete(["cairn", "fs", "clone", origin.name, name], again=False, done="is in use")
+    words, patterns = ["cairn", "fs", "clone", origin.name, name], {"done": "is in use", "refused": "cannot resume"}
+    for tries in range(MOST_CLONE_TRIES):
+        try:
+            if tries == 0:
+                admin.command(*words, **patterns)
+            else:
+                admin.complete(words, False, **patterns)
+            break
+        except Refused:  # a killed or failed try has left an incomplete copy
+            admin.complete(["cairn", "fs", "rm", name, "--yes"], False, done=GONE)
+    else:
+        raise Violation(COMMAND, f"{MOST_CLONE_TRIES} clones of {origin.name} have stayed incomplete")
     world.add_client(Files, name, origin.model.since(began))

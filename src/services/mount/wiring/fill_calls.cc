@@ -159,11 +159,14 @@ FillCalls::Work FillCalls::Begin(FillBegin& begin, env::Time deadline) {
   const placement::StoreRecord* record = FindFileSystem(host_, begin.name);
   if (record == nullptr || record->origin.empty()) co_return taken;
   const bool has_same_origin = record->origin == origin;
+  const std::optional<Plan> earlier = codec::Parse<Plan>(record->origin);
   const CopyRoutines::Target target{record->group, deadline, kTargetRemoved};
   const Work reading = copies_.Run<FillAnswer>(host_, target, ReadFillState);
   Result<FillAnswer> state = co_await reading;
   if (state.ok() && state->complete) co_return taken;
-  if (state.ok() && !has_same_origin && plan->from != GroupId() && plan->snapshot == 0) {
+  const bool repeats_clone = plan->from != GroupId() && plan->snapshot == 0 && earlier &&
+                             earlier->from == plan->from && earlier->snapshot == 0;
+  if (state.ok() && !has_same_origin && repeats_clone) {
     co_return Invalid(
         Quoted(begin.name) +
         " is an incomplete copy, and a clone without a snapshot cannot resume; delete "
