@@ -78,16 +78,29 @@ class Leadership(unittest.TestCase):
         members = json.loads(cluster.etcdctl("member", "list", "-w", "json"))["members"]
         return {m["name"]: m["ID"] for m in members}
 
+    def move_leader(self, cluster, ids):
+        """Returns when the transfer began, or None if a slow sync may have moved the leadership too."""
+        def stalls():
+            return [member.log_text().count("the disk takes") for member in cluster.members]
+
+        before = stalls()
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        began = time.monotonic()
+        told = cluster.etcdctl("move-leader", f"{ids[follower.name]:x}", check=False)
+        successor = cluster.leader()
+        if stalls() != before or any(count % 2 for count in before):  # a stall logs its beginning and its end
+            return None
+        self.assertIn(f"Leadership transferred from {ids[leader.name]:x} to {ids[follower.name]:x}",
+                      told.stdout + told.stderr)
+        self.assertIs(successor, follower)
+        return began
+
     def test_move_leader(self):
         with Cluster(election_ms=ELECTION_MS) as cluster, RetryingClients(cluster.members) as clients:
             ids = self.ids(cluster)
             for _ in range(6):
                 self.more(cluster, clients)
-                leader, follower = cluster.leader(), cluster.followers()[0]
-                began = time.monotonic()
-                told = cluster.etcdctl("move-leader", f"{ids[follower.name]:x}")
-                self.assertIn(f"Leadership transferred from {ids[leader.name]:x} to {ids[follower.name]:x}", told)
-                self.assertIs(cluster.leader(), follower)
+                began = wait_for(lambda: self.move_leader(cluster, ids), "a transfer without a slow sync")
                 self.more(cluster, clients)
                 # An election after a timeout would have taken longer.
                 self.assertLess(clients.longest_gap_ms(began), ELECTION_MS)
