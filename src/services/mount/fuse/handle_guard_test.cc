@@ -6,6 +6,7 @@
 #include <map>
 #include <string>
 
+#include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
 
 namespace cairn::mount::handle_guard_test {
