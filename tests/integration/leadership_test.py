@@ -79,7 +79,7 @@ class Leadership(unittest.TestCase):
         return {m["name"]: m["ID"] for m in members}
 
     def move_leader(self, cluster, ids):
-        """Returns when the transfer began, or None if a slow sync may have moved the leadership too."""
+        """Returns when the transfer began, or None if it has failed because a slow sync moved the leadership."""
         def stalls():
             return [member.log_text().count("the disk takes") for member in cluster.members]
 
@@ -87,13 +87,13 @@ class Leadership(unittest.TestCase):
         leader, follower = cluster.leader(), cluster.followers()[0]
         began = time.monotonic()
         told = cluster.etcdctl("move-leader", f"{ids[follower.name]:x}", check=False)
-        successor = cluster.leader()
-        if stalls() != before or any(count % 2 for count in before):  # a stall logs its beginning and its end
-            return None
-        self.assertIn(f"Leadership transferred from {ids[leader.name]:x} to {ids[follower.name]:x}",
-                      told.stdout + told.stderr)
-        self.assertIs(successor, follower)
-        return began
+        expected = f"Leadership transferred from {ids[leader.name]:x} to {ids[follower.name]:x}"
+        if expected in told.stdout and cluster.leader() is follower:
+            return began
+        # A stall logs its beginning and its end.
+        self.assertTrue(stalls() != before or any(count % 2 for count in before),
+                        f"{follower.name} should follow {leader.name}: {told.stdout}{told.stderr}")
+        return None
 
     def test_move_leader(self):
         with Cluster(election_ms=ELECTION_MS) as cluster, RetryingClients(cluster.members) as clients:
