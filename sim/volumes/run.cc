@@ -49,7 +49,7 @@ class Port final : private member::GroupObserver {
   router::EtcdFrontEnd& front_end() { return *front_end_; }
   const std::shared_ptr<volumes::VolumeStats>& stats() const { return stats_; }
 
-  // What a server does on SIGTERM, before it closes its connections.
+  // Stops serving as a server does on SIGTERM, but leaves the connections open.
   void Stop(env::Time deadline) {
     stats_->stopping = true;
     front_end_->Stop(deadline, [] {});
