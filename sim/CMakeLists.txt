@@ -40,7 +40,8 @@ cairn_optimize_little(cairn-sim)
 # The checkers, and the workload of each service (workload.h).
 cairn_add_subfolders()
 
-cairn_test(sim_test SOURCES coverage_test.cc excuses_test.cc invariants_test.cc lossy_link_test.cc DEPS cairn_sim)
+cairn_test(sim_test SOURCES cluster_test.cc coverage_test.cc excuses_test.cc invariants_test.cc lossy_link_test.cc
+  DEPS cairn_sim)
 
 # From 200 seeds on, a run also checks that every fault came about (coverage.h).
 cairn_seeds(keys 19 200)

@@ -414,6 +414,18 @@ void Cluster::ObserveRepair(Node& node) {
   repairs_ += std::exchange(node.repairing, false) ? 1 : 0;
 }
 
+// A member is readmitted to each group separately, so the first group says nothing about the others.
+bool Cluster::AllCopiesWhole(const Node& node) const {
+  return std::ranges::all_of(groups_, [&](const auto& entry) {
+    const auto& [group, checks] = entry;
+    if (member::GroupMember* copy = checks.member(node.host->index()))
+      return copy->whole() && copy->replica().health().ok();
+    const placement::StoreRecord* store =
+        node.process ? node.process->stores().Find(group) : nullptr;
+    return store != nullptr && !store->HasCopyOn(node.id);
+  });
+}
+
 bool Cluster::OthersWhole(size_t i) const {
   const NodeId id = nodes_[i]->id;
   return std::ranges::none_of(nodes_, [&](const auto& node) {
@@ -424,7 +436,7 @@ bool Cluster::OthersWhole(size_t i) const {
       }
     }
     const bool hurt = node->hurt || HasAnyOf(node->host->disk(), node->damaged_tables) ||
-                      (extension_.whole && !extension_.whole(node->host->index()));
+                      (options_.workload != nullptr && !AllCopiesWhole(*node));
     return node->id != id && hurt && !removed_.contains(node->id);
   });
 }

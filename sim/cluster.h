@@ -38,8 +38,6 @@ class Cluster {
     std::function<void(size_t i, member::MemberOptions&)> adjust = {};
     // The result is destroyed right before the Host.
     std::function<std::shared_ptr<void>(size_t i, env::sim::Process&, member::Host&)> attach = {};
-    // Whether the member's copy of the run's store is intact. Until then no other is damaged.
-    std::function<bool(size_t i)> whole = {};
   };
   void SetExtension(Extension extension) { extension_ = std::move(extension); }
   // For `attach`: the member's port for etcd's clients, which does not listen yet. Keep it until the process dies.
@@ -112,7 +110,8 @@ class Cluster {
   void NoteDamagedFile(size_t i, const std::string& path);
   bool was_damaged(size_t i) const { return nodes_[i]->was_damaged; }
   // Whether the other members are intact and form a majority without this one. Otherwise the
-  // cluster may not recover: see docs/internals/snapshots.md#damage.
+  // cluster may not recover: see docs/internals/snapshots.md#damage. With a service, every store
+  // counts. Runs of keys count only the first group, so they also test the loss of a store.
   bool OthersWhole(size_t i) const;
   // Empties the disk of a member that is down. Returns false if that is not allowed now, because
   // the others must be able to tell that it has run before (docs/internals/snapshots.md,
@@ -188,6 +187,7 @@ class Cluster {
 
   // The running member that has applied most. Null if none is running.
   member::GroupMember* Furthest();
+  bool AllCopiesWhole(const Node& node) const;
   bool CanFindOut(size_t i);
   void Open(size_t i, env::sim::Process& process);
   bool AsksFirst(size_t i) const;

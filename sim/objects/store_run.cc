@@ -77,10 +77,6 @@ void StoreRun::Extend(decltype(Cluster::Extension::adjust) adjust,
     objects::AddStoreKind(member);
     if (more) more(i, member);
   };
-  const auto whole = [this](size_t i) {
-    member::GroupMember* copy = cluster_.member(i, group_);
-    return copy != nullptr && copy->whole();
-  };
   const auto with_key = [this, serve = std::move(attach)](size_t i, env::sim::Process& process,
                                                           member::Host& host) {
     env::FileSystem& files = process.env().files;
@@ -88,7 +84,7 @@ void StoreRun::Extend(decltype(Cluster::Extension::adjust) adjust,
       static_cast<void>(env::ReplaceFile(files, kMasterKeyFile, std::string(64, 'a')));
     return serve(i, process, host);
   };
-  cluster_.SetExtension({with_store, with_key, whole});
+  cluster_.SetExtension({with_store, with_key});
 }
 
 objects::NodeOptions StoreRun::NodeOptionsOf(size_t i) const {

@@ -19,7 +19,7 @@ void Adapt(RunOptions* o) {
   o->election = o->heartbeat * OneOf(random, {5, 8});
   o->scrub_bytes_per_second = 0;
   o->window_bytes = std::max<size_t>(o->window_bytes, 16 << 10);
-  // The nemesis knows only of two groups whether their other copies are whole. Tokens need the clocks.
+  // Damage is left to the simulators of the single services. Tokens need the clocks.
   for (const Fault fault : {Fault::kDamageStore, Fault::kDamageLog, Fault::kClockJump})
     o->fault_on[static_cast<int>(fault)] = false;
 }

@@ -87,8 +87,7 @@ class VolumesRun final : public Simulation {
     const auto adjust = [this](size_t, member::MemberOptions& member) {
       volumes::AddStoreKind(member, settings_.patch_bytes);
     };
-    cluster_.SetExtension({adjust, std::bind_front(&VolumesRun::Serve, this),
-                           std::bind_front(&VolumesRun::IsWhole, this)});
+    cluster_.SetExtension({adjust, std::bind_front(&VolumesRun::Serve, this)});
   }
 
  private:
@@ -133,14 +132,6 @@ class VolumesRun final : public Simulation {
     copy.replica().Propose(
         volumes::CommandOf(volumes::kUndoCommand, {machine.upload()->id, machine.head().time_ms}),
         copy.env().executor.Now() + seconds(1), [](const auto&) {});
-  }
-
-  bool IsWhole(size_t i) {
-    member::GroupMember* copy = cluster_.member(i, kVolumeGroup);
-    if (copy != nullptr) return copy->whole();
-    const member::Host* host = cluster_.process(i);
-    const placement::StoreRecord* store = host ? host->stores().Find(kVolumeGroup) : nullptr;
-    return store != nullptr && !store->HasCopyOn(cluster_.id(i));
   }
 
   // Runs `task` on any member that is up.
