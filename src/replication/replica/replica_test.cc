@@ -178,6 +178,26 @@ TEST_F(ReplicaTest, AfterAPauseTheDiskDoesNotCountAsStalled) {
   log::SetSink(nullptr, log::Level::kWarn);
 }
 
+// Here even a single tick is as long as a stall.
+TEST_F(ReplicaTest, WithSlowHeartbeatsAPauseIsNoStallEither) {
+  options.inline_sync_bytes = 0;
+  Options slow;
+  slow.heartbeat_interval = env::seconds(5);
+  slow.election_timeout = env::seconds(50);
+  Start({NodeId(1)}, {}, slow);
+  std::vector<std::string> warnings;
+  log::SetSink([&](log::Level, std::string_view message,
+                   std::span<const log::Field>) { warnings.emplace_back(message); },
+               log::Level::kWarn);
+  Propose("a", env::seconds(60));
+  loop.Turn();  // the write waits for its worker
+  loop.SkipToTimers(env::seconds(3));
+  EXPECT_THAT(warnings, IsEmpty());
+  loop.RunTimers(env::seconds(1));
+  EXPECT_THAT(warnings, ElementsAre(HasSubstr("the disk takes no writes")));
+  log::SetSink(nullptr, log::Level::kWarn);
+}
+
 TEST_F(ReplicaTest, ALongEntryIsAppliedInSlices) {
   Start({NodeId(1)});
   Propose("a");

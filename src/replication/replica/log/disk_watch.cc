@@ -1,6 +1,7 @@
 #include "src/replication/replica/log/disk_watch.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
@@ -16,13 +17,12 @@ constexpr env::Duration kStateStallAfter = env::seconds(60);
 
 }  // namespace
 
-env::Duration DiskWatch::LogAge() const {
-  const uint64_t now = ticks_.count();
-  uint64_t oldest = now;
-  for (size_t i = 0; i < writes_begun_.size() && oldest == now; ++i) {
+env::Duration DiskWatch::LogAgeAt(uint64_t tick) const {
+  uint64_t oldest = tick;
+  for (size_t i = 0; i < writes_begun_.size() && oldest == tick; ++i) {
     oldest = std::min(oldest, writes_begun_[i]);
   }
-  return (now - oldest) * ticks_.length();
+  return (tick - oldest) * ticks_.length();
 }
 
 env::Duration DiskWatch::StateAge(bool entries_wait) {
@@ -35,9 +35,13 @@ env::Duration DiskWatch::StateAge(bool entries_wait) {
 }
 
 std::optional<bool> DiskWatch::Look(bool entries_wait) {
-  const env::Duration log_age = LogAge();
+  const env::Duration log_age = LogAgeAt(ticks_.count());
+  const env::Duration earlier_age = LogAgeAt(std::exchange(last_look_, ticks_.count()));
   const env::Duration state_age = StateAge(entries_wait);
-  const bool log_stalled = log_age >= options_.disk_stall_after;
+  // A pause of the process adds up to a heartbeat to the ticks, and a heartbeat may be longer than
+  // the limit. So the write must have been slow at the previous look already.
+  const bool log_stalled =
+      log_age >= options_.disk_stall_after && earlier_age >= options_.disk_stall_after / 2;
   const bool stalled =
       (log_stalled || state_age >= kStateStallAfter) && !MUTATION("disk-stall-ignored");
   if (stalled == stalled_) return std::nullopt;

@@ -33,7 +33,8 @@ class DiskWatch {
  private:
   static constexpr uint64_t kNeedsNoSync = UINT64_MAX;
 
-  env::Duration LogAge() const;
+  // How old the oldest write that is still open was at that tick.
+  env::Duration LogAgeAt(uint64_t tick) const;
   env::Duration StateAge(bool entries_wait);
 
   const Options& options_;
@@ -44,6 +45,7 @@ class DiskWatch {
   Ring<uint64_t> writes_begun_;  // the tick of each write that is not durable yet, or kNeedsNoSync
   LogIndex state_durable_;       // the state machine's durable() at the last tick
   uint64_t state_moved_ = 0;     // the last tick at which that had moved, or nothing waited for it
+  uint64_t last_look_ = 0;       // a tick
   bool stalled_ = false;
 };
 
