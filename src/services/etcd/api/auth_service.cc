@@ -30,38 +30,40 @@ AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor
       member_(member),
       await_copies_(std::move(await_copies)) {
   if (await_copies_) {
-    methods.HandleUnary(methods.Declare(frontend::kGetClosedCall), this, &AuthService::GetClosed);
-    methods.HandleUnary(methods.Declare(frontend::kSetClosedCall), this, &AuthService::SetClosed);
-    methods.HandleUnary(methods.Declare(frontend::kListPasswordlessCall), this,
-                        &AuthService::UserList);
+    methods.HandleWithLeader(methods.Declare(frontend::kGetClosedCall), this,
+                             &AuthService::GetClosed);
+    methods.HandleWithLeader(methods.Declare(frontend::kSetClosedCall), this,
+                             &AuthService::SetClosed);
+    methods.HandleWithLeader(methods.Declare(frontend::kListPasswordlessCall), this,
+                             &AuthService::UserList);
   }
   methods.HandleUnary("/etcdserverpb.Auth/Authenticate", this, &AuthService::Authenticate,
                       Methods::Needs::kLogin);
   methods.HandleUnary("/etcdserverpb.Auth/AuthStatus", this, &AuthService::AuthStatus,
                       Methods::Needs::kLogin);
-  methods.HandleUnary("/etcdserverpb.Auth/AuthEnable", this, &AuthService::AuthEnable);
-  methods.HandleUnary("/etcdserverpb.Auth/AuthDisable", this, &AuthService::AuthDisable);
-  methods.HandleUnary("/etcdserverpb.Auth/UserAdd", this, &AuthService::UserAdd);
-  methods.HandleUnary("/etcdserverpb.Auth/UserChangePassword", this,
-                      &AuthService::UserChangePassword);
-  methods.HandleUnary("/etcdserverpb.Auth/UserGet", this, &AuthService::UserGet);
-  methods.HandleUnary("/etcdserverpb.Auth/UserList", this, &AuthService::UserList);
-  methods.HandleUnary("/etcdserverpb.Auth/RoleGet", this, &AuthService::RoleGet);
-  methods.HandleUnary("/etcdserverpb.Auth/RoleList", this, &AuthService::RoleList);
-  methods.HandleUnary("/etcdserverpb.Auth/UserDelete", this,
-                      &AuthService::ChangeAsAsked<command::Kind::kUserDelete>);
-  methods.HandleUnary("/etcdserverpb.Auth/UserGrantRole", this,
-                      &AuthService::ChangeAsAsked<command::Kind::kUserGrantRole>);
-  methods.HandleUnary("/etcdserverpb.Auth/UserRevokeRole", this,
-                      &AuthService::ChangeAsAsked<command::Kind::kUserRevokeRole>);
-  methods.HandleUnary("/etcdserverpb.Auth/RoleAdd", this,
-                      &AuthService::ChangeAsAsked<command::Kind::kRoleAdd>);
-  methods.HandleUnary("/etcdserverpb.Auth/RoleDelete", this,
-                      &AuthService::ChangeAsAsked<command::Kind::kRoleDelete>);
-  methods.HandleUnary("/etcdserverpb.Auth/RoleGrantPermission", this,
-                      &AuthService::ChangeAsAsked<command::Kind::kRoleGrantPermission>);
-  methods.HandleUnary("/etcdserverpb.Auth/RoleRevokePermission", this,
-                      &AuthService::ChangeAsAsked<command::Kind::kRoleRevokePermission>);
+  methods.HandleWithLeader("/etcdserverpb.Auth/AuthEnable", this, &AuthService::AuthEnable);
+  methods.HandleWithLeader("/etcdserverpb.Auth/AuthDisable", this, &AuthService::AuthDisable);
+  methods.HandleWithLeader("/etcdserverpb.Auth/UserAdd", this, &AuthService::UserAdd);
+  methods.HandleWithLeader("/etcdserverpb.Auth/UserChangePassword", this,
+                           &AuthService::UserChangePassword);
+  methods.HandleWithLeader("/etcdserverpb.Auth/UserGet", this, &AuthService::UserGet);
+  methods.HandleWithLeader("/etcdserverpb.Auth/UserList", this, &AuthService::UserList);
+  methods.HandleWithLeader("/etcdserverpb.Auth/RoleGet", this, &AuthService::RoleGet);
+  methods.HandleWithLeader("/etcdserverpb.Auth/RoleList", this, &AuthService::RoleList);
+  methods.HandleWithLeader("/etcdserverpb.Auth/UserDelete", this,
+                           &AuthService::ChangeAsAsked<command::Kind::kUserDelete>);
+  methods.HandleWithLeader("/etcdserverpb.Auth/UserGrantRole", this,
+                           &AuthService::ChangeAsAsked<command::Kind::kUserGrantRole>);
+  methods.HandleWithLeader("/etcdserverpb.Auth/UserRevokeRole", this,
+                           &AuthService::ChangeAsAsked<command::Kind::kUserRevokeRole>);
+  methods.HandleWithLeader("/etcdserverpb.Auth/RoleAdd", this,
+                           &AuthService::ChangeAsAsked<command::Kind::kRoleAdd>);
+  methods.HandleWithLeader("/etcdserverpb.Auth/RoleDelete", this,
+                           &AuthService::ChangeAsAsked<command::Kind::kRoleDelete>);
+  methods.HandleWithLeader("/etcdserverpb.Auth/RoleGrantPermission", this,
+                           &AuthService::ChangeAsAsked<command::Kind::kRoleGrantPermission>);
+  methods.HandleWithLeader("/etcdserverpb.Auth/RoleRevokePermission", this,
+                           &AuthService::ChangeAsAsked<command::Kind::kRoleRevokePermission>);
 }
 
 // ---- Authentication

@@ -564,6 +564,44 @@ TEST_F(FollowerTest, TakesATokenBeforeItKnowsThatUsersAreOn) {
   }
 }
 
+TEST_F(FollowerTest, ACallThatWaitsForALeaderKeepsItsToken) {
+  Enable();
+  ApiHarness h;
+  h.OnServer([&] {
+    h.replica().leader_now = kNobody;
+    h.replica().read_delay = h.replica().propose_delay = env::milliseconds(500);
+  });
+  const auto begin = [&](const std::string& method, const auto& request) {
+    return h.Begin("/etcdserverpb.KV/" + method, request.SerializeAsString(), root_);
+  };
+  PutRequest put;
+  put.set_key("a1");
+  RangeRequest range;
+  range.set_key("a1");
+  TxnRequest txn;
+  *txn.add_success()->mutable_request_put() = put;
+  const auto waiting = {begin("Put", put),
+                        begin("Range", range),
+                        begin("Txn", txn),
+                        h.Begin("/etcdserverpb.Lease/LeaseLeases", "", root_),
+                        h.Begin("/etcdserverpb.Auth/UserList", "", root_),
+                        h.Begin("/etcdserverpb.Maintenance/Alarm", "", root_)};
+  range.set_serializable(true);
+  *txn.mutable_success(0)->mutable_request_range() = range;
+  const auto at_once = {begin("Range", range), begin("Txn", txn)};
+  h.world().RunFor(env::milliseconds(100));
+  for (const uint64_t call : at_once) {
+    ASSERT_NE(h.Answer(call), nullptr);
+    EXPECT_TRUE(h.Answer(call)->ok()) << h.Answer(call)->status();
+  }
+  Follow(h);
+  h.world().RunFor(env::seconds(2));
+  for (const uint64_t call : waiting) {
+    ASSERT_NE(h.Answer(call), nullptr);
+    EXPECT_TRUE(h.Answer(call)->ok()) << h.Answer(call)->status();
+  }
+}
+
 // People need the status most when there is no leader, so strangers learn at once that they need a
 // password.
 TEST_F(AuthServiceTest, RefusesStrangersAtOnceIfThereIsNoLeader) {

@@ -20,6 +20,11 @@ constexpr env::Duration kBetweenProposals = env::milliseconds(100);
 // The last answer needs time to reach the client, which should learn the reason.
 constexpr env::Duration kLastProposalBefore = env::milliseconds(500);
 
+bool ListIsLinearizable(std::string_view message) {
+  etcdserverpb::MemberListRequest request;
+  return Parse(message, &request) && request.linearizable();
+}
+
 // Sorted and without duplicates, because member ids are computed from the URLs.
 template <class Urls>
 Result<std::vector<std::string>> ReadUrls(const Urls& texts) {
@@ -47,11 +52,15 @@ ClusterService::ClusterService(Methods& methods, const Callers& callers, env::Ex
       cluster_(cluster),
       member_(member),
       copies_(std::move(copies)) {
-  methods.HandleUnary("/etcdserverpb.Cluster/MemberAdd", this, &ClusterService::MemberAdd);
-  methods.HandleUnary("/etcdserverpb.Cluster/MemberRemove", this, &ClusterService::MemberRemove);
-  methods.HandleUnary("/etcdserverpb.Cluster/MemberUpdate", this, &ClusterService::MemberUpdate);
-  methods.HandleUnary("/etcdserverpb.Cluster/MemberPromote", this, &ClusterService::MemberPromote);
-  methods.HandleUnary("/etcdserverpb.Cluster/MemberList", this, &ClusterService::MemberList);
+  methods.HandleWithLeader("/etcdserverpb.Cluster/MemberAdd", this, &ClusterService::MemberAdd);
+  methods.HandleWithLeader("/etcdserverpb.Cluster/MemberRemove", this,
+                           &ClusterService::MemberRemove);
+  methods.HandleWithLeader("/etcdserverpb.Cluster/MemberUpdate", this,
+                           &ClusterService::MemberUpdate);
+  methods.HandleWithLeader("/etcdserverpb.Cluster/MemberPromote", this,
+                           &ClusterService::MemberPromote);
+  methods.HandleUnary("/etcdserverpb.Cluster/MemberList", this, &ClusterService::MemberList,
+                      Methods::Needs::kReady, ListIsLinearizable);
 }
 
 void ClusterService::MemberAdd(const http::CallInfo& info, std::string_view message,

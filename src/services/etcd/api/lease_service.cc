@@ -261,10 +261,10 @@ LeaseService::LeaseService(Methods& methods, const Callers& callers, replica::Re
           if (stream.wants_leader()) stream.End(NoLeader());
         });
       }) {
-  methods.HandleUnary("/etcdserverpb.Lease/LeaseGrant", this, &LeaseService::Grant);
-  methods.HandleUnary("/etcdserverpb.Lease/LeaseRevoke", this, &LeaseService::Revoke);
-  methods.HandleUnary("/etcdserverpb.Lease/LeaseTimeToLive", this, &LeaseService::TimeToLive);
-  methods.HandleUnary("/etcdserverpb.Lease/LeaseLeases", this, &LeaseService::Leases);
+  methods.HandleWithLeader("/etcdserverpb.Lease/LeaseGrant", this, &LeaseService::Grant);
+  methods.HandleWithLeader("/etcdserverpb.Lease/LeaseRevoke", this, &LeaseService::Revoke);
+  methods.HandleWithLeader("/etcdserverpb.Lease/LeaseTimeToLive", this, &LeaseService::TimeToLive);
+  methods.HandleWithLeader("/etcdserverpb.Lease/LeaseLeases", this, &LeaseService::Leases);
   methods.HandleStream("/etcdserverpb.Lease/LeaseKeepAlive", this, &LeaseService::KeepAlive);
 }
 

@@ -13,7 +13,8 @@ constexpr size_t kMostIdentityBytes = 4 << 20;
 
 class IdentityService {
  public:
-  explicit IdentityService(etcd::StoreApi& root) : callers_(root.services().callers()) {
+  explicit IdentityService(etcd::StoreApi& root)
+      : callers_(root.services().callers()), replica_(root.group().replica()) {
     root.services().methods().HandleUnary(Identities::kPath, this, &IdentityService::Identify,
                                           etcd::Methods::Needs::kWorking);
   }
@@ -25,11 +26,16 @@ class IdentityService {
     // A watch must go on when authentication is switched on later.
     const auth::Caller certified{callers_.UserOf(info.common_name)};
     std::string answer = etcd::BeginState(*caller != nullptr ? caller->get() : &certified);
-    WireWriter(&answer).U8(!callers_.MayAdminister(*caller).ok());
+    // Without a leader, this copy may have missed that authentication was switched on. Then the
+    // shards must judge.
+    const bool unsure =
+        !callers_.enabled() && !etcd::TokenOf(info).empty() && replica_.leader() == kNobody;
+    WireWriter(&answer).U8(unsure || !callers_.MayAdminister(*caller).ok());
     call.Reply(std::move(answer));
   }
 
   const etcd::Callers& callers_;
+  const replica::Replica& replica_;
 };
 
 }  // namespace

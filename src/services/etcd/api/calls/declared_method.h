@@ -16,8 +16,10 @@ class DeclaredMethod {
  public:
   DeclaredMethod(Methods& methods, const Callers& callers, frontend::ServedCall served)
       : methods_(methods), callers_(callers), served_(std::move(served)), spec_(*served_.spec) {
+    const bool awaits_leader =
+        spec_.serving.needs_leader && spec_.permission != frontend::Permission::kAnybody;
     methods.HandleUnary(methods.Declare(spec_, served_.request_type), this, &DeclaredMethod::Serve,
-                        NeedsOf(spec_.serving.members));
+                        NeedsOf(spec_.serving.members), awaits_leader ? Methods::Always : nullptr);
   }
   DeclaredMethod(const DeclaredMethod&) = delete;
   DeclaredMethod& operator=(const DeclaredMethod&) = delete;

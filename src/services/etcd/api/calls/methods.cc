@@ -60,28 +60,31 @@ struct Methods::HeldCall {
   }
 };
 
-void Methods::Hold(Needs needs, const http::CallInfo& info, std::string_view message,
-                   http::UnaryCall call, http::UnaryHandler handler) const {
+void Methods::Hold(Needs needs, AwaitsLeader awaits_leader, const http::CallInfo& info,
+                   std::string_view message, http::UnaryCall call,
+                   http::UnaryHandler handler) const {
   CallOrigin origin(info);
   auto request = HeldRequest::Hold(budget_, message, origin.bytes());
   if (request == nullptr) return call.Fail(TooMuchHeld());
   Timeout timeout =
       needs == Needs::kWorking ? TimeoutOfRange(info) : Timeout{Deadline(info), OkStatus()};
+  const bool must_ask = !callers_.enabled() && HasLoggedIn(info) && awaits_leader != nullptr &&
+                        awaits_leader(message);
   auto held =
       std::make_unique<HeldCall>(HeldCall{std::move(origin), std::string(info.path), info.deadline,
                                           std::move(request), std::move(handler), std::move(call)});
-  freshness_.Await(timeout.deadline, /*serializable=*/true,
-                   [this, needs, until = timeout.deadline, refusal = std::move(timeout.refusal),
-                    held = std::move(held)](const Status& status) mutable {
-                     // If there is no leader to ask, what this member knows decides.
-                     if (!status.ok() && !catch_up_.done()) {
-                       return held->call.Fail(refusal.ok() ? ToEtcdError(status) : refusal);
-                     }
-                     if (!FenceMustWait(needs, held->origin.InfoFor({}))) return held->Run();
-                     // If that takes too long, a write is refused. Reads ignore the fence.
-                     agreement_.Await(until,
-                                      [held = std::move(held)](const Status&) { held->Run(); });
-                   });
+  freshness_.Await(
+      timeout.deadline, /*serializable=*/!must_ask,
+      [this, needs, must_ask, until = timeout.deadline, refusal = std::move(timeout.refusal),
+       held = std::move(held)](const Status& status) mutable {
+        // Other calls go on without a leader, by what this member knows.
+        if (!status.ok() && (must_ask || !catch_up_.done())) {
+          return held->call.Fail(refusal.ok() ? ToEtcdError(status) : refusal);
+        }
+        if (!FenceMustWait(needs, held->origin.InfoFor({}))) return held->Run();
+        // If that takes too long, a write is refused. Reads ignore the fence.
+        agreement_.Await(until, [held = std::move(held)](const Status&) { held->Run(); });
+      });
 }
 
 }  // namespace cairn::etcd

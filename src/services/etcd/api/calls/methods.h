@@ -3,7 +3,8 @@
 //
 // After a start, this member has only the state of its last flush, and a follower is always slightly
 // behind. It may then not know the caller's user or token, or not even that authentication is on. So
-// calls wait until this member has caught up, if it has just started or cannot tell who calls.
+// calls wait until this member has caught up, if it has just started or cannot tell who calls. Without
+// a leader to ask, what it knows decides, unless the call needs a leader anyway (AwaitsLeader).
 //
 // Calls with a fence also wait until all members know fences (agreement.h).
 #pragma once
@@ -41,6 +42,12 @@ class Methods {
     kLogin,    // like kReady, for calls that need no user
   };
 
+  // Whether a request waits for a leader in any case, as a write does. If it has a token, and this
+  // member believes that authentication is off, the request waits before its caller is identified.
+  // Otherwise it would go on as nobody's, and be refused once the member has caught up.
+  using AwaitsLeader = bool (*)(std::string_view message);
+  static bool Always(std::string_view) { return true; }
+
   // `request_timeout`: for clients that set no shorter one. The references must outlive this
   // object.
   Methods(http::Routes& server, const env::Executor& executor, const ThisMember& member,
@@ -68,8 +75,8 @@ class Methods {
   void HandleUnary(std::string_view path, Service* service,
                    void (Service::*handler)(const http::CallInfo&, std::string_view,
                                             http::UnaryCall),
-                   Needs needs = Needs::kReady) {
-    server_.HandleUnary(std::string(path), [this, service, handler, needs](
+                   Needs needs = Needs::kReady, AwaitsLeader awaits_leader = nullptr) {
+    server_.HandleUnary(std::string(path), [this, service, handler, needs, awaits_leader](
                                                const http::CallInfo& info, std::string_view message,
                                                http::UnaryCall call) {
       if (Status status = Check(needs, info); !status.ok()) return call.Fail(status);
@@ -77,12 +84,17 @@ class Methods {
         return (service->*handler)(info, message, std::move(call));
       http::CallInfo identified = info;
       if (Identify(&identified)) return (service->*handler)(identified, message, std::move(call));
-      Hold(needs, info, message, std::move(call),
+      Hold(needs, awaits_leader, info, message, std::move(call),
            [service, handler](const http::CallInfo& later, std::string_view bytes,
                               http::UnaryCall held) {
              (service->*handler)(later, bytes, std::move(held));
            });
     });
+  }
+  // The same for a method whose calls all wait for a leader, such as a write.
+  template <class Service, class Handler>
+  void HandleWithLeader(std::string_view path, Service* service, Handler handler) {
+    HandleUnary(path, service, handler, Needs::kReady, Always);
   }
   // The same for a streaming method. `open` returns what receives the client's messages. It runs at
   // once. StreamCaller tells who sends the messages.
@@ -168,8 +180,8 @@ class Methods {
   bool Identify(http::CallInfo* info) const;
   struct HeldCall;
   // Runs the handler when this member has caught up, and all members know the call's fence.
-  void Hold(Needs needs, const http::CallInfo& info, std::string_view message, http::UnaryCall call,
-            http::UnaryHandler handler) const;
+  void Hold(Needs needs, AwaitsLeader awaits_leader, const http::CallInfo& info,
+            std::string_view message, http::UnaryCall call, http::UnaryHandler handler) const;
 
   http::Routes& server_;
   const env::Executor& executor_;

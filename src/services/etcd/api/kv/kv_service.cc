@@ -35,6 +35,17 @@ Status NotAnswered(const Status& why) {
   return Status::OutcomeUnknown(StatusCode::kUnavailable, why.message());
 }
 
+bool RangeAwaitsLeader(std::string_view message) {
+  RangeRequest request;
+  return !Parse(message, &request) || !request.serializable;
+}
+
+bool TxnAwaitsLeader(std::string_view message) {
+  constexpr size_t kMostOperations = 4096;  // bounds the memory; a longer one simply waits
+  TxnRequest request;
+  return Parse(message, kMostOperations, &request) != ParseOutcome::kOk || !IsSerializable(request);
+}
+
 }  // namespace
 
 // Answers a transaction over ranges that is read-only or already applied. The service's counters
@@ -94,12 +105,14 @@ KvService::KvService(Methods& methods, replica::Replica& replica, Machine& machi
       max_txn_ops_(limits.max_txn_ops),
       max_request_bytes_(limits.max_request_bytes) {
   // Learners serve ranges too.
-  methods.HandleUnary("/etcdserverpb.KV/Range", this, &KvService::Range, Methods::Needs::kWorking);
+  methods.HandleUnary("/etcdserverpb.KV/Range", this, &KvService::Range, Methods::Needs::kWorking,
+                      RangeAwaitsLeader);
   methods.HandleStream("/etcdserverpb.KV/RangeStream", this, &KvService::RangeStream);
-  methods.HandleUnary("/etcdserverpb.KV/Put", this, &KvService::Put);
-  methods.HandleUnary("/etcdserverpb.KV/DeleteRange", this, &KvService::DeleteRange);
-  methods.HandleUnary("/etcdserverpb.KV/Txn", this, &KvService::Txn);
-  methods.HandleUnary("/etcdserverpb.KV/Compact", this, &KvService::Compact);
+  methods.HandleWithLeader("/etcdserverpb.KV/Put", this, &KvService::Put);
+  methods.HandleWithLeader("/etcdserverpb.KV/DeleteRange", this, &KvService::DeleteRange);
+  methods.HandleUnary("/etcdserverpb.KV/Txn", this, &KvService::Txn, Methods::Needs::kReady,
+                      TxnAwaitsLeader);
+  methods.HandleWithLeader("/etcdserverpb.KV/Compact", this, &KvService::Compact);
 }
 
 void KvService::Range(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {

@@ -171,10 +171,10 @@ class ElectionService::Observer final : public http::StreamHandler, private http
 
 ElectionService::ElectionService(Methods& methods, InnerCalls inner_calls, LockClaims& claims)
     : inner_calls_(inner_calls), claims_(claims) {
-  methods.HandleUnary("/v3electionpb.Election/Campaign", this, &ElectionService::Campaign);
-  methods.HandleUnary("/v3electionpb.Election/Proclaim", this, &ElectionService::Proclaim);
+  methods.HandleWithLeader("/v3electionpb.Election/Campaign", this, &ElectionService::Campaign);
+  methods.HandleWithLeader("/v3electionpb.Election/Proclaim", this, &ElectionService::Proclaim);
   methods.HandleUnary("/v3electionpb.Election/Leader", this, &ElectionService::Leader);
-  methods.HandleUnary("/v3electionpb.Election/Resign", this, &ElectionService::Resign);
+  methods.HandleWithLeader("/v3electionpb.Election/Resign", this, &ElectionService::Resign);
   methods.HandleStream("/v3electionpb.Election/Observe", this, &ElectionService::Observe);
 }
 

@@ -12,8 +12,8 @@ namespace cairn::etcd {
 
 LockService::LockService(Methods& methods, InnerCalls inner_calls, LockClaims& claims)
     : inner_calls_(inner_calls), claims_(claims) {
-  methods.HandleUnary("/v3lockpb.Lock/Lock", this, &LockService::Lock);
-  methods.HandleUnary("/v3lockpb.Lock/Unlock", this, &LockService::Unlock);
+  methods.HandleWithLeader("/v3lockpb.Lock/Lock", this, &LockService::Lock);
+  methods.HandleWithLeader("/v3lockpb.Lock/Unlock", this, &LockService::Unlock);
 }
 
 void LockService::Lock(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {

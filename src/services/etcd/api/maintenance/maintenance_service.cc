@@ -51,7 +51,7 @@ MaintenanceService::MaintenanceService(Methods& methods, const Callers& callers,
       defragmentation_(store) {
   methods.HandleUnary("/etcdserverpb.Maintenance/Status", this, &MaintenanceService::GetStatus,
                       Methods::Needs::kNothing);
-  methods.HandleUnary("/etcdserverpb.Maintenance/Alarm", this, &MaintenanceService::Alarm);
+  methods.HandleWithLeader("/etcdserverpb.Maintenance/Alarm", this, &MaintenanceService::Alarm);
   methods.HandleUnary("/etcdserverpb.Maintenance/Defragment", this,
                       &MaintenanceService::ForRoot<&MaintenanceService::Defragment>);
   methods.HandleUnary("/etcdserverpb.Maintenance/MoveLeader", this,
