@@ -1,4 +1,4 @@
-// The changes of a Record, which are the bodies of command::Kind::kTrust. They need version::kSixth.
+// The changes of a Record, which are the bodies of command::Kind::kTrust. They need kTrustRecord.
 //
 // The rules are pure functions. So a member tries a change on its own copy first, and proposes neither
 // what would be refused nor what would change nothing. Each change may be repeated.
@@ -10,9 +10,12 @@
 
 #include "src/base/status.h"
 #include "src/cluster/trust/record.h"
+#include "src/cluster/version/version.h"
 #include "src/store/auth/directory.h"
 
 namespace cairn::trust {
+
+inline constexpr version::Version kTrustRecord = version::kSixth;
 
 // The whole record is in memory, and is written anew with each change.
 inline constexpr size_t kMostInvitations = 1024;

@@ -48,6 +48,7 @@ inline constexpr Version kNarrowLeaseEnds = kFifth;
 inline constexpr Version kNewCatalogWrites = kFifth;
 inline constexpr Version kNewLedgerRules = kFifth;
 inline constexpr Version kNodeTokens = kFifth;
+inline constexpr Version kObjectRestores = kFifth;
 inline constexpr Version kResharding = kFifth;
 inline constexpr Version kSavedMarks = kFifth;
 inline constexpr Version kShortManifests = kFifth;
