@@ -82,8 +82,15 @@ void Lease::Stop() {
 Pending Revoke(Store& store, int64_t lease, env::Task done) {
   pb::LeaseRevokeRequest request;
   request.set_id(lease);
+  auto on_answer = [&store, done = std::move(done)](const Result<std::string>& answer) mutable {
+    // It may have ended already, also by an earlier try of this call.
+    if (!answer.ok() && answer.status().code() != StatusCode::kNotFound)
+      store.tell()("cannot revoke its lease, which will expire instead: " +
+                   answer.status().message());
+    done();
+  };
   return store.Call("/etcdserverpb.Lease/LeaseRevoke", request.SerializeAsString(),
-                    [done = std::move(done)](const Result<std::string>&) mutable { done(); });
+                    std::move(on_answer));
 }
 
 }  // namespace cairn::primary

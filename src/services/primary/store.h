@@ -47,6 +47,7 @@ class Store {
   ~Store();
 
   env::Executor& executor() const { return dialer_.env().executor; }
+  const Tell& tell() const { return tell_; }
 
   Pending Call(std::string path, std::string request, Done<std::string> done);
   Pending Txn(const etcdserverpb::TxnRequest& request, Done<etcdserverpb::TxnResponse> done);

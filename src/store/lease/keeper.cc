@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/base/log.h"
 #include "src/base/mutation.h"
 
 namespace cairn::lease {
@@ -334,8 +335,10 @@ void Keeper::Propose(Batch batch) {
     stats_.checkpointed += weight;
     log_.Propose(EntryKind::kCheckpoint,
                  Encode(Checkpoint{term, lessor_.applied(), std::move(batch.checkpoint)}), deadline,
-                 lifetime_.Guard([this, term, weight](const Status&) {
+                 lifetime_.Guard([this, term, weight](const Status& status) {
                    // Whatever the result, the next checkpoint comes at its usual time.
+                   if (!status.ok())
+                     log::Debug("a checkpoint of leases has failed", {{"error", status}});
                    OnSettled(term, weight);
                  }));
   }
@@ -355,6 +358,7 @@ void Keeper::OnEnded(Term term, const std::vector<int64_t>& ids, const Status& s
   if (status.ok()) {
     stats_.expired += ids.size();
   } else {
+    log::Debug("ending leases has failed", {{"error", status}});
     // The entry may still be applied, so the leases must not continue. Proposing their end again
     // does no harm.
     failed_.insert(failed_.end(), ids.begin(), ids.end());

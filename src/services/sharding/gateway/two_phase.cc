@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/services/sharding/state/commands.h"
 
@@ -87,7 +88,12 @@ void TwoPhase::Release() {
     stored_[i] = false;
     ++awaited_;
     context().store.Write(spec_.shards[i].group, ReleaseCommand(spec_.id), Time() + kReleaseTimeout,
-                          Guard([this](const Result<std::string_view>&) { OnAnswered(); }));
+                          Guard([this](const Result<std::string_view>& released) {
+                            if (!released.ok())
+                              log::Debug("releasing a part of a transaction has failed",
+                                         {{"error", released.status()}});
+                            OnAnswered();
+                          }));
   }
 }
 
