@@ -11,8 +11,8 @@ namespace {
 
 // With more free space than this, no store needs to be asked.
 constexpr uint64_t kRoomyBytes = uint64_t{2} << 30;
-constexpr env::Duration kLookAtRoomyEvery = env::seconds(1);
-constexpr env::Duration kLookAtTightEvery = env::milliseconds(200);
+constexpr env::Duration kCheckRoomyEvery = env::seconds(1);
+constexpr env::Duration kCheckTightEvery = env::milliseconds(200);
 // Outlasts a few lost notices.
 constexpr env::Duration kFullFor = env::seconds(2);
 // Some stores compact all the time, and each removal rewrites their files.
@@ -34,7 +34,9 @@ bool FindsDiskNearlyFull(GroupMember* group) {
 
 }  // namespace
 
-DiskRoom::DiskRoom(HostLoop& host) : host_(host) { LookAt(host_.executor().Now()); }
+DiskRoom::DiskRoom(HostLoop& host) : host_(host), timer_(host.executor()) {
+  timer_.Soon([this] { Check(); });
+}
 
 void DiskRoom::OnNotice(NodeId from) { full_until_[from] = host_.executor().Now() + kFullFor; }
 
@@ -56,18 +58,14 @@ bool DiskRoom::Refuses(GroupMember& group) const {
   return full > 0 && with_room <= voters.size() / 2;
 }
 
-void DiskRoom::LookAt(env::Time time) {
-  host_.executor().Schedule(time, [this] { Look(); });
-}
-
-void DiskRoom::Look() {
+void DiskRoom::Check() {
   const env::Time now = host_.executor().Now();
   std::erase_if(full_until_, [now](const auto& member) { return member.second <= now; });
   const auto space = host_.env().files.Space(host_.options().store_folder);
   const bool tight = space.ok() && space->free_bytes < kRoomyBytes;
   // At the same moments as the quotas, so that an idle process wakes up once.
-  const env::Duration every = tight ? kLookAtTightEvery : kLookAtRoomyEvery;
-  LookAt(now + (every - (now - env::Time()) % every));
+  const env::Duration every = tight ? kCheckTightEvery : kCheckRoomyEvery;
+  timer_.After(every - (now - env::Time()) % every, [this] { Check(); });
 
   const std::vector<GroupMember*> groups = host_.OpenGroups();
   const bool full = (tight && std::ranges::any_of(groups, FindsDiskNearlyFull)) ||

@@ -12,7 +12,7 @@
 #include <map>
 
 #include "src/base/types.h"
-#include "src/env/time.h"
+#include "src/env/timer.h"
 
 namespace cairn::member {
 
@@ -22,7 +22,6 @@ class HostLoop;
 // Each loop has one, for its own groups.
 class DiskRoom {
  public:
-  // Its timers end with `host`.
   explicit DiskRoom(HostLoop& host);
 
   // `from` has sent kNearlyFullNotice.
@@ -36,14 +35,14 @@ class DiskRoom {
     env::Time since;
   };
 
-  void LookAt(env::Time time);
-  void Look();
+  void Check();
   void MakeRoom(GroupMember& group);
 
   HostLoop& host_;
-  bool full_ = false;                       // for a group of this loop, at the last look
+  bool full_ = false;                       // for a group of this loop, at the last check
   std::map<NodeId, env::Time> full_until_;  // this member too
   std::map<GroupId, Removal> removing_;     // the last one that was requested
+  env::Timer timer_;
 };
 
 }  // namespace cairn::member

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "src/env/worker.h"
 #include "src/store/auth/login/bcrypt_cost.h"
 
 namespace cairn::auth {
@@ -103,15 +104,16 @@ void Passwords::RunNext() {
   --waiting_;
   if (worker_ == nullptr) worker_ = executor_.NewWorker("passwords", env::Priority::kOrdinary);
   running_->began = executor_.NowExact();
-  worker_->Run([job = running_] { job->hash = Bcrypt(job->password, job->setting); },
-               [this] { OnHashed(); });
+  env::OnWorker(
+      *worker_, [job = running_] { return Bcrypt(job->password, job->setting); },
+      [this](const std::string& hash) { OnHashed(hash); });
 }
 
-void Passwords::OnHashed() {
+void Passwords::OnHashed(const std::string& hash) {
   const JobPtr job = std::exchange(running_, nullptr);
   ++hashes_;
   wrong_ = false;
-  Finish(*job);
+  Finish(*job, hash);
   if (wrong_) {
     const env::Time now = executor_.NowExact();
     rests_until_ = now + kRestFactor * std::min(now - job->began, MostWorkOf(job->setting));
@@ -120,9 +122,9 @@ void Passwords::OnHashed() {
   RunNext();
 }
 
-void Passwords::Finish(Job& job) {
+void Passwords::Finish(Job& job, const std::string& hash) {
   OPENSSL_cleanse(job.password.data(), job.password.size());
-  for (auto& done : job.done) done(job.hash);
+  for (auto& done : job.done) done(hash);
 }
 
 Digest Passwords::CodeOf(const Caller& user, std::string_view password) const {

@@ -67,7 +67,6 @@ class Passwords {
   struct Job {
     std::string password;
     std::string setting;
-    std::string hash;  // the result; written by the worker
     env::Time began;
     std::vector<absl::AnyInvocable<void(const std::string& hash)>> done;
   };
@@ -81,8 +80,8 @@ class Passwords {
   // Null: there is no room.
   Job* Enqueue(std::string_view user, std::string_view password, std::string_view setting);
   void RunNext();
-  void OnHashed();
-  void Finish(Job& job);
+  void OnHashed(const std::string& hash);
+  void Finish(Job& job, const std::string& hash);
   Digest CodeOf(const Caller& user, std::string_view password) const;
   bool IsRemembered(const Caller& user, const Digest& code);
   void Remember(const Caller& user, const Digest& code);

@@ -69,30 +69,31 @@ void Flusher::StartFlush() {
   const int64_t bound = owner_.OnFlushBegins(sealed);
   const bool awaited = sealed_.size() > 1 || durable_.index < awaited_ || began_ < busy_until_;
   env::Worker& worker = awaited ? *urgent_worker_ : *worker_;
-  worker.Run([this, &sealed, bound] { result_ = WriteSealed(sealed, bound, files_); },
-             [this] { OnFlushDone(); });
+  env::OnWorker(
+      worker, [this, &sealed, bound] { return WriteSealed(sealed, bound, files_); },
+      [this](const Status& result) { OnFlushDone(result); });
 }
 
 // The window stays in memory, so reads go on. So do merges, which may make the room.
-void Flusher::WaitForRoom() {
+void Flusher::WaitForRoom(const Status& why) {
   if (!std::exchange(lacks_room_, true)) {
     log::Warn("the store cannot write its files; it goes on in memory, and tries again",
-              {{"error", result_}});
+              {{"error", why}});
   }
-  FailCheckpoints(result_);  // a backup or a snapshot must not wait without end
+  FailCheckpoints(why);  // a backup or a snapshot must not wait without end
   retry_.After(kFlushAgainAfter, [this] {
     working_ = false;
     Start();
   });
 }
 
-void Flusher::OnFlushDone() {
-  if (result_.code() == StatusCode::kResourceExhausted && files_.SurvivesLackOfRoom() &&
+void Flusher::OnFlushDone(const Status& result) {
+  if (result.code() == StatusCode::kResourceExhausted && files_.SurvivesLackOfRoom() &&
       owner_.CanWaitForRoom()) {
-    return WaitForRoom();
+    return WaitForRoom(result);
   }
   working_ = false;
-  if (!result_.ok()) return Stop(result_);
+  if (!result.ok()) return Stop(result);
   if (std::exchange(lacks_room_, false)) log::Info("the store writes its files again");
   durable_ = sealed_.front().point.applied;
   owner_.OnFlushed(sealed_.front());

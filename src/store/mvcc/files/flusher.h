@@ -76,8 +76,8 @@ class Flusher {
   void StartCheckpoint();
   void FailCheckpoints(const Status& why);
   void StartJob();
-  void OnFlushDone();
-  void WaitForRoom();
+  void OnFlushDone(const Status& result);
+  void WaitForRoom(const Status& why);
 
   env::Executor& executor_;
   SortedFiles& files_;
@@ -92,8 +92,7 @@ class Flusher {
   bool working_ = false;     // one of the workers is busy, or a flush waits for room
   bool lacks_room_ = false;  // since the last flush that succeeded
   env::Timer retry_{executor_};
-  Status result_;  // written by the worker, read when its work is done
-  Status error_;   // the first error
+  Status error_;  // the first error
   env::Time began_;
   uint64_t flushes_ = 0;
   env::Duration last_flush_{0};
