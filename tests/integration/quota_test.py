@@ -52,7 +52,7 @@ class Quota(unittest.TestCase):
                                  explain=cluster.logs)
                 self.assertEqual(cluster.etcdctl("del", "--prefix", turn).strip(), str(puts))
                 revision = json.loads(cluster.etcdctl("get", "none", "-w", "json"))["header"]["revision"]
-                cluster.etcdctl("compact", "--physical", str(revision), timeout_s=60)
+                cluster.etcdctl("--command-timeout=60s", "compact", "--physical", str(revision), timeout_s=90)
                 for member in cluster.members:
                     wait_for(lambda m=member: self.db_size(cluster, m) < QUOTA // 4, f"{member.name} has room again",
                              explain=lambda: json.dumps(cluster.status()))
