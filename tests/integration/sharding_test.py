@@ -21,7 +21,7 @@ needs.modules("python3-grpcio python3-protobuf", "grpc", "google.protobuf")
 import grpc
 
 SERVICES = {"KV": "Range Put DeleteRange Txn Compact", "Lease": "LeaseGrant LeaseRevoke LeaseTimeToLive LeaseLeases",
-            "Maintenance": "Status HashKV Alarm", "Auth": "Authenticate"}
+            "Maintenance": "Status HashKV Alarm", "Auth": "Authenticate UserRevokeRole"}
 
 
 class Client:
@@ -31,7 +31,7 @@ class Client:
 
     def __call__(self, method, metadata=(), **fields):
         service = next(name for name, methods in SERVICES.items() if method in methods.split())
-        name = {"Compact": "Compaction"}.get(method, method)
+        name = {"Compact": "Compaction", "UserRevokeRole": "AuthUserRevokeRole"}.get(method, method)
         request = getattr(self.m, name + "Request")(**fields).SerializeToString()
         answer = self.channel.unary_unary(f"/etcdserverpb.{service}/{method}")(
             request, timeout=PATIENCE_S, metadata=[*self.metadata, *metadata])
@@ -42,6 +42,11 @@ class Client:
         requests = queue.Queue()
         method = self.channel.stream_stream(path, lambda request: request.SerializeToString(), response_type.FromString)
         return requests.put, method(iter(requests.get, None), timeout=PATIENCE_S, metadata=self.metadata)
+
+    def keep_alive(self, lease):
+        send, responses = self.stream("/etcdserverpb.Lease/LeaseKeepAlive", self.m.LeaseKeepAliveResponse)
+        send(self.m.LeaseKeepAliveRequest(ID=lease))
+        return next(responses)
 
     def watch(self, **fields):
         send, responses = self.stream("/etcdserverpb.Watch/Watch", self.m.WatchResponse)
@@ -242,20 +247,30 @@ class Sharding(unittest.TestCase):
         self.refused("user name is empty", nobody, "Range", key=b"users/1")
         self.refused("invalid auth token", nobody, "Put", [("token", "wrong")], key=b"users/1")
         ann("Put", key=b"users/1")
+        self.check_leases_just_after_the_loss_of_root(nobody, lease)
         for method, fields in (("Range", {"key": b"users/1", "range_end": b"users/6"}),
                                ("Txn", {"success": [ann.put_op(b"users/2")], "failure": [ann.put_op(b"users/7")]}),
                                ("Put", {"key": b"users/2", "lease": lease}), ("LeaseRevoke", {"ID": lease}),
                                ("LeaseTimeToLive", {"ID": lease, "keys": True}), ("LeaseLeases", {}),
                                ("Compact", {"revision": 1})):
             self.refused("permission denied", ann, method, **fields)
-        send, kept = ann.stream("/etcdserverpb.Lease/LeaseKeepAlive", self.m.LeaseKeepAliveResponse)
-        send(self.m.LeaseKeepAliveRequest(ID=lease))
-        self.refused("permission denied", next, kept)
+        self.refused("permission denied", ann.keep_alive, lease)
         self.assertIn("permission denied", ann.watch(key=b"users/1", range_end=b"users/6")[2].cancel_reason)
         _, responses, _ = ann.watch(key=b"users/1", range_end=b"users/5")
         etcdctl("--user=root:root", "user", "revoke-role", "ann", "low")
         etcdctl("--user=root:root", "put", "users/2", "secret")
         self.assertIn("permission denied", next(responses).cancel_reason)
+
+    def check_leases_just_after_the_loss_of_root(self, nobody, lease):
+        """The gateway remembers for a second that Bob may do anything."""
+        for command in ("user add bob:bob", "user grant-role bob root"):
+            self.cluster.etcdctl("--user=root:root", *command.split())
+        bob = self.client(metadata=[("token", nobody("Authenticate", name="bob", password="bob").token)])
+        self.assertEqual(bob.keep_alive(lease).TTL, 600)
+        bob("UserRevokeRole", name="bob", role="root")
+        self.refused("permission denied", bob, "LeaseLeases")
+        self.refused("permission denied", bob.keep_alive, lease)
+        self.refused("permission denied", bob, "LeaseRevoke", ID=lease)
 
 
 class Sizes(unittest.TestCase):

@@ -14,7 +14,7 @@ constexpr size_t kMostIdentityBytes = 4 << 20;
 class IdentityService {
  public:
   explicit IdentityService(etcd::StoreApi& root)
-      : callers_(root.services().callers()), replica_(root.group().replica()) {
+      : callers_(root.services().callers()), store_(root.group().store()) {
     root.services().methods().HandleUnary(Identities::kPath, this, &IdentityService::Identify,
                                           etcd::Methods::Needs::kWorking);
   }
@@ -26,16 +26,14 @@ class IdentityService {
     // A watch must go on when authentication is switched on later.
     const auth::Caller certified{callers_.UserOf(info.common_name)};
     std::string answer = etcd::BeginState(*caller != nullptr ? caller->get() : &certified);
-    // Without a leader, this copy may have missed that authentication was switched on. Then the
-    // shards must judge.
-    const bool unsure =
-        !callers_.enabled() && !etcd::TokenOf(info).empty() && replica_.leader() == kNobody;
-    WireWriter(&answer).U8(unsure || !callers_.MayAdminister(*caller).ok());
+    WireWriter writer(&answer);
+    writer.U8(!callers_.MayAdminister(*caller).ok());
+    writer.Varint(static_cast<uint64_t>(store_.revision()));
     call.Reply(std::move(answer));
   }
 
   const etcd::Callers& callers_;
-  const replica::Replica& replica_;
+  const mvcc::Store& store_;
 };
 
 }  // namespace
@@ -76,7 +74,9 @@ void Identities::OnAnswer(const std::string& proof, bool token, const Result<std
   Result<Identity> identity = Identity();
   if (answer.ok()) {
     etcd::Resumed state(*answer);
-    identity = Identity{state.caller, state.rest.U8() != 0};
+    // Release 0.4 sends no revision. It counts as 0, which is before any change of users.
+    identity =
+        Identity{state.caller, state.rest.U8() != 0, static_cast<int64_t>(state.rest.Varint())};
     if (!known_[token].contains(proof))
       known_bytes_ += proof.size() + answer->size() + sizeof(Known);
     if (known_bytes_ > kMostIdentityBytes) {

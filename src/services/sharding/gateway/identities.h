@@ -6,7 +6,9 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <limits>
 #include <map>
 #include <memory>
 #include <optional>
@@ -27,6 +29,9 @@ struct Identity {
   etcd::CallerPtr caller;  // null: nobody
   // The user lacks the role root, so the keys of a lease decide what it may do with that lease.
   bool limited = false;
+  // The root's revision when it said so. After a later change of users, such as `auth enable`, the
+  // user may be limited after all.
+  int64_t as_of = std::numeric_limits<int64_t>::max();
 };
 
 class Identities {

@@ -125,8 +125,12 @@ class RootCall final : public CallJob {
     int64_t revision = 0;
     std::string sizes;
     if (path_ != kMemberListPath) {
-      const Round round = AskShards(context(), FirstQuestion());
-      const Result<ShardAnswers> before = co_await round;
+      const Round round = AskShards(context(), FirstQuestion(identity().limited));
+      Result<ShardAnswers> before = co_await round;
+      if (before.ok() && !identity().limited && before->now.users_changed > identity().as_of) {
+        const Round again = AskShards(context(), FirstQuestion(/*limited=*/true));
+        before = co_await again;
+      }
       if (before.ok()) revision = before->now.revision;
       // Status must answer also if the store does not work.
       if (path_ == kStatusPath) sizes = SizesOf(before);
@@ -160,12 +164,12 @@ class RootCall final : public CallJob {
   }
 
   // For the shards, before the root is asked.
-  ShardQuestion FirstQuestion() const {
+  ShardQuestion FirstQuestion(bool limited) const {
     if (path_ == kStatusPath)
       return {kSizeCall, nullptr, std::min(deadline(), Time() + context().limits.election_timeout)};
-    if (identity().limited && path_ == kRevokePath)
+    if (limited && path_ == kRevokePath)
       return MayWriteKeysOf({lease()}, identity().caller, deadline());
-    if (identity().limited && path_ == kLeasesPath) {
+    if (limited && path_ == kLeasesPath) {
       return {kLeaseRightCall, identity().caller, deadline(),
               codec::Encode(codec::Fixed(LeaseRight::kReadKeysOfAll))};
     }
@@ -221,18 +225,13 @@ class KeepAliveCall final : public StreamJob, private http::LocalReceiver {
       // An election, or a shard that is down, must not end the leases of all keys.
       const env::Time soon = Time() + context().limits.election_timeout / 2;
       // The root refuses a token that is not valid.
-      if (!identity.ok() || !identity->limited) {
-        return context().store.AskNow(soon, Guard([this, request](const Result<Now>& now) {
-                                        Forward(request, now.ok() ? now->revision : 0);
-                                      }));
-      }
-      const int64_t lease = NumberField(request->message, 1);
-      request->round.emplace(AskShards(context(), MayWriteKeysOf({lease}, identity->caller, soon)));
-      request->round->Start(Guard([this, request] {
-        const Result<ShardAnswers>& judged = request->round->result();
-        if (!judged.ok() && !MayPass(judged.status())) return End(judged.status());
-        Forward(request, judged.ok() ? judged->now.revision : 0);
-      }));
+      const Identity who = identity.ok() ? *identity : Identity();
+      if (who.limited) return Judge(request, who.caller, soon);
+      context().store.AskNow(soon, Guard([this, request, who, soon](const Result<Now>& now) {
+                               if (now.ok() && now->users_changed > who.as_of)
+                                 return Judge(request, who.caller, soon);
+                               Forward(request, now.ok() ? now->revision : 0);
+                             }));
     });
   }
   void OnHalfClose() override {
@@ -249,6 +248,18 @@ class KeepAliveCall final : public StreamJob, private http::LocalReceiver {
     std::string message;
     std::optional<Round> round;
   };
+
+  // Forwards the request, unless a shard has keys of the lease that the caller may not write.
+  void Judge(std::list<Waiting>::iterator request, etcd::CallerPtr caller, env::Time deadline) {
+    const int64_t lease = NumberField(request->message, 1);
+    request->round.emplace(
+        AskShards(context(), MayWriteKeysOf({lease}, std::move(caller), deadline)));
+    request->round->Start(Guard([this, request] {
+      const Result<ShardAnswers>& judged = request->round->result();
+      if (!judged.ok() && !MayPass(judged.status())) return End(judged.status());
+      Forward(request, judged.ok() ? judged->now.revision : 0);
+    }));
+  }
 
   void Forward(std::list<Waiting>::iterator request, int64_t revision) {
     if (over() || ended_) return;

@@ -4,9 +4,8 @@
 // Its mvcc::Store has the revision of the last stamped entry, and the store's compacted revision.
 //
 // A gateway needs no copy of the root. It passes calls about leases, users, alarms and compaction on
-// to a member that has one. To know who calls and what that user may read, it keeps an
-// auth::Directory of its own, filled from the root's (Export, Replace). It fetches that again when
-// users_changed() has risen, and before it refuses a caller. Shards judge writes themselves.
+// to a member that has one, and asks it who calls (gateway/identities.h). The shards judge what that
+// user may do.
 #pragma once
 
 #include <cstdint>
