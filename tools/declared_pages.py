@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes the parts of the manual that follow from declarations in the source: the layouts of records, the calls for
-operators, the JSON gateway's paths, and the map of zoo.cfg. With --check it writes nothing, and fails if one of them is
-outdated."""
+operators, the console's calls, the JSON gateway's paths, and the map of zoo.cfg. With --check it writes nothing, and
+fails if one of them is outdated."""
 
 import argparse
 import pathlib
@@ -18,6 +18,7 @@ CALL = re.compile(r'constexpr Call<([\w:<>]+), ([\w:<>]+)> \w+\{ ?"/cairnpb\.([\
 DEPENDING = {"OwnerOrRoot": ("user", "for the caller itself, unless it is root"),
              "WithToken": ("anybody", "with a join token"), "WithCertificate": ("anybody", "with a node's certificate")}
 AUDIT = {"OnlyReads": "read", "AlwaysChanges": "change"}
+CONSOLE_CALL = re.compile(r'ConsoleCall \w+\{ ?"([^"]+)", "([^"]*)", [\w:]*Level::k(\w+), audit::Kind::k(\w+)')
 
 
 def with_table(text: str, head: str, rows: list[str]) -> str:
@@ -46,6 +47,15 @@ def call_rows() -> list[str]:
     return rows
 
 
+def console_rows() -> list[str]:
+    """One for each console::ConsoleCall."""
+    found = [call for file in (ROOT / "src").rglob("*.cc")
+             if "_test" not in file.name and "ConsoleCall " in file.read_text(encoding="utf-8")
+             for call in CONSOLE_CALL.findall(code_of(file))]
+    return [f"| {level.lower()} | `{name}` | {f'`{form}`' if form else 'none'} | "
+            f"{'change' if audit == 'Change' else 'read'} |" for name, form, level, audit in sorted(found)]
+
+
 def pages() -> dict[pathlib.Path, str]:
     keys, zookeeper = ROOT / "docs/using/requests.md", ROOT / "docs/using/zookeeper.md"
     paths = [f"| `/v3{path}` | `{method}` |" for method, path in pairs(GATEWAY, "kPaths")]
@@ -54,6 +64,7 @@ def pages() -> dict[pathlib.Path, str]:
     rights = ROOT / "docs/reference/rights.md"
     made[rights] = with_table(rights.read_text(encoding="utf-8"), "| level | call | request | answer | audit log |",
                               call_rows())
+    made[rights] = with_table(made[rights], "| level | call | parameters | audit log |", console_rows())
     flags = [f"| `{key}` | `--{flag}` |" for key, flag in pairs(ZOO_CFG, "kZooCfgFlags")]
     losses = [f"| `{key}` | {why} |" for key, why in pairs(ZOO_CFG, "kZooCfgLosses")]
     text = with_table(zookeeper.read_text(encoding="utf-8"), "| key in `zoo.cfg` | flag with the same meaning |", flags)

@@ -190,7 +190,7 @@ class Rights(unittest.TestCase):
 
     def walk(self, section, calls, make, only=None, **levels):
         """make(caller, call) gives the outcome. `levels`: of the callers that have another one here."""
-        table = {call: level for level, cell in re.findall(r"^\| (\w+) \|(.*)", SECTIONS[section], re.M)
+        table = {call: level for level, cell in re.findall(r"^\| (\w+) \|(.*?)\|", SECTIONS[section], re.M)
                  for call in re.findall("`(.*?)`", cell)}
         self.assertEqual(set(calls), set(table), f"these calls differ between the program and {PAGE}")
         wrong = []
@@ -247,7 +247,7 @@ class Rights(unittest.TestCase):
 
     def test_console(self):
         calls = [call for file in (ROOT / "src").rglob("*.cc") if "_test" not in file.name
-                 for call in declared(file, r'Add(?:Read|Change)\(\s*"(.*?)"')]
+                 for call in declared(file, r'ConsoleCall \w+\{\s*"(.*?)"')]
         forms = {"nodes": "key=/a", "objects": "target=data&key=a/absent&seconds=1", "fs": "target=home&key=.",
                  "volume": "target=ledger", "buckets/create": "target=fresh", "buckets/delete": "target=data",
                  "objects/put": "target=data&key=a/put", "objects/begin": "target=data&key=a/put",

@@ -20,7 +20,6 @@ class AuditPages {
   // One page of the lines of a `kind`, or of all, that fit the `filter`.
   ConsoleAnswer Call(const ConsoleRequest& request) {
     constexpr size_t kMostFilterBytes = 256;
-    if (!request.root) co_return NoRight("read the audit log: only root has");
     if (folder_.empty()) co_return JsonObject().End();
     logging::AuditQuery query{logging::AuditFilesOf(folder_, request.Get("kind")),
                               request.Get("filter"), request.Get("from")};
@@ -56,9 +55,10 @@ class AuditPages {
 }  // namespace
 
 void AddAuditCalls(env::FileSystem& files, const config::LogConfig& config, ConsoleCalls& calls) {
+  constexpr ConsoleCall kAudit{"audit", "kind filter from", Level::kRoot, audit::Kind::kAccess};
   const auto pages =
       std::make_shared<AuditPages>(calls.host.executor(), files, config.audit_folder);
-  calls.AddRead("audit", std::bind_front(&AuditPages::Call, pages));
+  calls.Add(kAudit, std::bind_front(&AuditPages::Call, pages));
 }
 
 }  // namespace cairn::console

@@ -36,9 +36,13 @@ ConsoleAnswer DescribeUser(member::HostView& host, const ConsoleRequest& request
       .End();
 }
 
-env::Routine<> RunHandler(const ConsoleCalls::Handler& handler, ConsoleRequest request,
+env::Routine<> RunHandler(const ConsoleCalls::Entry& entry, ConsoleRequest request,
                           env::Reply<Result<std::string>> back) {
-  const ConsoleAnswer work = handler(request);
+  decltype(request.parameters) declared;
+  for (const std::string_view name : Split(entry.call.parameters, ' '))
+    declared.insert(request.parameters.extract(std::string(name)));
+  request.parameters = std::move(declared);
+  const ConsoleAnswer work = entry.handler(request);
   Result<std::string> answer = co_await work;
   back(std::move(answer));
 }
@@ -50,8 +54,9 @@ void ReplyError(int status, std::string_view why, http::HttpCall& call) {
 }
 
 Console::Console(member::HostView& host, bool tls) : host_(host), tls_(tls) {
+  constexpr ConsoleCall kMe{"me", "", Level::kUser, audit::Kind::kAccess};
   for (member::HostView* const view : host.views()) parts_.emplace_back(*view);
-  CallsOn(host).AddRead("me", std::bind_front(DescribeUser, std::ref(host)));
+  CallsOn(host).Add(kMe, std::bind_front(DescribeUser, std::ref(host)));
 }
 
 void Console::Serve(const http::HttpRequest& request, const auth::Caller& user,
@@ -108,21 +113,21 @@ env::Routine<Status> Console::Identify(ConsoleRequest& request) {
 
 env::Routine<> Console::Run(Part& part, std::string name, ConsoleRequest request,
                             http::HttpCall call) {
-  const ConsoleCalls::Call& chosen = part.calls.all.at(name);
+  const ConsoleCalls::Entry& chosen = part.calls.all.at(name);
   Status status = co_await Identify(request);
+  if (status.ok() && chosen.call.level == Level::kRoot && !request.root)
+    status = NoRight("do this: only root has");
   audit::Kind kind = audit::Kind::kAccess;
   if (status.ok() && !call.cancelled()) {
     auto start = [&part, &chosen, own = request](env::Reply<Result<std::string>> back) mutable {
-      part.running.Start(++part.last_number,
-                         RunHandler(chosen.handler, std::move(own), std::move(back)));
+      part.running.Start(++part.last_number, RunHandler(chosen, std::move(own), std::move(back)));
     };
     const auto asked = env::Ask<Result<std::string>>(host_.executor(), part.calls.host.executor(),
                                                      std::move(start));
     Result<std::string> answer = co_await asked;
     status = answer.status();
     if (status.ok()) call.Reply(200, "application/json", *std::move(answer));
-    if (chosen.changes && (status.ok() || status.code() == StatusCode::kUnavailable))
-      kind = audit::Kind::kChange;
+    if (status.ok() || status.code() == StatusCode::kUnavailable) kind = chosen.call.audited_as;
   }
   const int code = etcd::HttpStatusOf(status.code());
   if (!status.ok()) ReplyError(code, status.message(), call);

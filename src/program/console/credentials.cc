@@ -86,7 +86,6 @@ class CredentialCalls {
 
   // For the user `target`, or else for the default account.
   ConsoleAnswer AddKey(const ConsoleRequest& request) const {
-    if (!request.root) co_return NoRight("make keys for others: only root has");
     Result<catalogpb::AccessKey> key = AccessKeyOfForm(request);
     if (!key.ok()) co_return key.status();
     key->set_account("default");
@@ -100,7 +99,6 @@ class CredentialCalls {
   }
 
   ConsoleAnswer RemoveKey(const ConsoleRequest& request) const {
-    if (!request.root) co_return NoRight("delete the keys of others: only root has");
     catalogpb::Write write;
     write.set_remove_access_key(request.Get("key"));
     const auto answer = co_await Call(request, objects::calls::kWrite, write);
@@ -149,13 +147,26 @@ class CredentialCalls {
 }  // namespace
 
 void AddCredentialCalls(http::Routes& server, ConsoleCalls& calls) {
+  constexpr ConsoleCall kAccessKeys{"access-keys", "target filter after", Level::kUser,
+                                    audit::Kind::kAccess};
+  constexpr ConsoleCall kAccessKeysAdd{"access-keys/add", "target key place read_only",
+                                       Level::kRoot, audit::Kind::kChange};
+  constexpr ConsoleCall kAccessKeysDelete{"access-keys/delete", "key", Level::kRoot,
+                                          audit::Kind::kChange};
+  constexpr ConsoleCall kMeAccessKey{"me/access-key", "key place read_only", Level::kUser,
+                                     audit::Kind::kChange};
+  constexpr ConsoleCall kMeRmAccessKey{"me/rm-access-key", "key", Level::kUser,
+                                       audit::Kind::kChange};
+  constexpr ConsoleCall kMePassword{"me/password", "old password", Level::kUser,
+                                    audit::Kind::kChange};
+
   const CredentialCalls own(server, calls.host.executor());
-  calls.AddRead("access-keys", std::bind_front(&CredentialCalls::ListKeys, own));
-  calls.AddChange("access-keys/add", std::bind_front(&CredentialCalls::AddKey, own));
-  calls.AddChange("access-keys/delete", std::bind_front(&CredentialCalls::RemoveKey, own));
-  calls.AddChange("me/access-key", std::bind_front(&CredentialCalls::AddOwnKey, own));
-  calls.AddChange("me/rm-access-key", std::bind_front(&CredentialCalls::RemoveOwnKey, own));
-  calls.AddChange("me/password", std::bind_front(&CredentialCalls::ChangeOwnPassword, own));
+  calls.Add(kAccessKeys, std::bind_front(&CredentialCalls::ListKeys, own));
+  calls.Add(kAccessKeysAdd, std::bind_front(&CredentialCalls::AddKey, own));
+  calls.Add(kAccessKeysDelete, std::bind_front(&CredentialCalls::RemoveKey, own));
+  calls.Add(kMeAccessKey, std::bind_front(&CredentialCalls::AddOwnKey, own));
+  calls.Add(kMeRmAccessKey, std::bind_front(&CredentialCalls::RemoveOwnKey, own));
+  calls.Add(kMePassword, std::bind_front(&CredentialCalls::ChangeOwnPassword, own));
 }
 
 }  // namespace cairn::console

@@ -1,5 +1,6 @@
 // What a service's pages in the console ask the member (docs/operating/status.md#the-console). The
-// process finds out who calls, and writes the audit log. The service judges the rights.
+// process finds out who calls, keeps root's calls for root, and writes the audit log. The service
+// judges the permissions that depend on what a call names.
 #pragma once
 
 #include <cstdint>
@@ -7,8 +8,10 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "src/base/audit.h"
 #include "src/base/json.h"
 #include "src/base/status.h"
 #include "src/base/text.h"
@@ -21,6 +24,18 @@ class Node;
 }
 
 namespace cairn::console {
+
+// The levels of docs/reference/rights.md. The process checks kUser and kRoot. The others depend on
+// the target, so the handler or its store must check them.
+enum class Level : uint8_t { kUser, kRead, kWrite, kWhole, kRoot };
+
+// The one declaration of a call. tools/declared_pages.py makes its row in rights.md from it.
+struct ConsoleCall {
+  std::string_view name;
+  std::string_view parameters;  // of the form, with blanks between; the handler gets no others
+  Level level;
+  audit::Kind audited_as;  // if it has, or may have, succeeded
+};
 
 struct ConsoleRequest {
   // Takes the parameters of a form's body. False: it is malformed.
@@ -48,18 +63,19 @@ class ConsoleCalls {
  public:
   // It runs on the loop of `host`. It and the request outlive the routine.
   using Handler = std::function<ConsoleAnswer(const ConsoleRequest&)>;
-  struct Call {
+  struct Entry {
+    ConsoleCall call;
     Handler handler;
-    bool changes;
   };
 
   explicit ConsoleCalls(member::HostView& its_host) : host(its_host) {}
-  void AddRead(const char* name, Handler handler) { all[name] = {std::move(handler), false}; }
-  void AddChange(const char* name, Handler handler) { all[name] = {std::move(handler), true}; }
+  void Add(const ConsoleCall& call, Handler handler) {
+    all[call.name] = {call, std::move(handler)};
+  }
 
   member::HostView& host;
   objects::Node* objects = nullptr;  // set on the loop of `files`, if this member has a gateway
-  std::map<std::string, Call, std::less<>> all;
+  std::map<std::string_view, Entry> all;
 };
 
 Status NoRight(std::string_view what);

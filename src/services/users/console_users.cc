@@ -82,7 +82,6 @@ console::ConsoleAnswer ShowUserOrRole(member::HostView& host,
 // One page of the users, or with `roles` of those, whose names have the text `filter`.
 console::ConsoleAnswer ShowUsers(member::HostView& host, const console::ConsoleRequest& request) {
   constexpr size_t kRows = 200, kRightsOfARow = 6;
-  if (!request.root) co_return console::NoRight("see the users: only root has");
   const auth::Directory& all = host.group().directory();
   const std::string filter = request.Get("filter"), after = request.Get("after");
   std::vector<std::string> rows;
@@ -203,8 +202,6 @@ Result<AuthSteps> StepsToLeave(const auth::Directory&, const console::ConsoleReq
 console::ConsoleAnswer ChangeUsers(http::Routes& server, member::HostView& host,
                                    decltype(&StepsToAdd) plan,
                                    const console::ConsoleRequest& request) {
-  // The calls check this too, but the errors of a plan would tell others which users exist.
-  if (!request.root) co_return console::NoRight("change users: only root has");
   const Result<AuthSteps> steps = plan(host.group().directory(), request);
   if (!steps.ok()) co_return steps.status();
   JsonObject json;
@@ -227,16 +224,36 @@ console::ConsoleAnswer ChangeUsers(http::Routes& server, member::HostView& host,
 }  // namespace
 
 void AddUserCalls(http::Routes& server, console::ConsoleCalls& calls) {
+  constexpr console::ConsoleCall kUser{"user", "target", console::Level::kUser,
+                                       audit::Kind::kAccess};
+  constexpr console::ConsoleCall kUsers{"users", "filter after roles", console::Level::kRoot,
+                                        audit::Kind::kAccess};
+  // etcd's calls check for root too, but the errors of a plan would tell others which users exist.
+  constexpr console::ConsoleCall kUsersAdd{"users/add", "target password no_password",
+                                           console::Level::kRoot, audit::Kind::kChange};
+  constexpr console::ConsoleCall kUsersDelete{"users/delete", "target", console::Level::kRoot,
+                                              audit::Kind::kChange};
+  constexpr console::ConsoleCall kUsersPassword{"users/password", "target password",
+                                                console::Level::kRoot, audit::Kind::kChange};
+  constexpr console::ConsoleCall kUsersGrant{"users/grant", "target access key",
+                                             console::Level::kRoot, audit::Kind::kChange};
+  constexpr console::ConsoleCall kUsersRevoke{"users/revoke", "target key end",
+                                              console::Level::kRoot, audit::Kind::kChange};
+  constexpr console::ConsoleCall kUsersJoin{"users/join", "target key", console::Level::kRoot,
+                                            audit::Kind::kChange};
+  constexpr console::ConsoleCall kUsersLeave{"users/leave", "target key", console::Level::kRoot,
+                                             audit::Kind::kChange};
+
   const auto change = std::bind_front(ChangeUsers, std::ref(server), std::ref(calls.host));
-  calls.AddRead("user", std::bind_front(ShowUserOrRole, std::ref(calls.host)));
-  calls.AddRead("users", std::bind_front(ShowUsers, std::ref(calls.host)));
-  calls.AddChange("users/add", std::bind_front(change, StepsToAdd));
-  calls.AddChange("users/delete", std::bind_front(change, StepsToRemove));
-  calls.AddChange("users/password", std::bind_front(change, StepsToSetPassword));
-  calls.AddChange("users/grant", std::bind_front(change, StepsToGrant));
-  calls.AddChange("users/revoke", std::bind_front(change, StepsToRevoke));
-  calls.AddChange("users/join", std::bind_front(change, StepsToJoin));
-  calls.AddChange("users/leave", std::bind_front(change, StepsToLeave));
+  calls.Add(kUser, std::bind_front(ShowUserOrRole, std::ref(calls.host)));
+  calls.Add(kUsers, std::bind_front(ShowUsers, std::ref(calls.host)));
+  calls.Add(kUsersAdd, std::bind_front(change, StepsToAdd));
+  calls.Add(kUsersDelete, std::bind_front(change, StepsToRemove));
+  calls.Add(kUsersPassword, std::bind_front(change, StepsToSetPassword));
+  calls.Add(kUsersGrant, std::bind_front(change, StepsToGrant));
+  calls.Add(kUsersRevoke, std::bind_front(change, StepsToRevoke));
+  calls.Add(kUsersJoin, std::bind_front(change, StepsToJoin));
+  calls.Add(kUsersLeave, std::bind_front(change, StepsToLeave));
 }
 
 }  // namespace cairn::users

@@ -18,8 +18,7 @@ class BackupLister {
       : executor_(executor), files_(files), config_(config) {}
   ~BackupLister() { stops_ = true; }
 
-  console::ConsoleAnswer Call(const console::ConsoleRequest& request) {
-    if (!request.root) co_return console::NoRight("list the backups: only root has");
+  console::ConsoleAnswer Call(const console::ConsoleRequest&) {
     if (config_.access.place.empty()) co_return JsonObject().End();
     const env::Future<Result<std::string>> listed;
     waiting_.emplace_back(listed.Setter());
@@ -81,8 +80,10 @@ class BackupLister {
 
 void AddBackupCalls(env::FileSystem& files, const config::BackupConfig& config,
                     console::ConsoleCalls& calls) {
+  constexpr console::ConsoleCall kBackups{"backups", "", console::Level::kRoot,
+                                          audit::Kind::kAccess};
   const auto lister = std::make_shared<BackupLister>(calls.host.executor(), files, config);
-  calls.AddRead("backups", std::bind_front(&BackupLister::Call, lister));
+  calls.Add(kBackups, std::bind_front(&BackupLister::Call, lister));
 }
 
 }  // namespace cairn::backup

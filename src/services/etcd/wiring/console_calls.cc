@@ -156,10 +156,17 @@ env::Routine<Result<std::string>> CallAsUser(http::Routes& server, env::Executor
 }
 
 void AddKeyCalls(http::Routes& server, console::ConsoleCalls& calls) {
+  constexpr console::ConsoleCall kKeys{"keys", "target key end", console::Level::kRead,
+                                       audit::Kind::kAccess};
+  constexpr console::ConsoleCall kKeysPut{"keys/put", "target key revision value",
+                                          console::Level::kWrite, audit::Kind::kChange};
+  constexpr console::ConsoleCall kKeysDelete{"keys/delete", "target key revision",
+                                             console::Level::kWrite, audit::Kind::kChange};
+
   const KeyCalls keys(calls.host, server);
-  calls.AddRead("keys", std::bind_front(&KeyCalls::Read, keys));
-  calls.AddChange("keys/put", std::bind_front(&KeyCalls::Change, keys, false));
-  calls.AddChange("keys/delete", std::bind_front(&KeyCalls::Change, keys, true));
+  calls.Add(kKeys, std::bind_front(&KeyCalls::Read, keys));
+  calls.Add(kKeysPut, std::bind_front(&KeyCalls::Change, keys, false));
+  calls.Add(kKeysDelete, std::bind_front(&KeyCalls::Change, keys, true));
 }
 
 }  // namespace cairn::etcd

@@ -83,10 +83,17 @@ console::ConsoleAnswer LogAsJson(s3::ConsoleVisit& visit) {
 }  // namespace
 
 void AddJobCalls(console::ConsoleCalls& calls) {
+  constexpr console::ConsoleCall kJobs{"jobs", "target", console::Level::kWrite,
+                                       audit::Kind::kAccess};
+  constexpr console::ConsoleCall kJobsTasks{"jobs/tasks", "target first", console::Level::kWrite,
+                                            audit::Kind::kAccess};
+  constexpr console::ConsoleCall kJobsLog{"jobs/log", "target task attempt", console::Level::kWrite,
+                                          audit::Kind::kAccess};
+
   if (calls.objects == nullptr) return;
-  calls.AddRead("jobs", s3::OnDataLoop(calls, JobsAsJson));
-  calls.AddRead("jobs/tasks", s3::OnDataLoop(calls, TasksAsJson));
-  calls.AddRead("jobs/log", s3::OnDataLoop(calls, LogAsJson));
+  calls.Add(kJobs, s3::OnDataLoop(calls, JobsAsJson));
+  calls.Add(kJobsTasks, s3::OnDataLoop(calls, TasksAsJson));
+  calls.Add(kJobsLog, s3::OnDataLoop(calls, LogAsJson));
 }
 
 }  // namespace cairn::jobs

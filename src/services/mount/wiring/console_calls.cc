@@ -50,7 +50,6 @@ console::ConsoleAnswer ShowFileSystem(member::HostView& host,
 console::ConsoleAnswer OperateOnSnapshot(const frontend::CallTable* table,
                                          OperatorRequest::Verb verb,
                                          const console::ConsoleRequest& request) {
-  if (!request.root) co_return console::NoRight("change snapshots: only root has");
   const OperatorRequest order{verb, request.Get("target"), 0, request.Get("key")};
   const Status late(StatusCode::kUnavailable, "the file system has not answered in time");
   const Result<OperatorAnswer> answer =
@@ -63,11 +62,17 @@ console::ConsoleAnswer OperateOnSnapshot(const frontend::CallTable* table,
 }  // namespace
 
 void AddFileSystemCalls(const frontend::CallTable& table, console::ConsoleCalls& calls) {
-  calls.AddRead("fs", std::bind_front(ShowFileSystem, std::ref(calls.host)));
-  calls.AddChange("fs/snapshot",
-                  std::bind_front(OperateOnSnapshot, &table, OperatorRequest::Verb::kSnapshot));
-  calls.AddChange("fs/rm-snapshot", std::bind_front(OperateOnSnapshot, &table,
-                                                    OperatorRequest::Verb::kRemoveSnapshot));
+  constexpr console::ConsoleCall kFs{"fs", "target", console::Level::kRead, audit::Kind::kAccess};
+  constexpr console::ConsoleCall kFsSnapshot{"fs/snapshot", "target key", console::Level::kRoot,
+                                             audit::Kind::kChange};
+  constexpr console::ConsoleCall kFsRmSnapshot{"fs/rm-snapshot", "target key",
+                                               console::Level::kRoot, audit::Kind::kChange};
+
+  calls.Add(kFs, std::bind_front(ShowFileSystem, std::ref(calls.host)));
+  calls.Add(kFsSnapshot,
+            std::bind_front(OperateOnSnapshot, &table, OperatorRequest::Verb::kSnapshot));
+  calls.Add(kFsRmSnapshot,
+            std::bind_front(OperateOnSnapshot, &table, OperatorRequest::Verb::kRemoveSnapshot));
 }
 
 }  // namespace cairn::mount

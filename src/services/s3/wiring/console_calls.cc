@@ -292,13 +292,22 @@ console::ConsoleCalls::Handler OnDataLoop(console::ConsoleCalls& calls,
 
 void AddObjectCalls(HostedGateway& hosted, const std::string& region,
                     console::ConsoleCalls& calls) {
+  constexpr console::ConsoleCall kBuckets{"buckets", "target filter after", console::Level::kUser,
+                                          audit::Kind::kAccess};
+  constexpr console::ConsoleCall kObjects{"objects", "target key versions after after_version",
+                                          console::Level::kRead, audit::Kind::kAccess};
+  constexpr console::ConsoleCall kObjectsLink{"objects/link", "target key version seconds host",
+                                              console::Level::kRead, audit::Kind::kChange};
+  constexpr console::ConsoleCall kObjectsDelete{"objects/delete", "target key version etag",
+                                                console::Level::kWrite, audit::Kind::kChange};
+
   calls.objects = &hosted.node();
   const std::string signed_region = region.empty() ? "us-east-1" : region;
   const auto sign = std::bind_front(SignLink, signed_region);
-  calls.AddRead("buckets", OnDataLoop(calls, ShowBuckets));
-  calls.AddRead("objects", OnDataLoop(calls, ShowObjects));
-  calls.AddChange("objects/link", OnDataLoop(calls, sign));
-  calls.AddChange("objects/delete", OnDataLoop(calls, DeleteShownObject));
+  calls.Add(kBuckets, OnDataLoop(calls, ShowBuckets));
+  calls.Add(kObjects, OnDataLoop(calls, ShowObjects));
+  calls.Add(kObjectsLink, OnDataLoop(calls, sign));
+  calls.Add(kObjectsDelete, OnDataLoop(calls, DeleteShownObject));
   AddGatewayCalls(hosted.inner_port(), signed_region, calls);
 }
 

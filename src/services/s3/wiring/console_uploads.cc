@@ -210,18 +210,36 @@ class GatewayCalls {
 
 void AddGatewayCalls(const InnerPort& port, const std::string& region,
                      console::ConsoleCalls& calls) {
+  constexpr console::ConsoleCall kBucketsCreate{"buckets/create", "target", console::Level::kWhole,
+                                                audit::Kind::kChange};
+  constexpr console::ConsoleCall kBucketsDelete{"buckets/delete", "target", console::Level::kWhole,
+                                                audit::Kind::kChange};
+  constexpr console::ConsoleCall kObjectsPut{
+      "objects/put", "target key type only_new upload part size offset transfer bytes",
+      console::Level::kWrite, audit::Kind::kChange};
+  constexpr console::ConsoleCall kObjectsComplete{"objects/complete",
+                                                  "target key type only_new upload etags",
+                                                  console::Level::kWrite, audit::Kind::kChange};
+  // These change no object.
+  constexpr console::ConsoleCall kObjectsSend{
+      "objects/send", "target key type only_new upload part size offset transfer bytes",
+      console::Level::kWrite, audit::Kind::kAccess};
+  constexpr console::ConsoleCall kObjectsBegin{"objects/begin", "target key type only_new",
+                                               console::Level::kWrite, audit::Kind::kAccess};
+  constexpr console::ConsoleCall kObjectsAbort{"objects/abort", "target key type only_new upload",
+                                               console::Level::kWrite, audit::Kind::kAccess};
+
   const auto gateway = std::make_shared<GatewayCalls>(port, region);
   const auto handler = [&](auto method, auto... flag) {
     return OnDataLoop(calls, std::bind_front(method, gateway, flag...));
   };
-  calls.AddChange("buckets/create", handler(&GatewayCalls::ChangeBucket, true));
-  calls.AddChange("buckets/delete", handler(&GatewayCalls::ChangeBucket, false));
-  calls.AddChange("objects/put", handler(&GatewayCalls::SendPiece, true));
-  calls.AddChange("objects/complete", handler(&GatewayCalls::EndParts, true));
-  // These change no object.
-  calls.AddRead("objects/send", handler(&GatewayCalls::SendPiece, false));
-  calls.AddRead("objects/begin", handler(&GatewayCalls::BeginParts));
-  calls.AddRead("objects/abort", handler(&GatewayCalls::EndParts, false));
+  calls.Add(kBucketsCreate, handler(&GatewayCalls::ChangeBucket, true));
+  calls.Add(kBucketsDelete, handler(&GatewayCalls::ChangeBucket, false));
+  calls.Add(kObjectsPut, handler(&GatewayCalls::SendPiece, true));
+  calls.Add(kObjectsComplete, handler(&GatewayCalls::EndParts, true));
+  calls.Add(kObjectsSend, handler(&GatewayCalls::SendPiece, false));
+  calls.Add(kObjectsBegin, handler(&GatewayCalls::BeginParts));
+  calls.Add(kObjectsAbort, handler(&GatewayCalls::EndParts, false));
 }
 
 }  // namespace cairn::s3

@@ -17,7 +17,9 @@ Result<std::string> VolumeAsJson(const console::ConsoleRequest& request, member:
 }  // namespace
 
 void AddVolumeCalls(console::ConsoleCalls& calls) {
-  calls.AddRead("volume", [&host = calls.host](const console::ConsoleRequest& request) {
+  constexpr console::ConsoleCall kVolume{"volume", "target", console::Level::kRead,
+                                         audit::Kind::kAccess};
+  calls.Add(kVolume, [&host = calls.host](const console::ConsoleRequest& request) {
     return console::ReadStore(host, request.Get("target"), placement::kVolumeKind, request.deadline,
                               std::bind_front(VolumeAsJson, request));
   });

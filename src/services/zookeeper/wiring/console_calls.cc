@@ -77,7 +77,9 @@ Result<std::string> NodeAsJson(bool skip_acl, const console::ConsoleRequest& req
 }  // namespace
 
 void AddNodeCalls(bool skip_acl, console::ConsoleCalls& calls) {
-  calls.AddRead("nodes", [&host = calls.host, skip_acl](const console::ConsoleRequest& request) {
+  constexpr console::ConsoleCall kNodes{"nodes", "key after", console::Level::kRead,
+                                        audit::Kind::kAccess};
+  calls.Add(kNodes, [&host = calls.host, skip_acl](const console::ConsoleRequest& request) {
     return console::ReadStore(host, std::string(kStoreName), kStoreName, request.deadline,
                               std::bind_front(NodeAsJson, skip_acl, request));
   });
