@@ -126,7 +126,11 @@ class Users(S3Case):
         self.assertIn(hers, self.cluster.job("ls", key=cleo).stdout)
         self.root("user", "rm", "cleo", "--yes")
         admin = self.key("admin", "--for=root")
-        wait_for(lambda: "or its user" in str(self.cluster.job("status", hers, key=admin)), "her job has failed")
+
+        def status():
+            return str(self.cluster.job("status", hers, key=admin))
+        # `user rm` removes her role first, and the planner may check in between.
+        wait_for(lambda: re.search("or its user|may not use jobs", status()), "her job has failed", explain=status)
         self.assertEqual(self.cluster.job("kill", accounts).returncode, 0)
 
 
