@@ -567,6 +567,7 @@ cmd_fuzz() {
 }
 
 cmd_bench() {
+  case " $* " in *" -h "* | *" --help "*) exec python3 -B bench/compare.py --help ;; esac
   # shellcheck disable=SC2086
   packages $CLIENT_PACKAGES $BENCH_PACKAGES
   case " $* " in *" --zookeeper "* | *" --page"*) packages zookeeper ;; esac
