@@ -46,7 +46,7 @@ member::SnapshotOptions SnapshotOptionsOf(const RunOptions& run) {
   member::SnapshotOptions o;
   o.fetch.piece_bytes = run.snapshot_piece_bytes;
   o.fetch.window_bytes = 4 * run.snapshot_piece_bytes;
-  o.fetch.patience = run.heartbeat;
+  o.fetch.piece_timeout = run.heartbeat;
   o.offer_for = 10 * run.election;
   o.ask_again = run.election;
   return o;
@@ -219,7 +219,7 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
   o.comparison = {.interval = env::seconds(2),
                   .first_after = env::seconds(1),
                   .ask_every = env::milliseconds(400),
-                  .patience = env::seconds(10)};
+                  .round_timeout = env::seconds(10)};
   o.store_folder = "/data/store";
   o.files = member::SimFilesKind(options_.window_bytes / 4);
   etcd::AddStoreKind(o);

@@ -25,10 +25,16 @@ RULES = [
         "src/services/primary/pair/requests.h": "a hot path, where the scheduled task owns its request",
     }),
     Rule(r"\bBackgroundWork\b"
-         r"|\bRun\(\s*\[[^\]]*\](?:\(\) mutable)?\s*\{\s*(?:\*\w+ =|\w+->emplace\()",
+         r"|\b(?:Run|Work)\(\s*\[[^\]]*\](?:\(\) mutable)?\s*\{\s*(?:\*\w+ =|\w+->emplace\()",
          "use env::OnWorker", "worker_->Run([this, saved] { *saved = Save(); }, done);", {
              "src/env/worker.h": "implements it",
          }),
+    Rule(r"\bstd::(?:async|promise)\b", "use env::OnWorker", "auto saved = std::async(Save);", {
+        "src/library/node.cc": "the program's own threads wait for the node's loop",
+        "src/services/backup/transfer/": "blocking code, which has no loop that could take a result",
+        "src/services/backup/wiring/await_loop.h": "lets such code wait for a loop",
+        "src/services/s3_import/pass.cc": "see backup/transfer",
+    }),
     Rule(r"\bSetFrameHandler\(", "a new call between members is a transport::Endpoint; name its owner here",
          "host.SetFrameHandler(1, 2, handler);", {
              "src/cluster/member/": "hands out the frames; its own notices and the clock's are released formats",
@@ -39,7 +45,7 @@ RULES = [
              "src/services/sharding/order/": "calls to shards: batches on a hot path, in a released format",
              "src/services/users/user_copies.cc": "a released format without tags",
          }),
-    Rule(r"\[\]\((?:const )?(?:Status|Result<[^()]*>|auto)&*\) \{\}",
+    Rule(r"\[\]\((?:const )?(?:Status|Result<[^()]*>|Bytes|auto)&*\) \{\}",
          "an error vanishes: use a background::Job, or background::LogFailure",
          "replica.Propose(command, deadline, [](const Result<std::string>&) {});", {
              "src/cluster/leader/lease_duties.cc": "the question only starts the leader's keeper of leases",

@@ -78,14 +78,13 @@ SYSTEM_ALLOWED = {
     "src/program/logging/log_sink.cc":
         ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
     "src/program/standby/site_job.h": ({"mutex"}, "a standby applies backups on a thread, off the member's loops"),
-    "src/program/standby/site_member.cc": ({"future"}, "that thread waits for the main loop"),
     "src/services/backup/repository/pool.h": ({"mutex"}, "a backup blocks on a few threads, off the member's loops"),
     "src/services/s3_import/pass.cc": ({"future", "mutex"}, "see pool.h"),
     "src/services/backup/transfer/block_saver.h": ({"future"}, "see pool.h"),
     "src/services/backup/transfer/cluster.cc": ({"thread"}, "see pool.h"),
     "src/services/backup/transfer/cluster.h": ({"mutex"}, "see pool.h"),
     "src/services/backup/transfer/refill.cc": ({"future"}, "see pool.h"),
-    "src/services/backup/wiring/own_cluster.cc": ({"future"}, "see pool.h"),
+    "src/services/backup/wiring/await_loop.h": ({"future"}, "such a thread, or a standby's, waits for a loop"),
     "src/services/frontend/process_stats.cc":
         ({"dirent.h", "fstream", "sys/resource.h", "unistd.h"},
          "what the process uses, for metrics; no decision depends on it"),

@@ -105,7 +105,7 @@ class WorkerProcess::TappedClient final : public objects::Client {
   bool serves() const override { return real_.serves(); }
   void Write(catalogpb::Write, objects::Done<catalogpb::WriteReply>) override { CHECK(false); }
   void SetSession(objects::Session*) override { CHECK(false); }
-  void Look(Looker, objects::Done<std::string>) override { CHECK(false); }
+  void ReadStore(StoreReadFunction, objects::Done<std::string>) override { CHECK(false); }
 
  private:
   objects::Client& real_;

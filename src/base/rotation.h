@@ -24,6 +24,7 @@ class Rotation {
     Advance();
   }
   void ResetFailures() { failures_ = 0; }
+  void Restart() { position_ = failures_ = 0; }
 
   size_t failures() const { return failures_; }
   // A round has as many failures as there are endpoints.

@@ -33,6 +33,12 @@ class Board {
   env::Guarded<std::map<const Runner*, JobReports>> reports_;
 };
 
+// For a job that runs once a `period`, with reports that are at most `longest` old: a tick that
+// divides the period. Its passes pause for the period less half a tick.
+inline env::Duration TickDividing(env::Duration period, env::Duration longest) {
+  return period / ((period - env::Duration(1)) / longest + 1);
+}
+
 class Runner {
  public:
   // `store` names what the jobs work for. At each tick, `on_tick` runs first. It may add and

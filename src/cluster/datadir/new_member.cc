@@ -62,11 +62,11 @@ class NewMember::Place {
       const bool unfinished = has(kRestoreMark) && !has("identity") && !has("identity.copy");
       if (!unused && !unfinished) return Occupied(member_);
     }
-    const auto look = member::LookAtLogFolder(files_, log_);
-    if (!look.ok()) return look.status();
+    const auto contents = member::InspectLogFolder(files_, log_);
+    if (!contents.ok()) return contents.status();
     const auto rejoin = member::FindRejoin(files_, log_);
     if (!rejoin.ok()) return rejoin.status();
-    if (*rejoin || (look->has_log() && !IsOwnLog())) return Occupied(log_);
+    if (*rejoin || (contents->has_log() && !IsOwnLog())) return Occupied(log_);
     return OkStatus();
   }
 
@@ -144,9 +144,9 @@ class NewMember::Place {
 
   Status RemoveLog() {
     if (log_ == member_ + "/wal") return env::RemoveTree(files_, log_);
-    const auto look = member::LookAtLogFolder(files_, log_);
-    if (!look.ok() || !look->exists) return look.status();
-    for (const std::string& name : look->files) {
+    const auto contents = member::InspectLogFolder(files_, log_);
+    if (!contents.ok() || !contents->exists) return contents.status();
+    for (const std::string& name : contents->files) {
       // Without its head, nobody would know whose log the rest is.
       if (name == wal::kIdentityName) {
         if (Status s = files_.SyncDirectory(log_); !s.ok()) return s;

@@ -1,11 +1,13 @@
 #include "src/cluster/leader/auto_compactor.h"
 
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <utility>
 
 #include "src/base/check.h"
 #include "src/base/log.h"
+#include "src/cluster/background/proposal.h"
 #include "src/store/command/compaction.h"
 
 namespace cairn::leader {
@@ -15,6 +17,7 @@ constexpr env::Duration kRevisionInterval = env::seconds(300);
 constexpr env::Duration kLongestPause = env::seconds(3600);
 constexpr int64_t kNotesAPause = 10;
 constexpr env::Duration kTimeout = env::seconds(10);
+constexpr env::Duration kLongestCompactorTick = env::seconds(10);
 
 env::Duration Pause(env::Duration period) { return std::min(period, kLongestPause); }
 
@@ -28,22 +31,23 @@ env::Duration IntervalOf(const AutoCompaction& options) {
 }  // namespace
 
 AutoCompactor::AutoCompactor(env::Executor& executor, replica::Replica& replica,
-                             const mvcc::Store& store, NodeId self, AutoCompaction options)
+                             const mvcc::Store& store, std::string store_name, NodeId self,
+                             AutoCompaction options)
     : executor_(executor),
       replica_(replica),
       store_(store),
       self_(self),
       options_(options),
       interval_(IntervalOf(options)),
+      tick_(background::TickDividing(interval_, kLongestCompactorTick)),
       last_success_(executor.Now()),
-      pause_(options.period) {
+      pause_(options.period),
+      runner_(executor, std::move(store_name), tick_),
+      job_(runner_, "compact old revisions", "compactions",
+           std::bind_front(&AutoCompactor::CompactIfDue, this)) {
   CHECK(options_.on());
+  job_.PauseFor(interval_ - tick_ / 2);
   Note();
-  Wait();
-}
-
-void AutoCompactor::Wait() {
-  timer_.After(interval_, [this] { OnTimer(); });
 }
 
 // Keeps as many revisions as there are checks in a period, so that the first one is a period old.
@@ -54,12 +58,27 @@ void AutoCompactor::Note() {
   if (noted_.size() > most) noted_.pop_front();
 }
 
-void AutoCompactor::OnTimer() {
-  if (replica_.leader() == self_) {
-    if (const int64_t revision = Due(); revision > 0) return Compact(revision);
-  }
+env::Routine<Status> AutoCompactor::CompactIfDue(background::Job& job) {
+  job.PauseFor(interval_ - tick_ / 2);
+  const env::Time began = executor_.Now();
+  const int64_t revision = replica_.leader() == self_ ? Due() : 0;
   Note();
-  Wait();
+  if (revision <= 0) co_return OkStatus();
+  log::Info("starting automatic compaction", {{"revision", revision}});
+  const std::string command = command::CompactionCommand(revision);
+  const env::Future<Status> applied;
+  if (log_ != nullptr) {
+    log_->ProposeDuty(command, began + kTimeout, background::StatusSetter(applied));
+  } else {
+    replica_.Propose(command, began + kTimeout, background::StatusSetter(applied));
+  }
+  const Status status = co_await applied;
+  // If another compaction has gone as far or further, that counts as success.
+  if (!status.ok() && store_.compacted_revision() < revision) co_return status;
+  last_revision_ = revision;
+  last_success_ = began;
+  pause_ = Pause(options_.period);
+  co_return OkStatus();
 }
 
 int64_t AutoCompactor::Due() const {
@@ -70,31 +89,6 @@ int64_t AutoCompactor::Due() const {
     revision = noted_.front();
   }
   return revision == last_revision_ ? 0 : revision;
-}
-
-void AutoCompactor::Compact(int64_t revision) {
-  log::Info("starting automatic compaction", {{"revision", revision}});
-  const std::string command = command::CompactionCommand(revision);
-  auto done = lifetime_.Guard([this, revision](const Result<std::string>& reply) {
-    OnCompacted(revision, reply.status());
-  });
-  const env::Time deadline = executor_.Now() + kTimeout;
-  if (log_ != nullptr) return log_->ProposeDuty(command, deadline, std::move(done));
-  replica_.Propose(command, deadline, std::move(done));
-}
-
-void AutoCompactor::OnCompacted(int64_t revision, const Status& status) {
-  // If another compaction has gone as far or further, that counts as success.
-  if (status.ok() || store_.compacted_revision() >= revision) {
-    last_revision_ = revision;
-    last_success_ = executor_.Now();
-    pause_ = Pause(options_.period);
-  } else {
-    log::Warn("automatic compaction failed; will retry",
-              {{"revision", revision}, {"error", status}});
-  }
-  Note();
-  Wait();
 }
 
 }  // namespace cairn::leader

@@ -15,13 +15,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <string>
 
-#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
+#include "src/cluster/background/runner.h"
 #include "src/cluster/leader/auto_compaction.h"
 #include "src/cluster/leader/duty_log.h"
-#include "src/env/timer.h"
 #include "src/replication/replica/replica.h"
 #include "src/store/mvcc/store.h"
 
@@ -31,20 +31,18 @@ class AutoCompactor {
  public:
   // Requires options.on(). The other arguments must outlive the compactor.
   AutoCompactor(env::Executor& executor, replica::Replica& replica, const mvcc::Store& store,
-                NodeId self, AutoCompaction options);
+                std::string store_name, NodeId self, AutoCompaction options);
 
+  void ReportTo(background::Board& board) { runner_.ReportTo(board); }
   // Null, as initially: the replica and the store.
   void SetLog(DutyLog* log) { log_ = log; }
 
  private:
   int64_t Revision() const { return log_ != nullptr ? log_->newest_revision() : store_.revision(); }
   void Note();
-  void OnTimer();
+  env::Routine<Status> CompactIfDue(background::Job& job);
   // The revision to compact to now, or 0 for none.
   int64_t Due() const;
-  void Compact(int64_t revision);
-  void OnCompacted(int64_t revision, const Status& status);
-  void Wait();
 
   env::Executor& executor_;
   replica::Replica& replica_;
@@ -53,13 +51,14 @@ class AutoCompactor {
   DutyLog* log_ = nullptr;
   const AutoCompaction options_;
   const env::Duration interval_;  // time between two checks
+  const env::Duration tick_;
 
   std::deque<int64_t> noted_;  // periodic: the revisions at the last checks, oldest first
   env::Time last_success_;     // periodic: initially the start time
   env::Duration pause_;        // periodic: from the last success to the next compaction
   int64_t last_revision_ = 0;  // of the last compaction
-  env::Timer timer_{executor_};
-  Lifetime lifetime_;
+  background::Runner runner_;
+  background::Job job_;
 };
 
 }  // namespace cairn::leader

@@ -48,7 +48,7 @@ class AutoCompactorTest : public ::testing::Test {
   void Start(const AutoCompaction& options) {
     env::sim::Process& process = *h_.host().process();
     replica_.emplace(process);
-    compactor_.emplace(process, *replica_, h_.store(), kSelf, options);
+    compactor_.emplace(process, *replica_, h_.store(), "default", kSelf, options);
     h_.world().RunFor(env::seconds(1));  // so that each step below ends just after a whole minute
   }
   void RunMinutes(int minutes) {

@@ -5,6 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/cluster/background/proposal.h"
 #include "src/cluster/membership/commands.h"
 #include "src/cluster/membership/errors.h"
 #include "src/raft/conf_change/conf_change.h"
@@ -160,40 +161,46 @@ Result<LeaderMembers::Changes> LeaderMembers::JudgeWitness(NodeId id) const {
 
 void LeaderMembers::OnReplicaChanged() {
   const bool leads = replica_.health().ok() && replica_.leader() == self_;
-  if (leads == timer_.waiting()) return;
-  timer_.Cancel();
-  promoting_ = false;
+  if (leads == runner_.has_value()) return;
+  promote_.reset();
+  runner_.reset();
   open_.reset();
-  if (leads) timer_.Every(options_.interval, [this] { OnTimer(); });
+  if (!leads) return;
+  runner_.emplace(executor_, "", options_.interval, [this] { MaybeUndo(); });
+  promote_.emplace(*runner_, "promote learners", "members",
+                   std::bind_front(&LeaderMembers::Promote, this));
 }
 
-void LeaderMembers::OnTimer() {
+std::optional<NodeId> LeaderMembers::LearnerToPromote() const {
   const raft::NodeStatus status = replica_.status();
-  if (status.role != raft::Role::kLeader) return;
-  if (!status.conf_committed) return MaybeUndo(status);
-  open_.reset();
-  if (promoting_ || status.conf.learners.empty()) return;
+  if (status.role != raft::Role::kLeader || !status.conf_committed) return std::nullopt;
   for (const NodeId id : status.conf.learners) {
     const raft::PeerStatus* peer = Find(status, id);
     if (peer == nullptr || !peer->caught_up || !IsReachable(status, id)) continue;
     if (peer->witness && WitnessVotes(status.conf)) continue;  // it waits to replace that one
     const std::optional<Member> member = cluster_.Find(id);
-    if (member && member->joining) return Promote(id);
+    if (member && member->joining) return id;
   }
+  return std::nullopt;
 }
 
-void LeaderMembers::Promote(NodeId id) {
-  promoting_ = true;
-  const env::Time deadline = executor_.Now() + 10 * options_.undo_after;
-  replica_.ProposeConfChange(membership::PromoteCommand(id), deadline,
-                             [this, id](const Result<std::string>& outcome) {
-                               promoting_ = false;
-                               if (outcome.ok())
-                                 log::Info("a member has caught up and votes", {{"member", id}});
-                             });
+env::Routine<Status> LeaderMembers::Promote(background::Job& job) {
+  const std::optional<NodeId> id = LearnerToPromote();
+  if (!id) co_return OkStatus();
+  job.PauseFor({});  // no backoff: the cluster lacks a voter meanwhile
+  const env::Future<Status> applied;
+  replica_.ProposeConfChange(membership::PromoteCommand(*id),
+                             executor_.Now() + 10 * options_.undo_after,
+                             background::StatusSetter(applied));
+  const Status status = co_await applied;
+  if (status.ok()) log::Info("a member has caught up and votes", {{"member", *id}});
+  co_return status;
 }
 
-void LeaderMembers::MaybeUndo(const raft::NodeStatus& status) {
+void LeaderMembers::MaybeUndo() {
+  const raft::NodeStatus status = replica_.status();
+  if (status.role != raft::Role::kLeader) return;
+  if (status.conf_committed) return open_.reset();
   if (!open_ || open_->index != status.conf_index || open_->commit != status.commit_index) {
     open_ = Open{status.conf_index, status.commit_index, executor_.Now()};
     return;

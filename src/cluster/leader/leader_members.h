@@ -17,8 +17,8 @@
 #include <string_view>
 #include <vector>
 
+#include "src/cluster/background/runner.h"
 #include "src/cluster/membership/cluster.h"
-#include "src/env/timer.h"
 #include "src/replication/replica/replica.h"
 
 namespace cairn::leader {
@@ -66,9 +66,9 @@ class LeaderMembers {
   size_t CountHealthy(const raft::NodeStatus& status,
                       const std::vector<membership::Member>& members) const;
 
-  void OnTimer();
-  void Promote(NodeId id);
-  void MaybeUndo(const raft::NodeStatus& status);
+  std::optional<NodeId> LearnerToPromote() const;
+  env::Routine<Status> Promote(background::Job& job);
+  void MaybeUndo();
   // How to undo a change that may need a missing member. A promotion needs the promoted member, and
   // the removal of a voter may need all remaining ones. Until the joint configuration ends, the
   // removed voter is still a member, so nothing has to be restored. The command is then empty.
@@ -84,8 +84,6 @@ class LeaderMembers {
   const NodeId self_;
   const ConnectedSince connected_since_;
   const LeaderMembersOptions options_;
-  env::Timer timer_{executor_};  // active while this member leads
-  bool promoting_ = false;
   // The uncommitted change, and since when the commit index has not moved. As long as it moves, the
   // change may only be waiting for many earlier entries.
   struct Open {
@@ -94,6 +92,9 @@ class LeaderMembers {
     env::Time since;
   };
   std::optional<Open> open_;
+  // Only while this member leads, so that a follower need not wake up for them.
+  std::optional<background::Runner> runner_;
+  std::optional<background::Job> promote_;
 };
 
 }  // namespace cairn::leader

@@ -30,7 +30,8 @@ constexpr env::Duration kAlarmTimeout = env::seconds(10);
 }  // namespace
 
 StateComparison::StateComparison(env::Executor& executor, replica::Replica& replica,
-                                 mvcc::Store& store, const membership::Cluster& cluster,
+                                 mvcc::Store& store, std::string store_name,
+                                 const membership::Cluster& cluster,
                                  const version::Versions& versions, NodeId self,
                                  const ComparisonOptions& options,
                                  std::function<void(const Status&)> damaged)
@@ -42,15 +43,16 @@ StateComparison::StateComparison(env::Executor& executor, replica::Replica& repl
       self_(self),
       options_(options),
       damaged_(std::move(damaged)),
-      next_round_(executor.Now() + options.first_after) {
-  ask_timer_.Every(options_.ask_every, [this] { Ask(); });
-}
+      next_round_(executor.Now() + options.first_after),
+      runner_(executor, std::move(store_name), options.ask_every),
+      ask_(runner_, "compare the replicas' states", "questions",
+           std::bind_front(&StateComparison::Ask, this),
+           [this] { return replica_.health().ok(); }) {}
 
 // ---- For every member ----
 
-void StateComparison::Ask() {
-  if (asking_ || !replica_.health().ok()) return;
-  asking_ = true;
+env::Routine<Status> StateComparison::Ask(background::Job& job) {
+  job.PauseFor({});  // no backoff: the leader takes a silent member for missing
   ComparisonQuestion question{.member = self_, .state = {}, .hash = {}};
   if (scan_ != nullptr) {
     question.state = scanned_;
@@ -58,12 +60,12 @@ void StateComparison::Ask() {
     question.state = hash_->state;
     question.hash = hash_->value;
   }
-  replica_.AskLeader(Encode(question), executor_.Now() + options_.ask_every,
-                     [this](const Result<std::string>& answer) {
-                       asking_ = false;
-                       // A leader of an earlier release does not know this question.
-                       if (answer.ok()) OnAnswer(*answer);
-                     });
+  const env::Future<Result<std::string>> asked;
+  replica_.AskLeader(Encode(question), executor_.Now() + options_.ask_every, asked.Setter());
+  const Result<std::string> answer = co_await asked;
+  if (answer.ok()) OnAnswer(*answer);
+  // The status shows a missing leader, and each of a thousand stores would repeat it.
+  co_return replica_.leader() == kNobody ? OkStatus() : answer.status();
 }
 
 void StateComparison::OnAnswer(const std::string& answer) {
@@ -97,7 +99,7 @@ void StateComparison::StartHash(const ComparedState& state) {
   hash_.reset();
   scan_ = *std::move(scan);
   scan_began_ = executor_.Now();
-  HashSome();
+  scan_timer_.Soon([this] { HashSome(); });  // its end asks again, so the present pass must be over
 }
 
 void StateComparison::HashSome() {
@@ -105,8 +107,8 @@ void StateComparison::HashSome() {
   const Result<bool> more = scan_->Step(kSliceVersions, kSliceBytes);
   if (!more.ok()) {
     scan_.reset();
-    if (more.status().code() == StatusCode::kDataLoss) damaged_(more.status());
-    return;
+    if (more.status().code() == StatusCode::kDataLoss) return damaged_(more.status());
+    return background::LogFailure("hash the state")(more);
   }
   if (*more) {
     const env::Duration pause =
@@ -123,7 +125,7 @@ void StateComparison::HashSome() {
   if (next_part_.empty())
     rest = std::max<env::Duration>(options_.interval, kRestTimes * std::exchange(hashed_for_, {}));
   next_round_ = executor_.Now() + rest;
-  Ask();
+  ask_.Poll();
 }
 
 // ---- For the leader ----
@@ -170,7 +172,7 @@ ComparisonAnswer StateComparison::Judge(const ComparisonQuestion& asked) {
   } else if (is_new && !round_over_) {
     judgement.next = round_->state();
   }
-  const bool waited = executor_.Now() - last_heard_ >= options_.patience;
+  const bool waited = executor_.Now() - last_heard_ >= options_.round_timeout;
   if (!round_over_ && (round_->Complete(members) || waited)) {
     round_over_ = true;
     next_round_ = std::max(next_round_, executor_.Now() + kVerdictsWithin * options_.ask_every);

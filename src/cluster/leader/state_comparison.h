@@ -21,6 +21,7 @@
 #include <string>
 #include <string_view>
 
+#include "src/cluster/background/runner.h"
 #include "src/cluster/leader/comparison_question.h"
 #include "src/cluster/leader/comparison_round.h"
 #include "src/cluster/membership/cluster.h"
@@ -40,7 +41,7 @@ struct ComparisonOptions {
   env::Duration ask_every = env::seconds(15);
   // After this time without news from the members that are still missing, the leader judges the
   // round as it is.
-  env::Duration patience = std::chrono::minutes(30);
+  env::Duration round_timeout = std::chrono::minutes(30);
   // A hash keeps compacted versions from being freed. So a round covers at most about this many
   // versions, and a larger state takes several rounds.
   uint64_t part_versions = 4'000'000;
@@ -57,8 +58,8 @@ class StateComparison {
   // arguments must outlive this object. After its destruction, the loop must not run completions of
   // the replica any more.
   StateComparison(env::Executor& executor, replica::Replica& replica, mvcc::Store& store,
-                  const membership::Cluster& cluster, const version::Versions& versions,
-                  NodeId self, const ComparisonOptions& options,
+                  std::string store_name, const membership::Cluster& cluster,
+                  const version::Versions& versions, NodeId self, const ComparisonOptions& options,
                   std::function<void(const Status&)> damaged);
 
   // For replica::Replica::QueryHandler. Handles the questions of this kind.
@@ -73,7 +74,7 @@ class StateComparison {
   };
 
   // For every member.
-  void Ask();
+  env::Routine<Status> Ask(background::Job& job);
   void OnAnswer(const std::string& answer);
   void StartHash(const ComparedState& state);
   void HashSome();
@@ -98,8 +99,7 @@ class StateComparison {
   std::string next_part_;        // where it begins; empty: at the first key
   env::Duration hashed_for_{0};  // in the parts before it
   std::optional<Hash> hash_;     // computed, and not judged yet
-  bool asking_ = false;
-  env::Timer ask_timer_{executor_}, scan_timer_{executor_};
+  env::Timer scan_timer_{executor_};
 
   Term term_;  // the term in which the round started
   std::optional<ComparisonRound> round_;
@@ -107,6 +107,9 @@ class StateComparison {
   env::Time began_, last_heard_;  // when the round started, and when it last made progress
   env::Time next_round_;
   ComparisonStats stats_;
+
+  background::Runner runner_;
+  background::Job ask_;
 };
 
 }  // namespace cairn::leader

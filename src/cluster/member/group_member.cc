@@ -182,7 +182,7 @@ void GroupMember::StartLeaderDuties() {
   leases_ = std::make_unique<leader::LeaseDuties>(executor, *replica_, lessor(), self, leases);
   if (damage().ok()) {
     comparison_ = std::make_unique<leader::StateComparison>(
-        executor, *replica_, store(), cluster(), versions(), self, options_.comparison,
+        executor, *replica_, store(), name(), cluster(), versions(), self, options_.comparison,
         [this](const Status& why) { failures_->OnFailure(why); });
   }
   StartAutoCompactor();
@@ -191,8 +191,9 @@ void GroupMember::StartLeaderDuties() {
 void GroupMember::StartAutoCompactor() {
   auto_compactor_.reset();
   if (!auto_compaction_.on()) return;
-  auto_compactor_ = std::make_unique<leader::AutoCompactor>(scope_, *replica_, store(),
+  auto_compactor_ = std::make_unique<leader::AutoCompactor>(scope_, *replica_, store(), name(),
                                                             host_.self(), auto_compaction_);
+  auto_compactor_->ReportTo(board());
   auto_compactor_->SetLog(duty_log_);
 }
 

@@ -58,10 +58,10 @@ class HostView {
   // For the reports of background jobs.
   virtual background::Board& board() const = 0;
 
-  // Runs `look` on each loop, so it must only read what it has captured. `done` gets the results by
+  // Runs `reader` on each loop, so it must only read what it has captured. `done` gets the results by
   // env::Lane, without those that missed the deadline. With one loop it runs inside the call.
   template <class T>
-  void AskAll(env::Time deadline, const std::function<T(HostView&)>& look,
+  void AskAll(env::Time deadline, const std::function<T(HostView&)>& reader,
               std::function<void(std::vector<std::optional<T>>)> done);
 
   // ---- This loop's copies
@@ -136,7 +136,7 @@ class HostView {
 };
 
 template <class T>
-void HostView::AskAll(env::Time deadline, const std::function<T(HostView&)>& look,
+void HostView::AskAll(env::Time deadline, const std::function<T(HostView&)>& reader,
                       std::function<void(std::vector<std::optional<T>>)> done) {
   struct Round {
     void End() {
@@ -152,9 +152,9 @@ void HostView::AskAll(env::Time deadline, const std::function<T(HostView&)>& loo
   if (count > 1 && deadline != env::Time::Never())
     executor().Schedule(deadline, [round] { round->End(); });
   for (HostView* const there : views()) {
-    const auto work = [there, look] {
+    const auto work = [there, reader] {
       there->PublishFigures();
-      return look(*there);
+      return reader(*there);
     };
     env::Ask<T>(executor(), there->executor(), work, [round, from = there->lane()](T answer) {
       if (!round->then) return;

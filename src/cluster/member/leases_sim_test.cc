@@ -30,7 +30,7 @@ constexpr Duration kElection = milliseconds(500);
 class LeaseWorld : private TrioBase {
  public:
   explicit LeaseWorld(uint64_t seed) : TrioBase(seed), random_(seed) {
-    world_.SetObserver([this](env::sim::Host&) { Look(); });
+    world_.SetObserver([this](env::sim::Host&) { Observe(); });
     for (size_t i = 0; i < kMembers; ++i) Start(i);
   }
   ~LeaseWorld() {
@@ -104,7 +104,7 @@ class LeaseWorld : private TrioBase {
     });
   }
 
-  void Look() {
+  void Observe() {
     for (auto& [id, promise] : promises_) {
       for (size_t i = 0; i < kMembers; ++i) {
         const GroupMember* member = members_[i];

@@ -47,32 +47,32 @@ Status CheckLogPlace(const std::string& data_dir, const std::string& wal_dir) {
   return OkStatus();
 }
 
-Result<LogFolderLook> LookAtLogFolder(env::FileSystem& files, const std::string& folder) {
-  LogFolderLook look;
+Result<LogFolderContents> InspectLogFolder(env::FileSystem& files, const std::string& folder) {
+  LogFolderContents contents;
   auto names = files.List(folder);
   if (!names.ok()) {
     const bool missing = names.status().code() == StatusCode::kNotFound;
-    if (missing && !files.Exists(folder)) return look;
+    if (missing && !files.Exists(folder)) return contents;
     return Status(missing ? StatusCode::kFailedPrecondition : names.status().code(),
                   "cannot look into the log's folder " + Quoted(folder) + ": " +
                       (missing ? "it is a link whose target is missing (is that disk mounted?)"
                                : names.status().message()));
   }
-  look.exists = true;
-  look.empty = names->empty();
+  contents.exists = true;
+  contents.empty = names->empty();
   for (const std::string& name : *names) {
     const bool segment = wal::ParseSegmentName(name).has_value();
     if (segment || wal::ParseSpareName(name) || IsUnfinished(name)) {
-      look.has_segments = look.has_segments || segment;
-      look.files.push_back(name);
+      contents.has_segments = contents.has_segments || segment;
+      contents.files.push_back(name);
     } else if (name == wal::kIdentityName) {
-      look.has_head = true;
+      contents.has_head = true;
     } else {
-      look.has_others = look.has_others || !IsNothing(name);
+      contents.has_others = contents.has_others || !IsNothing(name);
     }
   }
-  if (look.has_head) look.files.emplace_back(wal::kIdentityName);
-  return look;
+  if (contents.has_head) contents.files.emplace_back(wal::kIdentityName);
+  return contents;
 }
 
 }  // namespace cairn::member

@@ -21,7 +21,7 @@ Status CheckLogPlace(const std::string& data_dir, const std::string& wal_dir);
 inline constexpr std::string_view kRejoinName = "wal.plea";
 inline constexpr std::string_view kAsideName = "wal.damaged";  // also as a prefix
 
-struct LogFolderLook {
+struct LogFolderContents {
   bool exists = false;    // the folder
   bool empty = false;     // the folder has no entries at all
   bool has_head = false;  // the file `log`, with which every log begins
@@ -34,6 +34,6 @@ struct LogFolderLook {
 
 // Reports a missing folder only when that is certain. A folder without read permission, or a link
 // whose target is missing (a disk that is not mounted), is an error.
-Result<LogFolderLook> LookAtLogFolder(env::FileSystem& files, const std::string& folder);
+Result<LogFolderContents> InspectLogFolder(env::FileSystem& files, const std::string& folder);
 
 }  // namespace cairn::member

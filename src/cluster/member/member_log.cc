@@ -45,11 +45,11 @@ Status MemberLog::Start() {
                {{"reason", **rejoin}});
     if (Status s = FinishPuttingAside(env_.files, folder); !s.ok()) return s;
   }
-  const auto look = LookAtLogFolder(env_.files, folder);
-  if (!look.ok()) return look.status();
-  if (options_.had_log && !rejoining_ && !look->has_head)
+  const auto contents = InspectLogFolder(env_.files, folder);
+  if (!contents.ok()) return contents.status();
+  if (options_.had_log && !rejoining_ && !contents->has_head)
     return Replace("the log is gone: " + folder);
-  if (!look->has_log()) return Begin();
+  if (!contents->has_log()) return Begin();
   Status opened = OpenWal(/*log_id=*/0);
   if (opened.code() != StatusCode::kDataLoss) return opened;
   // Damage counts only if it shows on a disk that works otherwise.

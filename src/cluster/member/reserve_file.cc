@@ -10,7 +10,7 @@
 namespace cairn::member {
 namespace {
 
-constexpr env::Duration kLookAtReserveEvery = env::seconds(3);
+constexpr env::Duration kReservePollInterval = env::seconds(3);
 // So a member that lives for seconds, as in tests, pays nothing. Also the pause after a failure.
 constexpr env::Duration kTakeReserveAfter = env::seconds(60);
 
@@ -18,15 +18,15 @@ constexpr env::Duration kTakeReserveAfter = env::seconds(60);
 
 ReserveFile::ReserveFile(env::Env env, std::string path)
     : env_(env), path_(std::move(path)), take_after_(env.executor.Now() + kTakeReserveAfter) {
-  Look();
+  Poll();
 }
 
 // The file has two thirds of what the member keeps free, and goes when less than a third is left.
 // So the disk still counts as nearly full afterwards.
-void ReserveFile::Look() {
+void ReserveFile::Poll() {
   const env::Time now = env_.executor.Now();
-  const env::Duration wait = kLookAtReserveEvery - (now - env::Time()) % kLookAtReserveEvery;
-  timer_.At(now + wait, [this] { Look(); });
+  const env::Duration wait = kReservePollInterval - (now - env::Time()) % kReservePollInterval;
+  timer_.At(now + wait, [this] { Poll(); });
   const auto space = env_.files.Space(env::ParentOf(path_));
   if (!space.ok() || taking_) return;
   worker_.reset();

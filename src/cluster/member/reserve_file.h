@@ -18,12 +18,12 @@ class ReserveFile {
   ReserveFile(env::Env env, std::string path);
 
  private:
-  void Look();
+  void Poll();
   void Take(uint64_t bytes);
 
   const env::Env env_;
   const std::string path_;
-  uint64_t free_before_ = 0;  // at the last look
+  uint64_t free_before_ = 0;  // at the last poll
   bool whole_ = false;        // this object has given the file its size
   bool taking_ = false;
   env::Time take_after_;

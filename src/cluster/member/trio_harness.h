@@ -129,12 +129,12 @@ class TrioBase {
   // Proposes a command at a running member. The outcome is empty until the member answers.
   using Outcome = std::shared_ptr<const std::optional<Status>>;
   Outcome Propose(size_t i, command::Kind kind, const google::protobuf::Message& request,
-                  env::Duration patience = env::seconds(5)) {
+                  env::Duration timeout = env::seconds(5)) {
     const auto outcome = std::make_shared<std::optional<Status>>();
     FirstLoop(i).Post([=, this, command = Command(kind, request)] {
       if (members_[i] == nullptr) return;
       replica::Replica& replica = members_[i]->replica();
-      const env::Time deadline = members_[i]->env().executor.Now() + patience;
+      const env::Time deadline = members_[i]->env().executor.Now() + timeout;
       const auto done = [outcome](const Result<std::string>& r) { *outcome = r.status(); };
       if (kind == command::Kind::kMemberAdd || kind == command::Kind::kMemberRemove) {
         return replica.ProposeConfChange(command, deadline, done);
@@ -144,9 +144,9 @@ class TrioBase {
     return outcome;
   }
   Status ProposeAndWait(size_t i, command::Kind kind, const google::protobuf::Message& request,
-                        env::Duration patience = env::seconds(5)) {
-    const Outcome outcome = Propose(i, kind, request, patience);
-    Until(patience + env::seconds(1), [&] { return outcome->has_value(); });
+                        env::Duration timeout = env::seconds(5)) {
+    const Outcome outcome = Propose(i, kind, request, timeout);
+    Until(timeout + env::seconds(1), [&] { return outcome->has_value(); });
     return outcome->value_or(Status(StatusCode::kUnknown, "no answer"));
   }
   static etcdserverpb::PutRequest PutOf(const std::string& key, const std::string& value = "") {

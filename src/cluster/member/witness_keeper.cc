@@ -4,6 +4,7 @@
 
 #include "src/base/checksum.h"
 #include "src/base/log.h"
+#include "src/cluster/background/report.h"
 #include "src/cluster/member/group_member.h"
 #include "src/cluster/membership/commands.h"
 #include "src/cluster/witness/last_word.h"
@@ -65,6 +66,7 @@ void WitnessKeeper::MaybeSendRoster(GroupMember& first, NodeId to,
   refreshing_ = true;
   map_.Refresh(Deadline(), [this, to, incarnation](const Status& refreshed) {
     refreshing_ = false;
+    background::LogFailure("send a witness its roster")(refreshed);
     if (!refreshed.ok() || map_.first() == nullptr) return;
     host_.sender().Send(to, transport::Channel::kControl,
                         {witness::kRosterFrame, Roster(*map_.first(), incarnation), {}});

@@ -42,7 +42,7 @@ class Monitor {
   // Ignores malformed bytes. The times are those of their arrival.
   void OnVitals(NodeId from, std::string_view bytes, env::Time now, int64_t unix_ms);
   // Looks at the cluster now, and notes what has changed.
-  cairnpb::Report Look() { return ReportOf(See()); }
+  cairnpb::Report CurrentReport() { return ReportOf(See()); }
 
   const Contacts& contacts() const { return contacts_; }
   const History& history() const { return history_; }

@@ -96,9 +96,9 @@ class MonitorTest : public testing::Test {
   }
 
   // As a follower sees it.
-  Report Look(uint64_t id = 2) { return monitors_.at(id).Look(); }
+  Report CurrentReport(uint64_t id = 2) { return monitors_.at(id).CurrentReport(); }
   std::string Verdict(uint64_t id = 2) {
-    const Report report = Look(id);
+    const Report report = CurrentReport(id);
     std::string text = Report::Health_Name(report.health());
     for (const auto& problem : report.problems()) text += " " + problem.code();
     return text;
@@ -122,13 +122,13 @@ class MonitorTest : public testing::Test {
 TEST_F(MonitorTest, AMemberThatDiesAndReturnsNeverLooksLikeABrokenLink) {
   Kill(3);
   for (int i = 0; i < 10; ++i, Run(1)) EXPECT_EQ(Verdict(), "DEGRADED member_down");
-  EXPECT_EQ(Look().members(2).unreached_seconds(), 10u);
-  EXPECT_EQ(Look().summary(), "The cluster serves, but cannot spare a voter.");
+  EXPECT_EQ(CurrentReport().members(2).unreached_seconds(), 10u);
+  EXPECT_EQ(CurrentReport().summary(), "The cluster serves, but cannot spare a voter.");
   Restart(3);
   EXPECT_EQ(Verdict(), "DEGRADED member_connecting");
   Run(1);
   for (int i = 0; i < 10; ++i, Run(1)) EXPECT_EQ(Verdict(), "HEALTHY");
-  EXPECT_EQ(Look().events(0).text(), "m3 is back");
+  EXPECT_EQ(CurrentReport().events(0).text(), "m3 is back");
 }
 
 TEST_F(MonitorTest, ASurvivorThatHasNotAppliedTheAdmissionOfTheWitnessStillSaysWhatItLacks) {
@@ -147,10 +147,10 @@ TEST_F(MonitorTest, ALeaderCountsOnlyWhileItIsReachedAndHasAMajority) {
   Kill(1);
   EXPECT_EQ(Verdict(), "FAILING no_leader member_down");
   Elect(2);
-  EXPECT_EQ(Look().leader(), "m2");
+  EXPECT_EQ(CurrentReport().leader(), "m2");
   Kill(3);
   EXPECT_EQ(Verdict(), "FAILING no_majority member_down member_down");
-  EXPECT_FALSE(Look().has_leader());
+  EXPECT_FALSE(CurrentReport().has_leader());
 }
 
 TEST_F(MonitorTest, AJointConfigurationNeedsBothMajorities) {
@@ -163,7 +163,7 @@ TEST_F(MonitorTest, AMemberThatHangsIsDownAndDoesNotBlameTheOthers) {
   paused_ = 3;
   Run(30);
   EXPECT_EQ(Verdict(), "DEGRADED member_down");
-  EXPECT_EQ(Look(3).working_voters(), 3u);
+  EXPECT_EQ(CurrentReport(3).working_voters(), 3u);
 }
 
 TEST_F(MonitorTest, AllMembersSeeABrokenLink) {
@@ -171,8 +171,8 @@ TEST_F(MonitorTest, AllMembersSeeABrokenLink) {
   vitals_[2].set_leader(0);
   Run(10);
   EXPECT_EQ(Verdict(2), "DEGRADED member_leaderless broken_link");
-  EXPECT_EQ(Look(2).leader(), "m1");
-  EXPECT_EQ(Look(2).members(0).state(), Member::CUT_OFF);
+  EXPECT_EQ(CurrentReport(2).leader(), "m1");
+  EXPECT_EQ(CurrentReport(2).members(0).state(), Member::CUT_OFF);
   EXPECT_EQ(Verdict(3), "DEGRADED broken_link member_leaderless broken_link");
 }
 
@@ -181,7 +181,7 @@ TEST_F(MonitorTest, TheAgeOfVitalsIsNoLag) {
     Run(1);
     Commit(i * 50'000, {1, 2, 3});
     EXPECT_EQ(Verdict(), "HEALTHY");
-    const Report report = Look();
+    const Report report = CurrentReport();
     for (const Member& member : report.members()) EXPECT_EQ(member.lag(), 0u);
   }
 }
@@ -190,7 +190,7 @@ TEST_F(MonitorTest, LagIsAProblemOnlyIfItLasts) {
   Commit(10, {1, 2, 3});
   Commit(510, {1, 2});
   Run(2);
-  EXPECT_EQ(Look().members(2).lag(), 500u);
+  EXPECT_EQ(CurrentReport().members(2).lag(), 500u);
   EXPECT_EQ(Verdict(), "HEALTHY");
   Run(Monitor::kBehindTicks);
   EXPECT_EQ(Verdict(), "DEGRADED member_behind");
@@ -209,12 +209,12 @@ TEST_F(MonitorTest, AnOlderProgramMayFollowOrLead) {
   Commit(10, {1, 2, 3});
   Run(20);
   EXPECT_EQ(Verdict(), "HEALTHY mixed_versions");
-  EXPECT_TRUE(Look().members(2).has_lag());
-  EXPECT_FALSE(Look().members(2).has_version());
+  EXPECT_TRUE(CurrentReport().members(2).has_lag());
+  EXPECT_FALSE(CurrentReport().members(2).has_version());
   Elect(3);
   Run(20);
   EXPECT_EQ(Verdict(), "HEALTHY mixed_versions");
-  EXPECT_EQ(Look().leader(), "m3");
+  EXPECT_EQ(CurrentReport().leader(), "m3");
 }
 
 TEST_F(MonitorTest, MembersThatRunButDoNotWork) {
@@ -223,7 +223,7 @@ TEST_F(MonitorTest, MembersThatRunButDoNotWork) {
   EXPECT_EQ(Verdict(), "DEGRADED member_damaged");
   vitals_[3].set_stopped("the disk is full");
   Run(1);
-  EXPECT_EQ(Look().problems(0).what(), "m3 has stopped serving (the disk is full).");
+  EXPECT_EQ(CurrentReport().problems(0).what(), "m3 has stopped serving (the disk is full).");
   vitals_[2].set_rejoining(true);
   EXPECT_EQ(Verdict(), "FAILING no_majority member_without_vote member_stopped");
 }
@@ -235,7 +235,7 @@ TEST_F(MonitorTest, SpaceAndAlarms) {
   shared_.alarms = {{"NOSPACE", NodeId(2)}, {"NOSPACE", NodeId(3)}, {"CORRUPT", NodeId(9)}};
   EXPECT_EQ(Verdict(), "FAILING corrupt no_space");
   shared_.alarms.pop_back();
-  EXPECT_EQ(Look().events(0).text(), "The alarm CORRUPT was disarmed for 9");
+  EXPECT_EQ(CurrentReport().events(0).text(), "The alarm CORRUPT was disarmed for 9");
 }
 
 TEST_F(MonitorTest, Learners) {
@@ -243,9 +243,9 @@ TEST_F(MonitorTest, Learners) {
   shared_.voters.pop_back();
   shared_.members.push_back({NodeId(0xab), "", {"http://new:2380"}, {}, true});
   EXPECT_EQ(Verdict(), "DEGRADED member_unstarted learner_ready");
-  EXPECT_EQ(Look().problems(0).command(), "cairn member rm ab");
+  EXPECT_EQ(CurrentReport().problems(0).command(), "cairn member rm ab");
   shared_.members.back().name = "m4";
-  EXPECT_EQ(Look().events(0).text(), "m4 was added");
+  EXPECT_EQ(CurrentReport().events(0).text(), "m4 was added");
 }
 
 TEST(JournalTest, TheReplayOfTheLogAddsAndRemovesNobody) {
@@ -281,7 +281,7 @@ TEST_F(MonitorTest, LoadIsTheSumOverAllMembers) {
     vitals_[3].mutable_work()->mutable_syncs()->set_seconds(0.5 * i);
     Run(1);
   }
-  EXPECT_EQ(ToJson(Look().load()),
+  EXPECT_EQ(ToJson(CurrentReport().load()),
             R"({"writes_per_second":270,"reads_per_second":0,"failed_writes_per_second":30,)"
             R"("failed_reads_per_second":0,"write_ms":2,"read_ms":null})");
   EXPECT_EQ(Verdict(), "DEGRADED slow_disk");
@@ -299,15 +299,15 @@ TEST_F(MonitorTest, HistoryHoldsAnHour) {
 TEST_F(MonitorTest, ElectionsPushOutNoOtherEvents) {
   for (int i = 0; i < 40; ++i, Run(1)) Elect(1 + i % 3);
   EXPECT_EQ(Verdict(), "HEALTHY many_elections");
-  ASSERT_EQ(Look().events_size(), int{Journal::kMostEvents + 1});
-  EXPECT_EQ(Look().events(Journal::kMostEvents).kind(), Event::STARTED);
+  ASSERT_EQ(CurrentReport().events_size(), int{Journal::kMostEvents + 1});
+  EXPECT_EQ(CurrentReport().events(Journal::kMostEvents).kind(), Event::STARTED);
 }
 
 TEST_F(MonitorTest, AHandOverIsOneEvent) {
   Elect(0);
-  EXPECT_EQ(Look().events(0).kind(), Event::NO_LEADER);
+  EXPECT_EQ(CurrentReport().events(0).kind(), Event::NO_LEADER);
   Elect(3);
-  EXPECT_EQ(Look().events(1).text(), "m1 leads in term 1");
+  EXPECT_EQ(CurrentReport().events(1).text(), "m1 leads in term 1");
 }
 
 TEST_F(MonitorTest, AllMembersBlameTheClockThatDiffers) {
@@ -315,7 +315,8 @@ TEST_F(MonitorTest, AllMembersBlameTheClockThatDiffers) {
   Run(6);
   for (const uint64_t id : {1, 2, 3}) {
     ASSERT_EQ(Verdict(id), "HEALTHY clocks_differ");
-    EXPECT_EQ(Look(id).problems(0).what(), "The clock of m3 is 10 min ahead of that of m2.");
+    EXPECT_EQ(CurrentReport(id).problems(0).what(),
+              "The clock of m3 is 10 min ahead of that of m2.");
   }
   shared_.users = true;
   EXPECT_EQ(Verdict(), "DEGRADED clocks_differ");
@@ -345,7 +346,7 @@ TEST_F(MonitorTest, EachMemberShowsTheDisksAndCertificatesOfTheOthers) {
   machine.mutable_disks(0)->set_free_bytes(240 << 20);
   Run(1);
   EXPECT_EQ(Verdict(), "DEGRADED certificate_expired disk_low");
-  EXPECT_NE(Screen(Look(), false).find("on m3: 240 MiB free of 1 GiB"), std::string::npos);
+  EXPECT_NE(Screen(CurrentReport(), false).find("on m3: 240 MiB free of 1 GiB"), std::string::npos);
 }
 
 TEST_F(MonitorTest, MalformedVitalsAreIgnored) {
@@ -357,8 +358,8 @@ TEST_F(MonitorTest, MalformedVitalsAreIgnored) {
 TEST_F(MonitorTest, TheScreenFitsAndShowsOnlyText) {
   Kill(1);
   Kill(3);
-  EXPECT_LE(std::ranges::count(Screen(Look(), false), '\n'), 23);
-  Report report = Look();
+  EXPECT_LE(std::ranges::count(Screen(CurrentReport(), false), '\n'), 23);
+  Report report = CurrentReport();
   report.mutable_members(0)->set_name("begin" + std::string(200, 'x') + "end");
   report.mutable_members(1)->set_name("a\x1b[2J\r\n\xc2\x9b\xff");
   report.set_summary(std::string(200, 'y') + " \x1b]0;title\a");
@@ -387,7 +388,7 @@ void SetRow(const ServiceRow& row, cairnpb::Vitals* vitals) {
 }
 
 TEST_F(MonitorTest, TheRowsOfAServiceAddUpOverTheMembersThatTellThem) {
-  EXPECT_EQ(Look().services_size(), 0);
+  EXPECT_EQ(CurrentReport().services_size(), 0);
   // m3 tells no rows, like a member of 0.2.0.
   for (uint64_t second = 1; second <= 10; ++second) {
     for (const uint64_t id : {1, 2}) {
@@ -402,7 +403,7 @@ TEST_F(MonitorTest, TheRowsOfAServiceAddUpOverTheMembersThatTellThem) {
     Run(1);
   }
   for (const uint64_t id : {1, 3}) {
-    const std::string screen = Screen(Look(id), false);
+    const std::string screen = Screen(CurrentReport(id), false);
     EXPECT_NE(
         screen.find("\nMail      300 requests/s (2 ms), connections: 3, boxes: 8, on 2 members\n"),
         std::string::npos)
@@ -410,8 +411,8 @@ TEST_F(MonitorTest, TheRowsOfAServiceAddUpOverTheMembersThatTellThem) {
   }
   Kill(1);
   Run(1);
-  EXPECT_EQ(Look(3).services(0).figures(0).value(), 2u);
-  EXPECT_EQ(Look(3).services(0).members(0), "m2");
+  EXPECT_EQ(CurrentReport(3).services(0).figures(0).value(), 2u);
+  EXPECT_EQ(CurrentReport(3).services(0).members(0), "m2");
 }
 
 TEST_F(MonitorTest, AServiceIsJudgedByWhatItsClientsGet) {
@@ -428,7 +429,7 @@ TEST_F(MonitorTest, AServiceIsJudgedByWhatItsClientsGet) {
   answer(1, 0);
   Run(20);
   ASSERT_EQ(Verdict(), "DEGRADED requests_fail");
-  EXPECT_TRUE(Look().problems(0).what().starts_with("Clients of Mail get errors from m3"));
+  EXPECT_TRUE(CurrentReport().problems(0).what().starts_with("Clients of Mail get errors from m3"));
   answer(0, 1);
   EXPECT_EQ(Verdict(), "HEALTHY");
   answer(1, 100);

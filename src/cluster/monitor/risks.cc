@@ -122,14 +122,14 @@ void CheckClocks(const Report& report, Risks& found) {
 void CheckBackups(const Report& report, Risks& found) {
   std::vector<std::string> old, missing;
   int64_t oldest_ms = report.time_ms(), newest_ms = 0;
-  const auto look_at = [&](const std::string& name, int64_t backup_ms) {
+  const auto check_backup = [&](const std::string& name, int64_t backup_ms) {
     newest_ms = std::max(newest_ms, backup_ms);
     if (backup_ms == 0) return missing.push_back(name);
     if (report.time_ms() - backup_ms > kBackupNoticeMs) old.push_back(name);
     oldest_ms = std::min(oldest_ms, backup_ms);
   };
-  look_at("default", report.default_backup_ms());
-  for (const Store& store : report.stores()) look_at(store.name(), store.backup_ms());
+  check_backup("default", report.default_backup_ms());
+  for (const Store& store : report.stores()) check_backup(store.name(), store.backup_ms());
   const auto add = [&](const char* code, const char* headline, std::string what,
                        const std::string& advice) {
     found.push_back({headline,

@@ -120,7 +120,7 @@ TEST(RiskLog, TellsTheBeginningAndTheEndAndDoesNotFlood) {
                log::Level::kWarn);
   RiskLog risk_log;
   env::Time now;
-  // The risk is there only at every second look.
+  // The risk is there only at every second check.
   const auto run = [&](const Risks& risks, int minutes) {
     for (int i = 0; i < 6 * minutes; ++i, now = now + env::seconds(10))
       risk_log.Follow(i % 2 == 0 ? risks : Risks(), now);

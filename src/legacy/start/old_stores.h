@@ -1,4 +1,4 @@
-// The look at a data directory that may still have stores of RocksDB. The start that follows
+// The check of a data directory that may still have stores of RocksDB. The start that follows
 // converts them, and that cannot be undone (docs/operating/versions.md).
 #pragma once
 

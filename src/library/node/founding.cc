@@ -20,7 +20,7 @@ Founding::Founding(env::Env env, const Settings& settings, Done done)
       charter_{{}, settings.group, settings.listed()},
       done_(std::move(done)),
       timer_(env.executor),
-      patience_(env.executor) {
+      grace_timer_(env.executor) {
   charter_.cluster = charter_.SharedId();
 }
 
@@ -36,8 +36,8 @@ Status Founding::Start() {
   for (const auto& [id, address] : charter_.founders) {
     if (id != settings_.self()) Ask(id);
   }
-  patience_.After(kTimeToBeCalled, [this] {
-    patient_ = false;
+  grace_timer_.After(kTimeToBeCalled, [this] {
+    in_grace_ = false;
     Decide();
   });
   WarnLater();
@@ -124,7 +124,7 @@ std::optional<Identity> Founding::Join() const {
     calling = &said.charter;
     begun |= said.begun;
   }
-  const bool in_doubt = patient_ && (!all_tried || groups.size() > 1);
+  const bool in_doubt = in_grace_ && (!all_tried || groups.size() > 1);
   if (calling == nullptr || in_doubt || (!begun && !all_new)) return std::nullopt;
   return Identity{settings_.self(), /*rejoining=*/begun, *calling};
 }

@@ -72,10 +72,10 @@ class Founding final : private transport::Receiver {
   Done done_;
   std::map<NodeId, Other> others_;
   std::vector<ClusterId> callers_;  // the groups that have called this node, oldest first
-  bool patient_ = true;             // a second group may still answer or call
+  bool in_grace_ = true;            // a second group may still answer or call
   std::unique_ptr<transport::Transport> transport_;
   env::Timer timer_;
-  env::Timer patience_;
+  env::Timer grace_timer_;
 };
 
 }  // namespace cairn::node

@@ -45,7 +45,7 @@ bool Http1Session::OnData(std::string_view bytes) {
 void Http1Session::UpdateReading() {
   const bool room = input_.size() <= kPipelineBytes;
   if (body_open()) return connection_.SetReading(!HoldsBack());
-  connection_.SetReading(serving() ? room && !Patient() : Backlog() == 0);
+  connection_.SetReading(serving() ? room && !InGrace() : Backlog() == 0);
 }
 
 // The parser's own limit for the head begins anew with each piece.
@@ -478,7 +478,7 @@ void Http1Session::TellDrained(CallRef ref) {
 // A client that is still reading its answer is not idle. If it has stopped reading, the
 // connection's own timer handles it.
 env::Time Http1Session::NextTimer() const {
-  if (!AwaitsRequest()) return Patient() ? PatientUntil() : env::Time::Never();
+  if (!AwaitsRequest()) return InGrace() ? GraceEnd() : env::Time::Never();
   if (Backlog() > 0 || connection_.unwritten()) return env::Time::Never();
   if (closing_) return linger_until_;
   if (request_ == Request::kNone) return last_progress_ + server_.options.idle_http1_timeout;

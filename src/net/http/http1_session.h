@@ -151,8 +151,8 @@ class Http1Session : public Session {
   void EndAnswer();
   void ChargeBody();
   void UpdateReading();
-  env::Time PatientUntil() const { return serving_since_ + server_.options.half_closed_timeout; }
-  bool Patient() const { return server_.env.executor.Now() < PatientUntil(); }
+  env::Time GraceEnd() const { return serving_since_ + server_.options.half_closed_timeout; }
+  bool InGrace() const { return server_.env.executor.Now() < GraceEnd(); }
   void TellDrainedLater();
   void TellDrained(CallRef ref) override;
 

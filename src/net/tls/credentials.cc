@@ -9,7 +9,7 @@
 namespace cairn::tls {
 namespace {
 
-constexpr env::Duration kBetweenLooks = env::seconds(1);
+constexpr env::Duration kCredentialsPollInterval = env::seconds(1);
 
 }  // namespace
 
@@ -25,7 +25,7 @@ Result<std::unique_ptr<Credentials>> Credentials::Load(const env::Env& env,
   if (!revoked.ok()) return revoked.status();
   files->revoked = *std::move(revoked);
   if (Status s = credentials->Use(*std::move(files)); !s.ok()) return s;
-  credentials->next_look_ = env.executor.Now() + kBetweenLooks;
+  credentials->next_poll_ = env.executor.Now() + kCredentialsPollInterval;
   return credentials;
 }
 
@@ -105,8 +105,8 @@ Status Credentials::Use(FileContents files) {
 }
 
 void Credentials::Refresh(env::Time now) {
-  if (now < next_look_) return;
-  next_look_ = now + kBetweenLooks;
+  if (now < next_poll_) return;
+  next_poll_ = now + kCredentialsPollInterval;
   const Result<RevokedKeys> revoked = ReadRevoked();
   Result<FileContents> files = Read();
   if (files.ok()) files->revoked = revoked.ok() ? *revoked : files_.revoked;

@@ -37,7 +37,7 @@ class Credentials {
   env::FileSystem& system_;
   const Settings settings_;
   std::mutex mutex_;  // guards the rest
-  env::Time next_look_;
+  env::Time next_poll_;
   FileContents files_;
   uint64_t trust_ = 0;  // of the contexts
   std::string last_error_;

@@ -81,7 +81,7 @@ void MarkSpareIssuers(std::vector<Dated>& own, const std::vector<Dated>& trusted
 
 }  // namespace
 
-const std::vector<Validity>& Expiry::Look() {
+const std::vector<Validity>& Expiry::ReadValidities() {
   if (user_ == nullptr) return found_;
   const Settings& settings = user_->settings();
   const FileContents files = user_->FilesInUse();

@@ -40,7 +40,7 @@ class Expiry {
   // The certificates that the next handshake would use. An authority that is in a file twice with
   // the same key counts once. Of a long file, those that are needed come first, then those that end
   // first.
-  const std::vector<Validity>& Look();
+  const std::vector<Validity>& ReadValidities();
 
  private:
   CredentialsUser* const user_;

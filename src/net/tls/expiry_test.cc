@@ -54,10 +54,10 @@ class ExpiryTest : public testing::Test {
     });
   }
   // For each certificate: "c" or "t" for its flag, its number, and the days of its life.
-  std::string Look() {
+  std::string ReadValidities() {
     std::string text;
     On([&] {
-      for (const Validity& v : expiry_->Look()) {
+      for (const Validity& v : expiry_->ReadValidities()) {
         text += v.flag.substr(2, 1) + std::to_string(v.number) + ":" +
                 std::to_string((v.ends - v.begins + 3600) / 86'400) + (v.spare ? "(spare) " : " ");
       }
@@ -75,9 +75,9 @@ TEST_F(ExpiryTest, TellsOfTheChainAndOfTheAuthoritiesThatItNeeds) {
   const KeyPair root = Make("root", 90), middle = Make("middle", 20, &root);
   const KeyPair leaf = Make("member", 30, &middle), namesake = Make("root", 5);
   Write(leaf.certificate + middle.certificate, leaf.key, namesake.certificate + root.certificate);
-  EXPECT_EQ(Look(), "c2:20 c1:30 t2:90 t1:5(spare) ");
+  EXPECT_EQ(ReadValidities(), "c2:20 c1:30 t2:90 t1:5(spare) ");
   Write(leaf.certificate, leaf.key, root.certificate + middle.certificate + Renewed(root, 40'000));
-  EXPECT_EQ(Look(), "c1:30 t2:20 t3:40000 ");
+  EXPECT_EQ(ReadValidities(), "c1:30 t2:20 t3:40000 ");
 }
 
 TEST_F(ExpiryTest, OldAuthoritiesInOurOwnFileAreSpare) {
@@ -85,10 +85,10 @@ TEST_F(ExpiryTest, OldAuthoritiesInOurOwnFileAreSpare) {
   const KeyPair leaf = Make("member", 30, &root);
   const std::string chain = leaf.certificate + former.certificate + root.certificate;
   Write(chain, leaf.key, former.certificate + Renewed(root, 900));
-  EXPECT_EQ(Look(), "c1:30 c2:5(spare) c3:90(spare) t2:900 t1:5(spare) ");
+  EXPECT_EQ(ReadValidities(), "c1:30 c2:5(spare) c3:90(spare) t2:900 t1:5(spare) ");
   // Now only our own file tells of the root.
   Write(chain, leaf.key, former.certificate);
-  EXPECT_EQ(Look(), "c1:30 c3:90 c2:5(spare) t1:5 ");
+  EXPECT_EQ(ReadValidities(), "c1:30 c3:90 c2:5(spare) t1:5 ");
 }
 
 TEST_F(ExpiryTest, FollowsOnlyFilesThatComeIntoUse) {
@@ -96,9 +96,9 @@ TEST_F(ExpiryTest, FollowsOnlyFilesThatComeIntoUse) {
   const KeyPair first = Make("member", 1, &root), second = Make("member", 2, &root);
   Write(first.certificate, first.key, root.certificate);
   Write(second.certificate, first.key, root.certificate);
-  EXPECT_EQ(Look(), "c1:1 t1:90 ");
+  EXPECT_EQ(ReadValidities(), "c1:1 t1:90 ");
   Write(second.certificate, second.key, root.certificate);
-  EXPECT_EQ(Look(), "c1:2 t1:90 ");
+  EXPECT_EQ(ReadValidities(), "c1:2 t1:90 ");
 }
 
 }  // namespace cairn::tls::expiry_test

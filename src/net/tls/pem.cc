@@ -58,7 +58,7 @@ Finding Bundle(const std::string& form, const NamedFile& file, const FileRole& w
           &wanted == &kCertificateFile ? Conversion("pkcs7 -print_certs" + form, file) : ""};
 }
 
-Finding LookAtPem(const PemBlock& block, const NamedFile& file, const FileRole& wanted) {
+Finding InspectPem(const PemBlock& block, const NamedFile& file, const FileRole& wanted) {
   const std::string& label = block.label;
   if (const FileRole* role = RoleOf(block)) return {std::string(role->name)};
   if (label.ends_with("CERTIFICATE REQUEST")) {
@@ -75,7 +75,7 @@ Finding LookAtPem(const PemBlock& block, const NamedFile& file, const FileRole& 
   return {"a PEM file with " + Quoted(label.substr(0, 64))};
 }
 
-std::optional<Finding> LookAtDer(const NamedFile& file, const FileRole& wanted) {
+std::optional<Finding> InspectDer(const NamedFile& file, const FileRole& wanted) {
   const std::string_view der = file.contents;
   const auto unwrapped = [&](const FileRole& role, const std::string& more) {
     return Finding{
@@ -97,11 +97,11 @@ std::optional<Finding> LookAtDer(const NamedFile& file, const FileRole& wanted) 
   return std::nullopt;
 }
 
-Finding LookAtFile(const NamedFile& file, const FileRole& wanted) {
+Finding InspectPemFile(const NamedFile& file, const FileRole& wanted) {
   const std::string_view bytes = file.contents;
   const std::vector<PemBlock> blocks = PemBlocksIn(bytes);
   // The last one, because the parameters of a curve may come before a key.
-  if (!blocks.empty()) return LookAtPem(blocks.back(), file, wanted);
+  if (!blocks.empty()) return InspectPem(blocks.back(), file, wanted);
   if (bytes.find(kBeginLine) != std::string_view::npos) {
     return {"PEM whose lines are indented, quoted or joined",
             "each BEGIN and END needs a line of its own, with nothing before it"};
@@ -113,7 +113,7 @@ Finding LookAtFile(const NamedFile& file, const FileRole& wanted) {
   if (bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff")) {
     return {"text in UTF-16", "convert it: iconv -f UTF-16 -t UTF-8 " + file.path + " > new.pem"};
   }
-  if (std::optional<Finding> found = LookAtDer(file, wanted)) return *std::move(found);
+  if (std::optional<Finding> found = InspectDer(file, wanted)) return *std::move(found);
   const FileGuess guess = GuessFileKind(bytes);
   Finding found{std::string(guess.name)};
   if (guess.kind == FileKind::kCompressed || guess.kind == FileKind::kArchive) {
@@ -127,7 +127,7 @@ Finding LookAtFile(const NamedFile& file, const FileRole& wanted) {
 }
 
 Status OfWrongKind(const NamedFile& file, const FileRole& wanted) {
-  Finding found = LookAtFile(file, wanted);
+  Finding found = InspectPemFile(file, wanted);
   if (found.advice.empty()) {
     found.advice = "give a file with a line like " + std::string(kBeginLine) +
                    std::string(wanted.label) + "-----";

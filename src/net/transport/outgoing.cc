@@ -40,7 +40,7 @@ void Outgoing::SetAddresses(std::vector<env::Address> addresses) {
   CHECK(!addresses.empty(), "a peer has at least one address");
   if (addresses == addresses_ || state_ == State::kClosed) return;
   addresses_ = std::move(addresses);
-  next_address_ = 0;
+  rotation_.Restart();
   backoff_ = options_.min_backoff;
   if (state_ == State::kWaiting) return DialAt(env_.executor.Now());
   if (std::find(addresses_.begin(), addresses_.end(), dialled_) != addresses_.end()) return;
@@ -59,7 +59,7 @@ void Outgoing::OnPeerHeard() {
     timer_.At(dialled_at_ + kLongWithoutAnswer, [this] { OnPeerHeard(); });
   }
   if (state_ != State::kWaiting) return;
-  next_address_ = 0;
+  rotation_.Restart();
   DialAt(now);
 }
 
@@ -77,7 +77,7 @@ void Outgoing::Dial() {
                                                     ? "no connection in time"
                                                     : "no answer to the handshake in time"));
   });
-  dialled_ = addresses_[next_address_];
+  dialled_ = rotation_.current();
   dialled_at_ = env_.executor.Now();
   stream_ = env_.network.Connect(dialled_);
   stream_->Start(this);
@@ -264,11 +264,11 @@ env::Time Outgoing::NextDial() {
     // send without an error.
     const auto good = std::ranges::find(addresses_, dialled_);
     if (good != addresses_.end()) std::rotate(addresses_.begin(), good, std::next(good));
-    next_address_ = 0;
-  } else if (++next_address_ < addresses_.size()) {
-    return now;  // the next address was not tried in this round
+  } else {
+    rotation_.FailOver();
+    if (!rotation_.round_ended()) return now;
   }
-  next_address_ = 0;
+  rotation_.Restart();
   // Waits between half and all of the backoff, so that members that lost each other at the same
   // time do not dial at the same time.
   const auto half = static_cast<uint64_t>(backoff_.count() / 2);

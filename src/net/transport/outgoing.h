@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/rotation.h"
 #include "src/env/env.h"
 #include "src/env/log_limit.h"
 #include "src/env/timer.h"
@@ -97,7 +98,7 @@ class Outgoing final : private env::StreamHandler {
   uint64_t next_frame_ = 0;          // the number of the next frame on this connection
   bool blocked_ = false;             // waiting for OnWritable
   env::Timer timer_{env_.executor};  // for the next dial, or the timeout of the current one
-  size_t next_address_ = 0;
+  Rotation<env::Address> rotation_{addresses_};
   env::Address dialled_;
   env::Duration backoff_;
   env::Time dialled_at_;

@@ -45,7 +45,7 @@ uint64_t StalestHold(const pb::LedgerState& state) {
 
 env::Routine<Status> HoldBlocks(ManagerContext& context, const blockspb::HoldRequest& request) {
   if (request.seconds() == 0) co_return co_await SetHold(context, request.id(), 0);
-  const Status fresh = co_await LookAfresh(context);
+  const Status fresh = co_await RefreshContext(context);
   if (!fresh.ok()) co_return fresh;
   const Status ended(StatusCode::kFailedPrecondition,
                      "the backup's hold has run out, or `cairn objects release` has ended it");
@@ -130,7 +130,7 @@ env::Routine<Result<std::vector<uint64_t>>> ExtentsToList(ManagerContext& contex
 env::Routine<Result<std::string>> ListBlocks(ManagerContext& context, const BlockTools& tools,
                                              const blockspb::ListRequest& request,
                                              const Status& reclaimed) {
-  Status status = co_await LookAfresh(context);
+  Status status = co_await RefreshContext(context);
   if (status.ok() && request.lacking() && request.from() <= 1)
     status = co_await SettleLacking(context, reclaimed);
   if (!status.ok()) co_return status;
@@ -194,7 +194,7 @@ void SetBlocks(ExtentId extent, const std::vector<BlockRange>& ranges, blockspb:
   }
 }
 
-env::Routine<Status> LookAfresh(ManagerContext& context) {
+env::Routine<Status> RefreshContext(ManagerContext& context) {
   const Status fresh = co_await context.CatchUp();
   context.Observe();
   co_return fresh.ok() ? fresh : Status(StatusCode::kUnavailable, fresh.message());

@@ -45,10 +45,10 @@ Result<std::vector<BlockRange>> FilledBlocks(const Result<Caller::Reply>& reply)
   return Status(StatusCode::kInternal, "a data node's answer is malformed");
 }
 
-env::Routine<Result<std::vector<BlockRange>>> SendFillPatiently(Caller& caller,
-                                                                env::Executor& executor,
-                                                                const Place& file, FrameType type,
-                                                                const FillCall& call) {
+env::Routine<Result<std::vector<BlockRange>>> SendFillWithRetries(Caller& caller,
+                                                                  env::Executor& executor,
+                                                                  const Place& file, FrameType type,
+                                                                  const FillCall& call) {
   for (const env::Time deadline = executor.Now() + kFillTimeout;;) {
     const FillAnswer answer = SendFill(caller, file, type, call);
     const Result<Caller::Reply> reply = co_await answer;
@@ -107,7 +107,7 @@ env::Routine<Status> OrderFill(Caller& caller, env::Executor& executor, const Fi
   std::deque<env::Routine<Result<std::vector<BlockRange>>>> orders;
   for (const Place& file : target.files) {
     const FillCall& call = calls.emplace_back(FillCallFor(target, file, step, 0));
-    orders.emplace_back(SendFillPatiently(caller, executor, file, type, call)).Start();
+    orders.emplace_back(SendFillWithRetries(caller, executor, file, type, call)).Start();
   }
   Status outcome;
   for (const auto& order : orders) {
@@ -296,7 +296,7 @@ env::Routine<Status> BlockMover::AppendToCopy(FillPortion& portion) {
     call.blocks = portion.blocks;
     for (size_t at = 0; at < stored->size(); at += kBlockBytes)
       call.data += stored->view().substr(at, kBlockDataBytes);
-    given = co_await SendFillPatiently(caller_, port_.executor, file, FrameType::kFill, call);
+    given = co_await SendFillWithRetries(caller_, port_.executor, file, FrameType::kFill, call);
   } else if (taken.ok()) {
     FillCall head = FillCallFor(target, file, FillCall::Step::kAppend, 2 * portion.number + 1);
     FillCall tail = FillCallFor(target, file, step, head.number + 1);

@@ -79,7 +79,7 @@ std::vector<Place> PlacesThatAreUp(const pb::ExtentRecord& extent, const NodeRec
 }
 
 // A block with the right checksum is right, however old the records are. Only one that is absent
-// needs a fresh look: if it was freed, its references went first.
+// needs a fresh read: if it was freed, its references went first.
 env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, BlockTools& tools,
                                              const blockspb::Blocks& request) {
   const Result<std::vector<BlockRange>> wanted = RangesOf(request);
@@ -97,7 +97,7 @@ env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, BlockTools
     const Status answered = co_await AdvanceAside(tools, read);
     if (!read->reply.empty()) co_return std::move(read->reply);
 
-    const Status fresh = co_await LookAfresh(context);
+    const Status fresh = co_await RefreshContext(context);
     if (!fresh.ok()) co_return fresh;
     const Result<std::vector<BlockRange>> live = co_await context.ReadLiveBlocks(id.number);
     if (!live.ok()) co_return live.status();

@@ -78,7 +78,7 @@ env::Routine<Status> Refill::Run() {
   FindFiles();
   Status status;
   if (request_->number() == 0 || request_->last() || target_.files.empty())
-    status = co_await LookAfresh(context_);
+    status = co_await RefreshContext(context_);
   if (!status.ok()) co_return status;
   if (!FindLacking()) co_return request_->last() ? OkStatus() : RefillDisturbed();
   FindFiles();

@@ -27,7 +27,7 @@ struct BlockTools {
 Result<std::vector<BlockRange>> RangesOf(const blockspb::Blocks& blocks);
 void SetBlocks(ExtentId extent, const std::vector<BlockRange>& ranges, blockspb::Blocks* to);
 // Makes the context as recent as this call.
-env::Routine<Status> LookAfresh(ManagerContext& context);
+env::Routine<Status> RefreshContext(ManagerContext& context);
 env::Routine<Status> SetHold(ManagerContext& context, uint64_t id, uint32_t seconds);
 
 // block_reads.cc

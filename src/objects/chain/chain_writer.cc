@@ -90,7 +90,7 @@ void ChainWriter::AssignRows() {
     const bool gets_rows = left > 0 && sender.upload->wants_rows();
     if (gets_rows) {
       --left;
-      supply_.LookForStripes();
+      supply_.PollForStripes();
     }
     sender.upload->SetRowBlocks(gets_rows ? row : 0);
   }

@@ -80,7 +80,7 @@ void ExtentSupply::ReplenishStripes(size_t wanted) {
   while (stripes_.ready.size() + stripes_.creating < wanted + kSpareExtents) Create(stripes_);
 }
 
-void ExtentSupply::LookForStripes() {
+void ExtentSupply::PollForStripes() {
   if (row_blocks_.value_or(0) > 0 || stripes_.creating > 0) return;
   if (!row_blocks_ || port_.executor.Now() >= no_stripes_until_) Create(stripes_);
 }

@@ -41,7 +41,7 @@ class ExtentSupply final : private OpenExtent::Owner {
   // Of the stripes that the ledger makes now. 0: it makes none. Nothing: it has never answered.
   std::optional<uint32_t> row_blocks() const { return row_blocks_; }
   // While it makes none, this asks again from time to time.
-  void LookForStripes();
+  void PollForStripes();
   // The ledger has just found no room, and no extent is on its way.
   bool exhausted() const;
   // Why the last chain failed or could not be made.

@@ -41,7 +41,7 @@ class Fetcher {
   // For clients: the own disk is asked first, and the others share the load. `local` may be null.
   // `memory` pays for the further fragments of a degraded read.
   Fetcher(Port& port, ServedDisks* local, Budget* memory, OnDamage on_damage);
-  // For repairs: the copies are asked in their order, and with more patience.
+  // For repairs: the copies are asked in their order, and with longer timeouts.
   Fetcher(Port& port, ServedDisks* local);
 
   // At most kMaxFrameBlocks. `done` never runs inside this call. Drop the result to end the fetch,

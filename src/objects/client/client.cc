@@ -53,8 +53,8 @@ class TurnClient final : public BatchingClient {
   void AskLeader(std::string query, Done<std::string> done) override {
     Queue(StoreCall::Query{std::move(query)}).other = std::move(done);
   }
-  void Look(Looker look, Done<std::string> done) override {
-    Queue(std::move(look)).other = std::move(done);
+  void ReadStore(StoreReadFunction reader, Done<std::string> done) override {
+    Queue(std::move(reader)).other = std::move(done);
   }
 
  private:
@@ -117,9 +117,9 @@ std::unique_ptr<Client> Client::Create(env::Executor& data, env::Executor& store
 }
 
 void Client::Inspect(std::string question, Done<std::string> done) {
-  Look([question =
-            std::move(question)](mvcc::Store& store) { return AnswerInspection(store, question); },
-       std::move(done));
+  ReadStore([question = std::move(question)](
+                mvcc::Store& store) { return AnswerInspection(store, question); },
+            std::move(done));
 }
 
 }  // namespace cairn::objects

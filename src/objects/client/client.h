@@ -115,11 +115,11 @@ class Client {
     Propose(std::move(command), std::move(done));
   }
   virtual void AskLeader(std::string query, Done<std::string> done) = 0;
-  // Runs `look` on the store's loop, after the turn's ReadIndex. It must be short, and own what it
+  // Runs `reader` on the store's loop, after the turn's ReadIndex. It must be short, and own what it
   // uses. Either loop may destroy it.
-  using Looker = absl::AnyInvocable<Result<std::string>(mvcc::Store&)>;
-  virtual void Look(Looker look, Done<std::string> done) = 0;
-  // A Look that also works outside the members: see inspections.h.
+  using StoreReadFunction = absl::AnyInvocable<Result<std::string>(mvcc::Store&)>;
+  virtual void ReadStore(StoreReadFunction reader, Done<std::string> done) = 0;
+  // A ReadStore that also works outside the members: see inspections.h.
   virtual void Inspect(std::string question, Done<std::string> done);
 };
 

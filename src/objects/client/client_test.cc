@@ -178,13 +178,13 @@ TEST_F(ClientTest, ATurnCostsOneCommandAndOneReadIndex) {
   for (size_t i = 0; i < 300; ++i) writes[i] = Send(Put(std::to_string(i), std::to_string(i)));
   for (size_t i = 0; i < 300; ++i) EXPECT_EQ(Await(writes[i])->object().etag(), std::to_string(i));
   for (size_t i = 0; i < 300; ++i) reads[i] = Send(Get(std::to_string(i)));
-  const auto look = Later<std::string>([this](Done<std::string> done) {
-    client_->Look(
+  const auto store_read = Later<std::string>([this](Done<std::string> done) {
+    client_->ReadStore(
         [](mvcc::Store& seen) -> Result<std::string> { return ReadLedgerState(seen).secret(); },
         std::move(done));
   });
   for (size_t i = 0; i < 300; ++i) EXPECT_EQ(Await(reads[i])->data(), std::to_string(i));
-  EXPECT_EQ(*Await(look), "secret");
+  EXPECT_EQ(*Await(store_read), "secret");
   EXPECT_EQ(replica_->commands, 1);
   EXPECT_EQ(replica_->read_indexes, 1);
   EXPECT_TRUE(client_->serves());

@@ -24,8 +24,8 @@ class DirectClient final : public Client {
     const auto lease = ledger_.lessor().Find(lease::DecodeQuery(query)->id);
     Answer(lease::EncodeKeepAliveAnswer(lease ? lease->ttl : 0), std::move(done));
   }
-  void Look(Looker look, Done<std::string> done) override {
-    Answer(look(ledger_.store()), std::move(done));
+  void ReadStore(StoreReadFunction reader, Done<std::string> done) override {
+    Answer(reader(ledger_.store()), std::move(done));
   }
   void SetSession(Session*) override {}
   void Attach(replica::Replica&, mvcc::Store&, mvcc::SortedFiles*,

@@ -38,7 +38,7 @@ Status ClocksInDoubt() {
 
 bool IsRead(const StoreCall& call) {
   return std::holds_alternative<StoreCall::Read>(call.request) ||
-         std::holds_alternative<Client::Looker>(call.request);
+         std::holds_alternative<Client::StoreReadFunction>(call.request);
 }
 
 // Nobody knows then which member is right. A client that mirrors a wrong list deletes its own files.
@@ -297,8 +297,8 @@ void StoreProxy::Work() {
 }
 
 void StoreProxy::Answer(Call call) {
-  if (auto* look = std::get_if<Client::Looker>(&call->request)) {
-    Result<std::string> seen = (*look)(group_->store);
+  if (auto* reader = std::get_if<Client::StoreReadFunction>(&call->request)) {
+    Result<std::string> seen = (*reader)(group_->store);
     return End(std::move(call), std::move(seen));
   }
   auto& [read, reply] = std::get<StoreCall::Read>(call->request);

@@ -36,7 +36,7 @@ struct StoreCall {
   };
 
   uint32_t slot = 0;  // of its callback, which stays on the data loop
-  std::variant<Command, Query, Client::Looker, Read> request;
+  std::variant<Command, Query, Client::StoreReadFunction, Read> request;
   Result<std::string> answer = std::string();
   // For StoreProxy.
   env::Time deadline;

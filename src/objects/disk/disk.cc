@@ -79,7 +79,7 @@ class FolderDisk final : public Disk {
         reader_(executor_, folder_, DiskThreads("disk-read", path())),
         writes_(executor_, DiskThreads("disk-write", path()), kWriteWorkers),
         orders_(executor_, DiskThreads("disk-order", path()), 1),
-        looks_(executor_, DiskThreads("disk-order", path()), 2) {}
+        inspections_(executor_, DiskThreads("disk-order", path()), 2) {}
 
   void Open(OnStatus done) override;
   const std::string& path() const override { return folder_.options().path; }
@@ -87,8 +87,8 @@ class FolderDisk final : public Disk {
   DiskRoom room() const override;
   Status health() const override { return health_; }
   env::Time busy_since() const override {
-    return std::min(
-        {reader_.busy_since(), writes_.busy_since(), orders_.busy_since(), looks_.busy_since()});
+    return std::min({reader_.busy_since(), writes_.busy_since(), orders_.busy_since(),
+                     inspections_.busy_since()});
   }
   uint64_t errors() const override { return errors_; }
   const std::set<CopyId>& damaged() const override { return damaged_; }
@@ -154,7 +154,7 @@ class FolderDisk final : public Disk {
   DiskReader reader_;
   WorkerPool writes_;
   WorkerPool orders_;
-  WorkerPool looks_;
+  WorkerPool inspections_;
 };
 
 class FolderCopyWriter final : public CopyWriter {
@@ -238,7 +238,7 @@ void FolderDisk::KeepMeasuring() {
 void FolderDisk::Measure() {
   if (std::exchange(measuring_, true)) return;
   env::OnWorker(
-      looks_, [this, disk = id()] { return folder_.Measure(disk); },
+      inspections_, [this, disk = id()] { return folder_.Measure(disk); },
       [this, ended = ended_bytes_](const Result<env::DiskSpace>& space) {
         measuring_ = false;
         const bool unreadable = space.status().code() == StatusCode::kInternal;
@@ -258,7 +258,8 @@ void FolderDisk::List(CopyId after, size_t most,
                       absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) {
   std::set<CopyId> writing;
   for (const auto& each : writing_) writing.insert(each.first);
-  env::OnWorker(looks_, listing_.Plan(folder_, after, most, std::move(writing), executor_.Now()),
+  env::OnWorker(inspections_,
+                listing_.Plan(folder_, after, most, std::move(writing), executor_.Now()),
                 std::move(done));
 }
 

@@ -12,7 +12,7 @@
 namespace cairn::objects {
 namespace {
 
-constexpr size_t kDamageLookedAt = 256, kDamageProposed = 16;  // for each disk and report
+constexpr size_t kDamageChecked = 256, kDamageProposed = 16;  // for each disk and report
 
 constexpr size_t kDisksForEachFailing = 10;
 
@@ -186,7 +186,7 @@ void DiskWatcher::NoteDamage(const DiskReport& report,
   if (report.damaged.empty()) return;
   const size_t enough = commands->size() + kDamageProposed;
   const size_t first = context_.parts.executor.random().Below(report.damaged.size());
-  const size_t count = std::min(report.damaged.size(), kDamageLookedAt);
+  const size_t count = std::min(report.damaged.size(), kDamageChecked);
   for (size_t i = 0; i < count && commands->size() < enough; ++i) {
     const CopyId& id = report.damaged[(first + i) % report.damaged.size()];
     const auto counts = [&](const pb::Copy& copy) {

@@ -29,7 +29,7 @@ namespace {
 
 constexpr env::Duration kProposalTimeout = env::seconds(5);
 constexpr env::Duration kProposalRetry = env::milliseconds(100);
-constexpr env::Duration kBetweenLooks = env::seconds(1);
+constexpr env::Duration kNodePollInterval = env::seconds(1);
 
 class HostedNode final : public Node {
  public:
@@ -98,8 +98,8 @@ class HostedNode final : public Node {
   }
   void FollowStore();
   void SetReady(bool ready);
-  void Look();
-  void LookAfter(env::Duration pause);
+  void Poll();
+  void PollAfter(env::Duration pause);
   void Propose(std::string_view command, Manager::Applied done);
   void Submit(const char* step, const pb::LedgerCommand& command,
               std::function<void(const Status&)> done = nullptr);
@@ -144,7 +144,7 @@ Status HostedNode::Build(env::Loops& loops) {
     const auto on_disks = [this](DiskList list) {
       disks_ = std::move(list);
       ++disk_lists_;
-      Look();
+      Poll();
     };
     data_.emplace(loops, options_,
                   DataLoops::Hooks{on_disks, [this](const PortCounters& now) { counters_ = now; }});
@@ -173,7 +173,7 @@ void HostedNode::FollowStore() {
   }
   store.attach = [this](member::StoreCopy& group) {
     serving_.emplace(group);
-    Look();
+    Poll();
   };
   store.detach = [this] {
     SetReady(false);
@@ -189,9 +189,9 @@ void HostedNode::SetReady(bool ready) {
 
 // Takes the next step that the store lacks. Clients wait for this member's disks, because an upload
 // would otherwise find no room in a new cluster.
-void HostedNode::Look() {
+void HostedNode::Poll() {
   if (!serving_ || serving_->proposing) return;
-  LookAfter(kBetweenLooks);
+  PollAfter(kNodePollInterval);
   if (!serving_->manager) {
     const pb::LedgerState state = ReadLedgerState(serving_->group.store());
     if (state.store_id() == 0) return StartLedger();
@@ -208,7 +208,7 @@ void HostedNode::Look() {
   FollowRoster();
   if (AwaitsEncryption()) return StartEncryption();
   const bool awaits_clocks = host_.UseClock().awaits_answers();
-  if (awaits_clocks) LookAfter(kProposalRetry);
+  if (awaits_clocks) PollAfter(kProposalRetry);
   SetReady(!awaits_clocks && (options_.disks.empty() || registered_ > 0));
   if (disks_.store_id == key_.store) Register();
   EnableNewRules();
@@ -243,8 +243,8 @@ void HostedNode::FollowRoster() {
   if (serving_->port) serving_->port->roster = roster_;
 }
 
-void HostedNode::LookAfter(env::Duration pause) {
-  timer_.After(pause, [this] { Look(); });
+void HostedNode::PollAfter(env::Duration pause) {
+  timer_.After(pause, [this] { Poll(); });
 }
 
 void HostedNode::Propose(std::string_view command, Manager::Applied done) {
@@ -252,14 +252,14 @@ void HostedNode::Propose(std::string_view command, Manager::Applied done) {
                                     serving_->lifetime.Guard(std::move(done)));
 }
 
-// Looks again afterwards, which repeats a command that has failed.
+// Polls again afterwards, which repeats a command that has failed.
 void HostedNode::Submit(const char* step, const pb::LedgerCommand& command,
                         std::function<void(const Status&)> done) {
   serving_->proposing = true;
   Propose(EncodeCommand(command),
           [this, step, done = std::move(done)](const Result<std::string>& outcome) {
             serving_->proposing = false;
-            LookAfter(outcome.ok() ? env::Duration(0) : kProposalRetry);
+            PollAfter(outcome.ok() ? env::Duration(0) : kProposalRetry);
             NoteOutcome(step, outcome);
             if (done) done(outcome.status());
           });
@@ -328,7 +328,7 @@ void HostedNode::StartEncryption() {
     if (!unencrypted_.empty() && errors_.Allow(env_.executor.Now()))
       log::Warn("this member serves no objects until it can encrypt them",
                 {{"reason", keys.status()}});
-    return LookAfter(kProposalRetry);
+    return PollAfter(kProposalRetry);
   }
   pb::LedgerCommand command;
   *command.mutable_add_key() = *keys;
@@ -415,7 +415,7 @@ void HostedNode::OnRefused(const std::string& twin) {
     log::Error("cannot use a disk for objects", {{"error", twin}});
   registered_ = 0;
   SetReady(false);
-  LookAfter(kBetweenLooks);
+  PollAfter(kNodePollInterval);
 }
 
 // Empty: it is not known at the moment.

@@ -79,7 +79,7 @@ class LinkedStandaloneNode final : public StandaloneNode {
     disks_.emplace(env_, server(), std::move(disks), [this](DiskList list) {
       list_ = std::move(list);
       ++lists_;
-      Look();
+      Poll();
     });
     disks_->SetStore(options_.token.key.store);
     Tick();
@@ -95,14 +95,14 @@ class LinkedStandaloneNode final : public StandaloneNode {
   void Tick() {
     timer_.After(kBetweenDiskChecks, [this] {
       disks_->Check();
-      Look();
+      Poll();
       Tick();
     });
   }
 
   // The record may also be wrong because a command of an earlier start was applied late, or because
   // the node was removed while it was cut off.
-  void Look() {
+  void Poll() {
     if (lists_ == 0 || !remote_->client().serves() || std::exchange(calling_, true)) return;
     if (registered_ != lists_) return Register();
     remote_->client().Inspect(EncodeInspection(Inspection::kDataNodes),

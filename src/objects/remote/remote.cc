@@ -40,7 +40,7 @@ class RemoteClient final : public BatchingClient {
   void Inspect(std::string question, Done<std::string> done) override {
     link_.Call(FrameType::kInspect, std::move(question), std::move(done));
   }
-  void Look(Looker, Done<std::string> done) override {
+  void ReadStore(StoreReadFunction, Done<std::string> done) override {
     link_.Refuse({StatusCode::kUnimplemented, "only a member can look at the store"},
                  std::move(done));
   }

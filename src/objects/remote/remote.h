@@ -10,7 +10,7 @@
 //   - Reads and queries that were open at a lost member are sent again. A command is sent again only
 //     if it has certainly not arrived. Otherwise its outcome is unknown.
 //
-//   - Look is Unimplemented, since the store is elsewhere. Attach, SetServes and Detach do nothing.
+//   - ReadStore is Unimplemented, since the store is elsewhere. Attach, SetServes and Detach do nothing.
 //
 //   - A request or an answer has at most 8 MiB. An error keeps only the reasons in store_calls.cc.
 //

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/lifetime.h"
+#include "src/cluster/background/report.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/chain/access.h"
 #include "src/objects/chain/data_node.h"
@@ -80,7 +81,8 @@ class StoreServer final : public Authority {
   }
 
   void ReportDamage(CopyId copy, DiskId disk) override {
-    client_.Propose(EncodeCommand(DamageCommand(copy, disk)), [](const Bytes&) {});
+    client_.Propose(EncodeCommand(DamageCommand(copy, disk)),
+                    background::LogFailure("report a damaged replica"));
   }
 
  private:
@@ -89,7 +91,7 @@ class StoreServer final : public Authority {
 
   void RenewRoster(Confirm done) override {
     const auto found = std::make_shared<std::shared_ptr<const Roster>>();
-    client_.Look(
+    client_.ReadStore(
         [found, cluster = port_.key.cluster, known = RosterVersion(port_)](mvcc::Store& store) {
           *found = ReadRoster(store, cluster, known);
           return Bytes(std::string());
@@ -118,9 +120,9 @@ class StoreServer final : public Authority {
     return answered;
   }
 
-  env::Future<Bytes> Look(const auto& look) {
+  env::Future<Bytes> ReadStore(const auto& reader) {
     env::Future<Bytes> seen;
-    client_.Look(look, seen.Setter());
+    client_.ReadStore(reader, seen.Setter());
     return seen;
   }
 
@@ -250,7 +252,7 @@ class StoreServer final : public Authority {
         const Status own = CheckOwnCommand(store, peer, command);
         return own.ok() ? Bytes(std::string()) : Bytes(own);
       };
-      const Bytes own = co_await Look(check);
+      const Bytes own = co_await ReadStore(check);
       if (!own.ok()) co_return Refusal(peer, deed, own.status());
     }
     if (command.has_open_session()) command.mutable_open_session()->set_token(peer.token);
@@ -270,7 +272,7 @@ class StoreServer final : public Authority {
         const Status own = CheckSessionOwner(store, static_cast<uint64_t>(session), token);
         return own.ok() || own.code() == StatusCode::kAborted ? Bytes(std::string()) : Bytes(own);
       };
-      const Bytes own = co_await Look(check);
+      const Bytes own = co_await ReadStore(check);
       if (!own.ok()) co_return Refusal(peer, deed, own.status());
     }
     co_return co_await Pass(&Client::AskLeader, fields);
@@ -319,7 +321,7 @@ class StoreServer final : public Authority {
     const auto search = std::make_shared<PermitSearch>(caller, request, *std::move(lists));
     const auto step = [search](mvcc::Store& store) { return search->Step(store); };
     for (;;) {
-      Bytes permit = co_await Look(step);
+      Bytes permit = co_await ReadStore(step);
       if (!permit.ok() || !permit->empty()) co_return permit;
     }
   }

@@ -12,9 +12,9 @@
 namespace cairn::admin {
 namespace {
 
-constexpr int kLookEvery = 10;  // election timeouts
+constexpr int kBalancePollEvery = 10;  // election timeouts
 // Members report once a second, and the reports must show the last step.
-constexpr env::Duration kLeastBetweenLooks = env::seconds(2);
+constexpr env::Duration kLeastBalancePollInterval = env::seconds(2);
 
 }  // namespace
 
@@ -22,16 +22,17 @@ Balancer::Balancer(member::Host& host, StatusService& status)
     : host_(host),
       status_(status),
       election_timeout_(host.options().replica.election_timeout),
-      runner_(host.executor(), "", std::max(kLookEvery * election_timeout_, kLeastBetweenLooks)),
-      job_(runner_, "balance stores", "", std::bind_front(&Balancer::Look, this), [this] {
+      runner_(host.executor(), "",
+              std::max(kBalancePollEvery * election_timeout_, kLeastBalancePollInterval)),
+      job_(runner_, "balance stores", "", std::bind_front(&Balancer::Poll, this), [this] {
         return std::ranges::any_of(host_.stores().all(),
                                    [](const auto& each) { return each.second.balanced; });
       }) {
   runner_.ReportTo(host.board());
 }
 
-env::Routine<Status> Balancer::Look(background::Job&) {
-  const cairnpb::Report report = status_.Look();
+env::Routine<Status> Balancer::Poll(background::Job&) {
+  const cairnpb::Report report = status_.CurrentReport();
   const auto id_of = [&report](const std::string& name) {
     const auto member = std::ranges::find(report.members(), name, &cairnpb::Member::name);
     return NodeId(std::strtoull(member->id().c_str(), nullptr, 16));

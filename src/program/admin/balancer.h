@@ -14,13 +14,13 @@ class Balancer {
   Balancer(member::Host& host, StatusService& status);
 
  private:
-  env::Routine<Status> Look(background::Job& job);
+  env::Routine<Status> Poll(background::Job& job);
   env::Future<Status> Take(const BalanceStep& step, const placement::StoreRecord& store, NodeId to);
 
   member::Host& host_;
   StatusService& status_;
   const env::Duration election_timeout_;
-  bool was_due_ = false;  // at the last look
+  bool was_due_ = false;  // at the last poll
   background::Runner runner_;
   background::Job job_;
 };

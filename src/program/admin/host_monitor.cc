@@ -9,7 +9,7 @@ namespace {
 
 using Disks = google::protobuf::RepeatedPtrField<cairnpb::Disk>;
 
-constexpr env::Duration kBetweenLooks = env::seconds(1);
+constexpr env::Duration kHostPollInterval = env::seconds(1);
 
 // Leaves out a file system that does not tell its size.
 Disks Measure(env::FileSystem& files,
@@ -31,7 +31,7 @@ Disks Measure(env::FileSystem& files,
 
 HostMonitor::HostMonitor(env::Env env, env::Network& clients, const config::Config& config)
     : env_(env), name_(config.name), clients_(clients), peers_(env.network) {
-  Look();
+  Poll();
 }
 
 void HostMonitor::WatchDisks(const std::string& data, const std::string& log) {
@@ -41,19 +41,19 @@ void HostMonitor::WatchDisks(const std::string& data, const std::string& log) {
   worker_ = env_.executor.NewWorker("host-monitor", env::Priority::kOrdinary);
 }
 
-void HostMonitor::Look() {
+void HostMonitor::Poll() {
   const env::Time now = env_.executor.Now();
   ReadCertificates();
   MeasureLater();
   log_.Follow(monitor::RisksOfMachine(name_, machine_, env_.executor.UnixNanos() / 1'000'000), now);
-  timer_.At(now + kBetweenLooks, [this] { Look(); });
+  timer_.At(now + kHostPollInterval, [this] { Poll(); });
 }
 
 void HostMonitor::ReadCertificates() {
   machine_.clear_certificates();
   certificates_.clear();
   for (tls::Expiry* const network : {&clients_, &peers_}) {
-    for (const tls::Validity& validity : network->Look()) {
+    for (const tls::Validity& validity : network->ReadValidities()) {
       cairnpb::Certificate* const to = machine_.add_certificates();
       to->set_flag(validity.flag);
       to->set_number(validity.number);

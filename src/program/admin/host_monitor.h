@@ -32,7 +32,7 @@ class HostMonitor {
   void AddMetrics(frontend::MetricsText* page) const;
 
  private:
-  void Look();
+  void Poll();
   void ReadCertificates();
   void MeasureLater();
 

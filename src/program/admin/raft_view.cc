@@ -15,8 +15,8 @@
 namespace cairn::admin {
 namespace {
 
-constexpr env::Duration kLogsLook = env::milliseconds(10);
-constexpr int kLooksBeforeClientPort = 10, kLooksAtLogs = 50;
+constexpr env::Duration kLogsPollInterval = env::milliseconds(10);
+constexpr int kPollsBeforeClientPort = 10, kMostLogsPolls = 50;
 constexpr size_t kMostLogRounds = 64;
 constexpr char kSilentLog[] = "no answer";
 
@@ -115,10 +115,10 @@ env::Routine<> RaftView::Collect(uint64_t round, Done done) {
   cairnpb::Logs& logs = rounds_.at(round);
   std::list<client::Client> clients;
   const auto silent = [](const cairnpb::Log& each) { return each.error() == kSilentLog; };
-  for (int look = 0; look < kLooksAtLogs; ++look) {
+  for (int polls = 0; polls < kMostLogsPolls; ++polls) {
     if (std::none_of(logs.members().begin(), logs.members().end(), silent)) break;
-    if (look == kLooksBeforeClientPort) AskAsClient(logs, clients);
-    co_await env::Sleep(host_.executor(), kLogsLook);
+    if (polls == kPollsBeforeClientPort) AskAsClient(logs, clients);
+    co_await env::Sleep(host_.executor(), kLogsPollInterval);
   }
   monitor::AlignLogs(&logs);
   done(logs);
@@ -156,7 +156,7 @@ env::Routine<> RaftView::Describe(NodeId asker, cairnpb::LogNotice notice) {
   const env::Future<Result<raft::NodeStatus>> status;
   member::StoreHandle(host_, GroupId(notice.group()))
       .Post<raft::NodeStatus>(
-          host_.executor().Now() + kLooksAtLogs * kLogsLook,
+          host_.executor().Now() + kMostLogsPolls * kLogsPollInterval,
           [](member::StoreCopy& copy, const auto& back) { back(copy.replica().status()); },
           status.Setter());
   const Result<raft::NodeStatus> node = co_await status;

@@ -11,6 +11,7 @@
 #include "src/base/text.h"
 #include "src/cluster/apply/settings_applier.h"
 #include "src/cluster/background/proposal.h"
+#include "src/cluster/background/report.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/timer.h"
 #include "src/program/admin/settings_report.h"
@@ -119,6 +120,7 @@ class SettingsService final : public frontend::Running {
 
   void OnConfirmed(const Status& fresh) {
     if (!fresh.ok()) {
+      background::LogFailure("confirm the settings")(fresh);
       ++doubts_;
       return;
     }

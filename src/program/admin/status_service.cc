@@ -133,8 +133,8 @@ class FrontEnd final : public StatusService {
                    }
                    AddSettingRisks(*config.settings, report, risks);
                  }),
-        look_(executor_, [this] {
-          if (etcd_.first() != nullptr) monitor_.Look();
+        poll_(executor_, [this] {
+          if (etcd_.first() != nullptr) monitor_.CurrentReport();
         }) {
     console::ConsoleCalls& calls = console_.CallsOn(host);
     etcd::AddKeyCalls(etcd_.http(), calls);
@@ -150,9 +150,9 @@ class FrontEnd final : public StatusService {
     });
     host.admin().SetZones(std::bind_front(&FrontEnd::ZoneOf, this));
     // A leader may come and go between two ticks.
-    etcd_.replica_observers().Add(this, [this] { look_.Request(); });
+    etcd_.replica_observers().Add(this, [this] { poll_.Request(); });
     etcd_.ExtendFirst([this](etcd::StoreApi& api) { Serve(api); });
-    look_.Request();
+    poll_.Request();
     timer_.Every(Monitor::kTick, [this] {
       Refresh([this] {
         if (etcd_.first() != nullptr) monitor_.Tick();
@@ -168,7 +168,7 @@ class FrontEnd final : public StatusService {
   void Refresh(env::Task done) override {
     routines_.Start(++last_routine_, RefreshAndRun(std::move(done)));
   }
-  cairnpb::Report Look() override { return monitor_.Look(); }
+  cairnpb::Report CurrentReport() override { return monitor_.CurrentReport(); }
   std::vector<std::string> ClientUrls(NodeId member, GroupId group) const override {
     const auto told = copies_of_others_.Lock();
     const cairnpb::Vitals::Copy* const copy = monitor::FindCopy((*told)[member], group);
@@ -191,7 +191,7 @@ class FrontEnd final : public StatusService {
 
   env::Routine<> MakeMetrics(std::function<void(const frontend::MetricsText&)> done) {
     frontend::MetricsText page = co_await source_.GatherMetrics();
-    AddClocksAndBackups(monitor_.Look(), &page);
+    AddClocksAndBackups(monitor_.CurrentReport(), &page);
     AddServiceCalls(&page);
     done(page);
   }
@@ -230,7 +230,7 @@ class FrontEnd final : public StatusService {
   // The page asks every second.
   cairnpb::Report Brief(bool all_stores = false) {
     constexpr int kMostStores = 20;
-    cairnpb::Report report = monitor_.Look();
+    cairnpb::Report report = monitor_.CurrentReport();
     while (!all_stores && report.stores_size() > kMostStores) report.mutable_stores()->RemoveLast();
     monitor::HideKeysOfShards(&report);
     return report;
@@ -401,7 +401,7 @@ class FrontEnd final : public StatusService {
   StatusSource source_;
   Monitor monitor_;
   std::optional<StatusAccess> access_;
-  env::TurnTask look_;
+  env::TurnTask poll_;
   env::Timer timer_{executor_};
   std::optional<std::string> own_zone_;
   mutable env::Guarded<std::map<NodeId, cairnpb::Vitals>> copies_of_others_;  // only Vitals::copies

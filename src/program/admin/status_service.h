@@ -30,7 +30,7 @@ class StatusService {
   // Asks the other loops for their figures. `done` may run inside this call.
   virtual void Refresh(env::Task done) = 0;
   // The report, with all stores. Without a Refresh, the figures of other loops are a second old.
-  virtual cairnpb::Report Look() = 0;
+  virtual cairnpb::Report CurrentReport() = 0;
   // What another member last told of its addresses for a named store. For any loop.
   virtual std::vector<std::string> ClientUrls(NodeId member, GroupId group) const = 0;
   // Certificates, disks, clocks, backups, and what the services add.

@@ -75,11 +75,11 @@ StatusSource::StatusSource(member::Host& host, const RunningServices& services,
 }
 
 template <class T>
-env::Future<> StatusSource::AskLoops(const std::function<T(member::HostView&)>& look,
+env::Future<> StatusSource::AskLoops(const std::function<T(member::HostView&)>& reader,
                                      std::vector<T>* last) {
   // Figures that come after the deadline still count for the next report.
-  const auto tell = [this, look, last](member::HostView& view) {
-    auto keep = [last, lane = view.lane(), figures = look(view)]() mutable {
+  const auto tell = [this, reader, last](member::HostView& view) {
+    auto keep = [last, lane = view.lane(), figures = reader(view)]() mutable {
       (*last)[lane] = std::move(figures);
     };
     env::Dispatch(view.executor(), host_.executor(), std::move(keep));

@@ -37,7 +37,7 @@ class StatusSource {
   void DescribeFirstGroup(const raft::NodeStatus& node, cairnpb::Vitals* vitals) const;
   // Keeps the answers in `last`.
   template <class T>
-  env::Future<> AskLoops(const std::function<T(member::HostView&)>& look, std::vector<T>* last);
+  env::Future<> AskLoops(const std::function<T(member::HostView&)>& reader, std::vector<T>* last);
 
   member::Host& host_;
   const RunningServices& services_;

@@ -68,7 +68,7 @@ class Service final : public StoresService {
     co_await figures;
 
     const std::string& name = call.request.name();
-    cairnpb::Report report = status_.Look();
+    cairnpb::Report report = status_.CurrentReport();
     cairnpb::StoreList list;
     list.set_outdated(!fresh.ok());
     for (cairnpb::Store& store : *report.mutable_stores()) {

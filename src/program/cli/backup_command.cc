@@ -123,7 +123,7 @@ Result<int> RunBackup(const frontend::Invocation& call) {
         "give a file or --repository, not both; `cairn repository` lists, checks and prunes");
   if (!to_repository && path.empty())
     return Invalid("give --repository=PLACE, or one FILE to write, or - for the standard output");
-  const auto cluster = ReachCluster(call, /*patient=*/to_repository);
+  const auto cluster = ReachCluster(call, /*retries=*/to_repository);
   if (!cluster.ok()) return cluster.status();
   return to_repository ? BackUpToRepository(**cluster, call) : BackUpToFile(**cluster, path);
 }

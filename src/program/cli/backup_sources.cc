@@ -36,8 +36,8 @@ std::optional<Status> FinalErrorForBackups(const Status& why) {
 
 class RemoteCluster final : public backup::Cluster {
  public:
-  RemoteCluster(const frontend::Invocation& call, bool patient)
-      : patient_(patient), clients_([&call] { return ClusterClient::Make(call); }) {
+  RemoteCluster(const frontend::Invocation& call, bool retries)
+      : retries_(retries), clients_([&call] { return ClusterClient::Make(call); }) {
     while (lines_.size() < backup::kTransferThreads)
       lines_.emplace_back([&call] { return ClusterClient::Make(call); });
   }
@@ -66,11 +66,11 @@ class RemoteCluster final : public backup::Cluster {
                              const std::string& request) const {
     return pool.With([&](ClusterClient& client) {
       return client.Ask(path, request, FinalErrorForBackups,
-                        (patient_ ? 2 : 0) * client.options().command_timeout);
+                        (retries_ ? 2 : 0) * client.options().command_timeout);
     });
   }
 
-  const bool patient_;
+  const bool retries_;
   env::Duration timeout_{0};
   backup::Pool<ClusterClient> clients_;
   std::deque<backup::Pool<ClusterClient>> lines_;  // each has one connection
@@ -138,8 +138,8 @@ Status CheckRepositoryFlags(const frontend::Invocation& call) {
 }
 
 Result<std::unique_ptr<backup::Cluster>> ReachCluster(const frontend::Invocation& call,
-                                                      bool patient) {
-  auto cluster = std::make_unique<RemoteCluster>(call, patient);
+                                                      bool retries) {
+  auto cluster = std::make_unique<RemoteCluster>(call, retries);
   if (Status s = cluster->ReadSettings(); !s.ok()) return s;
   return std::unique_ptr<backup::Cluster>(std::move(cluster));
 }
@@ -160,7 +160,7 @@ namespace {
 
 // 0: it is not known.
 uint64_t IdentityOfCluster(const frontend::Invocation& call) {
-  RemoteCluster cluster(call, /*patient=*/true);
+  RemoteCluster cluster(call, /*retries=*/true);
   const auto plan = backup::StoreFetcher(cluster, /*held=*/true).Plan();
   return plan.ok() ? plan->head().identity() : 0;
 }
@@ -173,7 +173,7 @@ Result<std::shared_ptr<frontend::SavedCluster>> OpenAsSaved(const frontend::Invo
     if (env::posix::Pipe::IsNamedBy(call.Get("from")))
       return Invalid("--from cannot read a pipe; write the backup to a file first");
     return backup::SavedInFile(RealFiles(), call.Get("from"),
-                               std::make_unique<RemoteCluster>(call, /*patient=*/true));
+                               std::make_unique<RemoteCluster>(call, /*retries=*/true));
   }
   if (!call.Has("repository")) return std::shared_ptr<frontend::SavedCluster>();
   const Result<backup::Access> access = ReadAccess(call);
@@ -198,7 +198,7 @@ Result<std::shared_ptr<frontend::SavedCluster>> OpenAsSaved(const frontend::Invo
 }
 
 Status CheckClusterEncrypts(const frontend::Invocation& call) {
-  RemoteCluster cluster(call, /*patient=*/true);
+  RemoteCluster cluster(call, /*retries=*/true);
   const Result<cairnpb::Objects> figures = cluster.Ask(objects::calls::kFigures);
   if (!figures.ok() || !figures->master_key().empty()) return figures.status();
   return {StatusCode::kFailedPrecondition,

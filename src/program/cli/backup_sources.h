@@ -24,9 +24,9 @@ Result<std::unique_ptr<backup::Repository>> OpenRepository(
 // Refuses the flags that only go with --repository, if that is not given.
 Status CheckRepositoryFlags(const frontend::Invocation& call);
 
-// It reports to stderr. With `patient`, its calls outlast an election.
+// It reports to stderr. With `retries`, its calls outlast an election.
 Result<std::unique_ptr<backup::Cluster>> ReachCluster(const frontend::Invocation& call,
-                                                      bool patient);
+                                                      bool retries);
 // Keeps prunes away from a backup, and returns Pin::restore. `purpose` is the same for each attempt
 // of a restore. If the repository takes no pin, it warns and returns 0.
 Result<uint64_t> PinForRestore(const backup::Repository& repository, backup::BackupId id,

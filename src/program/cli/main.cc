@@ -408,7 +408,7 @@ class Life {
 int Serve(config::Config config) { return Life(std::move(config)).Run(); }
 
 // A missing folder, or a member that runs in it, is the caller's mistake.
-int CannotLookAt(const Status& why) {
+int CannotInspect(const Status& why) {
   const bool mistake =
       why.code() == StatusCode::kNotFound || why.code() == StatusCode::kUnavailable;
   return Complain(why.message(), mistake ? kBadCommandLine : kCannotStart);
@@ -420,10 +420,10 @@ int Verify(const FolderFlags& flags) {
   const offline::OfflineFolder folder =
       offline::RealFolder(flags.data_dir, flags.wal_dir, env::posix::MemoryLimit());
   auto lock = offline::LockFolder(real.env().files, folder);
-  if (!lock.ok()) return CannotLookAt(lock.status());
+  if (!lock.ok()) return CannotInspect(lock.status());
   env::UncachedFiles disk(real.env().files);
   auto found = offline::Inspect({real.loop(), disk, real.env().network}, folder);
-  if (!found.ok()) return CannotLookAt(found.status());
+  if (!found.ok()) return CannotInspect(found.status());
   std::fputs(offline::Describe(*found).c_str(), stdout);
   return found->whole() ? 0 : kCannotStart;
 }
@@ -434,7 +434,7 @@ int Recover(const FolderFlags& flags) {
   const offline::OfflineFolder folder =
       offline::RealFolder(flags.data_dir, flags.wal_dir, env::posix::MemoryLimit());
   auto plan = offline::PlanLoneMember(real.env(), folder, flags.peer_urls, flags.skip_sharded);
-  if (!plan.ok()) return CannotLookAt(plan.status());
+  if (!plan.ok()) return CannotInspect(plan.status());
   const std::string place = offline::DescribePlace(*plan);
   plan->stores.commands = RecoverCommands();
   std::fputs(offline::Describe(*plan).c_str(), stdout);

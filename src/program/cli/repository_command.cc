@@ -229,7 +229,7 @@ Printed PruneBackups(const Invocation& call, const Repository& repository) {
 Printed RefillCluster(const Invocation& call, const Repository& repository) {
   const Result<uint64_t> rate = ReadRate(call);
   if (!rate.ok()) return rate.status();
-  const auto cluster = ReachCluster(call, /*patient=*/true);
+  const auto cluster = ReachCluster(call, /*retries=*/true);
   if (!cluster.ok()) return cluster.status();
   const Result<uint64_t> sent = backup::Refill(**cluster, repository, *rate);
   if (!sent.ok()) return sent.status();

@@ -23,7 +23,7 @@ using apply::SiteRole;
 using standby::SiteOrder;
 using standby::SiteState;
 
-constexpr env::Duration kBetweenSiteLooks = env::milliseconds(200);
+constexpr env::Duration kSitePollInterval = env::milliseconds(200);
 // Members restart during a promotion, and a failure may pass. The work goes on without the command.
 constexpr env::Duration kSiteFailureTimeout = env::seconds(15), kSiteSilence = env::seconds(60);
 
@@ -91,7 +91,7 @@ class SiteClient {
   static env::Time Now() { return env::posix::Loop().Now(); }
   static void Pause() {
     env::posix::Loop loop;
-    loop.Schedule(loop.Now() + kBetweenSiteLooks, [&loop] { loop.Stop(); });
+    loop.Schedule(loop.Now() + kSitePollInterval, [&loop] { loop.Stop(); });
     loop.Run();
   }
 
@@ -231,7 +231,7 @@ needs the role root. See docs/operating/standby.md.)",
          {"from", "IDENTITY", "the site to follow, if several save into the repository"}}},
        {"promote",
         {{"backup", "NUMBER", "serve from this backup (default: the newest whole one)"}}},
-       {"follow promote hand-over", {client::kYesFlag}},
+       {"follow promote hand-over", {{"yes", "", "do not ask; scripts need this"}}},
        client::ConnectionFlags()},
       "cairn standby follow --repository=/mnt/backups --yes\ncairn standby promote"};
 }

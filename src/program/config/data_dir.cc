@@ -73,8 +73,8 @@ std::string HowToDoWithoutLog(const Config& config, const Identity& found) {
 Status CheckLogBefore(env::FileSystem& files, const Config& config, const std::string& whose) {
   const std::string& before = config.before.wal_dir;
   if (before.empty() || before == config.wal_dir) return OkStatus();
-  const auto look = member::LookAtLogFolder(files, before);
-  if (!look.ok() || !look->has_log()) return OkStatus();
+  const auto contents = member::InspectLogFolder(files, before);
+  if (!contents.ok() || !contents->has_log()) return OkStatus();
   return Refused(whose + " but its log is not in " + Quoted(config.wal_dir) + ". One is in " +
                  Quoted(before) +
                  ", which version 0.1.0 used with the same settings; move it to where it belongs, "
@@ -297,14 +297,14 @@ Status DataDir::Adopt(Identity found, const Config& config) {
 // Whether the member that was found may start with what is in the log's folder.
 Status DataDir::CheckLog(const Config& config, const std::string& whose, Identity* identity) {
   const Identity& found = *identity;
-  const auto look = member::LookAtLogFolder(files_, wal_dir_);
-  if (!look.ok()) return look.status();
-  if (found.complete && !look->has_log()) {
+  const auto contents = member::InspectLogFolder(files_, wal_dir_);
+  if (!contents.ok()) return contents.status();
+  if (found.complete && !contents->has_log()) {
     if (Status s = CheckLogBefore(files_, config, whose); !s.ok()) return s;
   }
   // This looks like the mount point of an unmounted disk. A log begun there would replace the real
   // one.
-  if (found.complete && look->empty) {
+  if (found.complete && contents->empty) {
     return Refused(whose + " but the folder of its log, " + Quoted(wal_dir_) +
                    ", is empty: is its disk mounted? If the log is gone for good, " +
                    HowToDoWithoutLog(config, found));
@@ -317,7 +317,7 @@ Status DataDir::CheckLog(const Config& config, const std::string& whose, Identit
   const auto rejoin = member::FindRejoin(files_, wal_dir_);
   if (!rejoin.ok()) return rejoin.status();
   const bool may_lose_log = (own_place || rejoin->has_value()) && !found.alone();
-  if (found.complete && !look->has_log() && !may_lose_log) {
+  if (found.complete && !contents->has_log() && !may_lose_log) {
     return Refused(whose + " but its log in " + Quoted(wal_dir_) +
                    " is missing; is --wal-dir right? If the log is gone for good, " +
                    HowToDoWithoutLog(config, found));
@@ -326,9 +326,9 @@ Status DataDir::CheckLog(const Config& config, const std::string& whose, Identit
 }
 
 Result<bool> DataDir::HasLog() {
-  const auto look = member::LookAtLogFolder(files_, wal_dir_);
-  if (!look.ok()) return look.status();
-  return look->has_log();
+  const auto contents = member::InspectLogFolder(files_, wal_dir_);
+  if (!contents.ok()) return contents.status();
+  return contents->has_log();
 }
 
 Status DataDir::NoteLog(uint64_t log_id) {

@@ -41,7 +41,7 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"client-cert-allowed-hostname", kList, "", kClientTls,
      "a client's certificate must be for one of these host names"},
     {"client-cert-auth", kBool, "false", kClientTls,
-     "clients must show a certificate; --trusted-ca-file implies it"},
+     "clients must show a certificate, as with --trusted-ca-file; its common name is their user"},
     {"client-cert-optional", kBool, "false", kClientTls,
      "clients without a certificate may connect all the same, to log in with a password"},
     {"client-crl-file", kPath, "", kClientTls,

@@ -35,7 +35,7 @@ class UsersPlanner {
       : all_(all), options_(options), calls_(cluster), plan_(*plan) {}
 
   Status Run() {
-    if (Status s = Look(); !s.ok()) return s;
+    if (Status s = ReadAuthStatus(); !s.ok()) return s;
     if (Status s = all_.root && !closed_ ? PlanClosing(*all_.root) : OkStatus(); !s.ok()) return s;
     for (const Role& role : all_.roles) {
       if (!Lists(calls_.roles(), role.name)) {
@@ -64,7 +64,7 @@ class UsersPlanner {
          }});
   }
 
-  Status Look() {
+  Status ReadAuthStatus() {
     const Result<std::string> closed = calls_.cluster().Ask(frontend::kGetClosedCall);
     if (!closed.ok()) return closed.status();
     closed_ = *closed == auth::kClosedMessage;

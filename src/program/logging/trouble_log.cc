@@ -12,7 +12,7 @@
 namespace cairn::logging {
 namespace {
 
-constexpr env::Duration kBetweenLooks = env::milliseconds(250);
+constexpr env::Duration kTroublePollInterval = env::milliseconds(250);
 constexpr env::Duration kMinute = env::seconds(60);
 // An election with a split vote is over by then.
 constexpr int kTimeoutInElectionTimeouts = 5;
@@ -40,25 +40,25 @@ TroubleLog::TroubleLog(env::Executor& executor, member::Host& host, LogNames& na
     : executor_(executor), host_(host), names_(names), options_(std::move(options)) {
   LearnNames();
   // The time of this turn is that before the member's files were read.
-  timer_.Soon([this] { Look(); });
+  timer_.Soon([this] { Poll(); });
 }
 
-void TroubleLog::Look() {
+void TroubleLog::Poll() {
   const env::Time now = executor_.Now();
-  timer_.At(now + kBetweenLooks, [this] { Look(); });
-  LookAtSelf();
+  timer_.At(now + kTroublePollInterval, [this] { Poll(); });
+  CheckSelf();
   // A stopped or damaged member has an old picture of the cluster.
   if (not_serving_) return;
   LearnNames();
   const raft::NodeStatus status = host_.group().replica().status();
-  LookAtPeers(status);
-  LookAtLeader(status);
-  LookAtAlarms();
+  CheckPeers(status);
+  CheckLeader(status);
+  CheckAlarms();
   AskForCopies();
   if (now < next_minute_) return;
   next_minute_ = now + kMinute;
-  LookAtElections();
-  LookAtSpace();
+  CheckElections();
+  CheckSpace();
 }
 
 void TroubleLog::LearnNames() {
@@ -75,7 +75,7 @@ void TroubleLog::LearnNames() {
   }
 }
 
-void TroubleLog::LookAtPeers(const raft::NodeStatus& status) {
+void TroubleLog::CheckPeers(const raft::NodeStatus& status) {
   std::set<NodeId> away(status.conf.voters.begin(), status.conf.voters.end());
   away.insert(status.conf.voters_outgoing.begin(), status.conf.voters_outgoing.end());
   away.erase(status.id);
@@ -86,7 +86,7 @@ void TroubleLog::LookAtPeers(const raft::NodeStatus& status) {
   for (const NodeId id : away) missing_.try_emplace(id, Timestamp(executor_.UnixNanos(), 0));
 }
 
-void TroubleLog::LookAtLeader(const raft::NodeStatus& status) {
+void TroubleLog::CheckLeader(const raft::NodeStatus& status) {
   const bool majority =
       ReachesMajority(status.conf.voters) && ReachesMajority(status.conf.voters_outgoing);
   const bool just_lost = std::exchange(had_majority_, majority) && !majority;
@@ -131,7 +131,7 @@ void TroubleLog::WarnOfNoLeader(const raft::ConfState& conf) const {
 }
 
 // The part that failed has logged the beginning. Only a restart ends it.
-void TroubleLog::LookAtSelf() {
+void TroubleLog::CheckSelf() {
   const Status health = host_.group().replica().health();
   if (health.ok()) return not_serving_.reset();
   if (!not_serving_) not_serving_ = Begin(kMinute);
@@ -141,7 +141,7 @@ void TroubleLog::LookAtSelf() {
                                                 {"what-to-do", "read docs/operating/repair.md"}});
 }
 
-void TroubleLog::LookAtAlarms() {
+void TroubleLog::CheckAlarms() {
   const alarm::Alarms& alarms = host_.group().alarms();
   for (const alarm::Type type : {alarm::Type::kNoSpace, alarm::Type::kCorrupt}) {
     if (!alarms.IsRaised(type)) continue;
@@ -161,7 +161,7 @@ void TroubleLog::LookAtAlarms() {
 void TroubleLog::AskForCopies() {
   // Without a witness there is no reason to wake the other loops.
   if (std::ranges::none_of(host_.cluster().members, &membership::Member::is_witness))
-    return LookAtCopies(std::nullopt);
+    return CheckCopies(std::nullopt);
   using Copies = std::optional<uint32_t>;
   const auto take_fewest = [this](const std::vector<std::optional<Copies>>& loops) {
     Copies fewest;
@@ -169,14 +169,14 @@ void TroubleLog::AskForCopies() {
       const Copies copies = told.value_or(std::nullopt);
       if (copies) fewest = std::min(*copies, fewest.value_or(*copies));
     }
-    LookAtCopies(fewest);
+    CheckCopies(fewest);
   };
-  host_.AskAll<Copies>(executor_.Now() + kBetweenLooks, member::FewestCopies,
+  host_.AskAll<Copies>(executor_.Now() + kTroublePollInterval, member::FewestCopies,
                        lifetime_.Guard(take_fewest));
 }
 
 // A link that comes and goes is one trouble, so the end is told only after a while.
-void TroubleLog::LookAtCopies(std::optional<uint32_t> copies) {
+void TroubleLog::CheckCopies(std::optional<uint32_t> copies) {
   const env::Duration timeout = kTimeoutInElectionTimeouts * options_.election_timeout;
   if (copies == 1u) {
     one_copy_seen_ = executor_.Now();
@@ -194,7 +194,7 @@ void TroubleLog::LookAtCopies(std::optional<uint32_t> copies) {
   }
 }
 
-void TroubleLog::LookAtElections() {
+void TroubleLog::CheckElections() {
   const uint64_t total = host_.group().replica().stats().leader_changes;
   const uint64_t changes = total - std::exchange(leader_changes_, total);
   if (changes >= kRestlessChangesPerMinute && !std::exchange(restless_, true)) {
@@ -207,7 +207,7 @@ void TroubleLog::LookAtElections() {
   }
 }
 
-void TroubleLog::LookAtSpace() {
+void TroubleLog::CheckSpace() {
   const double used = options_.quota_used();
   const log::Field percent("percent", static_cast<int64_t>(used * 100));
   if (used >= kNearlyFull && !std::exchange(nearly_full_, true)) {

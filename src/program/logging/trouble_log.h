@@ -43,16 +43,16 @@ class TroubleLog {
     bool told = false;
   };
 
-  void Look();
+  void Poll();
   void LearnNames();
-  void LookAtPeers(const raft::NodeStatus& status);
-  void LookAtLeader(const raft::NodeStatus& status);
-  void LookAtSelf();
-  void LookAtAlarms();
+  void CheckPeers(const raft::NodeStatus& status);
+  void CheckLeader(const raft::NodeStatus& status);
+  void CheckSelf();
+  void CheckAlarms();
   void AskForCopies();
-  void LookAtCopies(std::optional<uint32_t> copies);
-  void LookAtElections();
-  void LookAtSpace();
+  void CheckCopies(std::optional<uint32_t> copies);
+  void CheckElections();
+  void CheckSpace();
   void WarnOfNoLeader(const raft::ConfState& conf) const;
 
   // A trouble that begins now, and is worth a warning if it lasts for `timeout`.
@@ -71,7 +71,7 @@ class TroubleLog {
   uint64_t named_version_ = 0;             // of the list of members
   std::map<NodeId, std::string> missing_;  // voters without a connection, and since when
   std::optional<Trouble> no_leader_;
-  bool had_majority_ = true;  // at the last look
+  bool had_majority_ = true;  // at the last poll
   std::optional<Trouble> not_serving_;
   std::map<alarm::Alarm, Trouble> alarms_;
   std::optional<Trouble> one_copy_;

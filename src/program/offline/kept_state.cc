@@ -19,7 +19,7 @@ namespace {
 constexpr size_t kEndless = size_t{1} << 40;
 // The store is asked for its memory use once for this many bytes of entries, because each time
 // costs as much as applying a small entry.
-constexpr uint64_t kBetweenLooks = 1 << 20;
+constexpr uint64_t kBytesBetweenChecks = 1 << 20;
 constexpr uint64_t kEntryBytes = 100;  // overhead of an entry besides its data
 // Many copies may be open at once.
 constexpr size_t kCopyCacheBytes = 1 << 20;
@@ -122,16 +122,16 @@ Status KeptState::Apply(const wal::RecoveredLog& log, LogIndex last, uint64_t ot
   const LogIndex first = store_->applied().index.Next();
   if (first > last) return OkStatus();
   const uint64_t most_bytes = most_bytes_ - std::min(most_bytes_, others_bytes);
-  uint64_t since_look = 0;
+  uint64_t since_check = 0;
   Status stopped;
   const auto apply = [&](const raft::Entry& entry) {
-    since_look += entry.data.size() + kEntryBytes;
-    if (since_look >= std::min(kBetweenLooks, most_bytes)) {
+    since_check += entry.data.size() + kEntryBytes;
+    if (since_check >= std::min(kBytesBetweenChecks, most_bytes)) {
       if (store_->stats().window_bytes >= most_bytes) {
         stopped = {StatusCode::kResourceExhausted, "applying it needs more memory"};
         return false;
       }
-      since_look = 0;
+      since_check = 0;
     }
     ApplyOne(entry);
     if (store_->applied().index == entry.index) return true;

@@ -222,7 +222,7 @@ Status CheckLog(env::Env env, const OfflineFolder& folder, const LoneMemberPlan&
                                      " and not at " + std::to_string(last.value)};
 }
 
-// Why this member cannot be the survivor, as far as a first look at its files tells.
+// Why this member cannot be the survivor, as far as a first check of its files tells.
 Status MayBeSurvivor(const Inspection& i, const std::string& log_folder) {
   if (i.identity.removed) return WasRemoved("its identity file");
   if (i.log_may_be_elsewhere) {

@@ -134,18 +134,18 @@ class LoneMemberTest : public ::testing::Test, public datadir::FolderMembers {
     });
     return status;
   }
-  Inspection Look(size_t i) {
+  Inspection InspectMember(size_t i) {
     Inspection found;
     Offline(i, [&](env::sim::Process& process) {
-      auto looked = Inspect(process.env(), folder_);
-      EXPECT_TRUE(looked.ok()) << looked.status();
-      if (looked.ok()) found = *std::move(looked);
+      auto inspected = Inspect(process.env(), folder_);
+      EXPECT_TRUE(inspected.ok()) << inspected.status();
+      if (inspected.ok()) found = *std::move(inspected);
     });
     return found;
   }
   // Checks that it leads, holds the keys below `keys`, and accepts another.
   void ExpectAlone(size_t i, int keys) {
-    EXPECT_TRUE(Look(i).whole()) << Describe(Look(i));
+    EXPECT_TRUE(InspectMember(i).whole()) << Describe(InspectMember(i));
     Begin(i);
     ASSERT_TRUE(opened_[i].ok()) << opened_[i];
     ASSERT_TRUE(Until([&] { return Leads(i); })) << "it has no leader";
@@ -193,23 +193,24 @@ TEST_F(LoneMemberTest, AClusterIsUnusedUntilSomethingIsWritten) {
 TEST_F(LoneMemberTest, WhatTheLogLostBehindTheStateIsCutAwayWithAllBehindIt) {
   ASSERT_NO_FATAL_FAILURE(Fill());
   LoseEntry(0, 98);
-  ASSERT_EQ(Look(0).lost.size(), 1u);
-  ASSERT_GT(Look(0).lost.front(), Look(0).point->applied.index);
-  const ClusterId before = Look(0).identity.cluster;
+  ASSERT_EQ(InspectMember(0).lost.size(), 1u);
+  ASSERT_GT(InspectMember(0).lost.front(), InspectMember(0).point->applied.index);
+  const ClusterId before = InspectMember(0).identity.cluster;
   const Status s = Recover(0);
   ASSERT_TRUE(s.ok()) << s;
-  EXPECT_NE(Look(0).identity.cluster, before) << "it is not known who was added behind the loss";
+  EXPECT_NE(InspectMember(0).identity.cluster, before)
+      << "it is not known who was added behind the loss";
   ExpectAlone(0, 98);
 }
 
 TEST_F(LoneMemberTest, WhatTheLogLostBelowTheStateCostsNothing) {
   ASSERT_NO_FATAL_FAILURE(Fill());
   LoseEntry(0, 5);
-  ASSERT_LT(Look(0).lost.front(), Look(0).point->applied.index);
-  EXPECT_THAT(Describe(Look(0)), HasSubstr("repair: start the member"));
-  const ClusterId before = Look(0).identity.cluster;
+  ASSERT_LT(InspectMember(0).lost.front(), InspectMember(0).point->applied.index);
+  EXPECT_THAT(Describe(InspectMember(0)), HasSubstr("repair: start the member"));
+  const ClusterId before = InspectMember(0).identity.cluster;
   EXPECT_TRUE(Recover(0).ok());
-  EXPECT_EQ(Look(0).identity.cluster, before);
+  EXPECT_EQ(InspectMember(0).identity.cluster, before);
   ExpectAlone(0, 100);
 }
 
@@ -245,13 +246,13 @@ TEST_F(SurvivorTest, ADamagedStateIsMadeAnewFromALogThatHoldsEverything) {
   EXPECT_THAT(told_, HasSubstr("with revision 101 and 100 keys.\n"));
   ASSERT_TRUE(Recover(0).ok());
   folder_.files = whole;
-  EXPECT_FALSE(Look(0).store.ok()) << "the next start is to know of it";
+  EXPECT_FALSE(InspectMember(0).store.ok()) << "the next start is to know of it";
   Begin(0);
   ASSERT_TRUE(Until([&] { return Leads(0); }));
   EXPECT_TRUE(Put(0, 1000));
   EXPECT_EQ(members_[0]->store().stats().keys, 101);
   Kill(0);
-  EXPECT_TRUE(Look(0).whole()) << Describe(Look(0));
+  EXPECT_TRUE(InspectMember(0).whole()) << Describe(InspectMember(0));
 }
 
 // The log repairs its head from the copy, and loses nothing.
@@ -259,8 +260,8 @@ TEST_F(LoneMemberTest, ADamagedHeadWhoseCopyIsWholeDoesNotKeepTheStateFromBeingM
   ASSERT_NO_FATAL_FAILURE(Fill());
   ASSERT_TRUE(hosts_[0]->disk().FlipBit(kSegment, 20, 0));
   MarkStateDamaged(0);
-  ASSERT_FALSE(Look(0).log.ok());
-  EXPECT_THAT(Describe(Look(0)), HasSubstr("repair: run `cairn recover`"));
+  ASSERT_FALSE(InspectMember(0).log.ok());
+  EXPECT_THAT(Describe(InspectMember(0)), HasSubstr("repair: run `cairn recover`"));
   const Status s = Recover(0);
   ASSERT_TRUE(s.ok()) << s;
   Begin(0);
@@ -271,7 +272,7 @@ TEST_F(LoneMemberTest, ADamagedHeadWhoseCopyIsWholeDoesNotKeepTheStateFromBeingM
 
 TEST_F(SurvivorTest, WhatTheMemberWillServeAndWhoGoesIsTold) {
   ASSERT_NO_FATAL_FAILURE(Fill());
-  ASSERT_LT(Look(0).point->keys, 100) << "the log holds some alone";
+  ASSERT_LT(InspectMember(0).point->keys, 100) << "the log holds some alone";
   ASSERT_TRUE(Plan(0).ok());
   EXPECT_THAT(told_, HasSubstr("with revision 101 and 100 keys.\n"));
   for (const size_t other : {1, 2}) {
@@ -298,11 +299,11 @@ TEST_F(SurvivorTest, WhoHasLostItsLogMayHaveLostWhatItAcknowledgedItself) {
 // The original may still run where the copy was made, so these are two clusters.
 TEST_F(LoneMemberTest, ACopyThatGoesOnElsewhereIsFoundThere) {
   ASSERT_NO_FATAL_FAILURE(Fill());
-  const ClusterId before = Look(0).identity.cluster;
+  const ClusterId before = InspectMember(0).identity.cluster;
   const std::vector<std::string> now = {"http://m2:2380"};
   ASSERT_TRUE(Recover(0, /*new_cluster=*/true, now).ok());
-  EXPECT_NE(Look(0).identity.cluster, before);
-  const datadir::Identity identity = Look(0).identity;
+  EXPECT_NE(InspectMember(0).identity.cluster, before);
+  const datadir::Identity identity = InspectMember(0).identity;
   Offline(0, [&](env::sim::Process& process) {
     const auto expected = datadir::ExpectedMembers(process.env().files, folder_.data_dir, identity);
     ASSERT_EQ(expected.size(), 1u);
@@ -316,9 +317,9 @@ TEST_F(LoneMemberTest, ACopyThatGoesOnElsewhereIsFoundThere) {
 // It was unpacked in the original's place. The original may come back too.
 TEST_F(LoneMemberTest, ACopyInTheOriginalsPlaceIsAClusterOfItsOwnToo) {
   ASSERT_NO_FATAL_FAILURE(Fill());
-  const ClusterId before = Look(0).identity.cluster;
+  const ClusterId before = InspectMember(0).identity.cluster;
   ASSERT_TRUE(Recover(0, /*new_cluster=*/true, first_[0].peer_urls).ok());
-  EXPECT_NE(Look(0).identity.cluster, before);
+  EXPECT_NE(InspectMember(0).identity.cluster, before);
   ExpectAlone(0, 100);
 }
 
@@ -327,9 +328,9 @@ TEST_F(LoneMemberTest, ACopyInTheOriginalsPlaceIsAClusterOfItsOwnToo) {
 TEST_F(LoneMemberTest, ForceKeepsTheIdOnlyWhereNoMemberCanHaveBeenForgotten) {
   ASSERT_NO_FATAL_FAILURE(Fill());
   LoseEntry(0, 98);
-  const ClusterId before = Look(0).identity.cluster;
+  const ClusterId before = InspectMember(0).identity.cluster;
   ASSERT_TRUE(Recover(0, /*new_cluster=*/false).ok());
-  EXPECT_NE(Look(0).identity.cluster, before);
+  EXPECT_NE(InspectMember(0).identity.cluster, before);
   ExpectAlone(0, 98);
 }
 
@@ -415,7 +416,7 @@ TEST_F(SurvivorTest, ALogThatIsNotThereMayBeElsewhere) {
     EXPECT_TRUE(member::NoteRejoin(process.env().files, kWal, "the disk is gone").ok());
   });
   EXPECT_TRUE(Recover(0).ok());
-  EXPECT_TRUE(Look(0).whole());
+  EXPECT_TRUE(InspectMember(0).whole());
 }
 
 TEST_F(SurvivorTest, ALogOfALaterVersionIsNotTakenForADamagedOne) {
@@ -483,9 +484,9 @@ TEST_F(LoneMemberTest, ALearnerThatSurvivesIsAMemberThatTakesWrites) {
 // With other founders, the old entries would have other results.
 TEST_F(SurvivorTest, TheLogIsReplayedWithItsOwnFounders) {
   ASSERT_NO_FATAL_FAILURE(Fill());
-  const datadir::Identity before = Look(1).identity;
+  const datadir::Identity before = InspectMember(1).identity;
   ASSERT_TRUE(Recover(1).ok());
-  const datadir::Identity after = Look(1).identity;
+  const datadir::Identity after = InspectMember(1).identity;
   EXPECT_EQ(after.first_members, before.first_members);
   EXPECT_TRUE(after.alone());
   ASSERT_NO_FATAL_FAILURE(MarkStateDamaged(1));
@@ -579,7 +580,7 @@ TEST_F(SurvivorTest, WhereverRecoveryIsInterruptedItDoesNotLeadTheOldCluster) {
     world_.RunFor(seconds(5));
     const bool leads = Leads(0);
     Kill(0);
-    EXPECT_TRUE(!leads || Look(0).identity.cluster != cluster_);
+    EXPECT_TRUE(!leads || InspectMember(0).identity.cluster != cluster_);
   }
   Begin(0);
   EXPECT_TRUE(Until([&] { return Leads(0); }));
@@ -588,7 +589,7 @@ TEST_F(SurvivorTest, WhereverRecoveryIsInterruptedItDoesNotLeadTheOldCluster) {
 TEST_F(SurvivorTest, ASecondTimeThereIsNothingToDoThoughTheStateNamesTheOthersYet) {
   ASSERT_NO_FATAL_FAILURE(Fill());
   ASSERT_TRUE(Recover(0).ok());
-  ASSERT_LT(Look(0).point->applied.index, Look(0).shape.last);
+  ASSERT_LT(InspectMember(0).point->applied.index, InspectMember(0).shape.last);
   ASSERT_TRUE(Plan(0).ok());
   EXPECT_THAT(told_, HasSubstr("there is nothing to do"));
   ExpectAlone(0, 100);
@@ -631,7 +632,8 @@ TEST_F(SurvivorTest, WhatOfTheLogCannotBeMendedStopsNobody) {
     return members_[away] != nullptr && members_[away]->store().stats().keys == 101;
   }));
   for (size_t i = 0; i < 3; ++i) Kill(i, CrashKind::kPower);
-  for (size_t i = 0; i < 3; ++i) EXPECT_TRUE(Look(i).whole()) << Describe(Look(i));
+  for (size_t i = 0; i < 3; ++i)
+    EXPECT_TRUE(InspectMember(i).whole()) << Describe(InspectMember(i));
 }
 
 // Only the old files of the state held what the log lost.

@@ -19,8 +19,8 @@
 namespace cairn::offline {
 namespace {
 
-Status LookAtStore(env::FileSystem& files, const OfflineFolder& folder, GroupId group,
-                   GroupInspection* found) {
+Status InspectStore(env::FileSystem& files, const OfflineFolder& folder, GroupId group,
+                    GroupInspection* found) {
   const std::string store = StoreFolder(folder, group);
   if (!files.Exists(store + "/current")) {
     return {StatusCode::kDataLoss, "store damaged: there is none in " + store};
@@ -47,7 +47,7 @@ Status LookAtStore(env::FileSystem& files, const OfflineFolder& folder, GroupId 
   return OkStatus();
 }
 
-void LookAtLog(wal::RecoveredLog& log, GroupId id, GroupInspection* found) {
+void InspectGroupLog(wal::RecoveredLog& log, GroupId id, GroupInspection* found) {
   found->log_readable = true;
   found->confs = std::move(log.confs[id]);
   const auto group = log.groups.find(id);
@@ -59,7 +59,7 @@ void LookAtLog(wal::RecoveredLog& log, GroupId id, GroupInspection* found) {
 }
 
 // Finds out which named stores have a copy here.
-Status LookAtCatalog(env::FileSystem& files, const OfflineFolder& folder, Inspection* found) {
+Status InspectCatalog(env::FileSystem& files, const OfflineFolder& folder, Inspection* found) {
   const std::string groups = GroupsFolder(folder);
   bool whole = true;
   auto catalog = member::ReadCatalog(files, groups, &whole);
@@ -154,18 +154,18 @@ Result<FolderLock> LockFolder(env::FileSystem& files, const OfflineFolder& folde
             " belongs to a witness, which has no data and repairs itself; use a member with data");
   }
   // If the folder cannot be read, report that instead of claiming that it is empty.
-  const Status looked = files.List(member).status();
-  if (looked.code() == StatusCode::kNotFound ||
-      (looked.ok() && !files.Exists(member + "/identity") &&
+  const Status listed = files.List(member).status();
+  if (listed.code() == StatusCode::kNotFound ||
+      (listed.ok() && !files.Exists(member + "/identity") &&
        !files.Exists(member + "/identity.copy"))) {
     return Status(StatusCode::kNotFound,
                   Quoted(folder.data_dir) +
                       " is not the data directory of a member: it has no file " +
                       Quoted("member/identity"));
   }
-  if (!looked.ok()) {
-    return Status(looked.code(), "cannot look into the data directory " + Quoted(folder.data_dir) +
-                                     ": " + looked.message() + WhatToDoAbout(looked));
+  if (!listed.ok()) {
+    return Status(listed.code(), "cannot look into the data directory " + Quoted(folder.data_dir) +
+                                     ": " + listed.message() + WhatToDoAbout(listed));
   }
   if (!folder.wal_dir.empty()) {
     if (Status s = member::CheckLogPlace(folder.data_dir, folder.wal_dir); !s.ok()) return s;
@@ -190,11 +190,12 @@ Status InspectLog(env::FileSystem& files, const OfflineFolder& folder, Inspectio
   auto rejoin = member::FindRejoin(files, log_folder);
   if (!rejoin.ok()) return rejoin.status();
   found->rejoin = *std::move(rejoin);
-  const auto look = member::LookAtLogFolder(files, log_folder);
-  if (!look.ok()) return look.status();
-  if (!look->has_head) {
-    const bool another = look->has_others && !look->has_log();
-    found->log_may_be_elsewhere = !found->rejoin && (!look->exists || look->empty || another);
+  const auto contents = member::InspectLogFolder(files, log_folder);
+  if (!contents.ok()) return contents.status();
+  if (!contents->has_head) {
+    const bool another = contents->has_others && !contents->has_log();
+    found->log_may_be_elsewhere =
+        !found->rejoin && (!contents->exists || contents->empty || another);
     found->log = {
         StatusCode::kDataLoss,
         "log damaged: there is none in " + log_folder +
@@ -211,8 +212,8 @@ Status InspectLog(env::FileSystem& files, const OfflineFolder& folder, Inspectio
                   "log damaged: " + std::to_string(log->mends) +
                       " heads of segments or records; their copies are intact"};
   }
-  LookAtLog(*log, folder.group, found);
-  for (auto& [group, copy] : found->copies) LookAtLog(*log, group, &copy);
+  InspectGroupLog(*log, folder.group, found);
+  for (auto& [group, copy] : found->copies) InspectGroupLog(*log, group, &copy);
   return OkStatus();
 }
 
@@ -230,12 +231,12 @@ bool IsUnused(env::FileSystem& files, const OfflineFolder& folder) {
   const bool changed = confs != log->confs.end() && !confs->second.empty();
   if (changed || shape.base.index.value > 0 || shape.last.value > kMostEntries) return false;
   bool unused = group.lost().empty();
-  const auto look = [&unused](const raft::Entry& entry) {
+  const auto visit = [&unused](const raft::Entry& entry) {
     unused = unused && SaysOnlyWhoRuns(entry);
     return unused;
   };
   const Status read =
-      wal::VisitEntries(files, log_folder, *log, folder.group, LogIndex(1), shape.last, look);
+      wal::VisitEntries(files, log_folder, *log, folder.group, LogIndex(1), shape.last, visit);
   return unused && read.ok();
 }
 
@@ -284,16 +285,16 @@ Result<Inspection> Inspect(env::Env env, const OfflineFolder& folder) {
   found.identity_files = identity->damage;
   if (Status s = datadir::CheckWhoseLog(files, LogFolder(folder), &found.identity); !s.ok())
     return s;
-  if (Status s = LookAtCatalog(files, folder, &found); !s.ok()) return s;
+  if (Status s = InspectCatalog(files, folder, &found); !s.ok()) return s;
   if (Status s = InspectLog(files, folder, &found); !s.ok()) return s;
-  found.store = LookAtStore(files, folder, folder.group, &found);
+  found.store = InspectStore(files, folder, folder.group, &found);
   if (!found.store.ok() && found.store.code() != StatusCode::kDataLoss) return found.store;
   for (auto& [group, copy] : found.copies) {
     if (!copy.log_readable) copy.log = found.log;
     // The member may have stopped before it made the files of a new copy.
     const bool begun = copy.shape.last > LogIndex() || !copy.log_readable ||
                        files.Exists(StoreFolder(folder, group));
-    if (begun) copy.store = LookAtStore(files, folder, group, &copy);
+    if (begun) copy.store = InspectStore(files, folder, group, &copy);
     if (!copy.store.ok() && copy.store.code() != StatusCode::kDataLoss) return copy.store;
   }
   return found;

@@ -363,7 +363,7 @@ Status ServerImpl::StartServices() {
   Keep(host, admin::ServeStrangers(host, front_end, calls));
   Keep(host, admin::ServeSettings({host, front_end, calls, *config_.settings,
                                    std::bind_front(&admin::RunningServices::OnSettings, &*running_),
-                                   [this] { return status_->Look(); }}));
+                                   [this] { return status_->CurrentReport(); }}));
   Keep(host, admin::ServeMembers({host.executor(), host.env().files, *peers_}, host, front_end,
                                  calls, config_));
   if (objects_.node) objects_.node->Start();

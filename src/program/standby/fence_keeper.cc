@@ -47,15 +47,15 @@ void FenceKeeper::Watcher::OnClosing(member::StoreCopy& copy) {
 }
 
 env::Future<Result<FenceKeeper::Seen>> FenceKeeper::See(GroupId group, env::Time deadline) {
-  const auto look = [deadline, self = host_.self()](member::StoreCopy& copy,
-                                                    const member::StoreHandle::Done<Seen>& back) {
+  const auto reader = [deadline, self = host_.self()](member::StoreCopy& copy,
+                                                      const member::StoreHandle::Done<Seen>& back) {
     copy.replica().ReadIndex(deadline, [&copy, back, self](const Status& fresh) {
       if (!fresh.ok()) return back(fresh);
       back(Seen{copy.alarms().Get(alarm::Type::kFenced), copy.replica().leader() == self});
     });
   };
   env::Future<Result<Seen>> seen;
-  member::StoreHandle(host_, group).Post<Seen>(deadline, look, seen.Setter());
+  member::StoreHandle(host_, group).Post<Seen>(deadline, reader, seen.Setter());
   return seen;
 }
 

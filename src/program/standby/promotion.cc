@@ -153,7 +153,8 @@ Status SiteJob::MakePlan(const backup::Manifest& manifest) {
     const Result<std::string> label = ApplyFiles(manifest);
     if (!label.ok()) return label.status();
     const auto sealed = member_.Propose(*cluster_, objects::follow::Seal{*label});
-    const Result<FilesView> files = sealed.ok() ? member_.LookAtFiles(*cluster_) : sealed.status();
+    const Result<FilesView> files =
+        sealed.ok() ? member_.ReadFilesView(*cluster_) : sealed.status();
     if (!files.ok()) return files.status();
     plan.files_index = files->index;
   }
@@ -189,7 +190,7 @@ Status SiteJob::Prepare(const backup::Manifest& manifest) {
   if (Status s = Apply(manifest, *map); !s.ok()) return s;
   const placement::StoreRecord* store = map->Find(objects::kStoreName);
   if (store != nullptr && store->IsHolder(view_.self)) {
-    const Result<FilesView> files = member_.LookAtFiles(*cluster_);
+    const Result<FilesView> files = member_.ReadFilesView(*cluster_);
     if (!files.ok()) return files.status();
     if (!files->following || !files->following->sealed)
       return {StatusCode::kAborted, "this member's replica of `files` is behind"};

@@ -21,7 +21,8 @@ namespace {
 using apply::SiteRecord;
 using apply::SiteRole;
 
-constexpr env::Duration kBusyLook = env::milliseconds(200), kIdleLook = env::seconds(1);
+constexpr env::Duration kBusyPollInterval = env::milliseconds(200),
+                        kIdlePollInterval = env::seconds(1);
 // A site that has lost the repository should stop soon, however seldom it makes backups.
 constexpr env::Duration kLongestInterval = env::seconds(15);
 // Such a failure may come only after a whole store was read.
@@ -54,7 +55,7 @@ SiteJob::Progress SiteJob::progress() const {
 
 Status SiteJob::Pass(backup::Cluster& cluster, backup::MemberJob::Turn& turn) {
   cluster_ = &cluster;
-  Result<SiteView> view = member_.Look(cluster);
+  Result<SiteView> view = member_.ReadSiteView(cluster);
   if (!view.ok()) return view.status();
   bool news = view->site.number != view_.site.number || view->leads != view_.leads;
   view_ = *std::move(view);
@@ -67,19 +68,19 @@ Status SiteJob::Pass(backup::Cluster& cluster, backup::MemberJob::Turn& turn) {
     news = true;
   }
   const bool idle = view_.site.role == SiteRole::kActive && view_.site.settles == 0;
-  turn.pause = idle ? kIdleLook : kBusyLook;
+  turn.pause = idle ? kIdlePollInterval : kBusyPollInterval;
   const env::Time began = cluster.Now();
   if (view_.site.owner == 0 || (!news && began < next_attempt_)) return progress().outcome;
 
   Status outcome = Attempt();
   next_attempt_ = began + Interval();
   if (outcome.code() == StatusCode::kDataLoss)
-    next_attempt_ = cluster.Now() + kRestAfterDamage * (cluster.Now() - began) + kIdleLook;
+    next_attempt_ = cluster.Now() + kRestAfterDamage * (cluster.Now() - began) + kIdlePollInterval;
   if (!outcome.ok()) {
     // The credentials may have changed.
     place_.reset();
     if (outcome.code() != StatusCode::kAborted) repository_.reset();
-    next_attempt_ = std::max(next_attempt_, cluster.Now() + kIdleLook);
+    next_attempt_ = std::max(next_attempt_, cluster.Now() + kIdlePollInterval);
   }
   // The schedule reports a repository that it cannot reach.
   if (idle || outcome.code() == StatusCode::kAborted) outcome = OkStatus();
@@ -91,13 +92,13 @@ Status SiteJob::Pass(backup::Cluster& cluster, backup::MemberJob::Turn& turn) {
 env::Duration SiteJob::Interval() const {
   const SiteRecord& site = view_.site;
   const auto within_limits = [](env::Duration time) {
-    return std::clamp<env::Duration>(time, kIdleLook, kLongestInterval);
+    return std::clamp<env::Duration>(time, kIdlePollInterval, kLongestInterval);
   };
   if (site.role == SiteRole::kStandby)
     return within_limits(env::seconds(static_cast<int64_t>(progress().applied.every_seconds / 10)));
   if (site.role == SiteRole::kActive && site.settles == 0)
     return within_limits(env::seconds(config_.schedule.every_seconds));
-  return site.role == SiteRole::kHandedOver ? kIdleLook : kBusyLook;
+  return site.role == SiteRole::kHandedOver ? kIdlePollInterval : kBusyPollInterval;
 }
 
 Status SiteJob::Attempt() {
@@ -271,7 +272,7 @@ Status SiteJob::Apply(const backup::Manifest& manifest, const placement::StoreMa
 }
 
 Result<std::string> SiteJob::ApplyFiles(const backup::Manifest& manifest) {
-  const Result<FilesView> files = member_.LookAtFiles(*cluster_);
+  const Result<FilesView> files = member_.ReadFilesView(*cluster_);
   if (!files.ok()) return files.status();
   if (!files->fenced) return Status(StatusCode::kAborted, "the store `files` is not fenced yet");
   if (Status s = Pin(kNobody, manifest); !s.ok()) return s;
@@ -283,7 +284,7 @@ Result<std::string> SiteJob::ApplyFiles(const backup::Manifest& manifest) {
 }
 
 Status SiteJob::Refill(const backup::Manifest* manifest) {
-  const Result<FilesView> files = member_.LookAtFiles(*cluster_);
+  const Result<FilesView> files = member_.ReadFilesView(*cluster_);
   if (!files.ok() || files->lacking == 0) return files.status();
   return backup::Refill(*cluster_, *repository_, backup::RefillOptions{.first = manifest}).status();
 }
@@ -291,7 +292,7 @@ Status SiteJob::Refill(const backup::Manifest* manifest) {
 // The bytes stay encrypted, so only a promotion would show that the key is missing.
 Status SiteJob::CheckMasterKey() {
   if (std::ranges::count(view_.members, view_.self) == 0 || !view_.has_files) return OkStatus();
-  const Result<FilesView> files = member_.LookAtFiles(*cluster_);
+  const Result<FilesView> files = member_.ReadFilesView(*cluster_);
   if (!files.ok() || files->master_key == 0) return files.status();
   const auto keys = objects::ReadMasterKeys(files_, options_.master_key_file);
   if (keys.ok() && std::ranges::count(*keys, files->master_key, &objects::MasterKey::id) > 0)

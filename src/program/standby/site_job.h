@@ -86,7 +86,7 @@ class SiteJob {
   Progress progress_;
 
   config::BackupConfig config_;
-  std::unique_ptr<backup::Place> place_;  // a site that serves needs no key for its look
+  std::unique_ptr<backup::Place> place_;  // a site that serves needs no key for its poll
   std::unique_ptr<backup::Repository> repository_;
   Sources sources_;
   Stage stage_;

@@ -1,7 +1,6 @@
 #include "src/program/standby/site_member.h"
 
 #include <algorithm>
-#include <future>
 #include <memory>
 #include <utility>
 
@@ -11,6 +10,7 @@
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/node/store_kind.h"
 #include "src/replication/replica/conf_record.h"
+#include "src/services/backup/wiring/await_loop.h"
 
 namespace cairn::standby {
 namespace {
@@ -54,16 +54,11 @@ SiteView ViewOf(member::Host& host) {
 
 template <class T>
 Result<T> SiteMember::Await(const backup::Cluster& cluster, std::function<void(Done<T>)> work) {
-  const auto promise = std::make_shared<std::promise<Result<T>>>();
-  std::future<Result<T>> answer = promise->get_future();
-  executor_.Post(lifetime_.Guard([this, promise, run = std::move(work)] {
-    const auto done = [promise](Result<T> result) { promise->set_value(std::move(result)); };
-    if (host_.Find(kFirstGroup) != nullptr) run(done);  // or else the process ends
-  }));
-  while (!cluster.stops()) {
-    if (answer.wait_for(env::milliseconds(50)) == std::future_status::ready) return answer.get();
-  }
-  return Status(StatusCode::kCancelled, "the member stops");
+  const auto if_open = [this, run = std::move(work)](auto done) {
+    if (host_.Find(kFirstGroup) != nullptr) run(std::move(done));  // or else the process ends
+  };
+  return backup::AwaitLoop<T>(executor_, lifetime_, if_open, [&cluster] { return cluster.stops(); })
+      .value_or(Status(StatusCode::kCancelled, "the member stops"));
 }
 
 member::StoreHandle SiteMember::Files() {
@@ -72,12 +67,12 @@ member::StoreHandle SiteMember::Files() {
 
 env::Time SiteMember::Deadline() const { return executor_.Now() + kSiteTimeout; }
 
-Result<SiteView> SiteMember::Look(const backup::Cluster& cluster) {
+Result<SiteView> SiteMember::ReadSiteView(const backup::Cluster& cluster) {
   return Await<SiteView>(cluster, [this](const Done<SiteView>& done) { done(ViewOf(host_)); });
 }
 
-Result<FilesView> SiteMember::LookAtFiles(const backup::Cluster& cluster) {
-  const auto look = [](member::StoreCopy& files, const Done<FilesView>& back) {
+Result<FilesView> SiteMember::ReadFilesView(const backup::Cluster& cluster) {
+  const auto reader = [](member::StoreCopy& files, const Done<FilesView>& back) {
     const mvcc::Store& store = files.store();
     back(FilesView{.fenced = files.alarms().IsRaised(alarm::Type::kFenced),
                    .following = objects::follow::Read(store),
@@ -85,8 +80,8 @@ Result<FilesView> SiteMember::LookAtFiles(const backup::Cluster& cluster) {
                    .master_key = objects::ReadWrappedKeys(store).master(),
                    .index = store.applied().index.value});
   };
-  return Await<FilesView>(cluster, [this, look](Done<FilesView> done) {
-    Files().Post<FilesView>(Deadline(), look, std::move(done));
+  return Await<FilesView>(cluster, [this, reader](Done<FilesView> done) {
+    Files().Post<FilesView>(Deadline(), reader, std::move(done));
   });
 }
 

@@ -51,8 +51,8 @@ class SiteMember {
       : host_(host), executor_(host.executor()), restart_(std::move(restart)) {}
 
   // The calls end soon after `cluster` stops, with Cancelled.
-  Result<SiteView> Look(const backup::Cluster& cluster);
-  Result<FilesView> LookAtFiles(const backup::Cluster& cluster);
+  Result<SiteView> ReadSiteView(const backup::Cluster& cluster);
+  Result<FilesView> ReadFilesView(const backup::Cluster& cluster);
   // Aborted: the record has changed since it was read.
   Status Change(const backup::Cluster& cluster, const apply::SiteRecord& next);
   Result<std::string> Propose(const backup::Cluster& cluster,

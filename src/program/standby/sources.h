@@ -29,7 +29,7 @@ class Sources {
 
  private:
   std::vector<uint64_t> sites_;
-  std::optional<backup::Manifest> newest_;  // so that a look without news reads no manifest
+  std::optional<backup::Manifest> newest_;  // so that a poll without news reads no manifest
 };
 
 }  // namespace cairn::standby

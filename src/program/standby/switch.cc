@@ -71,7 +71,7 @@ class Switching {
     if (!found.ok()) return found.status();
     own_ = found->identity;
     // Without its disk, the old log would come back later.
-    const auto log = member::LookAtLogFolder(files_, LogFolder(folder_));
+    const auto log = member::InspectLogFolder(files_, LogFolder(folder_));
     if (!log.ok()) return log.status();
     if (!log->has_log() && !files_.Exists(EmptiedFile(stage_)))
       return {StatusCode::kFailedPrecondition, "no log is in " + LogFolder(folder_)};
@@ -95,7 +95,7 @@ class Switching {
     std::vector<std::string> commands = {};
   };
 
-  Status Empty(const member::LogFolderLook& log) {
+  Status Empty(const member::LogFolderContents& log) {
     if (!files_.Exists(EmptiedFile(stage_))) {
       for (const std::string& old : {StoreFolder(folder_, kFirstGroup), GroupsFolder(folder_)}) {
         if (Status s = env::RemoveTree(files_, old); !s.ok()) return s;

@@ -2,7 +2,7 @@
 // witness may stand in for it (rule 3 in witness.cc).
 //
 // It is measured in laps. A lap ends when the voter holds what the leader's disk held when the lap
-// began. A lap that uses up the leader's patience leaves the voter out. Only a lap of half that
+// began. A lap that reaches the leader's timeout leaves the voter out. Only a lap of half that
 // time brings it back. With one limit for both, a voter near the limit would come and go all the
 // time, and stop all writes each time.
 #pragma once
@@ -22,13 +22,13 @@ class Pace {
   bool left_out() const { return left_out_; }
 
   // Call it at each tick. `match` is the voter's durable index, `own` the leader's.
-  void Measure(LogIndex match, LogIndex own, uint64_t now, uint64_t patience) {
+  void Measure(LogIndex match, LogIndex own, uint64_t now, uint64_t timeout) {
     const uint64_t lap = now - began_;
     if (match < goal_) {
-      left_out_ = left_out_ || lap >= patience;
+      left_out_ = left_out_ || lap >= timeout;
       return;
     }
-    if (lap <= (patience + 1) / 2 || MUTATION("witness-without-hysteresis")) left_out_ = false;
+    if (lap <= (timeout + 1) / 2 || MUTATION("witness-without-hysteresis")) left_out_ = false;
     goal_ = own;
     began_ = now;
   }

@@ -11,10 +11,10 @@ namespace {
 
 constexpr env::Duration kSlowApply = env::milliseconds(100);
 // Entries are applied for this long in one turn. The clock is read after each batch, and after each
-// kEntriesBetweenLooks entries. (The state machine bounds the time for one entry.) With a shorter
-// time, fewer of the requests that wait for the answers would share a write.
+// kEntriesBetweenClockChecks entries. (The state machine bounds the time for one entry.) With a
+// shorter time, fewer of the requests that wait for the answers would share a write.
 constexpr env::Duration kApplyInTurn = env::milliseconds(2);
-constexpr size_t kEntriesBetweenLooks = 64;
+constexpr size_t kEntriesBetweenClockChecks = 64;
 
 }  // namespace
 
@@ -48,8 +48,8 @@ void ApplyQueue::Apply(const raft::Entries& committed) {
     ++begun;
     if (!turns_.running()) return;
     if (unfinished_ || turns_.TimeIsUp()) break;
-    const bool looks = begun % kEntriesBetweenLooks == 0 || IsBatch(entry);
-    if (looks && turns_.NowExact() - began > kApplyInTurn) break;
+    const bool checks_clock = begun % kEntriesBetweenClockChecks == 0 || IsBatch(entry);
+    if (checks_clock && turns_.NowExact() - began > kApplyInTurn) break;
   }
   const LogIndex applied = machine_.applied().index;
   if (applied != before) node_.Step(raft::Applied{applied});

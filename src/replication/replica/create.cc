@@ -175,7 +175,7 @@ ReplicaImpl::ReplicaImpl(env::Env env, const Options& options, wal::Wal& wal,
   }
   for (const raft::Entry& entry : restored.conf_entries) logged_confs_.Add(entry);
   lost_.Restrict();
-  lost_.Look();
+  lost_.Poll();
   if (node_.status().conf.voters == std::vector<NodeId>{options.self}) {
     node_.Step(raft::Campaign{});
   }

@@ -13,7 +13,7 @@ constexpr env::Duration kRatePeriod = env::milliseconds(200);
 constexpr uint64_t kLeastWriteRate = 10;
 // A group may always be this many times as busy as the quietest. So equals never slow each other.
 constexpr uint64_t kTimesTheQuietest = 4;
-constexpr env::Duration kBetweenLooksAtLoops = env::milliseconds(2);
+constexpr env::Duration kOtherLoopsPollInterval = env::milliseconds(2);
 
 }  // namespace
 
@@ -47,9 +47,9 @@ void Neighbour::NoteWrite(uint64_t weight, env::Time now) {
                          loop_.light_users.writing};
 }
 
-void Neighbour::LookAtOtherLoops(env::Time now) {
-  if (now < loop_.look_at) return;
-  loop_.look_at = now + kBetweenLooksAtLoops;
+void Neighbour::PollOtherLoops(env::Time now) {
+  if (now < loop_.poll_at) return;
+  loop_.poll_at = now + kOtherLoopsPollInterval;
   const auto use_of = [now](const LightUsers::User& user) {
     return now < user.until ? user.use : env::Duration::max();
   };

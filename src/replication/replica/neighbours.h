@@ -61,7 +61,7 @@ class Neighbours {
     std::array<Load, 2> quietest;
     LightUsers light_users;
     Writers elsewhere;  // on all other loops
-    env::Time look_at;  // for those again
+    env::Time poll_at;  // for those again
     env::Guarded<Writers> shown;
   };
 
@@ -89,7 +89,7 @@ class Neighbour {
 
   bool has_lanes() const { return all_.loops_.size() > 1; }
   // With lanes, call it before each turn.
-  void LookAtOtherLoops(env::Time now);
+  void PollOtherLoops(env::Time now);
   const LightUsers::User& writer_elsewhere() const { return loop_.elsewhere.lightest; }
 
   // For the tally of its unanswered commands.

@@ -176,8 +176,8 @@ TEST_F(NeighboursTest, LimitsHoldAcrossLoops) {
   EXPECT_FALSE(busy.alone());
   quiet.light_users().writing = {GroupId(3), {}, now + seconds(1)};
   for (int i = 0; i < 10; ++i) quiet.NoteWrite(1, now = now + milliseconds(50));
-  busy.LookAtOtherLoops(now);
-  quiet.LookAtOtherLoops(now);
+  busy.PollOtherLoops(now);
+  quiet.PollOtherLoops(now);
   EXPECT_TRUE(busy.OthersWrite(now));
   EXPECT_EQ(busy.RateLimit(1000, now), 1000u);
   EXPECT_EQ(busy.writer_elsewhere().group, GroupId(3));

@@ -30,7 +30,7 @@ constexpr size_t kUncommittedBesideOthers = 1 << 20;
 }  // namespace
 
 void ReplicaImpl::RunTurn() {
-  if (neighbour_.has_lanes()) neighbour_.LookAtOtherLoops(executor_.Now());
+  if (neighbour_.has_lanes()) neighbour_.PollOtherLoops(executor_.Now());
   if (!turns_.running() || telling_install_ || !fair_turns_.MaybeBegin()) return;
   Work();
   fair_turns_.End();
@@ -242,7 +242,7 @@ void ReplicaImpl::OnTick() {
   const uint64_t passed = ticks_.Advance(executor_.Now());
   clock_.Tell();
   for (uint64_t i = 0; i < passed; ++i) node_.Step(raft::Tick{});
-  if (const auto stalled = disk_.Look(apply_queue_.waiting())) {
+  if (const auto stalled = disk_.Poll(apply_queue_.waiting())) {
     node_.Step(raft::DiskStalled{*stalled});
   }
   ExpireRequests();
@@ -255,7 +255,7 @@ void ReplicaImpl::OnTick() {
     node_.LimitCache(neighbour_.ClaimCache(node_.cache_bytes(), options_.raft.max_cache_bytes));
     cutter_.Cut();
     warnings_.Report();
-    lost_.Look();
+    lost_.Poll();
     if (!telling_install_) {
       lost_.CutLost();
       lost_.CutDamaged();

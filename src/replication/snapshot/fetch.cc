@@ -7,6 +7,7 @@
 #include "src/base/check.h"
 #include "src/base/log.h"
 #include "src/env/timer.h"
+#include "src/env/worker.h"
 #include "src/replication/snapshot/incoming_folder.h"
 #include "src/replication/snapshot/piece_window.h"
 
@@ -74,15 +75,14 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
     // repeated requests would fill the link with copies.
     const bool taken = window_->MaybeTake(piece);
     slowest_copy_ = taken ? slowest_copy_ - slowest_copy_ / 8 : std::max(slowest_copy_, took);
-    BePatient(2 * std::max(took, slowest_copy_));
+    RestartTimeout(2 * std::max(took, slowest_copy_));
     if (!taken) return;
-    auto result = std::make_shared<Status>();
     Work([folder = folder_, info = window_->manifest().files[piece.file - 1], offset = piece.offset,
-          bytes = piece.bytes, result] { *result = folder->Write(info, offset, bytes.view()); },
-         [result, size = piece.bytes.size()](Impl& self) {
-           if (!result->ok()) return self.End(*result);
-           self.window_->SetWritten(size);
-           self.Go();
+          bytes = piece.bytes] { return folder->Write(info, offset, bytes.view()); },
+         [this, size = piece.bytes.size()](const Status& written) {
+           if (!written.ok()) return End(written);
+           window_->SetWritten(size);
+           Go();
          });
   }
 
@@ -96,23 +96,25 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
   };
 
   // Waits this long from now on.
-  void BePatient(env::Duration patience) {
-    timeout_ = std::clamp(patience, options_.patience, options_.longest_silence());
+  void RestartTimeout(env::Duration wanted) {
+    timeout_ = std::clamp(wanted, options_.piece_timeout, options_.longest_silence());
     ask_again_at_ = env_.executor.Now() + timeout_;
   }
 
   // Runs `done` unless the fetch has ended meanwhile.
-  void Work(env::Task work, absl::AnyInvocable<void(Impl&)> done) {
-    worker_->Run(std::move(work), [weak = weak_from_this(), done = std::move(done)]() mutable {
-      const auto self = weak.lock();
-      if (self != nullptr && self->phase_ != Phase::kEnded) done(*self);
-    });
+  template <class Job, class Then>
+  void Work(Job job, Then done) {
+    env::OnWorker(*worker_, std::move(job),
+                  [weak = weak_from_this(), then = std::move(done)](const auto& result) mutable {
+                    const auto self = weak.lock();
+                    if (self != nullptr && self->phase_ != Phase::kEnded) then(result);
+                  });
   }
 
   void AskForManifest() {
     if (phase_ != Phase::kAskingForManifest) return;
     link_.Send(from_, Request{group_, id_, 0, kManifestFile, 0, kMaxPieceBytes, target_.have});
-    SetTimer(options_.patience, [](Impl& self) { self.AskForManifest(); });
+    SetTimer(options_.piece_timeout, [](Impl& self) { self.AskForManifest(); });
   }
 
   void OnManifest(const SharedBytes& bytes) {
@@ -129,11 +131,9 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
     folder_ = std::make_shared<IncomingFolder>(
         env_.files, manifest->since == 0 ? target_.directory : target_.increment_directory);
     identity_ = IdentityOf(bytes.view());
-    auto have = std::make_shared<Result<std::vector<uint64_t>>>(std::vector<uint64_t>());
-    Work([folder = folder_, bytes, m = *manifest, have] { *have = folder->Open(m, bytes.view()); },
-         [have, m = *manifest](Impl& self) mutable {
-           if (!have->ok()) return self.End(have->status());
-           self.Begin(std::move(m), **have);
+    Work([folder = folder_, bytes, m = *manifest] { return folder->Open(m, bytes.view()); },
+         [this, m = *manifest](const Result<std::vector<uint64_t>>& have) mutable {
+           have.ok() ? Begin(std::move(m), *have) : End(have.status());
          });
   }
 
@@ -154,10 +154,10 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
     const env::Time now = env_.executor.Now();
     if (!window_->AwaitsPieces()) {  // the wait for an answer begins now
       heard_ = now;
-      BePatient(timeout_);
+      RestartTimeout(timeout_);
     } else if (now >= ask_again_at_) {
       window_->AskAgain();
-      BePatient(2 * timeout_);
+      RestartTimeout(2 * timeout_);
     }
     while (!window_->AllAsked() && allowed_at_ <= now &&
            window_->PendingBytes() + options_.piece_bytes <= options_.window_bytes) {
@@ -175,12 +175,11 @@ class Fetch::Impl : public std::enable_shared_from_this<Impl> {
     phase_ = Phase::kCompleting;
     KeepOffered();
     // No piece has arrived for empty files.
-    auto result = std::make_shared<Status>();
-    Work([folder = folder_, manifest = window_->manifest(), synced = window_->synced(),
-          result] { *result = folder->Complete(manifest, synced); },
-         [result](Impl& self) {
-           if (!result->ok()) return self.End(*result);
-           std::exchange(self.done_, nullptr)(self.window_->manifest());
+    Work([folder = folder_, manifest = window_->manifest(),
+          synced = window_->synced()] { return folder->Complete(manifest, synced); },
+         [this](const Status& completed) {
+           if (!completed.ok()) return End(completed);
+           std::exchange(done_, nullptr)(window_->manifest());
          });
   }
 

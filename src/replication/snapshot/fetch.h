@@ -39,9 +39,9 @@ struct FetchOptions {
   uint64_t bytes_per_second = 256 << 20;
   // When nothing has arrived for this long, the requested pieces count as lost and are requested
   // again. The time grows on a slow link, and with each repetition that brings nothing.
-  env::Duration patience = env::milliseconds(500);
+  env::Duration piece_timeout = env::milliseconds(500);
   // The longest time between two requests, unless this member's own disk is slower.
-  env::Duration longest_silence() const { return 10 * patience; }
+  env::Duration longest_silence() const { return 10 * piece_timeout; }
 };
 
 struct FetchProgress {

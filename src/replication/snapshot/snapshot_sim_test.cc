@@ -50,7 +50,7 @@ class Transfer : public Link {
     fetch_target.directory = kIncoming;
     fetch_options.piece_bytes = 1000;
     fetch_options.window_bytes = 5000;
-    fetch_options.patience = env::milliseconds(50);
+    fetch_options.piece_timeout = env::milliseconds(50);
   }
 
   // The offered files. Their sizes are around that of a piece, and some are empty.
@@ -411,10 +411,10 @@ TEST(SnapshotSimTest, APauseOfASlowLinkBringsNoFloodOfCopies) {
   EXPECT_LE(transfer.asked_bytes_, 200'000u + 2 * transfer.fetch_options.window_bytes);
 }
 
-TEST(SnapshotSimTest, PatienceGrowsWithWhatAPieceTakes) {
+TEST(SnapshotSimTest, TheTimeoutGrowsWithWhatAPieceTakes) {
   Transfer transfer(3);
   transfer.files_["a"] = std::string(40'000, 'a');
-  transfer.link_bytes_per_second = 5000;  // 200 ms a piece, with a patience of 50 ms
+  transfer.link_bytes_per_second = 5000;  // 200 ms a piece, with a timeout of 50 ms
   transfer.StartSource();
   transfer.StartTarget();
   ASSERT_TRUE(transfer.Run(env::seconds(12)));

@@ -18,7 +18,7 @@ class Checker {
   DiskCheckResult Run();
 
  private:
-  Status Look();
+  Status Inspect();
   Status OpenSegment();
   // Loads a part of the segment into the image, up to the end of the segment or of its durable
   // part.
@@ -108,13 +108,13 @@ Result<bool> Checker::CheckRecord() {
 }
 
 DiskCheckResult Checker::Run() {
-  found_.status = Look();
+  found_.status = Inspect();
   if (found_.damaged_segment == 0) found_.damaged_segment = next_.segment;
   found_.next = next_;
   return std::move(found_);
 }
 
-Status Checker::Look() {
+Status Checker::Inspect() {
   next_ = check_.from;
   for (uint64_t read = 0; read < check_.about_bytes;) {
     if (next_.segment == check_.end_segment && next_.offset >= check_.end_offset) {

@@ -61,7 +61,7 @@ class BackupTest : public testing::Test {
   Status BackUpBySchedule() {
     cluster_.Pause(env::seconds(60));
     const Schedule::Options options{"m1", 60, *Retention::Parse("last=1")};
-    const Status saved = Schedule(options).Look(cluster_, **Open(), 0);
+    const Status saved = Schedule(options).Poll(cluster_, **Open(), 0);
     const Status pruned = Caretaker(options).Run(cluster_, **Open());
     return saved.ok() ? pruned : saved;
   }
@@ -541,7 +541,7 @@ TEST_F(BackupTest, OneMemberKeepsTheScheduleAndAnotherStepsIn) {
     for (size_t rank = second < 270 ? 0 : 1; rank < members.size(); ++rank) {
       auto& [next, schedule] = members[rank];
       if (cluster_.Now() < next) continue;
-      ASSERT_EQ(schedule.Look(cluster_, *repository, rank), OkStatus());
+      ASSERT_EQ(schedule.Poll(cluster_, *repository, rank), OkStatus());
       next = cluster_.Now() + schedule.pause();
     }
   }

@@ -67,7 +67,7 @@ class CaretakerTest : public testing::Test {
   }
   Status BackUp(Schedule& schedule) {
     cluster_.Pause(env::seconds(60));
-    return schedule.Look(cluster_, **Open(), 0);
+    return schedule.Poll(cluster_, **Open(), 0);
   }
 
   MemoryFiles files_;

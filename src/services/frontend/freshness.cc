@@ -19,6 +19,7 @@ bool Freshness::Fresh() {
   if (!as_of_) return false;
   const env::Duration age = source_.executor.BootTime() - *as_of_;
   if (age > most_age_) return false;
+  // This only asks ahead. If it fails, a reader soon asks for itself, and gets the error.
   if (age > most_age_ / 2 && !asking_ && source_.has_leader()) {
     asking_ = true;
     Await(source_.executor.Now() + most_age_, false, [this](const Status&) { asking_ = false; });

@@ -14,7 +14,7 @@ namespace {
 constexpr env::Duration kMeasureEvery = env::milliseconds(100);
 // When the quota is full, each refusal measures again, but not more often than this.
 constexpr env::Duration kMeasureFullEvery = env::milliseconds(1);
-constexpr env::Duration kQuotaLookEvery = env::seconds(1);
+constexpr env::Duration kQuotaPollInterval = env::seconds(1);
 
 }  // namespace
 
@@ -27,10 +27,10 @@ Quota::Quota(Parts parts, int64_t bytes) : parts_(std::move(parts)) { SetLimit(b
 void Quota::SetLimit(int64_t bytes, std::function<bool()> may_be_old) {
   limit_may_be_old_ = std::move(may_be_old);
   if (std::exchange(limit_, bytes) == bytes) return;
-  look_timer_.Cancel();
+  poll_timer_.Cancel();
   if (limit_ < 0) return;
   bytes_after_removal_ = DataBytes(parts_.store.stats());
-  LookNowAndThen();
+  PollPeriodically();
 }
 
 bool Quota::Admit(uint64_t cost) {
@@ -55,12 +55,12 @@ bool Quota::Fits(uint64_t bytes) {
 
 void Quota::OnRemoval() { bytes_after_removal_ = DataBytes(parts_.store.stats()); }
 
-void Quota::LookNowAndThen() {
+void Quota::PollPeriodically() {
   Measure();
-  // All stores look at the same moment, so that an idle process wakes up once.
+  // All stores poll at the same moment, so that an idle process wakes up once.
   const env::Duration wait =
-      kQuotaLookEvery - (parts_.executor.Now() - env::Time()) % kQuotaLookEvery;
-  look_timer_.After(wait, [this] { LookNowAndThen(); });
+      kQuotaPollInterval - (parts_.executor.Now() - env::Time()) % kQuotaPollInterval;
+  poll_timer_.After(wait, [this] { PollPeriodically(); });
 }
 
 void Quota::Measure() {

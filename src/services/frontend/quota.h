@@ -70,7 +70,7 @@ class Quota {
   void OnRemoval();
 
  private:
-  void LookNowAndThen();
+  void PollPeriodically();
   void Measure();
   // Whether the data may grow to `bytes`.
   bool Fits(uint64_t bytes);
@@ -92,7 +92,7 @@ class Quota {
   uint64_t bytes_after_removal_ = 0;
   // The last compaction whose removal was requested.
   int64_t removing_revision_ = 0;
-  env::Timer look_timer_{parts_.executor};
+  env::Timer poll_timer_{parts_.executor};
   bool raising_ = false;  // the alarm is on its way through the log
   // Answers that wait for the alarm. The front end's limit on open calls bounds the list.
   std::vector<env::Task> refused_;

@@ -208,7 +208,7 @@ Status ExternalClient::ServeMetrics(std::function<void(frontend::MetricsText*)> 
                                        const http::HttpRequest&, http::HttpCall call) mutable {
     frontend::MetricsText page;
     page.Gauge("cairn_node_connected", "Whether a member accepts this node", serves_ ? 1 : 0);
-    frontend::AddCertificateMetrics(expiry.Look(), &page);
+    frontend::AddCertificateMetrics(expiry.ReadValidities(), &page);
     frontend::AddProcessMetrics(&page);
     add(&page);
     call.Reply(200, "text/plain; version=0.0.4", page.Text());

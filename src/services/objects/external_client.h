@@ -83,7 +83,7 @@ class ExternalClient {
   const std::string folder_;
   const bool secure_;
   std::string members_;     // as their file has them
-  bool had_member_ = true;  // at the last look
+  bool had_member_ = true;  // at the last poll
   env::LogLimit waiting_;
   std::unique_ptr<env::Network> network_;
   bool serves_ = false;

@@ -61,7 +61,7 @@ env::Routine<> NodeRenewal::Run() {
     const env::Address member = rotation.current();
     Status outcome = Connect(member);
     while (outcome.ok() && std::ranges::count(members_, member) > 0) {
-      outcome = co_await Look();
+      outcome = co_await Poll();
       if (!outcome.ok()) break;
       settled_ = true;
       if (certified_) std::exchange(certified_, nullptr)(OkStatus());
@@ -110,7 +110,7 @@ Status NodeRenewal::Connect(const env::Address& member) {
   return OkStatus();
 }
 
-env::Routine<Status> NodeRenewal::Look() {
+env::Routine<Status> NodeRenewal::Poll() {
   const Result<std::string> nothing = std::string();
   const Result<std::string> told = co_await Call(poll_, nothing);
   const bool member_is_old = told.status().code() == StatusCode::kUnimplemented;

@@ -32,7 +32,7 @@ class NodeRenewal final : private http::UnaryReceiver {
   env::Routine<> Run();
   Status Connect(const env::Address& member);
   // Polls, and does what is due.
-  env::Routine<Status> Look();
+  env::Routine<Status> Poll();
   env::Routine<Status> Renew(bool member_is_old);
   Reply CheckIn(uint64_t uses);
   Reply Call(http::ClientMethod method, const Result<std::string>& request);

@@ -516,7 +516,7 @@ class Departure {
     }
     if (&part == member_) {
       if (!part.wal_dir.empty()) {
-        if (const auto log = member::LookAtLogFolder(files_, part.wal_dir); log.ok()) {
+        if (const auto log = member::InspectLogFolder(files_, part.wal_dir); log.ok()) {
           for (const std::string& name : log->files) add(part.wal_dir, name);
         }
         add(part.wal_dir, "LOCK");
@@ -590,7 +590,7 @@ frontend::Command LeaveCommand() {
           "machine without a member needs a login. See docs/operating/setup.md#leaving.",
           {{"", "", "", RunLeave}},
           {{"",
-            {client::kYesFlag,
+            {{"yes", "", "do not ask; scripts need this"},
              {"fewer-copies", "", "leave even if bytes then have fewer copies, or fewer machines"},
              {"force", "", "delete all without asking the cluster, which is gone or shall end"},
              {"prefix", "DIR", "the folder that `cairn init` or `cairn join` was given"}}},

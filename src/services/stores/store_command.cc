@@ -33,7 +33,7 @@ using cairnpb::StoreList;
 
 // Below the least size of a request that a member can be set to.
 constexpr size_t kUploadBytes = 500 << 10;
-constexpr env::Duration kBetweenLooks = env::milliseconds(100);
+constexpr env::Duration kStorePollInterval = env::milliseconds(100);
 constexpr env::Duration kBetweenReports = env::seconds(10);
 constexpr uint64_t kMostReshardFailures = 3;
 constexpr size_t kPasswordBytes = 16;
@@ -394,7 +394,7 @@ class StoreRun {
   }
 
   void Pause() {
-    const env::Time next = loop_.Now() + kBetweenLooks;
+    const env::Time next = loop_.Now() + kStorePollInterval;
     while (loop_.Now() < next) loop_.RunTurn(next - loop_.Now());
   }
 
@@ -410,14 +410,14 @@ class StoreRun {
     return frontend::ParseAnswer<StoreList>(*answer);
   }
 
-  // `patient`: without a timeout, for as long as the member answers other calls.
+  // `unbounded`: without a timeout, for as long as the member answers other calls.
   template <class Request, class Answer>
   Result<Answer> Call(const frontend::Call<Request, Answer>& method, const Request& request,
-                      bool patient = false) {
+                      bool unbounded = false) {
     const std::string path = method.path;
     std::string bytes;
     std::optional<Status> end;
-    if (patient) {
+    if (unbounded) {
       members_.current().Stream(
           path, request.SerializeAsString(), client::Client::Requests::kClosed,
           [&](std::string_view message) { bytes = message; },
@@ -430,7 +430,7 @@ class StoreRun {
                               });
     }
     while (!end) loop_.RunTurn(env::seconds(1));
-    if (patient && end->code() == StatusCode::kDeadlineExceeded) {
+    if (unbounded && end->code() == StatusCode::kDeadlineExceeded) {
       return Status(StatusCode::kUnavailable,
                     members_.current().endpoint().text +
                         " no longer answers; the store may still be made, see `cairn store ls`");

@@ -283,8 +283,8 @@ void UserCopies::Ask() {
                      member, transport::Channel::kControl,
                      {kUsersQuestionNotice, codec::Encode(wait->revision, wait->closed), {}});
     }
-    const bool patient = expects && now < wait->began + 2 * election_timeout_;
-    if (now < wait->deadline && (patient || !wait->stores.empty())) {
+    const bool in_grace = expects && now < wait->began + 2 * election_timeout_;
+    if (now < wait->deadline && (in_grace || !wait->stores.empty())) {
       ++wait;
       continue;
     }

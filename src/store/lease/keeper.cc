@@ -18,9 +18,9 @@ constexpr int64_t kClockMargin = 1000;  // one part in 1000
 // Longer times, over 30 years, are not counted: the lease does not end.
 constexpr int64_t kEndless = 1'000'000'000;
 // The number of timers to check in one slice.
-constexpr size_t kLooksPerSlice = 2048;
+constexpr size_t kChecksPerSlice = 2048;
 // Timers are checked in groups of this size, so that their cache misses overlap.
-constexpr size_t kLooksAtOnce = 16;
+constexpr size_t kChecksAtOnce = 16;
 
 Time TimeAfter(Time from, int64_t seconds) {
   if (seconds > kEndless) return Time::Never();
@@ -141,13 +141,13 @@ void Keeper::Compact(Shard& shard) {
 
 // No checkpoint just before the end. With a period that divides the TTL, every lease would
 // otherwise get one more checkpoint within the clock margin before it ends.
-Time Keeper::NextLook(const Timer& timer, int64_t ttl, Time at) const {
+Time Keeper::NextCheck(const Timer& timer, int64_t ttl, Time at) const {
   if (ttl > kEndless) return std::min(timer.ends, at);
   return timer.ends <= at + env::seconds(ttl) / kClockMargin + options_.tick ? timer.ends : at;
 }
 
-Time Keeper::FirstLook(const Timer& timer, int64_t ttl) const {
-  return NextLook(timer, ttl, executor_.Now() + CheckpointPeriod(ttl));
+Time Keeper::FirstCheck(const Timer& timer, int64_t ttl) const {
+  return NextCheck(timer, ttl, executor_.Now() + CheckpointPeriod(ttl));
 }
 
 std::optional<Time> Keeper::EndOf(int64_t id) const {
@@ -166,7 +166,7 @@ Keeper::Timer& Keeper::Arm(int64_t id, const Lessor::Lease& lease) {
   const int64_t left = checkpointed ? lease.remaining : lease.ttl;
   timer.ends = TimeAfter(began_ + options_.allowance, left);
   timer.lowered = lease.remaining != 0;
-  Queue(shard, timer, id, FirstLook(timer, lease.ttl));
+  Queue(shard, timer, id, FirstCheck(timer, lease.ttl));
   return timer;
 }
 
@@ -192,7 +192,7 @@ void Keeper::OnGranted(int64_t id, int64_t ttl) {
   Timer& timer = shard.timers[id];
   // The start time of this turn would be too early: the client may have sent the request after it.
   timer.ends = TimeAfter(executor_.NowExact(), ttl);
-  Queue(shard, timer, id, FirstLook(timer, ttl));
+  Queue(shard, timer, id, FirstCheck(timer, ttl));
 }
 
 void Keeper::OnRemoved(int64_t id) {
@@ -241,13 +241,13 @@ void Keeper::PostWork() {
 void Keeper::Gather(Batch* batch) {
   const Time now = executor_.Now();
   const auto full = [&] {
-    return batch->weight() >= options_.max_entry_weight || batch->looked_at >= kLooksPerSlice;
+    return batch->weight() >= options_.max_entry_weight || batch->checked >= kChecksPerSlice;
   };
   if (now >= failed_until_) {
     while (!failed_.empty() && !full()) {
       const int64_t id = failed_.back();
       failed_.pop_back();
-      ++batch->looked_at;
+      ++batch->checked;
       // If the lease was revoked and its id granted again, it is another lease now.
       const Shard& shard = ShardFor(id);
       const auto found = shard.timers.find(id);
@@ -256,7 +256,7 @@ void Keeper::Gather(Batch* batch) {
   }
   while (!ready_.empty() && !full()) {
     Shard& shard = shards_[ready_.back()];
-    std::array<Due, kLooksAtOnce> some;
+    std::array<Due, kChecksAtOnce> some;
     while (!full() && !shard.queue.empty() && shard.queue.front().at <= now) {
       size_t n = 0;
       for (; n < some.size() && !shard.queue.empty() && shard.queue.front().at <= now; ++n) {
@@ -273,13 +273,13 @@ void Keeper::Gather(Batch* batch) {
           std::push_heap(shard.queue.begin(), shard.queue.end());
           continue;
         }
-        ++batch->looked_at;
+        ++batch->checked;
         const auto found = shard.timers.find(due.id);
         if (found == shard.timers.end() || found->second.queued != due.at) {
           if (shard.passed > 0) --shard.passed;
           continue;
         }
-        LookAt(shard, found->second, due.id, batch);
+        CheckTimer(shard, found->second, due.id, batch);
       }
     }
     if (full()) break;
@@ -294,7 +294,7 @@ void Keeper::AddEnding(int64_t id, Batch* batch) {
 }
 
 // Called at the time for which a lease was queued.
-void Keeper::LookAt(Shard& shard, Timer& timer, int64_t id, Batch* batch) {
+void Keeper::CheckTimer(Shard& shard, Timer& timer, int64_t id, Batch* batch) {
   const Time now = executor_.Now();
   if (timer.ends <= now) {
     // A keep-alive that came in time may still be in a socket of another loop.
@@ -322,7 +322,7 @@ void Keeper::LookAt(Shard& shard, Timer& timer, int64_t id, Batch* batch) {
     timer.lowered = true;
     batch->checkpoint.push_back({id, left});
   }
-  Queue(shard, timer, id, NextLook(timer, lease->ttl, next));
+  Queue(shard, timer, id, NextCheck(timer, lease->ttl, next));
 }
 
 void Keeper::Propose(Batch batch) {

@@ -174,7 +174,7 @@ class Keeper final : private LessorObserver {
     size_t ending_weight = 0;
     std::vector<Checkpoint::Item> checkpoint;  // each has weight 1
     size_t weight() const { return ending_weight + checkpoint.size(); }
-    size_t looked_at = 0;
+    size_t checked = 0;
   };
 
   void OnGranted(int64_t id, int64_t ttl) override;
@@ -192,7 +192,7 @@ class Keeper final : private LessorObserver {
   void ArmShard(size_t number);
   void Gather(Batch* batch);
   void AddEnding(int64_t id, Batch* batch);
-  void LookAt(Shard& shard, Timer& timer, int64_t id, Batch* batch);
+  void CheckTimer(Shard& shard, Timer& timer, int64_t id, Batch* batch);
   void Propose(Batch batch);
   void ProposeRestores();
   void OnEnded(Term term, const std::vector<int64_t>& ids, const Status& status);
@@ -211,8 +211,8 @@ class Keeper final : private LessorObserver {
   void Queue(Shard& shard, Timer& timer, int64_t id, env::Time at);
   void Compact(Shard& shard);
   // The time at which to look at a timer again: `at`, or its end.
-  env::Time NextLook(const Timer& timer, int64_t ttl, env::Time at) const;
-  env::Time FirstLook(const Timer& timer, int64_t ttl) const;
+  env::Time NextCheck(const Timer& timer, int64_t ttl, env::Time at) const;
+  env::Time FirstCheck(const Timer& timer, int64_t ttl) const;
   env::Duration CheckpointPeriod(int64_t ttl) const;
   int64_t SecondsLeft(const Timer& timer, env::Time now) const;
 

@@ -45,7 +45,7 @@ class LeaderSpread {
 
   HostLoop& host_;
   const replica::Settings& settings_ = host_.options().replica;
-  std::map<NodeId, uint64_t> reports_;  // since the last look
+  std::map<NodeId, uint64_t> reports_;  // since the last poll
   env::Time rest_until_;
   std::optional<env::Routine<>> stopping_;
 };

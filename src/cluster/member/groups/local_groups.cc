@@ -5,6 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/cluster/background/report.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/member/host_context.h"
 #include "src/env/disk_reads.h"
@@ -319,36 +320,37 @@ Status LocalGroups::DiskFailure() const {
 }
 
 void LocalGroups::AwaitDisks() {
-  if (std::exchange(awaits_disks_, true)) return;
-  env::Executor& executor = host_.executor();
-  executor.Schedule(executor.Now() + kProbeDisksAfter, [this] { ProbeDisks(); });
-}
-
-// After a failed write or sync, only a start finds out what the disk holds.
-void LocalGroups::ProbeDisks() {
-  const Status why = DiskFailure();
-  awaits_disks_ = !why.ok();
-  if (why.ok()) return;
-  // With less room it would stop again at once.
-  uint64_t for_stores = 0, for_log = 0;
-  if (why.code() == StatusCode::kResourceExhausted) {
-    for (GroupMember* group : OpenGroups()) for_stores += group->store().stats().sealed_bytes;
-    for_log = options_.wal.segment_bytes / 16 * 17;
-  }
-  const auto probe = [this, for_stores, for_log] {
-    const Status stores = CheckDiskTakes(host_.env().files, options_.store_folder, for_stores);
-    return stores.ok() ? CheckDiskTakes(host_.env().files, options_.wal.directory, for_log)
-                       : stores;
-  };
-  env::OnWorker(worker(), probe, [this](const Status& probed) {
-    awaits_disks_ = false;
-    const Status failure = DiskFailure();
+  if (probing_) return;
+  probing_.emplace(ProbeDisks()).Start([this] {
+    const Status failure = probing_->result();
+    probing_.reset();
     if (failure.ok()) return;
-    if (!probed.ok()) return AwaitDisks();
     log::Warn("the disk works again, so the member restarts", {{"stopped-for", failure}});
     host_.Halt(failure);
     host_.Restart();
   });
+}
+
+// After a failed write or sync, only a start finds out what the disk holds.
+env::Routine<Status> LocalGroups::ProbeDisks() {
+  for (;;) {
+    co_await env::Sleep(host_.executor(), kProbeDisksAfter);
+    const Status why = DiskFailure();
+    if (why.ok()) co_return why;
+    // With less room it would stop again at once.
+    uint64_t for_stores = 0, for_log = 0;
+    if (why.code() == StatusCode::kResourceExhausted) {
+      for (GroupMember* group : OpenGroups()) for_stores += group->store().stats().sealed_bytes;
+      for_log = options_.wal.segment_bytes / 16 * 17;
+    }
+    const auto probe = [this, for_stores, for_log] {
+      const Status stores = CheckDiskTakes(host_.env().files, options_.store_folder, for_stores);
+      return stores.ok() ? CheckDiskTakes(host_.env().files, options_.wal.directory, for_log)
+                         : stores;
+    };
+    const Status probed = co_await env::OnWorker(worker(), probe);
+    if (probed.ok()) co_return DiskFailure();
+  }
 }
 
 // ---- Deleting ----
@@ -379,25 +381,30 @@ void LocalGroups::Delete(GroupId id) {
   });
 }
 
-// Only a fresh map says whether their stores were made.
 void LocalGroups::DeleteUnusedSeeds(const std::set<uint64_t>& seeds) {
-  const env::Time later = host_.executor().Now() + kRetryAfter * options_.replica.election_timeout;
-  host_.admin().Refresh(later, [this, seeds, later](const Status& fresh) {
-    if (!fresh.ok()) {
-      host_.executor().Schedule(later, [this, seeds] { DeleteUnusedSeeds(seeds); });
-      return;
-    }
-    std::set<uint64_t> unused = seeds;
-    for (const auto& [id, store] : host_.stores().all()) unused.erase(store.seed);
-    for (const uint64_t seed : unused) {
-      worker().Run(
-          [this, seed] {
-            const Status s = env::RemoveTree(host_.env().files, SeedFolder(folder_, seed));
-            if (!s.ok()) log::Warn("an unused state cannot be deleted", {{"error", s}});
-          },
-          [] {});
-    }
-  });
+  deleting_seeds_.emplace(DeleteSeedsUnlessUsed(seeds)).Start();
+}
+
+// Only a fresh map says whether their stores were made.
+env::Routine<> LocalGroups::DeleteSeedsUnlessUsed(std::set<uint64_t> seeds) {
+  env::Executor& executor = host_.executor();
+  for (bool first = true;; first = false) {
+    const env::Time later = executor.Now() + kRetryAfter * options_.replica.election_timeout;
+    const env::Future<Status> refreshed;
+    host_.admin().Refresh(later, refreshed.Setter());
+    const Status fresh = co_await refreshed;
+    if (fresh.ok()) break;
+    if (first) background::LogFailure("find unused states")(fresh);
+    co_await env::Sleep(executor, later - executor.Now());
+  }
+  for (const auto& [id, store] : host_.stores().all()) seeds.erase(store.seed);
+  for (const uint64_t seed : seeds) {
+    const auto remove = [this, seed] {
+      return env::RemoveTree(host_.env().files, SeedFolder(folder_, seed));
+    };
+    const Status removed = co_await env::OnWorker(worker(), remove);
+    if (!removed.ok()) log::Warn("an unused state cannot be deleted", {{"error", removed}});
+  }
 }
 
 }  // namespace cairn::member

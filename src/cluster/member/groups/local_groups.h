@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -26,6 +27,7 @@
 #include "src/cluster/member/groups/open_queue.h"
 #include "src/cluster/member/host_loop.h"
 #include "src/cluster/member/loops/loop_log.h"
+#include "src/env/routine.h"
 
 namespace cairn::member {
 
@@ -82,7 +84,9 @@ class LocalGroups {
   void OnLogFailed(const Status& why);
   Status DiskFailure() const;
   void AwaitDisks();
-  void ProbeDisks();
+  // Ends with the failure once the disks work again, or with Ok if no group has one any more.
+  env::Routine<Status> ProbeDisks();
+  env::Routine<> DeleteSeedsUnlessUsed(std::set<uint64_t> seeds);
   void Delete(GroupId id);
   env::Worker& worker();
   // Runs `work` on the main loop, as env::Ask does. It gets the log first.
@@ -94,12 +98,13 @@ class LocalGroups {
   const std::string folder_;
   bool started_ = false, halted_ = false;
   Status log_failure_;  // if that has halted the groups
-  bool awaits_disks_ = false;
   // On the disk at the start, until the catalog can judge them. One loop deletes each.
   std::map<GroupId, env::Lane> found_;
   std::map<GroupId, Copy> copies_;
   OpenQueue queue_;
   std::unique_ptr<env::Worker> worker_;  // deletes and probes; made when it is first needed
+  std::optional<env::Routine<Status>> probing_;
+  std::optional<env::Routine<>> deleting_seeds_;
 };
 
 }  // namespace cairn::member

@@ -5,6 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/cluster/background/report.h"
 #include "src/cluster/member/group_member.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/placement/map_records.h"
@@ -70,6 +71,7 @@ void MapFollower::Confirm() {
   if (first_->replica().leader() == kNobody) return again();
   const env::Time deadline = executor_.Now() + 10 * options_.replica.election_timeout;
   first_->replica().ReadIndex(deadline, [this, again](const Status& read) {
+    background::LogFailure("confirm the catalog of stores")(read);
     confirmed_ = read.ok();
     confirmed_ ? write_.Request() : again();
   });

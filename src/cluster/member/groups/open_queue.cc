@@ -23,14 +23,14 @@ void OpenQueue::Prioritize(GroupId group, Asker asker) {
 }
 
 void OpenQueue::Start() {
-  for (Lane& lane : lanes_) {
-    if (lane.busy || waiting_.empty()) continue;
+  for (Slot& slot : slots_) {
+    if (slot.busy || waiting_.empty()) continue;
     Job job = std::move(waiting_.extract(waiting_.begin()).mapped());
     ranks_.erase(job.group);
-    if (lane.worker == nullptr) lane.worker = executor_.NewWorker("open", env::Priority::kOrdinary);
-    lane.busy = true;
-    lane.worker->Run(std::move(job.work), [this, &lane, done = std::move(job.done)]() mutable {
-      lane.busy = false;
+    if (slot.worker == nullptr) slot.worker = executor_.NewWorker("open", env::Priority::kOrdinary);
+    slot.busy = true;
+    slot.worker->Run(std::move(job.work), [this, &slot, done = std::move(job.done)]() mutable {
+      slot.busy = false;
       Start();
       done();
     });

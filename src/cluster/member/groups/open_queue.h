@@ -34,7 +34,7 @@ class OpenQueue {
     env::Task work;
     env::Task done;
   };
-  struct Lane {
+  struct Slot {
     std::unique_ptr<env::Worker> worker;
     bool busy = false;
   };
@@ -44,7 +44,7 @@ class OpenQueue {
   std::map<Rank, Job> waiting_;
   std::map<GroupId, Rank> ranks_;  // of those
   int64_t calls_ = 0;
-  std::array<Lane, kSideBySide> lanes_;
+  std::array<Slot, kSideBySide> slots_;
 };
 
 }  // namespace cairn::member

@@ -37,7 +37,7 @@ class ComparisonTest : public ::testing::Test, public TrioBase {
           o.comparison = {.interval = seconds(5),
                           .first_after = seconds(1),
                           .ask_every = milliseconds(300),
-                          .patience = seconds(20),
+                          .round_timeout = seconds(20),
                           .part_versions = 3};
         },
         [this, i] { died_[i] = true; });

@@ -26,12 +26,13 @@ std::string FreeAsidePath(env::FileSystem& files, const std::string& log_folder)
 }
 
 // Moves the files into one folder, which gets its final name when it is complete.
-Status MoveAside(env::FileSystem& files, const std::string& log_folder, const LogFolderLook& look) {
+Status MoveAside(env::FileSystem& files, const std::string& log_folder,
+                 const LogFolderContents& contents) {
   const std::string moving = MovingPath(log_folder);
   if (Status s = files.CreateDirectories(moving); !s.ok()) return s;
   // Must be durable before the folder has files.
   if (Status s = files.SyncDirectory(log_folder); !s.ok()) return s;
-  for (const std::string& name : look.files) {
+  for (const std::string& name : contents.files) {
     const Status s = files.Rename(log_folder + "/" + name, moving + "/" + name);
     if (!s.ok()) return s;
   }
@@ -41,8 +42,9 @@ Status MoveAside(env::FileSystem& files, const std::string& log_folder, const Lo
   return files.SyncDirectory(log_folder);
 }
 
-Status RemoveLog(env::FileSystem& files, const std::string& log_folder, const LogFolderLook& look) {
-  for (const std::string& name : look.files) {
+Status RemoveLog(env::FileSystem& files, const std::string& log_folder,
+                 const LogFolderContents& contents) {
+  for (const std::string& name : contents.files) {
     if (Status s = files.Remove(log_folder + "/" + name); !s.ok()) return s;
   }
   return files.SyncDirectory(log_folder);
@@ -103,17 +105,17 @@ Status PutLogAside(env::FileSystem& files, const std::string& log_folder, std::s
                    FurtherLog further) {
   if (Status s = NoteRejoin(files, log_folder, why); !s.ok()) return s;
   if (Status s = FinishPuttingAside(files, log_folder); !s.ok()) return s;
-  const auto look = LookAtLogFolder(files, log_folder);
-  if (!look.ok()) return look.status();
-  if (look->files.empty()) return OkStatus();
+  const auto contents = InspectLogFolder(files, log_folder);
+  if (!contents.ok()) return contents.status();
+  if (contents->files.empty()) return OkStatus();
   const bool remove = files.Exists(AsidePath(log_folder)) && further == FurtherLog::kRemove;
-  return remove ? RemoveLog(files, log_folder, *look) : MoveAside(files, log_folder, *look);
+  return remove ? RemoveLog(files, log_folder, *contents) : MoveAside(files, log_folder, *contents);
 }
 
 Status FinishPuttingAside(env::FileSystem& files, const std::string& log_folder) {
   if (!files.Exists(MovingPath(log_folder))) return OkStatus();
-  const auto look = LookAtLogFolder(files, log_folder);
-  return look.ok() ? MoveAside(files, log_folder, *look) : look.status();
+  const auto contents = InspectLogFolder(files, log_folder);
+  return contents.ok() ? MoveAside(files, log_folder, *contents) : contents.status();
 }
 
 Status ForgetRejoin(env::FileSystem& files, const std::string& log_folder) {

@@ -41,7 +41,7 @@ class LostLogTest : public ::testing::Test {
     EXPECT_TRUE(rejoin.ok()) << rejoin.status();
     return rejoin.ok() ? *rejoin : std::nullopt;
   }
-  bool HasLog() { return LookAtLogFolder(files_, log_)->has_log(); }
+  bool HasLog() { return InspectLogFolder(files_, log_)->has_log(); }
 
   const std::string root_ = ::testing::TempDir() + "/lost_log_test_" +
                             ::testing::UnitTest::GetInstance()->current_test_info()->name();
@@ -139,12 +139,12 @@ TEST_F(LostLogTest, AFullDiskStillRecordsTheRejoin) {
 
 TEST_F(LostLogTest, AnUnreadableLogDoesNotCountAsMissing) {
   std::filesystem::create_symlink(root_ + "/not mounted", log_);
-  EXPECT_EQ(LookAtLogFolder(files_, log_).status().code(), StatusCode::kFailedPrecondition);
+  EXPECT_EQ(InspectLogFolder(files_, log_).status().code(), StatusCode::kFailedPrecondition);
   EXPECT_FALSE(Put("why").ok());
   EXPECT_TRUE(files_.Exists(log_));
   std::filesystem::remove(log_);
   ASSERT_TRUE(ReplaceFile(files_, log_, "a file").ok());
-  EXPECT_FALSE(LookAtLogFolder(files_, log_).ok());
+  EXPECT_FALSE(InspectLogFolder(files_, log_).ok());
   const auto rejoin = FindRejoin(files_, log_ + "/wal");
   EXPECT_FALSE(rejoin.ok()) << "whether one is there is not known";
 }
@@ -178,10 +178,10 @@ TEST_F(LostLogTest, AllOfALostLogStaysInItsFolder) {
   Make("more");
   ASSERT_TRUE(PutLogAside(files_, log_, "again", FurtherLog::kKeep).ok());
   EXPECT_THAT(*files_.List(root_), ::testing::ElementsAre("wal"));
-  const auto look = LookAtLogFolder(files_, log_);
-  ASSERT_TRUE(look.ok());
-  EXPECT_FALSE(look->has_log());
-  EXPECT_FALSE(look->has_others);
+  const auto contents = InspectLogFolder(files_, log_);
+  ASSERT_TRUE(contents.ok());
+  EXPECT_FALSE(contents->has_log());
+  EXPECT_FALSE(contents->has_others);
   ASSERT_TRUE(ForgetRejoin(files_, log_).ok());
   EXPECT_EQ(Rejoin(), std::nullopt);
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/background/report.h"
 #include "src/cluster/member/snapshots/file_sets.h"
 #include "src/env/loops.h"
 #include "src/env/worker.h"
@@ -44,7 +45,8 @@ void Scrubber::CheckStoreNow(GroupId group) {
   };
   env::OnWorker(*checked.worker, verify, [this, &checked](const Status& verified) {
     checked.checks_now = false;
-    if (verified.code() == StatusCode::kDataLoss) Note(checked.on_damage, verified);
+    if (verified.code() == StatusCode::kDataLoss) return Note(checked.on_damage, verified);
+    background::LogFailure("check a store's files")(verified);
   });
 }
 

@@ -1,7 +1,5 @@
 #include "src/cluster/member/snapshots/incoming_set.h"
 
-#include <utility>
-
 #include "src/cluster/background/report.h"
 #include "src/env/worker.h"
 
@@ -26,17 +24,14 @@ snapshot::FetchTarget IncomingSet::Target(uint64_t have) const {
           .have = have};
 }
 
-void IncomingSet::Complete(const snapshot::Manifest& fetched, Done done) {
-  if (fetched.since != 0) {
-    return adding_.emplace(AddIncrement(fetched.id))
-        .Start([this, then = std::move(done)]() mutable { then(Status(adding_->result())); });
-  }
+env::Routine<Status> IncomingSet::Complete(const snapshot::Manifest& fetched) {
+  if (fetched.since != 0) co_return co_await AddIncrement(fetched.id);
   const auto verify = [&files = member_.env.files, kind = member_.kind, folder = folder_,
                        last = fetched.id, stop = lifetime_.ended()] {
     const Status removed = RemoveManifest(files, mvcc::DataFolder(folder));
     return removed.ok() ? VerifySet(files, kind, folder, last, *stop) : removed;
   };
-  env::OnWorker(member_.worker, verify, lifetime_.Guard(std::move(done)));
+  co_return co_await env::OnWorker(member_.worker, verify);
 }
 
 env::Routine<Status> IncomingSet::AddIncrement(raft::EntryId last) {
@@ -61,16 +56,13 @@ env::Routine<Status> IncomingSet::AddIncrement(raft::EntryId last) {
   co_return co_await adding;
 }
 
-void IncomingSet::Remove(env::Task done) {
-  const auto remove = [&files = member_.env.files,
-                       folders = std::vector{increment_folder_, folder_}] {
-    return RemoveSets(files, folders);
+env::Routine<> IncomingSet::Remove() {
+  const auto remove = [&files = member_.env.files, increment = increment_folder_,
+                       folder = folder_] {
+    return RemoveSets(files, {increment, folder});
   };
-  env::OnWorker(member_.worker, remove,
-                lifetime_.Guard([then = std::move(done)](const Status& removed) mutable {
-                  background::LogFailure("remove a fetched snapshot")(removed);
-                  then();
-                }));
+  const Status removed = co_await env::OnWorker(member_.worker, remove);
+  background::LogFailure("remove a fetched snapshot")(removed);
 }
 
 }  // namespace cairn::member

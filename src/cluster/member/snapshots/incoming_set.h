@@ -2,9 +2,6 @@
 // use.
 #pragma once
 
-#include <absl/functional/any_invocable.h>
-
-#include <optional>
 #include <string>
 
 #include "src/base/lifetime.h"
@@ -20,17 +17,15 @@ class IncomingSet {
   // Where a fetch stores it. `have`: as in FetchTarget.
   snapshot::FetchTarget Target(uint64_t have) const;
 
-  // Turns the fetched files into a usable set, and tells `done` whether that succeeded. Everything
-  // new in it is read, and it must hold the state after the manifest's last entry. DataLoss: it
-  // does not. Internal: the disk has failed.
+  // Turns the fetched files into a usable set. Everything new in it is read, and it must hold the
+  // state after the manifest's last entry. DataLoss: it does not. Internal: the disk has failed.
   //
   // An increment is added to a copy of the files in use. The originals keep changing meanwhile,
   // because the member may also advance by its log.
-  using Done = absl::AnyInvocable<void(const Status&)>;
-  void Complete(const snapshot::Manifest& fetched, Done done);
+  env::Routine<Status> Complete(const snapshot::Manifest& fetched);
 
   // Removes as much of it as possible.
-  void Remove(env::Task done);
+  env::Routine<> Remove();
 
  private:
   env::Routine<Status> AddIncrement(raft::EntryId last);
@@ -39,7 +34,6 @@ class IncomingSet {
   const std::string folder_;
   const std::string increment_folder_;
   Lifetime lifetime_;
-  std::optional<env::Routine<Status>> adding_;
 };
 
 }  // namespace cairn::member

@@ -21,10 +21,6 @@ Status NotNeeded() { return {StatusCode::kFailedPrecondition, "it is not needed 
 SnapshotFetcher::SnapshotFetcher(const SnapshotMember& member, const SnapshotSearch& search)
     : member_(member), search_(search), incoming_(member), retry_pause_(kFirstRetry) {}
 
-void SnapshotFetcher::SetTimer(env::Duration wait, env::Task then) {
-  timer_.At(member_.Now() + wait, std::move(then));
-}
-
 // ---- Offers ----
 
 void SnapshotFetcher::OnOffered(raft::EntryId last, NodeId from) {
@@ -62,16 +58,41 @@ void SnapshotFetcher::OnSearchEnded() {
 void SnapshotFetcher::Begin(raft::EntryId last, NodeId from, bool only_for_search) {
   log::Info("this member needs a snapshot, and fetches it",
             {{"from", from}, {"index", last.index}, {"term", last.term}});
+  attempt_.reset();  // its fetch uses the same folders
+  attempt_.emplace(last, only_for_search).steps.emplace(FetchAndUse(from)).Start([this] {
+    if (const Status why = attempt_->steps->result(); !why.ok()) GiveUp(why);
+  });
+}
+
+env::Routine<Status> SnapshotFetcher::FetchAndUse(NodeId from) {
+  const Fetched fetched = co_await StartFetch(from);
+  timer_.Cancel();
+  Status why = NotNeeded();
+  if (fetched && fetched->ok()) {
+    const Status found = co_await Check(**fetched);
+    why = OnChecked(found);
+  } else if (fetched) {
+    why = fetched->status();
+    if (why.code() != StatusCode::kResourceExhausted) co_return OnFetchError(why);
+  }
+  if (!why.ok()) co_await Remove(why);
+  co_return why;
+}
+
+env::Future<SnapshotFetcher::Fetched> SnapshotFetcher::StartFetch(NodeId from) {
   // An increment needs a state that is not empty. A member with damaged files has an empty one.
   const int64_t revision = member_.store.revision();
   const uint64_t have = whole_only_ || revision <= 1 ? 0 : static_cast<uint64_t>(revision);
-  attempt_.reset();  // its fetch uses the same folders
-  attempt_.emplace(last, only_for_search);
-  attempt_->fetch = std::make_unique<snapshot::Fetch>(
-      member_.env, member_.group, member_.link, from, last, incoming_.Target(have),
-      member_.options.fetch,
-      [this](const Result<snapshot::Manifest>& fetched) { OnFetched(fetched); });
-  SetTimer(member_.options.ask_again, [this] { LookAtSource(); });
+  env::Future<Fetched> ended;
+  attempt_->fetch = std::make_unique<snapshot::Fetch>(member_.env, member_.group, member_.link,
+                                                      from, attempt_->last, incoming_.Target(have),
+                                                      member_.options.fetch, ended.Setter());
+  timer_.Every(member_.options.ask_again, [this, end = ended.Setter()] {
+    if (Overtaken()) return end(std::nullopt);
+    if (SourceIsGone())
+      GiveUp({StatusCode::kUnavailable, "the member that offered it no longer answers"});
+  });
+  return ended;
 }
 
 void SnapshotFetcher::OnPiece(NodeId from, const SharedBytes& payload) {
@@ -81,15 +102,11 @@ void SnapshotFetcher::OnPiece(NodeId from, const SharedBytes& payload) {
   log::Warn("a piece of a snapshot is not understood", {{"peer", from}, {"error", piece.status()}});
 }
 
-void SnapshotFetcher::LookAtSource() {
-  if (Overtaken()) return Remove(NotNeeded());
-  const env::Duration silence = attempt_->fetch->progress().silence;
+bool SnapshotFetcher::SourceIsGone() const {
   // Without another offer, or another member to ask, it is best to keep asking this source.
   const bool another_way = search_.active() || attempt_->missed;
-  if (silence > kAsksInVain * member_.options.ask_again && another_way) {
-    return GiveUp({StatusCode::kUnavailable, "the member that offered it no longer answers"});
-  }
-  SetTimer(member_.options.ask_again, [this] { LookAtSource(); });
+  return another_way &&
+         attempt_->fetch->progress().silence > kAsksInVain * member_.options.ask_again;
 }
 
 bool SnapshotFetcher::Overtaken() const {
@@ -97,52 +114,46 @@ bool SnapshotFetcher::Overtaken() const {
          !MUTATION("snapshot-over-newer-state");
 }
 
-void SnapshotFetcher::OnFetched(const Result<snapshot::Manifest>& fetched) {
-  timer_.Cancel();
-  if (!fetched.ok()) return OnFetchError(fetched.status());
-  log::Info("a snapshot is fetched; it is being checked",
-            {{"bytes", fetched->TotalBytes()}, {"new-since-revision", fetched->since}});
-  attempt_->stage = Stage::kChecking;
-  incoming_.Complete(*fetched, [this, whole = fetched->since == 0](const Status& found) {
-    // Each piece arrived as the source had read it, so the source's files are damaged. But an
-    // increment may have been added to damaged files of this member.
-    if (whole && found.code() == StatusCode::kDataLoss) {
-      member_.link.ReportDamage(attempt_->fetch->from(), attempt_->last);
-    }
-    OnChecked(found);
-  });
-}
-
-// Some errors are temporary: the source no longer has the snapshot or answers nonsense, or this
-// disk is full. Any other error is a failed disk. Then nobody knows what the folder contains, and a
-// later sync would not write it to the disk. So this process must not continue with it.
-void SnapshotFetcher::OnFetchError(const Status& why) {
-  switch (why.code()) {
-    case StatusCode::kNotFound:
-    case StatusCode::kInvalidArgument:
-      return GiveUp(why);
-    case StatusCode::kResourceExhausted:
-      return Remove(why);
-    default:
-      attempt_->stage = Stage::kOver;
-      return member_.replica.Stop(why);
-  }
+// The source may no longer have the snapshot, or answer nonsense. Any other error, except for lack
+// of room, is a failed disk. Then nobody knows what the folder contains, and a later sync would not
+// write it to the disk. So this process must not continue with it.
+Status SnapshotFetcher::OnFetchError(const Status& why) {
+  if (why.code() == StatusCode::kNotFound || why.code() == StatusCode::kInvalidArgument) return why;
+  attempt_->stage = Stage::kOver;
+  member_.replica.Stop(why);
+  return OkStatus();
 }
 
 // ---- Putting in use ----
 
-void SnapshotFetcher::OnChecked(const Status& found) {
+env::Routine<Status> SnapshotFetcher::Check(const snapshot::Manifest& fetched) {
+  log::Info("a snapshot is fetched; it is being checked",
+            {{"bytes", fetched.TotalBytes()}, {"new-since-revision", fetched.since}});
+  attempt_->stage = Stage::kChecking;
+  const Status found = co_await incoming_.Complete(fetched);
+  // Each piece arrived as the source had read it, so the source's files are damaged. But an
+  // increment may have been added to damaged files of this member.
+  if (fetched.since == 0 && found.code() == StatusCode::kDataLoss)
+    member_.link.ReportDamage(attempt_->fetch->from(), attempt_->last);
+  co_return found;
+}
+
+Status SnapshotFetcher::OnChecked(const Status& found) {
   // Whatever follows, the source need not offer the snapshot any longer. (It still does for a
   // while. Meanwhile it keeps its log from there on, which this member needs after its restart.)
   attempt_->fetch.reset();
   attempt_->stage = Stage::kOver;
   // The disk has failed, or the files in use are damaged and the set may contain parts of them.
-  if (!member_.replica.stopped().ok()) return;
-  if (found.code() == StatusCode::kInternal) return member_.replica.Stop(found);
-  if (!found.ok()) return Remove(found);
+  if (!member_.replica.stopped().ok()) return OkStatus();
+  if (found.code() == StatusCode::kInternal) {
+    member_.replica.Stop(found);
+    return OkStatus();
+  }
+  if (!found.ok()) return found;
   const bool needed = !attempt_->only_for_search || search_.active();
-  if (Overtaken() || !needed) return Remove(NotNeeded());
+  if (Overtaken() || !needed) return NotNeeded();
   PutInUse();
+  return OkStatus();
 }
 
 void SnapshotFetcher::PutInUse() {
@@ -163,14 +174,15 @@ void SnapshotFetcher::PutInUse() {
 
 // The pauses grow longer than the lifetime of an offer. So nobody keeps a log for a member that,
 // for example, has no disk space.
-void SnapshotFetcher::Remove(const Status& why) {
+env::Routine<> SnapshotFetcher::Remove(Status why) {
   attempt_->fetch.reset();
   attempt_->stage = Stage::kRemoving;
   const env::Duration pause = std::min(retry_pause_, 2 * member_.options.offer_for);
   if (why.code() != StatusCode::kFailedPrecondition) retry_pause_ = 2 * pause;
   // The fault of one increment may affect the next one, so the next fetch is a whole snapshot.
   whole_only_ = !whole_only_ && why.code() == StatusCode::kDataLoss;
-  incoming_.Remove([this, why, pause] { SetTimer(pause, [this, why] { GiveUp(why); }); });
+  co_await incoming_.Remove();
+  co_await env::Sleep(member_.env.executor, pause);
 }
 
 void SnapshotFetcher::GiveUp(const Status& why) {

@@ -30,6 +30,7 @@
 #include "src/cluster/member/snapshots/incoming_set.h"
 #include "src/cluster/member/snapshots/snapshot_member.h"
 #include "src/cluster/member/snapshots/snapshot_search.h"
+#include "src/env/routine.h"
 #include "src/env/timer.h"
 #include "src/replication/snapshot/fetch.h"
 
@@ -61,25 +62,31 @@ class SnapshotFetcher {
     std::unique_ptr<snapshot::Fetch> fetch;
     // A leader has since offered this snapshot. It was not accepted, and the core waits for it.
     std::optional<LogIndex> missed;
+    std::optional<env::Routine<Status>> steps;
   };
 
   void Begin(raft::EntryId last, NodeId from, bool only_for_search);
-  void LookAtSource();
-  void OnFetched(const Result<snapshot::Manifest>& fetched);
-  void OnFetchError(const Status& why);
-  void OnChecked(const Status& found);
+  // These return why the attempt has failed, or Ok if its stage is kOver.
+  env::Routine<Status> FetchAndUse(NodeId from);
+  Status OnFetchError(const Status& why);
+  Status OnChecked(const Status& found);
+
+  // Nothing: the log has overtaken the snapshot.
+  using Fetched = std::optional<Result<snapshot::Manifest>>;
+  env::Future<Fetched> StartFetch(NodeId from);
+  bool SourceIsGone() const;
+  env::Routine<Status> Check(const snapshot::Manifest& fetched);
   void PutInUse();
-  void Remove(const Status& why);
+  env::Routine<> Remove(Status why);
   void GiveUp(const Status& why);
   // The log has brought this member at least as far. Its state must not go back in time.
   bool Overtaken() const;
-  void SetTimer(env::Duration wait, env::Task then);
 
   const SnapshotMember& member_;
   const SnapshotSearch& search_;
   IncomingSet incoming_;
   std::optional<Attempt> attempt_;
-  env::Timer timer_{member_.env.executor};  // the attempt's
+  env::Timer timer_{member_.env.executor};  // polls the source of a fetch
   env::Duration retry_pause_;               // after the next unusable set
   bool whole_only_ = false;                 // no increment next time: the last one was damaged
 };

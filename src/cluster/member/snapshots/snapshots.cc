@@ -16,23 +16,6 @@ namespace {
 
 constexpr env::Duration kFirstRecheck = env::seconds(1), kLongestRecheckPause = env::seconds(16);
 
-// The disks of all members may have failed at once. Then nobody has a snapshot to give, and each
-// needs its own files again. The group's executor and worker drop these tasks when it closes.
-void RecheckAfter(const SnapshotMember& member, const SnapshotFetcher& fetcher,
-                  env::Duration pause) {
-  member.env.executor.Schedule(member.Now() + pause, [&member, &fetcher, pause] {
-    const auto recheck = [&files = member.env.files, kind = member.kind, home = member.home] {
-      return Recheck(files, kind, home);
-    };
-    env::OnWorker(member.worker, recheck, [&member, &fetcher, pause](const Status& found) {
-      if (!member.replica.stopped().ok()) return;
-      // A fetch repairs for certain, so it is not interrupted.
-      if (found.ok() && fetcher.idle()) return member.reopen();
-      RecheckAfter(member, fetcher, std::min(2 * pause, kLongestRecheckPause));
-    });
-  });
-}
-
 }  // namespace
 
 Snapshots::Snapshots(env::Env env, GroupId group, const SnapshotOptions& options, FilesKind kind,
@@ -59,8 +42,23 @@ Snapshots::Snapshots(env::Env env, GroupId group, const SnapshotOptions& options
 
 void Snapshots::Repair(LogIndex least) {
   damaged_ = true;
-  if (DamageMayPass(member_.home)) RecheckAfter(member_, fetcher_, kFirstRecheck);
+  if (DamageMayPass(member_.home)) recheck_.emplace(RecheckFiles()).Start();
   search_.Begin(least);
+}
+
+// The disks of all members may have failed at once. Then nobody has a snapshot to give, and each
+// needs its own files again.
+env::Routine<> Snapshots::RecheckFiles() {
+  const auto recheck = [&files = member_.env.files, kind = member_.kind, home = member_.home] {
+    return Recheck(files, kind, home);
+  };
+  for (env::Duration pause = kFirstRecheck;; pause = std::min(2 * pause, kLongestRecheckPause)) {
+    co_await env::Sleep(member_.env.executor, pause);
+    const Status found = co_await env::OnWorker(*worker_, recheck);
+    if (!member_.replica.stopped().ok()) co_return;
+    // A fetch repairs for certain, so it is not interrupted.
+    if (found.ok() && fetcher_.idle()) co_return member_.reopen();
+  }
 }
 
 void Snapshots::OnWanted(NodeId peer) {

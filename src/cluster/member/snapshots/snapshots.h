@@ -54,6 +54,8 @@ class Snapshots final : public replica::SnapshotHooks {
   bool wanting() const { return search_.active(); }
 
  private:
+  env::Routine<> RecheckFiles();
+
   const std::unique_ptr<env::Worker> worker_;
   SnapshotLink link_;
   const SnapshotMember member_;
@@ -61,6 +63,7 @@ class Snapshots final : public replica::SnapshotHooks {
   SnapshotSearch search_;
   SnapshotFetcher fetcher_;
   bool damaged_ = false;  // the files in use are damaged, until the group is opened again
+  std::optional<env::Routine<>> recheck_;
 };
 
 }  // namespace cairn::member

@@ -226,12 +226,12 @@ std::vector<int> NumbersIn(const char* folder) {
 }
 
 std::vector<int> OwnChildren() {
-  constexpr int kOnlyLook = WEXITED | WNOHANG | WNOWAIT | __WALL;
+  constexpr int kPeekOnly = WEXITED | WNOHANG | WNOWAIT | __WALL;
   siginfo_t info{};
-  if (::waitid(P_ALL, 0, &info, kOnlyLook) != 0) return {};
+  if (::waitid(P_ALL, 0, &info, kPeekOnly) != 0) return {};
   std::vector<int> pids = NumbersIn("/proc");
   std::erase_if(pids, [&](int pid) {
-    return ::waitid(P_PID, static_cast<id_t>(pid), &info, kOnlyLook) != 0;
+    return ::waitid(P_PID, static_cast<id_t>(pid), &info, kPeekOnly) != 0;
   });
   return pids;
 }

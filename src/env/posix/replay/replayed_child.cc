@@ -46,9 +46,9 @@ std::string StrayOutput(std::string_view text) {
          "and all else to stderr";
 }
 
-constexpr Duration kFirstLook = microseconds(10);
+constexpr Duration kFirstChildPoll = microseconds(10);
 constexpr Duration kSearchAfter = milliseconds(1);
-constexpr Duration kLongestLook = milliseconds(20);
+constexpr Duration kLongestChildPoll = milliseconds(20);
 constexpr Duration kBlindAfter = seconds(1);
 
 Descriptor OpenSyscallFile(int pid) {
@@ -129,7 +129,7 @@ Result<std::unique_ptr<ReplayedChild>> ReplayedChild::Start(Loop& loop, ChildOpt
 }
 
 ReplayedChild::~ReplayedChild() {
-  loop_.Cancel(look_);
+  loop_.Cancel(poll_);
   if (page_ != nullptr) ::munmap(page_, sizeof(SharedPage));
 }
 
@@ -219,8 +219,8 @@ void ReplayedChild::AwaitNextRead(Duration waited) {
   if (!WaitsForInput(/*search=*/waited >= kSearchAfter)) {
     blind_ = reader_ == 0 && waited >= kBlindAfter;
     if (!blind_) {
-      const Duration pause = std::clamp(waited, kFirstLook, kLongestLook);
-      look_ = loop_.Schedule(loop_.NowExact() + pause,
+      const Duration pause = std::clamp(waited, kFirstChildPoll, kLongestChildPoll);
+      poll_ = loop_.Schedule(loop_.NowExact() + pause,
                              [this, longer = waited + pause] { AwaitNextRead(longer); });
       return;
     }

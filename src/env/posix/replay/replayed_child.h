@@ -74,7 +74,7 @@ class ReplayedChild {
   bool hasty_ = false;
   int reader_ = 0;      // the process that was last seen to wait for input
   bool blind_ = false;  // none was, so it is not waited for
-  TimerId look_;
+  TimerId poll_;
   Descriptor reader_syscall_;  // kept open, because opening costs more than reading
 };
 

@@ -36,7 +36,7 @@ TEST(LogRoomTest, AFullLogIsTriedAgainInTheNextTurn) {
   LogRoom room;
   room.FoundFull();
   bool was_full = true;
-  const auto look = [&] {
+  const auto measure = [&] {
     was_full = room.full();
     return true;
   };
@@ -44,7 +44,7 @@ TEST(LogRoomTest, AFullLogIsTriedAgainInTheNextTurn) {
     room.FoundFull();
     return false;
   };
-  room.Share(fill, look);
+  room.Share(fill, measure);
   EXPECT_FALSE(was_full);
   EXPECT_TRUE(room.full());
 }

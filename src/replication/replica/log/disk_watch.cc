@@ -34,12 +34,12 @@ env::Duration DiskWatch::StateAge(bool entries_wait) {
   return (ticks_.count() - state_moved_) * ticks_.length();
 }
 
-std::optional<bool> DiskWatch::Look(bool entries_wait) {
+std::optional<bool> DiskWatch::Poll(bool entries_wait) {
   const env::Duration log_age = LogAgeAt(ticks_.count());
-  const env::Duration earlier_age = LogAgeAt(std::exchange(last_look_, ticks_.count()));
+  const env::Duration earlier_age = LogAgeAt(std::exchange(last_poll_, ticks_.count()));
   const env::Duration state_age = StateAge(entries_wait);
   // A pause of the process adds up to a heartbeat to the ticks, and a heartbeat may be longer than
-  // the limit. So the write must have been slow at the previous look already.
+  // the limit. So the write must have been slow at the previous poll already.
   const bool log_stalled =
       log_age >= options_.disk_stall_after && earlier_age >= options_.disk_stall_after / 2;
   const bool stalled =

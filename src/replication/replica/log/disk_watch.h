@@ -28,7 +28,7 @@ class DiskWatch {
 
   // Called at each tick. Returns whether the disk is stalled, if that has changed. `entries_wait`:
   // committed entries wait for the state machine.
-  std::optional<bool> Look(bool entries_wait);
+  std::optional<bool> Poll(bool entries_wait);
 
  private:
   static constexpr uint64_t kNeedsNoSync = UINT64_MAX;
@@ -45,7 +45,7 @@ class DiskWatch {
   Ring<uint64_t> writes_begun_;  // the tick of each write that is not durable yet, or kNeedsNoSync
   LogIndex state_durable_;       // the state machine's durable() at the last tick
   uint64_t state_moved_ = 0;     // the last tick at which that had moved, or nothing waited for it
-  uint64_t last_look_ = 0;       // a tick
+  uint64_t last_poll_ = 0;       // a tick
   bool stalled_ = false;
 };
 

@@ -42,7 +42,7 @@ void LogReads::OnRead(const raft::LogRead& read, Result<std::vector<raft::Entry>
 
 // True: the read waits until the entry is restored or cut.
 bool LogReads::HoldDamaged(const raft::LogRead& read) {
-  lost_.Look();
+  lost_.Poll();
   if (lost_.Contains(read.first)) {
     lost_reads_.push_back(read);
     return true;

@@ -31,7 +31,7 @@ bool LostEntries::Contains(LogIndex index) const {
   return std::ranges::find(lost_, index, &raft::EntryId::index) != lost_.end();
 }
 
-void LostEntries::Look() {
+void LostEntries::Poll() {
   if (!turns_.running()) return;
   std::vector<raft::EntryId> lost = wal_.Lost(options_.group);
   if (lost.empty() && lost_.empty()) return;
@@ -176,7 +176,7 @@ void LostEntries::OnFound(const EntryFound& found) {
   if (found.gone) return OnGone(id.index);
   wal_.Mend(options_.group, found.entry, turns_.Guard([this](const Status& status) {
     if (!status.ok()) return turns_.Stop(status);
-    Look();
+    Poll();
   }));
 }
 
@@ -185,7 +185,7 @@ void LostEntries::OnGone(LogIndex index) {
   const raft::EntryId durable = machine_.durable();
   if (durable.index >= index && node_.TermAt(durable.index) == durable.term) {
     cutter_.CutThrough(index);  // the entry is applied here, so nobody needs it
-    Look();
+    Poll();
   } else if (index > machine_.applied().index && options_.damage.ok()) {
     // (Applied entries are on their way into the state machine's files.)
     state_needed_ = std::max(state_needed_.value_or(index), index);

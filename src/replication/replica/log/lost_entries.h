@@ -41,7 +41,7 @@ class LostEntries {
   void ConfsMissing() { confs_missing_ = true; }
 
   // Finds the lost entries, tells the core and asks for them.
-  void Look();
+  void Poll();
   // Tells the core what it may do, if that has changed.
   void Restrict();
   bool Contains(LogIndex index) const;

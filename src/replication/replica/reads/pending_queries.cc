@@ -33,8 +33,8 @@ void PendingQueries::AskAllAgain() {
   }
 }
 
-void PendingQueries::AskAgainIfOlder(env::Time now, env::Duration patience) {
-  for (; !asked_.empty() && now - asked_.front().at > patience; asked_.pop_front()) {
+void PendingQueries::AskAgainIfOlder(env::Time now, env::Duration timeout) {
+  for (; !asked_.empty() && now - asked_.front().at > timeout; asked_.pop_front()) {
     const uint64_t number = asked_.front().number;
     if (queries_.contains(number)) waiting_.push_back(number);
   }

@@ -30,9 +30,9 @@ class PendingQueries {
   std::vector<uint64_t> TakeWaiting(env::Time now);
   // Null once settled.
   const std::string* Find(uint64_t number) const;
-  // All asked queries, or those asked longer than `patience` ago, wait again.
+  // All asked queries, or those asked longer than `timeout` ago, wait again.
   void AskAllAgain();
-  void AskAgainIfOlder(env::Time now, env::Duration patience);
+  void AskAgainIfOlder(env::Time now, env::Duration timeout);
   // Removes the query and returns its callback, which the caller runs. Null if it was settled
   // before.
   Done Settle(uint64_t number);

@@ -54,8 +54,8 @@ bool PendingReads::Dropped(raft::ReadId id) {
   return true;
 }
 
-bool PendingReads::DropIfOlder(env::Time now, env::Duration patience) {
-  return round_ != raft::ReadId() && now - round_began_ > patience && Dropped(round_);
+bool PendingReads::DropIfOlder(env::Time now, env::Duration timeout) {
+  return round_ != raft::ReadId() && now - round_began_ > timeout && Dropped(round_);
 }
 
 std::optional<PendingReads::Read> PendingReads::TakeServable(LogIndex applied) {

@@ -40,9 +40,9 @@ class PendingReads {
   // The round's answer: its reads wait for `index` to be applied. False if `id` is not the present
   // round.
   bool Confirmed(raft::ReadId id, LogIndex index);
-  // The present round has failed, or is older than `patience`. Its reads wait for another round.
+  // The present round has failed, or is older than `timeout`. Its reads wait for another round.
   bool Dropped(raft::ReadId id);
-  bool DropIfOlder(env::Time now, env::Duration patience);
+  bool DropIfOlder(env::Time now, env::Duration timeout);
   // Removes the next read that may be served at `applied`, in order of arrival.
   std::optional<Read> TakeServable(LogIndex applied);
   // Whether the round of the next confirmed read began before `time`.

@@ -192,8 +192,8 @@ class AskLeaderTest : public ::testing::Test,
     }
   }
 
-  void Ask(const std::string& query, env::Duration patience = seconds(5)) {
-    replica->AskLeader(query, loop.Now() + patience, [this](Result<std::string> answer) {
+  void Ask(const std::string& query, env::Duration timeout = seconds(5)) {
+    replica->AskLeader(query, loop.Now() + timeout, [this](Result<std::string> answer) {
       got.push_back(answer.ok() ? *answer : answer.status().ToString());
     });
   }
@@ -280,7 +280,7 @@ TEST_F(AskLeaderTest, ALeaderAnswersOnlyOnceItsTermsNoOpIsApplied) {
   EXPECT_THAT(handled, ElementsAre("1:a"));
 }
 
-// The state machine lags behind the log by more than the patience of an election. The queries wait,
+// The state machine lags behind the log by more than the timeout of an election. The queries wait,
 // but the observer of delayed queries is told at once.
 TEST_F(AskLeaderTest, QuestionsThatWaitForTheStateMachineAreAnnouncedAndKept) {
   StartThree();

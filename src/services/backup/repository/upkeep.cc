@@ -166,7 +166,7 @@ Walk NamingWalk(const Repository& repository, ListedPacks* packs, Damage* found)
 }
 
 // Finds missing packs and damaged branches, without reading the data.
-Result<Damage> LookForDamage(const Repository& repository, const std::vector<Manifest>& backups) {
+Result<Damage> CheckForDamage(const Repository& repository, const std::vector<Manifest>& backups) {
   Damage found;
   for (ListedPacks packs; !backups.empty() && !packs.is_last;) {
     if (Status s = ListNext(repository, kMostListedPacks, &packs); !s.ok()) return s;
@@ -253,7 +253,7 @@ Result<std::set<BackupId>> WithoutMasterKey(const Repository& repository,
   std::set<BackupId> ids;
   for (const Manifest& backup : backups) {
     const NeededKey key = NeededKey::Of(repository, backup);
-    // Damage is left to LookForDamage and Check.
+    // Damage is left to CheckForDamage and Check.
     if (!key.skipped().ok() && key.skipped().code() != StatusCode::kDataLoss) return key.skipped();
     if (!key.CheckKept().ok()) ids.insert(backup.id);
   }
@@ -354,7 +354,7 @@ Result<Checked> Check(const Repository& repository,
 
 Status FindBytes(const Repository& repository, Manifest manifest) {
   manifest.stores.clear();
-  const Result<Damage> found = LookForDamage(repository, {manifest});
+  const Result<Damage> found = CheckForDamage(repository, {manifest});
   if (!found.ok()) return found.status();
   if (!found->empty()) return found->begin()->second;
   const Result<Marks> marks = Marks::Read(repository);
@@ -424,7 +424,7 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
       knows_keys = true;
       if (!keyless.empty()) continue;
     }
-    const Result<Damage> found = LookForDamage(repository, successors);
+    const Result<Damage> found = CheckForDamage(repository, successors);
     if (!found.ok()) return found.status();
     std::ranges::sort(expired);
     if (found->empty()) return expired;

@@ -38,7 +38,7 @@ struct Checked {
 Result<Checked> Check(const Repository& repository,
                       const std::function<void(const Checked&)>& progress, Slice slice = {});
 
-// A quick look: DataLoss if a pack with bytes of objects or files is missing, or marked as damaged.
+// A quick check: DataLoss if a pack with bytes of objects or files is missing, or marked as damaged.
 Status FindBytes(const Repository& repository, Manifest manifest);
 
 // The backups that need one of these packs. Without any, it reads nothing.

@@ -18,7 +18,7 @@ constexpr int64_t kClockSlackSeconds = 10;
 
 }  // namespace
 
-Status Schedule::Look(Cluster& cluster, const Repository& repository, size_t rank) {
+Status Schedule::Poll(Cluster& cluster, const Repository& repository, size_t rank) {
   const env::Time began = cluster.Now();
   const Result<cairnpb::BackupPlan> plan = StoreFetcher(cluster, /*held=*/true).Plan();
   pause_ = env::seconds(std::min<int64_t>(options_.every_seconds, 15));
@@ -62,8 +62,8 @@ Result<int64_t> Schedule::SecondsToWait(const Repository& repository,
   news_->damaged_packs = marks->damaged.size();
   bool found = false;  // the newest finished backup
   // Members often start together.
-  const bool looked_before = std::exchange(looked_, true);
-  int64_t wait = looked_before ? 0 : 2 * static_cast<int64_t>(rank);
+  const bool polled_before = std::exchange(polled_, true);
+  int64_t wait = polled_before ? 0 : 2 * static_cast<int64_t>(rank);
   for (const auto& [id, stages] : *contents) {
     const Result<Manifest> last = repository.Read(id, stages);
     if (!last.ok() || last->scheduled_by.empty()) continue;
@@ -82,7 +82,7 @@ Result<int64_t> Schedule::SecondsToWait(const Repository& repository,
     }
     if (last->whole()) NoteWhole(*last, now, *marks);
     // After a start, it looks behind the backups with gaps.
-    if (news_->last_whole_seconds != 0 || looked_before) break;
+    if (news_->last_whole_seconds != 0 || polled_before) break;
   }
   if (!found) since_ = 0;
   return wait;

@@ -44,8 +44,8 @@ class Schedule {
 
   // Makes a backup if it is this member's turn. A backup with gaps is an error. `rank` counts the
   // members before this one. It blocks. The Caretaker does the rest.
-  Status Look(Cluster& cluster, const Repository& repository, size_t rank);
-  // From the end of the last Look to the next.
+  Status Poll(Cluster& cluster, const Repository& repository, size_t rank);
+  // From the end of the last Poll to the next.
   env::Duration pause() const { return pause_; }
 
  private:
@@ -57,7 +57,7 @@ class Schedule {
   const std::shared_ptr<ScheduleNews> news_;
   env::Duration pause_{0};
   uint64_t since_ = 0;  // the next backup needs none before this number
-  bool looked_ = false;
+  bool polled_ = false;
 };
 
 // Notices that backups have stopped. A schedule that hangs in a dead folder reports no failure.

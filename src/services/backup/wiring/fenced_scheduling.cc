@@ -8,7 +8,7 @@
 namespace cairn::backup {
 namespace {
 
-constexpr env::Duration kBetweenFenceLooks = env::seconds(1);
+constexpr env::Duration kFencePollInterval = env::seconds(1);
 
 class FencedScheduling final : public Scheduling {
  public:
@@ -17,7 +17,7 @@ class FencedScheduling final : public Scheduling {
 
   void Use(config::BackupConfig config) override {
     config_ = std::move(config);
-    Look(/*changed=*/true);
+    Poll(/*changed=*/true);
   }
   void Stop() override {
     timer_.Cancel();
@@ -30,14 +30,14 @@ class FencedScheduling final : public Scheduling {
   void AddMetrics(frontend::MetricsText* page) const override { schedule_->AddMetrics(page); }
 
  private:
-  void Look(bool changed) {
+  void Poll(bool changed) {
     member::StoreCopy* const first = host_.Find(kFirstGroup);
     const bool fenced = first != nullptr && first->alarms().IsRaised(alarm::Type::kFenced);
     if (std::exchange(fenced_, fenced) != fenced || changed)
       schedule_->Use(fenced ? config::BackupConfig() : config_);
     timer_.Cancel();
     if (config_.access.place.empty()) return;
-    timer_.After(kBetweenFenceLooks, [this] { Look(false); });
+    timer_.After(kFencePollInterval, [this] { Poll(false); });
   }
 
   member::HostView& host_;

@@ -1,7 +1,6 @@
 #include "src/services/backup/wiring/own_cluster.h"
 
 #include <algorithm>
-#include <future>
 #include <memory>
 #include <utility>
 
@@ -9,6 +8,7 @@
 #include "src/cluster/member/host_view.h"
 #include "src/objects/backup/block_calls.h"
 #include "src/objects/node/node.h"
+#include "src/services/backup/wiring/await_loop.h"
 
 namespace cairn::backup {
 namespace {
@@ -19,18 +19,15 @@ constexpr version::Version kBackupHelpers = version::kSixth;
 
 }  // namespace
 
-// A store that closes may drop the call without an answer.
 template <class T>
 Result<T> OwnCluster::Await(const Begin<T>& begin, env::Duration wait) {
-  const auto promise = std::make_shared<std::promise<Result<T>>>();
-  std::future<Result<T>> answer = promise->get_future();
-  executor_.Post(lifetime_.Guard([this, promise, begin] {
-    if (!stops_) begin([promise](Result<T> result) { promise->set_value(std::move(result)); });
-  }));
-  for (const env::Time until = Now() + wait + env::seconds(1); !stops_ && Now() < until;) {
-    if (answer.wait_for(env::milliseconds(50)) == std::future_status::ready) return answer.get();
-  }
-  return Status(StatusCode::kUnavailable, "request timed out");
+  const env::Time until = Now() + wait + env::seconds(1);
+  const auto unless_stopped = [this, begin](auto done) {
+    if (!stops_) begin(std::move(done));
+  };
+  return AwaitLoop<T>(executor_, lifetime_, unless_stopped,
+                      [&] { return stops_ || Now() >= until; })
+      .value_or(Status(StatusCode::kUnavailable, "request timed out"));
 }
 
 OwnCluster::~OwnCluster() {

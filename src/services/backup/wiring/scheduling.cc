@@ -82,7 +82,7 @@ class ScheduledBackups final : public ScheduledWork {
     had_leader_ = had_leader_ || turn.has_leader;
     if (!had_leader_) return OkStatus();
     return repository_.With(cluster, [&](const Repository& repository) {
-      Status status = schedule_.Look(cluster, repository, turn.rank);
+      Status status = schedule_.Poll(cluster, repository, turn.rank);
       turn.pause = schedule_.pause();
       return status;
     });

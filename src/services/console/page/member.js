@@ -2,8 +2,8 @@
 
 import { asText, percent, utf8 } from "./bytes.js";
 
-const PATIENCE_MS = 5000;
-const LOGIN_PATIENCE_MS = 60_000; // a busy member checks passwords last
+const TIMEOUT_MS = 5000;
+const LOGIN_TIMEOUT_MS = 60_000; // a busy member checks passwords last
 const KEY = `cairn-session ${new URL(".", location).pathname}`;
 
 // `status` is that of HTTP, or 0 if there was no answer.
@@ -31,7 +31,7 @@ async function send(method, path, authorization = kept[KEY], form, keepalive = m
       headers: { "client-api-version": "console", ...(authorization && { authorization }) },
       body: form,
       cache: "no-store",
-      signal: AbortSignal.timeout(method === "GET" ? PATIENCE_MS : LOGIN_PATIENCE_MS),
+      signal: AbortSignal.timeout(method === "GET" ? TIMEOUT_MS : LOGIN_TIMEOUT_MS),
       keepalive, // the page may load again meanwhile
     });
     body = await answer.json();

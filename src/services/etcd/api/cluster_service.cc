@@ -102,12 +102,12 @@ void ClusterService::Change(const http::CallInfo& info, command::Kind kind,
         }
         std::string command;
         command::Encode(kind, bytes, &command);
-        changes_.Start(++last_change_, ProposePatiently(std::move(command), deadline, held));
+        changes_.Start(++last_change_, ProposeWithRetries(std::move(command), deadline, held));
       });
 }
 
-env::Routine<> ClusterService::ProposePatiently(std::string command, env::Time deadline,
-                                                http::UnaryCall call) {
+env::Routine<> ClusterService::ProposeWithRetries(std::string command, env::Time deadline,
+                                                  http::UnaryCall call) {
   do {
     const env::Future<Result<std::string>> proposed;
     replica_.ProposeConfChange(command, deadline, proposed.Setter());

@@ -41,7 +41,7 @@ class ClusterService {
               http::UnaryCall call);
   // A member that the change needs may just be starting. So a refusal for that reason counts only
   // when the deadline is near.
-  env::Routine<> ProposePatiently(std::string command, env::Time deadline, http::UnaryCall call);
+  env::Routine<> ProposeWithRetries(std::string command, env::Time deadline, http::UnaryCall call);
   void MemberList(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void AnswerMemberList(const CallerPtr& caller, http::UnaryCall& call);
 

@@ -18,7 +18,7 @@ namespace {
 
 using restore::BackupRecords;
 
-constexpr env::Duration kBetweenLooks = env::milliseconds(20);
+constexpr env::Duration kMigrationPollInterval = env::milliseconds(20);
 constexpr env::Duration kBetweenReports = env::seconds(1);
 constexpr env::Duration kBetweenAttempts = env::seconds(1);
 // etcd writes its database every 100 ms. If the freeze takes this long, that member is down.
@@ -32,7 +32,7 @@ Status GaveUp(const Status& why) {
 }
 
 // What can be read quickly from the local database.
-struct Look {
+struct LocalReading {
   std::vector<alarm::Alarm> alarms;
   auth::State auth;
 
@@ -63,7 +63,7 @@ class Attempt {
  private:
   Status MakeMember() {
     if (Status s = member_.Check(); !s.ok()) return s;
-    if (Status s = has_local() ? FirstLook() : OkStatus(); !s.ok()) return s;
+    if (Status s = has_local() ? TakeFirstReading() : OkStatus(); !s.ok()) return s;
     if (Status s = Await<Status>(loop_, [&](auto done) { member_.Begin(done); }); !s.ok()) return s;
     if (Status s = LoadSnapshot(); !s.ok()) return s;
     if (Status s = IsFrozen(records_.alarms) ? OkStatus() : Follow(); !s.ok()) return s;
@@ -123,17 +123,17 @@ class Attempt {
     restore::History& history = member_.history();
     Replay replay(history.revision(), [&](const mvcc::Change& next) { return history.Add(next); });
     std::optional<Follower> follower(std::in_place, dialer_, source_, replay);
-    const env::Duration patience = has_local() ? kLocalTimeout : env::Duration(0);
+    const env::Duration timeout = has_local() ? kLocalTimeout : env::Duration(0);
     env::Time reached = loop_.NowExact();
-    for (env::Time next_look;;) {
-      loop_.RunTurn(kBetweenLooks);
+    for (env::Time next_poll;;) {
+      loop_.RunTurn(kMigrationPollInterval);
       if (Status s = follower->Step(); !s.ok()) return s;
-      if (loop_.Now() < next_look) continue;
-      next_look = loop_.Now() + kBetweenLooks;
+      if (loop_.Now() < next_poll) continue;
+      next_poll = loop_.Now() + kMigrationPollInterval;
       const Result<bool> ended = has_local() ? MaybeEndFromLocal(replay) : false;
       if (!ended.ok() || *ended) return ended.status();
       const std::optional<env::Time> frozen = follower->frozen_since();
-      if (frozen && loop_.Now() >= *frozen + patience) break;
+      if (frozen && loop_.Now() >= *frozen + timeout) break;
       if (!follower->lag()) continue;
       const Result<int64_t>& lag = *follower->lag();
       if (lag.ok()) reached = loop_.Now();
@@ -168,18 +168,18 @@ class Attempt {
   }
 
   // Comes before the snapshot. The call to etcd ensures that the snapshot has all that it shows.
-  Status FirstLook() {
+  Status TakeFirstReading() {
     const Result<bool> whole = ReadLocal([this](const bolt::Reader& database) {
       const Result<bool> known = KnowsMember(database, source_.member());
       if (!known.ok()) return known.status();
       if (!*known) return Status(StatusCode::kInvalidArgument, "it belongs to another cluster");
-      return first_look_.Read(database);
+      return first_reading_.Read(database);
     });
     if (!whole.ok()) return whole.status();
     if (!*whole) return Again("etcd's database was busy");
     const auto alarms = source_.Alarms();
     if (!alarms.ok()) return Again(source_.Explain(alarms.status()).message());
-    if (IsFrozen(first_look_.alarms) && !IsFrozen(*alarms)) {
+    if (IsFrozen(first_reading_.alarms) && !IsFrozen(*alarms)) {
       return Again(
           "--etcd-data-dir still shows an earlier freeze; start the etcd that it belongs to");
     }
@@ -189,17 +189,17 @@ class Attempt {
   // The users must come from the source's snapshot, see source.h. They are still right if the local
   // ones have not changed since before that snapshot.
   Status CheckSameUsers(const auth::State& now) const {
-    const auth::State& before = first_look_.auth;
+    const auth::State& before = first_reading_.auth;
     if (now.revision == before.revision && now.enabled == before.enabled) return OkStatus();
     return Again("users or roles have changed");
   }
 
   Result<bool> MaybeEndFromLocal(Replay& replay) {
-    Look look;
-    const auto glance = [&](const bolt::Reader& database) { return look.Read(database); };
+    LocalReading reading;
+    const auto glance = [&](const bolt::Reader& database) { return reading.Read(database); };
     if (Result<bool> whole = ReadLocal(glance); !whole.ok() || !*whole) return whole;
-    if (Status s = CheckSameUsers(look.auth); !s.ok()) return s;
-    if (!IsFrozen(look.alarms)) return false;
+    if (Status s = CheckSameUsers(reading.auth); !s.ok()) return s;
+    if (!IsFrozen(reading.alarms)) return false;
     Tail tail;
     const auto read = [&](const bolt::Reader& database) {
       return ReadTail(database, replay, &tail);
@@ -221,7 +221,7 @@ class Attempt {
   const Options& options_;
   restore::FilledMember member_;
   BackupRecords records_;
-  Look first_look_;
+  LocalReading first_reading_;
   std::string reported_;
   env::Time next_report_;
 };
@@ -244,7 +244,7 @@ Result<restore::MemberSummary> Migrate(env::posix::Loop& loop, client::Dialer& d
       options.say("waiting: " + source.status().message());
     }
     const env::Time next = loop.NowExact() + kBetweenAttempts;
-    while (loop.Now() < next) loop.RunTurn(kBetweenLooks);
+    while (loop.Now() < next) loop.RunTurn(kMigrationPollInterval);
     source = Source::Find(loop, dialer);
   }
 }

@@ -213,9 +213,9 @@ class Conversion {
   Status RemoveLog(std::optional<uint64_t> id) {
     const auto head = wal::ReadIdentity(files(), config_.wal_dir);
     if (!head.ok() || !*head || id != (*head)->prefix.log_id) return head.status();
-    const auto look = member::LookAtLogFolder(files(), config_.wal_dir);
-    if (!look.ok()) return look.status();
-    for (const std::string& name : look->files) {
+    const auto contents = member::InspectLogFolder(files(), config_.wal_dir);
+    if (!contents.ok()) return contents.status();
+    for (const std::string& name : contents->files) {
       if (Status s = RemoveDurably(config_.wal_dir + "/" + name); !s.ok()) return s;
     }
     return OkStatus();

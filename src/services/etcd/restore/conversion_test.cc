@@ -117,7 +117,7 @@ class ConversionTest : public ::testing::Test, public datadir::FolderMembers {
       auto found = datadir::ReadIdentity(files, "/data");
       ASSERT_TRUE(found.ok()) << found.status();
       identity = found->identity;
-      const auto log = member::LookAtLogFolder(files, config_.wal_dir);
+      const auto log = member::InspectLogFolder(files, config_.wal_dir);
       EXPECT_TRUE(log.ok() && log->has_head && log->has_segments && !log->has_others);
       EXPECT_TRUE(datadir::CheckWhoseLog(files, config_.wal_dir, &identity).ok());
     });

@@ -7,8 +7,8 @@
 namespace cairn::etcd {
 namespace {
 
-// A record is seen up to one look late, and is ended up to one look late.
-constexpr int kLooksInALife = 20;
+// A record is seen up to one poll late, and is ended up to one poll late.
+constexpr int kPollsInALife = 20;
 
 }  // namespace
 
@@ -23,13 +23,13 @@ RequestExpiry::~RequestExpiry() { records_.observers().Remove(this); }
 
 void RequestExpiry::Wake() {
   if (records_.size() == 0 || timer_.waiting()) return;
-  timer_.After(keep_ / kLooksInALife, [this] {
-    Look();
+  timer_.After(keep_ / kPollsInALife, [this] {
+    Poll();
     Wake();
   });
 }
 
-void RequestExpiry::Look() {
+void RequestExpiry::Poll() {
   const env::Time now = executor_.Now();
   if (marks_.empty() || marks_.back().last < records_.last()) {
     marks_.push_back({now, records_.last()});
@@ -41,8 +41,8 @@ void RequestExpiry::Look() {
   }
   if (marks_.empty() || !due(marks_.front()) || replica_.status().role != raft::Role::kLeader)
     return;
-  // If this fails, the next look tries again.
-  replica_.Propose(ForgetRequestsCommand(marks_.front().last), now + keep_ / kLooksInALife,
+  // If this fails, the next poll tries again.
+  replica_.Propose(ForgetRequestsCommand(marks_.front().last), now + keep_ / kPollsInALife,
                    background::LogFailure("forget old request ids"));
 }
 

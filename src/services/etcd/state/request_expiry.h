@@ -29,7 +29,7 @@ class RequestExpiry {
   };
 
   void Wake();
-  void Look();
+  void Poll();
 
   env::Executor& executor_;
   replica::Replica& replica_;

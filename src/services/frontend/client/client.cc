@@ -73,7 +73,7 @@ class Client::Channel final : private http::UnaryReceiver {
     call->stream = grpc_.OpenStream(MethodOf(request.path), &*call);
     grpc_.Send(call->stream, request.message);
     if (request.streaming == Requests::kClosed) grpc_.HalfClose(call->stream);
-    if (!std::exchange(looking_, true)) LookLater();
+    if (!std::exchange(polling_, true)) PollLater();
   }
 
  private:
@@ -103,19 +103,19 @@ class Client::Channel final : private http::UnaryReceiver {
   }
 
   // The connection to a stopped process stays open, and so would its streams.
-  void LookLater() {
+  void PollLater() {
     heard_ = false;
-    look_.At(executor_.NowExact() + options_.command_timeout, [this] {
-      looking_ = FirstStream() != calls_.end();
-      if (!looking_) return;
-      if (heard_) return LookLater();
+    poll_.At(executor_.NowExact() + options_.command_timeout, [this] {
+      polling_ = FirstStream() != calls_.end();
+      if (!polling_) return;
+      if (heard_) return PollLater();
       grpc_.Unary(MethodOf(kProbePath), "", this, 0, Timeout());
     });
   }
   // The answer to the probe.
   void OnReply(uint64_t, const Status& status, std::string_view) override {
     answered_ = true;
-    if (status.code() != StatusCode::kDeadlineExceeded || heard_) return LookLater();
+    if (status.code() != StatusCode::kDeadlineExceeded || heard_) return PollLater();
     silent_ = true;
     for (auto call = FirstStream(); call != calls_.end(); call = FirstStream()) {
       grpc_.Cancel(call->stream);
@@ -137,9 +137,9 @@ class Client::Channel final : private http::UnaryReceiver {
   const std::string token_;
   bool answered_ = false;
   bool silent_ = false;   // a call has timed out, so the connection may be dead
-  bool looking_ = false;  // look_ runs, or a probe is under way
-  bool heard_ = false;    // a stream has brought a message since the last look
-  env::Timer look_{executor_};
+  bool polling_ = false;  // poll_ runs, or a probe is under way
+  bool heard_ = false;    // a stream has brought a message since the last poll
+  env::Timer poll_{executor_};
   std::map<std::string, http::ClientMethod> methods_;
   std::list<Call> calls_;
   http::GrpcClient grpc_;

@@ -109,7 +109,7 @@ class ClusterRun {
     *submission.mutable_properties() = ListOfProperties(spec.properties);
     const Result<RequestBody> body = bundle.BodyWith(std::move(submission));
     if (!body.ok()) return Stop(body.status().message(), kNotSubmitted);
-    // Once it has answered, the link has patience with it.
+    // Once it has answered, the link tries again when it fails.
     if (const Status s = gateway_->Call({.path = "/_cairn/health"}).status(); !s.ok()) {
       return Stop(s.message(), kNotSubmitted);
     }

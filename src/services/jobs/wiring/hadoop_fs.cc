@@ -29,7 +29,7 @@ struct FsItem {
     };
     return {tree, join(path), shown == "." ? name : join(shown), std::move(its_entry)};
   }
-  Status Look() {
+  Status ReadEntry() {
     const auto found = tree->Find(path);
     if (found.ok()) entry = *found;
     return found.status();
@@ -91,7 +91,7 @@ class FsShell {
     if (!given.ok()) return given.status();
     if (word == kStandardStream && local) given->entry.emplace();
     // The shell has expanded local patterns.
-    if (Status s = local && !given->entry ? given->Look() : OkStatus(); !s.ok()) return s;
+    if (Status s = local && !given->entry ? given->ReadEntry() : OkStatus(); !s.ok()) return s;
     const auto matches =
         given->entry ? InputMatches() : MatchPattern(*given->tree, given->path, /*hidden=*/true);
     if (!matches.ok()) return matches.status();
@@ -111,7 +111,7 @@ class FsShell {
   Status Do(const Verb& verb, std::vector<std::string> operands) {
     if (verb.target != Side::kNone) {
       Result<FsItem> target = ItemOf(operands.back(), verb.target == Side::kLocal);
-      if (Status s = target.ok() ? target->Look() : target.status(); !s.ok()) return s;
+      if (Status s = target.ok() ? target->ReadEntry() : target.status(); !s.ok()) return s;
       target_ = *std::move(target);
       operands.pop_back();
     }
@@ -211,7 +211,7 @@ class FsShell {
     if (whole(to.path).starts_with(whole(item.path)))
       return to.Error("Is the source, or within it");
     if (name_ != "mv") return CopyTo(item, to);
-    if (Status s = to.Look(); !s.ok() || to.entry) return s.ok() ? to.Error("File exists") : s;
+    if (Status s = to.ReadEntry(); !s.ok() || to.entry) return s.ok() ? to.Error("File exists") : s;
     if (item.tree != to.tree) return to.Error("Is on another file system; use -cp");
     if (IsRoot(item.path)) return item.Error("Is a root; move what is in it");
     if (item.tree == &local_) return LocalTree::Rename(item.path, to.path);
@@ -224,7 +224,7 @@ class FsShell {
     return status;
   }
   Status CopyTo(const FsItem& from, FsItem to) {
-    if (Status s = to.Look(); !s.ok()) return s;
+    if (Status s = to.ReadEntry(); !s.ok()) return s;
     if (to.entry && (to.IsFolder() != from.IsFolder() || (!to.IsFolder() && !Has("-f"))))
       return to.Error("File exists");
     copied_.push_back(from.path + (from.IsFolder() ? "/" : ""));

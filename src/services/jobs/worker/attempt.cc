@@ -121,7 +121,7 @@ void WorkerAttempt::Abandon() {
 }
 
 void WorkerAttempt::OnPlaces() {
-  if (shuffle_) shuffle_->Look();
+  if (shuffle_) shuffle_->Poll();
 }
 
 void WorkerAttempt::Describe(jobspb::Beat::Running* to) const {

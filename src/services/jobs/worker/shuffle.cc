@@ -27,11 +27,11 @@ Shuffle::Shuffle(const AttemptTools& tools, WorkerJob& job, const jobspb::Attemp
 env::Future<Status> Shuffle::Gather() {
   env::Future<Status> gathered;
   gathered_ = gathered.Setter();
-  Look();
+  Poll();
   return gathered;
 }
 
-void Shuffle::Look() {
+void Shuffle::Poll() {
   const MapPlaces& places = job_.places();
   if (std::exchange(epoch_, places.epoch) != places.epoch) seen_changes_ = 0;
   while (seen_changes_ < places.changes.size()) Consider(places.changes[seen_changes_++]);

@@ -23,7 +23,7 @@ class Shuffle {
   // It ends when all ranges are here, or this machine has failed. The waiter may destroy the shuffle.
   env::Future<Status> Gather();
   // Call it whenever the job's places have changed.
-  void Look();
+  void Poll();
   // That range is damaged, so the next Gather gets it again.
   void Discard(uint32_t map, const Status& why);
 

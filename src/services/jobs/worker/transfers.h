@@ -1,5 +1,5 @@
 // Bytes between the store and the files of an attempt. While the store is away, a transfer tries
-// again for WorkerOptions::patience.
+// again for WorkerOptions::timeout.
 #pragma once
 
 #include <cstdint>

@@ -15,7 +15,7 @@ namespace {
 
 constexpr size_t kInodesAtOnce = 128;
 constexpr env::Duration kFillStall = env::seconds(120);
-constexpr env::Duration kBetweenLooksAtClones = env::seconds(1);
+constexpr env::Duration kClonePollInterval = env::seconds(1);
 
 }  // namespace
 
@@ -205,7 +205,7 @@ Collector::Pass Collector::FollowSchedule(Job&) {
   std::optional<int64_t> now_ms = parts_.host.UseClock().ReachedMs();
   std::optional<Command> next = now_ms ? NextBySchedule(snapshots, *now_ms / 1000) : std::nullopt;
   if (next && std::holds_alternative<cmd::RemoveSnapshot>(*next)) {
-    const auto asked = parts_.files.Look<bool>([cluster = parts_.cluster](mvcc::Store& files) {
+    const auto asked = parts_.files.ReadStore<bool>([cluster = parts_.cluster](mvcc::Store& files) {
       return objects::MayDeleteByAge(files, cluster);
     });
     const Result<bool> may_remove = co_await asked;
@@ -227,7 +227,7 @@ Collector::Pass Collector::FollowSchedule(Job&) {
 }
 
 Collector::Pass Collector::RemoveSnapshotsOfClones(Job& job) {
-  job.PauseFor(kBetweenLooksAtClones);
+  job.PauseFor(kClonePollInterval);
   std::map<uint64_t, GroupId> clones;
   for (const auto& [number, snapshot] : parts_.machine.snapshots().all()) {
     const std::string_view name = snapshot.name;
@@ -251,10 +251,10 @@ env::Routine<bool> Collector::IsFilledOrRemoved(GroupId clone) {
   if (IsRemovedFileSystem(parts_.host.stores(), clone)) co_return true;
   if (parts_.host.stores().Find(clone) == nullptr) co_return false;
   const env::Future<Result<bool>> asked;
-  const auto look = [](member::StoreCopy& copy, const auto& back) {
+  const auto reader = [](member::StoreCopy& copy, const auto& back) {
     back(Machine::Of(copy.kind_applier()).head().life != 0);
   };
-  member::StoreHandle(parts_.host, clone).Post<bool>(parts_.Deadline(), look, asked.Setter());
+  member::StoreHandle(parts_.host, clone).Post<bool>(parts_.Deadline(), reader, asked.Setter());
   const Result<bool> filled = co_await asked;
   co_return filled.ok() && *filled;
 }

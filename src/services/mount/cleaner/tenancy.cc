@@ -58,7 +58,8 @@ env::Future<Status> FilesHandle::CatchUp(env::Time deadline) const {
 }
 
 env::Future<Result<Claims>> FilesHandle::List(GroupId tenant, uint64_t after, uint64_t last) const {
-  return Look<Claims>([=](mvcc::Store& files) { return ListClaims(files, tenant, after, last); });
+  return ReadStore<Claims>(
+      [=](mvcc::Store& files) { return ListClaims(files, tenant, after, last); });
 }
 
 void FilesHandle::Propose(std::string command, env::Time deadline,

@@ -36,10 +36,10 @@ class FilesHandle {
   // `from` is the caller's. Both outlive the handle.
   FilesHandle(env::Executor& from, objects::Node& node) : from_(from), node_(node) {}
 
-  // Runs `look` with the store on its loop, in one task. It must own what it uses.
+  // Runs `reader` with the store on its loop, in one task. It must own what it uses.
   template <class T, class Reader>
-  env::Future<Result<T>> Look(Reader look) const {
-    auto work = [&node = node_, read = std::move(look)]() -> Result<T> {
+  env::Future<Result<T>> ReadStore(Reader reader) const {
+    auto work = [&node = node_, read = std::move(reader)]() -> Result<T> {
       if (node.store() == nullptr) return FilesDoNotServe();
       return read(node.store()->store());
     };

@@ -68,7 +68,7 @@ class Client {
   // until the journal is durable, and ends the session.
   // DataLoss: changes were lost since Start, or `timeout` ran out first. The message counts them.
   void Stop(env::Duration timeout, Done stopped);
-  // After Stop: its patience ends now.
+  // After Stop: its timeout ends now.
   void StopWaiting();
 
   // After Start. Changes then get EROFS.

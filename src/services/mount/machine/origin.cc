@@ -12,7 +12,7 @@ namespace {
 constexpr size_t kRecordsPerFill = 256;
 constexpr size_t kRecordBytesPerFill = 256 << 10;
 constexpr size_t kCursorDepth = 64;
-constexpr size_t kEntriesPerLook = 16;  // those behind a folder are read again
+constexpr size_t kEntriesPerRead = 16;  // those behind a folder are read again
 
 Status GetExisting(const View& view, std::string_view key, auto* record) {
   const Result<bool> found = view.Get(key, record);
@@ -124,14 +124,14 @@ Status Origin::AddName(Ino parent, std::string_view name, Ino ino, cmd::Fill& to
 
 Status Origin::AddNames(Cursor& cursor, cmd::Fill& to) const {
   size_t bytes = 0;
-  for (size_t looks = 0; !cursor.folders.empty() && looks + to.names.size() < kRecordsPerFill &&
+  for (size_t reads = 0; !cursor.folders.empty() && reads + to.names.size() < kRecordsPerFill &&
                          bytes < kRecordBytesPerFill;
-       ++looks) {
+       ++reads) {
     const size_t depth = cursor.folders.size();
     const Ino folder(NumberIn(cursor.folders.back(), 0));
     std::vector<std::pair<std::string, std::string>> entries;
     const auto rest = tree_.Page(
-        cursor.folders.back(), KeyOf(Table::kEntries, folder.value + 1), kEntriesPerLook,
+        cursor.folders.back(), KeyOf(Table::kEntries, folder.value + 1), kEntriesPerRead,
         [&](std::string_view key, std::string_view value) { entries.emplace_back(key, value); });
     if (!rest.ok()) return rest.status();
     cursor.folders.pop_back();
@@ -191,11 +191,11 @@ Status Origin::AddPiece(std::string_view chunk, const Piece& piece, cmd::Fill& t
 
 Status Origin::AddBytes(const std::vector<Ino>& inodes, uint64_t bytes, Cursor& cursor,
                         cmd::Fill& to) const {
-  size_t looks = 0;
+  size_t reads = 0;
   for (const Ino ino : inodes) {
     cursor.chunk = std::max(cursor.chunk, KeyOf(Table::kChunks, ino.value, 0));
     for (const std::string end = KeyOf(Table::kChunks, ino.value + 1, 0); cursor.chunk < end;) {
-      if (++looks > kRecordsPerFill) return OkStatus();
+      if (++reads > kRecordsPerFill) return OkStatus();
       Chunk pieces;
       bool whole = true;
       const auto rest = tree_.Page(std::string(cursor.chunk), end, 1,

@@ -61,7 +61,7 @@ Result<bool> SeekInFile(mvcc::Store& store, uint64_t snapshot, Ino ino, bool hol
                         uint64_t* offset) {
   constexpr size_t kChunksPerSeek = 256;
   bool found = false, whole = true;
-  const auto look = [&](std::string_view key, std::string_view value) {
+  const auto on_record = [&](std::string_view key, std::string_view value) {
     Chunk chunk;
     if (!found) whole = DecodeRecord(value, &chunk) && whole;
     const uint64_t base = NumberIn(key, 1) * kChunkBytes;
@@ -79,7 +79,7 @@ Result<bool> SeekInFile(mvcc::Store& store, uint64_t snapshot, Ino ino, bool hol
   for (size_t chunks = 1; chunks <= kChunksPerSeek; chunks *= 4) {
     const auto rest = View(store, snapshot)
                           .Page(KeyOf(Table::kChunks, ino.value, *offset / kChunkBytes),
-                                KeyOf(Table::kChunks, ino.value + 1), chunks, look);
+                                KeyOf(Table::kChunks, ino.value + 1), chunks, on_record);
     if (!rest.ok() || !whole) return whole ? rest.status() : DamagedRecord();
     // A snapshot's page may go on just behind the key of a chunk.
     const bool behind = *rest && (*rest)->size() > KeyOf(Table::kChunks, 0, 0).size();

@@ -81,13 +81,13 @@ Result<std::string> View::PathOf(Ino folder, Ino from) const {
     const Result<bool> exists = Get(KeyOf(Table::kNodes, at.value), &node);
     if (!exists.ok() || !*exists) return exists.ok() ? DamagedRecord() : exists.status();
     std::string found;
-    const auto look = [&](std::string_view key, std::string_view value) {
+    const auto on_record = [&](std::string_view key, std::string_view value) {
       if (Entry entry; DecodeRecord(value, &entry) && entry.ino == at) found = NameIn(key);
     };
     for (std::optional<std::string> next = EntryKey(node.inode.parent, "");
          next && found.empty();) {
-      auto rest =
-          Page(*next, KeyOf(Table::kEntries, node.inode.parent.value + 1), kEntriesPerPage, look);
+      auto rest = Page(*next, KeyOf(Table::kEntries, node.inode.parent.value + 1), kEntriesPerPage,
+                       on_record);
       if (!rest.ok()) return rest.status();
       next = *std::move(rest);
     }

@@ -282,7 +282,7 @@ struct Confirmed {
 // for, the rest are zeros too.
 struct Data {
   uint64_t call = 0;
-  bool failed = false;  // they cannot be read, in spite of patience: the program gets EIO
+  bool failed = false;  // they cannot be read, even after retries: the program gets EIO
 };
 
 struct Inspected {

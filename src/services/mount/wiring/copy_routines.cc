@@ -42,7 +42,7 @@ env::Routine<Status> CopyRoutines::Begin(member::HostView& from, const Target& t
     if (begun.ok() || begun.outcome_unknown()) co_return begun;
     if (from.executor().Now() + kAnswerMargin >= target.deadline) co_return CopyDoesNotServe();
     from.Prioritize(target.group);
-    co_await env::Sleep(from.executor(), kLookAgain);
+    co_await env::Sleep(from.executor(), kRoutinePollInterval);
   }
 }
 
@@ -75,7 +75,7 @@ env::Routine<bool> PollUntil(env::Executor& executor, env::Time deadline,
                              absl::FunctionRef<bool()> holds) {
   while (!holds()) {
     if (executor.Now() + kAnswerMargin >= deadline) co_return false;
-    co_await env::Sleep(executor, kLookAgain);
+    co_await env::Sleep(executor, kRoutinePollInterval);
   }
   co_return true;
 }

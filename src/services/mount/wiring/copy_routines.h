@@ -84,7 +84,7 @@ class CopyRoutines {
 
 // ---- For the routines of operators' calls
 
-inline constexpr env::Duration kLookAgain = env::milliseconds(20);
+inline constexpr env::Duration kRoutinePollInterval = env::milliseconds(20);
 // An answer needs this long to reach its client.
 inline constexpr env::Duration kAnswerMargin = env::milliseconds(200);
 

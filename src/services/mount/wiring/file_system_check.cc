@@ -86,14 +86,14 @@ env::Routine<Result<LostBlocks>> FileSystemCheck::ReadDisks() {
       const Status fresh = co_await CatchUp();
       if (!fresh.ok()) co_return fresh;
       const auto count = static_cast<ptrdiff_t>(std::min(unread.size(), kExtentsAtOnce));
-      const auto polled = files_.Look<LostBlocks>(
+      const auto polled = files_.ReadStore<LostBlocks>(
           [&node = order_.node, check = order_.id,
            extents = std::vector<uint64_t>(unread.begin(), unread.begin() + count)](mvcc::Store&) {
             return PollExtents(node, check, extents);
           });
       Result<LostBlocks> read = co_await polled;
       if (!read.ok()) co_return read;
-      if (read->empty()) pause = kLookAgain;
+      if (read->empty()) pause = kRoutinePollInterval;
       for (auto& [extent, blocks] : *read) {
         if (blocks.empty()) whole.push_back(extent);
         lost[extent] = std::move(blocks);
@@ -127,7 +127,7 @@ env::Routine<Status> FileSystemCheck::AskForSegments(Fsck& fsck) {
   if (segments.empty()) co_return OkStatus();
   Status status = co_await CatchUp();
   if (!status.ok()) co_return status;
-  const auto asked = files_.Look<Numbers>(
+  const auto asked = files_.ReadStore<Numbers>(
       [tenant = copy_.id(), all = std::move(segments)](mvcc::Store& files) -> Result<Numbers> {
         Numbers numbers;
         for (const auto& [segment, was_read] : all) {

@@ -124,7 +124,7 @@ env::Routine<Result<objects::Loss>> LostPage::LossOf(Ino ino) {
     std::string next = from;
     const auto slices = SlicesOf(ino, &next);
     if (!slices.ok()) co_return slices.status();
-    const auto asked = files_.Look<objects::Loss>(std::bind_front(AddLosses, loss, *slices));
+    const auto asked = files_.ReadStore<objects::Loss>(std::bind_front(AddLosses, loss, *slices));
     const Result<objects::Loss> sum = co_await asked;
     if (!sum.ok()) co_return sum;
     // The first such bytes condemn the file. This copy may lag behind the cleaner that has freed them.
@@ -288,7 +288,7 @@ env::Routine<Result<diskspb::LostFiles>> LostFiles::NextPage(
   const FilesHandle files(host_.executor(), node_);
   const Status fresh = co_await files.CatchUp(deadline);
   if (!fresh.ok()) co_return FilesDoNotServe();
-  const auto asked = files.Look<bool>(&objects::MayHaveLosses);
+  const auto asked = files.ReadStore<bool>(&objects::MayHaveLosses);
   const Result<bool> has_losses = co_await asked;
   if (!has_losses.ok()) co_return has_losses.status();
   const auto& all = host_.stores().all();

@@ -359,10 +359,10 @@ Operating OperatorCalls::BeginCheck(const Operation& call) {
   // After a restart, `files` may serve a little later.
   const FilesHandle files(executor_, node_);
   while (executor_.Now() - call.began < (call.deadline - call.began) / 2) {
-    const auto asked = files.Look<bool>([](mvcc::Store&) { return true; });
+    const auto asked = files.ReadStore<bool>([](mvcc::Store&) { return true; });
     const Result<bool> found = co_await asked;
     if (found.ok()) break;
-    co_await env::Sleep(executor_, kLookAgain);
+    co_await env::Sleep(executor_, kRoutinePollInterval);
   }
   if (checks_.size() >= kMaxChecks) co_return Refused("too many checks run; try again later");
   const uint64_t id = executor_.random().Next() | 1;
@@ -391,7 +391,7 @@ Operating OperatorCalls::PollCheck(const Operation& call, uint64_t id) {
                                                           : report.status().message());
     }
     if (executor_.Now() - call.began >= kPollTimeout) break;
-    co_await env::Sleep(executor_, kLookAgain);
+    co_await env::Sleep(executor_, kRoutinePollInterval);
   }
   co_return Pending(id);
 }

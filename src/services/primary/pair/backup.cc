@@ -27,7 +27,7 @@ Backup::Backup(Store& store, const PairOptions& options, Machine& machine, Event
       log_(
           store, options, [this] { OnLogChanged(); },
           [this](const Status& why) { Fail("cannot read the log: " + why.message()); }) {
-  machine_.SetPatient(true);
+  machine_.SetLongTimeout(true);
 }
 
 void Backup::SetLease(int64_t lease) {

@@ -48,7 +48,7 @@ void Machine::Send(std::string_view line, size_t max_answer_bytes, int ticks, Do
   busy_ = true;
   done_ = std::move(done);
   ticks_ = -1;  // the next tick may come at once
-  most_ticks_ = patient_ ? ticks * kTimeoutFactor : ticks;
+  most_ticks_ = long_timeout_ ? ticks * kTimeoutFactor : ticks;
   if (!timer_.waiting()) Tick();
   program_->Send(line, memory_.time(), max_answer_bytes);
 }

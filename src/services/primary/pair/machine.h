@@ -30,7 +30,7 @@ class Machine {
   Memory& memory() { return memory_; }
   bool busy() const { return busy_; }
   // A backup gets longer, because it must finish whatever the primary has only just finished.
-  void SetPatient(bool on) { patient_ = on; }
+  void SetLongTimeout(bool on) { long_timeout_ = on; }
 
   // These need a machine that is not busy. The program sees the time of memory().
   //
@@ -56,7 +56,7 @@ class Machine {
   Memory memory_;
   std::unique_ptr<Program> program_;
   bool checked_ = false;  // this run has answered, and is known to be replayable
-  bool patient_ = false;
+  bool long_timeout_ = false;
   bool busy_ = false;
   Done done_;
   // Time is counted in ticks, so that a pause of this process does not count against the program.

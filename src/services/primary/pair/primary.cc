@@ -27,7 +27,7 @@ Primary::Primary(Store& store, const PairOptions& options, Machine& machine, Req
       over_(std::move(over)),
       log_(
           store, options, reign, [this] { Serve(); }, [this](const Status& why) { End(why); }) {
-  machine_.SetPatient(false);
+  machine_.SetLongTimeout(false);
 }
 
 void Primary::Serve() {

@@ -39,7 +39,7 @@ struct GatewayContext {
   Verifier verifier{options.region};
   bool awaits_initial_key = !options.initial_key.empty();
   http::AnswerFields fields = {};  // kept for its memory
-  Transfers transfers{executor, options.memory_bytes, options.memory, options.patience};
+  Transfers transfers{executor, options.memory_bytes, options.memory, options.memory_timeout};
   const http::Server* server = nullptr;  // set before the first request
   HashWorkers hash_workers{executor, options.hash_workers};
   // Those whose commit has no outcome yet. Their client may be gone.

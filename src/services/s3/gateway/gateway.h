@@ -39,10 +39,10 @@ struct GatewayOptions {
   std::string domain;  // not empty: the host BUCKET.DOMAIN names a bucket
   size_t max_connections = 4096;
   // For bodies that wait to be hashed or parsed. Extents has a budget of its own. Each large
-  // upload needs 128 KiB of it to begin, and gets 503 if it has waited for `patience`.
+  // upload needs 128 KiB of it to begin, and gets 503 if it has waited for `memory_timeout`.
   size_t memory_bytes = 32 << 20;
   MemoryPool::Share memory;  // lends more
-  env::Duration patience = env::seconds(15);
+  env::Duration memory_timeout = env::seconds(15);
   size_t hash_workers = 2;  // threads; they start with the first large body
   // A download that lasts longer gives its slices to the session. Keep it at half of the trash's
   // time at most.

@@ -15,7 +15,7 @@ Pace::Pace(env::Executor& executor, Transfers::Ticket& ticket, Held held)
       ticket_(ticket),
       admitted_bytes_(ticket.bytes()),
       held_(std::move(held)) {
-  LookLater();
+  PollLater();
 }
 
 MaybeError Pace::OnReceived(size_t bytes, size_t kept) {
@@ -28,7 +28,7 @@ MaybeError Pace::OnReceived(size_t bytes, size_t kept) {
 }
 
 // The next interval is likely to bring as much as the last.
-void Pace::LookLater() {
+void Pace::PollLater() {
   timer_.After(kPaceInterval, [this] {
     const size_t received = std::exchange(received_, 0);
     if (const std::optional<size_t> held = held_()) {
@@ -36,7 +36,7 @@ void Pace::LookLater() {
     } else if (received > ticket_.bytes()) {
       ticket_.Resize(std::min(admitted_bytes_, received));
     }
-    LookLater();
+    PollLater();
   });
 }
 

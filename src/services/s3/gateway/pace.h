@@ -26,13 +26,13 @@ class Pace {
   MaybeError OnReceived(size_t bytes, size_t kept);
 
  private:
-  void LookLater();
+  void PollLater();
 
   env::Executor& executor_;
   Transfers::Ticket& ticket_;
   const size_t admitted_bytes_;
   Held held_;
-  size_t received_ = 0;  // since the last look
+  size_t received_ = 0;  // since the last poll
   env::Timer timer_{executor_};
 };
 

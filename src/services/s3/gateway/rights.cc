@@ -73,8 +73,8 @@ std::array<Action::Name, kOperations + 1> FindAllActions() {
 }
 
 // Each proxy appends its client. So the last address that is not a proxy's is the caller's.
-void LookBehindProxies(const Request& request, const std::vector<std::string>& proxies,
-                       catalogpb::Caller* caller) {
+void ResolveProxiedCaller(const Request& request, const std::vector<std::string>& proxies,
+                          catalogpb::Caller* caller) {
   const auto has_caller = [caller](const std::string& network) {
     return membership::IsInNetwork(caller->address(), network);
   };
@@ -136,7 +136,7 @@ void DescribeCaller(const Request& request, const GatewayOptions& options,
   caller->set_address(membership::IpAddressBytes(request.raw.peer));
   caller->set_tls(request.raw.encrypted);
   caller->set_signing(catalogpb::Caller::UNSIGNED);
-  LookBehindProxies(request, options.trusted_proxies, caller);
+  ResolveProxiedCaller(request, options.trusted_proxies, caller);
   const auto add = [caller](std::string_view service, std::string_view name,
                             std::optional<std::string_view> value) {
     if (value.value_or("").empty()) return;

@@ -104,7 +104,7 @@ TEST_F(Streams, ASlowDiskStopsTheReading) {
 TEST_F(Streams, LargeUploadsWaitForMemoryAndSmallOnesDoNot) {
   options_.memory_bytes = 128 << 10;
   options_.memory = pool_.Add("s3", options_.memory_bytes);
-  options_.patience = seconds(1);
+  options_.memory_timeout = seconds(1);
   Begin();
   // A document stays in memory until it is whole.
   const std::string document = Message({"PUT /box?tagging", {}, std::string(100'000, 'a')});
@@ -126,7 +126,7 @@ TEST_F(Streams, LargeUploadsWaitForMemoryAndSmallOnesDoNot) {
 
 TEST_F(Streams, SlowBodiesKeepNobodyWaiting) {
   options_.memory_bytes = 256 << 10;
-  options_.patience = seconds(5);
+  options_.memory_timeout = seconds(5);
   Begin();
   const std::string bytes = RandomBytes(200'000);
   const std::string message = Message({"PUT /box/slow", {}, bytes});

@@ -55,8 +55,8 @@ void Transfers::Ticket::EndWait(bool admit) {
 }
 
 Transfers::Transfers(env::Executor& executor, size_t memory_bytes, MemoryPool::Share share,
-                     env::Duration patience)
-    : executor_(executor), memory_bytes_(memory_bytes), share_(share), timeout_(patience) {}
+                     env::Duration timeout)
+    : executor_(executor), memory_bytes_(memory_bytes), share_(share), timeout_(timeout) {}
 
 size_t Transfers::window() const {
   constexpr size_t kMostBytes = 1 << 20;

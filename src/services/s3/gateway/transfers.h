@@ -27,7 +27,7 @@ class Transfers {
     Ticket& operator=(const Ticket&) = delete;
     ~Ticket();
 
-    // Call it once. `done` gets false if the patience has run out. It may run inside this call.
+    // Call it once. `done` gets false if the timeout has passed. It may run inside this call.
     void Await(size_t bytes, absl::AnyInvocable<void(bool)> done);
     size_t bytes() const { return bytes_; }
     // Changes an admitted share. Growing never waits, but may make others wait.
@@ -48,7 +48,7 @@ class Transfers {
   };
 
   Transfers(env::Executor& executor, size_t memory_bytes, MemoryPool::Share share,
-            env::Duration patience);
+            env::Duration timeout);
 
   // How many bytes one streaming body may hold now.
   size_t window() const;

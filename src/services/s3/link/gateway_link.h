@@ -28,7 +28,7 @@ struct RequestBody {
 class GatewayLink {
  public:
   // What the links to one store have last seen of it. Only an outage of a store that is up gets the
-  // full patience.
+  // full timeout.
   enum class Seen : uint8_t { kNothing, kUp, kDown };
 
   struct Options {

@@ -17,7 +17,7 @@
 namespace cairn::sharding {
 namespace {
 
-constexpr env::Duration kBetweenConversionLooks = env::milliseconds(5);
+constexpr env::Duration kConversionPollInterval = env::milliseconds(5);
 // In election timeouts. New calls wait meanwhile, and must not time out.
 constexpr int kDrainTimeout = 2;
 // Of one piece, about.
@@ -74,7 +74,7 @@ class FormerStore final : private leader::DutyLog {
     env::Executor& executor = group_.env().executor;
     const env::Duration timeout = group_.election_timeout();
     while (shard_.machine().phase() == ShardMachine::Phase::kImporting) {
-      co_await env::Sleep(executor, kBetweenConversionLooks);
+      co_await env::Sleep(executor, kConversionPollInterval);
       if (api_ != nullptr && api_->HandOver()) continue;
       const env::Future<Status> told;
       calls_.Call({shard_.store().root(), kDrainedCall, Place::kLeader, /*repeatable=*/true}, {},
@@ -154,7 +154,7 @@ class NewRoot {
     for (bool goes_on = false; !adopted();) {
       if (!goes_on) {
         const env::Duration pause =
-            executor_.Now() < until ? kBetweenConversionLooks : timeout_ / 10;
+            executor_.Now() < until ? kConversionPollInterval : timeout_ / 10;
         co_await env::Sleep(executor_, pause);
       }
       goes_on = leads() && (executor_.Now() >= until || AllHaveDrained());
@@ -172,13 +172,14 @@ class NewRoot {
   // It fails if this member has no copy of that store, and so has none of its tokens.
   env::Future<Result<std::string>> TokensOfPlainStore() {
     using member::StoreHandle;
-    const auto look = [there = &front_end_.On(host_.LaneOf(plain_))](
-                          member::StoreCopy& copy, const StoreHandle::Done<std::string>& back) {
+    const auto reader = [there = &front_end_.On(host_.LaneOf(plain_))](
+                            member::StoreCopy& copy, const StoreHandle::Done<std::string>& back) {
       etcd::StoreApi* const former = there->Find(copy.id());
       back(former != nullptr ? former->login().ExportTokens() : std::string());
     };
     env::Future<Result<std::string>> tokens;
-    StoreHandle(host_, plain_).Post<std::string>(executor_.Now() + timeout_, look, tokens.Setter());
+    StoreHandle(host_, plain_)
+        .Post<std::string>(executor_.Now() + timeout_, reader, tokens.Setter());
     return tokens;
   }
 

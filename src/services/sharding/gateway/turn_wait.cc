@@ -11,7 +11,7 @@
 namespace cairn::sharding {
 namespace {
 
-constexpr env::Duration kLookAgainAfter = env::milliseconds(100);
+constexpr env::Duration kTurnPollInterval = env::milliseconds(100);
 
 class TurnWait final : private http::LocalReceiver {
  public:
@@ -25,13 +25,13 @@ class TurnWait final : private http::LocalReceiver {
         revision_(revision),
         done_(std::move(done)),
         inner_(executor, server) {
-    Look();
+    Poll();
   }
 
  private:
   using Turn = etcd::ClaimQueues::Turn;
 
-  void Look() {
+  void Poll() {
     watch_.reset();
     etcdserverpb::TxnRequest txn;
     auto& own = *txn.add_compare();
@@ -47,11 +47,11 @@ class TurnWait final : private http::LocalReceiver {
     older.set_limit(1);
     older.set_keys_only(true);
     inner_.Start(origin_, "/etcdserverpb.KV/Txn", txn.SerializeAsString(),
-                 [this](const Result<std::string>& answer) { OnLooked(answer); });
+                 [this](const Result<std::string>& answer) { OnPolled(answer); });
   }
-  void OnLooked(const Result<std::string>& answer) {
+  void OnPolled(const Result<std::string>& answer) {
     // Like a plain store's, the wait outlasts a time without a leader.
-    if (answer.status().code() == StatusCode::kUnavailable) return LookAfter(kLookAgainAfter);
+    if (answer.status().code() == StatusCode::kUnavailable) return PollAfter(kTurnPollInterval);
     if (!answer.ok()) return Tell(answer.status(), 0);
     const auto found = etcd::ParsedAnswer<etcdserverpb::TxnResponse>(*answer);
     const int64_t at = found.header().revision();
@@ -71,22 +71,22 @@ class TurnWait final : private http::LocalReceiver {
       watch_->Send(request.SerializeAsString());
     }
   }
-  void LookAfter(env::Duration pause) {
-    if (!timer_.waiting()) timer_.After(pause, [this] { Look(); });
+  void PollAfter(env::Duration pause) {
+    if (!timer_.waiting()) timer_.After(pause, [this] { Poll(); });
   }
   // Destroys this object.
   void Tell(const Result<Turn>& turn, int64_t at) { std::exchange(done_, nullptr)(turn, at); }
 
   size_t OnMessage(std::string message) override {
     const auto response = etcd::ParsedAnswer<etcdserverpb::WatchResponse>(message);
-    if (response.events_size() > 0) LookAfter({});
-    if (response.canceled()) LookAfter(kLookAgainAfter);
+    if (response.events_size() > 0) PollAfter({});
+    if (response.canceled()) PollAfter(kTurnPollInterval);
     return 0;
   }
   void OnBegin(uint64_t) override {}
   size_t OnPiece(std::string) override { return 0; }
   size_t unsent_bytes() const override { return 0; }
-  void OnDone(const Status&) override { LookAfter(kLookAgainAfter); }
+  void OnDone(const Status&) override { PollAfter(kTurnPollInterval); }
 
   env::Executor& executor_;
   http::Routes& server_;

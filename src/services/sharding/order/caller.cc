@@ -111,8 +111,8 @@ void Caller::Call(const Target& target, std::string_view request, env::Time dead
   open_calls_.Add(1);
   bytes_.Add(request.size());
   const env::Time now = executor_.Now();
-  const env::Time look = std::clamp(deadline, now + kBetweenSweeps, now + relay::Link::kTick);
-  if (look < sweep_at_) SweepAt(look);
+  const env::Time next_sweep = std::clamp(deadline, now + kBetweenSweeps, now + relay::Link::kTick);
+  if (next_sweep < sweep_at_) SweepAt(next_sweep);
   Dispatch(call);
 }
 

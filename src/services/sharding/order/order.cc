@@ -54,9 +54,9 @@ class OpenShard final : public ShardCopy {
         machine_(static_cast<ShardMachine&>(group.kind_applier())),
         leader_(group, machine_, calls, self),
         request_expiry_(executor_, group.replica(), machine_.requests()),
-        look_(executor_, [this] { Look(); }) {
+        poll_(executor_, [this] { Poll(); }) {
     group.store().observers().commit.Add(this, [this] {
-      if (!behind_.empty()) look_.Request();
+      if (!behind_.empty()) poll_.Request();
     });
   }
   ~OpenShard() override { group_.store().observers().commit.Remove(this); }
@@ -74,21 +74,21 @@ class OpenShard final : public ShardCopy {
     auto closed = [this, deadline, done = std::move(done)](const Result<LogIndex>& index) mutable {
       if (!index.ok()) return done(index.status());
       behind_.push_back({*index, deadline, std::move(done)});
-      look_.Request();
+      poll_.Request();
     };
     store_.Close(group_.id(), item, deadline, lifetime_.Guard(std::move(closed)));
   }
 
  private:
   // No observer tells of entries that change no key.
-  static constexpr env::Duration kLookAgain = env::milliseconds(1);
+  static constexpr env::Duration kBehindPollInterval = env::milliseconds(1);
   struct Behind {
     LogIndex index;
     env::Time deadline;
     absl::AnyInvocable<void(const Status&)> done;
   };
 
-  void Look() {
+  void Poll() {
     timer_.Cancel();
     for (Behind& each : std::exchange(behind_, {})) {
       if (group_.store().applied().index >= each.index) {
@@ -100,7 +100,7 @@ class OpenShard final : public ShardCopy {
         behind_.push_back(std::move(each));
       }
     }
-    if (!behind_.empty()) timer_.After(kLookAgain, [this] { Look(); });
+    if (!behind_.empty()) timer_.After(kBehindPollInterval, [this] { Poll(); });
   }
 
   member::KeyStoreCopy& group_;
@@ -112,7 +112,7 @@ class OpenShard final : public ShardCopy {
   etcd::RequestExpiry request_expiry_;  // a root gets its own with etcd's API
   std::vector<Behind> behind_;
   ReadTally reads_;
-  env::TurnTask look_;
+  env::TurnTask poll_;
   env::Timer timer_{executor_};
   Lifetime lifetime_;
   Kept kept_;

@@ -44,7 +44,7 @@ RootLeader::RootLeader(member::KeyStoreCopy& group, RootMachine& machine, Calls&
       executor_(group.env().executor),
       self_(self),
       election_timeout_(group.election_timeout()),
-      look_(executor_, [this] { Look(); }) {
+      poll_(executor_, [this] { Poll(); }) {
   calls.Handle(group.id(), kTicketCall, std::bind_front(&RootLeader::TakeTicket, this));
   calls.Handle(group.id(), kNowCall, std::bind_front(&RootLeader::TakeNow, this));
   calls.Handle(group.id(), kCommitCall, [this](const Request& request, Reply reply) {
@@ -54,12 +54,12 @@ RootLeader::RootLeader(member::KeyStoreCopy& group, RootMachine& machine, Calls&
             });
   });
   group.SetDutyLog(this);
-  group.replica_observers().Add(this, [this] { look_.Request(); });
+  group.replica_observers().Add(this, [this] { poll_.Request(); });
   machine.observers().Add(this, [this] {
     feeds_changed_ = true;
-    if (lead_) look_.Request();
+    if (lead_) poll_.Request();
   });
-  look_.Request();
+  poll_.Request();
 }
 
 RootLeader::~RootLeader() {
@@ -147,7 +147,7 @@ void RootLeader::Propose(std::string_view command, env::Time deadline, Done done
                      if (lead_ && lead_->term == term) {
                        lead_->unsettled.erase(std::ranges::find(lead_->unsettled, revision));
                        if (reply.ok()) ForgetEnded(leases);
-                       look_.Request();
+                       poll_.Request();
                      }
                      done(std::move(reply));
                    });
@@ -192,7 +192,7 @@ void RootLeader::TakeTicket(const Request& request, Reply reply) {
   if (!asked) return reply.Fail(command::Malformed());
   if (!CanDraw(asked->count)) return reply.Decline();
   lead_->reports[asked->shard] = asked->report;
-  look_.Request();
+  poll_.Request();
   if (asked->count == 0) {
     Listener& listener = lead_->listeners[asked->shard];
     listener.reply.Send(codec::Encode(Ticket()));  // of an earlier leader, or given up
@@ -214,10 +214,10 @@ void RootLeader::TakeNow(const Request& request, Reply reply) {
   if (!codec::Decode(request.body, question.list_version, codec::Rest(question.leases)))
     return question.reply.Fail(command::Malformed());
   lead_->questions.push_back(std::move(question));
-  look_.Request();
+  poll_.Request();
 }
 
-void RootLeader::Look() {
+void RootLeader::Poll() {
   OnRole();
   if (!lead_) return;
   Confirm();
@@ -242,7 +242,7 @@ void RootLeader::Confirm() {
   replica_.ReadIndex(
       executor_.Now() + election_timeout_,
       [this, term = lead_->term, count, began = executor_.Now()](const Status& read) {
-        look_.Request();
+        poll_.Request();
         if (!InTerm(term)) return;
         lead_->confirming = false;
         if (!read.ok()) return;

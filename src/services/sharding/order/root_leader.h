@@ -79,7 +79,7 @@ class RootLeader final : public Sequencer, private leader::DutyLog {
 
   void TakeTicket(const Request& request, Reply reply);
   void TakeNow(const Request& request, Reply reply);
-  void Look();
+  void Poll();
   void Confirm();
   void AnswerTicket(Question& question);
   void AnswerNow(Question& question);
@@ -107,7 +107,7 @@ class RootLeader final : public Sequencer, private leader::DutyLog {
   int64_t listed_version_ = -1;
   bool feeds_changed_ = false;
   std::string stamped_;
-  env::TurnTask look_;
+  env::TurnTask poll_;
   env::Timer tick_{executor_};
 };
 

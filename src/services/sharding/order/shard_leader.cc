@@ -43,7 +43,7 @@ ShardLeader::ShardLeader(member::KeyStoreCopy& group, ShardMachine& machine, Cal
       calls_(calls),
       self_(self),
       election_timeout_(group.election_timeout()),
-      look_(executor_, [this] { Look(); }) {
+      poll_(executor_, [this] { Poll(); }) {
   calls.Handle(group.id(), kSubmitCall, [this](const Request& request, Reply reply) {
     Submit(request.body, request.deadline,
            [reply = std::move(reply)](const Result<std::string>& result) mutable {
@@ -64,12 +64,12 @@ ShardLeader::ShardLeader(member::KeyStoreCopy& group, ShardMachine& machine, Cal
             reply.Send(codec::Encode(*index));
           });
   });
-  group.replica_observers().Add(this, [this] { look_.Request(); });
+  group.replica_observers().Add(this, [this] { poll_.Request(); });
   machine.observers().Add(this, [this] {
     parts_changed_ = true;
-    if (term_) look_.Request();
+    if (term_) poll_.Request();
   });
-  look_.Request();
+  poll_.Request();
 }
 
 ShardLeader::~ShardLeader() {
@@ -101,7 +101,7 @@ void ShardLeader::Submit(std::string_view command, env::Time deadline, Done done
   }
   const bool joins = MUTATION("shard-write-joins-earlier-ticket") && asking_;
   (joins ? asked_ : waiting_).push_back(slot);
-  if (!asking_) look_.Request();
+  if (!asking_) poll_.Request();
 }
 
 // A part that is still here would be stored after its release, and block others until the horizon.
@@ -109,7 +109,7 @@ void ShardLeader::Release(std::string_view command, env::Time deadline, Done don
   WireReader body(command.substr(1));
   if (const auto part = parts_.find(codec::Take<TryId>(body)); part != parts_.end()) {
     commands_[part->second].released = parts_changed_ = true;
-    look_.Request();
+    poll_.Request();
   }
   replica_.Propose(command, deadline, std::move(done));
 }
@@ -156,7 +156,7 @@ void ShardLeader::OnRole() {
   if (!term_ && Leads(group_, self_)) term_ = replica_.term();
 }
 
-void ShardLeader::Look() {
+void ShardLeader::Poll() {
   OnRole();
   AnswerCloses();
   const bool sealed = machine_.phase() == ShardMachine::Phase::kSealed;
@@ -177,7 +177,7 @@ void ShardLeader::Look() {
 }
 
 void ShardLeader::Later(env::Time time) {
-  timer_.At(time, [this] { look_.Request(); });
+  timer_.At(time, [this] { poll_.Request(); });
 }
 
 // ---- Tickets and items
@@ -227,7 +227,7 @@ void ShardLeader::Listen() {
     if (!InTerm(term)) return;
     listening_ = false;
     parts_changed_ = true;  // for the deadlines of blocked commands
-    look_.Request();
+    poll_.Request();
     const std::optional<Ticket> ticket = answer.ok() ? codec::Parse<Ticket>(*answer) : std::nullopt;
     if (!ticket) pause_until_ = executor_.Now() + kPauseAfterError;
     // An open question may get lower revisions than these items have.
@@ -242,7 +242,7 @@ void ShardLeader::OnTicket(const Result<std::string_view>& answer) {
   const std::optional<Ticket> ticket = answer.ok() ? codec::Parse<Ticket>(*answer) : std::nullopt;
   if (ticket) ProposeItems(*ticket);
   asking_ = false;
-  look_.Request();
+  poll_.Request();
   if (ticket && ticket->first != 0) {
     Stamp stamp{*term_, ticket->first, ticket->item, ticket->root_index};
     for (const Slot slot : asked_) {
@@ -270,7 +270,7 @@ void ShardLeader::ProposeItems(const Ticket& ticket) {
       if (reply.ok()) return;
       proposed_item_ = 0;
       pause_until_ = executor_.Now() + kPauseAfterError;
-      look_.Request();
+      poll_.Request();
     });
   }
 }
@@ -302,13 +302,13 @@ void ShardLeader::OnApplied(Slot slot, Result<std::string> reply) {
   if (refusal == Refusal::kBlocked) return Block(slot);
   if (refusal != Refusal::kStale) return Finish(slot, std::move(reply));
   waiting_.push_back(slot);
-  look_.Request();
+  poll_.Request();
 }
 
 void ShardLeader::Settle(uint64_t ticket) {
   if (--unsettled_[ticket - first_ticket_] > 0) return;
   for (; !unsettled_.empty() && unsettled_.front() == 0; ++first_ticket_) unsettled_.pop_front();
-  if (!closes_.empty()) look_.Request();
+  if (!closes_.empty()) poll_.Request();
 }
 
 // ---- Commands that wait for parts
@@ -321,7 +321,7 @@ void ShardLeader::Block(Slot slot) {
   }
   blocked_.push_back(slot);
   parts_changed_ = true;
-  look_.Request();
+  poll_.Request();
 }
 
 // They go first in the next ticket.
@@ -364,12 +364,12 @@ void ShardLeader::Close(int64_t item, env::Time deadline, Closed done) {
   }
   closes_.push_back({++last_close_, item, first_ticket_ + unsettled_.size(), deadline,
                      std::move(done), MUTATION("shard-read-unconfirmed")});
-  look_.Request();
+  poll_.Request();
   replica_.ReadIndex(
       deadline, [this, term = replica_.term(), number = last_close_](const Status& read) {
         const auto close = std::ranges::lower_bound(closes_, number, {}, &Closing::number);
         if (close == closes_.end() || close->number != number) return;
-        look_.Request();
+        poll_.Request();
         close->confirmed = read.ok() && replica_.term() == term && Leads(group_, self_);
         if (close->confirmed) return;
         Closed failed = std::move(close->done);

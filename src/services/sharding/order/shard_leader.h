@@ -56,7 +56,7 @@ class ShardLeader final : public ShardGate {
     bool confirmed = false;
   };
 
-  void Look();
+  void Poll();
   void OnRole();
   bool InTerm(Term term) const;
   void Later(env::Time time);
@@ -110,7 +110,7 @@ class ShardLeader final : public ShardGate {
   uint64_t data_bytes_ = 0;
   env::Time measure_at_;
   std::string stamped_;
-  env::TurnTask look_;
+  env::TurnTask poll_;
   env::Timer timer_{executor_};
   Lifetime lifetime_;
 };

@@ -42,7 +42,7 @@ class CutSearch {
       cut_.revision = std::max(cut_.revision, shard.store->revision());
     cut_.complete = cut_.revision;
     cut_.next = std::max(cut_.revision, root_.machine->reserved()) + kLeap;
-    LookAtRoot();
+    InspectRoot();
     FindSettings();
     for (const Shard& listed : list_.shards) {
       const auto copy = std::ranges::find(shards_, listed.group, &KeptShard::group);
@@ -64,7 +64,7 @@ class CutSearch {
 
   // If the root lacks entries, nobody knows which shards they concern. The end of its log may then
   // have been replaced too. An item that a shard has applied was committed.
-  void LookAtRoot() {
+  void InspectRoot() {
     const int64_t newest = root_.store->revision();
     int64_t committed = root_.committed;
     bool behind = false;

@@ -264,8 +264,8 @@ void Copier::Tick() {
       std::exchange(reader_work_, history_reader_->work()) != history_reader_->work())
     progressed_ = executor_.Now();
   const bool sealed = SealedAt() != 0;
-  const int patience = sealed ? options_.patience_when_sealed : options_.patience;
-  if (executor_.Now() - progressed_ > patience * election_timeout_) {
+  const int timeouts = sealed ? options_.stall_after_when_sealed : options_.stall_after;
+  if (executor_.Now() - progressed_ > timeouts * election_timeout_) {
     return GiveUp("the copy makes no progress" +
                   (trouble_.ok() ? std::string() : ": " + trouble_.message()));
   }

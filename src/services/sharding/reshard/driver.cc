@@ -14,7 +14,7 @@ namespace {
 
 // The search for a middle key reads half of the keys.
 constexpr env::Duration kMiddleTimeout = env::seconds(120);
-constexpr int64_t kMostCalmLooks = 64;
+constexpr int64_t kMostCalmPolls = 64;
 
 bool IsInUse(const RootMachine& root, GroupId group) {
   const auto makes_it = [group](const Replacement& replacement) {
@@ -80,7 +80,7 @@ void Driver::Follow() {
   if (copier && (all.empty() || all.front().id() != copier->id())) {
     if (root_.machine().list().Find(copier->id()) != nullptr) {
       leading_->calm_until = 0;
-      leading_->calm_looks = 1;
+      leading_->calm_polls = 1;
       log::Info("shards are replaced", {{"store", root_.group().name()},
                                         {"shards", root_.machine().list().shards.size()}});
     }
@@ -257,15 +257,15 @@ void Driver::OnFailure(const std::string& why) {
   ++leading_->failures;
   ++stats_.given_up;
   leading_->why = why;
-  leading_->calm_looks = std::min(2 * leading_->calm_looks, kMostCalmLooks);
-  leading_->calm_until = leading_->ticks + leading_->calm_looks * options_.look_every;
+  leading_->calm_polls = std::min(2 * leading_->calm_polls, kMostCalmPolls);
+  leading_->calm_until = leading_->ticks + leading_->calm_polls * options_.poll_every;
 }
 
 // ---- By itself
 
 env::Routine<Status> Driver::Sample() {
   const std::vector<Shard> shards = root_.machine().list().shards;
-  if (leading_->ticks % options_.look_every != 0 || shards.empty()) co_return OkStatus();
+  if (leading_->ticks % options_.poll_every != 0 || shards.empty()) co_return OkStatus();
   leading_->sample.PauseFor({});
   std::vector<env::Future<Result<AskSample::Answer>>> answers(shards.size());
   for (size_t i = 0; i < shards.size(); ++i) {
@@ -284,7 +284,7 @@ env::Routine<Status> Driver::Sample() {
                          .obstacle = Obstacle()};
   for (const membership::Member& member : host_.cluster().members)
     cluster.members += member.is_witness || member.is_learner ? 0 : 1;
-  const std::optional<ReshardRequest> ask = leading_->shape.Look(samples, cluster);
+  const std::optional<ReshardRequest> ask = leading_->shape.Poll(samples, cluster);
   co_return ask ? Pursue(*ask).status() : OkStatus();
 }
 

@@ -85,7 +85,7 @@ class Driver {
     std::map<GroupId, env::Time> unused_since;
     int64_t ticks = 0;
     // After a failure, nothing begins by itself before this tick. The pause doubles with each one.
-    int64_t calm_until = 0, calm_looks = 1;
+    int64_t calm_until = 0, calm_polls = 1;
     Shape shape;
     background::Job open, remove, sample;
   };

@@ -102,7 +102,7 @@ env::Routine<Status> Gatherer::ReadShards() {
       if (!discarded.ok()) co_return discarded;
       progressed = executor_.Now();
     }
-    if (executor_.Now() - progressed > options_.patience * election_timeout_)
+    if (executor_.Now() - progressed > options_.stall_after * election_timeout_)
       co_return NoAnswer(why);
     co_await env::Sleep(executor_, kGatherRetry);
   }
@@ -142,7 +142,7 @@ env::Routine<Status> Gatherer::ReadRequests() {
       continue;
     }
     records_.requests.resize(before);
-    if (executor_.Now() - progressed > options_.patience * election_timeout_)
+    if (executor_.Now() - progressed > options_.stall_after * election_timeout_)
       co_return NoAnswer(why);
     co_await env::Sleep(executor_, kGatherRetry);
   }

@@ -29,11 +29,11 @@ struct ReshardOptions {
   double merge_load = 0.02;
 
   // In election timeouts.
-  int look_every = 10;
+  int poll_every = 10;
   int merge_after = 600;
   int remove_after = 5;  // reads that have begun at a replaced shard end meanwhile
   // Without progress for this long, the work is given up. Clients wait while shards are sealed.
-  int patience = 30, patience_when_sealed = 3;
+  int stall_after = 30, stall_after_when_sealed = 3;
 
   // As frontend::ReadBusySeconds, on each loop. Empty: loads follow from the numbers of entries alone.
   std::function<double()> busy_seconds = {};

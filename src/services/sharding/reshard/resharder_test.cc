@@ -388,7 +388,7 @@ TEST_P(ReshardTest, AShardKeepsItsHistoryWhileItsReaderWaitsForOthers) {
 }
 
 TEST_P(ReshardTest, CopiesAndBackupsStopBeforeADiskIsFull) {
-  options_ = {.piece_bytes = 60, .spare_bytes = UINT64_MAX, .spare_share = 1, .look_every = 1};
+  options_ = {.piece_bytes = 60, .spare_bytes = UINT64_MAX, .spare_share = 1, .poll_every = 1};
   Create();
   PutSome(150);
   for (env::sim::Host* host : hosts_) host->disk().faults().sync_slowdown = 50;
@@ -409,7 +409,7 @@ TEST_P(ReshardTest, CopiesAndBackupsStopBeforeADiskIsFull) {
 }
 
 TEST_P(ReshardTest, ReadsAtAFollowerSplitAShard) {
-  options_ = {.split_load = 0.01, .look_every = 1};
+  options_ = {.split_load = 0.01, .poll_every = 1};
   Create();
   const GroupId group = root().list().shards.front().group;
   for (int round = 0; root().list().shards.size() < 2; ++round) {
@@ -425,7 +425,7 @@ TEST_P(ReshardTest, ReadsAtAFollowerSplitAShard) {
 }
 
 TEST_P(ReshardTest, AHotShardIsSplitAndQuietOnesAreMerged) {
-  options_ = {.split_load = 0.01, .merge_load = 0.002, .look_every = 1, .merge_after = 3};
+  options_ = {.split_load = 0.01, .merge_load = 0.002, .poll_every = 1, .merge_after = 3};
   options_.busy_seconds = [this] {
     return std::chrono::duration<double>(world_.now().since_start).count();
   };

@@ -29,11 +29,11 @@ Sampler::Sampler(ShardCopy& copy, NodeId self, const LoadMeter& meter,
       executor_(copy.group().env().executor),
       meter_(meter),
       options_(options),
-      between_looks_(options.look_every * copy.group().election_timeout()) {
+      poll_interval_(options.poll_every * copy.group().election_timeout()) {
   Handle(copy.calls(), copy.group().id(), this, &Sampler::OnSample);
   Handle(copy.calls(), copy.group().id(), this, &Sampler::OnMiddle);
   Handle(copy.calls(), copy.group().id(), this, &Sampler::OnTold);
-  tell_.Every(between_looks_, [this] { TellLeader(); });
+  tell_.Every(poll_interval_, [this] { TellLeader(); });
 }
 
 void Sampler::OnSample(const AskSample&, env::Time, Reply reply) {
@@ -49,9 +49,9 @@ void Sampler::OnSample(const AskSample&, env::Time, Reply reply) {
 void Sampler::OnTold(const TellSample& told, env::Time, Reply reply) {
   // The last one may end before that copy tells again.
   if (told.sample.load_permille >= hottest_.load_permille ||
-      executor_.Now() + between_looks_ / 2 >= hottest_until_) {
+      executor_.Now() + poll_interval_ / 2 >= hottest_until_) {
     hottest_ = told.sample;
-    hottest_until_ = executor_.Now() + 2 * between_looks_;
+    hottest_until_ = executor_.Now() + 2 * poll_interval_;
   }
   reply.Send({});
 }
@@ -62,7 +62,7 @@ void Sampler::TellLeader() {
     return;
   Sample([this](const AskSample::Answer& sample) {
     Call(copy_.calls(), copy_.group().id(), Place::kLeader, TellSample{sample},
-         executor_.Now() + between_looks_,
+         executor_.Now() + poll_interval_,
          background::LogFailure("report a replica's load", copy_.group().name()));
   });
 }

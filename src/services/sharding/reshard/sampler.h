@@ -34,7 +34,7 @@ class Sampler {
   env::Executor& executor_;
   const LoadMeter& meter_;
   const ReshardOptions& options_;
-  const env::Duration between_looks_;
+  const env::Duration poll_interval_;
   AskSample::Answer hottest_;  // of those that copies have told lately
   env::Time hottest_until_;
   uint64_t reads_told_ = 0;

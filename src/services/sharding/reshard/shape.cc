@@ -41,7 +41,7 @@ void Divide(std::vector<std::string> keys, AskSample::Answer* sample) {
                     : "its requests wander through the keys, as with keys that grow at one end";
 }
 
-std::optional<ReshardRequest> Shape::Look(std::span<const Seen> shards, const Cluster& cluster) {
+std::optional<ReshardRequest> Shape::Poll(std::span<const Seen> shards, const Cluster& cluster) {
   notes_.clear();
   std::vector<const Seen*> hottest;
   for (const Seen& shard : shards) {
@@ -88,8 +88,8 @@ std::optional<ReshardRequest> Shape::Merge(std::span<const Seen> shards) {
         LoadIn(a) + LoadIn(b) >= options_.merge_load) {
       continue;
     }
-    const int looks = quiet_[{a.group, b.group}] = before[{a.group, b.group}] + 1;
-    if (!merge && looks * options_.look_every > options_.merge_after)
+    const int polls = quiet_[{a.group, b.group}] = before[{a.group, b.group}] + 1;
+    if (!merge && polls * options_.poll_every > options_.merge_after)
       merge = ReshardRequest{.merge = true, .shard = a.group.value};
   }
   return merge;

@@ -33,8 +33,8 @@ class Shape {
   explicit Shape(const ReshardOptions& options) : options_(options) {}
 
   // `shards` are all, in key order. Returns the next step, if there is one.
-  std::optional<ReshardRequest> Look(std::span<const Seen> shards, const Cluster& cluster);
-  // Why shards that are hot or large were not split at the last look.
+  std::optional<ReshardRequest> Poll(std::span<const Seen> shards, const Cluster& cluster);
+  // Why shards that are hot or large were not split at the last poll.
   const std::map<GroupId, std::string>& notes() const { return notes_; }
 
  private:
@@ -44,7 +44,7 @@ class Shape {
 
   const ReshardOptions& options_;
   std::map<GroupId, std::string> notes_;
-  std::map<std::pair<GroupId, GroupId>, int> quiet_;  // adjacent shards; for how many looks
+  std::map<std::pair<GroupId, GroupId>, int> quiet_;  // adjacent shards; for how many polls
 };
 
 }  // namespace cairn::sharding::reshard

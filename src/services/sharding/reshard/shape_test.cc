@@ -32,15 +32,15 @@ TEST(Shape, TheHottestShardIsSplitWhileThatCanHelp) {
   const ReshardOptions options;
   Shape shape(options);
   const std::vector shards = {ShardWith(1, 300), ShardWith(2, 400), ShardWith(3, 240)};
-  EXPECT_THAT(shape.Look(shards, {4, 3})->keys, ElementsAre("k2"));
+  EXPECT_THAT(shape.Poll(shards, {4, 3})->keys, ElementsAre("k2"));
   EXPECT_EQ(shape.notes().size(), 1u);
-  EXPECT_FALSE(shape.Look(shards, {4, 3, "off"}));
+  EXPECT_FALSE(shape.Poll(shards, {4, 3, "off"}));
   EXPECT_EQ(shape.notes().at(GroupId(2)), "off");
   for (const size_t copies : {1, 3}) {
-    EXPECT_FALSE(shape.Look(shards, {3, copies}));
+    EXPECT_FALSE(shape.Poll(shards, {3, copies}));
     EXPECT_THAT(shape.notes().at(GroupId(2)), HasSubstr("add members"));
   }
-  EXPECT_EQ(shape.Look(std::vector{ShardWith(1, 0, 2048)}, {3, 3})->shard, 1u);
+  EXPECT_EQ(shape.Poll(std::vector{ShardWith(1, 0, 2048)}, {3, 3})->shard, 1u);
 }
 
 TEST(Shape, ShardsAreMergedAfterALongQuietTime) {
@@ -49,8 +49,8 @@ TEST(Shape, ShardsAreMergedAfterALongQuietTime) {
   const std::vector quiet = {ShardWith(1, 0, 127), ShardWith(2, 9), ShardWith(3, 9)};
   const std::vector busy = {ShardWith(1, 0, 127), ShardWith(2, 9), ShardWith(3, 12)};
   for (const auto& shards : {quiet, quiet, busy, quiet, quiet})
-    EXPECT_FALSE(shape.Look(shards, {3, 3}));
-  const std::optional<ReshardRequest> ask = shape.Look(quiet, {3, 3});
+    EXPECT_FALSE(shape.Poll(shards, {3, 3}));
+  const std::optional<ReshardRequest> ask = shape.Poll(quiet, {3, 3});
   EXPECT_TRUE(ask && ask->merge && ask->shard == 2);
 }
 

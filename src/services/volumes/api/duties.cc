@@ -15,7 +15,7 @@ namespace {
 
 constexpr uint32_t kMostUndoEntries = 4;
 // With a quota, the history may have to shrink quickly.
-constexpr env::Duration kQuotaLook = env::seconds(1);
+constexpr env::Duration kVolumeQuotaPollInterval = env::seconds(1);
 // A restart of all members makes the history longer by up to the time between two saves of the ages.
 constexpr int kSavesInAHistory = 16;
 constexpr env::Duration kLongestUnsaved = std::chrono::hours(1);
@@ -42,7 +42,7 @@ Duties::Duties(const VolumeParts& parts)
     : parts_(parts),
       queue_(parts.times.lock_silence),
       next_save_(parts.executor.Now() + parts.times.trim_every),
-      runner_(parts.executor, parts.name, BetweenLooks(), [this] { Look(); }),
+      runner_(parts.executor, parts.name, PollInterval(), [this] { Poll(); }),
       save_ages_(
           runner_, "save the history's ages", "", [this](auto&) { return SaveAges(); },
           [this] { return leads(); }),
@@ -121,7 +121,7 @@ void Duties::OnQuery(Term term, std::string_view query, replica::Replica::QueryD
     auto tell = [this, ticket, answer = std::move(answer)](WriterQueue::Place place) mutable {
       OnPlace(ticket, place, std::move(answer));
     };
-    queue_.Acquire(ticket, /*patient=*/ask == LockAsk::kAwait, now, std::move(tell));
+    queue_.Acquire(ticket, /*blocking=*/ask == LockAsk::kAwait, now, std::move(tell));
     if (nobody_holds) queue_.EndDoubt(now);
     return Review();
   }
@@ -201,7 +201,7 @@ void Duties::OnListed(const Status& status) {
 void Duties::OnApplied(const std::optional<Machine::Progress>& progress) {
   const env::Time now = parts_.executor.Now();
   queue_.SetBlocked(parts_.machine.upload().has_value(), now);
-  runner_.SetTick(BetweenLooks());  // a quota or an alarm may be new
+  runner_.SetTick(PollInterval());  // a quota or an alarm may be new
   // No holder can report while a new leader catches up.
   if (elected_ && now - *elected_ < parts_.times.lock_grace) elected_ = now;
   if (progress && progress->finished) {
@@ -301,13 +301,14 @@ env::Routine<Status> Duties::WritePin() {
   co_return written;
 }
 
-env::Duration Duties::BetweenLooks() const {
+env::Duration Duties::PollInterval() const {
   const bool limited = parts_.quota.limit() >= 0 || parts_.alarms.IsRaised(alarm::Type::kNoSpace);
-  return limited ? std::min(parts_.times.trim_every, kQuotaLook) : parts_.times.trim_every;
+  return limited ? std::min(parts_.times.trim_every, kVolumeQuotaPollInterval)
+                 : parts_.times.trim_every;
 }
 
-void Duties::Look() {
-  runner_.SetTick(BetweenLooks());
+void Duties::Poll() {
+  runner_.SetTick(PollInterval());
   NoteAges();
 }
 
@@ -362,7 +363,7 @@ env::Routine<Status> Duties::Trim() {
                                            (static_cast<uint64_t>(quota) / 8 + 1);
   const bool pressed = eighths >= 6;
   if (pressed) {
-    keep = std::min(keep, eighths == 6 ? parts_.times.pin_after : kQuotaLook);
+    keep = std::min(keep, eighths == 6 ? parts_.times.pin_after : kVolumeQuotaPollInterval);
     pins_until = UINT64_MAX;
   }
   int64_t revision = ages_.OlderThan(keep, now);
@@ -391,7 +392,7 @@ env::Routine<Status> Duties::Disarm() {
     const int64_t quota = parts_.quota.limit();
     if (quota >= 0 && frontend::DataBytes(parts_.store.stats()) >= static_cast<uint64_t>(quota))
       break;
-    const env::Time deadline = parts_.executor.Now() + kQuotaLook;
+    const env::Time deadline = parts_.executor.Now() + kVolumeQuotaPollInterval;
     const Status disarmed =
         co_await background::Propose(parts_.replica, alarm::DisarmCommand(alarm), deadline);
     if (!disarmed.ok()) co_return disarmed;

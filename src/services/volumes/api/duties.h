@@ -71,8 +71,8 @@ class Duties {
   void Tick();
   env::Routine<Status> Undo(background::Job& job);
   env::Routine<Status> WritePin();
-  env::Duration BetweenLooks() const;
-  void Look();
+  env::Duration PollInterval() const;
+  void Poll();
   void NoteAges();
   env::Routine<Status> SaveAges();
   // The time for a trim that drops the pins which nobody has renewed, and no others.

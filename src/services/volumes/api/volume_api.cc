@@ -95,6 +95,7 @@ void VolumeApi::Refresh(replica::Replica::ReadDone done) {
 uint64_t VolumeApi::AgeMs(uint64_t wanted_ms) {
   const uint64_t age =
       fresh_at_ ? InMs(parts_.executor.BootTime() - *fresh_at_) + 1 : Begin::kAnyAge;
+  // This only asks ahead. If it fails, a reader soon asks for itself, and gets the error.
   if (age > wanted_ms / 2 && !std::exchange(refreshing_, true))
     Refresh([this](const Status&) { refreshing_ = false; });
   return age;

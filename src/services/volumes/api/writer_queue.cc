@@ -40,7 +40,7 @@ std::optional<Ticket> WriterQueue::Holder(env::Time now) const {
   return holder_->ticket;
 }
 
-void WriterQueue::Acquire(Ticket ticket, bool patient, env::Time now, Answer answer) {
+void WriterQueue::Acquire(Ticket ticket, bool blocking, env::Time now, Answer answer) {
   if (IsOutdated(ticket)) return answer(Place::kOutdated);
   if (Holds(ticket)) {
     holder_.reset();
@@ -53,7 +53,7 @@ void WriterQueue::Acquire(Ticket ticket, bool patient, env::Time now, Answer ans
   if (!InDoubt(now)) Tell(waiter->answer, Place::kWaits);
   *waiter = {ticket, now, std::move(answer)};
   PassOn(now);
-  if (!patient && !Holds(ticket) && !InDoubt(now))
+  if (!blocking && !Holds(ticket) && !InDoubt(now))
     Tell(std::ranges::find_if(waiters_, is_it)->answer, Place::kWaits);
 }
 

@@ -29,9 +29,9 @@ class WriterQueue {
   // `silence`: after this, a holder loses the lock to a writer that waits.
   explicit WriterQueue(env::Duration silence) : silence_(silence) {}
 
-  // If the session must wait and is `patient`, the answer waits for the lock, but only until the next
+  // If the session must wait and is `blocking`, the answer waits for the lock, but only until the next
   // Tick. A session that does not ask again soon loses its place.
-  void Acquire(Ticket ticket, bool patient, env::Time now, Answer answer);
+  void Acquire(Ticket ticket, bool blocking, env::Time now, Answer answer);
   // The session believes that it holds the lock, and does so from now on if nobody else does.
   void Hear(Ticket ticket, env::Time now);
   void Release(Ticket ticket, env::Time now);

@@ -11,8 +11,8 @@ namespace {
 class WriterQueueTest : public testing::Test {
  protected:
   // Sessions are letters.
-  void Acquire(char session, uint64_t tag, bool patient = true) {
-    queue_.Acquire({static_cast<uint64_t>(session), tag}, patient, now_,
+  void Acquire(char session, uint64_t tag, bool blocking = true) {
+    queue_.Acquire({static_cast<uint64_t>(session), tag}, blocking, now_,
                    [this, session](WriterQueue::Place place) {
                      told_ += {session, "+?-"[static_cast<size_t>(place)]};
                    });
@@ -28,7 +28,7 @@ class WriterQueueTest : public testing::Test {
 
 TEST_F(WriterQueueTest, GrantsInOrderAndKeepsPlaces) {
   Acquire('a', 1);
-  Acquire('b', 1, /*patient=*/false);
+  Acquire('b', 1, /*blocking=*/false);
   Acquire('c', 1);
   Acquire('b', 2);
   Acquire('a', 2);
@@ -52,7 +52,7 @@ TEST_F(WriterQueueTest, IgnoresLateMessages) {
 
 TEST_F(WriterQueueTest, DropsSilentWriters) {
   Acquire('a', 1);
-  Acquire('b', 1, /*patient=*/false);
+  Acquire('b', 1, /*blocking=*/false);
   TickAfter(9);
   queue_.Hear({'a', 1}, now_);
   Acquire('c', 1);
@@ -75,8 +75,8 @@ TEST_F(WriterQueueTest, TakesAHolderBackAndWaitsForAnUpload) {
 
 TEST_F(WriterQueueTest, TellsNothingUntilTheHolderHasReportedOrItsGraceIsOver) {
   queue_.Doubt(now_ + env::seconds(3));
-  Acquire('b', 1, /*patient=*/false);
-  Acquire('b', 1, /*patient=*/false);
+  Acquire('b', 1, /*blocking=*/false);
+  Acquire('b', 1, /*blocking=*/false);
   TickAfter(1);
   queue_.Hear({'a', 1}, now_);
   EXPECT_EQ(Told(), "");

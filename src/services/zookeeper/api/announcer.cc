@@ -24,22 +24,22 @@ bool NamesAddressesForClients(const Ensemble& ensemble) {
 
 Announcer::Announcer(env::Executor& executor, const Copy& copy, const Options& options)
     : executor_(executor), copy_(copy), options_(options) {
-  LookAfter(env::Duration(0));
+  PollAfter(env::Duration(0));
 }
 
-void Announcer::LookAfter(env::Duration pause) {
-  timer_.After(pause, [this] { Look(); });
+void Announcer::PollAfter(env::Duration pause) {
+  timer_.After(pause, [this] { Poll(); });
 }
 
 // This member may lag. Then it proposes what has been done already, which changes nothing.
-void Announcer::Look() {
+void Announcer::Poll() {
   const std::string command = NextCommand();
-  if (command.empty()) return LookAfter(kAnnounceEvery);
+  if (command.empty()) return PollAfter(kAnnounceEvery);
   copy_.replica.Propose(command, executor_.Now() + kAnnounceTimeout,
                         lifetime_.Guard([this](const Result<std::string>& reply) {
                           background::LogFailure("announce this server",
                                                  std::string(kStoreName))(reply);
-                          LookAfter(reply.ok() ? env::Duration(0) : kAnnounceEvery);
+                          PollAfter(reply.ok() ? env::Duration(0) : kAnnounceEvery);
                         }));
 }
 

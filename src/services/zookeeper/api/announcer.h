@@ -18,8 +18,8 @@ class Announcer {
   Announcer(env::Executor& executor, const Copy& copy, const Options& options);
 
  private:
-  void Look();
-  void LookAfter(env::Duration pause);
+  void Poll();
+  void PollAfter(env::Duration pause);
   // Empty: all is well.
   std::string NextCommand();
 

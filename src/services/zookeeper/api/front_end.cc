@@ -12,7 +12,7 @@
 namespace cairn::zookeeper {
 namespace {
 
-constexpr env::Duration kDrainLookEvery = env::milliseconds(5);
+constexpr env::Duration kDrainPollInterval = env::milliseconds(5);
 constexpr size_t kEphemeralsInAPiece = 256;
 
 class FrontEndImpl final : public FrontEnd {
@@ -142,7 +142,7 @@ class FrontEndImpl final : public FrontEnd {
   }
 
   void AwaitDrained(env::Time deadline, env::Task done) {
-    drain_timer_.After(kDrainLookEvery, [this, deadline, then = std::move(done)]() mutable {
+    drain_timer_.After(kDrainPollInterval, [this, deadline, then = std::move(done)]() mutable {
       const bool busy = service_ && service_->has_sessions();
       if (!busy || env_.executor.Now() >= deadline) return then();
       AwaitDrained(deadline, std::move(then));

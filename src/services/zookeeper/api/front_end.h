@@ -11,6 +11,7 @@
 
 #include "src/base/status.h"
 #include "src/base/types.h"
+#include "src/cluster/background/runner.h"
 #include "src/cluster/membership/majority_clock.h"
 #include "src/env/env.h"
 #include "src/services/zookeeper/api/facts.h"
@@ -53,6 +54,7 @@ struct Copy {
   std::function<void(const Status&)> read_failed;  // the store's files may be damaged
   const membership::MajorityClock& clock;
   std::shared_ptr<auth::Login> login = nullptr;  // null: no password proves a user of the cluster
+  background::Board* board = nullptr;            // null: failed background work is only logged
 };
 
 class FrontEnd : public Facts {

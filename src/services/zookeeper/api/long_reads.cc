@@ -117,8 +117,8 @@ class ItemRead : public LongRead {
 
  protected:
   // Writes the node's data to `data`, unless that is null.
-  Error Look(std::string_view path, int64_t revision, Node* node, JuteWriter* data,
-             ReadAnswer& answer) {
+  Error ReadItemNode(std::string_view path, int64_t revision, Node* node, JuteWriter* data,
+                     ReadAnswer& answer) {
     if (!context_.machine.rights().MayRead(context_.caller, path)) {
       spent_ += kSliceBytes / kSliceNodes;
       return Error::kNoAuth;
@@ -182,7 +182,8 @@ class ManyReads final : public ItemRead {
     const size_t begin = answer.body.size();
     Write(w, MultiHeader{op});
     Node node;
-    const Error error = Look(path, revision_, &node, op == Op::kGetData ? &w : nullptr, answer);
+    const Error error =
+        ReadItemNode(path, revision_, &node, op == Op::kGetData ? &w : nullptr, answer);
     if (error != Error::kOk) {
       answer.body.resize(begin);
       WriteErrorResult(w, error);
@@ -225,7 +226,7 @@ class WatchRestoring final : public ItemRead {
     static constexpr WatchKind kKinds[] = {WatchKind::kData, WatchKind::kData, WatchKind::kChildren,
                                            WatchKind::kPersistent, WatchKind::kRecursive};
     Node node;
-    const Error error = Look(path, /*revision=*/0, &node, /*data=*/nullptr, answer);
+    const Error error = ReadItemNode(path, /*revision=*/0, &node, /*data=*/nullptr, answer);
     const std::optional<EventType> missed = Missed(error != Error::kNoNode, node.ToStat());
     if (!missed) return context_.watches.Add(kKinds[list_], path);
     if (error != Error::kNoAuth) WriteEvent(JuteWriter(&answer.events), *missed, -1, path);

@@ -28,7 +28,7 @@ Service::Service(env::Executor& loop, const Options& settings, Copy own)
       watches(slices),
       reconfig(loop, copy),
       announcer_(loop, copy, settings),
-      sweeper_(slices, copy, settings) {
+      sweeper_(loop, copy, settings) {
   copy.machine.SetObserver(this);
 }
 

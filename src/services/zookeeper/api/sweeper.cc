@@ -1,10 +1,12 @@
 #include "src/services/zookeeper/api/sweeper.h"
 
 #include <algorithm>
+#include <functional>
+#include <memory>
 #include <utility>
 #include <vector>
 
-#include "src/cluster/background/report.h"
+#include "src/cluster/background/proposal.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/zookeeper/machine/machine.h"
 
@@ -21,15 +23,19 @@ constexpr size_t kSweepBytes = 8 << 10;  // of the paths in one command
 
 }  // namespace
 
-Sweeper::Sweeper(const std::shared_ptr<frontend::SliceQueue>& slices, const Copy& copy,
-                 const Options& options)
-    : SlicedWork(slices),
-      executor_(slices->executor()),
+Sweeper::Sweeper(env::Executor& executor, const Copy& copy, const Options& options)
+    : executor_(executor),
       copy_(copy),
       options_(options),
       reader_(copy.machine.store()),
-      next_round_(executor_.Now() + options.sweep_interval) {
-  OnTick();
+      tick_(background::TickDividing(options.sweep_interval, kSightEvery)),
+      runner_(executor, std::string(kStoreName), tick_, [this] { OnTick(); }),
+      // During an import, a container may still lack its children.
+      job_(runner_, "delete expired nodes", "nodes", std::bind_front(&Sweeper::Sweep, this),
+           [&copy] { return copy.replica.health().ok() && copy.machine.importer() == 0; }) {
+  if (copy.board != nullptr) runner_.ReportTo(*copy.board);
+  job_.PauseFor(options_.sweep_interval - tick_ / 2);
+  Sight();
 }
 
 void Sweeper::Sight() {
@@ -46,43 +52,37 @@ void Sweeper::OnTick() {
   while (sightings_.size() > 1 && now - sightings_[1].time > kLongestSighting) {
     sightings_.pop_front();
   }
-  // During an import, a container may still lack its children.
-  if (now >= next_round_ && scan_ == nullptr && !proposing_ && copy_.replica.health().ok() &&
-      copy_.machine.importer() == 0) {
-    next_round_ = now + options_.sweep_interval;
-    BeginRound();
-  }
-  const env::Duration pause = next_round_ > now ? next_round_ - now : options_.sweep_interval;
-  timer_.At(now + std::min(pause, kSightEvery), [this] { OnTick(); });
 }
 
-void Sweeper::BeginRound() {
+env::Routine<Status> Sweeper::Sweep(background::Job& job) {
+  job.PauseFor(options_.sweep_interval - tick_ / 2);
   // A scan of the newest revision cannot be refused.
-  scan_ = copy_.machine.store().Scan({.keys = kSweptKeys, .keys_only = true}).value();
-  Continue();
+  const std::unique_ptr<mvcc::RangeScan> scan =
+      copy_.machine.store().Scan({.keys = kSweptKeys, .keys_only = true}).value();
+  Due due;
+  for (bool more = true; more;) {
+    // A request that arrives during a step gets a turn without one.
+    co_await env::NextTurn(executor_);
+    co_await env::NextTurn(executor_);
+    const Result<bool> left = JudgeSome(*scan, &due);
+    if (!left.ok()) {
+      copy_.read_failed(left.status());
+      co_return left.status();
+    }
+    more = *left;
+    if (due.command.items.empty() || (more && due.bytes < kSweepBytes)) continue;
+    job.Advance(due.command.items.size());
+    const std::string command = Encode(std::exchange(due, {}).command);
+    const Status swept =
+        co_await background::Propose(copy_.replica, command, executor_.Now() + kSweepTimeout);
+    if (!swept.ok()) co_return swept;
+  }
+  co_return OkStatus();
 }
 
-bool Sweeper::RunSlice() {
-  const Result<bool> more = JudgeSome();
-  if (!more.ok()) copy_.read_failed(more.status());
-  if (!more.ok() || !*more) scan_.reset();
-  if (scan_ != nullptr && due_bytes_ < kSweepBytes) return true;
-  if (std::exchange(due_bytes_, 0) == 0) return false;
-  proposing_ = true;
-  copy_.replica.Propose(Encode(std::exchange(due_, {})), executor_.Now() + kSweepTimeout,
-                        lifetime_.Guard([this](const Result<std::string>& reply) {
-                          proposing_ = false;
-                          background::LogFailure("delete expired nodes",
-                                                 std::string(kStoreName))(reply);
-                          if (!reply.ok()) scan_.reset();  // the next round tries again
-                          if (scan_ != nullptr) Continue();
-                        }));
-  return false;
-}
-
-Result<bool> Sweeper::JudgeSome() {
+Result<bool> Sweeper::JudgeSome(mvcc::RangeScan& scan, Due* due) {
   std::vector<std::string> paths;
-  Result<bool> more = scan_->Step(kJudgedAtOnce, kSweepBytes, [&](const mvcc::KeyValue& stored) {
+  Result<bool> more = scan.Step(kJudgedAtOnce, kSweepBytes, [&](const mvcc::KeyValue& stored) {
     paths.emplace_back(PathOfSweptKey(stored.key));
   });
   for (std::string& path : paths) {
@@ -90,8 +90,8 @@ Result<bool> Sweeper::JudgeSome() {
     const Reader::Found found = reader_.Read(path, {}, &node, [](const NodeRecord&) {});
     if (found == Reader::Found::kFailed) return reader_.failure();
     if (found != Reader::Found::kYes || !IsDue(node)) continue;
-    due_bytes_ += path.size();
-    due_.items.push_back({std::move(path), node.mzxid, node.ToStat().pzxid});
+    due->bytes += path.size();
+    due->command.items.push_back({std::move(path), node.mzxid, node.ToStat().pzxid});
   }
   return more;
 }

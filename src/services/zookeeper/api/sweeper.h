@@ -9,22 +9,18 @@
 
 #include <cstdint>
 #include <deque>
-#include <memory>
 
-#include "src/base/lifetime.h"
-#include "src/env/timer.h"
-#include "src/services/frontend/sliced_work.h"
+#include "src/cluster/background/runner.h"
 #include "src/services/zookeeper/api/front_end.h"
 #include "src/services/zookeeper/machine/commands.h"
 #include "src/services/zookeeper/tree/reader.h"
 
 namespace cairn::zookeeper {
 
-class Sweeper final : private frontend::SlicedWork {
+class Sweeper {
  public:
   // `copy` and `options` must outlive the sweeper.
-  Sweeper(const std::shared_ptr<frontend::SliceQueue>& slices, const Copy& copy,
-          const Options& options);
+  Sweeper(env::Executor& executor, const Copy& copy, const Options& options);
 
   // Notes when this member came to its present zxid. Call it after each change of the tree.
   void Sight();
@@ -34,12 +30,15 @@ class Sweeper final : private frontend::SlicedWork {
     env::Time time;
     int64_t zxid;
   };
+  struct Due {
+    SweepCommand command;
+    size_t bytes = 0;  // of its paths
+  };
 
   void OnTick();
-  void BeginRound();
-  bool RunSlice() override;
-  // Adds the next few nodes to due_ if their time is over. False: that was all.
-  Result<bool> JudgeSome();
+  env::Routine<Status> Sweep(background::Job& job);
+  // Adds the next few nodes to `due` if their time is over. False: that was all.
+  Result<bool> JudgeSome(mvcc::RangeScan& scan, Due* due);
   bool IsDue(const Node& node) const;
 
   env::Executor& executor_;
@@ -47,13 +46,9 @@ class Sweeper final : private frontend::SlicedWork {
   const Options& options_;
   Reader reader_;
   std::deque<Sighting> sightings_;  // by this time, this member had reached this zxid
-  env::Time next_round_;
-  std::unique_ptr<mvcc::RangeScan> scan_;  // null between rounds
-  SweepCommand due_;
-  size_t due_bytes_ = 0;
-  bool proposing_ = false;
-  env::Timer timer_{executor_};
-  Lifetime lifetime_;
+  const env::Duration tick_;
+  background::Runner runner_;
+  background::Job job_;
 };
 
 }  // namespace cairn::zookeeper

@@ -74,7 +74,8 @@ void HostedFrontEndImpl::FollowStore() {
 void HostedFrontEndImpl::Attach(member::StoreCopy& group) {
   front_end_->Attach({group.replica(), static_cast<Machine&>(group.kind_applier()), *members_,
                       options_.self, [&group](const Status& why) { group.OnReadFailed(why); },
-                      host_.UseClock(), options_.login_for ? options_.login_for(group) : nullptr});
+                      host_.UseClock(), options_.login_for ? options_.login_for(group) : nullptr,
+                      &group.board()});
 }
 
 }  // namespace

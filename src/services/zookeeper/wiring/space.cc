@@ -8,7 +8,7 @@
 namespace cairn::zookeeper {
 namespace {
 
-constexpr env::Duration kSpaceLookEvery = env::seconds(1);
+constexpr env::Duration kSpacePollInterval = env::seconds(1);
 constexpr env::Duration kAlarmTimeout = env::seconds(7);
 
 }  // namespace
@@ -28,14 +28,14 @@ Space::Space(const member::HostView& host, member::StoreCopy& group, int64_t def
               .alarm_timeout = kAlarmTimeout,
               .tell_of_growth = std::bind_front(&apply::Applier::TellOfGrowth, &group.applier())}) {
   group.store().observers().removal.Add(this, [this] { quota_.OnRemoval(); });
-  Look();
+  Poll();
 }
 
 Space::~Space() { group_.store().observers().removal.Remove(this); }
 
-void Space::Look() {
-  const env::Time next = executor_.Now() + kSpaceLookEvery;
-  timer_.At(next, [this] { Look(); });
+void Space::Poll() {
+  const env::Time next = executor_.Now() + kSpacePollInterval;
+  timer_.At(next, [this] { Poll(); });
   const member::StoreDefaults::Quota wanted =
       host_.store_defaults().QuotaFor(group_.record().quota_bytes, default_bytes_);
   const int64_t limit = wanted.bytes;

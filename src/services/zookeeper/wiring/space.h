@@ -18,7 +18,7 @@ class Space {
   ~Space();
 
  private:
-  void Look();
+  void Poll();
 
   const member::HostView& host_;
   member::StoreCopy& group_;

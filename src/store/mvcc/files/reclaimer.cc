@@ -73,7 +73,7 @@ void Reclaimer::Start() {
 
 Status Reclaimer::Work() {
   if (job_ && job_->state == Job::State::kNew) {
-    if (Status s = Look(&*job_); !s.ok()) return s;
+    if (Status s = Poll(&*job_); !s.ok()) return s;
   }
   const Result<SortedFiles::MergeStep> step = files_.MergeSome();
   if (!step.ok()) return step.status();
@@ -86,7 +86,7 @@ Status Reclaimer::Work() {
   return OkStatus();
 }
 
-Status Reclaimer::Look(Job* job) {
+Status Reclaimer::Poll(Job* job) {
   const Result<uint64_t> versions = files_.CountVersions();
   if (!versions.ok()) return versions.status();
   const bool merges = job->remove || *versions > job->most;

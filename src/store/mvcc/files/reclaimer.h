@@ -59,7 +59,7 @@ class Reclaimer {
   };
   void Start();
   Status Work();  // on a worker
-  Status Look(Job* job);
+  Status Poll(Job* job);
   void OnDone();
   void OnFailed();
   void OnMerged(const Job& job);

@@ -7,7 +7,7 @@ namespace {
 
 // The budget keeps one part in this many free.
 constexpr size_t kFreePart = 16;
-constexpr env::Duration kBetweenBudgetLooks = env::milliseconds(250);
+constexpr env::Duration kBudgetPollInterval = env::milliseconds(250);
 constexpr env::Duration kBetweenShrinks = env::milliseconds(2);
 
 }  // namespace
@@ -97,7 +97,7 @@ void MemoryBudget::MakeRoom() {
   if (!MayBeShared()) return;
   const bool keys = MaybeShrink(Use::kKeys, sums_.keys.all(), options_.key_table_bytes);
   const bool values = MaybeShrink(Use::kValues, sums_.values.all(), options_.value_cache_bytes);
-  const env::Duration pause = keys || values ? kBetweenShrinks : kBetweenBudgetLooks;
+  const env::Duration pause = keys || values ? kBetweenShrinks : kBudgetPollInterval;
   timer_.After(pause, [this] { MakeRoom(); });
 }
 

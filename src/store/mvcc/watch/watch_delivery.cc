@@ -165,12 +165,12 @@ bool WatchHub::RunLate(Budget& budget) {
   if (!Deliver(late_, budget)) return false;
   for (;;) {
     StartCohorts();
-    size_t looked_at = 0;
-    while (looked_at < cohorts_.size() && !cohorts_[cohort_turn_].active) {
+    size_t checked = 0;
+    while (checked < cohorts_.size() && !cohorts_[cohort_turn_].active) {
       cohort_turn_ = (cohort_turn_ + 1) % cohorts_.size();
-      ++looked_at;
+      ++checked;
     }
-    if (looked_at == cohorts_.size()) return true;
+    if (checked == cohorts_.size()) return true;
     if (budget.steps == 0 || executor_.NowExact() > budget.until) return false;
     const size_t cohort = late_.gathering() ? late_cohort_ : cohort_turn_;
     if (cohort == cohort_turn_) cohort_turn_ = (cohort_turn_ + 1) % cohorts_.size();

@@ -338,10 +338,11 @@ void WatchHub::AskForMore() {
 
 // False: one more step may be made. Each slice makes at least one.
 bool WatchHub::Spent(Budget& budget) const {
-  constexpr uint32_t kLookAtClock = 32;
+  constexpr uint32_t kStepsPerClockCheck = 32;
   if (budget.steps == 0) return true;
   --budget.steps;
-  if (budget.steps % kLookAtClock == 0 && executor_.NowExact() >= budget.until) budget.steps = 0;
+  if (budget.steps % kStepsPerClockCheck == 0 && executor_.NowExact() >= budget.until)
+    budget.steps = 0;
   return false;
 }
 

@@ -8,9 +8,9 @@
 namespace cairn::etcd {
 namespace {
 
-// How long a call waits, and how often it looks.
+// How long a call waits, and how often it polls.
 constexpr env::Duration kTimeout = env::seconds(5);
-constexpr env::Duration kLookAgain = env::milliseconds(50);
+constexpr env::Duration kAgreementPollInterval = env::milliseconds(50);
 
 }  // namespace
 
@@ -21,15 +21,15 @@ Status Agreement::Check(version::Version needed) const {
 void Agreement::Await(env::Time deadline, Done done) {
   if (reached()) return done(OkStatus());
   waiting_.push_back({std::min(deadline, executor_.Now() + kTimeout), std::move(done)});
-  LookLater();
+  PollLater();
 }
 
-void Agreement::LookLater() {
+void Agreement::PollLater() {
   if (waiting_.empty() || timer_.waiting()) return;
-  timer_.After(kLookAgain, [this] { Look(); });
+  timer_.After(kAgreementPollInterval, [this] { Poll(); });
 }
 
-void Agreement::Look() {
+void Agreement::Poll() {
   const Status status = Check();
   for (Waiting& each : std::exchange(waiting_, {})) {
     if (status.ok() || each.until <= executor_.Now()) {
@@ -38,7 +38,7 @@ void Agreement::Look() {
       waiting_.push_back(std::move(each));
     }
   }
-  LookLater();
+  PollLater();
 }
 
 }  // namespace cairn::etcd

@@ -34,8 +34,8 @@ class Agreement {
     env::Time until;
     Done done;
   };
-  void LookLater();
-  void Look();
+  void PollLater();
+  void Poll();
 
   env::Executor& executor_;
   const version::Versions& versions_;

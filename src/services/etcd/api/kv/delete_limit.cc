@@ -14,7 +14,7 @@ namespace cairn::etcd {
 namespace {
 
 // Counting the store's keys may take a lock, so it is not done for each request.
-constexpr env::Duration kLookEvery = env::milliseconds(100);
+constexpr env::Duration kKeyCountPollInterval = env::milliseconds(100);
 constexpr size_t kKeysInStep = 64;
 
 Status TooManyKeys(int64_t limit) {
@@ -159,8 +159,8 @@ class CountJob final : public http::AnswerMaker, public frontend::SlicedWork {
 
 int64_t DeleteLimit::Keys() {
   const env::Time now = slices_->executor().Now();
-  if (looked_at_ == env::Time::Never() || now - looked_at_ >= kLookEvery) {
-    looked_at_ = now;
+  if (polled_at_ == env::Time::Never() || now - polled_at_ >= kKeyCountPollInterval) {
+    polled_at_ = now;
     keys_ = store_.stats().keys;
   }
   return keys_;

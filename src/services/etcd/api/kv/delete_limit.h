@@ -65,8 +65,8 @@ class DeleteLimit {
   const ReadFailures& failures_;
   const int64_t max_deleted_, max_compared_;
   const std::shared_ptr<frontend::SliceQueue> slices_;
-  int64_t keys_ = 0;  // in the store at looked_at_
-  env::Time looked_at_ = env::Time::Never();
+  int64_t keys_ = 0;  // in the store at polled_at_
+  env::Time polled_at_ = env::Time::Never();
 };
 
 }  // namespace cairn::etcd

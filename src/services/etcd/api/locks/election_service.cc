@@ -107,7 +107,7 @@ class ElectionService::Observer final : public http::StreamHandler, private http
     etcdserverpb::WatchRequest watch;
     auto& create = *watch.mutable_create_request();
     create.set_start_revision(found.header().revision() + 1);
-    const bool first = !std::exchange(looked_, true);
+    const bool first = !std::exchange(polled_, true);
     has_leader_ = found.kvs_size() > 0;
     if (has_leader_) {
       create.set_key(found.kvs(0).key());
@@ -160,7 +160,7 @@ class ElectionService::Observer final : public http::StreamHandler, private http
   CallOrigin origin_;
   http::StreamCall call_;
   std::string name_;
-  bool asked_ = false, looked_ = false, over_ = false;
+  bool asked_ = false, polled_ = false, over_ = false;
   bool has_leader_ = false;  // the watch is on the leader's key, otherwise on all keys
   int64_t told_;  // the revision of the value that the client has, perhaps from another member
   env::TurnTask find_;

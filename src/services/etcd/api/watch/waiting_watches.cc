@@ -14,7 +14,7 @@ constexpr size_t kMostHeld = 64 << 20;
 constexpr size_t kHeldBytes = 64;
 // When the member has caught up, this many streams continue in one turn.
 constexpr int kHeldStreams = 256;
-constexpr env::Duration kLookAgainAfter = env::milliseconds(20);
+constexpr env::Duration kHeldWatchPollInterval = env::milliseconds(20);
 
 }  // namespace
 
@@ -30,7 +30,7 @@ bool WaitingWatches::Hold(uint64_t stream, std::string_view message) {
   }
   held_[stream].emplace_back(message);
   if (!timer_.waiting()) {
-    timer_.After(kLookAgainAfter, [this] { TakeHeld(); });
+    timer_.After(kHeldWatchPollInterval, [this] { TakeHeld(); });
   }
   return true;
 }
@@ -69,7 +69,7 @@ void WaitingWatches::TakeHeld() {
     }
   }
   if (held_.empty()) return;
-  const env::Duration wait = caught_up ? env::Duration(0) : kLookAgainAfter;
+  const env::Duration wait = caught_up ? env::Duration(0) : kHeldWatchPollInterval;
   timer_.After(wait, [this] { TakeHeld(); });
 }
 
