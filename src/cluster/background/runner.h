@@ -34,7 +34,7 @@ class Board {
 };
 
 // For a job that runs once a `period`, with reports that are at most `longest` old: a tick that
-// divides the period. Its passes pause for the period less half a tick.
+// divides the period. It is rounded down, so pause for `period / tick * tick`.
 inline env::Duration TickDividing(env::Duration period, env::Duration longest) {
   return period / ((period - env::Duration(1)) / longest + 1);
 }

@@ -46,7 +46,7 @@ AutoCompactor::AutoCompactor(env::Executor& executor, replica::Replica& replica,
       job_(runner_, "compact old revisions", "compactions",
            std::bind_front(&AutoCompactor::CompactIfDue, this)) {
   CHECK(options_.on());
-  job_.PauseFor(interval_ - tick_ / 2);
+  job_.PauseFor(interval_ / tick_ * tick_);
   Note();
 }
 
@@ -59,7 +59,7 @@ void AutoCompactor::Note() {
 }
 
 env::Routine<Status> AutoCompactor::CompactIfDue(background::Job& job) {
-  job.PauseFor(interval_ - tick_ / 2);
+  job.PauseFor(interval_ / tick_ * tick_);
   const env::Time began = executor_.Now();
   const int64_t revision = replica_.leader() == self_ ? Due() : 0;
   Note();

@@ -77,7 +77,7 @@ TEST_F(AutoCompactorTest, PeriodicKeepsThePeriod) {
   EXPECT_THAT(Take(), ElementsAre(20));
 }
 
-TEST_F(AutoCompactorTest, ALongPeriodIsLookedAtEachHour) {
+TEST_F(AutoCompactorTest, ALongPeriodIsCompactedEachHour) {
   Start({.period = std::chrono::hours(3)});
   RunMinutes(179);
   EXPECT_THAT(Take(), IsEmpty());
@@ -85,6 +85,19 @@ TEST_F(AutoCompactorTest, ALongPeriodIsLookedAtEachHour) {
   EXPECT_THAT(Take(), ElementsAre(1));
   RunMinutes(120);
   EXPECT_THAT(Take(), ElementsAre(55, 115));
+}
+
+// This period is only a second shorter than eleven intervals between notes.
+TEST_F(AutoCompactorTest, LateTicksDoNotShortenThePeriod) {
+  Start({.period = env::seconds(11 * 360 - 1)});
+  h_.world().RunFor(env::seconds(357));
+  h_.Put("k", "v");
+  h_.world().RunFor(env::seconds(7));
+  h_.host().process()->Pause();
+  h_.world().RunFor(env::seconds(11));
+  h_.host().process()->Resume();
+  h_.world().RunFor(env::seconds(4000));
+  EXPECT_THAT(Take(), ElementsAre(1)) << "revision 1 was current less than a period before";
 }
 
 TEST_F(AutoCompactorTest, AFailedOneIsTriedAgainSoon) {

@@ -34,7 +34,7 @@ Sweeper::Sweeper(env::Executor& executor, const Copy& copy, const Options& optio
       job_(runner_, "delete expired nodes", "nodes", std::bind_front(&Sweeper::Sweep, this),
            [&copy] { return copy.replica.health().ok() && copy.machine.importer() == 0; }) {
   if (copy.board != nullptr) runner_.ReportTo(*copy.board);
-  job_.PauseFor(options_.sweep_interval - tick_ / 2);
+  job_.PauseFor(options_.sweep_interval / tick_ * tick_);
   Sight();
 }
 
@@ -55,7 +55,7 @@ void Sweeper::OnTick() {
 }
 
 env::Routine<Status> Sweeper::Sweep(background::Job& job) {
-  job.PauseFor(options_.sweep_interval - tick_ / 2);
+  job.PauseFor(options_.sweep_interval / tick_ * tick_);
   // A scan of the newest revision cannot be refused.
   const std::unique_ptr<mvcc::RangeScan> scan =
       copy_.machine.store().Scan({.keys = kSweptKeys, .keys_only = true}).value();
