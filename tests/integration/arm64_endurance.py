@@ -29,6 +29,9 @@ from writer import Writer
 import local_cluster  # cluster.py has put it on the path
 
 BUILD = ROOT / "build/arm64"
+# The program that ships. With large pages, the other one would crash in Debian's shared libraries: unlike Linux, qemu
+# does not map the rest of a page in which a file ends.
+PROGRAM = BUILD / "cairn-portable"
 SYSROOT = ROOT / "build/sysroot-arm64/root"
 STEPS = ("units", "data", "cluster")
 # The header of an ELF program for arm64, and the bits of it that count.
@@ -78,7 +81,7 @@ def members_on_arm64(emulated, names):
     def spawn_chosen(member, command, **options):
         if member.name in names:
             assert str(BINARY) in map(str, command), command
-            command = [*emulated, *(str(BUILD / "cairn") if str(word) == str(BINARY) else word for word in command)]
+            command = [*emulated, *(str(PROGRAM) if str(word) == str(BINARY) else word for word in command)]
         spawn(member, command, **options)
     return unittest.mock.patch.object(local_cluster.Process, "spawn", spawn_chosen)
 
@@ -140,7 +143,7 @@ def main():
         if "units" in steps:
             subprocess.run([sys.executable, "-B", ROOT / "tools/test_files.py", BUILD, "-L", "unit",
                             "-R", options.tests], check=True)
-        print("cairn" if set(steps) != {"units"} else "")
+        print(PROGRAM.name if set(steps) != {"units"} else "")
         return
     if hindrance := mounts.isolate(limit_s=24 * 3600):
         sys.exit(f"this machine cannot mount: {hindrance}")
