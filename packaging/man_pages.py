@@ -47,6 +47,6 @@ def pages(commands: list[Command], version: str, date: str) -> dict[str, str]:
               for c in commands}
     body = [line for task, some in itertools.groupby(commands, lambda c: c.task)
             for line in (".SS " + roff(task), *items((c.name, c.summary) for c in some))]
-    result["cairn"] = page("cairn", "replicated key-value store that speaks the etcd v3 API", ["cairn COMMAND"],
+    result["cairn"] = page("cairn", "replicated storage that speaks etcd's API, ZooKeeper and S3", ["cairn COMMAND"],
                            [*body, ".SH FILES", *items(FILES)], [*result, "etcdctl"], footer)
     return {f"{name}.1": text for name, text in result.items()}
