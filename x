@@ -31,9 +31,9 @@ FUZZ_PACKAGES="clang libclang-rt-dev lld llvm"
 # certificates for both.
 BENCH_PACKAGES="etcd-server nghttp2-client openssl"
 # On two idle cores, from a fast machine to a slow one (docs/internals/adding.md#the-build).
-BUILD_TIME="5 to 16 minutes"
-TEST_TIME="5 to 16 minutes"
-RETEST_TIME="1 to 3"
+BUILD_TIME="10 to 30 minutes"
+TEST_TIME="10 to 25 minutes"
+RETEST_TIME="2 to 5"
 ALL_TESTS_TIME="25 to 60 minutes"
 # After this many minutes `./x ci` stops the tests with sanitizers. A run must end within 90.
 CI_MINUTES=78
