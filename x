@@ -30,7 +30,7 @@ FUZZ_PACKAGES="clang libclang-rt-dev lld llvm"
 # The server that `./x bench` measures beside ours, the load generator that it measures its own beside, and what makes
 # certificates for both.
 BENCH_PACKAGES="etcd-server nghttp2-client openssl"
-# On two idle cores, from a fast machine to a slow one (docs/internals/adding.md#the-build).
+# On two cores, from a fast machine to a slow one (docs/internals/adding.md#the-build).
 BUILD_TIME="10 to 30 minutes"
 TEST_TIME="10 to 25 minutes"
 RETEST_TIME="2 to 5"
@@ -287,7 +287,7 @@ build() {
   # Ninja would say that it has nothing to do. By its full name it does not take build.ninja for a file to be made anew.
   ! ninja -C "build/$preset" -f "$PWD/build/$preset/build.ninja" -n "$@" | grep -q 'no work to do' || return 0
   if [ "$1" = cairn ] && [ $# -le 2 ] && [ ! -e "build/$preset/cairn" ]; then
-    say "compiling; the first time this takes $BUILD_TIME on two idle cores"
+    say "compiling; the first time this takes $BUILD_TIME on two cores"
   fi
   NINJA_STATUS="[%f/%t $preset] " cmake --build "build/$preset" -j "$(jobs)" --target "$@" >&2
 }
