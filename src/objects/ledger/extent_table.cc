@@ -452,7 +452,11 @@ void ExtentTable::EndCopy(const Command::EndCopy& end) {
   Entry* entry = Load(end.extent());
   pb::Copy* copy = entry ? FindCopy(&entry->record, end.disk(), end.generation()) : nullptr;
   if (copy == nullptr || copy->state() != pb::Copy::PENDING || copy->recodes()) return;
-  if (end.cancels() && !IsMove(*copy)) return;  // a repair has taken it over
+  if (end.cancels() && !IsMove(*copy)) {
+    // A repair's copy. The collector drops it if there are enough good ones, and they answer.
+    if (SharesMachines(nodes_.all())) entry->changed = entry->collect = true;
+    return;
+  }
   entry->changed = true;
   if (end.lacks_blocks()) return copy->set_partial(true);
   entry->collect = true;

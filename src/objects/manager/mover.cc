@@ -30,6 +30,19 @@ bool SomeShareAMachine(const ManagerContext& context) {
          absl::c_any_of(context.state().spreads(), shares);
 }
 
+// A pending copy that the mover must give up, because it keeps its extent from moving. Usually that
+// is a move which has failed, or a former leader's. But a failed repair also stays pending, and
+// nobody tries it again once a drain has lowered the number of copies.
+const pb::Copy* FindAbandonedCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  for (const pb::Copy& copy : extent.copies()) {
+    if (copy.state() != pb::Copy::PENDING || IsRecoding(copy)) continue;
+    if (IsMove(copy)) return &copy;
+    const bool collected_anyway = extent.waiting() || extent.session() != 0;
+    if (!collected_anyway && SharesMachines(nodes) && HasAllCopies(extent, nodes)) return &copy;
+  }
+  return nullptr;
+}
+
 // Whether some disk has gained or lost a 64th of its copies' blocks, or of its size in free space.
 bool HaveDisksDrifted(const NodeRecords& then, const NodeRecords& now) {
   const auto drifted = [&](const pb::DiskRecord& disk) {
@@ -180,7 +193,7 @@ env::Routine<uint64_t> Mover::Find(uint64_t from, std::vector<uint64_t>* found) 
   const auto visit = [&](const mvcc::KeyValue& kv) {
     const uint64_t number = LedgerKey::LastNumber(kv.key);
     if (ParseRecord(kv.value, &extent) &&
-        (absl::c_any_of(extent.copies(), IsMove) || Choose(plan, extent))) {
+        (FindAbandonedCopy(extent, context_.nodes()) != nullptr || Choose(plan, extent))) {
       found->push_back(number);
     }
     if (found->size() == kMovesPlannedAtOnce || ++count == kRecordsForAPlan) next = number + 1;
@@ -199,7 +212,7 @@ bool Mover::Begin(uint64_t number) {
   const std::optional<pb::ExtentRecord> extent = context_.FindExtent(number);
   if (!extent || moves_.contains(number)) return true;
   std::optional<Move> move = Move();
-  if (absl::c_none_of(extent->copies(), IsMove)) {
+  if (FindAbandonedCopy(*extent, context_.nodes()) == nullptr) {
     const MovePlan plan(context_.nodes(), moves_);
     move = Choose(plan, *extent);
     if (!move) return true;
@@ -217,11 +230,9 @@ env::Routine<> Mover::Perform(uint64_t number, Move move) {
     const Status copied = co_await Copy(number, move);
     copied.ok() ? job_.Advance() : job_.Note(OfExtent(number, copied));
   }
-  // A move that is still pending has failed, or is a former leader's.
   moves_[number] = {};
   const pb::ExtentRecord extent = context_.FindExtent(number).value_or(pb::ExtentRecord());
-  const auto pending = absl::c_find_if(extent.copies(), IsMove);
-  if (pending != extent.copies().end()) {
+  if (const pb::Copy* pending = FindAbandonedCopy(extent, context_.nodes())) {
     pb::LedgerCommand command;
     command.mutable_end_copy()->set_extent(number);
     command.mutable_end_copy()->set_disk(pending->disk());

@@ -81,6 +81,26 @@ TEST_F(UpkeepTest, ADrainEndsEvenIfItsDiskCanDeleteNothing) {
   EXPECT_EQ(Disk(1).copies() + Disk(1).dropped() + FilesOn(1), 0u);
 }
 
+TEST_F(UpkeepTest, ADrainEndsEvenIfItMakesAFailedRepairNeedless) {
+  StoreMany(5);
+  Drain(3);
+  Run(30);
+  // First the repair's target is drained, and then one of its sources.
+  for (const uint64_t drained : {3, 1}) {
+    nodes_.disks[3].read_only = true;
+    Drain(3, pb::DiskRecord::NONE);
+    Run(5);
+    ASSERT_EQ(std::tuple(Disk(3).copies(), FilesOn(3)), std::tuple(5, 0)) << "they are pending";
+    Drain(drained);
+    Run(5);
+    nodes_.disks[3].read_only = false;
+    Run(60);
+    ASSERT_TRUE(IsDrained(Disk(drained))) << drained;
+    EXPECT_EQ(std::tuple(FilesOn(1) + FilesOn(3), FilesOn(2)), std::tuple(5, 5));
+    ExpectIdle();
+  }
+}
+
 TEST_F(UpkeepTest, AStoreShrinksToOneMachine) {
   StoreMany(5);
   DemandAllCopies();
