@@ -158,6 +158,14 @@ void CountAlike(const pb::Stripe& stripe, bool adding,
 
 }  // namespace
 
+bool IsLeftOver(const pb::ExtentRecord& extent, const pb::Copy& copy, const NodeRecords& nodes) {
+  const bool of_repair = copy.state() == pb::Copy::PENDING && !IsMove(copy) && !IsRecoding(copy);
+  const bool uncollected = copy.state() == pb::Copy::DAMAGED && !extent.waiting();
+  // Before format version 6, a member of 0.4.0 may apply the command too, and would change nothing.
+  return (of_repair || uncollected) && extent.session() == 0 && SharesMachines(nodes) &&
+         HasAllCopies(extent, nodes);
+}
+
 ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
   Indexed indexed;
   if (!IsDead(record)) {
@@ -451,12 +459,13 @@ Result<uint32_t> ExtentTable::BeginMove(const Command::BeginCopy& begin) {
 void ExtentTable::EndCopy(const Command::EndCopy& end) {
   Entry* entry = Load(end.extent());
   pb::Copy* copy = entry ? FindCopy(&entry->record, end.disk(), end.generation()) : nullptr;
-  if (copy == nullptr || copy->state() != pb::Copy::PENDING || copy->recodes()) return;
-  if (end.cancels() && !IsMove(*copy)) {
-    // A repair's copy. The collector drops it if there are enough good ones, and they answer.
-    if (SharesMachines(nodes_.all())) entry->changed = entry->collect = true;
+  if (copy != nullptr && end.cancels() && IsLeftOver(entry->record, *copy, nodes_.all())) {
+    if (copy->state() == pb::Copy::PENDING) MakeStray(copy);
+    entry->changed = entry->collect = true;
     return;
   }
+  if (copy == nullptr || copy->state() != pb::Copy::PENDING || copy->recodes()) return;
+  if (end.cancels() && !IsMove(*copy)) return;  // a repair has taken it over
   entry->changed = true;
   if (end.lacks_blocks()) return copy->set_partial(true);
   entry->collect = true;

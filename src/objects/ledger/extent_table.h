@@ -12,6 +12,11 @@
 
 namespace cairn::objects {
 
+// A drain can lower the number of copies while an extent waits for a repair. The extent then has
+// enough, but its record has not changed, so nothing would remove its damaged copy, or the pending
+// one of a failed try. This finds those. EndCopy with `cancels` hands them to the collector.
+bool IsLeftOver(const pb::ExtentRecord& extent, const pb::Copy& copy, const NodeRecords& nodes);
+
 class ExtentTable {
  public:
   using Command = pb::LedgerCommand;

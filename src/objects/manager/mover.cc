@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/objects/ledger/extent_table.h"
 #include "src/objects/manager/audit.h"
 
 namespace cairn::objects {
@@ -30,17 +31,13 @@ bool SomeShareAMachine(const ManagerContext& context) {
          absl::c_any_of(context.state().spreads(), shares);
 }
 
-// A pending copy that the mover must give up, because it keeps its extent from moving. Usually that
-// is a move which has failed, or a former leader's. But a failed repair also stays pending, and
-// nobody tries it again once a drain has lowered the number of copies.
-const pb::Copy* FindAbandonedCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
-  for (const pb::Copy& copy : extent.copies()) {
-    if (copy.state() != pb::Copy::PENDING || IsRecoding(copy)) continue;
-    if (IsMove(copy)) return &copy;
-    const bool collected_anyway = extent.waiting() || extent.session() != 0;
-    if (!collected_anyway && SharesMachines(nodes) && HasAllCopies(extent, nodes)) return &copy;
-  }
-  return nullptr;
+// A copy that could hold up a drain until the mover cancels it. A move that is pending while none
+// runs has failed, or is a former leader's.
+const pb::Copy* FindAbandonedCopy(const ManagerContext& context, const pb::ExtentRecord& extent) {
+  const auto found = absl::c_find_if(extent.copies(), [&](const pb::Copy& copy) {
+    return IsMove(copy) || (IsLeftOver(extent, copy, context.nodes()) && !context.frozen());
+  });
+  return found != extent.copies().end() ? &*found : nullptr;
 }
 
 // Whether some disk has gained or lost a 64th of its copies' blocks, or of its size in free space.
@@ -193,7 +190,7 @@ env::Routine<uint64_t> Mover::Find(uint64_t from, std::vector<uint64_t>* found) 
   const auto visit = [&](const mvcc::KeyValue& kv) {
     const uint64_t number = LedgerKey::LastNumber(kv.key);
     if (ParseRecord(kv.value, &extent) &&
-        (FindAbandonedCopy(extent, context_.nodes()) != nullptr || Choose(plan, extent))) {
+        (FindAbandonedCopy(context_, extent) != nullptr || Choose(plan, extent))) {
       found->push_back(number);
     }
     if (found->size() == kMovesPlannedAtOnce || ++count == kRecordsForAPlan) next = number + 1;
@@ -212,7 +209,7 @@ bool Mover::Begin(uint64_t number) {
   const std::optional<pb::ExtentRecord> extent = context_.FindExtent(number);
   if (!extent || moves_.contains(number)) return true;
   std::optional<Move> move = Move();
-  if (FindAbandonedCopy(*extent, context_.nodes()) == nullptr) {
+  if (FindAbandonedCopy(context_, *extent) == nullptr) {
     const MovePlan plan(context_.nodes(), moves_);
     move = Choose(plan, *extent);
     if (!move) return true;
@@ -232,11 +229,11 @@ env::Routine<> Mover::Perform(uint64_t number, Move move) {
   }
   moves_[number] = {};
   const pb::ExtentRecord extent = context_.FindExtent(number).value_or(pb::ExtentRecord());
-  if (const pb::Copy* pending = FindAbandonedCopy(extent, context_.nodes())) {
+  if (const pb::Copy* copy = FindAbandonedCopy(context_, extent)) {
     pb::LedgerCommand command;
     command.mutable_end_copy()->set_extent(number);
-    command.mutable_end_copy()->set_disk(pending->disk());
-    command.mutable_end_copy()->set_generation(pending->generation());
+    command.mutable_end_copy()->set_disk(copy->disk());
+    command.mutable_end_copy()->set_generation(copy->generation());
     command.mutable_end_copy()->set_cancels(true);
     const Status cancelled = co_await context_.Propose(command);
     job_.Note(cancelled);

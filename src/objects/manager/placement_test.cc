@@ -67,6 +67,27 @@ class PlacementTest : public ManagerTest {
   uint32_t disk_copies_ = kMaxCopies;
 };
 
+TEST_F(PlacementTest, ALeftOverCopyIsCancelledOnlyOnceAllMembersWouldDoSo) {
+  for (uint64_t machine = 1; machine <= 3; ++machine) AddMachine(machine, 1);
+  Run(30);
+  const Made extent = Store(1);
+  Run(5);
+  Damage(extent.id, 30, 1);
+  Drain(30);
+  pb::LedgerCommand cancel;
+  cancel.mutable_end_copy()->set_extent(extent.id.number);
+  cancel.mutable_end_copy()->set_disk(30);
+  cancel.mutable_end_copy()->set_generation(1);
+  cancel.mutable_end_copy()->set_cancels(true);
+  Must(cancel);
+  EXPECT_FALSE(Extent(extent.id).waiting());
+  Run(5);
+  ExpectIdle();
+  Upgrade();
+  Run(30);
+  EXPECT_TRUE(IsDrained(Disk(30)));
+}
+
 TEST_F(PlacementTest, AFullSecondMachineStopsNoRepair) {
   Build(1, 6);
   const Made stripe = StoreLarge(), copies = Store(1);

@@ -13,6 +13,16 @@ class UpkeepTest : public ManagerTest {
   void DemandAllCopies() {
     after_command_ = [this] { ASSERT_EQ(MissingCopies(state(), ReadNodes(store())), 0u); };
   }
+  // Five extents end up with good copies on the disks 1 and 2, and a pending one on 3.
+  void FailRepairsToDisk3() {
+    StoreMany(5);
+    Drain(3);
+    Run(30);
+    nodes_.disks[3].read_only = true;
+    Drain(3, pb::DiskRecord::NONE);
+    Run(5);
+    ASSERT_EQ(std::tuple(Disk(3).copies(), FilesOn(3)), std::tuple(5, 0));
+  }
   uint32_t FilesOn(uint64_t disk) { return static_cast<uint32_t>(nodes_.disks[disk].files.size()); }
 
   std::vector<Made> extents_;
@@ -81,24 +91,37 @@ TEST_F(UpkeepTest, ADrainEndsEvenIfItsDiskCanDeleteNothing) {
   EXPECT_EQ(Disk(1).copies() + Disk(1).dropped() + FilesOn(1), 0u);
 }
 
-TEST_F(UpkeepTest, ADrainEndsEvenIfItMakesAFailedRepairNeedless) {
-  StoreMany(5);
+TEST_F(UpkeepTest, ADrainToFewerCopiesEndsThoughRepairsToItsDiskHaveFailed) {
+  FailRepairsToDisk3();
+  Drain(3);
+  Run(60);
+  EXPECT_TRUE(IsDrained(Disk(3)));
+  nodes_.disks[3].read_only = false;
+  Run(40);
+  EXPECT_EQ(Disk(3).copies(), 0u);
+  ExpectIdle();
+}
+
+TEST_F(UpkeepTest, ADrainToFewerCopiesEndsThoughRepairsFromItsDiskHaveFailed) {
+  FailRepairsToDisk3();
+  nodes_.disks[1].read_only = true;  // so the collector never hears from all good copies
+  Drain(1);
+  DemandAllCopies();
+  Run(5);
+  nodes_.disks[3].read_only = false;
+  Run(60);
+  EXPECT_TRUE(IsDrained(Disk(1)));
+  EXPECT_EQ(std::tuple(FilesOn(2), FilesOn(3)), std::tuple(5, 5));
+}
+
+TEST_F(UpkeepTest, ADrainToFewerCopiesEndsThoughADamagedCopyHasNotBeenRepaired) {
+  StoreMany(2);
+  Damage(extents_[0].id, 3, 1);
   Drain(3);
   Run(30);
-  // First the repair's target is drained, and then one of its sources.
-  for (const uint64_t drained : {3, 1}) {
-    nodes_.disks[3].read_only = true;
-    Drain(3, pb::DiskRecord::NONE);
-    Run(5);
-    ASSERT_EQ(std::tuple(Disk(3).copies(), FilesOn(3)), std::tuple(5, 0)) << "they are pending";
-    Drain(drained);
-    Run(5);
-    nodes_.disks[3].read_only = false;
-    Run(60);
-    ASSERT_TRUE(IsDrained(Disk(drained))) << drained;
-    EXPECT_EQ(std::tuple(FilesOn(1) + FilesOn(3), FilesOn(2)), std::tuple(5, 5));
-    ExpectIdle();
-  }
+  EXPECT_TRUE(IsDrained(Disk(3)));
+  EXPECT_EQ(FilesOn(3), 0u);
+  ExpectIdle();
 }
 
 TEST_F(UpkeepTest, AStoreShrinksToOneMachine) {
