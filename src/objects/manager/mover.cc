@@ -31,13 +31,23 @@ bool SomeShareAMachine(const ManagerContext& context) {
          absl::c_any_of(context.state().spreads(), shares);
 }
 
-// A copy that could hold up a drain until the mover cancels it. A move that is pending while none
-// runs has failed, or is a former leader's.
+// A copy that stays until the mover cancels it. A move that is pending while none runs has failed,
+// or is a former leader's.
 const pb::Copy* FindAbandonedCopy(const ManagerContext& context, const pb::ExtentRecord& extent) {
   const auto found = absl::c_find_if(extent.copies(), [&](const pb::Copy& copy) {
     return IsMove(copy) || (IsLeftOver(extent, copy, context.nodes()) && !context.frozen());
   });
   return found != extent.copies().end() ? &*found : nullptr;
+}
+
+// For a copy that goes without a successor. Nothing pulls the blocks then, and the copies that stay
+// may have rotted since the last scrub.
+env::Routine<Status> CheckGoodCopies(ManagerContext& context, uint64_t number) {
+  const Result<AuditOutcome> audit = co_await Audit(context, number, AuditDepth::kGoodCopies);
+  if (!audit.ok()) co_return audit.status();
+  if (audit->unanswered || audit->bad_copies > 0)
+    co_return Status(StatusCode::kUnavailable, "a copy is damaged, or does not answer");
+  co_return OkStatus();
 }
 
 // Whether some disk has gained or lost a 64th of its copies' blocks, or of its size in free space.
@@ -208,16 +218,12 @@ env::Routine<uint64_t> Mover::Find(uint64_t from, std::vector<uint64_t>* found) 
 bool Mover::Begin(uint64_t number) {
   const std::optional<pb::ExtentRecord> extent = context_.FindExtent(number);
   if (!extent || moves_.contains(number)) return true;
-  std::optional<Move> move = Move();
-  if (FindAbandonedCopy(context_, *extent) == nullptr) {
-    const MovePlan plan(context_.nodes(), moves_);
-    move = Choose(plan, *extent);
-    if (!move) return true;
-    if (plan.IsBusy(move->to)) return false;
-  } else if (context_.frozen()) {
-    return true;  // restored records may not know that this move has ended
-  }
-  running_.Start(number, Perform(number, *move));
+  const MovePlan plan(context_.nodes(), moves_);
+  const std::optional<Move> move = Choose(plan, *extent);
+  if (move && plan.IsBusy(move->to)) return false;
+  // The restored records of a frozen store may not know that a pending move has ended.
+  if (move || (!context_.frozen() && FindAbandonedCopy(context_, *extent) != nullptr))
+    running_.Start(number, Perform(number, move.value_or(Move())));
   return true;
 }
 
@@ -228,28 +234,33 @@ env::Routine<> Mover::Perform(uint64_t number, Move move) {
     copied.ok() ? job_.Advance() : job_.Note(OfExtent(number, copied));
   }
   moves_[number] = {};
-  const pb::ExtentRecord extent = context_.FindExtent(number).value_or(pb::ExtentRecord());
-  if (const pb::Copy* copy = FindAbandonedCopy(context_, extent)) {
-    pb::LedgerCommand command;
-    command.mutable_end_copy()->set_extent(number);
-    command.mutable_end_copy()->set_disk(copy->disk());
-    command.mutable_end_copy()->set_generation(copy->generation());
-    command.mutable_end_copy()->set_cancels(true);
-    const Status cancelled = co_await context_.Propose(command);
-    job_.Note(cancelled);
-  }
+  const Status cancelled = co_await CancelAbandonedCopy(number);
+  if (!cancelled.ok()) job_.Note(OfExtent(number, cancelled));
   moves_.erase(number);
 }
 
 env::Routine<Status> Mover::Copy(uint64_t number, Move move) {
   if (move.to == 0) {
-    // No successor pulls the blocks, and the copies that stay may have rotted since the last scrub.
-    const Result<AuditOutcome> audit = co_await Audit(context_, number, AuditDepth::kGoodCopies);
-    if (!audit.ok()) co_return audit.status();
-    if (audit->unanswered || audit->bad_copies > 0)
-      co_return Status(StatusCode::kUnavailable, "a copy is damaged, or does not answer");
+    const Status whole = co_await CheckGoodCopies(context_, number);
+    if (!whole.ok()) co_return whole;
   }
   co_return co_await CopyExtent(context_, number, move.to, move.from);
+}
+
+env::Routine<Status> Mover::CancelAbandonedCopy(uint64_t number) {
+  const pb::ExtentRecord extent = context_.FindExtent(number).value_or(pb::ExtentRecord());
+  const pb::Copy* copy = FindAbandonedCopy(context_, extent);
+  if (copy == nullptr) co_return OkStatus();
+  if (!IsMove(*copy)) {
+    const Status whole = co_await CheckGoodCopies(context_, number);
+    if (!whole.ok()) co_return whole;
+  }
+  pb::LedgerCommand command;
+  command.mutable_end_copy()->set_extent(number);
+  command.mutable_end_copy()->set_disk(copy->disk());
+  command.mutable_end_copy()->set_generation(copy->generation());
+  command.mutable_end_copy()->set_cancels(true);
+  co_return co_await context_.Propose(command);
 }
 
 }  // namespace cairn::objects

@@ -36,6 +36,7 @@ class Mover {
   // An empty move only cancels.
   env::Routine<> Perform(uint64_t number, Move move);
   env::Routine<Status> Copy(uint64_t number, Move move);
+  env::Routine<Status> CancelAbandonedCopy(uint64_t number);
 
   ManagerContext& context_;
   const Repairs& repairs_;

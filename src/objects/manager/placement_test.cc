@@ -67,7 +67,7 @@ class PlacementTest : public ManagerTest {
   uint32_t disk_copies_ = kMaxCopies;
 };
 
-TEST_F(PlacementTest, ALeftOverCopyIsCancelledOnlyOnceAllMembersWouldDoSo) {
+TEST_F(PlacementTest, ALeftOverCopyIsCancelledOnlyAfterTheSwitch) {
   for (uint64_t machine = 1; machine <= 3; ++machine) AddMachine(machine, 1);
   Run(30);
   const Made extent = Store(1);

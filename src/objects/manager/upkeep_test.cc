@@ -124,6 +124,20 @@ TEST_F(UpkeepTest, ADrainToFewerCopiesEndsThoughADamagedCopyHasNotBeenRepaired) 
   ExpectIdle();
 }
 
+TEST_F(UpkeepTest, ADamagedCopyMendsTheLastGoodOneBeforeADrainDropsIt) {
+  StoreMany(1);
+  const Made extent = extents_[0];
+  Drain(3);
+  Run(30);
+  nodes_.disks[1].files[{extent.id, 1}].erase(0);  // nobody has noticed this yet
+  nodes_.disks[2].files[{extent.id, 1}].erase(3);
+  Damage(extent.id, 2, 1);
+  Drain(2);
+  Run(60);
+  EXPECT_TRUE(IsDrained(Disk(2)));
+  EXPECT_EQ(Files(extent), "1.2:0123");
+}
+
 TEST_F(UpkeepTest, AStoreShrinksToOneMachine) {
   StoreMany(5);
   DemandAllCopies();
