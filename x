@@ -534,13 +534,28 @@ cmd_model() {
   exec build/release/tests/model/cairn-model "$@"
 }
 
+# answer_help SCRIPT OPTION...: ends with the script's help if an option asks for it. Nobody should wait for a build to
+# read that.
+answer_help() {
+  script=$1
+  shift
+  case " $* " in
+    *" -h "* | *" --help "*)
+      packages python3
+      exec python3 -B "$script" --help
+      ;;
+  esac
+}
+
 cmd_witness() {
+  answer_help tests/integration/witness_faults.py "$@"
   packages etcd-client openssl
   build release cairn
   exec python3 -B tests/integration/witness_faults.py "$@"
 }
 
 cmd_engines() {
+  answer_help tests/integration/s3_engines.py "$@"
   packages etcd-client openssl
   build release cairn
   exec python3 -B tests/integration/s3_engines.py "$@"
@@ -552,6 +567,7 @@ cmd_soak() {
 }
 
 cmd_mutations() {
+  answer_help tools/mutations.py "$@"
   packages python3
   # shellcheck disable=SC2046
   build mutations $(python3 -B tools/mutations.py --programs)
@@ -559,15 +575,13 @@ cmd_mutations() {
 }
 
 cmd_fuzz() {
-  case " $* " in
-    *" -h "* | *" --help "*) packages python3 ;;
-    *) build fuzz cairn-fuzz ;;
-  esac
+  answer_help tools/fuzz.py "$@"
+  build fuzz cairn-fuzz
   exec python3 -B tools/fuzz.py "$@"
 }
 
 cmd_bench() {
-  case " $* " in *" -h "* | *" --help "*) exec python3 -B bench/compare.py --help ;; esac
+  answer_help bench/compare.py "$@"
   # shellcheck disable=SC2086
   packages $CLIENT_PACKAGES $BENCH_PACKAGES
   case " $* " in *" --zookeeper "* | *" --page"*) packages zookeeper ;; esac

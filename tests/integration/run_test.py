@@ -362,6 +362,15 @@ esac''')
         self.assertEqual(told.returncode, 2, told.stdout)
         self.assertTrue(told.stdout.endswith("unrecognized arguments: --bogus\n"), told.stdout)
 
+    def test_help_needs_no_build(self):
+        self.installed(python3=1)
+        self.stand_in("python3", 'echo "$@"')
+        for command in ("bench", "engines", "fuzz", "mutations", "witness"):
+            for flag in ("-h", "--help"):
+                told = self.x(command, flag)
+                self.assertEqual(told.returncode, 0, told.stdout)
+                self.assertRegex(told.stdout, r"\A-B \S+\.py --help\n\Z")
+
     def test_a_package_counts_only_in_a_version_that_will_do(self):
         for version, missing in (("1.74.0.3", True), ("1.83.0.2+b2", False)):
             self.installed(libboost_dev=version, **{"libboost1.81_dev": "", "_": 1})
