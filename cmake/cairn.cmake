@@ -43,6 +43,12 @@ function(cairn_position_independent)
   endforeach()
 endfunction()
 
+# Lets all of Cairn's targets read the headers in the prefix of `library`, such as /opt/deps/include. Some need them
+# and link no library that would name that folder: the precompiled headers, and the users of xxHash, Boost or zstd.
+function(cairn_include_prefix_of library)
+  include_directories(SYSTEM $<TARGET_PROPERTY:${library},INTERFACE_INCLUDE_DIRECTORIES>)
+endfunction()
+
 # Adds each folder below this one. So a service that comes or goes changes no list.
 function(cairn_add_subfolders)
   file(GLOB lists CONFIGURE_DEPENDS */CMakeLists.txt)
