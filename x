@@ -548,15 +548,15 @@ answer_help() {
 }
 
 cmd_witness() {
-  answer_help tests/integration/witness_faults.py "$@"
   packages etcd-client openssl
+  answer_help tests/integration/witness_faults.py "$@"
   build release cairn
   exec python3 -B tests/integration/witness_faults.py "$@"
 }
 
 cmd_engines() {
-  answer_help tests/integration/s3_engines.py "$@"
   packages etcd-client openssl
+  answer_help tests/integration/s3_engines.py "$@"
   build release cairn
   exec python3 -B tests/integration/s3_engines.py "$@"
 }

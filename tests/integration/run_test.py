@@ -363,7 +363,7 @@ esac''')
         self.assertTrue(told.stdout.endswith("unrecognized arguments: --bogus\n"), told.stdout)
 
     def test_help_needs_no_build(self):
-        self.installed(python3=1)
+        self.installed(python3=1, openssl=1, etcd_client=1)
         self.stand_in("python3", 'echo "$@"')
         for command in ("bench", "engines", "fuzz", "mutations", "witness"):
             for flag in ("-h", "--help"):
