@@ -48,12 +48,11 @@ endif()
 find_package(Threads REQUIRED)
 find_package(absl QUIET)
 include(CheckIncludeFileCXX)
-# Both may come from a prefix that the compiler does not search by itself.
+# Abseil, xxHash and Boost may come from a prefix that the compiler does not search by itself.
 if(absl_FOUND)
   get_target_property(CMAKE_REQUIRED_INCLUDES absl::btree INTERFACE_INCLUDE_DIRECTORIES)
 endif()
 check_include_file_cxx(xxhash.h CAIRN_HAS_XXHASH)
-unset(CMAKE_REQUIRED_INCLUDES)
 if(NOT absl_FOUND OR NOT CAIRN_HAS_XXHASH)
   unset(CAIRN_HAS_XXHASH CACHE)
   message(FATAL_ERROR "Cairn needs Abseil and xxHash. On Debian or Ubuntu: apt-get install libabsl-dev libxxhash-dev")
@@ -87,6 +86,11 @@ endif()
 cairn_include_prefix_of(protobuf::libprotobuf)
 find_package(PkgConfig REQUIRED)
 find_package(OpenSSL REQUIRED)
+find_package(yaml-cpp REQUIRED)
+# Release 0.8 has renamed the target. The linker would take the old name for a library in its own folders.
+if(NOT TARGET yaml-cpp)
+  add_library(yaml-cpp ALIAS yaml-cpp::yaml-cpp)
+endif()
 
 set(folders
   base env env/posix env/posix/guard env/posix/replay env/sim raft

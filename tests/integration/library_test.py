@@ -148,16 +148,20 @@ class LibraryTest(unittest.TestCase):
         self.check_counter(build / "counter")
 
     def test_each_source_gets_the_headers_of_dependencies_in_another_prefix(self):
-        # Debian's Abseil, which claims that its headers lie in a folder that no compiler searches.
-        include, build = self.folder / "include", self.folder / "build"
-        include.mkdir()
+        # Debian's Abseil and protobuf, but each claims that its headers lie in a folder that no compiler searches.
+        abseil, protobuf, build = self.folder / "abseil", self.folder / "protobuf", self.folder / "build"
+        abseil.mkdir()
+        protobuf.mkdir()
+        (protobuf / "google").symlink_to("/usr/include/google")
         (self.folder / "abslConfig.cmake").write_text(
             f"include({next(pathlib.Path('/usr/lib').glob('*/cmake/absl/abslConfig.cmake'))})\n"
-            f"set_target_properties(absl::btree PROPERTIES INTERFACE_INCLUDE_DIRECTORIES {include})\n")
-        run("cmake", "-G", "Ninja", "-S", ROOT, "-B", build, f"-Dabsl_DIR={self.folder}", "-DCAIRN_TESTS=OFF")
+            f"set_target_properties(absl::btree PROPERTIES INTERFACE_INCLUDE_DIRECTORIES {abseil})\n")
+        run("cmake", "-G", "Ninja", "-S", ROOT, "-B", build, "-DCAIRN_TESTS=OFF", f"-Dabsl_DIR={self.folder}",
+            f"-DProtobuf_INCLUDE_DIR={protobuf}")
         sources = json.loads((build / "compile_commands.json").read_text())
         self.assertGreater(len(sources), 50)
-        self.assertEqual([source["file"] for source in sources if f"-isystem {include} " not in source["command"]], [])
+        for folder in (abseil, protobuf):
+            self.assertEqual([each["file"] for each in sources if f"-isystem {folder} " not in each["command"]], [])
 
     def test_core_by_pkg_config(self):
         self.assertIn("every node reads", run(self.compile("c++", "c++20", "raft/replicated_map.cc", "cairn")))

@@ -1,5 +1,3 @@
-find_package(yaml-cpp REQUIRED)
-
 # What a process is told to do, and where it keeps it.
 cairn_library(config
   SOURCES config.cc data_dir.cc descriptors.cc flag_table.cc log_flags.cc memory.cc setting_rules.cc tls_flags.cc

@@ -1,5 +1,3 @@
-find_package(yaml-cpp REQUIRED)
-
 # Sign-on with OpenID Connect, and `cairn login`.
 cairn_library(signon_service
   SOURCES login_command.cc provider.cc provider_settings.cc service.cc web_token.cc

@@ -1,5 +1,3 @@
-find_package(yaml-cpp REQUIRED)
-
 cairn_library(values SOURCES plain_text.cc spelling.cc values.cc DEPS cairn_base absl::strings)
 cairn_position_independent(cairn_values)
 

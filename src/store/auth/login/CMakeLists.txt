@@ -1,7 +1,9 @@
+find_library(CRYPT crypt REQUIRED)
+
 # Who somebody is. What somebody may do is decided by src/store/auth/directory.h.
 cairn_library(auth_credentials
   SOURCES bcrypt.cc digest.cc jwt.cc passwords.cc signing_key.cc simple_tokens.cc token_cache.cc
-  DEPS cairn_env cairn_base OpenSSL::Crypto absl::strings absl::flat_hash_map protobuf::libprotobuf crypt)
+  DEPS cairn_env cairn_base OpenSSL::Crypto absl::strings absl::flat_hash_map protobuf::libprotobuf ${CRYPT})
 # Under ThreadSanitizer, protobuf's headers give Struct another layout than its library has.
 if(CAIRN_SANITIZE STREQUAL thread)
   target_compile_options(cairn_auth_credentials PRIVATE -U__SANITIZE_THREAD__ -D_GLIBCXX_TSAN=1)
