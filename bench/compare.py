@@ -285,4 +285,8 @@ def main(arguments: Sequence[str]) -> int:
 if __name__ == "__main__":
     # Like Ctrl-C, so that the members are stopped too.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    sys.exit(main(sys.argv[1:]))
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except KeyboardInterrupt:
+        print("interrupted", file=sys.stderr)
+        sys.exit(130)
