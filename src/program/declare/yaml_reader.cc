@@ -1,44 +1,19 @@
 #include "src/program/declare/yaml_reader.h"
 
 #include <absl/strings/ascii.h>
-#include <yaml-cpp/eventhandler.h>
 
 #include <algorithm>
 #include <boost/json/serialize.hpp>
 #include <set>
-#include <sstream>
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/services/frontend/config/plain_text.h"
 #include "src/services/frontend/config/spelling.h"
 #include "src/services/frontend/config/values.h"
+#include "src/services/frontend/config/yaml_document.h"
 
 namespace cairn::declare {
 namespace {
-
-// Finds the lines at which a document, its first value and its last value begin.
-class LineFinder final : public YAML::EventHandler {
- public:
-  int start = 0;
-  int line = 0, last = 0;  // 0: it is empty
-
-  void OnDocumentStart(const YAML::Mark& mark) override { start = mark.line + 1; }
-  void OnDocumentEnd() override {}
-  void OnNull(const YAML::Mark&, YAML::anchor_t) override {}
-  void OnAlias(const YAML::Mark&, YAML::anchor_t) override {}
-  void OnScalar(const YAML::Mark& mark, const std::string&, YAML::anchor_t,
-                const std::string&) override {
-    last = mark.line + 1;
-    if (line == 0) line = last;
-  }
-  void OnSequenceStart(const YAML::Mark&, const std::string&, YAML::anchor_t,
-                       YAML::EmitterStyle::value) override {}
-  void OnSequenceEnd() override {}
-  void OnMapStart(const YAML::Mark&, const std::string&, YAML::anchor_t,
-                  YAML::EmitterStyle::value) override {}
-  void OnMapEnd() override {}
-};
 
 std::string JsonString(const std::string& text) {
   return boost::json::serialize(boost::json::string(text));
@@ -69,41 +44,14 @@ void YamlReader::Check(const Item& item, const Status& status) {
 }
 
 YamlReader::Item YamlReader::Parse(std::string_view text) {
-  const auto fail = [this](int line, const std::string& why) {
-    Item nothing{"", YAML::Node(), line};
-    Refuse(nothing, why);
-    return nothing;
-  };
-  const std::string plain = config::PlainText(text);
-  const bool is_json = Trim(plain).starts_with('{');
-  int number = 0;
-  for (const std::string_view line : Split(plain, '\n')) {
-    ++number;
-    if (!IsUtf8(line.substr(0, line.find('#'))) || line.find('\0') != line.npos)
-      return fail(number, "this is not UTF-8; save the file in that encoding");
-    if (!is_json && line.starts_with('\t') && !Trim(line).empty() && !Trim(line).starts_with('#'))
-      return fail(number, "indent with blanks, not with tabs");
+  const Result<YAML::Node> root = config::ParseYamlDocument(text);
+  if (!root.ok()) {
+    status_ = Invalid(path_ + ", " + root.status().message());
+    return {"", YAML::Node(), 1};
   }
-  LineFinder first, second;
-  try {
-    // YAML::LoadAll never ends after some mistakes, and YAML::Load ignores all but the first document.
-    std::istringstream stream(plain + "\n");
-    YAML::Parser parser(stream);
-    parser.HandleNextDocument(first);
-    if (parser.HandleNextDocument(second) &&
-        (second.line != 0 || parser.HandleNextDocument(second)))
-      return fail(second.line != 0 ? second.line : second.start,
-                  "a second document begins here; correct the indentation, or join the two");
-    // An open quote swallows the rest without an error, if that ends with a line break.
-    const YAML::Node root = YAML::Load(plain + "\n#");
-    if (root.IsNull()) return fail(1, "the file declares nothing");
-    return {"the file", root, root.Mark().line + 1};
-  } catch (const YAML::Exception& mistake) {
-    if (mistake.msg == YAML::ErrorMsg::EOF_IN_SCALAR)
-      return fail(first.last, "this quote is never closed");
-    return fail(std::max(mistake.mark.line, 0) + 1,
-                "this is not YAML: " + mistake.msg.substr(0, mistake.msg.find(':')));
-  }
+  Item file{"the file", *root, root->IsNull() ? 1 : root->Mark().line + 1};
+  if (root->IsNull()) Refuse(file, "the file declares nothing");
+  return file;
 }
 
 std::vector<YamlReader::Item> YamlReader::Entries(const Item* item) {

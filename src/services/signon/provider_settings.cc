@@ -2,7 +2,6 @@
 
 #include <yaml-cpp/yaml.h>
 
-#include <algorithm>
 #include <array>
 #include <set>
 #include <utility>
@@ -10,9 +9,12 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/services/frontend/config/values.h"
+#include "src/services/frontend/config/yaml_document.h"
 
 namespace cairn::signon {
 namespace {
+
+using config::FaultAt;
 
 constexpr auto kTextSettings =
     std::to_array<std::pair<std::string_view, std::string ProviderSettings::*>>({
@@ -27,10 +29,6 @@ constexpr auto kTextSettings =
         {"scopes", &ProviderSettings::scopes},
         {"user-claim", &ProviderSettings::user_claim},
     });
-
-Status FaultAt(const YAML::Mark& mark, const std::string& what) {
-  return Invalid("line " + std::to_string(std::max(mark.line, 0) + 1) + ": " + what);
-}
 
 // The parser takes a name twice, and one of the two values would be lost.
 Status CheckMap(const YAML::Node& node, const std::string& example) {
@@ -110,8 +108,10 @@ Result<std::vector<ProviderSettings>> ReadProviders(const YAML::Node& root) {
 }  // namespace
 
 Result<std::vector<ProviderSettings>> ParseProviders(const std::string& yaml) {
+  const Result<YAML::Node> root = config::ParseYamlDocument(yaml);
+  if (!root.ok()) return root.status();
   try {
-    return ReadProviders(YAML::Load(yaml));
+    return ReadProviders(*root);
   } catch (const YAML::Exception& error) {
     return FaultAt(error.mark, error.msg);
   }

@@ -56,6 +56,18 @@ TEST(Providers, AFaultNamesItsLine) {
   }
 }
 
+TEST(Providers, NoPartOfTheFileIsDropped) {
+  const std::string other = "other: {issuer: https://a, audience: b, roles: {c: d}}\n";
+  const auto fault = [](const std::string& text) {
+    return ParseProviders(text).status().message();
+  };
+  EXPECT_THAT(fault(other + "---\n" + kSettings), HasSubstr("line 3: a second document"));
+  EXPECT_THAT(fault(" " + other + kSettings), HasSubstr("line 2: a second document"));
+  EXPECT_THAT(fault(std::string(kSettings) + "  scopes: \"openid\n  lifetime: 5m\n"),
+              HasSubstr("line 5: this quote is never closed"));
+  EXPECT_EQ(ParseProviders("---\n" + other + kSettings + "---\n")->size(), 2u);
+}
+
 TEST(Providers, UrlsNeedNoPortAndCannotAddHeaders) {
   const Result<client::WebUrl> url = client::ParseWebUrl("https://[::1]?a=b");
   EXPECT_THAT((std::vector{url->server.port, url->host, url->path}),
