@@ -16,7 +16,7 @@
 #include "src/services/s3/gateway/policy_document.h"
 #include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/names.h"
-#include "src/services/s3/wiring/webhook_command.h"
+#include "src/services/s3/webhooks/receiver.h"
 #include "src/services/users/right.h"
 #include "src/store/auth/login/bcrypt.h"
 

@@ -13,7 +13,7 @@
 #include "src/services/frontend/config/values.h"
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/protocol/names.h"
-#include "src/services/s3/wiring/webhook_command.h"
+#include "src/services/s3/webhooks/receiver.h"
 
 namespace cairn::declare {
 namespace {

@@ -33,7 +33,7 @@ env::Routine<> GetSetting(Call& call, catalogpb::Setting::Kind kind);
 env::Routine<> PutSetting(Call& call, catalogpb::Setting::Kind kind);
 env::Routine<> DeleteSetting(Call& call, catalogpb::Setting::Kind kind);
 
-// tags.cc
+// object_tagging.cc
 env::Routine<> GetObjectTagging(Call& call);
 env::Routine<> PutObjectTagging(Call& call);
 env::Routine<> DeleteObjectTagging(Call& call);

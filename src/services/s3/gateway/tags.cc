@@ -1,12 +1,8 @@
-// Tags, and the operations on those of an object.
+// Reads and writes the tags of objects, buckets and lifecycle rules.
 #include <algorithm>
 #include <string>
-#include <utility>
 
 #include "src/base/quoted.h"
-#include "src/services/s3/gateway/document.h"
-#include "src/services/s3/gateway/operations.h"
-#include "src/services/s3/gateway/rights.h"
 #include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/limits.h"
 
@@ -43,16 +39,6 @@ MaybeError CheckTagCount(size_t count, int max_tags) {
   if (count <= static_cast<size_t>(max_tags)) return std::nullopt;
   return Error{ErrorCode::kInvalidTag,
                "there may be " + std::to_string(max_tags) + " tags at most"};
-}
-
-env::Routine<> SaveTags(Call& call, catalogpb::Write write, int status) {
-  if (auto error = ReadVersion(call.request().Query("versionId"), write.mutable_set_tags())) {
-    co_return call.Fail(*error);
-  }
-  const catalogpb::WriteReply reply = co_await call.Write(std::move(write));
-  http::AnswerFields& fields = call.Fields();
-  AddVersionFields(reply.object(), false, fields);
-  call.Reply(status, fields);
 }
 
 }  // namespace
@@ -92,27 +78,5 @@ void WriteTags(const StoredHeaders& tags, XmlWriter& xml) {
     xml.Open("Tag").Text("Key", tag.name()).Text("Value", tag.value()).Close();
   }
 }
-
-env::Routine<> GetObjectTagging(Call& call) {
-  const catalogpb::ReadReply found = co_await ReadHead(call);
-  XmlWriter xml("Tagging");
-  WriteTags(found.tags(), xml.Open("TagSet"));
-  http::AnswerFields& fields = call.Fields();
-  AddVersionFields(found.object(), found.versioned(), fields);
-  call.ReplyXml(xml, fields);
-}
-
-env::Routine<> PutObjectTagging(Call& call) {
-  catalogpb::Write write = call.NewWrite();
-  const auto parse = [&write](const XmlElement& root) {
-    return ReadTagging(root, kMaxObjectTags, write.mutable_set_tags()->mutable_tags());
-  };
-  co_await ReadXml(call, "Tagging", parse);
-  // The catalog takes a write without tags for DeleteObjectTagging, so ask for this action first.
-  if (write.set_tags().tags().empty()) co_await call.Read(QuestionOf(call));
-  co_await SaveTags(call, std::move(write), 200);
-}
-
-env::Routine<> DeleteObjectTagging(Call& call) { return SaveTags(call, call.NewWrite(), 204); }
 
 }  // namespace cairn::s3

@@ -1,13 +1,8 @@
 #include "src/services/s3/webhooks/receiver_link.h"
 
-#include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 
-#include <algorithm>
 #include <utility>
-
-#include "src/base/invalid.h"
-#include "src/services/frontend/client/http_fetch.h"
 
 namespace cairn::s3 {
 namespace {
@@ -17,25 +12,6 @@ constexpr env::Duration kReceiverIdleTime = env::seconds(2);
 constexpr size_t kMostReceiverAnswerBytes = 64 << 10;
 
 }  // namespace
-
-Result<Receiver> ReceiverOf(const catalogpb::Webhook& webhook) {
-  const std::string &url = webhook.url(), &token = webhook.token();
-  const Result<client::WebUrl> parsed = client::ParseWebUrl(url);
-  if (!parsed.ok() || parsed->host.find('@') != std::string::npos) {
-    return Invalid(
-        "the URL must be like https://example.com/path, without blanks and #; give a password as "
-        "the token \"Basic BASE64\"");
-  }
-  if (!std::ranges::all_of(token, [](char c) { return absl::ascii_isprint(c); }))
-    return Invalid("the token must be one line of ASCII");
-  std::string head = absl::StrCat("POST ", parsed->path, " HTTP/1.1\r\nHost: ", parsed->host,
-                                  "\r\nUser-Agent: cairn\r\n");
-  if (!token.empty()) {
-    const bool has_scheme = token.find(' ') != std::string::npos;
-    absl::StrAppend(&head, "Authorization: ", has_scheme ? "" : "Bearer ", token, "\r\n");
-  }
-  return Receiver{parsed->server, head + "Content-Type: application/json\r\nContent-Length: "};
-}
 
 env::Future<Status> ReceiverLink::Post(std::string_view body) {
   env::Future<Status> answered;

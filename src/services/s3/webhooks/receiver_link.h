@@ -6,21 +6,12 @@
 #include <string>
 #include <string_view>
 
-#include "proto/cairn/events.pb.h"
 #include "src/base/status.h"
-#include "src/cluster/membership/url.h"
 #include "src/env/routine.h"
 #include "src/net/http/client/http1_client.h"
+#include "src/services/s3/webhooks/receiver.h"
 
 namespace cairn::s3 {
-
-struct Receiver {
-  membership::Url server;
-  std::string head;  // of each request, up to the value of Content-Length
-};
-
-// InvalidArgument says what is wrong with the URL or the token. It repeats no secret.
-Result<Receiver> ReceiverOf(const catalogpb::Webhook& webhook);
 
 class ReceiverLink {
  public:

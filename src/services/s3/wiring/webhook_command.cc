@@ -1,8 +1,5 @@
 #include "src/services/s3/wiring/webhook_command.h"
 
-#include <absl/strings/ascii.h>
-
-#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -12,7 +9,7 @@
 #include "src/services/frontend/client/options.h"
 #include "src/services/objects/verbs.h"
 #include "src/services/s3/protocol/encoding.h"
-#include "src/services/s3/webhooks/receiver_link.h"
+#include "src/services/s3/webhooks/receiver.h"
 
 namespace cairn::s3 {
 namespace {
@@ -26,10 +23,6 @@ std::string ArnOfWebhook(const std::string& name) { return "arn:minio:sqs::" + n
 Status NoSuchWebhook(const std::string& name) {
   return {StatusCode::kNotFound,
           "there is no webhook " + Quoted(name) + "; see `cairn webhook ls`"};
-}
-
-Status BadQueueLimit() {
-  return Invalid("the queue's limit must be from 1 to " + std::to_string(objects::kMaxQueueLimit));
 }
 
 // A member of release 0.4 finds these calls malformed.
@@ -132,22 +125,6 @@ Printed RemoveWebhook(RootClient& cluster, const Invocation& call) {
 }
 
 }  // namespace
-
-Status CheckWebhook(const catalogpb::Webhook& webhook) {
-  const std::string& name = webhook.name();
-  const auto fits = [](char c) {
-    return absl::ascii_isalnum(c) || c == '_' || c == '-' || c == '.';
-  };
-  if (name.empty() || name.size() > objects::kMaxNameBytes || !std::ranges::all_of(name, fits))
-    return Invalid("a webhook's name has 1 to 128 letters, digits, '_', '-' and '.'");
-  if (webhook.limit() > objects::kMaxQueueLimit) return BadQueueLimit();
-  if (webhook.ByteSizeLong() > objects::kMaxWebhookBytes)
-    return Invalid("a webhook's URL and token must fit into 8 KiB together");
-  const Result<Receiver> receiver = ReceiverOf(webhook);
-  if (!receiver.ok() || webhook.ca_file().empty()) return receiver.status();
-  if (receiver->server.tls() && webhook.ca_file().starts_with('/')) return OkStatus();
-  return Invalid("the receiver's CA needs an https:// URL, and an absolute path on the members");
-}
 
 Result<WebhookState> CompareWebhook(RootClient& cluster, const catalogpb::Webhook& webhook) {
   const Result<catalogpb::EventQueue> queue = AskForWebhook(cluster, webhook.name());

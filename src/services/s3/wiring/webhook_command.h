@@ -11,9 +11,6 @@ namespace cairn::s3 {
 
 frontend::Command WebhookCommand();
 
-// InvalidArgument says what is wrong with it.
-Status CheckWebhook(const catalogpb::Webhook& webhook);
-
 enum class WebhookState : uint8_t { kMissing, kDiffers, kSame };
 Result<WebhookState> CompareWebhook(frontend::RootClient& cluster,
                                     const catalogpb::Webhook& webhook);
