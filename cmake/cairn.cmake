@@ -22,6 +22,10 @@ endif()
 if(CAIRN_SANITIZE)
   add_compile_options(-fsanitize=${CAIRN_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CAIRN_SANITIZE})
+  # With this check, Clang 14 fails on a coroutine: "Cannot represent a difference across sections".
+  if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 15)
+    add_compile_options(-fno-sanitize=function)
+  endif()
 endif()
 
 # cairn_library(wal SOURCES a.cc b.cc DEPS cairn_base cairn_env): the target is cairn_wal.

@@ -1,13 +1,14 @@
 # docs/internals/testing.md#fuzzing
-set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc json.cc jwt.cc log.cc peer.cc protobuf.cc
-  tables.cc)
-set(libraries cairn_alarm cairn_auth_credentials cairn_bolt cairn_boost_json cairn_env_sim cairn_http cairn_lease
-  cairn_proto cairn_transport cairn_wal PkgConfig::NGHTTP2)
+set(targets archive.cc bbolt.cc certificate.cc config.cc declaration.cc etcd_log.cc http.cc json.cc jwt.cc log.cc
+  peer.cc protobuf.cc tables.cc)
+set(libraries cairn_alarm cairn_auth cairn_auth_credentials cairn_bolt cairn_boost_json cairn_env_sim cairn_http
+  cairn_lease cairn_proto cairn_transport cairn_values cairn_wal PkgConfig::NGHTTP2)
 # For fuzz_test, which links whole libraries where cairn-fuzz has cairn_fuzzed_files.
-set(whole_libraries cairn_archive cairn_config cairn_etcd_config cairn_etcd_json cairn_etcd_restore)
+set(whole_libraries cairn_archive cairn_config cairn_declare cairn_etcd_config cairn_etcd_json cairn_etcd_restore)
 
 # The libraries of these parsers need nearly the whole server. So only their files are compiled, and the linker drops
-# the functions that no target calls. If it misses a symbol, add that file here.
+# the functions that no target calls. If it misses a symbol, add that file here. It keeps all coroutines,
+# because the sanitizer lists their tables. So a parser should not share its file with one.
 function(cairn_fuzzed_files name)
   list(TRANSFORM ARGN PREPEND ../src/)
   # Every build notices a file that has moved.
@@ -19,7 +20,7 @@ function(cairn_fuzzed_files name)
   if(NOT CAIRN_SANITIZE MATCHES fuzzer)
     return()
   endif()
-  cairn_library(fuzzed_${name} SOURCES ${ARGN} DEPS cairn_proto)
+  cairn_library(fuzzed_${name} SOURCES ${ARGN} DEPS cairn_boost_json cairn_objects_proto cairn_proto)
   target_compile_options(cairn_fuzzed_${name} PRIVATE -ffunction-sections -fdata-sections)
   set(fuzzed ${fuzzed} cairn_fuzzed_${name} PARENT_SCOPE)
 endfunction()
@@ -31,8 +32,11 @@ cairn_fuzzed_files(archive cluster/archive/file.cc cluster/archive/state.cc)
 cairn_fuzzed_files(tls net/tls/ciphers.cc net/tls/host_names.cc net/tls/pem.cc net/tls/self_signed.cc
   net/tls/subject.cc)
 cairn_fuzzed_files(config services/frontend/config/common.cc services/frontend/config/config_file.cc
-  services/frontend/config/flags.cc services/frontend/config/plain_text.cc services/frontend/config/settings_kind.cc
-  services/frontend/config/values.cc)
+  services/frontend/config/flags.cc services/frontend/config/settings_kind.cc services/frontend/config/yaml_document.cc)
+cairn_fuzzed_files(declaration program/declare/declaration.cc program/declare/yaml_reader.cc cluster/monitor/words.cc
+  services/users/right.cc)
+cairn_fuzzed_files(rules services/s3/config/s3_flags.cc services/s3/gateway/cors.cc services/s3/gateway/lifecycle.cc
+  services/s3/gateway/tags.cc services/s3/webhooks/receiver.cc)
 cairn_fuzzed_files(json services/etcd/json/json_codec.cc services/etcd/json/json_decoder.cc)
 cairn_fuzzed_files(etcd services/etcd/backup/records.cc services/etcd/state/guard.cc services/etcd/state/requests.cc
   services/etcd/restore/etcd_log.cc)
@@ -41,7 +45,7 @@ cairn_fuzzed_files(peer cluster/membership/introduction.cc cluster/membership/me
   replication/replica/log/lost_entry_frames.cc replication/replica/reads/query_frames.cc replication/snapshot/snapshot.cc
   cluster/witness/frames.cc)
 cairn_fuzzed_files(applier cluster/apply/applier.cc cluster/apply/common_commands.cc services/frontend/sliced_work.cc
-  cluster/membership/cluster.cc)
+  cluster/apply/site.cc cluster/membership/cluster.cc)
 
 # A service adds its own to all these lists. They stay in one program, which compiles faster.
 file(GLOB services CONFIGURE_DEPENDS */targets.cmake)
@@ -52,14 +56,14 @@ endforeach()
 if(CAIRN_SANITIZE MATCHES fuzzer)
   add_executable(cairn-fuzz main.cc ${targets})
   target_link_libraries(cairn-fuzz PRIVATE ${libraries} cairn_flags absl::btree OpenSSL::SSL yaml-cpp)
-  target_link_options(cairn-fuzz PRIVATE -fsanitize=fuzzer -fuse-ld=lld -Wl,--gc-sections)
+  target_link_options(cairn-fuzz PRIVATE -fsanitize=fuzzer -fuse-ld=lld -Wl,--gc-sections,--error-limit=0)
   foreach(library ${fuzzed})
     target_link_libraries(cairn-fuzz PRIVATE $<TARGET_OBJECTS:${library}>)
     add_dependencies(cairn-fuzz ${library})
   endforeach()
   # The search should not follow branches in these.
   target_compile_options(cairn_proto PRIVATE -O0 -g0 -fno-sanitize=all)
-  foreach(library cairn_alarm cairn_env_sim cairn_lease cairn_mvcc)
+  foreach(library cairn_alarm cairn_auth cairn_env_sim cairn_lease cairn_mvcc)
     target_compile_options(${library} PRIVATE -fno-sanitize=all)
   endforeach()
 else()

@@ -3,7 +3,7 @@ list(APPEND targets mount/frames.cc mount/steps.cc)
 list(APPEND libraries cairn_mount_wire)
 list(APPEND whole_libraries cairn_mount_cleaner)
 
-cairn_fuzzed_files(mount services/mount/cleaner/fsck.cc services/mount/machine/metadata.cc services/mount/machine/chunk.cc
-  services/mount/machine/commands.cc services/mount/machine/contents.cc services/mount/machine/locks.cc
-  services/mount/machine/machine.cc services/mount/machine/nodes.cc services/mount/machine/step_work.cc
-  services/mount/machine/stored.cc services/mount/machine/subtrees.cc)
+# All files of the state machine, but not the libraries that it links.
+get_target_property(machine cairn_mount_machine CAIRN_PATHS)
+list(TRANSFORM machine REPLACE "^src/" "")
+cairn_fuzzed_files(mount ${machine} services/mount/cleaner/fsck.cc services/mount/cleaner/fsck_part.cc)

@@ -2,7 +2,5 @@
 list(APPEND targets s3/data_port.cc s3/policy.cc s3/protocol.cc s3/token.cc)
 list(APPEND libraries cairn_objects_chain cairn_objects_token cairn_s3_form cairn_s3_protocol cairn_objects_proto)
 list(APPEND whole_libraries cairn_s3_gateway)
-cairn_fuzzed_files(policy objects/catalog/policy.cc services/s3/gateway/policy_document.cc)
-if(TARGET cairn_fuzzed_policy)
-  target_link_libraries(cairn_fuzzed_policy PUBLIC cairn_boost_json cairn_objects_proto)
-endif()
+cairn_fuzzed_files(policy objects/catalog/policy.cc services/s3/gateway/policy_document.cc
+  services/s3/gateway/policy_fit.cc services/s3/gateway/records.cc objects/catalog/versions.cc)

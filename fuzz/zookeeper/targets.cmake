@@ -13,4 +13,4 @@ cairn_fuzzed_files(tree services/zookeeper/api/child_lists.cc services/zookeeper
   services/zookeeper/api/reads.cc services/zookeeper/api/reconfig.cc services/zookeeper/api/watch_table.cc
   services/zookeeper/machine/commands.cc services/zookeeper/machine/ensemble.cc services/zookeeper/machine/machine.cc
   services/zookeeper/machine/requests_job.cc services/zookeeper/machine/sessions.cc
-  services/zookeeper/machine/state.cc)
+  services/zookeeper/machine/rights.cc services/zookeeper/machine/state.cc)
