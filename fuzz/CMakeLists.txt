@@ -7,8 +7,8 @@ set(libraries cairn_alarm cairn_auth cairn_auth_credentials cairn_bolt cairn_boo
 set(whole_libraries cairn_archive cairn_config cairn_declare cairn_etcd_config cairn_etcd_json cairn_etcd_restore)
 
 # The libraries of these parsers need nearly the whole server. So only their files are compiled, and the linker drops
-# the functions that no target calls. If it misses a symbol, add that file here. It keeps all coroutines,
-# because the sanitizer lists their tables. So a parser should not share its file with one.
+# the functions that no target calls. If it misses a symbol, add that file here. Under AddressSanitizer the linker
+# drops no coroutine, so a parser should not share its file with one.
 function(cairn_fuzzed_files name)
   list(TRANSFORM ARGN PREPEND ../src/)
   # Every build notices a file that has moved.

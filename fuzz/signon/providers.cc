@@ -12,8 +12,10 @@ void Read(std::string_view input) {
   }
   for (const ProviderSettings& provider : *providers) {
     // Host and path go into a request as they are.
-    const Result<client::WebUrl> url = ParseProviderUrl(provider, provider.issuer);
-    CHECK(!url.ok() || (url->host + url->path).find_first_of(" \r\n") == std::string::npos);
+    for (const std::string& text : {provider.issuer, provider.keys_url}) {
+      const Result<client::WebUrl> url = ParseProviderUrl(provider, text);
+      CHECK(!url.ok() || (url->host + url->path).find_first_of(" \r\n") == std::string::npos);
+    }
   }
 }
 
