@@ -166,6 +166,25 @@ bool IsLeftOver(const pb::ExtentRecord& extent, const pb::Copy& copy, const Node
          HasAllCopies(extent, nodes);
 }
 
+bool DropSurplus(pb::ExtentRecord* record, const NodeRecords& nodes) {
+  const bool enough = HasAllCopies(*record, nodes);
+  bool dropped = false;
+  for (pb::Copy& copy : *record->mutable_copies()) {
+    if (copy.state() == pb::Copy::GOOD || copy.state() == pb::Copy::DROPPED) continue;
+    if (IsMove(copy) || IsRecoding(copy)) continue;
+    // Its machine may return, and it is then worth more than its stand-in.
+    if (copy.state() == pb::Copy::AWAY && FindStandIn(record, nodes, copy) != nullptr) continue;
+    const bool replaced = absl::c_any_of(record->copies(), [&](const pb::Copy& other) {
+      return other.disk() == copy.disk() && other.state() == pb::Copy::GOOD &&
+             FragmentOf(other) == FragmentOf(copy);
+    });
+    if (!enough && !replaced) continue;
+    copy.set_state(pb::Copy::DROPPED);
+    dropped = true;
+  }
+  return dropped;
+}
+
 ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
   Indexed indexed;
   if (!IsDead(record)) {
@@ -654,7 +673,7 @@ void ExtentTable::Collected(const Command::Collected::Item& item) {
   }
   // Copies are given up only for others that have just answered, on disks whose files are known.
   pb::ExtentRecord smaller = record;
-  if (!DropSurplus(&smaller)) {
+  if (!DropSurplus(&smaller, nodes_.all())) {
     record.set_waiting(again);
     record.set_owed(owed);
     if (!again) record.set_swept_bytes(std::min(item.removed_bytes(), record.removed_bytes()));
@@ -663,26 +682,6 @@ void ExtentTable::Collected(const Command::Collected::Item& item) {
     record = std::move(smaller);
     entry->collect = true;
   }
-}
-
-bool ExtentTable::DropSurplus(pb::ExtentRecord* record) {
-  const bool enough = HasAllCopies(*record, nodes_.all());
-  bool dropped = false;
-  for (pb::Copy& copy : *record->mutable_copies()) {
-    if (copy.state() == pb::Copy::GOOD || copy.state() == pb::Copy::DROPPED) continue;
-    if (IsMove(copy) || IsRecoding(copy)) continue;
-    // Its machine may return, and it is then worth more than its stand-in.
-    if (copy.state() == pb::Copy::AWAY && FindStandIn(record, nodes_.all(), copy) != nullptr)
-      continue;
-    const bool replaced = absl::c_any_of(record->copies(), [&](const pb::Copy& other) {
-      return other.disk() == copy.disk() && other.state() == pb::Copy::GOOD &&
-             FragmentOf(other) == FragmentOf(copy);
-    });
-    if (!enough && !replaced) continue;
-    copy.set_state(pb::Copy::DROPPED);
-    dropped = true;
-  }
-  return dropped;
 }
 
 void ExtentTable::Save() {

@@ -16,6 +16,9 @@ namespace cairn::objects {
 // enough, but its record has not changed, so nothing would remove its damaged copy, or the pending
 // one of a failed try. This finds those. EndCopy with `cancels` hands them to the collector.
 bool IsLeftOver(const pb::ExtentRecord& extent, const pb::Copy& copy, const NodeRecords& nodes);
+// Gives up the copies that the good ones make needless, as the command Collected does once all good
+// ones have answered. Returns whether there were any.
+bool DropSurplus(pb::ExtentRecord* record, const NodeRecords& nodes);
 
 class ExtentTable {
  public:
@@ -91,7 +94,6 @@ class ExtentTable {
   Status RefillStripe(Command::Recode recode, Entry* entry);
   void Tally(const Indexed& from, const Indexed& to);
   void CountStripe(const pb::Stripe& stripe, bool adding);
-  bool DropSurplus(pb::ExtentRecord* record);
   void Reindex(uint64_t extent, const Indexed& from, const Indexed& to);
 
   LedgerTxn& txn_;

@@ -174,6 +174,14 @@ env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t numbe
   co_return outcome;
 }
 
+env::Routine<Status> CheckGoodCopies(ManagerContext& context, uint64_t number) {
+  const Result<AuditOutcome> audit = co_await Audit(context, number, AuditDepth::kGoodCopies);
+  if (!audit.ok()) co_return audit.status();
+  if (audit->unanswered || audit->bad_copies > 0)
+    co_return Status(StatusCode::kUnavailable, "a copy is damaged, or does not answer");
+  co_return OkStatus();
+}
+
 env::Routine<Result<AuditOutcomes>> AuditAll(ManagerContext& context,
                                              const background::Pages& extents, AuditDepth depth) {
   std::map<uint64_t, env::Routine<Result<AuditOutcome>>> audits;

@@ -32,6 +32,8 @@ inline Status NeedsFifthFormat() {
 // If all copies have answered, the ledger gets the lost blocks. An error comes from the store.
 env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t number,
                                          AuditDepth depth);
+// Ok if all copies that count as good are whole. They may have rotted since the last scrub.
+env::Routine<Status> CheckGoodCopies(ManagerContext& context, uint64_t number);
 // Of a page of extents, all at once.
 env::Routine<Result<AuditOutcomes>> AuditAll(ManagerContext& context,
                                              const background::Pages& extents, AuditDepth depth);

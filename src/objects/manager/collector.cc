@@ -8,8 +8,10 @@
 #include "src/base/mutation.h"
 #include "src/objects/block_ranges.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/ledger/extent_table.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/ledger/unswept.h"
+#include "src/objects/manager/audit.h"
 #include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
@@ -48,10 +50,22 @@ std::vector<BlockRange> UnfreedBlocks(const pb::ExtentRecord& extent,
 
 bool IsDropped(const pb::Copy& copy) { return copy.state() == pb::Copy::DROPPED; }
 
+// Whether the ledger would answer this report by dropping a copy that may have no successor. Suppose
+// that a drain leaves one copy of two, and the other is damaged. No repair runs then, but the damaged
+// one may have a block that has rotted in the good one. A record does not say whether a copy was
+// replaced, so this holds whenever fewer than kMaxCopies stay.
+bool MayDropUnreplaced(pb::ExtentRecord extent, const pb::LedgerCommand::Collected::Item& item,
+                       const NodeRecords& nodes) {
+  const uint32_t good = GoodCopies(extent);
+  const auto answered = std::ranges::count(item.confirmed(), pb::Copy::GOOD, &pb::Copy::state);
+  return !extent.has_stripe() && good < kMaxCopies && std::cmp_equal(answered, good) &&
+         HasAllCopies(extent, nodes) && DropSurplus(&extent, nodes);
+}
+
 // Nothing: the extent must be tried again.
 using Collected = std::optional<pb::LedgerCommand::Collected::Item>;
 
-env::Routine<Collected> FreeDeadBlocks(const ManagerContext& context, uint64_t number,
+env::Routine<Collected> FreeDeadBlocks(ManagerContext& context, uint64_t number,
                                        pb::ExtentRecord extent, std::vector<BlockRange> live,
                                        background::Job& job) {
   struct Order {
@@ -91,6 +105,13 @@ env::Routine<Collected> FreeDeadBlocks(const ManagerContext& context, uint64_t n
     failed |= !status.ok() && order.sound;
   }
   if (failed && absl::c_none_of(item.confirmed(), IsDropped)) co_return std::nullopt;
+  if (MayDropUnreplaced(extent, item, context.nodes())) {
+    const Status whole = co_await CheckGoodCopies(context, number);
+    if (!whole.ok()) {
+      job.Note(OfExtent(number, whole));
+      co_return std::nullopt;
+    }
+  }
   co_return item;
 }
 

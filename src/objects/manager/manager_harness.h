@@ -35,6 +35,7 @@ class FakeNodes final : public NodeClient {
     uint64_t errors = 0;
     bool has_reserve = true;  // otherwise a pull fails without `free_bytes`
     bool is_old = false;      // its node has release 0.4.0
+    bool verifies = true;     // otherwise it fails each order to read a copy through
   };
 
   explicit FakeNodes(env::Executor& executor) : executor_(executor) {}
@@ -101,7 +102,8 @@ class FakeNodes final : public NodeClient {
         }
       }
       ++verified;
-      disks[place.disk.value].up ? done(bad) : done(Away());
+      const FakeDisk& disk = disks[place.disk.value];
+      disk.up&& disk.verifies ? done(bad) : done(Away());
     };
     Later(std::move(read), read_time);
   }

@@ -40,16 +40,6 @@ const pb::Copy* FindAbandonedCopy(const ManagerContext& context, const pb::Exten
   return found != extent.copies().end() ? &*found : nullptr;
 }
 
-// For a copy that goes without a successor. Nothing pulls the blocks then, and the copies that stay
-// may have rotted since the last scrub.
-env::Routine<Status> CheckGoodCopies(ManagerContext& context, uint64_t number) {
-  const Result<AuditOutcome> audit = co_await Audit(context, number, AuditDepth::kGoodCopies);
-  if (!audit.ok()) co_return audit.status();
-  if (audit->unanswered || audit->bad_copies > 0)
-    co_return Status(StatusCode::kUnavailable, "a copy is damaged, or does not answer");
-  co_return OkStatus();
-}
-
 // Whether some disk has gained or lost a 64th of its copies' blocks, or of its size in free space.
 bool HaveDisksDrifted(const NodeRecords& then, const NodeRecords& now) {
   const auto drifted = [&](const pb::DiskRecord& disk) {
@@ -241,6 +231,7 @@ env::Routine<> Mover::Perform(uint64_t number, Move move) {
 
 env::Routine<Status> Mover::Copy(uint64_t number, Move move) {
   if (move.to == 0) {
+    // It must go on counting as good if the copies that stay need a repair.
     const Status whole = co_await CheckGoodCopies(context_, number);
     if (!whole.ok()) co_return whole;
   }
@@ -251,10 +242,6 @@ env::Routine<Status> Mover::CancelAbandonedCopy(uint64_t number) {
   const pb::ExtentRecord extent = context_.FindExtent(number).value_or(pb::ExtentRecord());
   const pb::Copy* copy = FindAbandonedCopy(context_, extent);
   if (copy == nullptr) co_return OkStatus();
-  if (!IsMove(*copy)) {
-    const Status whole = co_await CheckGoodCopies(context_, number);
-    if (!whole.ok()) co_return whole;
-  }
   pb::LedgerCommand command;
   command.mutable_end_copy()->set_extent(number);
   command.mutable_end_copy()->set_disk(copy->disk());

@@ -23,6 +23,16 @@ class UpkeepTest : public ManagerTest {
     Run(5);
     ASSERT_EQ(std::tuple(Disk(3).copies(), FilesOn(3)), std::tuple(5, 0));
   }
+  // They lie on the disks 1 and 2, and lack different blocks. Nobody has noticed that yet.
+  Made StoreTwoRottenCopies() {
+    StoreMany(1);
+    const Made extent = extents_[0];
+    Drain(3);
+    Run(30);
+    nodes_.disks[1].files[{extent.id, 1}].erase(0);
+    nodes_.disks[2].files[{extent.id, 1}].erase(3);
+    return extent;
+  }
   uint32_t FilesOn(uint64_t disk) { return static_cast<uint32_t>(nodes_.disks[disk].files.size()); }
 
   std::vector<Made> extents_;
@@ -125,17 +135,46 @@ TEST_F(UpkeepTest, ADrainToFewerCopiesEndsThoughADamagedCopyHasNotBeenRepaired) 
 }
 
 TEST_F(UpkeepTest, ADamagedCopyMendsTheLastGoodOneBeforeADrainDropsIt) {
-  StoreMany(1);
-  const Made extent = extents_[0];
-  Drain(3);
-  Run(30);
-  nodes_.disks[1].files[{extent.id, 1}].erase(0);  // nobody has noticed this yet
-  nodes_.disks[2].files[{extent.id, 1}].erase(3);
+  const Made extent = StoreTwoRottenCopies();
   Damage(extent.id, 2, 1);
   Drain(2);
   Run(60);
   EXPECT_TRUE(IsDrained(Disk(2)));
   EXPECT_EQ(Files(extent), "1.2:0123");
+}
+
+TEST_F(UpkeepTest, ACopyThatIsFoundDamagedDuringADrainStillMendsTheLastGoodOne) {
+  const Made extent = StoreTwoRottenCopies();
+  Drain(2);
+  Damage(extent.id, 2, 1);
+  Run(60);
+  EXPECT_TRUE(IsDrained(Disk(2)));
+  EXPECT_EQ(Files(extent), "1.2:0123");
+}
+
+TEST_F(UpkeepTest, ADamagedCopyStaysWhileTheLastGoodOneCannotBeRead) {
+  const Made extent = StoreTwoRottenCopies();
+  nodes_.disks[1].verifies = false;
+  Drain(2);
+  Damage(extent.id, 2, 1);
+  Run(30);
+  EXPECT_FALSE(IsDrained(Disk(2)));
+  nodes_.disks[1].verifies = true;
+  Run(120);
+  EXPECT_EQ(Files(extent), "1.2:0123");
+}
+
+TEST_F(UpkeepTest, AFailedRepairDoesNotHoldUpTheDrainOfADiskThatCannotBeRead) {
+  FailRepairsToDisk3();
+  nodes_.disks[1].verifies = false;
+  nodes_.disks[1].read_only = true;
+  Drain(1);
+  DemandAllCopies();
+  Run(5);
+  nodes_.disks[3].read_only = false;
+  Run(60);
+  EXPECT_TRUE(IsDrained(Disk(1)));
+  EXPECT_EQ(std::tuple(FilesOn(2), FilesOn(3)), std::tuple(5, 5));
 }
 
 TEST_F(UpkeepTest, AStoreShrinksToOneMachine) {
