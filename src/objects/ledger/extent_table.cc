@@ -156,16 +156,6 @@ void CountAlike(const pb::Stripe& stripe, bool adding,
   if (alike.extents() == 0) all->erase(found);
 }
 
-}  // namespace
-
-bool IsLeftOver(const pb::ExtentRecord& extent, const pb::Copy& copy, const NodeRecords& nodes) {
-  const bool of_repair = copy.state() == pb::Copy::PENDING && !IsMove(copy) && !IsRecoding(copy);
-  const bool uncollected = copy.state() == pb::Copy::DAMAGED && !extent.waiting();
-  // Before format version 6, a member of 0.4.0 may apply the command too, and would change nothing.
-  return (of_repair || uncollected) && extent.session() == 0 && SharesMachines(nodes) &&
-         HasAllCopies(extent, nodes);
-}
-
 bool DropSurplus(pb::ExtentRecord* record, const NodeRecords& nodes) {
   const bool enough = HasAllCopies(*record, nodes);
   bool dropped = false;
@@ -183,6 +173,23 @@ bool DropSurplus(pb::ExtentRecord* record, const NodeRecords& nodes) {
     dropped = true;
   }
   return dropped;
+}
+
+}  // namespace
+
+bool IsLeftOver(const pb::ExtentRecord& extent, const pb::Copy& copy, const NodeRecords& nodes) {
+  const bool of_repair = copy.state() == pb::Copy::PENDING && !IsMove(copy) && !IsRecoding(copy);
+  const bool uncollected = copy.state() == pb::Copy::DAMAGED && !extent.waiting();
+  // Before format version 6, a member of 0.4.0 may apply the command too, and would change nothing.
+  return (of_repair || uncollected) && extent.session() == 0 && SharesMachines(nodes) &&
+         HasAllCopies(extent, nodes);
+}
+
+bool NeedsReadBeforeDrop(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  if (extent.has_stripe() || GoodCopies(extent) >= kMaxCopies || !HasAllCopies(extent, nodes))
+    return false;
+  pb::ExtentRecord smaller = extent;
+  return DropSurplus(&smaller, nodes);
 }
 
 ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
@@ -671,6 +678,8 @@ void ExtentTable::Collected(const Command::Collected::Item& item) {
     owed |= !confirmed(copy);
     if (copy.state() == pb::Copy::GOOD) vouched &= confirmed(copy) && disk.surveyed();
   }
+  // A drain may have begun, or a disk have gone away, since the collector saw the record.
+  if (item.unread() && NeedsReadBeforeDrop(record, nodes_.all())) return;
   // Copies are given up only for others that have just answered, on disks whose files are known.
   pb::ExtentRecord smaller = record;
   if (!DropSurplus(&smaller, nodes_.all())) {

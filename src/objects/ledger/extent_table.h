@@ -16,9 +16,12 @@ namespace cairn::objects {
 // enough, but its record has not changed, so nothing would remove its damaged copy, or the pending
 // one of a failed try. This finds those. EndCopy with `cancels` hands them to the collector.
 bool IsLeftOver(const pb::ExtentRecord& extent, const pb::Copy& copy, const NodeRecords& nodes);
-// Gives up the copies that the good ones make needless, as the command Collected does once all good
-// ones have answered. Returns whether there were any.
-bool DropSurplus(pb::ExtentRecord* record, const NodeRecords& nodes);
+
+// Whether Collected would drop a copy that may have no successor. Suppose that a drain leaves one
+// copy of two, and the other is damaged. No repair runs then, but the damaged copy may have a block
+// that has rotted in the good one. A record does not say whether a copy was replaced, so this holds
+// whenever fewer than kMaxCopies stay.
+bool NeedsReadBeforeDrop(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 
 class ExtentTable {
  public:

@@ -173,6 +173,13 @@ class LedgerHarness {
     command.mutable_release()->add_handles(handle.number);
     Must(command);
   }
+  void SetDisk(uint64_t id, pb::DiskRecord::State state, bool full = false) {
+    pb::LedgerCommand command;
+    pb::DiskRecord& disk = *command.mutable_update_disks()->add_disks() = Disk(id);
+    disk.set_state(state);
+    disk.set_full(full);
+    Must(command);
+  }
   void Damage(ExtentId extent, uint64_t disk, uint32_t generation) {
     Must(DamageCommand({extent, generation}, DiskId(disk)));
   }

@@ -40,13 +40,6 @@ class LedgerTest : public testing::Test, public LedgerHarness {
     *command.mutable_pin()->mutable_list() = list;
     return Try(command);
   }
-  void SetDisk(uint64_t id, pb::DiskRecord::State state, bool full = false) {
-    pb::LedgerCommand command;
-    pb::DiskRecord& disk = *command.mutable_update_disks()->add_disks() = Disk(id);
-    disk.set_state(state);
-    disk.set_full(full);
-    Must(command);
-  }
   pb::LedgerCommand SurveyCommand(uint64_t disk) {
     pb::LedgerCommand command;
     command.mutable_survey()->set_disk(disk);

@@ -175,10 +175,14 @@ env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t numbe
 }
 
 env::Routine<Status> CheckGoodCopies(ManagerContext& context, uint64_t number) {
+  const pb::ExtentRecord extent = context.FindExtent(number).value_or(pb::ExtentRecord());
   const Result<AuditOutcome> audit = co_await Audit(context, number, AuditDepth::kGoodCopies);
   if (!audit.ok()) co_return audit.status();
   if (audit->unanswered || audit->bad_copies > 0)
     co_return Status(StatusCode::kUnavailable, "a copy is damaged, or does not answer");
+  for (const pb::Copy& copy : extent.copies()) {
+    if (copy.state() == pb::Copy::GOOD) context.whole.Note(number, copy, context.now());
+  }
   co_return OkStatus();
 }
 

@@ -50,16 +50,21 @@ std::vector<BlockRange> UnfreedBlocks(const pb::ExtentRecord& extent,
 
 bool IsDropped(const pb::Copy& copy) { return copy.state() == pb::Copy::DROPPED; }
 
-// Whether the ledger would answer this report by dropping a copy that may have no successor. Suppose
-// that a drain leaves one copy of two, and the other is damaged. No repair runs then, but the damaged
-// one may have a block that has rotted in the good one. A record does not say whether a copy was
-// replaced, so this holds whenever fewer than kMaxCopies stay.
-bool MayDropUnreplaced(pb::ExtentRecord extent, const pb::LedgerCommand::Collected::Item& item,
-                       const NodeRecords& nodes) {
-  const uint32_t good = GoodCopies(extent);
+// Has the good copies read if the ledger would answer `item` by dropping another copy, and none is
+// known to be whole. After an error, the item must not be sent.
+env::Routine<Status> CheckBeforeDrop(ManagerContext& context, const pb::ExtentRecord& extent,
+                                     pb::LedgerCommand::Collected::Item& item) {
   const auto answered = std::ranges::count(item.confirmed(), pb::Copy::GOOD, &pb::Copy::state);
-  return !extent.has_stripe() && good < kMaxCopies && std::cmp_equal(answered, good) &&
-         HasAllCopies(extent, nodes) && DropSurplus(&extent, nodes);
+  if (!NeedsReadBeforeDrop(extent, context.nodes())) {
+    context.whole.Forget(item.extent());
+  } else if (context.whole.HasGoodCopyOf(item.extent(), extent)) {
+    co_return OkStatus();
+  } else if (std::cmp_equal(answered, GoodCopies(extent))) {
+    co_return co_await CheckGoodCopies(context, item.extent());
+  }
+  // Before format version 6, a member of 0.4.0 may apply the command too, and would ignore this.
+  item.set_unread(SharesMachines(context.nodes()));
+  co_return OkStatus();
 }
 
 // Nothing: the extent must be tried again.
@@ -105,14 +110,10 @@ env::Routine<Collected> FreeDeadBlocks(ManagerContext& context, uint64_t number,
     failed |= !status.ok() && order.sound;
   }
   if (failed && absl::c_none_of(item.confirmed(), IsDropped)) co_return std::nullopt;
-  if (MayDropUnreplaced(extent, item, context.nodes())) {
-    const Status whole = co_await CheckGoodCopies(context, number);
-    if (!whole.ok()) {
-      job.Note(OfExtent(number, whole));
-      co_return std::nullopt;
-    }
-  }
-  co_return item;
+  const Status checked = co_await CheckBeforeDrop(context, extent, item);
+  if (checked.ok()) co_return item;
+  job.Note(OfExtent(number, checked));
+  co_return std::nullopt;
 }
 
 // It goes through an index in batches: orders to the disks, and then one command.

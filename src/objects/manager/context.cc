@@ -22,6 +22,7 @@ void ManagerContext::Refresh() {
 void ManagerContext::Observe() {
   Refresh();
   refusals.Follow(nodes_);
+  whole.ForgetOld(now());
   std::map<uint64_t, Seen> turns;
   for (const pb::NodeRecord& node : nodes_) {
     for (const pb::DiskRecord& disk : node.disks()) {

@@ -17,6 +17,7 @@
 #include "src/objects/manager/agenda.h"
 #include "src/objects/manager/manager.h"
 #include "src/objects/manager/refusals.h"
+#include "src/objects/manager/whole_copies.h"
 
 namespace cairn::objects {
 
@@ -53,6 +54,7 @@ class ManagerContext {
   const Manager::Parts parts;
   ManagerOptions options;
   Refusals refusals;
+  WholeCopies whole;
   // The collector adds each extent that it has met: the released ones, and those that have lost
   // blocks, or gained or lost a file.
   Agenda to_code, to_move;

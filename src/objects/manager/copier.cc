@@ -64,6 +64,7 @@ env::Routine<Status> PullCopy(ManagerContext& context, uint64_t number, const pb
   const bool lacks_blocks = wants_rest && pulled.code() == StatusCode::kDataLoss;
   const bool ignored = MUTATION("objects-failed-move-counts") && moves;
   if (!pulled.ok() && !lacks_blocks && !ignored) co_return pulled;
+  if (!lacks_blocks && !partial) context.whole.Note(number, copy, context.now());
   pb::LedgerCommand command;
   command.mutable_end_copy()->set_extent(number);
   command.mutable_end_copy()->set_disk(copy.disk());

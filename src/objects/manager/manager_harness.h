@@ -232,6 +232,7 @@ class ManagerTest : public testing::Test, public LedgerHarness {
   std::unique_ptr<Manager> NewManager(ClusterId cluster) {
     const auto propose = [this](std::string command, Manager::Applied done) {
       nodes_.Later([this, command = std::move(command), done = std::move(done)]() mutable {
+        if (before_next_command_) std::exchange(before_next_command_, nullptr)();
         Result<std::string> reply = Apply(command);
         if (after_command_) after_command_();
         done(std::move(reply));
@@ -289,7 +290,7 @@ class ManagerTest : public testing::Test, public LedgerHarness {
   const SessionId session_ = OpenSession();
   ManagerOptions options_{
       .trash_time = env::seconds(10), .repair_after = env::seconds(60), .scrub_interval = {}};
-  std::function<void()> after_command_;  // of a manager
+  std::function<void()> before_next_command_, after_command_;  // of a manager
   bool leads_ = true;
   std::string departed_;
   membership::MajorityClock clock_{executor()};

@@ -164,6 +164,31 @@ TEST_F(UpkeepTest, ADamagedCopyStaysWhileTheLastGoodOneCannotBeRead) {
   EXPECT_EQ(Files(extent), "1.2:0123");
 }
 
+TEST_F(UpkeepTest, AReportOfTheCollectorDropsNoCopyThatHasBecomeSurplusOnItsWay) {
+  Drain(3);
+  Run(30);
+  const Made extent = Store(4);  // which queues it
+  nodes_.disks[1].files[{extent.id, 1}].erase(0);
+  before_next_command_ = [this] {
+    Drain(2);
+    SetDisk(2, pb::DiskRecord::AWAY);
+  };
+  Run(60);
+  EXPECT_TRUE(IsDrained(Disk(2)));
+  EXPECT_EQ(Files(extent), "1.2:0123");
+}
+
+TEST_F(UpkeepTest, AStoreWithTwoCopiesDoesNotReadAgainWhatItHasJustReadOrPulled) {
+  StoreMany(5);
+  Drain(3);
+  Run(30);
+  EXPECT_EQ(nodes_.verified, 15u);
+  AddDisk(4, 4);
+  Drain(1);
+  Run(30);
+  EXPECT_EQ(std::tuple(FilesOn(1), FilesOn(4), nodes_.verified), std::tuple(0, 5, 15));
+}
+
 TEST_F(UpkeepTest, AFailedRepairDoesNotHoldUpTheDrainOfADiskThatCannotBeRead) {
   FailRepairsToDisk3();
   nodes_.disks[1].verifies = false;
