@@ -186,8 +186,7 @@ bool IsLeftOver(const pb::ExtentRecord& extent, const pb::Copy& copy, const Node
 }
 
 bool NeedsReadBeforeDrop(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
-  if (extent.has_stripe() || GoodCopies(extent) >= kMaxCopies || !HasAllCopies(extent, nodes))
-    return false;
+  if (extent.has_stripe() || GoodCopies(extent) >= kMaxCopies) return false;
   pb::ExtentRecord smaller = extent;
   return DropSurplus(&smaller, nodes);
 }
@@ -679,7 +678,11 @@ void ExtentTable::Collected(const Command::Collected::Item& item) {
     if (copy.state() == pb::Copy::GOOD) vouched &= confirmed(copy) && disk.surveyed();
   }
   // A drain may have begun, or a disk have gone away, since the collector saw the record.
-  if (item.unread() && NeedsReadBeforeDrop(record, nodes_.all())) return;
+  const auto no_longer_good = [&](const pb::Copy& done) {
+    return done.state() == pb::Copy::GOOD && FindGoodCopy(&record, done.disk()) == nullptr;
+  };
+  const bool unread = item.unread() || absl::c_any_of(item.confirmed(), no_longer_good);
+  if (unread && SharesMachines(nodes_.all()) && NeedsReadBeforeDrop(record, nodes_.all())) return;
   // Copies are given up only for others that have just answered, on disks whose files are known.
   pb::ExtentRecord smaller = record;
   if (!DropSurplus(&smaller, nodes_.all())) {

@@ -20,7 +20,7 @@ bool IsLeftOver(const pb::ExtentRecord& extent, const pb::Copy& copy, const Node
 // Whether Collected would drop a copy that may have no successor. Suppose that a drain leaves one
 // copy of two, and the other is damaged. No repair runs then, but the damaged copy may have a block
 // that has rotted in the good one. A record does not say whether a copy was replaced, so this holds
-// whenever fewer than kMaxCopies stay.
+// whenever fewer than kMaxCopies stay. A stripe never needs fewer fragments than it had.
 bool NeedsReadBeforeDrop(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 
 class ExtentTable {

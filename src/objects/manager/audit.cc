@@ -107,6 +107,7 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
   AuditOutcome outcome;
   for (int attempt = 1; attempt <= kAuditAttempts; ++attempt) {
     outcome.unanswered = false;
+    outcome.whole.clear();
     outcome.lost.clear();
     Result<std::vector<BlockRange>> live = co_await context.ReadLiveBlocks(number);
     if (!live.ok()) co_return live.status();
@@ -121,6 +122,7 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
     for (const AskedCopy& one : asked) {
       outcome.unanswered |= !one.file;
       if (one.file) outcome.read_blocks += CountBlocks(KeptBlocks(*extent, one.copy, *live));
+      if (one.file && one.file->bad.empty()) outcome.whole.push_back(one.copy);
       damage |= one.file && !one.file->bad.empty();
     }
     if (!damage &&
@@ -175,14 +177,12 @@ env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t numbe
 }
 
 env::Routine<Status> CheckGoodCopies(ManagerContext& context, uint64_t number) {
-  const pb::ExtentRecord extent = context.FindExtent(number).value_or(pb::ExtentRecord());
   const Result<AuditOutcome> audit = co_await Audit(context, number, AuditDepth::kGoodCopies);
   if (!audit.ok()) co_return audit.status();
   if (audit->unanswered || audit->bad_copies > 0)
     co_return Status(StatusCode::kUnavailable, "a copy is damaged, or does not answer");
-  for (const pb::Copy& copy : extent.copies()) {
-    if (copy.state() == pb::Copy::GOOD) context.whole.Note(number, copy, context.now());
-  }
+  for (const pb::Copy& copy : audit->whole)
+    context.whole.Note(number, copy.disk(), copy.generation(), context.now());
   co_return OkStatus();
 }
 

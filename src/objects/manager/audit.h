@@ -19,6 +19,7 @@ struct AuditOutcome {
   uint64_t read_blocks = 0;
   uint32_t bad_copies = 0;       // that counted as good until now
   bool unanswered = false;       // some copy could not be read
+  std::vector<pb::Copy> whole;   // these had all blocks that were read
   std::vector<BlockRange> lost;  // named blocks that no copy has given
 };
 using AuditOutcomes = std::map<uint64_t, AuditOutcome>;  // by extent

@@ -142,6 +142,8 @@ env::Routine<Status> MakeAndVerify(ManagerContext& context, MakeOrder order, con
     if (absl::c_any_of(*found, [](BlockRange range) { return range.begin < kExtentBlocks; }))
       co_return Status(StatusCode::kDataLoss, "a disk cannot read back what it has written");
   }
+  for (const Place& to : order.to)
+    context.whole.Note(order.extent.number, to.disk.value, to.generation, context.now());
   co_return OkStatus();
 }
 

@@ -34,8 +34,9 @@ std::vector<Place> SourcesOf(const pb::ExtentRecord& extent, uint32_t generation
 
 namespace {
 
+// Unless `first_try`, the disk may have the file already, and then confirms it without reading it.
 env::Routine<Status> PullCopy(ManagerContext& context, uint64_t number, const pb::Copy& copy,
-                              std::vector<BlockRange> live) {
+                              std::vector<BlockRange> live, bool first_try) {
   const std::optional<pb::ExtentRecord> extent = context.FindExtent(number);
   if (!extent || IsDead(*extent)) co_return OkStatus();
   std::vector<Place> sources = SourcesOf(*extent, copy.generation(), context.nodes());
@@ -64,7 +65,8 @@ env::Routine<Status> PullCopy(ManagerContext& context, uint64_t number, const pb
   const bool lacks_blocks = wants_rest && pulled.code() == StatusCode::kDataLoss;
   const bool ignored = MUTATION("objects-failed-move-counts") && moves;
   if (!pulled.ok() && !lacks_blocks && !ignored) co_return pulled;
-  if (!lacks_blocks && !partial) context.whole.Note(number, copy, context.now());
+  if (first_try && !lacks_blocks)
+    context.whole.Note(number, copy.disk(), copy.generation(), context.now());
   pb::LedgerCommand command;
   command.mutable_end_copy()->set_extent(number);
   command.mutable_end_copy()->set_disk(copy.disk());
@@ -81,7 +83,8 @@ env::Routine<Status> CopyExtent(ManagerContext& context, uint64_t number, uint64
   command.mutable_begin_copy()->set_extent(number);
   command.mutable_begin_copy()->set_disk(disk);
   command.mutable_begin_copy()->set_replaces(replaces);
-  if (const auto before = context.FindExtent(number); before && replaces == 0) {
+  const std::optional<pb::ExtentRecord> before = context.FindExtent(number);
+  if (before && replaces == 0) {
     const Fragment lacking = Fragment::Of(FragmentToRepair(*before, context.nodes()));
     if (lacking.scheme.coded())
       command.mutable_begin_copy()->set_fragment(FragmentAt(*before, lacking.index).bits());
@@ -98,7 +101,8 @@ env::Routine<Status> CopyExtent(ManagerContext& context, uint64_t number, uint64
   copy.set_disk(disk);
   copy.set_generation(reply.generation());
   copy.set_replaces(replaces);
-  co_return co_await PullCopy(context, number, copy, *std::move(live));
+  const bool first_try = before && SerialOf(copy.generation()) > before->generation();
+  co_return co_await PullCopy(context, number, copy, *std::move(live), first_try);
 }
 
 }  // namespace cairn::objects

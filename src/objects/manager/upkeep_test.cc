@@ -1,4 +1,6 @@
 // Drains, balance, zones, scrubs and failing disks.
+#include <gmock/gmock.h>
+
 #include "src/objects/manager/manager_harness.h"
 
 namespace cairn::objects::upkeep_test {
@@ -176,6 +178,36 @@ TEST_F(UpkeepTest, AReportOfTheCollectorDropsNoCopyThatHasBecomeSurplusOnItsWay)
   Run(60);
   EXPECT_TRUE(IsDrained(Disk(2)));
   EXPECT_EQ(Files(extent), "1.2:0123");
+}
+
+TEST_F(UpkeepTest, AReportOfTheCollectorDropsNothingIfTheCopyThatItReliesOnHasGone) {
+  StoreMany(1);
+  const Made extent = extents_[0];
+  Drain(3);
+  Run(30);
+  nodes_.disks[1].files[{extent.id, 1}].erase(0);
+  after_command_ = [this, armed = false]() mutable {
+    if (state().moved_copies() == 0 || std::exchange(armed, true)) return;
+    before_next_command_ = [this] {
+      Drain(4);
+      SetDisk(4, pb::DiskRecord::AWAY);
+    };
+  };
+  AddDisk(4, 4);
+  Drain(2);
+  Run(60);
+  EXPECT_EQ(Files(extent), "1.3:0123");
+}
+
+TEST_F(UpkeepTest, AFileOfAnEarlierTryIsReadBeforeItReplacesACopy) {
+  const Made extent = StoreTwoRottenCopies();
+  nodes_.disks[2].read_only = true;
+  Damage(extent.id, 2, 1);
+  Run(5);
+  nodes_.disks[2].files[{extent.id, 2}] = {1, 2, 3};  // written after all, and rotten since
+  nodes_.disks[2].read_only = false;
+  Run(120);
+  EXPECT_THAT(Files(extent), testing::MatchesRegex("1[.].:0123 2[.].:0123"));
 }
 
 TEST_F(UpkeepTest, AStoreWithTwoCopiesDoesNotReadAgainWhatItHasJustReadOrPulled) {

@@ -14,8 +14,8 @@ namespace cairn::objects {
 
 class WholeCopies {
  public:
-  void Note(uint64_t extent, const pb::Copy& copy, env::Time now) {
-    seen_[{extent, copy.disk(), copy.generation()}] = now;
+  void Note(uint64_t extent, uint64_t disk, uint32_t generation, env::Time now) {
+    seen_[{extent, disk, generation}] = now;
   }
   bool HasGoodCopyOf(uint64_t extent, const pb::ExtentRecord& record) const {
     return std::ranges::any_of(record.copies(), [&](const pb::Copy& copy) {
