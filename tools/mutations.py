@@ -107,6 +107,7 @@ UNITS = {
     "shard-revision-of-any-term": (SHARDS, STAMPS),
     "shard-root-unconfirmed": (
         "src/services/sharding/order/sharding_order_test", "OrderTest.ARootThatIsCutOffGivesNoTicketAndNoNow"),
+    "shard-sealed-closes": ("src/services/sharding/order/sharding_order_test", "OrderTest.ASealedShardClosesNothing"),
     "snapshot-back-in-time": script("snapshot_never_back_cut"),
     "snapshot-over-newer-state": (
         "src/cluster/member/member_test", "SnapshotsSimTest.ASnapshotThatTheLogHasOvertakenIsNotUsed"),

@@ -127,6 +127,19 @@ TEST_F(OrderTest, AShardThatIsCutOffClosesNothing) {
   EXPECT_GT(Wait(Close("a", now))->value, before.value) << "it is of a later term";
 }
 
+// Its successors may have newer writes by then, so a read there could be stale.
+TEST_F(OrderTest, ASealedShardClosesNothing) {
+  ASSERT_TRUE(Wait(BeginPut("a")).ok());
+  const Now now = *NowAt(kGateway, root_);
+  const std::vector<Shard> from = {list_.Owner("a")}, to = {{GroupId(100), {"", "m"}}};
+  ASSERT_TRUE(Commit(ReplaceCommand(from, to)).ok());
+  ASSERT_TRUE(Wait(Close("a", now)).ok());
+  ASSERT_TRUE(Commit(StepCommand(to[0].group, Replacement::Step::kSealed)).ok());
+  ASSERT_TRUE(
+      Until([&] { return Leading("a").machine().phase() == ShardMachine::Phase::kSealed; }));
+  EXPECT_TRUE(IsMoved(Wait(Close("a", now)).status()));
+}
+
 TEST_F(OrderTest, ACloseWaitsForCommandsThatHaveATicket) {
   ASSERT_TRUE(Wait(BeginPut("a")).ok());
   for (int round = 0; round < 20; ++round) {
