@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,26 @@ TEST(ChecksumTest, PiecesGiveTheChecksumOfTheWhole) {
       at += rest.back().size();
     }
     EXPECT_EQ(Checksum(view.substr(0, cut), rest, seed), expected);
+  }
+}
+
+// Fills the stack below the caller with pairs of `seed` and pairs of zeros.
+[[gnu::noinline]] void LeaveOnStack(uint64_t seed, size_t shift) {
+  std::array<volatile uint64_t, 1'024> words;
+  for (size_t i = 0; i < words.size(); ++i) words[i] = (i + shift) % 4 < 2 ? seed : 0;
+}
+
+// xxHash does not derive a seed's secret if its state has that seed, and a zero two words later.
+TEST(ChecksumTest, LeftoversOnTheStackDoNotMatter) {
+  constexpr uint64_t kSeed = 7;
+  const std::string half(500, 'h');  // a short text needs no secret
+  const std::vector<SharedBytes> rest{SharedBytes::Copy(half)};
+  const uint64_t expected = Checksum(half + half, kSeed);
+  for (size_t shift = 0; shift < 4; ++shift) {
+    LeaveOnStack(kSeed, shift);
+    EXPECT_EQ(Checksum(half, half, kSeed), expected);
+    LeaveOnStack(kSeed, shift);
+    EXPECT_EQ(Checksum(half, rest, kSeed), expected);
   }
 }
 
