@@ -12,6 +12,7 @@ from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tools"))
 
+import fuzz
 import gaps
 import release
 
@@ -55,6 +56,21 @@ class Proof(unittest.TestCase):
         self.assertTrue(self.prove(a="true", b="true"))
         self.assertFalse(self.prove("a", a="false", b="true"))
         self.assertEqual([path.name for path in self.folder.glob("*.passed")], ["b.passed"])
+
+    def test_a_step_keeps_its_progress_only_until_it_has_passed(self):
+        progress = self.folder / "a.progress"
+        self.assertFalse(self.prove(a=f"touch {progress}; false"))
+        self.assertTrue(self.prove(a=f"test -e {progress}"))
+        self.assertFalse(progress.exists())
+
+    def test_fuzzing_resumes_with_the_targets_that_failed_or_were_interrupted(self):
+        fuzzer = self.folder / "fuzzer"  # the name of a target is its exit status
+        fuzzer.write_text(f'#!/bin/sh\n[ $# = 0 ] || exit "${{1#*=}}"\necho 0 1 {fuzz.INTERRUPTED}\n')
+        fuzzer.chmod(0o755)
+        self.enterContext(mock.patch.object(sys, "argv", [
+            "fuzz", f"--binary={fuzzer}", f"--corpus={self.folder}", f"--resume={self.folder}/progress"]))
+        self.assertEqual(fuzz.main(), 1)
+        self.assertEqual(fuzz.parse_options().names, ["1", str(fuzz.INTERRUPTED)])
 
     def test_a_skip_fails_its_step_and_no_other(self):
         self.prove(a="echo 'OK (skipped=1)'", b=f"printf 'x\\t{gaps.SKIPPED}\\t1\\n' >{gaps.NOTES}", c="true")

@@ -29,6 +29,8 @@ def parse_options() -> argparse.Namespace:
                         help="how many targets run at once (default: one for each core)")
     parser.add_argument("--corpus", type=pathlib.Path, default=ROOT / "build/fuzz/corpus",
                         help="keeps inputs for the next run, logs and findings (default: build/fuzz/corpus)")
+    parser.add_argument("--resume", type=pathlib.Path, metavar="FILE",
+                        help="note there the targets that have passed, and leave out those that it names")
     parser.add_argument("--binary", type=pathlib.Path, default=ROOT / "build/fuzz/fuzz/cairn-fuzz",
                         help=argparse.SUPPRESS)
     options = parser.parse_args()
@@ -39,6 +41,10 @@ def parse_options() -> argparse.Namespace:
         if name not in known:
             parser.error(f"there is no target {name}; choose from {', '.join(known)}")
     options.names = list(dict.fromkeys(options.names)) or known
+    if options.resume and options.resume.exists():
+        passed = options.resume.read_text(encoding="utf-8").split()
+        print(f"passed before: {' '.join(passed)}")
+        options.names = [name for name in options.names if name not in passed]
     return options
 
 
@@ -54,6 +60,9 @@ def fuzz(name: str, options: argparse.Namespace) -> bool:
         status = status or subprocess.run(
             [*program, *LIMITS, f"-max_total_time={options.seconds}", f"-artifact_prefix={corpus}-", str(corpus),
              *findings], stdout=output, stderr=output).returncode
+    if status == 0 and options.resume:
+        with options.resume.open("a", encoding="utf-8") as passed:
+            passed.write(f"{name}\n")
     failed = status not in (0, INTERRUPTED)
     text = log.read_text(encoding="utf-8", errors="replace")
     inputs, edges = [(0, 0), *PROGRESS.findall(text)][-1]

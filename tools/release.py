@@ -41,6 +41,8 @@ class Step:
         self.action, self.name = action, action.__name__
         self.log = folder / f"{self.name}.log"
         self.mark = folder / f"{self.name}.passed"
+        # A command that takes hours notes here what it need not repeat after an interruption or a failure.
+        self.progress = folder / f"{self.name}.progress"
 
     def call(self, *command: object) -> None:
         words = [str(word) for word in command]
@@ -58,6 +60,7 @@ class Step:
         self.mark.unlink(missing_ok=True)
         gaps.NOTES.unlink(missing_ok=True)
         self.action(self)
+        self.progress.unlink(missing_ok=True)
         found = gaps.in_output(self.log.read_text(errors="replace"))
         found.update({kind: counts.total() for kind, counts in gaps.noted().items()})
         if kinds := found.keys() - ONLY_COUNTED:
@@ -132,7 +135,7 @@ def arm64(step: Step) -> None:
 
 def mutations(step: Step) -> None:
     """a test finds each planted bug"""
-    step.call("./x", "mutations", "--finds=1", f"--resume={step.log.with_suffix('.jsonl')}")
+    step.call("./x", "mutations", "--finds=1", f"--resume={step.progress}")
 
 
 def sanitizers(step: Step) -> None:
@@ -147,7 +150,7 @@ def races(step: Step) -> None:
 
 def fuzzers(step: Step) -> None:
     """random input for each parser"""
-    step.call("./x", "fuzz")
+    step.call("./x", "fuzz", f"--resume={step.progress}")
 
 
 ACTIONS = (lint, tests, seeds, lives, upgrade, hosts, nfs, arm64, mutations, sanitizers, races, fuzzers)
