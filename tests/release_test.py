@@ -71,6 +71,7 @@ class Proof(unittest.TestCase):
             "fuzz", f"--binary={fuzzer}", f"--corpus={self.folder}", f"--resume={self.folder}/progress"]))
         self.assertEqual(fuzz.main(), 1)
         self.assertEqual(fuzz.parse_options().names, ["1", str(fuzz.INTERRUPTED)])
+        self.assertFalse(fuzz.fuzz(str(fuzz.INTERRUPTED), fuzz.parse_options()))
 
     def test_a_skip_fails_its_step_and_no_other(self):
         self.prove(a="echo 'OK (skipped=1)'", b=f"printf 'x\\t{gaps.SKIPPED}\\t1\\n' >{gaps.NOTES}", c="true")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs libFuzzer on our parsers. docs/internals/testing.md#fuzzing says what to do with a finding.
 
-The exit status is 1 if a target has found a fault."""
+The exit status is 1 if a target has found a fault, or was stopped before its time."""
 
 import argparse
 import concurrent.futures
@@ -16,6 +16,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 # No input of this size should take that much time or memory.
 LIMITS = ["-max_len=8192", "-timeout=60", "-malloc_limit_mb=256"]
 INTERRUPTED = 72  # libFuzzer's exit status after Ctrl-C
+VERDICTS = {0: "nothing found", INTERRUPTED: "interrupted"}
 PROGRESS = re.compile(r"^#(\d+)\s.* cov: (\d+)", re.MULTILINE)
 FINDING = re.compile(r"Test unit written to (.*)")
 CAUSE = re.compile(r"^.*(?:CHECK|runtime error:|ERROR: |terminate called).*", re.MULTILINE)
@@ -49,7 +50,7 @@ def parse_options() -> argparse.Namespace:
 
 
 def fuzz(name: str, options: argparse.Namespace) -> bool:
-    """Returns whether the target has found nothing."""
+    """Returns whether the target has run for all its time and found nothing."""
     program = [str(options.binary), f"--target={name}"]
     corpus = options.corpus / name
     corpus.mkdir(parents=True, exist_ok=True)
@@ -63,15 +64,15 @@ def fuzz(name: str, options: argparse.Namespace) -> bool:
     if status == 0 and options.resume:
         with options.resume.open("a", encoding="utf-8") as passed:
             passed.write(f"{name}\n")
-    failed = status not in (0, INTERRUPTED)
+    verdict = VERDICTS.get(status, "FAILED")
     text = log.read_text(encoding="utf-8", errors="replace")
     inputs, edges = [(0, 0), *PROGRESS.findall(text)][-1]
-    lines = [f"{name}: {int(inputs):,} inputs, {int(edges):,} edges: {'FAILED' if failed else 'nothing found'}"]
-    if failed:
+    lines = [f"{name}: {int(inputs):,} inputs, {int(edges):,} edges: {verdict}"]
+    if status not in VERDICTS:
         lines += [*CAUSE.findall(text)[:1], f"the report is in {log}"]
         lines += [f"to repeat it: {shlex.join([*program, *LIMITS, path])}" for path in FINDING.findall(text)]
     print("\n  ".join(lines), flush=True)
-    return not failed
+    return status == 0
 
 
 def main() -> int:
