@@ -17,7 +17,7 @@ import process_ends
 from cluster import CUT_EARLY, Process
 from s3_client import BROKEN
 
-from .networks import Network
+from .networks import Network, keep_alive
 
 ADDRESSES = [f"127.0.0.{number}" for number in range(1, 100)]
 DISK_SIZES_MIB = (600, 800, 1100)
@@ -111,6 +111,7 @@ class Member(Machine, AtSite, process_ends.Judged, local_cluster.Member):
         try:
             link.request("POST" if request else "GET", path, request and json.dumps(request).encode(), headers or {})
             link.sock.settimeout(timeout_s)
+            keep_alive(link.sock)
             answer = link.getresponse()
             body = answer.read()
         except BROKEN as error:

@@ -2,6 +2,7 @@
 
 The life's namespace forwards nothing, so one site cannot reach another."""
 
+import socket
 import subprocess
 
 CLIENTS_ADDRESS = "127.0.0.254"
@@ -17,6 +18,14 @@ def prepare(within=()):
        "rule add priority 50 lookup main")
     subprocess.run([*within, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/conf/all/route_localnet && "
                     "echo 0 >/proc/sys/net/ipv4/ip_forward"], check=True)
+
+
+def keep_alive(connection):
+    """A member gives up a connection that has been cut for 30 s, and its reset is lost in the cut. Without probes of
+    its own, a client would keep that connection, and fail on it when no fault excuses errors any more."""
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    for option, value in (socket.TCP_KEEPIDLE, 1), (socket.TCP_KEEPINTVL, 1), (socket.TCP_KEEPCNT, 20):
+        connection.setsockopt(socket.IPPROTO_TCP, option, value)
 
 
 class Network:

@@ -27,6 +27,7 @@ from s3_cluster import aws_environment
 
 from .machines import CALL_TIMEOUT_S, password_of
 from .model import DATA, PROCESS, Violation
+from .networks import keep_alive
 
 logging.getLogger("kazoo").setLevel(logging.CRITICAL + 1)
 ERRORS = (*s3_client.BROKEN, KazooException, KazooTimeoutError)
@@ -133,6 +134,7 @@ class Gateway(s3_client.Client):
     def connect(self):
         connection = super().connect()
         connection.settimeout(2 * CALL_TIMEOUT_S)
+        keep_alive(connection)
         return connection
 
 
