@@ -59,11 +59,20 @@ def rewind(world):
     world.taken.update(world.users, world.removed_users)
 
 
+def remove_former_disks(admin, world):
+    """A backup still lists disks that were removed after it. If no bytes need a refill, the cluster waits for them."""
+    present = {str(disk) for machine in world.site.machines() for disk in machine.disks}
+    for disk in world.report()["objects"]["disks"]:
+        if disk["path"] not in present:
+            admin.complete(["cairn", "disk", "rm", disk["member"], disk["path"], "--yes"], again=True,
+                           done="no disk|no machine")
+
+
 def restore_all(admin, world):
     site = world.site
     admin.kill(*site.processes())
     admin.erase(*(member.data_dir for member in site.members))
-    if admin.choose([True, False]):
+    if loses_disks := admin.choose([True, False]):
         admin.erase(*(disk for machine in site.machines() for disk in machine.disks))
     site.cluster_token = world.new_name("cluster")
     rewind(world)
@@ -72,6 +81,8 @@ def restore_all(admin, world):
         members.admit_nodes(admin, site.nodes())
         backups.refill(admin, world)
         checks.check_data(world)
+        if not loses_disks:
+            remove_former_disks(admin, world)
         for client in world.clients_of(*stores.WITH_QUOTA):
             stores.lift_quota(admin, client.kind, client.name)  # the backup may have one
         resume(admin, world)

@@ -108,7 +108,8 @@ def clone(admin, world):
     require_room(admin, world)
     origin, began = admin.take([client for client in world.clients if client.kind is Files]), moment()
     name = world.new_name("clone")
-    words, patterns = ["cairn", "fs", "clone", origin.name, name], {"done": "is in use", "refused": "cannot resume"}
+    refusal = "cannot resume" if world.is_upgraded() else "is an incomplete copy"  # 0.4.0 gives another reason
+    words, patterns = ["cairn", "fs", "clone", origin.name, name], {"done": "is in use", "refused": refusal}
     for tries in range(MOST_CLONE_TRIES):
         try:
             if tries == 0:
