@@ -103,7 +103,9 @@ class Campaign:
         else:
             print(f"seed {plan.seed} passed: {len(plan.moves())} steps in {time.monotonic() - began_s:.0f} s, "
                   f"with {outcome.cpu_s:.0f} s of CPU")
-            if not self.options.keep:
+            if starved := outcome.counts.get("starved"):
+                print(f"  the machine's load has excused {starved} of its calls; see {outcome.folder}/story.txt")
+            elif not self.options.keep:
                 shutil.rmtree(outcome.folder)
 
     def plans(self):
