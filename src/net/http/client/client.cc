@@ -14,6 +14,8 @@ namespace {
 constexpr uint32_t kAnswerWindow = 16 << 20;
 constexpr uint32_t kAllAnswersWindow = 1 << 30;
 constexpr size_t kKeptBufferBytes = 64 << 10;
+// The least that RFC 9113 recommends a server to allow.
+constexpr uint32_t kStreamsBeforeSettings = 100;
 
 void AppendWithPrefix(std::string_view message, std::string& to) {
   char prefix[kGrpcPrefixBytes];
@@ -139,6 +141,10 @@ ClientCallId GrpcClient::OpenStream(ClientMethod method, StreamReceiver* receive
   return id;
 }
 
+bool GrpcClient::BelowStreamLimit() const {
+  return by_stream_.size() < max_streams_.value_or(kStreamsBeforeSettings);
+}
+
 void GrpcClient::LaunchOrWait(uint32_t index, std::string_view message) {
   Call& call = calls_[index];
   if (!open()) {
@@ -148,7 +154,7 @@ void GrpcClient::LaunchOrWait(uint32_t index, std::string_view message) {
     }
     return;
   }
-  if (by_stream_.size() < max_streams_ && waiting_.empty()) {
+  if (BelowStreamLimit() && waiting_.empty()) {
     StartCall(index, message);
     return;
   }
@@ -166,7 +172,7 @@ void GrpcClient::FailRefused() {
 }
 
 void GrpcClient::StartWaiting() {
-  while (!waiting_.empty() && by_stream_.size() < max_streams_ && open()) {
+  while (!waiting_.empty() && BelowStreamLimit() && open()) {
     const ClientCallId id = waiting_.front();
     waiting_.pop_front();
     if (Find(id) != nullptr) StartCall(static_cast<uint32_t>(id.value), {});
@@ -470,6 +476,8 @@ void GrpcClient::OnSetting(h2::Setting setting, uint32_t value) {
 
 h2::Error GrpcClient::OnEndOfSettings(bool ack) {
   if (ack) return h2::Error::kNone;
+  // A server that names no limit, as etcd does by default, has none (RFC 9113, 6.5.2).
+  if (!max_streams_) max_streams_ = UINT32_MAX;
   h2::AppendFrame(h2::Type::kSettings, h2::kAck, 0, {}, writer_.Output());
   SendBlocked();
   StartWaiting();

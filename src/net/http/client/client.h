@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -141,6 +142,7 @@ class GrpcClient final : private env::StreamHandler, private h2::FrameReader::Li
   }
   // Null if the call is over.
   Call* Find(ClientCallId id);
+  bool BelowStreamLimit() const;
   void LaunchOrWait(uint32_t index, std::string_view message);
   void StartCall(uint32_t index, std::string_view message);
   void FailRefused();
@@ -191,7 +193,7 @@ class GrpcClient final : private env::StreamHandler, private h2::FrameReader::Li
   std::vector<ClientCallId> refused_;
   uint32_t next_stream_ = 1;
 
-  uint32_t max_streams_ = 100;  // until the peer's SETTINGS arrive
+  std::optional<uint32_t> max_streams_;  // unknown until the peer's SETTINGS arrive
   int64_t initial_window_ = h2::kDefaultWindow;
   int64_t connection_window_ = h2::kDefaultWindow;
   size_t max_frame_ = h2::kMaxFrame;

@@ -295,7 +295,8 @@ TEST_F(ClientTest, WindowsAndFrameSizesOfTheServerAreKept) {
 TEST_F(ClientTest, CallsBeyondTheServersLimitWait) {
   server_.frames.frames.clear();
   ASSERT_TRUE(Until([&] { return server_.stream != nullptr; }));
-  server_.Send(Frame(kSettings, 0, 0, std::string("\0\3", 2) + U32(2)));
+  server_.Send(Frame(kSettings, 0, 0, std::string("\0\3", 2) + U32(2)) +
+               Frame(kSettings, 0, 0));  // later SETTINGS keep what they do not name
   ASSERT_TRUE(Until([&] { return server_.frames.Find(kSettings, 0, kAck) != nullptr; }));
   std::vector<UnaryResult> results(5);
   for (size_t i = 0; i < 5; ++i) client_->Unary(method_, "m" + std::to_string(i), &results[i], i);
@@ -306,6 +307,17 @@ TEST_F(ClientTest, CallsBeyondTheServersLimitWait) {
   EXPECT_EQ(server_.frames.Data(5), Message("m2"));
   EXPECT_EQ(results[0].message, "a");
   EXPECT_EQ(server_.frames.Find(kHeaders, 7), nullptr);
+}
+
+TEST_F(ClientTest, AServerThatNamesNoLimitGetsAllCalls) {
+  const auto arrived = [&](uint32_t call) {
+    return server_.frames.Find(kData, 2 * call - 1, kEndStream) != nullptr;
+  };
+  for (int i = 0; i < 150; ++i) client_->Unary(method_, "request", &result_, 1);
+  ASSERT_TRUE(Until([&] { return arrived(100); }));
+  EXPECT_FALSE(arrived(101));  // the server may still name a limit
+  server_.Send(Frame(kSettings, 0, 0));
+  EXPECT_TRUE(Until([&] { return arrived(150); }));
 }
 
 TEST_F(ClientTest, PingsAreAnswered) {
