@@ -192,8 +192,9 @@ void Calls::BeginLoad() {
   }
   next_progress_ = now + env::seconds(1);
   schedule_ = Schedule(now, options_.rate);
-  for (auto& link : links_) {
-    for (uint32_t s = 0; s < options_.streams; ++s) Next(*link, s);
+  // An open loop uses the slots in this order, so its calls go to the connections in turn.
+  for (uint32_t s = 0; s < options_.streams; ++s) {
+    for (auto& link : links_) Next(*link, s);
   }
 }
 

@@ -71,6 +71,16 @@ TEST(Calls, OpenLoopKeepsItsRate) {
   EXPECT_LT(Ms(world.outcome().latency.Quantile(0.99)), 4);
 }
 
+TEST(Calls, OpenLoopUsesItsConnectionsInTurn) {
+  Options options = Small();
+  options.rate = 10;
+  LoadWorld world(options);
+  ASSERT_TRUE(world.Run());
+  const std::vector<std::string>& callers = world.server().callers;
+  ASSERT_EQ(callers.size(), 2u + 20u);  // each connection begins with a probe
+  for (size_t i = 3; i < callers.size(); ++i) EXPECT_NE(callers[i], callers[i - 1]) << i;
+}
+
 TEST(Calls, OpenLoopCountsWhatIsAnsweredAfterTheEnd) {
   Options options = Small();
   options.rate = 1000;

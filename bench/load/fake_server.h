@@ -30,6 +30,7 @@ class FakeServer {
         if (info.metadata[0] != token) {
           return call.Fail(Status(StatusCode::kUnauthenticated, "etcdserver: invalid auth token"));
         }
+        callers.emplace_back(info.peer);
         Serve(method, std::string(message), call);
       });
     }
@@ -67,6 +68,7 @@ class FakeServer {
 
   std::map<std::string, int> calls;     // by method, without probes
   std::map<std::string, int> keys_put;  // by any method
+  std::vector<std::string> callers;     // the address of each unary call but logins
   std::vector<int64_t> kept_alive;
 
  private:
