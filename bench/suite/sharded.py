@@ -108,16 +108,17 @@ class Runner:
         self.ops = self.seconds = self.wall = 0.0
         self.cpu = [0.0] * self.capped.cluster.SIZE
 
-    def run(self, context: Context, warm_up: bool) -> None:
+    def run(self, context: Context) -> None:
+        """Each run warms up anew. Capped members take up to a second for their first answers, and counting that
+        time would cost the slowest system most."""
         cluster = self.capped.cluster
         with self.capped.slow():
             before, began = [m.cpu_seconds() for m in cluster.members], time.monotonic()
-            figures = context.load(cluster, self.arguments, context.options.warmup if warm_up else None,
+            figures = context.load(cluster, [*self.arguments, f"--warmup={context.options.warmup}"],
                                    members=self.members)
-        if not warm_up:
-            self.wall += time.monotonic() - began
-            self.cpu = [sum_ + m.cpu_seconds() - old for sum_, m, old in zip(self.cpu, cluster.members, before)]
-            self.ops, self.seconds = self.ops + figures["ops"], self.seconds + figures["seconds"]
+        self.wall += time.monotonic() - began
+        self.cpu = [sum_ + m.cpu_seconds() - old for sum_, m, old in zip(self.cpu, cluster.members, before)]
+        self.ops, self.seconds = self.ops + figures["ops"], self.seconds + figures["seconds"]
 
     def figures(self) -> Figures:
         uses = [100 * cpu / self.wall / self.capped.share for cpu in self.cpu]
@@ -127,9 +128,9 @@ class Runner:
 
 def in_turns(context: Context, **runners: Runner) -> Figures:
     """The figures of each, with its name in front."""
-    for number in range(1 + context.options.rounds):
+    for _ in range(context.options.rounds):
         for runner in runners.values():
-            runner.run(context, warm_up=number == 0)
+            runner.run(context)
     for name, runner in runners.items():
         print(f"{name}: the members used {', '.join(f'{use:.0f}' for use in runner.figures()['uses'])}% of their "
               f"{runner.capped.share:.2f} cores", flush=True)
@@ -240,7 +241,7 @@ def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
 
 
 def seconds_of(options: argparse.Namespace, shapes: Sequence[str]) -> float:
-    each = options.warmup + options.rounds * options.seconds
+    each = options.rounds * (options.warmup + options.seconds)
     return float(8 + {TRANSFERS: 3 * each, LATENCY: 6 * options.seconds, TENFOLD: 10 * options.seconds,
                       GROWTH: GROWTH_S + 2 * each}.get(shapes[0], 2 * each))
 

@@ -12,7 +12,7 @@ from typing import Iterator, Sequence
 from .context import Context, Outcomes
 from .errors import ShapeFailed
 from .loading import Figures
-from .processes import Cluster
+from .processes import Cluster, Member
 
 KEY_SIZE = 16
 
@@ -70,16 +70,19 @@ def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
                     share *= sustained_share(context) if shape == SUSTAINED else 1
                     yield shape, measure_counted(context, cluster, arguments_of(load, context.options), share)
                 else:
-                    yield shape, measure_one(context, cluster, arguments_of(shape, context.options))
+                    # A follower adds a hop, and chance decides whether the first member is one.
+                    members = [cluster.leader()] if shape.endswith("-1x1") else None
+                    yield shape, measure_one(context, cluster, arguments_of(shape, context.options), members)
             except ShapeFailed as failure:
                 yield shape, failure
 
 
-def measure_one(context: Context, cluster: Cluster, arguments: Sequence[str]) -> Figures:
-    context.load(cluster, arguments, context.options.warmup)
+def measure_one(context: Context, cluster: Cluster, arguments: Sequence[str],
+                members: Sequence[Member] | None = None) -> Figures:
+    context.load(cluster, arguments, context.options.warmup, members=members)
     cluster.reset_peaks()
     before = cluster.usage()
-    figures = context.load(cluster, arguments)
+    figures = context.load(cluster, arguments, members=members)
     used = cluster.usage() - before
     return {**figures, **used.per_operation(figures["ops"]), "peak_rss_mb": cluster.peak_rss_bytes() / 1e6}
 

@@ -15,8 +15,8 @@ from unittest import mock
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent))
 
 from bench import compare
-from bench.suite import (against, etcd, loading, noise, page, processes, report, s3, secure, shapes, steady, stores,
-                         tables)
+from bench.suite import (against, etcd, loading, noise, page, processes, report, s3, secure, shapes, sharded, steady,
+                         stores, tables)
 from bench.suite.context import Context
 from bench.suite.errors import ShapeFailed, Skipped
 
@@ -57,6 +57,21 @@ class Loading(unittest.TestCase):
             return [flag for call in running.call_args_list for flag in call.args[1] if flag.startswith("--seed")]
         self.assertEqual(len(set(seeds())), 2)
         self.assertEqual(seeds(), seeds())
+
+    def test_only_a_lone_client_is_sent_to_the_leader(self):
+        for shape, members in ("put-1x1", ["leader"]), ("range-1x1", ["leader"]), ("put-1000x1", None):
+            context = mock.MagicMock(options=options())
+            context.cluster().__enter__().leader.return_value = "leader"
+            list(steady.measure(context, [shape]))
+            self.assertEqual(context.load.call_args.kwargs.get("members"), members)
+
+    def test_each_run_on_capped_members_leaves_its_start_out(self):
+        context = mock.Mock(options=options(rounds=2, warmup=1.5))
+        context.load.return_value = {"ops": 30, "seconds": 3}
+        runner = sharded.Runner(mock.MagicMock(share=1, cluster=mock.Mock(SIZE=0, members=[])), ["put"])
+        with mock.patch("builtins.print"):
+            self.assertEqual(sharded.in_turns(context, one=runner)["one_rate"], 10)
+        self.assertEqual([call.args[1] for call in context.load.call_args_list], [["put", "--warmup=1.5"]] * 2)
 
 
 class Report(unittest.TestCase):

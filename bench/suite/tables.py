@@ -28,7 +28,7 @@ WATCHES = Table("watches", peer="etcd", rows=[
 
 FAILOVER = Table("failover", peer="etcd", rows=[
     Row("longest time without a write, ms", "failover", "gap_ms"),
-], options={"failovers": 1})
+])
 
 LIBRARY = Table("library", rows=[
     Row("**commands a second, from threads that block**", "library-threads", "rate"),
