@@ -23,7 +23,7 @@ def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
             gaps = sorted(gap_ms(context, SHAPES[shape]) for _ in range(context.options.failovers))
             # A planned stop takes so little that the load's own gaps matter.
             calm = {"calm_gap_ms": gap_ms(context, lambda _: None)} if shape == "planned-stop" else {}
-            yield shape, {"gap_ms": statistics.median(gaps), "gaps_ms": gaps, **calm}
+            yield shape, {"gap_ms": statistics.median(gaps), "worst_gap_ms": gaps[-1], "gaps_ms": gaps, **calm}
         except ShapeFailed as failure:
             yield shape, failure
 

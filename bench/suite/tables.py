@@ -27,7 +27,8 @@ WATCHES = Table("watches", peer="etcd", rows=[
 ], options={"warmup": 1.0})
 
 FAILOVER = Table("failover", peer="etcd", rows=[
-    Row("longest time without a write, ms", "failover", "gap_ms"),
+    Row("time without a write: median, ms", "failover", "gap_ms"),
+    Row("the longest of the five, ms", "failover", "worst_gap_ms"),
 ])
 
 LIBRARY = Table("library", rows=[
