@@ -210,6 +210,9 @@ class StripesRun {
     pb::LedgerCommand command;
     command.mutable_resume()->set_cluster(0);
     site_.Apply(command);
+    // In half of the restores, the old disks are read as for a refill. That must harm nothing.
+    command.set_mark_old_disks(kSiteCluster.value);
+    if (entries % 2 == 0) site_.Apply(command);
     // Without one disk, reads need parity that the records may not know.
     const size_t late = random_.Below(shape_.machines);
     if (random_.Chance(0.5)) absent_[late].insert(random_.Below(shape_.disks));

@@ -32,9 +32,12 @@ class Backups(unittest.TestCase):
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
         return result.stdout
 
-    def restore(self, member, file):
+    def restore_from(self, member, source):
         own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
-        told = self.done(run_cairn("restore", file, *own))
+        return self.done(run_cairn("restore", source, *own))
+
+    def restore(self, member, file):
+        told = self.restore_from(member, file)
         self.assertIn("no bytes of objects", told)
         self.assertIn("`cairn objects resume`", told)
 
@@ -88,6 +91,25 @@ class Backups(unittest.TestCase):
         finally:
             trial.kill()
         self.assertEqual(copies_on(cluster.members), before)
+
+    def test_a_restore_onto_the_old_disks_brings_back_what_was_deleted_after_the_backup(self):
+        with S3Cluster(size=1, extra=QUICK_TRASH) as cluster:
+            member, repository = cluster.members[0], f"--repository={cluster.folder}/repository"
+            fill(cluster, "kept", "deleted", "late")
+            self.done(cluster.cairn("backup", repository))
+            cluster.client().delete("bucket/deleted").ok()
+            member.terminate()  # no block is freed while its writer holds the extent
+            member.start()
+            wait_for(lambda: any(bytes(50_000) in copy[:300_000] for copy in copies_on([member]).values()),
+                     "the deleted bytes are a hole")
+            member.kill()
+            shutil.rmtree(member.data_dir)
+            self.restore_from(member, repository)
+            member.start()
+            wait_for(lambda: not (member.data_dir / "member/refill").exists(), "the refill ends")
+            cluster.wait_serving()
+            for name in ("kept", "deleted", "late"):
+                self.assertEqual(cluster.client().read(f"bucket/{name}"), BODIES[name])
 
     def frees_only_after_resume(self, make_alone):
         with S3Cluster(size=2, extra=QUICK_TRASH) as cluster:

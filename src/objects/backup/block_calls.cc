@@ -135,6 +135,12 @@ env::Routine<Result<std::string>> ListBlocks(ManagerContext& context, const Bloc
     status = co_await SettleLacking(context, reclaimed);
   if (!status.ok()) co_return status;
   blockspb::ListReply reply;
+  if (request.lacking() && request.old_disks() != blockspb::ListRequest::IGNORE) {
+    const bool restored = request.old_disks() == blockspb::ListRequest::READ || context.frozen();
+    const Result<uint32_t> unread = co_await HaveOldDisksRead(context, restored, reclaimed);
+    if (!unread.ok()) co_return unread.status();
+    reply.set_unread_disks(*unread);
+  }
   reply.set_last_extent(context.state().last_id());
   reply.set_named_bytes(context.state().named_bytes());
   reply.set_filtered(!request.only().empty());

@@ -117,6 +117,7 @@ class BlockCallsTest : public testing::Test, public NodesBase {
   std::vector<BlockRange> List(bool lacking) {
     blockspb::ListRequest request;
     request.set_lacking(lacking);
+    request.set_old_disks(old_disks_);
     Result<std::string> bytes = Call(Kind::kList, request);
     for (int i = 0; i < 20 && !bytes.ok(); ++i) {
       world_.RunFor(env::seconds(1));
@@ -124,6 +125,7 @@ class BlockCallsTest : public testing::Test, public NodesBase {
     }
     blockspb::ListReply reply;
     EXPECT_TRUE(reply.ParseFromString(*bytes));
+    unread_disks_ = reply.unread_disks();
     std::vector<BlockRange> ranges;
     for (int i = 0; !reply.extents().empty() && i < reply.extents(0).bounds_size(); i += 2)
       ranges.push_back({reply.extents(0).bounds(i), reply.extents(0).bounds(i + 1)});
@@ -159,6 +161,12 @@ class BlockCallsTest : public testing::Test, public NodesBase {
     disk_ = disk;
     for (size_t i = 0; i < kMembers; ++i) Kill(i, env::sim::CrashKind::kPower);
     ASSERT_TRUE(StartNodes());
+  }
+  void Freeze() {
+    old_disks_ = blockspb::ListRequest::READ_IF_FROZEN;
+    ASSERT_TRUE(Await<std::string>(0, [](const Writer& writer, auto done) {
+                  writer.client.Propose(ResumeCommand(ClusterId(1)), std::move(done));
+                }).ok());
   }
   void DamageEverywhere(uint32_t block) {
     for (size_t i = 0; i < kDiskless; ++i) {
@@ -197,6 +205,8 @@ class BlockCallsTest : public testing::Test, public NodesBase {
   bool third_disk_ = false, may_code_ = false, kept_ = false;
   std::string disk_ = "/disk", data_;
   ExtentId extent_;
+  blockspb::ListRequest::OldDisks old_disks_ = blockspb::ListRequest::IGNORE;
+  uint32_t unread_disks_ = 0;  // of the last List
 };
 
 TEST_F(BlockCallsTest, AHoldKeepsBlocksAndFreedOnesAreNoDamage) {
@@ -252,9 +262,7 @@ TEST_F(BlockCallsTest, ARefillOutlastsRivalsRepeatsAndPowerLoss) {
 
 TEST_F(BlockCallsTest, ARestoredStoreNeedsNoTrashAndForgetsTheOldDisks) {
   Delete("c");
-  ASSERT_TRUE(Await<std::string>(0, [](const Writer& writer, auto done) {
-                writer.client.Propose(ResumeCommand(ClusterId(1)), std::move(done));
-              }).ok());
+  Freeze();
   Restart("/new");
   EXPECT_EQ(List(true), (std::vector<BlockRange>{{0, 20}}));
   EXPECT_EQ(figures().nodes[0].disks_size(), 2);
@@ -262,6 +270,31 @@ TEST_F(BlockCallsTest, ARestoredStoreNeedsNoTrashAndForgetsTheOldDisks) {
   EXPECT_TRUE(List(true).empty());
   EXPECT_TRUE(Until(env::seconds(5), [&] { return figures().missing_copies == 0; }));
   EXPECT_EQ(figures().nodes[0].disks_size(), 1);
+}
+
+TEST_F(BlockCallsTest, ARefillForgetsNoDiskThatHasServedSinceTheRestore) {
+  Freeze();
+  EXPECT_TRUE(List(true).empty());
+  world_.RunFor(env::seconds(5));
+  Restart("/new");
+  EXPECT_FALSE(List(true).empty());
+  EXPECT_EQ(Refill(1, 0, {0, 30}, true), StatusCode::kOk);
+  world_.RunFor(env::seconds(5));
+  EXPECT_EQ(figures().nodes[0].disks_size(), 2);
+}
+
+TEST_F(BlockCallsTest, OnlyARestoredStoreReadsItsOldDisksAndOnlyOnce) {
+  world_.RunFor(env::seconds(5));  // for the first scrub
+  DamageEverywhere(13);
+  old_disks_ = blockspb::ListRequest::READ_IF_FROZEN;
+  EXPECT_TRUE(List(true).empty());
+  EXPECT_EQ(unread_disks_, 0u);
+  old_disks_ = blockspb::ListRequest::READ;
+  EXPECT_TRUE(List(true).empty());
+  EXPECT_EQ(unread_disks_, 2u);
+  world_.RunFor(env::seconds(5));
+  EXPECT_EQ(List(true), (std::vector<BlockRange>{{0, 30}}));
+  EXPECT_EQ(unread_disks_, 0u);
 }
 
 TEST_F(BlockCallsTest, LostBlocksHarmOnlyTheirObjectsAndComeBackOneByOne) {

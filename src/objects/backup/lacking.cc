@@ -18,6 +18,11 @@ void OrderState(pb::DiskRecord disk, pb::DiskRecord::State state, pb::LedgerComm
   *command->mutable_update_disks()->add_disks() = std::move(disk);
 }
 
+// Since the restore. If such a disk is silent, its machine probably just restarts.
+bool HasServed(const ManagerContext& context, const pb::DiskRecord& disk) {
+  return context.has_marked_old_disks() && disk.copies() > 0 && disk.unread_from() != kWhollyUnread;
+}
+
 // Restored records call the disks of the old machines up. The manager would wait seconds for them.
 env::Routine<Status> ConfirmDisks(ManagerContext& context) {
   const NodeRecords nodes = context.nodes();
@@ -37,7 +42,7 @@ env::Routine<Status> ConfirmDisks(ManagerContext& context) {
     for (const pb::DiskRecord& disk : nodes[i].disks()) {
       const auto is_it = [&](const DiskReport& served) { return served.disk.value == disk.id(); };
       const bool silent = is_up(disk) && (!report.ok() || absl::c_none_of(report->disks, is_it));
-      if (silent) OrderState(disk, pb::DiskRecord::AWAY, &away);
+      if (silent && !HasServed(context, disk)) OrderState(disk, pb::DiskRecord::AWAY, &away);
       if (silent || disk.surveyed() != disk.turn())
         known = NotKnownYet("the copies on the disks of " + nodes[i].name() + " are being counted");
     }
@@ -65,7 +70,52 @@ env::Routine<Status> PurgeRestoredTrash(ManagerContext& context) {
                                                   : status;
 }
 
+// The copies on a disk that has just gone still count as good until its survey.
+template <class Predicate>
+uint32_t CountPresentDisks(const NodeRecords& nodes, Predicate counts) {
+  uint32_t disks = 0;
+  for (const pb::NodeRecord& node : nodes) {
+    for (const pb::DiskRecord& disk : node.disks()) {
+      const bool present = disk.state() == pb::DiskRecord::UP || disk.surveyed() != disk.turn();
+      if (present && counts(disk)) ++disks;
+    }
+  }
+  return disks;
+}
+
+// The disks are read only once. So the records must first name all blocks that are needed, and no
+// others.
+env::Routine<Status> MarkOldDisks(ManagerContext& context, const Status& reclaimed) {
+  if (!reclaimed.ok()) co_return NotKnownYet(reclaimed.message());
+  Status purged;
+  if (context.frozen()) purged = co_await PurgeRestoredTrash(context);
+  if (!purged.ok()) co_return purged;
+  pb::LedgerCommand command;
+  command.set_mark_old_disks(context.parts.cluster.value);
+  co_return co_await context.Propose(command);
+}
+
 }  // namespace
+
+env::Routine<Result<uint32_t>> HaveOldDisksRead(ManagerContext& context, bool restored,
+                                                const Status& reclaimed) {
+  const auto has_copies = [](const pb::DiskRecord& disk) { return disk.copies() > 0; };
+  const auto is_unread = [](const pb::DiskRecord& disk) { return disk.unread_from() != 0; };
+  context.Observe();
+  if (restored && !context.has_marked_old_disks()) {
+    // The backup of an older release begins in its own format. The refill goes on meanwhile, but
+    // must not end.
+    if (!context.state().shares_machines()) {
+      const uint32_t disks = CountPresentDisks(context.nodes(), has_copies);
+      if (disks == 0 || context.state().extents(0) > 0) co_return disks;
+      co_return NotKnownYet(
+          "reading the old disks needs format version 6; start and upgrade all members");
+    }
+    const Status marked = co_await MarkOldDisks(context, reclaimed);
+    if (!marked.ok()) co_return marked;
+  }
+  co_return CountPresentDisks(context.nodes(), is_unread);
+}
 
 // Until the old machines are forgotten, they count for the number of copies that a write needs.
 env::Routine<Status> ForgetOldDisks(ManagerContext& context) {
@@ -76,7 +126,7 @@ env::Routine<Status> ForgetOldDisks(ManagerContext& context) {
     const bool member = !node.standalone() && context.parts.is_member(node.name());
     if (member && absl::c_none_of(node.disks(), is_up)) continue;  // it may not have started yet
     for (const pb::DiskRecord& disk : node.disks()) {
-      if (is_up(disk) || disk.surveyed() != disk.turn()) continue;
+      if (is_up(disk) || disk.surveyed() != disk.turn() || HasServed(context, disk)) continue;
       log::Info("a disk from before the restore is forgotten",
                 {{"node", node.name()}, {"path", disk.path()}});
       OrderState(disk, pb::DiskRecord::REMOVED, &command);

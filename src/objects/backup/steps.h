@@ -39,6 +39,10 @@ std::vector<Place> PlacesThatAreUp(const pb::ExtentRecord& extent, const NodeRec
 
 // lacking.cc: makes the records show which extents lack a copy. Unavailable: they do not yet.
 env::Routine<Status> SettleLacking(ManagerContext& context, const Status& reclaimed);
+// If the store is `restored`, has the manager begin with ReadOldDisks, once. Returns for how many disks
+// the refill must still wait. Unavailable: it cannot begin yet.
+env::Routine<Result<uint32_t>> HaveOldDisksRead(ManagerContext& context, bool restored,
+                                                const Status& reclaimed);
 // Takes the extents without a good copy from their writers, so that no further block is named.
 env::Routine<Status> ReleaseLacking(ManagerContext& context);
 // For a frozen store in which no extent lacks a copy any more. Otherwise it does nothing.

@@ -96,6 +96,8 @@ constexpr std::array kAccessRows = std::to_array<AccessRow>({
     {Deed::kLedger,      60, "coding",         { kNo,  kNo,  kNo,  kNo}},
     {Deed::kLedger,      61, "recode",         { kNo,  kNo,  kNo,  kNo}},
     {Deed::kLedger,      62, "share_machines", { kNo,  kNo,  kNo,  kNo}},
+    {Deed::kLedger,      63, "mark_old_disks", { kNo,  kNo,  kNo,  kNo}},
+    {Deed::kLedger,      64, "old_disk_read",  { kNo,  kNo,  kNo,  kNo}},
     {Deed::kLedger,      70, "add_key",        { kNo,  kNo,  kNo,  kNo}},
     {Deed::kLedger,      71, "note_holder",    { kNo,  kNo,  kNo,  kNo}},
     {Deed::kLedger,      80, "tokens",         { kNo,  kNo,  kNo,  kNo}},

@@ -355,15 +355,19 @@ void ExtentTable::Damage(const Command::Damage& damage) {
   pb::Copy* copy = FindCopy(&entry->record, damage.disk(), damage.generation());
   if (!MaybeMarkDamaged(copy)) return;
   // Readers, scrubs and disks all report here, and each copy gets this far once.
-  if (const FoundDisk at = FindDisk(nodes_.all(), damage.disk()); at.disk != nullptr) {
+  const FoundDisk at = FindDisk(nodes_.all(), damage.disk());
+  if (at.disk != nullptr) {
     log::Warn("a copy of an extent is damaged", {{"node", at.node->name()},
                                                  {"path", at.disk->path()},
                                                  {"extent", damage.extent()},
                                                  {"good_copies", GoodCopies(entry->record)}});
   }
-  // Restored records may not know of a packing, which has freed blocks that they expect.
-  if (!IsFragment(damage.generation()) || !HasPackedStray(entry->record))
-    nodes_.AddFault(damage.disk());
+  // Restored records expect blocks that a later delete or packing has freed. The disk is not to blame.
+  const bool unread = at.disk != nullptr && at.disk->unread_from() != 0 &&
+                      damage.extent() >= at.disk->unread_from() &&
+                      damage.extent() < txn_.state().old_extents_end();
+  const bool packed = IsFragment(damage.generation()) && HasPackedStray(entry->record);
+  if (!unread && !packed) nodes_.AddFault(damage.disk());
   txn_.ChangeState().set_bad_blocks(txn_.state().bad_blocks() + damage.blocks());
   entry->collect = HasAllCopies(entry->record, nodes_.all());
 }

@@ -161,6 +161,7 @@ struct Ledger::Parts {
   bool Note(const LedgerCommand& command) {
     if (command.has_resume()) {
       txn.ChangeState().set_cluster(command.resume().cluster());
+      if (command.resume().cluster() == 0) txn.ChangeState().clear_old_disks_marked_by();
     } else if (command.has_hold()) {
       lists.Hold(command.hold());
     } else if (command.has_seal()) {
@@ -190,6 +191,10 @@ struct Ledger::Parts {
       txn.ChangeState().set_refuses_twins(true);
     } else if (command.has_share_machines()) {
       nodes.ShareMachines();
+    } else if (command.has_mark_old_disks()) {
+      nodes.MarkOldDisks(command.mark_old_disks());
+    } else if (command.has_old_disk_read()) {
+      nodes.NoteOldDiskRead(command.old_disk_read());
     } else if (command.has_coding()) {
       *txn.ChangeState().mutable_coding() = command.coding();
     } else if (command.has_saved()) {

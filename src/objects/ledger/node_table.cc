@@ -251,6 +251,25 @@ void NodeTable::HalveFaults() {
   }
 }
 
+void NodeTable::MarkOldDisks(uint64_t cluster) {
+  if (txn_.state().old_disks_marked_by() == cluster) return;
+  pb::LedgerState& state = txn_.ChangeState();
+  state.set_old_disks_marked_by(cluster);
+  state.set_old_extents_end(state.last_id() + 1);
+  const NodeRecords before = nodes_;
+  for (const pb::NodeRecord& node : before) {
+    for (const pb::DiskRecord& disk : node.disks()) {
+      if (disk.copies() > 0) Change(disk.id())->set_unread_from(kWhollyUnread);
+    }
+  }
+}
+
+void NodeTable::NoteOldDiskRead(const pb::LedgerCommand::OldDiskRead& read) {
+  const pb::DiskRecord* disk = FindDisk(nodes_, read.disk()).disk;
+  if (disk == nullptr || disk->turn() != read.turn() || disk->unread_from() != read.from()) return;
+  Change(read.disk())->set_unread_from(read.next());
+}
+
 void NodeTable::Save() {
   if (changed_.empty()) return;
   // The last copies that had to wait can be doubled now.

@@ -36,6 +36,9 @@ class NodeTable {
   void AddFault(uint64_t disk);
   void ShareMachines();
   void HalveFaults();
+  // Makes all disks that have copies unread (see ReadOldDisks).
+  void MarkOldDisks(uint64_t cluster);
+  void NoteOldDiskRead(const pb::LedgerCommand::OldDiskRead& read);
   // At the end of an entry. Forgets the removed disks that no extent names.
   void Save();
 

@@ -12,6 +12,9 @@
 
 namespace cairn::objects {
 
+// A disk's `unread_from` before any of its copies is read.
+inline constexpr uint64_t kWhollyUnread = 1;
+
 // Both are null if there is no such disk.
 struct FoundDisk {
   const pb::NodeRecord* node = nullptr;

@@ -16,6 +16,7 @@ namespace {
 
 // New copies may come while the old ones are read.
 constexpr int kAuditAttempts = 4;
+constexpr uint64_t kEveryDisk = 0;
 
 bool IsSameCopy(const pb::Copy& a, const pb::Copy& b) {
   return a.disk() == b.disk() && a.generation() == b.generation();
@@ -49,11 +50,12 @@ std::vector<BlockRange> LostBlocksOf(const pb::ExtentRecord& extent,
 env::Routine<std::vector<AskedCopy>> VerifyCopies(const ManagerContext& context, uint64_t number,
                                                   const pb::ExtentRecord& extent,
                                                   const std::vector<BlockRange>& blocks,
-                                                  AuditDepth depth) {
+                                                  AuditDepth depth, uint64_t disk) {
   std::vector<AskedCopy> asked;
   std::vector<env::Future<Result<std::vector<BlockRange>>>> answers;
   for (const pb::Copy& copy : ReadableCopies(extent)) {
     if (depth == AuditDepth::kGoodCopies && copy.state() != pb::Copy::GOOD) continue;
+    if (disk != kEveryDisk && copy.disk() != disk) continue;
     asked.push_back({copy, std::nullopt});
     const auto answer = answers.emplace_back().Setter();
     if (FindDisk(context.nodes(), copy.disk()).up()) {
@@ -103,7 +105,7 @@ bool HasAskedAll(const pb::ExtentRecord& extent, const std::vector<AskedCopy>& a
 }
 
 env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t number,
-                                               AuditDepth depth) {
+                                               AuditDepth depth, uint64_t disk) {
   AuditOutcome outcome;
   for (int attempt = 1; attempt <= kAuditAttempts; ++attempt) {
     outcome.unanswered = false;
@@ -117,7 +119,7 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
     if (depth == AuditDepth::kLastBlock) *live = {{live->back().end - 1, live->back().end}};
 
     const std::vector<AskedCopy> asked =
-        co_await VerifyCopies(context, number, *extent, *live, depth);
+        co_await VerifyCopies(context, number, *extent, *live, depth, disk);
     bool damage = false;
     for (const AskedCopy& one : asked) {
       outcome.unanswered |= !one.file;
@@ -147,6 +149,7 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
       const Status reported = co_await context.Propose(report);
       if (!reported.ok()) co_return reported;
     }
+    if (disk != kEveryDisk) break;
     const bool asked_all = HasAskedAll(*extent, asked);
     outcome.unanswered |= !asked_all;
     if (asked_all || outcome.lost.empty() || depth == AuditDepth::kGoodCopies) break;
@@ -158,7 +161,7 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
 
 env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t number,
                                          AuditDepth depth) {
-  Result<AuditOutcome> outcome = co_await AuditCopies(context, number, depth);
+  Result<AuditOutcome> outcome = co_await AuditCopies(context, number, depth, kEveryDisk);
   if (!outcome.ok() || depth == AuditDepth::kGoodCopies || !RecordsLosses(context.state()))
     co_return outcome;
   pb::LedgerCommand command;
@@ -174,6 +177,11 @@ env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t numbe
   const Status noted = co_await context.Propose(command);
   if (!noted.ok()) co_return noted;
   co_return outcome;
+}
+
+env::Routine<Result<AuditOutcome>> AuditGoodCopyOn(ManagerContext& context, uint64_t number,
+                                                   uint64_t disk) {
+  return AuditCopies(context, number, AuditDepth::kGoodCopies, disk);
 }
 
 env::Routine<Status> CheckGoodCopies(ManagerContext& context, uint64_t number) {

@@ -33,6 +33,9 @@ inline Status NeedsFifthFormat() {
 // If all copies have answered, the ledger gets the lost blocks. An error comes from the store.
 env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t number,
                                          AuditDepth depth);
+// The same with kGoodCopies, but no other disk is asked. So `lost` means nothing.
+env::Routine<Result<AuditOutcome>> AuditGoodCopyOn(ManagerContext& context, uint64_t number,
+                                                   uint64_t disk);
 // Ok if all copies that count as good are whole. They may have rotted since the last scrub.
 env::Routine<Status> CheckGoodCopies(ManagerContext& context, uint64_t number);
 // Of a page of extents, all at once.

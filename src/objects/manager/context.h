@@ -35,6 +35,8 @@ class ManagerContext {
   const pb::LedgerState& state() const { return state_; }
   const NodeRecords& nodes() const { return nodes_; }
   bool frozen() const;
+  // Whether a refill has had this cluster begin with ReadOldDisks.
+  bool has_marked_old_disks() const { return state_.old_disks_marked_by() == parts.cluster.value; }
   // How many extents a job should work on at once, to keep the disks busy.
   size_t Width() const;
   int64_t unix_ms() const { return parts.executor.UnixNanos() / 1'000'000; }

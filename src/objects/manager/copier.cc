@@ -34,6 +34,14 @@ std::vector<Place> SourcesOf(const pb::ExtentRecord& extent, uint32_t generation
 
 namespace {
 
+// A frozen store would not get the room of partial copies back. They are worth it only once the
+// refill has made one itself, because the repository lacks blocks too.
+bool AwaitsRefill(const ManagerContext& context, uint64_t number, const pb::ExtentRecord& extent) {
+  return context.frozen() && context.has_marked_old_disks() &&
+         number < context.state().old_extents_end() &&
+         std::ranges::none_of(extent.copies(), &pb::Copy::partial);
+}
+
 // Unless `first_try`, the disk may have the file already, and then confirms it without reading it.
 env::Routine<Status> PullCopy(ManagerContext& context, uint64_t number, const pb::Copy& copy,
                               std::vector<BlockRange> live, bool first_try) {
@@ -47,7 +55,8 @@ env::Routine<Status> PullCopy(ManagerContext& context, uint64_t number, const pb
            recorded.partial();
   });
   const bool moves = copy.replaces() != 0;
-  const bool wants_rest = !partial && !moves && !IsFragment(copy.generation()) &&
+  const bool wants_rest = !partial && !moves && !AwaitsRefill(context, number, *extent) &&
+                          !IsFragment(copy.generation()) &&
                           WantsPartialCopy(*extent, context.nodes(), copy.disk());
   const PullManner manner{.partial = partial, .urgent = !moves && GoodCopies(*extent) <= 1};
   MakeOrder order{{number, extent->random()},

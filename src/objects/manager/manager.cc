@@ -71,6 +71,8 @@ class LeaderJobs {
   Coder coder_{context_, runner_, repairs_};
   background::Job scrub_{runner_, "scrub copies", "extents",
                          std::bind_front(ScrubCopies, std::ref(context_))};
+  background::Job old_disks_{runner_, "read the old disks", "copies",
+                             std::bind_front(ReadOldDisks, std::ref(context_))};
 };
 
 }  // namespace

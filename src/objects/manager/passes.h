@@ -39,6 +39,11 @@ env::Routine<Status> RepairCopies(ManagerContext& context, Repairs* repairs, bac
 // spread over half of that. The ledger has its place, so the next leader goes on there.
 env::Routine<Status> ScrubCopies(ManagerContext& context, background::Job& job);
 
+// old_disks.cc: the old cluster went on freeing blocks after its backup, so a copy that restored
+// records call good may have holes. This has each disk with an `unread_from` read its copies once.
+// Those with holes become damaged, and the refill then fetches their extents.
+env::Routine<Status> ReadOldDisks(ManagerContext& context, background::Job& job);
+
 // surveyor.cc: after a disk has come or gone, makes the records of its copies agree. A disk that is
 // up lists its files for that.
 struct DiskSurvey {

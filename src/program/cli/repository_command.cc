@@ -231,7 +231,8 @@ Printed RefillCluster(const Invocation& call, const Repository& repository) {
   if (!rate.ok()) return rate.status();
   const auto cluster = ReachCluster(call, /*retries=*/true);
   if (!cluster.ok()) return cluster.status();
-  const Result<uint64_t> sent = backup::Refill(**cluster, repository, *rate);
+  const Result<uint64_t> sent =
+      backup::Refill(**cluster, repository, {.bytes_a_second = *rate, .awaits_old_disks = true});
   if (!sent.ok()) return sent.status();
   return "sent " + monitor::Size(*sent) + "; the cluster has the bytes of all objects and files\n";
 }

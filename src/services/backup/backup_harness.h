@@ -108,6 +108,7 @@ class FakeCluster final : public Cluster {
   uint64_t id = 7, identity = 70, applied_index = 100;
   env::Duration call_time{0};
   bool files_are_down = false, drops_holds = false, upgraded = false;
+  env::Time old_disks_read_at;                 // until then, nothing seems to be lacking
   std::map<std::string, std::string> records;  // of both stores
   std::string stamp;
   std::atomic<uint64_t> blocks_read = 0;
@@ -157,6 +158,9 @@ class FakeCluster final : public Cluster {
   std::string List(const blockspb::ListRequest& request) {
     blockspb::ListReply reply;
     reply.set_last_extent(1000);
+    if (request.old_disks() != blockspb::ListRequest::IGNORE && Now() < old_disks_read_at)
+      reply.set_unread_disks(1);
+    if (request.lacking() && Now() < old_disks_read_at) return reply.SerializeAsString();
     for (const auto& [number, blocks] : data.blocks)
       reply.set_named_bytes(reply.named_bytes() + blocks.size() * objects::kBlockDataBytes);
     const auto extent = data.blocks.lower_bound(request.from());

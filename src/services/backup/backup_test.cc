@@ -328,8 +328,19 @@ TEST_F(BackupTest, BytesThatTheClusterHasLostStayInTheRepositoryAndComeBack) {
   EXPECT_EQ(BackUp()->missing_bytes, objects::kBlockDataBytes);
   ASSERT_TRUE((*Open())->Remove(Choose(**Open(), "1")->id).ok());
   ASSERT_TRUE(BackUp(nullptr, {.full = true}).ok());
-  EXPECT_EQ(Refill(cluster_, **Open(), 0).status().code(), StatusCode::kDataLoss);
-  EXPECT_EQ(*FirstLacking(cluster_), 4u);
+  EXPECT_EQ(Refill(cluster_, **Open(), {}).status().code(), StatusCode::kDataLoss);
+  EXPECT_EQ(FindLacking(cluster_)->first, 4u);
+}
+
+TEST_F(BackupTest, ARefillWaitsForTheOldDisksOnlyIfAskedTo) {
+  AddBlocks(3, 0, 10);
+  ASSERT_TRUE(BackUp().ok());
+  cluster_.lost[3] = {4};
+  cluster_.old_disks_read_at = cluster_.Now() + env::seconds(3600);
+  EXPECT_EQ(FindLacking(cluster_)->unread_disks, 1u);
+  EXPECT_EQ(*Refill(cluster_, **Open(), {}), 0u);
+  EXPECT_TRUE(Refill(cluster_, **Open(), {.awaits_old_disks = true}).ok());
+  EXPECT_TRUE(cluster_.lost[3].empty());
 }
 
 TEST_F(BackupTest, AClusterThatWentBackNeitherPrunesNorHidesItsLaterState) {

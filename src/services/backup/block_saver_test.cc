@@ -268,10 +268,10 @@ TEST_F(BlockSaverTest, ARefillSendsNoKeptBlocksAndCodesNothingWithAGap) {
   Save({}, 1);
   ASSERT_EQ(repository_->Write(last_, kDone), OkStatus());
   cluster_.kept = {0, 390};
-  EXPECT_EQ(*Refill(cluster_, *repository_, 0), 10 * objects::kBlockDataBytes);
+  EXPECT_EQ(*Refill(cluster_, *repository_, {}), 10 * objects::kBlockDataBytes);
   cluster_.kept.clear();
   AddBlocks(2, 0, 1);
-  ASSERT_TRUE(Refill(cluster_, *repository_, 0).ok());
+  ASSERT_TRUE(Refill(cluster_, *repository_, {}).ok());
   EXPECT_EQ(cluster_.copied, 1u);
 }
 

@@ -20,11 +20,14 @@ constexpr uint32_t kFirstCallBlocks = 64;
 // A new cluster needs some seconds to see which disks are gone. Another refill may be in the way.
 constexpr env::Duration kRefillTimeout = env::seconds(60);
 constexpr env::Duration kBetweenRefillAttempts = env::milliseconds(250);
+constexpr env::Duration kBetweenLooksAtOldDisks = env::seconds(1);
 
-Result<blockspb::ListReply> ListLacking(Cluster& cluster, uint64_t from) {
+Result<blockspb::ListReply> ListLacking(Cluster& cluster, uint64_t from,
+                                        blockspb::ListRequest::OldDisks old_disks) {
   blockspb::ListRequest request;
   request.set_from(from);
   request.set_lacking(true);
+  request.set_old_disks(old_disks);
   const env::Time until = cluster.Now() + kRefillTimeout;
   for (bool told = false;; cluster.Pause(kBetweenRefillAttempts)) {
     auto page = cluster.Ask(frontend::kListBlocksCall, request);
@@ -169,8 +172,10 @@ class Refilling {
       pass_ = {};
       if (Status s = Pass(divides && options_.share == RefillOptions::kOwn); !s.ok()) return s;
       // Only a pass that fills nothing proves that all is back.
-      if (pass_.interrupted.ok() && pass_.filled == 0) break;
-      if (pass_.filled > 0 || pass_.first_interrupted != stuck_at_)
+      const bool idle = pass_.interrupted.ok() && pass_.filled == 0;
+      if (idle && !pass_.has_unread_disks) break;
+      if (Status s = idle ? AwaitOldDisks() : OkStatus(); !s.ok()) return s;
+      if (idle || pass_.filled > 0 || pass_.first_interrupted != stuck_at_)
         until = cluster_.Now() + kRefillTimeout;
       stuck_at_ = pass_.first_interrupted;
       if (cluster_.Now() > until) return pass_.interrupted;
@@ -189,12 +194,26 @@ class Refilling {
     return near[Checksum(std::to_string(extent.extent())) % near.size()] == team_.self;
   }
 
+  // Returns when a pass is due. After a loss that is only at the end, because each pass would send
+  // the extents with lost blocks again.
+  Status AwaitOldDisks() {
+    for (;; cluster_.Pause(kBetweenLooksAtOldDisks)) {
+      const Result<blockspb::ListReply> page = ListLacking(cluster_, 0, old_disks_);
+      if (!page.ok() || page->unread_disks() == 0) return page.status();
+      if (pass_.lost.ok() && !page->extents().empty()) return OkStatus();
+      if (std::exchange(told_unread_, page->unread_disks()) == page->unread_disks()) continue;
+      cluster_.Report("waiting: the old disks are being read, " + std::to_string(told_unread_) +
+                      " left");
+    }
+  }
+
   Status Pass(bool only_own) {
     uint64_t from = 0;
     do {
-      const Result<blockspb::ListReply> page = ListLacking(cluster_, from);
+      const Result<blockspb::ListReply> page = ListLacking(cluster_, from, old_disks_);
       if (!page.ok()) return page.status();
       total_bytes_ = page->named_bytes();
+      pass_.has_unread_disks |= page->unread_disks() > 0;
       for (const blockspb::Blocks& extent : page->extents()) {
         if (only_own && !IsOwn(extent)) continue;
         if (Status s = open_.size() < lines_.size() ? OkStatus() : EndFirst(); !s.ok()) return s;
@@ -229,14 +248,19 @@ class Refilling {
 
   Cluster& cluster_;
   const RefillOptions& options_;
+  const blockspb::ListRequest::OldDisks old_disks_ = options_.awaits_old_disks
+                                                         ? blockspb::ListRequest::READ_IF_FROZEN
+                                                         : blockspb::ListRequest::IGNORE;
   const Team team_ = cluster_.team();
   Meter meter_;
   const WindowTrees trees_;
   std::deque<RefillLine> lines_;
   uint64_t begun_ = 0, total_bytes_ = 0, stuck_at_ = 0;
+  uint32_t told_unread_ = 0;
   struct {
     uint64_t filled = 0, first_interrupted = 0;
     Status lost, interrupted;
+    bool has_unread_disks = false;
   } pass_;
   // By extent. It is last, because it waits for the threads.
   std::deque<std::pair<uint64_t, std::future<Status>>> open_;
@@ -244,12 +268,16 @@ class Refilling {
 
 }  // namespace
 
-Result<uint64_t> FirstLacking(Cluster& cluster) {
+Result<Lacking> FindLacking(Cluster& cluster) {
+  Lacking lacking;
   for (uint64_t from = 0;;) {
-    const Result<blockspb::ListReply> page = ListLacking(cluster, from);
+    const Result<blockspb::ListReply> page =
+        ListLacking(cluster, from, blockspb::ListRequest::READ);
     if (!page.ok()) return page.status();
-    if (!page->extents().empty()) return page->extents(0).extent();
-    if ((from = page->next()) == 0) return from;
+    lacking.unread_disks = std::max(lacking.unread_disks, page->unread_disks());
+    if (!page->extents().empty()) lacking.first = page->extents(0).extent();
+    from = page->next();
+    if (lacking.first != 0 || from == 0) return lacking;
   }
 }
 

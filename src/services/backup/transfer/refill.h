@@ -8,8 +8,12 @@
 
 namespace cairn::backup {
 
-// The number of the first extent without a good copy. 0: there is none.
-Result<uint64_t> FirstLacking(Cluster& cluster);
+struct Lacking {
+  uint64_t first = 0;         // the first extent without a good copy; 0: there is none
+  uint32_t unread_disks = 0;  // from before a restore; they may show that more is lacking
+};
+// Only for a restored cluster, because it has the old disks read.
+Result<Lacking> FindLacking(Cluster& cluster);
 
 struct RefillOptions {
   // Members that refill at once divide the extents, each taking those next to it.
@@ -19,15 +23,13 @@ struct RefillOptions {
   Share share = kAll;
   // Other manifests are read only if this one lacks a block. May be null.
   const Manifest* first = nullptr;
+  // It ends only when a restored cluster has read its old disks, and has what these lacked.
+  bool awaits_old_disks = false;
 };
 
 // Returns how many bytes it has sent. It takes them from any backup, and may be repeated or run twice
 // at once. DataLoss: the repository lacks some, and all others are back.
 Result<uint64_t> Refill(Cluster& cluster, const Repository& repository,
                         const RefillOptions& options);
-inline Result<uint64_t> Refill(Cluster& cluster, const Repository& repository,
-                               uint64_t bytes_a_second) {
-  return Refill(cluster, repository, RefillOptions{bytes_a_second});
-}
 
 }  // namespace cairn::backup

@@ -35,16 +35,20 @@ class Fetching {
       turn.pause = std::chrono::hours(24);
       return OkStatus();
     }
-    const Result<uint64_t> first = FirstLacking(cluster);
-    if (!first.ok()) return first.status();
-    if (*first == 0) {
+    const Result<Lacking> lacking = FindLacking(cluster);
+    if (!lacking.ok()) return lacking.status();
+    if (lacking->first == 0 && lacking->unread_disks > 0) {
+      turn.pause = env::seconds(1);
+      return OkStatus();
+    }
+    if (lacking->first == 0) {
       log::Info("the bytes of all objects and files are back");
       if (Status s = Unpin(cluster); !s.ok())
         log::Warn("the restored backup stays pinned; see `cairn repository ls`", {{"error", s}});
       return env::RemoveTree(files_, note_);
     }
     const env::Time now = cluster.Now();
-    if (std::exchange(first_lacking_, *first) != *first) lacking_since_ = now;
+    if (std::exchange(first_lacking_, lacking->first) != lacking->first) lacking_since_ = now;
     if (now < retry_at_) return outcome_;
     const bool takes_all = turn.leads || now - lacking_since_ >= kLongestRefillStall;
     if (!takes_all && has_own_share_) {
