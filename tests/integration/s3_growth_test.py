@@ -91,6 +91,7 @@ class Growth(unittest.TestCase):
             self.assertIn("may be taken out", cluster.must("disk", "drain", "d1", "--fewer-copies"))
             node.kill()
             wait_for(lambda: cluster.cairn("node", "rm", "d1").returncode == 0, "the node is removed")
+            self.assertIn('no machine "d1"', cluster.must("node", "rm", "d1", status=1))
             wait_for(lambda: "d1" not in cluster.must("node", "ls"), "the node is forgotten")
             self.check(cluster, objects)
 

@@ -18,16 +18,17 @@ Status NotNow(std::string why) { return {StatusCode::kFailedPrecondition, std::m
 
 Result<std::vector<uint64_t>> ChosenDisks(const NodeRecords& nodes, const diskspb::Choice& choice) {
   const auto node = std::ranges::find(nodes, choice.node(), &pb::NodeRecord::name);
-  if (node == nodes.end()) {
-    return Status(StatusCode::kNotFound,
-                  "no machine " + Quoted(choice.node()) + " has disks; see `cairn node ls`");
-  }
+  Status no_machine(StatusCode::kNotFound,
+                    "no machine " + Quoted(choice.node()) + " has disks; see `cairn node ls`");
+  if (node == nodes.end()) return no_machine;
   std::vector<uint64_t> disks;
   for (const DiskRecord& disk : node->disks()) {
     const bool named = choice.path().empty() || disk.path() == env::NormalPath(choice.path());
     if (named && disk.state() != DiskRecord::REMOVED) disks.push_back(disk.id());
   }
   if (!disks.empty()) return disks;
+  // A removed machine keeps its record until no extent names its disks.
+  if (choice.path().empty()) return no_machine;
   return Status(StatusCode::kNotFound, Quoted(choice.node()) + " has no disk " +
                                            Quoted(choice.path()) + "; see `cairn disk ls`");
 }
