@@ -2,6 +2,7 @@
 """A data node from `cairn join` follows new addresses and CAs (docs/operating/tokens.md#certificates-of-nodes)."""
 
 import pathlib
+import re
 import shutil
 import socket
 import ssl
@@ -35,8 +36,11 @@ class NodeCertificates(unittest.TestCase):
         self.member.start()
         wait_for(lambda: self.member.running() and self.as_root("node", "tokens").returncode == 0, "the member serves",
                  explain=self.member.log_text)
-        token = self.as_root("invite", "data-node", f"--address={FIRST}").stdout.split()[-1]
-        self.must("join", token, f"--prefix={self.folder}/d", "--name=d", f"--address={FIRST}")
+        self.join(FIRST)
+
+    def join(self, host: str) -> None:
+        token = self.as_root("invite", "data-node", f"--address={host}").stdout.split()[-1]
+        self.must("join", token, f"--prefix={self.folder}/d", "--name=d", f"--address={host}")
 
     def must(self, *words: str) -> None:
         result = run_cairn(*words)
@@ -109,6 +113,18 @@ class NodeCertificates(unittest.TestCase):
         self.assertEqual(revoked.returncode, 0, revoked)
         wait_for(lambda: self.refuses(MEMBER, 2382, self.node_pki), "the member refuses the node's key",
                  explain=self.member.log_text)
+
+    def test_a_replacement_names_the_token_of_a_lost_node_whose_successor_runs(self) -> None:
+        lost = (self.node_pki / "peer.pem").read_bytes()
+        shutil.rmtree(self.folder / "d")
+        self.join(SOURCE)
+        self.node_at(SOURCE).start_until(JOINED)
+        waiting = self.as_root("ca", "replace", "--yes", "--wait=1s")
+        self.assertEqual(re.findall("`cairn node revoke (.*?)`", waiting.stderr), ["d 1"], waiting)
+        self.assertEqual(self.as_root("node", "revoke", "d", "1", "--yes").returncode, 0)
+        wait_for(lambda: "No replacement" in self.as_root("ca", "status").stdout, "the replacement ends")
+        self.connect(SOURCE, 2385, self.pki).close()
+        self.assertIn("grpc-status: 7", self.answer_to("Renew", lost))
 
 
 if __name__ == "__main__":

@@ -42,10 +42,24 @@ Bulletin BulletinOf(const Record& record) {
   return bulletin;
 }
 
+std::vector<Node> AwaitedNodes(const Record& record) {
+  if (record.phase() == Phase::kSettled) return {};
+  // A node that has joined twice with one key confirms only under its second identity.
+  Names done;
+  for (const Node& node : record.nodes) {
+    if (node.edition >= record.replacement->since) done.insert(node.key);
+  }
+  std::vector<Node> awaited = record.nodes;
+  std::erase_if(awaited, [&](const Node& node) {
+    return done.contains(node.key) || record.replacement->without.contains(node.name);
+  });
+  return awaited;
+}
+
 Names Awaited(const Record& record, const membership::Cluster& cluster) {
   if (record.phase() == Phase::kSettled) return {};
   const uint64_t since = record.replacement->since;
-  Names awaited, done;
+  Names awaited;
   for (const membership::Member& member : cluster.Members()) {
     const Member* const known = record.Find(member.id);
     if (known == nullptr) {
@@ -54,14 +68,8 @@ Names Awaited(const Record& record, const membership::Cluster& cluster) {
       awaited.insert(known->name);
     }
   }
-  // A node that has joined twice confirms only under its second identity.
-  for (const Node& node : record.nodes) {
-    if (node.edition >= since) done.insert(node.key);
-  }
-  for (const Node& node : record.nodes) {
-    if (!done.contains(node.key)) awaited.insert(node.name);
-  }
   for (const std::string& name : record.replacement->without) awaited.erase(name);
+  for (const Node& node : AwaitedNodes(record)) awaited.insert(node.name);
   return awaited;
 }
 

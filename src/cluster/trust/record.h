@@ -169,7 +169,9 @@ void Fields(auto& io, Is<Bulletin> auto& v) {
 }
 Bulletin BulletinOf(const Record& record);
 
-// The names of the machines that the current phase waits for.
+// The data nodes and workers that the current phase waits for.
+std::vector<Node> AwaitedNodes(const Record& record);
+// The names of those, and of the members that it waits for.
 Names Awaited(const Record& record, const membership::Cluster& cluster);
 // The names of the former members that may have the private key of one of these CAs.
 Names Exposed(const Record& record, const Names& authorities);

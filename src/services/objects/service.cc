@@ -174,8 +174,8 @@ frontend::Service AsService(size_t cores, bool (*has_gateway)(const config::Flag
       .after_going_back =
           "Start the members with their old --disk. No bytes of objects are freed until you run\n"
           "`cairn objects resume`. See docs/operating/objects.md#backups\n"
-          "Data nodes and workers need new tokens from `cairn invite` or `cairn node add`.\n"
-          "If those disks are gone, see docs/operating/disks.md#lost-bytes\n",
+          "If those disks are gone, see docs/operating/disks.md#lost-bytes\n"
+          "`cairn status` says whether data nodes and workers need new tokens.\n",
       .recover_command = [] { return ResumeCommand(ClusterId()); }};
   return {.flags = config::ObjectsFlags(),
           .outside_data = {bytes},

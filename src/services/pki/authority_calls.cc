@@ -65,6 +65,15 @@ env::Routine<Result<trust::Record>> BeginReplacement(Parts& parts, const trust::
   co_return co_await parts.Submit(begin, caller);
 }
 
+// The record lists the nodes in the order in which they came.
+std::vector<trust::Node> SupersededNodes(const trust::Record& record) {
+  std::map<std::string, std::string> newest_keys;
+  for (const trust::Node& node : record.nodes) newest_keys[node.name] = node.key;
+  std::vector<trust::Node> nodes = trust::AwaitedNodes(record);
+  std::erase_if(nodes, [&](const trust::Node& node) { return newest_keys[node.name] == node.key; });
+  return nodes;
+}
+
 }  // namespace
 
 Reply<std::string> ShowAuthority(Parts& parts, const frontend::OpenCall& /*call*/) {
@@ -78,6 +87,7 @@ Reply<TrustStatus> TellTrustStatus(Parts& parts, const frontend::OpenCall& /*cal
     co_return record.ok() ? authorities.status() : record.status();
   TrustStatus status{record->generation, record->phase(), *authorities};
   status.awaited = trust::Awaited(*record, parts.cluster());
+  status.superseded = SupersededNodes(*record);
   status.exposed = trust::Exposed(*record, KeysIn(*authorities));
   for (const trust::Member& member : record->members) status.members.insert(member.name);
   for (const auto& [name, user] : parts.users().users()) {

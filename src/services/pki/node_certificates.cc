@@ -50,6 +50,10 @@ std::string NodeIdentity(uint64_t cluster, uint64_t token) {
   return "cairn:node:" + log::Hex(cluster) + ":" + std::to_string(token);
 }
 
+std::string TokenIdIn(const std::string& identity) {
+  return identity.substr(identity.rfind(':') + 1);
+}
+
 Result<CurrentEdition> NodeCertificates::TellEdition() const {
   const std::optional<uint64_t> edition = member_.Edition();
   if (!edition) return Status(StatusCode::kUnavailable, "this member has no leader");

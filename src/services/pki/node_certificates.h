@@ -24,6 +24,8 @@ namespace cairn::pki {
 
 // The common name of a node's certificate, which is renewed as long as this node token is valid.
 std::string NodeIdentity(uint64_t cluster, uint64_t token);
+// That token's id, as `cairn node tokens` shows it.
+std::string TokenIdIn(const std::string& identity);
 
 class NodeCertificates {
  public:

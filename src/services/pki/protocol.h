@@ -126,16 +126,18 @@ void Fields(auto& io, Is<ReplaceRequest> auto& v) { io(v.generation, trust::AsLi
 struct TrustStatus {
   uint64_t generation = 0;  // rises when a replacement begins
   trust::Phase phase = trust::Phase::kSettled;
-  std::string authorities = {};      // ca.pem of the member that answers
-  trust::Names awaited = {};         // machines that have not finished the phase
-  trust::Names exposed = {};         // removed members that have the CAs' keys
-  trust::Names members = {};         // that have them rightly
-  trust::Names administrators = {};  // users with the role root
-  trust::Names certified = {};       // users with a certificate
+  std::string authorities = {};              // ca.pem of the member that answers
+  trust::Names awaited = {};                 // machines that have not finished the phase
+  trust::Names exposed = {};                 // removed members that have the CAs' keys
+  trust::Names members = {};                 // that have them rightly
+  trust::Names administrators = {};          // users with the role root
+  trust::Names certified = {};               // users with a certificate
+  std::vector<trust::Node> superseded = {};  // awaited, and a newer node has the same name
 };
 void Fields(auto& io, Is<TrustStatus> auto& v) {
   io(v.generation, v.phase, v.authorities, trust::AsList(v.awaited), trust::AsList(v.exposed),
-     trust::AsList(v.members), trust::AsList(v.administrators), trust::AsList(v.certified));
+     trust::AsList(v.members), trust::AsList(v.administrators), trust::AsList(v.certified),
+     v.superseded);
   io.Check(v.phase <= trust::Phase::kDropOld);
   io.SkipRest();
 }

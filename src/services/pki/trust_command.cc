@@ -10,6 +10,7 @@
 #include "src/services/frontend/client/options.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/config/values.h"
+#include "src/services/pki/node_certificates.h"
 #include "src/services/pki/protocol.h"
 
 namespace cairn::pki::trust_command {
@@ -103,10 +104,25 @@ std::string JsonOf(const TrustStatus& status) {
   return json.Texts("exposed", status.exposed).End() + "\n";
 }
 
+// The name alone would mislead: a new machine runs under it, while the replacement waits for the key of
+// the lost one. --without would get past that, but the lost key could then have a certificate of the new
+// CA. The operator decides, because a data node and a worker may rightly share a name.
+std::string AdviceOnSuperseded(const std::vector<trust::Node>& nodes) {
+  std::string text;
+  for (const trust::Node& node : nodes) {
+    const std::string id = TokenIdIn(node.identity);
+    text += " " + node.name + " has not answered with its token " + id +
+            ". If a newer one in `cairn node tokens` has replaced that, run `cairn node revoke " +
+            node.name + " " + id + "`.";
+  }
+  return monitor::Printable(text);
+}
+
 std::string AdviceOnAwaited(const TrustStatus& status) {
   if (status.awaited.empty()) return "";
-  return " It waits for " + Listed(status.awaited) +
-         ". Start or upgrade each, or go on with `cairn ca replace --without=" +
+  return " It waits for " + Listed(status.awaited) + "." + AdviceOnSuperseded(status.superseded) +
+         (status.superseded.empty() ? " Start" : " Otherwise start") +
+         ", upgrade or remove each, or go on with `cairn ca replace --without=" +
          Join(Shown(status.awaited), ",") + "`.";
 }
 

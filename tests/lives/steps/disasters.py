@@ -44,7 +44,10 @@ def recover_from(admin, world, survivor):
     admin.start(survivor)
     for member in others:
         members.admit(admin, world, member)
-    members.admit_nodes(admin, site.nodes())
+    if others:
+        members.admit_nodes(admin, site.nodes())
+    else:
+        admin.start(*site.nodes())  # the cluster has kept its id, so their tokens are still valid
     resume(admin, world)
 
 
