@@ -175,7 +175,9 @@ frontend::Service AsService(size_t cores, bool (*has_gateway)(const config::Flag
           "Start the members with their old --disk. No bytes of objects are freed until you run\n"
           "`cairn objects resume`. See docs/operating/objects.md#backups\n"
           "If those disks are gone, see docs/operating/disks.md#lost-bytes\n"
-          "`cairn status` says whether data nodes and workers need new tokens.\n",
+          "Data nodes and workers usually need new tokens from `cairn invite` or `cairn node "
+          "add`.\n"
+          "See docs/operating/tokens.md#after-a-restore\n",
       .recover_command = [] { return ResumeCommand(ClusterId()); }};
   return {.flags = config::ObjectsFlags(),
           .outside_data = {bytes},

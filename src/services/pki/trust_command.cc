@@ -115,14 +115,16 @@ std::string AdviceOnSuperseded(const std::vector<trust::Node>& nodes) {
             ". If a newer one in `cairn node tokens` has replaced that, run `cairn node revoke " +
             node.name + " " + id + "`.";
   }
-  return monitor::Printable(text);
+  return monitor::Printable(text) + " See docs/operating/certificates.md#machines-that-are-off";
 }
 
 std::string AdviceOnAwaited(const TrustStatus& status) {
   if (status.awaited.empty()) return "";
-  return " It waits for " + Listed(status.awaited) + "." + AdviceOnSuperseded(status.superseded) +
-         (status.superseded.empty() ? " Start" : " Otherwise start") +
-         ", upgrade or remove each, or go on with `cairn ca replace --without=" +
+  const std::string waits = " It waits for " + Listed(status.awaited) + ".";
+  if (!status.superseded.empty()) return waits + AdviceOnSuperseded(status.superseded);
+  return waits +
+         " Start or upgrade each, and remove any that is lost. If they will return later, go on "
+         "with `cairn ca replace --without=" +
          Join(Shown(status.awaited), ",") + "`.";
 }
 
