@@ -80,6 +80,11 @@ class Machine:
             return False
         return True
 
+    def peer_connections(self) -> set[str]:
+        """The other ends of those that it has accepted."""
+        listed = self.must("ss", "-Htn", "state", "established", "src", f"{self.address}:2380")
+        return {line.split()[-1] for line in listed.splitlines()}
+
     def problems(self) -> list[str]:
         return re.findall(r'"code": ?"(\w+)"', self.run("cairn", "status", "--json").stdout)
 
@@ -256,9 +261,12 @@ class Trust(unittest.TestCase):
         self.assertEqual(m2.ca_status()["phase"], "trust-both")
         self.assertIn("are being replaced", m2.run("cairn", "invite", "member").stdout)
         self.assertIn("no member or node", m2.run("cairn", "ca", "replace", "--without=typo").stdout)
+        wait_for(lambda: len(m1.peer_connections()) >= 2, "m2 has dialled both channels")
+        connections = m1.peer_connections()
         self.assertIn("Both CAs are replaced", self.under_load(m1, lambda: m2.must("cairn", "ca", "replace",
                                                                                    "--without=m4")))
         self.assertFalse(m1.accepts(2379, forged) or m2.accepts(2379, forged))
+        self.assertTrue(connections & m1.peer_connections(), "a cut would fail the calls that members relay")
         self.assertEqual(m1.must("cairn", "ca", "cert"), (node.pki / "ca.pem").read_text())
         self.assertTrue(m1.accepts(2382, node.pki / "peer"))
         secret = (m1.pki / "ca.key").read_bytes().splitlines()[1]

@@ -39,8 +39,8 @@ void EndWithUsers(Record& record, const auth::Directory& users) {
 // Machines act on a new edition only if this has changed.
 std::string GistOf(const Record& record) {
   const Bulletin bulletin = BulletinOf(record);
-  return codec::Encode(bulletin.cluster, bulletin.revoked, bulletin.peer_revoked, record.generation,
-                       record.phase());
+  return codec::Encode(bulletin.cluster, bulletin.revoked, bulletin.peer_revoked,
+                       bulletin.peer_kept(), record.generation, record.phase());
 }
 
 class Rules {
@@ -208,13 +208,20 @@ class Rules {
     Replacement& replacement = record_.replacement.emplace(begin.replacement);
     replacement.phase = Phase::kTrustBoth;
     replacement.began = replacement.since = record_.edition + 1;
+    // After a restore, the record may still have members of the earlier cluster.
+    for (const Member& member : record_.members) {
+      if (facts_.cluster.Find(member.id)) replacement.kept.insert(member.keys.peer);
+    }
+    CutOffExempted(replacement);
     return OkStatus();
   }
 
   Status operator()(const Exempt& exempt) {
     if (Status s = MayAdminister(); !s.ok()) return s;
-    if (exempt.generation == record_.generation && record_.phase() != Phase::kSettled)
-      record_.replacement->without.insert(exempt.machines.begin(), exempt.machines.end());
+    if (exempt.generation != record_.generation || record_.phase() == Phase::kSettled)
+      return OkStatus();
+    record_.replacement->without.insert(exempt.machines.begin(), exempt.machines.end());
+    CutOffExempted(*record_.replacement);
     return OkStatus();
   }
 
@@ -283,6 +290,12 @@ class Rules {
     for (const NodeId id : membership::RemovedMembers(facts_.store)) {
       if (std::ranges::count(record_.former, id, &Member::id) == 0)
         record_.former.push_back({id, log::Hex(id.value), {}, authorities});
+    }
+  }
+
+  void CutOffExempted(Replacement& replacement) const {
+    for (const Member& member : record_.members) {
+      if (replacement.without.contains(member.name)) replacement.kept.erase(member.keys.peer);
     }
   }
 

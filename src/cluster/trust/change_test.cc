@@ -55,7 +55,7 @@ class TrustTest : public ::testing::Test {
     EXPECT_GE(now.edition, old.edition);
     EXPECT_TRUE(now.edition > old.edition ||
                 (now.revoked == old.revoked && now.peer_revoked == old.peer_revoked &&
-                 before.phase() == record().phase()));
+                 now.peer_kept() == old.peer_kept() && before.phase() == record().phase()));
     return outcome;
   }
   // Each change is made twice, because each may be repeated.
@@ -289,6 +289,19 @@ TEST_F(TrustTest, EachPhaseWaitsForEveryMachine) {
   EXPECT_TRUE(record().certificates.size() == 1 && record().certificates.contains("new"));
   EXPECT_TRUE(record().replacement->sealed.empty());
   EXPECT_TRUE(Begins().ok() && record().generation == 1) << "a late repetition begins nothing";
+}
+
+TEST_F(TrustTest, OnlyTheKeysThatAwaitedMembersHadAtTheStartKeepTheirConnections) {
+  const std::string a = Holder(kA, "a").keys.peer, b = Holder(kB, "b").keys.peer;
+  EXPECT_EQ(bulletin().peer_kept(), Names());
+  ASSERT_TRUE(Begins().ok());
+  Add(kC);
+  ASSERT_TRUE(Do(Publish{Holder(kC, "late")}).ok());
+  EXPECT_EQ(bulletin().peer_kept(), (Names{a, b}));
+  ASSERT_TRUE(Do(Exempt{1, {"b", "late"}}, "boss").ok());
+  for (int phase = 0; phase < 3; ++phase) Confirm(kA, "a");
+  EXPECT_EQ(record().phase(), Phase::kSettled);
+  EXPECT_EQ(bulletin().peer_kept(), Names{a});
 }
 
 TEST_F(TrustTest, AnExemptedMemberCanFetchTheKeysLater) {

@@ -127,9 +127,13 @@ struct Replacement {
   Phase phase = Phase::kTrustBoth;
   uint64_t began = 0, since = 0;  // the editions with which it, and its latest phase, began
   Names without = {};             // machines that it does not wait for
+  // The peer keys whose open connections outlast the old CAs: those that the members had when it began.
+  // Not those in `without`, which may still trust the old CAs, and would relay forged calls.
+  Names kept = {};
 };
 void Fields(auto& io, Is<Replacement> auto& v) {
-  io(v.old, v.next, v.authority, v.chain, v.sealed, v.phase, v.began, v.since, AsList(v.without));
+  io(v.old, v.next, v.authority, v.chain, v.sealed, v.phase, v.began, v.since, AsList(v.without),
+     AsList(v.kept));
   io.Check(v.phase <= Phase::kDropOld);
 }
 
@@ -163,6 +167,8 @@ struct Bulletin {
   uint64_t edition = 0;
   Names revoked = {}, peer_revoked = {};  // keys that `ca` and `peer-ca` no longer vouch for
   std::optional<Replacement> replacement = {};
+
+  Names peer_kept() const { return replacement ? replacement->kept : Names(); }
 };
 void Fields(auto& io, Is<Bulletin> auto& v) {
   io(v.cluster, v.edition, AsList(v.revoked), AsList(v.peer_revoked), v.replacement);

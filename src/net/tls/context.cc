@@ -1,6 +1,7 @@
 #include "src/net/tls/context.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "src/base/check.h"
@@ -168,7 +169,11 @@ Status Context::LoadAuthorities(const FileContents& files, env::FileSystem& syst
 
 Status Context::LoadRevocations(const FileContents& files) {
   revoked_ = files.revoked;
-  if (settings_.crl_file.empty()) return OkStatus();
+  if (settings_.crl_file.empty()) {
+    // A revocation list is checked only for a whole chain, so a kept key would escape one.
+    std::ranges::set_difference(files.kept, revoked_, std::inserter(kept_, kept_.end()));
+    return OkStatus();
+  }
   auto lists = DecodeRevocationLists({settings_.CrlFlag(), settings_.crl_file, files.crl});
   if (!lists.ok()) return lists.status();
   revocations_ = *std::move(lists);
@@ -202,6 +207,7 @@ bool Context::StillValid(SSL* session, Refusal* refusal) const {
 
 bool Context::StillTrusts(const SSL* session, Refusal* refusal) const {
   std::vector<X509*> sent{SSL_get0_peer_certificate(session)};
+  if (!kept_.empty() && kept_.contains(KeyIdOf(sent[0]))) return true;
   // Only on the side that dials, this begins with the leaf.
   const STACK_OF(X509)* list = SSL_get_peer_cert_chain(session);
   for (int i = role_ == Role::kDials ? 1 : 0; i < sk_X509_num(list); ++i)

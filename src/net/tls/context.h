@@ -10,8 +10,8 @@
 
 #include "src/base/status.h"
 #include "src/net/tls/authorities.h"
+#include "src/net/tls/key_lists.h"
 #include "src/net/tls/openssl.h"
-#include "src/net/tls/revoked_keys.h"
 #include "src/net/tls/settings.h"
 #include "src/net/tls/subject.h"
 
@@ -24,7 +24,7 @@ struct FileContents {
   std::string cert, key;
   std::string client_cert, client_key;
   std::string ca, crl;
-  RevokedKeys revoked = {};
+  KeyIds revoked = {}, kept = {};
   friend bool operator==(const FileContents&, const FileContents&) = default;
 };
 
@@ -50,7 +50,7 @@ class Context {
   SslPtr NewSession(Refusal* refusal, const std::string& host = "") const;
   // A resumed session repeats no check. Certificates that have expired since are refused here.
   bool StillValid(SSL* session, Refusal* refusal) const;
-  // Rises with each change of the authorities or of a list of revocations.
+  // Rises with each change of the authorities, of a list of revocations or of the kept keys.
   uint64_t trust() const { return trust_; }
   // For an open session of an earlier context. Dates do not count, because they end no connection.
   // A resumed session has kept only the leaf, so it fails if it needs an intermediate certificate.
@@ -87,7 +87,7 @@ class Context {
   const Settings settings_;
   const Role role_;
   const uint64_t trust_;
-  RevokedKeys revoked_;
+  KeyIds revoked_, kept_;
   SslContextPtr ssl_;
   decltype(&OnSecurityQuestion) usual_security_ = nullptr;
   mutable std::mutex judging_;       // guards the next two

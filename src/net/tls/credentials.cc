@@ -67,27 +67,37 @@ Result<FileContents> Credentials::Read() const {
   read(settings_.ca_file, settings_.Flag("trusted-ca-file"), &files.ca);
   read(settings_.crl_file, settings_.CrlFlag(), &files.crl);
   if (!wrong.ok()) return wrong;
+  files.kept = ReadKept();
   return files;
 }
 
-Result<RevokedKeys> Credentials::ReadRevoked() const {
-  if (settings_.ca_file.empty()) return RevokedKeys();
+Result<KeyIds> Credentials::ReadRevoked() const {
+  if (settings_.ca_file.empty()) return KeyIds();
   const std::string flag = settings_.Flag("trusted-ca-file"),
                     path = RevokedKeysPath(settings_.ca_file);
   const Result<std::string> text = env::ReadWholeFile(system_, path);
   if (text.status().code() == StatusCode::kNotFound) {
-    if (files_.revoked.empty()) return RevokedKeys();
+    if (files_.revoked.empty()) return KeyIds();
     return Invalid(flag + ": " + path + " is gone; to accept its keys again, write an empty file");
   }
   if (!text.ok()) return Invalid(flag + ": " + text.status().message());
-  Result<RevokedKeys> keys = ParseRevokedKeys(*text);
+  Result<KeyIds> keys = ParseKeyList(*text);
   if (keys.ok()) return keys;
   return Invalid(flag + ": " + path + ": " + keys.status().message());
 }
 
+// Without this list, connections merely begin again. So its damage must not hold the other files up.
+KeyIds Credentials::ReadKept() const {
+  if (!settings_.peers || settings_.ca_file.empty()) return {};
+  const Result<std::string> text = env::ReadWholeFile(system_, KeptKeysPath(settings_.ca_file));
+  if (!text.ok() && text.status().code() != StatusCode::kNotFound) return files_.kept;
+  const Result<KeyIds> keys = text.ok() ? ParseKeyList(*text) : text.status();
+  return keys.ok() ? *keys : KeyIds();
+}
+
 Status Credentials::Use(FileContents files) {
-  const bool same_trust =
-      files.ca == files_.ca && files.crl == files_.crl && files.revoked == files_.revoked;
+  const bool same_trust = files.ca == files_.ca && files.crl == files_.crl &&
+                          files.revoked == files_.revoked && files.kept == files_.kept;
   const uint64_t trust = same_trust ? trust_ : trust_ + 1;
   std::shared_ptr<const Context> accepting;
   if (settings_.CanListen()) {
@@ -107,7 +117,7 @@ Status Credentials::Use(FileContents files) {
 void Credentials::Refresh(env::Time now) {
   if (now < next_poll_) return;
   next_poll_ = now + kCredentialsPollInterval;
-  const Result<RevokedKeys> revoked = ReadRevoked();
+  const Result<KeyIds> revoked = ReadRevoked();
   Result<FileContents> files = Read();
   if (files.ok()) files->revoked = revoked.ok() ? *revoked : files_.revoked;
   const bool same = files.ok() && *files == files_;

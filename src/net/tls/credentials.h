@@ -30,7 +30,8 @@ class Credentials {
       : system_(system), settings_(settings) {}
   Status MakeOwnFiles() const;
   Result<FileContents> Read() const;
-  Result<RevokedKeys> ReadRevoked() const;
+  Result<KeyIds> ReadRevoked() const;
+  KeyIds ReadKept() const;
   Status Use(FileContents files);
   void Refresh(env::Time now);
 

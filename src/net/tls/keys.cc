@@ -4,8 +4,8 @@
 
 #include "src/base/check.h"
 #include "src/base/invalid.h"
+#include "src/net/tls/key_lists.h"
 #include "src/net/tls/pem.h"
-#include "src/net/tls/revoked_keys.h"
 
 namespace cairn::tls {
 namespace {

@@ -4,8 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "src/net/tls/chain.h"
+#include "src/net/tls/key_lists.h"
 #include "src/net/tls/pem.h"
-#include "src/net/tls/revoked_keys.h"
 #include "src/net/tls/self_signed.h"
 
 namespace cairn::tls::keys_test {
@@ -31,11 +31,10 @@ TEST(Keys, AllFormsOfAKeyHaveOneId) {
 
 TEST(Keys, AListHasOnlyIdsAndComments) {
   const std::string id = KeyIdOfDer("");
-  EXPECT_THAT(*ParseRevokedKeys("# m2\n\n " + id + " # its root\r\n" + id),
-              testing::ElementsAre(id));
+  EXPECT_THAT(*ParseKeyList("# m2\n\n " + id + " # its root\r\n" + id), testing::ElementsAre(id));
   for (const std::string& line :
        {id.substr(1), id + "0", "A" + id.substr(1), std::string(64, '\0')})
-    EXPECT_THAT(ParseRevokedKeys("\n" + line).status().message(), testing::HasSubstr("line 2"));
+    EXPECT_THAT(ParseKeyList("\n" + line).status().message(), testing::HasSubstr("line 2"));
 }
 
 TEST(Keys, ASignatureFitsOneKeyAndOneText) {

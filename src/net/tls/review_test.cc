@@ -121,6 +121,28 @@ TEST_F(ReviewTest, OnlyTheConnectionsOfADroppedAuthorityEnd) {
   EXPECT_FALSE(of_new.closed || below.closed);
 }
 
+TEST_F(ReviewTest, APeerKeepsItsConnectionToAKeptKeyUntilThatIsRevokedOrUnlisted) {
+  for (const auto& [list, text] : {std::pair("client.ca.kept", std::string("damaged")),
+                                   std::pair("client.ca.revoked", KeyId(server_.key))}) {
+    const End& end = Dial(SignedBy(old_));
+    Write("client.ca.kept", KeyId(server_.key));
+    Write("client.ca", Authority("third").certificate);
+    EXPECT_FALSE(end.closed);
+    Do([&] { dialled_.emplace_back().Begin(networks_.back()->Connect({"tls:here:1"})); });
+    EXPECT_TRUE(dialled_.back().closed) << "it gets no new one";
+    Write(list, text);
+    EXPECT_TRUE(end.closed) << list;
+  }
+}
+
+TEST_F(ReviewTest, ClientsHaveNoKeptKeys) {
+  const KeyPair client = SignedBy(old_);
+  const End& end = Dial(client);
+  Write("server.ca.kept", KeyId(client.key));
+  Write("server.ca", new_.certificate);
+  EXPECT_TRUE(end.closed);
+}
+
 TEST_F(ReviewTest, AListThatIsDamagedOrGoneStaysInForce) {
   const KeyPair bad = SignedBy(new_);
   const End& of_old = Dial(SignedBy(old_));

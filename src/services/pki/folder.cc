@@ -117,7 +117,7 @@ Result<Admission> Folder::Authorities() const {
 
 Status Folder::Install(const Admission& admission) const {
   const trust::Bulletin bulletin = admission.bulletin.value_or(trust::Bulletin());
-  if (Status s = WriteRevoked(bulletin); !s.ok()) return s;
+  if (Status s = WriteKeyLists(bulletin); !s.ok()) return s;
   if (Status s = Keep({bulletin.cluster, bulletin.edition, false, ""}); !s.ok()) return s;
   for (const auto& [name, text] :
        {std::pair("ca.key", &admission.key), std::pair("peer-ca.key", &admission.peer_key),
@@ -306,21 +306,22 @@ Status Folder::FollowPhase(const trust::Replacement& replacement, NodeId self,
   return Update("peer-ca.pem", trusted.peer_ca);
 }
 
-Status Folder::WriteRevoked(const trust::Bulletin& bulletin) const {
+Status Folder::WriteKeyLists(const trust::Bulletin& bulletin) const {
   const auto lines = [](const trust::Names& keys) {
     std::string text;
     for (const std::string& key : keys) text += key + "\n";
     return text;
   };
   if (Status s = Update("ca.pem.revoked", lines(bulletin.revoked)); !s.ok()) return s;
-  return Update("peer-ca.pem.revoked", lines(bulletin.peer_revoked));
+  if (Status s = Update("peer-ca.pem.revoked", lines(bulletin.peer_revoked)); !s.ok()) return s;
+  return Update("peer-ca.pem.kept", lines(bulletin.peer_kept()));
 }
 
 Status Folder::Follow(const trust::Bulletin& bulletin, NodeId self, const Issuing& own) const {
   FolderState state = State();
   if (std::exchange(state.cluster, bulletin.cluster) != bulletin.cluster) state.edition = 0;
   if (bulletin.edition <= state.edition) return OkStatus();
-  if (Status s = WriteRevoked(bulletin); !s.ok()) return s;
+  if (Status s = WriteKeyLists(bulletin); !s.ok()) return s;
   if (bulletin.replacement && bulletin.replacement->since > state.edition) {
     if (Status s = FollowPhase(*bulletin.replacement, self, own); !s.ok()) return s;
   }

@@ -99,7 +99,7 @@ class Folder {
   Result<trust::Authorities> Unseal(const trust::Replacement& replacement, NodeId self) const;
   Status SignWith(const trust::Replacement& replacement, const trust::Authorities& keys) const;
   Status FollowPhase(const trust::Replacement& replacement, NodeId self, const Issuing& own) const;
-  Status WriteRevoked(const trust::Bulletin& bulletin) const;
+  Status WriteKeyLists(const trust::Bulletin& bulletin) const;
 
   env::FileSystem& files_;
   const std::string path_;

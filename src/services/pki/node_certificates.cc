@@ -8,8 +8,8 @@
 #include "src/base/json.h"
 #include "src/base/log.h"
 #include "src/cluster/membership/url.h"
+#include "src/net/tls/key_lists.h"
 #include "src/net/tls/keys.h"
-#include "src/net/tls/revoked_keys.h"
 
 namespace cairn::pki {
 namespace {

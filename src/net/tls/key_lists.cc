@@ -1,4 +1,4 @@
-#include "src/net/tls/revoked_keys.h"
+#include "src/net/tls/key_lists.h"
 
 #include <array>
 
@@ -14,8 +14,8 @@ constexpr size_t kKeyIdBytes = 32;
 
 }  // namespace
 
-Result<RevokedKeys> ParseRevokedKeys(std::string_view text) {
-  RevokedKeys keys;
+Result<KeyIds> ParseKeyList(std::string_view text) {
+  KeyIds keys;
   size_t number = 0;
   for (const std::string_view line : Split(text, '\n')) {
     ++number;
