@@ -196,21 +196,24 @@ class Rules {
     if (Status s = MayAdminister(); !s.ok()) return s;
     if (begin.generation != record_.generation || record_.phase() != Phase::kSettled)
       return OkStatus();
+    // After a restore, the record may still have members of the earlier cluster.
+    std::vector<Member*> current;
+    for (Member& member : record_.members) {
+      if (facts_.cluster.Find(member.id)) current.push_back(&member);
+    }
     const auto& sealed = begin.replacement.sealed;
-    const auto is_sealed_for = [&](const Member& member) { return sealed.contains(member.id); };
-    if (sealed.size() != record_.members.size() ||
-        !std::ranges::all_of(record_.members, is_sealed_for))
+    const auto is_sealed_for = [&](const Member* member) { return sealed.contains(member->id); };
+    if (sealed.size() != current.size() || !std::ranges::all_of(current, is_sealed_for))
       return {StatusCode::kUnavailable, "the members have just changed; try again"};
-    for (Member& member : record_.members) member.authorities.insert(begin.replacement.authority);
     // Whoever has the old keys may have made some.
     record_.invitations.clear();
     ++record_.generation;
     Replacement& replacement = record_.replacement.emplace(begin.replacement);
     replacement.phase = Phase::kTrustBoth;
     replacement.began = replacement.since = record_.edition + 1;
-    // After a restore, the record may still have members of the earlier cluster.
-    for (const Member& member : record_.members) {
-      if (facts_.cluster.Find(member.id)) replacement.kept.insert(member.keys.peer);
+    for (Member* member : current) {
+      member->authorities.insert(replacement.authority);
+      replacement.kept.insert(member->keys.peer);
     }
     CutOffExempted(replacement);
     return OkStatus();

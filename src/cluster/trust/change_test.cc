@@ -84,6 +84,14 @@ class TrustTest : public ::testing::Test {
     });
     EXPECT_TRUE(Do(Tidy()).ok());
   }
+  void RestoreAsC() {
+    Entry([&](mvcc::WriteTxn& txn) {
+      for (const char* id : {"a", "b"}) txn.EraseSystem(std::string("member/000000000000000") + id);
+      return OkStatus();
+    });
+    id_ = ClusterId(2);
+    Add(kC);
+  }
   Status Invites(const std::string& user, const std::string& hash,
                  std::vector<NodeId> origins = {}) {
     return Do(Invite{hash, {"", std::move(origins), "", kNow, 60}}, user);
@@ -223,18 +231,24 @@ TEST_F(TrustTest, AReplacedKeyIsRevoked) {
 
 TEST_F(TrustTest, ARestoreEndsInvitationsAndRevokesOnlyAfterAllHavePublished) {
   ASSERT_TRUE(Invites("boss", "h").ok());
-  Entry([&](mvcc::WriteTxn& txn) {
-    for (const char* id : {"a", "b"}) txn.EraseSystem(std::string("member/000000000000000") + id);
-    return OkStatus();
-  });
-  id_ = ClusterId(2);
-  Add(kC);
+  RestoreAsC();
   EXPECT_FALSE(Claims("h"));
   ASSERT_TRUE(Do(Tidy()).ok());
   EXPECT_EQ(bulletin().peer_revoked, Names{});
   ASSERT_TRUE(Do(Publish{Holder(kC, "a")}).ok());
   EXPECT_EQ(bulletin().peer_revoked, Names{"b-peer"});
   EXPECT_EQ(Exposed(record(), {"ca1"}), Names{"b"});
+}
+
+TEST_F(TrustTest, TheMembersFromBeforeARestoreGetNothingOfAReplacement) {
+  RestoreAsC();
+  Add(NodeId(0xd));  // it never publishes its keys, so a and b stay in the record
+  ASSERT_TRUE(Do(Publish{Holder(kC, "c")}).ok());
+  ASSERT_EQ(record().members.size(), 3);
+  EXPECT_FALSE(Begins().ok());
+  ASSERT_TRUE(Do(Begin{0, {{}, {}, "ca2", "", {{kC, "sealed"}}}}, "root").ok());
+  EXPECT_EQ(bulletin().peer_kept(), Names{"c-peer"});
+  EXPECT_EQ(record().Find(kA)->authorities, Names{"ca1"});
 }
 
 TEST_F(TrustTest, AUserCertifiesAndRevokesOnlyItsOwnKeys) {

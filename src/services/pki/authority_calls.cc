@@ -56,7 +56,9 @@ env::Routine<Result<trust::Record>> BeginReplacement(Parts& parts, const trust::
   if (record.replacement && state.edition < record.replacement->since)
     co_return Status(StatusCode::kUnavailable, "this member does not have the latest CAs yet");
   std::map<NodeId, std::string> recipients;
-  for (const trust::Member& member : record.members) recipients[member.id] = member.keys.peer_pem;
+  for (const trust::Member& member : record.members) {
+    if (parts.cluster().Find(member.id)) recipients[member.id] = member.keys.peer_pem;
+  }
   const std::string label = std::to_string(parts.env.executor.UnixNanos() / 1'000'000'000);
   const auto made = co_await parts.InFolder(&Folder::MakeSuccessors, recipients, label);
   if (!made.ok()) co_return made.status();
