@@ -16,7 +16,7 @@ from .admin import Admin, Skip
 from .machines import Worker
 from .model import SERVICE, Failure, Violation, moment
 from .plan import STEPS, Plan
-from .services import Bucket, Files, Jobs, Keys, Log, Pair, Tree, Volume
+from .services import Bucket, Files, Jobs, Keys, Log, Pair, Tree, Volume, abort_mount
 from .steps import backups, disks, members, users
 from .world import World
 
@@ -146,6 +146,10 @@ def main(logs, binary, previous=None):
         (logs / "outcome.json").write_text(json.dumps(outcome))
         if violation:
             (logs / "status.json").write_text(json.dumps([each.report() for each in world.site.members], indent=1))
+        # The end of the namespace kills a mount together with its guard, which can leave it hanging for ever.
+        for path in world.folder.iterdir():
+            if path.name.startswith("mount"):
+                abort_mount(path)
         os._exit(0)  # the namespaces take all processes and mounts with them
 
 

@@ -264,6 +264,12 @@ class Agent(Process):
         return answer
 
 
+def abort_mount(path):
+    """Takes away what is mounted there, and fails the calls that wait for it."""
+    if mounts.is_mounted(path):
+        subprocess.run(["umount", "--internal-only", "--no-canonicalize", "--force", "--lazy", path], check=False)
+
+
 class Files(Service):
     """Calls go through any of its mounts. The name of a snapshot is NAME@SNAPSHOT."""
 
@@ -297,8 +303,7 @@ class Files(Service):
     def unmount(mount, path):
         mount.process.terminate()
         mount.wait_or_kill(3)
-        if mounts.is_mounted(path):
-            subprocess.run(["umount", "--internal-only", "--no-canonicalize", "--force", "--lazy", path], check=False)
+        abort_mount(path)
 
     def path(self, key):
         return f"{random.choice(self.folders)}/{key}"
