@@ -132,6 +132,16 @@ def cpu_seconds():
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
+def write_outcome(world, violation, logs):
+    failures = list(world.failures.values())
+    if violation:
+        failures.append(Failure(violation.check, str(violation), world.round))
+    outcome = {"failures": failures, "round": world.round, "counts": world.counts, "cpu_s": cpu_seconds()}
+    (logs / "outcome.json").write_text(json.dumps(outcome))
+    if violation:
+        (logs / "status.json").write_text(json.dumps([each.report() for each in world.site.members], indent=1))
+
+
 def main(logs, binary, previous=None):
     plan = Plan.from_json((logs / "plan.json").read_text())
     prepare_namespaces(logs / "data")
@@ -139,17 +149,13 @@ def main(logs, binary, previous=None):
     world.spawn(live, world, plan)
     violation = await_end(world)
     with world.lock:  # the story ends here
-        failures = list(world.failures.values())
-        if violation:
-            failures.append(Failure(violation.check, str(violation), world.round))
-        outcome = {"failures": failures, "round": world.round, "counts": world.counts, "cpu_s": cpu_seconds()}
-        (logs / "outcome.json").write_text(json.dumps(outcome))
-        if violation:
-            (logs / "status.json").write_text(json.dumps([each.report() for each in world.site.members], indent=1))
-        # The end of the namespace kills a mount together with its guard, which can leave it hanging for ever.
-        for path in world.folder.iterdir():
-            if path.name.startswith("mount"):
-                abort_mount(path)
+        try:
+            write_outcome(world, violation, logs)
+        finally:
+            # The end of the namespace kills a mount together with its guard, which can leave it hanging for ever.
+            for path in world.folder.iterdir():
+                if path.name.startswith("mount"):
+                    abort_mount(path)
         os._exit(0)  # the namespaces take all processes and mounts with them
 
 
