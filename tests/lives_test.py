@@ -5,7 +5,7 @@ import contextlib
 import unittest
 
 from lives.model import HEALTHY_LAG_S, Excuse, HealthJudge, Model, Violation, allows, moment, permitted
-from lives.plan import Plan, Step, draw, shorten
+from lives.plan import Move, Plan, Step, draw, schedule, shorten
 
 STEPS = {"kill": Step(None), "join": Step(None, lock="machines"), "drain": Step(None, lock="disks machines"),
          "grant": Step(None, needs="users"), "restore": Step(None, alone=True, on_previous=False),
@@ -128,6 +128,28 @@ class Plans(unittest.TestCase):
         plan, tried = draw(1, STEPS, 12), []
         self.assertEqual(shorten(plan, tried.append, 3), plan)
         self.assertEqual(len(tried), 3)
+
+
+class Schedule(unittest.TestCase):
+    def played(self, seconds, missed, runs_in=None):
+        """Each life takes a second. Every tenth plan has a restore, which all seeds but `runs_in` skip."""
+        plans = (Plan(seed, None, [[Move("kill" if seed % 10 else "restore", 0)]]) for seed in range(1, 1000))
+        seeds = []
+        for plan in schedule(plans, seconds, lambda: [] if runs_in in seeds else missed, lambda: len(seeds)):
+            seeds.append(plan.seed)
+        return seeds
+
+    def test_without_time_there_is_one_life(self):
+        self.assertEqual(self.played(0, ["restore"]), [1])
+
+    def test_a_run_that_misses_nothing_ends_on_time(self):
+        self.assertEqual(self.played(6, []), [1, 2, 3, 4, 5, 6])
+
+    def test_a_run_goes_on_until_the_missed_step_has_run(self):
+        self.assertEqual(self.played(6, ["restore"], runs_in=20), [1, 2, 3, 4, 5, 6, 10, 20])
+
+    def test_the_search_for_a_step_that_never_runs_ends(self):
+        self.assertEqual(self.played(6, ["restore"]), [1, 2, 3, 4, 5, 6, 10, 20, 30])
 
 
 if __name__ == "__main__":

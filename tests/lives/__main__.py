@@ -114,17 +114,14 @@ class Campaign:
             yield plans.Plan.from_json(options.replay.read_text())
             return
         steps = {name: step for name, step in STEPS.items() if name in (options.only or STEPS) or not step.weight}
-        until_s = time.monotonic() + 60 * options.minutes
         for seed in itertools.count(options.seed):
             plan = plans.draw(seed, steps, options.rounds, upgrades=bool(options.previous))
             if options.group_loops:
                 plan.shape = dataclasses.replace(plan.shape, group_loops=options.group_loops)
             yield plan
-            if time.monotonic() >= until_s:
-                return
 
     def run(self):
-        waiting = self.plans()
+        waiting = plans.schedule(self.plans(), 60 * self.options.minutes, self.owed_steps, time.monotonic)
 
         def next_plan():
             with self.lock:
@@ -140,11 +137,15 @@ class Campaign:
         return [name for name, step in STEPS.items()
                 if not self.counts[f"step {name}"] and (step.weight or self.options.previous)]
 
+    def owed_steps(self):
+        """The kinds of steps that must still run."""
+        return self.missed_steps() if self.options.strict and not self.options.only else []
+
     def gaps(self):
         """What --strict refuses."""
         if self.counts["starved"]:
             yield "errors were put down to a starved machine; lower --jobs, or use an idle machine"
-        if self.missed_steps() and not self.options.only:
+        if self.owed_steps():
             yield "some kinds of steps were not reached; raise --minutes"
 
     def summary(self):
@@ -178,7 +179,8 @@ def parse_options():
     add("--shorten", type=int, default=6, metavar="N", help="try up to N shorter lives after a failure; default: 6")
     add("--folder", type=path, default=ROOT / "build/lives", help="for plans and logs; default: build/lives")
     add("--strict", action="store_true",
-        help="also fail if an error was put down to a starved machine or, without --only, a kind of step never ran")
+        help="also fail if an error was put down to a starved machine or, without --only, a kind of step never ran; "
+             "the search for such a step may add half of --minutes")
     add("--keep", action="store_true", help="also keep the logs of lives that pass")
     options = parser.parse_args()
     if unknown := set(options.only) - set(STEPS):

@@ -127,6 +127,24 @@ def draw(seed, steps, length, upgrades=False):
     return Plan(seed, shape, list(filter(None, rounds)))
 
 
+def schedule(plans, seconds, missed, now_s):
+    """Yields all `plans` for `seconds`, and at least one. Then it yields only those that have a step of missed().
+
+    Few shapes allow some steps, so even a hundred lives can miss one by chance. The search for it takes at most half
+    as long again, because a broken step may never run."""
+    began_s = now_s()
+    for plan in plans:
+        yield plan
+        if now_s() - began_s >= seconds:
+            break
+    for plan in plans:
+        wanted = missed()
+        if not wanted or now_s() - began_s >= 1.5 * seconds:
+            break
+        if any(move.step in wanted for move in plan.moves()):
+            yield plan
+
+
 def shorten(plan, fails, tries):
     """Leaves out ever smaller runs of moves, as long as fails(plan) holds. It calls that at most `tries` times."""
     def optional():
