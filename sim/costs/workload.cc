@@ -90,6 +90,11 @@ class CostsRun final : public Simulation {
       return fmt::format("q/{:06}", round_ * kMessages + n);
     };
     etcdserverpb::TxnRequest txn;
+    // A round is sent again after a timeout. It must apply only once, because the limits of
+    // CheckRead assume that each message has one version.
+    etcdserverpb::Compare& is_new = *txn.add_compare();
+    is_new.set_key(message(0));
+    is_new.set_version(0);
     etcdserverpb::DeleteRangeRequest& taken = *txn.add_success()->mutable_request_delete_range();
     taken.set_key("q/");
     taken.set_range_end(message(0));
