@@ -337,9 +337,12 @@ class ShardedRun final : public Simulation {
       }
       return false;
     };
-    const auto until_more = [this](std::string_view count, const std::function<void()>& order) {
+    // Each piece of a split or a merge waits for a sync, so tiny pieces can take over a minute.
+    const env::Duration copy_time = (settings_.piece_bytes < 1000 ? 3 : 1) * patience();
+    const auto until_more = [this](std::string_view count, env::Duration time,
+                                   const std::function<void()>& order) {
       const size_t before = counts_[count];
-      return Must(fmt::format("without faults, there are no more {}", count), [&] {
+      return Must(time, fmt::format("without faults, there are no more {}", count), [&] {
         if (counts_[count] == before && AtRest()) order();
         return counts_[count] > before && AtRest();
       });
@@ -349,10 +352,10 @@ class ShardedRun final : public Simulation {
       return IsSharded();
     };
     return (IsSharded() || Must("a plain store does not become sharded", sharded)) &&
-           until_more("splits", [this] { Reshape(false); }) &&
-           until_more("moves", [this] { Move(); }) &&
-           until_more("merges", [this] { Reshape(true); }) &&
-           until_more("backups", [this] { BackUp(); });
+           until_more("splits", copy_time, [this] { Reshape(false); }) &&
+           until_more("moves", patience(), [this] { Move(); }) &&
+           until_more("merges", copy_time, [this] { Reshape(true); }) &&
+           until_more("backups", patience(), [this] { BackUp(); });
   }
 
   bool Stop() {
