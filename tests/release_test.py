@@ -113,6 +113,15 @@ class Proof(unittest.TestCase):
         missed = "it rains"
         self.assertRaisesRegex(release.StepFailed, missed, step.run)
 
+    def test_all_simulators_run_and_all_failures_are_named(self):
+        def call(*command):
+            if command[0] != "./x":
+                raise release.StepFailed(command[-1])
+        self.enterContext(mock.patch.object(release, "simulators", return_value=[["--a"], ["--b"], ["--c"]]))
+        step = release.Step(release.seeds, self.folder)
+        step.call = call
+        self.assertRaisesRegex(release.StepFailed, "^--a; --b; --c$", step.run)
+
     def test_without_a_new_node_no_step_begins(self):
         self.enterContext(mock.patch.dict(os.environ, PATH=str(self.folder), CAIRN_NEW_NODE="/bin/false"))
         self.enterContext(mock.patch.object(release, "NODE_FOLDER", self.folder))

@@ -97,8 +97,17 @@ def seeds(step: Step) -> None:
     step.call("./x", "sim", "--help")  # builds it
     first = random.randrange(10**6, 10**12)
     command = ["build/release/sim/cairn-sim", f"--seeds={first}..{first + SEEDS - 1}", "--quiet", "--twice-every=50"]
+
+    def failure_of(options: list[str]) -> str:
+        try:
+            step.call(*command, *options)
+        except StepFailed as failure:  # it would make the pool drop the simulators that still wait
+            return str(failure)
+        return ""
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        list(pool.map(lambda options: step.call(*command, *options), simulators()))
+        failures = list(filter(None, pool.map(failure_of, simulators())))
+    if failures:
+        raise StepFailed("; ".join(failures))
     require_reached(step.log.read_text(errors="replace"))
 
 
