@@ -62,8 +62,10 @@ def play_round(world, moves):
     def play(move):
         overlaps = len(moves) > 1
         admin = Admin(world, move.seed, move.manner, "ab"[moves.index(move)] if overlaps else "", overlaps)
+        step = STEPS[move.step]
         try:
-            STEPS[move.step].action(admin, world)
+            admin.require(step.fits(world.shape), f"it needs {step.needs}")  # a saved plan may have any shape
+            step.action(admin, world)
             world.count(f"step {move.step}")
         except Skip as reason:
             admin.tell(f"# {move.step} is skipped: {reason}")

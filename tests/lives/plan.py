@@ -49,6 +49,9 @@ class Step:
     alone: bool = False  # no step overlaps it
     on_previous: bool = True  # False: the previous release has a known fault here, so the step waits for the upgrade
 
+    def fits(self, shape):
+        return not self.needs or getattr(shape, self.needs)
+
     def may_overlap(self, other):
         return not (self.alone or other.alone or set(self.lock.split()) & set(other.lock.split()))
 
@@ -115,7 +118,7 @@ def draw(seed, steps, length, upgrades=False):
     shape = Shape.draw(rng)
     # Each life favours some steps, so that these meet each other more often than an even choice would let them.
     steps = {name: dataclasses.replace(each, weight=each.weight * rng.choice([1, 1, 4]))
-             for name, each in sorted(steps.items()) if not each.needs or getattr(shape, each.needs)}
+             for name, each in sorted(steps.items()) if each.fits(shape)}
     rounds = []
     if upgrades:
         early = {name: each for name, each in steps.items() if each.on_previous}

@@ -102,7 +102,6 @@ def remove_member(admin, world):
 @step(needs="pki", fault=True, alone=True, on_previous=False)
 def leave_cluster(admin, world):
     """Lives start members by flags, so this first writes the files that `cairn join` would have left."""
-    admin.require(world.shape.pki, "the cluster has no CAs of its own")  # a saved plan may have any shape
     admin.require(len(world.site.members) >= 3 and spare_members(world), "a store would lose its majority")
     member = admin.take(world.site.members)
     prefix = world.folder / world.new_name(f"{member.name}.root")
