@@ -117,10 +117,10 @@ class CostsRun final : public Simulation {
     for (size_t i = 0; i < options_.members; ++i) {
       const auto checked = std::make_shared<bool>();
       cluster_.process(i)->executor().Post([this, i, checked] {
-        CheckRead(i, "the head of the queue", {.keys = {"q/", "q0"}, .limit = 1});
-        CheckRead(i, "a count of the queue", {.keys = {"q/", "q0"}, .count_only = true});
-        CheckRead(i, "a list before the queue", {.keys = {"p0", "q"}});
-        CheckRead(i, "a list of two pods", {.keys = {"p/40", "p/42"}});
+        CheckRead(i, "the head of the queue", {.keys = {"q/", "q0"}, .limit = 1}, kMessages);
+        CheckRead(i, "a count of the queue", {.keys = {"q/", "q0"}, .count_only = true}, kMessages);
+        CheckRead(i, "a list before the queue", {.keys = {"p0", "q"}}, 0);
+        CheckRead(i, "a list of two pods", {.keys = {"p/40", "p/42"}}, 2);
         *checked = true;
       });
       if (!Must("a read does not end", [&] { return *checked; })) return false;
@@ -128,16 +128,19 @@ class CostsRun final : public Simulation {
     return true;
   }
 
-  void CheckRead(size_t i, std::string_view what, const mvcc::RangeSpec& spec) {
+  // The range must have `least_keys`, because an empty store would meet every limit.
+  void CheckRead(size_t i, std::string_view what, const mvcc::RangeSpec& spec, int64_t least_keys) {
     const env::sim::Disk& disk = cluster_.host(i).disk();
     uint64_t allowed = disk.read_bytes();
     const auto note = [&](const mvcc::KeyValue& kv) { allowed += kv.value.size(); };
-    const Status read = cluster_.member(i)->store().Range(spec, note).status();
+    const Result<mvcc::RangeSummary> read = cluster_.member(i)->store().Range(spec, note);
+    if (read.ok() && read->count < least_keys)
+      violations_.Report("costs", fmt::format("on m{}, {} counts {} keys", i, what, read->count));
     const uint64_t beyond = disk.read_bytes() - std::min(allowed, disk.read_bytes());
     Raise("bytes in the dearest search", beyond);
     if (read.ok() && beyond <= kMostSearchBytes) return;
     violations_.Report("costs", fmt::format("on m{}, {} reads {} bytes beside its answer {}", i,
-                                            what, beyond, read.message()));
+                                            what, beyond, read.status().message()));
   }
 
   // A key takes about 100 bytes in all families, and the last round's tombstones stay.
