@@ -311,12 +311,15 @@ class ShardedRun final : public Simulation {
       Check(history_, violations_);
   }
 
+  // Each piece of a split or a merge waits for a sync, so tiny pieces can take over a minute.
+  env::Duration copy_time() const { return (settings_.piece_bytes < 1000 ? 3 : 1) * patience(); }
+
   bool Heal() {
     aims_ = crowd_.may_compact = false;
     SetWallClocks({});
     // Links between members come back after a pause, and the last compactions may be on their way.
     const env::Time settled = world_.now() + 4 * options_.election + seconds(1);
-    return Must("a replacement or a move does not come to an end", [&] {
+    return Must(copy_time(), "a replacement or a move does not come to an end", [&] {
       if (world_.now() < settled || !cluster_.CaughtUp()) return false;
       if (!IsSharded()) return Root() == nullptr;
       return AtRest() && AllShards([](auto& shard) { return shard.group().serves(); });
@@ -337,8 +340,6 @@ class ShardedRun final : public Simulation {
       }
       return false;
     };
-    // Each piece of a split or a merge waits for a sync, so tiny pieces can take over a minute.
-    const env::Duration copy_time = (settings_.piece_bytes < 1000 ? 3 : 1) * patience();
     const auto until_more = [this](std::string_view count, env::Duration time,
                                    const std::function<void()>& order) {
       const size_t before = counts_[count];
@@ -352,9 +353,9 @@ class ShardedRun final : public Simulation {
       return IsSharded();
     };
     return (IsSharded() || Must("a plain store does not become sharded", sharded)) &&
-           until_more("splits", copy_time, [this] { Reshape(false); }) &&
+           until_more("splits", copy_time(), [this] { Reshape(false); }) &&
            until_more("moves", patience(), [this] { Move(); }) &&
-           until_more("merges", copy_time, [this] { Reshape(true); }) &&
+           until_more("merges", copy_time(), [this] { Reshape(true); }) &&
            until_more("backups", patience(), [this] { BackUp(); });
   }
 
