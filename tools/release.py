@@ -84,12 +84,11 @@ def simulators() -> list[list[str]]:
             for options in re.findall(r"(?m)^\s*cairn_seeds\(\w+ \d+ \d+(.*)\)", path.read_text(encoding="utf-8"))]
 
 
-def require_reached(output: str) -> None:
+def missed_situations(output: str) -> list[str]:
     """The simulators may miss nothing but a RARE_PROBE."""
     rare = {f"it never happened that {branch}" for path in ROOT.glob("src/**/*.cc")
             for branch in re.findall(r'RARE_PROBE\("\w+",\s*"([^"]+)"', path.read_text(encoding="utf-8"))}
-    if missed := set(re.findall(r"(?m)^not reached: (.*)$", output)) - rare:
-        raise StepFailed(f"in {SEEDS} seeds of a simulator, {'; '.join(sorted(missed))}")
+    return sorted(set(re.findall(r"(?m)^not reached: (.*)$", output)) - rare)
 
 
 def seeds(step: Step) -> None:
@@ -106,9 +105,10 @@ def seeds(step: Step) -> None:
         return ""
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         failures = list(filter(None, pool.map(failure_of, simulators())))
+    if missed := missed_situations(step.log.read_text(errors="replace")):
+        failures.append(f"in {SEEDS} seeds of a simulator, {'; '.join(missed)}")
     if failures:
         raise StepFailed("; ".join(failures))
-    require_reached(step.log.read_text(errors="replace"))
 
 
 def lives(step: Step) -> None:
