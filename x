@@ -60,13 +60,14 @@ usage: ./x COMMAND
   run --kill m1      kill a member, from another terminal; also --pause, --cut and more (./x run --help)
   run --restart m1   start a killed member again
   build [PRESET]     build everything: release (default), debug, asan, tsan, clang or mutations
+  build PRESET NAME  build only the named targets, such as cairn or cairn-sim
   package            make Debian packages, the portable binary and a container recipe, in build/packages
   package --arch A   the same for another processor, with a cross compiler; A is arm64; in build/packages-arm64
   profile            train and store the profile with which the packages are compiled
   test               unit tests, seeds of every simulator, and real members of all services that are killed
   test --all         also other people's clients, the browser and the long tests; installs what they need
   test PRESET        unit tests and simulation of debug, asan, tsan or clang alone
-  test REGEX         only the tests whose name matches; builds and installs no more than these need
+  test REGEX...      only the tests whose name matches; builds and installs no more than these need
   races [REGEX]      the integration tests, or those that match, on members with several loops and ThreadSanitizer
   sim [options]      run the simulator (./x sim --help)
   mutations [NAME]   switch known bugs on, one after another, and count the seeds until the simulator finds each
@@ -417,7 +418,7 @@ test_all() {
 }
 
 cmd_test() {
-  what=$1
+  what=${1:-}
   # These presets have no tests; the words mean the tests of these names.
   if [ "$what" != fuzz ] && [ "$what" != package ] && [ "$what" != arm64 ] && is_preset "$what"; then
     build "$what"
@@ -428,15 +429,22 @@ cmd_test() {
     "") test_short ;;
     --all) test_all ;;
     -*) die "test takes --all, a preset, or a regular expression for the names of tests" ;;
-    *) test_matching ;;
+    *) test_matching "$@" ;;
   esac
 }
 
+# test_matching REGEX...
 test_matching() {
   configure release
   programs=""
   scripts=""
-  files=$(python3 -B tools/test_files.py build/release -R "$what") || die "nothing was tested"
+  # Each must match a test, so that a mistyped name cannot pass beside a right one.
+  for pattern in "$@"; do
+    ctest --test-dir build/release -N -R "$pattern" | grep -q '^Total Tests: [1-9]' ||
+      die "no test matches \"$pattern\"; ctest --test-dir build/release -N lists their names"
+  done
+  pattern=$(IFS='|' && printf %s "$*")
+  files=$(python3 -B tools/test_files.py build/release -R "$pattern") || die "nothing was tested"
   for file in $files; do
     case "$file" in
       tests/integration/*.py) scripts="$scripts $file" ;;
@@ -453,7 +461,7 @@ test_matching() {
   fi
   # shellcheck disable=SC2086
   [ -z "$programs" ] || build release $programs
-  run_ctest release --no-tests=error -R "$what"
+  run_ctest release --no-tests=error -R "$pattern"
 }
 
 cmd_races() {
@@ -813,7 +821,7 @@ esac
 export CAIRN_WERROR
 case "$command" in
   run | races | package | profile | sim | model | soak | witness | mutations | fuzz | bench | lives | endurance | engines | fmt) "cmd_$command" "$@" ;;
-  test) counting_gaps cmd_test "${1:-}" ;;
+  test) counting_gaps cmd_test "$@" ;;
   ci) counting_gaps cmd_ci "$@" ;;
   lint) cmd_lint "${1:-}" ;;
   release)
@@ -821,9 +829,9 @@ case "$command" in
     exec python3 -B tools/release.py "$@"
     ;;
   build)
-    preset=${1:-release}
-    build "$preset"
-    [ "$preset" != release ] || say "built: build/release/cairn"
+    [ -n "${1:-}" ] || set -- release
+    build "$@"
+    [ "$*" != release ] || say "built: build/release/cairn"
     ;;
   deps)
     # shellcheck disable=SC2046,SC2086

@@ -371,6 +371,21 @@ esac''')
                 self.assertEqual(told.returncode, 0, told.stdout)
                 self.assertRegex(told.stdout, r"\A-B \S+\.py --help\n\Z")
 
+    def test_every_named_target_is_built_and_every_named_test_is_run(self):
+        self.installed(_=1)
+        for tool in ("cmake", "ninja", "python3"):
+            self.stand_in(tool, f'echo {tool} "$@" >>asked')
+        self.stand_in("ctest", 'echo ctest "$@" >>asked; [ "$5" = rfat ] && n=0 || n=1; echo "Total Tests: $n"')
+        for words, asked in (("build", r"cmake --build build/release .* --target all"),
+                             ("build debug cairn wal_test", r"cmake --build build/debug .* --target cairn wal_test"),
+                             ("test wal raft", r"ctest .* -R wal\|raft")):
+            told = self.x(*words.split())
+            self.assertEqual(told.returncode, 0, told.stdout)
+            self.assertRegex((self.folder / "asked").read_text(), f"(?m)^{asked}$")
+        told = self.x("test", "wal", "rfat")
+        self.assertEqual(told.returncode, 1)
+        self.assertIn('no test matches "rfat"', told.stdout)
+
     def test_a_package_counts_only_in_a_version_that_will_do(self):
         for version, missing in (("1.74.0.3", True), ("1.83.0.2+b2", False)):
             self.installed(libboost_dev=version, **{"libboost1.81_dev": "", "_": 1})
