@@ -421,6 +421,7 @@ cmd_test() {
   what=${1:-}
   # These presets have no tests; the words mean the tests of these names.
   if [ "$what" != fuzz ] && [ "$what" != package ] && [ "$what" != arm64 ] && is_preset "$what"; then
+    [ $# -eq 1 ] || die "test $what takes no names. For single tests: ./x build $what, then ctest --test-dir build/$what -R NAME"
     build "$what"
     run_ctest "$what" -LE integration
     return

@@ -382,9 +382,10 @@ esac''')
             told = self.x(*words.split())
             self.assertEqual(told.returncode, 0, told.stdout)
             self.assertRegex((self.folder / "asked").read_text(), f"(?m)^{asked}$")
-        told = self.x("test", "wal", "rfat")
-        self.assertEqual(told.returncode, 1)
-        self.assertIn('no test matches "rfat"', told.stdout)
+        for words, error in (("test wal rfat", 'no test matches "rfat"'), ("test asan wal", "takes no names")):
+            told = self.x(*words.split())
+            self.assertEqual(told.returncode, 1)
+            self.assertIn(error, told.stdout)
 
     def test_a_package_counts_only_in_a_version_that_will_do(self):
         for version, missing in (("1.74.0.3", True), ("1.83.0.2+b2", False)):
