@@ -26,8 +26,8 @@ from .model import RUNNER, Failure
 from .steps import STEPS
 
 # A life ends with the first process of its namespace. That is a shell, which no mount can hold up.
-ISOLATED = ["setpriv", "--pdeathsig=KILL", "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child",
-            "--mount-proc", "sh", "-c", '"$@"; exit', "sh"]
+ISOLATED = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
+            "sh", "-c", '"$@"; exit', "sh"]
 
 
 @dataclasses.dataclass
@@ -44,6 +44,8 @@ class Campaign:
         self.options = options
         self.counts = collections.Counter()
         self.lock = threading.Lock()
+        # The lives read from this pipe. Nobody writes to it, so they see its end when this process has ended.
+        self.lifeline, _ = os.pipe()
 
     def play(self, plan):
         folder = pathlib.Path(tempfile.mkdtemp(prefix=f"{plan.seed}-", dir=self.options.folder))
@@ -52,7 +54,7 @@ class Campaign:
         binaries = filter(None, [self.options.binary, self.options.previous])
         with open(folder / "runner.log", "wb") as log:
             subprocess.run([*ISOLATED, sys.executable, "-Bm", "lives.life", folder, *binaries], check=False,
-                           stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
+                           stdin=self.lifeline, stdout=log, stderr=log, start_new_session=True,
                            env={"PATH": f"{os.environ['PATH']}:/usr/sbin", "PYTHONPATH": ROOT / "tests"})
         if not (folder / "outcome.json").exists():
             return Outcome(folder, [Failure(RUNNER, (folder / "runner.log").read_text(), 0)])

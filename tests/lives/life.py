@@ -14,7 +14,7 @@ from local_cluster import PATIENCE_S, introduce
 from . import checks, networks, policies
 from .admin import Admin, Skip
 from .machines import Worker
-from .model import SERVICE, Failure, Violation, moment
+from .model import RUNNER, SERVICE, Failure, Violation, moment
 from .plan import STEPS, Plan
 from .services import Bucket, Files, Jobs, Keys, Log, Pair, Tree, Volume, abort_mount
 from .steps import backups, disks, members, users
@@ -105,6 +105,12 @@ def live(world, plan):
     world.ends.put(None)
 
 
+def watch_runner(lifeline):
+    """Ends the life when the runner has gone, as after Ctrl-C. Killing it would skip the abort of its mounts."""
+    os.read(lifeline, 1)
+    raise Violation(RUNNER, "the runner has ended")
+
+
 def await_end(world):
     while True:
         before = world.round
@@ -145,9 +151,12 @@ def write_outcome(world, violation, logs):
 
 
 def main(logs, binary, previous=None):
+    lifeline = os.dup(0)
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # no child may wait for input
     plan = Plan.from_json((logs / "plan.json").read_text())
     prepare_namespaces(logs / "data")
     world = World(plan, logs, logs / "data", binary, previous)
+    world.spawn(watch_runner, lifeline)
     world.spawn(live, world, plan)
     violation = await_end(world)
     with world.lock:  # the story ends here
