@@ -177,7 +177,8 @@ class Screen:
         return (f"\033[{rows - 1}A" if rows > 1 else "") + "\r\033[J"
 
     def say(self, text: str) -> None:
-        print(self.erase() + text, flush=True)
+        with contextlib.suppress(OSError):  # the members must be stopped even if the terminal has closed
+            print(self.erase() + text, flush=True)
         self.status_length = 0
 
     def status(self, text: str) -> None:
@@ -512,8 +513,10 @@ def run(members: list[Member], folder: ClusterFolder, screen: Screen) -> int:
     open_services(members, screen)
 
     stopping = threading.Event()
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda *_: stopping.set())
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # under nohup, the cluster outlasts its terminal
+        signal.signal(signal.SIGHUP, lambda *_: stopping.set())
     supervisor = Supervisor(members, folder, screen, stopping)
     try:
         for member in members:

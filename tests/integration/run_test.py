@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`./x run`: output, errors, members that die and return, and Ctrl-C. Also tests `./x` itself, without a build."""
 
+import contextlib
 import fcntl
 import json
 import os
@@ -27,6 +28,8 @@ needs.program("curl", "curl")
 needs.program("sqlite3", "sqlite3")
 
 SCRIPT = ROOT / "tools/run_cluster.py"
+# The tests may have been started by nohup, and their children would then ignore SIGHUP too.
+WITH_DEFAULT_SIGNALS = ("/usr/bin/env", "--default-signal")
 WELCOME = "Talk to the cluster"
 STATUS = r"m1 \w+  m2 \w+  m3 \w+  [\d,]+ writes/s  term [1-9]\d*  commit \d+  lag \d+ \d+ \d+  \d\d:\d\d:\d\d"
 
@@ -59,10 +62,27 @@ class Run(unittest.TestCase):
         # Like `./x run`, with relative paths.
         return [sys.executable, str(SCRIPT), f"--binary=release/{BINARY.name}", "--data=data", *options]
 
-    def start(self, *options):
+    def start(self, *options, under=WITH_DEFAULT_SIGNALS):
         with open(self.output, "wb") as out:
-            self.runner = subprocess.Popen(self.command(*options), cwd=self.folder, stdin=subprocess.DEVNULL,
+            self.runner = subprocess.Popen([*under, *self.command(*options)], cwd=self.folder, stdin=subprocess.DEVNULL,
                                            stdout=out, stderr=out, start_new_session=True)
+
+    def start_on_terminal(self, columns):
+        """Starts the runner on a pty. Returns the terminal, and a function that gives all that it has shown."""
+        outer, inner = pty.openpty()
+        terminal = self.enterContext(open(outer, "rb", buffering=0))
+        fcntl.ioctl(inner, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
+        self.runner = subprocess.Popen([*WITH_DEFAULT_SIGNALS, *self.command()], cwd=self.folder, stdin=inner,
+                                       stdout=inner, stderr=inner, start_new_session=True)
+        os.close(inner)
+        os.set_blocking(outer, False)
+        received = bytearray()
+
+        def shown():
+            with contextlib.suppress(OSError):  # EIO, once the runner has ended
+                received.extend(terminal.read(1 << 16) or b"")
+            return received.decode()
+        return terminal, shown
 
     def run_beside(self, *options):
         """The output of a second `./x run` in another terminal."""
@@ -133,7 +153,8 @@ class Run(unittest.TestCase):
     def test_start_status_death_restart_stop_and_data_at_the_next_start(self):
         self.start()
         self.wait_for_text(STATUS)
-        first_screen = re.split(STATUS, self.text())[0].splitlines()
+        # On a busy machine, complaints may come before and after the welcome.
+        first_screen = re.search(r"(?ms)^Three members run.*?(?=^m\d )", self.text())[0].splitlines()
         self.assertLess(len(first_screen), 24, self.text())
         self.assertLessEqual(max(map(len, first_screen)), 80, self.text())
         self.assertIn("etcdctl put greeting hello", "\n".join(first_screen[-5:]))
@@ -169,8 +190,9 @@ class Run(unittest.TestCase):
         self.assertEqual(told.returncode, 1)
         self.assertEqual(told.stdout, "No cluster runs in data/. ./x run starts all its members.\n")
 
-        self.start(*(["--zookeeper"] if WITH_ZOOKEEPER else []))
+        self.start(*(["--zookeeper"] if WITH_ZOOKEEPER else []), under=["nohup"])
         self.wait_for_text(WELCOME)
+        os.killpg(self.runner.pid, signal.SIGHUP)  # as a shell does when its terminal closes
         if WITH_ZOOKEEPER:
             self.assertIn("zkCli.sh -server 127.0.0.1:2181,127.0.0.1:22181,127.0.0.1:32181\n", self.text())
             with socket.create_connection(("127.0.0.1", 32181), 60) as zookeeper:
@@ -178,6 +200,7 @@ class Run(unittest.TestCase):
                 self.assertEqual(zookeeper.recv(4), b"imok")
         self.assertEqual(self.etcdctl("get", "--print-value-only", "greeting").strip(), "hello")
         self.assertEqual(self.s3().read("photos/a"), b"x" * 5000)
+        self.assertNotIn("stopping", self.text())
         self.stop()
         self.assertIn("stopped", self.text())
 
@@ -231,29 +254,30 @@ class Run(unittest.TestCase):
         self.stop()
 
     def test_a_narrow_terminal_shows_the_health_of_all_members(self):
-        terminal, inner = pty.openpty()
-        self.addCleanup(os.close, terminal)
-        fcntl.ioctl(inner, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 40, 0, 0))
-        self.runner = subprocess.Popen(self.command(), cwd=self.folder, stdin=inner, stdout=inner, stderr=inner,
-                                       start_new_session=True)
-        os.close(inner)
-        os.set_blocking(terminal, False)
-        shown = ""
+        _, shown = self.start_on_terminal(columns=40)
 
         def status_lines():
-            nonlocal shown
-            try:
-                shown += os.read(terminal, 1 << 16).decode()
-            except BlockingIOError:
-                pass
-            return re.findall(r"\x1b\[J([^\r\n\x1b]+)\r?\x1b", shown)
-        wait_for(lambda: len(status_lines()) >= 2, "the status line is rewritten", explain=lambda: shown)
+            return re.findall(r"\x1b\[J([^\r\n\x1b]+)\r?\x1b", shown())
+        wait_for(lambda: len(status_lines()) >= 2, "the status line is rewritten", explain=shown)
         for line in status_lines():
             self.assertLess(len(line), 40)
-            self.assertRegex(line, r"^m1 \w+  m2 \w+  m3 \w+  ")
+            self.assertRegex(line, r"^m1 \w+  m2 \w+  m3 \w+")
         self.runner.send_signal(signal.SIGINT)
-        wait_for(lambda: status_lines() and "stopped" in shown, "all members are stopped", explain=lambda: shown)
-        self.assertEqual(self.runner.wait(60), 0, shown)
+        wait_for(lambda: "stopped" in shown(), "all members are stopped", explain=shown)
+        self.assertEqual(self.runner.wait(60), 0, shown())
+
+    def test_a_terminal_that_closes_stops_even_a_paused_member(self):
+        terminal, shown = self.start_on_terminal(columns=80)
+        wait_for(lambda: WELCOME in shown(), "the welcome", explain=shown)
+        m1 = int(re.search(r"kill -9 (\d+)", shown())[1])
+        self.assertEqual(self.run_beside("--pause=m1").returncode, 0)
+        terminal.close()
+        self.runner.send_signal(signal.SIGHUP)  # as a shell does; the pty is not the runner's controlling terminal
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.runner.wait(120)
+        with self.assertRaises(ProcessLookupError):
+            os.kill(m1, signal.SIGKILL)  # if it has stayed, the next tests need its ports
+        self.assertIsNotNone(self.runner.poll())
 
     def test_a_busy_port_is_named_with_its_process_and_nothing_starts(self):
         with socket.socket() as taken:
@@ -329,8 +353,8 @@ case "$2" in
 esac''')
 
     def x(self, *arguments):
-        return subprocess.run([self.folder / "x", *arguments], env={"PATH": str(self.tools)}, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=60, check=False)
+        return subprocess.run([*WITH_DEFAULT_SIGNALS, self.folder / "x", *arguments], env={"PATH": str(self.tools)},
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60, check=False)
 
     def test_without_root_it_gives_one_command_for_all_packages(self):
         self.installed(git=1)
