@@ -62,7 +62,9 @@ class State:
 
 
 class Member(local_cluster.Member):
-    http_timeout_s = 1.0
+    # A member that hangs holds up the status line for this long. But under ./x races, /metrics takes up to 3 s, and a
+    # member writes the page even if we stop waiting: our requests would pile up.
+    http_timeout_s = 6.0 if "TSAN_OPTIONS" in os.environ else 1.0
 
     def __init__(self, index: int, binary: pathlib.Path, data: pathlib.Path, zookeeper: bool = False) -> None:
         # Absolute paths, because a user may copy the command from the process list and run it in any folder.
