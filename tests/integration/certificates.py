@@ -17,13 +17,21 @@ def openssl(*arguments, folder):
     subprocess.run(["openssl", *arguments], cwd=folder, check=True, capture_output=True, timeout=60)
 
 
+def trusting(ca_file):
+    """A client that checks certificates as strictly as Python does from 3.13 on, so Debian 12 fails where 13 would."""
+    context = ssl.create_default_context(cafile=ca_file)
+    context.verify_flags |= ssl.VERIFY_X509_STRICT
+    return context
+
+
 class Authority:
     def __init__(self, folder, name="ca"):
         folder.mkdir(exist_ok=True)
         self.folder = folder
         self.name = name
         openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
-                "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem", folder=folder)
+                "-subj", f"/CN={name}", "-addext", "keyUsage=critical,keyCertSign,cRLSign",
+                "-keyout", f"{name}.key", "-out", f"{name}.pem", folder=folder)
 
     def path(self, name):
         return str(self.folder / name)
@@ -49,7 +57,7 @@ class Authority:
         return [f"--cacert={self.path(self.name)}.pem", *own]
 
     def ssl_context(self, name=None, protocols=("http/1.1",)):
-        context = ssl.create_default_context(cafile=self.path(f"{self.name}.pem"))
+        context = trusting(self.path(f"{self.name}.pem"))
         context.set_alpn_protocols(list(protocols))
         if name:
             context.load_cert_chain(self.path(f"{name}.pem"), self.path(f"{name}.key"))

@@ -7,11 +7,11 @@ store that was sharded later. The first change is in the repository, and the sec
 import json
 import os
 import shutil
-import ssl
 import subprocess
 
 import cluster
 import kept_data
+from certificates import trusting
 from cluster import BINARY, PATIENCE_S, wait_for
 from contents import EVERYTHING, encoded, text
 from kept_services import Files, body, summary
@@ -62,7 +62,7 @@ class Installation(MountCluster):
     def s3(self, user="root"):
         if user not in self.clients:
             self.clients[user] = Client(f"{ADDRESS}:9000", Key(*(self.root / f"{user}.key").read_text().split()),
-                                        ssl.create_default_context(cafile=self.root / "etc/cairn/ca.pem"))
+                                        trusting(self.root / "etc/cairn/ca.pem"))
         return self.clients[user]
 
     def report(self):

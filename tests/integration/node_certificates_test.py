@@ -13,7 +13,7 @@ import unittest
 
 import mounts
 import needs
-from certificates import Authority
+from certificates import Authority, trusting
 from cluster import BINARY, PATIENCE_S, Process, run_cairn, wait_for
 
 needs.program("curl", "curl")
@@ -60,7 +60,7 @@ class NodeCertificates(unittest.TestCase):
                             f"--listen-data-urls=https://{SOURCE}:2385", f"--advertise-data-url=https://{host}:2385")
 
     def connect(self, host: str, port: int, shows: pathlib.Path) -> ssl.SSLSocket:
-        context = ssl.create_default_context(cafile=self.pki / "peer-ca.pem")
+        context = trusting(self.pki / "peer-ca.pem")
         context.maximum_version = ssl.TLSVersion.TLSv1_2  # so a refusal is part of the handshake
         context.load_cert_chain(shows / "peer.pem", shows / "peer.key")
         return context.wrap_socket(socket.create_connection((host, port), PATIENCE_S), server_hostname=host)

@@ -17,6 +17,7 @@ import unittest
 import hosts
 import mounts
 import needs
+from certificates import trusting
 from cluster import BINARY, PATIENCE_S, run_cairn, wait_for
 from hosts import Host
 
@@ -68,8 +69,7 @@ def get(host: Host, port: int, path: str) -> str:
 
 
 def connect(host: Host, port: int, authority: str = "ca", shows: str = "") -> ssl.SSLSocket:
-    context = ssl.create_default_context(cafile=host.path(f"{PKI}/{authority}.pem"))
-    context.verify_flags |= ssl.VERIFY_X509_STRICT
+    context = trusting(host.path(f"{PKI}/{authority}.pem"))
     context.maximum_version = ssl.TLSVersion.TLSv1_2  # so a refusal is part of the handshake
     if shows:
         context.load_cert_chain(host.path(f"{shows}.pem"), host.path(f"{shows}.key"))

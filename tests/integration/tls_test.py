@@ -6,12 +6,19 @@ import shutil
 import signal
 import socket
 import ssl
+import subprocess
 import tempfile
 import unittest
 import urllib.request
 
-from certificates import Authority, openssl
-from cluster import BINARY, Cluster, wait_for
+from certificates import Authority, openssl, trusting
+from cluster import BINARY, PATIENCE_S, ROOT, Cluster, wait_for
+
+
+def follow(page, heading, folder):
+    """Runs the first commands under a heading of the manual."""
+    script = (ROOT / "docs/operating" / page).read_text().split(f"# {heading}\n")[1].split("```")[1]
+    subprocess.run(["bash", "-ec", script], cwd=folder, check=True, timeout=PATIENCE_S)
 
 
 class Tls(unittest.TestCase):
@@ -121,7 +128,7 @@ class Tls(unittest.TestCase):
                 shutil.copy(new.path(f"{name}.{kind}"), self.folder)
 
         def refuses_the_old_client(member):
-            member.ssl_context = ssl.create_default_context(cafile=trusted)
+            member.ssl_context = trusting(trusted)
             member.ssl_context.load_cert_chain(self.folder / "old/client.pem", self.folder / "old/client.key")
             return member.status("/version") is None and "but with another key" in member.log_text()
 
@@ -138,10 +145,23 @@ class Tls(unittest.TestCase):
                 wait_for(lambda m=member: refuses_the_old_client(m), "the old client is refused", explain=cluster.logs)
             self.assertEqual(cluster.get("key"), "only the new authority")
 
-    def test_an_authority_is_renewed_with_its_key(self):
-        openssl("x509", "-in", "ca.pem", "-key", "ca.key", "-days", "3650", "-out", "renewed.pem", folder=self.folder)
+    def test_a_strict_client_accepts_the_certificates_that_the_manual_makes(self):
+        follow("operations.md", "2. Certificates", self.folder)
+        for made, name in (("ca", "ca"), ("m1", "member")):
+            for kind in ("key", "pem"):
+                shutil.copy(self.folder / f"ca/{made}.{kind}", self.folder / f"{name}.{kind}")
+        self.authority.sign("client")
+        with self.secure_clients(Cluster(size=1)) as cluster:
+            self.assertEqual(cluster.members[0].status("/version"), 200)
+
+    def test_a_renewed_authority_keeps_its_certificates_and_gains_a_key_usage(self):
+        openssl("req", "-x509", "-key", "ca.key", "-subj", "/CN=ca", "-out", "ca.pem", folder=self.folder)
+        with self.assertRaises(subprocess.CalledProcessError):
+            openssl("verify", "-x509_strict", "-CAfile", "ca.pem", "member.pem", folder=self.folder)
+        follow("security.md", "Renew a CA", self.folder)
         (self.folder / "renewed.pem").rename(self.folder / "ca.pem")
         with self.secure_clients(Cluster(size=1)) as cluster:
+            self.assertEqual(cluster.members[0].status("/version"), 200)
             cluster.put("key", "value")
             self.assertEqual(cluster.get("key"), "value")
 
