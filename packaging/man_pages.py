@@ -26,7 +26,8 @@ def items(pairs: Iterable[tuple[str, str]]) -> list[str]:
 
 
 def page(title: str, summary: str, usage: list[str], body: list[str], see_also: list[str], footer: str) -> str:
-    return "\n".join([f'.TH {title.upper()} 1 {footer} "Cairn manual"', ".nh", ".ad l",
+    # Justified lines would have wide gaps beside long flags. groff 1.23 resets `.ad` from AD at each paragraph.
+    return "\n".join([f'.TH {title.upper()} 1 {footer} "Cairn manual"', ".nh", ".ad l", ".ds AD l",
                       ".SH NAME", rf"{title} \- {roff(summary.replace('`', ''))}",
                       ".SH SYNOPSIS", "\n.br\n".join(roff(f"`{line}`") for line in usage), ".SH DESCRIPTION", *body,
                       ".SH SEE ALSO", roff(", ".join(f"`{name}`(1)" for name in see_also)), ""])
