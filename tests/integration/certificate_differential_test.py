@@ -27,13 +27,14 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519
 
 from cluster import BINARY, COMMAND, PATIENCE_S, Member, free_ports, wait_for
-from debian_etcd import ENVIRONMENT
+from debian_etcd import ENVIRONMENT, version_of
 from odd_certificates import (LOOPBACK, Certificate, authority, der, extended_usage, extension, key_usage, leaf,
                               pem, rsa_key)
 
 # As which side of a connection a certificate is accepted.
 BOTH, CLIENT, SERVER, NEVER = {"client", "server"}, {"client"}, {"server"}, set()
 TLS12, TLS13 = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
+NEW_GO = version_of("Go") >= (1, 24)
 ROOT = authority(name="root")
 ISSUER = authority(ROOT, name="issuer", serial=0x10000)
 
@@ -77,11 +78,11 @@ def usages():
         names = x509.UnrecognizedExtension(x509.ExtensionOID.SUBJECT_ALTERNATIVE_NAME,
                                            der(0x30, der(0x87, LOOPBACK.value.packed), value))
         yield Case(name, NEVER, [Certificate(ROOT, [extension(names)])])
-    # Newer versions of Go refuse these.
     issuers = x509.AccessDescription(x509.AuthorityInformationAccessOID.CA_ISSUERS, x509.DNSName("a.example"))
     for value in (x509.SubjectKeyIdentifier(b"one"), x509.AuthorityKeyIdentifier(b"two", None, None),
                   x509.AuthorityInformationAccess([issuers])):
-        yield Case(f"critical {type(value).__name__}", BOTH, [leaf(ROOT, extension(value, critical=True))])
+        yield Case(f"critical {type(value).__name__}", BOTH, [leaf(ROOT, extension(value, critical=True))],
+                   in_etcd=NEVER if NEW_GO else BOTH)
 
 
 def chains():
@@ -138,11 +139,10 @@ def constraints():
                       hosts=[LOOPBACK, x509.UniformResourceIdentifier(f"spiffe://{host}:1/app")])
     yield through("constraint on subjects", BOTH, limited([x509.DirectoryName(ROOT.name)], critical=False))
     yield through("critical constraint on subjects", NEVER, limited([x509.DirectoryName(ROOT.name)]))
-    # etcd looks at policies since it is built with Go 1.24.
     policy = extension(x509.CertificatePolicies([x509.PolicyInformation(x509.ObjectIdentifier("1.2.3"), None)]))
     demanding = authority(ROOT, policy, extension(x509.PolicyConstraints(0, None)))
     yield through("demanded policy", BOTH, demanding, policy)
-    yield Case("demanded policy is missing", NEVER, [leaf(demanding), demanding], in_etcd=BOTH)
+    yield Case("demanded policy is missing", NEVER, [leaf(demanding), demanding], in_etcd=NEVER if NEW_GO else BOTH)
 
 
 def renewals():
@@ -189,7 +189,7 @@ def keys():
         yield through(f"issuer with {name}", accepted, authority(ROOT, key=key))
     yield through("issuer with P-224", BOTH, authority(ROOT, key=ec.generate_private_key(ec.SECP224R1())))
     weak = authority(ROOT, key=rsa_key(768))
-    yield Case("issuer with RSA 768", NEVER, [leaf(weak), weak], in_etcd=BOTH)  # until Go 1.24
+    yield Case("issuer with RSA 768", NEVER, [leaf(weak), weak], in_etcd=BOTH)
     for digest, accepted in (("sha1", NEVER), ("sha224", NEVER), ("sha512", BOTH)):
         yield Case(f"ECDSA with {digest}", accepted, [leaf(ROOT, digest=digest)])
         yield below(f"RSA with {digest}", accepted, authority(key=rsa_key(2048)), digest=digest)

@@ -7,6 +7,7 @@ import shutil
 import ssl
 import subprocess
 import tempfile
+import time
 
 import needs
 
@@ -47,6 +48,11 @@ class Authority:
                 folder=self.folder)
         for kind in ("key", "pem"):
             (self.folder / f"{name}.{kind}.new").rename(self.folder / f"{name}.{kind}")
+
+    def sign_expired(self, name):
+        """OpenSSL 3.5 refuses a negative number of days, so the certificate ends in the second of its making."""
+        self.sign(name, days=0)
+        time.sleep(1)
 
     def server_flags(self, name, prefix="--"):
         return [f"{prefix}cert-file={self.path(name)}.pem", f"{prefix}key-file={self.path(name)}.key",

@@ -1,12 +1,21 @@
 """Debian's etcd, by default alone in its cluster, whatever program the other members of a test run."""
 
+import functools
 import json
 import os
+import re
 import subprocess
 
 from cluster import Member, free_ports, wait_for
 
 ENVIRONMENT = {"PATH": os.environ["PATH"], "ETCDCTL_API": "3"}
+
+
+@functools.cache
+def version_of(part):
+    """Of "etcd", or of the "Go" that compiled it. Debian 12 has (3, 4) and (1, 19); Debian 13, (3, 5) and (1, 24)."""
+    told = subprocess.check_output(["etcd", "--version"], env=ENVIRONMENT, text=True)
+    return tuple(map(int, re.search(rf"{part} Version: \D*(\d+)\.(\d+)", told).groups()))
 
 
 class Etcd(Member):

@@ -10,6 +10,7 @@ import unittest
 
 import differential_test as base
 import needs
+from debian_etcd import version_of
 
 needs.program("etcd-server", "etcd")
 needs.modules("python3-grpcio python3-protobuf", "grpc", "google.protobuf")
@@ -66,6 +67,7 @@ class Client:
         return status, kind, [comparable(json.loads(line)) for line in text.splitlines()]
 
 
+@unittest.skipUnless(version_of("etcd") == (3, 4), "Cairn follows the JSON of etcd 3.4, and this etcd has other errors")
 class GatewayDifferential(base.Beside, unittest.TestCase):
     CHANGES_OF_MEMBERS = [("cluster/member/remove", '{"ID":5}'), ("cluster/member/promote", '{"ID":"5"}'),
                           ("cluster/member/update", '{"ID":5,"peerURLs":["http://127.0.0.1:5"]}')]

@@ -82,12 +82,12 @@ class BeforeTheOutage(unittest.TestCase):
         pair = Pair()
         (m1, m2), witness = pair.machines, pair.witness
         authority = Authority(pair.folder / "tls")
-        authority.sign("member", days=-1)
+        authority.sign_expired("member")
         witness.extra += authority.server_flags("member")[:2]
         with pair:
             wait_for(lambda: events(witness, "a certificate has expired"), "the warning", explain=pair.logs)
             report = self.report_with(pair, m1, ["certificate_expired"])
-            self.assertIn('"CN=member" in --cert-file of m3 expired 24 h ago', report["problems"][0]["what"])
+            self.assertRegex(report["problems"][0]["what"], r'"CN=member" in --cert-file of m3 expired \d+ (s|min) ago')
             self.assertEqual((report["health"], report["default_backup_ms"]), ("degraded", None))
             self.assertEqual([len(m["machine"]["disks"]) for m in report["members"]], [2, 2, 1])
             self.assertGreater(witness.metric('cairn_disk_free_bytes{dir="data"}'), 0)
@@ -110,7 +110,7 @@ class BeforeTheOutage(unittest.TestCase):
         self.addCleanup(cluster.end)
         member = cluster.members[0]
         authority = Authority(cluster.folder / "tls")
-        authority.sign("member", days=-1)
+        authority.sign_expired("member")
         member.extra += authority.server_flags("member", "--peer-")
         member.start()
         [warning] = wait_for(lambda: events(member, "has expired"), "the warning", explain=member.log_text)

@@ -280,6 +280,7 @@ tar -cf - -C {source} . | (mkdir untarred; tar -xf - -C untarred)
 diff -r {source} {b}/{name}/untarred
 rsync -aHX {b}/{name}/untarred/ copied/
 rsync -aHXcni {source}/ {b}/{name}/copied/ | (! grep .)
+chown $(id -u) copied  # git refuses a folder of another user, such as the one who has typed sudo
 git init -q copied; git -C copied add .; git -C copied -c user.name=a -c user.email=a@b.invalid commit -qm first
 git -C {b}/{name}/copied gc -q; git -C copied fsck --strict
 git clone -q {b}/{name}/copied {b}/{name}/cloned; diff -r -x .git {source} cloned

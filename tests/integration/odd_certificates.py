@@ -5,10 +5,11 @@ import datetime
 import functools
 import ipaddress
 import itertools
+import subprocess
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, padding, rsa
+from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, padding
 
 LOOPBACK = x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
 SERIALS = itertools.count(1)
@@ -50,7 +51,9 @@ def pem(label, data):
 
 @functools.cache
 def rsa_key(bits):
-    return rsa.generate_private_key(65537, bits)
+    """From the openssl program, because newer versions of the library make none below 1,024 bits."""
+    made = subprocess.run(["openssl", "genrsa", str(bits)], check=True, capture_output=True)
+    return serialization.load_pem_private_key(made.stdout, None)
 
 
 def signer(key, digest, salt):

@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import http.client
 import itertools
+import os
 import pathlib
 import random
 import shutil
@@ -99,7 +100,9 @@ class Disks(unittest.TestCase):
     def give_small_disk(self, member):
         """A file system that only the member sees, and that ends with it."""
         member.disk.mkdir()
-        mount = ["unshare", "--map-root-user", "--mount", "sh", "-ec",
+        # In a user namespace, root could not reach a checkout in the home of the user who has typed sudo.
+        as_root = [] if os.geteuid() == 0 else ["--map-root-user"]
+        mount = ["unshare", *as_root, "--mount", "sh", "-ec",
                  f'mount -t tmpfs -o size={SMALL_DISK} cairn-test "$0"; exec "$@"', str(member.disk)]
         tried = subprocess.run([*mount, "true"], capture_output=True, text=True, check=False)
         if tried.returncode != 0:
