@@ -155,9 +155,10 @@ class Tls(unittest.TestCase):
             self.assertEqual(cluster.members[0].status("/version"), 200)
 
     def test_a_renewed_authority_keeps_its_certificates_and_gains_a_key_usage(self):
+        self.authority.sign("m1")
         openssl("req", "-x509", "-key", "ca.key", "-subj", "/CN=ca", "-out", "ca.pem", folder=self.folder)
         with self.assertRaises(subprocess.CalledProcessError):
-            openssl("verify", "-x509_strict", "-CAfile", "ca.pem", "member.pem", folder=self.folder)
+            openssl("verify", "-x509_strict", "-CAfile", "ca.pem", "m1.pem", folder=self.folder)
         follow("security.md", "Renew a CA", self.folder)
         (self.folder / "renewed.pem").rename(self.folder / "ca.pem")
         with self.secure_clients(Cluster(size=1)) as cluster:

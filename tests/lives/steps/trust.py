@@ -6,6 +6,8 @@ import shutil
 import socket
 import ssl
 
+from certificates import trusting
+
 from ..machines import AUTHORITY_FILES, CALL_TIMEOUT_S, copy_files
 from ..model import COMMAND, RIGHTS, Violation
 from ..plan import step
@@ -16,8 +18,7 @@ CLIENT_PORTS, DATA_PORT, PEER_PORT = (2379, 9400), 2382, 2380
 
 def verdict(site, machine, port, holder):
     """What the port says to the certificate in HOLDER.pem."""
-    context = ssl.create_default_context(
-        cafile=site.world.authority.path("ca.pem" if port in CLIENT_PORTS else "peer-ca.pem"))
+    context = trusting(site.world.authority.path("ca.pem" if port in CLIENT_PORTS else "peer-ca.pem"))
     context.maximum_version = ssl.TLSVersion.TLSv1_2  # so a refusal is part of the handshake
     context.load_cert_chain(f"{holder}.pem", f"{holder}.key")
     if port == PEER_PORT:
