@@ -154,17 +154,23 @@ class Tls(unittest.TestCase):
         with self.secure_clients(Cluster(size=1)) as cluster:
             self.assertEqual(cluster.members[0].status("/version"), 200)
 
-    def test_a_renewed_authority_keeps_its_certificates_and_gains_a_key_usage(self):
-        self.authority.sign("m1")
-        openssl("req", "-x509", "-key", "ca.key", "-subj", "/CN=ca", "-out", "ca.pem", folder=self.folder)
-        with self.assertRaises(subprocess.CalledProcessError):
-            openssl("verify", "-x509_strict", "-CAfile", "ca.pem", "m1.pem", folder=self.folder)
-        follow("security.md", "Renew a CA", self.folder)
+    def check_renewal(self, heading):
+        shutil.copy(self.folder / "member.pem", self.folder / "m1.pem")
+        follow("security.md", heading, self.folder)
         (self.folder / "renewed.pem").rename(self.folder / "ca.pem")
         with self.secure_clients(Cluster(size=1)) as cluster:
             self.assertEqual(cluster.members[0].status("/version"), 200)
             cluster.put("key", "value")
             self.assertEqual(cluster.get("key"), "value")
+
+    def test_an_authority_is_renewed_with_its_key(self):
+        self.check_renewal("Renew a CA")
+
+    def test_an_authority_gains_a_key_usage(self):
+        openssl("req", "-x509", "-key", "ca.key", "-subj", "/CN=ca", "-out", "ca.pem", folder=self.folder)
+        with self.assertRaises(subprocess.CalledProcessError):
+            openssl("verify", "-x509_strict", "-CAfile", "ca.pem", "member.pem", folder=self.folder)
+        self.check_renewal("Add a key usage to a CA")
 
     def test_a_first_start_says_that_a_certificate_is_for_another_host(self):
         self.authority.sign("member", hosts="DNS:elsewhere.example")
