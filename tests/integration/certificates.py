@@ -52,7 +52,9 @@ class Authority:
     def sign_expired(self, name):
         """OpenSSL 3.5 refuses a negative number of days, so the certificate ends in the second of its making."""
         self.sign(name, days=0)
-        time.sleep(1)
+        last_valid_second = int(time.time())
+        while int(time.time()) <= last_valid_second:
+            time.sleep(0.05)
 
     def server_flags(self, name, prefix="--"):
         return [f"{prefix}cert-file={self.path(name)}.pem", f"{prefix}key-file={self.path(name)}.key",

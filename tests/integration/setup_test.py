@@ -235,7 +235,9 @@ class SetUp(unittest.TestCase):
             self.assertIn("hello", m1.must(ROOT + "etcdctl get greeting"))
         for_both_authorities("""for own in $([ $ca = ca ] && echo member root || echo peer); do
                                   openssl req -new -key $own.key -subj /CN=expired |
-                                  openssl x509 -req -CA $ca.pem -CAkey $ca.key -days 0 -out $own.pem; done; sleep 1
+                                  openssl x509 -req -CA $ca.pem -CAkey $ca.key -days 0 -out $own.pem; done
+                                last_valid_second=$(date +%s)
+                                while [ $(date +%s) -le $last_valid_second ]; do sleep 0.05; done
                                 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=new-$ca \
                                   -keyout /run/$ca.key -out /run/$ca.pem; cat /run/$ca.pem >> $ca.pem""")
         for_both_authorities("cp /run/$ca.key .")
