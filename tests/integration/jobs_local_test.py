@@ -21,6 +21,7 @@ import zipfile
 import needs
 from cluster import BINARY, PATIENCE_S, ROOT
 from jobs_reference import MARK, check_local_job
+from pages import first_block
 
 needs.program("unzip", "unzip")
 
@@ -318,7 +319,7 @@ class Manual(JobTest):
     """Runs the commands as the pages have them."""
 
     def follow(self, page, heading):
-        script = (ROOT / page).read_text().split(f"# {heading}\n")[1].split("```")[1].removeprefix("bash")
+        script = first_block(page, heading)
         result = subprocess.run(["bash", "-ec", script], cwd=self.folder, env=self.environment, text=True,
                                 capture_output=True, timeout=PATIENCE_S)
         self.assertEqual(result.returncode, 0, result.stderr)

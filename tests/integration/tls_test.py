@@ -12,12 +12,13 @@ import unittest
 import urllib.request
 
 from certificates import Authority, openssl, trusting
-from cluster import BINARY, PATIENCE_S, ROOT, Cluster, wait_for
+from cluster import BINARY, PATIENCE_S, Cluster, wait_for
+from pages import first_block
 
 
 def follow(page, heading, folder):
     """Runs the first commands under a heading of the manual."""
-    script = (ROOT / "docs/operating" / page).read_text().split(f"# {heading}\n")[1].split("```")[1]
+    script = first_block(f"docs/operating/{page}", heading)
     subprocess.run(["bash", "-ec", script], cwd=folder, check=True, timeout=PATIENCE_S)
 
 
