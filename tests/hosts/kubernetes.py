@@ -31,6 +31,8 @@ expect = unittest.TestCase()
 @contextlib.contextmanager
 def under_load(release, may_fail):
     """The clients write from before the block until the cluster is healthy again. No acknowledged write may be lost."""
+    if not may_fail:
+        release.kubernetes.forget_connections()
     with release.load as writes:
         writes.wait_for_progress()
         for failures in writes.failures.values():

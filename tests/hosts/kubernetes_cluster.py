@@ -129,6 +129,19 @@ class Kubernetes:
         self.kubectl("create", "--validate=false", "--filename=-",
                      input=json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
 
+    def forget_connections(self) -> None:
+        """Breaks the test's open connections to Services, and lets the node forget the failed ones.
+
+        The node remembers a connection to a deleted pod for two minutes. A client that picks the same source port
+        meanwhile is sent to that pod again, and gets `No route to host` from a healthy Service."""
+        entries = ("--dst-nat", f"--orig-src={holder.ADDRESS}")
+
+        def forget() -> None:
+            if self.node.run("conntrack", "--dump", *entries):  # deleting nothing is an error
+                self.node.run("conntrack", "--delete", *entries)
+        # conntrack also gives up if an entry expires while it deletes the others.
+        load.until(forget, "the node has forgotten the connections")
+
     def add_volumes(self, count: int) -> None:
         """Offers empty volumes. None is used again after its claim is deleted."""
         names = [f"volume-{number}" for number in range(self.volumes, self.volumes + count)]
