@@ -80,6 +80,14 @@ class Http1Parser final : public BeastParser<true> {
   }
   HttpRoute* FindRoute() const { return router_.FindHttp(Target().substr(0, Target().find('?'))); }
 
+  // Whether put() must wait for more than `bytes`. Older releases of Beast fail a wrong assertion
+  // if they get an empty chunked body in pieces: https://github.com/boostorg/beast/pull/2861
+  bool NeedsMoreThan(std::string_view bytes) const {
+    constexpr std::string_view kEmptyBody = "0\r\n\r\n";
+    return is_header_done() && chunked() && !has_chunk_ && bytes.starts_with('0') &&
+           bytes.size() < kEmptyBody.size();
+  }
+
   // The status that answers an error of put().
   int StatusOf(ErrorCode error) const {
     if (refusal_ != 0) return refusal_;
@@ -180,6 +188,7 @@ class Http1Parser final : public BeastParser<true> {
     return piece.size();
   }
   void on_chunk_header_impl(uint64_t, beast::string_view extensions, ErrorCode& error) override {
+    has_chunk_ = true;
     // Beast takes a line feed between quotes. A proxy may have ended the line there.
     if (View(extensions).find('\n') != std::string_view::npos) Refuse(400, error);
   }
@@ -195,6 +204,7 @@ class Http1Parser final : public BeastParser<true> {
   RawHead* const raw_head_;
   uint64_t length_ = 0;  // of the body, if known
   bool has_host_ = false;
+  bool has_chunk_ = false;
   int refusal_ = 0;  // a status that ends the request
 
   void AddSite(std::string_view name, ErrorCode& error) {

@@ -50,6 +50,10 @@ void Http1Session::UpdateReading() {
 
 // The parser's own limit for the head begins anew with each piece.
 size_t Http1Session::Put(std::string_view bytes, Http1Parser::ErrorCode& error) {
+  if (parser_->NeedsMoreThan(bytes)) {
+    error = beast::http::error::need_more;
+    return 0;
+  }
   const bool in_head = !parser_->is_header_done();
   const size_t size = in_head ? std::min(bytes.size(), head_room_) : bytes.size();
   const size_t used = parser_->put(boost::asio::const_buffer(bytes.data(), size), error);

@@ -61,6 +61,20 @@ TEST_F(Http1Test, BytesOneByOne) {
   EXPECT_THAT(c->received, HasSubstr("\r\n\r\nPOST /echo  abcde"));
 }
 
+TEST_F(Http1Test, EmptyChunkedBodyInPieces) {
+  auto c = Raw();
+  // Until the client is connected, Send would join the pieces.
+  Ask(*c, "GET /echo HTTP/1.1\r\nHost: x\r\n\r\n");
+  c->received.clear();
+  c->Send("POST /echo?empty HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n");
+  for (const char* piece : {"0\r\n", "\r", "\n"}) {
+    c->Send(piece);
+    world_.loop().RunTurn(env::Duration(0));
+  }
+  ASSERT_TRUE(Until([&] { return Whole(c->received); }));
+  EXPECT_TRUE(c->received.ends_with("\r\n\r\nPOST /echo empty ")) << c->received;
+}
+
 TEST_F(Http1Test, PipelinedRequestsAreAnsweredInOrder) {
   auto c = Raw();
   c->parse = false;
