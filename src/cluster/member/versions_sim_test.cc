@@ -2,6 +2,7 @@
 // after another: docs/operating/versions.md.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <string>
@@ -29,9 +30,9 @@ class VersionsTest : public ::testing::Test, public TrioBase {
   // Ends the member's process, if there is one, and starts a program in its place.
   void Start(size_t i, Range speaks) {
     hosts_[i]->Kill(env::sim::CrashKind::kProcess);
-    TrioBase::Start(i, [speaks](MemberOptions& o, env::sim::Process&) {
-      o.replica.heartbeat_interval = milliseconds(50);
-      o.replica.election_timeout = milliseconds(500);
+    TrioBase::Start(i, [this, speaks](MemberOptions& o, env::sim::Process&) {
+      o.replica.heartbeat_interval = election_timeout_ / 10;
+      o.replica.election_timeout = election_timeout_;
       o.speaks = speaks;
     });
   }
@@ -55,6 +56,8 @@ class VersionsTest : public ::testing::Test, public TrioBase {
   }
   // Whether the log has anything of the rehearsed version.
   bool Rehearsed() { return members_[2]->store().revision() > 1; }
+
+  env::Duration election_timeout_ = milliseconds(500);
 };
 
 TEST_F(VersionsTest, TheVersionRisesWithTheLastMemberThatIsReplaced) {
@@ -80,6 +83,15 @@ TEST_F(VersionsTest, TheVersionRisesWithTheLastMemberThatIsReplaced) {
 TEST_F(VersionsTest, AClusterOfNewProgramsAgreesByItself) {
   StartAll(kNew);
   EXPECT_EQ(Agreed(), kNew.highest);
+}
+
+// A script adds users as soon as its new cluster is healthy. That call waits 5 s for the version.
+TEST_F(VersionsTest, ALongElectionTimeoutDoesNotDelayTheAgreement) {
+  election_timeout_ = seconds(20);
+  StartAll(kNew);
+  ASSERT_TRUE(Until([&] { return members_[0] && members_[0]->replica().leader() != kNobody; }));
+  const auto agrees = [](GroupMember* m) { return m->versions().agreed() == kNew.highest; };
+  EXPECT_TRUE(Until(seconds(4), [&] { return std::ranges::all_of(members_, agrees); }));
 }
 
 TEST_F(VersionsTest, TheVersionMayRiseInSteps) {

@@ -1,5 +1,6 @@
 #include "src/cluster/version/version_keeper.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -12,21 +13,25 @@ namespace cairn::version {
 namespace {
 
 // Proposals may give up early, because the keeper tries again.
-constexpr int kTimeoutInIntervals = 5;
+constexpr int kTimeoutInElections = 5;
+// A new cluster needs two checks: one to publish, and one to agree. Meanwhile `etcdctl user add`
+// waits, but only for 5 s, whatever the election timeout is.
+constexpr env::Duration kLongestCheckInterval = env::seconds(1);
 
 }  // namespace
 
 VersionKeeper::VersionKeeper(env::Executor& executor, background::Board& board,
                              replica::Replica& replica, const Versions& versions,
                              const membership::Cluster& cluster, NodeId self,
-                             env::Duration interval, std::function<bool()> ready)
+                             env::Duration election_timeout, std::function<bool()> ready)
     : executor_(executor),
       replica_(replica),
       versions_(versions),
       cluster_(cluster),
       self_(self),
-      interval_(interval),
+      election_timeout_(election_timeout),
       ready_(std::move(ready)),
+      runner_(executor, "", std::min(election_timeout, kLongestCheckInterval)),
       job_(runner_, "agree on the version of the formats", "",
            std::bind_front(&VersionKeeper::Pass, this),
            [this] { return replica_.health().ok() && (!published_ || !NextCommand().empty()); }) {
@@ -46,7 +51,7 @@ env::Routine<Status> VersionKeeper::Pass(background::Job& job) {
     published_ = published;
     const std::string command = NextCommand();
     if (command.empty()) break;
-    const env::Time deadline = executor_.Now() + kTimeoutInIntervals * interval_;
+    const env::Time deadline = executor_.Now() + kTimeoutInElections * election_timeout_;
     const Status applied = co_await background::Propose(replica_, command, deadline);
     if (!applied.ok()) co_return applied;
   }

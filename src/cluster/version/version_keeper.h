@@ -19,14 +19,14 @@ namespace cairn::version {
 
 class VersionKeeper {
  public:
-  // Checks every `interval` whether there is something to do. All arguments must outlive the
-  // keeper.
+  // Checks whether there is something to do once in an election timeout, and at least once a
+  // second. All arguments must outlive the keeper.
   //
   // A member that has published its versions may be given new stores. So the keeper waits until the
   // member is `ready` to begin one without a rejoin request.
   VersionKeeper(env::Executor& executor, background::Board& board, replica::Replica& replica,
                 const Versions& versions, const membership::Cluster& cluster, NodeId self,
-                env::Duration interval, std::function<bool()> ready);
+                env::Duration election_timeout, std::function<bool()> ready);
 
  private:
   env::Routine<Status> Pass(background::Job& job);
@@ -37,10 +37,10 @@ class VersionKeeper {
   const Versions& versions_;
   const membership::Cluster& cluster_;
   const NodeId self_;
-  const env::Duration interval_;
+  const env::Duration election_timeout_;
   const std::function<bool()> ready_;
   bool published_ = false;  // as of the last pass
-  background::Runner runner_{executor_, "", interval_};
+  background::Runner runner_;
   background::Job job_;
 };
 
