@@ -31,7 +31,7 @@ class VersionsTest : public ::testing::Test, public TrioBase {
   void Start(size_t i, Range speaks) {
     hosts_[i]->Kill(env::sim::CrashKind::kProcess);
     TrioBase::Start(i, [this, speaks](MemberOptions& o, env::sim::Process&) {
-      o.replica.heartbeat_interval = election_timeout_ / 10;
+      o.replica.heartbeat_interval = heartbeat_interval_;
       o.replica.election_timeout = election_timeout_;
       o.speaks = speaks;
     });
@@ -57,6 +57,7 @@ class VersionsTest : public ::testing::Test, public TrioBase {
   // Whether the log has anything of the rehearsed version.
   bool Rehearsed() { return members_[2]->store().revision() > 1; }
 
+  env::Duration heartbeat_interval_ = milliseconds(50);
   env::Duration election_timeout_ = milliseconds(500);
 };
 
@@ -87,11 +88,17 @@ TEST_F(VersionsTest, AClusterOfNewProgramsAgreesByItself) {
 
 // A script adds users as soon as its new cluster is healthy. That call waits 5 s for the version.
 TEST_F(VersionsTest, ALongElectionTimeoutDoesNotDelayTheAgreement) {
-  election_timeout_ = seconds(20);
-  StartAll(kNew);
-  ASSERT_TRUE(Until([&] { return members_[0] && members_[0]->replica().leader() != kNobody; }));
+  heartbeat_interval_ = seconds(10);
+  election_timeout_ = seconds(50);
+  for (size_t i = 0; i < kMembers; ++i) {
+    Start(i, kNew);
+    world_.RunFor(milliseconds(1500));  // so that their timers are out of step
+  }
+  const auto has_leader = [](GroupMember* m) { return m && m->replica().leader() != kNobody; };
+  ASSERT_TRUE(
+      Until(3 * election_timeout_, [&] { return std::ranges::all_of(members_, has_leader); }));
   const auto agrees = [](GroupMember* m) { return m->versions().agreed() == kNew.highest; };
-  EXPECT_TRUE(Until(seconds(4), [&] { return std::ranges::all_of(members_, agrees); }));
+  EXPECT_TRUE(Until(seconds(3), [&] { return std::ranges::all_of(members_, agrees); }));
 }
 
 TEST_F(VersionsTest, TheVersionMayRiseInSteps) {

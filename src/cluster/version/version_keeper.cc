@@ -14,8 +14,8 @@ namespace {
 
 // Proposals may give up early, because the keeper tries again.
 constexpr int kTimeoutInElections = 5;
-// A new cluster needs two checks: one to publish, and one to agree. Meanwhile `etcdctl user add`
-// waits, but only for 5 s, whatever the election timeout is.
+// A new cluster needs up to two checks: one to publish, and one to agree. Meanwhile
+// `etcdctl user add` waits, but only for 5 s, whatever the election timeout is.
 constexpr env::Duration kLongestCheckInterval = env::seconds(1);
 
 }  // namespace

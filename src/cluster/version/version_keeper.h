@@ -19,8 +19,8 @@ namespace cairn::version {
 
 class VersionKeeper {
  public:
-  // Checks whether there is something to do once in an election timeout, and at least once a
-  // second. All arguments must outlive the keeper.
+  // Checks for work every second, or every election timeout if that is shorter. All arguments must
+  // outlive the keeper.
   //
   // A member that has published its versions may be given new stores. So the keeper waits until the
   // member is `ready` to begin one without a rejoin request.

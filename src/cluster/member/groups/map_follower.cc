@@ -13,6 +13,12 @@
 #include "src/replication/replica/errors.h"
 
 namespace cairn::member {
+namespace {
+
+// A new cluster agrees on its formats only after each member has confirmed its catalog.
+constexpr env::Duration kLongestConfirmPause = env::milliseconds(100);
+
+}  // namespace
 
 MapFollower::MapFollower(env::Env env, const MemberOptions& options,
                          std::function<void()> on_change)
@@ -64,8 +70,8 @@ uint64_t MapFollower::AppliedVersion() const {
 void MapFollower::Confirm() {
   if (first() == nullptr) return;  // it is opened again if it can be repaired
   const auto again = [this] {
-    first_->env().executor.Schedule(executor_.Now() + options_.replica.heartbeat_interval / 2,
-                                    [this] { Confirm(); });
+    const auto pause = std::min(options_.replica.heartbeat_interval / 2, kLongestConfirmPause);
+    first_->env().executor.Schedule(executor_.Now() + pause, [this] { Confirm(); });
   };
   // A read that waits for an election would count as slow in the metrics.
   if (first_->replica().leader() == kNobody) return again();

@@ -15,6 +15,8 @@ namespace {
 // The search for a middle key reads half of the keys.
 constexpr env::Duration kMiddleTimeout = env::seconds(120);
 constexpr int64_t kMostCalmPolls = 64;
+// A restored store serves only once a tick has opened its shard.
+constexpr env::Duration kLongestTickWithoutShards = env::seconds(1);
 
 bool IsInUse(const RootMachine& root, GroupId group) {
   const auto makes_it = [group](const Replacement& replacement) {
@@ -34,7 +36,7 @@ Driver::Driver(member::HostView& host, RootCopy& root, const ReshardOptions& opt
       executor_(root.group().env().executor),
       election_timeout_(root.group().election_timeout()),
       follow_(executor_, [this] { Follow(); }),
-      runner_(executor_, root.group().name(), election_timeout_, [this] { Tick(); }) {
+      runner_(executor_, root.group().name(), TickInterval(), [this] { Tick(); }) {
   runner_.ReportTo(host.board());
   Handle(root.calls(), root.group().id(), this, &Driver::OnRequest);
   Handle(root.calls(), root.group().id(), this, &Driver::OnStop);
@@ -90,7 +92,13 @@ void Driver::Follow() {
   copier.emplace(root_, options_, all.front(), [this](const std::string& why) { OnFailure(why); });
 }
 
+env::Duration Driver::TickInterval() const {
+  if (!root_.machine().list().shards.empty()) return election_timeout_;
+  return std::min(election_timeout_, kLongestTickWithoutShards);
+}
+
 void Driver::Tick() {
+  runner_.SetTick(TickInterval());
   Follow();
   if (leading_) ++leading_->ticks;
 }

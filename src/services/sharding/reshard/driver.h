@@ -44,6 +44,7 @@ class Driver {
   };
 
   void Follow();
+  env::Duration TickInterval() const;
   void Tick();
   env::Routine<Status> OpenRestored();
   env::Routine<Status> RemoveUnused(background::Job& job);

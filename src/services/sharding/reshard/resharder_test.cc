@@ -11,6 +11,7 @@
 #include "src/services/etcd/state/guard.h"
 #include "src/services/sharding/order/cluster_harness.h"
 #include "src/services/sharding/reshard/history_reader.h"
+#include "src/store/auth/rights.h"
 #include "src/store/command/compaction.h"
 #include "src/store/lease/record_filter.h"
 
@@ -437,6 +438,65 @@ TEST_P(ReshardTest, AHotShardIsSplitAndQuietOnesAreMerged) {
   RootMachine& machine = root();
   EXPECT_TRUE(Until([&] { return machine.list().shards.size() == 1; }));
   ExpectHistory();
+}
+
+// `cairn store create` waits only 5 s for the first shard, whatever the election timeout is.
+class FirstShardTest : public ReshardTest {
+ protected:
+  FirstShardTest() {
+    adjust_ = [loops = adjust_](member::MemberOptions& options, env::sim::Process& process) {
+      loops(options, process);
+      options.replica.heartbeat_interval = env::seconds(2);
+      options.replica.election_timeout = env::seconds(20);
+    };
+    StartAll();
+  }
+  bool ComesSoon() {
+    const RootMachine& machine = root();
+    return Until(env::seconds(2), [&] { return !machine.list().shards.empty(); });
+  }
+  void CloseCluster() {
+    etcdserverpb::AuthUserAddRequest add;
+    add.set_name("root");
+    add.mutable_options()->set_no_password(true);
+    ASSERT_TRUE(ProposeAndWait(0, Kind::kUserAdd, add).ok());
+    etcdserverpb::AuthUserGrantRoleRequest grant;
+    grant.set_user("root");
+    grant.set_role("root");
+    ASSERT_TRUE(ProposeAndWait(0, Kind::kUserGrantRole, grant).ok());
+    std::string close;
+    command::Encode(Kind::kSetClosed, auth::kClosedMessage, &close);
+    const auto closed = Await<std::string>(0, [&](env::Time by, const auto& done) {
+      members_[0]->replica().Propose(close, by, done);
+    });
+    ASSERT_TRUE(closed.ok()) << closed.status();
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, FirstShardTest, testing::Values(1));
+
+TEST_P(FirstShardTest, ComesSoonAfterARestore) {
+  const member::NewStore without_origin{
+      .name = "s", .kind = std::string(placement::kShardedKind), .shards = 1};
+  root_ = Await<placement::StoreRecord>(0, [&](env::Time by, const auto& done) {
+            processes_[0]->admin().Create(without_origin, by, done);
+          })->group;
+  EXPECT_TRUE(ComesSoon());
+}
+
+TEST_P(FirstShardTest, ComesSoonAfterTheUsersOfAClosedCluster) {
+  CloseCluster();
+  root_ = CreateStore("s", {});
+  ASSERT_FALSE(ComesSoon());
+  const std::string users = members_[0]->directory().CopyFor(CopyOf(root_).cluster_id().value, {},
+                                                             std::string(auth::kSecretBytes, 's'));
+  std::string copy;
+  command::Encode(Kind::kClusterUsers, users, &copy);
+  const size_t leader = LeaderOf(root_);
+  const auto copied = Await<std::string>(leader, [&](env::Time by, const auto& done) {
+    OrderOf(leader).FindRoot(root_)->sequencer().Propose(copy, by, done);
+  });
+  ASSERT_TRUE(copied.ok()) << copied.status();
+  EXPECT_TRUE(ComesSoon());
 }
 
 }  // namespace cairn::sharding::resharder_test
