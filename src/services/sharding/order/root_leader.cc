@@ -17,7 +17,7 @@ constexpr int64_t kBlockRevisions = 1 << 24;
 constexpr size_t kMostItemBytes = 1 << 20;  // in one answer
 constexpr int kTicksInElectionTimeout = 4;
 // In a closed cluster, a new store gets its shards at the first tick after its users have come.
-constexpr env::Duration kLongestWaitForUsers = env::milliseconds(250);
+constexpr env::Duration kLongestTickOfNewRoot = env::milliseconds(250);
 constexpr uint8_t kSplitOrigin = 1;
 
 // The map has given the first shards the groups after the root's.
@@ -342,7 +342,7 @@ int64_t RootLeader::newest_revision() const {
 
 void RootLeader::Tick() {
   env::Duration interval = election_timeout_ / kTicksInElectionTimeout;
-  if (machine_.list().shards.empty()) interval = std::min(interval, kLongestWaitForUsers);
+  if (machine_.list().shards.empty()) interval = std::min(interval, kLongestTickOfNewRoot);
   tick_.After(interval, [this] { Tick(); });
   Reserve();
   // Their next questions bring new reports.

@@ -440,7 +440,8 @@ TEST_P(ReshardTest, AHotShardIsSplitAndQuietOnesAreMerged) {
   ExpectHistory();
 }
 
-// `cairn store create` waits only 5 s for the first shard, whatever the election timeout is.
+// By default, `cairn store create` waits only 5 s for the first shard, whatever the election
+// timeout is.
 class FirstShardTest : public ReshardTest {
  protected:
   FirstShardTest() {
@@ -451,6 +452,7 @@ class FirstShardTest : public ReshardTest {
     };
     StartAll();
   }
+  // The time counts from when the root has a leader.
   bool ComesSoon() {
     const RootMachine& machine = root();
     return Until(env::seconds(2), [&] { return !machine.list().shards.empty(); });
@@ -474,6 +476,7 @@ class FirstShardTest : public ReshardTest {
 };
 INSTANTIATE_TEST_SUITE_P(, FirstShardTest, testing::Values(1));
 
+// A restore leaves a root without an origin, and one shard that the root does not list yet.
 TEST_P(FirstShardTest, ComesSoonAfterARestore) {
   const member::NewStore without_origin{
       .name = "s", .kind = std::string(placement::kShardedKind), .shards = 1};
