@@ -25,6 +25,7 @@ constexpr base::MutationInfo kMutations[] = {
 };
 
 constexpr int kRounds = 3;
+constexpr uint32_t kLosses = 2;  // in each round
 
 stripes::Shape ShapeOf(const RunOptions& options) {
   constexpr stripes::Shape kShapes[] = {{6, 1, 6}, {1, 6, 1}, {8, 1, 4},
@@ -77,7 +78,7 @@ class UploadsRun {
     if (random_.Chance(0.6)) CutPower();
     // Otherwise the losses meet stripes that are open, or that a dead gateway has left.
     if (random_.Chance(0.3)) gateway_.EndOldSessions();
-    while (losses_ < 2) Lose();
+    while (losses_ < kLosses) Lose();
     ReadAll();
     for (size_t i = 0; i < shape_.machines; ++i) {
       site_.machine(i).disk().faults() = {};
@@ -226,6 +227,10 @@ class UploadsRun {
                    const objects::NodeRecords& nodes) {
     if (extent.references() == 0 || extent.waiting()) return "is not collected";
     if (!objects::HasAllCopies(extent, nodes)) return "lacks a file";
+    // An urgent repair may have put two files on one machine. The next round must not begin before
+    // the manager has moved one of them.
+    if (shape_.machines > 1 && objects::MeasureStripe(extent, nodes).machines() <= kLosses)
+      return "would not survive the next round's losses";
     for (const stripes::pb::Copy& copy : extent.copies()) {
       if (copy.state() != stripes::pb::Copy::GOOD) return "has a file too many";
       const objects::FoundDisk at = objects::FindDisk(nodes, copy.disk());
@@ -253,7 +258,7 @@ class UploadsRun {
   Violations violations_;
   std::vector<Object> objects_;
   std::vector<std::set<size_t>> absent_;  // the lost disks of each machine
-  int losses_ = 0;
+  uint32_t losses_ = 0;
   std::deque<Body> bodies_;  // of this round
   Gateway gateway_;
 };
