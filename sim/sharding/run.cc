@@ -311,13 +311,15 @@ class ShardedRun final : public Simulation {
       Check(history_, violations_);
   }
 
-  // Like Must, for a wait that includes a split or a merge. Each piece of its copy waits for a sync.
-  // So tiny pieces can take minutes, and may hardly gain on the clients. Those then slow down.
+  // Like Must, for a wait that includes a split or a merge. Each piece of a copy waits for a sync,
+  // so tiny pieces may hardly gain on the clients. If such a copy still runs when the time is over,
+  // the clients slow down and the wait begins again.
   bool MustCopy(const std::string& what, Condition done) {
     if (settings_.piece_bytes >= 1000) return Must(what, done);
     const env::Duration time = 3 * patience();
     if (Until(time, done)) return true;
-    if (!violations_.empty()) return false;
+    if (!violations_.empty() || Root() == nullptr || Root()->machine().replacements().empty())
+      return Stalls("liveness", what + ", and no copy runs");
     cluster_.excuses().Skip("checks that a copy in tiny pieces ends under full load");
     crowd_.slow = true;
     const bool ended = Must(time, what + ", even with slow clients", done);
