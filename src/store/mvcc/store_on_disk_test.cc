@@ -211,7 +211,9 @@ TEST_F(StoreOnDiskTest, TheDiskSpaceOfWhatIsCompactedIsGivenBack) {
   WriteTxn& txn = store_->Begin({Term(1), LogIndex(++index)});
   ASSERT_TRUE(txn.Compact(store_->revision()).ok());
   txn.Commit();
-  while (on_disk() > 2'700'000 || store_->stats().files_bytes >= 2'500'000) Turn();
+  // 2 MB are live. Up to a quarter of the files may stay dead, because cleaning would not pay.
+  constexpr uint64_t kMostBytes = 2'800'000;
+  while (on_disk() > kMostBytes || store_->stats().files_bytes > kMostBytes) Turn();
   Open();
   EXPECT_EQ(store_->stats().keys, 500);
   EXPECT_EQ(store_->Range({.keys = {"key", "l"}}, [](const KeyValue&) {})->count, 500);
