@@ -311,9 +311,9 @@ class ShardedRun final : public Simulation {
       Check(history_, violations_);
   }
 
-  // Like Must, for a wait that includes a split or a merge. Each piece of a copy waits for a sync,
-  // so tiny pieces may hardly gain on the clients. If such a copy still runs when the time is over,
-  // the clients slow down and the wait begins again.
+  // Waits for `done` while shards may split or merge. The copier waits for a sync after each piece,
+  // so with tiny pieces it is hardly faster than the clients. If it still copies at the deadline,
+  // the run slows the clients down and waits once more.
   bool MustCopy(const std::string& what, Condition done) {
     if (settings_.piece_bytes >= 1000) return Must(what, done);
     const env::Duration time = 3 * patience();
