@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "src/store/mvcc/memory/empty_ranges.h"
 #include "src/store/mvcc/store_harness.h"
 
 namespace cairn::mvcc::deleted_data_test {
@@ -102,6 +103,23 @@ TEST_F(DeletedDataTest, TheFirstWalkAfterAStartJumpsToo) {
     EXPECT_EQ(listed.keys, std::vector{Name("c", head)});
     EXPECT_EQ(listed.steps, 1);
   }
+}
+
+// A queue leaves such ranges behind: each delete learns one, and merges keep them from touching.
+TEST_F(DeletedDataTest, AWalkDoesNotJumpOverManyRangesOneByOne) {
+  constexpr uint64_t kRanges = 100, kKeys = EmptyRanges::kLeastKeys, kHead = kRanges * (kKeys + 1);
+  Fill("q", kHead + 1, 8);
+  h_.Delete("q", Name("q", kHead));
+  h_.FlushAll();
+  h_.world().RunFor(env::seconds(5));  // `latest` loses the deleted keys
+  h_.Restart();
+  h_.world().RunFor(env::seconds(5));
+  for (uint64_t first = 0; first < kHead; first += kKeys + 1) {
+    ASSERT_EQ(h_.Range({.keys = {Name("q", first), Name("q", first + kKeys)}}).count, 0);
+  }
+  const Listed listed = List({.keys = {"q", "r"}, .limit = 1});
+  EXPECT_EQ(listed.keys, std::vector{Name("q", kHead)});
+  EXPECT_EQ(listed.steps, 1);
 }
 
 TEST_F(DeletedDataTest, AFewKeysAmongManyDeletedOnesAreCountedOnce) {

@@ -275,12 +275,13 @@ void KeyWalk::PassDead(std::string_view key) {
     if (dead_keys_ >= EmptyRanges::kLeastKeys) dead_to_.assign(key).push_back('\0');
     if (in_memory_ != nullptr) PassInMemory(in_memory_);
     if (in_files_) files_->Next();
-    if (in_files_ && dead_keys_ % EmptyRanges::kLeastKeys == 0) SkipByLatest();
-    return;
+  } else {
+    dead_to_ = end;
+    for (Source& source : memory_) source.at = source.keys->lower_bound(end);
+    if ((files_->Valid() || files_->paused()) && files_->key() < end) files_->SkipTo(end);
   }
-  dead_to_ = end;
-  for (Source& source : memory_) source.at = source.keys->lower_bound(end);
-  if ((files_->Valid() || files_->paused()) && files_->key() < end) files_->SkipTo(end);
+  // Also after a jump, because many more ranges may follow, and each costs a seek in every run.
+  if (in_files_ && dead_keys_ % EmptyRanges::kLeastKeys == 0) SkipByLatest();
 }
 
 // Tombstones stay in `versions` until a compaction, but `latest` loses them much sooner.
