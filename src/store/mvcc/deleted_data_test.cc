@@ -105,7 +105,8 @@ TEST_F(DeletedDataTest, TheFirstWalkAfterAStartJumpsToo) {
   }
 }
 
-// A queue leaves such ranges behind: each delete learns one, and merges keep them from touching.
+// A queue leaves many empty ranges with gaps between them: a delete learns one, and the next range
+// starts later, because `latest` has lost the keys between. Here, reads make the ranges.
 TEST_F(DeletedDataTest, AWalkDoesNotJumpOverManyRangesOneByOne) {
   constexpr uint64_t kRanges = 100, kKeys = EmptyRanges::kLeastKeys, kHead = kRanges * (kKeys + 1);
   Fill("q", kHead + 1, 8);
@@ -120,6 +121,19 @@ TEST_F(DeletedDataTest, AWalkDoesNotJumpOverManyRangesOneByOne) {
   const Listed listed = List({.keys = {"q", "r"}, .limit = 1});
   EXPECT_EQ(listed.keys, std::vector{Name("q", kHead)});
   EXPECT_EQ(listed.steps, 1);
+}
+
+TEST_F(DeletedDataTest, AWalkDoesNotAskLatestBeyondItsRange) {
+  constexpr uint64_t kKeys = EmptyRanges::kLeastKeys;
+  Fill("q", 1000, 8);
+  h_.Delete("q", Name("q", 999));
+  h_.FlushAll();
+  h_.world().RunFor(env::seconds(5));
+  const auto first_reads = [&](uint64_t keys) {
+    h_.Restart();
+    return DiskReads({.keys = {"q", Name("q", keys)}});
+  };
+  EXPECT_EQ(first_reads(kKeys), first_reads(kKeys - 1));
 }
 
 TEST_F(DeletedDataTest, AFewKeysAmongManyDeletedOnesAreCountedOnce) {

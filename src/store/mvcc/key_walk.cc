@@ -287,7 +287,7 @@ void KeyWalk::PassDead(std::string_view key) {
 // Tombstones stay in `versions` until a compaction, but `latest` loses them much sooner.
 void KeyWalk::SkipByLatest() {
   if (over_ == WalkOver::kLatest || !view_.latest_is_right() || revision_ < view_.files_may_reach ||
-      !reads_files_ || !files_->Valid()) {
+      !reads_files_ || !files_->Valid() || Beyond(files_->key())) {
     return;
   }
   auto latest = std::make_unique<LatestKeys>(*view_.files, files_->key(), wait_);
