@@ -69,21 +69,27 @@ class BarrierWaiter final : public Program {
     if (!arrived_) arrived_ = now();
     Ask(call::Sync());
     Ask(call::GetData(kBarrier, /*watch=*/true), [this](const Reply& reply) {
-      if (!reply.ok()) Pass();
+      if (!reply.ok()) return Pass();
+      stopped_ = arrived_.has_value();
     });
   }
-  // The barrier may be up again already, but it was down.
-  void OnEvent() override { Pass(); }
+  // The barrier may be up again already, but it was down. An event before the waiter is stopped
+  // comes from a watch of its last round, and may tell of a time before it arrived.
+  void OnEvent() override {
+    if (stopped_) Pass();
+  }
 
   void Pass() {
     if (!arrived_) return;
     setting().ledger.passages.push_back({*arrived_, now()});
     arrived_.reset();
+    stopped_ = false;
     ++setting().rounds;
     RestartSoon();
   }
 
   std::optional<env::Time> arrived_;
+  bool stopped_ = false;  // it has seen the barrier since it arrived
 };
 
 class Producer final : public Program {
