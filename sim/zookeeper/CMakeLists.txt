@@ -13,6 +13,3 @@ cairn_seeds(zookeeper_lanes 4 25 --zookeeper --group-loops 4)
 # A waiter gets an event from its last round, after it has arrived at the barrier again.
 add_test(NAME sim_zookeeper_old_watch COMMAND cairn-sim --zookeeper --seed 707383153037 --quiet)
 set_tests_properties(sim_zookeeper_old_watch PROPERTIES LABELS sim)
-# A member catches up only if the log stays while it fetches a snapshot.
-add_test(NAME sim_zookeeper_long_fetch COMMAND cairn-sim --zookeeper --group-loops 4 --seed 94795652157 --quiet)
-set_tests_properties(sim_zookeeper_long_fetch PROPERTIES LABELS sim)

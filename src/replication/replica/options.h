@@ -51,7 +51,7 @@ struct Tuning {
   // The newest part of the log is kept for members that are behind or away. It is as large as a
   // snapshot, but within these two limits. A member that lacks more gets a snapshot, which is
   // cheaper then. While a member fetches one, the log is kept from there on (HoldLog). That ends
-  // when the log takes more than max_log_behind_bytes and twice as much as a snapshot.
+  // when it has grown by more than max_log_behind_bytes and twice as much as a snapshot.
   uint64_t least_log_behind_bytes = 256ull << 20;
   uint64_t max_log_behind_bytes = 1ull << 30;
   // Keeps at most this many entries below the state machine's durable point, if set.

@@ -451,8 +451,8 @@ TEST_F(ReplicaTest, ALogThatIsHeldIsCutAllTheSameOnceAnotherSnapshotIsCheaper) {
   how.least_cut_entries = 1;
   machine.snapshot_size = 0;
   Start({NodeId(1)}, {}, how);
-  replica->HoldLog(LogIndex(1));
   const auto write_100k = [&] {
+    replica->HoldLog(LogIndex(1));  // the fetch starts over
     for (int i = 0; i < 100; ++i) Propose(std::string(1 << 10, 'x'));
     loop.Settle();
     machine.StartAt(machine.applied());
@@ -465,6 +465,32 @@ TEST_F(ReplicaTest, ALogThatIsHeldIsCutAllTheSameOnceAnotherSnapshotIsCheaper) {
   EXPECT_EQ(replica->status().first_index, LogIndex(2)) << "the snapshot is larger";
   for (int i = 0; i < 5; ++i) write_100k();
   EXPECT_GT(replica->status().first_index, LogIndex(100));
+}
+
+// The segment that is held also has older entries, and other groups write too. Neither counts.
+TEST_F(ReplicaTest, OnlyWhatAGroupWritesDuringAHoldCountsTowardsItsLimit) {
+  options.segment_bytes = 4 << 20;
+  Options how;
+  how.least_log_behind_bytes = how.max_log_behind_bytes = 200 << 10;
+  how.least_cut_entries = 1;
+  machine.snapshot_size = 0;
+  Start({NodeId(1)}, {}, how);
+  uint64_t last = 0;
+  const auto both_write_150k = [&] {
+    for (int i = 0; i < 150; ++i) Propose(std::string(1 << 10, 'x'));
+    for (int i = 0; i < 15; ++i) Put(2, {Entry(1, ++last, std::string(10 << 10, 'y'))});
+    loop.Settle();
+    machine.StartAt(machine.applied());
+  };
+  for (int i = 0; i < 2; ++i) both_write_150k();
+  const LogIndex held = machine.applied().index;
+  replica->HoldLog(held);
+  both_write_150k();
+  loop.Pass(env::seconds(4));
+  EXPECT_EQ(replica->status().first_index, held.Next());
+  both_write_150k();
+  loop.Pass(env::seconds(4));
+  EXPECT_GT(replica->status().first_index, held.Next());
 }
 
 TEST_F(ReplicaTest, AnotherGroupMayWriteMuchMoreWhileALogIsHeld) {

@@ -78,6 +78,7 @@ void GroupLog::Place(RecordRef ref, uint64_t bytes) {
   refs_.push_back(ref);
   if (parts_.empty() || parts_.back().segment != ref.segment) parts_.push_back({ref.segment, 0});
   parts_.back().bytes += bytes;
+  written_bytes_ += bytes;
   DropUnneeded();
 }
 

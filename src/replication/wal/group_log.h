@@ -80,6 +80,8 @@ class GroupLog {
   LogIndex LastUpToSegment(uint64_t segment) const;
   // The disk space of the group's writes, from the lowest segment with a needed entry on.
   uint64_t RetainedBytes() const;
+  // The disk space of all writes that were placed, also of those that are cut.
+  uint64_t written_bytes() const { return written_bytes_; }
   // The number of writes that hold the needed entries.
   size_t writes() const { return refs_.size(); }
   // The first entry after the base whose record is unknown; nullopt if all are known.
@@ -105,6 +107,7 @@ class GroupLog {
     uint64_t bytes;
   };
   std::vector<Part> parts_;
+  uint64_t written_bytes_ = 0;
   std::map<LogIndex, LostData> lost_;
   std::set<LogIndex> confs_;
 };

@@ -82,7 +82,7 @@ struct Reach {
 
 struct Stats {
   uint64_t syncs = 0;
-  uint64_t bytes_written = 0;
+  uint64_t bytes_written = 0;  // if this does not rise, Replica::HoldLog has no limit
   uint64_t records = 0;
   env::Duration last_sync{0};
   uint64_t retained_bytes = 0;  // in segments that are still needed
@@ -170,6 +170,8 @@ class Wal {
 
   // The disk space of the group's own writes, from the first segment that it needs.
   virtual uint64_t RetainedBytes(GroupId /*group*/) const { return stats().retained_bytes; }
+  // The disk space that the group's own writes have taken, cut or not. Only differences matter.
+  virtual uint64_t WrittenBytes(GroupId /*group*/) const { return stats().bytes_written; }
   virtual Reach ReachOf(GroupId group) const { return {.bytes = RetainedBytes(group)}; }
 
   // Lets the log use segments again without filling them first, which halves its writes. Releases

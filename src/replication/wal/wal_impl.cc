@@ -271,6 +271,11 @@ uint64_t WalImpl::RetainedBytes(GroupId group) const {
   return log == nullptr ? 0 : log->RetainedBytes();
 }
 
+uint64_t WalImpl::WrittenBytes(GroupId group) const {
+  const GroupLog* log = groups_.Find(group);
+  return log == nullptr ? 0 : log->written_bytes();
+}
+
 Stats WalImpl::stats() const {
   Stats stats = stats_;
   const uint64_t full = segments_.active().number - segments_.first();

@@ -47,6 +47,7 @@ class WalImpl final : public Wal {
   LogIndex DamagedUpTo(GroupId group) const override;
   void Cut(GroupId group, raft::EntryId upto) override;
   uint64_t RetainedBytes(GroupId group) const override;
+  uint64_t WrittenBytes(GroupId group) const override;
   Reach ReachOf(GroupId group) const override;
   void Upgrade(Done done) override { segments_.Upgrade(std::move(done)); }
   Status failure() const override { return failed_; }

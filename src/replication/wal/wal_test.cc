@@ -192,6 +192,8 @@ TEST_F(WalTest, EachGroupIsToldWhatItTakesItself) {
 
   wal->Cut(small, {Term(1), LogIndex(200)});
   EXPECT_EQ(wal->RetainedBytes(small), 0u);
+  EXPECT_GE(static_cast<double>(wal->WrittenBytes(small)), all_of_small) << "more, if carried";
+  EXPECT_EQ(static_cast<double>(wal->WrittenBytes(large)), all_of_large);
   EXPECT_EQ(static_cast<double>(wal->RetainedBytes(large)), all_of_large);
   wal->Cut(large, {Term(1), LogIndex(100)});
   const auto half = static_cast<double>(wal->RetainedBytes(large));

@@ -63,6 +63,7 @@ class LoopLog final : public wal::Wal {
   }
 
   uint64_t RetainedBytes(GroupId) const override { return known_.figures.retained_bytes; }
+  uint64_t WrittenBytes(GroupId) const override { return known_.figures.written_bytes; }
   // The replica asks this whenever it considers a cut. The new figures then include that cut.
   wal::Reach ReachOf(GroupId) const override {
     if (rewritten_.empty()) refresh_.Request();
@@ -148,8 +149,12 @@ class LoopLog final : public wal::Wal {
 }  // namespace
 
 LogFigures LogFigures::Of(const wal::Wal& log, GroupId group) {
-  return {log.RetainedBytes(group), log.ReachOf(group), log.stats(), log.Lost(group),
-          log.DamagedUpTo(group)};
+  return {.retained_bytes = log.RetainedBytes(group),
+          .written_bytes = log.WrittenBytes(group),
+          .reach = log.ReachOf(group),
+          .stats = log.stats(),
+          .lost = log.Lost(group),
+          .damaged_up_to = log.DamagedUpTo(group)};
 }
 
 LogOfGroup LogOfGroup::Read(wal::Wal& log, GroupId group, bool with_confs) {

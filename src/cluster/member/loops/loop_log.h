@@ -16,6 +16,7 @@ struct LogFigures {
   static LogFigures Of(const wal::Wal& log, GroupId group);
 
   uint64_t retained_bytes = 0;
+  uint64_t written_bytes = 0;
   wal::Reach reach;
   wal::Stats stats;
   std::vector<raft::EntryId> lost;

@@ -98,6 +98,13 @@ TEST_F(GroupLoopIo, WritesCutsAndFiguresCross) {
   });
   EXPECT_GT(log_->RetainedBytes(kGroup), 0U);
   EXPECT_EQ(wal_->Recovered(kGroup).log.base.index, LogIndex(1));
+  const uint64_t written = log_->RetainedBytes(kGroup);
+  OnLoop([this] {
+    log_->Cut(kGroup, {Term(1), LogIndex(2)});
+    (void)log_->ReachOf(kGroup);
+  });
+  EXPECT_EQ(log_->RetainedBytes(kGroup), 0U);
+  EXPECT_EQ(log_->WrittenBytes(kGroup), written);
 }
 
 TEST_F(GroupLoopIo, AReadFindsAWriteThatIsStillOnItsWay) {

@@ -9,8 +9,10 @@
 namespace cairn::replica {
 
 void LogCutter::Hold(std::optional<LogIndex> index) {
-  held_at_ = index;
-  written_before_hold_ = wal_.stats().bytes_written;
+  if (index == asked_hold_) return;  // or whoever asks again and again would escape the limit
+  held_at_ = asked_hold_ = index;
+  own_before_hold_ = wal_.WrittenBytes(options_.group);
+  all_before_hold_ = wal_.stats().bytes_written;
 }
 
 void LogCutter::Cut() {
@@ -21,8 +23,8 @@ void LogCutter::Cut() {
   }
   const LogIndex worthwhile = last_cut_ + (old == LogIndex() ? options_.least_cut_entries : 1);
   if (machine_.applied().index < worthwhile && !held_at_) return;
+  LimitHold();
   const raft::NodeStatus status = node_.status();
-  LimitHold(status);
   LogIndex upto = machine_.durable().index;
   if (MUTATION("log-cut-ahead")) upto = machine_.applied().index;
   if (held_at_) upto = std::min(upto, *held_at_);
@@ -60,41 +62,38 @@ void LogCutter::CutAt(raft::EntryId upto) {
 }
 
 // Below this, a snapshot is cheaper for a member that lacks the entries. The writes of other groups
-// count too, because these entries keep them on the disk.
+// count too, because these entries keep them on the disk. Assumes that all entries have one size.
 LogIndex LogCutter::KeptForOthers(const raft::NodeStatus& status) const {
-  return NewestFrom(status,
-                    std::min(options_.max_log_behind_bytes,
-                             std::max(options_.least_log_behind_bytes, machine_.snapshot_bytes())),
-                    wal_.ReachOf(options_.group).bytes);
+  const uint64_t most =
+      std::min(options_.max_log_behind_bytes,
+               std::max(options_.least_log_behind_bytes, machine_.snapshot_bytes()));
+  const uint64_t retained = wal_.ReachOf(options_.group).bytes;
+  if (retained <= most) return LogIndex(0);
+  const double part = static_cast<double>(most) / static_cast<double>(retained);
+  const auto entries = static_cast<double>(status.last_index.value - last_cut_.value);
+  return LogIndex(status.last_index.value - static_cast<uint64_t>(part * entries));
 }
 
 // A member that fetches slowly, or starts over again and again, must not fill this one's disk.
 // Other groups may write much more meanwhile, or a busy one would spoil every fetch of this one.
-void LogCutter::LimitHold(const raft::NodeStatus& status) {
+// Only writes since the hold began count: the oldest segment may be full of entries that are cut.
+void LogCutter::LimitHold() {
   if (!held_at_) return;
   constexpr uint64_t kLogsAheadForOthers = 16;
   const uint64_t most = std::max(options_.max_log_behind_bytes, 2 * machine_.snapshot_bytes());
-  const uint64_t of_all = std::min(wal_.ReachOf(options_.group).bytes,
-                                   wal_.stats().bytes_written - written_before_hold_);
+  const uint64_t own = std::min(wal_.RetainedBytes(options_.group),
+                                wal_.WrittenBytes(options_.group) - own_before_hold_);
+  const uint64_t of_all =
+      std::min(wal_.ReachOf(options_.group).bytes, wal_.stats().bytes_written - all_before_hold_);
   const bool all_fit =
       of_all <= most || (of_all - most) / kLogsAheadForOthers <= options_.max_log_ahead_bytes;
-  if (all_fit && *held_at_ >= NewestFrom(status, most, wal_.RetainedBytes(options_.group))) return;
+  if (own <= most && all_fit) return;
   log::Warn(
       "the log is no longer kept for a member that fetches a snapshot: it has grown too large",
       {{"index", *held_at_},
        {"retained_bytes", wal_.stats().retained_bytes},
        {"group", options_.group.value}});
   held_at_.reset();
-}
-
-// The index after which a log of `retained` bytes takes at most `bytes`, assuming that all entries
-// have the same size.
-LogIndex LogCutter::NewestFrom(const raft::NodeStatus& status, uint64_t bytes,
-                               uint64_t retained) const {
-  if (retained <= bytes) return LogIndex(0);
-  const double part = static_cast<double>(bytes) / static_cast<double>(retained);
-  const auto entries = static_cast<double>(status.last_index.value - last_cut_.value);
-  return LogIndex(status.last_index.value - static_cast<uint64_t>(part * entries));
 }
 
 }  // namespace cairn::replica

@@ -30,9 +30,8 @@ class LogCutter {
 
  private:
   LogIndex HoldingBack() const;
-  void LimitHold(const raft::NodeStatus& status);
+  void LimitHold();
   LogIndex KeptForOthers(const raft::NodeStatus& status) const;
-  LogIndex NewestFrom(const raft::NodeStatus& status, uint64_t bytes, uint64_t retained) const;
   void CutAt(raft::EntryId upto);
 
   const Options& options_;
@@ -41,8 +40,11 @@ class LogCutter {
   StateMachine& machine_;
   LogIndex last_cut_;
   LogIndex flushed_;  // the applied index at the last flush that this object asked for
-  std::optional<LogIndex> held_at_;
-  uint64_t written_before_hold_ = 0;  // bytes, by all groups
+  std::optional<LogIndex> asked_hold_;
+  std::optional<LogIndex> held_at_;  // the same, until the hold passes its limit
+  // The bytes that were written before the hold began: by this group, and by all groups.
+  uint64_t own_before_hold_ = 0;
+  uint64_t all_before_hold_ = 0;
 };
 
 }  // namespace cairn::replica
